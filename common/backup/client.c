@@ -10,6 +10,7 @@
 #include "backup/connection.h"
 #include "backup/format/http_reply.h"
 #include "backup/format/members.h"
+#include "pure/url.h"
 
 enum { DEFAULT_PORT = 8007, DEFAULT_TIMEOUT_MS = 30000, REPLY_MAX_BYTES = 128 << 20 };
 #define TICKET_USE ATL_HOUR /* half of its life */
@@ -117,22 +118,12 @@ const struct atl_pbs_repository *atl_pbs_client_repository(const struct atl_pbs_
     return &client->repository;
 }
 
-static void add_escaped(struct atl_buf *out, const char *text)
-{
-    for (; *text; text++) {
-        if (strchr("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~", *text))
-            atl_buf_char(out, *text);
-        else
-            atl_buf_printf(out, "%%%02X", (unsigned char)*text);
-    }
-}
-
 void atl_pbs_query_add(struct atl_buf *query, const char *name, const char *value)
 {
     if (!value)
         return;
     atl_buf_printf(query, "%s%s=", query->length ? "&" : "", name);
-    add_escaped(query, value);
+    atl_url_add_escaped(query, value, ATL_URL_UNRESERVED);
 }
 
 void atl_pbs_query_add_int(struct atl_buf *query, const char *name, int64_t value)
@@ -261,7 +252,7 @@ static enum atl_code log_in(struct atl_pbs_client *client, atl_ns deadline, stru
                         "the backup server gave no ticket; use a token if the user needs a second factor");
     atl_buf_reset(&client->ticket_headers);
     atl_buf_text(&client->ticket_headers, "Cookie: PBSAuthCookie=");
-    add_escaped(&client->ticket_headers, ticket);
+    atl_url_add_escaped(&client->ticket_headers, ticket, ATL_URL_UNRESERVED);
     atl_buf_printf(&client->ticket_headers, "\r\nCSRFPreventionToken: %s\r\n", token);
     client->ticket_until = atl_clock_monotonic() + TICKET_USE;
     return ATL_OK;

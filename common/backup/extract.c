@@ -13,6 +13,7 @@
 
 #include "io/fs.h"
 #include "pure/arena.h"
+#include "pure/array.h"
 
 enum { HOLE_BYTES = 4096, BUFFER_BYTES = 1 << 20 };
 
@@ -179,9 +180,8 @@ static bool set_attributes(const struct atl_extractor *extractor, int fd, const 
 static void remember_folder(struct atl_extractor *extractor, const struct atl_pxar_entry *entry)
 {
     struct atl_arena *arena = &extractor->arena;
-    extractor->folders = atl_arena_grow(arena, extractor->folders, extractor->folder_count,
-                                        &extractor->folder_capacity, sizeof *entry);
-    extractor->folders[extractor->folder_count++] = atl_pxar_entry_copy(entry, arena);
+    ATL_APPEND(arena, extractor->folders, extractor->folder_count, &extractor->folder_capacity,
+               atl_pxar_entry_copy(entry, arena));
 }
 
 /* --- entries --- */

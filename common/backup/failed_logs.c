@@ -7,6 +7,8 @@
 #include <unistd.h>
 
 #include "pure/archive_name.h"
+#include "pure/array.h"
+#include "pure/text.h"
 
 struct stems {
     char **items;
@@ -16,16 +18,12 @@ struct stems {
 
 static void add_stem(struct stems *stems, const char *file, size_t length, struct atl_arena *arena)
 {
-    stems->items = atl_arena_grow(arena, stems->items, stems->count, &stems->capacity, sizeof *stems->items);
-    stems->items[stems->count++] = atl_arena_strndup(arena, file, length);
+    ATL_PUSH(arena, stems, atl_arena_strndup(arena, file, length));
 }
 
 static bool has_stem(const struct stems *stems, const char *stem)
 {
-    for (size_t i = 0; i < stems->count; i++)
-        if (strcmp(stems->items[i], stem) == 0)
-            return true;
-    return false;
+    return ATL_TEXTS_HAVE(stems->items, stems->count, stem);
 }
 
 /* Standard names of one guest have stems of equal length, which sort by their time. */

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "backup/walk.h"
+#include "pure/array.h"
 
 enum { EXTENTS_MAX = 1 << 20 };
 
@@ -70,8 +71,7 @@ static enum atl_code add_tar_entry(struct atl_file_writer *writer, const struct 
          extent = atl_file_find_extent(content, extent.offset + extent.size)) {
         if (count == EXTENTS_MAX || extent.size % ATL_TAR_BLOCK != 0)
             extent.size = content->size - extent.offset;
-        extents = atl_arena_grow(&arena, extents, count, &capacity, sizeof extent);
-        extents[count++] = extent;
+        ATL_APPEND(&arena, extents, count, &capacity, extent);
         size += extent.size;
     }
     ATL_TRY(add_tar_header(writer, entry, extents, count, err));

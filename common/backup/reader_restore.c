@@ -5,6 +5,7 @@
 #include "backup/format/digest_map.h"
 #include "backup/pipeline.h"
 #include "io/fs.h"
+#include "pure/array.h"
 
 /* The links between the positions of equal chunks. */
 struct link {
@@ -114,7 +115,7 @@ static int compare_items(const void *left, const void *right)
     const struct item *a = left, *b = right;
     if (a->place != b->place)
         return a->place < b->place ? -1 : 1;
-    return a->position < b->position ? -1 : a->position > b->position;
+    return ATL_COMPARE(a->position, b->position);
 }
 
 /* After many incremental backups, neighbouring chunks of an image lie far apart in the store. */

@@ -10,6 +10,7 @@
 #include "backup/file_stream.h"
 #include "backup/format/posix_acl.h"
 #include "backup/format/tar.h"
+#include "pure/text.h"
 
 enum { BLOCK_BYTES = 1 << 18 };
 
@@ -27,7 +28,7 @@ static enum atl_code fail_damaged(const struct atl_tar_reader *reader, const cha
 {
     (void)atl_fail(err, ATL_E_INVALID, NULL, "the %s is damaged near '/%.200s': %s",
                    reader->options.template_archive != NULL ? "template" : "archive", reader->entry.path,
-                   reason != NULL ? reason : "it cannot be read");
+                   reason ?: "it cannot be read");
     return ATL_E_INVALID;
 }
 
@@ -100,9 +101,9 @@ static const char *unescape_name(const char *name, struct atl_arena *arena)
 {
     char *plain = atl_arena_alloc(arena, strlen(name) + 1);
     for (char *to = plain; *name != '\0'; to++) {
-        const bool is_equals = strncmp(name, "%3D", 3) == 0;
+        const bool is_equals = atl_text_begins(name, "%3D");
         *to = *(is_equals ? "=" : name);
-        name += is_equals || strncmp(name, "%25", 3) == 0 ? 3 : 1;
+        name += is_equals || atl_text_begins(name, "%25") ? 3 : 1;
     }
     return plain;
 }
@@ -138,7 +139,7 @@ static bool convert_entry(struct atl_tar_reader *reader, struct archive_entry *f
     const char *path = archive_entry_pathname(from);
     const char *target = archive_entry_hardlink(from);
     atl_arena_reset(&reader->arena);
-    *entry = (struct atl_pxar_entry){.path = clean_path(path != NULL ? path : "", &reader->arena)};
+    *entry = (struct atl_pxar_entry){.path = clean_path(path ?: "", &reader->arena)};
     const bool is_template = reader->options.template_archive != NULL;
     if (path == NULL || !(is_template || atl_pxar_path_is_valid(entry->path)))
         return false;

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "io/fs.h"
+#include "pure/array.h"
 
 struct atl_walker {
     bool for_backup;
@@ -157,9 +158,9 @@ static bool read_xattrs(struct atl_walker *walker, const struct atl_walk_item *i
             continue;
         if (size < 0)
             return false;
-        xattrs = atl_arena_grow(arena, xattrs, entry->xattr_count, &capacity, sizeof *xattrs);
-        xattrs[entry->xattr_count++] =
-            (struct atl_pxar_xattr){key, atl_arena_copy(arena, walker->value, (size_t)size), (size_t)size};
+        ATL_APPEND(
+            arena, xattrs, entry->xattr_count, &capacity,
+            (struct atl_pxar_xattr){key, atl_arena_copy(arena, walker->value, (size_t)size), (size_t)size});
     }
     entry->xattrs = xattrs;
     return true;

@@ -34,9 +34,9 @@ enum atl_code atl_bus_open(const struct atl_bus_options *options, struct atl_bus
     struct atl_bus *bus = atl_new0(struct atl_bus);
     bus->loop = options->loop;
     bus->service = atl_strdup(options->service);
-    bus->node = atl_strdup(options->node != NULL ? options->node : "");
+    bus->node = atl_strdup(options->node ?: "");
     bus->run_dir = atl_strdup(options->run_dir);
-    bus->version = atl_strdup(options->version != NULL ? options->version : "");
+    bus->version = atl_strdup(options->version ?: "");
     bus->guard = options->guard;
     bus->opened_at = atl_clock_monotonic();
     bus->epoch = wall_ns();

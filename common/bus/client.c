@@ -190,7 +190,7 @@ static bool retry_after_unavailable(struct atl_call *call, const atl_bus_header 
     free(call->failed);
     call->failed = atl_new0(struct atl_error);
     (void)atl_fail(call->failed, ATL_E_UNAVAILABLE, header->field, "%s",
-                   header->message != NULL ? header->message : atl_code_to_text(ATL_E_UNAVAILABLE));
+                   header->message ?: atl_code_to_text(ATL_E_UNAVAILABLE));
     return try_next_instance(call, not_executed) || (not_executed && atl_bus_call_retry(call, true));
 }
 
@@ -339,7 +339,7 @@ static void apply_options(struct atl_call *call, const struct atl_call_options *
 
 static void find_peer(struct atl_call *call, const struct atl_call_options *options)
 {
-    const char *service = options->service != NULL ? options->service : call->rpc->service->server;
+    const char *service = options->service ?: call->rpc->service->server;
     call->any = options->node != NULL && strcmp(options->node, ATL_ANY_NODE) == 0;
     call->peer = call->any ? atl_bus_any(call, service) : atl_bus_peer(call->bus, service, options->node);
 }

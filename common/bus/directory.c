@@ -1,7 +1,6 @@
 /* The table of nodes and keys, and the copy of it on disk. */
 #include "bus/directory.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -13,6 +12,8 @@
 #include "atoll/store/v1/directory.msg.h"
 #include "io/fs.h"
 #include "io/log.h"
+#include "pure/array.h"
+#include "pure/ip.h"
 
 enum { LISTENERS_MAX = 4, FIRST_PORT = 8100 };
 
@@ -52,16 +53,7 @@ void atl_directory_free(struct atl_directory **pointer)
 /* Returns the node's index, or the index at which to insert it. */
 static size_t find_index(const struct atl_directory *directory, const char *node)
 {
-    size_t low = 0;
-    size_t high = directory->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (strcmp(directory->nodes[middle]->node, node) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return ATL_SEEK(at, directory->count, strcmp(directory->nodes[at]->node, node) < 0);
 }
 
 const struct atl_directory_node *atl_directory_node(const struct atl_directory *directory, const char *node)
@@ -120,12 +112,6 @@ uint16_t atl_directory_port(const char *service)
 
 /* --- updating --- */
 
-static bool is_valid_address(const char *text)
-{
-    unsigned char bytes[sizeof(struct in6_addr)];
-    return inet_pton(AF_INET, text, bytes) == 1 || inet_pton(AF_INET6, text, bytes) == 1;
-}
-
 /* Names become parts of user ids and of paths: "compute-agent", "pve1". */
 static bool is_valid_name(const char *text)
 {
@@ -161,7 +147,7 @@ static struct atl_directory_node *read_record(const char *name, const void *byte
     node->associate = record->has_associate && record->associate;
     bool good = atl_copy(node->node, sizeof node->node, name) &&
                 atl_copy(node->address, sizeof node->address, record->address) &&
-                is_valid_address(node->address);
+                atl_ip_is_valid(node->address);
     for (size_t i = 0; i < record->n_key && good; i++)
         good = add_key(node, record->key[i]);
     atoll__store__v1__directory_node__free_unpacked(record, NULL);

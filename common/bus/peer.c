@@ -120,9 +120,7 @@ static void expire_queued(struct atl_bus_peer *peer)
         }
         const char *unknown = atl_bus_peer_unknown(peer);
         const char *why = peer->node == NULL ? "is not available" : "cannot be reached";
-        atl_bus_call_unavailable(call, peer->connected   ? "does not accept requests"
-                                       : unknown != NULL ? unknown
-                                                         : why);
+        atl_bus_call_unavailable(call, peer->connected ? "does not accept requests" : unknown ?: why);
         call = peer->queued.first; /* its callback may have changed the list */
     }
 }
@@ -331,7 +329,7 @@ static struct atl_bus_peer *new_peer(struct atl_bus *bus, const char *service, c
     peer->service = atl_strdup(service);
     peer->node = node != NULL ? atl_strdup(node) : NULL;
     (void)snprintf(peer->label, sizeof peer->label, "%s%s%s", service, node != NULL ? " on " : "",
-                   node != NULL ? node : "");
+                   node ?: "");
     peer->next = bus->peers;
     bus->peers = peer;
     ++*count;
@@ -346,7 +344,7 @@ struct atl_bus_peer *atl_bus_peer_find(struct atl_bus *bus, const char *service,
     while (peer != NULL && (strcmp(peer->service, service) != 0 || (peer->node == NULL) != (node == NULL) ||
                             (node != NULL && strcmp(peer->node, node) != 0)))
         peer = peer->next;
-    return peer != NULL ? peer : new_peer(bus, service, node);
+    return peer ?: new_peer(bus, service, node);
 }
 
 void atl_bus_peer_wake(struct atl_bus_peer *peer)

@@ -7,6 +7,7 @@
 
 #include "atoll/bus/v1/bus.msg.h"
 #include "bus/internal.h"
+#include "pure/text.h"
 
 enum {
     RING_EVENTS = 4096,
@@ -191,10 +192,10 @@ void atl_bus_replay(struct atl_request *request, const ProtobufCMessage *input, 
     struct atl_arena *arena = atl_request_arena(request);
     ProtobufCAllocator allocator = atl_arena_allocator(arena);
     reply.event = atl_arena_array(arena, Atoll__Bus__V1__Event *, publisher->count + 1);
-    const char *prefix = params->prefix != NULL ? params->prefix : "";
+    const char *prefix = params->prefix ?: "";
     for (size_t i = 0; i < publisher->count && !reply.lost; i++) {
         const struct ring_event *event = &publisher->ring[(publisher->first + i) % RING_EVENTS];
-        if (event->sequence <= params->after || strncmp(event->topic, prefix, strlen(prefix)) != 0)
+        if (event->sequence <= params->after || !atl_text_begins(event->topic, prefix))
             continue;
         reply.event[reply.n_event] = atoll__bus__v1__event__unpack(&allocator, event->size, event->packed);
         atl_assert(reply.event[reply.n_event] != NULL); /* we packed it */

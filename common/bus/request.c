@@ -442,7 +442,7 @@ void atl_bus_request_advance(struct atl_request *request)
         atl_request_fail(request, &error, NULL);
         return;
     }
-    const char *user = request->principal.user != NULL ? request->principal.user : "";
+    const char *user = request->principal.user ?: "";
     request->fingerprint = atl_bus_hash(request->fingerprint, user, strlen(user) + 1);
     const char *token = request->principal.token; /* a token may have fewer rights than its user */
     if (token != NULL)
@@ -493,7 +493,7 @@ static enum atl_code check_request(struct atl_request *request, zmq_msg_t *paylo
     if (header->version != ATL_BUS_VERSION)
         return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL,
                         "version %" PRIu32 " of the bus protocol is not supported", header->version);
-    const char *name = header->method != NULL ? header->method : "";
+    const char *name = header->method ?: "";
     request->method = atl_bus_method(request->port->bus, name);
     if (request->method == NULL && request->port->bus->starting)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s is starting", request->port->bus->service);

@@ -9,6 +9,7 @@
 #include "atoll/bus/v1/bus.msg.h"
 #include "bus/internal.h"
 #include "io/log.h"
+#include "pure/text.h"
 
 enum { PENDING_MAX = 4096, PENDING_BYTES = 4 << 20, KINDS_MAX = 256 };
 #define RETRY_AFTER         (200 * ATL_MS)   /* publisher unreachable; the call itself also waits */
@@ -73,8 +74,7 @@ static void notify_subscriptions(struct bus_subscriber *subscriber, const struct
 {
     for (struct subscription *subscription = subscriber->subscriptions; subscription != NULL;
          subscription = subscription->next)
-        if (event->topic == NULL ||
-            strncmp(event->topic, subscription->prefix, strlen(subscription->prefix)) == 0)
+        if (event->topic == NULL || atl_text_begins(event->topic, subscription->prefix))
             subscription->fn(event, subscription->user);
 }
 

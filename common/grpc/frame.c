@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "pure/number.h"
+#include "pure/url.h"
 
 void atl_grpc_reader_init(struct atl_grpc_reader *reader, size_t max)
 {
@@ -82,15 +83,9 @@ void atl_grpc_percent_decode(const char *text, size_t length, char *to, size_t c
     atl_assert(capacity > 0);
     size_t out = 0;
     for (size_t i = 0; i < length && out + 1 < capacity; i++) {
-        unsigned int byte = (unsigned char)text[i];
-        if (byte == '%' && i + 2 < length) {
-            int high = atl_hex_value(text[i + 1]);
-            int low = atl_hex_value(text[i + 2]);
-            if (high >= 0 && low >= 0) {
-                byte = (unsigned int)(high * 16 + low);
-                i += 2;
-            }
-        }
+        const int escaped = atl_url_read_escape(text + i, length - i);
+        const int byte = escaped >= 0 ? escaped : (unsigned char)text[i];
+        i += escaped >= 0 ? 2 : 0;
         to[out++] = byte < 0x20 || byte == 0x7f ? '?' : (char)byte;
     }
     to[out] = '\0';

@@ -14,7 +14,7 @@ void atl_grpc_tls_why(const SSL *ssl, char *text, size_t size)
     if (verify != X509_V_OK)
         (void)snprintf(text, size, "certificate refused: %s", X509_verify_cert_error_string(verify));
     else
-        (void)snprintf(text, size, "%s", reason != NULL ? reason : "the other side closed the connection");
+        (void)snprintf(text, size, "%s", reason ?: "the other side closed the connection");
     ERR_clear_error();
 }
 
@@ -67,10 +67,9 @@ enum atl_code atl_grpc_tls_new(const struct atl_grpc_tls *tls, const char *host,
         return code;
     atl_assert(ssl != NULL);
     if (SSL_set_alpn_protos(ssl, protocols, sizeof protocols) != 0 || SSL_set_fd(ssl, fd) != 1 ||
-        !set_peer(ssl, tls->name != NULL ? tls->name : host)) {
+        !set_peer(ssl, tls->name ?: host)) {
         SSL_free(ssl);
-        return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is not a valid TLS server name",
-                        tls->name != NULL ? tls->name : host);
+        return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is not a valid TLS server name", tls->name ?: host);
     }
     SSL_set_connect_state(ssl);
     *ret_ssl = ssl;

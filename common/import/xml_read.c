@@ -72,7 +72,7 @@ static void on_document_type(void *context, const xmlChar *name, const xmlChar *
 static void on_error(void *context, const xmlError *error)
 {
     struct parse_op *op = ((const xmlParserCtxt *)context)->_private;
-    const char *text = error->message != NULL ? error->message : "";
+    const char *text = error->message ?: "";
     if (error->level == XML_ERR_FATAL && op->error.code == ATL_OK)
         (void)atl_fail(&op->error, ATL_E_INVALID, NULL, "line %d: invalid XML: %.*s",
                        error->line + op->skipped_lines, (int)strcspn(text, "\n"), text);

@@ -63,8 +63,7 @@ void atl_log_open(const struct atl_log_options *options)
     state.identifier = atl_strdup(options->identifier);
     state.node = options->node != NULL ? atl_strdup(options->node) : NULL;
     state.level = options->level != 0 ? options->level : ATL_INFO;
-    state.fd = connect_journal(options->journal_path != NULL ? options->journal_path
-                                                             : "/run/systemd/journal/socket");
+    state.fd = connect_journal(options->journal_path ?: "/run/systemd/journal/socket");
 }
 
 void atl_log_close(void)

@@ -17,6 +17,7 @@
 #include "io/loop_internal.h"
 #include "pure/arena.h"
 #include "pure/buf.h"
+#include "pure/text.h"
 
 enum { READ_SIZE = 65536, ENV_MAX = 64 };
 #define KILL_AFTER    (2 * ATL_SECOND)
@@ -167,8 +168,7 @@ static void map_descriptors(struct launch *launch, const struct atl_process_opti
     for (int i = 0; i < count; i++)
         record_error(launch, posix_spawn_file_actions_adddup2(&launch->actions, far + i, i));
     record_error(launch, posix_spawn_file_actions_addclosefrom_np(&launch->actions, count));
-    record_error(launch, posix_spawn_file_actions_addchdir_np(&launch->actions,
-                                                              options->dir != NULL ? options->dir : "/"));
+    record_error(launch, posix_spawn_file_actions_addchdir_np(&launch->actions, options->dir ?: "/"));
 }
 
 static void set_attributes(struct launch *launch)
@@ -193,9 +193,9 @@ static void exec_program(struct launch *launch, const struct atl_process_options
     for (size_t i = 0; options->env != NULL && options->env[i] != NULL; i++) {
         atl_assert(count < ENV_MAX - 1);
         const char *variable = options->env[i];
-        if (strncmp(variable, "PATH=", 5) == 0)
+        if (atl_text_begins(variable, "PATH="))
             env[0] = variable;
-        else if (strncmp(variable, "LC_ALL=", 7) == 0)
+        else if (atl_text_begins(variable, "LC_ALL="))
             env[1] = variable;
         else
             env[count++] = variable;

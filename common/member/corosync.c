@@ -17,6 +17,7 @@
 
 #include "io/thread.h"
 #include "member/member_internal.h"
+#include "pure/array.h"
 
 enum { POLL_MS = 500, RETRY_MS = 200, NODE_KEYS_MAX = 128, STOP_WAIT_S = 2 };
 
@@ -126,7 +127,7 @@ static int by_id(const void *a, const void *b)
 {
     const struct atl_member *one = a;
     const struct atl_member *other = b;
-    return (one->id > other->id) - (one->id < other->id);
+    return ATL_COMPARE(one->id, other->id);
 }
 
 static void read_config(struct member_thread *self)

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "member/member_internal.h"
+#include "pure/array.h"
 
 #define CHECK_TIME (250 * ATL_MS)
 
@@ -134,8 +135,5 @@ const struct atl_membership *atl_members_now(const struct atl_members *members)
 
 const struct atl_member *atl_members_find(const struct atl_membership *now, const char *name)
 {
-    for (size_t i = 0; i < now->count; i++)
-        if (strcmp(now->members[i].name, name) == 0)
-            return &now->members[i];
-    return NULL;
+    return ATL_FIND(now->members, now->count, name, name);
 }

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/array.h"
+
 /* The index of the first item that is not before id, in an array of structs whose first member is the id. */
 static size_t lower_bound(const void *array, size_t count, size_t size, const char *id, bool *ret_found)
 {
@@ -283,15 +285,7 @@ int atl_rule_compare(const struct atl_rule *a, const struct atl_rule *b)
 
 static size_t rule_bound(const struct atl_acl *acl, const struct atl_rule *rule, bool *ret_found)
 {
-    size_t low = 0;
-    size_t high = acl->rule_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (atl_rule_compare(&acl->rules[middle], rule) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    const size_t low = ATL_SEEK(at, acl->rule_count, atl_rule_compare(&acl->rules[at], rule) < 0);
     *ret_found = low < acl->rule_count && atl_rule_compare(&acl->rules[low], rule) == 0;
     return low;
 }
@@ -347,20 +341,14 @@ void atl_list_add(struct atl_list *list, const char *text, struct atl_arena *are
 
 void atl_list_append(struct atl_list *list, const char *text, struct atl_arena *arena)
 {
-    list->items = atl_arena_grow(arena, list->items, list->count, &list->capacity, sizeof list->items[0]);
-    list->items[list->count++] = text;
-}
-
-static int compare_texts(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
+    ATL_PUSH(arena, list, text);
 }
 
 void atl_list_sort(struct atl_list *list)
 {
     if (list->count < 2)
         return;
-    qsort(list->items, list->count, sizeof list->items[0], compare_texts);
+    qsort(list->items, list->count, sizeof list->items[0], atl_compare_texts);
     size_t kept = 1;
     for (size_t i = 1; i < list->count; i++)
         if (strcmp(list->items[i], list->items[kept - 1]) != 0)

@@ -5,6 +5,7 @@
 #include "pure/acl.h"
 #include "pure/codec.h"
 #include "pure/fnv.h"
+#include "pure/text.h"
 
 enum { PERM_DEPTH_MAX = 8 };
 
@@ -274,8 +275,8 @@ static struct outcome evaluate_path(struct atl_subject *subject, const char *pat
 
 static const struct atl_pool *pool_of_path(const struct atl_acl *acl, const char *path)
 {
-    bool storage = strncmp(path, "/storage/", 9) == 0;
-    if (!storage && strncmp(path, "/vms/", 5) != 0)
+    bool storage = atl_text_begins(path, "/storage/");
+    if (!storage && !atl_text_begins(path, "/vms/"))
         return NULL;
     const char *id = path + (storage ? 9 : 5);
     return strchr(id, '/') != NULL ? NULL : atl_acl_pool_of(acl, storage, id);
@@ -285,7 +286,7 @@ static const struct atl_pool *pool_of_path(const struct atl_acl *acl, const char
 static const struct atl_pool *next_pool(const struct atl_acl *acl, const struct atl_pool *pool,
                                         const char *path)
 {
-    if (strncmp(path, "/storage/", 9) != 0)
+    if (!atl_text_begins(path, "/storage/"))
         return NULL;
     while (++pool < acl->pools + acl->pool_count)
         if (atl_list_has(&pool->storages, path + 9))

@@ -5,6 +5,8 @@
 #include "pure/acl.h"
 #include "pure/lines.h"
 #include "pure/number.h"
+#include "pure/text.h"
+#include "pure/url.h"
 
 enum { LINE_PARTS = 10, LINE_RULES_MAX = 100000 };
 
@@ -59,26 +61,6 @@ static void report_fault(struct reader *reader, const char *word, const char *wh
 }
 
 /* --- values --- */
-
-/* Decodes %XX in place. Invalid escapes and %00 are left unchanged. */
-static char *unescape(char *text)
-{
-    char *to = strchr(text, '%');
-    if (to == NULL)
-        return text;
-    for (const char *from = to; *from != '\0'; from++) {
-        int high = *from == '%' ? atl_hex_value(from[1]) : -1;
-        int low = high >= 0 ? atl_hex_value(from[2]) : -1;
-        if (low >= 0 && high + low > 0) {
-            *to++ = (char)(high * 16 + low);
-            from += 2;
-        } else {
-            *to++ = *from;
-        }
-    }
-    *to = '\0';
-    return text;
-}
 
 static int to_lower(char c)
 {
@@ -135,7 +117,7 @@ static struct atl_list split_list(char *text, void (*fix_case)(char *item), stru
 
 struct atl_list atl_list_from_text(const char *text, struct atl_arena *arena)
 {
-    return split_list(atl_arena_strdup(arena, text != NULL ? text : ""), NULL, arena);
+    return split_list(atl_arena_strdup(arena, text ?: ""), NULL, arena);
 }
 
 static int64_t read_expiry(struct reader *reader, char *part)
@@ -202,16 +184,16 @@ static void read_user(struct reader *reader, char **part)
     struct atl_acl *acl = reader->acl;
     struct atl_user user = {
         .id = part[1],
-        .firstname = unescape(part[4]),
-        .lastname = unescape(part[5]),
-        .email = unescape(part[6]),
-        .comment = unescape(part[7]),
-        .keys = atl_text_trim(unescape(part[8])),
+        .firstname = atl_url_unescape(part[4]),
+        .lastname = atl_url_unescape(part[5]),
+        .email = atl_url_unescape(part[6]),
+        .comment = atl_url_unescape(part[7]),
+        .keys = atl_text_trim(atl_url_unescape(part[8])),
     };
     user.enabled = read_flag(reader, part[2], false);
     user.expire = read_expiry(reader, part[3]);
     user.stamp = read_stamp(reader, part[9]);
-    if (user.keys[0] != '\0' && strcmp(user.keys, "x") != 0 && strncmp(user.keys, "x!", 2) != 0)
+    if (user.keys[0] != '\0' && strcmp(user.keys, "x") != 0 && !atl_text_begins(user.keys, "x!"))
         warn_about(reader, user.id, "field 9 is not empty, so the user needs a second factor to log in");
     *APPEND(user, users) = user;
 }
@@ -223,7 +205,7 @@ static void read_token(struct reader *reader, char **part)
         report_fault(reader, part[1], "no such user; the token is ignored");
         return;
     }
-    struct atl_token token = {.id = part[1], .comment = unescape(part[4])};
+    struct atl_token token = {.id = part[1], .comment = atl_url_unescape(part[4])};
     token.expire = read_expiry(reader, part[2]);
     token.separate = read_flag(reader, part[3], true);
     token.stamp = read_stamp(reader, part[5]);
@@ -235,7 +217,7 @@ static void read_group(struct reader *reader, char **part)
     struct atl_acl *acl = reader->acl;
     const struct atl_group group = {.id = part[1],
                                     .members = split_list(part[2], fix_realm_case, acl->arena),
-                                    .comment = unescape(part[3])};
+                                    .comment = atl_url_unescape(part[3])};
     for (size_t i = 0; reader->warnings != NULL && i < group.members.count; i++)
         if (!user_exists(acl, group.members.items[i]))
             warn_about(reader, group.members.items[i], "no such user");
@@ -247,7 +229,7 @@ static void read_pool(struct reader *reader, char **part)
     struct atl_acl *acl = reader->acl;
     const struct atl_pool pool = {
         .id = part[1],
-        .comment = unescape(part[2]),
+        .comment = atl_url_unescape(part[2]),
         .guests = split_list(part[3], NULL, acl->arena),
         .storages = split_list(part[4], NULL, acl->arena),
     };

@@ -4,6 +4,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "pure/text.h"
+
 /* Reads `digits` digits, which `next` must follow. Returns -1 otherwise. */
 static int take_number(const char **at, size_t digits, char next)
 {
@@ -58,7 +60,7 @@ bool atl_archive_name_parse(const char *file, struct atl_archive_name *ret_name)
         return false;
     ret_name->kind = ret_name->format[0] == 'v' ? "qemu" : "lxc";
     const char *prefix = ret_name->format[0] == 'v' ? "vzdump-qemu-" : "vzdump-lxc-";
-    if (strncmp(file, prefix, strlen(prefix)) != 0)
+    if (!atl_text_begins(file, prefix))
         return true;
     const char *at = file + strlen(prefix);
     size_t digits = strspn(at, "0123456789");

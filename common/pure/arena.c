@@ -87,6 +87,11 @@ char *atl_arena_strndup(struct atl_arena *arena, const char *text, size_t length
     return copy;
 }
 
+char *atl_arena_copy_text(struct atl_arena *arena, const char *text)
+{
+    return text != NULL ? atl_arena_strdup(arena, text) : NULL;
+}
+
 char *atl_arena_strdup(struct atl_arena *arena, const char *text)
 {
     return atl_arena_copy(arena, text, strlen(text) + 1);

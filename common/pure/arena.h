@@ -24,6 +24,7 @@ void atl_arena_reset(struct atl_arena *arena);
 /* Zeroed memory, aligned for any type, valid until done or reset. Never NULL. */
 void *atl_arena_alloc(struct atl_arena *arena, size_t size);
 char *atl_arena_strdup(struct atl_arena *arena, const char *text);
+char *atl_arena_copy_text(struct atl_arena *arena, const char *text); /* NULL stays NULL */
 char *atl_arena_strndup(struct atl_arena *arena, const char *text, size_t length);
 void *atl_arena_copy(struct atl_arena *arena, const void *bytes, size_t size);
 ATL_PRINTF(2, 3) char *atl_arena_format(struct atl_arena *arena, const char *format, ...);

@@ -39,8 +39,7 @@ static const char *action_of(const struct atl_audited *request, struct atl_arena
     for (const char *open = strchr(rest, '{'); open != NULL; open = strchr(rest, '{')) {
         const char *name = atl_arena_strndup(arena, open + 1, strcspn(open + 1, "}"));
         const char *value = atl_message_text(rpc->input, request->input, name, arena);
-        action =
-            atl_arena_format(arena, "%s%.*s%s", action, (int)(open - rest), rest, value != NULL ? value : "");
+        action = atl_arena_format(arena, "%s%.*s%s", action, (int)(open - rest), rest, value ?: "");
         rest = open + strlen(name) + 2;
     }
     return atl_arena_format(arena, "%s%s", action, rest);
@@ -72,8 +71,7 @@ Atoll__Access__V1__AuditEntry *atl_audit_entry(const struct atl_audited *request
     Atoll__Access__V1__AuditEntry *entry = pb_access_audit_entry_new(arena);
     entry->user = clean_text(request->user, TEXT_BYTES_MAX, arena);
     entry->address = clean_text(request->address, TEXT_BYTES_MAX, arena);
-    entry->action = clean_text(request->action != NULL ? request->action : action_of(request, arena),
-                               TEXT_BYTES_MAX, arena);
+    entry->action = clean_text(request->action ?: action_of(request, arena), TEXT_BYTES_MAX, arena);
     entry->details = request->input != NULL ? details_of(request, arena) : NULL;
     pb_access_audit_entry_set_result(entry, request->result);
     return entry;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "pure/lines.h"
+#include "pure/text.h"
 
 enum { MINUTE = 60, HOUR = 3600, DAY = 86400, WORDS_MAX = 4, DIGITS_MAX = 4, ALL_HOURS = (1 << 24) - 1 };
 #define TIME_MAX INT64_C(8078572800) /* the end of ATL_CALENDAR_YEAR_MAX */
@@ -68,7 +69,7 @@ static bool read_item(const char **at, const struct unit *unit, uint64_t *set)
     int last = is_any ? unit->max : first;
     int step = 1;
     *at += is_any;
-    if (!is_any && strncmp(*at, "..", 2) == 0) {
+    if (!is_any && atl_text_begins(*at, "..")) {
         *at += 2;
         last = read_value(at);
     } else if (**at == '/' && unit != &weekday_unit) {

@@ -4,6 +4,8 @@
 
 #include "pure/codec_text.h"
 #include "pure/number.h"
+#include "pure/text.h"
+#include "pure/url.h"
 #include "pure/utf8.h"
 
 static const char description_name[] = "description";
@@ -15,11 +17,10 @@ static const char *comment_text(const char *raw, struct atl_arena *arena)
     char *plain = atl_arena_alloc(arena, length + 1);
     size_t used = 0;
     for (size_t i = 0; i < length; i++) {
-        int high = raw[i] == '%' && length - i > 2 ? atl_hex_value(raw[i + 1]) : -1;
-        int low = high >= 0 ? atl_hex_value(raw[i + 2]) : -1;
+        const int byte = atl_url_read_escape(raw + i, length - i);
         plain[used] = raw[i];
-        if (low >= 0) {
-            plain[used] = (char)(high * 16 + low);
+        if (byte >= 0) {
+            plain[used] = (char)byte;
             i += 2;
         }
         if (plain[used++] == '\0')
@@ -107,8 +108,8 @@ static bool is_for_services(struct atl_codec_text_reader *text, const struct atl
     const char *section = atl_codec_text_last(text)->name;
     if (strcmp(pair->key, "delete") == 0)
         return strcmp(section, "PENDING") == 0 || strcmp(section, "pve:pending") == 0;
-    return strncmp(section, "special:", 8) == 0 ||
-           (strncmp(pair->word, "lxc.", 4) == 0 && atl_message_field(text->table, "rootfs") != NULL);
+    return atl_text_begins(section, "special:") ||
+           (atl_text_begins(pair->word, "lxc.") && atl_message_field(text->table, "rootfs") != NULL);
 }
 
 static void parse_line(struct guest_reader *guest, const char *line)

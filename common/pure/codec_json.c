@@ -2,6 +2,7 @@
 #include <json-c/json.h>
 #include <string.h>
 
+#include "pure/array.h"
 #include "pure/codec_fields.h"
 #include "pure/json_strict.h"
 #include "pure/nul_list.h"
@@ -147,8 +148,8 @@ static enum atl_code collect_value(struct collector *to, const char *name, json_
             return atl_fail(to->err, ATL_E_LIMIT, name, "value is longer than %d bytes", ATL_CODEC_VALUE_MAX);
         text = atl_arena_strdup(to->arena, text);
     }
-    to->params = atl_arena_grow(to->arena, to->params, to->count, &to->capacity, sizeof *to->params);
-    to->params[to->count++] = (struct atl_param){.name = atl_arena_strdup(to->arena, name), .value = text};
+    ATL_APPEND(to->arena, to->params, to->count, &to->capacity,
+               (struct atl_param){.name = atl_arena_strdup(to->arena, name), .value = text});
     return ATL_OK;
 }
 

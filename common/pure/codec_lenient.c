@@ -82,7 +82,7 @@ const char *atl_codec_lenient_value(const struct atl_field *field, const char *t
     char *bare = atl_text_trim(atl_text_unquote(atl_text_trim(atl_arena_strdup(arena, text))));
     if (field->kind == ATL_KIND_STRING) {
         const char *meant = find_valid_spelling(field, bare, arena);
-        return meant != NULL ? meant : text;
+        return meant ?: text;
     }
     if ((field->flags & ATL_F_MEBIBYTES) != 0 && atl_text_size(bare, 1 << 20, &count))
         return atl_arena_format(arena, "%" PRIu64, count);

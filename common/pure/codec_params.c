@@ -7,6 +7,7 @@
 #include "pure/format.h"
 #include "pure/nul_list.h"
 #include "pure/number.h"
+#include "pure/url.h"
 #include "pure/utf8.h"
 
 /* --- forms --- */
@@ -21,11 +22,10 @@ static char *unescape(const char *text, size_t length, struct atl_arena *arena, 
         if (c == '+') {
             c = ' ';
         } else if (c == '%') {
-            int high = length - i > 2 ? atl_hex_value(text[i + 1]) : -1;
-            int low = length - i > 2 ? atl_hex_value(text[i + 2]) : -1;
-            if (high < 0 || low < 0)
+            const int byte = atl_url_read_escape(text + i, length - i);
+            if (byte < 0)
                 return NULL;
-            c = (char)(high * 16 + low);
+            c = (char)byte;
             i += 2;
         }
         plain[used++] = c;

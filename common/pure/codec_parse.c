@@ -1,6 +1,7 @@
 /* Parses text into fields. Shared by parameters, property strings and configuration text. */
 #include <string.h>
 
+#include "pure/array.h"
 #include "pure/codec_fields.h"
 #include "pure/lines.h"
 
@@ -34,9 +35,8 @@ static bool is_given(const struct atl_codec_reader *reader, const ProtobufCMessa
 static void mark_given(struct atl_codec_reader *reader, const ProtobufCMessage *message,
                        const struct atl_field *field)
 {
-    reader->seen = atl_arena_grow(reader->arena, reader->seen, reader->seen_count, &reader->seen_capacity,
-                                  sizeof *reader->seen);
-    reader->seen[reader->seen_count++] = (struct atl_codec_seen){.message = message, .field = field};
+    ATL_APPEND(reader->arena, reader->seen, reader->seen_count, &reader->seen_capacity,
+               (struct atl_codec_seen){.message = message, .field = field});
 }
 
 static ProtobufCMessage *parse_property(struct atl_codec_reader *reader, const struct atl_field *field,

@@ -1,6 +1,7 @@
 /* Section files: `type: id`, then indented `key value` lines. */
 #include <string.h>
 
+#include "pure/array.h"
 #include "pure/codec_text.h"
 
 struct sections_reader {
@@ -22,9 +23,8 @@ static void preserve_line(struct sections_reader *file, const char *key, const c
         atl_codec_text_unknown(file->text, key, value);
         return;
     }
-    file->early = atl_arena_grow(file->text->arena, file->early, file->early_count, &file->early_capacity,
-                                 sizeof *file->early);
-    file->early[file->early_count++] = (struct atl_line){.key = key, .value = value};
+    ATL_APPEND(file->text->arena, file->early, file->early_count, &file->early_capacity,
+               (struct atl_line){.key = key, .value = value});
 }
 
 static bool is_setting(const struct sections_reader *file, const struct atl_field *field)

@@ -2,7 +2,9 @@
 #include <string.h>
 
 #include "atoll/cluster/v1/options.atl.h"
+#include "pure/array.h"
 #include "pure/codec_text.h"
+#include "pure/text.h"
 
 struct atl_codec_pair atl_codec_text_pair(struct atl_codec_text_reader *text, const char *line,
                                           const char *between)
@@ -19,7 +21,7 @@ struct atl_codec_pair atl_codec_text_pair(struct atl_codec_text_reader *text, co
         return pair;
     pair.field = target.field;
     const char *rest = pair.line + strlen(word);
-    if (between == NULL || strncmp(rest, between, strlen(between)) != 0)
+    if (between == NULL || !atl_text_begins(rest, between))
         return pair;
     rest += strlen(between);
     rest += strspn(rest, ATL_CODEC_BLANKS);
@@ -128,10 +130,8 @@ static void preserve_comment(struct atl_codec_text_reader *text, const struct at
         return;
     const char *setting = atl_message_text(text->table, section->message, pair->key, text->arena);
     atl_assert(setting != NULL);
-    section->commented = atl_arena_grow(text->arena, section->commented, section->commented_count,
-                                        &text->commented_capacity, sizeof *section->commented);
-    section->commented[section->commented_count++] =
-        (struct atl_line){.key = pair->key, .value = pair->value, .setting = setting};
+    ATL_APPEND(text->arena, section->commented, section->commented_count, &text->commented_capacity,
+               (struct atl_line){.key = pair->key, .value = pair->value, .setting = setting});
 }
 
 static bool has_comment_or_quote_char(const char *value)
@@ -175,7 +175,7 @@ void atl_codec_text_setting(struct atl_codec_text_reader *text, const struct atl
         fault = atl_codec_text_fault(text, pair->key, value);
     }
     if ((fault != NULL && strict) || !atl_codec_text_set_field(text, pair->key, value)) {
-        preserve_unused(text, pair, fault != NULL ? fault : "an earlier line sets this key");
+        preserve_unused(text, pair, fault ?: "an earlier line sets this key");
         return;
     }
     if (fault != NULL)

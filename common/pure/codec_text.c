@@ -3,6 +3,9 @@
 
 #include <string.h>
 
+#include "pure/array.h"
+#include "pure/text.h"
+
 enum atl_code atl_codec_text_begin(struct atl_codec_text_reader *text, const struct atl_message *table,
                                    const char *bytes, size_t length)
 {
@@ -22,7 +25,7 @@ static const char *setting_of(const struct atl_message *table, const struct atl_
                               const char *key, struct atl_arena *arena)
 {
     const char *value = atl_message_text(table, section->message, key, arena);
-    return value != NULL ? value : "";
+    return value ?: "";
 }
 
 /* Ties each unused line to the value that its setting ended up with. Each tie copies that value. */
@@ -43,10 +46,10 @@ void atl_codec_text_end(struct atl_codec_text_reader *text)
 
 void atl_codec_text_section(struct atl_codec_text_reader *text, const char *name)
 {
-    text->sections =
-        atl_arena_grow(text->arena, text->sections, text->count, &text->capacity, sizeof *text->sections);
-    text->sections[text->count++] = (struct atl_section){
-        .name = name, .message = atl_codec_new(text->table, text->arena), .line = text->lines.number};
+    ATL_APPEND(text->arena, text->sections, text->count, &text->capacity,
+               (struct atl_section){.name = name,
+                                    .message = atl_codec_new(text->table, text->arena),
+                                    .line = text->lines.number});
     text->reader =
         (struct atl_codec_reader){.arena = text->arena, .faults = {.errors = text->errors}, .lenient = true};
     text->commented_capacity = 0;
@@ -62,9 +65,8 @@ struct atl_section *atl_codec_text_last(struct atl_codec_text_reader *text)
 void atl_codec_text_unknown(struct atl_codec_text_reader *text, const char *key, const char *value)
 {
     struct atl_section *section = atl_codec_text_last(text);
-    section->unknown = atl_arena_grow(text->arena, section->unknown, section->unknown_count,
-                                      &text->unknown_capacity, sizeof *section->unknown);
-    section->unknown[section->unknown_count++] = (struct atl_line){.key = key, .value = value};
+    ATL_APPEND(text->arena, section->unknown, section->unknown_count, &text->unknown_capacity,
+               (struct atl_line){.key = key, .value = value});
 }
 
 bool atl_codec_text_set_field(struct atl_codec_text_reader *text, const char *key, const char *value)
@@ -143,7 +145,7 @@ static void add_explicit_separator(const struct atl_codec_text_writer *writer, s
 {
     struct atl_buf *out = writer->out;
     const char *value = out->data + from + atl_text_blanks(out->data + from);
-    if (writer->between[0] != ' ' || (*value != '=' && *value != ':') || strncmp(value, "::", 2) == 0)
+    if (writer->between[0] != ' ' || (*value != '=' && *value != ':') || atl_text_begins(value, "::"))
         return;
     atl_buf_char(out, ' ');
     memmove(out->data + from, out->data + from - 1, out->length - from);

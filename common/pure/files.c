@@ -119,7 +119,7 @@ static void check_raw_keys(const struct atl_section *section, struct atl_warning
 {
     for (size_t i = 0; i < section->unknown_count; i++) {
         const char *key = section->unknown[i].key;
-        if (strncmp(key, "lxc.", strlen("lxc.")) == 0 && !atl_lxc_key_is_allowed(key))
+        if (atl_text_begins(key, "lxc.") && !atl_lxc_key_is_allowed(key))
             atl_warnings_add(warnings, 0, key,
                              "this raw setting is not allowed, so the container does not start");
     }

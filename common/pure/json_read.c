@@ -62,7 +62,7 @@ double atl_json_real(json_object *object, const char *key)
     return isfinite(value) ? value : 0;
 }
 
-size_t atl_json_length(json_object *array)
+size_t atl_json_length(const json_object *array)
 {
     return json_object_is_type(array, json_type_array) ? json_object_array_length(array) : 0;
 }

@@ -22,7 +22,7 @@ char *atl_json_trimmed(json_object *object, const char *key, struct atl_arena *a
 int64_t atl_json_number(json_object *object, const char *key);
 double atl_json_real(json_object *object, const char *key);
 
-size_t atl_json_length(json_object *array);
+size_t atl_json_length(const json_object *array);
 /* These two return NULL after the last item. */
 json_object *atl_json_at(json_object *array, size_t index);
 json_object *atl_json_item(json_object *object, const char *key, size_t index);

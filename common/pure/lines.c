@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "pure/number.h"
+#include "pure/text.h"
 
 static bool is_ascii_blank(char c)
 {
@@ -116,7 +117,7 @@ char atl_text_pair(char *line, char **ret_key, char **ret_value)
     char *end = word_end(key, ":=");
     char *value = end + atl_text_blanks(end);
     char separator = *value == '\0' ? '\0' : ' ';
-    bool address = value > end && strncmp(value, "::", 2) == 0; /* `server ::1` */
+    bool address = value > end && atl_text_begins(value, "::"); /* `server ::1` */
     if (*value == '=' || (*value == ':' && !address))
         separator = *value++;
     *ret_value = atl_text_trim(value);

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "pure/text.h"
+
 /*
  * A name that ends in a dot is a prefix. The list omits keys that Atoll controls (rootfs, log, names, cgroup
  * folders).
@@ -52,7 +54,7 @@ static const char *const allowed[] = {
 
 bool atl_lxc_key_is_allowed(const char *key)
 {
-    if (strncmp(key, "lxc.cgroup.dir", 14) == 0 || strcmp(key, "lxc.cgroup.relative") == 0 ||
+    if (atl_text_begins(key, "lxc.cgroup.dir") || strcmp(key, "lxc.cgroup.relative") == 0 ||
         strcmp(key, "lxc.cgroup.use") == 0)
         return false;
     for (size_t i = 0; i < ATL_COUNT(allowed); i++) {

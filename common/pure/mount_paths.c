@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "pure/buf.h"
+#include "pure/text.h"
 
 #define FOLDERS      ".folders/"
 #define FOLDER_MARK  ".folder"
@@ -25,13 +26,7 @@ static const char *skip_node(const char *path)
 static const char *skip_guest_folder(const char *below_node)
 {
     const char *name = atl_text_after(below_node, "lxc/");
-    return name != NULL ? name : atl_text_after(below_node, "qemu-server/");
-}
-
-static const char *base_name(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    return slash != NULL ? slash + 1 : path;
+    return name ?: atl_text_after(below_node, "qemu-server/");
 }
 
 const char *atl_mount_path_guest_name(const char *path)
@@ -72,7 +67,7 @@ const char *atl_mount_path_to_stored(const char *path, struct atl_arena *arena)
 {
     path = escape_path(path, arena);
     const char *below = skip_node(path);
-    if (base_name(path)[0] == '\0')
+    if (atl_path_name(path)[0] == '\0')
         return atl_arena_format(arena, FOLDERS "%s" FOLDER_MARK, path);
     if (atl_text_after(below, "priv/") != NULL)
         return atl_arena_format(arena, NODE_SECRETS "%s", path + strlen("nodes/"));
@@ -85,7 +80,7 @@ const char *atl_mount_path_from_stored(const char *stored, struct atl_arena *are
 {
     const char *path = unescape_path(stored, arena);
     const char *rest = atl_text_after(path, FOLDERS);
-    if (rest != NULL && base_name(rest) != rest && strcmp(base_name(rest), FOLDER_MARK) == 0)
+    if (rest != NULL && atl_path_name(rest) != rest && strcmp(atl_path_name(rest), FOLDER_MARK) == 0)
         return atl_arena_strndup(arena, rest, strlen(rest) - strlen(FOLDER_MARK));
     rest = atl_text_after(path, ATL_MOUNT_STORED_LOCKS);
     if (rest != NULL)
@@ -106,14 +101,14 @@ static bool is_reserved(const char *path)
     for (size_t i = 0; i < ATL_COUNT(patterns); i++)
         if (fnmatch(patterns[i], path, FNM_PATHNAME | FNM_LEADING_DIR) == 0)
             return true;
-    return strcmp(base_name(path), FOLDER_MARK) == 0;
+    return strcmp(atl_path_name(path), FOLDER_MARK) == 0;
 }
 
 int atl_mount_path_check(const char *path)
 {
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
     const char *stored = atl_mount_path_to_stored(path, &arena);
-    if (strlen(stored) > STORED_PATH_MAX || strlen(base_name(stored)) > STORED_PART_MAX)
+    if (strlen(stored) > STORED_PATH_MAX || strlen(atl_path_name(stored)) > STORED_PART_MAX)
         return ENAMETOOLONG;
     for (const char *at = stored; *at != '\0'; at++)
         if (*at < ' ' || *at > '~')
@@ -131,5 +126,5 @@ static bool is_private(const char *path)
 bool atl_mount_path_is_secret(const char *path)
 {
     /* An editor's copy of a key, such as ".pve-ssl.key.swp", is as secret as the key. */
-    return is_private(path) || is_private(skip_node(path)) || strstr(base_name(path), ".key") != NULL;
+    return is_private(path) || is_private(skip_node(path)) || strstr(atl_path_name(path), ".key") != NULL;
 }

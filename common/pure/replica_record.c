@@ -6,6 +6,7 @@
 #include "atoll/replication/v1/replica.msg.h"
 #include "pure/calendar.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 #include "pure/volid.h"
 
 char *atl_replica_path(uint32_t vmid, struct atl_arena *arena)
@@ -118,8 +119,8 @@ const char *atl_replica_disk_list(const char *text, size_t size, uint32_t vmid, 
     ATL_BUF_AT_EXIT struct atl_buf list = {0};
     char *rest = atl_arena_strndup(arena, text, size);
     for (char *line; (line = strsep(&rest, "\n")) != NULL && line[0] != '[';) {
-        if (strncmp(line, "unused", strlen("unused")) == 0 ||
-            strncmp(line, "vmstate", strlen("vmstate")) == 0 || strstr(line, "replicate=0") != NULL)
+        if (atl_text_begins(line, "unused") || atl_text_begins(line, "vmstate") ||
+            strstr(line, "replicate=0") != NULL)
             continue;
         for (const char **volid = atl_replica_volumes_in(line, strlen(line), vmid, arena); *volid != NULL;
              volid++)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "pure/lines.h"
+#include "pure/text.h"
 
 char *atl_retired_path(uint32_t vmid, struct atl_arena *arena)
 {
@@ -13,7 +14,7 @@ char *atl_retired_path(uint32_t vmid, struct atl_arena *arena)
 
 uint32_t atl_retired_vmid(const char *path)
 {
-    if (strncmp(path, ATL_RETIRED_FOLDER, strlen(ATL_RETIRED_FOLDER)) != 0)
+    if (!atl_text_begins(path, ATL_RETIRED_FOLDER))
         return 0;
     const char *name = path + strlen(ATL_RETIRED_FOLDER);
     const size_t digits = strspn(name, "0123456789");

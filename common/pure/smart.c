@@ -6,6 +6,7 @@
 
 #include "pure/buf.h"
 #include "pure/json_read.h"
+#include "pure/text.h"
 
 enum { LIFE_WARNING = 10, HOT_CELSIUS = 70, ATTRIBUTES_MAX = 256 };
 
@@ -56,7 +57,7 @@ static const char *text_or(struct json_object *object, const char *key, const ch
                            struct atl_arena *arena)
 {
     const char *text = atl_json_trimmed(object, key, arena);
-    return text != NULL ? text : fallback;
+    return text ?: fallback;
 }
 
 static void read_attributes(Atoll__Disk__V1__Smart *smart, struct json_object *table, struct atl_arena *arena)
@@ -87,7 +88,7 @@ static char *read_text(struct json_object *root, struct atl_arena *arena)
     struct json_object *line = NULL;
     for (size_t i = 0; (line = atl_json_item(atl_json_get(root, "smartctl"), "output", i)) != NULL; i++) {
         const char *words = json_object_is_type(line, json_type_string) ? json_object_get_string(line) : "";
-        if (strncmp(words, "smartctl ", strlen("smartctl ")) != 0 && strstr(words, "Copyright") == NULL &&
+        if (!atl_text_begins(words, "smartctl ") && strstr(words, "Copyright") == NULL &&
             (words[0] != '\0' || text.length > 0))
             atl_buf_printf(&text, "%s\n", words);
     }

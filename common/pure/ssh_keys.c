@@ -5,6 +5,7 @@
 
 #include "pure/buf.h"
 #include "pure/number.h"
+#include "pure/url.h"
 
 static bool is_key_type(const char *word)
 {
@@ -71,9 +72,9 @@ enum atl_code atl_ssh_keys_check(const char *name, const char *value, bool url_e
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     struct atl_warnings warnings = {.arena = &arena};
     for (const char *at = value; at != NULL && *at != '\0';) {
-        bool escape = url_encoded && at[0] == '%' && atl_hex_value(at[1]) >= 0 && atl_hex_value(at[2]) >= 0;
-        atl_buf_char(&text, (char)(escape ? atl_hex_value(at[1]) * 16 + atl_hex_value(at[2]) : *at));
-        at += escape ? 3 : 1;
+        const int byte = url_encoded ? atl_url_read_escape(at, 3) : -1;
+        atl_buf_char(&text, byte >= 0 ? (char)byte : *at);
+        at += byte >= 0 ? 3 : 1;
     }
     if (atl_ssh_keys_read(text.data, text.length, &warnings) == NULL)
         return atl_fail(err, ATL_E_INVALID, name, "%s", warnings.items[0].text);

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "pure/array.h"
+
 static const char separators[] = ",; ";
 
 /* One entry of a map. */
@@ -30,7 +32,7 @@ static bool has_source(const struct word *word, const char *text)
 const char *atl_storage_map(const char *map, const char *storage, struct atl_arena *arena)
 {
     const char *common = storage;
-    const char *cursor = map != NULL ? map : "";
+    const char *cursor = map ?: "";
     struct word word;
     while (next_word(&cursor, &word)) {
         bool single = word.source == word.length;
@@ -44,7 +46,7 @@ const char *atl_storage_map(const char *map, const char *storage, struct atl_are
 
 void atl_storage_map_check(const char *map, const char *field, struct atl_errors *errors)
 {
-    const char *cursor = map != NULL ? map : "";
+    const char *cursor = map ?: "";
     struct word word;
     unsigned int singles = 0;
     while (next_word(&cursor, &word)) {
@@ -62,7 +64,7 @@ void atl_storage_map_check(const char *map, const char *field, struct atl_errors
 
 const char **atl_storage_map_targets(const char *map, struct atl_arena *arena)
 {
-    const char *cursor = map != NULL ? map : "";
+    const char *cursor = map ?: "";
     const char **targets = NULL;
     size_t count = 0;
     size_t capacity = 0;
@@ -71,8 +73,8 @@ const char **atl_storage_map_targets(const char *map, struct atl_arena *arena)
         size_t skip = word.source < word.length ? word.source + 1 : 0;
         if (skip == 0 && has_source(&word, "1"))
             continue;
-        targets = atl_arena_grow(arena, targets, count, &capacity, sizeof *targets);
-        targets[count++] = atl_arena_strndup(arena, word.at + skip, word.length - skip);
+        ATL_APPEND(arena, targets, count, &capacity,
+                   atl_arena_strndup(arena, word.at + skip, word.length - skip));
     }
     targets = atl_arena_grow(arena, targets, count, &capacity, sizeof *targets);
     targets[count] = NULL;

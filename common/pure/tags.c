@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "atoll/cluster/v1/options.atl.h"
+#include "pure/array.h"
 #include "pure/codec.h"
 #include "pure/lines.h"
 
@@ -13,7 +14,7 @@ static int by_position(const void *a, const void *b)
 {
     const char *left = *(char *const *)a;
     const char *right = *(char *const *)b;
-    return (left > right) - (left < right);
+    return ATL_COMPARE(left, right);
 }
 
 static int by_name(const void *a, const void *b)
@@ -69,7 +70,7 @@ bool atl_tags_have(const char *tags, const char *tag)
 
 static void add_missing(const char *tags, const char *others, struct atl_arena *arena, struct atl_buf *out)
 {
-    char *rest = atl_arena_strdup(arena, tags != NULL ? tags : "");
+    char *rest = atl_arena_strdup(arena, tags ?: "");
     for (const char *tag; (tag = atl_text_item(&rest, ",;")) != NULL;)
         if (!atl_tags_have(others, tag))
             atl_buf_printf(out, "%s%s", out->length > 0 ? ";" : "", tag);

@@ -11,6 +11,7 @@
 
 #include "pure/acl.h"
 #include "pure/number.h"
+#include "pure/text.h"
 
 enum { HASH_SIZE = 32, SIGNATURE_MAX = 1024 };
 
@@ -187,7 +188,7 @@ uint64_t atl_ticket_logout_id(const char *ticket)
 
 bool atl_ticket_shaped(const char *text)
 {
-    return strncmp(text, "PVE:", 4) == 0 && strstr(text, "::") != NULL && strpbrk(text, " \t\r\n") == NULL;
+    return atl_text_begins(text, "PVE:") && strstr(text, "::") != NULL && strpbrk(text, " \t\r\n") == NULL;
 }
 
 /* --- CSRF tokens

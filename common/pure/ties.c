@@ -10,6 +10,7 @@
 #include "atoll/sdn/v1/config.pb-c.h"
 #include "pure/codec.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 /* --- the files of the cluster --- */
 
@@ -172,7 +173,7 @@ static const char *bridge_of(const char *value, struct atl_arena *arena)
 {
     char *rest = atl_arena_strndup(arena, value, strcspn(value, "\n"));
     for (char *part; (part = atl_text_item(&rest, ",")) != NULL;)
-        if (strncmp(part, "bridge=", strlen("bridge=")) == 0)
+        if (atl_text_begins(part, "bridge="))
             return part + strlen("bridge=");
     return NULL;
 }
@@ -207,7 +208,7 @@ static const char *find_host_device(const char *config)
     static const char *const names[] = {"hostpci", "usb", "dev", NULL};
     for (const char *line = config; (line = find_line(line, names)) != NULL; line += strcspn(line, "\n")) {
         const char *value = strchr(line, ':') + 1;
-        if (strncmp(value + strspn(value, " "), "spice", strlen("spice")) != 0)
+        if (!atl_text_begins(value + strspn(value, " "), "spice"))
             return line;
     }
     return NULL;

@@ -76,7 +76,7 @@ enum atl_code atl_upid_from_text(const char *text, struct atl_upid *ret_upid, st
     uint64_t pid = 0;
     uint64_t start = 0;
     const char *at = text;
-    bool good = strnlen(text, ATL_UPID_MAX) < ATL_UPID_MAX && strncmp(at, "UPID:", 5) == 0;
+    bool good = strnlen(text, ATL_UPID_MAX) < ATL_UPID_MAX && atl_text_begins(at, "UPID:");
     at += good ? 5 : 0;
     good = good && read_text(&at, upid.node, sizeof upid.node) && read_hex(&at, 8, 8, &pid) &&
            read_hex(&at, 8, 9, &upid.pstart) && read_hex(&at, 8, 8, &start) &&
@@ -127,7 +127,7 @@ enum atl_log_line atl_log_line_read(const char *line, const char **ret_text)
 {
     const char *warning = atl_text_after(line, "WARN: ");
     if (ret_text != NULL)
-        *ret_text = warning != NULL ? warning : line;
+        *ret_text = warning ?: line;
     if (warning != NULL)
         return ATL_LINE_WARNING;
     return atl_text_after(line, "TASK ") != NULL ? ATL_LINE_RESULT : ATL_LINE_PLAIN;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "pure/lines.h"
+#include "pure/text.h"
 
 enum { VOLID_MAX = 640 };
 
@@ -27,7 +28,7 @@ static const char *own_name(const char *volid)
         return NULL;
     const char *first = strchr(colon, '/');
     const char *second = first != NULL ? strchr(first + 1, '/') : NULL;
-    if (first != NULL && second == NULL && strncmp(colon, ":base", 5) == 0)
+    if (first != NULL && second == NULL && atl_text_begins(colon, ":base"))
         return first + 1;
     return second != NULL && guest_id(colon + 1, '/') != 0 ? second + 1 : colon + 1;
 }
@@ -50,7 +51,7 @@ bool atl_volid_is_folder(const char *volid)
 {
     const char *name = own_name(volid);
     const char *dot = name != NULL ? strrchr(name, '.') : NULL;
-    if (name != NULL && (strncmp(name, "subvol-", 7) == 0 || strncmp(name, "basevol-", 8) == 0))
+    if (name != NULL && (atl_text_begins(name, "subvol-") || atl_text_begins(name, "basevol-")))
         return true;
     return dot != NULL && strcmp(dot, ".subvol") == 0;
 }
@@ -64,7 +65,7 @@ bool atl_volid_is_lun(const char *volid)
 bool atl_volid_is_lun_name(const char *name)
 {
     static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.+-";
-    if (strncmp(name, "lun", 3) == 0)
+    if (atl_text_begins(name, "lun"))
         return strcmp(name, "lun0") == 0 || guest_id(name + 3, '\0') != 0;
     for (int i = 0; i < 3; i++) {
         const size_t digits = strspn(name, "0123456789");
@@ -72,7 +73,7 @@ bool atl_volid_is_lun_name(const char *name)
             return false;
         name += digits + 1;
     }
-    return strncmp(name, "scsi-", 5) == 0 && name[5] != '\0' && name[strspn(name, allowed)] == '\0';
+    return atl_text_begins(name, "scsi-") && name[5] != '\0' && name[strspn(name, allowed)] == '\0';
 }
 
 bool atl_volid_same(const char *left, const char *right)
@@ -90,7 +91,7 @@ static bool value_names(const char *text, size_t size, const char *volid)
     const char *ends = strchr(volid, ' ') != NULL ? ",\r\t\"" : ",\r\t\" ";
     memcpy(value, text, size < sizeof value ? size : sizeof value - 1);
     value[strcspn(value, ends)] = '\0';
-    bool is_base = strncmp(value, volid, strlen(volid)) == 0 && value[strlen(volid)] == '/';
+    bool is_base = atl_text_begins(value, volid) && value[strlen(volid)] == '/';
     return is_base || atl_volid_same(value, volid);
 }
 
@@ -127,13 +128,13 @@ bool atl_volid_named(const char *text, size_t size, const char *volid)
 /* "nodes/NODE/lxc/100.conf" -> 100. 0: another file, or a file of another node than the given one. */
 static uint32_t guest_of_path(const char *path, const char *node)
 {
-    if (strncmp(path, "nodes/", 6) != 0)
+    if (!atl_text_begins(path, "nodes/"))
         return 0;
     size_t length = strcspn(path + 6, "/");
     const char *kind = path + 6 + length;
     if (node != NULL && (strlen(node) != length || strncmp(path + 6, node, length) != 0))
         return 0;
-    if (strncmp(kind, "/lxc/", 5) != 0 && strncmp(kind, "/qemu-server/", 13) != 0)
+    if (!atl_text_begins(kind, "/lxc/") && !atl_text_begins(kind, "/qemu-server/"))
         return 0;
     const char *file = strchr(kind + 1, '/') + 1;
     return strcmp(file + strcspn(file, "."), ".conf") == 0 ? guest_id(file, '.') : 0;

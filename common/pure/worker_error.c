@@ -9,7 +9,7 @@ static const char *const words[ATL_CODES] = {
 
 const char *atl_worker_error_to_text(enum atl_code code)
 {
-    return words[code] != NULL ? words[code] : "failed";
+    return words[code] ?: "failed";
 }
 
 enum atl_code atl_worker_error_from_text(const char *text)

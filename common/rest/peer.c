@@ -9,6 +9,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "pure/text.h"
+
 enum { ANSWER_MAX = 1 << 20, CONNECT_SECONDS = 5, ANSWER_SECONDS = 40, HTTP_OK = 200 };
 enum { FINGERPRINT_SIZE = 96 }; /* 32 bytes as AA:BB:..., and the NUL */
 
@@ -65,7 +67,7 @@ static size_t on_header(char *bytes, size_t size, size_t count, void *user)
 {
     struct atl_peer *peer = user;
     const size_t start = strlen("HTTP/1.1 500 ");
-    if (size * count > start && strncmp(bytes, "HTTP/1.", strlen("HTTP/1.")) == 0)
+    if (size * count > start && atl_text_begins(bytes, "HTTP/1."))
         (void)snprintf(peer->reason, sizeof peer->reason, "%.*s", (int)(size * count - start), bytes + start);
     peer->reason[strcspn(peer->reason, "\r\n")] = '\0';
     return size * count;
@@ -167,7 +169,7 @@ static const char *get_error_text(const struct atl_peer *peer, struct json_objec
 static enum atl_code parse_answer(struct atl_peer *peer, long status, struct json_object **ret_data,
                                   struct atl_error *err)
 {
-    struct json_object *answer = json_tokener_parse(peer->answer.data != NULL ? peer->answer.data : "");
+    struct json_object *answer = json_tokener_parse(peer->answer.data ?: "");
     struct json_object *data = NULL;
     enum atl_code code = ATL_OK;
     if (answer == NULL || !json_object_is_type(answer, json_type_object))
@@ -252,14 +254,14 @@ const char *atl_peer_own_address(const struct atl_peer *peer)
 {
     char *address = NULL;
     (void)curl_easy_getinfo(peer->curl, CURLINFO_LOCAL_IP, &address);
-    return address != NULL ? address : "";
+    return address ?: "";
 }
 
 const char *atl_peer_address(const struct atl_peer *peer)
 {
     char *address = NULL;
     (void)curl_easy_getinfo(peer->curl, CURLINFO_PRIMARY_IP, &address);
-    return address != NULL ? address : "";
+    return address ?: "";
 }
 
 static void add_header(struct atl_peer *peer, const char *name, const char *value)

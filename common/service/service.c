@@ -66,7 +66,7 @@ static void print_help(const struct atl_program_spec *spec)
         const struct atl_program_option *option = &spec->options[i];
         char left[64];
         (void)snprintf(left, sizeof left, "--%s%s%s", option->name, option->value != NULL ? " " : "",
-                       option->value != NULL ? option->value : "");
+                       option->value ?: "");
         (void)printf("  %-26s %s\n", left, option->help);
     }
     (void)printf("  %-26s %s\n", "--help", "show this help");

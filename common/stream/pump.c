@@ -226,7 +226,7 @@ enum atl_code atl_stream_pump(struct atl_stream *stream, int fd, struct atl_stre
         return fail_socket(err);
     ATL_FREE_AT_EXIT struct pump *pump = atl_new0(struct pump);
     struct atl_stream_count own = {0};
-    pump->count = count != NULL ? count : &own;
+    pump->count = count ?: &own;
     pump->stream = stream;
     pump->fd = fd;
     buffer_records(stream);

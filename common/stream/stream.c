@@ -149,7 +149,7 @@ enum atl_code atl_stream_broke(struct atl_stream *stream, struct atl_error *err)
     if (atomic_load(&stream->aborted))
         return atl_fail(err, ATL_E_CANCELLED, NULL, "the stream was cancelled");
     return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the stream to the other node broke: %s",
-                    reason != NULL ? reason : "the connection ended");
+                    reason ?: "the connection ended");
 }
 
 enum atl_code atl_stream_read(struct atl_stream *stream, void *bytes, size_t size, atl_ns deadline,

@@ -12,7 +12,9 @@
 
 #include "io/log.h"
 #include "io/process.h"
+#include "pure/array.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 #include "task/history.h"
 #include "task/spare.h"
 #include "task/spool.h"
@@ -290,7 +292,7 @@ static const char *program_of(const struct task *task)
     struct atl_upid parts;
     if (tasks->program != NULL && atl_upid_from_text(task->upid, &parts, NULL) == ATL_OK)
         program = tasks->program(parts.type, tasks->user);
-    return program != NULL ? program : own_program;
+    return program ?: own_program;
 }
 
 static enum atl_code start_process(struct task *task, const char *dir, int lock, struct atl_error *err)
@@ -654,11 +656,9 @@ static bool read_names(const char *dir, struct names *names)
     if (folder == NULL)
         return false;
     for (const struct dirent *entry = readdir(folder); entry != NULL; entry = readdir(folder)) {
-        if (strncmp(entry->d_name, "UPID:", 5) != 0 || strlen(entry->d_name) >= ATL_UPID_MAX)
+        if (!atl_text_begins(entry->d_name, "UPID:") || strlen(entry->d_name) >= ATL_UPID_MAX)
             continue;
-        names->items =
-            atl_arena_grow(names->arena, names->items, names->count, &names->capacity, sizeof *names->items);
-        names->items[names->count++] = atl_arena_strdup(names->arena, entry->d_name);
+        ATL_PUSH(names->arena, names, atl_arena_strdup(names->arena, entry->d_name));
     }
     (void)closedir(folder);
     return true;

@@ -10,7 +10,9 @@
 #include <unistd.h>
 
 #include "io/process.h"
+#include "pure/array.h"
 #include "pure/fnv.h"
+#include "pure/text.h"
 #include "task/history.h"
 #include "task/spare.h"
 #include "task/spool.h"
@@ -269,9 +271,7 @@ static void add_row(struct list_op *list_op, struct row row)
     list_op->total++;
     if (row.start < list_op->floor)
         return;
-    list_op->rows = atl_arena_grow(list_op->arena, list_op->rows, list_op->count, &list_op->capacity,
-                                   sizeof *list_op->rows);
-    list_op->rows[list_op->count++] = row;
+    ATL_APPEND(list_op->arena, list_op->rows, list_op->count, &list_op->capacity, row);
     if (list_op->count / 2 > list_op->page_end)
         trim_rows(list_op);
 }
@@ -299,7 +299,7 @@ static bool list_service(const char *dir, void *user)
         return false;
     const char *kept = atl_arena_strdup(list_op->arena, dir);
     for (const struct dirent *entry = readdir(folder); entry != NULL; entry = readdir(folder))
-        if (strncmp(entry->d_name, "UPID:", 5) == 0)
+        if (atl_text_begins(entry->d_name, "UPID:"))
             list_task(list_op, kept, entry->d_name);
     (void)closedir(folder);
     return false;
@@ -380,10 +380,9 @@ enum atl_code atl_task_read_log(struct atl_task_reader *reader, const char *upid
     const char *end = text.data + text.length;
     for (const char *at = text.data; at < end; total++) {
         const char *stop = memchr(at, '\n', (size_t)(end - at));
-        size_t length = (size_t)((stop != NULL ? stop : end) - at);
+        size_t length = (size_t)((stop ?: end) - at);
         if (total >= part->start && (part->limit == 0 || count < part->limit)) {
-            lines = atl_arena_grow(arena, lines, count, &capacity, sizeof *lines);
-            lines[count++] = atl_arena_strndup(arena, at, length);
+            ATL_APPEND(arena, lines, count, &capacity, atl_arena_strndup(arena, at, length));
         }
         at += length + 1;
     }

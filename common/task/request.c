@@ -11,7 +11,7 @@ const char *atl_task_owner(struct atl_request *request)
     if (principal->user == NULL)
         return "root@pam";
     if (principal->token == NULL || strchr(principal->token, '!') != NULL)
-        return principal->token != NULL ? principal->token : principal->user;
+        return principal->token ?: principal->user;
     return atl_arena_format(atl_request_arena(request), "%s!%s", principal->user, principal->token);
 }
 

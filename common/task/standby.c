@@ -10,6 +10,7 @@
 #include "io/descriptors.h"
 #include "io/fs.h"
 #include "pure/arena.h"
+#include "pure/text.h"
 
 enum { CONTROL_FD = 3, FOLDER_ARGUMENT = 2, ARGUMENTS_MAX = 16 }; /* the task's lock replaces CONTROL_FD */
 #define START_DELAY (100 * ATL_MS) /* leaves the processors to the first steps of a task */
@@ -133,7 +134,7 @@ bool atl_standby_wait(char **argv, atl_standby_step_fn *const *steps)
     char *folder = argv[FOLDER_ARGUMENT];
     const size_t room = strlen(folder);
     struct atl_descriptors passed;
-    if (strncmp(folder, NO_FOLDER, strlen(NO_FOLDER)) != 0)
+    if (!atl_text_begins(folder, NO_FOLDER))
         return true;
     for (; steps != NULL && *steps != NULL && !has_message(); steps++)
         (*steps)();

@@ -12,6 +12,7 @@
 #include "bus/directory.h"
 #include "io/log.h"
 #include "io/process.h"
+#include "pure/array.h"
 #include "task/spool.h"
 #include "task/wait.h"
 
@@ -341,10 +342,7 @@ static bool parse_arguments(struct atl_task *task, int argc, char **argv)
 static const struct atl_task_type *find_type(const struct atl_task_type *types, size_t count,
                                              const char *name)
 {
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(types[i].type, name) == 0)
-            return &types[i];
-    return NULL;
+    return ATL_FIND(types, count, type, name);
 }
 
 static enum atl_code run_task(struct atl_task *task, const struct atl_task_type *types, size_t count,

@@ -7,7 +7,7 @@
 #include "pure/files.h"
 #include "pure/ssh_keys.h"
 #include "pure/tags.h"
-#include "pure/url_password.h"
+#include "pure/url.h"
 
 #define VM "nodes/a/qemu-server/100.conf"
 #define CT "nodes/a/lxc/100.conf"

@@ -9,6 +9,7 @@
 #include "io/loop.h"
 #include "pure/assertion.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 
 enum { NODES_MAX = 64, KEYS_PER_NODE = 4, VERIFIED_SLOTS = 4096, SUBJECT_SLOTS = 1024, HASH_SIZE = 32 };
 
@@ -112,8 +113,8 @@ void atl_authorizer_update(struct atl_authorizer *authorizer, const char *path, 
                            size_t size)
 {
     if (strcmp(path, "user.cfg") == 0)
-        load_users(authorizer, bytes != NULL ? bytes : "", bytes != NULL ? size : 0);
-    else if (strncmp(path, KEY_FOLDER, strlen(KEY_FOLDER)) == 0)
+        load_users(authorizer, bytes ?: "", bytes != NULL ? size : 0);
+    else if (atl_text_begins(path, KEY_FOLDER))
         load_node_keys(authorizer, path + strlen(KEY_FOLDER), bytes, size);
     else if (strcmp(path, ATL_LOGOUTS_FILE) == 0)
         load_logouts(authorizer, bytes, size);
@@ -260,7 +261,7 @@ static enum atl_code identify_user(struct atl_authorizer *authorizer, const uint
                                  .session = claims.session};
         memcpy(fresh.hash, hash, sizeof hash);
         if (!atl_copy(fresh.user, sizeof fresh.user, claims.user) ||
-            !atl_copy(fresh.token, sizeof fresh.token, claims.token != NULL ? claims.token : ""))
+            !atl_copy(fresh.token, sizeof fresh.token, claims.token ?: ""))
             return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL,
                             "the user's assertion holds a name that is too long");
         *slot = fresh;
@@ -280,7 +281,7 @@ static struct cached_subject *subject_slot(const struct atl_authorizer *authoriz
     for (const char *c = user; *c != '\0'; c++)
         hash = hash * 33 + (unsigned char)*c;
     hash = hash * 33 + '!';
-    for (const char *c = token != NULL ? token : ""; *c != '\0'; c++)
+    for (const char *c = token ?: ""; *c != '\0'; c++)
         hash = hash * 33 + (unsigned char)*c;
     return &authorizer->subject_cache[hash % SUBJECT_SLOTS];
 }
@@ -309,7 +310,7 @@ static enum atl_code find_subject(struct atl_authorizer *authorizer, const char 
     if (authorizer->arena.used_bytes - authorizer->acl_bytes > ARENA_BYTES_MAX) {
         struct atl_buf text ATL_BUF_AT_EXIT = {0};
         atl_acl_write(authorizer->acl, &text);
-        load_users(authorizer, text.data != NULL ? text.data : "", text.length);
+        load_users(authorizer, text.data ?: "", text.length);
     }
     struct atl_subject fresh;
     struct atl_arena scratch ATL_ARENA_AT_EXIT = {0};

@@ -9,6 +9,7 @@
 
 #include "atoll/store/v1/store.msg.h"
 #include "io/loop.h"
+#include "pure/array.h"
 #include "pure/files.h"
 #include "tree/cache_text.h"
 
@@ -71,16 +72,7 @@ static void watch_more(struct atl_tree_cache *tree_cache);
 
 static size_t find_index(const struct atl_tree_cache *tree_cache, const char *path)
 {
-    size_t low = 0;
-    size_t high = tree_cache->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (strcmp(tree_cache->entries[middle]->file.path, path) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return ATL_SEEK(at, tree_cache->count, strcmp(tree_cache->entries[at]->file.path, path) < 0);
 }
 
 static struct entry *find_entry(const struct atl_tree_cache *tree_cache, const char *path)

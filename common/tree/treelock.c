@@ -8,6 +8,7 @@
 #include "atoll/store/v1/store.msg.h"
 #include "io/loop.h"
 #include "io/random.h"
+#include "pure/text.h"
 #include "tree/cache.h"
 #include "tree/txn.h"
 
@@ -37,7 +38,7 @@ static void init_lock(struct atl_treelock *lock, const char *name, const char *o
 
 static void fail_timeout(const struct atl_treelock *lock, struct atl_error *err)
 {
-    if (strncmp(lock->name, "guest-", 6) == 0)
+    if (atl_text_begins(lock->name, "guest-"))
         (void)atl_fail(err, ATL_E_CONFLICT, NULL,
                        "can't lock file '/var/lock/qemu-server/lock-%s.conf' - got timeout", lock->name + 6);
     else

@@ -74,7 +74,7 @@ static void record(const struct gateway_call *call, int status, const char *path
         .rpc = call->match.rpc,
         .input = gateway_is_login(call) ? NULL : call->input,
         .action = atl_arena_format(&arena, "%s %s", call->request->head.method, path),
-        .user = call->user != NULL ? call->user : "-",
+        .user = call->user ?: "-",
         .address = call->request->peer,
         .result = is_stranger ? "refused" : result_of(call, status)};
     const struct atl_call_options options = {.deadline = RECORD_DEADLINE, .node = ATL_ANY_NODE};
@@ -92,7 +92,7 @@ void gateway_audit(const struct gateway_call *call, int status, const char *reas
     char code[16];
     (void)snprintf(code, sizeof code, "%d", status);
     const struct atl_log_field fields[] = {
-        {"ATOLL_USER", sanitize_text(call->user != NULL ? call->user : "-", user, sizeof user)},
+        {"ATOLL_USER", sanitize_text(call->user ?: "-", user, sizeof user)},
         {"ATOLL_PEER", call->request->peer},
         {"ATOLL_STATUS", code},
     };

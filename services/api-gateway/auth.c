@@ -6,6 +6,7 @@
 
 #include "atoll/store/v1/identity.msg.h"
 #include "gateway.h"
+#include "pure/text.h"
 
 enum { RENEW_BEFORE = 20 }; /* renew an assertion this many seconds before it expires */
 
@@ -56,7 +57,7 @@ static void cache_session(struct gateway_call *call, const Atoll__Store__V1__Aut
         (void)atl_copy(session->user + length, sizeof session->user - length, reply->token);
     }
     if (needs_csrf(call))
-        hash_secret("c", call->credential.csrf != NULL ? call->credential.csrf : "", session->csrf);
+        hash_secret("c", call->credential.csrf ?: "", session->csrf);
     use_session(call, session);
 }
 
@@ -102,7 +103,7 @@ void gateway_propagate_revision(const struct gateway_call *call, const struct at
     const char *path = call->match.rpc->path;
     if (call->verb == ATL_GET || gateway_is_login(call))
         return;
-    if (strncmp(path, "/access/", strlen("/access/")) == 0 || strncmp(path, "/pools", strlen("/pools")) == 0)
+    if (atl_text_begins(path, "/access/") || atl_text_begins(path, "/pools"))
         gateway_sessions_advance_all(call->gateway->sessions, reply->revision);
 }
 
@@ -111,7 +112,7 @@ static void admit_world(struct gateway_call *call)
 {
     const char *name = gateway_params_find(&call->params, "username");
     const char *realm = gateway_params_find(&call->params, "realm");
-    call->user = name != NULL ? name : "-";
+    call->user = name ?: "-";
     if (name != NULL && realm != NULL && strchr(name, '@') == NULL)
         call->user = atl_arena_format(&call->request->arena, "%s@%s", name, realm);
     call->then(call);
@@ -155,7 +156,7 @@ void gateway_authenticate(struct gateway_call *call, void (*then)(struct gateway
     bool valid = session != NULL && session->expires > atl_clock_wall_seconds() + RENEW_BEFORE;
     if (valid && needs_csrf(call)) {
         uint8_t csrf[GATEWAY_DIGEST_SIZE];
-        hash_secret("c", call->credential.csrf != NULL ? call->credential.csrf : "", csrf);
+        hash_secret("c", call->credential.csrf ?: "", csrf);
         valid = atl_equal_secret(csrf, session->csrf, sizeof csrf);
     }
     if (!valid) {

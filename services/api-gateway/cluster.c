@@ -6,6 +6,7 @@
 
 #include "atoll/store/v1/directory.msg.h"
 #include "io/log.h"
+#include "pure/array.h"
 
 #define POLL_INTERVAL       ATL_SECOND
 #define STANDALONE_INTERVAL (5 * ATL_SECOND)
@@ -44,10 +45,7 @@ static void join_cluster(struct gateway_cluster *cluster)
 
 static bool is_named(const Atoll__Store__V1__LookReply *reply, const char *node)
 {
-    for (size_t i = 0; i < reply->n_record; i++)
-        if (strcmp(reply->record[i]->node, node) == 0)
-            return true;
-    return false;
+    return ATL_FIND_POINTER(reply->record, reply->n_record, node, node) != NULL;
 }
 
 static void update_directory(struct gateway_cluster *cluster, const Atoll__Store__V1__LookReply *reply)

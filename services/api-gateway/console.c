@@ -150,7 +150,7 @@ static void on_ping(void *user)
 static const char *header_of(const struct gateway_call *call, const char *name)
 {
     const char *value = gateway_head_find(&call->request->head, name);
-    return value != NULL ? value : "";
+    return value ?: "";
 }
 
 static void accept_client(struct gateway_call *call, struct atl_console session)
@@ -203,7 +203,7 @@ bool gateway_console_upgrade(struct gateway_call *call)
         return true;
     }
     Atoll__Console__V1__AttachRequest input = pb_console_attach_request();
-    pb_console_attach_request_set_node(&input, call->node != NULL ? call->node : call->gateway->options.node);
+    pb_console_attach_request_set_node(&input, call->node ?: call->gateway->options.node);
     pb_console_attach_request_set_vncticket(&input, gateway_params_find(&call->params, "vncticket"));
     gateway_call(call, &atl_rpc_console_v1_Consoles_Attach, &input.base, on_offer);
     return true;
@@ -218,7 +218,7 @@ const ProtobufCMessage *gateway_console_name_proxy(struct gateway_call *call, co
     if (call->match.rpc->output != &atl_msg_console_v1_SpiceReply ||
         gateway_params_find(&call->params, "proxy") != NULL)
         return output;
-    const char *host = head->authority != NULL ? head->authority : header_of(call, "host");
+    const char *host = head->authority ?: header_of(call, "host");
     size_t length = host[0] == '[' ? 2 + strspn(host + 1, "0123456789abcdefABCDEF:.") : strspn(host, plain);
     if (length == 0 || (host[0] == '[' && host[length - 1] != ']') || call->gateway->spice_port == 0)
         return output;

@@ -10,6 +10,7 @@
 
 #include "atoll/backup/v1/file_restore.msg.h"
 #include "gateway.h"
+#include "pure/url.h"
 #include "stream/console.h"
 
 enum { PIECE = 28 << 10 };
@@ -65,12 +66,7 @@ static const char *make_disposition(const char *name, struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     atl_buf_text(&text, "attachment; filename*=UTF-8''");
-    for (size_t i = 0; i < 300 && name[i] != '\0'; i++) {
-        if (strchr("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-_", name[i]) != NULL)
-            atl_buf_char(&text, name[i]);
-        else
-            atl_buf_printf(&text, "%%%02X", (unsigned char)name[i]);
-    }
+    atl_url_add_escaped(&text, atl_arena_strndup(arena, name, strnlen(name, 300)), ".-_");
     return atl_arena_strdup(arena, text.data);
 }
 

@@ -9,6 +9,7 @@
 #include "atoll/access/v1/access.pb-c.h"
 #include "atoll/console/v1/console.atl.h"
 #include "bus/packed.h"
+#include "pure/text.h"
 
 static const char json_type[] = "application/json;charset=UTF-8";
 static const char text_type[] = "text/plain; version=0.0.4; charset=utf-8"; /* as Prometheus expects it */
@@ -229,7 +230,7 @@ static void fail_params(struct gateway_call *call, int status, const struct atl_
 /* Only the answer of an OpenID login tells the audit log who has logged in. */
 static void note_login(struct gateway_call *call, const Atoll__Access__V1__LoginReply *reply)
 {
-    call->user = atl_arena_strdup(&call->request->arena, reply->username != NULL ? reply->username : "-");
+    call->user = atl_arena_strdup(&call->request->arena, reply->username ?: "-");
     call->is_challenged = reply->need_tfa;
     if (!reply->need_tfa)
         atl_throttle_succeeded(&call->gateway->throttle, call->request->client, call->user);
@@ -324,7 +325,7 @@ bool gateway_resolve_node(struct gateway_call *call)
          * Only /nodes/{node} selects the node that answers. In other paths, and for config-store, which gives
          * the same answer everywhere, the node is just the subject and may be offline.
          */
-        bool about = strncmp(call->match.rpc->path, "/nodes/", 7) != 0 ||
+        bool about = !atl_text_begins(call->match.rpc->path, "/nodes/") ||
                      strcmp(call->match.rpc->service->server, "config-store") == 0;
         if (about ||
             (strcmp(param->value, call->gateway->options.node) == 0 && !call->gateway->options.associate))
@@ -413,8 +414,7 @@ bool gateway_collect_params(struct gateway_call *call, const struct gateway_para
         gateway_fail_text(call, 400, "%s", err.text);
         return false;
     }
-    code = gateway_params_merge(&call->match, &query, body != NULL ? body : &own, &request->arena,
-                                &call->params, &errors);
+    code = gateway_params_merge(&call->match, &query, body ?: &own, &request->arena, &call->params, &errors);
     if (code != ATL_OK) {
         fail_params(call, 400, &errors);
         return false;

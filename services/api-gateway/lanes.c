@@ -42,7 +42,7 @@ static struct gateway_lane *lane_of(const struct gateway_call *call)
 {
     struct gateway *gateway = call->gateway;
     const struct atl_rpc *rpc = call->match.rpc;
-    const char *node = call->node != NULL ? call->node : "";
+    const char *node = call->node ?: "";
     uint64_t realm = realm_of(call);
     struct gateway_lane **bucket =
         &gateway->lanes[atl_fnv64((uintptr_t)rpc / sizeof *rpc, node, strlen(node)) % GATEWAY_LANE_BUCKETS];

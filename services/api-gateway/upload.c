@@ -13,6 +13,7 @@
 #include "atoll/storage/v1/upload.msg.h"
 #include "core/multipart.h"
 #include "gateway.h"
+#include "pure/text.h"
 #include "stream/stream.h"
 
 enum { LINE_MAX_BYTES = 600, FIELDS_MAX = GATEWAY_PARTS_MAX + 2, RELAYS_MAX = 64 };
@@ -182,12 +183,12 @@ static void handle_agent_line(struct gateway_upload *upload)
         return;
     }
     *end = '\0';
-    if (strncmp(upload->line, "ERROR ", 6) == 0) {
+    if (atl_text_begins(upload->line, "ERROR ")) {
         gateway_fail_text(call, 500, "%s", upload->line + 6);
         return;
     }
     char *rest = NULL;
-    bool ok = strncmp(upload->line, "OK ", 3) == 0 && upload->file_ended;
+    bool ok = atl_text_begins(upload->line, "OK ") && upload->file_ended;
     if (!ok || strtoull(upload->line + 3, &rest, 10) != upload->sent || *rest != '\0') {
         gateway_fail_text(call, 500, "the storage-agent did not get all bytes of the upload");
         return;
@@ -321,7 +322,7 @@ static void request_offer(struct gateway_call *call)
         return;
     }
     Atoll__Storage__V1__UploadOpenRequest input = pb_storage_upload_open_request();
-    input.node = atl_arena_strdup(arena, call->node != NULL ? call->node : call->gateway->options.node);
+    input.node = atl_arena_strdup(arena, call->node ?: call->gateway->options.node);
     input.storage = atl_arena_strdup(arena, storage);
     input.has_max_size = call->request->head.content_length >= 0;
     input.max_size = (uint64_t)call->request->head.content_length;

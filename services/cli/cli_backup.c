@@ -17,6 +17,7 @@
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "cli.h"
 #include "io/fs.h"
+#include "pure/array.h"
 #include "pure/number.h"
 
 enum { BLOCK_BYTES = 1 << 20 };
@@ -44,10 +45,7 @@ static void on_signal(int number)
 
 static struct atl_param *find_param(struct cli_args *args, const char *name)
 {
-    for (size_t i = 0; i < args->count; i++)
-        if (strcmp(args->params[i].name, name) == 0)
-            return &args->params[i];
-    return NULL;
+    return ATL_FIND(args->params, args->count, name, name);
 }
 
 static bool is_set(struct cli_args *args, const char *name)
@@ -147,7 +145,7 @@ static enum atl_code resolve_archive(struct cli_args *args, struct atl_param *ar
     char absolute[PATH_MAX];
     if (strcmp(value, "-") == 0) {
         const char *parent = getenv("TMPDIR");
-        enum atl_code code = make_folder(args, parent != NULL ? parent : "/var/tmp", archive->name, err);
+        enum atl_code code = make_folder(args, parent ?: "/var/tmp", archive->name, err);
         args->reads_text[archive - args->params] = false;
         archive->value = file;
         return code == ATL_OK ? store_input(format, archive->name, err) : code;

@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 
 #include "io/random.h"
+#include "pure/text.h"
 #include "pure/websocket.h"
 #include "stream/console.h"
 
@@ -136,7 +137,7 @@ static enum atl_code shake_hands(struct websocket *websocket, int fd, struct atl
             return atl_fail(err, ATL_E_UNAVAILABLE, NULL,
                             "the gateway did not answer the request for a WebSocket");
     }
-    if (strncmp(head.data, "HTTP/1.1 101 ", 13) != 0)
+    if (!atl_text_begins(head.data, "HTTP/1.1 101 "))
         return atl_fail(err, ATL_E_UNKNOWN, NULL, "the gateway refused the WebSocket: %.*s",
                         (int)strcspn(head.data, "\r"), head.data);
     return ATL_OK;

@@ -20,6 +20,7 @@
 #include "io/process.h"
 #include "io/wait.h"
 #include "pure/number.h"
+#include "pure/text.h"
 
 enum { STREAMS = 3, ATTACH_LIMIT_S = 10, CONFIG_MAX_BYTES = 1 << 20 };
 enum { EXIT_NOT_EXECUTABLE = 126, EXIT_NOT_FOUND = 127, SIGNAL_EXIT_BASE = 128 };
@@ -51,7 +52,7 @@ static void extend_path(struct atl_arena *arena)
     static const char *const folders[] = {"/usr/local/sbin", "/usr/local/bin", "/usr/sbin",
                                           "/usr/bin",        "/sbin",          "/bin"};
     const char *given = getenv("PATH");
-    const char *path = given != NULL ? given : "";
+    const char *path = given ?: "";
     for (size_t i = 0; i < ATL_COUNT(folders); i++)
         if (strstr(atl_arena_format(arena, ":%s:", path), atl_arena_format(arena, ":%s:", folders[i])) ==
             NULL)
@@ -67,7 +68,7 @@ static char **filter_environment(struct atl_arena *arena)
         count++;
     char **kept = atl_arena_array(arena, char *, count + 1);
     for (size_t i = 0, used = 0; i < count; i++)
-        if (strncmp(environ[i], "ATOLL_", strlen("ATOLL_")) != 0)
+        if (!atl_text_begins(environ[i], "ATOLL_"))
             kept[used++] = environ[i];
     return kept;
 }
@@ -126,7 +127,7 @@ static int check_file(int root, const char *path)
 {
     const struct open_how how = {.flags = O_PATH | O_NOFOLLOW | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT};
     struct stat st;
-    if (path[0] != '/' || strncmp(path, "/proc/", 6) == 0 || strncmp(path, "/dev/", 5) == 0)
+    if (path[0] != '/' || atl_text_begins(path, "/proc/") || atl_text_begins(path, "/dev/"))
         return 0; /* the result depends on the process that asks */
     ATL_CLOSE_AT_EXIT int fd = (int)syscall(SYS_openat2, root, path, &how, sizeof how);
     if (fd < 0)
@@ -197,7 +198,7 @@ static enum atl_code attach_container(const struct cli_args *args, const char *e
         atl_arena_array(arena, char *, ATL_COUNT(place) + ATL_COUNT(clean) + args->program_count + 2);
     size_t count = 0;
     for (size_t i = 0; i < ATL_COUNT(place); i++)
-        argv[count++] = atl_arena_strdup(arena, place[i] != NULL ? place[i] : "");
+        argv[count++] = atl_arena_strdup(arena, place[i] ?: "");
     for (size_t i = 0; !keeps_environment && i < ATL_COUNT(clean); i++)
         argv[count++] = atl_arena_strdup(arena, clean[i]);
     argv[count++] = atl_arena_strdup(arena, "--");

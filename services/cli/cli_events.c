@@ -9,6 +9,7 @@
 
 #include "atoll/events/v1/events.atl.h"
 #include "io/wait.h"
+#include "pure/json_read.h"
 
 struct follow_op {
     const struct cli_args *args;
@@ -30,11 +31,6 @@ bool cli_events_handles(const struct cli_args *args)
     return args->command->rpc == &atl_rpc_events_v1_Events_Read && find_param(args, "wait") == NULL;
 }
 
-static size_t count_items(json_object *list)
-{
-    return json_object_is_type(list, json_type_array) ? json_object_array_length(list) : 0;
-}
-
 static const char *format_member(json_object *object, const char *key)
 {
     return json_object_to_json_string_ext(json_object_object_get(object, key), JSON_C_TO_STRING_PLAIN);
@@ -43,7 +39,7 @@ static const char *format_member(json_object *object, const char *key)
 static void print_event(json_object *event)
 {
     json_object *entries = json_object_object_get(event, "data");
-    for (size_t i = 0; i < count_items(entries); i++)
+    for (size_t i = 0; i < atl_json_length(entries); i++)
         (void)printf("{\"id\":%s,\"event\":%s,\"data\":%s}\n", format_member(event, "id"),
                      format_member(event, "event"),
                      json_object_to_json_string_ext(json_object_array_get_idx(entries, i),
@@ -57,7 +53,7 @@ static enum atl_code print_answer(struct follow_op *op, const char *json, struct
     const char *id = json_object_get_string(json_object_object_get(answer, "id"));
     bool has_id = id != NULL && atl_copy(op->since, sizeof op->since, id);
     op->is_busy = json_object_get_boolean(json_object_object_get(answer, "busy")) != 0;
-    for (size_t i = 0; i < count_items(events); i++)
+    for (size_t i = 0; i < atl_json_length(events); i++)
         print_event(json_object_array_get_idx(events, i));
     (void)json_object_put(answer);
     if (!has_id)

@@ -8,6 +8,7 @@
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "cli.h"
 #include "core/cli_link.h"
+#include "pure/text.h"
 
 static const char from[] = "import-from=";
 
@@ -76,7 +77,7 @@ static enum atl_code detach_disk(const struct import *import, struct atl_error *
     if (code == ATL_OK)
         code = read_config(import, &after, err);
     if (code == ATL_OK && after != NULL) {
-        json_object_object_foreach(after, name, volume) if (strncmp(name, "unused", strlen("unused")) == 0 &&
+        json_object_object_foreach(after, name, volume) if (atl_text_begins(name, "unused") &&
                                                             json_object_object_get(before, name) == NULL)(
             void) printf("%s: successfully imported disk '%s'\n", name, json_object_get_string(volume));
     }

@@ -212,8 +212,7 @@ enum atl_code cli_token_read(const struct cli_args *args, char **ret_token, stru
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
     const char *variable = getenv("ATOLL_TOKEN");
-    struct atl_warnings warnings = {.arena = &arena,
-                                    .file = args->token_file != NULL ? args->token_file : "ATOLL_TOKEN"};
+    struct atl_warnings warnings = {.arena = &arena, .file = args->token_file ?: "ATOLL_TOKEN"};
     struct atl_param token = {.name = "token-file"};
     struct atl_error cause = {0};
     enum atl_code code = ATL_OK;

@@ -167,7 +167,7 @@ static void print_creation(const struct launch *launch, bool starts)
                  starts ? " and started" : "");
     if (launch->password != NULL)
         (void)printf("You have no SSH key, so %s has a password. It is shown only now: %s\n",
-                     launch->user != NULL ? launch->user : "the image's user", launch->password);
+                     launch->user ?: "the image's user", launch->password);
 }
 
 static void print_login(const struct launch *launch, bool has_waited)
@@ -188,7 +188,7 @@ static void print_login(const struct launch *launch, bool has_waited)
     (void)printf("Log in with:\n");
     /* cloud-init does not allow passwords over SSH. */
     if (launch->address != NULL && cli_args_value(launch->args, "sshkeys") != NULL)
-        (void)printf("  ssh %s@%s\n", launch->user != NULL ? launch->user : "USER", launch->address);
+        (void)printf("  ssh %s@%s\n", launch->user ?: "USER", launch->address);
     else
         (void)printf("  atoll vm console %s\n", launch->vmid);
 }

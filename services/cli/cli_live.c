@@ -55,7 +55,7 @@ static void offer_live(struct cli_args *args, const struct cli_live *live, struc
             ATL_OK)
         offer_rows(live, json.data, &text);
     transport.close(transport.self);
-    (void)fputs(text.data != NULL ? text.data : "", stdout);
+    (void)fputs(text.data ?: "", stdout);
 }
 
 int cli_complete_and_print(const struct cli_commands *commands, int argc, const char *const *argv,
@@ -76,7 +76,7 @@ int cli_complete_and_print(const struct cli_commands *commands, int argc, const 
         args->link = (struct cli_link){.form = aliases.form, .names = aliases.names};
         cli_complete(commands, aliases.argc, aliases.argv, arena, args, &text, &live);
     }
-    bool written = fputs(text.data != NULL ? text.data : "", stdout) != EOF && fflush(stdout) == 0;
+    bool written = fputs(text.data ?: "", stdout) != EOF && fflush(stdout) == 0;
     if (live.rpc != NULL)
         offer_live(args, &live, arena);
     return written ? 0 : 1;

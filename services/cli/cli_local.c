@@ -21,6 +21,7 @@
 #include "bus/directory.h"
 #include "cli_channel.h"
 #include "pure/audit.h"
+#include "pure/text.h"
 
 struct local {
     const struct cli_args *args;
@@ -92,9 +93,8 @@ const char *cli_state_dir(const struct cli_args *args, struct atl_arena *arena)
     const char *run_dir = args->run_dir;
     if (args->state_dir != NULL)
         return args->state_dir;
-    return strncmp(run_dir, run, strlen(run)) == 0
-               ? atl_arena_format(arena, "/var/lib/%s", run_dir + strlen(run))
-               : "/var/lib/atoll";
+    return atl_text_begins(run_dir, run) ? atl_arena_format(arena, "/var/lib/%s", run_dir + strlen(run))
+                                         : "/var/lib/atoll";
 }
 
 static enum atl_code open_cluster_bus(struct local *local, struct atl_error *err)
@@ -125,7 +125,7 @@ static const char *other_node(const struct local *local, const struct atl_rpc *r
 {
     static const char own[] = "/nodes/{node}";
     const char *node = NULL;
-    bool is_node_method = (rpc->path != NULL && strncmp(rpc->path, own, strlen(own)) == 0) ||
+    bool is_node_method = (rpc->path != NULL && atl_text_begins(rpc->path, own)) ||
                           rpc == &atl_rpc_storage_v1_UploadStream_Open ||
                           rpc == &atl_rpc_console_v1_Consoles_Enter;
     if (!is_node_method || strcmp(rpc->service->server, "config-store") == 0)
@@ -337,7 +337,7 @@ static enum atl_code local_attach(void *self, const struct cli_session *session,
     const ProtobufCMessage *output = NULL;
     struct route route;
     enum atl_code code = find_route(local, session->rpc, session->params, session->count, &route, err);
-    pb_console_attach_request_set_node(&request, route.node != NULL ? route.node : local->node);
+    pb_console_attach_request_set_node(&request, route.node ?: local->node);
     pb_console_attach_request_set_vncticket(&request, session->ticket);
     const struct atl_call_options options = {
         .assertion = local->assertion, .assertion_size = local->assertion_size, .node = route.node};

@@ -6,6 +6,8 @@
 #include "atoll/cluster/v1/cluster.atl.h"
 #include "atoll/task/v1/task.atl.h"
 #include "cli.h"
+#include "pure/array.h"
+#include "pure/text.h"
 
 static enum atl_code fetch_list(const struct cli_transport *transport, const struct atl_rpc *rpc,
                                 const struct atl_param *params, size_t count, json_object **ret_list,
@@ -26,7 +28,7 @@ static enum atl_code fetch_list(const struct cli_transport *transport, const str
 static const char *text_of(json_object *row, const char *key)
 {
     const char *text = json_object_get_string(json_object_object_get(row, key));
-    return text != NULL ? text : "";
+    return text ?: "";
 }
 
 /* Fails unless there is exactly one node. */
@@ -92,7 +94,7 @@ static bool is_full_upid(const char *upid)
     size_t colons = 0;
     for (const char *at = upid; *at != '\0'; at++)
         colons += *at == ':';
-    return strncmp(upid, upid_mark, strlen(upid_mark)) == 0 && colons >= 8;
+    return atl_text_begins(upid, upid_mark) && colons >= 8;
 }
 
 /* Finds the one task of the node with this id prefix. */
@@ -107,8 +109,7 @@ static enum atl_code find_task(const struct cli_transport *transport, const char
     size_t count = code == ATL_OK ? json_object_array_length(list) : 0;
     for (size_t i = 0; i < count; i++) {
         const char *upid = text_of(json_object_array_get_idx(list, i), "upid");
-        if (strncmp(upid, upid_mark, strlen(upid_mark)) != 0 ||
-            strncmp(upid + strlen(upid_mark), prefix, strlen(prefix)) != 0)
+        if (!atl_text_begins(upid, upid_mark) || !atl_text_begins(upid + strlen(upid_mark), prefix))
             continue;
         if (found++ == 0)
             *ret_upid = atl_arena_strdup(arena, upid);
@@ -133,7 +134,7 @@ static enum atl_code add_task(struct cli_args *args, const struct cli_transport 
             param = &args->params[i];
     if (param == NULL || !in_path(args, "upid"))
         return ATL_OK;
-    bool marked = strncmp(param->value, upid_mark, strlen(upid_mark)) == 0;
+    bool marked = atl_text_begins(param->value, upid_mark);
     char *prefix = atl_arena_strdup(arena, param->value + (marked ? strlen(upid_mark) : 0));
     size_t length = strlen(prefix);
     while (length > 0 && prefix[length - 1] == '.') /* truncated in a table */
@@ -299,7 +300,7 @@ static int by_vmid(const void *a, const void *b)
 {
     int64_t left = json_object_get_int64(json_object_object_get(*(json_object *const *)a, "vmid"));
     int64_t right = json_object_get_int64(json_object_object_get(*(json_object *const *)b, "vmid"));
-    return left < right ? -1 : left > right;
+    return ATL_COMPARE(left, right);
 }
 
 enum atl_code cli_call_all_nodes(const struct cli_args *args, const struct cli_transport *transport,

@@ -10,6 +10,7 @@
 #include "cli_channel.h"
 #include "io/fs.h"
 #include "pure/reason.h"
+#include "pure/text.h"
 
 enum { ANSWER_MAX = 64 << 20 };
 
@@ -251,8 +252,7 @@ static enum atl_code remote_call(void *self, const struct atl_rpc *rpc, const st
     if (!body && form.length > 0)
         atl_buf_printf(&url, "?%s", form.data);
     static const char *const verbs[] = {"GET", "POST", "PUT", "DELETE"};
-    (void)curl_easy_setopt(remote->curl, CURLOPT_POSTFIELDS,
-                           body ? (form.data != NULL ? form.data : "") : NULL);
+    (void)curl_easy_setopt(remote->curl, CURLOPT_POSTFIELDS, body ? (form.data ?: "") : NULL);
     if (!body)
         (void)curl_easy_setopt(remote->curl, CURLOPT_HTTPGET, 1L);
     (void)curl_easy_setopt(remote->curl, CURLOPT_CUSTOMREQUEST, verbs[rpc->verb]);
@@ -281,7 +281,7 @@ static enum atl_code remote_attach(void *self, const struct cli_session *session
 
 static char *base_of(const char *host)
 {
-    if (strncmp(host, "https://", 8) != 0) {
+    if (!atl_text_begins(host, "https://")) {
         bool port = strchr(host, ':') != NULL;
         return atl_format("https://%s%s/api2/json", host, port ? "" : ":8006");
     }
@@ -308,7 +308,7 @@ enum atl_code cli_remote_open(const struct cli_args *args, struct cli_transport 
     (void)curl_easy_setopt(remote->curl, CURLOPT_PROTOCOLS_STR, "https");
     (void)curl_easy_setopt(remote->curl, CURLOPT_CONNECTTIMEOUT, 10L);
     (void)curl_easy_setopt(remote->curl, CURLOPT_NOSIGNAL, 1L);
-    const char *cacert = args->cacert != NULL ? args->cacert : getenv("ATOLL_CACERT");
+    const char *cacert = args->cacert ?: getenv("ATOLL_CACERT");
     if (cacert != NULL)
         (void)curl_easy_setopt(remote->curl, CURLOPT_CAINFO, cacert);
     *ret_transport = (struct cli_transport){

@@ -9,12 +9,13 @@
 #include "cli.h"
 #include "io/process.h"
 #include "pure/number.h"
+#include "pure/text.h"
 #include "pure/upid.h"
 
 bool cli_root_handles(const struct cli_args *args)
 {
     static const char package[] = "atoll.local.";
-    return strncmp(args->command->rpc->name, package, strlen(package)) == 0;
+    return atl_text_begins(args->command->rpc->name, package);
 }
 
 /* --- the transport --- */
@@ -39,7 +40,7 @@ static const char *fingerprint_of(const struct cli_transport *transport, const c
             found = cli_json_text(row, "ssl_fingerprint", arena);
     }
     (void)json_object_put(rows);
-    return found != NULL ? found : "";
+    return found ?: "";
 }
 
 static void keep_open(void *self)

@@ -179,7 +179,7 @@ static enum atl_code list_children(struct cli_args *args, const struct cli_trans
 {
     ATL_BUF_AT_EXIT struct atl_buf rows = {0};
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
-    const char *path = args->link.path != NULL ? args->link.path : "";
+    const char *path = args->link.path ?: "";
     if (args->command != NULL && cli_children_need_rows(commands, path))
         ATL_TRY(call_command(args, transport, arena, &rows, errors, err));
     ATL_TRY(cli_children_list(commands, path, rows.data, &json, err));

@@ -11,6 +11,7 @@
 
 #include "atoll/task/v1/task.atl.h"
 #include "io/wait.h"
+#include "pure/text.h"
 
 void cli_find_folders(struct cli_args *args)
 {
@@ -94,7 +95,7 @@ static enum atl_code wait_for_task(const struct cli_transport *transport, const 
                                    struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const char *node = strncmp(upid, "UPID:", 5) == 0 ? upid + 5 : upid;
+    const char *node = atl_text_begins(upid, "UPID:") ? upid + 5 : upid;
     node = atl_arena_strndup(&arena, node, strcspn(node, ":"));
     const struct atl_param params[] = {{"node", node}, {"upid", upid}};
     const atl_ns began = atl_clock_monotonic();
@@ -110,8 +111,7 @@ static enum atl_code wait_for_task(const struct cli_transport *transport, const 
         if (status != NULL && strcmp(status, "stopped") == 0) {
             if (result != NULL && cli_task_succeeded(result))
                 return ATL_OK;
-            return atl_fail(err, ATL_E_UNKNOWN, NULL, "%s",
-                            result != NULL ? result : "the task ended without a result");
+            return atl_fail(err, ATL_E_UNKNOWN, NULL, "%s", result ?: "the task ended without a result");
         }
         /* The pause grows with the task's age, so it adds only a few percent to any task. */
         atl_ns pause = 2 * ATL_MS + (atl_clock_monotonic() - began) / 20;

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "io/loop.h"
+#include "pure/text.h"
 #include "stream/stream.h"
 
 enum { CHUNK = 256 << 10, STALL_S = 60, ACK_S = 600, LINE_SIZE = 601 };
@@ -126,9 +127,9 @@ static enum atl_code read_result(int fd, uint64_t sent, struct atl_error *err)
     }
     line[size] = '\0';
     line[strcspn(line, "\n")] = '\0';
-    if (strncmp(line, "ERROR ", 6) == 0)
+    if (atl_text_begins(line, "ERROR "))
         return atl_fail(err, ATL_E_UNKNOWN, NULL, "%s", line + 6);
-    if (strncmp(line, "OK ", 3) != 0 || strtoull(line + 3, NULL, 10) != sent)
+    if (!atl_text_begins(line, "OK ") || strtoull(line + 3, NULL, 10) != sent)
         return atl_fail(err, ATL_E_IO, NULL, "the storage-agent did not receive the whole upload");
     return ATL_OK;
 }

@@ -11,6 +11,7 @@
 #include "io/fs.h"
 #include "io/handover.h"
 #include "io/wait.h"
+#include "pure/text.h"
 #include "pure/upid.h"
 
 bool cli_volume_handles(const struct atl_rpc *rpc)
@@ -23,8 +24,7 @@ static void print_line(const char *line, void *user)
 {
     (void)user;
     if (atl_log_line_read(line, NULL) != ATL_LINE_RESULT)
-        (void)fprintf(strncmp(line, "successfully ", strlen("successfully ")) == 0 ? stdout : stderr, "%s\n",
-                      line);
+        (void)fprintf(atl_text_begins(line, "successfully ") ? stdout : stderr, "%s\n", line);
 }
 
 /* An export keeps a file that exists, but writes to a pipe or a device. */

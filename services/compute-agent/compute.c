@@ -26,9 +26,11 @@
 #include "move/module.h"
 #include "node/push.h"
 #include "node/rpc_tasks.h"
+#include "pure/array.h"
 #include "pure/codec.h"
 #include "pure/replica_record.h"
 #include "pure/retired.h"
+#include "pure/text.h"
 #include "pure/ties.h"
 #include "replica/replica.h"
 #include "task/request.h"
@@ -92,7 +94,7 @@ const struct atl_task_type *compute_task_types(size_t *ret_count)
     }
     for (size_t i = 0, plain = count; i < plain; i++) {
         atl_assert(count < TASK_TYPES_MAX);
-        if (strncmp(types[i].type, "qm", 2) != 0 && strcmp(types[i].type, "resize") != 0)
+        if (!atl_text_begins(types[i].type, "qm") && strcmp(types[i].type, "resize") != 0)
             continue;
         (void)snprintf(names[i], sizeof names[i], "%s" CLEANUP, types[i].type);
         types[count] = types[i];
@@ -258,10 +260,7 @@ void *compute_module_state(const struct compute_agent *compute, const struct com
 
 static bool has_task_type(const struct compute_module *module, const char *type)
 {
-    for (size_t i = 0; i < module->task_count; i++)
-        if (strcmp(module->tasks[i].type, type) == 0)
-            return true;
-    return false;
+    return ATL_FIND(module->tasks, module->task_count, type, type) != NULL;
 }
 
 bool compute_task_is_console(const char *type)
@@ -301,7 +300,7 @@ enum atl_code compute_task_begin_internal(struct compute_agent *compute, const c
         return atl_fail(err, ATL_E_IO, NULL, "the kernel gave no random bytes");
     const struct atl_task_start start = {
         .type = type, .id = id, .user = "root@pam", .spec = spec, .request_id = request_id};
-    ATL_TRY(atl_task_start(compute->tasks, &start, ret_upid != NULL ? ret_upid : upid, err));
+    ATL_TRY(atl_task_start(compute->tasks, &start, ret_upid ?: upid, err));
     /* a sweep starts a task for each guest in one callback */
     atl_loop_note_progress(compute->loop);
     return ATL_OK;

@@ -6,18 +6,14 @@
 #include <string.h>
 #include <sys/stat.h>
 
-/* An inode begins with its path, so the address of a path serves as a key. */
-static int compare_paths(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
+#include "pure/array.h"
 
 static void attach_inode(struct fs_inodes *inodes, struct fs_inode *inode, const char *path)
 {
     fs_inodes_detach(inodes, path);
     free(inode->path);
     inode->path = atl_strdup(path);
-    if (tsearch(inode, &inodes->by_path, compare_paths) == NULL)
+    if (tsearch(inode, &inodes->by_path, atl_compare_texts) == NULL)
         abort(); /* out of memory */
 }
 
@@ -32,7 +28,7 @@ void fs_inodes_done(struct fs_inodes *inodes)
 
 struct fs_inode *fs_inodes_find(const struct fs_inodes *inodes, const char *path)
 {
-    struct fs_inode *const *found = tfind(&path, &inodes->by_path, compare_paths);
+    struct fs_inode *const *found = tfind(&path, &inodes->by_path, atl_compare_texts);
     return found != NULL ? *found : NULL;
 }
 
@@ -63,7 +59,7 @@ void fs_inodes_forget(struct fs_inodes *inodes, struct fs_inode *inode, uint64_t
 
 void fs_inodes_detach(struct fs_inodes *inodes, const char *path)
 {
-    (void)tdelete(&path, &inodes->by_path, compare_paths);
+    (void)tdelete(&path, &inodes->by_path, atl_compare_texts);
 }
 
 void fs_inodes_rename(struct fs_inodes *inodes, const char *from, const char *to)

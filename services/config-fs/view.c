@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "fs.h"
+#include "pure/array.h"
+#include "pure/text.h"
 
 static const char *const guest_folders[] = {"lxc", "openvz", "qemu-server"};
 
@@ -148,10 +150,9 @@ static void add_name(struct listing *listing, const char *path, enum fs_kind kin
     if (name == NULL || name[0] == '\0')
         return;
     size_t length = strcspn(name, "/");
-    listing->names =
-        atl_arena_grow(arena, listing->names, listing->count, &listing->capacity, sizeof *listing->names);
-    listing->names[listing->count++] = (struct fs_entry){.path = atl_arena_strndup(arena, name, length),
-                                                         .kind = name[length] == '/' ? FS_FOLDER : kind};
+    ATL_APPEND(arena, listing->names, listing->count, &listing->capacity,
+               (struct fs_entry){.path = atl_arena_strndup(arena, name, length),
+                                 .kind = name[length] == '/' ? FS_FOLDER : kind});
 }
 
 static void add_index(struct listing *listing, const struct fs_index *index)

@@ -4,13 +4,11 @@
 
 #include "crm.h"
 #include "io/log.h"
+#include "pure/array.h"
 
 static struct crm_change_time *find_change_time(struct crm *crm, const char *path)
 {
-    for (size_t i = 0; i < crm->change_time_count; i++)
-        if (strcmp(crm->change_times[i].path, path) == 0)
-            return &crm->change_times[i];
-    return NULL;
+    return ATL_FIND(crm->change_times, crm->change_time_count, path, path);
 }
 
 void crm_change_time_update(struct crm *crm, const char *path, bool absent)

@@ -103,8 +103,7 @@ static void log_decisions(struct crm *crm, const Atoll__Ha__V1__ManagerPlan *pla
     crm->log_hash = log_hash;
     for (size_t i = 0; i < plan->n_decision; i++)
         atl_log(ATL_NOTICE, "decided", "%s%s%s", plan->decision[i]->what,
-                plan->decision[i]->why != NULL ? ": " : "",
-                plan->decision[i]->why != NULL ? plan->decision[i]->why : "");
+                plan->decision[i]->why != NULL ? ": " : "", plan->decision[i]->why ?: "");
 }
 
 static void on_tick(void *user);

@@ -8,6 +8,7 @@
 #include "ha/paths.h"
 #include "io/log.h"
 #include "io/process.h"
+#include "pure/array.h"
 
 enum { OFF_S = 45, STATUS_S = 12, OUTPUT_MAX = 64 << 10 };
 enum { EXIT_ON = 0, EXIT_OFF = 2 }; /* exit statuses of a status query */
@@ -124,10 +125,7 @@ static struct crm_fence_revisions revisions_of(const struct crm *crm, const char
 
 static struct crm_fencer *find_fencer(const struct crm *crm, const char *node)
 {
-    for (size_t i = 0; i < crm->fencer_count; i++)
-        if (strcmp(crm->fencers[i]->node, node) == 0)
-            return crm->fencers[i];
-    return NULL;
+    return ATL_FIND_POINTER(crm->fencers, crm->fencer_count, node, node);
 }
 
 static struct crm_fencer *find_or_add(struct crm *crm, const char *node)

@@ -10,6 +10,7 @@
 #include "crm.h"
 #include "ha/paths.h"
 #include "io/random.h"
+#include "pure/text.h"
 #include "tree/cache_text.h"
 #include "tree/txn.h"
 
@@ -17,11 +18,11 @@ enum atl_code crm_sid(const struct crm *crm, const char *given, struct atl_arena
                       struct atl_error *err)
 {
     const char *colon = strchr(given, ':');
-    bool vm = strncmp(given, "vm:", 3) == 0;
+    bool vm = atl_text_begins(given, "vm:");
     const char *node = NULL;
     char *end = NULL;
     unsigned long vmid = strtoul(colon != NULL ? colon + 1 : given, &end, 10);
-    if (colon != NULL && !vm && strncmp(given, "ct:", 3) != 0)
+    if (colon != NULL && !vm && !atl_text_begins(given, "ct:"))
         return atl_fail(err, ATL_E_INVALID, "sid", "'%s' is not a resource id: use vm:ID or ct:ID", given);
     if (*end != '\0' || vmid < 100 || vmid > 999999999)
         return atl_fail(err, ATL_E_INVALID, "sid", "'%s': the guest id must be from 100 to 999999999", given);
@@ -98,8 +99,7 @@ enum atl_code crm_queue_request(struct atl_request *request, struct atl_txn *txn
     uint64_t random = 0;
     if (!atl_random_bytes(&random, sizeof random))
         return atl_fail(err, ATL_E_IO, NULL, "cannot get random bytes from the kernel");
-    ha_request->user =
-        atl_arena_strdup(arena, principal->user != NULL ? principal->user : principal->service);
+    ha_request->user = atl_arena_strdup(arena, principal->user ?: principal->service);
     /* The names sort by creation time, as far as the clocks of the nodes agree. */
     char *path = atl_arena_format(arena, ATL_HA_REQUEST "%012" PRId64 "-%016" PRIx64,
                                   atl_clock_wall_seconds(), random);

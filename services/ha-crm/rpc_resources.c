@@ -38,8 +38,7 @@ enum atl_code crm_rpc_resources(struct crm *crm, struct atl_request *request,
             .base = row->base,
             .sid = one->sid,
             .type = one->type,
-            .state =
-                one->state != NULL ? one->state : atl_arena_strdup(atl_request_arena(request), "started"),
+            .state = one->state ?: atl_arena_strdup(atl_request_arena(request), "started"),
             .group = one->group,
             .has_max_restart = one->has_max_restart,
             .max_restart = one->max_restart,
@@ -82,7 +81,7 @@ enum atl_code crm_rpc_resource(struct crm *crm, struct atl_request *request,
     Atoll__Ha__V1__ResourceReply reply = pb_ha_resource_reply();
     reply.sid = one->sid;
     reply.type = one->type;
-    reply.state = one->state != NULL ? one->state : atl_arena_strdup(atl_request_arena(request), "started");
+    reply.state = one->state ?: atl_arena_strdup(atl_request_arena(request), "started");
     reply.group = one->group;
     reply.has_max_restart = one->has_max_restart;
     reply.max_restart = one->max_restart;
@@ -418,8 +417,7 @@ static void add_inputs(struct crm *crm, const Atoll__Ha__V1__Resource *one,
     size_t count = 0;
     Atoll__Ha__V1__Rule **rule = code == ATL_OK ? crm_rules(&rules, &count) : NULL;
     reply->input = atl_arena_array(arena, char *, count + FIXED);
-    add_input(reply,
-              atl_arena_format(arena, "requested state: %s", one->state != NULL ? one->state : "started"));
+    add_input(reply, atl_arena_format(arena, "requested state: %s", one->state ?: "started"));
     if (one->group != NULL)
         add_input(reply, atl_arena_format(arena, "group: %s", one->group));
     if (record != NULL && (record->failed_starts > 0 || record->relocations > 0))
@@ -430,9 +428,7 @@ static void add_inputs(struct crm *crm, const Atoll__Ha__V1__Resource *one,
     for (size_t i = 0; rule != NULL && i < count; i++)
         if (crm_list_has(rule[i]->resources, one->sid) && !rule[i]->disable)
             add_input(reply, atl_arena_format(arena, "rule %s: %s %s", rule[i]->rule, rule[i]->type,
-                                              rule[i]->nodes != NULL      ? rule[i]->nodes
-                                              : rule[i]->affinity != NULL ? rule[i]->affinity
-                                                                          : ""));
+                                              rule[i]->nodes ?: rule[i]->affinity ?: ""));
 }
 
 enum atl_code crm_rpc_why(struct crm *crm, struct atl_request *request,
@@ -452,7 +448,7 @@ enum atl_code crm_rpc_why(struct crm *crm, struct atl_request *request,
     if (record != NULL) {
         reply.state = atl_arena_strdup(arena, atl_ha_shown_state(record));
         reply.node = record->node;
-        reply.decision = record->why != NULL ? record->why : record->state;
+        reply.decision = record->why ?: record->state;
         const char *failover = crm_describe_failover(crm, one->sid, arena);
         if (failover != NULL)
             reply.decision = atl_arena_format(arena, "%s; the guest %s", reply.decision, failover);

@@ -4,6 +4,7 @@
 #include "atoll/ha/v1/ha.msg.h"
 #include "core/rules.h"
 #include "crm.h"
+#include "pure/array.h"
 #include "tree/txn.h"
 
 /* Returns the rules of a file, each with its validation result in `errors`. */
@@ -31,7 +32,7 @@ static enum atl_code read_checked_rules(const struct crm *crm, const struct crm_
     const char **wrong = crm_rules_check(&known, arena);
     for (size_t i = 0; i < *ret_count; i++) {
         (*ret_rules)[i]->digest = atl_arena_strdup(arena, config->digest);
-        (*ret_rules)[i]->errors = wrong[i] != NULL ? atl_arena_strdup(arena, wrong[i]) : NULL;
+        (*ret_rules)[i]->errors = atl_arena_copy_text(arena, wrong[i]);
     }
     return ATL_OK;
 }
@@ -44,10 +45,7 @@ static void number_rules(Atoll__Ha__V1__Rule **rules, size_t count)
 
 static Atoll__Ha__V1__Rule *find_rule(Atoll__Ha__V1__Rule **rules, size_t count, const char *name)
 {
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(rules[i]->rule, name) == 0)
-            return rules[i];
-    return NULL;
+    return ATL_FIND_POINTER(rules, count, rule, name);
 }
 
 enum atl_code crm_rpc_rules(struct crm *crm, struct atl_request *request,
@@ -120,7 +118,7 @@ static enum atl_code expand_sids(const struct crm *crm, char **list, struct atl_
 {
     struct atl_buf text = {0};
     enum atl_code code = ATL_OK;
-    for (const char *at = *list != NULL ? *list : ""; *at != '\0' && code == ATL_OK;) {
+    for (const char *at = *list ?: ""; *at != '\0' && code == ATL_OK;) {
         at += strspn(at, ",; ");
         size_t length = strcspn(at, ",; ");
         const char *sid = NULL;

@@ -189,13 +189,13 @@ static void add_resource(struct show_op *show_op, const Atoll__Ha__V1__Resource 
                      : NULL;
     if (location != NULL)
         node = location->node;
-    node = node != NULL ? node : "";
+    node = node ?: "";
     Atoll__Ha__V1__CurrentRow *row =
         add_row(show_op, "service", atl_arena_format(arena, "service:%s", one->sid), node);
     row->sid = one->sid;
     row->state = atl_arena_strdup(arena, shown_state(one, record));
     row->crm_state = record != NULL ? record->state : NULL;
-    row->request_state = atl_arena_strdup(arena, one->state != NULL ? one->state : "started");
+    row->request_state = atl_arena_strdup(arena, one->state ?: "started");
     pb_ha_current_row_set_max_restart(row, one->has_max_restart ? one->max_restart : 1);
     pb_ha_current_row_set_max_relocate(row, one->has_max_relocate ? one->max_relocate : 1);
     pb_ha_current_row_set_failback(row, one->has_failback ? one->failback : true);

@@ -9,6 +9,8 @@
 #include "crm.h"
 #include "ha/paths.h"
 #include "ha/settings.h"
+#include "pure/array.h"
+#include "pure/text.h"
 #include "tree/cache_text.h"
 #include "tree/cache_ties.h"
 
@@ -135,8 +137,8 @@ static bool parse_guest_path(const char *path, struct atl_arena *arena, Atoll__H
     const char *kind = strchr(node, '/');
     if (kind == NULL)
         return false;
-    bool vm = strncmp(kind, "/qemu-server/", 13) == 0;
-    if (!vm && strncmp(kind, "/lxc/", 5) != 0)
+    bool vm = atl_text_begins(kind, "/qemu-server/");
+    if (!vm && !atl_text_begins(kind, "/lxc/"))
         return false;
     char *end = NULL;
     unsigned long vmid = strtoul(kind + (vm ? 13 : 5), &end, 10);
@@ -155,7 +157,7 @@ static double config_number(const struct atl_file *file, const char *name, doubl
     for (const char *line = atl_tree_cache_plain(file); *line != '\0' && *line != '[';) {
         if (strncmp(line, name, length) == 0 && line[length] == ':') {
             const char *equals = memchr(line, '=', strcspn(line, "\n")); /* memory: current=2048 */
-            return strtod((equals != NULL ? equals : line + length) + 1, NULL);
+            return strtod((equals ?: line + length) + 1, NULL);
         }
         line += strcspn(line, "\n");
         line += *line == '\n';
@@ -237,7 +239,7 @@ static int by_id(const void *a, const void *b)
 {
     uint32_t one = (*(Atoll__Ha__V1__GuestView *const *)a)->vmid;
     uint32_t other = (*(Atoll__Ha__V1__GuestView *const *)b)->vmid;
-    return one < other ? -1 : one > other;
+    return ATL_COMPARE(one, other);
 }
 
 static Atoll__Ha__V1__GuestView *find_guest(const Atoll__Ha__V1__ManagerView *view, uint32_t vmid)
@@ -344,7 +346,7 @@ static void list_members(struct view_op *view_op)
 const struct atl_file *crm_guest_file(const struct crm *crm, const char *sid, const char *node,
                                       struct atl_arena *arena)
 {
-    const char *folder = strncmp(sid, "vm:", 3) == 0 ? "qemu-server" : "lxc";
+    const char *folder = atl_text_begins(sid, "vm:") ? "qemu-server" : "lxc";
     return atl_tree_cache_get(crm->tree_cache,
                               atl_arena_format(arena, "nodes/%s/%s/%s.conf", node, folder, sid + 3));
 }
@@ -571,7 +573,7 @@ static int by_guest(const void *a, const void *b)
 {
     uint32_t one = ((const struct crm_location *)a)->vmid;
     uint32_t other = ((const struct crm_location *)b)->vmid;
-    return (one > other) - (one < other);
+    return ATL_COMPARE(one, other);
 }
 
 static void add_location(const char *path, const struct atl_file *file, void *user)
@@ -581,10 +583,8 @@ static void add_location(const char *path, const struct atl_file *file, void *us
     (void)file;
     if (!parse_guest_path(path, locations->arena, &guest))
         return;
-    locations->location = atl_arena_grow(locations->arena, locations->location, locations->count,
-                                         &locations->capacity, sizeof *locations->location);
-    locations->location[locations->count++] =
-        (struct crm_location){.vmid = guest.vmid, .type = guest.type, .node = guest.node};
+    ATL_APPEND(locations->arena, locations->location, locations->count, &locations->capacity,
+               (struct crm_location){.vmid = guest.vmid, .type = guest.type, .node = guest.node});
 }
 
 struct crm_locations crm_locations_read(const struct crm *crm, struct atl_arena *arena)

@@ -8,6 +8,7 @@
 #include "atoll/task/v1/task.msg.h"
 #include "io/log.h"
 #include "lrm.h"
+#include "pure/text.h"
 #include "pure/upid.h"
 #include "tree/cache_text.h"
 
@@ -50,7 +51,7 @@ void lrm_jobs_free(struct lrm *lrm)
 
 static bool is_vm(const struct lrm_job *job)
 {
-    return strncmp(job->sid, "vm:", 3) == 0;
+    return atl_text_begins(job->sid, "vm:");
 }
 
 static uint32_t vmid_of(const struct lrm_job *job)
@@ -218,7 +219,7 @@ static void on_task_status(const struct atl_reply *reply, void *user)
         job->timer = atl_loop_timer(job->lrm->loop, POLL, 0, poll_task, job);
         return;
     }
-    const char *exit = status->exitstatus != NULL ? status->exitstatus : "the task was interrupted";
+    const char *exit = status->exitstatus ?: "the task was interrupted";
     bool good = atl_outcome_is_success(atl_outcome_from_text(exit));
     if (!good) {
         finish_job(job, "failed", exit);
@@ -255,7 +256,7 @@ void lrm_job_begin(struct lrm *lrm, const Atoll__Ha__V1__Job *order)
     lrm->jobs = job;
     (void)atl_copy(job->sid, sizeof job->sid, order->sid);
     (void)atl_copy(job->action, sizeof job->action, order->action);
-    (void)atl_copy(job->target, sizeof job->target, order->target != NULL ? order->target : "");
+    (void)atl_copy(job->target, sizeof job->target, order->target ?: "");
     job->command = order->command;
     job->has_timeout = order->has_timeout_s;
     job->timeout_s = order->timeout_s;

@@ -7,6 +7,7 @@
 #include "io/log.h"
 #include "lrm.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 
 /* A later reply is ignored: the next attempt reads the tree again. */
 #define DEADLINE (1500 * ATL_MS)
@@ -29,7 +30,7 @@ static void apply_confirmed_txn(struct lrm *lrm, struct atl_revision revision)
     lock->lost = false;
     for (size_t i = 0; i < lock->sent->n_operation; i++) {
         const Atoll__Store__V1__Operation *op = lock->sent->operation[i];
-        bool whole = strncmp(op->path, ATL_HA_LOCK, strlen(ATL_HA_LOCK)) == 0;
+        bool whole = atl_text_begins(op->path, ATL_HA_LOCK);
         const ProtobufCMessage *message =
             atl_unpack(whole ? &atl_msg_ha_v1_NodeLock : &atl_msg_ha_v1_Heartbeat, op->content.data,
                        op->content.len, &lock->arena);

@@ -77,8 +77,7 @@ static void log_decisions(struct lrm *lrm, const Atoll__Ha__V1__LrmPlan *plan)
         return;
     lrm->log_hash = log_hash;
     for (size_t i = 0; i < plan->n_decision; i++)
-        atl_log(ATL_NOTICE, "decided", "%s: %s", plan->decision[i]->what,
-                plan->decision[i]->why != NULL ? plan->decision[i]->why : "");
+        atl_log(ATL_NOTICE, "decided", "%s: %s", plan->decision[i]->what, plan->decision[i]->why ?: "");
 }
 
 /* --- a change of the host's network pauses ha-lrm like a clean stop --- */
@@ -271,8 +270,7 @@ enum atl_code lrm_start(struct atl_program *program, const char *watchdog_path, 
     lrm->cluster = atl_cluster_open(&(const struct atl_cluster_options){
         .bus = lrm->bus, .tree_cache = lrm->tree_cache, .directory = program->directory, .dir = lrm->folder});
     register_callbacks(lrm);
-    lrm->watchdog =
-        atl_watchdog_open(lrm->loop, watchdog_path != NULL ? watchdog_path : socket, watchdog_changed, lrm);
+    lrm->watchdog = atl_watchdog_open(lrm->loop, watchdog_path ?: socket, watchdog_changed, lrm);
     lrm_poll(lrm);
     lrm->tick = atl_loop_timer(lrm->loop, ATL_HA_TICK_MS * ATL_MS, ATL_HA_TICK_MS * ATL_MS, on_tick, lrm);
     raise_priority();

@@ -6,6 +6,7 @@
 #include "atoll/ha/v1/local.msg.h"
 #include "bus/packed.h"
 #include "lrm.h"
+#include "pure/array.h"
 #include "pure/codec.h"
 
 #define DEADLINE (2 * ATL_SECOND)
@@ -14,7 +15,7 @@ static int by_vmid(const void *a, const void *b)
 {
     uint32_t one = (*(Atoll__Ha__V1__LocalGuest *const *)a)->vmid;
     uint32_t other = (*(Atoll__Ha__V1__LocalGuest *const *)b)->vmid;
-    return (one > other) - (one < other);
+    return ATL_COMPARE(one, other);
 }
 
 const Atoll__Ha__V1__LocalGuest *lrm_guest(const struct lrm *lrm, const char *sid)

@@ -9,6 +9,7 @@
 #include "ha/settings.h"
 #include "lrm.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 #include "tree/cache_text.h"
 
 /* MOVE_MS: how long a node that is shutting down waits for its guests to migrate. */
@@ -32,7 +33,7 @@ const struct atl_file *lrm_config(const struct lrm *lrm, const char *sid)
 {
     char path[128];
     (void)snprintf(path, sizeof path, "nodes/%s/%s/%s.conf", lrm->node,
-                   strncmp(sid, "vm:", 3) == 0 ? "qemu-server" : "lxc", sid + 3);
+                   atl_text_begins(sid, "vm:") ? "qemu-server" : "lxc", sid + 3);
     return atl_tree_cache_get(lrm->tree_cache, path);
 }
 

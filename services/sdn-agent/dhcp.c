@@ -13,6 +13,7 @@
 
 #include "io/log.h"
 #include "io/process.h"
+#include "pure/text.h"
 #include "record.h"
 
 #define DNSMASQ_CAPABILITIES "-all,+net_admin,+net_bind_service,+net_raw"
@@ -51,7 +52,7 @@ static bool is_server(pid_t pid, const char *conf)
         const char *base = strrchr(line, '/');
         const char *argument = line + strlen(line) + 1;
         found = strcmp(base != NULL ? base + 1 : line, "dnsmasq") == 0 &&
-                strncmp(argument, "--conf-file=", 12) == 0 && strcmp(argument + 12, conf) == 0;
+                atl_text_begins(argument, "--conf-file=") && strcmp(argument + 12, conf) == 0;
     }
     free(line);
     return found;
@@ -113,7 +114,7 @@ static void adopt_servers(struct sdn_dhcp *dhcp)
         const char *name = entry->d_name;
         size_t length = strlen(name);
         char bridge[SDN_NAME_MAX];
-        if (strncmp(name, "dnsmasq-", 8) != 0 || length < 14 || strcmp(name + length - 5, ".conf") != 0 ||
+        if (!atl_text_begins(name, "dnsmasq-") || length < 14 || strcmp(name + length - 5, ".conf") != 0 ||
             length - 13 >= sizeof bridge)
             continue;
         (void)snprintf(bridge, sizeof bridge, "%.*s", (int)(length - 13), name + 8);

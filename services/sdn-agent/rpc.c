@@ -5,6 +5,7 @@
 #include "atoll/network/v1/lease.msg.h"
 #include "atoll/network/v1/network.msg.h"
 #include "bus/handlers.h"
+#include "pure/array.h"
 #include "sdn.h"
 
 /* Warnings and staged changes quote host files, so they require Sys.Audit on the node. */
@@ -41,8 +42,7 @@ static enum atl_code collect_interfaces(struct sdn *sdn, struct atl_request *req
     if (strcmp(node, sdn->node) != 0)
         return atl_fail(err, ATL_E_UNAVAILABLE, "node", "this is node '%s', not '%s'", sdn->node, node);
     const char *staged = sdn_host_find_staged(sdn->options->interfaces, arena);
-    enum atl_code code =
-        sdn_read_interfaces(staged != NULL ? staged : sdn->options->interfaces, arena, &file, err);
+    enum atl_code code = sdn_read_interfaces(staged ?: sdn->options->interfaces, arena, &file, err);
     add_warnings(sdn, request, &file);
     if (code == ATL_OK)
         code = sdn->driver->observe(sdn->host, arena, &state, err);
@@ -108,8 +108,7 @@ static void add_leases(struct sdn *sdn, const char *bridge, const char *mac, str
         lease->hostname = leases[i].hostname[0] != '\0' ? leases[i].hostname : NULL;
         lease->has_expires = leases[i].expires != 0;
         lease->expires = leases[i].expires;
-        reply->lease = atl_arena_grow(arena, reply->lease, reply->n_lease, capacity, sizeof(void *));
-        reply->lease[reply->n_lease++] = lease;
+        ATL_APPEND(arena, reply->lease, reply->n_lease, capacity, lease);
     }
 }
 

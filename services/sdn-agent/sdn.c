@@ -13,6 +13,7 @@
 #include "core/zones/address.h"
 #include "io/log.h"
 #include "pure/fnv.h"
+#include "pure/text.h"
 #include "tree/cache_text.h"
 
 #define RECONCILE_PERIOD    (2 * ATL_SECOND)
@@ -56,7 +57,7 @@ static void read_guest(const char *path, const struct atl_file *file, void *user
     if (file == NULL || slash == NULL || sscanf(slash, "/%9u.conf%n", &vmid, &used) != 1 || used == 0 ||
         slash[used] != '\0')
         return;
-    bool container = slash - path > 4 && strncmp(slash - 4, "/lxc", 4) == 0;
+    bool container = slash - path > 4 && atl_text_begins(slash - 4, "/lxc");
     const char *text = atl_tree_cache_plain(file);
     sdn_ports_read(text, strlen(text), vmid, container, walk->arena, walk->ports);
 }

@@ -8,6 +8,7 @@
 #include "core/lun.h"
 #include "core/secrets.h"
 #include "drivers/mounted.h"
+#include "pure/array.h"
 #include "storage.h"
 #include "task/request.h"
 #include "tree/cache_text.h"
@@ -131,7 +132,7 @@ void storage_job_submit(struct storage_job *job, void (*act)(struct storage_job 
         storage_read_secrets(job->agent, &job->config, &job->arena);
     is_slow = is_slow || (job->driver != NULL && job->driver->is_import_server);
     struct atl_pool *usual = is_slow ? job->agent->backup_pool : job->agent->pool;
-    if (atl_pool_add(job->pool != NULL ? job->pool : usual, &job->pool_job, &err) == ATL_OK)
+    if (atl_pool_add(job->pool ?: usual, &job->pool_job, &err) == ATL_OK)
         return; /* the pool now owns the job */
     job->code = err.code;
     job->err = err;
@@ -246,16 +247,7 @@ static void collect_container(const char *path, const struct atl_file *file, voi
     uint32_t vmid = storage_guest_of_path(path, &container);
     if (file == NULL || vmid == 0 || !container)
         return;
-    containers->ids = atl_arena_grow(containers->arena, containers->ids, containers->count,
-                                     &containers->capacity, sizeof *containers->ids);
-    containers->ids[containers->count++] = vmid;
-}
-
-static int by_id(const void *a, const void *b)
-{
-    const uint32_t *left = a;
-    const uint32_t *right = b;
-    return *left < *right ? -1 : *left > *right;
+    ATL_APPEND(containers->arena, containers->ids, containers->count, &containers->capacity, vmid);
 }
 
 const uint32_t *storage_container_ids(const struct storage_agent *agent, struct atl_arena *arena,
@@ -264,14 +256,14 @@ const uint32_t *storage_container_ids(const struct storage_agent *agent, struct 
     struct containers containers = {.arena = arena};
     atl_tree_cache_each(agent->tree_cache, "nodes/", collect_container, &containers);
     if (containers.count > 1)
-        qsort(containers.ids, containers.count, sizeof *containers.ids, by_id);
+        qsort(containers.ids, containers.count, sizeof *containers.ids, atl_compare_uint32);
     *ret_count = containers.count;
     return containers.ids;
 }
 
 bool storage_id_in(const uint32_t *ids, size_t count, uint32_t vmid)
 {
-    return count > 0 && bsearch(&vmid, ids, count, sizeof *ids, by_id) != NULL;
+    return count > 0 && bsearch(&vmid, ids, count, sizeof *ids, atl_compare_uint32) != NULL;
 }
 
 /* --- tasks --- */

@@ -8,6 +8,7 @@
 #include "core/secrets.h"
 #include "import/esxi.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 #include "storage.h"
 #include "tree/txn.h"
 #include "worker/worker.h"
@@ -53,7 +54,7 @@ static Atoll__Storage__V1__Config *take_credential(struct storage_job *job, cons
 {
     if (path == NULL)
         return given;
-    const bool is_key = strncmp(path, STORAGE_SECRETS, strlen(STORAGE_SECRETS)) != 0;
+    const bool is_key = !atl_text_begins(path, STORAGE_SECRETS);
     const struct atl_list names = atl_list_from_text(removed, &job->arena);
     if (atl_list_has(&names, is_key ? "keyring" : "password"))
         job->credential_path = path;
@@ -174,7 +175,7 @@ static enum atl_code check_folders(struct storage_job *job, const char *type,
     static const char *const modify[] = {"Sys.Modify", NULL};
     static const char *const names[] = {"path",   "content-dirs", "options",       "program",
                                         "vgname", "pool",         "zfs-base-path", "keyring"};
-    const size_t count = ATL_COUNT(names) - (strncmp(type, "zfs", 3) == 0 ? 0 : 3);
+    const size_t count = ATL_COUNT(names) - (atl_text_begins(type, "zfs") ? 0 : 3);
     struct atl_error cause = {0};
     if (atl_authorizer_require(job->agent->authorizer, atl_request_principal(job->request), "/", modify,
                                &cause) == ATL_OK)
@@ -270,7 +271,7 @@ static void give_credential(struct storage_job *job, struct storage_definition *
 {
     const char *path = credential_path_of(job, storage);
     const struct atl_file *file = path != NULL ? atl_tree_cache_get(job->agent->tree_cache, path) : NULL;
-    const char *text = job->credential != NULL ? job->credential : file != NULL ? file->bytes : "";
+    const char *text = job->credential ?: file != NULL ? file->bytes : "";
     storage->secrets.credential =
         storage_credential_read(storage->type_name, text, strlen(text), &job->arena);
 }
@@ -329,7 +330,7 @@ static void warn_if_used(struct storage_job *job, const struct storage_definitio
     for (size_t i = 0; i < uses.count; i++) {
         if (uses.items[i].storage != storage || uses.items[i].guest == last)
             continue;
-        first = first != NULL ? first : &uses.items[i];
+        first = first ?: &uses.items[i];
         last = uses.items[i].guest;
         guests++;
     }

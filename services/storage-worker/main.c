@@ -14,6 +14,7 @@
 #include "io/fs.h"
 #include "io/log.h"
 #include "io/process.h"
+#include "pure/text.h"
 #include "reuse.h"
 #include "service/service.h"
 
@@ -66,10 +67,7 @@ static void on_driver_ended(const struct atl_process_end *end, void *user)
 static bool is_reusable_type(const char *type)
 {
     static const char *const types[] = {"rbd", "ceph", "btrfs", "zfspool", "zfs", "lvmthin"};
-    for (size_t i = 0; i < ATL_COUNT(types); i++)
-        if (strcmp(types[i], type) == 0)
-            return true;
-    return false;
+    return ATL_TEXTS_HAVE(types, ATL_COUNT(types), type);
 }
 
 /* Returns the storage of the waiting request if its driver can be reused, and NULL otherwise. */

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "io/fs.h"
+#include "pure/text.h"
 
 #define SIMULATED "unix:"
 #define IDENTITY  "identity:"
@@ -40,7 +41,7 @@ static bool is_named(const char *device, const char *name)
     char text[128] = "";
     ATL_FREE_AT_EXIT char *path = atl_format("%s/%s/identity", watchdog_class, device);
     return atl_fs_read_text(path, text, sizeof text, &start_only, NULL) == ATL_OK && text[0] != '\0' &&
-           strncmp(text, name, strlen(name)) == 0;
+           atl_text_begins(text, name);
 }
 
 /* Finds a device by its identity, because device numbers may change between boots. */
@@ -84,7 +85,7 @@ static enum atl_code check_path(const char *path, struct atl_error *err)
 
 static enum atl_code linux_check(const char *path, struct atl_error *err)
 {
-    if (strncmp(path, IDENTITY, strlen(IDENTITY)) != 0)
+    if (!atl_text_begins(path, IDENTITY))
         return check_path(path, err);
     ATL_FREE_AT_EXIT char *found = find_named(path + strlen(IDENTITY), err);
     return found == NULL ? ATL_E_ABSENT : check_path(found, err);
@@ -126,7 +127,7 @@ static enum atl_code open_path(const char *path, uint32_t timeout_ms, int *ret_f
 static enum atl_code linux_open(const char *path, uint32_t timeout_ms, int *ret_fd, uint32_t *ret_timeout_ms,
                                 struct atl_error *err)
 {
-    if (strncmp(path, IDENTITY, strlen(IDENTITY)) != 0)
+    if (!atl_text_begins(path, IDENTITY))
         return open_path(path, timeout_ms, ret_fd, ret_timeout_ms, err);
     ATL_FREE_AT_EXIT char *found = find_named(path + strlen(IDENTITY), err);
     return found == NULL ? ATL_E_ABSENT : open_path(found, timeout_ms, ret_fd, ret_timeout_ms, err);
@@ -186,5 +187,5 @@ static const struct watchdog_driver simulated_driver = {"simulated", simulated_c
 
 const struct watchdog_driver *watchdog_driver_of(const char *path)
 {
-    return strncmp(path, SIMULATED, strlen(SIMULATED)) == 0 ? &simulated_driver : &linux_driver;
+    return atl_text_begins(path, SIMULATED) ? &simulated_driver : &linux_driver;
 }

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "backup/format/members.h"
+#include "pure/text.h"
 
 enum { HEAD_MAX = 65536 };
 
@@ -64,7 +65,7 @@ enum atl_pbs_http_state atl_pbs_http_parse(const struct atl_buf *received, bool 
     if (!head_end)
         return ended || searched == HEAD_MAX ? ATL_PBS_HTTP_BAD : ATL_PBS_HTTP_INCOMPLETE;
     ATL_FREE_AT_EXIT char *head = atl_strndup(received->data, (size_t)(head_end - received->data));
-    if (strlen(head) < 12 || strncmp(head, "HTTP/1.", 7) != 0 || strspn(head + 9, "0123456789") != 3)
+    if (strlen(head) < 12 || !atl_text_begins(head, "HTTP/1.") || strspn(head + 9, "0123456789") != 3)
         return ATL_PBS_HTTP_BAD;
     int status = (int)strtol(head + 9, NULL, 10);
     const char *at = head_end + 4, *end = received->data + received->length;

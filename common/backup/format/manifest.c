@@ -7,6 +7,7 @@
 
 #include "backup/format/blob.h"
 #include "backup/format/members.h"
+#include "pure/array.h"
 
 static const char *const crypt_modes[] = {"none", "sign-only", "encrypt"};
 
@@ -47,10 +48,7 @@ void atl_pbs_manifest_done(struct atl_pbs_manifest *manifest)
 
 const struct atl_pbs_file *atl_pbs_manifest_find(const struct atl_pbs_manifest *manifest, const char *name)
 {
-    for (size_t i = 0; i < manifest->file_count; i++)
-        if (strcmp(manifest->files[i].name, name) == 0)
-            return &manifest->files[i];
-    return NULL;
+    return ATL_FIND(manifest->files, manifest->file_count, name, name);
 }
 
 static enum atl_code append_file(struct atl_pbs_manifest *manifest, const struct atl_pbs_file *file,
@@ -83,11 +81,6 @@ enum atl_code atl_pbs_manifest_add(struct atl_pbs_manifest *manifest, const stru
     return ATL_OK;
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 static void write_canonical(struct json_object *value, bool is_top, struct atl_buf *out);
 
 static void write_canonical_object(struct json_object *object, bool is_top, struct atl_buf *out)
@@ -102,7 +95,7 @@ static void write_canonical_object(struct json_object *object, bool is_top, stru
         if (!is_top || (strcmp(name, "signature") != 0 && strcmp(name, "unprotected") != 0))
             names[count++] = name;
     }
-    qsort(names, count, sizeof *names, compare_names);
+    qsort(names, count, sizeof *names, atl_compare_texts);
     atl_buf_char(out, '{');
     for (size_t i = 0; i < count; i++) {
         ATL_PBS_JSON_AT_EXIT struct json_object *name = json_object_new_string(names[i]);

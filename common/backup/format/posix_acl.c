@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "backup/format/pxar_records.h"
+#include "pure/array.h"
 
 enum { VERSION = 2, HEADER_SIZE = 4, RULE_SIZE = 8 };
 
@@ -11,11 +12,10 @@ void atl_posix_acl_add(struct atl_posix_acl *acl, enum atl_posix_acl_tag tag, ui
                        uint64_t id, struct atl_arena *arena)
 {
     bool has_id = tag == ATL_POSIX_ACL_USER || tag == ATL_POSIX_ACL_GROUP;
-    acl->rules = atl_arena_grow(arena, acl->rules, acl->count, &acl->capacity, sizeof *acl->rules);
-    acl->rules[acl->count++] =
-        (struct atl_posix_acl_rule){.tag = tag,
-                                    .permissions = permissions & 7,
-                                    .id = has_id && id < UINT32_MAX ? (uint32_t)id : UINT32_MAX};
+    ATL_APPEND(arena, acl->rules, acl->count, &acl->capacity,
+               (struct atl_posix_acl_rule){.tag = tag,
+                                           .permissions = permissions & 7,
+                                           .id = has_id && id < UINT32_MAX ? (uint32_t)id : UINT32_MAX});
 }
 
 const struct atl_posix_acl_rule *atl_posix_acl_find(const struct atl_posix_acl *acl,
@@ -51,7 +51,7 @@ static int compare_rules(const void *left, const void *right)
     const struct atl_posix_acl_rule *b = right;
     if (a->tag != b->tag)
         return a->tag < b->tag ? -1 : 1;
-    return (a->id > b->id) - (a->id < b->id);
+    return ATL_COMPARE(a->id, b->id);
 }
 
 struct atl_pxar_xattr atl_posix_acl_encode(struct atl_posix_acl *acl, const char *name,

@@ -5,6 +5,7 @@
 #include "backup/format/posix_acl.h"
 #include "backup/format/pxar.h"
 #include "backup/format/pxar_records.h"
+#include "pure/array.h"
 
 enum { RECORD_MAX = 1 << 17, ATTRIBUTE_BYTES_MAX = 16 << 20, CHILDREN_MAX = 1 << 24 };
 #define OFFSET_MAX ((uint64_t)INT64_MAX)
@@ -134,8 +135,7 @@ static const struct attribute_type *find_attribute_type(uint64_t type)
 
 static void add_xattr(struct attributes *found, struct atl_pxar_xattr xattr, struct atl_arena *arena)
 {
-    found->xattrs = atl_arena_grow(arena, found->xattrs, found->count, &found->capacity, sizeof xattr);
-    found->xattrs[found->count++] = xattr;
+    ATL_APPEND(arena, found->xattrs, found->count, &found->capacity, xattr);
 }
 
 static void add_acl_record(struct attributes *found, uint64_t type, const uint8_t *body,
@@ -537,7 +537,7 @@ static int compare_starts(const void *left, const void *right)
 {
     const struct pxar_item *a = left;
     const struct pxar_item *b = right;
-    return (a->start > b->start) - (a->start < b->start);
+    return ATL_COMPARE(a->start, b->start);
 }
 
 enum atl_code atl_pxar_list(struct atl_pxar_reader *reader, const char *path, atl_pxar_entry_fn *fn,

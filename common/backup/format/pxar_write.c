@@ -5,6 +5,7 @@
 #include "backup/format/posix_acl.h"
 #include "backup/format/pxar.h"
 #include "backup/format/pxar_records.h"
+#include "pure/array.h"
 #include "pure/buf.h"
 
 struct folder {
@@ -69,7 +70,7 @@ struct atl_pxar_entry atl_pxar_entry_copy(const struct atl_pxar_entry *entry, st
     }
     copy.xattrs = xattrs;
     copy.path = atl_arena_strdup(arena, entry->path);
-    copy.link = entry->link != NULL ? atl_arena_strdup(arena, entry->link) : NULL;
+    copy.link = atl_arena_copy_text(arena, entry->link);
     return copy;
 }
 
@@ -194,7 +195,7 @@ static int compare_items(const void *left, const void *right)
     const struct pxar_item *b = right;
     if (a->hash != b->hash)
         return a->hash < b->hash ? -1 : 1;
-    return (a->start > b->start) - (a->start < b->start);
+    return ATL_COMPARE(a->start, b->start);
 }
 
 /* Fills the subtree at `index` with the next sorted items. */

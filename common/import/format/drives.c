@@ -8,6 +8,7 @@
 
 #include "atoll/storage/v1/import.msg.h"
 #include "import/format/machine.h"
+#include "pure/array.h"
 
 enum { BOOT_DISKS_MAX = 8 };
 
@@ -84,7 +85,7 @@ static int by_address(const void *a, const void *b)
         return left->bus < right->bus ? -1 : 1;
     if (left->controller != right->controller)
         return left->controller < right->controller ? -1 : 1;
-    return left->unit < right->unit ? -1 : left->unit > right->unit;
+    return ATL_COMPARE(left->unit, right->unit);
 }
 
 static void warn_about_controller(struct atl_machine *machine, const struct atl_machine_disk *disk,

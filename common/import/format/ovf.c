@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "pure/number.h"
+#include "pure/text.h"
 
 enum resource_type {
     PROCESSOR = 3,
@@ -116,7 +117,7 @@ static uint64_t read_capacity(const struct reader *r, const struct atl_xml *sour
 {
     const char *amount = atl_xml_attribute(source, "capacity");
     const char *units = atl_xml_attribute(source, "capacityAllocationUnits");
-    if (strncmp(amount, "${", 2) == 0) {
+    if (atl_text_begins(amount, "${")) {
         const char *key = atl_arena_strndup(r->machine->arena, amount + 2, strcspn(amount + 2, "}"));
         amount = atl_xml_attribute(atl_xml_find_by(r->envelope, "Property", "key", key), "value");
     }
@@ -311,7 +312,7 @@ static void read_system(const struct reader *r)
     machine->ostype = read_ostype(r);
     machine->has_uefi =
         strcasecmp(vmware_setting(r, "firmware"), "efi") == 0 ||
-        strncmp(atl_xml_attribute(atl_xml_find(virtualbox, NULL, "Firmware"), "type"), "EFI", 3) == 0;
+        atl_text_begins(atl_xml_attribute(atl_xml_find(virtualbox, NULL, "Firmware"), "type"), "EFI");
     machine->has_secure_boot = is_true(vmware_setting(r, "bootOptions.efiSecureBootEnabled"));
 }
 
@@ -328,8 +329,7 @@ static enum atl_code find_system(struct reader *r, struct atl_error *err)
     if (r->hardware == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "the VirtualSystem has no VirtualHardwareSection");
     const struct atl_xml *variant = atl_xml_find_by(r->envelope, "Configuration", "default", "true");
-    r->variant =
-        atl_xml_attribute(variant != NULL ? variant : atl_xml_find(r->envelope, NULL, "Configuration"), "id");
+    r->variant = atl_xml_attribute(variant ?: atl_xml_find(r->envelope, NULL, "Configuration"), "id");
     return ATL_OK;
 }
 

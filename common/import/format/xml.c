@@ -18,7 +18,7 @@ const struct atl_xml *atl_xml_find(const struct atl_xml *top, const struct atl_x
 {
     if (top == NULL)
         return NULL;
-    const struct atl_xml *element = next_below(top, after != NULL ? after : top);
+    const struct atl_xml *element = next_below(top, after ?: top);
     while (element != NULL && strcmp(element->name, name) != 0)
         element = next_below(top, element);
     return element;

@@ -46,7 +46,7 @@ void gateway_answer_data(enum gateway_form form, const struct atl_message *table
     if (form == GATEWAY_FORM_TEXT) {
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
         const char *text = atl_message_text(table, message, table->fields[0].name, &arena);
-        atl_buf_text(out, text != NULL ? text : "");
+        atl_buf_text(out, text ?: "");
         return;
     }
     struct atl_buf beside = {0};

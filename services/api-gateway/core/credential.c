@@ -5,7 +5,9 @@
 #include <strings.h>
 
 #include "pure/buf.h"
+#include "pure/text.h"
 #include "pure/ticket.h"
+#include "pure/url.h"
 
 static const char cookie_name[] = "PVEAuthCookie=";
 static const char token_name[] = "PVEAPIToken=";
@@ -16,7 +18,7 @@ static char *decode_value(const char *text, size_t length, struct atl_arena *are
     if (length == 0 || length > GATEWAY_CREDENTIAL_MAX)
         return NULL;
     char *value = atl_arena_strndup(arena, text, length);
-    return gateway_percent_decode(value) && value[0] != '\0' ? value : NULL;
+    return atl_url_unescape_strictly(value) && value[0] != '\0' ? value : NULL;
 }
 
 /* Finds the ticket in a Cookie header, among any attributes and other cookies. */
@@ -25,7 +27,7 @@ static char *from_cookies(const char *cookies, struct atl_arena *arena)
     for (const char *at = cookies; *at != '\0';) {
         at += strspn(at, " \t;,");
         size_t length = strcspn(at, ";");
-        if (strncmp(at, cookie_name, sizeof cookie_name - 1) == 0) {
+        if (atl_text_begins(at, cookie_name)) {
             const char *value = at + sizeof cookie_name - 1;
             size_t size = length - (sizeof cookie_name - 1);
             while (size > 0 && (value[size - 1] == ' ' || value[size - 1] == '\t'))
@@ -44,7 +46,7 @@ static bool from_authorization(const char *value, struct atl_arena *arena,
     bool bearer = strncasecmp(value, bearer_name, sizeof bearer_name - 1) == 0 && strchr(value, '!') != NULL;
     if (bearer)
         value += sizeof bearer_name - 1;
-    bool named = strncmp(value, token_name, sizeof token_name - 1) == 0;
+    bool named = atl_text_begins(value, token_name);
     if (named)
         value += sizeof token_name - 1;
     if (bearer || named) {
@@ -52,7 +54,7 @@ static bool from_authorization(const char *value, struct atl_arena *arena,
         credential->kind = credential->value != NULL ? GATEWAY_TOKEN : GATEWAY_NO_CREDENTIAL;
         return true;
     }
-    if (strncmp(value, cookie_name, sizeof cookie_name - 1) != 0)
+    if (!atl_text_begins(value, cookie_name))
         return false;
     credential->value = from_cookies(value, arena);
     credential->kind = credential->value != NULL ? GATEWAY_TICKET : GATEWAY_NO_CREDENTIAL;
@@ -75,15 +77,9 @@ void gateway_credential_find(const struct gateway_head *head, struct atl_arena *
 
 const char *gateway_credential_cookie(const char *ticket, struct atl_arena *arena)
 {
-    static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=:@._-";
     struct atl_buf value ATL_BUF_AT_EXIT = {0};
     atl_buf_text(&value, cookie_name);
-    for (const char *at = ticket != NULL ? ticket : ""; *at != '\0'; at++) {
-        if (strchr(plain, *at) != NULL)
-            atl_buf_char(&value, *at);
-        else
-            atl_buf_printf(&value, "%%%02X", (unsigned char)*at);
-    }
+    atl_url_add_escaped(&value, ticket ?: "", "+/=:@._-");
     return atl_arena_format(arena, "%s; Path=/; HttpOnly; Secure; SameSite=Strict; Max-Age=%d", value.data,
                             ticket != NULL ? ATL_TICKET_LIFE : 0);
 }

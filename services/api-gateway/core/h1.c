@@ -4,6 +4,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "pure/text.h"
+
 enum { METHOD_MAX = 24, REASON_MAX = 480 };
 
 static const struct gateway_fault bare_line = {400, "lines must end in CR LF"};
@@ -72,7 +74,7 @@ static const struct gateway_fault *parse_request_line(char *line, struct gateway
         return &bad_line;
     if (strcmp(version, "HTTP/1.1") == 0)
         head->keep_alive = true;
-    else if (strncmp(version, "HTTP/", 5) != 0 || strchr(version, ' ') != NULL)
+    else if (!atl_text_begins(version, "HTTP/") || strchr(version, ' ') != NULL)
         return &bad_line;
     else if (strcmp(version, "HTTP/1.0") != 0)
         return &bad_version;

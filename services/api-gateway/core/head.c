@@ -98,24 +98,3 @@ bool gateway_media_is(const char *value, const char *type)
     value += strspn(value, " \t");
     return *value == '\0' || *value == ';';
 }
-
-bool gateway_percent_decode(char *text)
-{
-    char *to = text;
-    for (const char *from = text; *from != '\0'; from++) {
-        char c = *from;
-        if (c == '%') {
-            int high = atl_hex_value(from[1]);
-            int low = high < 0 ? -1 : atl_hex_value(from[2]);
-            if (low < 0)
-                return false;
-            c = (char)(high * 16 + low);
-            from += 2;
-        }
-        if ((unsigned char)c < ' ' || c == 0x7f)
-            return false;
-        *to++ = c;
-    }
-    *to = '\0';
-    return true;
-}

@@ -54,7 +54,4 @@ bool gateway_list_has(const char *list, const char *token);
 /* True when a Content-Type is this type, ignoring case and parameters. value may be NULL. */
 bool gateway_media_is(const char *value, const char *type);
 
-/* Undoes %XX in place; false when an escape is broken or yields a control byte. */
-bool gateway_percent_decode(char *text);
-
 #endif

@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "core/head.h"
+#include "pure/text.h"
+#include "pure/url.h"
 
 struct node {
     const char *segment;    /* fixed text, or NULL for the parameter */
@@ -159,7 +161,7 @@ static bool split_path(const char *path, struct atl_arena *arena, struct search 
             return false;
         size_t length = strcspn(at, "/");
         char *segment = atl_arena_strndup(arena, at, length);
-        if (!gateway_percent_decode(segment))
+        if (!atl_url_unescape_strictly(segment))
             return false;
         search->segments[search->count] = segment;
         search->rests[search->count++] = at;
@@ -172,7 +174,7 @@ static bool split_path(const char *path, struct atl_arena *arena, struct search 
 static const char *decode_rest(const char *rest, struct atl_arena *arena)
 {
     char *value = atl_arena_strdup(arena, rest);
-    bool ok = gateway_percent_decode(value);
+    bool ok = atl_url_unescape_strictly(value);
     atl_assert(ok);
     return value;
 }
@@ -222,7 +224,7 @@ enum gateway_form gateway_form_cut(const char *path, const char **ret_rest)
         *ret_rest = "/cluster/metrics/prometheus";
         return GATEWAY_FORM_TEXT;
     }
-    if (strncmp(path, "/api2/", 6) != 0)
+    if (!atl_text_begins(path, "/api2/"))
         return GATEWAY_FORM_NONE;
     const char *form = path + 6;
     size_t length = strcspn(form, "/");

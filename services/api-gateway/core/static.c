@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "pure/fnv.h"
+#include "pure/text.h"
 
 #define ASSETS "/assets/"
 #define MANUAL "/docs"
@@ -46,7 +47,7 @@ const char *gateway_static_etag(const char *bytes, size_t size, struct atl_arena
 
 static bool is_asset(const char *path)
 {
-    return strncmp(path, ASSETS, strlen(ASSETS)) == 0;
+    return atl_text_begins(path, ASSETS);
 }
 
 bool gateway_static_is_manual(const char *path)

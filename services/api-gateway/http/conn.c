@@ -16,8 +16,7 @@ enum { READS_PER_ROUND = 8, SERVES_PER_ROUND = 4, WRITES_PER_ROUND = 64 };
 
 static void on_ready(void *user, unsigned int events);
 
-struct gateway_conn *gateway_conn_new(struct gateway_http *http, int fd,
-                                      const struct gateway_address *address)
+struct gateway_conn *gateway_conn_new(struct gateway_http *http, int fd, const struct atl_ip *address)
 {
     struct gateway_conn *conn = atl_new0(struct gateway_conn);
     conn->http = http;
@@ -26,7 +25,7 @@ struct gateway_conn *gateway_conn_new(struct gateway_http *http, int fd,
     conn->address_hash = gateway_address_key(address, http->seed);
     conn->is_proxy = gateway_proxies_trust(&http->options.proxies, address);
     conn->since = atl_loop_now(http->loop);
-    gateway_address_to_text(address, conn->peer);
+    atl_ip_to_text(address, conn->peer);
     conn->ssl = SSL_new(http->tls);
     atl_assert(conn->ssl != NULL);
     int set = SSL_set_fd(conn->ssl, fd);

@@ -103,7 +103,7 @@ static struct gateway_answer copy_with_encoding(const struct gateway_answer *ans
                                            .value = atl_arena_strdup(arena, answer->extra[i].value)};
     extra[copy.extra_count++] = (struct gateway_header){.name = "content-encoding", .value = "gzip"};
     copy.extra = extra;
-    copy.reason = answer->reason != NULL ? atl_arena_strdup(arena, answer->reason) : NULL;
+    copy.reason = atl_arena_copy_text(arena, answer->reason);
     return copy;
 }
 

@@ -192,10 +192,9 @@ static void h1_reply(struct gateway_request *request, const struct gateway_answe
     atl_buf_text(out, "HTTP/1.1 ");
     atl_buf_uint(out, (uint64_t)answer->status);
     atl_buf_char(out, ' ');
-    gateway_h1_reason(out, answer->reason != NULL ? answer->reason : gateway_status_phrase(answer->status));
+    gateway_h1_reason(out, answer->reason ?: gateway_status_phrase(answer->status));
     atl_buf_text(out, "\r\nCache-Control: ");
-    atl_buf_text(out,
-                 answer->cache_control != NULL ? answer->cache_control : "max-age=0\r\nPragma: no-cache");
+    atl_buf_text(out, answer->cache_control ?: "max-age=0\r\nPragma: no-cache");
     atl_buf_text(out, "\r\nConnection: ");
     if (is_upgraded(request))
         atl_buf_text(out, "Upgrade\r\nUpgrade: websocket");

@@ -243,8 +243,7 @@ static void h2_reply(struct gateway_request *request, const struct gateway_answe
     (void)atl_uint_to_text(misleads ? 400 : (uint64_t)answer->status, status);
     (void)atl_uint_to_text(request->answer_size, length);
     headers[count++] = build_header(":status", status);
-    headers[count++] =
-        build_header("cache-control", answer->cache_control != NULL ? answer->cache_control : "max-age=0");
+    headers[count++] = build_header("cache-control", answer->cache_control ?: "max-age=0");
     headers[count++] = build_header("date", gateway_http_date(conn->http));
     if (answer->cache_control == NULL)
         headers[count++] = build_header("pragma", "no-cache");

@@ -155,8 +155,8 @@ void gateway_http_free(struct gateway_http *http);
 
 /* The two ends of a request's connection. Unlike `peer`, the client may be a proxy. */
 struct gateway_endpoints {
-    char client[GATEWAY_ADDRESS_MAX];
-    char server[GATEWAY_ADDRESS_MAX];
+    char client[ATL_IP_TEXT_MAX];
+    char server[ATL_IP_TEXT_MAX];
 };
 void gateway_request_endpoints(const struct gateway_request *request,
                                struct gateway_endpoints *ret_endpoints);

@@ -67,7 +67,7 @@ struct gateway_conn {
     atl_ns idle_since;
     atl_ns wrote_at;
     atl_ns read_at;
-    struct gateway_address address;
+    struct atl_ip address;
     uint64_t address_hash;
     struct gateway_usage usage;
     int fd;
@@ -79,7 +79,7 @@ struct gateway_conn {
     bool is_late;  /* the last check found it past its deadline */
     bool is_tls;   /* its first byte was not that of a plain HTTP request */
     bool is_proxy; /* the peer is a trusted proxy */
-    char peer[GATEWAY_ADDRESS_MAX];
+    char peer[ATL_IP_TEXT_MAX];
 };
 
 struct gateway_listener {
@@ -130,8 +130,7 @@ void gateway_gzip_start(struct gateway_request *request, const struct gateway_an
 void gateway_gzip_cancel(struct gateway_request *request);
 
 /* conn.c */
-struct gateway_conn *gateway_conn_new(struct gateway_http *http, int fd,
-                                      const struct gateway_address *address);
+struct gateway_conn *gateway_conn_new(struct gateway_http *http, int fd, const struct atl_ip *address);
 struct gateway_accounts gateway_conn_accounts(struct gateway_conn *conn);
 void gateway_conn_mark(struct gateway_conn *conn); /* serves it at the end of the round */
 void gateway_conn_read_again(struct gateway_conn *conn);

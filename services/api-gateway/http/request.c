@@ -69,10 +69,10 @@ size_t gateway_request_rivals(const struct gateway_request *request)
 static bool move_to_client(struct gateway_request *request)
 {
     struct gateway_http *http = request->http;
-    struct gateway_address address =
+    struct atl_ip address =
         gateway_proxies_client(&http->options.proxies, &request->conn->address, &request->head);
-    char *text = atl_arena_alloc(&request->arena, GATEWAY_ADDRESS_MAX);
-    gateway_address_to_text(&address, text);
+    char *text = atl_arena_alloc(&request->arena, ATL_IP_TEXT_MAX);
+    atl_ip_to_text(&address, text);
     request->peer = text;
     request->client = gateway_address_key(&address, http->seed);
     set_usage(request, GATEWAY_POOL_OPEN, 0);

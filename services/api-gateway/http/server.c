@@ -129,9 +129,9 @@ static void evict_idle(struct gateway_http *http)
         gateway_conn_kill(oldest);
 }
 
-static struct gateway_address address_of(const struct sockaddr_storage *from)
+static struct atl_ip address_of(const struct sockaddr_storage *from)
 {
-    struct gateway_address address = {.bytes = {[10] = 0xff, [11] = 0xff}};
+    struct atl_ip address = {.bytes = {[10] = 0xff, [11] = 0xff}};
     if (from->ss_family == AF_INET6)
         memcpy(address.bytes, &((const struct sockaddr_in6 *)from)->sin6_addr, sizeof address.bytes);
     else
@@ -144,9 +144,9 @@ void gateway_request_endpoints(const struct gateway_request *request, struct gat
     struct sockaddr_storage local = {0};
     socklen_t size = sizeof local;
     (void)getsockname(request->conn->fd, (struct sockaddr *)&local, &size); /* a failure gives 0.0.0.0 */
-    const struct gateway_address server = address_of(&local);
-    gateway_address_to_text(&request->conn->address, ret_endpoints->client);
-    gateway_address_to_text(&server, ret_endpoints->server);
+    const struct atl_ip server = address_of(&local);
+    atl_ip_to_text(&request->conn->address, ret_endpoints->client);
+    atl_ip_to_text(&server, ret_endpoints->server);
 }
 
 static bool accept_one(struct gateway_http *http, int listener)
@@ -159,7 +159,7 @@ static bool accept_one(struct gateway_http *http, int listener)
             set_accepting(http, false); /* the sweep tries again */
         return errno == ECONNABORTED || errno == EINTR;
     }
-    const struct gateway_address peer = address_of(&address);
+    const struct atl_ip peer = address_of(&address);
     uint64_t hash = gateway_address_key(&peer, http->seed);
     if (http->per_address[hash % GATEWAY_ADDRESS_BUCKETS] >= http->options.connections_per_address &&
         !gateway_proxies_trust(&http->options.proxies, &peer)) {

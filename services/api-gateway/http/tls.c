@@ -43,7 +43,7 @@ static enum atl_code fail_file(const char *what, const char *path, struct atl_er
     const char *text = ERR_reason_error_string(code);
     return atl_fail(err, ATL_E_IO, NULL,
                     "cannot use the %s '%s' (%s). It must be a PEM file without a passphrase", what, path,
-                    text != NULL ? text : "unreadable");
+                    text ?: "unreadable");
 }
 
 enum atl_code gateway_http_load_certificate(struct gateway_http *http, const char *cert_file,

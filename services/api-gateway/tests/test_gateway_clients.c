@@ -5,10 +5,10 @@
 #include "core/pace.h"
 #include "core/shares.h"
 
-static struct gateway_address address(const char *text)
+static struct atl_ip address(const char *text)
 {
-    struct gateway_address result = {{0}};
-    assert_true(gateway_address_from_text(text, strlen(text), &result));
+    struct atl_ip result = {{0}};
+    assert_true(atl_ip_from_text(text, strlen(text), &result));
     return result;
 }
 
@@ -29,10 +29,10 @@ static void only_trusted_proxies_name_the_client(void **state)
     for (size_t i = 0; i < ATL_COUNT(rows); i++) {
         struct gateway_header headers[] = {{"x-forwarded-for", rows[i][1]}, {"x-forwarded-for", rows[i][2]}};
         const struct gateway_head head = {.headers = headers, .header_count = ATL_COUNT(headers)};
-        const struct gateway_address peer = address(rows[i][0]);
-        const struct gateway_address client = gateway_proxies_client(&proxies, &peer, &head);
-        char text[GATEWAY_ADDRESS_MAX];
-        gateway_address_to_text(&client, text);
+        const struct atl_ip peer = address(rows[i][0]);
+        const struct atl_ip client = gateway_proxies_client(&proxies, &peer, &head);
+        char text[ATL_IP_TEXT_MAX];
+        atl_ip_to_text(&client, text);
         assert_string_equal(text, rows[i][3]);
     }
     static const char *const wrong[] = {"proxy.example", "10.0.0.0/33", "10.0.0.0/",
@@ -43,7 +43,7 @@ static void only_trusted_proxies_name_the_client(void **state)
 
 static uint64_t key(const char *text)
 {
-    const struct gateway_address parsed = address(text);
+    const struct atl_ip parsed = address(text);
     return gateway_address_key(&parsed, 1);
 }
 

@@ -81,7 +81,7 @@ Atoll__Backup__V1__RunSpec *backup_jobs_spec(const struct backup_agent *agent,
     const struct atl_fs_read_options options = {.open_flags = O_NONBLOCK};
     enum atl_code code = atl_fs_read(DEFAULTS_FILE, DEFAULTS_MAX, &options, &text, &error);
     Atoll__Backup__V1__VzdumpSettings *defaults =
-        backup_settings_parse(text.data != NULL ? text.data : "", text.length, arena, &warnings);
+        backup_settings_parse(text.data ?: "", text.length, arena, &warnings);
     if (code != ATL_OK && code != ATL_E_ABSENT) {
         atl_warnings_add(&warnings, 0, NULL, "%s; the file is ignored and nothing is pruned", error.text);
         pb_backup_vzdump_options_set_remove(defaults->options, false);
@@ -118,7 +118,7 @@ const char *backup_jobs_storage_option(const struct backup_agent *agent, const c
         if (strcmp(sections[i].name, storage) != 0)
             continue;
         const char *value = atl_message_text(table, sections[i].message, option, arena);
-        return value != NULL ? value : "";
+        return value ?: "";
     }
     return NULL;
 }

@@ -15,6 +15,8 @@
 #include "core/jobs/mail.h"
 #include "core/jobs/schedule.h"
 #include "core/jobs/settings.h"
+#include "pure/array.h"
+#include "pure/text.h"
 #include "service/notify.h"
 
 enum { LOG_MAX = 4 << 20, DETAILS_MAX = 256 << 10, LOG_TAIL = 16 << 10, WAIT_MINUTES_MAX = 1000000 };
@@ -161,12 +163,11 @@ static void copy_lines(struct backup_run *run, const Atoll__Backup__V1__FollowRe
         if (kind == ATL_LINE_WARNING)
             backup_run_log(run, "WARN", "%s", line);
         else if (kind == ATL_LINE_PLAIN)
-            backup_run_log(run, "INFO", "%s", strncmp(line, "INFO: ", 6) == 0 ? line + 6 : line);
+            backup_run_log(run, "INFO", "%s", atl_text_begins(line, "INFO: ") ? line + 6 : line);
     }
     if (reply->has_progress && run->guest.node != NULL)
         atl_task_progress(run->task, ((double)run->done + reply->progress) / (double)run->spec->n_vmid,
-                          "guest %" PRIu32 ": %s", run->guest.vmid,
-                          reply->progress_text != NULL ? reply->progress_text : "");
+                          "guest %" PRIu32 ": %s", run->guest.vmid, reply->progress_text ?: "");
 }
 
 /* Copies the new lines. Sets *ret_ended once the task has ended, and then returns its result. */
@@ -309,7 +310,7 @@ static void take_turn(struct backup_run *run, uint32_t vmid, backup_turn_fn *tur
     atl_task_progress(run->task, (double)run->done / (double)run->spec->n_vmid, "guest %" PRIu32, vmid);
     enum atl_code code = find_guest(run, vmid, &error);
     const char *name = run->guest.node != NULL ? backup_guest_name(&run->guest, &run->turn_arena) : NULL;
-    run->name = name != NULL ? name : atl_arena_format(&run->turn_arena, "%" PRIu32, vmid);
+    run->name = name ?: atl_arena_format(&run->turn_arena, "%" PRIu32, vmid);
     if (code != ATL_OK) {
         backup_run_log(run, "ERROR", "%s of VM %" PRIu32 " failed - %s", run->title, vmid, error.text);
     } else if (run->guest.node == NULL) {
@@ -338,7 +339,7 @@ static int by_delay(const void *a, const void *b)
     const struct turn *right = b;
     if (left->delay_seconds != right->delay_seconds)
         return left->delay_seconds < right->delay_seconds ? -1 : 1;
-    return (left->vmid > right->vmid) - (left->vmid < right->vmid);
+    return ATL_COMPARE(left->vmid, right->vmid);
 }
 
 /* Other jobs may run meanwhile. */
@@ -414,7 +415,7 @@ static void send_mail(struct backup_run *run, const char *failure)
         &run->arena, "%s %s on %s%s", run->title, failure != NULL ? "failed" : "succeeded", node,
         spec->job != NULL ? atl_arena_format(&run->arena, " (job %s)", spec->job) : "");
     atl_buf_printf(&body, "Node: %s\nTask: %s\nResult: %s\n\n", node, atl_task_upid(run->task),
-                   failure != NULL ? failure : "OK");
+                   failure ?: "OK");
     atl_buf_text(&body, run->summary.length > 0 ? run->summary.data : "");
     if (run->done < spec->n_vmid)
         atl_buf_printf(&body, "Guests that did not get their turn: %zu\n", spec->n_vmid - run->done);

@@ -45,7 +45,7 @@ static Atoll__Backup__V1__Hook *build_hook(const struct dump *dump)
     add_variable(hook, "HOSTNAME", run->name, arena);
     if (dump->place == NULL || run->spec->pipe)
         return hook;
-    add_variable(hook, "TARGET", path != NULL ? path : dump->place->volid, arena);
+    add_variable(hook, "TARGET", path ?: dump->place->volid, arena);
     if (file != NULL && atl_archive_name_parse(file + 1, &name))
         add_variable(
             hook, "LOGFILE",
@@ -287,8 +287,7 @@ enum atl_code backup_task_vzdump(struct atl_task *task, const uint8_t *spec, siz
     run.title = "Backup";
     run.queue_name = "vzdump";
     backup_run_log(&run, "INFO", "starting new backup job%s%s: %zu selected, mode %s, to %s",
-                   run.spec->job != NULL ? " " : "", run.spec->job != NULL ? run.spec->job : "",
-                   run.spec->n_vmid, run.options->mode,
-                   run.options->storage != NULL ? run.options->storage : run.options->dumpdir);
+                   run.spec->job != NULL ? " " : "", run.spec->job ?: "", run.spec->n_vmid, run.options->mode,
+                   run.options->storage ?: run.options->dumpdir);
     return backup_run_finish(&run, run_job(&run, err), err);
 }

@@ -9,6 +9,7 @@
 #include "backup/format/blob.h"
 #include "backup/master.h"
 #include "io/fs.h"
+#include "pure/text.h"
 #include "recover.h"
 
 enum { DEPTH_MAX = 2 * ATL_PBS_NAMESPACE_DEPTH_MAX + 3 };
@@ -17,7 +18,7 @@ static enum atl_code open_source(const char *store, const char *path, struct atl
                                  struct atl_pbs_source *source, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf ns = {0};
-    while (strncmp(path, "ns/", 3) == 0 && strchr(path + 3, '/')) {
+    while (atl_text_begins(path, "ns/") && strchr(path + 3, '/')) {
         size_t length = strcspn(path + 3, "/");
         atl_buf_printf(&ns, "%s%.*s", ns.length ? "/" : "", (int)length, path + 3);
         path += 3 + length + 1;

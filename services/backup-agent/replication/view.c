@@ -3,7 +3,9 @@
 #include <string.h>
 
 #include "atoll/replication/v1/replication.msg.h"
+#include "pure/array.h"
 #include "pure/replica_record.h"
+#include "pure/text.h"
 #include "replication/replication.h"
 
 /* "nodes/n1/qemu-server/100.conf" */
@@ -12,23 +14,22 @@ static void add_guest(const char *path, const struct atl_file *file, void *user)
     struct backup_replication_view *view = user;
     const char *node = path + strlen("nodes/");
     const char *folder = node + strcspn(node, "/");
-    bool is_vm = strncmp(folder, "/qemu-server/", strlen("/qemu-server/")) == 0;
-    if (!is_vm && strncmp(folder, "/lxc/", strlen("/lxc/")) != 0)
+    bool is_vm = atl_text_begins(folder, "/qemu-server/");
+    if (!is_vm && !atl_text_begins(folder, "/lxc/"))
         return;
-    view->guests = atl_arena_grow(view->arena, view->guests, view->guest_count, &view->guest_capacity,
-                                  sizeof *view->guests);
-    view->guests[view->guest_count++] = (struct backup_replication_guest){
-        .vmid = (uint32_t)strtoul(strrchr(path, '/') + 1, NULL, 10),
-        .is_vm = is_vm,
-        .is_locked = memmem(file->bytes, file->size, "\nlock:", strlen("\nlock:")) != NULL,
-        .node = atl_arena_strndup(view->arena, node, (size_t)(folder - node))};
+    ATL_APPEND(view->arena, view->guests, view->guest_count, &view->guest_capacity,
+               (struct backup_replication_guest){
+                   .vmid = (uint32_t)strtoul(strrchr(path, '/') + 1, NULL, 10),
+                   .is_vm = is_vm,
+                   .is_locked = memmem(file->bytes, file->size, "\nlock:", strlen("\nlock:")) != NULL,
+                   .node = atl_arena_strndup(view->arena, node, (size_t)(folder - node))});
 }
 
 static int by_vmid(const void *left, const void *right)
 {
     uint32_t a = ((const struct backup_replication_guest *)left)->vmid;
     uint32_t b = ((const struct backup_replication_guest *)right)->vmid;
-    return a < b ? -1 : a > b;
+    return ATL_COMPARE(a, b);
 }
 
 enum atl_code backup_replication_view_read(struct backup_agent *agent, struct atl_arena *arena,

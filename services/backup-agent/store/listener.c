@@ -181,7 +181,7 @@ enum atl_code backup_listener_start(struct backup_stores *stores, const Atoll__D
         stores->listener->fd = -1;
     }
     struct backup_listener *listener = stores->listener;
-    const char *address = listen->address != NULL ? listen->address : "::";
+    const char *address = listen->address ?: "::";
     ATL_FREE_AT_EXIT char *port =
         atl_format("%" PRIu32, listen->has_port ? listen->port : BACKUP_DEFAULT_PORT);
     ATL_FREE_AT_EXIT char *endpoint = atl_format("%s port %s", address, port);

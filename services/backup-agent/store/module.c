@@ -13,6 +13,7 @@
 #include "io/log.h"
 #include "io/process.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 #include "store/stores.h"
 
 enum { PASS_PERIOD_S = 2 };
@@ -168,7 +169,7 @@ static void store_close(void *self)
 static const char *store_task_program(void *self, const char *type)
 {
     const struct backup_stores *stores = self;
-    return strncmp(type, BACKUP_TASK_PREFIX, strlen(BACKUP_TASK_PREFIX)) == 0 ? stores->program : NULL;
+    return atl_text_begins(type, BACKUP_TASK_PREFIX) ? stores->program : NULL;
 }
 
 const struct backup_module backup_store_module = {

@@ -66,7 +66,7 @@ static void reply_admission(const struct login_op *op)
         return;
     }
     Atoll__Datastore__V1__Admission reply = pb_datastore_admission();
-    pb_datastore_admission_set_user(&reply, subject.token != NULL ? subject.token : subject.user);
+    pb_datastore_admission_set_user(&reply, subject.token ?: subject.user);
     pb_datastore_admission_set_assertion(&reply, op->assertion.data, op->assertion.len);
     pb_datastore_admission_set_audits_node(
         &reply, atl_subject_may(&subject, node, 0, atl_priv_from_text("Sys.Audit")));

@@ -21,7 +21,7 @@ static void plan_storage(const struct backup_stores *stores, struct atl_request 
     size_t size = 0;
     const uint8_t *assertion = atl_request_assertion(request, &size);
     pb_datastore_job_set_assertion(job, assertion, size);
-    pb_datastore_job_set_server(job, server != NULL ? server : address);
+    pb_datastore_job_set_server(job, server ?: address);
     pb_datastore_job_set_port(job, info->listen->port);
     job->fingerprint = info->fingerprint;
     job->storage = storage;

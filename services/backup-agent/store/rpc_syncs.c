@@ -4,6 +4,7 @@
 #include "atoll/datastore/v1/datastore.msg.h"
 #include "atoll/datastore/v1/server.msg.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 #include "store/stores.h"
 #include "task/request.h"
 
@@ -43,7 +44,7 @@ enum atl_code backup_check_remote(const struct backup_stores *stores, const char
     const struct atl_file *file = atl_tree_cache_get(stores->agent->tree_cache, "storage.cfg");
     size_t length = strlen(storage);
     for (const char *line = file != NULL ? file->bytes : ""; *line != '\0';) {
-        const char *name = strncmp(line, "pbs:", 4) == 0 ? line + 4 + strspn(line + 4, " \t") : "";
+        const char *name = atl_text_begins(line, "pbs:") ? line + 4 + strspn(line + 4, " \t") : "";
         if (strcspn(name, " \t\r\n") == length && strncmp(name, storage, length) == 0)
             return ATL_OK;
         line += strcspn(line, "\n");
@@ -71,7 +72,7 @@ void backup_handle_create_sync(struct backup_stores *stores, struct atl_request 
     sync.store = params->store;
     sync.remote = params->remote;
     sync.settings = params->settings;
-    pb_datastore_sync_set_direction(&sync, params->direction != NULL ? params->direction : "pull");
+    pb_datastore_sync_set_direction(&sync, params->direction ?: "pull");
     /* Not a real account, so the job owns exactly the groups that it has pulled. */
     sync.owner = atl_arena_format(arena, "%s@sync", params->id);
     pb_datastore_sync_set_changed(&sync, atl_clock_wall_seconds());

@@ -75,7 +75,7 @@ static bool is_running(const struct backup_stores *stores, struct run run)
  */
 static void record_run(struct backup_stores *stores, struct run run, const char *upid, const char *status)
 {
-    *run.upid = upid != NULL ? atl_arena_strdup(&stores->arena, upid) : NULL;
+    *run.upid = atl_arena_copy_text(&stores->arena, upid);
     *run.status = atl_arena_strdup(&stores->arena, status);
     *run.time = atl_clock_wall_seconds();
     *run.has_time = true;

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "core/cli_link.h"
+#include "pure/array.h"
+#include "pure/text.h"
 
 enum { WORDS_MAX = 12, HELP_COLUMN = 44 };
 
@@ -317,12 +319,6 @@ static const struct alias {
     {"pveversion", "", "node status --node localhost", "", CLI_FORM_VERSION},
 };
 
-static const char *base_name(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    return slash != NULL ? slash + 1 : path;
-}
-
 /* --- finding the command --- */
 
 /* The search for the next word of a command. */
@@ -351,7 +347,7 @@ static void find_word(struct search *search, struct atl_arena *arena, struct atl
             continue;
         const char *word =
             atl_arena_strndup(arena, alias->command + skip, strcspn(alias->command + skip, " "));
-        if (search->typed[0] == '\0' || strncmp(word, search->typed, strlen(search->typed)) != 0)
+        if (search->typed[0] == '\0' || !atl_text_begins(word, search->typed))
             continue;
         if (strcmp(word, search->typed) == 0) {
             *search = (struct search){.found = alias, .word = word};
@@ -488,10 +484,7 @@ static enum atl_code reject_unknown_command(const char *program, struct atl_erro
 
 static const struct alias *find_program(const char *program)
 {
-    for (size_t i = 0; i < ATL_COUNT(table); i++)
-        if (strcmp(table[i].program, program) == 0)
-            return &table[i];
-    return NULL;
+    return ATL_FIND(table, ATL_COUNT(table), program, program);
 }
 
 static bool is_help_option(const char *word)
@@ -502,7 +495,7 @@ static bool is_help_option(const char *word)
 enum atl_code cli_aliases_translate(int argc, const char *const *argv, struct atl_arena *arena,
                                     struct cli_aliases *ret_aliases, struct atl_error *err)
 {
-    const char *program = argc > 0 ? base_name(argv[0]) : "";
+    const char *program = argc > 0 ? atl_path_name(argv[0]) : "";
     const struct alias *first = find_program(program);
     *ret_aliases = (struct cli_aliases){.argv = argv, .argc = argc};
     if (first == NULL)
@@ -561,7 +554,7 @@ bool cli_aliases_complete(const char *program, const char *const *words, size_t 
         is_incomplete = true;
         size_t length = strcspn(at, " ");
         const char *typed = count > 0 ? words[count - 1] : "";
-        if (strncmp(at, typed, strlen(typed)) != 0)
+        if (!atl_text_begins(at, typed))
             continue;
         ATL_BUF_AT_EXIT struct atl_buf line = {0};
         atl_buf_printf(&line, "%.*s\n", (int)length, at);
@@ -583,7 +576,7 @@ static void add_line(const struct alias *alias, bool padded, struct atl_buf *out
     else
         atl_buf_printf(out, "  %-*s", HELP_COLUMN, command.data);
     atl_buf_printf(out, alias->translation != NULL ? "atoll %s\n" : "(%s)\n",
-                   alias->translation != NULL ? alias->translation : alias->names);
+                   alias->translation ?: alias->names);
 }
 
 void cli_aliases_help(const char *program, struct atl_buf *out)

@@ -10,6 +10,7 @@
 #include "atoll/qemu/v1/launch.atl.h"
 #include "core/cli_link.h"
 #include "pure/number.h"
+#include "pure/text.h"
 
 struct reader {
     const struct cli_commands *commands;
@@ -146,7 +147,7 @@ static bool has_boolean_value(const struct reader *r)
     const char *next = r->argv[r->at + 1];
     if (r->args->is_link || runs_program(r->args))
         return atl_bool_from_text(next, &value);
-    return strncmp(next, "--", 2) != 0;
+    return !atl_text_begins(next, "--");
 }
 
 /* Accepts - and _ in option names: --max-restart also finds max_restart. */
@@ -279,7 +280,7 @@ static enum atl_code read_option(struct reader *r, const char *word)
 static bool acts_on_a_node(const struct atl_rpc *rpc)
 {
     static const char area[] = "atoll.node.";
-    return rpc->verb != ATL_GET && strncmp(rpc->service->name, area, strlen(area)) == 0;
+    return rpc->verb != ATL_GET && atl_text_begins(rpc->service->name, area);
 }
 
 /* Returns true for the {node} of /nodes/{node}, unless the command changes or deletes that node. */
@@ -287,7 +288,7 @@ static bool is_implicit_node(const struct atl_rpc *rpc, const char *path, const 
                              const char *rest)
 {
     static const char own[] = "/nodes/{node}";
-    return length == 4 && strncmp(name, "node", 4) == 0 && strncmp(path, own, strlen(own)) == 0 &&
+    return length == 4 && atl_text_begins(name, "node") && atl_text_begins(path, own) &&
            (rpc->verb != ATL_DELETE || rest[0] != '\0') && !acts_on_a_node(rpc);
 }
 
@@ -315,9 +316,8 @@ static size_t list_image_positionals(const struct atl_rpc *rpc, const char *name
 
 static bool creates_in_network(const struct atl_rpc *rpc)
 {
-    return rpc->verb == ATL_POST &&
-           (strncmp(rpc->service->name, "atoll.sdn.", strlen("atoll.sdn.")) == 0 ||
-            strncmp(rpc->service->name, "atoll.firewall.", strlen("atoll.firewall.")) == 0);
+    return rpc->verb == ATL_POST && (atl_text_begins(rpc->service->name, "atoll.sdn.") ||
+                                     atl_text_begins(rpc->service->name, "atoll.firewall."));
 }
 
 /* Such a command takes the name of the new object after the path parameters. */
@@ -344,14 +344,14 @@ static size_t list_positionals(const struct atl_rpc *rpc, struct atl_arena *aren
                                        "group",  "rule",        "poolid",        "userid",  "groupid",
                                        "roleid", "storage",     "resource-mode", "store",   "path",
                                        "source", "file",        "destination",   "volume",  "iface"};
-    const char *path = rpc->path != NULL ? rpc->path : "";
+    const char *path = rpc->path ?: "";
     size_t count = 0;
     if (cli_is_launch(rpc)) {
         names[count++] = "image";
         names[count++] = rpc == &atl_rpc_qemu_v1_Launcher_Launch ? "name" : "hostname";
         return count;
     }
-    if (strncmp(rpc->service->name, "atoll.image.", strlen("atoll.image.")) == 0)
+    if (atl_text_begins(rpc->service->name, "atoll.image."))
         return list_image_positionals(rpc, names);
     for (const char *at = path; (at = strchr(at, '{')) != NULL;) {
         const char *name = at + 1;
@@ -591,7 +591,7 @@ static enum atl_code read_next(struct reader *r, const char *word)
     const bool is_link = r->args->is_link;
     if (r->has_seen_dashes)
         return read_word(r, word);
-    if (strncmp(word, "--", 2) == 0 && word[2] != '\0')
+    if (atl_text_begins(word, "--") && word[2] != '\0')
         return read_option(r, word + 2);
     if (strcmp(word, "-h") == 0 || (is_link && cli_link_is_option(word)))
         return read_option(r, word + 1);

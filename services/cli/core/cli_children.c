@@ -41,7 +41,7 @@ static json_object *collect_segments(const struct cli_commands *commands, const 
             continue;
         const char *name = atl_arena_strndup(arena, rest, strcspn(rest, "/"));
         const char *known = json_object_get_string(json_object_object_get(segments, name));
-        char *letters = atl_arena_strdup(arena, known != NULL ? known : "-----");
+        char *letters = atl_arena_strdup(arena, known ?: "-----");
         const size_t position = strchr(rest, '/') != NULL ? 0 : positions[rpc->verb];
         letters[position] = "Drwcd"[position];
         (void)json_object_object_add(segments, name, json_object_new_string(letters));

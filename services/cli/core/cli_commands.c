@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "atoll/events/v1/events.atl.h"
+#include "pure/array.h"
+#include "pure/text.h"
 
 static const struct {
     const char *other;
@@ -101,15 +103,13 @@ static int by_noun(const void *a, const void *b)
         return order;
     if (left->rpc == right->rpc)
         return strcmp(left->verb, right->verb);
-    return left->rpc->index < right->rpc->index ? -1 : left->rpc->index > right->rpc->index;
+    return ATL_COMPARE(left->rpc->index, right->rpc->index);
 }
 
 static void add_command(struct cli_commands *commands, size_t *capacity, struct atl_arena *arena,
                         struct cli_command command)
 {
-    commands->items =
-        atl_arena_grow(arena, commands->items, commands->count, capacity, sizeof *commands->items);
-    commands->items[commands->count++] = command;
+    ATL_APPEND(arena, commands->items, commands->count, capacity, command);
 }
 
 /* Adds the second name of a command, such as "node list". */
@@ -143,7 +143,7 @@ void cli_commands_list(const struct atl_service *const *contract, struct atl_are
     size_t capacity = 0;
     *ret_commands = (struct cli_commands){0};
     for (const struct atl_service *const *service = contract; *service != NULL; service++) {
-        if (strncmp((*service)->name, "atoll.test.", 11) == 0)
+        if (atl_text_begins((*service)->name, "atoll.test."))
             continue;
         for (uint32_t i = 0; i < (*service)->count; i++) {
             const struct atl_rpc *rpc = &(*service)->rpcs[i];
@@ -278,7 +278,7 @@ const char *cli_command_summary(const struct cli_command *command)
 {
     if (command->shortcut != NULL)
         return command->shortcut->summary;
-    return command->rpc->summary != NULL ? command->rpc->summary : "";
+    return command->rpc->summary ?: "";
 }
 
 int cli_exit_code(enum atl_code code)

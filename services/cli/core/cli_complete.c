@@ -3,10 +3,11 @@
 #include <string.h>
 
 #include "core/cli_core.h"
+#include "pure/text.h"
 
 void cli_offer(struct atl_buf *out, const char *word, const char *typed)
 {
-    if (strncmp(word, typed, strlen(typed)) == 0)
+    if (atl_text_begins(word, typed))
         atl_buf_printf(out, "%s\n", word);
 }
 
@@ -140,7 +141,7 @@ static void complete_command(const struct cli_commands *commands, const struct c
                              const char *before, const char *typed, struct atl_arena *arena,
                              struct atl_buf *out, struct cli_live *live)
 {
-    bool follows_option = strncmp(before, "--", 2) == 0 && strchr(before, '=') == NULL;
+    bool follows_option = atl_text_begins(before, "--") && strchr(before, '=') == NULL;
     const struct atl_field *field = follows_option ? cli_command_field(args->command, before + 2) : NULL;
     if (follows_option && (field == NULL || field->kind != ATL_KIND_BOOL)) {
         for (const char *const *value = field != NULL ? field->values : NULL; value != NULL && *value != NULL;

@@ -68,7 +68,7 @@ static const struct {
 static const char *text_of(json_object *row, const char *key)
 {
     const char *text = json_object_get_string(json_object_object_get(row, key));
-    return text != NULL ? text : "";
+    return text ?: "";
 }
 
 /* The `status` of a paused virtual machine is "running"; `qmpstatus` has its real state. */
@@ -132,8 +132,7 @@ static void print_row(const struct column *columns, json_object *row, struct atl
             cell_text(&columns[i], row, &cell);
         atl_buf_printf(out, "%s%*s", i > 0 ? " " : "", columns[i].width,
                        row == NULL         ? columns[i].title
-                       : cell.data != NULL ? cell.data
-                                           : "");
+                       : cell.data ?: "");
     }
     atl_buf_char(out, '\n');
 }
@@ -260,7 +259,7 @@ static void print_cluster(json_object *rows, struct atl_buf *out)
         atl_buf_text(out, "This node is not in a cluster.\n");
     else
         atl_buf_printf(out, "\nMembership information\n----------------------\n    Nodeid Name\n%s",
-                       members.data != NULL ? members.data : "");
+                       members.data ?: "");
 }
 
 static void print_each(enum cli_form form, json_object *rows, struct atl_buf *out)

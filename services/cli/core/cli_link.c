@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "pure/number.h"
+#include "pure/text.h"
 
 enum { EXEC_TIMEOUT_S = 30, SECONDS_MAX = 999999999 };
 
@@ -190,12 +191,12 @@ static enum atl_code add_import(struct cli_args *args, struct atl_arena *arena, 
 {
     const char *format = cli_link_value(args, "format");
     const char *disk = cli_link_value(args, "target-disk");
-    const char *value = atl_arena_format(arena, "%s:0,import-from=%s%s%s", cli_link_value(args, "storage"),
-                                         cli_link_value(args, "source"), format != NULL ? ",format=" : "",
-                                         format != NULL ? format : "");
+    const char *value =
+        atl_arena_format(arena, "%s:0,import-from=%s%s%s", cli_link_value(args, "storage"),
+                         cli_link_value(args, "source"), format != NULL ? ",format=" : "", format ?: "");
     if (disk != NULL && cli_command_field(args->command, disk) == NULL)
         return atl_fail(err, ATL_E_INVALID, "target-disk", "--target-disk: '%s' is not a drive", disk);
-    return cli_args_add(args, disk != NULL ? disk : CLI_IMPORT_DISK, value, err);
+    return cli_args_add(args, disk ?: CLI_IMPORT_DISK, value, err);
 }
 
 static enum atl_code add_retention(const struct cli_commands *commands, struct cli_args *args,
@@ -204,9 +205,9 @@ static enum atl_code add_retention(const struct cli_commands *commands, struct c
     const char *retention = NULL;
     for (size_t i = 0; i < args->link.count; i++) {
         const struct atl_param *option = &args->link.options[i];
-        if (strncmp(option->name, "keep-", strlen("keep-")) == 0)
-            retention = atl_arena_format(arena, "%s%s%s=%s", retention != NULL ? retention : "",
-                                         retention != NULL ? "," : "", option->name, option->value);
+        if (atl_text_begins(option->name, "keep-"))
+            retention = atl_arena_format(arena, "%s%s%s=%s", retention ?: "", retention != NULL ? "," : "",
+                                         option->name, option->value);
     }
     if (cli_link_flag(args, "dry-run", false))
         args->command = cli_commands_find(commands, "storage", "preview-prune");
@@ -286,7 +287,7 @@ void cli_link_help(const struct cli_commands *commands, const struct cli_args *a
         if (!has_title)
             atl_buf_printf(out, "\nOptions of %s:\n", usage);
         has_title = true;
-        atl_buf_printf(out, "  --%s %s\n        %s\n", options[i].name,
-                       options[i].value != NULL ? options[i].value : "0|1", options[i].summary);
+        atl_buf_printf(out, "  --%s %s\n        %s\n", options[i].name, options[i].value ?: "0|1",
+                       options[i].summary);
     }
 }

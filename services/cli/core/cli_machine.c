@@ -5,6 +5,7 @@
 
 #include "core/cli_link.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 enum { GIB_SHIFT = 30 };
 
@@ -25,7 +26,7 @@ static const char *text_of(json_object *object, const char *key)
 static bool is_deleted(struct cli_args *args, const char *name, struct atl_arena *arena)
 {
     const char *list = cli_link_value(args, "delete");
-    char *at = atl_arena_strdup(arena, list != NULL ? list : "");
+    char *at = atl_arena_strdup(arena, list ?: "");
     for (const char *item = atl_text_item(&at, ",;"); item != NULL; item = atl_text_item(&at, ",;"))
         if (strcmp(item, name) == 0)
             return true;
@@ -59,8 +60,7 @@ static const char *boot_order(const struct machine_op *op, const char *order)
     const char *kept = NULL;
     for (const char *drive = atl_text_item(&at, ";"); drive != NULL; drive = atl_text_item(&at, ";"))
         if (!is_deleted(op->args, drive, op->arena))
-            kept = atl_arena_format(op->arena, "%s%s%s",
-                                    kept != NULL ? kept : "order=", kept != NULL ? ";" : "", drive);
+            kept = atl_arena_format(op->arena, "%s%s%s", kept ?: "order=", kept != NULL ? ";" : "", drive);
     return kept;
 }
 
@@ -88,9 +88,8 @@ static const char *net_value(const struct machine_op *op, json_object *net)
     const char *mac = text_of(net, "macaddr");
     if (text_of(net, "model") == NULL || (bridge == NULL && op->args->link.form == CLI_FORM_OVF))
         return NULL;
-    return atl_arena_format(op->arena, "%s%s%s%s%s", text_of(net, "model"), mac != NULL ? "=" : "",
-                            mac != NULL ? mac : "", bridge != NULL ? ",bridge=" : "",
-                            bridge != NULL ? bridge : "");
+    return atl_arena_format(op->arena, "%s%s%s%s%s", text_of(net, "model"), mac != NULL ? "=" : "", mac ?: "",
+                            bridge != NULL ? ",bridge=" : "", bridge ?: "");
 }
 
 enum atl_code cli_machine_add_params(struct cli_args *args, json_object *metadata, struct atl_arena *arena,
@@ -102,7 +101,7 @@ enum atl_code cli_machine_add_params(struct cli_args *args, json_object *metadat
     const char *efi = text_of(metadata, "efi-options");
     if (!json_object_is_type(settings, json_type_object))
         return atl_fail(err, ATL_E_INVALID, NULL, "the answer describes no machine");
-    const char *boot = order != NULL && strncmp(order, "order=", 6) == 0 ? boot_order(&op, order) : NULL;
+    const char *boot = order != NULL && atl_text_begins(order, "order=") ? boot_order(&op, order) : NULL;
     json_object_object_del(settings, "boot");
     enum atl_code code = add_map(&op, settings, setting_value, err);
     if (code == ATL_OK)
@@ -131,8 +130,7 @@ const char **cli_machine_warnings(struct cli_args *args, json_object *metadata, 
             continue;
         const char *text =
             text_of(warning, "text") != NULL ? text_of(warning, "text") : text_of(warning, "type");
-        lines[kept++] = atl_arena_format(arena, "%s%s%s", key != NULL ? key : "", key != NULL ? ": " : "",
-                                         text != NULL ? text : "");
+        lines[kept++] = atl_arena_format(arena, "%s%s%s", key ?: "", key != NULL ? ": " : "", text ?: "");
     }
     return lines;
 }

@@ -26,7 +26,7 @@ static void add_help(const struct cli_commands *commands, const char *noun, cons
     ATL_BUF_AT_EXIT struct atl_buf help = {0};
     cli_help(commands, noun, command, &help);
     atl_buf_text(out, ".nf\n");
-    add_text(help.data != NULL ? help.data : "", out);
+    add_text(help.data ?: "", out);
     atl_buf_text(out, ".fi\n");
 }
 

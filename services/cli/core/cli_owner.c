@@ -4,9 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/text.h"
+
 enum atl_code cli_mode_from_text(const char *text, uint32_t *ret_mode, struct atl_error *err)
 {
-    const bool is_hex = strncmp(text, "0x", 2) == 0;
+    const bool is_hex = atl_text_begins(text, "0x");
     const char *digits = text + (is_hex ? 2 : 0);
     const size_t count = strspn(digits, is_hex ? "0123456789abcdefABCDEF" : "01234567");
     const unsigned long mode = strtoul(digits, NULL, is_hex ? 16 : 8);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/cli_units.h"
+#include "pure/array.h"
 #include "pure/number.h"
 
 enum { COLUMNS_MAX = 96, CUT_MIN = 12, BETWEEN = 2 };
@@ -90,7 +91,7 @@ static int by_rank(const void *a, const void *b)
     const struct column *right = b;
     if (left->rank != right->rank)
         return left->rank < right->rank ? -1 : 1;
-    return left->seen < right->seen ? -1 : left->seen > right->seen;
+    return ATL_COMPARE(left->seen, right->seen);
 }
 
 /* Nested objects and lists of objects get no column. */
@@ -218,7 +219,7 @@ static void print_row(const struct table *table, json_object *row, struct atl_bu
             cli_value_text(table->options, column->field, value, &cell);
         truncate_cell(&cell, column->width);
         bool last_left = i + 1 == table->count && !column->right;
-        add_cell(out, cell.data != NULL ? cell.data : "", last_left ? 0 : column->width, column->right);
+        add_cell(out, cell.data ?: "", last_left ? 0 : column->width, column->right);
         atl_buf_text(out, i + 1 == table->count ? "" : "  ");
     }
     end_line(out);
@@ -422,7 +423,7 @@ static void print_line(struct object *o, const char *name, const struct atl_fiel
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     add_cell(o->out, name, o->width + BETWEEN, false);
     cli_value_text(o->options, field, value, &text);
-    add_wrapped(o->out, text.data != NULL ? text.data : "", o->width + BETWEEN, o->options->width);
+    add_wrapped(o->out, text.data ?: "", o->width + BETWEEN, o->options->width);
 }
 
 static bool is_table(json_object *value)

@@ -7,6 +7,7 @@
 #include "pure/buf.h"
 #include "pure/lines.h"
 #include "pure/ssh_keys.h"
+#include "pure/url.h"
 
 /* Empty input is an error, so that a failed command in a pipe does not clear a setting. */
 static char *decode_input(const void *bytes, size_t size, struct atl_warnings *warnings)
@@ -98,7 +99,6 @@ const char *cli_text_token(const void *bytes, size_t size, struct atl_warnings *
 
 const char *cli_text_keys(const void *bytes, size_t size, bool url_encode, struct atl_warnings *warnings)
 {
-    static const char unreserved[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~";
     const char *keys = atl_ssh_keys_read(bytes, size, warnings);
     if (keys != NULL && keys[0] == '\0') {
         atl_warnings_add(warnings, 0, NULL, "there is no public SSH key");
@@ -106,12 +106,5 @@ const char *cli_text_keys(const void *bytes, size_t size, bool url_encode, struc
     }
     if (keys == NULL || !url_encode)
         return keys;
-    ATL_BUF_AT_EXIT struct atl_buf out = {0};
-    for (const char *at = keys; *at != '\0'; at++) {
-        if (strchr(unreserved, *at) != NULL)
-            atl_buf_char(&out, *at);
-        else
-            atl_buf_printf(&out, "%%%02X", (unsigned char)*at);
-    }
-    return atl_arena_strndup(warnings->arena, out.data, out.length);
+    return atl_url_escape(keys, warnings->arena);
 }

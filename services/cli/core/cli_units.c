@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "pure/number.h"
+#include "pure/text.h"
 
 const struct atl_field *cli_answer_field(const struct atl_message *message, const char *name)
 {
@@ -58,7 +59,7 @@ static void time_text(int64_t seconds, struct atl_buf *out)
 static void task_text(const char *upid, struct atl_buf *out)
 {
     static const char mark[] = "UPID:";
-    const char *node = strncmp(upid, mark, strlen(mark)) == 0 ? upid + strlen(mark) : upid;
+    const char *node = atl_text_begins(upid, mark) ? upid + strlen(mark) : upid;
     size_t length = strcspn(node, ":");
     if (node[length] == ':')
         length += 1 + strcspn(node + length + 1, ":");

@@ -17,6 +17,7 @@
 #include "io/process.h"
 #include "io/random.h"
 #include "pure/archive_name.h"
+#include "pure/array.h"
 #include "pure/codec.h"
 #include "pure/retention.h"
 
@@ -115,9 +116,9 @@ static struct archive *list_archives(DIR *folder, const Atoll__Backup__V1__Finis
         if (!atl_archive_name_parse(entry->d_name, &name) || !name.standard ||
             name.vmid != request->backup->vmid || strcmp(name.kind, request->kind) != 0)
             continue;
-        archives = atl_arena_grow(arena, archives, count, &capacity, sizeof *archives);
-        archives[count++] =
-            (struct archive){atl_arena_strdup(arena, entry->d_name), name.stem_length, timegm(&name.time)};
+        ATL_APPEND(
+            arena, archives, count, &capacity,
+            (struct archive){atl_arena_strdup(arena, entry->d_name), name.stem_length, timegm(&name.time)});
     }
     if (count > 0)
         qsort(archives, count, sizeof *archives, newest_first);

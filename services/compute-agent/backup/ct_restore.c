@@ -16,6 +16,7 @@
 #include "guest/create.h"
 #include "io/random.h"
 #include "pure/tags.h"
+#include "pure/text.h"
 
 enum { WARNINGS_MAX = 128 };
 
@@ -116,7 +117,7 @@ static void keep_host_settings(const struct restore_op *op, struct compute_ct_do
     if (op->present.now->config->hookscript != NULL && (given == NULL || given->hookscript == NULL))
         doc->now->config->hookscript = op->present.now->config->hookscript;
     for (size_t i = present->unknown_count; i > 0; i--)
-        if (strncmp(present->unknown[i - 1].key, "lxc.", 4) == 0)
+        if (atl_text_begins(present->unknown[i - 1].key, "lxc."))
             atl_section_add(doc->sections, present->unknown[i - 1].key, present->unknown[i - 1].value,
                             op->arena);
 }

@@ -86,8 +86,7 @@ static void apply_options(struct backup_op *op)
     pb_backup_files_job_set_action(job, "backup");
     pb_backup_files_job_set_threads(job, backup->threads);
     pb_backup_files_job_set_read_all(job, backup->read_all);
-    pb_backup_files_job_copy_change_detection(
-        job, arena, backup->change_detection != NULL ? backup->change_detection : "metadata");
+    pb_backup_files_job_copy_change_detection(job, arena, backup->change_detection ?: "metadata");
     if (backup->has_ionice) /* the programs inherit it; only some schedulers use it */
         (void)syscall(SYS_ioprio_set, IOPRIO_WHO_PROCESS, 0,
                       backup->ionice >= IONICE_IDLE ? IOPRIO_CLASS_IDLE << IOPRIO_CLASS_SHIFT

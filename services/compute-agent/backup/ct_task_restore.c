@@ -23,6 +23,7 @@
 #include "guest/task_volumes.h"
 #include "io/fs.h"
 #include "pure/firewall_path.h"
+#include "pure/text.h"
 #include "pure/volid.h"
 #include "tree/txn.h"
 
@@ -53,7 +54,7 @@ static void prepare_mount(const Atoll__Lxc__V1__Config *config, const Atoll__Lxc
     const Atoll__Lxc__V1__Mp *mp = compute_ct_find_mp(config, mount->slot);
     const char *idmap = mp != NULL ? mp->idmap : config->rootfs->idmap;
     mount->ro = false;
-    pb_lxc_mount_set_format(mount, !mount->image && strncmp(mount->source, "/dev/", 5) != 0);
+    pb_lxc_mount_set_format(mount, !mount->image && !atl_text_begins(mount->source, "/dev/"));
     pb_lxc_mount_set_root_id(mount, compute_ct_mount_root_id(idmap, map));
 }
 

@@ -14,6 +14,7 @@
 #include "guest/crash.h"
 #include "io/fs.h"
 #include "io/process.h"
+#include "pure/text.h"
 
 enum { OUTPUT_MAX = 1 << 16, STEP_MS = 100, LOG_PERIOD_S = 30 };
 
@@ -191,17 +192,17 @@ static void answer_helper(const struct transfer_op *op)
 static enum atl_code handle_message(struct transfer_op *op, const char *text, struct atl_error *err)
 {
     const bool freeze = strcmp(text, "freeze") == 0;
-    if (strncmp(text, "progress ", 9) == 0)
+    if (atl_text_begins(text, "progress "))
         report_progress(op, text + 9);
-    else if (strncmp(text, "log ", 4) == 0)
+    else if (atl_text_begins(text, "log "))
         atl_task_log(op->worker->task, "%s", text + 4);
-    else if (strncmp(text, "warn ", 5) == 0)
+    else if (atl_text_begins(text, "warn "))
         atl_task_warn(op->worker->task, "%s", text + 5);
     if (strcmp(text, "failed") == 0) {
         kill_started(op);
         answer_helper(op);
     }
-    if (strncmp(text, "ready ", 6) == 0 && op->transfer->spec->live && !op->has_started) {
+    if (atl_text_begins(text, "ready ") && op->transfer->spec->live && !op->has_started) {
         op->has_started = true;
         op->transfer->total_bytes = strtoull(text + 6, NULL, 10);
         return op->transfer->start(op->transfer->user, err);

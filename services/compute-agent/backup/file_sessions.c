@@ -104,8 +104,7 @@ static void answer_request(const struct compute_file_session *session, struct at
     } else {
         bool is_known =
             reply->code > ATL_OK && reply->code < ATL_E_UNAUTHENTICATED; /* that one would log the user out */
-        fail_request(request, is_known ? (enum atl_code)reply->code : ATL_E_IO,
-                     reply->error != NULL ? reply->error : "");
+        fail_request(request, is_known ? (enum atl_code)reply->code : ATL_E_IO, reply->error ?: "");
     }
 }
 
@@ -127,7 +126,7 @@ static bool take_reply(struct compute_file_session *session, const uint8_t *byte
     session->used_at = atl_loop_now(session->module->compute->loop);
     bool goes_on = !reply->last;
     if (!goes_on)
-        end_session(session, ATL_E_IO, reply->error != NULL ? reply->error : "atoll-backup-browse has ended");
+        end_session(session, ATL_E_IO, reply->error ?: "atoll-backup-browse has ended");
     atoll__backup__v1__browse_reply__free_unpacked(reply, NULL);
     return goes_on;
 }

@@ -149,7 +149,7 @@ static const char *describe_guest(struct test *test)
 static const char *setting_of(struct test *test, const struct guest_file *guest, const char *name)
 {
     const char *value = atl_message_text(test->methods.file, guest->settings->message, name, &test->arena);
-    return value != NULL ? value : "";
+    return value ?: "";
 }
 
 /* Errors: ATL_E_ABSENT there is no such guest, or it does not belong to this test. */

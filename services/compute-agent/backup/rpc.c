@@ -37,7 +37,7 @@ static void handle_run_hook(struct compute_agent *compute, struct atl_request *r
 static enum atl_code stop_task(struct compute_agent *compute, const char *upid, struct atl_error *err)
 {
     struct atl_task_info info = {0};
-    ATL_TRY(atl_task_status(compute->reader, upid != NULL ? upid : "", &info, err));
+    ATL_TRY(atl_task_status(compute->reader, upid ?: "", &info, err));
     if (strstr(info.parts.type, "backup") == NULL)
         return atl_fail(err, ATL_E_DENIED, "upid", "the task is not part of a backup");
     return atl_task_stop(compute->reader, upid, err);

@@ -16,6 +16,7 @@
 #include "atoll/backup/v1/image.msg.h"
 #include "backup/vm_backup.h"
 #include "guest/crash.h"
+#include "pure/text.h"
 #include "task/wait.h"
 #include "vm/bitmaps.h"
 #include "vm/qmp.h"
@@ -28,11 +29,6 @@
 #define CHANGES "changes"
 
 enum { FDSET = 7100, REMOVE_TRIES = 600 };
-
-static bool has_prefix(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
 
 static const char *add_prefix(struct compute_vm_task *worker, const char *prefix, const char *name)
 {
@@ -68,7 +64,7 @@ static enum atl_code find_disk(struct compute_vm_task *worker, struct compute_vm
         struct json_object *block = json_object_array_get_idx(blocks, i);
         struct json_object *node = compute_json_member(block, "inserted");
         const char *path = device_path(worker, block);
-        if (node == NULL || !has_prefix(atl_arena_format(&worker->arena, "%s/", path), folder))
+        if (node == NULL || !atl_text_begins(atl_arena_format(&worker->arena, "%s/", path), folder))
             continue;
         const char *driver = compute_json_text(node, "drv");
         enum compute_block_role role = compute_block_role_of(driver);
@@ -229,7 +225,7 @@ static enum atl_code remove_exports(struct compute_vm_task *worker, struct atl_e
         enum atl_code code = compute_qmp_query(worker, "query-block-exports", NULL, &exports, err);
         for (size_t k = 0; k < compute_json_count(exports); k++) {
             const char *id = compute_json_text(json_object_array_get_idx(exports, k), "id");
-            if (!has_prefix(id, EXPORT))
+            if (!atl_text_begins(id, EXPORT))
                 continue;
             count++; /* the command fails for an export that is already closing */
             (void)compute_qmp_run(worker, "block-export-del",
@@ -251,7 +247,7 @@ static enum atl_code bypass_filters(struct compute_vm_task *worker, struct atl_e
     for (size_t i = 0; i < compute_json_count(blocks); i++) {
         struct json_object *block = json_object_array_get_idx(blocks, i);
         const char *name = compute_json_text(compute_json_member(block, "inserted"), "node-name");
-        if (has_prefix(name, FILTER))
+        if (atl_text_begins(name, FILTER))
             ATL_TRY(attach_device(worker, device_path(worker, block), name + strlen(FILTER), err));
     }
     return ATL_OK;
@@ -260,7 +256,7 @@ static enum atl_code bypass_filters(struct compute_vm_task *worker, struct atl_e
 static bool has_scratch(struct json_object *nodes)
 {
     for (size_t i = 0; i < compute_json_count(nodes); i++)
-        if (has_prefix(compute_json_text(json_object_array_get_idx(nodes, i), "node-name"), SCRATCH))
+        if (atl_text_begins(compute_json_text(json_object_array_get_idx(nodes, i), "node-name"), SCRATCH))
             return true;
     return false;
 }

@@ -122,7 +122,7 @@ static void on_server_ended(const struct atl_process_end *end, void *user)
     if (result == NULL)
         (void)atl_fail(&server->error, ATL_E_IO, NULL, "atoll-import ended without a result");
     else if (result->code != ATL_OK)
-        (void)atl_fail(&server->error, ATL_E_IO, NULL, "%s", result->error != NULL ? result->error : "");
+        (void)atl_fail(&server->error, ATL_E_IO, NULL, "%s", result->error ?: "");
 }
 
 static enum atl_code start_server(struct server *server, const Atoll__Storage__V1__ReaderJob *job,

@@ -11,6 +11,7 @@
 #include "backup/vm_backup.h"
 #include "io/confine.h"
 #include "io/fs.h"
+#include "pure/text.h"
 
 enum { FIRST_PASSED_FD = 3, ERRORS_MAX = 16384, LINE_MAX_BYTES = 4096 };
 
@@ -95,7 +96,7 @@ Atoll__Backup__V1__ImageDisk *compute_vm_mover_add_disk(struct compute_vm_mover 
 static void on_helper_ended(const struct atl_process_end *end, void *user)
 {
     struct compute_vm_helper *helper = user;
-    const char *text = end->errors != NULL ? end->errors : "";
+    const char *text = end->errors ?: "";
     helper->process = NULL;
     if (end->signal != 0)
         (void)atl_fail(&helper->error, ATL_E_IO, NULL, "a helper process was ended by signal %d",
@@ -189,9 +190,9 @@ static void show_progress(struct compute_vm_mover *mover, const char *numbers)
 
 static void handle_line(struct compute_vm_mover *mover, const char *line)
 {
-    if (strncmp(line, "log ", 4) == 0)
+    if (atl_text_begins(line, "log "))
         atl_task_log(mover->worker->task, "%s", line + 4);
-    else if (strncmp(line, "progress ", 9) == 0)
+    else if (atl_text_begins(line, "progress "))
         show_progress(mover, line + 9);
     else if (strcmp(line, "ready") == 0)
         mover->is_ready = true;

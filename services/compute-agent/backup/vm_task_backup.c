@@ -59,7 +59,7 @@ static enum atl_code add_source(struct backup *backup, const struct compute_disk
     struct compute_vm_source *source = &backup->sources[backup->source_count++];
     *source = (struct compute_vm_source){.disk = disk,
                                          .path = disk->volid,
-                                         .format = *disk->format != NULL ? *disk->format : "raw",
+                                         .format = *disk->format ?: "raw",
                                          .image = compute_vm_mover_add_disk(&backup->mover, disk->name, 0),
                                          .scratch_fd = -1};
     enum atl_code code =

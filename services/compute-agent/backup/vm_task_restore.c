@@ -164,7 +164,7 @@ static enum atl_code replace_config(struct compute_vm_task *worker, struct atl_e
     file.main->config = config;
     file.main->state->lock = worker->file.main->state->lock;
     const struct compute_defaults defaults = {
-        .random = random, .now = (int64_t)time(NULL), .qemu_version = version != NULL ? version : "0.0"};
+        .random = random, .now = (int64_t)time(NULL), .qemu_version = version ?: "0.0"};
     compute_fill_defaults(&file, &defaults);
     config->boot = backed_up.boot;
     if (backed_up.vmgenid == NULL) /* the guest gets no new device */

@@ -6,6 +6,7 @@
 #include "atoll/qemu/v1/console.pb-c.h"
 #include "console/console.h"
 #include "ct/ct.h"
+#include "pure/text.h"
 #include "vm/vm.h"
 
 static void refuse(struct atl_request *request, enum atl_code code, const char *field, const char *text)
@@ -51,7 +52,7 @@ static void open_screen(struct atl_request *request, const ProtobufCMessage *inp
     const Atoll__Qemu__V1__Config *config = require_vm(qemu, request, in->vmid);
     if (config == NULL)
         return;
-    if (strcmp(display_of(config), "none") == 0 || strncmp(display_of(config), "serial", 6) == 0) {
+    if (strcmp(display_of(config), "none") == 0 || atl_text_begins(display_of(config), "serial")) {
         refuse(request, ATL_E_STATE, NULL, "the VM has no screen; use termproxy for its serial port");
         return;
     }
@@ -85,14 +86,14 @@ static void open_serial(struct atl_request *request, const ProtobufCMessage *inp
     if (config == NULL)
         return;
     const char *wanted = in->serial;
-    if (wanted == NULL && strncmp(display_of(config), "serial", 6) == 0)
+    if (wanted == NULL && atl_text_begins(display_of(config), "serial"))
         wanted = display_of(config);
     const char *name = find_serial(config, wanted, atl_request_arena(request));
     if (name == NULL) {
         refuse(request, ATL_E_STATE, NULL,
                atl_arena_format(atl_request_arena(request),
                                 "the VM has no such serial port; set %s=socket and start the VM again",
-                                wanted != NULL ? wanted : "serial0"));
+                                wanted ?: "serial0"));
         return;
     }
     start_vm_session(qemu, request, name,
@@ -107,7 +108,7 @@ static void open_spice(struct atl_request *request, const ProtobufCMessage *inpu
     const Atoll__Qemu__V1__Config *config = require_vm(qemu, request, in->vmid);
     if (config == NULL)
         return;
-    if (strncmp(display_of(config), "qxl", 3) != 0) {
+    if (!atl_text_begins(display_of(config), "qxl")) {
         refuse(request, ATL_E_STATE, NULL, "no spice port; set vga=qxl and start the VM again");
         return;
     }
@@ -225,7 +226,7 @@ enum atl_code compute_console_ct_enter(struct compute_console_module *module, st
 static void open_shell(struct compute_console_module *module, struct atl_request *request, const char *cmd,
                        struct compute_console_order order)
 {
-    const char *command = cmd != NULL ? cmd : "login";
+    const char *command = cmd ?: "login";
     bool is_login = strcmp(command, "login") == 0;
     if (strcmp(command, "ceph_install") == 0) {
         refuse(request, ATL_E_UNIMPLEMENTED, "cmd", "installing Ceph is not implemented");

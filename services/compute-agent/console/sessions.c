@@ -283,8 +283,8 @@ static void fill_ticket(struct compute_console_module *module, struct compute_co
     Atoll__Console__V1__Work *work = &ticket->work;
     ticket->user = atl_arena_strdup(arena, atl_task_owner(ticket->request));
     ticket->path = compute_console_path(module, order->vmid, arena);
-    ticket->title = atl_arena_strdup(arena, order->title != NULL ? order->title : "");
-    ticket->proxy = atl_arena_strdup(arena, order->proxy != NULL ? order->proxy : options->node);
+    ticket->title = atl_arena_strdup(arena, order->title ?: "");
+    ticket->proxy = atl_arena_strdup(arena, order->proxy ?: options->node);
     ticket->has_password = order->has_password;
     *work = pb_console_work();
     work->kind = order->kind;

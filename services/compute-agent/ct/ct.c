@@ -17,6 +17,8 @@
 #include "io/log.h"
 #include "node/push.h"
 #include "node/rpc_tasks.h"
+#include "pure/array.h"
+#include "pure/text.h"
 
 struct compute_ct_hooks compute_ct_hooks;
 
@@ -24,16 +26,7 @@ struct compute_ct_hooks compute_ct_hooks;
 
 static size_t find_position(const struct compute_ct_module *module, uint32_t vmid)
 {
-    size_t low = 0;
-    size_t high = module->guest_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (module->guests[middle]->vmid < vmid)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return ATL_SEEK(at, module->guest_count, module->guests[at]->vmid < vmid);
 }
 
 struct compute_ct_guest *compute_ct_find_guest(const struct compute_ct_module *module, uint32_t vmid)
@@ -93,10 +86,7 @@ static bool stops_container(const char *type)
 {
     static const char *const types[] = {"vzstop",    "vzshutdown", "vzreboot",  "vzdestroy",
                                         "vzmigrate", "vzremote",   "vzrollback"};
-    for (size_t i = 0; i < ATL_COUNT(types); i++)
-        if (strcmp(types[i], type) == 0)
-            return true;
-    return false;
+    return ATL_TEXTS_HAVE(types, ATL_COUNT(types), type);
 }
 
 /* An active task may still need the volumes, so the end of each task tries again. */
@@ -419,7 +409,7 @@ static void add_boot_guest(const char *path, const struct atl_file *file, void *
     struct compute_boot_guest *guest = &boot_walk->boot[boot_walk->count++];
     *guest = (struct compute_boot_guest){.vmid = vmid,
                                          .running = compute_ct_find_guest(boot_walk->module, vmid) != NULL};
-    (void)atl_copy(guest->startup, sizeof guest->startup, config->startup != NULL ? config->startup : "");
+    (void)atl_copy(guest->startup, sizeof guest->startup, config->startup ?: "");
 }
 
 static size_t module_boot_guests(void *self, struct compute_boot_guest *guests, size_t capacity,
@@ -515,7 +505,7 @@ static void module_task_changed(void *self, const struct atl_task_info *info)
 {
     struct compute_ct_module *module = self;
     uint64_t vmid = compute_ct_number(info->parts.id);
-    bool is_ours = strncmp(info->parts.type, "vz", 2) == 0 || strcmp(info->parts.type, "move_volume") == 0;
+    bool is_ours = atl_text_begins(info->parts.type, "vz") || strcmp(info->parts.type, "move_volume") == 0;
     if (!is_ours || info->state != ATL_TASK_STOPPED || vmid == UINT64_MAX)
         return;
     note_task_end(module, info);

@@ -61,9 +61,8 @@ static enum atl_code check_permissions(struct clone_op *op, const struct compute
                                                   .brings_files = true};
     for (const struct compute_ct_slot *slot = compute_ct_slots_mounted(config, arena); slot->name != NULL;
          slot++)
-        *slot->volume = atl_arena_format(
-            arena, "%s:1",
-            op->in.storage != NULL ? op->in.storage : compute_ct_volume_store(*slot->volume, arena));
+        *slot->volume =
+            atl_arena_format(arena, "%s:1", op->in.storage ?: compute_ct_volume_store(*slot->volume, arena));
     ATL_TRY(compute_check_pool_permission(op->module->compute, op->request, op->in.pool, err));
     return compute_check_settings(op->module->compute, op->request, &difference, err);
 }

@@ -157,7 +157,7 @@ static void on_storage_reply(const struct atl_reply *reply, void *user)
         (void)atl_fail(error, ATL_E_ABSENT, check->field, "storage '%s' does not exist", check->store);
     else if (!info->enabled || !info->on_node || !info->active || !info->takes_content)
         (void)atl_fail(error, ATL_E_STATE, check->field, "%s",
-                       info->reason != NULL ? info->reason : "the storage cannot be used for containers");
+                       info->reason ?: "the storage cannot be used for containers");
     finish_call(check->create_op);
 }
 
@@ -236,10 +236,10 @@ static enum atl_code fill_defaults(struct create_op *create_op, struct atl_error
     if (config->rootfs == NULL) {
         config->rootfs = pb_lxc_rootfs_new(arena);
     }
-    const char *volume = config->rootfs->volume != NULL ? config->rootfs->volume : "4";
+    const char *volume = config->rootfs->volume ?: "4";
     if (compute_ct_volume_kind(volume) == COMPUTE_CT_VOLUME_BAD) /* only a size */
-        config->rootfs->volume = atl_arena_format(
-            arena, "%s:%s", create_op->create.storage != NULL ? create_op->create.storage : "local", volume);
+        config->rootfs->volume =
+            atl_arena_format(arena, "%s:%s", create_op->create.storage ?: "local", volume);
     if (compute_ct_volume_kind(config->rootfs->volume) != COMPUTE_CT_VOLUME_NEW)
         return atl_fail(err, ATL_E_INVALID, "rootfs",
                         "a new container needs a new root volume, such as local:8");

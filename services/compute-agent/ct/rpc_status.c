@@ -44,7 +44,7 @@ static Atoll__Lxc__V1__GetStatusReply *build_status(struct compute_ct_module *mo
     if (guest == NULL) /* it may have just started */
         guest = compute_ct_refresh_guest(module, info->vmid);
     pb_lxc_get_status_reply_set_status(row, guest != NULL ? "running" : "stopped");
-    row->name = info->name != NULL ? info->name : atl_arena_format(arena, "CT%" PRIu32, info->vmid);
+    row->name = info->name ?: atl_arena_format(arena, "CT%" PRIu32, info->vmid);
     row->tags = info->tags;
     row->lock = info->lock;
     row->has_template_ = row->template_ = info->template_;

@@ -9,6 +9,7 @@
 #include "ct/ct.h"
 #include "guest/index.h"
 #include "io/log.h"
+#include "pure/array.h"
 #include "task/request.h"
 
 static const struct operation {
@@ -21,10 +22,7 @@ static const struct operation {
 
 static const struct operation *find_operation(const char *type)
 {
-    for (size_t i = 0; i < ATL_COUNT(operations); i++)
-        if (strcmp(operations[i].type, type) == 0)
-            return &operations[i];
-    return NULL;
+    return ATL_FIND(operations, ATL_COUNT(operations), type, type);
 }
 
 enum atl_code compute_ct_check_volumes_idle(const struct compute_ct_module *module, uint32_t vmid,

@@ -157,7 +157,7 @@ static char *password_hash(const char *password, struct atl_arena *arena, struct
 /* Returns the rest of the report's line that begins with this word, or NULL. */
 static char *find_in_report(const struct atl_buf *report, const char *word, struct atl_arena *arena)
 {
-    const char *lines = atl_arena_format(arena, "\n%s", report->data != NULL ? report->data : "");
+    const char *lines = atl_arena_format(arena, "\n%s", report->data ?: "");
     const char *at = strstr(lines, atl_arena_format(arena, "\n%s ", word));
     if (at == NULL)
         return NULL;
@@ -197,7 +197,7 @@ static enum atl_code unpack_template(struct create_op *create_op, struct atl_err
     ATL_BUF_AT_EXIT struct atl_buf report = {0};
     pb_lxc_mount_set_slot(&create_op->root, "rootfs");
     create_op->root.has_image = true;
-    spec.archive = create_op->template_path != NULL ? create_op->template_path : worker->spec->template_path;
+    spec.archive = create_op->template_path ?: worker->spec->template_path;
     spec.arch = create_op->config->arch;
     pb_lxc_unpack_spec_set_ignore_errors(&spec, create->ignore_unpack_errors);
     pb_lxc_unpack_spec_set_limit_kib_s(&spec, compute_ct_bandwidth_limit(create->bwlimit));

@@ -26,7 +26,7 @@ static enum atl_code change_net(struct compute_ct_task *worker, const struct com
     Atoll__Lxc__V1__NetSlot slot = pb_lxc_net_slot();
     Atoll__Lxc__V1__Config only = pb_lxc_config();
     slot.index = change->index;
-    slot.value = change->new_net != NULL ? change->new_net : change->old_net;
+    slot.value = change->new_net ?: change->old_net;
     only.hostname = worker->doc.now->config->hostname;
     pb_lxc_config_add_net(&only, &worker->arena, NULL, &slot);
     const Atoll__Network__V1__PortsRequest *ports = compute_ct_ports(
@@ -86,7 +86,7 @@ static enum atl_code record_change(struct compute_ct_task *worker, const char *n
             return code;
         const char *wanted = atl_message_text(
             &atl_msg_lxc_v1_Config, &compute_ct_doc_desired(&worker->doc)->base, name, &worker->arena);
-        if (strcmp(wanted != NULL ? wanted : "", value != NULL ? value : "") != 0)
+        if (strcmp(wanted ?: "", value ?: "") != 0)
             return atl_fail(err, ATL_E_STATE, NULL, "%s was changed again meanwhile", name);
         compute_ct_doc_apply_one(&worker->doc, name);
         code = compute_ct_write_config(worker, err);

@@ -38,7 +38,7 @@ enum atl_code compute_ct_journal_write(struct compute_ct_task *worker, const cha
                                        struct atl_error *err)
 {
     compute_ct_doc_set_lock(&worker->doc, lock);
-    worker->doc.now->journal = journal != NULL ? atl_arena_strdup(&worker->arena, journal) : NULL;
+    worker->doc.now->journal = atl_arena_copy_text(&worker->arena, journal);
     return compute_ct_write_config(worker, err);
 }
 
@@ -73,7 +73,7 @@ enum atl_code compute_ct_task_repair(struct atl_task *task, const uint8_t *spec,
     ATL_TRY(compute_ct_task_open(&worker, task, spec, size, err));
     ATL_TRY(compute_ct_hooks.adopt_replica(&worker, err));
     const char *journal = worker.doc.now->journal;
-    atl_task_log(task, "interrupted step: %s", journal != NULL ? journal : "none");
+    atl_task_log(task, "interrupted step: %s", journal ?: "none");
     ATL_TRY(compute_ct_journal_run(&worker, err));
     return compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&worker.doc), err);
 }

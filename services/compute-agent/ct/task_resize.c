@@ -8,6 +8,7 @@
 #include "ct/journal.h"
 #include "guest/crash.h"
 #include "operation/resize.h"
+#include "pure/text.h"
 
 struct resize_op {
     struct compute_resize resize;
@@ -25,7 +26,7 @@ static bool find_slot(Atoll__Lxc__V1__Config *config, struct resize_op *op)
         return true;
     }
     for (size_t i = 0; i < config->n_mp; i++) {
-        if (strncmp(op->slot, "mp", 2) != 0 || strtoul(op->slot + 2, NULL, 10) != config->mp[i]->index)
+        if (!atl_text_begins(op->slot, "mp") || strtoul(op->slot + 2, NULL, 10) != config->mp[i]->index)
             continue;
         op->volume = &config->mp[i]->value->volume;
         op->size = &config->mp[i]->value->size;

@@ -264,7 +264,7 @@ static enum atl_code lock_for_giving(struct compute_ct_task *worker, struct atl_
                                   compute_ct_task_is_running(worker, worker->vmid), err));
     ATL_TRY(rename_volume(worker, move->volume, target.vmid, &volume, err));
     atl_task_log(worker->task, "%s becomes '%s' of CT %" PRIu32, move->volume, volume, target.vmid);
-    const char *name = move->target_volume != NULL ? move->target_volume : move->volume;
+    const char *name = move->target_volume ?: move->volume;
     return write_both(worker, &target,
                       atl_arena_format(&worker->arena, "give %s %" PRIu32 " %s %s", move->volume, target.vmid,
                                        name, volume),

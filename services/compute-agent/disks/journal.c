@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "atoll/qemu/v1/work.msg.h"
+#include "pure/text.h"
 #include "vm/hooks.h"
 #include "vm/query.h"
 
@@ -82,7 +83,7 @@ static struct compute_operation find_operation(const Atoll__Qemu__V1__Journal *j
         &compute_snapshot_operation,     &compute_delete_snapshot_operation, &compute_rollback_operation,
         &compute_vm_hibernate_operation, &compute_template_operation,        &compute_move_operation,
         &compute_vm_handover_operation};
-    const char *name = strncmp(journal->name, "vm-", 3) == 0 ? journal->name + 3 : "";
+    const char *name = atl_text_begins(journal->name, "vm-") ? journal->name + 3 : "";
     for (size_t i = 0; i < ATL_COUNT(known); i++)
         if (strcmp(known[i]->name, name) == 0)
             return *known[i];

@@ -24,7 +24,7 @@ const char *compute_vm_read_note(struct compute_vm_task *worker, const char *nam
             return journal->note[i]->text;
     if (journal != NULL)
         return "";
-    const char *upid = worker->spec->upid != NULL ? worker->spec->upid : atl_task_upid(worker->task);
+    const char *upid = worker->spec->upid ?: atl_task_upid(worker->task);
     return atl_task_read_note(worker->task, upid, name, &worker->arena);
 }
 

@@ -44,7 +44,7 @@ static bool may_clone(struct compute_vm_start *start, const Atoll__Qemu__V1__Clo
             return refuse(
                 start, "vmid",
                 atl_arena_format(arena, "cannot clone %s: it is a file or device of the host", disk->name));
-        if (is_copied && !compute_vm_may_allocate(start, in->storage != NULL ? in->storage : disk->volid))
+        if (is_copied && !compute_vm_may_allocate(start, in->storage ?: disk->volid))
             return false;
         if (is_copied || strchr(disk->volid, ':') != NULL)
             compute_setting_clear(config, disk->name);
@@ -84,7 +84,7 @@ static bool check_clone(struct compute_vm_start *start, const Atoll__Qemu__V1__C
     const char *name = settings->config->name;
     if (name == NULL)
         name = atl_arena_format(arena, "%" PRIu32, in->vmid);
-    clone->name = in->name != NULL ? in->name : atl_arena_format(arena, "Copy-of-VM-%.52s", name);
+    clone->name = in->name ?: atl_arena_format(arena, "Copy-of-VM-%.52s", name);
     for (char *end = clone->name + strlen(clone->name) - 1; end > clone->name && strchr("-.", *end) != NULL;
          end--)
         *end = '\0';
@@ -218,9 +218,8 @@ void compute_vm_hibernate(struct atl_request *request, const ProtobufCMessage *i
     struct compute_vm_start start = {.qemu = user, .request = request, .type = "qmsuspend", .vmid = in->vmid};
     const char *path = atl_arena_format(atl_request_arena(request), "/vms/%" PRIu32, in->vmid);
     if (compute_vm_prepare_operation(&start, "") && require(&start, path, "VM.Config.Disk")) {
-        start.spec->storage = in->statestorage != NULL
-                                  ? in->statestorage
-                                  : compute_memory_storage(start.file.main->config, start.file.arena);
+        start.spec->storage =
+            in->statestorage ?: compute_memory_storage(start.file.main->config, start.file.arena);
         if (compute_vm_may_allocate(&start, start.spec->storage) &&
             compute_ha_managed(start.qemu->compute, &compute_vm_kind, in->vmid))
             (void)refuse(&start, "todisk", "high availability would start the guest again");

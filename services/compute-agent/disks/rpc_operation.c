@@ -72,8 +72,7 @@ static void start_recovery(struct compute_vm_module *qemu, const struct atl_task
     Atoll__Qemu__V1__Work spec = *old;
     struct atl_error error = {0};
     char upid[ATL_UPID_MAX];
-    (void)atl_copy(upid, sizeof upid,
-                   old->upid != NULL ? old->upid : info->upid); /* the task with the notes */
+    (void)atl_copy(upid, sizeof upid, old->upid ?: info->upid); /* the task with the notes */
     spec.upid = upid;
     if (compute_task_begin_internal(qemu->compute, compute_task_cleanup_type(info, &arena), info->parts.id,
                                     &spec.base, NULL, &error) != ATL_OK)

@@ -25,7 +25,7 @@ static enum atl_code read_domain(struct compute_vm_task *worker, const char **re
     enum atl_code code = ATL_OK;
     if (worker->driver->volumes != NULL && compute_vm_is_active(worker))
         code = worker->driver->volumes->live_domain(worker->hypervisor, worker->spec->vmid, &xml, err);
-    *ret_xml = atl_arena_strdup(&worker->arena, xml != NULL ? xml : "");
+    *ret_xml = atl_arena_strdup(&worker->arena, xml ?: "");
     return code;
 }
 

@@ -133,9 +133,8 @@ enum atl_code compute_vm_save_memory(struct compute_vm_task *worker, const char 
     ATL_CLOSE_AT_EXIT int fd = -1;
     const char *volid = NULL;
     const char *path = NULL;
-    request.storage = worker->spec->storage != NULL
-                          ? worker->spec->storage
-                          : compute_memory_storage(worker->file.main->config, &worker->arena);
+    request.storage =
+        worker->spec->storage ?: compute_memory_storage(worker->file.main->config, &worker->arena);
     request.vmid = worker->spec->vmid;
     request.size_bytes = compute_memory_volume_bytes(memory_bytes);
     request.name = atl_arena_format(&worker->arena, "vm-%" PRIu32 "-state-%s", request.vmid, label);

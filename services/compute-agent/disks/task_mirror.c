@@ -41,7 +41,7 @@ enum atl_code compute_vm_start_mirror(struct compute_vm_task *worker, const stru
     alloc.storage = request->storage;
     alloc.vmid = request->vmid;
     alloc.purpose = request->purpose;
-    alloc.format = request->format != NULL ? request->format : info->format;
+    alloc.format = request->format ?: info->format;
     alloc.size_bytes = compute_disk_direct_size(alloc.format, info->size_bytes);
     pb_storage_alloc_request_set_format_is_wish(&alloc, request->format == NULL);
     pb_storage_alloc_request_set_may_be_dirty(&alloc, true); /* QEMU writes the zeros too */

@@ -6,6 +6,7 @@
 #include "core/vm/disk_source.h"
 #include "disks/journal.h"
 #include "guest/crash.h"
+#include "pure/text.h"
 #include "pure/volid.h"
 
 static struct compute_disk *find_disk(struct compute_vm_task *worker)
@@ -60,7 +61,7 @@ static enum atl_code check_move(struct compute_op *op, struct atl_error *err)
     if (deletes)
         ATL_TRY(compute_guest_check_no_clones(&worker->guest, disk->volid, err));
     const char *prefix = atl_arena_format(&worker->arena, "%s:", worker->spec->storage);
-    if (strncmp(disk->volid, prefix, strlen(prefix)) == 0 && info->parent == NULL &&
+    if (atl_text_begins(disk->volid, prefix) && info->parent == NULL &&
         (move->format == NULL || strcmp(move->format, info->format) == 0))
         return atl_fail(err, ATL_E_INVALID, "storage", "you can't move to the same storage with same format");
     if (is_in_use(worker, disk) && disk->role == COMPUTE_DISK_FIRMWARE)
@@ -176,7 +177,7 @@ static enum atl_code add_to_target(struct compute_vm_task *worker, struct comput
                                    const char *volid, struct atl_buf *out, struct atl_error *err)
 {
     const Atoll__Qemu__V1__Operation *move = worker->spec->operation;
-    const char *name = move->target_disk != NULL ? move->target_disk : worker->spec->disk;
+    const char *name = move->target_disk ?: worker->spec->disk;
     enum compute_state state = COMPUTE_STOPPED;
     struct compute_file file;
     char digest[ATL_DIGEST_SIZE];

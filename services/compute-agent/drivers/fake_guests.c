@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "io/fs.h"
+#include "pure/array.h"
 
 enum { LINE = 128, FAULTS = 4096 };
 
@@ -137,7 +138,7 @@ static int by_vmid(const void *a, const void *b)
 {
     const struct compute_fake *left = a;
     const struct compute_fake *right = b;
-    return left->vmid < right->vmid ? -1 : left->vmid > right->vmid;
+    return ATL_COMPARE(left->vmid, right->vmid);
 }
 
 /* Lists the guests that have a state file, including stopped guests. */
@@ -155,8 +156,7 @@ static enum atl_code list_files(const struct compute_fakes *fakes, struct atl_ar
         unsigned long vmid = strtoul(entry->d_name, &end, 10);
         if (vmid == 0 || vmid > UINT32_MAX || *end != '\0')
             continue;
-        rows = atl_arena_grow(arena, rows, count, &capacity, sizeof *rows);
-        rows[count++] = compute_fakes_get(fakes, (uint32_t)vmid);
+        ATL_APPEND(arena, rows, count, &capacity, compute_fakes_get(fakes, (uint32_t)vmid));
     }
     (void)closedir(folder); /* read-only */
     if (count > 1)

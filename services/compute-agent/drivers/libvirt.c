@@ -16,6 +16,7 @@
 #include "drivers/libvirt_volumes.h"
 #include "drivers/procfs.h"
 #include "drivers/serial_agent.h"
+#include "pure/array.h"
 
 enum { KILL_MS = 1000 };
 
@@ -577,7 +578,7 @@ static int sample_order(const void *a, const void *b)
 {
     const struct compute_sample *left = a;
     const struct compute_sample *right = b;
-    return left->vmid < right->vmid ? -1 : left->vmid > right->vmid;
+    return ATL_COMPARE(left->vmid, right->vmid);
 }
 
 /* libvirt leaves this figure out while another job, such as the start, holds QEMU's monitor. */

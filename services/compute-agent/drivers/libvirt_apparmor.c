@@ -11,6 +11,7 @@
 #include "drivers/procfs.h"
 #include "io/fs.h"
 #include "io/process.h"
+#include "pure/text.h"
 
 #define PROFILE "/etc/apparmor.d/libvirt/libvirt-%s"
 
@@ -19,8 +20,8 @@ enum { RULES_MAX_BYTES = 1 << 20 };
 static bool remove_rules(struct atl_buf *rules, const char *image, bool is_denial)
 {
     ATL_FREE_AT_EXIT char *path = realpath(image, NULL);
-    ATL_FREE_AT_EXIT char *rule = atl_format("  %s\"%s\" %s,\n", is_denial ? "deny " : "",
-                                             path != NULL ? path : image, is_denial ? "w" : "rwk");
+    ATL_FREE_AT_EXIT char *rule =
+        atl_format("  %s\"%s\" %s,\n", is_denial ? "deny " : "", path ?: image, is_denial ? "w" : "rwk");
     const size_t length = strlen(rule);
     const size_t before = rules->length;
     for (char *at; (at = strstr(rules->data, rule)) != NULL; rules->length -= length)
@@ -37,7 +38,7 @@ static void remove_device(uint32_t vmid, const char *image)
     ATL_FREE_AT_EXIT char *path = realpath(image, NULL);
     struct stat ours;
     struct stat theirs;
-    if (path == NULL || strncmp(path, "/dev/", strlen("/dev/")) != 0 || stat(path, &ours) != 0)
+    if (path == NULL || !atl_text_begins(path, "/dev/") || stat(path, &ours) != 0)
         return;
     ATL_FREE_AT_EXIT char *copy = atl_format("/proc/%" PRId64 "/root%s", compute_guest_pid(vmid), path);
     if (lstat(copy, &theirs) == 0 && S_ISBLK(theirs.st_mode) && theirs.st_dev != ours.st_dev)
@@ -51,7 +52,7 @@ static bool remove_unused(uint32_t vmid, struct atl_buf *rules, const char *befo
     bool has_changed = false;
     for (const char *at = before; (at = strstr(at, "<source ")) != NULL; at++) {
         const char *quote = at + strcspn(at, "'>");
-        if (strncmp(quote, "'/", 2) != 0)
+        if (!atl_text_begins(quote, "'/"))
             continue;
         const char *image = atl_arena_strndup(&arena, quote + 1, strcspn(quote + 1, "'"));
         if (strstr(after, atl_arena_format(&arena, "'%s'", image)) != NULL)

@@ -150,14 +150,14 @@ static virSecretPtr find_secret(virConnectPtr connection, const char *usage)
     virSecretPtr secret = virSecretLookupByUsage(connection, VIR_SECRET_USAGE_TYPE_CEPH, usage);
     if (secret == NULL)
         secret = virSecretDefineXML(connection, xml.out.data, 0);
-    return secret != NULL ? secret : virSecretLookupByUsage(connection, VIR_SECRET_USAGE_TYPE_CEPH, usage);
+    return secret ?: virSecretLookupByUsage(connection, VIR_SECRET_USAGE_TYPE_CEPH, usage);
 }
 
 static enum atl_code libvirt_set_secret(void *self, const struct compute_volume *volume,
                                         struct atl_error *err)
 {
     enum { KEY_MAX_BYTES = 256 };
-    const char *text = volume->network->key != NULL ? volume->network->key : "";
+    const char *text = volume->network->key ?: "";
     const size_t length = strlen(text);
     unsigned char key[KEY_MAX_BYTES];
     const int decoded = length > 0 && length <= sizeof key

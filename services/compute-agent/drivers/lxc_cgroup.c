@@ -10,6 +10,7 @@
 
 #include "drivers/lxc.h"
 #include "io/fs.h"
+#include "pure/text.h"
 
 /* Returns "" if the file is unreadable. That is normal: controllers are optional, and the files disappear
  * when the container stops. */
@@ -39,7 +40,7 @@ bool compute_ct_is_frozen(const struct compute_ct_host *host, uint32_t vmid)
                    "frozen") == 1;
     const char *state =
         read_statistics(compute_ct_cgroup_path(host, vmid, "freezer", "freezer.state", &arena), &arena);
-    return strncmp(state, "FROZEN", 6) == 0 || strncmp(state, "FREEZING", 8) == 0;
+    return atl_text_begins(state, "FROZEN") || atl_text_begins(state, "FREEZING");
 }
 
 enum atl_code compute_ct_freeze(const struct compute_ct_host *host, uint32_t vmid, bool frozen,

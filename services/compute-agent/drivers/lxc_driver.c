@@ -4,6 +4,8 @@
 #include <dirent.h>
 #include <string.h>
 
+#include "pure/array.h"
+
 static enum atl_code real_open(const char *run_dir, bool agent, uint32_t fakes,
                                struct compute_ct_host *ret_host, struct atl_error *err)
 {
@@ -30,8 +32,7 @@ static size_t real_list(const struct compute_ct_host *host, struct atl_arena *ar
         uint64_t vmid = compute_ct_number(entry->d_name);
         if (vmid < 100 || vmid > 999999999)
             continue;
-        ids = atl_arena_grow(arena, ids, count, &capacity, sizeof *ids);
-        ids[count++] = (uint32_t)vmid;
+        ATL_APPEND(arena, ids, count, &capacity, (uint32_t)vmid);
     }
     (void)closedir(folder); /* read-only */
     *ret_ids = ids;
@@ -66,8 +67,5 @@ const struct compute_ct_driver compute_ct_real_driver = {
 const struct compute_ct_driver *compute_ct_driver_find(const char *name)
 {
     static const struct compute_ct_driver *const all[] = {&compute_ct_real_driver, &compute_ct_fake_driver};
-    for (size_t i = 0; i < ATL_COUNT(all); i++)
-        if (strcmp(all[i]->name, name) == 0)
-            return all[i];
-    return NULL;
+    return ATL_FIND_POINTER(all, ATL_COUNT(all), name, name);
 }

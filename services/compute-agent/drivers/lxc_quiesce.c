@@ -14,6 +14,7 @@
 #include "io/fs.h"
 #include "io/loop.h"
 #include "io/wait.h"
+#include "pure/text.h"
 
 enum { FREEZE_LIMIT_S = 60 };
 
@@ -58,7 +59,7 @@ void compute_ct_thaw_images(const struct compute_ct_host *host, uint32_t vmid,
         return;
     for (const struct dirent *entry = readdir(folder); entry != NULL; entry = readdir(folder)) {
         struct stat info;
-        if (strcmp(entry->d_name, "rootfs") != 0 && strncmp(entry->d_name, "mp", 2) != 0)
+        if (strcmp(entry->d_name, "rootfs") != 0 && !atl_text_begins(entry->d_name, "mp"))
             continue;
         ATL_CLOSE_AT_EXIT int fd = openat(dirfd(folder), entry->d_name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         if (fd >= 0 && fstat(fd, &info) == 0 && is_whole_file_system(&info))
@@ -75,7 +76,7 @@ static bool stands_still(const struct compute_ct_host *host, uint32_t vmid)
         return compute_ct_is_frozen(host, vmid);
     const char *path = compute_ct_cgroup_path(host, vmid, "freezer", "freezer.state", &arena);
     return atl_fs_read_text(path, state, sizeof state, NULL, NULL) == ATL_OK &&
-           strncmp(state, "FROZEN", 6) == 0;
+           atl_text_begins(state, "FROZEN");
 }
 
 enum atl_code compute_ct_frozen_wait(const struct compute_ct_host *host, uint32_t vmid, struct atl_error *err)

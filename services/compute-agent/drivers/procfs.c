@@ -14,6 +14,7 @@
 
 #include "drivers/stalls.h"
 #include "io/fs.h"
+#include "pure/text.h"
 
 int64_t compute_now_ms(void)
 {
@@ -96,7 +97,7 @@ static uint32_t guest_of(int64_t pid)
     if (size == 0 || strstr(text, "qemu") == NULL)
         return 0;
     for (size_t at = 0; at < size; at += strlen(text + at) + 1) {
-        if (strncmp(text + at, "guest=atoll-", 12) != 0)
+        if (!atl_text_begins(text + at, "guest=atoll-"))
             continue;
         unsigned long vmid = strtoul(text + at + 12, NULL, 10);
         return vmid >= 100 && vmid <= 999999999 && is_on_this_node(pid) ? (uint32_t)vmid : 0;

@@ -112,7 +112,7 @@ static enum atl_code check_answer(const char *answer, struct atl_error *err)
     const char *text = json_object_get_string(json_object_object_get(error, "desc"));
     enum atl_code code = ATL_OK;
     if (!json_object_object_get_ex(json, "return", NULL))
-        code = atl_fail(err, ATL_E_IO, NULL, "guest agent: %s", text != NULL ? text : "unreadable answer");
+        code = atl_fail(err, ATL_E_IO, NULL, "guest agent: %s", text ?: "unreadable answer");
     json_object_put(json);
     return code;
 }

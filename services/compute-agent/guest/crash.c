@@ -6,6 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "pure/text.h"
+
 void compute_crash_at_step(const struct atl_task *task, const char *name)
 {
     char text[512] = "";
@@ -16,7 +18,7 @@ void compute_crash_at_step(const struct atl_task *task, const char *name)
     size_t size = fread(text, 1, sizeof text - 1, file);
     size_t line = strcspn(text, "\n");
     size_t word = strcspn(text, " \n");
-    bool hold = strncmp(text + word, " hold", 5) == 0;
+    bool hold = atl_text_begins(text + word, " hold");
     bool armed = word == strlen(name) && strncmp(text, name, word) == 0;
     size_t rest = line < size ? line + 1 : size;
     if (armed && rest == size) {

@@ -41,7 +41,7 @@ static void start_task(struct reserve_op *op, struct atl_revision reserved)
     struct atl_arena *arena = atl_request_arena(options->request);
     const char *id =
         atl_arena_format(arena, "%" PRIu32, options->task_type != NULL ? options->task_vmid : options->vmid);
-    const char *type = options->task_type != NULL ? options->task_type : options->kind->create_task;
+    const char *type = options->task_type ?: options->kind->create_task;
     char upid[ATL_UPID_MAX];
     *options->reserved = atl_revision_new_message(arena, reserved);
     if (compute_task_begin(options->compute, options->request, type, id, options->spec, upid, &op->error) !=

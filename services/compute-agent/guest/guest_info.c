@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/array.h"
+
 struct compute_guest_info_table {
     compute_guest_info_fn *read;
     compute_guest_arrival_fn *on_arrival;
@@ -16,16 +18,7 @@ struct compute_guest_info_table {
 
 static size_t find_position(const struct compute_guest_info_table *table, uint32_t vmid)
 {
-    size_t low = 0;
-    size_t high = table->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (table->rows[middle]->vmid < vmid)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return ATL_SEEK(at, table->count, table->rows[at]->vmid < vmid);
 }
 
 static void row_free(struct compute_guest_info *row)

@@ -15,6 +15,7 @@
 #include "core/move/nodes.h"
 #include "ha/paths.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 #include "task/wait.h"
 #include "tree/cache_text.h"
 
@@ -147,7 +148,7 @@ bool compute_ha_forward(struct compute_agent *compute, struct atl_request *reque
     Atoll__Ha__V1__HaTask spec = pb_ha_ha_task();
     spec.sid = atl_arena_format(arena, "%s:%" PRIu32, params->kind->ha_type, params->vmid);
     spec.verb = atl_arena_strdup(arena, params->verb);
-    spec.target = params->target != NULL ? atl_arena_strdup(arena, params->target) : NULL;
+    spec.target = atl_arena_copy_text(arena, params->target);
     spec.has_timeout_s = params->has_timeout;
     spec.timeout_s = params->timeout_s > TIMEOUT_MAX_S ? TIMEOUT_MAX_S : (uint32_t)params->timeout_s;
     spec.has_spare = spec.spare = params->spare;
@@ -227,7 +228,7 @@ static enum atl_code fail_with_state(const Atoll__Ha__V1__HaTask *params,
                         resource->move_failure);
     return atl_fail(err, ATL_E_STATE, NULL, "HA %s of %s failed: it is in state '%s' on %s (%s)",
                     params->verb, params->sid, resource->state, resource->node,
-                    resource->why != NULL ? resource->why : "no reason given");
+                    resource->why ?: "no reason given");
 }
 
 /* The manager accepts a request at once and carries it out later. */
@@ -270,7 +271,7 @@ static const char *last_forced_shutdown(const struct atl_task *task, const Atoll
 {
     if (strcmp(params->verb, "shutdown") != 0)
         return "";
-    const struct atl_upid_filter filter = {.type = strncmp(params->sid, "vm:", 3) == 0 ? "qmshutdown"
+    const struct atl_upid_filter filter = {.type = atl_text_begins(params->sid, "vm:") ? "qmshutdown"
                                                                                        : "vzshutdown",
                                            .id = atl_task_parts(task)->id,
                                            .status = "warning",

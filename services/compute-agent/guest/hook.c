@@ -6,6 +6,7 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "io/process.h"
+#include "pure/text.h"
 
 enum { OUTPUT_MAX = 64 << 10 };
 #define HOOK_TIMEOUT (40 * ATL_SECOND)
@@ -13,7 +14,7 @@ enum { OUTPUT_MAX = 64 << 10 };
 bool compute_is_snippet(const char *volid)
 {
     const char *colon = strchr(volid, ':');
-    return colon != NULL && strncmp(colon + 1, "snippets/", 9) == 0;
+    return colon != NULL && atl_text_begins(colon + 1, "snippets/");
 }
 
 enum atl_code compute_guest_find_snippet(struct compute_guest_task *guest, const char *volid,

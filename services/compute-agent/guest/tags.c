@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "core/ct/helper_spec.h"
+#include "pure/text.h"
 #include "tree/cache_text.h"
 
 static struct atl_tag_policy read_policy(const struct atl_file *file, struct atl_arena *arena)
@@ -40,7 +41,7 @@ static void add_guest_tags(const char *path, const struct atl_file *file, void *
     struct tag_search *search = user;
     if ((fnmatch("nodes/*/qemu-server/*.conf", path, FNM_PATHNAME) != 0 &&
          fnmatch("nodes/*/lxc/*.conf", path, FNM_PATHNAME) != 0) ||
-        (search->skipped != NULL && strncmp(path, search->skipped, strlen(search->skipped)) == 0))
+        (search->skipped != NULL && atl_text_begins(path, search->skipped)))
         return;
     ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
     const char *text = atl_tree_cache_plain(file);

@@ -191,7 +191,7 @@ enum atl_code compute_guest_check_storage(struct compute_guest_task *guest, cons
     pb_storage_check_request_set_storage(&request, storage);
     const struct atl_task_call call = {.rpc = &atl_rpc_storage_v1_Volumes_Check,
                                        .input = &request.base,
-                                       .node = node != NULL ? node : guest->storage_node,
+                                       .node = node ?: guest->storage_node,
                                        .to_the_end = node == NULL};
     ATL_TRY(atl_task_call_at(guest->task, &call, guest->arena, &output, err));
     *ret_status = (const void *)output;
@@ -313,7 +313,7 @@ enum atl_code compute_guest_wait_copy(struct compute_guest_task *guest,
         const Atoll__Storage__V1__ImportWaitReply *reply = (const void *)output;
         if (strcmp(reply->state, "failed") == 0)
             return atl_fail(err, ATL_E_IO, copy->name, "%s: %s", copy->name,
-                            reply->error != NULL ? reply->error : "the copy failed");
+                            reply->error ?: "the copy failed");
         done = strcmp(reply->state, "done") == 0;
         double percent = done ? 100 : reply->done_percent;
         atl_task_progress(guest->task, copy->progress_from + copy->progress_span * percent / 100,

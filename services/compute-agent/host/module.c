@@ -68,7 +68,7 @@ struct host_module {
 static enum atl_code start_task(const struct call *call, const Atoll__Node__V1__HostAnswer *answer,
                                 struct atl_error *err)
 {
-    const char *id = answer->task_id != NULL ? answer->task_id : "";
+    const char *id = answer->task_id ?: "";
     if (call->request == NULL)
         return compute_task_begin_internal(call->module->compute, answer->task_type, id, &call->message.base,
                                            NULL, err);

@@ -109,7 +109,7 @@ static void finish_call(struct launch_op *op)
     if (--op->waiting > 0)
         return;
     if (op->error.code == ATL_OK) {
-        op->facts.preset = op->facts.preset != NULL ? op->facts.preset : op->resolved->preset;
+        op->facts.preset = op->facts.preset ?: op->resolved->preset;
         op->facts.storage = op->resolved->storage;
         op->facts.format = op->resolved->format;
         op->facts.user = op->resolved->user;

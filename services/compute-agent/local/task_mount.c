@@ -21,6 +21,7 @@
 #include "guest/task_volumes.h"
 #include "io/fs.h"
 #include "local/task.h"
+#include "pure/text.h"
 #include "task/wait.h"
 
 /* Scripts expect the mounts here. */
@@ -113,7 +114,7 @@ static bool has_loop_device(const char *image)
         return false;
     bool found = false;
     for (const struct dirent *entry; !found && (entry = readdir(devices)) != NULL;) {
-        if (strncmp(entry->d_name, "loop", 4) != 0)
+        if (!atl_text_begins(entry->d_name, "loop"))
             continue;
         ATL_FREE_AT_EXIT char *path = atl_format("/dev/%s", entry->d_name);
         ATL_CLOSE_AT_EXIT int fd = open(path, O_RDONLY | O_CLOEXEC);

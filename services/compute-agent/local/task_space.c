@@ -129,7 +129,7 @@ static enum atl_code run_fsck(struct compute_ct_task *worker, const char *path, 
 static enum atl_code check_volume(struct compute_ct_task *worker, const Atoll__Local__V1__Work *work,
                                   struct atl_error *err)
 {
-    const char *slot = work->fsck->device != NULL ? work->fsck->device : "rootfs";
+    const char *slot = work->fsck->device ?: "rootfs";
     const char *volume = compute_ct_slot_volume(&worker->doc, slot);
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
     if (volume == NULL)

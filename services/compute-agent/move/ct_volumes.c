@@ -7,6 +7,7 @@
 #include "guest/task_volumes.h"
 #include "move/crash.h"
 #include "move/task_ct.h"
+#include "pure/text.h"
 
 enum { WAIT_MS = 500, CANCEL_TRIES = 60 };
 
@@ -54,17 +55,17 @@ bool compute_ct_move_load_notes(struct compute_ct_move_op *move_op, const char *
         size_t key_length = strcspn(at, " \n");
         const char *value =
             key_length < length ? atl_arena_strndup(arena, at + key_length + 1, length - key_length - 1) : "";
-        if (strncmp(at, "target ", 7) == 0)
+        if (atl_text_begins(at, "target "))
             move_op->target = value;
-        else if (strncmp(at, "running ", 8) == 0)
+        else if (atl_text_begins(at, "running "))
             move_op->was_running = true;
-        else if (strncmp(at, "job ", 4) == 0)
+        else if (atl_text_begins(at, "job "))
             move_op->job = value;
-        else if (strncmp(at, "keep ", 5) == 0)
+        else if (atl_text_begins(at, "keep "))
             move_op->keep[kept++] = value;
-        else if (strncmp(at, "copy ", 5) == 0)
+        else if (atl_text_begins(at, "copy "))
             move_op->moves[move_op->count++] = (struct compute_ct_move){.volid = value, .copy = true};
-        else if (strncmp(at, "shared ", 7) == 0)
+        else if (atl_text_begins(at, "shared "))
             move_op->moves[move_op->count++] = (struct compute_ct_move){.volid = value, .shared = true};
         at += length;
         at += *at == '\n';
@@ -99,7 +100,7 @@ static char *choose_name(const struct compute_ct_move *move, struct atl_arena *a
     if (!move->as_image)
         return atl_arena_strdup(arena, name);
     const char *rest = name + strcspn(name, "-");
-    return atl_arena_format(arena, "%s%.*s", strncmp(name, "base", strlen("base")) == 0 ? "base" : "vm",
+    return atl_arena_format(arena, "%s%.*s", atl_text_begins(name, "base") ? "base" : "vm",
                             (int)strcspn(rest, "."), rest);
 }
 

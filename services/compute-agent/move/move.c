@@ -8,6 +8,7 @@
 #include "atoll/qemu/v1/migrate.atl.h"
 #include "guest/handover.h"
 #include "guest/task_volumes.h"
+#include "pure/text.h"
 
 enum { HEADER_SIZE = 4, MESSAGE_MAX = 4 << 20 };
 
@@ -135,7 +136,7 @@ const char *compute_move_processor(struct compute_vm_task *worker)
     while (file != NULL && found == NULL && fgets(line, sizeof line, file) != NULL) {
         const char *colon = strchr(line, ':');
         line[strcspn(line, "\n")] = '\0';
-        if (strncmp(line, "model name", 10) == 0 && colon != NULL)
+        if (atl_text_begins(line, "model name") && colon != NULL)
             found = atl_arena_strdup(&worker->arena, colon + 1 + strspn(colon + 1, " "));
     }
     if (file != NULL)

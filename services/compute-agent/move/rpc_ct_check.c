@@ -8,6 +8,7 @@
 #include "core/move/nodes.h"
 #include "ct/ct.h"
 #include "move/module.h"
+#include "pure/text.h"
 #include "tree/cache_text.h"
 #include "tree/cache_ties.h"
 
@@ -43,7 +44,7 @@ static void add_volumes(struct check_op *check_op, const struct compute_ct_doc *
         }
         Atoll__Lxc__V1__LocalVolume *disk = pb_lxc_local_volume_new(check_op->arena);
         disk->volid = atl_arena_strdup(check_op->arena, moves[i].volid);
-        disk->is_unused = strncmp(moves[i].name, "unused", 6) == 0;
+        disk->is_unused = atl_text_begins(moves[i].name, "unused");
         reply->local_disks[reply->n_local_disks++] = disk;
     }
 }

@@ -454,7 +454,7 @@ static enum atl_code handle_receive(struct compute_vm_module *qemu, struct atl_r
         spec->move = &move;
         const struct atl_task_start start = {.type = "qmreceive",
                                              .id = atl_arena_format(arena, "%" PRIu32, in->vmid),
-                                             .user = in->user != NULL ? in->user : "root@pam",
+                                             .user = in->user ?: "root@pam",
                                              .spec = &spec->base,
                                              .request_id = atl_request_id(request)};
         code = atl_task_start(qemu->compute->tasks, &start, receive->upid, err);

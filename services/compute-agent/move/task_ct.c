@@ -16,6 +16,7 @@
 #include "move/hooks.h"
 #include "move/module.h"
 #include "move/task_ct.h"
+#include "pure/text.h"
 #include "pure/volid.h"
 
 #define ARRIVE_TIME (15 * ATL_SECOND) /* for the target's cache to see the new guest */
@@ -34,7 +35,7 @@ static enum atl_code query_volume(struct compute_ct_move_op *move_op, struct com
     request.volid = atl_arena_strdup(&move_op->worker->arena, move->volid);
     enum atl_code code = atl_task_call(move_op->worker->task, &atl_rpc_storage_v1_Volumes_Path, &request.base,
                                        0, &move_op->worker->arena, &output, err);
-    if (code == ATL_E_ABSENT && strncmp(move->name, "unused", strlen("unused")) == 0) {
+    if (code == ATL_E_ABSENT && atl_text_begins(move->name, "unused")) {
         /* It is not replicated, so a failover has left it on another node. */
         atl_task_log(move_op->worker->task, "%s: this node lacks '%s'; the entry stays", move->name,
                      move->volid);
@@ -286,7 +287,7 @@ static bool poll_target_running(struct compute_ct_move_op *move_op, struct atl_e
     const Atoll__Lxc__V1__LookReply *reply = (const Atoll__Lxc__V1__LookReply *)output;
     err->code = ATL_OK;
     if (!reply->running && !reply->starting)
-        (void)atl_fail(err, ATL_E_STATE, NULL, "%s", reply->failure != NULL ? reply->failure : "it stopped");
+        (void)atl_fail(err, ATL_E_STATE, NULL, "%s", reply->failure ?: "it stopped");
     return reply->running;
 }
 

@@ -139,7 +139,7 @@ static enum atl_code start_target(struct source *source, bool start, struct atl_
         **bridge = atl_arena_strdup(arena, atl_storage_map(source->spec->target->bridge, **bridge, arena));
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     compute_remote_write(&copy, NULL, &text);
-    atl_peer_param(source->peer, "config", text.data != NULL ? text.data : "");
+    atl_peer_param(source->peer, "config", text.data ?: "");
     for (size_t i = 0; i < source->guest.volume_count; i++)
         atl_peer_param(source->peer, "volume", source->volumes[i]);
     atl_peer_param(source->peer, "ipv6", strchr(atl_peer_address(source->peer), ':') != NULL ? "1" : "0");

@@ -48,8 +48,7 @@ enum atl_code compute_move_source_receive_message(struct compute_move_source *so
         if (code != ATL_OK)
             return code;
         if (strcmp(message->kind, "refused") == 0)
-            return atl_fail(err, ATL_E_STATE, NULL, "target node: %s",
-                            message->error != NULL ? message->error : "unknown error");
+            return atl_fail(err, ATL_E_STATE, NULL, "target node: %s", message->error ?: "unknown error");
         const bool is_early = strcmp(kind, "committed") == 0 && strcmp(message->kind, "owned") == 0;
         if (strcmp(message->kind, kind) != 0 && !is_early)
             return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "unexpected message from the target node");
@@ -283,7 +282,7 @@ static enum atl_code lock_guest(struct compute_move_source *source, struct atl_e
     for (size_t i = 0; i < source->input.volume_count; i++)
         if (is_left_behind(&source->input.volumes[i]))
             atl_buf_printf(&note, "%s\n", source->input.volumes[i].volid);
-    ATL_TRY(atl_task_write_note(worker->task, "moved", note.data != NULL ? note.data : "", err));
+    ATL_TRY(atl_task_write_note(worker->task, "moved", note.data ?: "", err));
     if (source->was_running)
         ATL_TRY(atl_task_write_note(worker->task, "running", "1\n", err));
     ATL_TRY(compute_vm_lock_guest(worker, err));
@@ -307,7 +306,7 @@ static Atoll__Qemu__V1__Moving *describe_volume(struct compute_move_source *sour
     planned->volid = atl_arena_strdup(arena, volume->volid);
     planned->storage = atl_arena_strdup(arena, volume->to_storage);
     pb_qemu_moving_copy_format(planned, arena, volume->as_raw ? "raw" : volume->format);
-    planned->path = volume->path != NULL ? atl_arena_strdup(arena, volume->path) : NULL;
+    planned->path = atl_arena_copy_text(arena, volume->path);
     planned->size_bytes = volume->size_bytes;
     planned->has_used_bytes = volume->used_bytes > 0;
     planned->used_bytes = volume->used_bytes;

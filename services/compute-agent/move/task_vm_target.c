@@ -144,8 +144,8 @@ static enum atl_code fill_info(struct target *target, const Atoll__Qemu__V1__Ask
     const char *version = compute_vm_qemu_version(worker);
     enum compute_state state = COMPUTE_STOPPED;
     info->accel = atl_arena_strdup(&worker->arena, compute_move_accel(worker));
-    info->processor = processor != NULL ? atl_arena_strdup(&worker->arena, processor) : NULL;
-    info->qemu_version = version != NULL ? atl_arena_strdup(&worker->arena, version) : NULL;
+    info->processor = atl_arena_copy_text(&worker->arena, processor);
+    info->qemu_version = atl_arena_copy_text(&worker->arena, version);
     info->missing_bridge = atl_arena_array(&worker->arena, char *, ask->n_bridge + 1);
     for (size_t i = 0; worker->driver != &compute_fake_driver && i < ask->n_bridge; i++)
         if (if_nametoindex(ask->bridge[i]) == 0)
@@ -487,7 +487,7 @@ static void send_result(struct target *target, const char *kind, const char *err
 {
     Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
     struct atl_error failure = {0};
-    message.error = error != NULL ? atl_arena_strdup(&target->worker.arena, error) : NULL;
+    message.error = atl_arena_copy_text(&target->worker.arena, error);
     pb_qemu_migration_message_set_resume_ms(&message, target->resume_ms);
     if (compute_move_send_message(&target->link, kind, &message, &failure) != ATL_OK)
         atl_task_log(target->worker.task, "cannot notify the source node: %s", failure.text);

@@ -6,6 +6,7 @@
 
 #include "atoll/store/v1/status.msg.h"
 #include "io/log.h"
+#include "pure/array.h"
 #include "pure/fnv.h"
 
 enum { TASKS_MAX = 64, UPTIME_STEP_S = 30, REST_PER_WORK = 300 };
@@ -70,29 +71,18 @@ static int compare_guests(const void *a, const void *b)
 {
     const Atoll__Store__V1__GuestStatus *const *left = a;
     const Atoll__Store__V1__GuestStatus *const *right = b;
-    return ((*left)->vmid > (*right)->vmid) - ((*left)->vmid < (*right)->vmid);
+    return ATL_COMPARE((*left)->vmid, (*right)->vmid);
 }
 
 static struct sent_guest *find_sent(struct compute_push *push, uint32_t vmid)
 {
-    size_t low = 0;
-    size_t high = push->sent_count;
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        if (push->sent[middle].vmid < vmid)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    const size_t low = ATL_SEEK(at, push->sent_count, push->sent[at].vmid < vmid);
     return low < push->sent_count && push->sent[low].vmid == vmid ? &push->sent[low] : NULL;
 }
 
 static const struct sent_task *find_task(const struct sent_task *tasks, size_t count, const char *upid)
 {
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(tasks[i].upid, upid) == 0)
-            return &tasks[i];
-    return NULL;
+    return ATL_FIND(tasks, count, upid, upid);
 }
 
 static void add_task(Atoll__Store__V1__PushRequest *request, const struct atl_task_info *info,
@@ -161,8 +151,7 @@ static Atoll__Store__V1__GuestStatus **collect_guests(struct compute_push *push,
             continue;
         push->compute->modules[i]->status(push->compute->module_states[i], &status);
         for (size_t k = 0; k < status.guest_count; k++) {
-            all = atl_arena_grow(arena, all, count, &capacity, sizeof(Atoll__Store__V1__GuestStatus *));
-            all[count++] = status.guests[k];
+            ATL_APPEND(arena, all, count, &capacity, status.guests[k]);
         }
         if (status.node != NULL)
             request->node_status = status.node;

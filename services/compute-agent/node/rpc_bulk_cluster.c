@@ -51,7 +51,7 @@ static bool is_named(const struct bulk_op *op, uint32_t vmid)
 /* False if the guest already has the state that the action aims at. */
 static bool needs_action(const struct bulk_op *op, const Atoll__Cluster__V1__ResourcesRow *row)
 {
-    const char *status = row->status != NULL ? row->status : "unknown";
+    const char *status = row->status ?: "unknown";
     if (op->target != NULL)
         return strcmp(row->node, op->target) != 0;
     bool resumes = row->qmpstatus != NULL && strcmp(row->type, "qemu") == 0; /* a start thaws no container */

@@ -71,7 +71,7 @@ static void handle_list(struct compute_agent *compute, struct atl_request *reque
                         const Atoll__Task__V1__ListRequest *in)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    const char *source = in->source != NULL ? in->source : "archive";
+    const char *source = in->source ?: "archive";
     struct atl_upid_filter filter = {
         .user = in->userfilter,
         .type = in->typefilter,

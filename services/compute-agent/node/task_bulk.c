@@ -43,7 +43,7 @@ struct bulk {
 
 static char *node_of(const struct bulk *bulk, const Atoll__Node__V1__AllItem *item)
 {
-    return item->node != NULL ? item->node : bulk->spec->node;
+    return item->node ?: bulk->spec->node;
 }
 
 static bool is_remote(const struct bulk *bulk, const Atoll__Node__V1__AllItem *item)
@@ -155,7 +155,7 @@ static void start_child(struct bulk *bulk, struct child *child, const Atoll__Nod
         return;
     }
     atl_task_log(bulk->task, "%s %" PRIu32 ": %s%s%s", guest_label(item), item->vmid, bulk->spec->verb,
-                 item->target != NULL ? " to " : "", item->target != NULL ? item->target : "");
+                 item->target != NULL ? " to " : "", item->target ?: "");
     child->item = item;
     child->missed_polls = 0;
     bulk->running++;
@@ -317,7 +317,7 @@ static void warn_if_ceph_needs_node(struct bulk *bulk)
     const Atoll__Ceph__V1__Safety *safety = (const void *)output;
     if (!safety->safe)
         atl_task_warn(bulk->task, "do not restart the node now; the disks on Ceph would stop: %s",
-                      safety->status != NULL ? safety->status : "");
+                      safety->status ?: "");
 }
 
 /* Ceph must not copy the data of the node's OSDs while the node restarts. */

@@ -8,6 +8,7 @@
 #include "core/vm/disks.h"
 #include "guest/task_volumes.h"
 #include "io/fs.h"
+#include "pure/text.h"
 #include "replica/replica.h"
 
 static const atl_ns lock_within = 60 * ATL_MINUTE; /* the holder may apply a large difference */
@@ -118,10 +119,7 @@ static enum atl_code drop_namesakes(struct compute_guest_task *guest,
 
 static bool has_snapshot(const Atoll__Storage__V1__VolumeInfo *info, const char *name)
 {
-    for (size_t i = 0; i < info->n_snapshot_names; i++)
-        if (strcmp(info->snapshot_names[i], name) == 0)
-            return true;
-    return false;
+    return ATL_TEXTS_HAVE(info->snapshot_names, info->n_snapshot_names, name);
 }
 
 /* The volumes of a snapshot that lack its data on this node, and those that have it. */

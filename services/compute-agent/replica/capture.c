@@ -15,6 +15,7 @@
 #include "io/confine.h"
 #include "io/fs.h"
 #include "io/process.h"
+#include "pure/text.h"
 #include "replica/replica.h"
 #include "task/wait.h"
 #include "vm/bitmaps.h"
@@ -105,7 +106,7 @@ static enum atl_code visit_jobs(struct capture *capture, const char *verb, struc
     for (size_t i = 0; i < compute_json_count(list); i++) {
         struct json_object *job = json_object_array_get_idx(list, i);
         bool concluded = strcmp(compute_json_text(job, "status"), "concluded") == 0;
-        if (strncmp(compute_json_text(job, "device"), JOB_PREFIX, strlen(JOB_PREFIX)) != 0)
+        if (!atl_text_begins(compute_json_text(job, "device"), JOB_PREFIX))
             continue;
         jobs->count++;
         jobs->copying += !concluded && strcmp(compute_json_text(job, "status"), "pending") != 0;
@@ -144,7 +145,7 @@ static enum atl_code close_images(struct capture *capture, struct atl_error *err
     enum atl_code code = compute_qmp_list_nodes(capture->worker, &list, err);
     for (size_t i = 0; code == ATL_OK && i < compute_json_count(list); i++) {
         const char *name = compute_json_text(json_object_array_get_idx(list, i), "node-name");
-        if (strncmp(name, IMAGE_PREFIX, strlen(IMAGE_PREFIX)) == 0)
+        if (atl_text_begins(name, IMAGE_PREFIX))
             code = compute_qmp_run(capture->worker, "blockdev-del", COMPUTE_JSON({"node-name", .text = name}),
                                    err);
     }
@@ -208,7 +209,7 @@ static enum atl_code open_image(struct capture *capture, const char *node, const
     ATL_TRY(compute_qmp_grant(capture->worker,
                               has_base ? atl_confine_option(format, true) : ATL_CONFINE_WRITE, path, err));
     /* A staged image need not survive a crash. */
-    bool is_staged = strncmp(node, IMAGE_PREFIX, strlen(IMAGE_PREFIX)) == 0;
+    bool is_staged = atl_text_begins(node, IMAGE_PREFIX);
     struct stat about;
     const bool is_block = stat(path, &about) == 0 && S_ISBLK(about.st_mode); /* its source shows no holes */
     struct json_object *image = COMPUTE_JSON(
@@ -286,7 +287,7 @@ static bool has_path(struct capture *capture, struct json_object *node, const ch
 {
     const char *file = compute_json_text(node, "file");
     return strcmp(file, path) == 0 ||
-           (strncmp(file, "json:", strlen("json:")) == 0 && strstr(file, quote(capture, path)) != NULL);
+           (atl_text_begins(file, "json:") && strstr(file, quote(capture, path)) != NULL);
 }
 
 /* Returns the node of the guest's device, or NULL if the guest is stopped or a filter lies on the image. */

@@ -14,6 +14,7 @@
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
 #include "io/fs.h"
+#include "pure/array.h"
 #include "replica/replica.h"
 
 #define SNAPSHOT "atoll_replication_in_progress"
@@ -84,10 +85,7 @@ static char *read_stamp(struct compute_replica_sync *sync, const struct compute_
 static bool is_replicated(const char *slot, void *user)
 {
     const struct compute_replica_sync *sync = user;
-    for (size_t i = 0; i < sync->disk_count; i++)
-        if (strcmp(sync->disks[i].name, slot) == 0)
-            return true;
-    return false;
+    return ATL_FIND(sync->disks, sync->disk_count, name, slot) != NULL;
 }
 
 /* --- the first pass --- */

@@ -72,7 +72,7 @@ bool compute_replica_image_put(struct compute_replica_image *image, uint64_t off
     uint64_t *entry = &(*table)[offset / CLUSTER % ENTRIES];
     const uint64_t at = be64toh(*entry) & ~(READS_ZEROS | USED_ONCE);
     if (at != 0)
-        return write_at(image, bytes != NULL ? bytes : zeros, CLUSTER, at);
+        return write_at(image, bytes ?: zeros, CLUSTER, at);
     *entry = htobe64(bytes != NULL ? USED_ONCE | image->end * CLUSTER : READS_ZEROS);
     return bytes == NULL || (has_room(image) && append(image, bytes, 1));
 }

@@ -11,6 +11,7 @@
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
 #include "io/random.h"
+#include "pure/text.h"
 #include "pure/volid.h"
 #include "replica/replica.h"
 
@@ -249,10 +250,7 @@ static bool has_generation(struct compute_replica_sync *sync, const struct compu
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
     if (compute_replica_describe(sync->guest, disk->volid, &info, NULL) != ATL_OK)
         return false;
-    for (size_t i = 0; i < info->n_generations; i++)
-        if (strcmp(info->generations[i], sync->generation) == 0)
-            return true;
-    return false;
+    return ATL_TEXTS_HAVE(info->generations, info->n_generations, sync->generation);
 }
 
 static bool is_same_volume(struct compute_replica_sync *sync, const struct compute_replica_disk *disk)

@@ -43,7 +43,7 @@ static enum atl_code wait_for_job(struct compute_guest_task *guest, const char *
             return ATL_OK;
         if (strcmp(reply->state, "failed") == 0)
             return atl_fail(err, reply->absent ? ATL_E_ABSENT : ATL_E_IO, NULL, "%s",
-                            reply->error != NULL ? reply->error : "the copy failed");
+                            reply->error ?: "the copy failed");
     }
 }
 

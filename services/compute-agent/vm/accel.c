@@ -16,6 +16,7 @@
 #include "io/fs.h"
 #include "io/log.h"
 #include "io/process.h"
+#include "pure/text.h"
 #include "vm/vm.h"
 
 enum { RETRIES = 3, RETRY_S = 300 };
@@ -41,7 +42,7 @@ static void machine_identity(char *text, size_t size)
     const char *model = strstr(info, "model name");
     int length = model != NULL ? (int)strcspn(model, "\n") : 0;
     (void)snprintf(text, size, "probe %d, %s %s, %.*s", COMPUTE_PROBE_VERSION, kernel.release, kernel.version,
-                   length < 200 ? length : 200, model != NULL ? model : "");
+                   length < 200 ? length : 200, model ?: "");
     for (char *at = text; *at != '\0'; at++)
         if (*at == '\n' || *at == '\t')
             *at = ' ';
@@ -85,7 +86,7 @@ static bool load_result(struct compute_vm_accel *probe)
     if (atl_fs_read_text(probe->path, text, sizeof text, &read_start, NULL) != ATL_OK)
         return false;
     char *line = strchr(text, '\n');
-    if (line == NULL || strncmp(line + 1, probe->identity, strlen(probe->identity)) != 0)
+    if (line == NULL || !atl_text_begins(line + 1, probe->identity))
         return false;
     *line = '\0';
     /* After a failure in this boot, starts need not wait for the same result again. */

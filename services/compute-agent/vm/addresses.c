@@ -10,6 +10,7 @@
 #include "atoll/network/v1/lease.atl.h"
 #include "atoll/network/v1/lease.msg.h"
 #include "guest/guest.h"
+#include "pure/json_read.h"
 #include "vm/vm.h"
 
 enum { AGENT_TIMEOUT_S = 2, UPTIME_MIN_S = 5 };
@@ -82,15 +83,10 @@ static void request_leases(struct compute_vm_addresses *self)
 
 /* --- the guest agent --- */
 
-static size_t count_items(const struct json_object *array)
-{
-    return json_object_is_type(array, json_type_array) ? json_object_array_length(array) : 0;
-}
-
 static void add_interface(struct compute_addresses *found, const struct json_object *interface)
 {
     const struct json_object *list = json_object_object_get(interface, "ip-addresses");
-    for (size_t i = 0; i < count_items(list); i++) {
+    for (size_t i = 0; i < atl_json_length(list); i++) {
         struct json_object *address =
             json_object_object_get(json_object_array_get_idx(list, i), "ip-address");
         compute_addresses_add(found, json_object_get_string(address));
@@ -108,7 +104,7 @@ static void query_agent(struct compute_job *job, const struct compute_driver *dr
         return;
     struct json_object *json = json_tokener_parse(answer);
     const struct json_object *interfaces = json_object_object_get(json, "return");
-    for (size_t i = 0; i < count_items(interfaces); i++)
+    for (size_t i = 0; i < atl_json_length(interfaces); i++)
         add_interface(&self->found, json_object_array_get_idx(interfaces, i));
     json_object_put(json);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "core/vm/backup.h"
+#include "pure/text.h"
 #include "vm/qmp.h"
 
 enum atl_code compute_vm_copy_bitmap(struct compute_vm_task *worker, const struct compute_bitmap_copy *copy,
@@ -43,8 +44,7 @@ static void remove_bitmaps(struct compute_vm_task *worker, const char *prefix, c
         for (size_t k = 0; k < compute_json_count(bitmaps); k++) {
             struct json_object *bitmap = json_object_array_get_idx(bitmaps, k);
             const char *name = compute_json_text(bitmap, "name");
-            if (strncmp(name, prefix, strlen(prefix)) == 0 &&
-                (flag == NULL || compute_json_flag(bitmap, flag)))
+            if (atl_text_begins(name, prefix) && (flag == NULL || compute_json_flag(bitmap, flag)))
                 (void)compute_vm_remove_bitmap(worker, compute_json_text(node, "node-name"), name, NULL);
         }
     }

@@ -84,7 +84,7 @@ static enum atl_code check_existing_drives(const struct change *change, const ch
 static enum atl_code check_listed_settings(const struct change *change, const char *list)
 {
     enum atl_code code = ATL_OK;
-    for (const char *at = list != NULL ? list : ""; code == ATL_OK && *at != '\0';) {
+    for (const char *at = list ?: ""; code == ATL_OK && *at != '\0';) {
         size_t length = strcspn(at, ",; ");
         const char *name = atl_arena_strndup(atl_request_arena(change->request), at, length);
         code = check_existing_drives(change, name);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "io/wait.h"
+#include "pure/text.h"
 #include "vm/bitmaps.h"
 #include "vm/qmp.h"
 
@@ -57,7 +58,7 @@ static bool is_drive(const char *qdev, const char *drive)
 {
     char alias[24];
     if (strcmp(drive, "efidisk0") == 0) /* "/machine/system.flash1" */
-        return strncmp(qdev, "/machine/peripheral", 19) != 0 && strstr(qdev, ".flash1") != NULL;
+        return !atl_text_begins(qdev, "/machine/peripheral") && strstr(qdev, ".flash1") != NULL;
     (void)snprintf(alias, sizeof alias, "ua-%.16s", drive);
     const char *at = strstr(qdev, alias);
     return at != NULL && strspn(at + strlen(alias), "0123456789") == 0;
@@ -91,7 +92,7 @@ enum atl_code compute_qmp_remove_nodes(struct compute_vm_task *worker, struct js
 {
     for (size_t i = 0; i < compute_json_count(nodes); i++) {
         const char *name = compute_json_text(json_object_array_get_idx(nodes, i), "node-name");
-        if (strncmp(name, prefix, strlen(prefix)) == 0)
+        if (atl_text_begins(name, prefix))
             ATL_TRY(compute_qmp_run(worker, "blockdev-del", COMPUTE_JSON({"node-name", .text = name}), err));
     }
     return ATL_OK;
@@ -175,7 +176,7 @@ static bool cancel_mirrors(struct compute_vm_task *worker)
     for (size_t i = 0; i < compute_json_count(value); i++) {
         struct json_object *job = json_object_array_get_idx(value, i);
         const char *name = compute_json_text(job, "device");
-        if (strncmp(name, "move-", 5) != 0)
+        if (!atl_text_begins(name, "move-"))
             continue;
         running = running || !is_concluded(job);
         if (is_concluded(job) ||

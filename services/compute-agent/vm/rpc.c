@@ -15,6 +15,7 @@
 #include "guest/index.h"
 #include "io/log.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 #include "vm/hooks.h"
 
 /* --- shared --- */
@@ -29,8 +30,7 @@ Atoll__Qemu__V1__Work *compute_vm_task_spec_new(const struct compute_vm_module *
     spec->vmid = vmid;
     spec->driver = atl_arena_strdup(arena, options->driver);
     spec->libvirt_uri = atl_arena_strdup(arena, options->libvirt_uri);
-    spec->accel = atl_arena_strdup(
-        arena, qemu->accel != NULL ? qemu->accel : "auto"); /* "auto": the worker waits for the probe */
+    spec->accel = atl_arena_strdup(arena, qemu->accel ?: "auto"); /* "auto": the worker waits for the probe */
     spec->qemu_user = atl_arena_strdup(arena, options->qemu_user);
     if (request != NULL && atl_request_principal(request)->user != NULL)
         spec->user = atl_arena_strdup(arena, atl_request_principal(request)->user);
@@ -60,7 +60,7 @@ static bool keep_stored_hash(const struct compute_vm_module *qemu, uint32_t vmid
     if (compute_vm_load_config(qemu, vmid, arena, &file, NULL, NULL) != ATL_OK)
         return false;
     char *stored = file.main->config->cipassword;
-    if (stored == NULL || (strncmp(stored, "$5$", 3) != 0 && strncmp(stored, "$6$", 3) != 0) ||
+    if (stored == NULL || (!atl_text_begins(stored, "$5$") && !atl_text_begins(stored, "$6$")) ||
         strstr(stored, "rounds=") != NULL)
         return false;
     const char *hash = crypt_r(set->cipassword, stored, atl_arena_new(arena, struct crypt_data));

@@ -6,6 +6,7 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "bus/handlers.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 #include "vm/exits.h"
 #include "vm/query.h"
 
@@ -49,7 +50,7 @@ static enum atl_code run_command(struct compute_query *query, struct atl_error *
     }
     if (strcmp(name, "fsfreeze-freeze") == 0)
         return freeze(query, err);
-    if (strncmp(name, "suspend-", 8) == 0)
+    if (atl_text_begins(name, "suspend-"))
         return suspend(query, name, err);
     bool slow = strcmp(name, "fstrim") == 0 || strcmp(name, "fsfreeze-thaw") == 0;
     return compute_query_call(query, name, NULL,
@@ -209,7 +210,7 @@ static enum atl_code run_monitor(struct compute_query *query, struct atl_error *
     const Atoll__Qemu__V1__MonitorRequest *in = (const void *)query->input;
     ATL_FREE_AT_EXIT char *answer = NULL;
     enum atl_code code = query->driver->monitor(query->handle, in->vmid, in->command, &answer, err);
-    atl_buf_text(&query->data, answer != NULL ? answer : "");
+    atl_buf_text(&query->data, answer ?: "");
     return code;
 }
 
@@ -227,7 +228,7 @@ enum atl_code compute_vm_monitor(struct compute_vm_module *qemu, struct atl_requ
     static const struct compute_query_type type = {
         .run = run_monitor, .reply = reply_monitor, .is_monitor = true};
     bool is_read_only = strcspn(in->command, " ") == 4 &&
-                        (strncmp(in->command, "info", 4) == 0 || strncmp(in->command, "help", 4) == 0);
+                        (atl_text_begins(in->command, "info") || atl_text_begins(in->command, "help"));
     if (strpbrk(in->command, "\r\n") != NULL)
         return atl_fail(err, ATL_E_INVALID, "command", "the command must be a single line");
     ATL_TRY(compute_vm_check_host_permission(qemu, request, !is_read_only, "command", err));

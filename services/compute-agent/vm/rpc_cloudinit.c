@@ -60,7 +60,7 @@ static void answer_pending(struct atl_request *request, const ProtobufCMessage *
     const char *path = compute_vm_note_path(qemu->compute->options.run_dir, vmid, "cloudinit", arena);
     if (compute_vm_state(qemu, vmid) != COMPUTE_STOPPED &&
         atl_fs_read(path, RECORD_MAX, NULL, &record, NULL) == ATL_OK)
-        written = parse_settings(record.data != NULL ? record.data : "", arena);
+        written = parse_settings(record.data ?: "", arena);
     Atoll__Qemu__V1__CloudinitPendingReply reply = pb_qemu_cloudinit_pending_reply();
     size_t count = 0;
     const struct compute_setting *settings = compute_settings(now, arena, &count);

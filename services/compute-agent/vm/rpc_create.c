@@ -16,7 +16,9 @@
 #include "core/vm/request.h"
 #include "guest/create.h"
 #include "guest/ha.h"
+#include "pure/array.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 #include "vm/hooks.h"
 #include "vm/vm.h"
 
@@ -97,7 +99,7 @@ static void on_storage_reply(const struct atl_reply *reply, void *user)
     const Atoll__Storage__V1__CheckReply *check = (const Atoll__Storage__V1__CheckReply *)reply->output;
     if (!check->exists)
         (void)atl_fail(&error, ATL_E_ABSENT, call->field, "storage '%s' does not exist", call->storage);
-    else if (check->reason != NULL && strncmp(check->reason, "storage '", strlen("storage '")) == 0)
+    else if (check->reason != NULL && atl_text_begins(check->reason, "storage '"))
         (void)atl_fail(&error, ATL_E_STATE, call->field, "%s", check->reason);
     else if (check->reason != NULL)
         (void)atl_fail(&error, ATL_E_STATE, call->field, "storage '%s': %s", call->storage, check->reason);
@@ -142,10 +144,7 @@ static void check_call(struct create_op *create_op, const struct atl_rpc *rpc,
 
 static bool is_storage_queried(const struct create_op *create_op, const char *storage)
 {
-    for (size_t i = 0; i < create_op->call_count; i++)
-        if (strcmp(create_op->calls[i].storage, storage) == 0)
-            return true;
-    return false;
+    return ATL_FIND(create_op->calls, create_op->call_count, storage, storage) != NULL;
 }
 
 static void check_drive(struct create_op *create_op, const struct compute_drive *item)

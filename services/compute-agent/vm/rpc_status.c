@@ -13,6 +13,7 @@
 #include "pure/buf.h"
 #include "pure/codec.h"
 #include "pure/number.h"
+#include "pure/text.h"
 #include "vm/vm.h"
 
 enum { SHARES_DEFAULT = 1000 };
@@ -35,11 +36,6 @@ static struct view view_of(const struct compute_vm_module *qemu, const struct co
     return view;
 }
 
-static char *copy_text(struct atl_arena *arena, const char *text)
-{
-    return text != NULL ? atl_arena_strdup(arena, text) : NULL;
-}
-
 static char *copy_known(struct atl_arena *arena, const char *text)
 {
     return text[0] != '\0' ? atl_arena_strdup(arena, text) : NULL;
@@ -47,7 +43,7 @@ static char *copy_known(struct atl_arena *arena, const char *text)
 
 static char *name_of(const struct compute_guest_info *info, struct atl_arena *arena)
 {
-    return info->name != NULL ? copy_text(arena, info->name)
+    return info->name != NULL ? atl_arena_copy_text(arena, info->name)
                               : atl_arena_format(arena, "VM %" PRIu32, info->vmid);
 }
 
@@ -90,9 +86,9 @@ static Atoll__Qemu__V1__Summary *build_summary(const struct view *view, bool ful
     const struct compute_sample *sample = view->sample;
     pb_qemu_summary_set_vmid(row, info->vmid);
     row->name = name_of(info, arena);
-    row->status = copy_text(arena, view->state == COMPUTE_STOPPED ? "stopped" : "running");
-    row->tags = copy_text(arena, info->tags);
-    row->lock = copy_text(arena, info->lock);
+    row->status = atl_arena_copy_text(arena, view->state == COMPUTE_STOPPED ? "stopped" : "running");
+    row->tags = atl_arena_copy_text(arena, info->tags);
+    row->lock = atl_arena_copy_text(arena, info->lock);
     row->has_template_ = row->template_ = info->template_;
     row->has_cpus = row->has_cpu = row->has_maxmem = row->has_mem = row->has_maxdisk = row->has_disk = true;
     row->cpus = info->cpus;
@@ -112,7 +108,7 @@ static Atoll__Qemu__V1__Summary *build_summary(const struct view *view, bool ful
     row->pid = sample->process.pid;
     row->has_serial = row->serial = info->serial;
     if (full || view->state == COMPUTE_PAUSED || sample->unresponsive)
-        row->qmpstatus = copy_text(arena, compute_sample_qmpstatus(sample));
+        row->qmpstatus = atl_arena_copy_text(arena, compute_sample_qmpstatus(sample));
     if (view->state == COMPUTE_PAUSED)
         row->pause_reason = compute_pause_reason(&sample->pause, arena);
     if (full) {
@@ -200,7 +196,8 @@ static void status_running(const struct compute_sample *sample, const Atoll__Qem
     reply->blockstat = compute_sample_blockstat(sample, arena);
     reply->running_machine = copy_known(arena, sample->process.machine);
     reply->running_qemu = copy_known(arena, sample->process.version);
-    reply->proxmox_support = copy_text(arena, "{}"); /* upstream QEMU has none of these extensions */
+    reply->proxmox_support =
+        atl_arena_copy_text(arena, "{}"); /* upstream QEMU has none of these extensions */
     if (!config->has_balloon || config->balloon > 0)
         reply->ballooninfo = compute_sample_ballooninfo(sample, arena);
     if (sample->state == COMPUTE_PAUSED)
@@ -230,18 +227,18 @@ static void answer_get_status(struct atl_request *request, const ProtobufCMessag
     Atoll__Qemu__V1__GetStatusReply reply = pb_qemu_get_status_reply();
     pb_qemu_get_status_reply_set_vmid(&reply, in->vmid);
     reply.name = name_of(info, arena);
-    reply.status = copy_text(arena, view.state == COMPUTE_STOPPED ? "stopped" : "running");
-    reply.qmpstatus = copy_text(arena, compute_sample_qmpstatus(view.sample));
-    reply.tags = copy_text(arena, info->tags);
-    reply.lock = copy_text(arena, info->lock);
-    reply.ha = copy_text(arena, compute_ha_json(qemu->compute, &compute_vm_kind, in->vmid, arena));
+    reply.status = atl_arena_copy_text(arena, view.state == COMPUTE_STOPPED ? "stopped" : "running");
+    reply.qmpstatus = atl_arena_copy_text(arena, compute_sample_qmpstatus(view.sample));
+    reply.tags = atl_arena_copy_text(arena, info->tags);
+    reply.lock = atl_arena_copy_text(arena, info->lock);
+    reply.ha = atl_arena_copy_text(arena, compute_ha_json(qemu->compute, &compute_vm_kind, in->vmid, arena));
     reply.has_template_ = reply.template_ = info->template_;
     reply.has_agent = config->agent != NULL && config->agent->has_enabled && config->agent->enabled;
     reply.agent = reply.has_agent;
     reply.has_serial = config->n_serial > 0;
     reply.serial = reply.has_serial;
     reply.has_spice =
-        config->vga != NULL && config->vga->type != NULL && strncmp(config->vga->type, "qxl", 3) == 0;
+        config->vga != NULL && config->vga->type != NULL && atl_text_begins(config->vga->type, "qxl");
     reply.spice = reply.has_spice;
     reply.has_balloon_min = reply.has_shares = config->has_balloon && config->balloon > 0;
     reply.balloon_min = (int64_t)((uint64_t)config->balloon << 20);
@@ -277,11 +274,11 @@ enum atl_code compute_vm_get_config(struct compute_vm_module *qemu, struct atl_r
     Atoll__Qemu__V1__GetConfigReply reply = pb_qemu_get_config_reply();
     reply.config = in->current || of_snapshot ? file.main->config : compute_config_next(&file, arena);
     if (reply.config->cipassword != NULL)
-        reply.config->cipassword = copy_text(arena, ATL_SECRET_MASK);
+        reply.config->cipassword = atl_arena_copy_text(arena, ATL_SECRET_MASK);
     const Atoll__Qemu__V1__Boot *boot = reply.config->boot;
     if (boot != NULL && boot->legacy == NULL && (boot->order == NULL || boot->order[0] == '\0')) {
         reply.config->boot = pb_qemu_boot_new(arena); /* clients expect one blank for an empty order */
-        reply.config->boot->legacy = copy_text(arena, " ");
+        reply.config->boot->legacy = atl_arena_copy_text(arena, " ");
     }
     char *notes = reply.config->description;
     for (size_t end = notes != NULL ? strlen(notes) : 0; end > 0 && isspace((unsigned char)notes[end - 1]);)
@@ -298,9 +295,9 @@ static void pending_add(Atoll__Qemu__V1__GetPendingReply *reply, struct atl_aren
     bool secret = strcmp(key, "cipassword") == 0;
     if (value != NULL && strcmp(key, "boot") == 0 && strcmp(value, "order=") == 0)
         value = " "; /* as in compute_vm_get_config() */
-    entry->key = copy_text(arena, key);
-    entry->value = copy_text(arena, secret && value != NULL ? ATL_SECRET_MASK : value);
-    entry->pending = copy_text(arena, secret && pending != NULL ? ATL_SECRET_MASK : pending);
+    entry->key = atl_arena_copy_text(arena, key);
+    entry->value = atl_arena_copy_text(arena, secret && value != NULL ? ATL_SECRET_MASK : value);
+    entry->pending = atl_arena_copy_text(arena, secret && pending != NULL ? ATL_SECRET_MASK : pending);
     entry->has_delete_ = deleted;
     entry->delete_ = deleted;
     reply->entry[reply->n_entry++] = entry;

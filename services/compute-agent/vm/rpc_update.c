@@ -181,9 +181,9 @@ static Atoll__Qemu__V1__Work *build_spec(const struct update *update)
     Atoll__Qemu__V1__Work *spec =
         compute_vm_task_spec_new(update->qemu, update->request, update->vmid, arena);
     spec->config = update->set;
-    spec->remove = update->remove != NULL ? atl_arena_strdup(arena, update->remove) : NULL;
-    spec->revert = update->revert != NULL ? atl_arena_strdup(arena, update->revert) : NULL;
-    spec->digest = update->digest != NULL ? atl_arena_strdup(arena, update->digest) : NULL;
+    spec->remove = atl_arena_copy_text(arena, update->remove);
+    spec->revert = atl_arena_copy_text(arena, update->revert);
+    spec->digest = atl_arena_copy_text(arena, update->digest);
     spec->lock = update->set_lock;
     spec->has_force = update->force;
     spec->force = update->force;

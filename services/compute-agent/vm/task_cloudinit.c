@@ -11,6 +11,7 @@
 #include "guest/hook.h"
 #include "io/fs.h"
 #include "io/process.h"
+#include "pure/text.h"
 #include "vm/task.h"
 
 enum { IMAGE_MAX = 4 << 20, SNIPPET_MAX = 768 << 10 };
@@ -124,9 +125,9 @@ void compute_vm_read_host_dns(struct compute_cloudinit_info *info, struct atl_ar
         return;
     while (fgets(line, sizeof line, file) != NULL) {
         line[strcspn(line, "\n")] = '\0';
-        if (strncmp(line, "nameserver ", 11) == 0 && info->nameserver == NULL)
+        if (atl_text_begins(line, "nameserver ") && info->nameserver == NULL)
             info->nameserver = atl_arena_strdup(arena, line + 11);
-        else if (strncmp(line, "search ", 7) == 0)
+        else if (atl_text_begins(line, "search "))
             info->searchdomain = atl_arena_strdup(arena, line + 7);
     }
     (void)fclose(file);
@@ -152,7 +153,7 @@ static enum atl_code read_snippets(struct compute_vm_task *worker, struct comput
         if (code != ATL_OK)
             return atl_fail(err, code, "cicustom", "cicustom: cannot read '%s': %s", volids[role],
                             error.text);
-        info->custom[role] = atl_arena_strdup(&worker->arena, text.data != NULL ? text.data : "");
+        info->custom[role] = atl_arena_strdup(&worker->arena, text.data ?: "");
         if (strlen(info->custom[role]) != text.length)
             return atl_fail(err, ATL_E_INVALID, "cicustom", "cicustom: '%s' is not a text file",
                             volids[role]);

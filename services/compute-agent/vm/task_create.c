@@ -28,7 +28,7 @@ static enum atl_code fill_defaults(struct compute_vm_task *worker, struct atl_er
     const struct compute_defaults defaults = {.random = random,
                                               .now = (int64_t)time(NULL),
                                               .mac_prefix = "BC:24:11",
-                                              .qemu_version = version != NULL ? version : "0.0"};
+                                              .qemu_version = version ?: "0.0"};
     compute_fill_defaults(&worker->file, &defaults);
     if (worker->file.main->config->pci_layout == NULL && !compute_is_arm(worker->file.main->config))
         pb_qemu_config_copy_pci_layout(worker->file.main->config, &worker->arena, "fixed");

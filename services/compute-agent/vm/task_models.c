@@ -7,6 +7,7 @@
 #include "core/hardware/names.h"
 #include "io/fs.h"
 #include "io/process.h"
+#include "pure/text.h"
 #include "vm/task.h"
 
 static const char qemu_program[] = "/usr/bin/qemu-system-x86_64";
@@ -37,8 +38,7 @@ const char *compute_vm_qemu_version(struct compute_vm_task *worker)
         atl_arena_format(arena, "%s/compute-agent/qemu-version", atl_task_run_dir(worker->task));
     const char *stamp = atl_arena_format(arena, "%llu %lld.%09ld ", (unsigned long long)program.st_ino,
                                          (long long)program.st_ctim.tv_sec, program.st_ctim.tv_nsec);
-    if (atl_fs_read_text(path, saved, sizeof saved, NULL, NULL) == ATL_OK &&
-        strncmp(saved, stamp, strlen(stamp)) == 0)
+    if (atl_fs_read_text(path, saved, sizeof saved, NULL, NULL) == ATL_OK && atl_text_begins(saved, stamp))
         return atl_arena_strdup(arena, saved + strlen(stamp));
     const char *version = query_version(worker);
     if (version == NULL)
@@ -71,7 +71,7 @@ static bool libvirt_has_model(const char *model, struct atl_arena *arena)
 static const char *find_missing_machine(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *config)
 {
     const char *type = compute_machine_type(config, &worker->arena);
-    const char *help = strncmp(type, "pc-", 3) == 0 ? read_help(worker, "-machine") : NULL;
+    const char *help = atl_text_begins(type, "pc-") ? read_help(worker, "-machine") : NULL;
     if (help == NULL)
         return NULL;
     const char **machines = compute_qemu_machines(help, &worker->arena);
@@ -88,7 +88,7 @@ static const char *find_missing_machine(struct compute_vm_task *worker, const At
 static const char *find_missing_cpu(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *config)
 {
     const char *model = config->cpu != NULL ? config->cpu->cputype : NULL;
-    if (model == NULL || compute_cpu_is_generic(model) || strncmp(model, "custom-", strlen("custom-")) == 0)
+    if (model == NULL || compute_cpu_is_generic(model) || atl_text_begins(model, "custom-"))
         return NULL;
     const char *help = read_help(worker, "-cpu");
     if (help == NULL || compute_qemu_lists(compute_qemu_cpus(help, &worker->arena), model))
@@ -107,7 +107,7 @@ const char *compute_vm_missing_model(struct compute_vm_task *worker, const Atoll
     const char *cpu = find_missing_cpu(worker, config);
     if (machine != NULL && cpu != NULL)
         return atl_arena_format(&worker->arena, "%s. %s", machine, cpu);
-    return machine != NULL ? machine : cpu;
+    return machine ?: cpu;
 }
 
 void compute_vm_pin_machine(struct compute_vm_task *worker, Atoll__Qemu__V1__Config *set,
@@ -115,17 +115,17 @@ void compute_vm_pin_machine(struct compute_vm_task *worker, Atoll__Qemu__V1__Con
 {
     Atoll__Qemu__V1__Config whole = present != NULL ? *present : *set;
     const bool becomes_windows = compute_is_windows(set) && (present == NULL || !compute_is_windows(present));
-    whole.ostype = set->ostype != NULL ? set->ostype : whole.ostype;
-    whole.machine = set->machine != NULL ? set->machine : whole.machine;
+    whole.ostype = set->ostype ?: whole.ostype;
+    whole.machine = set->machine ?: whole.machine;
     if (!compute_is_windows(&whole) || (!becomes_windows && set->machine == NULL) ||
         !compute_list_has("pc,q35", compute_machine_type(&whole, &worker->arena)))
         return;
     const char *help = read_help(worker, "-machine");
-    const char *type = compute_qemu_newest_machine(
-        compute_qemu_machines(help != NULL ? help : "", &worker->arena), compute_is_q35(&whole));
+    const char *type = compute_qemu_newest_machine(compute_qemu_machines(help ?: "", &worker->arena),
+                                                   compute_is_q35(&whole));
     /* A client that sends "q35" again must not move the guest to a newer version. */
     if (present != NULL && compute_is_q35(present) == compute_is_q35(&whole) &&
-        strncmp(compute_machine_type(present, &worker->arena), "pc-", 3) == 0)
+        atl_text_begins(compute_machine_type(present, &worker->arena), "pc-"))
         type = present->machine->type;
     if (type == NULL)
         return;
@@ -139,7 +139,7 @@ void compute_vm_pin_machine(struct compute_vm_task *worker, Atoll__Qemu__V1__Con
 void compute_vm_find_models(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *config,
                             struct compute_machine *machine)
 {
-    const Atoll__Qemu__V1__Cpu *cpu = machine->custom_cpu != NULL ? machine->custom_cpu : config->cpu;
+    const Atoll__Qemu__V1__Cpu *cpu = machine->custom_cpu ?: config->cpu;
     char info[512] = "";
     if (compute_is_arm(config))
         return;

@@ -10,6 +10,8 @@
 #include "core/vm/request.h"
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
+#include "pure/array.h"
+#include "pure/text.h"
 #include "pure/volid.h"
 #include "task/wait.h"
 #include "vm/task.h"
@@ -103,7 +105,7 @@ static bool device_xml(struct hot *hot, const Atoll__Qemu__V1__Config *config, c
         compute_disk_xml(&guest, &drives[i], boot, xml);
         return true;
     }
-    const Atoll__Qemu__V1__NetSlot *slot = strncmp(name, "net", 3) == 0 ? find_net(config, name) : NULL;
+    const Atoll__Qemu__V1__NetSlot *slot = atl_text_begins(name, "net") ? find_net(config, name) : NULL;
     if (slot == NULL)
         return false;
     compute_net_xml(&guest, slot, boot, xml);
@@ -222,10 +224,7 @@ static const struct compute_drive *find_drive(const struct hot *hot, const char 
 {
     size_t count = 0;
     const struct compute_drive *drives = compute_drives(hot->guest.config, &hot->worker->arena, &count);
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(drives[i].name, name) == 0)
-            return &drives[i];
-    return NULL;
+    return ATL_FIND(drives, count, name, name);
 }
 
 /* Sets hot->guest.iothread to a thread that no device of the running guest uses. */
@@ -363,7 +362,7 @@ static enum atl_code hotplug_drive_or_net(struct hot *hot, enum compute_hot_kind
     if (action != COMPUTE_DETACH)
         return ATL_OK;
     ATL_TRY(await_release(hot, name, err));
-    if (strncmp(name, "scsi", 4) == 0 && compute_scsi_is_single(config))
+    if (atl_text_begins(name, "scsi") && compute_scsi_is_single(config))
         unplug_idle_controllers(hot);
     return ATL_OK;
 }
@@ -532,7 +531,7 @@ static enum atl_code apply_change(struct compute_vm_task *worker, struct compute
             code = check_pool(worker, err);
         if (code != ATL_OK || hotplug_all(&hot, &plan, &failed, &error) == ATL_OK)
             break;
-        change->cold = compute_list_add(change->cold != NULL ? change->cold : "", failed, &worker->arena);
+        change->cold = compute_list_add(change->cold ?: "", failed, &worker->arena);
         log_refusal(worker, failed, error.text, &refusal);
     }
     created->in_use = hot.done[0] != '\0';
@@ -597,7 +596,7 @@ enum atl_code compute_vm_task_config(struct atl_task *task, const uint8_t *spec,
     if (code == ATL_OK && worker.spec->upid != NULL)
         return settle_volumes(&worker, err);
     if (code == ATL_OK && worker.spec->config != NULL &&
-        !compute_list_has(worker.spec->remove != NULL ? worker.spec->remove : "", "machine"))
+        !compute_list_has(worker.spec->remove ?: "", "machine"))
         compute_vm_pin_machine(&worker, worker.spec->config,
                                compute_config_next(&worker.file, &worker.arena));
     if (code == ATL_OK && worker.spec->config != NULL)

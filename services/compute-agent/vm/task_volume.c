@@ -17,6 +17,7 @@
 #include "core/vm/disks.h"
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
+#include "pure/array.h"
 #include "pure/volid.h"
 #include "vm/task.h"
 
@@ -38,9 +39,8 @@ void compute_vm_note_loose_volumes(struct compute_vm_task *worker,
 static void add_created(struct compute_vm_task *worker, struct compute_vm_created_volumes *created,
                         const char *volid)
 {
-    created->volumes = atl_arena_grow(&worker->arena, created->volumes, created->count, &created->capacity,
-                                      sizeof *created->volumes);
-    created->volumes[created->count++] = atl_arena_strdup(&worker->arena, volid);
+    ATL_APPEND(&worker->arena, created->volumes, created->count, &created->capacity,
+               atl_arena_strdup(&worker->arena, volid));
     compute_vm_note_loose_volumes(worker, created, NULL, 0);
     compute_crash_at_step(worker->task, "vm-volume-created");
 }
@@ -115,8 +115,7 @@ static enum atl_code wait_import(struct compute_vm_task *worker, const char *nam
         const Atoll__Storage__V1__ImportWaitReply *reply =
             (const Atoll__Storage__V1__ImportWaitReply *)output;
         if (strcmp(reply->state, "failed") == 0)
-            return atl_fail(err, ATL_E_IO, name, "%s",
-                            reply->error != NULL ? reply->error : "the import failed");
+            return atl_fail(err, ATL_E_IO, name, "%s", reply->error ?: "the import failed");
         if (strcmp(reply->state, "done") == 0) {
             if (reply->has_size_bytes)
                 *ret_size = reply->size_bytes;

@@ -15,6 +15,7 @@
 #include "node/figures.h"
 #include "node/push.h"
 #include "node/rpc_tasks.h"
+#include "pure/array.h"
 #include "vm/exits.h"
 #include "vm/hardware/hardware.h"
 #include "vm/hooks.h"
@@ -24,15 +25,7 @@ struct compute_vm_hooks compute_vm_hooks;
 
 const struct compute_vm_guest *compute_vm_guest_find(const struct compute_vm_module *qemu, uint32_t vmid)
 {
-    size_t low = 0;
-    size_t high = qemu->vm_count;
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        if (qemu->vms[middle].sample.vmid < vmid)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    const size_t low = ATL_SEEK(at, qemu->vm_count, qemu->vms[at].sample.vmid < vmid);
     return low < qemu->vm_count && qemu->vms[low].sample.vmid == vmid ? &qemu->vms[low] : NULL;
 }
 
@@ -358,7 +351,7 @@ static void boot_file(const char *path, const struct atl_file *file, void *user)
     struct compute_boot_guest *guest = &walk->guests[walk->count++];
     *guest = (struct compute_boot_guest){.vmid = vmid,
                                          .running = compute_vm_state(walk->qemu, vmid) != COMPUTE_STOPPED};
-    (void)atl_copy(guest->startup, sizeof guest->startup, main->startup != NULL ? main->startup : "");
+    (void)atl_copy(guest->startup, sizeof guest->startup, main->startup ?: "");
 }
 
 static size_t boot_guests(void *self, struct compute_boot_guest *guests, size_t capacity, bool *ret_known)

@@ -44,7 +44,7 @@ bool config_address_towards(const char *peer, char ret_address[CONFIG_ADDRESS_SI
     name[strcspn(name, "]")] = '\0';
     struct addrinfo *list = NULL;
     const struct addrinfo hints = {.ai_socktype = SOCK_DGRAM};
-    bool found = getaddrinfo(name, port != NULL ? port : "9", &hints, &list) == 0 &&
+    bool found = getaddrinfo(name, port ?: "9", &hints, &list) == 0 &&
                  source_address(list, ret_address, CONFIG_ADDRESS_SIZE) && config_address_valid(ret_address);
     if (list != NULL)
         freeaddrinfo(list);

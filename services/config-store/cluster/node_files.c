@@ -100,7 +100,7 @@ enum atl_code config_node_files_conf(const struct config_node_files *node_files,
     }
     if (code != ATL_OK)
         return atl_fail(err, code, NULL, "%s", error.text);
-    return config_cluster_conf_read(text.data != NULL ? text.data : "", ret_conf, err);
+    return config_cluster_conf_read(text.data ?: "", ret_conf, err);
 }
 
 enum atl_code config_node_files_set_conf(const struct config_node_files *node_files,
@@ -116,7 +116,7 @@ enum atl_code config_node_files_leave(const struct config_node_files *node_files
 {
     config_node_files_remove(node_files, CONFIG_CLUSTER_FILE);
     struct atl_buf text ATL_BUF_AT_EXIT = {0};
-    atl_buf_text(&text, why != NULL ? why : "");
+    atl_buf_text(&text, why ?: "");
     enum atl_code code =
         why != NULL ? config_node_files_write(node_files, "cluster.why", &text, err) : ATL_OK;
     static const char *const daemons[] = {"qdevice", "corosync", "etcd"};

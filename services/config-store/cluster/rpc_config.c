@@ -57,7 +57,7 @@ static Atoll__Cluster__V1__ClusterWork *new_spec(struct config_service *config,
 static void begin_task(struct config_service *config, struct atl_request *request, const char *type,
                        const Atoll__Cluster__V1__ClusterWork *spec)
 {
-    const char *id = spec->cluster != NULL ? spec->cluster : "";
+    const char *id = spec->cluster ?: "";
     atl_task_reply(config->cluster->tasks, request,
                    (struct atl_task_start){.type = type, .id = id, .spec = &spec->base});
 }
@@ -160,7 +160,7 @@ static void handle_join(struct config_service *config, struct atl_request *reque
         return;
     spec->endpoint = endpoint_of(params->hostname, "8006", atl_request_arena(request));
     spec->fingerprint = params->fingerprint;
-    pb_cluster_cluster_work_set_username(spec, params->username != NULL ? params->username : "root@pam");
+    pb_cluster_cluster_work_set_username(spec, params->username ?: "root@pam");
     spec->password = params->password;
     begin_task(config, request, "clusterjoin", spec);
 }
@@ -328,7 +328,7 @@ static enum atl_code handle_join_info(struct config_service *config, struct atl_
     struct config_corosync conf;
     Atoll__Cluster__V1__GetJoinInfoReply reply = pb_cluster_get_join_info_reply();
     ATL_TRY(config_cluster_conf(config->cluster, arena, &conf, err));
-    const char *preferred = params->node != NULL ? params->node : config->program->node;
+    const char *preferred = params->node ?: config->program->node;
     if (config_corosync_find(&conf, preferred) == NULL)
         return atl_fail(err, ATL_E_INVALID, "node", "node '%s' is not in the cluster", preferred);
     reply.preferred_node = atl_arena_strdup(arena, preferred);

@@ -6,6 +6,7 @@
 #include "bus/handlers.h"
 #include "config.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 #include "tree/retry.h"
 
 enum { TRIES_MAX = 5 };
@@ -170,7 +171,7 @@ static enum atl_code handle_look(struct config_service *config, struct atl_reque
     reply.record = atl_arena_array(arena, Atoll__Store__V1__LookReply__Record *, ATL_DIRECTORY_NODES);
     for (size_t at = config_tree_seek(tree, ATL_DIRECTORY_PREFIX);
          at < tree->count && reply.n_record < ATL_DIRECTORY_NODES &&
-         strncmp(tree->files[at]->path, ATL_DIRECTORY_PREFIX, strlen(ATL_DIRECTORY_PREFIX)) == 0;
+         atl_text_begins(tree->files[at]->path, ATL_DIRECTORY_PREFIX);
          at++)
         add_record(&reply, tree->files[at], arena);
     return atl_request_reply(request, &reply.base);

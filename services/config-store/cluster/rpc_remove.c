@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "cluster/internal.h"
+#include "pure/text.h"
 
 #define CALL_TIMEOUT (5 * ATL_SECOND)
 
@@ -80,7 +81,7 @@ static bool belongs_to_node(const struct removal *removal, const char *path)
 {
     static const char *const folders[] = {".state/key/", ".state/directory/", CONFIG_JOINING_FOLDER,
                                           CONFIG_ROTATED_FOLDER};
-    if (strncmp(path, CONFIG_JOIN_FOLDER, strlen(CONFIG_JOIN_FOLDER)) == 0)
+    if (atl_text_begins(path, CONFIG_JOIN_FOLDER))
         return true; /* the node may know these join tokens */
     for (size_t i = 0; i < ATL_COUNT(folders); i++)
         if (strncmp(path, folders[i], strlen(folders[i])) == 0)
@@ -88,7 +89,7 @@ static bool belongs_to_node(const struct removal *removal, const char *path)
     size_t length = strlen(removal->node);
     if (config_guest_path(path).type != CONFIG_NO_GUEST)
         return false; /* kept with force, so that they can still be moved to another node */
-    return strncmp(path, "nodes/", 6) == 0 && strncmp(path + 6, removal->node, length) == 0 &&
+    return atl_text_begins(path, "nodes/") && strncmp(path + 6, removal->node, length) == 0 &&
            path[6 + length] == '/';
 }
 

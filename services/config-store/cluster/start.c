@@ -11,6 +11,7 @@
 #include "cluster/local_etcd.h"
 #include "cluster/tree_file.h"
 #include "io/log.h"
+#include "pure/text.h"
 #include "tree/drivers/etcd_move.h"
 
 #define MOVE_TIMEOUT       (60 * ATL_SECOND)
@@ -208,7 +209,7 @@ static enum atl_code read_standalone_tree(struct import_op *import_op, struct at
 
 static bool is_node_file(const struct import_op *import_op, const struct config_file *file)
 {
-    return strncmp(file->path, import_op->prefix, strlen(import_op->prefix)) == 0;
+    return atl_text_begins(file->path, import_op->prefix);
 }
 
 /* Saves a cluster-wide file for the administrator; the cluster's version replaces it. */
@@ -314,7 +315,7 @@ static enum atl_code import_standalone_tree(struct import_op *import_op, struct 
     ATL_TRY(config_node_files_empty(import_op->node_files, import_op->folder, err));
     for (size_t i = 0; i < import_op->old.count; i++) {
         const struct config_file *file = import_op->old.files[i];
-        if (!is_node_file(import_op, file) && strncmp(file->path, ".state/", 7) != 0)
+        if (!is_node_file(import_op, file) && !atl_text_begins(file->path, ".state/"))
             ATL_TRY(archive_file(import_op, file, err));
     }
     return import_node_files(import_op, err);

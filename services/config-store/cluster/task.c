@@ -29,7 +29,7 @@ enum atl_code config_cluster_task_address(struct config_cluster_task *cluster_ta
         (void)atl_copy(cluster_task->address, sizeof cluster_task->address, cluster_task->spec->link[0]);
         return ATL_OK;
     }
-    return config_address_towards(peer != NULL ? peer : cluster_task->spec->node, cluster_task->address)
+    return config_address_towards(peer ?: cluster_task->spec->node, cluster_task->address)
                ? ATL_OK
                : atl_fail(err, ATL_E_INVALID, "link0",
                           "found no address at which other nodes can reach this node; give one as link0");

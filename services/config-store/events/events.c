@@ -101,7 +101,7 @@ struct config_events *config_events_new(struct config_service *config, const cha
 {
     struct config_events *events = atl_new0(struct config_events);
     events->config = config;
-    events->publisher = config_publisher_new(events, endpoint != NULL ? endpoint : "*:8098");
+    events->publisher = config_publisher_new(events, endpoint ?: "*:8098");
     config_publisher_reload(events->publisher);
     ATL_SERVE(config->bus, events_v1_Events, events);
     return events;

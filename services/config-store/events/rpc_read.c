@@ -4,6 +4,8 @@
 
 #include "atoll/events/v1/events.msg.h"
 #include "events/internal.h"
+#include "pure/array.h"
+#include "pure/text.h"
 
 enum {
     ANSWER_BYTES = 128 << 10,
@@ -21,13 +23,6 @@ struct config_event_waiter {
     struct config_cursor cursor;
 };
 
-static int compare_vmids(const void *a, const void *b)
-{
-    uint32_t left = *(const uint32_t *)a;
-    uint32_t right = *(const uint32_t *)b;
-    return left < right ? -1 : left > right;
-}
-
 static struct config_reader build_reader(const Atoll__Events__V1__ReadRequest *params,
                                          struct atl_arena *arena)
 {
@@ -38,7 +33,7 @@ static struct config_reader build_reader(const Atoll__Events__V1__ReadRequest *p
                 reader.topics |= 1U << topic;
     if (params->n_vmid > 0) {
         uint32_t *vmids = atl_arena_copy(arena, params->vmid, params->n_vmid * sizeof vmids[0]);
-        qsort(vmids, params->n_vmid, sizeof vmids[0], compare_vmids);
+        qsort(vmids, params->n_vmid, sizeof vmids[0], atl_compare_uint32);
         reader.vmids = vmids;
         reader.vmid_count = params->n_vmid;
     }
@@ -123,19 +118,15 @@ static void on_hold_end(struct atl_request *request, bool cancelled, void *user)
     answer_waiter(user, NULL, false);
 }
 
-static bool same_text(const char *a, const char *b)
-{
-    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
-}
-
 static bool may_wait(const struct config_events *events, const struct atl_principal *principal)
 {
     size_t of_caller = 0;
     size_t of_user = 0;
     for (const struct config_event_waiter *other = events->waiters; other != NULL; other = other->next) {
         const struct atl_principal *owner = atl_request_principal(other->request);
-        of_caller += same_text(owner->service, principal->service) && same_text(owner->node, principal->node);
-        of_user += same_text(owner->user, principal->user);
+        of_caller +=
+            atl_text_is(owner->service, principal->service) && atl_text_is(owner->node, principal->node);
+        of_user += atl_text_is(owner->user, principal->user);
     }
     return of_caller < WAITERS_PER_CALLER && of_user < WAITERS_PER_USER;
 }

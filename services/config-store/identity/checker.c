@@ -11,6 +11,7 @@
 #include "io/pool.h"
 #include "io/process.h"
 #include "io/random.h"
+#include "pure/text.h"
 
 enum {
     THREADS = 2,
@@ -66,7 +67,7 @@ enum atl_code config_password_hash(const char *password, char ret_hash[CONFIG_HA
 bool config_password_matches(const char *hash, const char *password, bool *ret_old)
 {
     *ret_old = false;
-    if (strncmp(hash, "$argon2id$", 10) == 0)
+    if (atl_text_begins(hash, "$argon2id$"))
         return argon2id_verify(hash, password, strlen(password)) == ARGON2_OK;
     if (hash[0] != '$' || strlen(hash) < 16)
         return false;

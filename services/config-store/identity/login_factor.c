@@ -9,6 +9,8 @@
 #include "identity/identity.h"
 #include "identity/login.h"
 #include "pure/json_read.h"
+#include "pure/text.h"
+#include "pure/url.h"
 
 /* Clients read the JSON between this text and the next colon. */
 #define CHALLENGE_PREFIX "PVE:!tfa!"
@@ -76,7 +78,7 @@ static void send_challenge(const struct config_login *login, const Atoll__Access
     struct atl_arena *arena = atl_request_arena(login->request);
     const struct config_signer signer = config_identity_signer(login->config->identity, arena);
     const char *payload =
-        atl_arena_format(arena, CHALLENGE_PREFIX "%s", config_url_escape(list_offers(login, factors), arena));
+        atl_arena_format(arena, CHALLENGE_PREFIX "%s", atl_url_escape(list_offers(login, factors), arena));
     Atoll__Access__V1__LoginReply reply = pb_access_login_reply();
     pb_access_login_reply_set_need_tfa(&reply, true);
     pb_access_login_reply_set_username(&reply, login->user);
@@ -104,7 +106,7 @@ static void on_recorded(const struct config_store_result *result, void *user)
     else if (result->repeated)
         config_login_refuse(op->login, "the request was repeated");
     else if (op->verdict.code != ATL_OK)
-        config_login_explain(op->login, op->key_fault != NULL ? op->key_fault : op->verdict.text);
+        config_login_explain(op->login, op->key_fault ?: op->verdict.text);
     else
         config_login_finish(op->login);
 }
@@ -191,7 +193,7 @@ void config_login_answer(struct config_login *login)
     const char *offers = read_challenge(login, factors);
     if (offers == NULL)
         config_login_refuse(login, "the challenge is invalid, used or expired");
-    else if (strncmp(login->answer, WEBAUTHN_PREFIX, strlen(WEBAUTHN_PREFIX)) == 0)
+    else if (atl_text_begins(login->answer, WEBAUTHN_PREFIX))
         verify_key(new_answer(login), factors, offers);
     else
         record(new_answer(login));

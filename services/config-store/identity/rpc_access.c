@@ -96,7 +96,7 @@ static enum atl_code resolve_subject(struct config_service *config, struct atl_r
     ATL_TRY(atl_authorizer_subject(config->authorizer, principal, subject, err));
     if (userid == NULL)
         return ATL_OK;
-    const char *own = subject->token != NULL ? subject->token : subject->user;
+    const char *own = subject->token ?: subject->user;
     size_t length = strlen(own); /* users may also query their own tokens */
     if (strncmp(userid, own, length) != 0 || (userid[length] != '\0' && userid[length] != '!'))
         ATL_TRY(atl_subject_need(subject, "/access", (const char *const[]){"Sys.Audit", NULL}, err));

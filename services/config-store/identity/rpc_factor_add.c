@@ -66,7 +66,7 @@ static void send_challenge(void *user)
 /* Clients send back either the options that they got, or only the challenge in them. */
 static const char *read_key_challenge(const struct add_op *op)
 {
-    const char *given = op->input->challenge != NULL ? op->input->challenge : "";
+    const char *given = op->input->challenge ?: "";
     json_object *options ATL_JSON_AT_EXIT = atl_json_parse(given, strlen(given));
     if (options != NULL)
         given = atl_arena_strdup(op->arena, atl_json_text(atl_json_get(options, "publicKey"), "challenge"));
@@ -152,7 +152,7 @@ static void add_factor(void *user)
     char uuid[ATL_UUID_SIZE];
     info->type = op->input->type;
     info->id = has_type(op, "recovery") ? info->type : atl_arena_strdup(op->arena, atl_random_uuid(uuid));
-    pb_access_factor_set_description(info, op->input->description != NULL ? op->input->description : "");
+    pb_access_factor_set_description(info, op->input->description ?: "");
     pb_access_factor_set_created(info, atl_clock_wall_seconds());
     pb_access_factor_set_enable(info, true);
     op->factor = pb_access_stored_factor_new(op->arena);

@@ -75,7 +75,7 @@ static bool create_group(struct config_edit *edit, const void *input)
                       params->groupid);
         return false;
     }
-    atl_acl_add_group(edit->acl, params->groupid)->comment = params->comment != NULL ? params->comment : "";
+    atl_acl_add_group(edit->acl, params->groupid)->comment = params->comment ?: "";
     return config_edit_finish_users(edit);
 }
 

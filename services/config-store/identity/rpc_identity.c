@@ -22,7 +22,7 @@ static void reply_assertion(struct config_service *config, struct atl_request *r
     Atoll__Store__V1__AuthenticateReply reply = pb_store_authenticate_reply();
     reply.assertion = atoll__bus__v1__signed_assertion__unpack(&allocator, size, packed);
     reply.user = atl_arena_strdup(arena, caller.user);
-    reply.token = caller.token != NULL ? atl_arena_strdup(arena, caller.token) : NULL;
+    reply.token = atl_arena_copy_text(arena, caller.token);
     reply.expires = caller.expires;
     atl_request_reply(request, &reply.base);
 }
@@ -68,7 +68,7 @@ static enum atl_code authenticate_token(const struct config_service *config, con
     /* Do the same work for an unknown token. */
     static const char none[] = "sha256:00000000000000000000000000000000:"
                                "0000000000000000000000000000000000000000000000000000000000000000";
-    bool matches = atl_token_matches(stored_hash != NULL ? stored_hash : none, ret_token->secret);
+    bool matches = atl_token_matches(stored_hash ?: none, ret_token->secret);
     if (!matches || stored_hash == NULL)
         return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL, "invalid token value!");
     return check_user(config, ret_token->user, ret_token->id, arena, err);

@@ -8,6 +8,7 @@
 #include "core/identity/names.h"
 #include "core/identity/rights.h"
 #include "identity/pool_guard.h"
+#include "pure/array.h"
 #include "pure/codec.h"
 #include "tree/file_edit.h"
 #include "view/view.h"
@@ -49,9 +50,7 @@ static void add_member(struct members *members, const Atoll__Cluster__V1__Resour
     entry->has_vmid = row->has_vmid;
     entry->vmid = row->vmid;
     entry->state = state_of(row, arena);
-    members->items =
-        atl_arena_grow(arena, members->items, members->count, &members->capacity, sizeof members->items[0]);
-    members->items[members->count++] = entry;
+    ATL_PUSH(arena, members, entry);
 }
 
 static struct members find_members(struct config_service *config, struct atl_subject *subject,

@@ -10,7 +10,7 @@
 #include "identity/factor_files.h"
 #include "identity/helper.h"
 #include "pure/digest.h"
-#include "pure/url_password.h"
+#include "pure/url.h"
 
 /* --- showing --- */
 
@@ -128,7 +128,7 @@ static enum atl_code draft_realm(const struct realm_op *op, struct draft *draft,
     draft->realm = config_realms_find(&draft->realms, op->name);
     const char *secret_name = config_realm_is_openid(draft->realm) ? "client-key" : "password";
     char *key = ATL_STEAL(draft->realm->settings->server->client_key);
-    draft->secret = op->password != NULL ? op->password : key;
+    draft->secret = op->password ?: key;
     if (draft->secret == NULL && (op->type != NULL || atl_message_given(table, op->input, secret_name) ||
                                   atl_message_lists(table, op->input, secret_name)))
         draft->secret = "";

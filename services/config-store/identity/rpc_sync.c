@@ -63,7 +63,7 @@ static void on_listed(const Atoll__Access__V1__HelperReply *reply, const struct 
     config_edit_begin(&copy, op->config, op->request);
     const struct config_sections realms = config_current_realms(op->config, copy.acl->arena);
     op->sync.realms = &realms;
-    op->sync.listing = reply->listing != NULL ? reply->listing : pb_access_listing_new(copy.acl->arena);
+    op->sync.listing = reply->listing ?: pb_access_listing_new(copy.acl->arena);
     Atoll__Access__V1__SyncReport *report = config_sync_apply(&op->sync, copy.acl);
     if (reply->listing == NULL) /* an OpenID provider lists nobody */
         report->incomplete = NULL;

@@ -6,6 +6,7 @@
 #include "identity/identity.h"
 #include "identity/rpc_users.h"
 #include "io/random.h"
+#include "pure/text.h"
 #include "tree/file_edit.h"
 
 static char *dup_or_null(struct atl_arena *arena, const char *text)
@@ -37,7 +38,7 @@ enum atl_code config_handle_list_tokens(struct config_service *config, struct at
     reply.entry = atl_arena_array(arena, Atoll__Access__V1__TokensRow *, acl->token_count + 1);
     for (size_t i = 0; i < acl->token_count; i++) {
         const struct atl_token *token = &acl->tokens[i];
-        if (strncmp(token->id, prefix, strlen(prefix)) != 0)
+        if (!atl_text_begins(token->id, prefix))
             continue;
         Atoll__Access__V1__TokensRow *row = pb_access_tokens_row_new(arena);
         row->tokenid = atl_arena_strdup(arena, token->id + strlen(prefix));

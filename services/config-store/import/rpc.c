@@ -20,6 +20,7 @@
 #include "io/random.h"
 #include "pure/base64.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 #include "task/request.h"
 
 enum { PART_BYTES = 120 << 10, ENTRIES_MAX = 5000, KEPT_S = 3600 };
@@ -52,7 +53,7 @@ static void remove_files(const struct config_imports *imports, bool with_uploads
             fstatat(dirfd(folder), entry->d_name, &info, 0) != 0)
             continue;
         if (atl_clock_wall_seconds() - info.st_mtime > KEPT_S ||
-            (with_uploads && strncmp(entry->d_name, CONFIG_IMPORT_UPLOAD, strlen(CONFIG_IMPORT_UPLOAD)) == 0))
+            (with_uploads && atl_text_begins(entry->d_name, CONFIG_IMPORT_UPLOAD)))
             (void)unlinkat(dirfd(folder), entry->d_name, 0); /* the next sweep tries again */
     }
     (void)closedir(folder);
@@ -91,7 +92,7 @@ static enum atl_code handle_upload(struct config_imports *imports, struct atl_re
         return atl_fail(err, ATL_E_INVALID, "data", "is empty, or is not base64");
     if (in->upload == NULL)
         remove_files(imports, true);
-    reply.upload = in->upload != NULL ? in->upload : atl_random_uuid(id);
+    reply.upload = in->upload ?: atl_random_uuid(id);
     ATL_TRY(write_part(path_of(imports, request, CONFIG_IMPORT_UPLOAD, reply.upload), in, &bytes, err));
     return atl_request_reply(request, &reply.base);
 }

@@ -6,6 +6,7 @@
 #include "bus/handlers.h"
 #include "core/metrics/history.h"
 #include "metrics/metrics.h"
+#include "pure/array.h"
 #include "pure/codec.h"
 #include "pure/lines.h"
 #include "view/view.h"
@@ -108,10 +109,7 @@ static bool has_node(const struct config_status *status, const char *node)
 {
     size_t count = 0;
     struct config_node_row *const *nodes = config_status_nodes(status, &count);
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(nodes[i]->name, node) == 0)
-            return true;
-    return false;
+    return ATL_FIND_POINTER(nodes, count, name, node) != NULL;
 }
 
 static bool has_storage(const struct config_status *status, const char *node, const char *storage)
@@ -168,7 +166,7 @@ static enum atl_code build_arguments(struct read_op *op, const ProtobufCMessage 
     op->argv[count++] = atl_arena_format(arena, "%" PRId64, atl_clock_wall_seconds());
     op->argv[count++] = op->name;
     op->argv[count++] = get_param(op->request, input, "timeframe");
-    op->argv[count++] = function != NULL ? function : "AVERAGE";
+    op->argv[count++] = function ?: "AVERAGE";
     char *rest = atl_arena_strdup(arena, op->is_graph ? figures : "");
     for (const char *name = atl_text_item(&rest, ",;"); name != NULL; name = atl_text_item(&rest, ",;")) {
         if (config_metric_find(op->kind, name) == NULL)

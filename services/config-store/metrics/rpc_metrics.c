@@ -39,7 +39,7 @@ static void handle_log(struct config_metrics *metrics, struct atl_request *reque
     struct atl_subject subject;
     if (!config_get_subject(metrics->config, request, &subject))
         return;
-    const char *self = subject.token != NULL ? subject.token : subject.user;
+    const char *self = subject.token ?: subject.user;
     bool all = atl_subject_may(&subject, "/", atl_priv_from_text("Sys.Syslog"), 0);
     const Atoll__Metrics__V1__GetLogReply *reply = config_cluster_log_build(
         config_view_status(metrics->config->view), all ? NULL : self,

@@ -8,6 +8,7 @@
 #include "core/metrics/health.h"
 #include "events/events.h"
 #include "metrics/metrics.h"
+#include "pure/array.h"
 #include "view/view.h"
 
 enum { TEXT_MAX_BYTES = 15 << 20 };
@@ -35,10 +36,8 @@ struct config_scrape_op {
 static void add_service(struct config_scrape_op *op, const char *node, const char *service, bool running)
 {
     struct atl_arena *arena = atl_request_arena(op->request);
-    op->services =
-        atl_arena_grow(arena, op->services, op->service_count, &op->service_capacity, sizeof *op->services);
-    op->services[op->service_count++] =
-        (struct config_service_state){node, atl_arena_strdup(arena, service), running};
+    ATL_APPEND(arena, op->services, op->service_count, &op->service_capacity,
+               (struct config_service_state){node, atl_arena_strdup(arena, service), running});
 }
 
 static void add_services(struct config_scrape_op *op, const char *node,

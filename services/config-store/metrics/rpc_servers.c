@@ -94,7 +94,7 @@ static bool create_server(struct config_edit *edit, const void *input)
         return false;
     if (config_servers_create(&servers, params, &error) != ATL_OK)
         return config_edit_refuse(edit, &error);
-    return finish_edit(edit, &servers, params->id, params->token != NULL ? params->token : "");
+    return finish_edit(edit, &servers, params->id, params->token ?: "");
 }
 
 static bool update_server(struct config_edit *edit, const void *input)

@@ -75,8 +75,7 @@ static void write_input(struct config_service *config, const Atoll__Metrics__V1_
         atl_buf_add(out, token->bytes, strcspn((const char *)token->bytes, "\r\n"));
     atl_buf_char(out, '\n');
     if (strcmp(server->type, "graphite") == 0)
-        config_graphite_write(&samples, server->settings->path != NULL ? server->settings->path : "proxmox",
-                              now_s, out);
+        config_graphite_write(&samples, server->settings->path ?: "proxmox", now_s, out);
     else
         config_influx_write(&samples, now_s, out);
 }

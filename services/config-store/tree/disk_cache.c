@@ -11,6 +11,7 @@
 #include "io/log.h"
 #include "io/thread.h"
 #include "pure/arena.h"
+#include "pure/array.h"
 #include "tree/drivers/backend.h"
 
 #define NAME        "last.db"
@@ -88,18 +89,13 @@ static void clear_dirty(struct config_disk_cache *cache)
     cache->dirty_count = 0;
 }
 
-static int compare_paths(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /* Copies the current content of all changed files into a job. */
 static struct job *build_job(struct config_disk_cache *cache)
 {
     struct job *job = atl_new0(struct job);
     job->changes = atl_arena_array(&job->arena, struct config_backend_change, cache->dirty_count + 1);
     if (cache->dirty_count > 1)
-        qsort(cache->dirty, cache->dirty_count, sizeof cache->dirty[0], compare_paths);
+        qsort(cache->dirty, cache->dirty_count, sizeof cache->dirty[0], atl_compare_texts);
     size_t count = 0;
     for (size_t i = 0; i < cache->dirty_count; i++) {
         if (i > 0 && strcmp(cache->dirty[i], cache->dirty[i - 1]) == 0)

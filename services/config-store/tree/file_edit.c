@@ -61,7 +61,7 @@ struct atl_subject config_edit_caller(const struct config_edit *edit, const stru
 {
     const struct atl_principal *principal = atl_request_principal(edit->request);
     struct atl_arena *arena = atl_request_arena(edit->request);
-    const char *id = principal->user != NULL ? principal->user : "";
+    const char *id = principal->user ?: "";
     if (principal->token != NULL)
         id = atl_arena_format(arena, "%s!%s", id, principal->token);
     struct atl_subject caller;
@@ -98,7 +98,7 @@ void config_edit_file(struct config_edit *edit, const char *path, struct atl_buf
     edit->ops[edit->op_count++] =
         (struct config_op){.kind = CONFIG_PUT,
                            .path = path,
-                           .bytes = atl_arena_copy(arena, text->data != NULL ? text->data : "", text->length),
+                           .bytes = atl_arena_copy(arena, text->data ?: "", text->length),
                            .size = text->length};
     if (text->data != NULL)
         explicit_bzero(text->data, text->capacity);

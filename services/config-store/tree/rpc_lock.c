@@ -6,6 +6,7 @@
 #include "atoll/store/v1/store.msg.h"
 #include "config.h"
 #include "core/tree/lock.h"
+#include "pure/text.h"
 #include "tree/file_edit.h"
 #include "tree/retry.h"
 
@@ -202,7 +203,7 @@ static void on_soon(void *user)
 static void on_change(const char *path, const struct config_file *file, void *user)
 {
     struct config_locks *locks = user;
-    if (file == NULL && strncmp(path, CONFIG_LOCK_FOLDER, strlen(CONFIG_LOCK_FOLDER)) == 0)
+    if (file == NULL && atl_text_begins(path, CONFIG_LOCK_FOLDER))
         locks->has_released = true;
 }
 

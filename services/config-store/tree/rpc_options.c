@@ -6,9 +6,10 @@
 #include "bus/handlers.h"
 #include "config.h"
 #include "core/tree/datacenter.h"
+#include "pure/array.h"
 #include "pure/digest.h"
 #include "pure/tags.h"
-#include "pure/url_password.h"
+#include "pure/url.h"
 #include "tree/cache_text.h"
 #include "tree/file_edit.h"
 #include "view/view.h"
@@ -31,17 +32,10 @@ static void add_tags(struct tags *tags, const char *text, struct atl_arena *aren
         at += strspn(at, ";, ");
         size_t length = strcspn(at, ";, ");
         if (length > 0) {
-            tags->items =
-                atl_arena_grow(arena, tags->items, tags->count, &tags->capacity, sizeof tags->items[0]);
-            tags->items[tags->count++] = atl_arena_strndup(arena, at, length);
+            ATL_PUSH(arena, tags, atl_arena_strndup(arena, at, length));
         }
         at += length;
     }
-}
-
-static int compare_texts(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
 /* Returns the distinct tags of the policy and of the guests that the caller may see, if it may assign them.
@@ -55,13 +49,13 @@ static struct tags tags_of(struct config_service *config, struct atl_subject *su
     struct config_guest_row *const *guests = config_status_guests(config_view_status(config->view), &count);
     atl_privs audit = atl_priv_from_text("VM.Audit");
     const bool assigns_any = atl_subject_may(subject, "/", atl_priv_from_text("Sys.Modify"), 0);
-    add_tags(&tags, policy->listed != NULL ? policy->listed : "", arena);
-    add_tags(&tags, policy->registered != NULL ? policy->registered : "", arena);
+    add_tags(&tags, policy->listed ?: "", arena);
+    add_tags(&tags, policy->registered ?: "", arena);
     for (size_t i = 0; i < count; i++)
         if (guests[i]->row.tags != NULL && atl_subject_may(subject, guests[i]->acl_path, audit, 0))
             add_tags(&tags, guests[i]->row.tags, arena);
     if (tags.count > 0)
-        qsort(tags.items, tags.count, sizeof tags.items[0], compare_texts);
+        qsort(tags.items, tags.count, sizeof tags.items[0], atl_compare_texts);
     for (size_t i = 0; i < tags.count; i++)
         if ((kept == 0 || strcmp(tags.items[kept - 1], tags.items[i]) != 0) &&
             (assigns_any || atl_tag_policy_allows(policy, tags.items[i], true)))

@@ -13,8 +13,10 @@
 #include "identity/pool_guard.h"
 #include "mount/mount.h"
 #include "pure/arena.h"
+#include "pure/array.h"
 #include "pure/firewall_path.h"
 #include "pure/replica_record.h"
+#include "pure/text.h"
 #include "tree/file_edit.h"
 #include "tree/retry.h"
 #include "tree/rpc_files.h"
@@ -293,10 +295,7 @@ static enum atl_code update_guest_acl(struct config_service *config, const bool 
 
 static bool writes_file(const Atoll__Store__V1__TxnRequest *message, const char *path)
 {
-    for (size_t i = 0; i < message->n_operation; i++)
-        if (strcmp(message->operation[i]->path, path) == 0)
-            return true;
-    return false;
+    return ATL_FIND_POINTER(message->operation, message->n_operation, path, path) != NULL;
 }
 
 /* Returns the record of the guest's replicas if the guest's new file changes it, otherwise NULL. */
@@ -479,7 +478,7 @@ static bool is_added_conflict(const struct config_store_result *result, void *us
         if (strcmp(result->changed, CONFIG_USERS) != 0 &&
             strcmp(write_op->input->compare[i]->path, result->changed) == 0)
             return false;
-    bool is_record = strncmp(result->changed, ATL_REPLICA_RECORDS, strlen(ATL_REPLICA_RECORDS)) == 0;
+    bool is_record = atl_text_begins(result->changed, ATL_REPLICA_RECORDS);
     return (is_record || strcmp(result->changed, CONFIG_USERS) == 0 ||
             strcmp(result->changed, CONFIG_POOL_GROWTH) == 0) &&
            !writes_file(write_op->input, result->changed);

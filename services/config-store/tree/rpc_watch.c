@@ -8,6 +8,7 @@
 
 #include "atoll/store/v1/store.msg.h"
 #include "config.h"
+#include "pure/array.h"
 #include "tree/rpc_files.h"
 
 enum {
@@ -59,11 +60,6 @@ static void answer_watch(const struct config_service *config, struct atl_request
     atl_request_reply(request, &reply.base);
 }
 
-static int compare_paths(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /*
  * Collects the distinct watched paths that changed after `from`. *ret_number is the last revision included.
  */
@@ -90,7 +86,7 @@ static size_t collect_changed_paths(const struct watcher *watcher, const struct 
         paths[count++] = entry->path;
     }
     if (count > 1)
-        qsort(paths, count, sizeof paths[0], compare_paths);
+        qsort(paths, count, sizeof paths[0], atl_compare_texts);
     size_t kept = count > 0 ? 1 : 0;
     for (size_t i = 1; i < count; i++)
         if (strcmp(paths[i], paths[kept - 1]) != 0)

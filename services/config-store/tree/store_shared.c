@@ -8,6 +8,7 @@
 #include "ha/paths.h"
 #include "io/log.h"
 #include "io/random.h"
+#include "pure/text.h"
 #include "tree/store_internal.h"
 
 #define START_TIMEOUT    (30 * ATL_SECOND)
@@ -323,9 +324,8 @@ static void handle_lost_race(struct config_pending *pending)
     const char *path = changed_file(pending);
     if (result.code == ATL_OK && (path != NULL || pending->tries == TRIES_MAX)) {
         result.changed = path;
-        result.code =
-            atl_fail(&result.error, ATL_E_CONFLICT, "path", "%s was changed by another request - try again",
-                     path != NULL ? path : "the tree");
+        result.code = atl_fail(&result.error, ATL_E_CONFLICT, "path",
+                               "%s was changed by another request - try again", path ?: "the tree");
     }
     if (result.code != ATL_OK) {
         answer_pending(pending, &result);
@@ -358,8 +358,8 @@ static void on_done(const struct config_shared_result *result, void *user)
 static bool is_ha_renewal(const struct config_txn *txn)
 {
     for (size_t i = 0; i < txn->op_count; i++)
-        if (strncmp(txn->ops[i].path, ATL_HA_LOCK, strlen(ATL_HA_LOCK)) != 0 &&
-            strncmp(txn->ops[i].path, ATL_HA_HEARTBEAT, strlen(ATL_HA_HEARTBEAT)) != 0)
+        if (!atl_text_begins(txn->ops[i].path, ATL_HA_LOCK) &&
+            !atl_text_begins(txn->ops[i].path, ATL_HA_HEARTBEAT))
             return false;
     return txn->op_count > 0;
 }

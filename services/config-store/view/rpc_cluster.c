@@ -11,6 +11,7 @@
 #include "config.h"
 #include "core/tree/options.h"
 #include "core/view/warnings.h"
+#include "pure/array.h"
 #include "pure/upid.h"
 #include "view/view.h"
 
@@ -48,9 +49,7 @@ struct list_op {
 
 static void add_row(struct list_op *list_op, Atoll__Cluster__V1__ResourcesRow *row)
 {
-    list_op->reply.entry = atl_arena_grow(list_op->arena, list_op->reply.entry, list_op->reply.n_entry,
-                                          &list_op->capacity, sizeof list_op->reply.entry[0]);
-    list_op->reply.entry[list_op->reply.n_entry++] = row;
+    ATL_APPEND(list_op->arena, list_op->reply.entry, list_op->reply.n_entry, &list_op->capacity, row);
 }
 
 static bool may_see(struct list_op *list_op, const char *path, atl_privs privs)
@@ -343,7 +342,7 @@ static void handle_tasks(struct config_service *config, struct atl_request *requ
     struct config_task_row *const *tasks = config_status_tasks(config_view_status(config->view), &count);
     Atoll__Cluster__V1__ListTasksReply reply = pb_cluster_list_tasks_reply();
     reply.entry = atl_arena_array(atl_request_arena(request), Atoll__Cluster__V1__TasksRow *, count + 1);
-    const char *self = subject.token != NULL ? subject.token : subject.user;
+    const char *self = subject.token ?: subject.user;
     for (size_t i = 0; i < count; i++)
         if (all || atl_upid_owned_by(tasks[i]->owner, self))
             reply.entry[reply.n_entry++] = &tasks[i]->row;

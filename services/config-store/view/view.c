@@ -16,6 +16,7 @@
 #include "metrics/metrics.h"
 #include "pure/codec.h"
 #include "pure/files.h"
+#include "pure/text.h"
 #include "view/status_relay.h"
 
 #define TICK (2 * ATL_SECOND)
@@ -40,7 +41,7 @@ static void update_ha_state(struct config_view *view, const char *sid, const str
     if (file != NULL)
         resource = (const void *)atl_unpack(&atl_msg_ha_v1_ResourceRecord, file->bytes, file->size, &arena);
     config_status_hastate(view->status, (uint32_t)strtoul(colon + 1, NULL, 10),
-                          strncmp(sid, "vm:", 3) == 0 ? "vm" : "ct",
+                          atl_text_begins(sid, "vm:") ? "vm" : "ct",
                           resource != NULL ? atl_ha_shown_state(resource) : NULL);
 }
 
@@ -68,7 +69,7 @@ static bool has_files_below(const struct config_tree *tree, const char *node, co
 {
     ATL_FREE_AT_EXIT char *prefix = atl_format("nodes/%s/%s/", node, folder);
     size_t at = config_tree_seek(tree, prefix);
-    return at < tree->count && strncmp(tree->files[at]->path, prefix, strlen(prefix)) == 0;
+    return at < tree->count && atl_text_begins(tree->files[at]->path, prefix);
 }
 
 /* A removed node is listed only while it has guests. */
@@ -105,16 +106,16 @@ static void on_change(const char *path, const struct config_file *file, void *us
         view->pools_changed |= config_status_find_guest(view->status, guest.vmid) == NULL;
         update_guest(view, &guest, file);
         load_ha_state(view, &guest);
-    } else if (strncmp(path, ATL_HA_RESOURCE_RECORD, strlen(ATL_HA_RESOURCE_RECORD)) == 0) {
+    } else if (atl_text_begins(path, ATL_HA_RESOURCE_RECORD)) {
         update_ha_state(view, path + strlen(ATL_HA_RESOURCE_RECORD), file);
-    } else if (strncmp(path, ATL_HA_NODE, strlen(ATL_HA_NODE)) == 0) {
+    } else if (atl_text_begins(path, ATL_HA_NODE)) {
         load_maintenance(view, path + strlen(ATL_HA_NODE));
     } else if (strcmp(path, "datacenter.cfg") == 0) {
         free(view->options);
         view->options = file != NULL ? atl_file_plain(path, file->bytes, file->size) : NULL;
     } else if (strcmp(path, CONFIG_USERS) == 0) {
         view->pools_changed = true;
-    } else if (strncmp(path, ".state/key/", 11) == 0) {
+    } else if (atl_text_begins(path, ".state/key/")) {
         if (file != NULL)
             config_status_node(view->status, path + 11);
         else
@@ -147,7 +148,7 @@ static const char *source_of(const struct config_service *config, const struct a
                              const Atoll__Store__V1__PushRequest *push)
 {
     bool relayed = strcmp(principal->service, "config-store") == 0;
-    const char *node = principal->node != NULL ? principal->node : config->program->node;
+    const char *node = principal->node ?: config->program->node;
     if (strcmp(push->node, node) != 0 || relayed != (principal->node != NULL))
         return NULL;
     return relayed ? push->source : principal->service;
@@ -218,7 +219,7 @@ struct config_status *config_view_status(struct config_view *view)
 
 const char *config_view_options(const struct config_view *view)
 {
-    return view->options != NULL ? view->options : "";
+    return view->options ?: "";
 }
 
 static void add_warning(const char *text, void *request)

@@ -39,7 +39,7 @@ enum atl_code crm_config_read(enum crm_file file, const char *text, size_t lengt
                         errors->count > 0 ? errors->items[0].text : "not a section file");
     if (config.count == 0 && length > 0)
         config.stray_lines = atl_text_decode(text, length, arena, NULL);
-    atl_digest(text != NULL ? text : "", length, config.digest);
+    atl_digest(text ?: "", length, config.digest);
     *ret_config = config;
     return ATL_OK;
 }
@@ -58,7 +58,7 @@ static const char *text_of(const struct crm_config *config, size_t at, const cha
 {
     const char *text =
         atl_message_text(files[config->file].table, config->sections[at].message, name, config->arena);
-    return text != NULL ? text : "";
+    return text ?: "";
 }
 
 /* Returns the index of the section, or config->count if it does not exist. */
@@ -88,8 +88,7 @@ ProtobufCMessage *crm_config_find(const struct crm_config *config, const char *i
 static Atoll__Ha__V1__Resource *copy_with_full_sid(const struct crm_config *config, size_t at)
 {
     Atoll__Ha__V1__Resource *copy = atl_arena_copy(config->arena, config->sections[at].message, sizeof *copy);
-    copy->sid = atl_arena_format(config->arena, "%s:%s", copy->type != NULL ? copy->type : "",
-                                 copy->sid != NULL ? copy->sid : "");
+    copy->sid = atl_arena_format(config->arena, "%s:%s", copy->type ?: "", copy->sid ?: "");
     return copy;
 }
 
@@ -136,7 +135,7 @@ Atoll__Ha__V1__Fencing **crm_fencings(const struct crm_config *config, size_t *r
 bool crm_list_has(const char *list, const char *word)
 {
     size_t size = strlen(word);
-    for (const char *at = list != NULL ? list : ""; *at != '\0';) {
+    for (const char *at = list ?: ""; *at != '\0';) {
         at += strspn(at, ",; ");
         size_t length = strcspn(at, ",; ");
         if (length == size && length > 0 && memcmp(at, word, size) == 0)
@@ -258,8 +257,7 @@ static void save_stray_lines(struct crm_config *config, const struct atl_section
         if (section->unknown[i].key[0] == '\0')
             atl_buf_printf(&lines, "%s\n", section->unknown[i].value);
     if (lines.length > 0)
-        config->stray_lines = atl_arena_format(
-            config->arena, "%s%s", config->stray_lines != NULL ? config->stray_lines : "", lines.data);
+        config->stray_lines = atl_arena_format(config->arena, "%s%s", config->stray_lines ?: "", lines.data);
 }
 
 static void remove_section(struct crm_config *config, size_t at)

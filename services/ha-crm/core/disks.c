@@ -6,6 +6,7 @@
 #include "atoll/storage/v1/storage.atl.h"
 #include "atoll/storage/v1/storage.pb-c.h"
 #include "core/config.h"
+#include "pure/array.h"
 #include "pure/lines.h"
 #include "pure/storage_map.h"
 #include "pure/ties.h"
@@ -53,10 +54,7 @@ static bool is_disk_key(const char *line, size_t length)
 
 static struct crm_storage *find_storage(const struct crm_storages *storages, const char *name)
 {
-    for (size_t i = 0; i < storages->count; i++)
-        if (strcmp(storages->storage[i].name, name) == 0)
-            return &storages->storage[i];
-    return NULL;
+    return ATL_FIND(storages->storage, storages->count, name, name);
 }
 
 void crm_storages_report(struct crm_storages *storages, const char *name, const char *node, bool is_active,
@@ -146,7 +144,7 @@ static void index_disk(struct lookup_op *lookup_op, const char *value)
     if (storage == NULL || !storage->shared)
         restrict_nodes(lookup_op, name, NULL, volume);
     else if (storage->has_failed)
-        restrict_nodes(lookup_op, name, storage->active_on != NULL ? storage->active_on : "", volume);
+        restrict_nodes(lookup_op, name, storage->active_on ?: "", volume);
     else if (storage->nodes != NULL)
         restrict_nodes(lookup_op, name, storage->nodes, volume);
 }

@@ -6,6 +6,8 @@
 
 #include "atoll/ha/v1/ha.msg.h"
 #include "core/config.h"
+#include "pure/array.h"
+#include "pure/text.h"
 
 struct group { /* a set of names */
     struct atl_arena *arena;
@@ -16,10 +18,7 @@ struct group { /* a set of names */
 
 static bool has_name(const struct group *group, const char *name)
 {
-    for (size_t i = 0; i < group->count; i++)
-        if (strcmp(group->names[i], name) == 0)
-            return true;
-    return false;
+    return ATL_TEXTS_HAVE(group->names, group->count, name);
 }
 
 static void add_name(struct group *group, const char *name, size_t length)
@@ -27,8 +26,7 @@ static void add_name(struct group *group, const char *name, size_t length)
     char *copy = atl_arena_strndup(group->arena, name, length);
     if (length == 0 || has_name(group, copy))
         return;
-    group->names = atl_arena_grow(group->arena, group->names, group->count, &group->capacity, sizeof(char *));
-    group->names[group->count++] = copy;
+    ATL_APPEND(group->arena, group->names, group->count, &group->capacity, copy);
 }
 
 static void add_all(struct group *group, const char *list)
@@ -53,11 +51,6 @@ static bool shares_resource(const Atoll__Ha__V1__Rule *rule, const struct group 
         if (crm_list_has(rule->resources, group->names[i]))
             return true;
     return false;
-}
-
-static int by_text(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
 /* Adds all resources that positive rules tie to the moving ones, directly or indirectly. */
@@ -90,9 +83,9 @@ void crm_effects(Atoll__Ha__V1__Rule *const *rules, size_t count, crm_where_fn *
     reply->comigrated_resources = moving.names + 1; /* skip the requested resource */
     reply->n_comigrated_resources = moving.count - 1;
     if (moving.count > 1)
-        qsort(reply->comigrated_resources, reply->n_comigrated_resources, sizeof(char *), by_text);
+        qsort(reply->comigrated_resources, reply->n_comigrated_resources, sizeof(char *), atl_compare_texts);
     if (blocking.count > 0)
-        qsort(blocking.names, blocking.count, sizeof(char *), by_text);
+        qsort(blocking.names, blocking.count, sizeof(char *), atl_compare_texts);
     reply->blocking_resources = atl_arena_array(arena, Atoll__Ha__V1__Blocking *, blocking.count + 1);
     for (size_t i = 0; i < blocking.count; i++) {
         Atoll__Ha__V1__Blocking *one = pb_ha_blocking_new(arena);

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "pure/text.h"
+
 enum { LINES_MAX = 32, MESSAGE_MAX = 200 };
 
 /* --- agent input and output --- */
@@ -112,8 +114,8 @@ static const char *skip_timing(const char *at)
 /* The order counts, because an agent takes the last of two names for one option, such as ip and ipaddr. */
 bool crm_fence_same_access(const char *options, const char *others)
 {
-    const char *left = skip_timing(options != NULL ? options : "");
-    const char *right = skip_timing(others != NULL ? others : "");
+    const char *left = skip_timing(options ?: "");
+    const char *right = skip_timing(others ?: "");
     while (*left != '\0' || *right != '\0') {
         const size_t length = strcspn(left, ",");
         if (length != strcspn(right, ",") || strncmp(left, right, length) != 0)
@@ -129,9 +131,9 @@ const char *crm_fence_input(const char *action, const char *options, const char 
 {
     const char *text = atl_arena_format(arena, "action=%s\n", action);
     bool has_password = password == NULL;
-    for (const char *at = options != NULL ? options : ""; *at != '\0';) {
+    for (const char *at = options ?: ""; *at != '\0';) {
         size_t length = strcspn(at, ",");
-        bool secret = length > 2 && strncmp(at + length - 2, "=@", 2) == 0;
+        bool secret = length > 2 && atl_text_begins(at + length - 2, "=@");
         if (secret && password != NULL)
             text = atl_arena_format(arena, "%s%.*s%s\n", text, (int)length - 1, at, password);
         else if (!secret && length > 0)

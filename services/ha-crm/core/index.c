@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "core/crm_internal.h"
+#include "pure/array.h"
 
 static const char *const state_texts[CRM_STATES] = {
     "request_start", "request_start_balance",
@@ -80,7 +81,7 @@ static int by_vmid(const void *a, const void *b)
 {
     uint32_t one = ((const struct crm_guest *)a)->view->vmid;
     uint32_t other = ((const struct crm_guest *)b)->view->vmid;
-    return (one > other) - (one < other);
+    return ATL_COMPARE(one, other);
 }
 
 int crm_find_sid(const struct crm_round *round, const char *sid)

@@ -207,8 +207,8 @@ static bool obey_rules(struct crm_round *round, struct crm_guest *guest)
         return false;
     if (any.whole && crm_why_set_stays(round, guest, choice.node) != NULL)
         return false;
-    const char *why = atl_arena_format(
-        round->arena, "%s: %s", against != NULL ? against : "its rule prefers another node", choice.why);
+    const char *why =
+        atl_arena_format(round->arena, "%s: %s", against ?: "its rule prefers another node", choice.why);
     crm_save_alternatives(guest, &choice);
     if (any.whole)
         move_affinity_set(round, guest, choice.node, why);
@@ -321,8 +321,7 @@ static void request_move(struct crm_round *round, struct crm_guest *guest,
     }
     if (crm_why_set_stays(round, guest, target) != NULL)
         return;
-    const char *why =
-        atl_arena_format(round->arena, "requested by %s", request->user != NULL ? request->user : "a user");
+    const char *why = atl_arena_format(round->arena, "requested by %s", request->user ?: "a user");
     round->request_done[index] = true;
     guest->record->failback_node = NULL;
     guest->record->n_missed = 0;
@@ -352,8 +351,8 @@ static void request_stop(struct crm_round *round, struct crm_guest *guest,
     round->request_done[index] = true;
     pb_ha_resource_record_set_timeout_s(guest->record, request->timeout_s);
     guest->record->has_spare = guest->record->spare = request->spare;
-    crm_order(round, guest, CRM_REQUEST_STOP, "requested by %s, timeout %u s",
-              request->user != NULL ? request->user : "a user", request->timeout_s);
+    crm_order(round, guest, CRM_REQUEST_STOP, "requested by %s, timeout %u s", request->user ?: "a user",
+              request->timeout_s);
 }
 
 /* Retries a failed start in the next round. */

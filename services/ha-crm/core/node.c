@@ -30,8 +30,7 @@ static void set_arm(struct crm_round *round, const Atoll__Ha__V1__Request *reque
     round->arm = arms ? "armed" : "disarming";
     round->mode = crm_is(request->resource_mode, "ignore") ? "ignore" : "freeze";
     round->arm_changed = true;
-    (void)crm_decide(round, NULL, NULL, request->kind, "requested by %s",
-                     request->user != NULL ? request->user : "a user");
+    (void)crm_decide(round, NULL, NULL, request->kind, "requested by %s", request->user ?: "a user");
 }
 
 static void set_maintenance(struct crm_round *round, const Atoll__Ha__V1__Request *request)
@@ -39,12 +38,11 @@ static void set_maintenance(struct crm_round *round, const Atoll__Ha__V1__Reques
     int index = crm_find_node(round, request->node);
     if (index == CRM_NOWHERE) {
         (void)crm_decide(round, NULL, request->node, "reject a request", "there is no node '%s'",
-                         request->node != NULL ? request->node : "");
+                         request->node ?: "");
         return;
     }
     round->node[index].maintenance = crm_is(request->kind, "maintenance-on");
-    (void)crm_decide(round, NULL, request->node, request->kind, "requested by %s",
-                     request->user != NULL ? request->user : "a user");
+    (void)crm_decide(round, NULL, request->node, request->kind, "requested by %s", request->user ?: "a user");
 }
 
 /* Returns false if the request is not about maintenance or arming. */

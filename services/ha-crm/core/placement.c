@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/text.h"
+
 enum {
     ALTERNATIVES_MAX = 8,
     SCORE_MAX = 1000000,
@@ -147,10 +149,7 @@ struct verdict {
 
 static bool has_name(char *const *names, size_t count, const char *name)
 {
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(names[i], name) == 0)
-            return true;
-    return false;
+    return ATL_TEXTS_HAVE(names, count, name);
 }
 
 static enum against check_earlier_failures(const struct crm_guest *guest, const char *node,

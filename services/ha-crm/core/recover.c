@@ -80,7 +80,7 @@ static void recover_guest(struct crm_round *round, struct crm_guest *guest)
     crm_load_add(&round->node[choice.node], &guest->demand);
     crm_plan_node(round, guest, choice.node);
     crm_order(round, guest, crm_desired_state(guest), "recovered from %s (%s): %s", from->name,
-              from->why_not != NULL ? from->why_not : "the node released its lock", choice.why);
+              from->why_not ?: "the node released its lock", choice.why);
 }
 
 /* The guest stays on its node and is recorded as stopped. */

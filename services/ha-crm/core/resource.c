@@ -6,6 +6,7 @@
 #include "atoll/ha/v1/state.msg.h"
 #include "core/crm_internal.h"
 #include "core/placement.h"
+#include "pure/text.h"
 
 enum { RETRY_S = 15, REFUSED_RETRY_S = 120, MOVE_RETRY_MAX_S = 600, DOUBLINGS_MAX = 6 };
 
@@ -297,9 +298,9 @@ static void step_request_start(struct crm_round *round, struct crm_guest *guest)
     if (guest->outcome == CRM_DONE) {
         crm_forget_tries(guest);
         guest->record->ran_on = atl_arena_strdup(round->arena, round->node[guest->at].name);
-        const char *why = guest->record->why != NULL ? guest->record->why : "start requested";
+        const char *why = guest->record->why ?: "start requested";
         crm_set_state(round, guest, CRM_STARTED, "%s%s", why,
-                      strncmp(why, "move to ", strlen("move to ")) == 0 ? "" : ": the guest is running");
+                      atl_text_begins(why, "move to ") ? "" : ": the guest is running");
     } else if (guest->record->has_next_try) {
         crm_try_again(round, guest);
     } else if (guest->outcome != CRM_NO_OUTCOME) {
@@ -345,7 +346,7 @@ static void step_move(struct crm_round *round, struct crm_guest *guest)
 {
     if (guest->outcome == CRM_NO_OUTCOME)
         return;
-    const char *target = guest->record->target != NULL ? guest->record->target : "?";
+    const char *target = guest->record->target ?: "?";
     const uint32_t rounds = guest->record->missed_rounds;
     const int64_t first = guest->outcome == CRM_REFUSED ? REFUSED_RETRY_S : RETRY_S;
     const int64_t doubled = first << (rounds < DOUBLINGS_MAX ? rounds : DOUBLINGS_MAX);

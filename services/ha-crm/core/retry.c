@@ -10,6 +10,7 @@
 #include "atoll/ha/v1/state.msg.h"
 #include "core/crm_internal.h"
 #include "core/placement.h"
+#include "pure/text.h"
 
 enum {
     WAIT_MAX_S = 58,           /* about a minute, including the round and the start */
@@ -83,7 +84,7 @@ void crm_start_failed(struct crm_round *round, struct crm_guest *guest)
 
 static const char *failure_of(const struct crm_guest *guest)
 {
-    return guest->record->failure != NULL ? guest->record->failure : "the resource was in state error";
+    return guest->record->failure ?: "the resource was in state error";
 }
 
 static void retry_here(struct crm_round *round, struct crm_guest *guest)
@@ -96,10 +97,7 @@ static void retry_here(struct crm_round *round, struct crm_guest *guest)
 
 static bool was_tried_here(const struct crm_guest *guest)
 {
-    for (size_t i = 0; i < guest->record->n_tried; i++)
-        if (strcmp(guest->record->tried[i], guest->record->node) == 0)
-            return true;
-    return false;
+    return ATL_TEXTS_HAVE(guest->record->tried, guest->record->n_tried, guest->record->node);
 }
 
 /* Prefers the node where the guest last ran, and otherwise the best node not tried yet. */

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "core/names.h"
+#include "pure/array.h"
+#include "pure/text.h"
 
 enum { PRIORITY_MAX = 1000 };
 
@@ -23,11 +25,6 @@ struct check_op {
     int lists;
     int *seen; /* by root of a set: the first member found */
 };
-
-static bool text_is(const char *text, const char *word)
-{
-    return text != NULL && strcmp(text, word) == 0;
-}
 
 void crm_each_word(const char *list, struct atl_arena *arena, void (*found)(const char *word, void *user),
                    void *user)
@@ -80,9 +77,8 @@ static void add_word(const char *word, void *user)
     if (found < 0 || check_op->mark[found] == check_op->lists)
         return;
     check_op->mark[found] = check_op->lists;
-    list_op->members.item = atl_arena_grow(check_op->arena, list_op->members.item, list_op->members.count,
-                                           &list_op->allowed_count, sizeof(int));
-    list_op->members.item[list_op->members.count++] = found;
+    ATL_APPEND(check_op->arena, list_op->members.item, list_op->members.count, &list_op->allowed_count,
+               found);
 }
 
 static struct crm_rule_members members_of(struct check_op *check_op, const char *list, bool nodes)
@@ -109,8 +105,8 @@ static const char *check_node_affinity(struct check_op *check_op, const Atoll__H
 static const char *check_resource_affinity(const struct check_op *check_op, const Atoll__Ha__V1__Rule *rule,
                                            const struct crm_rule_members *resources)
 {
-    bool apart = text_is(rule->affinity, "negative");
-    if (!apart && !text_is(rule->affinity, "positive"))
+    bool apart = atl_text_is(rule->affinity, "negative");
+    if (!apart && !atl_text_is(rule->affinity, "positive"))
         return "its affinity is neither positive nor negative";
     if (resources->count < 2)
         return "fewer than two of its resources are under high availability";
@@ -126,9 +122,9 @@ static const char *check_alone(struct check_op *check_op, size_t index)
     check_op->of[index] = members_of(check_op, rule->resources, false);
     if (check_op->of[index].words == 0)
         return "the rule lists no resources";
-    if (text_is(rule->type, "node-affinity"))
+    if (atl_text_is(rule->type, "node-affinity"))
         return check_node_affinity(check_op, rule, &check_op->of[index]);
-    if (text_is(rule->type, "resource-affinity"))
+    if (atl_text_is(rule->type, "resource-affinity"))
         return check_resource_affinity(check_op, rule, &check_op->of[index]);
     return "unknown rule type";
 }
@@ -143,7 +139,7 @@ static const char *sid_of(const struct check_op *check_op, int resource)
 static const char *name_of(const struct check_op *check_op, int rule)
 {
     const char *name = check_op->input->rule[rule]->rule;
-    return name != NULL ? name : "?";
+    return name ?: "?";
 }
 
 static int set_of(const struct check_op *check_op, int resource)
@@ -254,8 +250,8 @@ static void check_together(struct check_op *check_op, const struct kind *kind)
 {
     for (size_t i = 0; i < check_op->input->rule_count; i++) {
         const Atoll__Ha__V1__Rule *rule = check_op->input->rule[i];
-        if (check_op->error[i] == NULL && !rule->disable && text_is(rule->type, kind->type) &&
-            (kind->affinity == NULL || text_is(rule->affinity, kind->affinity)))
+        if (check_op->error[i] == NULL && !rule->disable && atl_text_is(rule->type, kind->type) &&
+            (kind->affinity == NULL || atl_text_is(rule->affinity, kind->affinity)))
             check_op->error[i] = kind->join(check_op, i);
     }
 }

@@ -42,8 +42,7 @@ static void add_groups(struct crm_round *round)
     int *rule_of = atl_arena_array(round->arena, int, view->n_group + 1);
     for (size_t i = 0; i < view->n_group; i++) {
         const Atoll__Ha__V1__Group *group = view->group[i];
-        rule_of[i] =
-            add_node_rule(round, group->group != NULL ? group->group : "?", group->nodes, group->restricted);
+        rule_of[i] = add_node_rule(round, group->group ?: "?", group->nodes, group->restricted);
     }
     for (size_t i = 0; view->n_group > 0 && i < round->guest_count; i++) {
         struct crm_guest *guest = &round->guest[i];
@@ -158,7 +157,7 @@ static void add_rule(struct crm_round *round, const Atoll__Ha__V1__Rule *rule,
                      const struct crm_rule_members *resources)
 {
     struct crm_ruleset *rules = &round->rules;
-    const char *name = rule->rule != NULL ? rule->rule : "?";
+    const char *name = rule->rule ?: "?";
     if (crm_is(rule->type, "node-affinity")) {
         int index = add_node_rule(round, name, rule->nodes, rule->strict);
         for (size_t i = 0; i < resources->count; i++)
@@ -198,8 +197,7 @@ void crm_ruleset_index(struct crm_round *round)
     for (size_t i = 0; i < view->n_rule; i++) {
         if (errors[i] != NULL)
             (void)crm_decide(round, NULL, NULL,
-                             atl_arena_format(round->arena, "ignore rule %s",
-                                              view->rule[i]->rule != NULL ? view->rule[i]->rule : "?"),
+                             atl_arena_format(round->arena, "ignore rule %s", view->rule[i]->rule ?: "?"),
                              "%s", errors[i]);
         else if (!view->rule[i]->disable)
             add_rule(round, view->rule[i], &resources[i]);

@@ -191,7 +191,7 @@ static void write_node(struct batch *batch, const struct crm_node *node)
     } else if (!is_record_current(node) && node->recovery_reason != CRM_RECOVERY_REASON_TAKEOVER) {
         write_node_record(round, reserve_txn(batch, 1, 1, 0), node);
         (void)crm_decide(round, NULL, node->name, node->state, "%s",
-                         node->why_not != NULL ? node->why_not : "the node accepts resources");
+                         node->why_not ?: "the node accepts resources");
     }
 }
 

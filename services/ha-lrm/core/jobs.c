@@ -6,6 +6,7 @@
 #include "core/lrm_internal.h"
 #include "ha/paths.h"
 #include "ha/txn.h"
+#include "pure/text.h"
 
 enum { REPORT_TICKS = 10 }; /* an unchanged report is rewritten this often, as a sign of life */
 
@@ -137,7 +138,7 @@ bool lrm_lock_may_be_ignored(const char *config)
 {
     static const char *const harmless[] = {"backup", "migrate", "mounted"};
     const char *line = config;
-    while (*line != '\0' && *line != '[' && strncmp(line, "lock:", strlen("lock:")) != 0) {
+    while (*line != '\0' && *line != '[' && !atl_text_begins(line, "lock:")) {
         line += strcspn(line, "\n");
         line += *line == '\n';
     }

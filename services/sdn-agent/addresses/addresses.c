@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "addresses/state.h"
+#include "pure/text.h"
 
 const struct sdn_servers *sdn_addresses_servers(struct sdn_addresses *addresses)
 {
@@ -43,8 +44,7 @@ const struct sdn_reservations *sdn_addresses_reservations(struct sdn_addresses *
 
 void sdn_addresses_put_change(const struct sdn_address_change *change, struct atl_txn *txn)
 {
-    const char *path =
-        sdn_reservation_path(change->before != NULL ? change->before : change->after, &txn->arena);
+    const char *path = sdn_reservation_path(change->before ?: change->after, &txn->arena);
     const char *text = change->after != NULL ? sdn_reservation_to_text(change->after, &txn->arena) : NULL;
     if (change->before != NULL)
         atl_txn_compare(txn, path, change->before->revision);
@@ -56,24 +56,19 @@ void sdn_addresses_put_change(const struct sdn_address_change *change, struct at
         atl_txn_delete(txn, path);
 }
 
-static bool starts_with(const char *text, const char *start)
-{
-    return strncmp(text, start, strlen(start)) == 0;
-}
-
 static void on_file_change(const char *path, const struct atl_file *file, void *user)
 {
     struct sdn_addresses *addresses = user;
     (void)file;
-    if (starts_with(path, SDN_ADDRESSES_FOLDER)) {
+    if (atl_text_begins(path, SDN_ADDRESSES_FOLDER)) {
         addresses->has_reservations = false;
         addresses->is_dhcp_outdated = true;
-    } else if (starts_with(path, "sdn/") || starts_with(path, "priv/sdn/")) {
+    } else if (atl_text_begins(path, "sdn/") || atl_text_begins(path, "priv/sdn/")) {
         addresses->has_servers = false;
         addresses->is_dhcp_outdated = true;
         for (struct sdn_address_job *job = addresses->jobs; job != NULL; job = job->next)
             job->retry_at = 0;
-    } else if (!starts_with(path, "nodes/") && !starts_with(path, ".state/directory/")) {
+    } else if (!atl_text_begins(path, "nodes/") && !atl_text_begins(path, ".state/directory/")) {
         return;
     }
     addresses->is_outdated = true;

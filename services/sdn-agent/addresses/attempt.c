@@ -4,6 +4,7 @@
 
 #include "addresses/state.h"
 #include "core/addresses/api.h"
+#include "pure/text.h"
 #include "rest/peer.h"
 
 #define ATTEMPT_TIME (20 * ATL_SECOND)
@@ -51,8 +52,7 @@ static enum atl_code send_request(const struct sdn_api *api, const struct sdn_ap
 static const char *header_of(const char *type, const char *secret)
 {
     if (strcmp(type, "netbox") == 0) /* the tokens of its second version have this prefix */
-        return strncmp(secret, "nbt_", strlen("nbt_")) == 0 ? "Authorization: Bearer "
-                                                            : "Authorization: Token ";
+        return atl_text_begins(secret, "nbt_") ? "Authorization: Bearer " : "Authorization: Token ";
     return strcmp(type, "phpipam") == 0 ? "token: " : "X-API-Key: ";
 }
 
@@ -67,7 +67,7 @@ static const char *copy_setting(const struct atl_section *section, enum sdn_serv
                                 const char *name, struct atl_arena *arena)
 {
     const char *text = atl_message_text(sdn_server_kinds[file].table, section->message, name, arena);
-    return text != NULL ? atl_arena_strdup(arena, text) : NULL;
+    return atl_arena_copy_text(arena, text);
 }
 
 static void copy_server(struct sdn_addresses *addresses, enum sdn_server_file file, const char *name,
@@ -89,7 +89,7 @@ static void copy_server(struct sdn_addresses *addresses, enum sdn_server_file fi
     server->api = (struct sdn_api){.send = send_request,
                                    .user = server,
                                    .arena = arena,
-                                   .type = type != NULL ? type : "",
+                                   .type = type ?: "",
                                    .section = number_of(section, file, "section", 0, arena),
                                    .ttl = number_of(section, file, "ttl", DEFAULT_TTL, arena),
                                    .reverse_prefix =

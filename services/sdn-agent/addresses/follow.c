@@ -4,8 +4,10 @@
 
 #include "addresses/state.h"
 #include "io/log.h"
+#include "pure/array.h"
 #include "pure/files.h"
 #include "pure/fnv.h"
+#include "pure/text.h"
 #include "tree/cache_text.h"
 #include "zones/state.h"
 
@@ -45,14 +47,12 @@ static void read_guest(const char *path, const struct atl_file *file, void *user
 {
     struct guest_walk *walk = user;
     struct sdn_guest_place place = {.vmid = sdn_guest_path_vmid(path),
-                                    .is_local =
-                                        strncmp(path, walk->own_folder, strlen(walk->own_folder)) == 0};
+                                    .is_local = atl_text_begins(path, walk->own_folder)};
     if (place.vmid == 0)
         return;
     const char *text = place.is_local ? atl_tree_cache_plain(file) : "";
     place.is_incomplete = atl_file_has_lock(text, "create");
-    walk->guests = atl_arena_grow(walk->arena, walk->guests, walk->count, &walk->capacity, sizeof place);
-    walk->guests[walk->count++] = place;
+    ATL_APPEND(walk->arena, walk->guests, walk->count, &walk->capacity, place);
     if (place.is_local)
         sdn_guest_nics_read(path, text, walk->arena, &walk->nics);
 }
@@ -61,7 +61,7 @@ static int by_vmid(const void *a, const void *b)
 {
     const struct sdn_guest_place *left = a;
     const struct sdn_guest_place *right = b;
-    return (left->vmid > right->vmid) - (left->vmid < right->vmid);
+    return ATL_COMPARE(left->vmid, right->vmid);
 }
 
 static bool is_plugged(void *user, const struct sdn_reservation *reservation)
@@ -119,7 +119,7 @@ static void keep_waits(struct sdn_addresses *addresses, const struct sdn_address
                 .vnet = atl_arena_strdup(arena, lack->nic->bridge),
                 .mac = sdn_mac_to_text(lack->nic->mac, arena),
                 .claim = lack->claim != NULL ? sdn_reservation_path(lack->claim, arena) : NULL,
-                .fault = lack->fault != NULL ? atl_arena_strdup(arena, lack->fault) : NULL};
+                .fault = atl_arena_copy_text(arena, lack->fault)};
     }
 }
 

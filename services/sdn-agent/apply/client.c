@@ -75,7 +75,7 @@ static void read_outcome(struct sdn_apply_op *op, const Atoll__Network__V1__Root
 {
     if (reply->code != ATL_OK) {
         (void)atl_fail(&op->error, reply->code < ATL_CODES ? (enum atl_code)reply->code : ATL_E_UNKNOWN,
-                       reply->field, "%s", reply->error != NULL ? reply->error : "unknown error");
+                       reply->field, "%s", reply->error ?: "unknown error");
         return;
     }
     if (op->options.result_type == NULL)

@@ -25,7 +25,7 @@ static enum atl_code read_text(struct sdn_call *call, const char *path, const ch
 {
     ATL_BUF_AT_EXIT struct atl_buf content = {0};
     enum atl_code code = access(path, F_OK) == 0 ? atl_fs_read(path, FILE_MAX, NULL, &content, err) : ATL_OK;
-    *ret_text = atl_arena_strdup(call->arena, content.data != NULL ? content.data : "");
+    *ret_text = atl_arena_strdup(call->arena, content.data ?: "");
     return code;
 }
 
@@ -146,7 +146,7 @@ static enum atl_code ask(struct sdn_call *call, const char *command, Atoll__Sdn_
         return atl_fail(err, ATL_E_LIMIT, NULL, "the list is too long; run vtysh -c '%s' on the node",
                         command);
     pb_sdn_routing_answer_add_json(answer, call->arena, NULL,
-                                   atl_arena_strdup(call->arena, output.data != NULL ? output.data : ""));
+                                   atl_arena_strdup(call->arena, output.data ?: ""));
     return ATL_OK;
 }
 

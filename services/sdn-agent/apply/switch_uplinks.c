@@ -5,6 +5,7 @@
 #include "atoll/sdn/v1/root.pb-c.h"
 #include "io/process.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 #define VSCTL_TIMEOUT (40 * ATL_SECOND)
 #define OUR_MARK      "external_ids:atoll=zone"
@@ -24,7 +25,7 @@ static enum atl_code run_vsctl(const char *const *argv, struct atl_buf *output, 
 static const char *mark_of(const Atoll__Sdn__V1__SwitchUplink *port, struct atl_arena *arena)
 {
     return atl_arena_format(arena, "%s/%s/%" PRIu32 "/%s", port->name, port->bridge, port->tag,
-                            port->outer_protocol != NULL ? port->outer_protocol : "access");
+                            port->outer_protocol ?: "access");
 }
 
 static const char **add_words(const char **word, const char *const *words)
@@ -73,7 +74,7 @@ enum atl_code sdn_verb_switch_uplinks(struct sdn_call *call, const ProtobufCMess
         marks[i] = mark_of(wanted->port[i], call->arena);
     char *at = listing.data;
     for (const char *item; (item = atl_text_item(&at, "\n")) != NULL;) {
-        if (strncmp(item, key, strlen(key)) != 0)
+        if (!atl_text_begins(item, key))
             continue;
         const char *mark = item + strlen(key);
         size_t i = 0;

@@ -6,6 +6,7 @@
 
 #include "core/plan.h"
 #include "core/zones/network.h"
+#include "pure/array.h"
 
 static uint32_t ipv4_number(const struct sdn_address *address)
 {
@@ -297,8 +298,7 @@ void sdn_leases_read(const char *text, size_t length, int64_t now, struct atl_ar
             line[size] = '\0';
             bool alive = parse_lease(line, &lease) && (now == 0 || lease.expires == 0 || lease.expires > now);
             if (alive && count < 65536) {
-                leases = atl_arena_grow(arena, leases, count, &capacity, sizeof *leases);
-                leases[count++] = lease;
+                ATL_APPEND(arena, leases, count, &capacity, lease);
             }
         }
         at += size + 1;

@@ -5,8 +5,10 @@
 #include <string.h>
 
 #include "core/option.h"
+#include "pure/array.h"
 #include "pure/buf.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 enum { STANZAS_MAX = 64, SOURCES_MAX = 64, MERGED_BYTES_MAX = 4096 };
 
@@ -118,9 +120,7 @@ static void store_unknown_line(struct reader *reader, const char *line)
         file->dropped++;
         return;
     }
-    file->unknown = atl_arena_grow(reader->arena, file->unknown, file->unknown_count, &file->unknown_capacity,
-                                   sizeof *file->unknown);
-    file->unknown[file->unknown_count++] = line;
+    ATL_APPEND(reader->arena, file->unknown, file->unknown_count, &file->unknown_capacity, line);
 }
 
 static void end_stanza(struct reader *reader)
@@ -210,9 +210,7 @@ static void read_option(struct reader *reader, const char *line)
     const struct sdn_option option = sdn_option_read(line, reader->line, stanza, &reader->file->warnings);
     if (sdn_option_adds_up(option.key))
         add_to_first_line(reader, &option);
-    stanza->options = atl_arena_grow(reader->arena, stanza->options, stanza->option_count,
-                                     &reader->option_capacity, sizeof *stanza->options);
-    stanza->options[stanza->option_count++] = option;
+    ATL_APPEND(reader->arena, stanza->options, stanza->option_count, &reader->option_capacity, option);
     if (reader->file->fault == NULL)
         reader->file->fault = option.fault;
     reader->comments_kept = reader->comments.length;
@@ -226,10 +224,8 @@ static void read_source(struct reader *reader, const char *pattern, bool directo
         add_warning(reader, "source", "expected a path");
     if (*pattern == '\0' || is_full(reader, file->source_count, SOURCES_MAX, "source lines"))
         return;
-    file->sources = atl_arena_grow(reader->arena, file->sources, file->source_count, &file->source_capacity,
-                                   sizeof *file->sources);
-    file->sources[file->source_count++] =
-        atl_arena_format(reader->arena, "%s%s", pattern, directory ? "/*" : "");
+    ATL_APPEND(reader->arena, file->sources, file->source_count, &file->source_capacity,
+               atl_arena_format(reader->arena, "%s%s", pattern, directory ? "/*" : ""));
 }
 
 static const char *const autos[] = {"auto", "allow-auto", "allow-hotplug", NULL};
@@ -244,7 +240,7 @@ bool sdn_word_is_keyword(const char *word)
 {
     static const char *const others[] = {"mapping", "rename", "no-auto-down", "no-scripts", NULL};
     return resembles_iface(word) || is_among(word, autos) || is_among(word, sources) ||
-           is_among(word, others) || strncmp(word, "allow-", 6) == 0;
+           is_among(word, others) || atl_text_begins(word, "allow-");
 }
 
 /* Atoll reads capitals, quotes, separators and a comment in these lines, but ifup does not. */

@@ -164,7 +164,7 @@ static void check_spelling(struct sdn_option *option, const char *line, const ch
                            struct atl_arena *arena)
 {
     char *written = atl_arena_strdup(arena, line);
-    char *read = atl_arena_format(arena, "%s %s", option->key, value != NULL ? value : "");
+    char *read = atl_arena_format(arena, "%s %s", option->key, value ?: "");
     for (const char *word; (word = atl_text_item(&written, "")) != NULL;) {
         const char *expected = atl_text_item(&read, "");
         if (expected == NULL && value == NULL)

@@ -39,7 +39,7 @@ const char *sdn_step_describe(const struct sdn_step *step, struct atl_arena *are
     if (step->kind == SDN_ADD_ADDRESS)
         return atl_arena_format(arena, "adding address %s/%u to %s", step->address->text,
                                 step->address->prefix, step->name);
-    return atl_arena_format(arena, "%s%s", texts[step->kind], step->name != NULL ? step->name : "");
+    return atl_arena_format(arena, "%s%s", texts[step->kind], step->name ?: "");
 }
 
 static void add_step(struct sdn_plan *plan, struct sdn_step step)

@@ -8,6 +8,7 @@
 #include "atoll/network/v1/network.msg.h"
 #include "core/host/ovs_options.h"
 #include "core/option.h"
+#include "pure/text.h"
 
 static int name_to_link(const void *name, const void *link)
 {
@@ -37,11 +38,6 @@ const struct sdn_link *sdn_links_find(const struct sdn_links *links, const char 
     return found != NULL ? *found : NULL;
 }
 
-static char *copy_or_null(struct atl_arena *arena, const char *text)
-{
-    return text != NULL ? atl_arena_strdup(arena, text) : NULL;
-}
-
 /* Settings with a dedicated API field. The others appear in `options`. */
 static const char *const own_keys[] = {
     "address",         "netmask",     "gateway",   "broadcast",    "mtu",
@@ -60,17 +56,12 @@ static bool has_api_field(const char *key)
     return false;
 }
 
-static bool starts_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 /* True for the usual names of network cards. */
 static bool is_card_name(const char *name)
 {
     static const char *const prefixes[] = {"eth", "en", "wl", "ib", "nic"};
     for (size_t i = 0; i < ATL_COUNT(prefixes); i++) {
-        if (starts_with(name, prefixes[i]))
+        if (atl_text_begins(name, prefixes[i]))
             return true;
     }
     return false;
@@ -103,7 +94,7 @@ static void show_addresses(Atoll__Network__V1__Interface *out, const struct sdn_
     struct sdn_address address;
     const char *text = sdn_stanza_get(stanza, "address");
     bool six = stanza->family == SDN_INET6;
-    char *gateway = copy_or_null(arena, sdn_stanza_get(stanza, "gateway"));
+    char *gateway = atl_arena_copy_text(arena, sdn_stanza_get(stanza, "gateway"));
     if (six)
         out->gateway6 = gateway;
     else
@@ -112,11 +103,11 @@ static void show_addresses(Atoll__Network__V1__Interface *out, const struct sdn_
         return;
     char *cidr = atl_arena_format(arena, "%s/%u", address.text, address.prefix);
     if (six) {
-        out->address6 = copy_or_null(arena, address.text);
+        out->address6 = atl_arena_copy_text(arena, address.text);
         pb_network_interface_set_netmask6(out, address.prefix);
         out->cidr6 = cidr;
     } else {
-        out->address = copy_or_null(arena, address.text);
+        out->address = atl_arena_copy_text(arena, address.text);
         out->netmask = atl_arena_format(arena, "%u", address.prefix);
         out->cidr = cidr;
     }
@@ -147,21 +138,21 @@ static void show_family(Atoll__Network__V1__Interface *out, const struct sdn_ifa
 {
     const struct sdn_stanza *stanza = sdn_iface_stanza(iface, family);
     bool six = family == SDN_INET6;
-    char *method = copy_or_null(arena, stanza != NULL ? stanza->method : "manual");
+    char *method = atl_arena_copy_text(arena, stanza != NULL ? stanza->method : "manual");
     if (six)
         out->method6 = method;
     else
         out->method = method;
     if (stanza == NULL)
         return;
-    out->families[out->n_families++] = copy_or_null(arena, six ? "inet6" : "inet");
+    out->families[out->n_families++] = atl_arena_copy_text(arena, six ? "inet6" : "inet");
     show_addresses(out, stanza, arena);
     show_options(out, stanza, arena);
     if (stanza->comments[0] != '\0') {
         if (six)
-            out->comments6 = copy_or_null(arena, stanza->comments);
+            out->comments6 = atl_arena_copy_text(arena, stanza->comments);
         else
-            out->comments = copy_or_null(arena, stanza->comments);
+            out->comments = atl_arena_copy_text(arena, stanza->comments);
     }
 }
 
@@ -181,13 +172,13 @@ static void show_bridge(Atoll__Network__V1__Interface *out, const struct sdn_ifa
     const char *stp = sdn_iface_get(iface, "bridge-stp");
     const char *fd = sdn_iface_get(iface, "bridge-fd");
     const char *aware = sdn_iface_get(iface, "bridge-vlan-aware");
-    out->bridge_ports = copy_or_null(arena, ports == NULL || strcmp(ports, "none") == 0 ? "" : ports);
-    out->bridge_stp = copy_or_null(arena, stp != NULL ? stp : "off");
-    out->bridge_fd = copy_or_null(arena, fd != NULL ? fd : "0");
+    out->bridge_ports = atl_arena_copy_text(arena, ports == NULL || strcmp(ports, "none") == 0 ? "" : ports);
+    out->bridge_stp = atl_arena_copy_text(arena, stp ?: "off");
+    out->bridge_fd = atl_arena_copy_text(arena, fd ?: "0");
     if (aware != NULL && sdn_word_is_yes(aware)) {
         const char *vids = sdn_iface_get(iface, "bridge-vids");
         pb_network_interface_set_bridge_vlan_aware(out, true);
-        out->bridge_vids = copy_or_null(arena, vids != NULL ? vids : "2-4094");
+        out->bridge_vids = atl_arena_copy_text(arena, vids ?: "2-4094");
     }
 }
 
@@ -201,9 +192,9 @@ static void show_vlan(Atoll__Network__V1__Interface *out, const struct sdn_iface
         raw = atl_arena_strndup(arena, out->iface, (size_t)(dot - out->iface));
     if (id == NULL && dot != NULL)
         id = dot + 1;
-    if (id == NULL && starts_with(out->iface, "vlan"))
+    if (id == NULL && atl_text_begins(out->iface, "vlan"))
         id = out->iface + 4;
-    out->vlan_raw_device = copy_or_null(arena, raw);
+    out->vlan_raw_device = atl_arena_copy_text(arena, raw);
     out->has_vlan_id = number_of(id, &out->vlan_id);
 }
 
@@ -226,30 +217,30 @@ static void show_port(Atoll__Network__V1__Interface *out, const struct sdn_iface
     out->has_bridge_unicast_flood = flag_of(iface, "bridge-unicast-flood", &out->bridge_unicast_flood);
     out->has_bridge_access = number_of(sdn_iface_get(iface, "bridge-access"), &out->bridge_access);
     out->has_vxlan_id = number_of(sdn_iface_get(iface, "vxlan-id"), &out->vxlan_id);
-    out->link_type = copy_or_null(arena, sdn_iface_get(iface, "link-type"));
-    out->uplink_id = copy_or_null(arena, sdn_iface_get(iface, "uplink-id"));
-    out->vlan_protocol = copy_or_null(arena, sdn_iface_get(iface, "vlan-protocol"));
-    out->vxlan_local_tunnelip = copy_or_null(arena, sdn_iface_get(iface, "vxlan-local-tunnelip"));
-    out->vxlan_physdev = copy_or_null(arena, sdn_iface_get(iface, "vxlan-physdev"));
-    out->vxlan_svcnodeip = copy_or_null(arena, sdn_iface_get(iface, "vxlan-svcnodeip"));
+    out->link_type = atl_arena_copy_text(arena, sdn_iface_get(iface, "link-type"));
+    out->uplink_id = atl_arena_copy_text(arena, sdn_iface_get(iface, "uplink-id"));
+    out->vlan_protocol = atl_arena_copy_text(arena, sdn_iface_get(iface, "vlan-protocol"));
+    out->vxlan_local_tunnelip = atl_arena_copy_text(arena, sdn_iface_get(iface, "vxlan-local-tunnelip"));
+    out->vxlan_physdev = atl_arena_copy_text(arena, sdn_iface_get(iface, "vxlan-physdev"));
+    out->vxlan_svcnodeip = atl_arena_copy_text(arena, sdn_iface_get(iface, "vxlan-svcnodeip"));
 }
 
 static void show_others(Atoll__Network__V1__Interface *out, const struct sdn_iface *iface,
                         struct atl_arena *arena)
 {
     const char *slaves = sdn_iface_get(iface, "bond-slaves");
-    out->slaves = copy_or_null(arena, slaves != NULL ? slaves : sdn_iface_get(iface, "slaves"));
-    out->bond_mode = copy_or_null(arena, sdn_iface_get(iface, "bond-mode"));
-    out->bond_primary = copy_or_null(arena, sdn_iface_get(iface, "bond-primary"));
-    out->bond_xmit_hash_policy = copy_or_null(arena, sdn_iface_get(iface, "bond-xmit-hash-policy"));
-    out->ovs_ports = copy_or_null(arena, sdn_iface_get(iface, "ovs-ports"));
-    out->ovs_bridge = copy_or_null(arena, sdn_iface_get(iface, "ovs-bridge"));
-    out->ovs_bonds = copy_or_null(arena, sdn_iface_get(iface, "ovs-bonds"));
+    out->slaves = atl_arena_copy_text(arena, slaves ?: sdn_iface_get(iface, "slaves"));
+    out->bond_mode = atl_arena_copy_text(arena, sdn_iface_get(iface, "bond-mode"));
+    out->bond_primary = atl_arena_copy_text(arena, sdn_iface_get(iface, "bond-primary"));
+    out->bond_xmit_hash_policy = atl_arena_copy_text(arena, sdn_iface_get(iface, "bond-xmit-hash-policy"));
+    out->ovs_ports = atl_arena_copy_text(arena, sdn_iface_get(iface, "ovs-ports"));
+    out->ovs_bridge = atl_arena_copy_text(arena, sdn_iface_get(iface, "ovs-bridge"));
+    out->ovs_bonds = atl_arena_copy_text(arena, sdn_iface_get(iface, "ovs-bonds"));
     const struct sdn_ovs_options ovs = sdn_ovs_options_read(sdn_ovs_options_find(iface, arena), arena);
-    out->ovs_options = copy_or_null(arena, ovs.others);
-    out->has_ovs_tag = number_of(ovs.tag != NULL ? ovs.tag : sdn_iface_get(iface, "ovs-tag"), &out->ovs_tag);
+    out->ovs_options = atl_arena_copy_text(arena, ovs.others);
+    out->has_ovs_tag = number_of(ovs.tag ?: sdn_iface_get(iface, "ovs-tag"), &out->ovs_tag);
     if (ovs.bond_mode != NULL)
-        out->bond_mode = copy_or_null(arena, ovs.bond_mode);
+        out->bond_mode = atl_arena_copy_text(arena, ovs.bond_mode);
     out->has_mtu = number_of(sdn_iface_get(iface, "mtu"), &out->mtu);
 }
 
@@ -257,8 +248,8 @@ static Atoll__Network__V1__Interface *show_interface(const char *name, const str
                                                      const struct sdn_link *link, struct atl_arena *arena)
 {
     Atoll__Network__V1__Interface *out = pb_network_interface_new(arena);
-    out->iface = copy_or_null(arena, name);
-    out->type = copy_or_null(arena, sdn_show_type(name, iface, link));
+    out->iface = atl_arena_copy_text(arena, name);
+    out->type = atl_arena_copy_text(arena, sdn_show_type(name, iface, link));
     out->families = atl_arena_array(arena, char *, 2);
     out->has_exists = out->exists = link != NULL;
     out->has_active = out->active = link != NULL && link->up;
@@ -269,9 +260,9 @@ static Atoll__Network__V1__Interface *show_interface(const char *name, const str
         show_others(out, iface, arena);
         show_port(out, iface, arena);
     } else {
-        out->method = copy_or_null(arena, "manual");
-        out->method6 = copy_or_null(arena, "manual");
-        out->families[out->n_families++] = copy_or_null(arena, "inet");
+        out->method = atl_arena_copy_text(arena, "manual");
+        out->method6 = atl_arena_copy_text(arena, "manual");
+        out->families[out->n_families++] = atl_arena_copy_text(arena, "inet");
     }
     if (strcmp(out->type, "bridge") == 0 && iface != NULL)
         show_bridge(out, iface, arena);

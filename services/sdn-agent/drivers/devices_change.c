@@ -111,7 +111,7 @@ static int mark_device(struct sdn_devices *devices, const struct sdn_device *dev
 static int set_device(struct sdn_devices *devices, const struct sdn_device *device)
 {
     struct nlmsghdr *header = sdn_devices_header(devices);
-    const char *alias = device->alias != NULL ? device->alias : "";
+    const char *alias = device->alias ?: "";
     (void)begin_link(devices, 0, device->name);
     if (device->mtu != 0)
         mnl_attr_put_u32(header, IFLA_MTU, device->mtu);

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "drivers/devices_socket.h"
+#include "pure/array.h"
 
 enum { READ_TRIES = 20, ATTRIBUTES = 64 };
 
@@ -268,9 +269,7 @@ static void parse_route(const struct nlmsghdr *reply, void *user)
     struct sdn_route route = {.network = address_of(attributes.of[RTA_DST]),
                               .router = address_of(attributes.of[RTA_GATEWAY])};
     route.network.prefix = info->rtm_dst_len;
-    network->routes = atl_arena_grow(reader->arena, network->routes, network->route_count,
-                                     &network->route_capacity, sizeof route);
-    network->routes[network->route_count++] = route;
+    ATL_APPEND(reader->arena, network->routes, network->route_count, &network->route_capacity, route);
 }
 
 static int read_routes(struct reader *reader, unsigned char family)

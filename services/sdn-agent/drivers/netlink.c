@@ -14,6 +14,7 @@
 #include "drivers/linux.h"
 #include "drivers/port_links.h"
 #include "io/fs.h"
+#include "pure/array.h"
 
 enum { RECEIVE_MAX = 1 << 16, LINKS_MAX = 65536, LIST_TRIES = 20 };
 
@@ -122,9 +123,7 @@ static int parse_link(const struct nlmsghdr *header, void *user)
     if (header->nlmsg_type != RTM_NEWLINK || links->count >= LINKS_MAX)
         return MNL_CB_OK;
     (void)mnl_attr_parse(header, sizeof *info, link_attr, &link); /* skips invalid attributes */
-    links->links =
-        atl_arena_grow(collect->arena, links->links, links->count, &collect->link_capacity, sizeof link);
-    links->links[links->count++] = link;
+    ATL_APPEND(collect->arena, links->links, links->count, &collect->link_capacity, link);
     return MNL_CB_OK;
 }
 

@@ -50,8 +50,8 @@ enum atl_code sdn_nft_load(void *self, const char *text, char **ret_listing, str
     struct sdn_linux *host = self;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     /* Declaring the table first lets the deletion succeed even if it is missing. This is one transaction. */
-    const char *command = atl_arena_format(&arena, "table ip atoll_nat\ndelete table ip atoll_nat\n%s",
-                                           text != NULL ? text : "");
+    const char *command =
+        atl_arena_format(&arena, "table ip atoll_nat\ndelete table ip atoll_nat\n%s", text ?: "");
     int result = run_buffered(host, command);
     const char *why = first_line(nft_ctx_get_error_buffer(host->nft), &arena);
     release_buffers(host);

@@ -13,6 +13,7 @@
 #include "io/fs.h"
 #include "pure/fnv.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 #define MODULES_PERIOD (30 * ATL_SECOND)
 enum { ROUTES_MAX = 1 << 16 };
@@ -28,7 +29,7 @@ static struct sdn_state read_addresses(const struct sdn *sdn, struct atl_arena *
         struct sdn_address *address = &state.addresses[i];
         (void)inet_ntop(address->family == SDN_INET ? AF_INET : AF_INET6, address->bytes, address->text,
                         sizeof address->text);
-        if (strncmp(address->text, "fe80:", 5) == 0 || strncmp(address->text, "127.", 4) == 0 ||
+        if (atl_text_begins(address->text, "fe80:") || atl_text_begins(address->text, "127.") ||
             strcmp(address->text, "::1") == 0)
             continue;
         state.address_links[count] = state.address_links[i];
@@ -90,7 +91,7 @@ const char *sdn_fw_local_networks(const struct sdn *sdn, struct atl_arena *arena
     ATL_BUF_AT_EXIT struct atl_buf links = {0};
     ATL_BUF_AT_EXIT struct atl_buf networks = {0};
     list_default_links(&links);
-    atl_buf_text(&links, cluster_link != NULL ? cluster_link : "");
+    atl_buf_text(&links, cluster_link ?: "");
     if (own != NULL)
         atl_buf_text(&networks, own->address);
     for (size_t i = 0; i < state.address_count; i++) {

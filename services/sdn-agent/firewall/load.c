@@ -93,7 +93,7 @@ static void compile_port(struct sdn_firewall *firewall, struct sdn_fw_port *port
     if (!sdn_fw_is_on(context.guest, "enable"))
         return;
     const char *fault = sdn_fw_objects_add_port(&objects, &context, firewall->node, &port->port);
-    port->fault = fault != NULL ? atl_arena_strdup(&port->arena, fault) : NULL;
+    port->fault = atl_arena_copy_text(&port->arena, fault);
     port->objects = sdn_fw_objects_copy(&objects, &port->arena);
 }
 
@@ -510,9 +510,9 @@ static void on_file_change(const char *path, const struct atl_file *file, void *
         port->is_compiled &= port->port.vmid != vmid;
         firewall->has_changed_ports |= !port->is_compiled;
     }
-    if ((scope != SDN_FW_GUEST && scope != SDN_FW_SCOPES) ||
-        strncmp(path, "sdn/running/", strlen("sdn/running/")) == 0 || strcmp(path, "sdn/.version") == 0 ||
-        strcmp(path, "corosync.conf") == 0 || is_site_of_peer(firewall, path))
+    if ((scope != SDN_FW_GUEST && scope != SDN_FW_SCOPES) || atl_text_begins(path, "sdn/running/") ||
+        strcmp(path, "sdn/.version") == 0 || strcmp(path, "corosync.conf") == 0 ||
+        is_site_of_peer(firewall, path))
         sdn_fw_outdate(firewall);
     firewall->may_have_new_members |= scope == SDN_FW_SCOPES;
     firewall->has_new_rules |= scope != SDN_FW_SCOPES;

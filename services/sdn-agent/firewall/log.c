@@ -18,6 +18,7 @@
 #include "firewall/state.h"
 #include "io/fs.h"
 #include "pure/acl.h"
+#include "pure/text.h"
 
 #define GUEST_END     "the rules of the guest were deleted"
 #define REVISION_FILE "firewall.log.revision"
@@ -43,7 +44,7 @@ struct sdn_fw_log {
 
 static const char *link_name(const struct nlattr *port, const struct nlattr *link, char name[IF_NAMESIZE])
 {
-    const struct nlattr *index = port != NULL ? port : link;
+    const struct nlattr *index = port ?: link;
     return index != NULL && if_indextoname(ntohl(mnl_attr_get_u32(index)), name) != NULL ? name : "";
 }
 
@@ -267,8 +268,7 @@ void sdn_fw_log_sweep(const struct sdn *sdn)
 static bool is_asked_for(const char *line, const char *start, const Atoll__Firewall__V1__LogFilter *filter)
 {
     struct tm time = {0};
-    if (strncmp(line, start, strlen(start)) != 0 ||
-        (filter->search != NULL && strcasestr(line, filter->search) == NULL))
+    if (!atl_text_begins(line, start) || (filter->search != NULL && strcasestr(line, filter->search) == NULL))
         return false;
     if (!filter->has_since && !filter->has_until)
         return true;
@@ -293,7 +293,7 @@ static void answer_lines(struct atl_request *request, char *text, const char *st
         lines = atl_arena_grow(arena, lines, count, &capacity, sizeof *lines);
         lines[count] = line;
         count += line[0] != '\0' && is_asked_for(line, start, filter);
-        if (start[0] != '\0' && strncmp(line, start, strlen(start)) == 0 && strstr(line, GUEST_END) != NULL)
+        if (start[0] != '\0' && atl_text_begins(line, start) && strstr(line, GUEST_END) != NULL)
             count = 0;
     }
     const uint64_t asked = filter->has_limit ? filter->limit : LINES_DEFAULT;
@@ -323,5 +323,5 @@ void sdn_fw_rpc_read_log(struct atl_request *request, const ProtobufCMessage *in
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     read_log(firewall->sdn, &text);
     answer_lines(request, text.data, vmid != NULL ? atl_arena_format(arena, "%s ", vmid) : "",
-                 filter != NULL ? filter : pb_firewall_log_filter_new(arena));
+                 filter ?: pb_firewall_log_filter_new(arena));
 }

@@ -6,6 +6,7 @@
 #include "core/firewall/explain.h"
 #include "firewall/state.h"
 #include "io/random.h"
+#include "pure/text.h"
 
 enum { FILE_MIB = 1, CLUSTER_FILE_MIB = 4, USERS_NAMED = 10, API_PORT = 8006, CLIENT_PORT = 49152 };
 
@@ -116,7 +117,7 @@ static enum atl_code check_lockout(struct sdn_firewall *firewall, const struct s
     struct sdn_fw_range source;
     struct sdn_fw_range dest;
     if (client == NULL || server == NULL || (force != NULL && strcmp(force, "1") == 0) ||
-        strcmp(client, server) == 0 || strncmp(client, "127.", 4) == 0)
+        strcmp(client, server) == 0 || atl_text_begins(client, "127."))
         return ATL_OK;
     const struct sdn_address first =
         sdn_address_of(sdn_list_split(opened->context.world->local_networks, arena)[0]);

@@ -6,6 +6,7 @@
 #include "core/firewall/explain.h"
 #include "core/firewall/receiver.h"
 #include "firewall/state.h"
+#include "pure/text.h"
 #include "tree/cache_text.h"
 #include "zones/state.h"
 
@@ -54,8 +55,7 @@ static enum atl_code find_guest(const struct query *query, const char *text, str
         sdn_fw_member_read(atl_tree_cache_plain(guest.file), (int)end->port->nic, query->arena);
     place_on_node(query, guest.node, end);
     end->label = atl_arena_format(query->arena, "guest %s", vmid);
-    end->addresses =
-        member.addresses != NULL ? member.addresses : sdn_fw_assigned(sdn, end->port, query->arena);
+    end->addresses = member.addresses ?: sdn_fw_assigned(sdn, end->port, query->arena);
     end->guest = sdn_fw_read(sdn, SDN_FW_GUEST, vmid, query->arena);
     if (sdn_config_vnet(end->world->zones, end->port->bridge) != NULL)
         end->vnet = sdn_fw_read(sdn, SDN_FW_VNET, end->port->bridge, query->arena);
@@ -76,8 +76,8 @@ static const char *translate_end(const struct query *query, const char *text)
     if (strcmp(text, "host") == 0)
         return query->firewall->sdn->node;
     if (strcmp(text, "outside") == 0)
-        return query->address != NULL ? query->address : "203.0.113.1";
-    const bool has_kind = strncmp(text, "vm", 2) == 0 || strncmp(text, "ct", 2) == 0;
+        return query->address ?: "203.0.113.1";
+    const bool has_kind = atl_text_begins(text, "vm") || atl_text_begins(text, "ct");
     return has_kind && strspn(text + 2, "0123456789") > 0 ? text + 2 : text;
 }
 

@@ -51,7 +51,7 @@ static void describe_address(const struct sdn_fw_request *opened, const struct s
     struct atl_arena *arena = opened->context.arena;
     struct sdn_fw_range range;
     const bool is_plain = entry->value != NULL && sdn_fw_range_read(entry->value, &range);
-    put(row, "cidr", entry->value != NULL ? entry->value : "");
+    put(row, "cidr", entry->value ?: "");
     if (opened->subject == SDN_FW_OF_ALIAS) {
         put(row, "name", entry->name);
         put(row, "fault", fault_to_text(entry->fault, arena));

@@ -44,7 +44,7 @@ static bool read_chain(struct report *report, const struct sdn_fw_chain *chain)
     const char *command =
         atl_arena_format(report->arena, "list chain %s %s",
                          sdn_fw_table_name(key.table, loaded != NULL ? loaded->parts : 1), chain->name);
-    report->chain_fault = report->chain_fault != NULL ? report->chain_fault : chain->fault;
+    report->chain_fault = report->chain_fault ?: chain->fault;
     if (sdn_nft_run(report->firewall->sdn->host, command, &listing, NULL) != ATL_OK || listing.length == 0)
         return false;
     sdn_fw_counters_read(listing.data, add_counter, report);
@@ -106,7 +106,7 @@ static void describe_guest(struct report *report)
     size_t filtered = 0;
     for (size_t i = 0; i < ports.count; i++) {
         const struct sdn_port *plugged = sdn_ports_find(sdn->ports, ports.ports[i].name);
-        const struct sdn_port *port = plugged != NULL ? plugged : &ports.ports[i];
+        const struct sdn_port *port = plugged ?: &ports.ports[i];
         Atoll__Firewall__V1__InterfaceStatus *row = pb_firewall_interface_status_new(report->arena);
         row->name = atl_arena_format(report->arena, "net%" PRIu32, port->nic);
         row->firewall = port->has_firewall;
@@ -127,8 +127,7 @@ static void describe_guest(struct report *report)
                    : open;
     }
     if (filtered == 0)
-        set_state(report, "off", "The guest is not protected",
-                  open != NULL ? open : "it has no interface on a bridge");
+        set_state(report, "off", "The guest is not protected", open ?: "it has no interface on a bridge");
     else
         set_state(report, open != NULL ? "partial" : "protected",
                   open != NULL ? "The guest is partly protected" : "The guest is protected", open);

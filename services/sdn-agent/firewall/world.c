@@ -9,6 +9,7 @@
 #include "core/addresses/users.h"
 #include "firewall/state.h"
 #include "pure/acl.h"
+#include "pure/array.h"
 #include "pure/fnv.h"
 #include "tree/cache_text.h"
 #include "zones/state.h"
@@ -63,7 +64,7 @@ static const char *add_assigned(const char *list, const struct sdn_reservation *
                                 struct atl_arena *arena)
 {
     return sdn_reservation_is_usable(reservation) || reservation->held_until != 0
-               ? atl_arena_format(arena, "%s %s", list != NULL ? list : "", reservation->address.text)
+               ? atl_arena_format(arena, "%s %s", list ?: "", reservation->address.text)
                : list;
 }
 
@@ -109,16 +110,14 @@ static void read_member(const char *path, const struct atl_file *file, void *use
     for (size_t i = 0; i < acl->pool_count && member.pool == NULL; i++)
         if (atl_list_has(&acl->pools[i].guests, id))
             member.pool = atl_arena_strdup(walk->arena, acl->pools[i].id);
-    members->items =
-        atl_arena_grow(walk->arena, members->items, members->count, &members->capacity, sizeof member);
-    members->items[members->count++] = member;
+    ATL_PUSH(walk->arena, members, member);
 }
 
 static int by_vmid(const void *a, const void *b)
 {
     const uint32_t left = ((const struct sdn_fw_member *)a)->vmid;
     const uint32_t right = ((const struct sdn_fw_member *)b)->vmid;
-    return (left > right) - (left < right);
+    return ATL_COMPARE(left, right);
 }
 
 static struct sdn_fw_members read_members(void *user, struct atl_arena *arena)

@@ -11,6 +11,7 @@
 #include "core/host/diff.h"
 #include "host/files.h"
 #include "host/host.h"
+#include "pure/text.h"
 #include "sdn.h"
 #include "task/request.h"
 #include "tree/cache_text.h"
@@ -41,7 +42,7 @@ static void on_relay_done(const struct atl_error *error, const ProtobufCMessage 
     else if (result != NULL && result->descriptor == atl_msg_network_v1_UplinkPlan.descriptor)
         use_uplink_plan(relay, result);
     else
-        atl_request_reply(relay->request, result != NULL ? result : &nothing.base);
+        atl_request_reply(relay->request, result ?: &nothing.base);
 }
 
 static void on_relay_cancelled(struct atl_request *request, void *user)
@@ -113,7 +114,7 @@ static void on_guest_file(const char *path, const struct atl_file *file, void *u
     if (file == NULL || digits == 0 || strcmp(name + digits, ".conf") != 0 ||
         !sdn_host_guest_uses(atl_tree_cache_plain(file), search->bridge))
         return;
-    const char *kind = strncmp(name - 5, "/lxc/", 5) == 0 ? "container" : "VM";
+    const char *kind = atl_text_begins(name - 5, "/lxc/") ? "container" : "VM";
     sdn_name_list_add(&search->guests, atl_arena_format(search->arena, "%s %.*s", kind, (int)digits, name),
                       search->arena);
 }
@@ -166,7 +167,7 @@ char *sdn_host_show_changes(const struct sdn *sdn, struct atl_arena *arena)
     if (load_both(sdn, arena, &live, &staged, NULL) != ATL_OK || staged == NULL)
         return NULL;
     const char *diff = sdn_host_diff(live->path, live->text, staged->text, arena);
-    return diff != NULL ? atl_arena_strdup(arena, diff) : NULL;
+    return atl_arena_copy_text(arena, diff);
 }
 
 /* --- staging --- */

@@ -53,7 +53,7 @@ enum atl_code sdn_port_records_put(struct sdn_port_keeper *keeper, const struct 
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct sdn_plugged *plugged = sdn_port_records_find(keeper, record->port.name);
     const char *text = sdn_port_record_to_text(record, &arena);
-    copy_record(plugged != NULL ? plugged : add_plugged(keeper), record);
+    copy_record(plugged ?: add_plugged(keeper), record);
     return sdn_write_file(keeper->sdn->record.folder, record->port.name, text, err);
 }
 

@@ -4,6 +4,7 @@
 
 #include "bus/directory.h"
 #include "core/zones/check.h"
+#include "pure/text.h"
 #include "zones/state.h"
 
 enum { FILE_MAX = 1 << 20 }; /* the codec reads no more */
@@ -66,8 +67,7 @@ static void on_file_change(const char *path, const struct atl_file *file, void *
 {
     struct sdn_zones *zones = user;
     (void)file;
-    if (strncmp(path, SDN_RUNNING_FOLDER, strlen(SDN_RUNNING_FOLDER)) == 0 ||
-        strcmp(path, SDN_VERSION_PATH) == 0)
+    if (atl_text_begins(path, SDN_RUNNING_FOLDER) || strcmp(path, SDN_VERSION_PATH) == 0)
         sdn_snapshot_release(&zones->running);
     for (enum sdn_config_file kind = 0; kind < SDN_CONFIG_FILES; kind++)
         if (strcmp(path + strlen(SDN_FILES_FOLDER), sdn_file_kinds[kind].name) == 0)

@@ -171,7 +171,7 @@ static void start_pass(struct sdn_zones *zones)
     if (config->fault == NULL && load_rules(zones, pass->snapshot, &err) == ATL_OK &&
         atl_pool_add(zones->pool, &pass->job, &err) == ATL_OK)
         return;
-    sdn_pass_report(pass, true, config->fault != NULL ? config->fault : err.text);
+    sdn_pass_report(pass, true, config->fault ?: err.text);
     end_pass(zones);
 }
 
@@ -200,7 +200,7 @@ static void on_site_change(const char *path, const struct atl_file *file, void *
 static void on_batch(void *user)
 {
     struct sdn_zones *zones = user;
-    const struct sdn_pass *newest = zones->current != NULL ? zones->current : zones->last;
+    const struct sdn_pass *newest = zones->current ?: zones->last;
     if (newest == NULL || newest->snapshot != zones->running)
         schedule_pass(zones, 0);
 }

@@ -6,6 +6,7 @@
 #include "drivers/devices.h"
 #include "drivers/port_links.h"
 #include "io/fs.h"
+#include "pure/text.h"
 #include "zones/state.h"
 
 enum { ROUNDS_MAX = 5, STEPS_NAMED = 20, RESOLVER_BYTES_MAX = 1 << 16 };
@@ -52,11 +53,6 @@ static struct sdn_purpose purpose_of(const struct sdn_pass *pass, const struct s
     return device != NULL ? device->purpose : (struct sdn_purpose){0};
 }
 
-static bool same_name(const char *one, const char *other)
-{
-    return one == NULL || other == NULL ? one == other : strcmp(one, other) == 0;
-}
-
 /* Later failures of a vnet or zone follow from its first one. */
 static void note_failure(struct sdn_pass *pass, const struct sdn_change *change, const struct atl_error *err)
 {
@@ -64,9 +60,9 @@ static void note_failure(struct sdn_pass *pass, const struct sdn_change *change,
     struct sdn_problem problem = {.purpose = purpose_of(pass, change), .is_error = true};
     for (size_t i = problems->count; i > 0; i--) {
         const struct sdn_problem *other = &problems->items[i - 1];
-        if (other->is_error && same_name(other->purpose.zone, problem.purpose.zone) &&
-            same_name(other->purpose.fabric, problem.purpose.fabric) &&
-            (other->purpose.vnet == NULL || same_name(other->purpose.vnet, problem.purpose.vnet)))
+        if (other->is_error && atl_text_is(other->purpose.zone, problem.purpose.zone) &&
+            atl_text_is(other->purpose.fabric, problem.purpose.fabric) &&
+            (other->purpose.vnet == NULL || atl_text_is(other->purpose.vnet, problem.purpose.vnet)))
             return;
     }
     problem.text =

@@ -8,6 +8,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "core/zones/edit.h"
 #include "io/random.h"
+#include "pure/text.h"
 #include "tree/cache_text.h"
 #include "zones/state.h"
 
@@ -75,8 +76,7 @@ static struct sdn_view view_of(const struct query *query)
 
 static bool has_owner(const char *name, const char *owner)
 {
-    return owner == NULL ||
-           (strncmp(name, owner, strlen(owner)) == 0 && strrchr(name, '_') == name + strlen(owner));
+    return owner == NULL || (atl_text_begins(name, owner) && strrchr(name, '_') == name + strlen(owner));
 }
 
 /* True if the section belongs to the type, the vnet, the fabric and the route map that the request names. */
@@ -165,7 +165,7 @@ static const char *section_name(const struct query *query, const struct sdn_conf
 static const ProtobufCMessage *find_row(const struct query *query)
 {
     const struct sdn_view view = view_of(query);
-    const char *name = section_name(query, view.waiting != NULL ? view.waiting : view.shown);
+    const char *name = section_name(query, view.waiting ?: view.shown);
     const struct atl_section *section = sdn_view_section(&view, name);
     const ProtobufCMessage *row =
         section != NULL && is_asked_for(query, section) ? sdn_view_row(&view, name, query->arena) : NULL;

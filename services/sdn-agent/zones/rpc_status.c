@@ -7,12 +7,8 @@
 #include "bus/handlers.h"
 #include "core/ports/port.h"
 #include "pure/fnv.h"
+#include "pure/text.h"
 #include "zones/state.h"
-
-static bool is_named(const char *name, const char *wanted)
-{
-    return name != NULL && strcmp(name, wanted) == 0;
-}
 
 /* `vnet` NULL asks for the zone, which has the errors of all its vnets. */
 static const char *find_error(const struct sdn_problems *problems, const char *zone, const char *vnet,
@@ -24,8 +20,8 @@ static const char *find_error(const struct sdn_problems *problems, const char *z
         const bool is_general =
             purpose->zone == NULL && purpose->fabric == NULL && !problem->is_outside_zones;
         if (problem->is_error &&
-            (is_general || (is_named(purpose->zone, zone) &&
-                            (vnet == NULL || purpose->vnet == NULL || is_named(purpose->vnet, vnet)))))
+            (is_general || (atl_text_is(purpose->zone, zone) &&
+                            (vnet == NULL || purpose->vnet == NULL || atl_text_is(purpose->vnet, vnet)))))
             return vnet == NULL && purpose->vnet != NULL ? sdn_problem_to_text(problem, arena)
                                                          : problem->text;
     }
@@ -70,7 +66,7 @@ static const char *find_fabric_error(const struct sdn_problems *problems, const 
 {
     for (size_t i = 0; i < problems->count; i++)
         if (problems->items[i].is_error &&
-            (problems->items[i].is_outside_zones || is_named(problems->items[i].purpose.fabric, fabric)))
+            (problems->items[i].is_outside_zones || atl_text_is(problems->items[i].purpose.fabric, fabric)))
             return problems->items[i].text;
     return NULL;
 }

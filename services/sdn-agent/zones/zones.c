@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/text.h"
 #include "tree/cache_text.h"
 #include "zones/state.h"
 
@@ -33,8 +34,7 @@ void sdn_zones_close(struct sdn_zones **zones)
 /* Such a bridge carries all vnets of its zone. */
 static bool is_helper_bridge(const struct sdn_config *running, const char *bridge)
 {
-    const bool has_prefix =
-        strncmp(bridge, "z_", strlen("z_")) == 0 || strncmp(bridge, "vrfbr_", strlen("vrfbr_")) == 0;
+    const bool has_prefix = atl_text_begins(bridge, "z_") || atl_text_begins(bridge, "vrfbr_");
     return has_prefix &&
            (running->fault != NULL || sdn_config_zone(running, strchr(bridge, '_') + 1) != NULL);
 }
@@ -49,9 +49,8 @@ const char *sdn_zones_vnet_fault(struct sdn *sdn, const char *bridge, struct atl
     if (vnet == NULL && sdn_config_vnet(sdn_zones_pending(sdn), bridge) == NULL)
         return NULL;
     if (vnet == NULL)
-        return running->fault != NULL
-                   ? running->fault
-                   : atl_arena_format(arena, "vnet '%s' is not applied yet; run atoll sdn apply", bridge);
+        return running->fault
+                   ?: atl_arena_format(arena, "vnet '%s' is not applied yet; run atoll sdn apply", bridge);
     if (!sdn_zone_has_node(sdn_config_zone(running, vnet->zone), sdn->node))
         return atl_arena_format(arena, "zone '%s' of vnet '%s' does not include node '%s'", vnet->zone,
                                 bridge, sdn->node);

@@ -5,6 +5,7 @@
 #include "atoll/storage/v1/job.msg.h"
 #include "backup/listing.h"
 #include "pure/archive_name.h"
+#include "pure/array.h"
 #include "pure/retired.h"
 
 enum { PROTECTED_DEFAULT = 5 };
@@ -29,9 +30,7 @@ static void add_former(const char *path, const struct atl_file *file, void *user
     Atoll__Storage__V1__FormerGuest *former = pb_storage_former_guest_new(arena);
     former->vmid = vmid;
     former->time = atl_retired_read(record->bytes, arena).time;
-    search->found.items =
-        atl_arena_grow(arena, search->found.items, search->found.count, &search->capacity, sizeof(void *));
-    search->found.items[search->found.count++] = former;
+    ATL_APPEND(arena, search->found.items, search->found.count, &search->capacity, former);
 }
 
 struct storage_former_guests storage_find_former_guests(struct storage_job *job)
@@ -69,9 +68,7 @@ static bool add_backup(const struct storage_volume *volume, const struct storage
     else if (!storage_volume_is_store_backup(volume) &&
              !(atl_archive_name_parse(volume->file, &name) && name.standard))
         backup.mark = STORAGE_RENAMED;
-    backups->items =
-        atl_arena_grow(backups->arena, backups->items, backups->count, &backups->capacity, sizeof backup);
-    backups->items[backups->count++] = backup;
+    ATL_PUSH(backups->arena, backups, backup);
     return true;
 }
 

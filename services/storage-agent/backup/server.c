@@ -48,7 +48,7 @@ static enum atl_code take_key(struct storage_job *job, struct storage_server_cha
     change->key_is_new = strcmp(key, "autogen") == 0;
     if (change->key_is_new)
         ATL_TRY(generate_key(&job->arena, &key, &job->err));
-    return set_key(job, change, known != NULL ? known : key);
+    return set_key(job, change, known ?: key);
 }
 
 /* Clients send the PEM text encoded in base64; people send the file. */
@@ -196,8 +196,7 @@ enum atl_code storage_server_probe(struct storage_job *job, struct storage_serve
         newest.encrypted == NULL)
         return ATL_OK;
     if (newest.encrypted == newest.any)
-        return continue_encryption(job, change,
-                                   newest.any->fingerprint != NULL ? newest.any->fingerprint : "(unknown)");
+        return continue_encryption(job, change, newest.any->fingerprint ?: "(unknown)");
     change->warning = "some backups there are encrypted, but new ones are not until you set encryption-key";
     return ATL_OK;
 }
@@ -206,7 +205,7 @@ enum atl_code storage_server_probe(struct storage_job *job, struct storage_serve
 
 static bool removes(const struct storage_server_change *change, const char *name, struct atl_arena *arena)
 {
-    char *at = atl_arena_strdup(arena, change->removed != NULL ? change->removed : "");
+    char *at = atl_arena_strdup(arena, change->removed ?: "");
     for (const char *item = atl_text_item(&at, ",; "); item != NULL; item = atl_text_item(&at, ",; "))
         if (strcmp(item, name) == 0)
             return true;

@@ -5,6 +5,7 @@
 #include "atoll/storage/v1/storage.msg.h"
 #include "ceph/ceph.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 #include "worker/worker.h"
 
 void storage_ceph_load(struct storage_ceph *ceph, const struct atl_file *conf, const struct atl_file *keyring)
@@ -130,5 +131,5 @@ void *storage_ceph_convert(const ProtobufCMessage *message, const struct atl_mes
 bool storage_ceph_is_method(const char *name, const char *method)
 {
     static const char package[] = "atoll.ceph.v1.";
-    return strncmp(name, package, strlen(package)) == 0 && strcmp(name + strlen(package), method) == 0;
+    return atl_text_begins(name, package) && strcmp(name + strlen(package), method) == 0;
 }

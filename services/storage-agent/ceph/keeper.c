@@ -14,6 +14,7 @@
 #include "ha/paths.h"
 #include "io/fs.h"
 #include "io/log.h"
+#include "pure/text.h"
 
 enum { DRAIN_LASTS_S = 6 * 3600 };
 #define PERIOD       ATL_MINUTE
@@ -38,7 +39,7 @@ struct storage_ceph_keeper {
 
 static bool has_osds(const Atoll__Ceph__V1__Host *host)
 {
-    return host != NULL && host->n_daemons > 0 && strncmp(host->daemons[host->n_daemons - 1], "osd.", 4) == 0;
+    return host != NULL && host->n_daemons > 0 && atl_text_begins(host->daemons[host->n_daemons - 1], "osd.");
 }
 
 /* Ceph counts the time since an OSD went down, so the flag stays until the OSDs are back. */
@@ -54,7 +55,7 @@ static enum atl_code keep_noout(struct storage_ceph_keeper *keeper, struct stora
     const Atoll__Ceph__V1__OsdList *osds = storage_ceph_list_osds(&ceph->facts);
     for (size_t i = 0; i < osds->n_entry; i++)
         if (storage_ceph_has_text(keeper->host->daemons, keeper->host->n_daemons, osds->entry[i]->name)) {
-            host = osds->entry[i]->host != NULL ? osds->entry[i]->host : host;
+            host = osds->entry[i]->host ?: host;
             are_up = are_up && strcmp(osds->entry[i]->status, "down") != 0;
         }
     keeper->is_pending = is_ours && !are_up && atl_clock_monotonic() < keeper->started_at + OSDS_TIMEOUT;

@@ -58,7 +58,7 @@ static enum atl_code ask_may_have_data(struct storage_ceph *ceph, const char *po
                                 &answer, err);
     if (code == ATL_OK)
         *ret_may = storage_ceph_find_pool(&ceph->facts, pool) != NULL &&
-                   !storage_ceph_is_pool_unusable(&ceph->facts, answer->output != NULL ? answer->output : "");
+                   !storage_ceph_is_pool_unusable(&ceph->facts, answer->output ?: "");
     storage_ceph_facts_done(&ceph->facts);
     return code;
 }

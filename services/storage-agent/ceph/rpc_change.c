@@ -127,8 +127,7 @@ static void create_rule(struct storage_job *job)
     if (job->code == ATL_OK)
         run(job,
             STORAGE_CEPH_COMMAND(&job->arena, "osd crush rule create-replicated", {"name", .text = in->name},
-                                 {"root", .text = "default"},
-                                 {"type", .text = in->failure_domain != NULL ? in->failure_domain : "host"},
+                                 {"root", .text = "default"}, {"type", .text = in->failure_domain ?: "host"},
                                  {"class", .text = in->device_class}));
 }
 

@@ -150,7 +150,7 @@ static void show_osd(struct storage_job *job)
 static void show_volume(struct storage_job *job)
 {
     const Atoll__Ceph__V1__VolumeRequest *in = (const void *)job->input;
-    const char *type = in->type != NULL ? in->type : "block";
+    const char *type = in->type ?: "block";
     const Atoll__Ceph__V1__Report *report = ask_node(job, "describe-osd", &in->osdid);
     for (size_t i = 0; i < report->n_volumes; i++)
         if (report->volumes[i]->type != NULL && strcmp(report->volumes[i]->type, type) == 0)

@@ -134,7 +134,7 @@ static act_fn *check_new_file_system(struct storage_job *job, struct start_op *o
     const Atoll__Ceph__V1__AddFileSystemRequest *in =
         storage_ceph_convert(job->input, &atl_msg_ceph_v1_AddFileSystemRequest, &job->arena);
     (void)op;
-    job->code = in->add_storage ? check_new_storage(job, in->name != NULL ? in->name : "cephfs") : ATL_OK;
+    job->code = in->add_storage ? check_new_storage(job, in->name ?: "cephfs") : ATL_OK;
     return NULL;
 }
 

@@ -71,8 +71,7 @@ static enum atl_code claim_address(struct storage_ceph_op *op, const char *node,
     if (report->host == NULL || report->host->version == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "ceph binary not installed on %s; run 'atoll ceph install'",
                         node);
-    ATL_TRY(storage_ceph_choose_address(report->host, network, claimed != NULL ? claimed : *address,
-                                        op->arena, address, err));
+    ATL_TRY(storage_ceph_choose_address(report->host, network, claimed ?: *address, op->arena, address, err));
     if (storage_ceph_conf_lists(op->facts->conf, *address, op->arena))
         return atl_fail(err, ATL_E_EXISTS, NULL, "another monitor has the address %s", *address);
     const bool is_ipv6 = strchr(*address, ':') != NULL;
@@ -120,8 +119,8 @@ enum atl_code storage_ceph_add_monitor(struct storage_ceph_op *op, const char *n
 enum atl_code storage_ceph_create_monitor(struct storage_ceph_op *op, struct atl_error *err)
 {
     const Atoll__Ceph__V1__AddMonitorRequest *in = op->input;
-    const enum atl_code code = storage_ceph_add_monitor(
-        op, op->node, in->monid != NULL ? in->monid : op->node, in->mon_address, err);
+    const enum atl_code code =
+        storage_ceph_add_monitor(op, op->node, in->monid ?: op->node, in->mon_address, err);
     const size_t count = atl_json_length(storage_ceph_fact(op->facts, CEPH_MON_MAP, "mons"));
     if (code != ATL_OK || count > 1 || storage_ceph_list_daemons(op->facts, "mgr")->n_entry > 0)
         return code;
@@ -153,7 +152,7 @@ static enum atl_code check_new(struct storage_ceph_op *op, const char *kind, con
 enum atl_code storage_ceph_create_manager(struct storage_ceph_op *op, struct atl_error *err)
 {
     const Atoll__Ceph__V1__AddManagerRequest *in = op->input;
-    const char *name = in->id != NULL ? in->id : op->node;
+    const char *name = in->id ?: op->node;
     ATL_TRY(check_new(op, "mgr", name, err));
     return storage_ceph_add_daemon(op, op->node, "mgr", name, err);
 }
@@ -174,7 +173,7 @@ static enum atl_code allow_replay(struct storage_ceph_op *op, const char *name, 
 enum atl_code storage_ceph_create_server(struct storage_ceph_op *op, struct atl_error *err)
 {
     const Atoll__Ceph__V1__AddServerRequest *in = op->input;
-    const char *name = in->name != NULL ? in->name : op->node;
+    const char *name = in->name ?: op->node;
     if (name[0] >= '0' && name[0] <= '9')
         return atl_fail(err, ATL_E_INVALID, "name",
                         "the name of a metadata server cannot begin with a digit");

@@ -28,7 +28,7 @@ static enum atl_code check_disks(struct storage_ceph_op *op, const char *node, A
         return atl_fail(err, ATL_E_INTERNAL, NULL, "%s has not described the disk", node);
     const Atoll__Disk__V1__Disk *disk = report->host->disks[0];
     const double gib = (double)disk->size / GIB;
-    layout->dev = disk->by_id_link != NULL ? disk->by_id_link : disk->devpath;
+    layout->dev = disk->by_id_link ?: disk->devpath;
     if (layout->db_dev != NULL && !layout->has_db_dev_size)
         pb_ceph_layout_set_db_dev_size(layout, choose_size(op, "bluestore_block_db_size", gib / 10, 1));
     if (layout->wal_dev != NULL && !layout->has_wal_dev_size)
@@ -136,7 +136,7 @@ static void name_wiped_disks(struct storage_ceph_op *op, const char *node, uint3
         for (size_t k = 0; k < disk->n_osdid_list; k++)
             if (disk->osdid_list[k] == id)
                 atl_task_log(op->task, "wiping osd.%" PRIu32 " on %s (%" PRIu64 " MiB)", id,
-                             disk->by_id_link != NULL ? disk->by_id_link : disk->devpath, disk->size >> 20);
+                             disk->by_id_link ?: disk->devpath, disk->size >> 20);
     }
 }
 

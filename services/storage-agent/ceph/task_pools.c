@@ -5,6 +5,7 @@
 #include "atoll/storage/v1/storage.msg.h"
 #include "ceph/task.h"
 #include "core/ceph/pool_commands.h"
+#include "pure/array.h"
 
 #define GUEST_USER "atoll" /* QEMU gets this key, so it must not be the admin's */
 
@@ -164,10 +165,7 @@ enum atl_code storage_ceph_set_flags(struct storage_ceph_op *op, struct atl_erro
 static const Atoll__Ceph__V1__FileSystem *find_file_system(const struct storage_ceph_op *op, const char *name)
 {
     const Atoll__Ceph__V1__FileSystems *all = storage_ceph_view_file_systems(op->facts, NULL, NULL);
-    for (size_t i = 0; i < all->n_entry; i++)
-        if (strcmp(all->entry[i]->name, name) == 0)
-            return all->entry[i];
-    return NULL;
+    return ATL_FIND_POINTER(all->entry, all->n_entry, name, name);
 }
 
 /* A NULL fs_name matches each server. */
@@ -226,7 +224,7 @@ static enum atl_code plan_file_system(struct storage_ceph_op *op, const char *na
 enum atl_code storage_ceph_create_file_system(struct storage_ceph_op *op, struct atl_error *err)
 {
     const Atoll__Ceph__V1__AddFileSystemRequest *in = op->input;
-    const char *name = in->name != NULL ? in->name : "cephfs";
+    const char *name = in->name ?: "cephfs";
     struct storage_ceph_script script = {.arena = op->arena};
     struct storage_ceph_script undo = {.arena = op->arena};
     Atoll__Storage__V1__Config settings = pb_storage_config();

@@ -3,6 +3,8 @@
 
 #include "ceph/task.h"
 #include "core/ceph/safety.h"
+#include "pure/array.h"
+#include "pure/text.h"
 #include "task/wait.h"
 
 #define PROGRESS_FILE                                                                                        \
@@ -27,7 +29,7 @@ struct daemons {
 /* `service` is "ceph", "ceph.target", a kind, "osd.target" or one daemon. */
 static bool matches(const char *service, const char *id)
 {
-    if (service == NULL || strncmp(service, "ceph", 4) == 0)
+    if (service == NULL || atl_text_begins(service, "ceph"))
         return true;
     return strncmp(service, id, 3) == 0 &&
            (service[3] == '\0' || strcmp(service + 3, ".target") == 0 || strcmp(service, id) == 0);
@@ -40,9 +42,7 @@ static void add_daemons(const struct storage_ceph_op *op, const Atoll__Ceph__V1_
         const char *id = host->daemons[i];
         if (strlen(id) < 5 || !matches(kind, id) || !matches(service, id))
             continue;
-        daemons->items = atl_arena_grow(op->arena, daemons->items, daemons->count, &daemons->capacity,
-                                        sizeof *daemons->items);
-        daemons->items[daemons->count++] = (struct daemon){host, id, kind, id + 4};
+        ATL_PUSH(op->arena, daemons, (struct daemon){host, id, kind, id + 4});
     }
 }
 

@@ -4,6 +4,7 @@
 #include "ceph/task.h"
 #include "core/ceph/setup.h"
 #include "io/random.h"
+#include "pure/text.h"
 
 struct setup_op {
     struct storage_ceph_op *op;
@@ -175,7 +176,7 @@ static enum atl_code inspect_empty(struct storage_ceph_op *op, Atoll__Ceph__V1__
         return ATL_OK;
     *host = report->host;
     for (size_t i = 0; i < (*host)->n_daemons; i++)
-        if (strncmp((*host)->daemons[i], "osd.", 4) == 0)
+        if (atl_text_begins((*host)->daemons[i], "osd."))
             return atl_fail(err, ATL_E_STATE, NULL, "%s still has %s; destroy all OSDs first", (*host)->node,
                             (*host)->daemons[i]);
     return ATL_OK;

@@ -6,6 +6,7 @@
 
 #include "core/identity.h"
 #include "core/plan.h"
+#include "pure/text.h"
 
 static const char *identity_of(struct storage_job *job, const struct storage_definition *storage)
 {
@@ -31,7 +32,7 @@ const char *storage_alias_place(struct storage_job *job, const struct storage_de
 static bool is_candidate(const struct storage_job *job, const struct storage_use *use)
 {
     struct storage_volume volume;
-    if (use->storage == NULL || use->storage == job->storage || strncmp(use->key, "unused", 6) == 0 ||
+    if (use->storage == NULL || use->storage == job->storage || atl_text_begins(use->key, "unused") ||
         !(use->storage->shared || strcmp(use->guest->node, job->agent->node) == 0))
         return false;
     return storage_volume_parse(use->volid, NULL, &volume, NULL) == ATL_OK &&

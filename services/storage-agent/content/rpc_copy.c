@@ -68,7 +68,7 @@ static enum atl_code check_target(struct storage_job *job, const struct storage_
 static enum atl_code plan_copy(struct storage_job *job, Atoll__Storage__V1__CopyVolumeJob *spec)
 {
     const Atoll__Storage__V1__CopyContentRequest *in = (const void *)job->input;
-    const char *node = in->target_node != NULL ? in->target_node : job->agent->node;
+    const char *node = in->target_node ?: job->agent->node;
     const struct storage_definition *storage = NULL;
     struct storage_volume target;
     spec->target = in->target[strcspn(in->target, ":/")] == ':'

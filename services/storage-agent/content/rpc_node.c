@@ -12,6 +12,7 @@
 #include "content/volume_tasks.h"
 #include "core/chain.h"
 #include "core/lun.h"
+#include "pure/text.h"
 #include "remains/remains.h"
 #include "storage.h"
 #include "worker/worker.h"
@@ -412,7 +413,7 @@ static void rpc_allocate(struct storage_agent *agent, struct atl_request *reques
     /* Also accept "100/vm-100-disk-0.raw", the form that lists show. */
     const char *slash = strrchr(allocation->filename, '/');
     const char *owner = atl_arena_format(&job->arena, "%u/", allocation->vmid);
-    if (slash != NULL && strncmp(allocation->filename, owner, strlen(owner)) == 0)
+    if (slash != NULL && atl_text_begins(allocation->filename, owner))
         options.name = allocation->filename + strlen(owner);
     struct storage_plan *plan = atl_arena_new(&job->arena, struct storage_plan);
     job->extra = plan;
@@ -439,7 +440,7 @@ static void get_volume(struct storage_job *job)
     Atoll__Storage__V1__GetVolumeReply *reply = pb_storage_get_volume_reply_new(&job->arena);
     const char *path =
         info.path[0] != '\0' ? info.path : job->driver->locate(job->storage, &job->volume, &job->arena).path;
-    reply->path = path != NULL ? atl_arena_strdup(&job->arena, path) : NULL;
+    reply->path = atl_arena_copy_text(&job->arena, path);
     reply->format = atl_arena_strdup(&job->arena, storage_volume_format(&job->volume));
     pb_storage_get_volume_reply_set_size(reply, (int64_t)info.size_bytes);
     pb_storage_get_volume_reply_set_used(reply, (int64_t)info.used_bytes);

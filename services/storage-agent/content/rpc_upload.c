@@ -458,7 +458,7 @@ static void on_slot_opened(struct storage_job *job)
 static const char *request_user(const struct atl_request *request)
 {
     const struct atl_principal *principal = atl_request_principal(request);
-    return principal->user != NULL ? principal->user : "";
+    return principal->user ?: "";
 }
 
 void storage_rpc_upload_open(struct storage_agent *agent, struct atl_request *request,

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "pure/text.h"
+
 #define PREFIX "layer-"
 
 enum { TABLES_SHARE = 2048, RESERVE_BYTES = 2 << 20, EXTENT_BYTES = 4 << 20, NUMBER_DIGITS_MAX = 9 };
@@ -46,7 +48,7 @@ bool storage_layer_read(const struct storage_volume *volume, const char *device,
     if (!volume->is_plain && (strncmp(device, volume->file, file_length) != 0 || device[file_length] != '@'))
         return false;
     const char *at = volume->is_plain ? device : device + file_length + 1;
-    if (strncmp(at, PREFIX, strlen(PREFIX)) != 0)
+    if (!atl_text_begins(at, PREFIX))
         return false;
     at += strlen(PREFIX);
     const size_t digits = strspn(at, "0123456789");

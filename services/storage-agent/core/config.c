@@ -162,8 +162,7 @@ static void apply_settings(struct storage_definition *storage, const Atoll__Stor
                                                 : 0;
     if (type != NULL)
         storage->contents &= type->contents;
-    storage->content_text =
-        config->content != NULL ? config->content : content_list(storage->contents, arena);
+    storage->content_text = config->content ?: content_list(storage->contents, arena);
     storage->shared =
         atl_storage_type_is_shared(storage->type_name) || (config->has_shared && config->shared);
     storage->disabled = config->has_disable && config->disable;
@@ -190,7 +189,7 @@ static void apply_settings(struct storage_definition *storage, const Atoll__Stor
 const Atoll__Storage__V1__Config *storage_settings(const struct storage_definition *storage)
 {
     static const Atoll__Storage__V1__Config no_settings = ATOLL__STORAGE__V1__CONFIG__INIT;
-    return storage->entry->config != NULL ? storage->entry->config : &no_settings;
+    return storage->entry->config ?: &no_settings;
 }
 
 enum atl_code storage_config_read(const char *text, size_t length, struct atl_arena *arena,
@@ -211,8 +210,8 @@ enum atl_code storage_config_read(const char *text, size_t length, struct atl_ar
         struct storage_definition *storage = &config.storages[i];
         storage->entry = entry;
         storage->secrets.keyring = config.keyring;
-        storage->id = entry->storage != NULL ? entry->storage : "";
-        storage->type_name = entry->type != NULL ? entry->type : "";
+        storage->id = entry->storage ?: "";
+        storage->type_name = entry->type ?: "";
         storage->type = storage_type_find(storage->type_name);
         apply_settings(storage, storage_settings(storage), arena);
     }
@@ -222,8 +221,8 @@ enum atl_code storage_config_read(const char *text, size_t length, struct atl_ar
             config.storages[i].below =
                 storage_config_find(&config, atl_arena_strndup(arena, base, strcspn(base, ":")));
     }
-    config.text = atl_text_decode(text != NULL ? text : "", length, arena, NULL);
-    atl_digest(text != NULL ? text : "", length, config.digest);
+    config.text = atl_text_decode(text ?: "", length, arena, NULL);
+    atl_digest(text ?: "", length, config.digest);
     *ret_config = config;
     return ATL_OK;
 }

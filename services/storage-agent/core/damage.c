@@ -7,8 +7,10 @@
 #include "atoll/cluster/v1/check.msg.h"
 #include "core/report.h"
 #include "core/unlisted.h"
+#include "pure/array.h"
 #include "pure/lines.h"
 #include "pure/replica_record.h"
+#include "pure/text.h"
 
 enum { COMMANDS_MAX = 3, UNCHECKED_MAX = 512, NAMED_MAX = 8 };
 
@@ -128,9 +130,8 @@ Atoll__Cluster__V1__InspectRequest *storage_damage_build_query(const struct stor
         const struct storage_use *use = &damage->uses->items[i];
         if (!is_queried(damage, use->guest, round, node) || !is_inspected(use))
             continue;
-        request->volid =
-            atl_arena_grow(damage->arena, request->volid, request->n_volid, &capacity, sizeof(char *));
-        request->volid[request->n_volid++] = atl_arena_strdup(damage->arena, use->volid);
+        ATL_APPEND(damage->arena, request->volid, request->n_volid, &capacity,
+                   atl_arena_strdup(damage->arena, use->volid));
     }
     return request;
 }
@@ -159,7 +160,7 @@ static void choose_first_by_name(const char **chosen, const char *node)
 
 static bool is_needed(const struct storage_use *use)
 {
-    return !use->cdrom && !use->in_section && strncmp(use->key, "unused", 6) != 0;
+    return !use->cdrom && !use->in_section && !atl_text_begins(use->key, "unused");
 }
 
 /* Returns false if the guest could not run on that node. */
@@ -476,8 +477,7 @@ static bool has_option(const struct storage_use *use, const char *option)
 
 static bool can_open(const struct storage_damage *damage, const struct storage_use *use, const char *node)
 {
-    if (use->in_section || strncmp(use->key, "unused", strlen("unused")) == 0 ||
-        strcmp(use->key, "vmstate") == 0)
+    if (use->in_section || atl_text_begins(use->key, "unused") || strcmp(use->key, "vmstate") == 0)
         return true;
     if (use->volid[0] == '/')
         return has_option(use, ",shared=1");

@@ -3,7 +3,9 @@
 
 #include <string.h>
 
+#include "pure/array.h"
 #include "pure/buf.h"
+#include "pure/text.h"
 
 #define GENERATION_PREFIX "__replica_"
 #define BACKUP_PREFIX     "vzdump_"
@@ -12,7 +14,7 @@ enum { GENERATION_DIGITS = 16, TIME_DIGITS = 10, NAME_BYTES_MAX = 200 };
 
 bool storage_snapshot_is_hidden(const char *name)
 {
-    return strncmp(name, "__", 2) == 0;
+    return atl_text_begins(name, "__");
 }
 
 char *storage_snapshot_of_generation(const char *generation, struct atl_arena *arena)
@@ -101,8 +103,7 @@ enum atl_code storage_history_read(char *text, const char *since, const char *la
         const bool is_kept = line[0] == '=' && history.kept == history.count;
         if ((!is_kept && line[0] != '+') || !is_usual(line + 1))
             return atl_fail(err, ATL_E_INVALID, NULL, "received an invalid list of snapshots");
-        history.names = atl_arena_grow(arena, history.names, history.count, &capacity, sizeof line);
-        history.names[history.count++] = line + 1;
+        ATL_APPEND(arena, history.names, history.count, &capacity, line + 1);
         history.kept += is_kept;
     }
     if (!has_ends(&history, since, last))

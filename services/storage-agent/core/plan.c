@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "pure/text.h"
+
 enum { CLOUDINIT_SIZE = 4 << 20 };
 
 static bool ending_of(const char *name, enum storage_format *ret_format)
@@ -104,7 +106,7 @@ static bool adapt_base_name(const struct storage_volume *volume, char file[STORA
     char adapted[STORAGE_FILE_MAX];
     const int length = snprintf(owner, sizeof owner, "-%u-disk-", volume->vmid);
     const char *rest = file + strcspn(file, "-");
-    if ((strncmp(file, "base-", 5) != 0 && strncmp(file, "basevol-", 8) != 0) ||
+    if ((!atl_text_begins(file, "base-") && !atl_text_begins(file, "basevol-")) ||
         strncmp(rest, owner, (size_t)length) != 0)
         return false;
     const bool is_dataset = volume->is_plain && volume->format == STORAGE_SUBVOL;
@@ -242,14 +244,12 @@ static const char *place_of_devices(const struct storage_definition *storage, st
     const Atoll__Storage__V1__Config *settings = storage_settings(storage);
     if (settings->vgname != NULL)
         return atl_arena_format(arena, "/dev/%s", settings->vgname);
-    if (strncmp(storage->type_name, "zfs", 3) == 0 && settings->pool != NULL)
-        return atl_arena_format(arena, "%s/dev/zvol/%s", settings->portal != NULL ? settings->portal : "",
-                                settings->pool);
+    if (atl_text_begins(storage->type_name, "zfs") && settings->pool != NULL)
+        return atl_arena_format(arena, "%s/dev/zvol/%s", settings->portal ?: "", settings->pool);
     if (strcmp(storage->type_name, "rbd") != 0)
         return atl_arena_format(arena, "%s:", storage->id);
-    return atl_arena_format(arena, "rbd:%s/%s/%s", settings->monhost != NULL ? settings->monhost : "",
-                            settings->pool != NULL ? settings->pool : "rbd",
-                            settings->namespace_ != NULL ? settings->namespace_ : "");
+    return atl_arena_format(arena, "rbd:%s/%s/%s", settings->monhost ?: "", settings->pool ?: "rbd",
+                            settings->namespace_ ?: "");
 }
 
 const char *storage_volume_path(const struct storage_definition *storage, const struct storage_volume *volume,
@@ -273,7 +273,7 @@ bool storage_plan_is_thin(const struct storage_definition *storage, bool is_zero
 {
     if (storage_access_of(storage) != STORAGE_DEVICES)
         return storage->formats != 0 && storage->preallocation <= STORAGE_PREALLOCATE_METADATA;
-    const bool reserves = strncmp(storage->type_name, "zfs", 3) == 0 && !storage_settings(storage)->sparse;
+    const bool reserves = atl_text_begins(storage->type_name, "zfs") && !storage_settings(storage)->sparse;
     return is_zeroed && !reserves;
 }
 

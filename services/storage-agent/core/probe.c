@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "core/image.h"
+#include "pure/text.h"
 
 struct signature {
     const char *name; /* the text of an enum storage_format, unless advice is set */
@@ -139,7 +140,7 @@ bool storage_path_is_guest_disk(const char *path, enum storage_format *ret_forma
     struct storage_volume volume;
     const char *file = strrchr(path, '/');
     const char *folder = file;
-    if (file == NULL || (strncmp(file, "/vm-", 4) != 0 && strncmp(file, "/base-", 6) != 0))
+    if (file == NULL || (!atl_text_begins(file, "/vm-") && !atl_text_begins(file, "/base-")))
         return false;
     while (folder > path && folder[-1] != '/')
         folder--;

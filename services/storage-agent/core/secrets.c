@@ -3,7 +3,9 @@
 
 #include <string.h>
 
+#include "pure/array.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 enum { SHORT_FINGERPRINT = 8 * 3 - 1 };
 
@@ -47,7 +49,7 @@ const char *storage_credential_read(const char *type, const void *bytes, size_t 
     if (strcmp(type, "zfs") == 0)
         return without_returns(text);
     text[strcspn(text, "\r\n")] = '\0';
-    return strncmp(text, key, sizeof key - 1) == 0 ? text + sizeof key - 1 : text;
+    return atl_text_begins(text, key) ? text + sizeof key - 1 : text;
 }
 
 void storage_secrets_add(struct storage_config *config, const char *path, const void *bytes, size_t size,
@@ -57,10 +59,8 @@ void storage_secrets_add(struct storage_config *config, const char *path, const 
     struct storage_keyring *keyring = config->keyring;
     char *text = atl_text_decode(bytes, size, arena, NULL);
     if (ends_with(name, ".enc")) {
-        keyring->keys =
-            atl_arena_grow(arena, keyring->keys, keyring->count, &keyring->capacity, sizeof *keyring->keys);
-        keyring->keys[keyring->count++] =
-            (struct storage_key){.text = text, .is_retired = strchr(name, '/') != NULL};
+        ATL_APPEND(arena, keyring->keys, keyring->count, &keyring->capacity,
+                   (struct storage_key){.text = text, .is_retired = strchr(name, '/') != NULL});
     }
     for (size_t i = 0; i < config->count; i++) {
         struct storage_definition *storage = &config->storages[i];
@@ -121,7 +121,7 @@ enum atl_code storage_key_for_backups(const struct storage_definition *storage, 
 
 const char *storage_namespace_of(const char *corosync_conf, const char *node, struct atl_arena *arena)
 {
-    struct atl_lines lines = {.rest = atl_arena_strdup(arena, corosync_conf != NULL ? corosync_conf : "")};
+    struct atl_lines lines = {.rest = atl_arena_strdup(arena, corosync_conf ?: "")};
     for (char *line = atl_lines_next(&lines); line != NULL; line = atl_lines_next(&lines)) {
         char *key = NULL;
         char *value = NULL;

@@ -6,6 +6,7 @@
 
 #include "atoll/cluster/v1/check.msg.h"
 #include "core/plan.h"
+#include "pure/array.h"
 #include "pure/replica_record.h"
 
 enum { UNLISTED_MAX = 1000 };
@@ -27,9 +28,7 @@ static void add_key(struct storage_unlisted *unlisted, const char *key)
 {
     if (key == NULL)
         return;
-    unlisted->keys = atl_arena_grow(unlisted->uses->arena, unlisted->keys, unlisted->key_count,
-                                    &unlisted->key_capacity, sizeof *unlisted->keys);
-    unlisted->keys[unlisted->key_count++] = key;
+    ATL_APPEND(unlisted->uses->arena, unlisted->keys, unlisted->key_count, &unlisted->key_capacity, key);
 }
 
 void storage_unlisted_read_replicas(struct storage_unlisted *unlisted, const void *bytes, size_t size)
@@ -39,11 +38,6 @@ void storage_unlisted_read_replicas(struct storage_unlisted *unlisted, const voi
         for (size_t k = 0; k < record->replica[i]->n_disk; k++)
             add_key(unlisted,
                     key_of(unlisted->uses, record->replica[i]->node, record->replica[i]->disk[k]->volid));
-}
-
-static int by_text(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
 static void index_uses(struct storage_unlisted *unlisted)
@@ -59,7 +53,7 @@ static void index_uses(struct storage_unlisted *unlisted)
             add_key(unlisted, atl_arena_format(uses->arena, "%s %s", node, use->parent));
     }
     add_key(unlisted, ""); /* the array must exist */
-    qsort(unlisted->keys, unlisted->key_count, sizeof *unlisted->keys, by_text);
+    qsort(unlisted->keys, unlisted->key_count, sizeof *unlisted->keys, atl_compare_texts);
     unlisted->is_sorted = true;
 }
 
@@ -71,14 +65,13 @@ void storage_unlisted_add(struct storage_unlisted *unlisted, const char *node,
         index_uses(unlisted);
     for (size_t i = 0; i < reply->n_disk; i++) {
         const char *key = key_of(unlisted->uses, node, reply->disk[i]);
-        if (key == NULL || bsearch(&key, unlisted->keys, unlisted->key_count, sizeof key, by_text) != NULL)
+        if (key == NULL ||
+            bsearch(&key, unlisted->keys, unlisted->key_count, sizeof key, atl_compare_texts) != NULL)
             continue;
         Atoll__Cluster__V1__UnlistedVolume *volume = pb_cluster_unlisted_volume_new(arena);
         pb_cluster_unlisted_volume_copy_node(volume, arena, node);
         pb_cluster_unlisted_volume_copy_volid(volume, arena, reply->disk[i]);
-        unlisted->found =
-            atl_arena_grow(arena, unlisted->found, unlisted->count, &unlisted->capacity, sizeof(void *));
-        unlisted->found[unlisted->count++] = volume;
+        ATL_APPEND(arena, unlisted->found, unlisted->count, &unlisted->capacity, volume);
     }
 }
 

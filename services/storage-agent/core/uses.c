@@ -5,8 +5,10 @@
 #include <string.h>
 
 #include "core/plan.h"
+#include "pure/array.h"
 #include "pure/buf.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 uint32_t storage_guest_of_path(const char *path, bool *ret_container)
 {
@@ -77,7 +79,7 @@ static void read_line(struct storage_uses *uses, char *line, struct storage_use 
     char *value = NULL;
     (void)atl_text_cut_comment(line);
     (void)atl_text_pair(line, &key, &value);
-    if (!names_volume(atl_text_lower(key)) && !(uses->with_devices && strncmp(key, "dev", 3) == 0))
+    if (!names_volume(atl_text_lower(key)) && !(uses->with_devices && atl_text_begins(key, "dev")))
         return;
     use.key = key;
     use.cdrom = strcmp(key, "cdrom") == 0;
@@ -95,8 +97,7 @@ static void read_line(struct storage_uses *uses, char *line, struct storage_use 
         return; /* "local:8" requests a new volume */
     use.options = options.length > 0 ? atl_arena_strndup(uses->arena, options.data, options.length) : "";
     resolve_volume(uses, &use);
-    uses->items = atl_arena_grow(uses->arena, uses->items, uses->count, &uses->capacity, sizeof use);
-    uses->items[uses->count++] = use;
+    ATL_PUSH(uses->arena, uses, use);
 }
 
 void storage_uses_read(struct storage_uses *uses, const char *path, const void *bytes, size_t size)
@@ -114,9 +115,7 @@ void storage_uses_read(struct storage_uses *uses, const char *path, const void *
                                     .file = atl_arena_strdup(uses->arena, path),
                                     .index = uses->guest_count,
                                     .first_use = uses->count};
-    uses->guests =
-        atl_arena_grow(uses->arena, uses->guests, uses->guest_count, &uses->guest_capacity, sizeof(void *));
-    uses->guests[uses->guest_count++] = guest;
+    ATL_APPEND(uses->arena, uses->guests, uses->guest_count, &uses->guest_capacity, guest);
     if (atl_lines_init(&lines, bytes, size, uses->arena, NULL) != ATL_OK)
         return;
     struct storage_use use = {.guest = guest};

@@ -6,6 +6,7 @@
 
 #include "core/lun.h"
 #include "pure/archive_name.h"
+#include "pure/text.h"
 #include "pure/utf8.h"
 
 static const char *const content_texts[STORAGE_CONTENTS] = {
@@ -188,7 +189,7 @@ bool storage_volume_of_file(enum storage_content content, uint32_t vmid, const c
     if (content == STORAGE_IMAGES) {
         if (!disk_file_ok(file) || vmid < STORAGE_VMID_MIN || vmid > STORAGE_VMID_MAX)
             return false;
-        volume.base = strncmp(file, "base-", 5) == 0;
+        volume.base = atl_text_begins(file, "base-");
         if (volume.format == STORAGE_SUBVOL)
             volume.content = STORAGE_ROOTDIR;
         (void)snprintf(volume.name, sizeof volume.name, "%u/%s", vmid, file);
@@ -231,10 +232,10 @@ static bool parse_disk(const char *name, struct storage_volume *ret_volume)
 
 static bool read_plain(const char *file, struct storage_volume *ret_volume)
 {
-    const bool is_folder = strncmp(file, "subvol-", 7) == 0 || strncmp(file, "basevol-", 8) == 0;
-    struct storage_volume volume = {.base = strncmp(file, "base", 4) == 0, .is_plain = true};
+    const bool is_folder = atl_text_begins(file, "subvol-") || atl_text_begins(file, "basevol-");
+    struct storage_volume volume = {.base = atl_text_begins(file, "base"), .is_plain = true};
     if (!storage_file_name_ok(file) || !disk_file_ok(file) ||
-        (!is_folder && strncmp(file, "base-", 5) != 0 && strncmp(file, "vm-", 3) != 0))
+        (!is_folder && !atl_text_begins(file, "base-") && !atl_text_begins(file, "vm-")))
         return false;
     const char *owner = strchr(file, '-') + 1;
     const size_t used = parse_vmid(owner, &volume.vmid);
@@ -258,7 +259,7 @@ bool storage_name_is_scratch(const char *file)
 {
     const char *owner = strchr(file, '-');
     const char *rest = owner != NULL ? strchr(owner + 1, '-') : NULL;
-    return rest != NULL && strncmp(rest, SCRATCH_INFIX, strlen(SCRATCH_INFIX)) == 0;
+    return rest != NULL && atl_text_begins(rest, SCRATCH_INFIX);
 }
 
 bool storage_volume_of_plain(const char *file, struct storage_volume *ret_volume)
@@ -299,10 +300,10 @@ static bool parse_plain(const char *name, struct storage_volume *ret_volume)
 static bool parse_snapshot(const char *name, struct storage_volume *ret_volume)
 {
     static const char time_form[] = "0000-00-00T00:00:00Z";
-    bool is_vm = strncmp(name, "backup/vm/", 10) == 0;
+    bool is_vm = atl_text_begins(name, "backup/vm/");
     struct storage_volume volume = {.content = STORAGE_BACKUP,
                                     .format = is_vm ? STORAGE_PBS_VM : STORAGE_PBS_CT};
-    if (!is_vm && strncmp(name, "backup/ct/", 10) != 0)
+    if (!is_vm && !atl_text_begins(name, "backup/ct/"))
         return false;
     size_t used = parse_vmid(name + 10, &volume.vmid);
     if (used == 0 || name[10 + used] != '/')
@@ -404,7 +405,7 @@ enum atl_code storage_volume_as_base(const struct storage_volume *volume, struct
     const char *volid =
         atl_arena_format(&arena, "%s:%s%s%s%s", volume->storage, folder,
                          volume->is_plain && volume->format == STORAGE_SUBVOL ? "basevol" : "base",
-                         rest != NULL ? "" : "-", rest != NULL ? rest : volume->file);
+                         rest != NULL ? "" : "-", rest ?: volume->file);
     return storage_volume_parse(volid, NULL, ret_base, err);
 }
 

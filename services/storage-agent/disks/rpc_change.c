@@ -28,8 +28,7 @@ static void check_in_worker(struct storage_job *job)
     work->disks = report->disks;
     work->n_disks = report->n_disks;
     for (size_t i = 0; i < work->job->n_devices && i < report->n_disks; i++)
-        work->job->devices[i] =
-            report->disks[i]->by_id_link != NULL ? report->disks[i]->by_id_link : report->disks[i]->devpath;
+        work->job->devices[i] = report->disks[i]->by_id_link ?: report->disks[i]->devpath;
 }
 
 static void start_task(struct storage_job *job)
@@ -39,7 +38,7 @@ static void start_task(struct storage_job *job)
         storage_job_fail(job);
         return;
     }
-    const char *id = work->job->name != NULL ? work->job->name : strrchr(work->disks[0]->devpath, '/') + 1;
+    const char *id = work->job->name ?: strrchr(work->disks[0]->devpath, '/') + 1;
     storage_task_reply(job->agent, job->request, work->job->action, id, &work->base);
     storage_job_free(job);
 }

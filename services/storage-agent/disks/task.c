@@ -28,9 +28,8 @@ enum atl_code storage_disks_send(Atoll__Disk__V1__Job *job, bool changes, struct
 
 static void log_disk(struct atl_task *task, const Atoll__Disk__V1__Disk *disk)
 {
-    atl_task_log(task, "%s: %s, %" PRIu64 " MiB, %s", disk->devpath,
-                 disk->by_id_link != NULL ? disk->by_id_link : "no stable id", disk->size >> 20,
-                 disk->n_contents > 0 ? "with:" : "empty");
+    atl_task_log(task, "%s: %s, %" PRIu64 " MiB, %s", disk->devpath, disk->by_id_link ?: "no stable id",
+                 disk->size >> 20, disk->n_contents > 0 ? "with:" : "empty");
     for (size_t i = 0; i < disk->n_contents; i++)
         atl_task_log(task, "  %s", disk->contents[i]);
 }

@@ -118,8 +118,7 @@ enum atl_code storage_fetcher_run(const struct storage_fetcher *fetcher, struct 
     if (result == NULL)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "atoll-fetch ended without a result");
     if (result->code != ATL_OK)
-        return atl_fail(err, (enum atl_code)result->code, result->field, "%s",
-                        result->error != NULL ? result->error : "");
+        return atl_fail(err, (enum atl_code)result->code, result->field, "%s", result->error ?: "");
     if (ret_result != NULL)
         *ret_result = reader.result;
     return ATL_OK;

@@ -40,12 +40,11 @@ enum atl_code storage_plan_pull(const Atoll__Image__V1__OciPullRequest *request,
                                 struct atl_arena *arena, Atoll__Image__V1__DownloadJob **ret_job,
                                 struct atl_error *err)
 {
-    const char *arch = request->arch != NULL ? request->arch : "amd64";
+    const char *arch = request->arch ?: "amd64";
     struct storage_reference reference;
     struct storage_volume volume;
     ATL_TRY(storage_reference_parse(request->reference, field, arena, &reference, err));
-    const char *file =
-        request->filename != NULL ? request->filename : storage_reference_file(&reference, arch, arena);
+    const char *file = request->filename ?: storage_reference_file(&reference, arch, arena);
     const char *ending = strrchr(file, '.');
     if (ending == NULL || strcmp(ending, ".tar") != 0)
         file = atl_arena_format(arena, "%s.tar", file);

@@ -89,8 +89,7 @@ static void check_server(struct storage_job *job)
     struct storage_view *view = job->extra;
     Atoll__Image__V1__Fetch fetch = pb_image_fetch();
     storage_view_read_indexes(view);
-    const struct storage_offer offer =
-        storage_catalogue_find(&view->catalogue, in->kind != NULL ? in->kind : "vm", in->image);
+    const struct storage_offer offer = storage_catalogue_find(&view->catalogue, in->kind ?: "vm", in->image);
     if (offer.source == NULL) {
         job->code = atl_fail(&job->err, ATL_E_ABSENT, "image", "the catalogue has no image '%s'", in->image);
         return;
@@ -143,8 +142,7 @@ static void plan_image(struct storage_job *job)
     Atoll__Image__V1__DownloadJob *download = NULL;
     struct storage_offer offer;
     storage_view_read_indexes(view);
-    job->code =
-        storage_view_find_current(view, in->kind != NULL ? in->kind : "vm", in->image, &offer, &job->err);
+    job->code = storage_view_find_current(view, in->kind ?: "vm", in->image, &offer, &job->err);
     if (job->code == ATL_OK)
         job->code = storage_catalogue_plan(&view->catalogue, &offer, in->storage, &download, &job->err);
     if (job->code != ATL_OK)

@@ -73,10 +73,9 @@ static void ask_server(struct storage_job *job)
     if (job->code != ATL_OK)
         return;
     if (fetcher.job->reference != NULL)
-        job->output = &(result->tags != NULL ? result->tags : pb_image_tags_new(&job->arena))->base;
+        job->output = &(result->tags ?: pb_image_tags_new(&job->arena))->base;
     else
-        job->output =
-            &(result->metadata != NULL ? result->metadata : pb_image_url_metadata_new(&job->arena))->base;
+        job->output = &(result->metadata ?: pb_image_url_metadata_new(&job->arena))->base;
 }
 
 static Atoll__Image__V1__Fetch *new_query(struct storage_job *job, const char *verb, bool skips_certificates)

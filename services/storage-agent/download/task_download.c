@@ -47,7 +47,7 @@ static enum atl_code lock_volume(struct download_op *op, int *ret_fd, struct atl
 static enum atl_code check_existing(struct download_op *op, bool *ret_is_needed, struct atl_error *err)
 {
     const Atoll__Image__V1__Fetch *fetch = op->job->fetch;
-    const char *rule = op->job->if_exists != NULL ? op->job->if_exists : "refuse";
+    const char *rule = op->job->if_exists ?: "refuse";
     ATL_CLOSE_AT_EXIT int fd = -1;
     *ret_is_needed = strcmp(rule, "replace") == 0 ||
                      op->target.driver->open(op->target.storage, &op->volume, &fd, NULL) != ATL_OK ||

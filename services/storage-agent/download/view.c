@@ -5,6 +5,7 @@
 
 #include "atoll/image/v1/work.msg.h"
 #include "download/download.h"
+#include "pure/array.h"
 #include "transfer/source.h"
 
 enum { INDEX_MAX_BYTES = 12 << 20, INDEX_LIFE_S = 12 * 3600 };
@@ -68,14 +69,13 @@ static bool add_stock(const struct storage_volume *volume, const struct storage_
     ATL_CLOSE_AT_EXIT int fd = -1;
     if (info == NULL || op->driver->open(op->storage, volume, &fd, NULL) != ATL_OK)
         return true;
-    catalogue->stock = atl_arena_grow(catalogue->arena, catalogue->stock, catalogue->stock_count,
-                                      &op->capacity, sizeof *catalogue->stock);
-    catalogue->stock[catalogue->stock_count++] = (struct storage_stock){
-        .volid = atl_arena_format(catalogue->arena, "%s:%s", op->storage->id, volume->name),
-        .file = atl_arena_strdup(catalogue->arena, volume->file),
-        .content = volume->content,
-        .ctime = info->ctime,
-        .origin = storage_source_origin(fd, catalogue->arena)};
+    ATL_APPEND(catalogue->arena, catalogue->stock, catalogue->stock_count, &op->capacity,
+               (struct storage_stock){
+                   .volid = atl_arena_format(catalogue->arena, "%s:%s", op->storage->id, volume->name),
+                   .file = atl_arena_strdup(catalogue->arena, volume->file),
+                   .content = volume->content,
+                   .ctime = info->ctime,
+                   .origin = storage_source_origin(fd, catalogue->arena)});
     return true;
 }
 
@@ -105,7 +105,7 @@ enum atl_code storage_index_update(struct storage_fetcher fetcher, const char *s
     pb_image_fetch_set_verb(&job, "index");
     fetcher.job = &job;
     ATL_TRY(storage_fetcher_run(&fetcher, arena, &result, err));
-    Atoll__Image__V1__Index *index = result->index != NULL ? result->index : pb_image_index_new(arena);
+    Atoll__Image__V1__Index *index = result->index ?: pb_image_index_new(arena);
     index->url = job.url;
     pb_image_index_set_time(index, atl_clock_wall_seconds());
     uint8_t *packed = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(&index->base));

@@ -9,6 +9,7 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "drivers/dir.h"
+#include "pure/array.h"
 #include "transfer/run.h"
 #include "transfer/zeros.h"
 
@@ -18,7 +19,7 @@ static int by_number(const void *a, const void *b)
 {
     const uint32_t left = ((const struct chain_link *)a)->layer.number;
     const uint32_t right = ((const struct chain_link *)b)->layer.number;
-    return left < right ? -1 : left > right;
+    return ATL_COMPARE(left, right);
 }
 
 static enum atl_code find_files(struct chain *chain, const struct storage_volume *volume,
@@ -42,8 +43,7 @@ static enum atl_code find_files(struct chain *chain, const struct storage_volume
         if (!is_found || !S_ISREG(st.st_mode) || dir_is_placeholder(folder, entry->d_name, &st))
             continue;
         link.info.used_bytes = (uint64_t)st.st_blocks * 512;
-        chain->links = atl_arena_grow(&chain->arena, chain->links, chain->count, &capacity, sizeof link);
-        chain->links[chain->count++] = link;
+        ATL_APPEND(&chain->arena, chain->links, chain->count, &capacity, link);
     }
     const int reason = errno; /* a layer that is missed would make an old state the current one */
     (void)closedir(stream);
@@ -65,8 +65,7 @@ static enum atl_code find_devices(struct chain *chain, const struct storage_volu
         if (found->name == NULL || !storage_layer_read(volume, found->name, &link.layer))
             continue;
         link.info.used_bytes = found->used_bytes;
-        chain->links = atl_arena_grow(&chain->arena, chain->links, chain->count, &capacity, sizeof link);
-        chain->links[chain->count++] = link;
+        ATL_APPEND(&chain->arena, chain->links, chain->count, &capacity, link);
     }
     return ATL_OK;
 }

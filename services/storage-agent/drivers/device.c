@@ -24,8 +24,7 @@ void device_read_info(const Atoll__Storage__V1__WorkerVolume *found, struct stor
 {
     *ret_info = (struct storage_info){
         .size_bytes = found->size_bytes, .used_bytes = found->used_bytes, .ctime = found->ctime};
-    (void)atl_copy(ret_info->path, sizeof ret_info->path,
-                   found->path != NULL ? found->path : ""); /* or it is cut */
+    (void)atl_copy(ret_info->path, sizeof ret_info->path, found->path ?: ""); /* or it is cut */
 }
 
 bool device_read_name(const struct storage_definition *storage, const char *name,
@@ -52,7 +51,7 @@ static bool read_volume(const struct storage_definition *storage,
         return false;
     if (!ret_volume->is_plain)
         return found->path != NULL;
-    (void)snprintf(name, sizeof name, "%s/%s", found->parent != NULL ? found->parent : "", found->name);
+    (void)snprintf(name, sizeof name, "%s/%s", found->parent ?: "", found->name);
     struct storage_volume linked;
     if (found->parent != NULL && storage_volume_parse_name(name, NULL, &linked, NULL) == ATL_OK &&
         linked.is_plain)

@@ -13,6 +13,7 @@
 
 #include "core/history.h"
 #include "drivers/device.h"
+#include "pure/text.h"
 #include "pure/volid.h"
 #include "transfer/zeros.h"
 
@@ -43,7 +44,7 @@ typedef enum atl_code make_fn(const struct storage_definition *storage, const st
 
 static const char *without_draft(const char *name)
 {
-    return strncmp(name, DEVICE_DRAFT, strlen(DEVICE_DRAFT)) == 0 ? name + strlen(DEVICE_DRAFT) : name;
+    return atl_text_begins(name, DEVICE_DRAFT) ? name + strlen(DEVICE_DRAFT) : name;
 }
 
 static enum atl_code read_names(const struct storage_definition *storage, const struct storage_plan *plan,
@@ -53,7 +54,7 @@ static enum atl_code read_names(const struct storage_definition *storage, const 
     struct storage_worker_call call = {.verb = "list", .vmid = plan->volume.vmid, .arena = &arena};
     ATL_TRY(storage_worker_call(storage, &call, err));
     for (size_t i = 0; i < call.reply->n_volumes; i++) {
-        const char *name = call.reply->volumes[i]->name != NULL ? call.reply->volumes[i]->name : "";
+        const char *name = call.reply->volumes[i]->name ?: "";
         storage_disks_mark_used(disks, plan->volume.vmid, without_draft(name));
         if (!plan->next_free && strcmp(name, plan->volume.file) == 0)
             return atl_fail(err, ATL_E_EXISTS, NULL, "volume '%s:%s' already exists", storage->id, name);
@@ -168,7 +169,7 @@ static enum atl_code open_draft(const struct storage_definition *storage, struct
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct storage_worker_call call = {.verb = "activate", .volume = slot->temporary, .arena = &arena};
     ATL_TRY(storage_worker_call(storage, &call, err));
-    const char *path = call.reply->path != NULL ? call.reply->path : "";
+    const char *path = call.reply->path ?: "";
     const bool is_folder = slot->volume.format == STORAGE_SUBVOL;
     slot->fd = files_open(path, (is_folder ? O_RDONLY | O_DIRECTORY : O_RDWR) | O_CLOEXEC);
     if (is_folder && slot->fd >= 0)
@@ -318,7 +319,7 @@ void device_sweep(const struct storage_definition *storage)
     const char *prefix = atl_arena_format(&arena, "%.50s:", storage->id);
     DIR *stream = opendir(claims_folder(&arena));
     for (const struct dirent *entry = NULL; stream != NULL && (entry = readdir(stream)) != NULL;) {
-        if (strncmp(entry->d_name, prefix, strlen(prefix)) != 0)
+        if (!atl_text_begins(entry->d_name, prefix))
             continue;
         const char *path = atl_arena_format(&arena, "%s/%s", claims_folder(&arena), entry->d_name);
         ATL_CLOSE_AT_EXIT int claim = storage_lock_record(path, false);

@@ -24,6 +24,7 @@
 #include "drivers/device.h"
 #include "drivers/replica.h"
 #include "drivers/scratch.h"
+#include "pure/text.h"
 #include "transfer/run.h"
 
 #define NEXT      "next-"
@@ -139,7 +140,7 @@ static enum atl_code remove_named(const struct storage_definition *storage, cons
     struct atl_error cause = {0};
     enum atl_code code = ATL_OK;
     const bool wipes = storage_health_peek(storage, &usage) && usage.wipes;
-    if (wipes && strncmp(name, "base-", strlen("base-")) == 0)
+    if (wipes && atl_text_begins(name, "base-"))
         code = storage_worker_call(
             storage, &(struct storage_worker_call){.verb = "unprotect", .volume = name}, &cause);
     if (wipes && code == ATL_OK)
@@ -418,7 +419,7 @@ static const char *waiting_of(struct marked *marked, const char *generation)
 static const char *file_of_waiting(const char *name)
 {
     const size_t length = strlen(WAITING UNSETTLED "-");
-    return strncmp(name, WAITING, strlen(WAITING)) == 0 && strlen(name) > length ? name + length : NULL;
+    return atl_text_begins(name, WAITING) && strlen(name) > length ? name + length : NULL;
 }
 
 /* Removes the data that waits for the volume, or else the copies that are its snapshots (core/chain.h). */
@@ -428,7 +429,7 @@ static enum atl_code remove_companions(struct marked *marked, bool are_layers, s
     struct storage_worker_call call = {.verb = "list", .vmid = volume->vmid, .arena = &marked->arena};
     ATL_TRY(storage_worker_call(marked->storage, &call, err));
     for (size_t i = 0; i < call.reply->n_volumes; i++) {
-        const char *name = call.reply->volumes[i]->name != NULL ? call.reply->volumes[i]->name : "";
+        const char *name = call.reply->volumes[i]->name ?: "";
         const char *file = file_of_waiting(name);
         struct storage_layer layer;
         if (are_layers ? strcmp(name, volume->file) != 0 && storage_layer_read(volume, name, &layer)
@@ -660,8 +661,7 @@ static enum atl_code drop_volume(const struct storage_replica *replica, bool exp
         return write_mark(&marked, "", err);
     }
     const char *memory = atl_arena_format(&marked.arena, "vm-%" PRIu32 "-state-", replica->volume->vmid);
-    return expires && strncmp(file, memory, strlen(memory)) == 0 ? keep_aside(replica->storage, file, err)
-                                                                 : ATL_OK;
+    return expires && atl_text_begins(file, memory) ? keep_aside(replica->storage, file, err) : ATL_OK;
 }
 
 /* Only a run names volumes to keep. Otherwise the guest may be here and use a kept volume. */
@@ -675,8 +675,8 @@ static enum atl_code drop_replicas(const struct storage_definition *storage, uin
         const char *name = call.reply->volumes[i]->name;
         struct storage_volume volume;
         const char *file = file_of_waiting(name);
-        name += strncmp(name, NEXT, strlen(NEXT)) == 0 ? strlen(NEXT) : 0;
-        if (!device_read_name(storage, file != NULL ? file : name, &volume) || volume.vmid != vmid ||
+        name += atl_text_begins(name, NEXT) ? strlen(NEXT) : 0;
+        if (!device_read_name(storage, file ?: name, &volume) || volume.vmid != vmid ||
             !storage_manages(storage, &volume) || is_listed(&volume, keep, keep_count))
             continue;
         if (file != NULL)

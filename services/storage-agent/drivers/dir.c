@@ -15,6 +15,7 @@
 
 #include "drivers/mounted.h"
 #include "drivers/replica.h"
+#include "pure/text.h"
 
 enum { ENTRIES_MAX = 100000, BASES_MAX = 16 };
 
@@ -271,7 +272,7 @@ static enum atl_code dir_prepare(const struct storage_definition *storage,
             return atl_fail(err, cause.code, NULL, "'%s:%s': %s", storage->id, link.name, cause.text);
         if (!image.has_external_files)
             return ATL_OK;
-        if (strncmp(image.backing, "../", 3) != 0 ||
+        if (!atl_text_begins(image.backing, "../") ||
             storage_volume_parse_name(image.backing + 3, NULL, &link, NULL) != ATL_OK || !link.base)
             break;
     }

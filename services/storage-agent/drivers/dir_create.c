@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "pure/text.h"
 #include "transfer/run.h"
 
 #define PLACEHOLDER_HEAD "Atoll is writing this volume in "
@@ -77,8 +78,7 @@ bool dir_read_placeholder(int folder, const char *name, char *ret_temporary, siz
     if (files_stat(folder, name, &st) < 0 || !S_ISREG(st.st_mode) || st.st_size >= PLACEHOLDER_MAX)
         return false;
     ATL_CLOSE_AT_EXIT int fd = files_openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
-    return fd >= 0 && read(fd, text, sizeof text - 1) > 0 &&
-           strncmp(text, PLACEHOLDER_HEAD, strlen(PLACEHOLDER_HEAD)) == 0 &&
+    return fd >= 0 && read(fd, text, sizeof text - 1) > 0 && atl_text_begins(text, PLACEHOLDER_HEAD) &&
            atl_copy(ret_temporary, size, text + strlen(PLACEHOLDER_HEAD));
 }
 

@@ -18,6 +18,7 @@
 #include "io/loop.h"
 #include "io/thread.h"
 #include "pure/fnv.h"
+#include "pure/text.h"
 
 enum { MOUNTS_MAX_BYTES = 16 << 20 };
 enum { SILENCE_S = 10 };            /* a sleeping disk wakes up sooner */
@@ -70,7 +71,7 @@ static uint64_t hash_mounts(const char *path)
         const char *place = NULL;
         for (int field = 0; field < 4; field++)
             place = strsep(&line, " ");
-        if (place != NULL && strncmp(path, place, strlen(place)) == 0)
+        if (place != NULL && atl_text_begins(path, place))
             hash = atl_fnv64_text(hash, id);
     }
     return hash;
@@ -130,7 +131,7 @@ static bool is_on_system_disk(struct probe *probe)
         st.st_dev != own.st_dev)
         return false;
     for (size_t i = 0; i < STORAGE_CONTENTS; i++) {
-        const char *below = storage->dirs[i] != NULL ? storage->dirs[i] : ".";
+        const char *below = storage->dirs[i] ?: ".";
         const bool is_found = stat(atl_arena_format(&probe->arena, "%s/%s", storage->path, below), &st) == 0;
         if (is_found ? st.st_dev != own.st_dev : errno != ENOENT)
             return false;
@@ -164,7 +165,7 @@ static void *run_probe(void *user)
 
 static const char *copy_text(struct probe *probe, const char *text)
 {
-    return text != NULL ? atl_arena_strdup(&probe->arena, text) : NULL;
+    return atl_arena_copy_text(&probe->arena, text);
 }
 
 static bool start_probe(struct folder *folder, const struct storage_definition *storage, bool creates)

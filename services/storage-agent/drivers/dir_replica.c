@@ -22,6 +22,8 @@
 
 #include "drivers/dir.h"
 #include "drivers/replica.h"
+#include "pure/array.h"
+#include "pure/text.h"
 #include "transfer/run.h"
 
 #define INFIX       "@replica."
@@ -222,7 +224,7 @@ static enum atl_code keep_original(int folder, const struct storage_volume *volu
     const struct side_name mark = side_name(volume, "at");
     const char *prefix = atl_arena_format(&arena, "vm-%" PRIu32 "-", volume->vmid);
     if (!files_exists(folder, volume->file) || files_exists(folder, mark.text) ||
-        strncmp(volume->file, prefix, strlen(prefix)) != 0 || strstr(volume->file, "-cloudinit") != NULL)
+        !atl_text_begins(volume->file, prefix) || strstr(volume->file, "-cloudinit") != NULL)
         return ATL_OK;
     const char *kept = atl_arena_format(&arena, "%skept-%jd-", prefix, (intmax_t)time(NULL));
     const size_t length = strlen(volume->file);
@@ -260,7 +262,7 @@ static bool is_kept(const char *name, char *const *keep, size_t keep_count)
     for (size_t i = 0; i < keep_count; i++) {
         const char *slash = strrchr(keep[i], '/');
         const char *file = slash != NULL ? slash + 1 : NULL;
-        if (file != NULL && strncmp(name, file, strlen(file)) == 0)
+        if (file != NULL && atl_text_begins(name, file))
             return true;
     }
     return false;
@@ -423,8 +425,7 @@ static enum atl_code keep_memory(int folder, const char *name, uint32_t vmid, st
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *prefix = atl_arena_format(&arena, "vm-%" PRIu32 "-", vmid);
-    if (strncmp(name, prefix, strlen(prefix)) != 0 ||
-        strncmp(name + strlen(prefix), "state-", strlen("state-")) != 0)
+    if (!atl_text_begins(name, prefix) || !atl_text_begins(name + strlen(prefix), "state-"))
         return ATL_OK;
     const char *kept =
         atl_arena_format(&arena, "%skept-%jd-%s", prefix, (intmax_t)time(NULL), name + strlen(prefix));
@@ -449,8 +450,7 @@ static enum atl_code dir_drop(const struct storage_definition *storage, uint32_t
     size_t count = 0;
     size_t capacity = 0;
     for (const struct dirent *entry; (entry = readdir(stream)) != NULL;) {
-        names = atl_arena_grow(&arena, names, count, &capacity, sizeof *names);
-        names[count++] = atl_arena_strdup(&arena, entry->d_name);
+        ATL_APPEND(&arena, names, count, &capacity, atl_arena_strdup(&arena, entry->d_name));
     }
     (void)closedir(stream);
     for (size_t i = 0; i < count; i++) {

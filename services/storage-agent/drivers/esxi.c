@@ -37,7 +37,7 @@ static enum atl_code esxi_list(const struct storage_definition *storage, enum st
         if (!atl_copy(volume.name, sizeof volume.name, storage_esxi_file_name(file, &arena)))
             return atl_fail(err, ATL_E_LIMIT, NULL, "the path of the machine '%s' is longer than %d bytes",
                             file->path, STORAGE_NAME_MAX - 1);
-        (void)snprintf(info.notes, sizeof info.notes, "%s", file->name != NULL ? file->name : "");
+        (void)snprintf(info.notes, sizeof info.notes, "%s", file->name ?: "");
         if (!fn(&volume, &info, user))
             break;
     }

@@ -22,7 +22,7 @@ static struct atl_pbs_repository repository_of(const struct storage_definition *
         .port = settings->has_port ? (uint16_t)settings->port : DEFAULT_PORT,
         .datastore = settings->datastore,
         .ns = ns != NULL && strcmp(ns, "/") != 0 ? ns : NULL,
-        .username = settings->username != NULL ? settings->username : "root@pam",
+        .username = settings->username ?: "root@pam",
         .password = storage->secrets.password,
         .fingerprint = settings->fingerprint,
         .timeout_ms = CALL_MS,
@@ -89,8 +89,7 @@ static uint64_t hash_of(const struct atl_pbs_repository *repository)
 {
     ATL_FREE_AT_EXIT char *text =
         atl_format("%s %u %s %s %s %s", repository->server, repository->port, repository->datastore,
-                   repository->username, repository->password,
-                   repository->fingerprint != NULL ? repository->fingerprint : "");
+                   repository->username, repository->password, repository->fingerprint ?: "");
     return atl_fnv64_text(ATL_FNV64_INIT, text);
 }
 
@@ -188,8 +187,7 @@ static struct storage_info info_of(const struct atl_pbs_snapshot_info *found)
     if (found->comment == NULL || !atl_copy(info.notes, sizeof info.notes, found->comment))
         info.notes[0] = '\0';
     if (found->encrypted || found->fingerprint != NULL)
-        (void)atl_copy(info.encrypted, sizeof info.encrypted,
-                       found->fingerprint != NULL ? found->fingerprint : "1");
+        (void)atl_copy(info.encrypted, sizeof info.encrypted, found->fingerprint ?: "1");
     if (found->verify_state != NULL)
         (void)atl_copy(info.verified, sizeof info.verified, found->verify_state);
     if (found->verify_upid != NULL)
@@ -339,11 +337,6 @@ static enum atl_code pbs_plan_backup(const struct storage_definition *storage,
     return code == ATL_E_UNAVAILABLE || code == ATL_E_DEADLINE ? explain(storage, code, err) : ATL_OK;
 }
 
-static char *copy_of(struct atl_arena *arena, const char *text)
-{
-    return text != NULL ? atl_arena_strdup(arena, text) : NULL;
-}
-
 /* An existing backup gets the key that it was made with, even if the storage has another one now. */
 static enum atl_code choose_key(const struct storage_definition *storage, const struct storage_info *info,
                                 const char **ret_key, struct atl_error *err)
@@ -372,15 +365,16 @@ static enum atl_code pbs_place_backup(const struct storage_definition *storage,
     Atoll__Backup__V1__Repository *repository = pb_backup_repository_new(arena);
     const char *key = NULL;
     enum atl_code code = choose_key(storage, info, &key, err);
-    repository->server = copy_of(arena, own.server);
+    repository->server = atl_arena_copy_text(arena, own.server);
     repository->port = own.port;
-    repository->datastore = copy_of(arena, own.datastore);
-    repository->namespace_ = copy_of(arena, own.ns);
-    repository->username = copy_of(arena, own.username);
-    repository->password = copy_of(arena, own.password);
-    repository->fingerprint = copy_of(arena, own.fingerprint);
-    repository->key = copy_of(arena, key);
-    repository->master_pubkey = key != NULL ? copy_of(arena, storage->secrets.master_pubkey) : NULL;
+    repository->datastore = atl_arena_copy_text(arena, own.datastore);
+    repository->namespace_ = atl_arena_copy_text(arena, own.ns);
+    repository->username = atl_arena_copy_text(arena, own.username);
+    repository->password = atl_arena_copy_text(arena, own.password);
+    repository->fingerprint = atl_arena_copy_text(arena, own.fingerprint);
+    repository->key = atl_arena_copy_text(arena, key);
+    repository->master_pubkey =
+        key != NULL ? atl_arena_copy_text(arena, storage->secrets.master_pubkey) : NULL;
     place->repository = repository;
     return code;
 }

@@ -111,8 +111,7 @@ static bool read_packet(int fd, struct files_call *call, bool *ret_is_reply)
     call->reply.message = NULL;
     call->fd = passed.count > 0 ? passed.fds[--passed.count] : -1;
     if (reply->code != ATL_OK)
-        (void)atl_fail(&call->error, (enum atl_code)reply->code, NULL, "%s",
-                       reply->message != NULL ? reply->message : "");
+        (void)atl_fail(&call->error, (enum atl_code)reply->code, NULL, "%s", reply->message ?: "");
     return true;
 }
 

@@ -68,8 +68,8 @@ static int make_call(struct operation *operation)
     const Atoll__Storage__V1__FilesRequest *request = operation->request;
     const int first = operation->passed.count > 0 ? operation->passed.fds[0] : AT_FDCWD;
     const int second = operation->passed.count > 1 ? operation->passed.fds[1] : AT_FDCWD;
-    const char *name = request->name != NULL ? request->name : "";
-    const char *other = request->other != NULL ? request->other : "";
+    const char *name = request->name ?: "";
+    const char *other = request->other ?: "";
     switch (request->operation) {
     case FILES_OPEN:
         return operation->fd =

@@ -41,7 +41,7 @@ Atoll__Storage__V1__ReaderJob *storage_esxi_job(const struct storage_definition 
     Atoll__Storage__V1__ReaderJob *job = pb_storage_reader_job_new(arena);
     pb_storage_reader_job_set_verb(job, verb);
     job->server = pb_storage_esxi_server_new(arena);
-    pb_storage_esxi_server_set_host(job->server, settings->server != NULL ? settings->server : "");
+    pb_storage_esxi_server_set_host(job->server, settings->server ?: "");
     if (settings->has_port)
         pb_storage_esxi_server_set_port(job->server, (uint32_t)settings->port);
     job->server->username = settings->username;

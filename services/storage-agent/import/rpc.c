@@ -6,6 +6,7 @@
 #include "bus/handlers.h"
 #include "import/esxi.h"
 #include "import/import.h"
+#include "pure/text.h"
 
 static struct storage_foreign *new_foreign(struct storage_job *job, const char *volid)
 {
@@ -44,7 +45,7 @@ static void rpc_get_metadata(struct storage_agent *agent, struct atl_request *re
     const bool is_id = in->volume[strcspn(in->volume, ":/")] == ':';
     struct storage_foreign *machine =
         new_foreign(job, is_id ? in->volume : atl_arena_format(&job->arena, "%s%s", prefix, in->volume));
-    if (strncmp(machine->volid, prefix, strlen(prefix)) != 0)
+    if (!atl_text_begins(machine->volid, prefix))
         job->code = atl_fail(&job->err, ATL_E_INVALID, NULL, "volume '%s' is not on storage '%s'", in->volume,
                              in->storage);
     else

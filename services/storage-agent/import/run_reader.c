@@ -46,8 +46,7 @@ enum atl_code storage_reader_run(const struct storage_reader_run *reader, struct
     if (result == NULL || result->code >= ATL_CODES)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "atoll-import ended without a result");
     if (result->code != ATL_OK)
-        return atl_fail(err, (enum atl_code)result->code, result->field, "%s",
-                        result->error != NULL ? result->error : "");
+        return atl_fail(err, (enum atl_code)result->code, result->field, "%s", result->error ?: "");
     *ret_result = result;
     return ATL_OK;
 }

@@ -8,6 +8,7 @@
 #include "atoll/storage/v1/remains.msg.h"
 #include "backup/server.h"
 #include "drivers/mounted.h"
+#include "pure/array.h"
 #include "pure/fnv.h"
 #include "remains/remains.h"
 
@@ -60,8 +61,7 @@ static bool add_volume(const struct storage_volume *volume, const struct storage
     remnant.vmid = volume->vmid;
     remnant.is_backup = volume->content == STORAGE_BACKUP;
     remnant.oldest = remnant.newest = info->ctime;
-    part->items = atl_arena_grow(&part->arena, part->items, part->count, &part->capacity, sizeof remnant);
-    part->items[part->count++] = remnant;
+    ATL_PUSH(&part->arena, part, remnant);
     return true;
 }
 
@@ -73,7 +73,7 @@ static int by_id_kind_and_time(const void *a, const void *b)
         return left->vmid < right->vmid ? -1 : 1;
     if (left->is_backup != right->is_backup)
         return left->is_backup ? 1 : -1;
-    return (left->oldest > right->oldest) - (left->oldest < right->oldest);
+    return ATL_COMPARE(left->oldest, right->oldest);
 }
 
 static bool holds_volumes(const struct storage_definition *storage)

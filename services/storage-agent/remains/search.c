@@ -4,6 +4,7 @@
 
 #include "atoll/storage/v1/remains.msg.h"
 #include "bus/directory.h"
+#include "pure/array.h"
 #include "pure/replica_record.h"
 #include "remains/remains.h"
 
@@ -11,7 +12,7 @@ static int by_id(const void *a, const void *b)
 {
     const Atoll__Storage__V1__Remnant *left = a;
     const Atoll__Storage__V1__Remnant *right = b;
-    return (left->vmid > right->vmid) - (left->vmid < right->vmid);
+    return ATL_COMPARE(left->vmid, right->vmid);
 }
 
 static void add_reply(struct storage_search *search, const Atoll__Storage__V1__ListIdsReply *reply)

@@ -29,8 +29,7 @@ struct data_op {
 enum atl_code storage_folder_copy_fail(struct atl_error *err, const char *name)
 {
     enum atl_code code = errno == ENOSPC || errno == EDQUOT ? ATL_E_LIMIT : ATL_E_IO;
-    return atl_fail(err, code, NULL, "cannot copy '%s': %s", name != NULL ? name : "the data",
-                    strerror(errno));
+    return atl_fail(err, code, NULL, "cannot copy '%s': %s", name ?: "the data", strerror(errno));
 }
 
 bool storage_folder_copy_has_reflinks(int from, int folder)

@@ -239,7 +239,7 @@ static enum atl_code open_foreign_disk(struct storage_copy *copy, struct storage
     const enum atl_code code = storage_foreign_open(disk, &copy->source, err);
     copy->source_format = disk->format;
     copy->size_bytes = disk->size_bytes;
-    copy->probed_name = disk->member != NULL ? atl_arena_strdup(&copy->arena, disk->member) : NULL;
+    copy->probed_name = atl_arena_copy_text(&copy->arena, disk->member);
     return code;
 }
 

@@ -274,8 +274,8 @@ static void on_receive_prepared(struct storage_job *job)
     struct atl_stream_offer offer = {0};
     const char *address = ((const Atoll__Storage__V1__ReceiveRequest *)job->input)->address;
     if (job->code == ATL_OK)
-        job->code = atl_stream_listen(address != NULL ? address : storage_address(job->agent), &copy->server,
-                                      &offer, &job->err);
+        job->code =
+            atl_stream_listen(address ?: storage_address(job->agent), &copy->server, &offer, &job->err);
     if (job->code == ATL_OK)
         job->code = storage_copy_start(copy, job->agent->move_pool, receive_volume, &job->err);
     if (job->code != ATL_OK) {

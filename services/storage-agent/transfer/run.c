@@ -11,6 +11,7 @@
 #include "files/client.h"
 #include "io/confine.h"
 #include "io/fs.h"
+#include "pure/text.h"
 
 enum { OUTPUT_MAX = 4096, NOT_FOUND = 127 };
 
@@ -72,8 +73,8 @@ static enum atl_code check_end(struct run_op *op, const struct atl_process_end *
     if (end->exit_status == NOT_FOUND && message != NULL &&
         strstr(message, "failed to execute") != NULL) /* atoll-confine */
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the program %s is not installed", program);
-    if (message != NULL && strncmp(message, program, strlen(program)) == 0 &&
-        strncmp(message + strlen(program), ": ", 2) == 0)
+    if (message != NULL && atl_text_begins(message, program) &&
+        atl_text_begins(message + strlen(program), ": "))
         message += strlen(program) + 2;
     if (message != NULL && strstr(message, strerror(ENOSPC)) != NULL)
         return atl_fail(err, ATL_E_LIMIT, NULL, "%s: %s", program, message);

@@ -187,7 +187,7 @@ enum atl_code storage_source_check_template(int fd, struct atl_error *err)
     return atl_fail(
         err, ATL_E_INVALID, NULL,
         "the file is not a tar archive%s%s; a container template is a tar archive of a root file system",
-        format != NULL ? " but " : "", format != NULL ? format : "");
+        format != NULL ? " but " : "", format ?: "");
 }
 
 /* --- trust --- */

@@ -37,7 +37,7 @@ static enum atl_code send_snapshot(struct storage_wire *wire, struct storage_pum
     const char *since = pump->call.since;
     uint64_t length = 0;
     atomic_store(&wire->copy->sent_snapshots[0], atl_fnv64_text(ATL_FNV64_INIT, pump->call.snapshot));
-    atomic_store(&wire->copy->sent_snapshots[1], atl_fnv64_text(ATL_FNV64_INIT, since != NULL ? since : ""));
+    atomic_store(&wire->copy->sent_snapshots[1], atl_fnv64_text(ATL_FNV64_INIT, since ?: ""));
     ATL_TRY(storage_pump_start(pump, "send", true, err));
     enum atl_code code =
         storage_pump_end(pump, storage_wire_send_pipe(wire, pump->fd, &length, err), false, err);

@@ -102,7 +102,7 @@ static void start_job(struct storage_job *job, struct alloc_op *op)
         return;
     }
     struct storage_fs_options *fs = atl_arena_new(&op->copy->arena, struct storage_fs_options);
-    fs->filesystem = op->fs.filesystem != NULL ? atl_arena_strdup(&op->copy->arena, op->fs.filesystem) : NULL;
+    fs->filesystem = atl_arena_copy_text(&op->copy->arena, op->fs.filesystem);
     fs->root_id = op->fs.root_id;
     op->copy->op = fs;
     op->copy->size_bytes = op->plan.size_bytes;

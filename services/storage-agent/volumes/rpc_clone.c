@@ -278,11 +278,11 @@ static void describe_clone(struct storage_copy *copy, const struct storage_volum
     op->volume = *volume;
     op->storage = storage_config_find(&copy->config, volume->storage);
     op->driver = storage_driver_find(op->storage->type_name);
-    op->snapshot = params->snapshot != NULL ? atl_arena_strdup(&copy->arena, params->snapshot) : NULL;
+    op->snapshot = atl_arena_copy_text(&copy->arena, params->snapshot);
     op->prefers_folder = params->prefers_folder && strcmp(params->purpose, "rootdir") == 0;
     op->options = (struct storage_alloc_options){
         .vmid = params->vmid,
-        .name = params->name != NULL ? atl_arena_strdup(&copy->arena, params->name) : NULL,
+        .name = atl_arena_copy_text(&copy->arena, params->name),
         .purpose = strcmp(params->purpose, "rootdir") == 0 ? STORAGE_FOR_ROOTDIR : STORAGE_FOR_IMAGES,
         .format = params->format != NULL ? atl_arena_strdup(&copy->arena, params->format)
                                          : storage_format_to_text(volume->format),

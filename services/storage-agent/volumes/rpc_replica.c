@@ -233,7 +233,7 @@ static void settle_replica(struct storage_copy *copy)
 
 static const char *copy_text(struct storage_copy *copy, const char *text)
 {
-    return text != NULL ? atl_arena_strdup(&copy->arena, text) : NULL;
+    return atl_arena_copy_text(&copy->arena, text);
 }
 
 void storage_rpc_settle_replica(struct storage_agent *agent, struct atl_request *request,

@@ -142,7 +142,7 @@ static enum atl_code copy_file(struct atl_task *task, const uint8_t *spec, size_
     ATL_TRY(storage_task_target(task, job->storage_cfg, job->storage, &arena, &target, err));
     enum atl_code code = storage_volume_parse_name(job->volume, "filename", &slot.volume, err);
     (void)atl_copy(slot.volume.storage, sizeof slot.volume.storage, job->storage);
-    atl_task_log(task, "starting file import from: %s", job->filename != NULL ? job->filename : job->volume);
+    atl_task_log(task, "starting file import from: %s", job->filename ?: job->volume);
     atl_task_log(task, "target: %s, %" PRIu64 " bytes", storage_volume_to_text(&slot.volume, &arena),
                  job->size_bytes);
     if (code == ATL_OK)

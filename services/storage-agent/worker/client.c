@@ -116,7 +116,7 @@ static enum atl_code exchange(const char *line, int lock, atomic_uint *progress,
     if (reply->error != NULL) {
         const struct atl_error cause = {.code = atl_worker_error_from_text(reply->error),
                                         .reason = atl_reason_from_number(reply->reason)};
-        return atl_fail_from(err, &cause, "%s", reply->message != NULL ? reply->message : reply->error);
+        return atl_fail_from(err, &cause, "%s", reply->message ?: reply->error);
     }
     *ret_reply = reply;
     return ATL_OK;
@@ -156,7 +156,7 @@ enum atl_code storage_worker_call(const struct storage_definition *storage, stru
     request->only_reads = request->has_only_reads = call->only_reads;
     enum atl_code code =
         exchange(storage_worker_encode(request, &own), call->pipe > 0 ? call->pipe : lock.tool,
-                 call->progress, call->arena != NULL ? call->arena : &own, &reply, &cause);
+                 call->progress, call->arena ?: &own, &reply, &cause);
     call->reply = call->arena != NULL ? reply : NULL;
     return code == ATL_OK ? code : atl_fail(err, code, NULL, "storage '%s': %s", storage->id, cause.text);
 }

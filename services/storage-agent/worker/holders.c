@@ -17,6 +17,7 @@
 #include "core/chain.h"
 #include "io/log.h"
 #include "io/process.h"
+#include "pure/text.h"
 #include "worker/lock.h"
 #include "worker/worker.h"
 
@@ -44,7 +45,7 @@ static const char *record_of(const struct storage_volume *volume, const char *sn
                              struct atl_arena *arena)
 {
     return atl_arena_format(arena, "%s/%s%s%s", folder_of(volume->storage, arena), volume->file,
-                            snapshot != NULL ? "@" : "", snapshot != NULL ? snapshot : "");
+                            snapshot != NULL ? "@" : "", snapshot ?: "");
 }
 
 /* The look at a descriptor must not wait for a server. */
@@ -259,7 +260,7 @@ static void collect(const struct storage_definition *storage, const char *prefix
     if (stream == NULL)
         return;
     for (const struct dirent *entry = readdir(stream); entry != NULL; entry = readdir(stream))
-        if (entry->d_name[0] != '.' && strncmp(entry->d_name, prefix, strlen(prefix)) == 0)
+        if (entry->d_name[0] != '.' && atl_text_begins(entry->d_name, prefix))
             collect_volume(storage, atl_arena_format(&arena, "%s/%s", folder, entry->d_name), linger_s,
                            &arena);
     (void)closedir(stream);

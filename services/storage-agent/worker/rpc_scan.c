@@ -20,11 +20,8 @@ static void run_scan(struct storage_job *job)
     Atoll__Storage__V1__Entry entry = pb_storage_entry();
     Atoll__Storage__V1__WorkerReply *reply = NULL;
     entry.config = &op->settings;
-    const struct storage_definition storage = {.id = "scan",
-                                               .type_name = op->type,
-                                               .entry = &entry,
-                                               .secrets.credential =
-                                                   op->password != NULL ? op->password : ""};
+    const struct storage_definition storage = {
+        .id = "scan", .type_name = op->type, .entry = &entry, .secrets.credential = op->password ?: ""};
     const char *line =
         storage_worker_encode(storage_worker_request(&storage, "scan", &job->arena), &job->arena);
     job->code = storage_worker_send(line, NULL, &job->arena, &reply, &job->err);
@@ -50,7 +47,7 @@ static void answer_nfs(struct storage_job *job, Atoll__Storage__V1__WorkerFindin
     for (size_t i = 0, capacity = 0; i < count; i++) {
         Atoll__Storage__V1__NfsExport *row = pb_storage_nfs_export_new(&job->arena);
         row->path = findings[i]->name;
-        pb_storage_nfs_export_set_options(row, findings[i]->detail != NULL ? findings[i]->detail : "");
+        pb_storage_nfs_export_set_options(row, findings[i]->detail ?: "");
         pb_storage_nfs_exports_add_entry(reply, &job->arena, &capacity, row);
     }
     job->output = &reply->base;
@@ -71,7 +68,7 @@ static void answer_cifs(struct storage_job *job, Atoll__Storage__V1__WorkerFindi
     for (size_t i = 0, capacity = 0; i < count; i++) {
         Atoll__Storage__V1__CifsShare *row = pb_storage_cifs_share_new(&job->arena);
         row->share = findings[i]->name;
-        pb_storage_cifs_share_set_description(row, findings[i]->detail != NULL ? findings[i]->detail : "");
+        pb_storage_cifs_share_set_description(row, findings[i]->detail ?: "");
         pb_storage_cifs_shares_add_entry(reply, &job->arena, &capacity, row);
     }
     job->output = &reply->base;

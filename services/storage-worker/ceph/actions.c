@@ -70,16 +70,15 @@ static bool is_complete(const struct action *action, const Atoll__Ceph__V1__Job 
 static enum atl_code run(struct worker_call *call, const struct action *action, struct atl_error *err)
 {
     Atoll__Ceph__V1__Job *job = call->in->ceph;
-    struct worker_node node = {
-        .call = call,
-        .arena = call->arena,
-        .job = job,
-        .login = job->login != NULL ? job->login : pb_ceph_login_new(call->arena),
-        .report = pb_ceph_report_new(call->arena),
-        .disks = {.call = call,
-                  .arena = call->arena,
-                  .job = job->disks != NULL ? job->disks : pb_disk_job_new(call->arena),
-                  .report = pb_disk_report_new(call->arena)}};
+    struct worker_node node = {.call = call,
+                               .arena = call->arena,
+                               .job = job,
+                               .login = job->login ?: pb_ceph_login_new(call->arena),
+                               .report = pb_ceph_report_new(call->arena),
+                               .disks = {.call = call,
+                                         .arena = call->arena,
+                                         .job = job->disks ?: pb_disk_job_new(call->arena),
+                                         .report = pb_disk_report_new(call->arena)}};
     call->out->ceph = node.report;
     node.report->host = pb_ceph_host_new(call->arena);
     if ((action->needs & FILES) != 0)

@@ -5,6 +5,7 @@
 
 #include "ceph/node.h"
 #include "io/fs.h"
+#include "pure/text.h"
 
 #define FOLDER  "/etc/ceph"
 #define CONF    FOLDER "/ceph.conf"
@@ -59,7 +60,7 @@ enum atl_code worker_node_write_files(struct worker_node *node, struct atl_error
 
 enum atl_code worker_node_remove_files(struct worker_node *node, struct atl_error *err)
 {
-    if (strncmp(read_file(node, CONF), HEADER, strlen(HEADER)) != 0)
+    if (!atl_text_begins(read_file(node, CONF), HEADER))
         return ATL_OK;
     return WORKER_NODE_RUN(node, err, "coreutils", "rm", "-f", KEYRING,
                            WORKER_CEPH_DATA "/bootstrap-osd/ceph.keyring", CONF);

@@ -9,6 +9,7 @@
 #include "ceph/node.h"
 #include "core/request.h"
 #include "io/wait.h"
+#include "pure/text.h"
 
 #define INSTALL_TIMEOUT ATL_HOUR
 #define LOCK_TIMEOUT    (300 * ATL_SECOND)
@@ -59,7 +60,7 @@ static const char *describe_network(const struct ifaddrs *entry, struct atl_aren
         entry->ifa_addr != NULL && entry->ifa_netmask != NULL ? entry->ifa_addr->sa_family : AF_UNSPEC;
     if ((family != AF_INET && family != AF_INET6) || (entry->ifa_flags & IFF_UP) == 0 ||
         inet_ntop(family, bytes_of(entry->ifa_addr), text, sizeof text) == NULL ||
-        strncmp(text, "127.", 4) == 0 || strncmp(text, "fe80:", 5) == 0 || strcmp(text, "::1") == 0)
+        atl_text_begins(text, "127.") || atl_text_begins(text, "fe80:") || strcmp(text, "::1") == 0)
         return NULL;
     int bits = 0;
     for (size_t i = 0; i < (family == AF_INET ? 4U : 16U); i++)

@@ -7,6 +7,7 @@
 
 #include "ceph/node.h"
 #include "io/fs.h"
+#include "pure/text.h"
 
 #define BOOTSTRAP "/var/lib/ceph/bootstrap-osd"
 enum { WORDS_MAX = 24 };
@@ -55,7 +56,7 @@ static const Atoll__Disk__V1__Group *find_group(const struct worker_disks *disks
 static bool is_shared(const struct worker_node *node, const char *path)
 {
     const Atoll__Disk__V1__Group *group = find_group(&node->disks, worker_disks_at(&node->disks, path));
-    return group != NULL && strncmp(group->name, "ceph-", strlen("ceph-")) == 0;
+    return group != NULL && atl_text_begins(group->name, "ceph-");
 }
 
 enum atl_code worker_node_check_osd(struct worker_node *node, struct atl_error *err)

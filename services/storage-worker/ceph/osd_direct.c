@@ -13,7 +13,7 @@ static enum atl_code register_osd(struct worker_node *node, const char *uuid, st
     const char *old = node->job->name;
     const char *json =
         atl_arena_format(node->arena, "{\"prefix\":\"osd new\",\"format\":\"json\",\"uuid\":\"%s\"%s%s}",
-                         uuid, old != NULL ? ",\"id\":" : "", old != NULL ? old : "");
+                         uuid, old != NULL ? ",\"id\":" : "", old ?: "");
     char *output = NULL;
     ATL_TRY(worker_node_command(node, json, &output, err));
     ATL_JSON_AT_EXIT json_object *answer = atl_json_parse(output, strlen(output));

@@ -5,6 +5,7 @@
 
 #include "atoll/storage/v1/worker.msg.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 #define DIGITS       "0123456789"
 #define ALPHANUMERIC "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ" DIGITS
@@ -41,8 +42,8 @@ bool worker_portal_read(const char *text, struct atl_arena *arena, struct worker
 
 bool worker_iscsi_name_ok(const char *name)
 {
-    return (strncmp(name, "iqn.", 4) == 0 || strncmp(name, "eui.", 4) == 0 ||
-            strncmp(name, "naa.", 4) == 0) &&
+    return (atl_text_begins(name, "iqn.") || atl_text_begins(name, "eui.") ||
+            atl_text_begins(name, "naa.")) &&
            consists_of(name, ALPHANUMERIC "_.:-", NAME_BYTES_MAX);
 }
 
@@ -147,5 +148,5 @@ const char *worker_lun_id(const char *wwid, struct atl_arena *arena)
 const char *worker_lun_id_of_name(const char *name)
 {
     const char *id = name + strspn(name, DIGITS ".");
-    return id > name && strncmp(id, "scsi-", 5) == 0 ? id : NULL;
+    return id > name && atl_text_begins(id, "scsi-") ? id : NULL;
 }

@@ -38,7 +38,7 @@ const char *worker_keyring_find(const char *text, const char *user, struct atl_a
         char *value = NULL;
         line = atl_text_unquote(without_comment(line));
         const char *next = read_section(line);
-        section = next != NULL ? next : section;
+        section = next ?: section;
         if (section == NULL && is_key(line))
             return line;
         if (next != NULL || (section != NULL && strcmp(section, own) != 0))

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "atoll/storage/v1/worker.msg.h"
+#include "pure/array.h"
 #include "pure/lines.h"
 #include "pure/number.h"
 #include "pure/text.h"
@@ -58,10 +59,7 @@ struct worker_lvs worker_lvs_read(char *text, struct atl_arena *arena)
 
 const struct worker_lv *worker_lvs_find(const struct worker_lvs *lvs, const char *name)
 {
-    for (size_t i = 0; i < lvs->count; i++)
-        if (strcmp(lvs->items[i].name, name) == 0)
-            return &lvs->items[i];
-    return NULL;
+    return ATL_FIND(lvs->items, lvs->count, name, name);
 }
 
 /* Snapshots and base volumes cannot grow. */

@@ -96,11 +96,6 @@ bool worker_krbd_word_ok(const char *text)
     return text[0] != '\0';
 }
 
-static size_t count_items(struct json_object *list)
-{
-    return json_object_is_type(list, json_type_array) ? json_object_array_length(list) : 0;
-}
-
 static const char *get_word(struct json_object *object, const char *key)
 {
     const char *text = json_object_get_string(json_object_object_get(object, key));
@@ -111,7 +106,7 @@ static const char *find_address(struct json_object *monitor, const char *protoco
 {
     struct json_object *list =
         json_object_object_get(json_object_object_get(monitor, "public_addrs"), "addrvec");
-    for (size_t i = 0; i < count_items(list); i++)
+    for (size_t i = 0; i < atl_json_length(list); i++)
         if (strcmp(get_word(json_object_array_get_idx(list, i), "type"), protocol) == 0)
             return get_word(json_object_array_get_idx(list, i), "addr");
     return "";
@@ -121,7 +116,7 @@ static const char *join_addresses(struct json_object *monitors, const char *prot
 {
     enum { MONITORS_MAX = 31 }; /* of the kernel */
     const char *list = NULL;
-    for (size_t i = 0; i < count_items(monitors) && i < MONITORS_MAX; i++) {
+    for (size_t i = 0; i < atl_json_length(monitors) && i < MONITORS_MAX; i++) {
         const char *address = find_address(json_object_array_get_idx(monitors, i), protocol);
         if (address[0] == '\0')
             return NULL;

@@ -7,6 +7,8 @@
 
 #include "atoll/storage/v1/worker.msg.h"
 #include "core/iscsi.h"
+#include "pure/array.h"
+#include "pure/text.h"
 
 #define NAME_BYTES "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.:-"
 
@@ -76,8 +78,7 @@ struct worker_datasets worker_zfs_read(char *text, struct atl_arena *arena)
         struct worker_dataset dataset;
         if (!read_dataset(strsep(&text, "\n"), &dataset))
             continue;
-        datasets.items = atl_arena_grow(arena, datasets.items, datasets.count, &capacity, sizeof dataset);
-        datasets.items[datasets.count++] = dataset;
+        ATL_APPEND(arena, datasets.items, datasets.count, &capacity, dataset);
     }
     return datasets;
 }
@@ -119,7 +120,7 @@ Atoll__Storage__V1__WorkerStatus *worker_zfs_judge(const struct worker_datasets 
         promised += worker_zfs_child(pool->name, datasets->items[i].name) != NULL
                         ? (double)datasets->items[i].size_bytes
                         : 0;
-    if (strncmp(health, "ONLINE\t", strlen("ONLINE\t")) != 0)
+    if (!atl_text_begins(health, "ONLINE\t"))
         status->warnings[status->n_warnings++] =
             atl_arena_format(arena, "the pool is %.*s; see zpool status", (int)(length & 31), health);
     if (percent > WARN_PERCENT)
@@ -160,7 +161,7 @@ bool worker_lio_find(const char *text, const char *device, struct atl_arena *are
         const char *line = found;
         while (line > text && line[-1] != '\n')
             line--;
-        if (strncmp(line, "lun_", 4) != 0 || (found[length] != '\n' && found[length] != '\0'))
+        if (!atl_text_begins(line, "lun_") || (found[length] != '\n' && found[length] != '\0'))
             continue;
         const size_t digits = strspn(line + 4, "0123456789");
         if (digits == 0 || line[4 + digits] != ' ' || read_number(line + 4) >= WORKER_LUNS_MAX)

@@ -41,7 +41,7 @@ static void mark(struct worker_disks *disks, const char *path, int64_t id, bool 
         pb_disk_disk_add_users(disk, disks->arena, NULL, user);
         disk->users[disk->n_users - 1] = disk->users[0]; /* lists and errors show the first user */
         disk->users[0] = user;
-        pb_disk_disk_set_used(disk, disk->used != NULL ? disk->used : "ceph_bluestore");
+        pb_disk_disk_set_used(disk, disk->used ?: "ceph_bluestore");
         if (!has_data)
             continue;
         disk->osdid = id;

@@ -108,14 +108,10 @@ enum atl_code worker_disks_create_pool(struct worker_disks *disks, struct atl_er
 {
     const Atoll__Disk__V1__Job *job = disks->job;
     const char *first[] = {
-        "zpool",
-        "create",
-        "-o",
-        atl_arena_format(disks->arena, "ashift=%" PRIu32, job->has_ashift ? job->ashift : 12),
-        "-O",
-        atl_arena_format(disks->arena, "compression=%s", job->compression != NULL ? job->compression : "on"),
-        job->name,
-        NULL};
+        "zpool",   "create",
+        "-o",      atl_arena_format(disks->arena, "ashift=%" PRIu32, job->has_ashift ? job->ashift : 12),
+        "-O",      atl_arena_format(disks->arena, "compression=%s", job->compression ?: "on"),
+        job->name, NULL};
     if (!has_zfs() && WORKER_DISKS_RUN(disks, NULL, "kmod", "modprobe", "zfs") != ATL_OK)
         return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL,
                         "this node has no ZFS; install the Debian packages zfs-dkms and " PACKAGE);
@@ -139,7 +135,7 @@ static enum atl_code check_expansion(struct worker_disks *disks, struct atl_erro
     if (worker_disks_ask_zfs(disks, argv, &state, NULL) != ATL_OK || state[0] < 'a' || state[0] > 'z')
         return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL,
                         "the installed ZFS cannot expand a RAID-Z group; extend the pool with another group");
-    if (strncmp(state, "disabled", strlen("disabled")) == 0)
+    if (atl_text_begins(state, "disabled"))
         return atl_fail(err, ATL_E_INVALID, NULL,
                         "the pool is too old to expand a RAID-Z group; run zpool upgrade first");
     return ATL_OK;
@@ -147,7 +143,7 @@ static enum atl_code check_expansion(struct worker_disks *disks, struct atl_erro
 
 static enum atl_code change_member(struct worker_disks *disks, const char *command, struct atl_error *err)
 {
-    const char *name = disks->job->member != NULL ? disks->job->member : "";
+    const char *name = disks->job->member ?: "";
     ATL_TRY(worker_disks_pool(disks, err));
     const Atoll__Disk__V1__PoolStatus *pool = disks->report->pool;
     size_t at = 0;
@@ -159,7 +155,7 @@ static enum atl_code change_member(struct worker_disks *disks, const char *comma
     const bool attaches = strcmp(command, "attach") == 0;
     if (!pool->members[at]->leaf && !attaches)
         return atl_fail(err, ATL_E_INVALID, NULL, "member: '%s' is a group; give one of its disks", name);
-    if (attaches && strncmp(name, "raidz", strlen("raidz")) == 0)
+    if (attaches && atl_text_begins(name, "raidz"))
         ATL_TRY(check_expansion(disks, err));
     else if (!pool->members[at]->leaf) /* zpool names a mirror by one of its disks */
         name = pool->members[at + 1]->name;

@@ -98,7 +98,7 @@ enum atl_code worker_disks_claim(struct worker_disks *disks, struct atl_error *e
 
 enum atl_code worker_disks_initialize(struct worker_disks *disks, struct atl_error *err)
 {
-    const char *uuid = disks->job->uuid != NULL ? disks->job->uuid : "R"; /* a random one */
+    const char *uuid = disks->job->uuid ?: "R"; /* a random one */
     ATL_TRY(worker_disks_claim(disks, err));
     if (disks->report->disks[0]->parent != NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "disk: '%s' is a partition", disks->job->devices[0]);

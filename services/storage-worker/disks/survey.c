@@ -10,6 +10,7 @@
 #include "io/process.h"
 #include "pure/buf.h"
 #include "pure/smart.h"
+#include "pure/text.h"
 
 #define LSBLK_TIMEOUT  (30 * ATL_SECOND)
 #define SMART_TIMEOUT  (10 * ATL_SECOND)
@@ -17,8 +18,8 @@
 
 static const char *resolve(const struct worker_disks *disks, const char *path)
 {
-    ATL_FREE_AT_EXIT char *real = strncmp(path, "/dev/", strlen("/dev/")) == 0 ? realpath(path, NULL) : NULL;
-    return atl_arena_strdup(disks->arena, real != NULL ? real : path);
+    ATL_FREE_AT_EXIT char *real = atl_text_begins(path, "/dev/") ? realpath(path, NULL) : NULL;
+    return atl_arena_strdup(disks->arena, real ?: path);
 }
 
 Atoll__Disk__V1__Disk *worker_disks_at(const struct worker_disks *disks, const char *path)
@@ -44,7 +45,7 @@ static void read_trial_disks(const struct worker_disks *disks, struct worker_lab
     (void)glob("/sys/block/loop*", 0, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc; i++) {
         const char *file = worker_read_attribute(disks->call, found.gl_pathv[i], "loop/backing_file");
-        if (strncmp(file, folder, strlen(folder)) == 0)
+        if (atl_text_begins(file, folder))
             worker_labels_add(loops,
                               atl_arena_format(disks->arena, "/dev%s", strrchr(found.gl_pathv[i], '/')), file,
                               disks->arena);
@@ -66,7 +67,7 @@ static void read_open_files(const struct worker_disks *disks, const char *proces
     for (const struct dirent *entry = NULL; files != NULL && (entry = readdir(files)) != NULL;) {
         char target[NAME_MAX] = "";
         if (readlinkat(dirfd(files), entry->d_name, target, sizeof target - 1) > 0 &&
-            strncmp(target, "/dev/", strlen("/dev/")) == 0 && strchr(target + strlen("/dev/"), '/') == NULL &&
+            atl_text_begins(target, "/dev/") && strchr(target + strlen("/dev/"), '/') == NULL &&
             strcmp(target, "/dev/null") != 0)
             worker_labels_add(users, target,
                               atl_arena_format(disks->arena, "process %s (%s) has it open",
@@ -177,6 +178,6 @@ enum atl_code worker_disks_smart(struct worker_disks *disks, struct atl_error *e
     const Atoll__Disk__V1__Disk *disk = worker_disks_at(disks, disks->job->devices[0]);
     if (disk == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is not a disk of this node", disks->job->devices[0]);
-    disks->report->smart = read_smart(disks, disk->parent != NULL ? disk->parent : disk->devpath, true);
+    disks->report->smart = read_smart(disks, disk->parent ?: disk->devpath, true);
     return ATL_OK;
 }

@@ -20,6 +20,8 @@
 #include "core/subvolume.h"
 #include "io/fs.h"
 #include "io/wait.h"
+#include "pure/array.h"
+#include "pure/text.h"
 #include "pure/volid.h"
 
 #define IMAGE          "disk.raw"
@@ -90,8 +92,7 @@ static char **read_entries(struct worker_call *call, int folder)
     for (const struct dirent *entry = NULL; stream != NULL && (entry = readdir(stream)) != NULL;) {
         if (entry->d_name[0] == '.')
             continue;
-        names = atl_arena_grow(call->arena, names, count, &capacity, sizeof *names);
-        names[count++] = atl_arena_strdup(call->arena, entry->d_name);
+        ATL_APPEND(call->arena, names, count, &capacity, atl_arena_strdup(call->arena, entry->d_name));
     }
     if (stream != NULL)
         (void)closedir(stream);
@@ -225,7 +226,7 @@ static int compare_snapshots(const void *left, const void *right)
 {
     const uint64_t a = ((const struct snapshot *)left)->id;
     const uint64_t b = ((const struct snapshot *)right)->id;
-    return (a > b) - (a < b);
+    return ATL_COMPARE(a, b);
 }
 
 /* Returns the snapshots of a volume, or with NULL all subvolumes: the oldest first and NULL-terminated. */
@@ -241,8 +242,7 @@ static char **read_subvolumes(const struct place *place, int folder, const char 
         struct worker_btrfs_info info = {0};
         if (fd < 0 || !worker_btrfs_describe(place->call, fd, &info))
             continue;
-        found = atl_arena_grow(arena, found, count, &capacity, sizeof *found);
-        found[count++] = (struct snapshot){info.id, atl_arena_strdup(arena, name)};
+        ATL_APPEND(arena, found, count, &capacity, (struct snapshot){info.id, atl_arena_strdup(arena, name)});
     }
     char **names = atl_arena_array(arena, char *, count + 1);
     if (count > 0)
@@ -540,7 +540,7 @@ static enum atl_code btrfs_send(struct worker_call *call, struct atl_error *err)
         return fail_change("open", entry_of(&place, last), err);
     for (char **name = read_snapshots(&place);
          call->in->with_snapshots && *name != NULL && strcmp(*name, last) != 0; name++) {
-        if (strncmp(*name, "__", 2) == 0)
+        if (atl_text_begins(*name, "__"))
             continue;
         ATL_TRY(send_snapshot(&place, *name, since, err));
         since = *name;
@@ -576,7 +576,7 @@ static enum atl_code keep_imported(const struct place *place, int inbox, char **
             return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is not a valid snapshot name", name);
         ATL_TRY(keep_arrival(place, inbox, *entries, name, err));
     }
-    if (in->snapshot != NULL ? strcmp(name, in->snapshot) != 0 : strncmp(name, "__", 2) != 0)
+    if (in->snapshot != NULL ? strcmp(name, in->snapshot) != 0 : !atl_text_begins(name, "__"))
         return atl_fail(err, ATL_E_INVALID, NULL,
                         "the stream ends with snapshot '%s'; if it is complete, give --snapshot %s", name,
                         name);

@@ -16,6 +16,7 @@
 #include "io/wait.h"
 #include "pure/codec.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 #define REPORT_PERIOD ATL_SECOND
 
@@ -91,8 +92,8 @@ static const char *find_cause(char *text, bool is_first)
     const char *cause = NULL;
     while (text != NULL && (cause == NULL || !is_first)) {
         const char *line = atl_text_trim(strsep(&text, "\n"));
-        if (line[0] != '\0' && strncasecmp(line, "WARNING", 7) != 0 && strncmp(line, "Refer to", 8) != 0 &&
-            strncmp(line, "dmesg(1)", 8) != 0)
+        if (line[0] != '\0' && strncasecmp(line, "WARNING", 7) != 0 && !atl_text_begins(line, "Refer to") &&
+            !atl_text_begins(line, "dmesg(1)"))
             cause = line;
     }
     return cause;
@@ -130,7 +131,7 @@ enum atl_code worker_run(struct worker_call *call, const struct worker_tool *too
     const char *cause = code == ATL_E_STATE ? find_cause(errors.length > 0 ? errors.data : output.data,
                                                          tool->names_cause_first)
                                             : NULL;
-    return atl_fail(err, ATL_E_IO, NULL, "%s", cause != NULL ? cause : error.text);
+    return atl_fail(err, ATL_E_IO, NULL, "%s", cause ?: error.text);
 }
 
 enum atl_code worker_scan(struct worker_call *call, const struct worker_tool *tool,

@@ -10,6 +10,7 @@
 #include "core/keyring.h"
 #include "io/fs.h"
 #include "io/loop.h"
+#include "pure/text.h"
 
 #define OWN_CONF "/etc/ceph/ceph.conf"
 /* Only a new connection notices a revoked key or a changed ceph.conf. */
@@ -50,15 +51,15 @@ enum atl_code worker_ceph_describe(struct worker_call *call, struct worker_ceph 
                                    struct atl_error *err)
 {
     const Atoll__Storage__V1__Config *settings = call->settings;
-    const char *user = settings->username != NULL ? settings->username : "admin";
-    if (strncmp(user, "client.", 7) == 0)
+    const char *user = settings->username ?: "admin";
+    if (atl_text_begins(user, "client."))
         user += 7;
     if (user[0] == '\0' || user[strcspn(user, "/,= \t\r\n")] != '\0')
         return atl_fail(err, ATL_E_INVALID, "username", "'%s' is not the name of a Ceph user", user);
     *ret_ceph = (struct worker_ceph){.user = user,
                                      .monitors = settings->monhost != NULL ? list_monitors(call) : NULL,
                                      .conf = settings->monhost != NULL ? "/dev/null" : OWN_CONF,
-                                     .pool = settings->pool != NULL ? settings->pool : "rbd"};
+                                     .pool = settings->pool ?: "rbd"};
     if (ret_ceph->monitors == NULL && access(OWN_CONF, R_OK) != 0)
         return atl_fail(err, ATL_E_INVALID, "monhost", "give monhost; this node has no " OWN_CONF);
     ret_ceph->key = call->credential != NULL ? worker_keyring_find(call->credential, user, call->arena)
@@ -111,8 +112,7 @@ enum atl_code worker_ceph_log_in(struct worker_ceph *ceph, struct atl_error *err
 {
     worker_expect(30 * ATL_SECOND);
     ATL_FREE_AT_EXIT char *login =
-        atl_format("%s\n%s\n%s", ceph->user, ceph->monitors != NULL ? ceph->monitors : "",
-                   ceph->key != NULL ? ceph->key : "");
+        atl_format("%s\n%s\n%s", ceph->user, ceph->monitors ?: "", ceph->key ?: "");
     if (kept.io != NULL)
         RADOS(ioctx_destroy)(ATL_STEAL(kept.io));
     ceph->cluster = kept.cluster;

@@ -17,6 +17,7 @@
 #include "io/loop.h"
 #include "io/wait.h"
 #include "pure/fnv.h"
+#include "pure/text.h"
 
 #define EXPORT_TIMEOUT (30 * ATL_SECOND)
 #define STOP_TIMEOUT   (10 * ATL_SECOND)
@@ -24,7 +25,7 @@
 char *worker_export_path(const struct worker_call *call, const char *volume, const char *snapshot)
 {
     return atl_arena_format(call->arena, "%s/exports/%s/%s%s%s", call->run_dir, call->in->storage, volume,
-                            snapshot != NULL ? "@" : "", snapshot != NULL ? snapshot : "");
+                            snapshot != NULL ? "@" : "", snapshot ?: "");
 }
 
 void worker_export_make_folder(const struct worker_call *call)
@@ -84,7 +85,7 @@ static enum atl_code start_export(struct worker_call *call, const char *options,
     const char *key_file = NULL;
     worker_export_make_folder(call);
     ATL_TRY(atl_fs_replace(path, "", 0, NULL, err));
-    ATL_TRY(worker_write_secret(call, "key", export->key != NULL ? export->key : "", &key_file, err));
+    ATL_TRY(worker_write_secret(call, "key", export->key ?: "", &key_file, err));
     const char *fuse = atl_arena_format(
         arena, "type=fuse,id=export,node-name=image,allow-other=on,writable=%s,mountpoint=%s",
         is_read_only(call, export) ? "off" : "on", path);
@@ -122,7 +123,7 @@ static bool has_loop_device(const char *path)
     for (size_t i = 0; i < found.gl_pathc && !is_used; i++) {
         char backing[PATH_MAX];
         (void)atl_fs_read_text(found.gl_pathv[i], backing, sizeof backing, NULL, NULL);
-        is_used = strncmp(backing, path, strlen(path)) == 0 && backing[strlen(path)] == '\n';
+        is_used = atl_text_begins(backing, path) && backing[strlen(path)] == '\n';
     }
     globfree(&found);
     return is_used;

@@ -12,6 +12,7 @@
 #include "io/fs.h"
 #include "io/lazy.h"
 #include "pure/number.h"
+#include "pure/text.h"
 
 #define LIBISCSI        "libiscsi.so.7"
 #define ISCSI(function) ATL_LAZY(LIBISCSI, iscsi_##function)
@@ -43,7 +44,7 @@ const char *worker_iscsi_initiator(const struct worker_call *call)
                            NULL); /* or it is empty */
     const char *name = worker_initiator_find(atl_arena_strdup(call->arena, text));
     (void)uname(&host); /* cannot fail */
-    return name != NULL ? name : atl_arena_format(call->arena, "iqn.2008-11.org.linux-kvm:%s", host.nodename);
+    return name ?: atl_arena_format(call->arena, "iqn.2008-11.org.linux-kvm:%s", host.nodename);
 }
 
 /* --- sessions --- */
@@ -77,8 +78,8 @@ static enum atl_code log_in(struct worker_call *call, const char *target, struct
         ISCSI(set_session_type)(iscsi, target != NULL ? ISCSI_SESSION_NORMAL : ISCSI_SESSION_DISCOVERY) !=
             0 ||
         ISCSI(connect_sync)(iscsi, portal.text) != 0 || ISCSI(login_sync)(iscsi) != 0)
-        return atl_fail(err, ATL_E_IO, "target", "cannot log in to %s as %s: %s",
-                        target != NULL ? target : portal.text, initiator, ISCSI(get_error)(iscsi));
+        return atl_fail(err, ATL_E_IO, "target", "cannot log in to %s as %s: %s", target ?: portal.text,
+                        initiator, ISCSI(get_error)(iscsi));
     return ATL_OK;
 }
 
@@ -216,7 +217,7 @@ static int read_lun_number(const struct worker_call *call)
 {
     uint64_t lun = 0;
     const char *name = call->in->volume;
-    return strncmp(name, "lun", 3) == 0 && atl_uint_from_text(name + 3, &lun) && lun <= UINT16_MAX ? (int)lun
+    return atl_text_begins(name, "lun") && atl_uint_from_text(name + 3, &lun) && lun <= UINT16_MAX ? (int)lun
                                                                                                    : -1;
 }
 

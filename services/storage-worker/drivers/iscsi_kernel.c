@@ -12,6 +12,8 @@
 #include "drivers/iscsi.h"
 #include "drivers/mount.h"
 #include "io/fs.h"
+#include "pure/array.h"
+#include "pure/text.h"
 
 #define MULTIPATH "/sbin/multipath"
 enum { DISCOVERY_PERIOD_S = 60, SECTOR_BYTES = 512, PORTALS_MAX = 16 };
@@ -170,17 +172,14 @@ struct luns {
 static const char *find_map(const struct worker_call *call, const char *disk)
 {
     for (char **holder = find_paths(call, disk, "holders/dm-*"); *holder != NULL; holder++)
-        if (strncmp(worker_read_attribute(call, *holder, "dm/uuid"), "mpath-", 6) == 0)
+        if (atl_text_begins(worker_read_attribute(call, *holder, "dm/uuid"), "mpath-"))
             return *holder;
     return NULL;
 }
 
 static struct lun *find_lun(const struct luns *luns, const char *id)
 {
-    for (size_t i = 0; i < luns->count; i++)
-        if (strcmp(luns->items[i].id, id) == 0)
-            return &luns->items[i];
-    return NULL;
+    return ATL_FIND(luns->items, luns->count, id, id);
 }
 
 /* disk: .../HOST:CHANNEL:ID:LUN/block/sdX */
@@ -201,7 +200,7 @@ static void add_path(const struct worker_call *call, const char *disk, bool work
     }
     lun->path_count++;
     lun->disk = works ? disk : lun->disk;
-    lun->map = lun->map != NULL ? lun->map : find_map(call, disk);
+    lun->map = lun->map ?: find_map(call, disk);
 }
 
 static struct luns read_luns(const struct worker_call *call)
@@ -243,7 +242,7 @@ static void update_maps(struct worker_call *call)
 
 static void add_volume(struct worker_call *call, const char *name, const struct lun *lun)
 {
-    const uint64_t size_bytes = read_size(call, lun->map != NULL ? lun->map : lun->disk);
+    const uint64_t size_bytes = read_size(call, lun->map ?: lun->disk);
     pb_storage_worker_volume_set_path(worker_add_volume(call, name, size_bytes), device_path(call, lun));
 }
 
@@ -270,7 +269,7 @@ static const struct lun *find_named(const struct worker_call *call)
         return NULL;
     const char *folder = atl_arena_format(call->arena, "/sys/block/%s", last_part(device));
     const char *path = find_paths(call, folder, "slaves/*")[0];
-    id = worker_lun_id(worker_read_attribute(call, path != NULL ? path : folder, "device/wwid"), call->arena);
+    id = worker_lun_id(worker_read_attribute(call, path ?: folder, "device/wwid"), call->arena);
     return id != NULL ? find_lun(&luns, id) : NULL;
 }
 

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "io/fs.h"
+#include "pure/text.h"
 
 enum { WORDS_MAX = 24, CONFIG_MAX_BYTES = 1 << 20 };
 
@@ -154,7 +155,7 @@ enum atl_code worker_lvm_inspect(struct worker_call *call, struct atl_error *err
     const char *prefix = worker_lvm_snapshot_name(call, "");
     volume->snapshots = atl_arena_array(call->arena, char *, lvs.count);
     for (size_t i = 0; i < lvs.count; i++)
-        if (strncmp(lvs.items[i].name, prefix, strlen(prefix)) == 0)
+        if (atl_text_begins(lvs.items[i].name, prefix))
             volume->snapshots[volume->n_snapshots++] = lvs.items[i].name + strlen(prefix);
     return ATL_OK;
 }

@@ -10,6 +10,7 @@
 #include "drivers/lvm.h"
 #include "io/fs.h"
 #include "io/wait.h"
+#include "pure/text.h"
 #include "pure/wipe_rate.h"
 
 static enum atl_code lvm_status(struct worker_call *call, struct atl_error *err)
@@ -54,7 +55,7 @@ static const char *draft_tag(const struct worker_call *call)
 /* A node that returns after a failure removes its drafts. Another node may use the same name by then. */
 static bool is_foreign_draft(const struct worker_call *call, const struct worker_lv *lv)
 {
-    return strncmp(lv->name, "new-", 4) == 0 && strstr(lv->tags, "atoll-from-") != NULL &&
+    return atl_text_begins(lv->name, "new-") && strstr(lv->tags, "atoll-from-") != NULL &&
            strstr(lv->tags, draft_tag(call)) == NULL;
 }
 

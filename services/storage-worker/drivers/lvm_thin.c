@@ -3,6 +3,7 @@
 
 #include "drivers/lvm.h"
 #include "pure/buf.h"
+#include "pure/text.h"
 
 static enum atl_code find_pool(struct worker_call *call, struct worker_lvs *ret_lvs,
                                const struct worker_lv **ret_pool, struct atl_error *err)
@@ -76,7 +77,7 @@ static enum atl_code thin_remove(struct worker_call *call, struct atl_error *err
     if (lv->is_active)
         ATL_TRY(WORKER_LVM(call, err, "lvchange", "--activate=n", worker_lvm_full_name(call, lv->name)));
     for (size_t i = 0; i < lvs.count; i++)
-        if (strncmp(lvs.items[i].name, prefix, strlen(prefix)) == 0)
+        if (atl_text_begins(lvs.items[i].name, prefix))
             ATL_TRY(remove_if_listed(call, &lvs, lvs.items[i].name, err));
     return remove_if_listed(call, &lvs, lv->name, err);
 }

@@ -53,7 +53,7 @@ static enum atl_code keep_credential(struct worker_call *call, struct atl_error 
     if (atl_fs_read(path, REQUEST_MAX_BYTES, NULL, &kept, NULL) != ATL_OK)
         atl_buf_text(&kept, "");
     const char *old = kept.length > 0 ? kept.data : "";
-    const char *now = sent != NULL ? sent : atl_arena_strdup(call->arena, old);
+    const char *now = sent ?: atl_arena_strdup(call->arena, old);
     call->credential = now[0] != '\0' ? now : NULL;
     if (strcmp(now, old) == 0 || strcmp(call->in->verb, "scan") == 0)
         return ATL_OK;
@@ -66,8 +66,7 @@ static enum atl_code run_locked(struct worker_call *call, worker_verb_fn *fn, st
     const char *volume = call->in->volume;
     const atl_ns timeout = volume != NULL ? VOLUME_LOCK_TIMEOUT : STATUS_LOCK_TIMEOUT;
     const char *path = worker_private_path(
-        call, "locks",
-        atl_arena_format(call->arena, "%.50s:%s", call->in->storage, volume != NULL ? volume : ""));
+        call, "locks", atl_arena_format(call->arena, "%.50s:%s", call->in->storage, volume ?: ""));
     struct atl_wait wait = atl_wait_begin(timeout, 10 * ATL_MS);
     ATL_CLOSE_AT_EXIT int fd = worker_try_lock(path);
     while (fd < 0 && atl_wait_pause(&wait)) {

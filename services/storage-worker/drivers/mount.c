@@ -58,7 +58,7 @@ static const char *resolve_path(struct worker_call *call)
     }
     *last = '\0';
     ATL_FREE_AT_EXIT char *parent = realpath(path, NULL);
-    return atl_arena_format(call->arena, "%s/%s", parent != NULL ? parent : path, last + 1);
+    return atl_arena_format(call->arena, "%s/%s", parent ?: path, last + 1);
 }
 
 /* The file names the source that this program has mounted at the path. */

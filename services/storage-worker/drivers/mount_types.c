@@ -81,8 +81,8 @@ const struct worker_verb worker_nfs[] = {{"status", nfs_status}, {"scan", nfs_sc
 static enum atl_code write_login(struct worker_call *call, const char **ret_path, struct atl_error *err)
 {
     const Atoll__Storage__V1__Config *settings = call->settings;
-    const char *password = call->credential != NULL ? call->credential : "";
-    const char *domain = settings->domain != NULL ? settings->domain : "";
+    const char *password = call->credential ?: "";
+    const char *domain = settings->domain ?: "";
     if (strpbrk(atl_arena_format(call->arena, "%s%s%s", settings->username, password, domain), "\r\n") !=
         NULL)
         return atl_fail(err, ATL_E_INVALID, "username", "a user name, password or domain has a line break");
@@ -98,7 +98,7 @@ static const char *cifs_source(const struct worker_call *call)
 {
     const Atoll__Storage__V1__Config *settings = call->settings;
     return atl_arena_format(call->arena, "//%s/%s%s", settings->server, settings->share,
-                            settings->subdir != NULL ? settings->subdir : "");
+                            settings->subdir ?: "");
 }
 
 /*
@@ -113,10 +113,10 @@ static enum atl_code mount_cifs(struct worker_call *call, struct atl_error *err)
     ATL_TRY(worker_probe_port(settings->server, port_of(call, "445"), err));
     if (settings->username != NULL)
         ATL_TRY(write_login(call, &login, err));
-    const char *options = atl_arena_format(
-        call->arena, "soft,nobrl,file_mode=0660,dir_mode=0755,gid=%u,vers=%s,%s%s",
-        qemu != NULL ? qemu->pw_gid : 0, settings->smbversion != NULL ? settings->smbversion : "default",
-        login != NULL ? "credentials=" : "guest,username=guest", login != NULL ? login : "");
+    const char *options =
+        atl_arena_format(call->arena, "soft,nobrl,file_mode=0660,dir_mode=0755,gid=%u,vers=%s,%s%s",
+                         qemu != NULL ? qemu->pw_gid : 0, settings->smbversion ?: "default",
+                         login != NULL ? "credentials=" : "guest,username=guest", login ?: "");
     const char *const argv[] = {"mount.cifs", cifs_source(call),           settings->path,
                                 "-o",         with_options(call, options), NULL};
     enum atl_code code = run_mount(call, argv, "cifs-utils", err);
@@ -211,7 +211,7 @@ const struct worker_verb worker_glusterfs[] = {
 
 static const char *cephfs_folder(const struct worker_call *call)
 {
-    return call->settings->subdir != NULL ? call->settings->subdir : "/";
+    return call->settings->subdir ?: "/";
 }
 
 static enum atl_code mount_ceph_fuse(struct worker_call *call, const struct worker_ceph *ceph,
@@ -257,8 +257,7 @@ static enum atl_code mount_cephfs(struct worker_call *call, struct atl_error *er
         options = atl_arena_format(arena, "%s,secretfile=%s", options, key_file);
     if (call->settings->fs_name != NULL)
         options = atl_arena_format(arena, "%s,mds_namespace=%s", options, call->settings->fs_name);
-    const char *source =
-        atl_arena_format(arena, "%s:%s", ceph.monitors != NULL ? ceph.monitors : "", cephfs_folder(call));
+    const char *source = atl_arena_format(arena, "%s:%s", ceph.monitors ?: "", cephfs_folder(call));
     const char *const argv[] = {"mount.ceph", source, call->settings->path, "-o", with_options(call, options),
                                 NULL};
     struct atl_error cause = {0};
@@ -274,8 +273,7 @@ static enum atl_code mount_cephfs(struct worker_call *call, struct atl_error *er
 static enum atl_code cephfs_status(struct worker_call *call, struct atl_error *err)
 {
     const char *name = call->settings->fs_name;
-    const char *source =
-        atl_arena_format(call->arena, "CephFS %s:%s", name != NULL ? name : "", cephfs_folder(call));
+    const char *source = atl_arena_format(call->arena, "CephFS %s:%s", name ?: "", cephfs_folder(call));
     return worker_mount_status(call, &(const struct worker_mount){source, "ceph", mount_cephfs}, err);
 }
 

@@ -14,13 +14,12 @@ static Atoll__Storage__V1__NetworkSource *describe_source(struct worker_call *ca
     const char *space = call->settings->namespace_;
     size_t capacity = 0;
     pb_storage_network_source_set_protocol(source, "rbd");
-    source->name = atl_arena_format(call->arena, "%s/%s%s%s", ceph->pool, space != NULL ? space : "",
+    source->name = atl_arena_format(call->arena, "%s/%s%s%s", ceph->pool, space ?: "",
                                     space != NULL ? "/" : "", call->in->volume);
     pb_storage_network_source_set_config(source, ceph->monitors == NULL ? ceph->conf : NULL);
     pb_storage_network_source_set_user(source, ceph->user);
     pb_storage_network_source_set_key(source, ceph->key);
-    for (char *rest = ceph->monitors != NULL ? atl_arena_strdup(call->arena, ceph->monitors) : NULL;
-         rest != NULL;) {
+    for (char *rest = atl_arena_copy_text(call->arena, ceph->monitors); rest != NULL;) {
         char *name = strsep(&rest, ",");
         char *colon = strrchr(name, ':');
         Atoll__Storage__V1__NetworkHost *host = pb_storage_network_host_new(call->arena);
@@ -50,8 +49,7 @@ static enum atl_code export_image(struct worker_call *call, const struct worker_
     for (size_t i = 0; i < source->n_hosts; i++) {
         struct json_object *server = json_object_new_object();
         worker_export_add_option(server, "host", source->hosts[i]->name);
-        worker_export_add_option(server, "port",
-                                 source->hosts[i]->port != NULL ? source->hosts[i]->port : "");
+        worker_export_add_option(server, "port", source->hosts[i]->port ?: "");
         (void)json_object_array_add(json_object_object_get(node, "server"), server);
     }
     const struct worker_export export = {

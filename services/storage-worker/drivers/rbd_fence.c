@@ -8,6 +8,7 @@
 
 #include "core/rbd.h"
 #include "drivers/ceph.h"
+#include "pure/text.h"
 
 #define ATTRIBUTE_PREFIX "atoll.node."
 enum { CLIENTS_MAX = 64, NODES_MAX = 256, ID_BYTES_MAX = 128 };
@@ -64,7 +65,7 @@ static int read_nodes(struct atl_arena *arena, const struct worker_ceph *ceph, s
         return result;
     while (survey->node_count < NODES_MAX && RADOS(getxattrs_next)(attributes, &name, &value, &size) == 0 &&
            name != NULL)
-        if (size > 0 && strncmp(name, ATTRIBUTE_PREFIX, strlen(ATTRIBUTE_PREFIX)) == 0)
+        if (size > 0 && atl_text_begins(name, ATTRIBUTE_PREFIX))
             survey->nodes[survey->node_count++] =
                 (struct worker_ceph_node){.name = atl_arena_strdup(arena, name + strlen(ATTRIBUTE_PREFIX)),
                                           .host = atl_arena_strndup(arena, value, size)};

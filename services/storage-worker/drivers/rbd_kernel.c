@@ -95,12 +95,11 @@ static enum atl_code add_device(const struct worker_call *call, const struct wor
         if (words[i] != NULL && !worker_krbd_word_ok(words[i]))
             return atl_fail(err, ATL_E_INVALID, "krbd",
                             "the kernel accepts no blank or comma in the names of Ceph");
-    const char *request =
-        atl_arena_format(call->arena, "%s name=%s,mount_timeout=20%s%s%s%s%s%s %s %s %s", monitors->addresses,
-                         ceph->user, ceph->key != NULL ? ",secret=" : "", ceph->key != NULL ? ceph->key : "",
-                         space != NULL ? ",_pool_ns=" : "", space != NULL ? space : "",
-                         monitors->is_v2 ? ",ms_mode=prefer-crc" : "", call->in->read_only ? ",ro" : "",
-                         ceph->pool, call->in->volume, call->in->snapshot != NULL ? call->in->snapshot : "-");
+    const char *request = atl_arena_format(
+        call->arena, "%s name=%s,mount_timeout=20%s%s%s%s%s%s %s %s %s", monitors->addresses, ceph->user,
+        ceph->key != NULL ? ",secret=" : "", ceph->key ?: "", space != NULL ? ",_pool_ns=" : "", space ?: "",
+        monitors->is_v2 ? ",ms_mode=prefer-crc" : "", call->in->read_only ? ",ro" : "", ceph->pool,
+        call->in->volume, call->in->snapshot ?: "-");
     const int error = send_command(call, "add", request);
     if (error == 0)
         return ATL_OK;
@@ -128,8 +127,7 @@ enum atl_code worker_krbd_map(struct worker_call *call, const struct worker_ceph
     ATL_TRY(read_monitors(call, ceph, &monitors, err));
     const char *identity =
         atl_arena_format(call->arena, "%s\n%s\n%s\n%s\n%s\n", monitors.fsid, ceph->pool,
-                         call->settings->namespace_ != NULL ? call->settings->namespace_ : "",
-                         call->in->volume, call->in->snapshot != NULL ? call->in->snapshot : "-");
+                         call->settings->namespace_ ?: "", call->in->volume, call->in->snapshot ?: "-");
     worker_export_make_folder(call);
     ATL_TRY(atl_fs_replace(record_path(call), identity, strlen(identity), NULL, err));
     if (find_device(call, identity) == NULL)

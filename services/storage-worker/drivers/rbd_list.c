@@ -6,6 +6,7 @@
 #include "core/rbd.h"
 #include "drivers/ceph.h"
 #include "drivers/export.h"
+#include "pure/text.h"
 
 enum { WINDOW = 256, HEADER_KEYS_MAX = 256, SNAPSHOTS_MAX = 4096 };
 
@@ -164,7 +165,7 @@ static bool add_value(struct whole_header *whole, const char *key, const uint8_t
     for (size_t i = 0; i < WORKER_RBD_HEADER_KEYS; i++)
         if (strcmp(key, worker_rbd_header_keys[i]) == 0)
             return worker_rbd_header_read(&whole->header, key, value, size, arena);
-    if (strncmp(key, "snapshot_", strlen("snapshot_")) != 0)
+    if (!atl_text_begins(key, "snapshot_"))
         return strcmp(key, "migration") != 0;
     char *name = worker_rbd_snapshot_read(value, size, arena);
     if (name == NULL || whole->snapshot_count == HEADER_KEYS_MAX)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "io/wait.h"
+#include "pure/text.h"
 #include "pure/volid.h"
 
 #define BASE           "__base__"
@@ -66,15 +67,14 @@ enum atl_code worker_zfs_change(struct worker_call *call, const char *const *wor
 
 const char *worker_zfs_pool_name(const struct worker_call *call)
 {
-    const char *pool = call->settings->pool != NULL ? call->settings->pool : "";
+    const char *pool = call->settings->pool ?: "";
     return atl_arena_strndup(call->arena, pool, strcspn(pool, "/"));
 }
 
 char *worker_zfs_name(const struct worker_call *call, const char *volume, const char *snapshot)
 {
-    return atl_arena_format(call->arena, "%s/%s%s%s",
-                            call->settings->pool != NULL ? call->settings->pool : "", volume,
-                            snapshot != NULL ? "@" : "", snapshot != NULL ? snapshot : "");
+    return atl_arena_format(call->arena, "%s/%s%s%s", call->settings->pool ?: "", volume,
+                            snapshot != NULL ? "@" : "", snapshot ?: "");
 }
 
 const char *worker_zfs_view(const struct worker_call *call, const char *snapshot)
@@ -129,7 +129,7 @@ enum atl_code worker_zfs_status(struct worker_call *call, uint64_t *ret_guid, st
         "zpool", "list", "-Hp", "-o", "health,capacity,guid", worker_zfs_pool_name(call), NULL};
     ATL_TRY(worker_zfs_run(
         call, &(const struct worker_tool){.argv = argv, .timeout = WORKER_ZFS_REPORT_TIMEOUT}, &health, err));
-    if (strncmp(health, "SUSPENDED", strlen("SUSPENDED")) == 0) /* other commands would hang */
+    if (atl_text_begins(health, "SUSPENDED")) /* other commands would hang */
         return atl_fail(err, ATL_E_IO, NULL,
                         "ZFS has suspended the pool after disk errors; see zpool status");
     ATL_TRY(
@@ -291,7 +291,7 @@ static enum atl_code make_clone(struct worker_call *call, const struct worker_da
 enum atl_code worker_zfs_clone(struct worker_call *call, struct atl_error *err)
 {
     struct worker_datasets datasets = {0};
-    if (strncmp(call->in->volume, "base-", strlen("base-")) == 0) /* a zvol has no quota to look up */
+    if (atl_text_begins(call->in->volume, "base-")) /* a zvol has no quota to look up */
         return make_clone(call, &(const struct worker_dataset){0}, BASE, call->in->to, err);
     ATL_TRY(worker_zfs_describe(call, call->in->volume, &datasets, err));
     return make_clone(call, &datasets.items[0], BASE, call->in->to, err);
@@ -371,7 +371,7 @@ enum atl_code worker_zfs_rollback(struct worker_call *call, struct atl_error *er
     size_t index = 0;
     ATL_TRY(find_snapshot(call, &datasets, &index, err));
     while (++index < datasets.count)
-        if (strncmp(datasets.items[index].snapshot, "__", 2) != 0)
+        if (!atl_text_begins(datasets.items[index].snapshot, "__"))
             return atl_fail(err, ATL_E_INVALID, NULL, "snapshot '%s' is newer; delete it first",
                             datasets.items[index].snapshot);
     const struct worker_dataset *volume = &datasets.items[0];

@@ -14,6 +14,7 @@
 #include "core/disks/reports.h"
 #include "drivers/zfs.h"
 #include "io/fs.h"
+#include "pure/array.h"
 #include "pure/text.h"
 
 enum { STACK_MAX = 8 };
@@ -26,8 +27,7 @@ struct words {
 
 static void add_word(const struct worker_call *call, struct words *words, const char *word)
 {
-    words->items = atl_arena_grow(call->arena, words->items, words->count, &words->capacity, sizeof word);
-    words->items[words->count++] = word;
+    ATL_PUSH(call->arena, words, word);
     words->items = atl_arena_grow(call->arena, words->items, words->count, &words->capacity, sizeof word);
     words->items[words->count] = NULL;
 }
@@ -57,7 +57,7 @@ static struct words list_paths(const struct worker_call *call, const char *patte
 static const char *resolve(const struct worker_call *call, const char *path)
 {
     ATL_FREE_AT_EXIT char *real = realpath(path, NULL);
-    return atl_arena_strdup(call->arena, real != NULL ? real : path);
+    return atl_arena_strdup(call->arena, real ?: path);
 }
 
 static enum atl_code ask_zfs(struct worker_call *call, const char *const *argv, char **ret_output,

@@ -101,14 +101,13 @@ enum atl_code worker_zfs_run_remote(struct worker_call *call, const struct worke
 
 static const char *group_of(const struct worker_call *call)
 {
-    return call->settings->lio_tpg != NULL ? call->settings->lio_tpg : "tpg1";
+    return call->settings->lio_tpg ?: "tpg1";
 }
 
 static const char *device_of(const struct worker_call *call, const char *volume)
 {
     const char *base = call->settings->zfs_base_path;
-    return atl_arena_format(call->arena, "%s/%s", base != NULL ? base : "/dev/zvol",
-                            worker_zfs_name(call, volume, NULL));
+    return atl_arena_format(call->arena, "%s/%s", base ?: "/dev/zvol", worker_zfs_name(call, volume, NULL));
 }
 
 static enum atl_code read_luns(struct worker_call *call, char **ret_text, struct atl_error *err)

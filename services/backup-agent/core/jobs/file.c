@@ -6,6 +6,7 @@
 #include "atoll/backup/v1/jobs.msg.h"
 #include "core/jobs/selection.h"
 #include "core/jobs/settings.h"
+#include "pure/array.h"
 #include "pure/calendar.h"
 
 static const struct atl_message *const entry_table = &atl_msg_backup_v1_JobEntry;
@@ -37,10 +38,7 @@ void backup_jobs_write(const struct backup_jobs_file *file, struct atl_buf *out)
 
 struct atl_section *backup_jobs_find(const struct backup_jobs_file *file, const char *id)
 {
-    for (size_t i = 0; i < file->count; i++)
-        if (strcmp(file->sections[i].name, id) == 0)
-            return &file->sections[i];
-    return NULL;
+    return ATL_FIND(file->sections, file->count, name, id);
 }
 
 struct atl_section *backup_jobs_add(struct backup_jobs_file *file, const char *type, const char *id,

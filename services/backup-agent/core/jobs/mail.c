@@ -14,7 +14,7 @@ static bool is_address(const char *text)
 void backup_mail_address(Atoll__Backup__V1__RunSpec *spec, const struct atl_acl *acl, struct atl_arena *arena)
 {
     const Atoll__Backup__V1__VzdumpOptions *options = spec->settings->options;
-    const char *mode = options->notification_mode != NULL ? options->notification_mode : "auto";
+    const char *mode = options->notification_mode ?: "auto";
     bool to_targets = strcmp(mode, "notification-system") == 0;
     const struct atl_list names = atl_list_from_text(to_targets ? NULL : options->mailto, arena);
     size_t capacity = 0;

@@ -5,6 +5,7 @@
 
 #include "atoll/backup/v1/job_state.msg.h"
 #include "core/jobs/file.h"
+#include "pure/array.h"
 #include "pure/upid.h"
 
 enum { DAY = 86400 };
@@ -72,10 +73,7 @@ int64_t backup_schedule_due(struct backup_schedule *schedule)
 
 static Atoll__Backup__V1__NodeRun *find_run(const Atoll__Backup__V1__JobState *state, const char *node)
 {
-    for (size_t i = 0; i < state->n_run; i++)
-        if (strcmp(state->run[i]->node, node) == 0)
-            return state->run[i];
-    return NULL;
+    return ATL_FIND_POINTER(state->run, state->n_run, node, node);
 }
 
 static void set_result(struct backup_schedule *schedule, Atoll__Backup__V1__NodeRun *run, const char *result,
@@ -104,7 +102,7 @@ static const char *node_of(const struct backup_schedule *schedule, const struct 
 {
     const char *only = schedule->job->timing->node;
     if (guest->node == NULL)
-        return only != NULL ? only : schedule->node;
+        return only ?: schedule->node;
     return only == NULL || strcmp(only, guest->node) == 0 ? guest->node : NULL;
 }
 

@@ -8,23 +8,24 @@
 #include "atoll/backup/v1/jobs.msg.h"
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
+#include "pure/array.h"
 #include "pure/codec.h"
 #include "pure/number.h"
 #include "pure/restore_test.h"
+#include "pure/text.h"
 
 static void append(struct backup_guests *guests, struct backup_guest guest, struct atl_arena *arena)
 {
-    guests->items = atl_arena_grow(arena, guests->items, guests->count, &guests->capacity, sizeof guest);
-    guests->items[guests->count++] = guest;
+    ATL_PUSH(arena, guests, guest);
 }
 
 void backup_guests_add(struct backup_guests *guests, const char *path, const char *text, size_t size,
                        struct atl_arena *arena)
 {
-    const char *node = strncmp(path, "nodes/", 6) == 0 ? path + 6 : "";
+    const char *node = atl_text_begins(path, "nodes/") ? path + 6 : "";
     const char *folder = node + strcspn(node, "/");
-    bool is_container = strncmp(folder, "/lxc/", 5) == 0;
-    if (!is_container && strncmp(folder, "/qemu-server/", 13) != 0)
+    bool is_container = atl_text_begins(folder, "/lxc/");
+    if (!is_container && !atl_text_begins(folder, "/qemu-server/"))
         return;
     const struct backup_guest guest = {.vmid = (uint32_t)strtoul(strrchr(path, '/') + 1, NULL, 10),
                                        .kind = is_container ? "lxc" : "qemu",
@@ -38,7 +39,7 @@ static int by_vmid(const void *a, const void *b)
 {
     const struct backup_guest *left = a;
     const struct backup_guest *right = b;
-    return (left->vmid > right->vmid) - (left->vmid < right->vmid);
+    return ATL_COMPARE(left->vmid, right->vmid);
 }
 
 void backup_guests_sort(struct backup_guests *guests)
@@ -75,7 +76,7 @@ char *backup_guest_option(const struct backup_guest *guest, const char *option, 
     ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
     const ProtobufCMessage *file = decode(guest, &scratch);
     const char *value = file != NULL ? atl_message_text(table_of(guest), file, option, &scratch) : NULL;
-    return value != NULL ? atl_arena_strdup(arena, value) : NULL;
+    return atl_arena_copy_text(arena, value);
 }
 
 char *backup_guest_name(const struct backup_guest *guest, struct atl_arena *arena)
@@ -121,7 +122,7 @@ static char *volume_of(const char *value, struct atl_arena *arena)
         size_t key = strcspn(at, "=,");
         if (key == length)
             return atl_arena_strndup(arena, at, length);
-        if (strncmp(at, "file=", 5) == 0 || strncmp(at, "volume=", 7) == 0)
+        if (atl_text_begins(at, "file=") || atl_text_begins(at, "volume="))
             return atl_arena_strndup(arena, at + key + 1, length - key - 1);
         at += length;
     }

@@ -8,6 +8,7 @@
 #include "core/jobs/selection.h"
 #include "pure/lines.h"
 #include "pure/retention.h"
+#include "pure/text.h"
 
 enum { THREADS_MAX = 256, WAIT_MINUTES_MAX = 1000000, PATTERNS_MAX = 256 };
 
@@ -260,8 +261,8 @@ enum atl_code backup_notes_expand(const char *template, const struct atl_param *
 {
     atl_buf_text(out, "");
     for (const char *at = template; *at != '\0'; at++) {
-        size_t length = strncmp(at, "{{", 2) == 0 ? strcspn(at + 2, "{} \t") : 0;
-        if (length > 0 && strncmp(at + 2 + length, "}}", 2) == 0) {
+        size_t length = atl_text_begins(at, "{{") ? strcspn(at + 2, "{} \t") : 0;
+        if (length > 0 && atl_text_begins(at + 2 + length, "}}")) {
             const char *value = find_variable(at + 2, length, variables, count);
             if (value == NULL)
                 return atl_fail(err, ATL_E_INVALID, "notes-template",

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "atoll/replication/v1/replication.msg.h"
+#include "pure/array.h"
 
 enum { RETRY_FIRST_S = 60, RETRY_MAX_S = 1800, CLOCK_STEP_S = 60, DIGITS_MAX = 9 };
 
@@ -37,7 +38,7 @@ static int by_id(const void *left, const void *right)
     const struct backup_replication_job *b = right;
     if (a->vmid != b->vmid)
         return a->vmid < b->vmid ? -1 : 1;
-    return a->number < b->number ? -1 : a->number > b->number;
+    return ATL_COMPARE(a->number, b->number);
 }
 
 enum atl_code backup_replication_read(const char *text, size_t size, struct atl_arena *arena,
@@ -118,10 +119,8 @@ enum atl_code backup_replication_add(struct backup_replication_config *config,
         *job.section->settings = *params->settings;
     pb_replication_settings_copy_source(job.section->settings, config->arena, guest_node);
     size_t capacity = config->section_count;
-    config->sections = atl_arena_grow(config->arena, config->sections, config->section_count, &capacity,
-                                      sizeof *config->sections);
-    config->sections[config->section_count++] =
-        (struct atl_section){.name = params->id, .message = &job.section->base};
+    ATL_APPEND(config->arena, config->sections, config->section_count, &capacity,
+               (struct atl_section){.name = params->id, .message = &job.section->base});
     return ATL_OK;
 }
 
@@ -134,7 +133,7 @@ enum atl_code backup_replication_change(struct backup_replication_config *config
     Atoll__Replication__V1__Settings *settings = job->section->settings;
     ATL_TRY(atl_digest_check(config->digest, params->digest, err));
     ATL_TRY(check_settings(params->settings, settings->source, err));
-    char *rest = params->remove != NULL ? atl_arena_strdup(config->arena, params->remove) : NULL;
+    char *rest = atl_arena_copy_text(config->arena, params->remove);
     for (const char *name; (name = strsep(&rest, ",; ")) != NULL;) {
         if (name[0] == '\0' || strcmp(name, "source") == 0) /* the scheduler would restore it */
             continue;
@@ -205,7 +204,7 @@ bool backup_replication_next(const struct backup_replication_job *job,
         *ret_time = state->last_try + retry_delay_s(state->fail_count);
         return true;
     }
-    const char *schedule = settings->schedule != NULL ? settings->schedule : BACKUP_REPLICATION_SCHEDULE;
+    const char *schedule = settings->schedule ?: BACKUP_REPLICATION_SCHEDULE;
     return atl_calendar_parse(schedule, &calendar, NULL) == ATL_OK &&
            atl_calendar_next(&calendar, state->last_try, zone, ret_time);
 }

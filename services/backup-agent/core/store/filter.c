@@ -5,11 +5,13 @@
 #include <pcre2.h>
 #include <string.h>
 
+#include "pure/text.h"
+
 enum { MATCH_STEPS_MAX = 100000 };
 
 static bool take_prefix(const char **text, const char *prefix)
 {
-    if (strncmp(*text, prefix, strlen(prefix)) != 0)
+    if (!atl_text_begins(*text, prefix))
         return false;
     *text += strlen(prefix);
     return true;
@@ -52,7 +54,7 @@ static bool match_rule(const char *rule, const char *group, bool *ret_matches)
 enum atl_code backup_filter_apply(const char *filter, const char *group, bool *ret_passes,
                                   struct atl_error *err)
 {
-    ATL_FREE_AT_EXIT char *copy = atl_strdup(filter != NULL ? filter : "");
+    ATL_FREE_AT_EXIT char *copy = atl_strdup(filter ?: "");
     bool has_include = false;
     bool included = false;
     bool excluded = false;

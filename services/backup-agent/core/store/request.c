@@ -9,6 +9,7 @@
 #include "pure/codec.h"
 #include "pure/json_strict.h"
 #include "pure/number.h"
+#include "pure/url.h"
 
 enum { JSON_DEPTH_MAX = 4 };
 
@@ -23,21 +24,7 @@ void backup_request_done(struct backup_request *request)
 static char *decode_percent(struct atl_arena *arena, const char *text, size_t length)
 {
     char *copy = atl_arena_strndup(arena, text, length);
-    char *to = copy;
-    for (const char *from = copy; *from != '\0'; from++) {
-        int c = (unsigned char)*from;
-        if (c == '%') {
-            int high = atl_hex_value(from[1]);
-            int low = high < 0 ? -1 : atl_hex_value(from[2]);
-            c = low < 0 ? 0 : high * 16 + low;
-            from += low < 0 ? 0 : 2;
-        }
-        if (c < ' ' || c == 0x7f)
-            return NULL;
-        *to++ = (char)c;
-    }
-    *to = '\0';
-    return copy;
+    return atl_url_unescape_strictly(copy) ? copy : NULL;
 }
 
 static enum atl_code read_target(struct backup_request *request, const char *target, struct atl_error *err)

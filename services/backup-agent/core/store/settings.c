@@ -5,6 +5,7 @@
 
 #include "core/store/filter.h"
 #include "core/store/rights.h"
+#include "pure/array.h"
 #include "pure/codec.h"
 #include "pure/retention.h"
 
@@ -12,10 +13,7 @@ enum { STORES_MAX = 64 };
 
 Atoll__Datastore__V1__Store *backup_find_store(const Atoll__Datastore__V1__StoresFile *file, const char *name)
 {
-    for (size_t i = 0; i < file->n_stores; i++)
-        if (strcmp(file->stores[i]->store, name) == 0)
-            return file->stores[i];
-    return NULL;
+    return ATL_FIND_POINTER(file->stores, file->n_stores, store, name);
 }
 
 Atoll__Datastore__V1__Sync *backup_find_sync(const Atoll__Datastore__V1__StoresFile *file, const char *store,
@@ -81,10 +79,7 @@ enum atl_code backup_check_sync(const Atoll__Datastore__V1__SyncSettings *settin
 
 static bool is_setting(const struct atl_message *table, const char *name)
 {
-    for (size_t i = 0; i < table->count; i++)
-        if (strcmp(table->fields[i].name, name) == 0)
-            return true;
-    return false;
+    return ATL_FIND(table->fields, table->count, name, name) != NULL;
 }
 
 enum atl_code backup_change_settings(const struct atl_message *table, ProtobufCMessage *settings,

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "core/store/filter.h"
+#include "pure/array.h"
 
 static int compare_groups(const struct backup_sync_entry *left, const struct backup_sync_entry *right)
 {
@@ -19,7 +20,7 @@ static int compare_entries(const void *a, const void *b)
     int order = compare_groups(left, right);
     if (order != 0)
         return order;
-    return left->snapshot.time < right->snapshot.time ? -1 : left->snapshot.time > right->snapshot.time;
+    return ATL_COMPARE(left->snapshot.time, right->snapshot.time);
 }
 
 /* Cuts the entries of one group off the front of a list. */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "backup/format/blob.h"
+#include "pure/array.h"
 
 enum { ENTRIES_MAX = 2 * ATL_PBS_INDEX_COUNT_MAX };
 
@@ -29,10 +30,7 @@ void backup_upload_know_index(struct backup_upload *upload, const struct atl_pbs
 
 static const struct atl_pbs_file *find_file(const struct backup_upload *upload, const char *name)
 {
-    for (size_t i = 0; i < upload->file_count; i++)
-        if (strcmp(upload->files[i].name, name) == 0)
-            return &upload->files[i];
-    return NULL;
+    return ATL_FIND(upload->files, upload->file_count, name, name);
 }
 
 static enum atl_code check_name(const struct backup_upload *upload, const char *name,

@@ -11,6 +11,7 @@
 
 #include "browse.h"
 #include "io/fs.h"
+#include "pure/array.h"
 
 enum { PIECE_BYTES = 65536, LINKS_MAX_BYTES = 256 << 20 };
 
@@ -159,9 +160,8 @@ static enum atl_code defer_link(struct download_op *op, const char *target, cons
     const struct backup_browse_part *part = backup_browse_find(op->browse, op->download->path);
     if (part && !backup_browse_path_below(target, part->name))
         return atl_fail(err, ATL_E_INVALID, NULL, "the backup is damaged: a hard link leaves its disk");
-    op->links = atl_arena_grow(&op->arena, op->links, op->link_count, &op->link_capacity, sizeof *op->links);
-    op->links[op->link_count++] =
-        (struct link){atl_arena_strdup(&op->arena, target), atl_arena_strdup(&op->arena, name)};
+    ATL_APPEND(&op->arena, op->links, op->link_count, &op->link_capacity,
+               (struct link){atl_arena_strdup(&op->arena, target), atl_arena_strdup(&op->arena, name)});
     return ATL_OK;
 }
 

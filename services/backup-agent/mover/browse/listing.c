@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "atoll/backup/v1/file_restore.msg.h"
+#include "pure/text.h"
 #include "pure/utf8.h"
 
 enum { REPLY_MAX_BYTES = 12 << 20, ROW_BYTES = 40 };
@@ -101,7 +102,7 @@ enum atl_code backup_browse_listing_parse(struct backup_browse_listing *listing,
         struct atl_pxar_entry entry = {.kind = (enum atl_pxar_kind)(strtoul(text, &at, 16) >> 12 & 15)};
         entry.size = strtoull(at, &at, 10);
         entry.mtime_s = strtoll(at, &at, 10);
-        const char *end = strncmp(at, " ./", 3) == 0 ? strchr(at + 3, '/') : NULL;
+        const char *end = atl_text_begins(at, " ./") ? strchr(at + 3, '/') : NULL;
         if (!end || end == at + 3 || end[1] != '\n')
             return atl_fail(err, ATL_E_INVALID, NULL, "the folder in the backup is damaged");
         ATL_FREE_AT_EXIT char *name = atl_strndup(at + 3, (size_t)(end - at - 3));

@@ -22,6 +22,7 @@
 #include "browse.h"
 #include "io/fs.h"
 #include "io/loop.h"
+#include "pure/text.h"
 #include "stream/console.h"
 
 #define CONNECT_TIME (30 * ATL_SECOND)
@@ -77,7 +78,7 @@ static enum atl_code open_files(const char *state_dir, struct atl_error *err)
         if (!S_ISREG(about.st_mode) || path[0] != '/')
             return atl_fail(err, ATL_E_INVALID, NULL, "%s is not a file", path);
     }
-    bool is_compressed_vma = strncmp(browse.message->format, "vma.", 4) == 0;
+    bool is_compressed_vma = atl_text_begins(browse.message->format, "vma.");
     files->plain_archive = is_compressed_vma ? open_scratch(path, state_dir) : -1;
     files->spool = open_scratch(path, state_dir);
     if (files->spool < 0 || (is_compressed_vma && files->plain_archive < 0))

@@ -5,6 +5,7 @@
 
 #include "backup/tar_reader.h"
 #include "browse.h"
+#include "pure/array.h"
 
 enum { INDEX_MAX_BYTES = 1 << 30 };
 
@@ -22,16 +23,11 @@ struct backup_browse_tar_index {
     size_t count, capacity;
 };
 
-static int compare_texts(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 static bool is_selected(const char *path, const char *const *paths, size_t count)
 {
     if (count <= 1)
         return count == 0 || backup_browse_path_below(path, paths[0]);
-    return bsearch(&path, paths, count, sizeof *paths, compare_texts) != NULL;
+    return bsearch(&path, paths, count, sizeof *paths, atl_compare_texts) != NULL;
 }
 
 static enum atl_code send_content(struct atl_tar_reader *reader, const struct backup_browse_sink *sink,

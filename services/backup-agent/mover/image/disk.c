@@ -50,12 +50,12 @@ static enum atl_code fail_disk(const struct backup_image_disk *disk, const char 
     if (is_revoked)
         cause = "QEMU could not save overwritten blocks; the scratch space is full or has failed";
     return atl_fail(err, ATL_E_IO, NULL, "cannot %s %s: %s", verb, disk->spec->device,
-                    cause != NULL ? cause : "unknown error");
+                    cause ?: "unknown error");
 }
 
 static char *bitmap_context(const struct backup_image_disk *disk)
 {
-    return atl_format("qemu:dirty-bitmap:%s", disk->spec->bitmap != NULL ? disk->spec->bitmap : "");
+    return atl_format("qemu:dirty-bitmap:%s", disk->spec->bitmap ?: "");
 }
 
 enum atl_code backup_image_disk_open(struct backup_image_disk *disk, struct atl_error *err)

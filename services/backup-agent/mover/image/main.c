@@ -37,7 +37,7 @@ static enum atl_code open_archive(struct backup_image_job *job, struct atl_error
         job->archive = NEW_ARCHIVE_FD;
         return ATL_OK;
     }
-    job->archive = open(path != NULL ? path : "", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    job->archive = open(path ?: "", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (job->archive < 0 || fstat(job->archive, &about) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot open the archive: %s", strerror(errno));
     return S_ISREG(about.st_mode) ? ATL_OK : atl_fail(err, ATL_E_INVALID, NULL, "the archive is not a file");

@@ -54,7 +54,7 @@ enum atl_code backup_image_stream_open(struct backup_image_stream *stream, const
     ATL_CLOSE_AT_EXIT int far_end = ends[writes ? 0 : 1];
     stream->fd = ends[writes ? 1 : 0];
     stream->loop = atl_loop_new();
-    (void)snprintf(threads, sizeof threads, "%s%" PRIu32, option != NULL ? option : "", job->spec->threads);
+    (void)snprintf(threads, sizeof threads, "%s%" PRIu32, option ?: "", job->spec->threads);
     const char *const argv[] = {stream->program, writes ? "-c" : "-dc", option != NULL ? threads : NULL,
                                 NULL};
     const struct atl_process_options options = {.argv = argv,

@@ -9,6 +9,7 @@
 
 #include "core/store/rights.h"
 #include "io/random.h"
+#include "pure/array.h"
 
 static const char *const types[] = {"ct", "host", "vm"};
 
@@ -174,8 +175,7 @@ static enum atl_code add_groups(const struct backup_store *store, const struct b
         if ((scope->id != NULL && strcmp(scope->id, ids.items[i]) != 0) ||
             atl_pbs_snapshot_init(&group.snapshot, scope->type, ids.items[i], 1, NULL) != ATL_OK)
             continue;
-        groups->items = atl_arena_grow(arena, groups->items, groups->count, &groups->capacity, sizeof group);
-        groups->items[groups->count++] = group;
+        ATL_PUSH(arena, groups, group);
     }
     return ATL_OK;
 }

@@ -92,7 +92,7 @@ enum atl_code backup_file_replace(int fd, const char *folder, const char *name, 
     ATL_FREE_AT_EXIT char *temporary = atl_format("%s/.%s.new", folder, name);
     const struct atl_fs_replace_options options = {
         .folder_fd = &fd, .temporary = temporary, .mode = BACKUP_FILE_MODE, .sync = true};
-    ATL_TRY(atl_fs_replace(path, bytes->data != NULL ? bytes->data : "", bytes->length, &options, err));
+    ATL_TRY(atl_fs_replace(path, bytes->data ?: "", bytes->length, &options, err));
     return backup_path_sync(fd, folder, err);
 }
 

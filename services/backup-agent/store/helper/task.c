@@ -16,7 +16,7 @@ static struct backup_scope scope_of(const Atoll__Datastore__V1__Scope *given)
     struct backup_scope scope = {.ns = "", .max_depth = ATL_PBS_NAMESPACE_DEPTH_MAX};
     if (given == NULL)
         return scope;
-    scope.ns = given->ns != NULL ? given->ns : "";
+    scope.ns = given->ns ?: "";
     scope.max_depth = given->has_max_depth ? given->max_depth : scope.max_depth;
     scope.type = given->backup_type;
     scope.id = given->backup_id;
@@ -40,7 +40,7 @@ static enum atl_code run_prune(const struct backup_work *work, const Atoll__Data
     const struct backup_scope scope = scope_of(job->prune->scope);
     const char *text = job->prune->prune_backups;
     struct atl_retention retention;
-    ATL_TRY(atl_retention_parse(text != NULL ? text : job->store->settings->prune_backups, &retention, err));
+    ATL_TRY(atl_retention_parse(text ?: job->store->settings->prune_backups, &retention, err));
     return backup_prune(work, &scope, &retention, job->prune->dry_run, err);
 }
 
@@ -58,7 +58,7 @@ static enum atl_code change_owner(const struct backup_work *work,
                                   const Atoll__Datastore__V1__ChangeOwnerRequest *params,
                                   struct atl_arena *arena, struct atl_error *err)
 {
-    struct backup_ref group = {.ns = params->ns != NULL ? params->ns : ""};
+    struct backup_ref group = {.ns = params->ns ?: ""};
     char *id = atl_arena_strdup(arena, params->group);
     const char *type = strsep(&id, "/");
     ATL_TRY(atl_pbs_snapshot_init(&group.snapshot, type, id, 1, err));

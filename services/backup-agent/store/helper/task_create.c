@@ -6,6 +6,7 @@
 #include "atoll/datastore/v1/server.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 #include "store/helper/helper.h"
 
 #define ACCOUNT_COMMENT "Account of the storages that use a backup store."
@@ -80,8 +81,8 @@ static enum atl_code make_storage(struct setup *setup, const Atoll__Access__V1__
 {
     atl_assert(token != NULL);
     const Atoll__Datastore__V1__Job *job = setup->job;
-    const char *server = job->server != NULL ? job->server : "127.0.0.1";
-    bool is_local = strncmp(server, "127.", 4) == 0 || strcmp(server, "::1") == 0;
+    const char *server = job->server ?: "127.0.0.1";
+    bool is_local = atl_text_begins(server, "127.") || strcmp(server, "::1") == 0;
     const struct atl_param params[] = {{"storage", job->storage},
                                        {"type", "pbs"},
                                        {"server", server},

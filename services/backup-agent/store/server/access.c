@@ -6,6 +6,7 @@
 #include "atoll/datastore/v1/datastore.msg.h"
 #include "atoll/datastore/v1/server.msg.h"
 #include "atoll/task/v1/common.msg.h"
+#include "pure/text.h"
 #include "pure/upid.h"
 #include "store/server/server.h"
 #include "store/state.h"
@@ -128,7 +129,7 @@ bool backup_access_allows(const struct backup_access *access, const struct backu
 
 bool backup_access_sees_task(const struct backup_access *access, const struct atl_upid *task)
 {
-    return strncmp(task->type, BACKUP_TASK_PREFIX, strlen(BACKUP_TASK_PREFIX)) == 0 &&
+    return atl_text_begins(task->type, BACKUP_TASK_PREFIX) &&
            (access->admission->audits_node || atl_upid_owned_by(task->user, access->admission->user));
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "io/log.h"
+#include "pure/text.h"
 #include "store/server/server.h"
 #include "store/state.h"
 
@@ -144,7 +145,7 @@ static enum atl_code serve_user(struct backup_access *access, const char *path, 
 static enum atl_code route_request(struct backup_access *access, struct backup_call *call)
 {
     static const char prefix[] = "api2/json/";
-    if (strncmp(call->request.path, prefix, sizeof prefix - 1) != 0)
+    if (!atl_text_begins(call->request.path, prefix))
         return atl_fail(&call->error, ATL_E_ABSENT, NULL,
                         "this is a backup server; its API lies at /api2/json");
     const char *path = call->request.path + sizeof prefix - 1;

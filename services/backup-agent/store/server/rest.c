@@ -2,6 +2,7 @@
 #include <json-c/json.h>
 #include <string.h>
 
+#include "pure/text.h"
 #include "service/service.h"
 #include "store/server/server.h"
 
@@ -204,15 +205,15 @@ enum atl_code backup_rest_serve(struct backup_access *access, const char *path, 
 {
     static const char stores[] = "admin/datastore/";
     static const char tasks[] = "/tasks/";
-    const char *after_node = strncmp(path, "nodes/", 6) == 0 ? path + 6 + strcspn(path + 6, "/") : "";
+    const char *after_node = atl_text_begins(path, "nodes/") ? path + 6 + strcspn(path + 6, "/") : "";
     backup_route_fn *reader = strcmp(call->request.method, "GET") == 0 ? find_reader(path, after_node) : NULL;
     if (reader != NULL)
         return reader(access, call);
-    if (strncmp(path, stores, sizeof stores - 1) == 0)
+    if (atl_text_begins(path, stores))
         return serve_store(access, path + sizeof stores - 1, call);
     if (strcmp(call->request.method, "POST") == 0 && (strcmp(path, "pull") == 0 || strcmp(path, "push") == 0))
         return backup_rest_sync(access, path, call);
-    if (strncmp(after_node, tasks, sizeof tasks - 1) == 0)
+    if (atl_text_begins(after_node, tasks))
         return serve_task(access, after_node + sizeof tasks - 1, call);
     return fail_route(call);
 }

@@ -5,6 +5,7 @@
 #include "atoll/node/v1/node.msg.h"
 #include "backup/format/members.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 #include "store/server/server.h"
 #include "task/task.h"
 
@@ -182,7 +183,7 @@ static void add_sync_rows(const Atoll__Datastore__V1__AdmittedStore *admitted, s
         backup_json_text(row, "id", sync->id);
         backup_json_text(row, "store", sync->store);
         backup_json_text(row, "remote", sync->remote);
-        backup_json_text(row, "sync-direction", sync->direction != NULL ? sync->direction : "pull");
+        backup_json_text(row, "sync-direction", sync->direction ?: "pull");
         backup_json_text(row, "owner", sync->owner);
         backup_json_text(row, "last-run-upid", sync->last_upid);
         if (sync->last_status != NULL && strcmp(sync->last_status, "running") != 0)
@@ -285,7 +286,7 @@ static struct json_object *describe_task(const struct atl_task_info *task)
 /* The id of a task is STORE or STORE+JOB. */
 static bool is_of_store(const struct atl_upid *task, const char *store)
 {
-    return strcspn(task->id, "+") == strlen(store) && strncmp(task->id, store, strlen(store)) == 0;
+    return strcspn(task->id, "+") == strlen(store) && atl_text_begins(task->id, store);
 }
 
 enum atl_code backup_rest_list_tasks(struct backup_access *access, struct backup_call *call)

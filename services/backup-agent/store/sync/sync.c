@@ -111,7 +111,7 @@ static enum atl_code list_remote(struct pair *pair, struct atl_arena *arena, str
     pair->remote.items = atl_arena_array(arena, struct backup_sync_entry, count + 1);
     pair->remote.count = count;
     for (size_t i = 0; i < count; i++) {
-        const char *state = infos[i].verify_state != NULL ? infos[i].verify_state : "";
+        const char *state = infos[i].verify_state ?: "";
         pair->remote.items[i] = (struct backup_sync_entry){
             .snapshot = infos[i].snapshot,
             .finished = infos[i].finished,
@@ -289,12 +289,12 @@ enum atl_code backup_sync(const struct backup_work *work, const Atoll__Datastore
     struct run run = {.work = work,
                       .job = job,
                       .repository = *repository,
-                      .local_top = settings->ns != NULL ? settings->ns : "",
+                      .local_top = settings->ns ?: "",
                       .max_depth =
                           settings->has_max_depth ? settings->max_depth : ATL_PBS_NAMESPACE_DEPTH_MAX,
                       .pulls = strcmp(job->direction, "push") != 0,
                       .throttle.bytes_per_second = (uint64_t)settings->rate * 1024};
-    const char *top = settings->remote_ns != NULL ? settings->remote_ns : repository->ns;
+    const char *top = settings->remote_ns ?: repository->ns;
     run.repository.ns = top != NULL && strcmp(top, "/") != 0 ? top : "";
     if (settings->ns == NULL && settings->remote_ns == NULL)
         run.local_top = run.repository.ns;

@@ -8,6 +8,7 @@
 #include "backup/format/digest_map.h"
 #include "core/store/marks.h"
 #include "io/loop.h"
+#include "pure/array.h"
 #include "store/work/work.h"
 #include "task/task.h"
 
@@ -121,7 +122,7 @@ static int by_position(const void *a, const void *b)
 {
     const struct chunk *left = a;
     const struct chunk *right = b;
-    return left->position < right->position ? -1 : left->position > right->position;
+    return ATL_COMPARE(left->position, right->position);
 }
 
 static enum atl_code check_batch(struct verification *verification, double start, double end,
@@ -222,9 +223,7 @@ static enum atl_code select_snapshots(const struct backup_store *store, const st
         for (size_t k = 0; k < all.count; k++) {
             if (!is_wanted(store, verify, &all.items[k]))
                 continue;
-            wanted->items =
-                atl_arena_grow(arena, wanted->items, wanted->count, &wanted->capacity, sizeof *all.items);
-            wanted->items[wanted->count++] = all.items[k];
+            ATL_PUSH(arena, wanted, all.items[k]);
         }
     }
     return code;

@@ -8,6 +8,7 @@
 #include "core/ct/slots.h"
 #include "core/ct/volume.h"
 #include "core/guest/cleanup.h"
+#include "pure/text.h"
 
 enum { DEFAULT_GIB = 4 };
 
@@ -19,12 +20,12 @@ char *compute_ct_backup_config(const struct compute_ct_doc *doc)
     copy.sections[0].unknown = doc->sections[0].unknown;
     copy.sections[0].unknown_count = doc->sections[0].unknown_count;
     compute_ct_doc_write(&copy, &text);
-    return atl_arena_strdup(doc->arena, text.data != NULL ? text.data : "");
+    return atl_arena_strdup(doc->arena, text.data ?: "");
 }
 
 const Atoll__Lxc__V1__Mp *compute_ct_find_mp(const Atoll__Lxc__V1__Config *config, const char *slot)
 {
-    for (size_t i = 0; strncmp(slot, "mp", 2) == 0 && i < config->n_mp; i++)
+    for (size_t i = 0; atl_text_begins(slot, "mp") && i < config->n_mp; i++)
         if (config->mp[i]->index == strtoul(slot + 2, NULL, 10))
             return config->mp[i]->value;
     return NULL;
@@ -39,7 +40,7 @@ void compute_ct_map_add_ranges(Atoll__Lxc__V1__IdMap *map, const struct compute_
         if (strcmp(raw[i].key, "lxc.idmap") != 0 || (type != 'u' && type != 'g'))
             continue;
         char **lines = type == 'u' ? &map->uid_map : &map->gid_map;
-        *lines = atl_arena_format(doc->arena, "%s%s\n", *lines != NULL ? *lines : "", raw[i].value + 1);
+        *lines = atl_arena_format(doc->arena, "%s%s\n", *lines ?: "", raw[i].value + 1);
     }
 }
 
@@ -61,7 +62,7 @@ static enum atl_code choose_volumes(Atoll__Lxc__V1__Config *config,
                                     const Atoll__Lxc__V1__CreateRequest *request, struct atl_arena *arena,
                                     struct atl_error *err)
 {
-    const char *storage = request->storage != NULL ? request->storage : "local";
+    const char *storage = request->storage ?: "local";
     config->n_unused = 0;
     if (request->config != NULL && request->config->rootfs != NULL) {
         config->rootfs = NULL;
@@ -87,7 +88,7 @@ static const char **copy_raw_lines(const struct atl_section *from, bool keeps_ra
     size_t count = 0;
     to->unknown = atl_arena_array(doc->arena, struct atl_line, from->unknown_count + 1);
     for (size_t i = 0; i < from->unknown_count; i++) {
-        if (keeps_raw && strncmp(from->unknown[i].key, "lxc.", 4) == 0)
+        if (keeps_raw && atl_text_begins(from->unknown[i].key, "lxc."))
             to->unknown[to->unknown_count++] = from->unknown[i];
         else
             dropped[count++] = from->unknown[i].key;
@@ -127,7 +128,7 @@ enum atl_code compute_ct_restore_doc(const struct compute_ct_restore *restore, s
 static const char *explain_loss(const Atoll__Lxc__V1__Config *saved, const char *slot, bool is_replaced)
 {
     const Atoll__Lxc__V1__Mp *mp = compute_ct_find_mp(saved, slot);
-    if (strncmp(slot, "unused", 6) == 0)
+    if (atl_text_begins(slot, "unused"))
         return "does not come back: backups have no data of unused volumes";
     if (mp == NULL)
         return NULL;

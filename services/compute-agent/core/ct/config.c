@@ -8,15 +8,15 @@
 #include "core/ct/build.h"
 #include "core/ct/command.h"
 #include "core/ct/helper_spec.h"
+#include "pure/array.h"
 #include "pure/lxc_keys.h"
 #include "pure/nul_list.h"
 
 void compute_ct_add(struct compute_ct_build *build, const char *key, const char *value)
 {
     struct compute_ct_plan *plan = &build->plan;
-    plan->items =
-        atl_arena_grow(build->arena, plan->items, plan->count, &build->item_capacity, sizeof(*plan->items));
-    plan->items[plan->count++] = (struct compute_ct_item){.key = key, .value = value};
+    ATL_APPEND(build->arena, plan->items, plan->count, &build->item_capacity,
+               (struct compute_ct_item){.key = key, .value = value});
 }
 
 void compute_ct_addf(struct compute_ct_build *build, const char *key, const char *format, ...)
@@ -177,7 +177,7 @@ static enum atl_code add_features(struct compute_ct_build *build)
     const Atoll__Lxc__V1__Features *features = build->config->features;
     bool nesting = features != NULL && features->nesting;
     const char *apparmor = build->host_info->apparmor;
-    compute_ct_add(build, "lxc.apparmor.profile", apparmor != NULL ? apparmor : "unconfined");
+    compute_ct_add(build, "lxc.apparmor.profile", apparmor ?: "unconfined");
     if (apparmor != NULL && nesting)
         compute_ct_add(build, "lxc.apparmor.allow_nesting", "1");
     if (nesting) {
@@ -262,6 +262,5 @@ enum atl_code compute_ct_compile(const Atoll__Lxc__V1__Config *config, const str
 void compute_ct_plan_text(const struct compute_ct_plan *plan, struct atl_buf *out)
 {
     for (size_t i = 0; i < plan->count; i++)
-        atl_buf_printf(out, "%s = %s\n", plan->items[i].key,
-                       plan->items[i].value != NULL ? plan->items[i].value : "");
+        atl_buf_printf(out, "%s = %s\n", plan->items[i].key, plan->items[i].value ?: "");
 }

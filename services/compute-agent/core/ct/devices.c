@@ -5,13 +5,14 @@
 #include "atoll/lxc/v1/helper.msg.h"
 #include "core/ct/build.h"
 #include "core/ct/volume.h"
+#include "pure/text.h"
 
 static enum atl_code check_device(const struct compute_ct_build *build, const char *slot,
                                   const Atoll__Lxc__V1__Dev *dev)
 {
     int64_t ids = build->map != NULL ? build->map->count : UINT32_MAX;
     if (dev == NULL || dev->path == NULL || !compute_ct_path_is_clean(dev->path) ||
-        strncmp(dev->path, "/dev/", 5) != 0)
+        !atl_text_begins(dev->path, "/dev/"))
         return atl_fail(build->err, ATL_E_INVALID, slot, "path: a plain path below /dev is required");
     if (dev->uid < 0 || dev->uid >= ids || dev->gid < 0 || dev->gid >= ids)
         return atl_fail(build->err, ATL_E_INVALID, slot,

@@ -5,6 +5,7 @@
 
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "core/ct/update.h"
+#include "pure/text.h"
 
 static const struct atl_message *const file_table = &atl_msg_lxc_v1_File;
 static const struct atl_message *const config_table = &atl_msg_lxc_v1_Config;
@@ -121,7 +122,7 @@ size_t compute_ct_doc_raw(const struct compute_ct_doc *doc, const struct atl_lin
     struct atl_line *lines = atl_arena_array(doc->arena, struct atl_line, doc->sections[0].unknown_count + 1);
     size_t count = 0;
     for (size_t i = 0; i < doc->sections[0].unknown_count; i++)
-        if (strncmp(doc->sections[0].unknown[i].key, "lxc.", 4) == 0)
+        if (atl_text_begins(doc->sections[0].unknown[i].key, "lxc."))
             lines[count++] = doc->sections[0].unknown[i];
     *ret_lines = lines;
     return count;
@@ -143,7 +144,7 @@ const char *compute_ct_doc_lock(const struct compute_ct_doc *doc)
 
 void compute_ct_doc_set_lock(struct compute_ct_doc *doc, const char *lock)
 {
-    doc->now->state->lock = lock != NULL ? atl_arena_strdup(doc->arena, lock) : NULL;
+    doc->now->state->lock = atl_arena_copy_text(doc->arena, lock);
     doc->now->journal = NULL; /* it belongs to the previous lock */
 }
 

@@ -7,11 +7,7 @@
 #include "core/ct/setup.h"
 #include "pure/codec.h"
 #include "pure/lines.h"
-
-static bool starts_with(const char *text, const char *head)
-{
-    return strncmp(text, head, strlen(head)) == 0;
-}
+#include "pure/text.h"
 
 /* Items that state a default, or that a start does not read. */
 static bool is_neutral(const char *item)
@@ -21,7 +17,7 @@ static bool is_neutral(const char *item)
                                         "fuse=0",    "keyctl=0",   "mknod=0",     "force_rw_sys=0",
                                         "size=",     "backup=",    "replicate=",  "shared="};
     for (size_t i = 0; i < ATL_COUNT(heads); i++)
-        if (starts_with(item, heads[i]))
+        if (atl_text_begins(item, heads[i]))
             return true;
     return item[0] == '\0';
 }
@@ -34,7 +30,7 @@ static char *normalize_items(const char *value, struct atl_arena *arena)
         char *item = strsep(&rest, ",");
         if (!is_neutral(item))
             items = atl_arena_format(arena, "%s%s,", items,
-                                     starts_with(item, "hwaddr=") ? atl_text_lower(item) : item);
+                                     atl_text_begins(item, "hwaddr=") ? atl_text_lower(item) : item);
     }
     return items;
 }
@@ -57,7 +53,7 @@ bool compute_ct_same_effect(const Atoll__Lxc__V1__Config *config, const char *na
     if (field == NULL)
         return false;
     if (field->kind == ATL_KIND_MESSAGE)
-        return same_items(now != NULL ? now : "", value, arena);
+        return same_items(now ?: "", value, arena);
     if (now == NULL)
         now = field->fallback;
     return now != NULL && strcmp(now, value) == 0;

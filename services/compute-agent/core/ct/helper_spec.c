@@ -6,14 +6,9 @@
 #include <string.h>
 
 #include "atoll/lxc/v1/helper.msg.h"
+#include "pure/text.h"
 
 enum { SERVERS_MAX = 16 };
-
-static const char *next_line(const char *line)
-{
-    const char *end = strchr(line, '\n');
-    return end != NULL ? end + 1 : line + strlen(line);
-}
 
 /* Returns the rest of the line if it begins with the keyword and a space; otherwise NULL. */
 static const char *keyword_value(const char *line, const char *word, struct atl_arena *arena)
@@ -49,7 +44,7 @@ static void fill_resolver(const Atoll__Lxc__V1__Config *config, const char *reso
         split_servers(config->nameserver, arena, setup);
     bool servers = setup->n_nameserver == 0;
     bool search = setup->searchdomain == NULL;
-    for (const char *line = resolv; *line != '\0'; line = next_line(line)) {
+    for (const char *line = resolv; *line != '\0'; line = atl_text_next_line(line)) {
         const char *server = keyword_value(line, "nameserver", arena);
         const char *domain = keyword_value(line, "search", arena);
         if (server != NULL && servers && setup->n_nameserver < SERVERS_MAX)
@@ -63,9 +58,8 @@ Atoll__Lxc__V1__Setup *compute_ct_setup_build(const Atoll__Lxc__V1__Config *conf
                                               const char *resolv, struct atl_arena *arena)
 {
     Atoll__Lxc__V1__Setup *setup = pb_lxc_setup_new(arena);
-    setup->ostype = atl_arena_strdup(arena, config->ostype != NULL ? config->ostype : "unmanaged");
-    setup->hostname =
-        config->hostname != NULL ? config->hostname : atl_arena_format(arena, "CT%" PRIu32, vmid);
+    setup->ostype = atl_arena_strdup(arena, config->ostype ?: "unmanaged");
+    setup->hostname = config->hostname ?: atl_arena_format(arena, "CT%" PRIu32, vmid);
     setup->timezone = config->timezone;
     fill_resolver(config, resolv, arena, setup);
     setup->net = atl_arena_array(arena, Atoll__Lxc__V1__SetupNet *, config->n_net + 1);
@@ -164,8 +158,8 @@ const char *compute_ct_ostype(const char *os_release)
         {"gentoo", "gentoo"},
         {"nixos", "nixos"},
     };
-    for (const char *line = os_release; *line != '\0'; line = next_line(line)) {
-        if (strncmp(line, "ID=", 3) != 0)
+    for (const char *line = os_release; *line != '\0'; line = atl_text_next_line(line)) {
+        if (!atl_text_begins(line, "ID="))
             continue;
         const char *id = line + 3 + (line[3] == '"' || line[3] == '\'' ? 1 : 0);
         size_t length = strcspn(id, "\"'\r\n");
@@ -179,7 +173,7 @@ const char *compute_ct_ostype(const char *os_release)
 const char *compute_ct_option(const char *text, const char *name, struct atl_arena *arena)
 {
     size_t length = strlen(name);
-    for (const char *line = text; *line != '\0'; line = next_line(line)) {
+    for (const char *line = text; *line != '\0'; line = atl_text_next_line(line)) {
         if (strncmp(line, name, length) != 0 || line[length] != ':')
             continue;
         const char *value = line + length + 1 + strspn(line + length + 1, " \t");

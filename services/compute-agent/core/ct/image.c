@@ -8,7 +8,9 @@
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "core/ct/command.h"
 #include "core/ct/stat.h"
+#include "pure/json_read.h"
 #include "pure/nul_list.h"
+#include "pure/text.h"
 #include "pure/utf8.h"
 
 enum { INDEX_DEPTH_MAX = 4, SHA256_DIGITS = 64, SIGRTMIN_LINUX = 34, SETTINGS_MAX = 32768 };
@@ -40,18 +42,13 @@ static const char *as_text(json_object *value)
     return json_object_is_type(value, json_type_string) ? json_object_get_string(value) : "";
 }
 
-static size_t count_items(const json_object *array)
-{
-    return json_object_is_type(array, json_type_array) ? json_object_array_length(array) : 0;
-}
-
 bool compute_ct_image_is_member(const char *name)
 {
     static const char *const names[] = {"oci-layout", "index.json", "manifest.json", "repositories"};
     for (size_t i = 0; i < ATL_COUNT(names); i++)
         if (strcmp(name, names[i]) == 0)
             return true;
-    return strncmp(name, "blobs/sha", 9) == 0 || strspn(name, hex_digits) == SHA256_DIGITS;
+    return atl_text_begins(name, "blobs/sha") || strspn(name, hex_digits) == SHA256_DIGITS;
 }
 
 /* --- manifests --- */
@@ -85,7 +82,7 @@ static enum atl_code set_image(struct search *search, const char *config_name, c
 {
     struct compute_ct_image *image = &search->image;
     image->config = search->read_member(config_name, search->user);
-    image->layer_count = count_items(layers);
+    image->layer_count = atl_json_length(layers);
     JSON_AT_EXIT json_object *config = parse_json(image->config);
     if (config == NULL || image->layer_count == 0 || image->layer_count > COMPUTE_CT_IMAGE_LAYERS_MAX)
         return atl_fail(search->err, ATL_E_INVALID, field,
@@ -99,7 +96,7 @@ static enum atl_code set_image(struct search *search, const char *config_name, c
     const json_object *diff_ids = get_member(get_member(config, "rootfs"), "diff_ids");
     for (size_t i = 0; i < image->layer_count; i++) {
         image->diff_ids[i] =
-            i < count_items(diff_ids)
+            i < atl_json_length(diff_ids)
                 ? atl_arena_strdup(search->arena, as_text(json_object_array_get_idx(diff_ids, i)))
                 : "";
         json_object *layer = json_object_array_get_idx(layers, i);
@@ -114,7 +111,7 @@ static enum atl_code set_image(struct search *search, const char *config_name, c
 static const char *choose_manifest(struct search *search, const json_object *manifests)
 {
     const char *chosen = NULL;
-    for (size_t i = 0; i < count_items(manifests); i++) {
+    for (size_t i = 0; i < atl_json_length(manifests); i++) {
         const json_object *entry = json_object_array_get_idx(manifests, i);
         const json_object *platform = get_member(entry, "platform");
         const char *name = blob_name(entry, search->arena);
@@ -125,7 +122,7 @@ static const char *choose_manifest(struct search *search, const json_object *man
                            "the archive holds several images; export only one");
             return NULL;
         }
-        chosen = chosen != NULL ? chosen : name;
+        chosen = chosen ?: name;
     }
     if (chosen == NULL)
         (void)atl_fail(search->err, ATL_E_INVALID, field, "the archive has no image for linux/%s",
@@ -154,9 +151,9 @@ static enum atl_code find_in_layout(struct search *search)
 static enum atl_code find_in_docker_archive(struct search *search)
 {
     JSON_AT_EXIT json_object *list = parse_json(search->read_member("manifest.json", search->user));
-    if (count_items(list) != 1)
+    if (atl_json_length(list) != 1)
         return atl_fail(search->err, ATL_E_INVALID, field, "the archive must hold one image, but lists %zu",
-                        count_items(list));
+                        atl_json_length(list));
     const json_object *entry = json_object_array_get_idx(list, 0);
     return set_image(search, as_text(get_member(entry, "Config")), get_member(entry, "Layers"));
 }
@@ -298,7 +295,7 @@ static enum atl_code apply_command(struct compute_ct_doc *doc, const json_object
     ATL_BUF_AT_EXIT struct atl_buf command = {0};
     for (size_t k = 0; k < ATL_COUNT(keys); k++) {
         const json_object *words = get_member(settings, keys[k]);
-        for (size_t i = 0; i < count_items(words); i++)
+        for (size_t i = 0; i < atl_json_length(words); i++)
             compute_ct_command_add(&command, as_text(json_object_array_get_idx(words, i)));
     }
     if (doc->now->config->entrypoint != NULL || command.length == 0)
@@ -346,7 +343,7 @@ enum atl_code compute_ct_image_apply(struct compute_ct_doc *doc, const char *set
         (stop_signal[0] != '\0' && compute_ct_signal(stop_signal, SIGRTMIN_LINUX) == 0))
         return atl_fail(err, ATL_E_INVALID, field, "the image has an invalid user or stop signal");
     ATL_TRY(apply_command(doc, object, err));
-    for (size_t i = 0; i < count_items(env); i++)
+    for (size_t i = 0; i < atl_json_length(env); i++)
         ATL_TRY(apply_variable(doc, as_text(json_object_array_get_idx(env, i)), err));
     const char *const lines[][3] = {/* key, value, default */
                                     {"lxc.signal.halt", stop_signal, ""},

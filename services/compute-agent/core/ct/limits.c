@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "core/ct/build.h"
+#include "pure/array.h"
 
 static int64_t mib_bytes(bool given, int64_t mib, int64_t fallback)
 {
@@ -47,16 +48,9 @@ char *compute_ct_cpu_list(const uint32_t *cpus, size_t count, struct atl_arena *
             atl_buf_printf(&text, "%s%" PRIu32 "-%" PRIu32, i > 0 ? "," : "", cpus[i], cpus[last]);
         i = last + 1;
     }
-    char *list = atl_arena_strdup(arena, text.data != NULL ? text.data : "");
+    char *list = atl_arena_strdup(arena, text.data ?: "");
     atl_buf_done(&text);
     return list;
-}
-
-static int cpu_order(const void *a, const void *b)
-{
-    const uint32_t *left = a;
-    const uint32_t *right = b;
-    return *left < *right ? -1 : *left > *right;
 }
 
 size_t compute_ct_choose_cpus(uint32_t cores_needed, const uint32_t *load, uint32_t cpus, uint32_t *ret)
@@ -75,7 +69,7 @@ size_t compute_ct_choose_cpus(uint32_t cores_needed, const uint32_t *load, uint3
         atl_assert(best != UINT32_MAX);
         ret[n] = best;
     }
-    qsort(ret, cores_needed, sizeof(*ret), cpu_order);
+    qsort(ret, cores_needed, sizeof(*ret), atl_compare_uint32);
     return cores_needed;
 }
 

@@ -5,6 +5,8 @@
 #include "core/ct/helper_spec.h"
 #include "core/ct/mount_map.h"
 #include "core/ct/volume.h"
+#include "pure/array.h"
+#include "pure/text.h"
 #include "pure/volid.h"
 
 static enum atl_code map_ids(struct compute_ct_build *build, struct compute_ct_mount *mount,
@@ -22,7 +24,7 @@ static enum atl_code map_ids(struct compute_ct_build *build, struct compute_ct_m
 
 static bool is_device(const struct compute_ct_mount *mount)
 {
-    return strncmp(mount->volume, "/dev/", 5) == 0;
+    return atl_text_begins(mount->volume, "/dev/");
 }
 
 static enum atl_code add_mount(struct compute_ct_build *build, struct compute_ct_mount *mount,
@@ -37,9 +39,7 @@ static enum atl_code add_mount(struct compute_ct_build *build, struct compute_ct
                         mount->quota ? "quota" : "keepattrs");
     ATL_TRY(map_ids(build, mount, idmap));
     mount->by_liblxc = is_folder && plan->mount_count > 0 && mount->uid_map == NULL;
-    plan->mounts = atl_arena_grow(build->arena, plan->mounts, plan->mount_count, &build->mount_capacity,
-                                  sizeof(*plan->mounts));
-    plan->mounts[plan->mount_count++] = *mount;
+    ATL_APPEND(build->arena, plan->mounts, plan->mount_count, &build->mount_capacity, *mount);
     return ATL_OK;
 }
 
@@ -52,7 +52,7 @@ char *compute_ct_escape_path(struct atl_arena *arena, const char *path)
         else
             atl_buf_char(&text, *path);
     }
-    char *copy = atl_arena_strdup(arena, text.data != NULL ? text.data : "");
+    char *copy = atl_arena_strdup(arena, text.data ?: "");
     atl_buf_done(&text);
     return copy;
 }

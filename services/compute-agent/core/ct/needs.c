@@ -5,6 +5,7 @@
 
 #include "atoll/lxc/v1/lxc.pb-c.h"
 #include "core/ct/volume.h"
+#include "pure/text.h"
 
 void compute_ct_volume_needs(struct compute_needs *needs, const char *field, const char *volume)
 {
@@ -63,7 +64,7 @@ static const char *raw_text(const struct atl_section *section, struct atl_arena 
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     for (size_t i = 0; section != NULL && i < section->unknown_count; i++)
-        if (strncmp(section->unknown[i].key, "lxc.", 4) == 0)
+        if (atl_text_begins(section->unknown[i].key, "lxc."))
             atl_buf_printf(&text, "%s: %s\n", section->unknown[i].key, section->unknown[i].value);
     return text.length > 0 ? atl_arena_strdup(arena, text.data) : "";
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "pure/buf.h"
+#include "pure/text.h"
 
 #define BEGIN         "# --- BEGIN ATOLL ---\n"
 #define END           "# --- END ATOLL ---\n"
@@ -30,7 +31,7 @@ static bool is_managed(const Atoll__Lxc__V1__Setup *setup)
 
 static char *move_to_arena(struct atl_arena *arena, struct atl_buf *text)
 {
-    char *copy = atl_arena_strdup(arena, text->data != NULL ? text->data : "");
+    char *copy = atl_arena_strdup(arena, text->data ?: "");
     atl_buf_done(text);
     return copy;
 }
@@ -48,7 +49,7 @@ static const char *without_section(const char *old, struct atl_arena *arena)
 /* Prepends our section to `rest`, which must not contain one and is copied unchanged. */
 static const char *with_section(const char *rest, const char *section, struct atl_arena *arena)
 {
-    return atl_arena_format(arena, BEGIN "%s" END "%s", section, rest != NULL ? rest : "");
+    return atl_arena_format(arena, BEGIN "%s" END "%s", section, rest ?: "");
 }
 
 static const char *short_hostname(struct atl_arena *arena, const char *hostname)
@@ -110,9 +111,9 @@ static const char *set_root_field(const char *old, unsigned int field, const cha
 {
     struct atl_buf text = {0};
     bool found = false;
-    for (const char *line = old != NULL ? old : ""; *line != '\0';) {
+    for (const char *line = old ?: ""; *line != '\0';) {
         size_t length = strcspn(line, "\n");
-        if (!found && strncmp(line, "root:", 5) == 0) {
+        if (!found && atl_text_begins(line, "root:")) {
             found = true;
             unsigned int at = 0;
             const char *rest = line;

@@ -1,10 +1,11 @@
 /* Network files inside a container, for ifupdown, systemd-networkd, ifcfg, NetworkManager and wicked. */
-#include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "core/ct/setup.h"
 #include "pure/buf.h"
+#include "pure/ip.h"
+#include "pure/text.h"
 
 enum family { FAMILY_NONE, FAMILY_IFUPDOWN, FAMILY_NETWORKD, FAMILY_IFCFG, FAMILY_KEYFILE, FAMILY_WICKED };
 enum { FAMILIES = FAMILY_WICKED + 1, CHOICES = 3 };
@@ -74,41 +75,25 @@ bool compute_ct_setup_writes_net(const char *ostype)
     return find_system(ostype) != NULL;
 }
 
-static bool text_equals(const char *value, const char *word)
-{
-    return value != NULL && strcmp(value, word) == 0;
-}
-
 static bool is_static_address(const char *ip)
 {
-    return ip != NULL && !text_equals(ip, "dhcp") && !text_equals(ip, "auto") && !text_equals(ip, "manual");
+    return ip != NULL && !atl_text_is(ip, "dhcp") && !atl_text_is(ip, "auto") && !atl_text_is(ip, "manual");
 }
 
 /* True if gw is in net ("10.0.0.5/24"). Invalid addresses count as inside; the guest reports the error. */
-static bool is_in_subnet(const char *net, const char *gw, unsigned int family_bits)
+static bool is_in_subnet(const char *net, const char *gw)
 {
-    uint8_t a[16];
-    uint8_t b[16];
-    char address[64];
-    size_t length = strcspn(net, "/");
-    if (length >= sizeof address || net[length] != '/')
+    struct atl_ip gateway;
+    struct atl_ip_network network;
+    if (strchr(net, '/') == NULL || !atl_ip_network_from_text(net, strlen(net), &network) ||
+        !atl_ip_from_text(gw, strlen(gw), &gateway))
         return true;
-    memcpy(address, net, length);
-    address[length] = '\0';
-    int family = family_bits == 32 ? AF_INET : AF_INET6;
-    unsigned long bits = strtoul(net + length + 1, NULL, 10);
-    if (inet_pton(family, address, a) != 1 || inet_pton(family, gw, b) != 1 || bits > family_bits)
-        return true;
-    size_t whole = bits / 8;
-    if (memcmp(a, b, whole) != 0)
-        return false;
-    uint8_t mask = (uint8_t)(0xff00 >> (bits % 8));
-    return bits % 8 == 0 || (a[whole] & mask) == (b[whole] & mask);
+    return atl_ip_is_v4(&gateway) != atl_ip_is_v4(&network.address) || atl_ip_network_has(&network, &gateway);
 }
 
 static char *move_to_arena(struct atl_arena *arena, struct atl_buf *text)
 {
-    char *copy = atl_arena_strdup(arena, text->data != NULL ? text->data : "");
+    char *copy = atl_arena_strdup(arena, text->data ?: "");
     atl_buf_done(text);
     return copy;
 }
@@ -188,7 +173,7 @@ static void read_interfaces(struct interfaces *file, const char *old)
     for (const char *line; (line = strsep(&text, "\n")) != NULL;) {
         char *rest = atl_arena_strdup(file->arena, line);
         const char *keyword = next_word(&rest);
-        if (strcmp(keyword, "auto") == 0 || strncmp(keyword, "allow-", strlen("allow-")) == 0) {
+        if (strcmp(keyword, "auto") == 0 || atl_text_begins(keyword, "allow-")) {
             options = NULL;
             keep_foreign_names(file, keyword, rest);
             continue;
@@ -226,7 +211,7 @@ static const char *own_options(const struct interfaces *file, size_t interface, 
     const char *options = file->options[options_index(interface, is_v6)].data;
     const char *route = options != NULL ? strstr(options, head) : NULL;
     if (route == NULL || interface == file->setup->n_net)
-        return options != NULL ? options : "";
+        return options ?: "";
     const char *gw =
         atl_arena_strndup(file->arena, route + strlen(head), strcspn(route + strlen(head), " \n"));
     const char *lines = route_lines(gw, file->setup->net[interface]->name, file->arena);
@@ -241,10 +226,10 @@ static void ifupdown_v4(struct atl_buf *out, const struct interfaces *file, size
     const Atoll__Lxc__V1__SetupNet *net = file->setup->net[interface];
     if (!is_static_address(net->ip))
         atl_buf_printf(out, "iface %s inet %s\n", net->name,
-                       text_equals(net->ip, "dhcp") ? "dhcp" : "manual");
+                       atl_text_is(net->ip, "dhcp") ? "dhcp" : "manual");
     else
         atl_buf_printf(out, "iface %s inet static\n\taddress %s\n", net->name, net->ip);
-    if (is_static_address(net->ip) && net->gw != NULL && is_in_subnet(net->ip, net->gw, 32))
+    if (is_static_address(net->ip) && net->gw != NULL && is_in_subnet(net->ip, net->gw))
         atl_buf_printf(out, "\tgateway %s\n", net->gw);
     else if (is_static_address(net->ip) && net->gw != NULL)
         atl_buf_text(out, route_lines(net->gw, net->name, file->arena));
@@ -255,7 +240,7 @@ static void ifupdown_v6(struct atl_buf *out, const struct interfaces *file, size
 {
     const Atoll__Lxc__V1__SetupNet *net = file->setup->net[interface];
     const char *options = own_options(file, interface, true);
-    if (text_equals(net->ip6, "auto") || text_equals(net->ip6, "dhcp"))
+    if (atl_text_is(net->ip6, "auto") || atl_text_is(net->ip6, "dhcp"))
         atl_buf_printf(out, "iface %s inet6 %s\n", net->name, net->ip6);
     else if (is_static_address(net->ip6))
         atl_buf_printf(out, "iface %s inet6 static\n\taddress %s\n", net->name, net->ip6);
@@ -275,7 +260,7 @@ static const char *ifupdown_text(const Atoll__Lxc__V1__Setup *setup, const char 
         .arena = arena,
         .options = atl_arena_array(arena, struct atl_buf, options_index(setup->n_net + 1, false))};
     struct atl_buf text = {0};
-    read_interfaces(&file, old != NULL ? old : "");
+    read_interfaces(&file, old ?: "");
     atl_buf_printf(&text, "auto lo\niface lo inet loopback\n%siface lo inet6 loopback\n%s\n",
                    own_options(&file, setup->n_net, false), own_options(&file, setup->n_net, true));
     for (size_t i = 0; i < setup->n_net; i++) {
@@ -297,22 +282,22 @@ static const char *ifupdown_text(const Atoll__Lxc__V1__Setup *setup, const char 
 static const char *networkd_text(const Atoll__Lxc__V1__SetupNet *net, struct atl_arena *arena)
 {
     struct atl_buf text = {0};
-    bool v4 = text_equals(net->ip, "dhcp");
-    bool v6 = text_equals(net->ip6, "dhcp");
+    bool v4 = atl_text_is(net->ip, "dhcp");
+    bool v6 = atl_text_is(net->ip6, "dhcp");
     atl_buf_printf(&text, "[Match]\nName = %s\n\n[Network]\nDescription = Interface %s, by Atoll\n",
                    net->name, net->name);
     atl_buf_printf(&text, "DHCP = %s\n", v4 && v6 ? "yes" : v4 ? "ipv4" : v6 ? "ipv6" : "no");
-    atl_buf_printf(&text, "IPv6AcceptRA = %s\n", text_equals(net->ip6, "auto") || v6 ? "true" : "false");
+    atl_buf_printf(&text, "IPv6AcceptRA = %s\n", atl_text_is(net->ip6, "auto") || v6 ? "true" : "false");
     if (is_static_address(net->ip))
         atl_buf_printf(&text, "Address = %s\n", net->ip);
     if (is_static_address(net->ip6))
         atl_buf_printf(&text, "Address = %s\n", net->ip6);
     if (is_static_address(net->ip) && net->gw != NULL)
         atl_buf_printf(&text, "\n[Route]\nGateway = %s\n%s", net->gw,
-                       is_in_subnet(net->ip, net->gw, 32) ? "" : "GatewayOnLink = true\n");
+                       is_in_subnet(net->ip, net->gw) ? "" : "GatewayOnLink = true\n");
     if (is_static_address(net->ip6) && net->gw6 != NULL)
         atl_buf_printf(&text, "\n[Route]\nGateway = %s\n%s", net->gw6,
-                       is_in_subnet(net->ip6, net->gw6, 128) ? "" : "GatewayOnLink = true\n");
+                       is_in_subnet(net->ip6, net->gw6) ? "" : "GatewayOnLink = true\n");
     return move_to_arena(arena, &text);
 }
 
@@ -330,11 +315,11 @@ static const char *ifcfg_text(const Atoll__Lxc__V1__SetupNet *net, struct atl_ar
         if (net->gw != NULL)
             atl_buf_printf(&text, "GATEWAY=%s\n", net->gw);
     } else {
-        atl_buf_printf(&text, "BOOTPROTO=%s\n", text_equals(net->ip, "dhcp") ? "dhcp" : "none");
+        atl_buf_printf(&text, "BOOTPROTO=%s\n", atl_text_is(net->ip, "dhcp") ? "dhcp" : "none");
     }
-    if (text_equals(net->ip6, "auto"))
+    if (atl_text_is(net->ip6, "auto"))
         atl_buf_text(&text, "IPV6INIT=yes\nIPV6_AUTOCONF=yes\n");
-    else if (text_equals(net->ip6, "dhcp"))
+    else if (atl_text_is(net->ip6, "dhcp"))
         atl_buf_text(&text, "IPV6INIT=yes\nDHCPV6C=yes\n");
     else if (is_static_address(net->ip6))
         atl_buf_printf(&text, "IPV6INIT=yes\nIPV6ADDR=%s\n", net->ip6);
@@ -349,7 +334,7 @@ static void keyfile_address(struct atl_buf *out, const char *ip, const char *gw)
 {
     if (is_static_address(ip))
         atl_buf_printf(out, "method=manual\naddress1=%s\n", ip);
-    else if (text_equals(ip, "dhcp") || text_equals(ip, "auto"))
+    else if (atl_text_is(ip, "dhcp") || atl_text_is(ip, "auto"))
         atl_buf_text(out, "method=auto\n");
     else
         atl_buf_text(out, "method=disabled\n");
@@ -402,8 +387,8 @@ static const char *keyfile_text(const Atoll__Lxc__V1__Setup *setup, const Atoll_
 static const char *wicked_text(const Atoll__Lxc__V1__SetupNet *net, struct atl_arena *arena)
 {
     struct atl_buf text = {0};
-    bool v4 = text_equals(net->ip, "dhcp");
-    bool v6 = text_equals(net->ip6, "dhcp");
+    bool v4 = atl_text_is(net->ip, "dhcp");
+    bool v6 = atl_text_is(net->ip6, "dhcp");
     const char *dhcp = v4 && v6 ? "dhcp" : v4 ? "dhcp4" : "dhcp6";
     atl_buf_printf(&text, "STARTMODE=auto\nBOOTPROTO=%s\n", v4 || v6 ? dhcp : "static");
     if (is_static_address(net->ip))
@@ -418,7 +403,7 @@ static void wicked_route(struct atl_buf *out, const char *name, const char *ip, 
 {
     if (!is_static_address(ip) || gw == NULL)
         return;
-    if (!is_in_subnet(ip, gw, bits))
+    if (!is_in_subnet(ip, gw))
         atl_buf_printf(out, "%s/%u - - %s\n", gw, bits, name);
     atl_buf_printf(out, "default %s - %s\n", gw, name);
 }
@@ -438,7 +423,7 @@ static const char *path_of(const Atoll__Lxc__V1__Setup *setup, const char *name,
     enum family family = family_of(setup);
     const char *folder = families[family].folder;
     /* networkd uses the first file that matches. On Debian and Ubuntu, ours must precede those of netplan. */
-    bool may_have_netplan = text_equals(setup->ostype, "ubuntu") || text_equals(setup->ostype, "debian");
+    bool may_have_netplan = atl_text_is(setup->ostype, "ubuntu") || atl_text_is(setup->ostype, "debian");
     if (family == FAMILY_NETWORKD)
         return atl_arena_format(arena, "%s/%s%s.network", folder, may_have_netplan ? "00-atoll-" : "", name);
     if (family == FAMILY_KEYFILE)

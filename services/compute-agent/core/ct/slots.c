@@ -8,6 +8,7 @@
 #include "core/ct/volume.h"
 #include "core/guest/guest.h"
 #include "pure/import_lock.h"
+#include "pure/text.h"
 
 static const struct atl_message *const config_table = &atl_msg_lxc_v1_Config;
 
@@ -18,7 +19,7 @@ static Atoll__Lxc__V1__Config *config_of(const struct atl_section *section)
 
 static bool is_unused(const char *name)
 {
-    return strncmp(name, "unused", 6) == 0;
+    return atl_text_begins(name, "unused");
 }
 
 /* --- slots --- */
@@ -108,10 +109,7 @@ static bool is_pending(const struct compute_ct_doc *doc, const char *volume)
 
 static bool is_listed(char *const *volumes, size_t count, const char *volume)
 {
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(volumes[i], volume) == 0)
-            return true;
-    return false;
+    return ATL_TEXTS_HAVE(volumes, count, volume);
 }
 
 char **compute_ct_doc_volumes(const struct compute_ct_doc *doc, size_t *ret_count)
@@ -292,7 +290,7 @@ static enum atl_code check_path_is_free(const struct compute_ct_doc *target, con
 static enum atl_code check_give(const struct compute_ct_doc *doc, const struct compute_ct_doc *target,
                                 const Atoll__Lxc__V1__MoveVolumeRequest *request, struct atl_error *err)
 {
-    const char *name = request->target_volume != NULL ? request->target_volume : request->volume;
+    const char *name = request->target_volume ?: request->volume;
     const char *volume = compute_ct_slot_volume(doc, request->volume);
     if (request->target_vmid == request->vmid)
         return atl_fail(err, ATL_E_INVALID, "target-vmid", "the volume already belongs to this container");
@@ -359,8 +357,7 @@ enum atl_code compute_ct_clone_doc(struct compute_ct_doc *source, const Atoll__L
     clone.now = (Atoll__Lxc__V1__File *)clone.sections[0].message;
     Atoll__Lxc__V1__Config *config = clone.now->config;
     config->has_template_ = config->template_ = false;
-    config->description =
-        request->description != NULL ? request->description : source->now->config->description;
+    config->description = request->description ?: source->now->config->description;
     if (request->hostname != NULL)
         config->hostname = request->hostname;
     for (size_t i = 0; i < config->n_net; i++)

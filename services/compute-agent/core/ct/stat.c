@@ -5,16 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const char *next_line(const char *line)
-{
-    const char *end = strchr(line, '\n');
-    return end != NULL ? end + 1 : line + strlen(line);
-}
+#include "pure/text.h"
 
 uint64_t compute_ct_keyed(const char *text, const char *name)
 {
     size_t length = strlen(name);
-    for (const char *line = text; *line != '\0'; line = next_line(line))
+    for (const char *line = text; *line != '\0'; line = atl_text_next_line(line))
         if (strncmp(line, name, length) == 0 && line[length] == ' ')
             return strtoull(line + length + 1, NULL, 10);
     return 0;
@@ -43,7 +39,7 @@ void compute_ct_io(const char *text, unsigned int cgroup_version, uint64_t *ret_
 {
     uint64_t bytes_read = 0;
     uint64_t bytes_written = 0;
-    for (const char *line = text; *line != '\0'; line = next_line(line)) {
+    for (const char *line = text; *line != '\0'; line = atl_text_next_line(line)) {
         bytes_read += number_after(line, cgroup_version == 2 ? " rbytes=" : " Read ");
         bytes_written += number_after(line, cgroup_version == 2 ? " wbytes=" : " Write ");
     }
@@ -54,7 +50,7 @@ void compute_ct_io(const char *text, unsigned int cgroup_version, uint64_t *ret_
 double compute_ct_pressure(const char *text, const char *kind)
 {
     size_t length = strlen(kind);
-    for (const char *line = text; *line != '\0'; line = next_line(line)) {
+    for (const char *line = text; *line != '\0'; line = atl_text_next_line(line)) {
         if (strncmp(line, kind, length) != 0 || strncmp(line + length, " avg10=", 7) != 0)
             continue;
         double percent = strtod(line + length + 7, NULL);

@@ -8,6 +8,7 @@
 #include "core/ct/effect.h"
 #include "core/ct/volume.h"
 #include "core/guest/guest.h"
+#include "pure/text.h"
 
 static const struct atl_message *const config_table = &atl_msg_lxc_v1_Config;
 
@@ -39,7 +40,7 @@ bool compute_ct_setting_is_live(const char *name)
     for (size_t i = 0; i < ATL_COUNT(live); i++)
         if (strcmp(name, live[i]) == 0)
             return true;
-    return strncmp(name, "unused", 6) == 0;
+    return atl_text_begins(name, "unused");
 }
 
 static bool is_limit(const char *name)
@@ -255,7 +256,7 @@ static enum atl_code remove_setting(struct compute_ct_doc *doc, const struct com
         add_pending_delete(doc, name);
         return ATL_OK;
     }
-    if (strncmp(name, "unused", 6) == 0) {
+    if (atl_text_begins(name, "unused")) {
         const char *volume = atl_message_text(config_table, &now->base, name, doc->arena);
         const char **all = atl_arena_array(doc->arena, const char *, change->freed_count + 1);
         for (size_t i = 0; i < change->freed_count; i++)
@@ -278,7 +279,7 @@ static enum atl_code check_settable(const struct compute_ct_doc *doc, const char
         return ATL_OK;
     if (strcmp(name, "unprivileged") == 0 || strcmp(name, "arch") == 0)
         return atl_fail(err, ATL_E_INVALID, field, "Unable to modify read-only option: '%s'", name);
-    if (strncmp(name, "unused", 6) == 0)
+    if (atl_text_begins(name, "unused"))
         return atl_fail(err, ATL_E_INVALID, field, "unused volumes can be deleted or used, but not set");
     return ATL_OK;
 }
@@ -413,7 +414,7 @@ static enum atl_code check_still_template(const Atoll__Lxc__V1__Config *config, 
         return ATL_OK;
     const char *name =
         strrchr(root, strchr(root, '/') != NULL ? '/' : ':'); /* a linked clone also names its base */
-    if (name == NULL || strncmp(name + 1, "base", strlen("base")) != 0)
+    if (name == NULL || !atl_text_begins(name + 1, "base"))
         return ATL_OK;
     return atl_fail(err, ATL_E_INVALID, "template",
                     "the volumes of a template are read-only; clone it instead");

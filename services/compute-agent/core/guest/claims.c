@@ -7,13 +7,13 @@
 
 #include "atoll/sdn/v1/address.atl.h"
 #include "core/guest/ports.h"
+#include "pure/array.h"
 
 static void add_claim(struct compute_claims *claims, struct compute_claim claim, struct atl_arena *arena)
 {
     if (claim.bridge == NULL || claim.value == NULL)
         return;
-    claims->items = atl_arena_grow(arena, claims->items, claims->count, &claims->capacity, sizeof claim);
-    claims->items[claims->count++] = claim;
+    ATL_PUSH(arena, claims, claim);
 }
 
 /* Returns NULL for "dhcp" and the like. */

@@ -34,7 +34,7 @@ bool compute_ha_listed(const char *text, const char *type, uint32_t vmid, struct
     bool inside = false;
     (void)snprintf(head, sizeof head, "%s: %" PRIu32, type, vmid);
     *ret_entry = (struct compute_ha_entry){.state = "started"};
-    for (const char *line = text != NULL ? text : ""; *line != '\0';) {
+    for (const char *line = text ?: ""; *line != '\0';) {
         size_t length = strcspn(line, "\n");
         bool header = length > 0 && line[0] != ' ' && line[0] != '\t' && line[0] != '#';
         if (header) {

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "pure/text.h"
+
 /* A name also stands for its numbered options. */
 static bool is_among(const char *option, const char *const *names, size_t count)
 {
@@ -30,7 +32,7 @@ static bool must_go(const struct atl_param *option, uint32_t vmid, struct atl_ar
                                          "affinity", "protection", "hugepages", "snapshot-schedule"};
     static const char *const volumes[] = {"ide",     "sata",     "scsi", "virtio",
                                           "efidisk", "tpmstate", "mp",   "unused"};
-    if (strncmp(option->name, "serial", 6) == 0)
+    if (atl_text_begins(option->name, "serial"))
         return strcmp(option->value, "socket") != 0;
     if (is_among(option->name, volumes, ATL_COUNT(volumes)))
         return !owns_volume(option->value, vmid, arena);

@@ -7,6 +7,7 @@
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/sdn/v1/config.atl.h"
 #include "core/guest/ports.h"
+#include "pure/array.h"
 #include "pure/lines.h"
 
 static const char *text_of(const struct compute_needs *needs, const ProtobufCMessage *settings,
@@ -33,9 +34,7 @@ const char *compute_needs_slot(const struct compute_needs *needs, const char *pr
 void compute_needs_add(struct compute_needs *needs, const char *field, const char *path,
                        const char *const *any)
 {
-    needs->items =
-        atl_arena_grow(needs->arena, needs->items, needs->count, &needs->capacity, sizeof *needs->items);
-    needs->items[needs->count++] = (struct compute_need){.path = path, .any = any, .field = field};
+    ATL_PUSH(needs->arena, needs, (struct compute_need){.path = path, .any = any, .field = field});
 }
 
 void compute_needs_host(struct compute_needs *needs, const char *field, const char *reason)
@@ -163,7 +162,7 @@ const struct compute_need *compute_volume_needs(const struct compute_guest_kind 
 static void replace_listed(const struct atl_message *table, ProtobufCMessage *settings, const char *list,
                            const ProtobufCMessage *from, struct atl_arena *arena)
 {
-    char *at = atl_arena_strdup(arena, list != NULL ? list : "");
+    char *at = atl_arena_strdup(arena, list ?: "");
     for (const char *name = atl_text_item(&at, ",;"); name != NULL; name = atl_text_item(&at, ",;")) {
         name += name[0] == '!';
         const struct atl_param param = {name,

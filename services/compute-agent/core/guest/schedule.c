@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/text.h"
+
 enum period { HOURLY, DAILY, WEEKLY, MONTHLY, PERIODS };
 static const char *const period_names[PERIODS] = {"hourly", "daily", "weekly", "monthly"};
 
@@ -45,7 +47,7 @@ static struct compute_schedule_step step_of(const struct compute_snapshots *file
         return (struct compute_schedule_step){.name = due};
     for (size_t i = 1; i < *file->count; i++) {
         const char *name = (*file->sections)[i].name;
-        if (strlen(name) != strlen(due) || strncmp(name, prefix, strlen(prefix)) != 0 ||
+        if (strlen(name) != strlen(due) || !atl_text_begins(name, prefix) ||
             name[strlen(prefix) + strspn(name + strlen(prefix), "0123456789")] != '\0')
             continue;
         count++;

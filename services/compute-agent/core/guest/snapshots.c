@@ -181,7 +181,7 @@ static Atoll__Guest__V1__SnapshotSummary *summarize(const struct compute_snapsho
     const char *description = compute_snapshots_get(file, section, "description");
     const char *time = compute_snapshots_get(file, section, "snaptime");
     pb_guest_snapshot_summary_copy_name(row, arena, section->name);
-    pb_guest_snapshot_summary_copy_description(row, arena, description != NULL ? description : "");
+    pb_guest_snapshot_summary_copy_description(row, arena, description ?: "");
     pb_guest_snapshot_summary_copy_parent(row, arena, compute_snapshots_get(file, section, "parent"));
     pb_guest_snapshot_summary_copy_snapstate(row, arena, compute_snapshots_get(file, section, "snapstate"));
     if (time != NULL)

@@ -4,6 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/array.h"
+#include "pure/text.h"
+
 static bool parse_number(const char *text, size_t length, uint32_t *ret_value)
 {
     if (length == 0 || length > 9)
@@ -22,12 +25,12 @@ static void parse_option(struct compute_startup *startup, const char *text, size
 {
     uint32_t value = 0;
     if (parse_number(text, length, &value) ||
-        (length > 6 && strncmp(text, "order=", 6) == 0 && parse_number(text + 6, length - 6, &value))) {
+        (length > 6 && atl_text_begins(text, "order=") && parse_number(text + 6, length - 6, &value))) {
         startup->has_order = true;
         startup->order = value;
-    } else if (length > 3 && strncmp(text, "up=", 3) == 0 && parse_number(text + 3, length - 3, &value)) {
+    } else if (length > 3 && atl_text_begins(text, "up=") && parse_number(text + 3, length - 3, &value)) {
         startup->up_s = value;
-    } else if (length > 5 && strncmp(text, "down=", 5) == 0 && parse_number(text + 5, length - 5, &value)) {
+    } else if (length > 5 && atl_text_begins(text, "down=") && parse_number(text + 5, length - 5, &value)) {
         startup->down_s = value;
     }
 }
@@ -35,7 +38,7 @@ static void parse_option(struct compute_startup *startup, const char *text, size
 void compute_startup_parse(const char *text, uint32_t vmid, struct compute_startup *ret_startup)
 {
     *ret_startup = (struct compute_startup){.vmid = vmid};
-    for (const char *at = text != NULL ? text : ""; *at != '\0';) {
+    for (const char *at = text ?: ""; *at != '\0';) {
         size_t length = strcspn(at, ", ");
         parse_option(ret_startup, at, length);
         at += length;
@@ -51,7 +54,7 @@ static int startup_compare(const void *a, const void *b)
         return first->has_order ? -1 : 1;
     if (first->has_order && first->order != second->order)
         return first->order < second->order ? -1 : 1;
-    return first->vmid < second->vmid ? -1 : first->vmid > second->vmid;
+    return ATL_COMPARE(first->vmid, second->vmid);
 }
 
 void compute_startup_sort(struct compute_startup *list, size_t count)
@@ -83,7 +86,7 @@ bool compute_startup_needs_storage(const char *text, const char *storage)
     const size_t length = strlen(storage);
     for (const char *line = text; line[0] != '\0' && line[0] != '['; line += strspn(line, "\r\n")) {
         const char *end = line + strcspn(line, "\r\n");
-        const bool counts = line[0] != '#' && strncmp(line, "unused", strlen("unused")) != 0;
+        const bool counts = line[0] != '#' && !atl_text_begins(line, "unused");
         for (const char *at = line; counts && at + length + 1 < end; at++)
             if (strchr(" \t:=,", *at) != NULL && memcmp(at + 1, storage, length) == 0 &&
                 at[length + 1] == ':')

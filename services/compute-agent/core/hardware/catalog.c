@@ -7,7 +7,9 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "core/vm/config.h"
 #include "core/vm/domxml.h"
+#include "pure/array.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 static const char cpu_header[] = "cpu-model:";
 static const char custom_prefix[] = "custom-";
@@ -36,9 +38,7 @@ static struct compute_catalog_entry *add_entry(struct compute_catalog *catalog, 
 
 static void add_param(struct compute_catalog_entry *entry, struct atl_param param, struct atl_arena *arena)
 {
-    entry->params =
-        atl_arena_grow(arena, entry->params, entry->count, &entry->capacity, sizeof *entry->params);
-    entry->params[entry->count++] = param;
+    ATL_APPEND(arena, entry->params, entry->count, &entry->capacity, param);
 }
 
 static void read_line(struct compute_catalog *catalog, char *line)
@@ -48,7 +48,7 @@ static void read_line(struct compute_catalog *catalog, char *line)
     if (line[0] == '\0' || line[0] == '#')
         return;
     if (!indented) {
-        if (catalog->kind == COMPUTE_CPU_MODELS && strncmp(line, cpu_header, strlen(cpu_header)) == 0)
+        if (catalog->kind == COMPUTE_CPU_MODELS && atl_text_begins(line, cpu_header))
             line = atl_text_trim(line + strlen(cpu_header));
         (void)add_entry(catalog, line);
     } else if (catalog->count > 0) {
@@ -106,7 +106,7 @@ void compute_catalog_write(const struct compute_catalog *catalog, struct atl_buf
 
 const char *compute_catalog_id(enum compute_catalog_kind kind, const char *name)
 {
-    bool prefixed = kind == COMPUTE_CPU_MODELS && strncmp(name, custom_prefix, strlen(custom_prefix)) == 0;
+    bool prefixed = kind == COMPUTE_CPU_MODELS && atl_text_begins(name, custom_prefix);
     return prefixed ? name + strlen(custom_prefix) : name;
 }
 
@@ -199,7 +199,7 @@ static enum atl_code delete_keys(const struct compute_catalog *catalog, struct c
     static const char *const optional[COMPUTE_CATALOGS] = {
         "description,mdev,live-migration-capable", "description", "description",
         "flags,hidden,hv-vendor-id,level,phys-bits,guest-phys-bits"};
-    char *at = atl_arena_strdup(catalog->arena, list != NULL ? list : "");
+    char *at = atl_arena_strdup(catalog->arena, list ?: "");
     for (const char *name = NULL; (name = atl_text_item(&at, ",;")) != NULL;) {
         if (!compute_list_has(optional[catalog->kind], name))
             return atl_fail(err, ATL_E_INVALID, "delete", "'%s' is not an optional setting", name);
@@ -266,8 +266,7 @@ enum atl_code compute_catalog_change(struct compute_catalog *catalog, enum compu
 
 bool compute_cpu_is_custom(const Atoll__Qemu__V1__Cpu *cpu)
 {
-    return cpu != NULL && cpu->cputype != NULL &&
-           strncmp(cpu->cputype, custom_prefix, strlen(custom_prefix)) == 0;
+    return cpu != NULL && cpu->cputype != NULL && atl_text_begins(cpu->cputype, custom_prefix);
 }
 
 /* libvirt refuses a flag that appears twice. */

@@ -4,17 +4,7 @@
 #include <string.h>
 
 #include "pure/lines.h"
-
-static bool starts_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
-static const char *next_line(const char *at)
-{
-    at += strcspn(at, "\n");
-    return at + (*at == '\n');
-}
+#include "pure/text.h"
 
 static const char **new_list(const char *text, struct atl_arena *arena)
 {
@@ -26,12 +16,13 @@ const char **compute_qemu_cpus(const char *help, struct atl_arena *arena)
 {
     const char **names = new_list(help, arena);
     size_t count = 0;
-    for (const char *at = help; *at != '\0' && !starts_with(at, "Recognized"); at = next_line(at)) {
-        if (!starts_with(at, "x86 ") && !starts_with(at, "  "))
+    for (const char *at = help; *at != '\0' && !atl_text_begins(at, "Recognized");
+         at = atl_text_next_line(at)) {
+        if (!atl_text_begins(at, "x86 ") && !atl_text_begins(at, "  "))
             continue;
         const char *name = at + (at[0] == 'x' ? 4 : 2);
         size_t length = strcspn(name, " \n");
-        if (length > 0 && !starts_with(name, "base "))
+        if (length > 0 && !atl_text_begins(name, "base "))
             names[count++] = atl_arena_strndup(arena, name, length);
     }
     return names;
@@ -41,7 +32,7 @@ const char **compute_qemu_cpu_flags(const char *help, struct atl_arena *arena)
 {
     const char **names = new_list(help, arena);
     const char *title = strstr(help, "Recognized CPUID flags:");
-    char *at = atl_arena_strdup(arena, title != NULL ? next_line(title) : "");
+    char *at = atl_arena_strdup(arena, title != NULL ? atl_text_next_line(title) : "");
     size_t count = 0;
     for (const char *name = NULL; (name = atl_text_item(&at, "\n")) != NULL;)
         names[count++] = name;
@@ -52,8 +43,8 @@ const char **compute_qemu_machines(const char *help, struct atl_arena *arena)
 {
     const char **names = new_list(help, arena);
     size_t count = 0;
-    for (const char *at = help; *at != '\0'; at = next_line(at))
-        if (starts_with(at, "pc-i440fx-") || starts_with(at, "pc-q35-"))
+    for (const char *at = help; *at != '\0'; at = atl_text_next_line(at))
+        if (atl_text_begins(at, "pc-i440fx-") || atl_text_begins(at, "pc-q35-"))
             names[count++] = atl_arena_strndup(arena, at, strcspn(at, " \n"));
     return names;
 }
@@ -69,7 +60,7 @@ const char *compute_qemu_newest_machine(const char *const *machines, bool q35)
 {
     const char *newest = NULL;
     for (; *machines != NULL; machines++)
-        if (starts_with(*machines, q35 ? "pc-q35-" : "pc-i440fx-") &&
+        if (atl_text_begins(*machines, q35 ? "pc-q35-" : "pc-i440fx-") &&
             (newest == NULL || strverscmp(*machines, newest) > 0))
             newest = *machines;
     return newest;
@@ -80,10 +71,10 @@ const char *compute_cpu_vendor(const char *model)
     static const char *const amd[] = {"EPYC", "Opteron", "athlon", "phenom"};
     static const char *const neutral[] = {"kvm", "qemu", "host", "max", "x86-64-", "Dhyana"};
     for (size_t i = 0; i < ATL_COUNT(amd); i++)
-        if (starts_with(model, amd[i]))
+        if (atl_text_begins(model, amd[i]))
             return "AuthenticAMD";
     for (size_t i = 0; i < ATL_COUNT(neutral); i++)
-        if (starts_with(model, neutral[i]))
+        if (atl_text_begins(model, neutral[i]))
             return "default";
     return "GenuineIntel";
 }
@@ -98,8 +89,8 @@ char *compute_pci_name(const char *database, const char *vendor, const char *dev
     if (device == NULL)
         return atl_arena_strndup(arena, at + strlen(key), strcspn(at + strlen(key), "\n"));
     key = atl_arena_format(arena, "\t%s  ", device);
-    for (at = next_line(at + 1); *at == '\t' || *at == '#'; at = next_line(at))
-        if (starts_with(at, key))
+    for (at = atl_text_next_line(at + 1); *at == '\t' || *at == '#'; at = atl_text_next_line(at))
+        if (atl_text_begins(at, key))
             return atl_arena_strndup(arena, at + strlen(key), strcspn(at + strlen(key), "\n"));
     return NULL;
 }

@@ -8,6 +8,7 @@
 #include "pure/buf.h"
 #include "pure/json_read.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 #define WORD_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
 
@@ -29,8 +30,8 @@ enum atl_code compute_host_list_domains(const Atoll__Node__V1__NodeConfig *confi
     for (size_t i = 0; i < config->n_acmedomain; i++) {
         const Atoll__Node__V1__AcmeDomain *one = config->acmedomain[i]->value;
         if (one != NULL && one->domain != NULL)
-            domains[count++] = (struct compute_host_domain){
-                one->domain, one->plugin != NULL ? one->plugin : "standalone", one->alias};
+            domains[count++] =
+                (struct compute_host_domain){one->domain, one->plugin ?: "standalone", one->alias};
     }
     for (size_t i = 0; i < plain.count; i++)
         domains[count++] = (struct compute_host_domain){plain.items[i], "standalone", NULL};
@@ -49,8 +50,8 @@ enum atl_code compute_host_list_domains(const Atoll__Node__V1__NodeConfig *confi
 
 char *compute_host_name_record(const struct compute_host_domain *domain, struct atl_arena *arena)
 {
-    const char *name = domain->alias != NULL ? domain->alias : domain->name;
-    return atl_arena_format(arena, "_acme-challenge.%s", name + (strncmp(name, "*.", 2) == 0 ? 2 : 0));
+    const char *name = domain->alias ?: domain->name;
+    return atl_arena_format(arena, "_acme-challenge.%s", name + (atl_text_begins(name, "*.") ? 2 : 0));
 }
 
 enum atl_code compute_host_parse_variables(const char *data, struct atl_arena *arena,
@@ -58,14 +59,14 @@ enum atl_code compute_host_parse_variables(const char *data, struct atl_arena *a
 {
     struct atl_list variables = {0};
     struct atl_lines lines;
-    const char *text = compute_host_decode_text(data != NULL ? data : "", arena);
+    const char *text = compute_host_decode_text(data ?: "", arena);
     if (text == NULL || atl_lines_init(&lines, text, strlen(text), arena, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, "data", "the value is not text in base64");
     for (char *line; (line = atl_lines_next(&lines)) != NULL;) {
         line = atl_text_trim(line);
         if (line[0] == '\0' || line[0] == '#')
             continue;
-        if (strncmp(line, "export ", 7) == 0)
+        if (atl_text_begins(line, "export "))
             line += 7;
         const char *key = atl_text_trim(strsep(&line, "="));
         if (line == NULL || key[0] == '\0' || isdigit((unsigned char)key[0]) ||
@@ -81,7 +82,7 @@ enum atl_code compute_host_parse_variables(const char *data, struct atl_arena *a
 static const char *find_variable(const struct atl_list *variables, const char *key)
 {
     for (size_t i = 0; i < variables->count; i++)
-        if (strncmp(variables->items[i], key, strlen(key)) == 0 && variables->items[i][strlen(key)] == '=')
+        if (atl_text_begins(variables->items[i], key) && variables->items[i][strlen(key)] == '=')
             return variables->items[i] + strlen(key) + 1;
     return "";
 }

@@ -7,7 +7,7 @@
 #include "core/host/letter.h"
 #include "core/host/matcher.h"
 #include "pure/base64.h"
-#include "pure/url_password.h"
+#include "pure/url.h"
 
 static const char built_in_text[] =
     "sendmail: mail-to-root\n\tmailto-user root@pam\n\tcomment Mail to the address of root@pam\n\n"

@@ -1,14 +1,15 @@
 /* The texts of a host's settings and of its report. */
 #include "core/host/etc.h"
 
-#include <arpa/inet.h>
 #include <ctype.h>
 #include <string.h>
 #include <strings.h>
 
 #include "pure/buf.h"
+#include "pure/ip.h"
 #include "pure/lines.h"
 #include "pure/number.h"
+#include "pure/text.h"
 
 #define NAME_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
@@ -16,12 +17,6 @@ enum { MAC_BYTES = 6, MAC_LENGTH = 17, ADDRESSES_MAX = 4096 };
 
 /* How well a file resolves the node's name. */
 enum reach { REACH_NONE, REACH_LOOPBACK, REACH_NETWORK };
-
-static bool is_address(const char *text)
-{
-    uint8_t bytes[16];
-    return inet_pton(AF_INET, text, bytes) == 1 || inet_pton(AF_INET6, text, bytes) == 1;
-}
 
 static enum atl_code check_line(char *line, uint32_t number, const char *node, enum reach *reach,
                                 struct atl_error *err)
@@ -35,10 +30,10 @@ static enum atl_code check_line(char *line, uint32_t number, const char *node, e
     if (address == NULL)
         return ATL_OK;
     address[strcspn(address, "%")] = '\0';
-    if (!is_address(address))
+    if (!atl_ip_is_valid(address))
         return atl_fail(err, ATL_E_INVALID, "data", "line %u: '%.60s' is not an IP address", number, address);
     enum reach own =
-        strncmp(address, "127.", 4) == 0 || strcmp(address, "::1") == 0 ? REACH_LOOPBACK : REACH_NETWORK;
+        atl_text_begins(address, "127.") || strcmp(address, "::1") == 0 ? REACH_LOOPBACK : REACH_NETWORK;
     size_t count = 0;
     for (const char *name; (name = strtok_r(NULL, " \t", &rest)) != NULL; count++) {
         if (name[strspn(name, NAME_LETTERS)] != '\0')
@@ -161,14 +156,14 @@ char *compute_host_remove_secrets(const char *text, struct atl_arena *arena)
 /* Returns the length of the address at the start of the text, or 0. A port or a full stop may follow it. */
 static size_t measure_address(const char *text)
 {
-    char word[INET6_ADDRSTRLEN];
+    char word[ATL_IP_TEXT_MAX];
     uint8_t mac[MAC_BYTES];
     for (size_t length = strnlen(text, sizeof word - 1); length > 2; length--) {
         if (isalnum((unsigned char)text[length]))
             continue;
         memcpy(word, text, length);
         word[length] = '\0';
-        if (is_address(word) || parse_mac(word, mac))
+        if (atl_ip_is_valid(word) || parse_mac(word, mac))
             return length;
     }
     return 0;

@@ -107,7 +107,7 @@ static enum atl_code write_body(const Atoll__Notification__V1__Entry *target,
                                 const struct compute_host_values *values, struct atl_arena *arena,
                                 struct compute_host_webhook *webhook, struct atl_error *err)
 {
-    const char *template = compute_host_decode_text(target->body != NULL ? target->body : "", arena);
+    const char *template = compute_host_decode_text(target->body ?: "", arena);
     const char *start = template != NULL ? template + strspn(template, " \t\r\n") : "";
     const char *type = start[0] == '{' && start[1] != '{' ? "application/json" : "text/plain; charset=UTF-8";
     bool has_type = false;

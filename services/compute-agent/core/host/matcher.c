@@ -97,7 +97,7 @@ static enum outcome match_weekdays(char *list, int today)
     enum outcome outcome = NO;
     for (char *item; (item = strsep(&list, ",")) != NULL;) {
         int first = read_weekday(&item);
-        size_t separator = strncmp(item, "..", 2) == 0 ? 2 : item[0] == '-';
+        size_t separator = atl_text_begins(item, "..") ? 2 : item[0] == '-';
         item += separator;
         int last = separator > 0 ? read_weekday(&item) : first;
         if (first < 0 || last < 0 || item[0] != '\0')

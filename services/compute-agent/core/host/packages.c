@@ -7,6 +7,7 @@
 
 #include "atoll/node/v1/apt.msg.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 #define KERNEL "linux-image-"
 
@@ -49,7 +50,7 @@ Atoll__Node__V1__PackageList *compute_host_parse_simulation(const char *text, st
     char *rest = atl_arena_strdup(arena, text);
     for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
         Atoll__Node__V1__Package *package =
-            strncmp(line, "Inst ", 5) == 0 ? parse_installation(line + 5, arena) : NULL;
+            atl_text_begins(line, "Inst ") ? parse_installation(line + 5, arena) : NULL;
         if (package != NULL)
             pb_node_package_list_add_entry(list, arena, &capacity, package);
     }
@@ -60,7 +61,7 @@ static Atoll__Node__V1__Package *find_package(const Atoll__Node__V1__PackageList
 {
     for (size_t i = 0; i < list->n_entry; i++) {
         const char *own = list->entry[i]->package;
-        if (strcspn(own, ":") == strlen(name) && strncmp(own, name, strlen(name)) == 0)
+        if (strcspn(own, ":") == strlen(name) && atl_text_begins(own, name))
             return list->entry[i];
     }
     return NULL;
@@ -180,7 +181,7 @@ const char *compute_host_find_newer_kernel(const Atoll__Node__V1__PackageList *i
     const char *newest = running;
     for (size_t i = 0; i < installed->n_entry; i++) {
         const char *name = installed->entry[i]->package;
-        if (strncmp(name, KERNEL, strlen(KERNEL)) != 0)
+        if (!atl_text_begins(name, KERNEL))
             continue;
         const char *release = name + strlen(KERNEL);
         if (strcmp(find_flavour(release), find_flavour(running)) == 0 && strverscmp(release, newest) > 0)

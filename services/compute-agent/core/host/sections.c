@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "pure/acl.h"
+#include "pure/array.h"
 
 enum atl_code compute_host_parse_sections(struct compute_host_sections *sections, const char *text,
                                           struct atl_arena *arena, struct atl_error *err)
@@ -34,9 +35,8 @@ void compute_host_add_section(struct compute_host_sections *sections, const char
                               ProtobufCMessage *message, struct atl_arena *arena)
 {
     size_t capacity = sections->count;
-    sections->items =
-        atl_arena_grow(arena, sections->items, sections->count, &capacity, sizeof *sections->items);
-    sections->items[sections->count++] = (struct atl_section){.name = id, .message = message};
+    ATL_APPEND(arena, sections->items, sections->count, &capacity,
+               (struct atl_section){.name = id, .message = message});
 }
 
 void compute_host_remove_section(struct compute_host_sections *sections, const char *id)

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "atoll/node/v1/apt.msg.h"
+#include "pure/array.h"
 #include "pure/buf.h"
 #include "pure/lines.h"
 #include "pure/number.h"
@@ -192,9 +193,7 @@ enum atl_code compute_host_parse_sources(const char *text, bool is_deb822, struc
     if (atl_lines_init(&lines, text, strlen(text), arena, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, NULL, "the file is not text");
     for (char *line; (line = atl_lines_next(&lines)) != NULL;) {
-        sources.lines =
-            atl_arena_grow(arena, sources.lines, sources.line_count, &capacity, sizeof *sources.lines);
-        sources.lines[sources.line_count++] = line;
+        ATL_APPEND(arena, sources.lines, sources.line_count, &capacity, line);
     }
     sources.entries = atl_arena_array(arena, struct compute_host_source, sources.line_count + 1);
     ATL_TRY((is_deb822 ? parse_paragraphs : parse_list)(&sources, arena, err));

@@ -8,6 +8,8 @@
 #include "pure/codec.h"
 #include "pure/lines.h"
 #include "pure/number.h"
+#include "pure/text.h"
+#include "pure/url.h"
 #include "pure/utf8.h"
 
 enum { OUTPUT_MAX_BYTES = 1 << 20 };
@@ -54,10 +56,10 @@ enum atl_code compute_host_parse_pairs(char *const *items, size_t count, const c
         char *rest = atl_arena_strdup(arena, items[i]);
         bool is_valid = true;
         for (const char *part; is_valid && (part = atl_text_item(&rest, ",")) != NULL;) {
-            if (strncmp(part, "name=", 5) == 0)
+            if (atl_text_begins(part, "name="))
                 pairs.items[i].name = part + 5;
             else
-                is_valid = strncmp(part, "value=", 6) == 0 &&
+                is_valid = atl_text_begins(part, "value=") &&
                            (pairs.items[i].value = compute_host_decode_text(part + 6, arena)) != NULL;
         }
         if (!is_valid || !is_name(pairs.items[i].name))
@@ -75,12 +77,12 @@ static void add_value(struct atl_buf *out, const char *value, enum compute_host_
         atl_buf_add(out, quoted.data + 1, quoted.length - 2);
         return;
     }
-    for (const unsigned char *at = (const unsigned char *)value; *at != '\0'; at++) {
-        if (context == COMPUTE_HOST_URL && !isalnum(*at) && strchr("-_.~", *at) == NULL)
-            atl_buf_printf(out, "%%%02X", *at);
-        else
-            atl_buf_char(out, (char)(context == COMPUTE_HOST_LINE && iscntrl(*at) ? ' ' : *at));
+    if (context == COMPUTE_HOST_URL) {
+        atl_url_add_escaped(out, value, ATL_URL_UNRESERVED);
+        return;
     }
+    for (const unsigned char *at = (const unsigned char *)value; *at != '\0'; at++)
+        atl_buf_char(out, (char)(context == COMPUTE_HOST_LINE && iscntrl(*at) ? ' ' : *at));
 }
 
 static char *format_fields(const Atoll__Notification__V1__Message *message, struct atl_arena *arena)
@@ -100,9 +102,8 @@ static char *format_fields(const Atoll__Notification__V1__Message *message, stru
 static const char *find_value(const struct compute_host_values *values, char *name, struct atl_arena *arena)
 {
     const Atoll__Notification__V1__Message *message = values->message;
-    const char *const plain[][2] = {{"title", message->title},
-                                    {"severity", message->severity},
-                                    {"hostname", message->hostname != NULL ? message->hostname : ""}};
+    const char *const plain[][2] = {
+        {"title", message->title}, {"severity", message->severity}, {"hostname", message->hostname ?: ""}};
     for (size_t i = 0; i < ATL_COUNT(plain); i++)
         if (strcmp(name, plain[i][0]) == 0)
             return plain[i][1];
@@ -164,7 +165,7 @@ static enum atl_code add_expression(struct atl_buf *out, const char *text, size_
     const char *first = atl_text_item(&rest, "");
     const char *second = atl_text_item(&rest, "");
     const char *limit = atl_text_item(&rest, "");
-    const char *name = second != NULL ? second : first;
+    const char *name = second ?: first;
     const char *value = name != NULL ? find_value(values, atl_arena_strdup(&arena, name), &arena) : NULL;
     uint64_t characters = UINT64_MAX;
     if (value == NULL || (limit != NULL && !atl_uint_from_text(limit, &characters)))
@@ -177,7 +178,7 @@ static enum atl_code add_expression(struct atl_buf *out, const char *text, size_
         return add_with_helper(out, first, name, value, context, err);
     /* The administrator's secret may be a whole path. */
     add_value(out, value,
-              context == COMPUTE_HOST_URL && strncmp(name, "secrets.", 8) == 0 ? COMPUTE_HOST_LINE : context);
+              context == COMPUTE_HOST_URL && atl_text_begins(name, "secrets.") ? COMPUTE_HOST_LINE : context);
     return ATL_OK;
 }
 

@@ -42,7 +42,7 @@ static Atoll__Node__V1__UpgradeNode *plan_node(const char *name, const char *res
     Atoll__Node__V1__UpgradeNode *node = pb_node_upgrade_node_new(arena);
     node->node = atl_arena_strdup(arena, name);
     node->step = atl_arena_strdup(arena, "waiting");
-    node->restart = atl_arena_strdup(arena, restart != NULL ? restart : "always");
+    node->restart = atl_arena_strdup(arena, restart ?: "always");
     for (size_t i = 0; i < last->n_entry; i++) {
         const Atoll__Node__V1__UpgradeNode *old = last->entry[i];
         if (old->node == NULL || old->step == NULL || strcmp(old->node, name) != 0 ||

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "atoll/cluster/v1/warnings.msg.h"
+#include "pure/array.h"
 #include "pure/buf.h"
 #include "pure/fnv.h"
 #include "pure/lines.h"
@@ -42,9 +43,7 @@ Atoll__Cluster__V1__Warning *compute_host_add_finding(struct compute_host_findin
     pb_cluster_warning_set_node(warning, findings->node);
     pb_cluster_warning_set_text(warning, text);
     pb_cluster_warning_set_remedy(warning, remedy);
-    findings->items = atl_arena_grow(findings->arena, findings->items, findings->count, &findings->capacity,
-                                     sizeof(void *));
-    findings->items[findings->count++] = warning;
+    ATL_PUSH(findings->arena, findings, warning);
     return warning;
 }
 

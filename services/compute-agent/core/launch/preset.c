@@ -6,6 +6,7 @@
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/launch.msg.h"
 #include "atoll/qemu/v1/qemu.atl.h"
+#include "pure/text.h"
 
 enum { WORDS = 11 };
 
@@ -53,7 +54,7 @@ static const char *check_condition(const struct expansion *expansion, const char
     if (value[0] != '[' || end == NULL || word > end)
         return value;
     const bool has_value = value_of(expansion, word + 1, (size_t)(end - word - 1)) != NULL;
-    return has_value == (strncmp(value, "[if ", strlen("[if ")) == 0) ? end + 2 : NULL;
+    return has_value == (atl_text_begins(value, "[if ")) ? end + 2 : NULL;
 }
 
 /* Returns the value of a line "KEY VALUE", or NULL if the line is left out. */

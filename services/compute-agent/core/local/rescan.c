@@ -47,7 +47,7 @@ static void correct_size(const struct comparison *comparison, const char *slot, 
     char text[ATL_NUMBER_MAX];
     (void)atl_size_to_text(actual, text);
     atl_buf_printf(comparison->changes, "%s %" PRIu32 " (%s): size of disk '%s' updated from %s to %s\n",
-                   comparison->label, rescan->vmid, slot, volid, *size != NULL ? *size : "0", text);
+                   comparison->label, rescan->vmid, slot, volid, *size ?: "0", text);
     *size = atl_arena_strdup(comparison->arena, text);
 }
 

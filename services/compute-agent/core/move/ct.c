@@ -7,6 +7,7 @@
 #include "core/ct/slots.h"
 #include "core/ct/volume.h"
 #include "core/guest/snapshots.h"
+#include "pure/array.h"
 #include "pure/storage_map.h"
 
 /* Called for each volume id of a configuration. It may replace *volid. */
@@ -56,13 +57,11 @@ static void collect_volume(const char *name, char **volid, bool declared_shared,
     for (size_t i = 0; i < list_op->count; i++)
         if (strcmp(list_op->moves[i].volid, *volid) == 0)
             return;
-    list_op->moves = atl_arena_grow(list_op->arena, list_op->moves, list_op->count, &list_op->capacity,
-                                    sizeof *list_op->moves);
-    list_op->moves[list_op->count++] =
-        (struct compute_ct_move){.name = atl_arena_strdup(list_op->arena, name),
-                                 .volid = *volid,
-                                 .declared_shared = declared_shared,
-                                 .storage = compute_ct_volume_store(*volid, list_op->arena)};
+    ATL_APPEND(list_op->arena, list_op->moves, list_op->count, &list_op->capacity,
+               (struct compute_ct_move){.name = atl_arena_strdup(list_op->arena, name),
+                                        .volid = *volid,
+                                        .declared_shared = declared_shared,
+                                        .storage = compute_ct_volume_store(*volid, list_op->arena)});
 }
 
 struct compute_ct_move *compute_ct_moves(const struct compute_ct_doc *doc, size_t *ret_count)
@@ -156,10 +155,7 @@ void compute_ct_move_plan(uint32_t vmid, const char *map, struct compute_ct_move
 static const struct compute_ct_move_storage *find_storage(const struct compute_ct_move_target *target,
                                                           const char *storage)
 {
-    for (size_t i = 0; i < target->storage_count; i++)
-        if (strcmp(target->storages[i].storage, storage) == 0)
-            return &target->storages[i];
-    return NULL;
+    return ATL_FIND(target->storages, target->storage_count, storage, storage);
 }
 
 static bool supports_format(const struct compute_ct_move_storage *storage, const char *format)
@@ -208,7 +204,7 @@ static void check_volume(const struct compute_ct_move *move, const struct comput
                                                                   : "the target does not have this storage");
     else if (move->copy && !move->as_image && !supports_format(storage, move->format))
         atl_errors_add(errors, move->name, "storage '%s' on the target does not support format '%s'",
-                       storage->storage, move->format != NULL ? move->format : "?");
+                       storage->storage, move->format ?: "?");
 }
 
 void compute_ct_move_check(const struct compute_ct_doc *doc, const struct compute_ct_move *moves,

@@ -1,12 +1,12 @@
 /* Finds the nodes that can run a guest. */
 #include "core/move/nodes.h"
 
-#include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "atoll/storage/v1/storage.atl.h"
 #include "atoll/storage/v1/storage.pb-c.h"
+#include "pure/ip.h"
 #include "pure/storage_map.h"
 
 const struct compute_move_storage_config *compute_move_storage_configs(const char *text,
@@ -104,21 +104,8 @@ const char **compute_move_unavailable(const struct compute_move_volume *volumes,
 
 bool compute_move_in_network(const char *address, const char *network)
 {
-    unsigned char ours[16] = {0};
-    unsigned char theirs[16] = {0};
-    char base[64];
-    const char *slash = strchr(network, '/');
-    int family = strchr(network, ':') != NULL ? AF_INET6 : AF_INET;
-    if (slash == NULL || (size_t)(slash - network) >= sizeof base)
-        return false;
-    memcpy(base, network, (size_t)(slash - network));
-    base[slash - network] = '\0';
-    unsigned long bits = strtoul(slash + 1, NULL, 10);
-    if (bits > (family == AF_INET ? 32 : 128) || inet_pton(family, address, ours) != 1 ||
-        inet_pton(family, base, theirs) != 1)
-        return false;
-    for (unsigned long i = 0; i < bits; i++)
-        if (((ours[i / 8] ^ theirs[i / 8]) >> (7 - i % 8) & 1) != 0)
-            return false;
-    return true;
+    struct atl_ip inner;
+    struct atl_ip_network outer;
+    return strchr(network, '/') != NULL && atl_ip_from_text(address, strlen(address), &inner) &&
+           atl_ip_network_from_text(network, strlen(network), &outer) && atl_ip_network_has(&outer, &inner);
 }

@@ -5,6 +5,7 @@
 
 #include "core/move/ct.h"
 #include "core/move/vm.h"
+#include "pure/array.h"
 
 static enum atl_code refuse(const char *name, const char *reason, struct atl_error *err)
 {
@@ -92,8 +93,7 @@ static void add_bridge(struct bridge_list *list, char **name)
 {
     if (name != NULL && *name == NULL)
         return;
-    list->items = atl_arena_grow(list->arena, list->items, list->count, &list->capacity, sizeof *list->items);
-    list->items[list->count++] = name;
+    ATL_PUSH(list->arena, list, name);
 }
 
 static void add_vm_bridges(struct bridge_list *list, const Atoll__Qemu__V1__File *file)
@@ -128,14 +128,14 @@ void compute_remote_write(struct compute_remote_guest *guest, const char *lock, 
     struct compute_ct_move *moves = atl_arena_array(guest->arena, struct compute_ct_move, count + 1);
     for (size_t i = 0; i < count; i++) {
         struct compute_remote_volume *volume = &guest->volumes[i];
-        const char *volid = volume->new_volid != NULL ? volume->new_volid : volume->volid;
+        const char *volid = volume->new_volid ?: volume->volid;
         names[i] = (struct compute_move_name){.from = volume->volid, .to = volid};
         moves[i] = (struct compute_ct_move){.volid = volume->volid, .to_volid = volid};
         volume->volid = volid;
     }
     if (guest->kind == &compute_vm_kind) {
         compute_move_rename(&guest->vm, names);
-        guest->vm.main->state->lock = lock != NULL ? atl_arena_strdup(guest->arena, lock) : NULL;
+        guest->vm.main->state->lock = atl_arena_copy_text(guest->arena, lock);
         compute_file_write(&guest->vm, out);
     } else {
         compute_ct_move_rewrite(&guest->ct, moves, count);

@@ -7,6 +7,8 @@
 
 #include "core/vm/disks.h"
 #include "core/vm/domxml.h"
+#include "pure/array.h"
+#include "pure/text.h"
 
 struct list {
     struct atl_arena *arena;
@@ -17,10 +19,7 @@ struct list {
 
 static bool is_listed(const struct list *list, const char *volid)
 {
-    for (size_t i = 0; i < list->count; i++)
-        if (strcmp(list->items[i].volid, volid) == 0)
-            return true;
-    return false;
+    return ATL_FIND(list->items, list->count, volid, volid) != NULL;
 }
 
 static struct compute_move_volume *add_volume(struct list *list, const char *name, const char *volid)
@@ -155,9 +154,7 @@ struct names {
 
 static void append_name(struct names *names, const char *text)
 {
-    names->items =
-        atl_arena_grow(names->arena, names->items, names->count, &names->capacity, sizeof *names->items);
-    names->items[names->count++] = text;
+    ATL_PUSH(names->arena, names, text);
 }
 
 static void append_slot_name(struct names *names, const char *prefix, uint32_t index)
@@ -266,13 +263,13 @@ static uint64_t datacenter_limit(const char *text)
 {
     for (const char *line = text; line != NULL && *line != '\0';) {
         size_t length = strcspn(line, "\n");
-        if (strncmp(line, "bwlimit:", 8) == 0) {
+        if (atl_text_begins(line, "bwlimit:")) {
             uint64_t common = 0;
             for (const char *at = line + 8; at < line + length; at += strcspn(at, ",\n")) {
                 at += strspn(at, ", ");
-                if (strncmp(at, "migration=", 10) == 0)
+                if (atl_text_begins(at, "migration="))
                     return strtoull(at + 10, NULL, 10);
-                if (strncmp(at, "default=", 8) == 0)
+                if (atl_text_begins(at, "default="))
                     common = strtoull(at + 8, NULL, 10);
             }
             return common;

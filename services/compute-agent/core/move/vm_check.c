@@ -7,6 +7,7 @@
 #include "core/vm/disks.h"
 #include "core/vm/domxml.h"
 #include "pure/storage_map.h"
+#include "pure/text.h"
 
 /* --- volume plan --- */
 
@@ -267,7 +268,7 @@ static void check_snapshots(const struct compute_move_input *input, struct atl_e
                    (input->volumes[i].move == COMPUTE_MOVE_RECREATE && input->volumes[i].is_tpm);
     for (size_t i = 1; mirrored && i < input->file->count; i++) {
         const char *name = input->file->sections[i].name;
-        if (strcmp(name, "PENDING") != 0 && strncmp(name, "special:", 8) != 0)
+        if (strcmp(name, "PENDING") != 0 && !atl_text_begins(name, "special:"))
             atl_errors_add(errors, "with-local-disks",
                            "cannot migrate snapshot '%s' on a local disk while the guest is running", name);
     }
@@ -309,8 +310,7 @@ static void check_machine(const struct compute_move_input *input, struct atl_err
     if (strcmp(source->accel, "kvm") == 0 && (strcmp(model, "host") == 0 || strcmp(model, "max") == 0) &&
         !same)
         atl_errors_add(errors, "cpu", "the guest uses the host CPU (%s), but the CPU of the target is %s",
-                       source->processor != NULL ? source->processor : "unknown",
-                       target->processor != NULL ? target->processor : "unknown");
+                       source->processor ?: "unknown", target->processor ?: "unknown");
 }
 
 void compute_move_check(const struct compute_move_input *input, struct atl_errors *errors)

@@ -3,6 +3,7 @@
 
 #include "core/move/vm.h"
 #include "core/vm/xml.h"
+#include "pure/text.h"
 
 /* Escapes the text as libvirt does in attributes and elements. */
 static const char *escape_text(const char *text, struct atl_arena *arena)
@@ -86,7 +87,7 @@ enum atl_code compute_move_xml(const char *xml, const struct compute_move_text *
                                                    .to = escape_text(texts[i].to, arena),
                                                    .prefix = texts[i].prefix};
     replace_values(xml, as_written, count, &changed);
-    return add_incoming(changed.data != NULL ? changed.data : "", out, err);
+    return add_incoming(changed.data ?: "", out, err);
 }
 
 const char *compute_move_xml_set_run_dir(const char *xml, const char *run_dir, struct atl_arena *arena)
@@ -95,7 +96,7 @@ const char *compute_move_xml_set_run_dir(const char *xml, const char *run_dir, s
     for (const char *at = strstr(xml, ending); at != NULL; at = strstr(at + 1, ending)) {
         const char *name = at + strlen(ending);
         const char *begin = at;
-        if (strncmp(name + strcspn(name, "./'<"), ".sock'", strlen(".sock'")) != 0)
+        if (!atl_text_begins(name + strcspn(name, "./'<"), ".sock'"))
             continue;
         while (begin > xml && begin[-1] != '\'')
             begin--;
@@ -118,11 +119,11 @@ char *compute_move_xml_without_bases(const char *xml, struct atl_arena *arena)
     size_t length = 0;
     size_t depth = 0;
     for (const char *at = xml; *at != '\0'; at++) {
-        const char *end = strncmp(at, opening, strlen(opening)) == 0 ? strchr(at, '>') : NULL;
+        const char *end = atl_text_begins(at, opening) ? strchr(at, '>') : NULL;
         if (end != NULL) {
             depth += end[-1] != '/';
             at = end;
-        } else if (depth > 0 && strncmp(at, closing, strlen(closing)) == 0) {
+        } else if (depth > 0 && atl_text_begins(at, closing)) {
             depth--;
             at += strlen(closing) - 1;
         } else if (depth == 0) {

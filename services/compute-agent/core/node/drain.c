@@ -4,13 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/array.h"
+
 static int by_size(const void *a, const void *b)
 {
     const struct compute_drain_guest *left = a;
     const struct compute_drain_guest *right = b;
     if (left->memory_bytes != right->memory_bytes)
         return left->memory_bytes > right->memory_bytes ? -1 : 1;
-    return left->vmid < right->vmid ? -1 : left->vmid > right->vmid;
+    return ATL_COMPARE(left->vmid, right->vmid);
 }
 
 static struct compute_drain_node *most_free(struct compute_drain_node *nodes, size_t count)

@@ -5,10 +5,11 @@
 #include <string.h>
 
 #include "pure/number.h"
+#include "pure/text.h"
 
 bool compute_node_parse_vm_cgroup(const char *text, char *ret_path, size_t size)
 {
-    const char *line = strncmp(text, "0::/", 4) == 0 ? text : strstr(text, "\n0::/");
+    const char *line = atl_text_begins(text, "0::/") ? text : strstr(text, "\n0::/");
     if (line == NULL)
         return false;
     const char *path = line + strcspn(line, "/");
@@ -67,8 +68,8 @@ bool compute_node_parse_guest_interface(const char *name, uint32_t *ret_vmid, ui
     char copy[16];
     uint64_t vmid = 0;
     uint64_t index = 0;
-    size_t prefix = strncmp(name, "tap", 3) == 0 ? 3 : 4;
-    if ((prefix == 4 && strncmp(name, "veth", 4) != 0) || !atl_copy(copy, sizeof copy, name + prefix))
+    size_t prefix = atl_text_begins(name, "tap") ? 3 : 4;
+    if ((prefix == 4 && !atl_text_begins(name, "veth")) || !atl_copy(copy, sizeof copy, name + prefix))
         return false;
     char *separator = strchr(copy, 'i');
     if (separator == NULL)

@@ -5,13 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { SOCKETS_MAX = 64 };
+#include "pure/text.h"
 
-static const char *next_line(const char *line)
-{
-    const char *end = strchr(line, '\n');
-    return end != NULL ? end + 1 : line + strlen(line);
-}
+enum { SOCKETS_MAX = 64 };
 
 /* The value of `name<blanks>: value` in this line, or NULL. */
 static const char *value_of(const char *line, const char *name)
@@ -36,7 +32,7 @@ void compute_node_parse_cpuinfo(const char *text, struct atl_arena *arena, struc
 {
     struct compute_node_cpu cpu = {0};
     unsigned long seen[SOCKETS_MAX];
-    for (const char *line = text; *line != '\0'; line = next_line(line)) {
+    for (const char *line = text; *line != '\0'; line = atl_text_next_line(line)) {
         const char *socket = value_of(line, "physical id");
         const char *cores = value_of(line, "cpu cores");
         cpu.cpus += value_of(line, "processor") != NULL;
@@ -57,9 +53,9 @@ void compute_node_parse_cpuinfo(const char *text, struct atl_arena *arena, struc
     cpu.cpus = cpu.cpus > 0 ? cpu.cpus : 1;
     cpu.sockets = cpu.sockets > 0 ? cpu.sockets : 1;
     cpu.cores = cpu.cores > 0 ? cpu.cores : cpu.cpus / cpu.sockets;
-    cpu.model = cpu.model != NULL ? cpu.model : "unknown";
-    cpu.mhz = cpu.mhz != NULL ? cpu.mhz : "0";
-    cpu.flags = cpu.flags != NULL ? cpu.flags : "";
+    cpu.model = cpu.model ?: "unknown";
+    cpu.mhz = cpu.mhz ?: "0";
+    cpu.flags = cpu.flags ?: "";
     const char *padded = atl_arena_format(arena, " %s ", cpu.flags);
     cpu.hvm = strstr(padded, " vmx ") != NULL || strstr(padded, " svm ") != NULL;
     *ret_cpu = cpu;
@@ -83,7 +79,7 @@ double compute_node_parse_pressure(const char *text)
 {
     static const char some[] = "some ";
     static const char key[] = " avg60=";
-    const char *at = text != NULL && strncmp(text, some, sizeof some - 1) == 0 ? strstr(text, key) : NULL;
+    const char *at = text != NULL && atl_text_begins(text, some) ? strstr(text, key) : NULL;
     if (at == NULL || at > text + strcspn(text, "\n"))
         return -1;
     char *end = NULL;
@@ -93,7 +89,7 @@ double compute_node_parse_pressure(const char *text)
 
 uint64_t compute_node_parse_meminfo(const char *text, const char *name)
 {
-    for (const char *line = text; *line != '\0'; line = next_line(line)) {
+    for (const char *line = text; *line != '\0'; line = atl_text_next_line(line)) {
         const char *value = value_of(line, name);
         if (value != NULL)
             return strtoull(value, NULL, 10) * 1024;
@@ -116,7 +112,7 @@ void compute_node_parse_resolver(const char *text, struct atl_arena *arena,
 {
     struct compute_node_resolver resolver = {0};
     size_t count = 0;
-    for (const char *line = text; *line != '\0'; line = next_line(line)) {
+    for (const char *line = text; *line != '\0'; line = atl_text_next_line(line)) {
         size_t word = strcspn(line, " \t\n");
         const char *value = line + word + strspn(line + word, " \t");
         size_t length = strcspn(value, " \t\r\n#");

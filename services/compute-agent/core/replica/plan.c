@@ -7,6 +7,8 @@
 #include "core/ct/slots.h"
 #include "core/vm/disks.h"
 #include "core/vm/domxml.h"
+#include "pure/array.h"
+#include "pure/text.h"
 #include "pure/volid.h"
 
 enum { SECTOR = 512, LATE_WRITES_BYTES = 1 << 30 };
@@ -45,12 +47,12 @@ struct compute_replica_disk *compute_replica_disks(const Atoll__Qemu__V1__Config
             is_new = strcmp(disks[i].volid, disk->volid) != 0;
         if (!is_new)
             continue;
-        disks = atl_arena_grow(arena, disks, count, &capacity, sizeof *disks);
-        disks[count++] =
+        ATL_APPEND(
+            arena, disks, count, &capacity,
             (struct compute_replica_disk){.name = disk->name,
                                           .volid = atl_arena_strdup(arena, disk->volid),
                                           .writer = writer_of(config, disk),
-                                          .has_iothread = disk->drive != NULL && disk->drive->iothread};
+                                          .has_iothread = disk->drive != NULL && disk->drive->iothread});
     }
     *ret_count = count;
     return disks;
@@ -74,10 +76,10 @@ struct compute_replica_disk *compute_replica_ct_disks(const Atoll__Lxc__V1__Conf
          slot++) {
         if (slot->repeated || !is_mount_included(config, slot->name))
             continue;
-        disks = atl_arena_grow(arena, disks, count, &capacity, sizeof *disks);
-        disks[count++] = (struct compute_replica_disk){.name = slot->name,
-                                                       .volid = atl_arena_strdup(arena, *slot->volume),
-                                                       .writer = COMPUTE_REPLICA_KERNEL};
+        ATL_APPEND(arena, disks, count, &capacity,
+                   (struct compute_replica_disk){.name = slot->name,
+                                                 .volid = atl_arena_strdup(arena, *slot->volume),
+                                                 .writer = COMPUTE_REPLICA_KERNEL});
     }
     *ret_count = count;
     return disks;
@@ -161,7 +163,7 @@ enum compute_replica_method compute_replica_choose(const struct compute_replica_
 bool compute_replica_bitmap_is_obsolete(const char *bitmap, const Atoll__Replication__V1__Record *record,
                                         const char *volid)
 {
-    if (strncmp(bitmap, COMPUTE_REPLICA_BITMAP, strlen(COMPUTE_REPLICA_BITMAP)) != 0)
+    if (!atl_text_begins(bitmap, COMPUTE_REPLICA_BITMAP))
         return false;
     for (size_t i = 0; record != NULL && i < record->n_replica; i++) {
         for (size_t k = 0; k < record->replica[i]->n_disk; k++) {

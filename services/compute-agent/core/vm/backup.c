@@ -7,8 +7,10 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/qemu/v1/work.msg.h"
 #include "core/vm/update.h"
+#include "pure/array.h"
 #include "pure/fnv.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 #include "pure/volid.h"
 
 #define MAP_PREFIX "#qmdump#map:"
@@ -99,8 +101,7 @@ char *compute_bitmap_stem(const char *storage, const Atoll__Backup__V1__BackupPl
     const Atoll__Backup__V1__Repository *repository = place->repository;
     const char *origin =
         atl_arena_format(arena, "%s %" PRIu32 " %s %s %" PRIu32 " %s", repository->server, repository->port,
-                         repository->datastore, repository->namespace_ != NULL ? repository->namespace_ : "",
-                         place->vmid, drive);
+                         repository->datastore, repository->namespace_ ?: "", place->vmid, drive);
     return atl_arena_format(arena, "%s%016" PRIx64 "-", compute_bitmap_family(storage, arena),
                             atl_fnv64(ATL_FNV64_INIT, origin, strlen(origin)));
 }
@@ -108,7 +109,7 @@ char *compute_bitmap_stem(const char *storage, const Atoll__Backup__V1__BackupPl
 int64_t compute_bitmap_time(const char *name, const char *prefix)
 {
     const char *dash = strrchr(name, '-');
-    return dash != NULL && strncmp(name, prefix, strlen(prefix)) == 0 ? strtoll(dash + 1, NULL, 10) : -1;
+    return dash != NULL && atl_text_begins(name, prefix) ? strtoll(dash + 1, NULL, 10) : -1;
 }
 
 enum compute_block_role compute_block_role_of(const char *driver)
@@ -122,7 +123,7 @@ enum compute_block_role compute_block_role_of(const char *driver)
 
 bool compute_bitmap_is_backup(const char *name)
 {
-    return strncmp(name, BITMAP_PREFIX, strlen(BITMAP_PREFIX)) == 0 && strpbrk(name, "\"\\") == NULL;
+    return atl_text_begins(name, BITMAP_PREFIX) && strpbrk(name, "\"\\") == NULL;
 }
 
 /* --- restore --- */
@@ -169,9 +170,9 @@ static void remark_on_file(struct planner *planner, const struct compute_file *f
 static bool has_automatic_layout(const Atoll__Qemu__V1__MetaProperty *meta)
 {
     const char *version = meta != NULL && meta->creation_qemu != NULL ? meta->creation_qemu : "";
-    if (strncmp(version, "7.2.", 4) == 0)
+    if (atl_text_begins(version, "7.2."))
         return strtoul(version + 4, NULL, 10) > 0;
-    return strncmp(version, "10.0.", 5) == 0 && strtoul(version + 5, NULL, 10) > 2;
+    return atl_text_begins(version, "10.0.") && strtoul(version + 5, NULL, 10) > 2;
 }
 
 /* Other writers put comments with their own data anywhere in the file. They are not the description. */
@@ -183,9 +184,9 @@ static enum atl_code read_settings(struct planner *planner, struct atl_error *er
     size_t count = 0;
     for (const char *line = planner->input->contents->config; *line != '\0';) {
         int length = (int)strcspn(line, "\n");
-        if (strncmp(line, MAP_PREFIX, strlen(MAP_PREFIX)) == 0)
+        if (atl_text_begins(line, MAP_PREFIX))
             atl_buf_printf(&maps, "\n%.*s", length, line);
-        else if (strncmp(line, "#qmdump#", 8) != 0 && strncmp(line, "#vzdump#", 8) != 0)
+        else if (!atl_text_begins(line, "#qmdump#") && !atl_text_begins(line, "#vzdump#"))
             atl_buf_printf(&settings, "%.*s\n", length, line);
         line += length + (line[length] == '\n');
     }
@@ -231,10 +232,7 @@ static const Atoll__Backup__V1__ImageDisk *find_data(const struct planner *plann
 {
     const Atoll__Backup__V1__ImageContents *contents = planner->input->contents;
     const char *device = compute_backup_device(drive, planner->arena);
-    for (size_t i = 0; i < contents->n_disk; i++)
-        if (strcmp(contents->disk[i]->device, device) == 0)
-            return contents->disk[i];
-    return NULL;
+    return ATL_FIND_POINTER(contents->disk, contents->n_disk, device, device);
 }
 
 static char *choose_storage(const struct planner *planner, const struct compute_disk *disk)
@@ -344,10 +342,7 @@ enum atl_code compute_restore_plan(const struct compute_restore_input *input, st
 
 static bool is_restored(const Atoll__Qemu__V1__Restore *restore, const char *drive)
 {
-    for (size_t i = 0; i < restore->n_disk; i++)
-        if (strcmp(restore->disk[i]->drive, drive) == 0)
-            return true;
-    return false;
+    return ATL_FIND_POINTER(restore->disk, restore->n_disk, drive, drive) != NULL;
 }
 
 void compute_restore_keep_volumes(const Atoll__Qemu__V1__Config *present,

@@ -5,7 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/array.h"
 #include "pure/number.h"
+#include "pure/text.h"
+#include "pure/url.h"
 
 bool compute_is_arm(const Atoll__Qemu__V1__Config *config)
 {
@@ -82,20 +85,7 @@ bool compute_uses_kvm(const Atoll__Qemu__V1__Config *config, const struct comput
 
 const char *compute_url_decode(const char *text, struct atl_arena *arena)
 {
-    char *out = atl_arena_strdup(arena, text);
-    size_t length = 0;
-    for (const char *at = text; *at != '\0'; at++) {
-        int high = at[0] == '%' ? atl_hex_value(at[1]) : -1;
-        int low = high >= 0 ? atl_hex_value(at[2]) : -1;
-        if (low >= 0 && (high != 0 || low != 0)) {
-            out[length++] = (char)(high << 4 | low);
-            at += 2;
-        } else {
-            out[length++] = *at;
-        }
-    }
-    out[length] = '\0';
-    return out;
+    return atl_url_unescape(atl_arena_strdup(arena, text));
 }
 
 void compute_domain_name(uint32_t vmid, char name[COMPUTE_DOMAIN_NAME_MAX])
@@ -105,7 +95,7 @@ void compute_domain_name(uint32_t vmid, char name[COMPUTE_DOMAIN_NAME_MAX])
 
 uint32_t compute_domain_vmid(const char *name)
 {
-    if (strncmp(name, "atoll-", 6) != 0 || name[6] < '1' || name[6] > '9')
+    if (!atl_text_begins(name, "atoll-") || name[6] < '1' || name[6] > '9')
         return 0;
     char *end = NULL;
     unsigned long vmid = strtoul(name + 6, &end, 10);
@@ -124,7 +114,7 @@ static bool boot_configured(const Atoll__Qemu__V1__Config *config, const char *n
 {
     if (compute_drive_find(config, name) != NULL)
         return true;
-    if (strncmp(name, "net", 3) != 0)
+    if (!atl_text_begins(name, "net"))
         return false;
     char *end = NULL;
     unsigned long index = strtoul(name + 3, &end, 10);
@@ -181,7 +171,7 @@ static int net_order(const void *a, const void *b)
 {
     const Atoll__Qemu__V1__NetSlot *const *left = a;
     const Atoll__Qemu__V1__NetSlot *const *right = b;
-    return ((*left)->index > (*right)->index) - ((*left)->index < (*right)->index);
+    return ATL_COMPARE((*left)->index, (*right)->index);
 }
 
 static void boot_add_nets(struct boot_list *list, bool all)

@@ -5,6 +5,7 @@
 #include "core/guest/ports.h"
 #include "core/vm/config.h"
 #include "core/vm/domxml.h"
+#include "pure/text.h"
 
 static void reject_drive_option(struct atl_errors *errors, const struct compute_drive *item, bool given,
                                 const char *option)
@@ -93,7 +94,7 @@ static void check_drive(const struct compute_drive *item, struct atl_errors *err
     if (drive->serial != NULL && !is_valid_serial(drive->serial))
         atl_errors_add(errors, item->name,
                        "a serial number may contain only letters, digits, spaces and _ . + -");
-    if (drive->scsiblock && strncmp(drive->file, "/dev/", 5) != 0)
+    if (drive->scsiblock && !atl_text_begins(drive->file, "/dev/"))
         atl_errors_add(errors, item->name, "scsiblock needs a SCSI device of the host, such as /dev/sdb");
 }
 
@@ -151,7 +152,7 @@ void compute_config_check_boot(const Atoll__Qemu__V1__Config *config, struct atl
     for (const char *at = config->boot->order; *at != '\0';) {
         size_t length = strcspn(at, ";, ");
         const char *name = atl_arena_strndup(&arena, at, length);
-        bool other = strncmp(name, "usb", 3) == 0 || strncmp(name, "hostpci", 7) == 0;
+        bool other = atl_text_begins(name, "usb") || atl_text_begins(name, "hostpci");
         if (length > 0 && !other && !compute_setting_given(config, name))
             atl_errors_add(errors, "boot", "invalid bootorder: device '%s' does not exist", name);
         at += length;

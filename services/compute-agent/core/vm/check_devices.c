@@ -3,6 +3,7 @@
 
 #include "core/vm/config.h"
 #include "core/vm/domxml.h"
+#include "pure/text.h"
 
 static void reject_if(struct atl_errors *errors, bool applies, const char *name, const char *text)
 {
@@ -94,7 +95,7 @@ static void check_arm(const Atoll__Qemu__V1__Config *config, struct atl_arena *a
                       struct atl_errors *errors)
 {
     const char *type = config->machine != NULL ? config->machine->type : NULL;
-    reject_if(errors, type != NULL && strncmp(type, "virt", 4) != 0, "machine",
+    reject_if(errors, type != NULL && !atl_text_begins(type, "virt"), "machine",
               "arch=aarch64 needs the type virt");
     reject_if(errors, config->bios != NULL && strcmp(config->bios, "ovmf") != 0, "bios",
               "arch=aarch64 needs ovmf");

@@ -11,6 +11,7 @@
 #include "core/vm/config.h"
 #include "core/vm/domxml.h"
 #include "pure/buf.h"
+#include "pure/text.h"
 
 enum { SLOTS = 32 };
 
@@ -43,7 +44,7 @@ static const struct hash_kind *hash_kind_of(const char *text)
     size_t length = strspn(digest, digits);
     for (size_t i = 0; i < ATL_COUNT(hash_kinds) && digest[length] == '\0'; i++) {
         const struct hash_kind *kind = &hash_kinds[i];
-        if (strncmp(text, kind->prefix, strlen(kind->prefix)) == 0 && length == kind->digest_length &&
+        if (atl_text_begins(text, kind->prefix) && length == kind->digest_length &&
             dollars >= 2 + kind->fields_min && dollars <= 2 + kind->fields_max)
             return kind;
     }
@@ -53,11 +54,6 @@ static const struct hash_kind *hash_kind_of(const char *text)
 bool compute_is_password_hash(const char *text)
 {
     return hash_kind_of(text) != NULL;
-}
-
-static bool is_word(const char *text, const char *word)
-{
-    return text != NULL && strcmp(text, word) == 0;
 }
 
 /* A YAML text in single quotes: only the quote itself is special there; control bytes would end the line. */
@@ -112,19 +108,19 @@ static const char *next_word(const char **at, struct atl_arena *arena)
 static const char *host_name(const Atoll__Qemu__V1__Config *config, const struct compute_cloudinit_info *info,
                              struct atl_arena *arena)
 {
-    return config->name != NULL ? config->name : atl_arena_format(arena, "VM%" PRIu32, info->vmid);
+    return config->name ?: atl_arena_format(arena, "VM%" PRIu32, info->vmid);
 }
 
 static const char *dns_servers(const Atoll__Qemu__V1__Config *config,
                                const struct compute_cloudinit_info *info)
 {
-    return config->nameserver != NULL ? config->nameserver : info->nameserver;
+    return config->nameserver ?: info->nameserver;
 }
 
 static const char *dns_domains(const Atoll__Qemu__V1__Config *config,
                                const struct compute_cloudinit_info *info)
 {
-    return config->searchdomain != NULL ? config->searchdomain : info->searchdomain;
+    return config->searchdomain ?: info->searchdomain;
 }
 
 /* --- user -------------------------------------------------------------------------------------------------
@@ -171,7 +167,7 @@ static struct names names_of(const Atoll__Qemu__V1__Config *config, const struct
     const char *domain = domains != NULL ? next_word(&domains, arena) : NULL;
     struct names names = {
         .given = given, .host = atl_arena_strndup(arena, given, strcspn(given, ".")), .fqdn = given};
-    if (strchr(given, '.') == NULL && domain != NULL && !is_word(domain, "."))
+    if (strchr(given, '.') == NULL && domain != NULL && !atl_text_is(domain, "."))
         names.fqdn = atl_arena_format(arena, "%s.%s", given, domain);
     return names;
 }
@@ -278,7 +274,7 @@ static void write_subnets(const Atoll__Qemu__V1__Ipconfig *ip, struct atl_arena 
         yaml_line(out, "        netmask: ", mask);
         yaml_line(out, "        gateway: ", ip->gw);
     }
-    if (ip->ip6 == NULL || is_word(ip->ip6, "manual"))
+    if (ip->ip6 == NULL || atl_text_is(ip->ip6, "manual"))
         return;
     if (strcmp(ip->ip6, "dhcp") == 0) {
         atl_buf_text(out, "      - type: dhcp6\n");
@@ -293,7 +289,7 @@ static void write_subnets(const Atoll__Qemu__V1__Ipconfig *ip, struct atl_arena 
 
 static void yaml_words(struct atl_buf *out, const char *head, const char *list, struct atl_arena *arena)
 {
-    const char *at = list != NULL ? list : "";
+    const char *at = list ?: "";
     bool begun = false;
     for (const char *word = next_word(&at, arena); word != NULL; word = next_word(&at, arena)) {
         if (!begun)
@@ -415,7 +411,7 @@ static const char *network_eni(const Atoll__Qemu__V1__Config *config,
         atl_buf_printf(&out, "\nauto %s\n", list[i].name);
         if (list[i].address == NULL && list[i].cidr6 == NULL) {
             atl_buf_printf(&out, "iface %s inet %s\n", list[i].name,
-                           is_word(list[i].ip->ip, "dhcp") ? "dhcp" : "manual");
+                           atl_text_is(list[i].ip->ip, "dhcp") ? "dhcp" : "manual");
             continue;
         }
         eni_static(&list[i], arena, &out);
@@ -454,7 +450,7 @@ static void json_network(struct atl_buf *out, const char *link, struct network n
     json_text(out, ", \"ip_address\": ", network.address);
     json_text(out, ", \"netmask\": ", network.mask);
     if (network.gateway != NULL) {
-        const char *any = is_word(network.type, "ipv6") ? "::" : "0.0.0.0";
+        const char *any = atl_text_is(network.type, "ipv6") ? "::" : "0.0.0.0";
         atl_buf_printf(out, ",\n     \"routes\": [{\"network\": \"%s\", \"netmask\": \"%s\"", any, any);
         json_text(out, ", \"gateway\": ", network.gateway);
         atl_buf_text(out, "}]");
@@ -466,13 +462,13 @@ static void json_networks(struct atl_buf *out, const struct interface *one)
 {
     if (one->address != NULL)
         json_network(out, one->name, (struct network){"ipv4", one->address, one->mask, one->ip->gw});
-    else if (is_word(one->ip->ip, "dhcp"))
+    else if (atl_text_is(one->ip->ip, "dhcp"))
         json_network(out, one->name, (struct network){.type = "ipv4_dhcp"});
     if (one->cidr6 != NULL)
         json_network(out, one->name, (struct network){"ipv6", one->cidr6, NULL, one->ip->gw6});
-    else if (is_word(one->ip->ip6, "dhcp"))
+    else if (atl_text_is(one->ip->ip6, "dhcp"))
         json_network(out, one->name, (struct network){.type = "ipv6_dhcp"});
-    else if (is_word(one->ip->ip6, "auto"))
+    else if (atl_text_is(one->ip->ip6, "auto"))
         json_network(out, one->name, (struct network){.type = "ipv6_slaac"});
 }
 
@@ -565,7 +561,7 @@ static const char *to_base64(const char *text, struct atl_arena *arena)
 
 static const char *join_words(const char *list, struct atl_arena *arena)
 {
-    const char *at = list != NULL ? list : "";
+    const char *at = list ?: "";
     const char *joined = next_word(&at, arena);
     for (const char *word = next_word(&at, arena); word != NULL; word = next_word(&at, arena))
         joined = atl_arena_format(arena, "%s %s", joined, word);
@@ -575,13 +571,13 @@ static const char *join_words(const char *list, struct atl_arena *arena)
 static void context_addresses(const struct interface *one, const char *prefix, struct atl_arena *arena,
                               struct atl_buf *out)
 {
-    const char *method = is_word(one->ip->ip, "dhcp") ? "dhcp" : "skip";
+    const char *method = atl_text_is(one->ip->ip, "dhcp") ? "dhcp" : "skip";
     shell_line(out, prefix, "METHOD", one->address != NULL ? "static" : method);
     shell_line(out, prefix, "IP", one->address);
     shell_line(out, prefix, "MASK", one->mask);
     shell_line(out, prefix, "GATEWAY", one->address != NULL ? one->ip->gw : NULL);
     if (one->cidr6 == NULL) {
-        bool is_dynamic = is_word(one->ip->ip6, "dhcp") || is_word(one->ip->ip6, "auto");
+        bool is_dynamic = atl_text_is(one->ip->ip6, "dhcp") || atl_text_is(one->ip->ip6, "auto");
         shell_line(out, prefix, "IP6_METHOD", is_dynamic ? one->ip->ip6 : "skip");
         return;
     }
@@ -633,7 +629,7 @@ static void build_context(const Atoll__Qemu__V1__Config *config, const struct co
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     shell_line(&text, "", "SET_HOSTNAME", names->fqdn);
-    out->parts[COMPUTE_CLOUDINIT_META] = atl_arena_strdup(arena, text.data != NULL ? text.data : "");
+    out->parts[COMPUTE_CLOUDINIT_META] = atl_arena_strdup(arena, text.data ?: "");
     out->parts[COMPUTE_CLOUDINIT_NETWORK] = context_network(config, info, arena);
     out->parts[COMPUTE_CLOUDINIT_USER] = user_data(names, account_data(config, arena), arena);
     atl_buf_reset(&text);
@@ -698,9 +694,9 @@ void compute_cloudinit_build(const Atoll__Qemu__V1__Config *config, const struct
         if (info->custom[role] != NULL)
             identity = atl_arena_format(arena, "%s%zu%s", identity, role, info->custom[role]);
     bool windows = compute_is_windows(config);
-    if (is_word(config->citype, "opennebula")) {
+    if (atl_text_is(config->citype, "opennebula")) {
         build_context(config, info, &names, arena, &out);
-    } else if (config->citype != NULL ? is_word(config->citype, "configdrive2") : windows) {
+    } else if (config->citype != NULL ? atl_text_is(config->citype, "configdrive2") : windows) {
         const char *network = windows ? network_eni(config, info, arena) : network_json(config, info, arena);
         json_text(&meta, "{\n  \"uuid\": ", instance_id(&names, identity, network, arena));
         json_text(&meta, ",\n  \"hostname\": ", names.host);

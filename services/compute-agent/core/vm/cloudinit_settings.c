@@ -40,5 +40,5 @@ const char *compute_cloudinit_settings(const Atoll__Qemu__V1__Config *config, st
         only->cipassword = atl_arena_strdup(arena, digest);
     }
     compute_file_write(&file, &text);
-    return atl_arena_strdup(arena, text.data != NULL ? text.data : "");
+    return atl_arena_strdup(arena, text.data ?: "");
 }

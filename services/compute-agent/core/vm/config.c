@@ -7,6 +7,7 @@
 
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "core/vm/domxml.h"
+#include "pure/array.h"
 
 static Atoll__Qemu__V1__File *file_empty(struct atl_arena *arena)
 {
@@ -58,7 +59,7 @@ enum atl_code compute_file_read(const char *text, size_t size, struct atl_arena 
         file.pending = (Atoll__Qemu__V1__File *)sections[i].message;
         file_complete(file.pending, arena);
         const char *list = atl_section_remove(&sections[i], "delete");
-        file.pending_delete = list != NULL ? list : "";
+        file.pending_delete = list ?: "";
     }
     *ret_file = file;
     return ATL_OK;
@@ -215,11 +216,6 @@ const Atoll__Qemu__V1__Drive *compute_main_disk(const Atoll__Qemu__V1__Config *c
     return NULL;
 }
 
-static int text_order(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 static size_t config_volumes(const Atoll__Qemu__V1__Config *config, struct atl_arena *arena,
                              const char **list)
 {
@@ -249,7 +245,7 @@ const char **compute_volumes_of(const struct compute_file *file, struct atl_aren
     const char **list = atl_arena_array(arena, const char *, capacity + 1);
     size_t count = config_volumes(config, arena, list);
     count += config_volumes(pending, arena, list + count);
-    qsort(list, count, sizeof *list, text_order);
+    qsort(list, count, sizeof *list, atl_compare_texts);
     size_t kept = 0;
     for (size_t i = 0; i < count; i++)
         if (kept == 0 || strcmp(list[kept - 1], list[i]) != 0)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "core/vm/disks.h"
+#include "pure/text.h"
 
 const char *compute_disk_source_type(const struct compute_volume *volume)
 {
@@ -101,7 +102,7 @@ bool compute_domain_names_volume(const char *xml, const char *volid, const char 
     const char *slash = strrchr(volid, '/');
     const char *name =
         atl_arena_format(&arena, "/%s'", slash != NULL ? slash + 1 : volid + strcspn(volid, ":") + 1);
-    const char *lun = strncmp(path, "iscsi://", 8) == 0 ? strchr(path + 8, '/') : NULL;
+    const char *lun = atl_text_begins(path, "iscsi://") ? strchr(path + 8, '/') : NULL;
     if (lun != NULL && strstr(xml, atl_arena_format(&arena, "protocol='iscsi' name='%s'", lun + 1)) != NULL)
         return true;
     for (const char *disk = strstr(xml, "<disk type='network'"); disk != NULL;

@@ -6,6 +6,7 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "core/vm/update.h"
 #include "core/vm/xml.h"
+#include "pure/text.h"
 #include "pure/volid.h"
 
 static enum compute_disk_role role_of(const Atoll__Qemu__V1__Drive *drive)
@@ -81,7 +82,7 @@ bool compute_disk_can_snapshot(const struct compute_disk *disk, const char *meth
 
 static bool is_unused_name(const char *name)
 {
-    return strncmp(name, "unused", strlen("unused")) == 0;
+    return atl_text_begins(name, "unused");
 }
 
 bool compute_is_disk_name(const char *name)
@@ -157,7 +158,7 @@ enum atl_code compute_file_take_disk(struct compute_file *file, const char *name
     compute_disk_set_volume(compute_disk_find(config, name, arena), volid, arena);
     (void)!compute_config_check(compute_config_next(file, arena), &errors); /* older faults do not count */
     for (size_t i = 0; i < errors.count; i++) {
-        if (strncmp(errors.items[i].field, name, strlen(name)) == 0)
+        if (atl_text_begins(errors.items[i].field, name))
             return atl_fail(err, ATL_E_INVALID, "target-disk", "%s: %s", name, errors.items[i].text);
     }
     return ATL_OK;
@@ -223,8 +224,8 @@ const char **compute_file_volumes(const struct compute_file *file, uint32_t vmid
 bool compute_volume_is_base(const char *volid)
 {
     const char *slash = strrchr(volid, '/');
-    const char *name = slash != NULL ? slash : strchr(volid, ':');
-    return name != NULL && strncmp(name + 1, "base-", strlen("base-")) == 0;
+    const char *name = slash ?: strchr(volid, ':');
+    return name != NULL && atl_text_begins(name + 1, "base-");
 }
 
 bool compute_volume_is_linked(const char *volid)

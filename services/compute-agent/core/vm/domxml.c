@@ -179,7 +179,7 @@ static void domain_rng(const Atoll__Qemu__V1__Config *config, struct compute_xml
     }
     compute_xml_begin(xml, "backend");
     compute_xml_attr(xml, "model", "random");
-    compute_xml_text(xml, rng->source != NULL ? rng->source : "/dev/urandom");
+    compute_xml_text(xml, rng->source ?: "/dev/urandom");
     compute_xml_end(xml);
     compute_xml_pci_address(config, COMPUTE_PCI_RNG, 0, xml);
     compute_xml_end(xml);
@@ -200,7 +200,7 @@ static void domain_watchdog(const Atoll__Qemu__V1__Config *config, struct comput
     const Atoll__Qemu__V1__Watchdog *watchdog = config->watchdog;
     if (watchdog == NULL)
         return;
-    const char *model = watchdog->model != NULL ? watchdog->model : "i6300esb";
+    const char *model = watchdog->model ?: "i6300esb";
     const char *action = watchdog->action;
     if (action != NULL && strcmp(action, "debug") == 0)
         action = "none"; /* libvirt has no such action */
@@ -304,8 +304,7 @@ static void domain_args(const struct compute_guest *guest, struct compute_xml *x
 {
     if (!has_args(guest))
         return;
-    const char *at = atl_arena_format(guest->arena, "%s%s", cpu_args(guest),
-                                      guest->config->args != NULL ? guest->config->args : "");
+    const char *at = atl_arena_format(guest->arena, "%s%s", cpu_args(guest), guest->config->args ?: "");
     compute_xml_begin(xml, "qemu:commandline");
     uint32_t placed = 0;
     for (const char *last = "", *word; (word = next_word(&at, guest->arena)) != NULL; last = word) {

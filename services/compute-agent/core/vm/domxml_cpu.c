@@ -6,6 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/array.h"
+#include "pure/text.h"
+
 /* Levels of the x86-64 psABI, which neither QEMU nor libvirt knows by these names. */
 static const struct cpu_level {
     const char *name;
@@ -22,10 +25,7 @@ static const struct cpu_level {
 
 static const struct cpu_level *cpu_level(const char *type)
 {
-    for (size_t i = 0; i < ATL_COUNT(cpu_levels); i++)
-        if (strcmp(cpu_levels[i].name, type) == 0)
-            return &cpu_levels[i];
-    return NULL;
+    return ATL_FIND(cpu_levels, ATL_COUNT(cpu_levels), name, type);
 }
 
 /* /proc/cpuinfo writes sse4_1 for sse4.1. */
@@ -69,7 +69,7 @@ static void cpu_feature(struct compute_xml *xml, const char *policy, const char 
         return;
     memcpy(word, name, length);
     word[length] = '\0';
-    if (strncmp(word, "hv-", 3) == 0) /* Hyper-V enlightenments belong in <features> */
+    if (atl_text_begins(word, "hv-")) /* Hyper-V enlightenments belong in <features> */
         return;
     compute_xml_empty(xml, "feature", "policy", policy, "name", word, NULL);
 }
@@ -164,7 +164,7 @@ static void cpu_numa(const struct compute_guest *guest, struct compute_xml *xml)
     for (size_t i = 0; i < config->n_numa_node; i++) {
         const Atoll__Qemu__V1__Numa *cell = config->numa_node[i]->value;
         uint64_t mib = cell->has_memory && cell->memory >= 1 ? (uint64_t)cell->memory : 0;
-        numa_cell(xml, i, cpu_set(cell->cpus != NULL ? cell->cpus : "0", guest->arena), mib);
+        numa_cell(xml, i, cpu_set(cell->cpus ?: "0", guest->arena), mib);
     }
     for (uint32_t i = 0; config->n_numa_node == 0 && i < sockets; i++) {
         uint64_t share = remaining_mib / (sockets - i);
@@ -201,7 +201,7 @@ static void numa_tune(const struct compute_guest *guest, struct compute_xml *xml
 
 const Atoll__Qemu__V1__Cpu *compute_guest_cpu(const struct compute_guest *guest)
 {
-    return guest->machine->custom_cpu != NULL ? guest->machine->custom_cpu : guest->config->cpu;
+    return guest->machine->custom_cpu ?: guest->config->cpu;
 }
 
 /* Returns the setting, or the width for a guest whose memory exceeds QEMU's default of 40 bits, or NULL. */
@@ -274,7 +274,7 @@ static bool cpu_has_flag(const Atoll__Qemu__V1__Cpu *cpu, const char *flag)
 
 static bool is_modern_windows(const char *os)
 {
-    return strcmp(os, "win7") != 0 && strncmp(os, "win", 3) == 0;
+    return strcmp(os, "win7") != 0 && atl_text_begins(os, "win");
 }
 
 static void add_enlightenments(const struct compute_guest *guest, const Atoll__Qemu__V1__Cpu *cpu,
@@ -299,7 +299,7 @@ const char *compute_cpu_option(const struct compute_guest *guest)
     atl_buf_printf(&option, "-cpu %s", cpu->cputype);
     for (const char *at = host_flags(guest); *at != '\0'; at += strspn(at, ";, ")) {
         const int length = (int)strcspn(at, ";, ");
-        if (length > 1 && (kvm || strncmp(at + 1, "hv-", 3) != 0))
+        if (length > 1 && (kvm || !atl_text_begins(at + 1, "hv-")))
             atl_buf_printf(&option, ",%.*s=%s", length - 1, at + 1, at[0] == '+' ? "on" : "off");
         at += length;
     }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "core/vm/config.h"
+#include "pure/array.h"
 
 enum { LSI_UNITS = 7, SD_OF_SATA = 32, SD_OF_IDE = 40 };
 
@@ -117,15 +118,12 @@ uint32_t compute_iothreads(const struct compute_guest *guest)
 
 static const struct compute_volume *find_volume(const struct compute_guest *guest, const char *name)
 {
-    for (size_t i = 0; i < guest->machine->volume_count; i++)
-        if (strcmp(guest->machine->volumes[i].name, name) == 0)
-            return &guest->machine->volumes[i];
-    return NULL;
+    return ATL_FIND(guest->machine->volumes, guest->machine->volume_count, name, name);
 }
 
 static const char *disk_cache(const Atoll__Qemu__V1__Drive *drive, const struct compute_volume *volume)
 {
-    const char *cache = drive->cache != NULL ? drive->cache : "none";
+    const char *cache = drive->cache ?: "none";
     if (volume->no_direct && strcmp(cache, "none") == 0)
         return "writeback";
     if (volume->no_direct && strcmp(cache, "directsync") == 0)
@@ -171,7 +169,7 @@ static void disk_driver(const struct compute_guest *guest, const struct compute_
     /* A server reports a full pool as any other error, for which QEMU would not pause the guest. */
     if (werror == NULL && volume->network != NULL && strcmp(volume->network->protocol, "iscsi") == 0) {
         werror = "stop";
-        rerror = rerror != NULL ? rerror : "report";
+        rerror = rerror ?: "report";
     }
     compute_xml_attr(xml, "type", volume->format);
     compute_xml_attr(xml, "cache", cache);

@@ -42,7 +42,7 @@ static void pci_address(const struct compute_guest *guest, char *address, struct
     compute_xml_begin(xml, "address");
     for (size_t i = 0; i < ATL_COUNT(parts); i++) {
         const char *part = atl_text_item(&address, ":.");
-        compute_xml_attr(xml, parts[i], atl_arena_format(guest->arena, "0x%s", part != NULL ? part : "0"));
+        compute_xml_attr(xml, parts[i], atl_arena_format(guest->arena, "0x%s", part ?: "0"));
     }
     compute_xml_end(xml);
 }
@@ -145,7 +145,7 @@ static void shared_folder(const struct compute_guest *guest, const Atoll__Qemu__
     const char *path = compute_machine_device(guest->machine, slot_name(guest, "virtiofs", slot->index));
     if (share == NULL || path == NULL)
         return;
-    const char *cache = share->cache != NULL ? share->cache : "auto";
+    const char *cache = share->cache ?: "auto";
     compute_xml_begin(xml, "filesystem");
     compute_xml_attr(xml, "type", "mount");
     compute_xml_attr(xml, "accessmode", "passthrough");

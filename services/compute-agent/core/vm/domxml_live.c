@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "core/guest/ports.h"
+#include "pure/text.h"
 
 enum { NETS_MAX = 32 };
 
@@ -14,8 +15,8 @@ static void describe_port(const Atoll__Network__V1__PortsRequest *ports, struct 
     const Atoll__Network__V1__Nic *nic = ports->n_nic > 0 ? ports->nic[0] : NULL;
     if (nic != NULL)
         atl_buf_printf(out, "%s %" PRIu32 " %s %.9g %" PRIu32 " %d %d\n", nic->bridge, nic->tag,
-                       nic->trunks != NULL ? nic->trunks : "", nic->rate, nic->mtu > 1 ? nic->mtu : 0,
-                       nic->link_down, nic->firewall);
+                       nic->trunks ?: "", nic->rate, nic->mtu > 1 ? nic->mtu : 0, nic->link_down,
+                       nic->firewall);
 }
 
 /* The domain on an imagined node where every setting has an effect. */
@@ -73,9 +74,9 @@ uint32_t compute_domain_boot(const char *xml, const char *name)
     static const char boot[] = "<boot order='";
     /* libvirt prints the boot order of a device before its alias. */
     for (const char *at = find_alias(xml, name); at != NULL && at > xml; at--) {
-        if (strncmp(at, boot, strlen(boot)) == 0)
+        if (atl_text_begins(at, boot))
             return (uint32_t)strtoul(at + strlen(boot), NULL, 10);
-        if (strncmp(at, "<disk ", 6) == 0 || strncmp(at, "<interface ", 11) == 0)
+        if (atl_text_begins(at, "<disk ") || atl_text_begins(at, "<interface "))
             break;
     }
     return 0;
@@ -166,8 +167,8 @@ char *compute_domain_net_mtus(const char *xml, struct atl_arena *arena)
         const char *name = strstr(element, alias);
         const char *mtu = strstr(element, size);
         if (name != NULL && strstr(element, "<model type='virtio'") != NULL)
-            list = atl_arena_format(arena, "%s%snet%lu=%lu", list != NULL ? list : "",
-                                    list != NULL ? "," : "", strtoul(name + strlen(alias), NULL, 10),
+            list = atl_arena_format(arena, "%s%snet%lu=%lu", list ?: "", list != NULL ? "," : "",
+                                    strtoul(name + strlen(alias), NULL, 10),
                                     mtu != NULL ? strtoul(mtu + strlen(size), NULL, 10) : 0);
     }
     return list;
@@ -191,7 +192,7 @@ const char *compute_domain_net(const char *xml, const char *name, struct atl_are
     const char *end = begin != NULL ? strstr(begin, closing) : NULL;
     if (end == NULL)
         return NULL;
-    while (begin > xml && strncmp(begin, "<interface ", strlen("<interface ")) != 0)
+    while (begin > xml && !atl_text_begins(begin, "<interface "))
         begin--;
     return atl_arena_strndup(arena, begin, (size_t)(end - begin) + strlen(closing));
 }
@@ -236,7 +237,7 @@ const char *compute_domain_agent_socket(const char *xml, struct atl_arena *arena
     for (const char *at = strstr(xml, head); at != NULL; at = strstr(at, head)) {
         at += strlen(head);
         size_t length = strcspn(at, "'");
-        if (length > strlen(tail) && strncmp(at + length - strlen(tail), tail, strlen(tail)) == 0)
+        if (length > strlen(tail) && atl_text_begins(at + length - strlen(tail), tail))
             return atl_arena_strndup(arena, at, length);
     }
     return NULL;

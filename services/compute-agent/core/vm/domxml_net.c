@@ -5,6 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/array.h"
+#include "pure/text.h"
+
 static uint32_t bridge_mtu(const struct compute_machine *machine, const char *name)
 {
     for (size_t i = 0; i < machine->bridge_count; i++)
@@ -83,7 +86,7 @@ static int net_order(const void *a, const void *b)
 {
     const Atoll__Qemu__V1__NetSlot *const *left = a;
     const Atoll__Qemu__V1__NetSlot *const *right = b;
-    return ((*left)->index > (*right)->index) - ((*left)->index < (*right)->index);
+    return ATL_COMPARE((*left)->index, (*right)->index);
 }
 
 void compute_xml_nets(const struct compute_guest *guest, struct compute_xml *xml)
@@ -235,7 +238,7 @@ static void write_video(const Atoll__Qemu__V1__Config *config, struct compute_xm
 static bool has_screen(const Atoll__Qemu__V1__Config *config)
 {
     const char *type = config->vga != NULL ? config->vga->type : NULL;
-    return type == NULL || (strcmp(type, "none") != 0 && strncmp(type, "serial", 6) != 0);
+    return type == NULL || (strcmp(type, "none") != 0 && !atl_text_begins(type, "serial"));
 }
 
 /* The password has expired, so nobody can connect until a console session sets a new one. */

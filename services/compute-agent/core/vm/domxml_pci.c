@@ -6,6 +6,8 @@
 
 #include <string.h>
 
+#include "pure/text.h"
+
 enum { SPARE_PORTS = 6, PORTS_MAX = 200 };
 /* The conventional buses. MAIN is the root bus of i440fx, and a bridge on q35. */
 enum bus { MAIN, NETS, DISKS, SINGLE, SPARE };
@@ -46,7 +48,7 @@ bool compute_has_fixed_pci(const Atoll__Qemu__V1__Config *config)
 
 static bool needs_spare_bus(const Atoll__Qemu__V1__Config *config)
 {
-    const bool is_lsi = config->scsihw == NULL || strncmp(config->scsihw, "lsi", 3) == 0;
+    const bool is_lsi = config->scsihw == NULL || atl_text_begins(config->scsihw, "lsi");
     for (size_t i = 0; is_lsi && i < config->n_scsi; i++)
         if (config->scsi[i]->index >= LSI_DRIVES_ON_MAIN)
             return true;

@@ -4,31 +4,26 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { DIMM_SLOTS = 16, MEMORY_LIMIT_MIB = 256 << 10 };
+#include "pure/array.h"
+#include "pure/text.h"
 
-static bool text_is(const char *text, const char *value)
-{
-    return text != NULL && strcmp(text, value) == 0;
-}
+enum { DIMM_SLOTS = 16, MEMORY_LIMIT_MIB = 256 << 10 };
 
 const struct compute_volume *compute_machine_volume(const struct compute_machine *machine, const char *name)
 {
-    for (size_t i = 0; i < machine->volume_count; i++)
-        if (strcmp(machine->volumes[i].name, name) == 0)
-            return &machine->volumes[i];
-    return NULL;
+    return ATL_FIND(machine->volumes, machine->volume_count, name, name);
 }
 
 /* --- firmware --- */
 
 bool compute_uses_ovmf(const Atoll__Qemu__V1__Config *config)
 {
-    return text_is(config->bios, "ovmf") || compute_is_arm(config);
+    return atl_text_is(config->bios, "ovmf") || compute_is_arm(config);
 }
 
 bool compute_uses_snp(const Atoll__Qemu__V1__Config *config)
 {
-    return config->amd_sev != NULL && text_is(config->amd_sev->type, "snp");
+    return config->amd_sev != NULL && atl_text_is(config->amd_sev->type, "snp");
 }
 
 bool compute_uses_efi_disk(const Atoll__Qemu__V1__Config *config)
@@ -40,12 +35,13 @@ bool compute_uses_efi_disk(const Atoll__Qemu__V1__Config *config)
 bool compute_can_secure_boot(const Atoll__Qemu__V1__Config *config)
 {
     return compute_uses_ovmf(config) && compute_is_q35(config) && config->efidisk0 != NULL &&
-           text_is(config->efidisk0->efitype, "4m");
+           atl_text_is(config->efidisk0->efitype, "4m");
 }
 
 bool compute_uses_small_ovmf(const Atoll__Qemu__V1__Config *config)
 {
-    return !compute_is_arm(config) && config->efidisk0 != NULL && !text_is(config->efidisk0->efitype, "4m");
+    return !compute_is_arm(config) && config->efidisk0 != NULL &&
+           !atl_text_is(config->efidisk0->efitype, "4m");
 }
 
 void compute_ovmf_files(const Atoll__Qemu__V1__Config *config, const char **ret_code, const char **ret_vars)
@@ -150,7 +146,7 @@ static void memory_backing(const Atoll__Qemu__V1__Config *config, struct compute
     compute_xml_begin(xml, "memoryBacking");
     if (config->hugepages != NULL) {
         compute_xml_begin(xml, "hugepages");
-        compute_xml_empty(xml, "page", "size", text_is(config->hugepages, "1024") ? "1024" : "2", "unit",
+        compute_xml_empty(xml, "page", "size", atl_text_is(config->hugepages, "1024") ? "1024" : "2", "unit",
                           "MiB", NULL);
         compute_xml_end(xml);
     }
@@ -168,11 +164,11 @@ static unsigned int encryption_policy(const Atoll__Qemu__V1__AmdSev *sev)
 {
     enum { NO_DEBUG = 1, NO_KEY_SHARING = 2, ENCRYPTED_STATE = 4 };
     enum { SNP_SMT = 1 << 16, SNP_ALWAYS_SET = 1 << 17, SNP_DEBUG = 1 << 19 };
-    if (text_is(sev->type, "snp"))
+    if (atl_text_is(sev->type, "snp"))
         return SNP_ALWAYS_SET | (!sev->has_allow_smt || sev->allow_smt ? SNP_SMT : 0U) |
                (sev->no_debug ? 0U : SNP_DEBUG);
     return (sev->no_debug ? NO_DEBUG : 0U) | (sev->no_key_sharing ? NO_KEY_SHARING : 0U) |
-           (text_is(sev->type, "es") ? ENCRYPTED_STATE : 0U);
+           (atl_text_is(sev->type, "es") ? ENCRYPTED_STATE : 0U);
 }
 
 static void memory_encryption(const Atoll__Qemu__V1__AmdSev *sev, struct atl_arena *arena,
@@ -181,7 +177,7 @@ static void memory_encryption(const Atoll__Qemu__V1__AmdSev *sev, struct atl_are
     if (sev == NULL)
         return;
     compute_xml_begin(xml, "launchSecurity");
-    compute_xml_attr(xml, "type", text_is(sev->type, "snp") ? "sev-snp" : "sev");
+    compute_xml_attr(xml, "type", atl_text_is(sev->type, "snp") ? "sev-snp" : "sev");
     compute_xml_attr(xml, "kernelHashes", sev->kernel_hashes ? "yes" : NULL);
     compute_xml_element(xml, "policy", atl_arena_format(arena, "0x%04x", encryption_policy(sev)));
     compute_xml_end(xml);
@@ -215,7 +211,7 @@ void compute_xml_platform(const struct compute_guest *guest, struct compute_xml 
 /* Interrupt remapping needs KVM's split interrupt controller. */
 static bool remaps_interrupts(const struct compute_guest *guest)
 {
-    return guest->config->machine != NULL && text_is(guest->config->machine->viommu, "intel") &&
+    return guest->config->machine != NULL && atl_text_is(guest->config->machine->viommu, "intel") &&
            compute_uses_kvm(guest->config, guest->machine);
 }
 
@@ -234,7 +230,7 @@ static void iommu_device(const struct compute_guest *guest, struct compute_xml *
         return;
     compute_xml_begin(xml, "iommu");
     compute_xml_attr(xml, "model", machine->viommu);
-    if (text_is(machine->viommu, "intel"))
+    if (atl_text_is(machine->viommu, "intel"))
         compute_xml_empty(
             xml, "driver", "intremap", remaps_interrupts(guest) ? "on" : "off", "caching_mode", "on",
             "aw_bits", machine->has_aw_bits ? atl_arena_format(guest->arena, "%.0f", machine->aw_bits) : NULL,
@@ -259,7 +255,7 @@ static void tpm_device(const struct compute_guest *guest, struct compute_xml *xm
 
 bool compute_has_spice(const Atoll__Qemu__V1__Config *config)
 {
-    return config->vga != NULL && config->vga->type != NULL && strncmp(config->vga->type, "qxl", 3) == 0;
+    return config->vga != NULL && config->vga->type != NULL && atl_text_begins(config->vga->type, "qxl");
 }
 
 static void sound_device(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml)
@@ -267,10 +263,10 @@ static void sound_device(const Atoll__Qemu__V1__Config *config, struct compute_x
     const Atoll__Qemu__V1__Audio0 *audio = config->audio0;
     if (audio == NULL)
         return;
-    const char *model = text_is(audio->device, "intel-hda") ? "ich6" : "ich9";
-    bool spice = compute_has_spice(config) && !text_is(audio->driver, "none");
+    const char *model = atl_text_is(audio->device, "intel-hda") ? "ich6" : "ich9";
+    bool spice = compute_has_spice(config) && !atl_text_is(audio->driver, "none");
     compute_xml_begin(xml, "sound");
-    compute_xml_attr(xml, "model", text_is(audio->device, "AC97") ? "ac97" : model);
+    compute_xml_attr(xml, "model", atl_text_is(audio->device, "AC97") ? "ac97" : model);
     compute_xml_pci_address(config, COMPUTE_PCI_SOUND, 0, xml);
     compute_xml_end(xml);
     compute_xml_empty(xml, "audio", "id", "1", "type", spice ? "spice" : "none", NULL);

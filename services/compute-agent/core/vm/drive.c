@@ -9,6 +9,8 @@
 
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "core/vm/disk_source.h"
+#include "pure/array.h"
+#include "pure/text.h"
 #include "pure/volid.h"
 
 static const char *const bus_names[COMPUTE_BUSES] = {"ide", "sata", "scsi", "virtio"};
@@ -37,7 +39,7 @@ static int drive_order(const void *a, const void *b)
     const struct compute_drive *right = b;
     if (left->bus != right->bus)
         return left->bus < right->bus ? -1 : 1;
-    return left->index < right->index ? -1 : left->index > right->index;
+    return ATL_COMPARE(left->index, right->index);
 }
 
 struct compute_drive *compute_drives(const Atoll__Qemu__V1__Config *config, struct atl_arena *arena,
@@ -166,11 +168,11 @@ bool compute_drive_is_cloudinit(const Atoll__Qemu__V1__Drive *drive)
         return true;
     const char *base = strrchr(name + 1, '/');
     base = base != NULL ? base + 1 : name + 1;
-    if (strncmp(base, "vm-", 3) != 0)
+    if (!atl_text_begins(base, "vm-"))
         return false;
     size_t digits = strspn(base + 3, "0123456789");
     const char *rest = base + 3 + digits;
-    if (digits == 0 || strncmp(rest, "-cloudinit", 10) != 0)
+    if (digits == 0 || !atl_text_begins(rest, "-cloudinit"))
         return false;
     return rest[10] == '\0' || rest[10] == '.';
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "core/vm/xml.h"
+#include "pure/text.h"
 
 /* Returns a copy of the next disk element and advances *rest, or returns NULL. */
 static const char *next_disk(const char **rest, struct atl_arena *arena)
@@ -35,7 +36,7 @@ bool compute_domain_has_layers(const char *xml)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     for (const char *disk = NULL; (disk = next_disk(&xml, &arena)) != NULL;)
         if (compute_domain_has_qcow2(disk) &&
-            (strncmp(disk, block, strlen(block)) == 0 || strstr(disk, "@layer-") != NULL))
+            (atl_text_begins(disk, block) || strstr(disk, "@layer-") != NULL))
             return true;
     return false;
 }

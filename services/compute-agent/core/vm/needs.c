@@ -6,6 +6,7 @@
 
 #include "core/hardware/catalog.h"
 #include "core/vm/domxml.h"
+#include "pure/text.h"
 #include "pure/volid.h"
 
 static const char *const allocate[] = {"Datastore.AllocateSpace", NULL};
@@ -119,7 +120,7 @@ void compute_vm_volume_needs(struct compute_needs *needs, const char *field, con
     /* The data of other guests, which a LUN may hold, is only for users who may do everything on the storage.
      */
     const bool is_foreign = (owner != 0 && owner != needs->difference->vmid) || atl_volid_is_lun_name(name) ||
-                            strncmp(name, "backup/", 7) == 0 || strncmp(name, "snippets/", 9) == 0;
+                            atl_text_begins(name, "backup/") || atl_text_begins(name, "snippets/");
     compute_needs_storage(needs, field, volume,
                           is_foreign                        ? whole
                           : reads && !is_disk_of_esxi(name) ? read_only

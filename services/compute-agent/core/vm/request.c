@@ -8,13 +8,10 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "core/hardware/catalog.h"
 #include "core/vm/domxml.h"
+#include "pure/array.h"
 #include "pure/ssh_keys.h"
+#include "pure/text.h"
 #include "pure/volid.h"
-
-static bool text_equals(const char *text, const char *value)
-{
-    return text != NULL && strcmp(text, value) == 0;
-}
 
 /* "local:1G" is neither a volume nor the size of a new one. */
 static void check_size_unit(const struct compute_drive *item, struct atl_errors *errors)
@@ -44,7 +41,7 @@ static void check_drive(const struct compute_drive *item, uint32_t vmid, struct 
 static void check_keys(const char *keys, const char *stored, struct atl_errors *errors)
 {
     struct atl_error error = {0};
-    if (keys != NULL && !text_equals(stored, keys) &&
+    if (keys != NULL && !atl_text_is(stored, keys) &&
         atl_ssh_keys_check("sshkeys", keys, true, &error) != ATL_OK)
         atl_errors_add(errors, "sshkeys", "%s", error.text);
 }
@@ -101,7 +98,7 @@ void compute_request_check(const Atoll__Qemu__V1__Config *set, const Atoll__Qemu
         const char *name = atl_arena_format(&arena, "unused%" PRIu32, set->unused[i]->index);
         const char *stored = current != NULL ? compute_setting_get(current, name, &arena) : NULL;
         /* Clients may send back a configuration as they read it. */
-        if (stored == NULL || !text_equals(compute_setting_get(set, name, &arena), stored))
+        if (stored == NULL || !atl_text_is(compute_setting_get(set, name, &arena), stored))
             atl_errors_add(errors, name, "cannot be set; a volume becomes unused when its drive is deleted");
     }
 }
@@ -117,9 +114,7 @@ struct warnings {
 
 static void append_warning(struct warnings *warnings, const char *text)
 {
-    warnings->items = atl_arena_grow(warnings->arena, warnings->items, warnings->count, &warnings->capacity,
-                                     sizeof *warnings->items);
-    warnings->items[warnings->count++] = text;
+    ATL_PUSH(warnings->arena, warnings, text);
 }
 
 static void warn_if(struct warnings *warnings, bool applies, const char *name, const char *text)
@@ -137,7 +132,7 @@ static void warn_about_drives(struct warnings *warnings, const Atoll__Qemu__V1__
         const Atoll__Qemu__V1__Drive *drive = drives[i].drive;
         bool ata = drives[i].bus == COMPUTE_IDE || drives[i].bus == COMPUTE_SATA;
         bool shares_controller =
-            drives[i].bus == COMPUTE_SCSI && !text_equals(whole->scsihw, "virtio-scsi-single");
+            drives[i].bus == COMPUTE_SCSI && !atl_text_is(whole->scsihw, "virtio-scsi-single");
         warn_if(warnings, shares_controller && (drive->iothread || drive->has_queues), drives[i].name,
                 "iothread and queues have no effect without scsihw=virtio-scsi-single");
         warn_if(warnings, compute_drive_is_content(drive) && !compute_drive_is_cdrom(drive) && !drive->ro,
@@ -197,9 +192,9 @@ static void warn_about_options(struct warnings *warnings, const Atoll__Qemu__V1_
     warn_if(warnings, set->smp > 1 && whole->has_sockets, "smp", "has no effect because sockets is set");
     warn_if(warnings, set->bootdisk != NULL && whole->boot != NULL && whole->boot->order != NULL, "bootdisk",
             "has no effect because boot has an order");
-    warn_if(warnings, text_equals(set->scsihw, "lsi53c810"), "scsihw",
+    warn_if(warnings, atl_text_is(set->scsihw, "lsi53c810"), "scsihw",
             "lsi53c810 is not available; the guest gets lsi");
-    warn_if(warnings, set->watchdog != NULL && text_equals(set->watchdog->action, "debug"), "watchdog",
+    warn_if(warnings, set->watchdog != NULL && atl_text_is(set->watchdog->action, "debug"), "watchdog",
             "action=debug works like action=none");
 }
 
@@ -211,14 +206,14 @@ static void warn_about_devices(struct warnings *warnings, const Atoll__Qemu__V1_
         warn_if(warnings, !compute_uses_ovmf(whole), "efidisk0", "has no effect without bios=ovmf");
         warn_if(warnings, efi->pre_enrolled_keys && !compute_can_secure_boot(whole), "efidisk0",
                 "pre-enrolled-keys has no effect: secure boot needs bios=ovmf, machine=q35 and efitype=4m");
-        warn_if(warnings, efi->ms_cert != NULL && !text_equals(efi->ms_cert, "2011"), "efidisk0",
+        warn_if(warnings, efi->ms_cert != NULL && !atl_text_is(efi->ms_cert, "2011"), "efidisk0",
                 "ms-cert has no effect: the package ovmf determines the certificates");
     }
     warn_if(warnings, set->spice_enhancements != NULL && !compute_has_spice(whole), "spice_enhancements",
             "has no effect without a SPICE display");
     warn_if(warnings, set->keephugepages, "keephugepages", "has no effect: huge pages always stay reserved");
     warn_if(warnings,
-            set->audio0 != NULL && !text_equals(set->audio0->driver, "none") && !compute_has_spice(whole),
+            set->audio0 != NULL && !atl_text_is(set->audio0->driver, "none") && !compute_has_spice(whole),
             "audio0", "the sound is discarded, because the VM has no SPICE display");
     for (size_t i = 0; i < set->n_usb; i++)
         warn_if(warnings, compute_usb_is_spice(set->usb[i]->value) && !compute_has_spice(whole),
@@ -228,7 +223,7 @@ static void warn_about_devices(struct warnings *warnings, const Atoll__Qemu__V1_
         const Atoll__Qemu__V1__Virtiofs *share = set->virtiofs[i]->value;
         warn_if(warnings,
                 share != NULL &&
-                    (share->direct_io || share->expose_acl || text_equals(share->cache, "metadata")),
+                    (share->direct_io || share->expose_acl || atl_text_is(share->cache, "metadata")),
                 atl_arena_format(warnings->arena, "virtiofs%" PRIu32, set->virtiofs[i]->index),
                 "direct-io, expose-acl and cache=metadata have no effect: libvirt does not offer them");
     }
@@ -240,7 +235,7 @@ static void warn_about_cpu(struct warnings *warnings, const Atoll__Qemu__V1__Cpu
         return;
     warn_if(warnings, cpu->reported_model != NULL, "cpu",
             "reported-model has no effect without a custom model");
-    warn_if(warnings, text_equals(cpu->phys_bits, "host") && !text_equals(cpu->cputype, "host"), "cpu",
+    warn_if(warnings, atl_text_is(cpu->phys_bits, "host") && !atl_text_is(cpu->cputype, "host"), "cpu",
             "phys-bits=host has no effect unless the model is host");
 }
 

@@ -7,6 +7,7 @@
 #include "core/vm/domxml.h"
 #include "pure/buf.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 
 enum { KIB = 1024, BYTES_IN = 0, BYTES_OUT = 1, BALLOON_TOTAL = 0 };
 
@@ -67,7 +68,7 @@ static void read_guest(const char *field, uint64_t number, struct compute_sample
 /* "rx.bytes" of "net.0.rx.bytes"; NULL when the field does not belong to a device. */
 static const char *device_field(const char *field)
 {
-    if (strncmp(field, "net.", 4) != 0 && strncmp(field, "block.", 6) != 0)
+    if (!atl_text_begins(field, "net.") && !atl_text_begins(field, "block."))
         return NULL;
     const char *dot = strchr(field + strcspn(field, ".") + 1, '.');
     return dot != NULL ? dot + 1 : NULL;
@@ -97,7 +98,7 @@ void compute_sample_read(const struct compute_statistic *list, size_t count, str
             sample->devices =
                 atl_arena_grow(arena, sample->devices, sample->device_count, &capacity, sizeof *device);
             device = &sample->devices[sample->device_count++];
-            *device = (struct compute_device){.is_net = strncmp(list[i].field, "net.", 4) == 0};
+            *device = (struct compute_device){.is_net = atl_text_begins(list[i].field, "net.")};
             (void)atl_copy(device->name, sizeof device->name, list[i].text);
         } else if (device != NULL) {
             counter_set(device->is_net ? net_counters : disk_counters, field, list[i].number,
@@ -122,7 +123,7 @@ static const char *drive_name(const char *target, struct atl_arena *arena)
     Atoll__Qemu__V1__Machine machine = pb_qemu_machine();
     Atoll__Qemu__V1__Config config = pb_qemu_config();
     machine.type = q35;
-    config.machine = strncmp(target, "hd", 2) == 0 ? NULL : &machine; /* q35 has no "hd" disks */
+    config.machine = atl_text_begins(target, "hd") ? NULL : &machine; /* q35 has no "hd" disks */
     for (enum compute_bus bus = COMPUTE_IDE; bus < COMPUTE_BUSES; bus++) {
         for (uint32_t index = 0; index < slots[bus]; index++) {
             char candidate[8];

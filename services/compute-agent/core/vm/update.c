@@ -10,6 +10,8 @@
 #include "core/vm/cloudinit.h"
 #include "core/vm/domxml.h"
 #include "core/vm/request.h"
+#include "pure/array.h"
+#include "pure/text.h"
 #include "pure/volid.h"
 
 /* Settings that never become pending: the hypervisor ignores them, or reads them only at the next start. */
@@ -80,9 +82,8 @@ static void plan_hot(struct update *update, enum compute_hot_kind kind, const ch
 static void plan_free(struct update *update, const char *volid)
 {
     struct compute_update_plan *plan = update->plan;
-    plan->freed = atl_arena_grow(update->file->arena, plan->freed, plan->freed_count, &plan->freed_capacity,
-                                 sizeof *plan->freed);
-    plan->freed[plan->freed_count++] = atl_arena_strdup(update->file->arena, volid);
+    ATL_APPEND(update->file->arena, plan->freed, plan->freed_count, &plan->freed_capacity,
+               atl_arena_strdup(update->file->arena, volid));
 }
 
 /* --- volumes that lose their drive ------------------------------------------------------------------------
@@ -318,8 +319,8 @@ static Atoll__Qemu__V1__Config *without_limits(const struct update *update, cons
     char *rest = atl_arena_strdup(arena, compute_setting_get(from, name, arena));
     for (const char *item; (item = strsep(&rest, ",")) != NULL;) {
         const size_t key = strcspn(item, "=:");
-        bool is_limit = item[key] == '=' && (strncmp(item, "bps", 3) == 0 || strncmp(item, "mbps", 4) == 0 ||
-                                             strncmp(item, "iops", 4) == 0);
+        bool is_limit = item[key] == '=' && (atl_text_begins(item, "bps") || atl_text_begins(item, "mbps") ||
+                                             atl_text_begins(item, "iops"));
         if (!is_limit)
             value = atl_arena_format(arena, "%s%s%s", value, value[0] != '\0' ? "," : "", item);
     }
@@ -610,7 +611,7 @@ typedef void one_name_fn(struct update *update, const char *name);
 static enum atl_code for_names(struct update *update, const char *field, const char *list, one_name_fn *fn,
                                struct atl_error *err)
 {
-    const char *at = list != NULL ? list : "";
+    const char *at = list ?: "";
     for (const char *name = NULL; (name = next_name(&at, update->file->arena)) != NULL;) {
         if (strcmp(field, "delete") == 0 && strcmp(name, "lock") == 0) {
             if (update->change->lock != NULL)

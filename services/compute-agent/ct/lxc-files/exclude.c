@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "ct/lxc-files/files.h"
+#include "pure/text.h"
 
 struct compute_ct_exclude {
     const struct compute_ct_exclude *next;
@@ -24,7 +25,7 @@ const struct compute_ct_exclude *compute_ct_exclude_add(const struct compute_ct_
     pattern += exclude->includes ? 1 : 0;
     exclude->is_anchored = pattern[0] == '/';
     pattern += strspn(pattern, "/");
-    if (strncmp(pattern, "**/", 3) == 0) {
+    if (atl_text_begins(pattern, "**/")) {
         exclude->is_anchored = false;
         pattern += 3;
     }

@@ -34,7 +34,7 @@ enum atl_code compute_ct_output_init(struct compute_ct_output *output, const Ato
     output->writer.user = &output->meter;
     if (spec->pxar)
         return ATL_OK;
-    ATL_TRY(add_text(output, ATL_TAR_CONFIG, spec->config != NULL ? spec->config : "", err));
+    ATL_TRY(add_text(output, ATL_TAR_CONFIG, spec->config ?: "", err));
     return spec->firewall != NULL ? add_text(output, ATL_TAR_FIREWALL, spec->firewall, err) : ATL_OK;
 }
 

@@ -7,6 +7,8 @@
 
 #include "ct/lxc-files/files.h"
 #include "io/fs.h"
+#include "pure/array.h"
+#include "pure/text.h"
 
 enum { EXCLUDE_FILE_MAX = 1 << 20, NAMES_DEFAULT = 1 << 20 };
 
@@ -82,22 +84,13 @@ static const char *path_below(const char *path, const char *folder)
 
 static void add_name(struct folder *folder, const char *name, size_t length)
 {
-    folder->names =
-        atl_arena_grow(folder->arena, folder->names, folder->count, &folder->capacity, sizeof(char *));
-    folder->names[folder->count++] = atl_arena_strndup(folder->arena, name, length);
-}
-
-static int compare_names(const void *left, const void *right)
-{
-    return strcmp(*(char *const *)left, *(char *const *)right);
+    ATL_APPEND(folder->arena, folder->names, folder->count, &folder->capacity,
+               atl_arena_strndup(folder->arena, name, length));
 }
 
 static bool is_covered(const struct walker *walker, const char *path)
 {
-    for (size_t i = 0; i < walker->spec->n_covered; i++)
-        if (strcmp(walker->spec->covered[i], path) == 0)
-            return true;
-    return false;
+    return ATL_TEXTS_HAVE(walker->spec->covered, walker->spec->n_covered, path);
 }
 
 static size_t names_max(const struct walker *walker)
@@ -152,7 +145,7 @@ static enum atl_code walk_names(struct walker *walker, struct folder *folder, st
         return atl_fail(err, ATL_E_LIMIT, NULL,
                         "'/%.200s' and its parents hold more than %zu entries; raise pbs-entries-max",
                         folder->path, names_max(walker));
-    qsort(folder->names, folder->count, sizeof(char *), compare_names);
+    qsort(folder->names, folder->count, sizeof(char *), atl_compare_texts);
     enum atl_code code = ATL_OK;
     walker->name_count += folder->count;
     for (size_t i = 0; code == ATL_OK && i < folder->count; i++)

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "ct/lxc-start/start.h"
+#include "pure/text.h"
 
 static enum atl_code add_setting(struct lxc_container *container, const char *key, const char *value,
                                  struct atl_error *err)
@@ -57,7 +58,7 @@ static enum atl_code show_quota_device(const Atoll__Lxc__V1__StartSpec *spec,
     struct stat info;
     if (stat(folder, &info) != 0)
         return atl_fail(err, ATL_E_STATE, NULL, "%s: quota: %s", volume->slot, strerror(errno));
-    bool is_device = strncmp(volume->source, "/dev/", 5) == 0;
+    bool is_device = atl_text_begins(volume->source, "/dev/");
     ATL_FREE_AT_EXIT char *device =
         is_device ? atl_strdup(volume->source) : atl_format("/dev/loop%u", minor(info.st_dev));
     ATL_FREE_AT_EXIT char *entry = atl_format("%s %s none bind,create=file 0 0", device, device + 1);

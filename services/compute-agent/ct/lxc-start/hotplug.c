@@ -55,7 +55,7 @@ __attribute__((format(printf, 2, 3))) static bool run_command(struct atl_error *
 
 static bool is_same(const char *one, const char *other)
 {
-    return strcasecmp(one != NULL ? one : "", other != NULL ? other : "") == 0;
+    return strcasecmp(one ?: "", other ?: "") == 0;
 }
 
 static bool is_address(const char *ip)
@@ -99,9 +99,9 @@ static enum atl_code change_interface(const Atoll__Lxc__V1__HotplugSpec *spec, s
         return ATL_E_IO;
     if (net == NULL)
         return ATL_OK;
-    if (!stays && !run_command(err, "ip link add name %s type veth peer name %s%s%s netns %d", spec->veth,
-                               net->name, net->hwaddr != NULL ? " address " : "",
-                               net->hwaddr != NULL ? net->hwaddr : "", spec->init))
+    if (!stays &&
+        !run_command(err, "ip link add name %s type veth peer name %s%s%s netns %d", spec->veth, net->name,
+                     net->hwaddr != NULL ? " address " : "", net->hwaddr ?: "", spec->init))
         return ATL_E_IO;
     const int mtu = net->has_mtu ? (int)net->mtu : compute_ct_bridge_mtu(net->bridge);
     ATL_CLOSE_AT_EXIT int network = open_namespace(spec->init, "net");

@@ -10,6 +10,7 @@
 #include "ct/lxc-unpack/unpack.h"
 #include "io/fs.h"
 #include "io/wait.h"
+#include "pure/text.h"
 
 enum {
     ENTRIES_MAX = 10000000,
@@ -52,9 +53,9 @@ struct archive *compute_ct_template_open(struct atl_error *err)
 const char *compute_ct_entry_name(struct archive_entry *entry)
 {
     const char *name = archive_entry_pathname(entry);
-    while (name != NULL && (name[0] == '/' || strncmp(name, "./", 2) == 0))
+    while (name != NULL && (name[0] == '/' || atl_text_begins(name, "./")))
         name++;
-    return name != NULL ? name : "";
+    return name ?: "";
 }
 
 static int remove_one(const char *path, const struct stat *info, int type, struct FTW *position)
@@ -89,14 +90,14 @@ static void limit_bandwidth(size_t size, void *user)
 static bool should_extract(const struct atl_pxar_entry *entry)
 {
     return entry->kind != ATL_PXAR_CHARACTER && entry->kind != ATL_PXAR_BLOCK &&
-           strncmp(entry->path, "dev/", 4) != 0;
+           !atl_text_begins(entry->path, "dev/");
 }
 
 /* Prepares an entry of an image's layer. Returns false for a whiteout, which image.c has applied. */
 static bool prepare_layer_entry(const struct atl_pxar_entry *entry)
 {
     struct stat info;
-    if (strncmp(entry->path, ".wh.", 4) == 0 || strstr(entry->path, "/.wh.") != NULL)
+    if (atl_text_begins(entry->path, ".wh.") || strstr(entry->path, "/.wh.") != NULL)
         return false;
     if (lstat(entry->path, &info) == 0 && S_ISDIR(info.st_mode) != (entry->kind == ATL_PXAR_FOLDER))
         compute_ct_remove_tree(entry->path);

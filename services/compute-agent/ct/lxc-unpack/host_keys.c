@@ -40,7 +40,7 @@ static const char *take_file(const char *path, struct atl_arena *arena)
     size_t size = 0;
     ATL_FREE_AT_EXIT char *text = compute_ct_file_read(path, COMPUTE_CT_FILE_BYTES, &size);
     (void)unlink(path); /* may not exist */
-    return text != NULL ? atl_arena_strdup(arena, text) : NULL;
+    return atl_arena_copy_text(arena, text);
 }
 
 /* The host's ssh-keygen does it, because no program of a template may run here. Fills two entries. */

@@ -10,6 +10,7 @@
 
 #include "core/ct/setup.h"
 #include "ct/lxc-unpack/unpack.h"
+#include "pure/text.h"
 
 enum { LINKS_MAX = 4 };
 
@@ -34,7 +35,7 @@ static struct archive *open_member(const char *name, unsigned int links)
         const char *link = archive_entry_symlink(entry);
         if (link == NULL)
             return ATL_STEAL(in);
-        return links < LINKS_MAX && strncmp(link, "../", 3) == 0 ? open_member(link + 3, links + 1) : NULL;
+        return links < LINKS_MAX && atl_text_begins(link, "../") ? open_member(link + 3, links + 1) : NULL;
     }
     return NULL;
 }
@@ -49,8 +50,8 @@ static bool has_digest(struct archive *in, const char *expected)
     char hex[2 * EVP_MAX_MD_SIZE + 1];
     unsigned int length = 0;
     la_ssize_t size = 0;
-    bool is_sha256 = strncmp(expected, "sha256", 6) == 0;
-    if ((!is_sha256 && strncmp(expected, "sha512", 6) != 0) || expected[6] == '\0')
+    bool is_sha256 = atl_text_begins(expected, "sha256");
+    if ((!is_sha256 && !atl_text_begins(expected, "sha512")) || expected[6] == '\0')
         return false;
     /* The root folder belongs to the image, so OpenSSL must not read its configuration file. */
     (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG, NULL);
@@ -67,7 +68,7 @@ static bool has_digest(struct archive *in, const char *expected)
 
 static bool is_blob(const char *name)
 {
-    return strncmp(name, "blobs/", 6) == 0;
+    return atl_text_begins(name, "blobs/");
 }
 
 /* A blob is named after its digest. */
@@ -144,7 +145,7 @@ static void apply_whiteout(const char *name)
     *base++ = '\0';
     if (strcmp(base, ".wh..wh..opq") == 0) {
         empty_folder(folder);
-    } else if (strncmp(base, ".wh.", 4) == 0 && base[4 + strspn(base + 4, ".")] != '\0') {
+    } else if (atl_text_begins(base, ".wh.") && base[4 + strspn(base + 4, ".")] != '\0') {
         ATL_FREE_AT_EXIT char *path = atl_format("%s/%s", folder, base + 4);
         compute_ct_remove_tree(path);
     }
@@ -174,7 +175,7 @@ const char *compute_ct_extract_image(struct compute_ct_unpack *unpack, struct at
 {
     static const char *const folders[] = {"/dev", "/etc", "/proc", "/sys"};
     struct compute_ct_image image = {0};
-    const char *arch = unpack->spec->arch != NULL ? unpack->spec->arch : "amd64";
+    const char *arch = unpack->spec->arch ?: "amd64";
     enum atl_code code = compute_ct_image_find(arch, read_member, arena, arena, &image, err);
     unpack->is_layer = true;
     for (size_t i = 0; code == ATL_OK && i < image.layer_count; i++)
@@ -192,6 +193,5 @@ const char *compute_ct_extract_image(struct compute_ct_unpack *unpack, struct at
     size_t size = 0;
     ATL_FREE_AT_EXIT char *passwd = compute_ct_file_read("/etc/passwd", COMPUTE_CT_FILE_BYTES, &size);
     ATL_FREE_AT_EXIT char *group = compute_ct_file_read("/etc/group", COMPUTE_CT_FILE_BYTES, &size);
-    return compute_ct_image_settings(image.config, passwd != NULL ? passwd : "", group != NULL ? group : "",
-                                     arena, err);
+    return compute_ct_image_settings(image.config, passwd ?: "", group ?: "", arena, err);
 }

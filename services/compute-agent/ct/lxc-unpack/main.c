@@ -30,8 +30,8 @@ static enum atl_code configure_guest(Atoll__Lxc__V1__Setup *setup, struct atl_er
 {
     size_t size = 0;
     ATL_FREE_AT_EXIT char *release = compute_ct_file_read("/etc/os-release", COMPUTE_CT_FILE_BYTES, &size);
-    ATL_FREE_AT_EXIT char *ostype = atl_strdup(
-        setup->ostype[0] != '\0' ? setup->ostype : compute_ct_ostype(release != NULL ? release : ""));
+    ATL_FREE_AT_EXIT char *ostype =
+        atl_strdup(setup->ostype[0] != '\0' ? setup->ostype : compute_ct_ostype(release ?: ""));
     (void)printf("ostype %s\n", ostype);
     char *given = setup->ostype;
     setup->ostype = ostype;

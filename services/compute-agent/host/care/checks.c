@@ -14,6 +14,7 @@
 #include "io/process.h"
 #include "pure/json_read.h"
 #include "pure/smart.h"
+#include "pure/text.h"
 
 enum {
     REPORT_MAX_BYTES = 1 << 20,
@@ -207,7 +208,7 @@ static enum atl_code check_clock(struct compute_host *host, struct compute_host_
             host, (const char *const[]){"timedatectl", "show", "--value", "--property=NTPSynchronized", NULL},
             10 * ATL_SECOND, &answer, err));
     }
-    if (strncmp(answer, "no", 2) == 0)
+    if (atl_text_begins(answer, "no"))
         (void)compute_host_add_finding(
             &checks->own, "clock", NULL,
             atl_arena_format(host->arena, "The clock of node %s follows no time server.", host->node),
@@ -233,7 +234,7 @@ static enum atl_code check_cluster(struct compute_host *host, struct compute_hos
 
 bool compute_host_is_own_service(const char *name)
 {
-    return strchr(name, '-') != NULL && strncmp(name, "systemd-", 8) != 0 && strncmp(name, "pve-", 4) != 0;
+    return strchr(name, '-') != NULL && !atl_text_begins(name, "systemd-") && !atl_text_begins(name, "pve-");
 }
 
 static enum atl_code check_services(struct compute_host *host, struct compute_host_checks *checks,

@@ -36,8 +36,8 @@ static enum atl_code store(struct compute_host *host, const char *name,
                                    err));
     const Atoll__Cluster__V1__WarningList *stored =
         (const void *)atl_unpack(&atl_msg_cluster_v1_WarningList, file.bytes, file.size, host->arena);
-    Atoll__Cluster__V1__WarningList *list = compute_host_merge_warnings(
-        stored != NULL ? stored : pb_cluster_warning_list_new(host->arena), findings);
+    Atoll__Cluster__V1__WarningList *list =
+        compute_host_merge_warnings(stored ?: pb_cluster_warning_list_new(host->arena), findings);
     ATL_TRY(compute_host_tree_write_message(host, &file, &list->base, err));
     size_t kept = 0;
     for (size_t i = 0; i < list->n_entry; i++) {

@@ -74,7 +74,7 @@ static enum atl_code open_directory(struct compute_host *host, const char *url,
                                     Atoll__Certificate__V1__Meta **ret_meta, struct atl_error *err)
 {
     Atoll__Certificate__V1__Account *account = pb_certificate_account_new(host->arena);
-    account->directory = atl_arena_strdup(host->arena, url != NULL ? url : COMPUTE_HOST_LETS_ENCRYPT);
+    account->directory = atl_arena_strdup(host->arena, url ?: COMPUTE_HOST_LETS_ENCRYPT);
     ATL_TRY(compute_host_acme_open(host, account, ret_acme, err));
     ATL_JSON_AT_EXIT json_object *directory =
         atl_json_parse(ret_acme->directory, strlen(ret_acme->directory));
@@ -139,7 +139,7 @@ static enum atl_code read_free_place(struct compute_host *host,
                                      const Atoll__Certificate__V1__RegisterRequest *in,
                                      struct atl_file *ret_file, struct atl_error *err)
 {
-    host->answer.task_id = atl_arena_strdup(host->arena, in->name != NULL ? in->name : "default");
+    host->answer.task_id = atl_arena_strdup(host->arena, in->name ?: "default");
     ATL_TRY(compute_host_tree_read(host, atl_arena_format(host->arena, FOLDER "%s", host->answer.task_id),
                                    ret_file, err));
     if (ret_file->size > 0)

@@ -8,6 +8,7 @@
 
 #include "atoll/certificate/v1/certificate.msg.h"
 #include "io/fs.h"
+#include "pure/text.h"
 
 #define SPARE   "own-certificate.pem" /* certificate and key */
 #define PENDING "next-certificate.pem"
@@ -60,7 +61,7 @@ Atoll__Certificate__V1__Certificate *compute_host_read_active(struct compute_hos
     if (line != NULL) {
         row->filename = atl_arena_strdup(host->arena, "pveproxy-ssl.pem");
         row->origin = atl_arena_strdup(
-            host->arena, strncmp(line + strlen(row->fingerprint), " acme", 5) == 0 ? "acme" : "uploaded");
+            host->arena, atl_text_begins(line + strlen(row->fingerprint), " acme") ? "acme" : "uploaded");
     }
     return row;
 }

@@ -14,7 +14,7 @@ static char *export_key(cjose_jwk_t *key, bool with_secret, struct atl_arena *ar
         return NULL;
     ATL_FREE_AT_EXIT char *text = cjose_jwk_to_json(key, with_secret, NULL);
     (void)cjose_jwk_release(key);
-    return text != NULL ? atl_arena_strdup(arena, text) : NULL;
+    return atl_arena_copy_text(arena, text);
 }
 
 char *compute_host_create_jwk(struct atl_arena *arena)

@@ -140,7 +140,7 @@ static enum atl_code add_plugin(struct compute_host *host, const void *input, st
     Atoll__Certificate__V1__Plugin *plugin = pb_certificate_plugin_new(host->arena);
     plugin->plugin = in->id;
     plugin->type = in->type;
-    plugin->settings = in->settings != NULL ? in->settings : pb_certificate_plugin_settings_new(host->arena);
+    plugin->settings = in->settings ?: pb_certificate_plugin_settings_new(host->arena);
     ATL_TRY(check_plugin(host, plugin, err));
     compute_host_add_section(&plugins.sections, in->id, &plugin->base, host->arena);
     return save(host, &plugins, err);

@@ -90,7 +90,7 @@ enum atl_code compute_host_acme_post(struct compute_host_acme *acme, const char 
     } while (++tries < NONCE_TRIES && strstr(ret_response->body, "acme:error:badNonce") != NULL);
     const char *problem = compute_host_describe_problem(ret_response->body, acme->host->arena);
     return atl_fail(err, ATL_E_STATE, NULL, "the ACME server refuses with status %ld: %s",
-                    ret_response->status, problem != NULL ? problem : "no reason");
+                    ret_response->status, problem ?: "no reason");
 }
 
 enum atl_code compute_host_acme_wait(struct compute_host_acme *acme, const char *url, const char *status,
@@ -109,7 +109,7 @@ enum atl_code compute_host_acme_wait(struct compute_host_acme *acme, const char 
             return ATL_OK;
         if (now == NULL || (strcmp(now, "pending") != 0 && strcmp(now, "processing") != 0))
             return atl_fail(err, ATL_E_STATE, NULL, "the ACME server reports a failure: %s",
-                            problem != NULL ? problem : "no reason");
+                            problem ?: "no reason");
         long seconds = pause != NULL ? strtol(pause, NULL, 10) : 1;
         wait.period = (seconds >= 1 && seconds <= RETRY_MAX_S ? seconds : RETRY_MAX_S) * ATL_SECOND;
     } while (atl_wait_pause(&wait));

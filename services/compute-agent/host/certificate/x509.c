@@ -205,9 +205,9 @@ static X509 *begin_certificate(const char *name, EVP_PKEY *key, X509 *issuer)
                            issuer != NULL ? CERTIFICATE_DAYS : AUTHORITY_DAYS, 0, NULL);
     (void)X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "CN", MBSTRING_ASC,
                                      (const uint8_t *)name, -1, -1, 0);
-    (void)X509_set_issuer_name(certificate, X509_get_subject_name(issuer != NULL ? issuer : certificate));
+    (void)X509_set_issuer_name(certificate, X509_get_subject_name(issuer ?: certificate));
     (void)X509_set_pubkey(certificate, key);
-    X509V3_set_ctx(&context, issuer != NULL ? issuer : certificate, certificate, NULL, NULL, 0);
+    X509V3_set_ctx(&context, issuer ?: certificate, certificate, NULL, NULL, 0);
     take_extension(certificate,
                    X509V3_EXT_conf_nid(NULL, &context, NID_basic_constraints,
                                        issuer != NULL ? "critical,CA:FALSE" : "critical,CA:TRUE,pathlen:0"));

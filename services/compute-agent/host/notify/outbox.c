@@ -29,7 +29,7 @@ static enum atl_code send_own(struct compute_host *host, const void *input, stru
     message.id = atl_arena_format(host->arena, "custom %s %" PRId64 " %" PRId64, host->node,
                                   atl_clock_wall_seconds(), atl_clock_monotonic());
     message.type = atl_arena_strdup(host->arena, "custom");
-    message.severity = in->severity != NULL ? in->severity : atl_arena_strdup(host->arena, "notice");
+    message.severity = in->severity ?: atl_arena_strdup(host->arena, "notice");
     message.title = in->title;
     if (in->message != NULL)
         pb_notification_message_set_body(&message, in->message, strlen(in->message));

@@ -42,11 +42,10 @@ static enum atl_code prepare_mail(struct compute_host *host, const Atoll__Notifi
     char *date = atl_arena_alloc(host->arena, DATE_MAX);
     if (gmtime_r(&(const time_t){message->time}, &parts) != NULL)
         (void)strftime(date, DATE_MAX, "%a, %d %b %Y %H:%M:%S +0000", &parts);
-    const char *from =
-        target->from_address != NULL ? target->from_address : compute_host_read_datacenter(host)->email_from;
+    const char *from = target->from_address ?: compute_host_read_datacenter(host)->email_from;
     *mail = (struct compute_host_mail){
         .message = message,
-        .author = target->author != NULL ? target->author : "Atoll",
+        .author = target->author ?: "Atoll",
         .from = compute_host_is_mail_address(from) ? from : "root",
         .date = date,
         .id = compute_host_digest(

@@ -75,7 +75,7 @@ static const char *run_curl(CURL *curl, const Atoll__Node__V1__Transfer *transfe
     bool *is_refused = atl_arena_new(arena, bool);
     char *cause = atl_arena_array(arena, char, CURL_ERROR_SIZE);
     (void)curl_easy_setopt(curl, CURLOPT_URL, transfer->url);
-    (void)curl_easy_setopt(curl, CURLOPT_PROXY, transfer->proxy != NULL ? transfer->proxy : "");
+    (void)curl_easy_setopt(curl, CURLOPT_PROXY, transfer->proxy ?: "");
     (void)curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
     (void)curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT, (long)CONNECT_TIMEOUT_S);
     (void)curl_easy_setopt(curl, CURLOPT_TIMEOUT, (long)TIMEOUT_S);

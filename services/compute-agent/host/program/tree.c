@@ -2,6 +2,7 @@
 #include "atoll/cluster/v1/options.msg.h"
 #include "atoll/store/v1/store.msg.h"
 #include "host/program/host.h"
+#include "pure/array.h"
 #include "pure/digest.h"
 
 #define CALL_TIMEOUT (15 * ATL_SECOND)
@@ -101,8 +102,7 @@ enum atl_code compute_host_tree_list(struct compute_host *host, const char *pref
         ATL_TRY(compute_host_call(host, &atl_rpc_store_v1_Store_List, &request.base, &output, err));
         const Atoll__Store__V1__ListReply *reply = output;
         for (size_t i = 0; i < reply->n_file; i++) {
-            files = atl_arena_grow(host->arena, files, count, &capacity, sizeof *files);
-            files[count++] = copy_file(reply->file[i], host->arena);
+            ATL_APPEND(host->arena, files, count, &capacity, copy_file(reply->file[i], host->arena));
             request.after = reply->file[i]->path;
         }
         has_more = reply->more && reply->n_file > 0;

@@ -8,6 +8,7 @@
 #include "host/system/system.h"
 #include "io/fs.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 enum { WAKE_PORT = 9 };
 
@@ -67,13 +68,13 @@ static enum atl_code set_config(struct compute_host *host, const void *input, st
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     ATL_TRY(read_file(host, in->node, &config, err));
     ATL_TRY(compute_host_check_digest(config.file.bytes, in->digest, err));
-    char *rest = atl_arena_strdup(host->arena, in->delete_ != NULL ? in->delete_ : "");
+    char *rest = atl_arena_strdup(host->arena, in->delete_ ?: "");
     for (const char *name; (name = atl_text_item(&rest, ",;")) != NULL;) {
         if (in->config != NULL && atl_message_given(table, &in->config->base, name))
             return atl_fail(err, ATL_E_INVALID, "delete", "cannot set and delete '%s' at once", name);
         bool was_set = atl_message_clear(table, config.sections[0].message, name);
         if (atl_section_remove(config.sections, name) == NULL && !was_set &&
-            atl_message_field(table, name) == NULL && strncmp(name, "acmedomain", 10) != 0)
+            atl_message_field(table, name) == NULL && !atl_text_begins(name, "acmedomain"))
             return atl_fail(err, ATL_E_INVALID, "delete", "a node has no setting '%s'", name);
     }
     if (in->config != NULL)
@@ -101,7 +102,7 @@ static enum atl_code send_wake(struct compute_host *host, const void *input, str
     if (wake->broadcast_address != NULL && inet_pton(AF_INET, wake->broadcast_address, &to.sin_addr) != 1)
         return atl_fail(err, ATL_E_STATE, "node", "the broadcast address of node %s is invalid", in->node);
     const int on = 1;
-    const char *link = wake->bind_interface != NULL ? wake->bind_interface : "";
+    const char *link = wake->bind_interface ?: "";
     ATL_CLOSE_AT_EXIT int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_BROADCAST, &on, sizeof on) != 0 ||
         setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, link, (socklen_t)strlen(link)) != 0 ||

@@ -9,6 +9,7 @@
 #include "core/host/etc.h"
 #include "host/system/system.h"
 #include "io/fs.h"
+#include "pure/text.h"
 
 #define HOSTS_FILE      "/etc/hosts"
 #define RESOLVER        "/etc/resolv.conf"
@@ -56,8 +57,7 @@ static enum atl_code set_dns(struct compute_host *host, const void *input, struc
     char target[PATH_MAX] = "";
     char *old_text = NULL;
     const char *servers =
-        atl_arena_format(host->arena, "%s %s %s", in->dns1 != NULL ? in->dns1 : "",
-                         in->dns2 != NULL ? in->dns2 : "", in->dns3 != NULL ? in->dns3 : "");
+        atl_arena_format(host->arena, "%s %s %s", in->dns1 ?: "", in->dns2 ?: "", in->dns3 ?: "");
     ATL_TRY(compute_host_lock(host, "settings", LOCK_TIMEOUT, &lock, err));
     bool is_link = readlink(RESOLVER, target, sizeof target - 1) > 0;
     if (is_link && strstr(target, "/systemd/") != NULL)
@@ -80,7 +80,7 @@ static enum atl_code set_time(struct compute_host *host, const void *input, stru
     ATL_CLOSE_AT_EXIT int lock = -1;
     const char *zone = atl_arena_format(host->arena, "/usr/share/zoneinfo/%s", in->timezone);
     if (strcmp(in->timezone, "localtime") == 0 ||
-        strncmp(compute_host_read_optional(host, zone), "TZif", 4) != 0)
+        !atl_text_begins(compute_host_read_optional(host, zone), "TZif"))
         return atl_fail(err, ATL_E_INVALID, "timezone",
                         "there is no time zone '%s'; use a name such as Europe/Vienna or UTC", in->timezone);
     ATL_TRY(compute_host_lock(host, "settings", LOCK_TIMEOUT, &lock, err));

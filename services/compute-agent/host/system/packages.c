@@ -12,6 +12,7 @@
 #include "host/system/system.h"
 #include "io/fs.h"
 #include "io/process.h"
+#include "pure/text.h"
 #include "service/service.h"
 #include "task/wait.h"
 
@@ -102,9 +103,9 @@ struct apt_run {
 /* A line of APT::Status-Fd is "dlstatus:N:PERCENT:TEXT" or "pmstatus:PACKAGE[:ARCH]:PERCENT:TEXT". */
 static void handle_line(struct apt_run *run, const char *line)
 {
-    if (strncmp(line, "E: ", 3) == 0 && run->failure[0] == '\0')
+    if (atl_text_begins(line, "E: ") && run->failure[0] == '\0')
         (void)atl_copy(run->failure, sizeof run->failure, line + 3);
-    if (strncmp(line, "dlstatus:", 9) != 0 && strncmp(line, "pmstatus:", 9) != 0) {
+    if (!atl_text_begins(line, "dlstatus:") && !atl_text_begins(line, "pmstatus:")) {
         atl_task_log(run->task, "%s", line);
         return;
     }

@@ -101,8 +101,7 @@ static enum atl_code systemd_control(struct compute_host *host, const char *unit
     result = sd_bus_call_method(bus, SYSTEMD, ROOT_PATH, SYSTEMD ".Manager", method, &error, &reply, "ss",
                                 atl_arena_format(host->arena, "%s.service", unit), "replace");
     if (result < 0 || sd_bus_message_read(reply, "o", &job.path) < 0)
-        return atl_fail(err, ATL_E_STATE, NULL, "systemd refuses: %s",
-                        error.message != NULL ? error.message : "invalid answer");
+        return atl_fail(err, ATL_E_STATE, NULL, "systemd refuses: %s", error.message ?: "invalid answer");
     return wait_for_job(host, bus, &job, unit, err);
 }
 

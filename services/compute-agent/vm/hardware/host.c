@@ -11,6 +11,7 @@
 #include "core/vm/config.h"
 #include "io/fs.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 const char **compute_host_list(const char *folder, struct atl_arena *arena)
 {
@@ -96,7 +97,7 @@ enum atl_code compute_host_find_pci(const char *addresses, struct atl_arena *are
         const char *address = add_domain(item, arena);
         bool found = false;
         for (const char **name = present; *name != NULL; name++) {
-            if (strncmp(*name, address, strlen(address)) != 0)
+            if (!atl_text_begins(*name, address))
                 continue;
             list = compute_list_add(list, *name, arena);
             found = true;
@@ -146,7 +147,7 @@ enum atl_code compute_host_find_usb(const char *id, const char *port, struct atl
         return ATL_OK;
     }
     return atl_fail(err, ATL_E_ABSENT, NULL, "this node has no USB device%s%s%s%s", id != NULL ? " " : "",
-                    id != NULL ? id : "", port != NULL ? " on port " : "", port != NULL ? port : "");
+                    id ?: "", port != NULL ? " on port " : "", port ?: "");
 }
 
 enum atl_code compute_host_find_place(enum compute_catalog_kind kind, const struct compute_place *place,

@@ -83,7 +83,7 @@ static Atoll__Hardware__V1__Cpu *build_cpu(const char *name, const char *base, s
 {
     Atoll__Hardware__V1__Cpu *cpu = pb_hardware_cpu_new(arena);
     pb_hardware_cpu_set_name(cpu, name);
-    pb_hardware_cpu_set_vendor(cpu, compute_cpu_vendor(base != NULL ? base : name));
+    pb_hardware_cpu_set_vendor(cpu, compute_cpu_vendor(base ?: name));
     cpu->custom = base != NULL;
     return cpu;
 }
@@ -104,10 +104,9 @@ static void reply_cpus(const struct compute_hardware *hardware, struct atl_reque
         if (!compute_catalog_may_see(hardware->compute, request, COMPUTE_CPU_MODELS, models.entries[i].id))
             continue;
         compute_catalog_fill(&models, &models.entries[i], &atl_msg_hardware_v1_CpuModel, &model.base);
-        pb_hardware_cpus_reply_add_entry(
-            &reply, arena, &capacity,
-            build_cpu(atl_arena_format(arena, "custom-%s", models.entries[i].id),
-                      model.reported_model != NULL ? model.reported_model : "kvm64", arena));
+        pb_hardware_cpus_reply_add_entry(&reply, arena, &capacity,
+                                         build_cpu(atl_arena_format(arena, "custom-%s", models.entries[i].id),
+                                                   model.reported_model ?: "kvm64", arena));
     }
     atl_request_reply(request, &reply.base);
 }

@@ -7,6 +7,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "bus/handlers.h"
 #include "guest/index.h"
+#include "pure/text.h"
 #include "tree/edit.h"
 #include "vm/hardware/hardware.h"
 #include "vm/hardware/host.h"
@@ -25,8 +26,7 @@ static enum compute_catalog_kind kind_of_request(const struct atl_request *reque
 {
     static const char prefix[] = "/cluster/mapping/";
     const char *path = atl_request_rpc(request)->path;
-    return strncmp(path, prefix, strlen(prefix)) == 0 ? kind_of_name(path + strlen(prefix))
-                                                      : COMPUTE_CPU_MODELS;
+    return atl_text_begins(path, prefix) ? kind_of_name(path + strlen(prefix)) : COMPUTE_CPU_MODELS;
 }
 
 static const struct atl_file *find_file(const struct compute_agent *compute, enum compute_catalog_kind kind)
@@ -65,9 +65,9 @@ bool compute_catalog_may_see(const struct compute_agent *compute, struct atl_req
 static enum compute_catalog_action action_of_request(const struct atl_request *request)
 {
     const char *method = strrchr(atl_request_rpc(request)->name, '.') + 1;
-    if (strncmp(method, "Create", 6) == 0)
+    if (atl_text_begins(method, "Create"))
         return COMPUTE_CATALOG_CREATE;
-    return strncmp(method, "Update", 6) == 0 ? COMPUTE_CATALOG_UPDATE : COMPUTE_CATALOG_DELETE;
+    return atl_text_begins(method, "Update") ? COMPUTE_CATALOG_UPDATE : COMPUTE_CATALOG_DELETE;
 }
 
 static enum atl_code build_change(struct atl_request *request, const ProtobufCMessage *input,

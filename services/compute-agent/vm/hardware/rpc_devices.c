@@ -77,8 +77,7 @@ void compute_hardware_pci(struct compute_hardware *hardware, struct atl_request 
 {
     (void)hardware;
     struct atl_arena *arena = atl_request_arena(request);
-    const char *hidden = atl_text_lower(
-        atl_arena_strdup(arena, in->pci_class_blacklist != NULL ? in->pci_class_blacklist : "05;06;0b"));
+    const char *hidden = atl_text_lower(atl_arena_strdup(arena, in->pci_class_blacklist ?: "05;06;0b"));
     bool verbose = !in->has_verbose || in->verbose;
     Atoll__Hardware__V1__PciReply reply = pb_hardware_pci_reply();
     ATL_BUF_AT_EXIT struct atl_buf database = {0};
@@ -91,7 +90,7 @@ void compute_hardware_pci(struct compute_hardware *hardware, struct atl_request 
             compute_list_has(hidden, atl_arena_format(arena, "%.2s", hex_digits(device->pci_class))))
             continue;
         if (verbose)
-            add_pci_details(device, database.data != NULL ? database.data : "", arena);
+            add_pci_details(device, database.data ?: "", arena);
         pb_hardware_pci_reply_add_entry(&reply, arena, &capacity, device);
     }
     atl_request_reply(request, &reply.base);
@@ -111,7 +110,7 @@ static void add_mdev_types(Atoll__Hardware__V1__MdevReply *reply, const char *ad
             Atoll__Hardware__V1__MdevType *type = pb_hardware_mdev_type_new(arena);
             const char *description = compute_host_read(folder, *name, "description", arena);
             pb_hardware_mdev_type_set_type(type, *name);
-            pb_hardware_mdev_type_set_description(type, description != NULL ? description : "");
+            pb_hardware_mdev_type_set_description(type, description ?: "");
             type->name = compute_host_read(folder, *name, "name", arena);
             pb_hardware_mdev_reply_add_entry(reply, arena, NULL, type);
         }

@@ -55,8 +55,7 @@ struct config_op config_put_message(struct atl_arena *arena, const char *path,
 static enum atl_code check_guests(struct admission *admission, struct atl_error *err)
 {
     const struct config_tree *tree = config_store_ahead(admission->cluster->config->store);
-    char *rest =
-        atl_arena_strdup(admission->arena, admission->params->vmids != NULL ? admission->params->vmids : "");
+    char *rest = atl_arena_strdup(admission->arena, admission->params->vmids ?: "");
     for (char *word = strsep(&rest, ",; "); word != NULL; word = strsep(&rest, ",; ")) {
         uint64_t vmid = 0;
         if (word[0] == '\0')

@@ -11,6 +11,7 @@
 #include "bus/directory.h"
 #include "cluster/internal.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 
 static const char role[] = "api-gateway";
 
@@ -44,7 +45,7 @@ bool config_is_associate(const struct config_cluster *cluster, const char *name)
 static const struct config_file *next_file(const struct config_tree *tree, size_t at)
 {
     const struct config_file *file = at < tree->count ? tree->files[at] : NULL;
-    bool ours = file != NULL && strncmp(file->path, ATL_DIRECTORY_PREFIX, strlen(ATL_DIRECTORY_PREFIX)) == 0;
+    bool ours = file != NULL && atl_text_begins(file->path, ATL_DIRECTORY_PREFIX);
     return ours ? file : NULL;
 }
 

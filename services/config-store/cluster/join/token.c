@@ -9,6 +9,7 @@
 #include "identity/identity.h"
 #include "io/random.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 #include "view/view.h"
 
 #define TOKEN_PAUSE (200 * ATL_MS)
@@ -154,7 +155,7 @@ static enum atl_code build_token(struct config_service *config, const char *addr
     atl_assert(node.name != NULL);
     const char *fingerprint = config_fingerprint_of(config, node.name);
     config_endpoint_write(node.links[0], CONFIG_GATEWAY_PORT, &endpoint);
-    if (!atl_copy(token->endpoint, sizeof token->endpoint, address != NULL ? address : endpoint.data) ||
+    if (!atl_copy(token->endpoint, sizeof token->endpoint, address ?: endpoint.data) ||
         strchr(token->endpoint, ':') == NULL || strchr(token->endpoint, '/') != NULL)
         return atl_fail(err, ATL_E_INVALID, "address", "'%s' is not ADDRESS:PORT", address);
     if (fingerprint == NULL)
@@ -173,7 +174,7 @@ static void delete_expired_tokens(struct config_service *config, struct config_o
     for (size_t i = config_tree_seek(tree, CONFIG_JOIN_FOLDER);
          i < tree->count && txn->op_count < CONFIG_TXN_OPS_MAX; i++) {
         const struct config_file *file = tree->files[i];
-        if (strncmp(file->path, CONFIG_JOIN_FOLDER, strlen(CONFIG_JOIN_FOLDER)) != 0)
+        if (!atl_text_begins(file->path, CONFIG_JOIN_FOLDER))
             break;
         Atoll__Cluster__V1__JoinToken *token =
             atoll__cluster__v1__join_token__unpack(NULL, file->size, file->bytes);
@@ -194,8 +195,7 @@ static void store_token(struct create_op *create_op, const struct config_join_to
     Atoll__Cluster__V1__JoinToken record = pb_cluster_join_token();
     record.hash = (ProtobufCBinaryData){.data = hash, .len = sizeof hash};
     record.expires = atl_clock_wall_seconds() + create_op->options.lifetime_s;
-    char *subject =
-        create_op->options.subject != NULL ? atl_arena_strdup(arena, create_op->options.subject) : NULL;
+    char *subject = atl_arena_copy_text(arena, create_op->options.subject);
     record.witness = create_op->options.kind == CONFIG_TOKEN_WITNESS ? subject : NULL;
     record.associate = create_op->options.kind == CONFIG_TOKEN_ASSOCIATE ? subject : NULL;
     config_join_token_write(token, &text);

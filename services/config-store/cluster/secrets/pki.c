@@ -224,8 +224,7 @@ static enum atl_code sign_certificate(const struct sign_op *sign_op, EVP_PKEY *s
     X509 *cert CERT_AT_EXIT = new_cert(subject_key, subject->node, sign_op->life_s);
     char *names ATL_FREE_AT_EXIT =
         atl_format("DNS:%s,%s%s%sIP:%s,IP:127.0.0.1", subject->node, subject->cluster != NULL ? "DNS:" : "",
-                   subject->cluster != NULL ? subject->cluster : "", subject->cluster != NULL ? "," : "",
-                   subject->address);
+                   subject->cluster ?: "", subject->cluster != NULL ? "," : "", subject->address);
     bool ok = cert != NULL && X509_set_issuer_name(cert, X509_get_subject_name(ca)) == 1 &&
               add_extension(cert, ca, NID_basic_constraints, "critical,CA:FALSE") &&
               add_extension(cert, ca, NID_key_usage, "critical,digitalSignature") &&

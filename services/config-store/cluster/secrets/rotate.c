@@ -12,6 +12,7 @@
 #include "identity/identity.h"
 #include "io/log.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 
 #define SOON         (200 * ATL_MS) /* between steps of a rotation */
 #define UPKEEP_EVERY (5 * ATL_SECOND)
@@ -272,7 +273,7 @@ static size_t next_files(struct config_rotate *rotate, struct config_op ops[RESE
     size_t bytes = 0;
     for (size_t i = config_tree_seek(tree, from); i < tree->count && count < RESEAL_FILES; i++) {
         const struct config_file *file = tree->files[i];
-        if (strncmp(file->path, "priv/", 5) != 0 || (count > 0 && bytes + file->size > RESEAL_BYTES))
+        if (!atl_text_begins(file->path, "priv/") || (count > 0 && bytes + file->size > RESEAL_BYTES))
             break;
         if (strcmp(file->path, rotate->last_resealed) == 0)
             continue;

@@ -106,7 +106,7 @@ void config_serve_peers(struct config_service *config)
 
 static void append_text(struct atl_buf *buf, const char *text)
 {
-    atl_buf_text(buf, text != NULL ? text : "");
+    atl_buf_text(buf, text ?: "");
 }
 
 static void on_reply(const struct atl_reply *reply, void *user)

@@ -8,6 +8,7 @@
 #include "cluster/crash.h"
 #include "cluster/witness/witness.h"
 #include "io/process.h"
+#include "pure/text.h"
 
 static const char usage[] =
     "usage: atoll-witness [--state-dir DIR] [--launcher PATH] serve\n"
@@ -32,7 +33,7 @@ int main(int argc, char **argv)
         .state_dir = "/var/lib/atoll-witness", .launcher = launcher, .crash_file = config_crash_file()};
     struct atl_error error = {0};
     int at = 1;
-    for (; at + 1 < argc && strncmp(argv[at], "--", 2) == 0; at += 2) {
+    for (; at + 1 < argc && atl_text_begins(argv[at], "--"); at += 2) {
         if (strcmp(argv[at], "--state-dir") == 0)
             options.state_dir = argv[at + 1];
         else if (strcmp(argv[at], "--launcher") == 0)

@@ -10,6 +10,7 @@
 #include "cluster/local_etcd.h"
 #include "io/log.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 
 #define CALL_TIMEOUT  (5 * ATL_SECOND)
 #define PROBE_TIMEOUT (2 * ATL_SECOND)
@@ -316,7 +317,7 @@ static void delete_witness_tokens(const struct removal *removal, struct config_o
     for (size_t i = config_tree_seek(tree, CONFIG_JOIN_FOLDER);
          i < tree->count && txn->op_count < CONFIG_TXN_OPS_MAX; i++) {
         const char *path = tree->files[i]->path;
-        if (strncmp(path, CONFIG_JOIN_FOLDER, strlen(CONFIG_JOIN_FOLDER)) != 0)
+        if (!atl_text_begins(path, CONFIG_JOIN_FOLDER))
             break;
         struct config_token token =
             config_token_find(cluster, removal->arena, path + strlen(CONFIG_JOIN_FOLDER));
@@ -377,7 +378,7 @@ static void on_listed(const struct atl_etcd_answer *answer, void *user)
     }
     char *host = config_cluster_witness(cluster, removal->arena);
     struct atl_buf url ATL_BUF_AT_EXIT = {0};
-    config_etcd_peer_url(host != NULL ? host : "", &url);
+    config_etcd_peer_url(host ?: "", &url);
     const Etcd__MemberListResponse *list = (const void *)answer->message;
     Etcd__MemberRemoveRequest remove = ETCD__MEMBER_REMOVE_REQUEST__INIT;
     for (size_t i = 0; i < list->n_members; i++) {

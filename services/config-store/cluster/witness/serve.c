@@ -172,7 +172,7 @@ static enum atl_code load_config(struct serve_op *serve_op, struct atl_error *er
     if (code == ATL_E_ABSENT)
         return ATL_OK; /* not admitted yet */
     if (code == ATL_OK)
-        code = config_witness_conf_read(text.data != NULL ? text.data : "", &serve_op->conf, &why);
+        code = config_witness_conf_read(text.data ?: "", &serve_op->conf, &why);
     if (code != ATL_OK)
         return atl_fail(err, code, NULL, "%s", why.text);
     serve_op->has_conf = true;

@@ -5,6 +5,7 @@
 
 #include "core/tree/options.h"
 #include "pure/format.h"
+#include "pure/text.h"
 
 enum { QUOTA_BYTES_GIB = 2, SNAPSHOT_COUNT = 10000 };
 
@@ -80,7 +81,7 @@ void config_cluster_endpoints(const struct config_corosync *corosync, const char
 
 bool config_address_valid(const char *address)
 {
-    if (strlen(address) >= CONFIG_ADDRESS_SIZE || strncmp(address, "127.", 4) == 0 ||
+    if (strlen(address) >= CONFIG_ADDRESS_SIZE || atl_text_begins(address, "127.") ||
         strcmp(address, "::1") == 0)
         return false;
     return atl_format_ip(address, strlen(address));

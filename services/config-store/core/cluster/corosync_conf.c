@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "pure/array.h"
 #include "pure/number.h"
 
 enum { DEPTH_MAX = 3, LINE_MAX_BYTES = 256 };
@@ -123,7 +124,7 @@ static enum atl_code parse_line(struct reader *reader, char *line, size_t length
 
 static int compare_ids(const struct config_corosync_node *one, const struct config_corosync_node *other)
 {
-    return (one->id > other->id) - (one->id < other->id);
+    return ATL_COMPARE(one->id, other->id);
 }
 
 static void sort_nodes(struct config_corosync *conf)
@@ -222,10 +223,7 @@ void config_corosync_write(const struct config_corosync *conf, const struct conf
 
 struct config_corosync_node *config_corosync_find(struct config_corosync *conf, const char *name)
 {
-    for (size_t i = 0; i < conf->count; i++)
-        if (strcmp(conf->nodes[i].name, name) == 0)
-            return &conf->nodes[i];
-    return NULL;
+    return ATL_FIND(conf->nodes, conf->count, name, name);
 }
 
 static bool uses_address(const struct config_corosync_node *node, const char *address)

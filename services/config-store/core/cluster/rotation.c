@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "pure/array.h"
+
 static const char *const phases[CONFIG_ROTATION_PHASES] = {[CONFIG_ROTATION_DONE] = "done",
                                                            [CONFIG_ROTATION_SPREAD] = "spread",
                                                            [CONFIG_ROTATION_USE] = "use",
@@ -21,10 +23,7 @@ static bool has_done(const struct config_rotation_view *view, const struct confi
 
 static const struct config_rotation_node *find_node(const struct config_rotation_view *view, const char *name)
 {
-    for (size_t i = 0; i < view->count; i++)
-        if (strcmp(view->nodes[i].name, name) == 0)
-            return &view->nodes[i];
-    return NULL;
+    return ATL_FIND(view->nodes, view->count, name, name);
 }
 
 static bool is_first_online(const struct config_rotation_view *view)

@@ -6,16 +6,12 @@
 
 #include "core/tree/options.h"
 #include "pure/files.h"
-
-static bool text_equals(const char *text, const char *expected)
-{
-    return text != NULL && strcmp(text, expected) == 0;
-}
+#include "pure/text.h"
 
 static bool is_member(const struct config_stranded *guest, const char *node)
 {
     for (const char *const *member = guest->members; *member != NULL; member++)
-        if (text_equals(*member, node))
+        if (atl_text_is(*member, node))
             return true;
     return false;
 }
@@ -26,7 +22,7 @@ static bool is_online(const struct config_stranded *guest, const char *node)
     size_t count = 0;
     struct config_node_row *const *nodes = config_status_nodes(guest->status, &count);
     for (size_t i = 0; i < count; i++)
-        if (text_equals(nodes[i]->name, node))
+        if (atl_text_is(nodes[i]->name, node))
             return nodes[i]->online;
     return false;
 }
@@ -35,7 +31,7 @@ static bool is_protected(const struct config_file *file)
 {
     char value[8];
     char *text = atl_file_plain(file->path, file->bytes, file->size);
-    bool found = config_line_value(text, "protection", value, sizeof value) && text_equals(value, "1");
+    bool found = config_line_value(text, "protection", value, sizeof value) && atl_text_is(value, "1");
     free(text);
     return found;
 }
@@ -46,7 +42,7 @@ static bool has_running_task(const struct config_stranded *guest, const char *no
     struct config_task_row *const *tasks = config_status_tasks(guest->status, &count);
     for (size_t i = 0; i < count; i++) {
         const Atoll__Cluster__V1__TasksRow *task = &tasks[i]->row;
-        if (!task->has_endtime && text_equals(task->node, node) && task->id != NULL &&
+        if (!task->has_endtime && atl_text_is(task->node, node) && task->id != NULL &&
             strtoul(task->id, NULL, 10) == guest->vmid)
             return true;
     }
@@ -58,7 +54,7 @@ static enum atl_code check_idle(const struct config_stranded *guest,
                                 const Atoll__Cluster__V1__ResourcesRow *row, struct atl_error *err)
 {
     /* HA recovers a resource only after it has fenced its node. */
-    if (!is_online(guest, row->node) && (guest->node_is_off || text_equals(row->hastate, "recovery")))
+    if (!is_online(guest, row->node) && (guest->node_is_off || atl_text_is(row->hastate, "recovery")))
         return ATL_OK;
     if (!is_online(guest, row->node))
         return atl_fail(
@@ -66,11 +62,11 @@ static enum atl_code check_idle(const struct config_stranded *guest,
             "guest %u may still run on node '%s', which does not answer; if that node is switched "
             "off, add --node-is-off 1",
             guest->vmid, row->node);
-    if (text_equals(row->status, "unknown"))
+    if (atl_text_is(row->status, "unknown"))
         return atl_fail(err, ATL_E_STATE, NULL,
                         "guest %u may still run on node '%s', which is online but does not report its guests",
                         guest->vmid, row->node);
-    if (!text_equals(row->status, "stopped"))
+    if (!atl_text_is(row->status, "stopped"))
         return atl_fail(err, ATL_E_STATE, NULL, "guest %u runs on node '%s'; migrate it or stop it first",
                         guest->vmid, row->node);
     if (row->lock != NULL)
@@ -78,9 +74,9 @@ static enum atl_code check_idle(const struct config_stranded *guest,
     if (has_running_task(guest, row->node))
         return atl_fail(err, ATL_E_STATE, NULL, "a task works on guest %u; try again when it has ended",
                         guest->vmid);
-    if (row->hastate != NULL && !text_equals(row->hastate, "error") &&
-        !text_equals(row->hastate, "stopped") && !text_equals(row->hastate, "disabled") &&
-        !text_equals(row->hastate, "ignored"))
+    if (row->hastate != NULL && !atl_text_is(row->hastate, "error") &&
+        !atl_text_is(row->hastate, "stopped") && !atl_text_is(row->hastate, "disabled") &&
+        !atl_text_is(row->hastate, "ignored"))
         return atl_fail(err, ATL_E_STATE, NULL, "guest %u is in HA state '%s'; use 'atoll ha relocate'",
                         guest->vmid, row->hastate);
     return ATL_OK;
@@ -95,7 +91,7 @@ static const Atoll__Cluster__V1__ResourcesRow *find_guest(const struct config_st
     if (file == NULL || found == NULL)
         return NULL;
     struct config_guest_path location = config_guest_path(file->path);
-    if (!text_equals(found->row.node, location.node))
+    if (!atl_text_is(found->row.node, location.node))
         return NULL; /* another request has just moved it */
     *ret_path = atl_arena_strdup(arena, file->path);
     return &found->row;
@@ -110,7 +106,7 @@ enum atl_code config_stranded_move(const struct config_stranded *guest, const ch
         return atl_fail(err, ATL_E_ABSENT, "vmid", "guest %u does not exist", guest->vmid);
     if (!is_member(guest, target))
         return atl_fail(err, ATL_E_INVALID, "target", "node '%s' is not in the cluster", target);
-    if (text_equals(row->node, target))
+    if (atl_text_is(row->node, target))
         return atl_fail(err, ATL_E_INVALID, "target", "guest %u is already on node '%s'", guest->vmid,
                         target);
     if (is_member(guest, row->node))
@@ -146,7 +142,7 @@ enum atl_code config_stranded_forget(const struct config_stranded *guest, bool f
     const Atoll__Cluster__V1__ResourcesRow *row = find_guest(guest, arena, &path);
     if (row == NULL)
         return atl_fail(err, ATL_E_ABSENT, "vmid", "guest %u does not exist", guest->vmid);
-    const char *type = text_equals(row->type, "qemu") ? "vm" : "ct";
+    const char *type = atl_text_is(row->type, "qemu") ? "vm" : "ct";
     if (is_member(guest, row->node))
         return atl_fail(
             err, ATL_E_STATE, NULL,

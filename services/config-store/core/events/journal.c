@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "atoll/events/v1/events.atl.h"
+#include "pure/array.h"
 #include "pure/fnv.h"
 #include "pure/upid.h"
 
@@ -204,21 +205,14 @@ struct config_cursor config_journal_end(const struct config_journal *journal, st
         .epoch = journal->epoch, .number = journal->newest, .access = hash_access(subject)};
 }
 
-static int compare_vmids(const void *a, const void *b)
-{
-    uint32_t left = *(const uint32_t *)a;
-    uint32_t right = *(const uint32_t *)b;
-    return left < right ? -1 : left > right;
-}
-
 static bool passes_filter(const struct config_reader *reader, const struct config_entry_scope *scope)
 {
     if (reader->topics != 0 && (reader->topics & (1U << scope->topic)) == 0)
         return false;
     if (reader->node != NULL && (scope->node == NULL || strcmp(scope->node, reader->node) != 0))
         return false;
-    return reader->vmid_count == 0 ||
-           bsearch(&scope->vmid, reader->vmids, reader->vmid_count, sizeof(uint32_t), compare_vmids) != NULL;
+    return reader->vmid_count == 0 || bsearch(&scope->vmid, reader->vmids, reader->vmid_count,
+                                              sizeof(uint32_t), atl_compare_uint32) != NULL;
 }
 
 /* Returns the JSON that the reader gets of an entry, or NULL. */
@@ -230,8 +224,7 @@ static const char *select_json(const struct config_reader *reader, const struct 
         return NULL;
     if (subject == NULL || atl_subject_may(subject, scope->acl_path, scope->any, 0))
         return entry->json;
-    if (scope->owner != NULL &&
-        atl_upid_owned_by(scope->owner, subject->token != NULL ? subject->token : subject->user))
+    if (scope->owner != NULL && atl_upid_owned_by(scope->owner, subject->token ?: subject->user))
         return entry->json;
     return entry->public_json;
 }
@@ -239,8 +232,7 @@ static const char *select_json(const struct config_reader *reader, const struct 
 static void add_event(struct config_event_list *list, const struct config_event *event,
                       struct atl_arena *arena)
 {
-    list->items = atl_arena_grow(arena, list->items, list->count, &list->capacity, sizeof list->items[0]);
-    list->items[list->count++] = *event;
+    ATL_PUSH(arena, list, *event);
 }
 
 /* Returns the reason for a reset and corrects the cursor, or returns NULL. */

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "pure/array.h"
 #include "pure/lines.h"
 #include "pure/number.h"
 
@@ -67,10 +68,7 @@ void config_event_keys_write(const struct config_event_keys *keys, struct atl_bu
 const struct config_event_key *config_event_keys_find(const struct config_event_keys *keys,
                                                       const char *public_key)
 {
-    for (size_t i = 0; i < keys->count; i++)
-        if (strcmp(keys->items[i].public_key, public_key) == 0)
-            return &keys->items[i];
-    return NULL;
+    return ATL_FIND(keys->items, keys->count, public_key, public_key);
 }
 
 /* Returns keys->count if there is no such name. */

@@ -11,6 +11,7 @@
 #include "core/events/difference.h"
 #include "ha/paths.h"
 #include "ha/shown.h"
+#include "pure/array.h"
 #include "pure/codec.h"
 #include "pure/fnv.h"
 #include "pure/number.h"
@@ -54,16 +55,7 @@ struct observed {
 
 static size_t seek_row(const struct table *table, const char *id)
 {
-    size_t low = 0;
-    size_t high = table->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (strcmp(table->rows[middle]->id, id) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return ATL_SEEK(at, table->count, strcmp(table->rows[at]->id, id) < 0);
 }
 
 static struct known *find_or_add_row(struct table *table, const struct observed *observed)
@@ -128,7 +120,7 @@ static void add_entry(const struct config_tracker *tracker, const struct config_
         config_journal_add(tracker->journal, scope, json, NULL);
         return;
     }
-    const char *before = known->published != NULL ? known->published : "{}";
+    const char *before = known->published ?: "{}";
     (void)config_difference_write(before, json, CONFIG_KEYS_ALL, &changed);
     bool is_public = scope->topic == CONFIG_TOPIC_NODE &&
                      config_difference_write(before, json, CONFIG_KEYS_PUBLIC, &state);

@@ -40,18 +40,6 @@ struct atl_bytes config_base64url_decode(const char *text, struct atl_arena *are
     return (struct atl_bytes){.data = bytes, .size = length * 3 / 4};
 }
 
-char *config_url_escape(const char *text, struct atl_arena *arena)
-{
-    struct atl_buf out ATL_BUF_AT_EXIT = {0};
-    for (; *text != '\0'; text++) {
-        if (strchr(ALPHANUMERIC "-._~", *text) != NULL)
-            atl_buf_char(&out, *text);
-        else
-            atl_buf_printf(&out, "%%%02X", (unsigned char)*text);
-    }
-    return atl_arena_strdup(arena, out.data != NULL ? out.data : "");
-}
-
 const char *config_url_unescape(const char *text, struct atl_arena *arena)
 {
     const char *form = atl_arena_format(arena, "text=%s", text);

@@ -9,8 +9,6 @@ char *config_base64url(const void *bytes, size_t size, struct atl_arena *arena);
 /* Decodes base64url, with or without padding. A NUL follows the bytes. data is NULL for NULL or bad text. */
 struct atl_bytes config_base64url_decode(const char *text, struct atl_arena *arena);
 
-/* Writes every byte except letters, digits and -._~ as %HH. */
-char *config_url_escape(const char *text, struct atl_arena *arena);
 /* Returns NULL for a bad escape. */
 const char *config_url_unescape(const char *text, struct atl_arena *arena);
 

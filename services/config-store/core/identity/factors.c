@@ -7,12 +7,15 @@
 #include "atoll/access/v1/factors.msg.h"
 #include "core/identity/encoding.h"
 #include "core/identity/totp.h"
+#include "pure/array.h"
 #include "pure/codec.h"
 #include "pure/lines.h"
+#include "pure/text.h"
+#include "pure/url.h"
 
 char *config_factors_path(const char *user, struct atl_arena *arena)
 {
-    char *name = config_url_escape(user, arena);
+    char *name = atl_url_escape(user, arena);
     char *at = strstr(name, "%40");
     return at == NULL ? atl_arena_format(arena, "priv/tfa/%s", name)
                       : atl_arena_format(arena, "priv/tfa/%.*s@%s", (int)(at - name), name, at + 3);
@@ -87,10 +90,7 @@ bool config_factors_totp_locked(const Atoll__Access__V1__StoredFactors *factors)
 Atoll__Access__V1__StoredFactor *config_factors_find(const Atoll__Access__V1__StoredFactors *factors,
                                                      const char *id)
 {
-    for (size_t i = 0; i < factors->n_factor; i++)
-        if (strcmp(factors->factor[i]->info->id, id) == 0)
-            return factors->factor[i];
-    return NULL;
+    return ATL_FIND_POINTER(factors->factor, factors->n_factor, info->id, id);
 }
 
 static bool same_text(const char *a, const char *b)
@@ -170,7 +170,7 @@ static bool use_totp(Atoll__Access__V1__StoredFactors *factors, const char *code
 
 static bool matches_recovery_key(const char *kept, const char *key)
 {
-    if (strncmp(kept, CONFIG_RECOVERY_HMAC, strlen(CONFIG_RECOVERY_HMAC)) != 0)
+    if (!atl_text_begins(kept, CONFIG_RECOVERY_HMAC))
         return atl_token_matches(kept, key);
     const char *secret = kept + strlen(CONFIG_RECOVERY_HMAC);
     const char *colon = strrchr(secret, ':');
@@ -227,7 +227,7 @@ static bool answer_totp(Atoll__Access__V1__StoredFactors *factors, const char *c
 static bool answer_other(Atoll__Access__V1__StoredFactors *factors, const struct config_answer *answer)
 {
     static const char recovery[] = "recovery:";
-    bool right = strncmp(answer->text, recovery, sizeof recovery - 1) == 0
+    bool right = atl_text_begins(answer->text, recovery)
                      ? use_recovery_key(factors, answer->text + sizeof recovery - 1)
                      : use_security_key(factors, answer);
     pb_access_stored_factors_set_failures(factors, right ? 0 : factors->failures + 1);
@@ -242,7 +242,7 @@ enum atl_code config_factors_answer(Atoll__Access__V1__StoredFactors *factors,
                                     const struct config_answer *answer, struct atl_error *err)
 {
     static const char totp[] = "totp:";
-    bool is_totp = strncmp(answer->text, totp, sizeof totp - 1) == 0;
+    bool is_totp = atl_text_begins(answer->text, totp);
     if (factors->locked_until > answer->now)
         return atl_fail(err, ATL_E_STATE, NULL,
                         "the second factors are locked for an hour after too many wrong answers");

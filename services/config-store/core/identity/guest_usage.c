@@ -9,6 +9,7 @@
 #include "pure/files.h"
 #include "pure/lines.h"
 #include "pure/number.h"
+#include "pure/text.h"
 
 enum { MEMORY_DEFAULT_MIB = 512, MIB = 1 << 20, COUNT_MAX = 1 << 20 };
 #define AMOUNT_MAX 1e12 /* sums of these cannot overflow */
@@ -48,7 +49,7 @@ static void add_disk(struct part *part, const char *value, bool is_container, st
         volume = atl_arena_strndup(arena, value, strcspn(value, ","));
     part->has_disks = true;
     const char *name = strchr(volume, ':');
-    bool is_image = name != NULL && (strncmp(name, ":iso/", 5) == 0 || strstr(name, "cloudinit") != NULL);
+    bool is_image = name != NULL && (atl_text_begins(name, ":iso/") || strstr(name, "cloudinit") != NULL);
     if (volume[0] == '/' || name == NULL || is_image ||
         (!part->is_snapshot && size != NULL && atl_list_has(volumes, volume)))
         return;

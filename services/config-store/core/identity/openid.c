@@ -8,6 +8,7 @@
 #include "core/identity/names.h"
 #include "core/identity/sync.h"
 #include "pure/json_read.h"
+#include "pure/url.h"
 
 enum { CLOCK_SKEW_S = 60, GROUPS_MAX = 1000 };
 
@@ -63,8 +64,7 @@ char *config_openid_url(const struct config_openid *login, const Atoll__Access__
     struct atl_arena *arena = login->arena;
     uint8_t hash[SHA256_DIGEST_LENGTH];
     (void)SHA256((const uint8_t *)login->verifier, strlen(login->verifier), hash); /* returns `hash` */
-    const char *scopes =
-        atl_arena_format(arena, "openid %s", server->scopes != NULL ? server->scopes : "email profile");
+    const char *scopes = atl_arena_format(arena, "openid %s", server->scopes ?: "email profile");
     const struct atl_param params[] = {
         {"client_id", server->client_id},
         {"redirect_uri", login->redirect_url},
@@ -81,7 +81,7 @@ char *config_openid_url(const struct config_openid *login, const Atoll__Access__
     for (size_t i = 0; i < ATL_COUNT(params); i++)
         if (params[i].value != NULL)
             url = atl_arena_format(arena, "%s&%s=%s", url, params[i].name,
-                                   config_url_escape(params[i].value, arena));
+                                   atl_url_escape(params[i].value, arena));
     return url;
 }
 
@@ -239,9 +239,9 @@ static void create_user(const struct config_openid_account *account, uint64_t st
 {
     struct atl_user *user = atl_acl_add_user(acl, account->user);
     user->stamp = stamp;
-    user->email = account->email != NULL ? account->email : "";
-    user->firstname = account->firstname != NULL ? account->firstname : "";
-    user->lastname = account->lastname != NULL ? account->lastname : "";
+    user->email = account->email ?: "";
+    user->firstname = account->firstname ?: "";
+    user->lastname = account->lastname ?: "";
 }
 
 static bool set_groups(const struct config_openid_account *account, const struct config_sections *realms,

@@ -5,8 +5,10 @@
 
 #include "atoll/access/v1/realms.msg.h"
 #include "pure/acl.h"
+#include "pure/array.h"
 #include "pure/format.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 #define DIRECTORY_SETTINGS                                                                                   \
     "server1 server2 port mode secure verify capath cert certkey sslversion base_dn user_attr bind_dn "      \
@@ -33,10 +35,7 @@ static const char *const default_attributes[][2] = {
 
 static const struct realm_type *find_type(const char *name)
 {
-    for (size_t i = 0; i < ATL_COUNT(types); i++)
-        if (strcmp(types[i].name, name) == 0)
-            return &types[i];
-    return NULL;
+    return ATL_FIND(types, ATL_COUNT(types), name, name);
 }
 
 static bool is_builtin_name(const char *name)
@@ -146,7 +145,7 @@ static bool may_mean_factor(const char *text, size_t length, const Atoll__Access
         (void)atl_text_cut_comment(line);
         (void)atl_text_pair(atl_text_trim(line), &key, &value);
         bool is_other = atl_message_field(&atl_msg_access_v1_Realm, atl_text_lower(key)) != NULL;
-        bool is_factor = atl_text_resembles(key, "tfa") || (!is_other && strncmp(value, "type=", 5) == 0);
+        bool is_factor = atl_text_resembles(key, "tfa") || (!is_other && atl_text_begins(value, "type="));
         if (is_factor && is_meant)
             return true;
         if (is_factor || is_other)
@@ -224,7 +223,7 @@ const char *config_realm_attribute(const Atoll__Access__V1__Realm *realm, const 
                                    struct atl_arena *arena)
 {
     const char *setting = realm->settings->server->sync_attributes;
-    char *at = setting != NULL ? atl_arena_strdup(arena, setting) : NULL;
+    char *at = atl_arena_copy_text(arena, setting);
     char *name = NULL;
     char *attribute = NULL;
     while (next_attribute(&at, &name, &attribute))
@@ -235,7 +234,7 @@ const char *config_realm_attribute(const Atoll__Access__V1__Realm *realm, const 
 
 static enum atl_code check_attributes(const char *setting, struct atl_arena *arena, struct atl_error *err)
 {
-    char *at = setting != NULL ? atl_arena_strdup(arena, setting) : NULL;
+    char *at = atl_arena_copy_text(arena, setting);
     char *name = NULL;
     char *attribute = NULL;
     const char *expected = NULL;

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/text.h"
+
 /*
  * The check of one change runs in the event loop, so its work is bounded. A step examines one rule or group.
  */
@@ -95,7 +97,7 @@ static void add_paths(struct paths *paths, const struct atl_acl *acl)
         if ((i > 0 && strcmp(path, acl->rules[i - 1].path) == 0) || !is_within(paths->roots, path))
             continue;
         atl_list_append(&paths->list, path, paths->arena);
-        bool leaf = strncmp(path, "/vms/", 5) == 0 || strncmp(path, "/storage/", 9) == 0;
+        bool leaf = atl_text_begins(path, "/vms/") || atl_text_begins(path, "/storage/");
         if (!leaf)
             atl_list_append(&paths->list, atl_arena_format(paths->arena, "%s/*", path[1] != '\0' ? path : ""),
                             paths->arena);
@@ -264,7 +266,7 @@ enum atl_code config_rights_check_change(struct atl_subject *caller, const struc
 enum atl_code config_rights_check_member(struct atl_subject *caller, const char *pool, const char *member,
                                          struct atl_error *err)
 {
-    const char *role = strncmp(member, "/vms/", 5) == 0 ? "PVEVMAdmin" : "PVEDatastoreAdmin";
+    const char *role = atl_text_begins(member, "/vms/") ? "PVEVMAdmin" : "PVEDatastoreAdmin";
     atl_privs relevant = atl_acl_role_privs(caller->acl, role) | modify_privilege();
     atl_privs held = atl_subject_granted(caller, member).privs;
     atl_privs gained = atl_subject_granted(caller, pool).privs & relevant & ~held;

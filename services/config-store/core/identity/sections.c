@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "pure/acl.h"
+#include "pure/array.h"
 #include "pure/codec_text.h"
 
 void config_sections_read(struct config_sections *file, const char *text, size_t size,
@@ -27,10 +28,7 @@ enum atl_code config_sections_write(const struct config_sections *file, const ch
 
 struct atl_section *config_sections_find(const struct config_sections *file, const char *id)
 {
-    for (size_t i = 0; i < file->count; i++)
-        if (strcmp(file->items[i].name, id) == 0)
-            return &file->items[i];
-    return NULL;
+    return ATL_FIND(file->items, file->count, name, id);
 }
 
 struct atl_section *config_sections_add(struct config_sections *file, const char *id,

@@ -6,6 +6,7 @@
 
 #include "atoll/access/v1/realms.msg.h"
 #include "core/identity/names.h"
+#include "pure/array.h"
 #include "pure/format.h"
 #include "pure/lines.h"
 #include "pure/number.h"
@@ -134,12 +135,6 @@ static bool removes(const struct run *run, const char *what)
     return run->report->incomplete == NULL && strstr(run->sync->options->remove_vanished, what) != NULL;
 }
 
-/* For arrays of ids, and of entries that begin with their id. */
-static int compare_ids(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 static int compare_without_case(const void *a, const void *b)
 {
     return strcasecmp(*(const char *const *)a, *(const char *const *)b);
@@ -158,8 +153,7 @@ static void name_users(struct run *run)
     qsort(known, count, sizeof *known, compare_without_case);
     run->ids = atl_arena_array(run->arena, const char *, listing->n_user + 1);
     for (size_t i = 0; i < listing->n_user; i++) {
-        char *name =
-            atl_arena_strdup(run->arena, listing->user[i]->name != NULL ? listing->user[i]->name : "");
+        char *name = atl_arena_strdup(run->arena, listing->user[i]->name ?: "");
         const char *id =
             atl_arena_format(run->arena, "%s@%s", ignores_case ? atl_text_lower(name) : name, run->realm);
         const char *const *spelled = bsearch(&id, known, count, sizeof *known, compare_without_case);
@@ -231,16 +225,16 @@ static void copy_users(struct run *run, const struct atl_list *listed)
     for (size_t i = 0; i < run->sync->listing->n_user; i++) {
         const char *id = run->ids[i];
         const char **entry =
-            id != NULL ? bsearch(&id, listed->items, listed->count, sizeof id, compare_ids) : NULL;
+            id != NULL ? bsearch(&id, listed->items, listed->count, sizeof id, atl_compare_texts) : NULL;
         if (entry == NULL || is_done[entry - listed->items])
             continue;
         is_done[entry - listed->items] = true;
         struct atl_user *user =
-            sorted_count > 0 ? bsearch(&id, acl->users, sorted_count, sizeof *user, compare_ids) : NULL;
-        copy_user(run, user != NULL ? user : append_user(run, id), user == NULL, run->sync->listing->user[i]);
+            sorted_count > 0 ? bsearch(&id, acl->users, sorted_count, sizeof *user, atl_compare_texts) : NULL;
+        copy_user(run, user ?: append_user(run, id), user == NULL, run->sync->listing->user[i]);
     }
     if (acl->user_count > sorted_count)
-        qsort(acl->users, acl->user_count, sizeof *acl->users, compare_ids);
+        qsort(acl->users, acl->user_count, sizeof *acl->users, atl_compare_texts);
 }
 
 static const char *user_of(const char *subject, struct atl_arena *arena)
@@ -352,7 +346,7 @@ static void copy_group(struct run *run, const Atoll__Access__V1__ListedGroup *li
                        const struct atl_list *ambiguous)
 {
     if (id == NULL || atl_list_has(ambiguous, id)) {
-        report_change(run, &run->report->skipped, "skip", "group", listed->name != NULL ? listed->name : "");
+        report_change(run, &run->report->skipped, "skip", "group", listed->name ?: "");
         return;
     }
     bool is_new = atl_acl_group(run->acl, id) == NULL;

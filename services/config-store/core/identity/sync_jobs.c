@@ -6,6 +6,7 @@
 
 #include "atoll/access/v1/realms.msg.h"
 #include "core/identity/encoding.h"
+#include "pure/url.h"
 
 struct config_sections config_sync_jobs_read(const char *text, size_t size, struct atl_arena *arena)
 {
@@ -26,7 +27,7 @@ Atoll__Access__V1__SyncJob *config_sync_job_of(const struct atl_section *section
 
 char *config_sync_times_path(const char *id, struct atl_arena *arena)
 {
-    return atl_arena_format(arena, ".state/realm-sync/%s", config_url_escape(id, arena));
+    return atl_arena_format(arena, ".state/realm-sync/%s", atl_url_escape(id, arena));
 }
 
 struct config_sync_times config_sync_times_read(const char *text)

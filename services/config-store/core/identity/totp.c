@@ -8,6 +8,8 @@
 #include "core/identity/encoding.h"
 #include "pure/codec.h"
 #include "pure/number.h"
+#include "pure/text.h"
+#include "pure/url.h"
 
 enum { SECRET_BYTES_MIN = 10, PERIOD_S_MIN = 10, PERIOD_S_MAX = 300, DIGITS_MIN = 6, DIGITS_MAX = 8 };
 
@@ -25,7 +27,7 @@ char *config_totp_uri(const char *user, const uint8_t random[CONFIG_TOTP_SECRET_
     int rc = oath_base32_encode((const char *)random, CONFIG_TOTP_SECRET_SIZE, &secret, NULL);
     atl_assert(rc == OATH_OK);
     return atl_arena_format(arena, "otpauth://totp/Atoll:%s?secret=%s&issuer=Atoll",
-                            config_url_escape(user, arena), secret);
+                            atl_url_escape(user, arena), secret);
 }
 
 static bool read_uri(const char *uri, struct atl_arena *arena, struct totp *totp)
@@ -34,7 +36,7 @@ static bool read_uri(const char *uri, struct atl_arena *arena, struct totp *totp
     const char *query = strchr(uri, '?');
     struct atl_param *params = NULL;
     size_t count = 0;
-    if (strncmp(uri, scheme, sizeof scheme - 1) != 0 || query == NULL ||
+    if (!atl_text_begins(uri, scheme) || query == NULL ||
         atl_form_params(query + 1, strlen(query + 1), arena, &params, &count, NULL) != ATL_OK)
         return false;
     bool valid = true;

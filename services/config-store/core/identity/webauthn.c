@@ -10,6 +10,7 @@
 #include "core/tree/datacenter.h"
 #include "pure/json_read.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 #define HTTPS "https://"
 
@@ -39,7 +40,7 @@ enum atl_code config_ceremony_init(struct config_ceremony *ceremony, const char 
                         "WebAuthn needs the DNS name of the web page; set the cluster option webauthn to "
                         "id=NAME");
     *ceremony = (struct config_ceremony){
-        .site_name = options->rp != NULL ? options->rp : "Atoll",
+        .site_name = options->rp ?: "Atoll",
         .origin = options->origin != NULL ? authority_of(options->origin, arena) : NULL,
         .allows_subdomains = !options->has_allow_subdomains || options->allow_subdomains,
         .arena = arena,
@@ -109,11 +110,11 @@ char *config_webauthn_get_options(const struct config_ceremony *ceremony,
 
 static bool origin_allowed(const struct config_ceremony *ceremony, const char *origin)
 {
-    if (strncmp(origin, HTTPS, strlen(HTTPS)) != 0)
+    if (!atl_text_begins(origin, HTTPS))
         return false;
     const char *authority = authority_of(origin, ceremony->arena);
     const char *given = ceremony->origin != NULL ? authority : host_of(authority, ceremony->arena);
-    const char *allowed = ceremony->origin != NULL ? ceremony->origin : ceremony->relying_party;
+    const char *allowed = ceremony->origin ?: ceremony->relying_party;
     if (strlen(given) <= strlen(allowed))
         return strcmp(given, allowed) == 0;
     const char *tail = given + strlen(given) - strlen(allowed);

@@ -8,6 +8,7 @@
 #include "core/import/planner.h"
 #include "pure/lines.h"
 #include "pure/storage_map.h"
+#include "pure/text.h"
 
 #define USERS "user.cfg"
 
@@ -375,8 +376,8 @@ static const char *map_bridge_path(const struct config_import *import, const cha
     if (strcmp(bridge, old) == 0)
         return path;
     const char *zone = config_entry_get(config_doc_find(import->vnets, bridge), "zone");
-    return atl_arena_format(import->arena, "/sdn/zones/%s/%s%s%s", zone != NULL ? zone : "localnetwork",
-                            bridge, tag != NULL ? "/" : "", tag != NULL ? tag : "");
+    return atl_arena_format(import->arena, "/sdn/zones/%s/%s%s%s", zone ?: "localnetwork", bridge,
+                            tag != NULL ? "/" : "", tag ?: "");
 }
 
 /* Returns NULL for the path of a guest that is not imported, because another guest may get its id. */

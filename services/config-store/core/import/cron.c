@@ -5,6 +5,7 @@
 #include "pure/fnv.h"
 #include "pure/format.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 enum { MINUTE, HOUR, DAY, MONTH, WEEKDAY, USER, PROGRAM, FIELDS };
 
@@ -86,7 +87,7 @@ static bool add_options(char *rest, struct atl_buf *out, struct atl_arena *arena
         const char *key = strsep(&value, "=");
         if (value == NULL && rest[0] != '-')
             value = next_word(&rest);
-        atl_buf_printf(out, "\t%s %s\n", key, value != NULL ? value : "1");
+        atl_buf_printf(out, "\t%s %s\n", key, value ?: "1");
     }
     if (ids.count > 0)
         atl_buf_printf(out, "\tvmid %s\n", atl_list_to_text(&ids, arena));

@@ -11,10 +11,12 @@
 #include "atoll/notification/v1/notification.atl.h"
 #include "atoll/replication/v1/replication.atl.h"
 #include "core/tree/faults.h"
+#include "pure/array.h"
 #include "pure/codec_text.h"
 #include "pure/files.h"
 #include "pure/fnv.h"
 #include "pure/number.h"
+#include "pure/text.h"
 
 struct config_doc_kind {
     const char *path;
@@ -85,8 +87,7 @@ void config_entry_add(struct config_entry *entry, const char *text)
         line.key = atl_text_lower(key);
         line.value = value;
     }
-    entry->lines = atl_arena_grow(arena, entry->lines, entry->count, &entry->capacity, sizeof line);
-    entry->lines[entry->count++] = line;
+    ATL_APPEND(arena, entry->lines, entry->count, &entry->capacity, line);
 }
 
 const char *config_entry_get(const struct config_entry *entry, const char *key)
@@ -187,9 +188,7 @@ struct config_entry *config_doc_find(const struct config_doc *doc, const char *i
 
 void config_doc_add(struct config_doc *doc, struct config_entry *entry)
 {
-    doc->entries =
-        atl_arena_grow(doc->arena, doc->entries, doc->count, &doc->capacity, sizeof(struct config_entry *));
-    doc->entries[doc->count++] = entry;
+    ATL_APPEND(doc->arena, doc->entries, doc->count, &doc->capacity, entry);
     if (config_doc_find(doc, entry->id) == NULL)
         config_map_put(&doc->by_id, entry->id, entry, doc->arena);
 }
@@ -226,8 +225,7 @@ static const char *read_plain_header(const struct config_doc *doc, const char *l
         return NULL;
     char *rest = atl_text_lower(atl_arena_strndup(doc->arena, word + 1, strcspn(word + 1, "]")));
     const char *first = atl_text_item(&rest, "");
-    return atl_text_trim(
-        atl_arena_format(doc->arena, "%s %s", first != NULL ? first : "?", atl_text_trim(rest)));
+    return atl_text_trim(atl_arena_format(doc->arena, "%s %s", first ?: "?", atl_text_trim(rest)));
 }
 
 static void read_plain(struct config_doc *doc)

@@ -4,6 +4,7 @@
 #include "core/import/document.h"
 #include "core/import/import.h"
 #include "pure/mount_paths.h"
+#include "pure/text.h"
 
 static bool is_exported(const char *path)
 {
@@ -64,7 +65,7 @@ static enum atl_code export_file(const struct config_tree *tree, const struct co
 static void add_member(struct atl_buf *out, const char *key, const char *text)
 {
     atl_buf_printf(out, ",\"%s\":", key);
-    atl_json_string(out, text != NULL ? text : "", text != NULL ? strlen(text) : 0);
+    atl_json_string(out, text ?: "", text != NULL ? strlen(text) : 0);
 }
 
 static void add_totp(const char *user, const Atoll__Access__V1__StoredFactors *factors, struct atl_buf *out)

@@ -1,6 +1,8 @@
 /* Adapts the settings of a guest to this cluster, and reports those that depend on the old host. */
 #include "core/import/planner.h"
+#include "pure/array.h"
 #include "pure/storage_map.h"
+#include "pure/text.h"
 
 #define VOLUME_KEYS "* file volume"
 
@@ -52,9 +54,7 @@ static void adapt_volume(const struct setting *at, const char *keys)
             config_map_get(&import->storages, atl_arena_strndup(import->arena, old, strcspn(old, ":"))),
         .is_disk = strstr(old, ":iso/") == NULL && strstr(old, ":snippets/") == NULL};
     set_part(at, keys, volume.volid);
-    guest->volumes = atl_arena_grow(import->arena, guest->volumes, guest->volume_count,
-                                    &guest->volume_capacity, sizeof volume);
-    guest->volumes[guest->volume_count++] = volume;
+    ATL_APPEND(import->arena, guest->volumes, guest->volume_count, &guest->volume_capacity, volume);
     if (volume.storage == NULL)
         warn(at, atl_arena_format(import->arena, "the source does not define the storage of %s", old));
     else if (!import->is_remote && (volume.is_disk || volume.storage->is_implicit))

@@ -7,6 +7,7 @@
 #include "pure/import_lock.h"
 #include "pure/lines.h"
 #include "pure/retired.h"
+#include "pure/text.h"
 
 /* Lists the UUID and the MAC addresses, which stay with a guest through its life. */
 static struct atl_list list_marks(const struct config_entry *settings)
@@ -28,7 +29,7 @@ static struct atl_list list_marks(const struct config_entry *settings)
 static const char *name_of(const struct config_entry *settings)
 {
     const char *name = config_entry_get(settings, "name");
-    return name != NULL ? name : config_entry_get(settings, "hostname");
+    return name ?: config_entry_get(settings, "hostname");
 }
 
 bool config_import_is_same_guest(const struct config_entry *theirs, const struct config_entry *ours)
@@ -46,7 +47,7 @@ static const char *describe(const struct config_import_guest *guest)
     const char *name = name_of(guest->doc->entries[0]);
     return atl_arena_format(guest->doc->arena, "%s %s%s%s%s",
                             guest->old.type == CONFIG_QEMU ? "VM" : "container", guest->vmid,
-                            name != NULL ? " (" : "", name != NULL ? name : "", name != NULL ? ")" : "");
+                            name != NULL ? " (" : "", name ?: "", name != NULL ? ")" : "");
 }
 
 static enum config_guest_fate choose_fate(const struct config_import *import,

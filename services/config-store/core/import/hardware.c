@@ -2,6 +2,7 @@
 #include <strings.h>
 
 #include "core/import/planner.h"
+#include "pure/text.h"
 
 /* Prefers the newest type that is not newer than the old one. */
 const char *config_nearest_machine(const char *type, const struct atl_list *known, struct atl_arena *arena)
@@ -27,7 +28,7 @@ const char *config_nearest_machine(const char *type, const struct atl_list *know
     }
     if (below != NULL)
         return below;
-    return oldest != NULL ? oldest : type;
+    return oldest ?: type;
 }
 
 /* Returns a model that every processor with the given one can run, or NULL. */
@@ -45,7 +46,7 @@ static const char *find_predecessor(const char *model, struct atl_arena *arena)
                                            {"EPYC-Milan", "EPYC-Rome"},
                                            {"EPYC-Rome", "EPYC"}};
     const int length = (int)strlen(model);
-    if (length > 3 && strncmp(model + length - 3, "-v", 2) == 0 &&
+    if (length > 3 && atl_text_begins(model + length - 3, "-v") &&
         strchr("123456789", model[length - 1]) != NULL)
         return model[length - 1] == '1'
                    ? atl_arena_format(arena, "%.*s", length - 3, model)

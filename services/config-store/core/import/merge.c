@@ -3,6 +3,7 @@
 #include "pure/lines.h"
 #include "pure/mount_paths.h"
 #include "pure/number.h"
+#include "pure/text.h"
 
 #define OURS_STAYS "differs from the one in this cluster, which stays"
 
@@ -19,7 +20,7 @@ static const char *map_nodes(struct config_import *import, const char *list)
         is_changed = is_changed || strcmp(old, node) != 0;
         if (!atl_list_has(&seen, node))
             atl_buf_printf(&out, "%s%s%s%s", out.length > 0 ? "," : "", node, item != NULL ? ":" : "",
-                           item != NULL ? item : "");
+                           item ?: "");
         atl_list_add(&seen, node, import->arena);
     }
     return is_changed ? atl_arena_strdup(import->arena, out.data) : list;

@@ -4,6 +4,7 @@
 #include "pure/import_lock.h"
 #include "pure/number.h"
 #include "pure/storage_map.h"
+#include "pure/text.h"
 
 const struct config_move *config_import_moves(const struct config_import *import, size_t *ret_count)
 {
@@ -121,12 +122,12 @@ static void choose_store(struct config_import *import)
     if (stores == NULL)
         return;
     if (stores->count > 0 && (wanted == NULL || atl_list_has(stores, wanted)))
-        import->store = wanted != NULL ? wanted : stores->items[0];
+        import->store = wanted ?: stores->items[0];
     else
         config_import_note(import, CONFIG_ERROR, 0,
                            "the disks need a copy through a backup store of node '%s'; create it with: atoll "
                            "datastore create %s FOLDER",
-                           import->in.node, wanted != NULL ? wanted : "NAME");
+                           import->in.node, wanted ?: "NAME");
 }
 
 static void check_copied_disk(struct config_import *import, const struct config_import_guest *guest,

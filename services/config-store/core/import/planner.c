@@ -5,6 +5,7 @@
 
 #include "pure/lines.h"
 #include "pure/storage_map.h"
+#include "pure/text.h"
 
 const char *config_import_part_of(const char *path)
 {
@@ -41,10 +42,7 @@ const char *config_import_part_of(const char *path)
 
 bool config_import_skips(const struct config_import *import, const char *part)
 {
-    for (size_t i = 0; i < import->in.request->n_skip; i++)
-        if (strcmp(import->in.request->skip[i], part) == 0)
-            return true;
-    return false;
+    return ATL_TEXTS_HAVE(import->in.request->skip, import->in.request->n_skip, part);
 }
 
 /* --- the source --- */
@@ -138,7 +136,7 @@ char *config_import_text(struct config_import *import, const struct config_sourc
                      : NULL;
     if (file != NULL && text == NULL)
         config_import_note(import, CONFIG_ERROR, 0, "the file is not text, or is too large");
-    return text != NULL ? text : atl_arena_strdup(import->arena, "");
+    return text ?: atl_arena_strdup(import->arena, "");
 }
 
 /* --- the tree --- */
@@ -219,8 +217,8 @@ const struct atl_list *config_import_fact(struct config_import *import, struct c
         struct atl_list names;
         bool is_known;
     };
-    const char *key = atl_arena_format(import->arena, "%s%s of node '%s'", words[query.fact],
-                                       query.of != NULL ? query.of : "", query.node);
+    const char *key =
+        atl_arena_format(import->arena, "%s%s of node '%s'", words[query.fact], query.of ?: "", query.node);
     struct fact *fact = config_map_get(&import->facts, key);
     if (fact != NULL)
         return fact->is_known ? &fact->names : NULL;

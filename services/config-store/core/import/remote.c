@@ -7,6 +7,7 @@
 #include "core/identity/encoding.h"
 #include "core/import/document.h"
 #include "pure/acl.h"
+#include "pure/url.h"
 
 json_object *config_remote_get(struct config_remote *remote, const char *format, ...)
 {
@@ -65,7 +66,7 @@ static void add_settings(const struct config_remote *remote, json_object *settin
 {
     char *rest = atl_arena_strdup(remote->source->arena, atl_json_text(settings, "description"));
     while (rest != NULL && *rest != '\0')
-        atl_buf_printf(out, "#%s\n", config_url_escape(strsep(&rest, "\n"), remote->source->arena));
+        atl_buf_printf(out, "#%s\n", atl_url_escape(strsep(&rest, "\n"), remote->source->arena));
     config_remote_add_lines(remote, settings, "description digest lxc", false, out);
     json_object *pair = NULL;
     for (size_t i = 0; (pair = atl_json_item(settings, "lxc", i)) != NULL; i++)
@@ -109,7 +110,7 @@ const char *config_remote_guest(struct config_remote *remote, const char *path)
     add_settings(remote, settings, &out);
     add_pending(remote, path, &out);
     for (size_t i = 0; i < atl_json_length(snapshots); i++)
-        atl_list_append(&names, config_url_escape(atl_json_text(atl_json_at(snapshots, i), "name"), arena),
+        atl_list_append(&names, atl_url_escape(atl_json_text(atl_json_at(snapshots, i), "name"), arena),
                         arena);
     atl_list_sort(&names);
     atl_list_remove(&names, "current");
@@ -127,7 +128,7 @@ static void read_guest(struct config_remote *remote, json_object *row, const cha
     struct atl_arena *arena = remote->source->arena;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     const bool is_vm = strcmp(atl_json_text(row, "type"), "qemu") == 0;
-    const char *node = config_url_escape(atl_json_text(row, "node"), arena);
+    const char *node = atl_url_escape(atl_json_text(row, "node"), arena);
     const char *path = atl_arena_format(arena, "/nodes/%s/%s/%s", node, is_vm ? "qemu" : "lxc", vmid);
     atl_buf_text(&text, config_remote_guest(remote, path));
     config_remote_add(

@@ -4,6 +4,7 @@
 #include "core/identity/encoding.h"
 #include "core/import/document.h"
 #include "core/import/remote.h"
+#include "pure/url.h"
 
 typedef void row_fn(const struct config_remote *remote, json_object *row, struct atl_buf *out);
 
@@ -62,8 +63,8 @@ static void add_named(struct config_remote *remote, const char *owner, bool are_
     const char *folder = are_groups ? "groups" : "ipset";
     ATL_JSON_AT_EXIT json_object *rows = config_remote_get(remote, "%s/firewall/%s", owner, folder);
     for (size_t i = 0; i < atl_json_length(rows); i++) {
-        const char *name = config_url_escape(
-            atl_json_text(atl_json_at(rows, i), are_groups ? "group" : "name"), remote->source->arena);
+        const char *name = atl_url_escape(atl_json_text(atl_json_at(rows, i), are_groups ? "group" : "name"),
+                                          remote->source->arena);
         atl_buf_printf(out, "\n[%s %s]", are_groups ? "group" : "IPSET", name);
         end_line(remote, atl_json_at(rows, i), out);
         add_rows(remote, config_remote_get(remote, "%s/firewall/%s/%s", owner, folder, name), "",

@@ -4,6 +4,8 @@
 
 #include "atoll/import/v1/pve.msg.h"
 #include "core/import/planner.h"
+#include "pure/array.h"
+#include "pure/text.h"
 
 enum { NOTES_MAX = 250000 }; /* of one level */
 
@@ -43,9 +45,7 @@ void config_import_note(struct config_import *import, enum config_level level, u
     if (import->vmid != 0)
         pb_import_entry_set_vmid(entry, import->vmid);
     __typeof__(import->notes[0]) *notes = &import->notes[level];
-    notes->items = atl_arena_grow(import->arena, notes->items, notes->count, &notes->capacity,
-                                  sizeof(Atoll__Import__V1__Entry *));
-    notes->items[notes->count++] = entry;
+    ATL_PUSH(import->arena, notes, entry);
 }
 
 static void on_warning(uint32_t line, const char *text, void *user)

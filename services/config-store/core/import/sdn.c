@@ -80,7 +80,7 @@ static void read_address(struct config_import *import, const struct subnet *subn
                                  inet_ntop(family, bytes, address, sizeof address)),
                 atl_arena_format(arena, "vnet=%s,prefix=%s,ipam=pve,node=%s,state=imported%s%s,%s%s\n",
                                  subnet->vnet, subnet->prefix, import->in.node, mac[0] != '\0' ? ",mac=" : "",
-                                 mac, vmid != NULL ? "vmid=" : "manual=1", vmid != NULL ? vmid : ""),
+                                 mac, vmid != NULL ? "vmid=" : "manual=1", vmid ?: ""),
                 vmid);
 }
 
@@ -162,7 +162,7 @@ void config_import_sdn(struct config_import *import)
                                         "sdn/route-maps.cfg", "sdn/fabrics.cfg", "sdn/controllers.cfg",
                                         "sdn/zones.cfg",      "sdn/vnets.cfg",   "sdn/subnets.cfg"};
     const struct config_source_file *addresses = config_import_take(import, "sdn/pve-ipam-state.json");
-    read_ipam(import, addresses != NULL ? addresses : config_import_take(import, "priv/ipam.db"));
+    read_ipam(import, addresses ?: config_import_take(import, "priv/ipam.db"));
     copy_addresses(import);
     for (size_t i = 0; i < ATL_COUNT(paths); i++)
         if (config_import_merge(import, paths[i], adapt_entry) || has_pending_entries(import, paths[i]))

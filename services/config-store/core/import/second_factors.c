@@ -10,6 +10,8 @@
 #include "pure/json_read.h"
 #include "pure/lines.h"
 #include "pure/number.h"
+#include "pure/text.h"
+#include "pure/url.h"
 
 static bool is_totp_uri(const char *uri)
 {
@@ -47,7 +49,7 @@ static const char *read_old_secret(const char *key, struct atl_arena *arena)
         return atl_text_after(key, "v2-");
     if (hex == NULL && strlen(key) != 40)
         return strlen(key) == 16 ? key : "";
-    for (hex = hex != NULL ? hex : key; atl_hex_value(hex[0]) >= 0 && atl_hex_value(hex[1]) >= 0; hex += 2)
+    for (hex = hex ?: key; atl_hex_value(hex[0]) >= 0 && atl_hex_value(hex[1]) >= 0; hex += 2)
         atl_buf_char(&bytes, (char)(atl_hex_value(hex[0]) * 16 + atl_hex_value(hex[1])));
     if (*hex != '\0' || bytes.length == 0 ||
         oath_base32_encode(bytes.data, bytes.length, &text, NULL) != OATH_OK)
@@ -65,8 +67,8 @@ void config_import_add_old_keys(struct config_import *import, Atoll__Access__V1_
     for (size_t i = 0; i < list.count; i++) {
         Atoll__Access__V1__StoredFactor *factor = new_factor("totp", NULL, factors->n_factor, arena);
         factor->totp = atl_arena_format(arena, "otpauth://totp/imported?secret=%s&digits=%s&period=%s",
-                                        config_url_escape(read_old_secret(list.items[i], arena), arena),
-                                        digits != NULL ? digits : "6", step != NULL ? step : "30");
+                                        atl_url_escape(read_old_secret(list.items[i], arena), arena),
+                                        digits ?: "6", step ?: "30");
         if (is_totp_uri(factor->totp) && config_factors_add(factors, factor, arena, NULL) == ATL_E_INVALID)
             return;
     }

@@ -13,7 +13,7 @@ static Atoll__Metrics__V1__LogRow *new_entry(const struct config_task_row *task,
                                              struct atl_arena *arena)
 {
     Atoll__Metrics__V1__LogRow *row = pb_metrics_log_row_new(arena);
-    const char *status = task->row.status != NULL ? task->row.status : "unknown";
+    const char *status = task->row.status ?: "unknown";
     int64_t priority = PRIORITY_INFO;
     const enum atl_outcome outcome = atl_outcome_from_text(status);
     if (end && outcome != ATL_OUTCOME_OK)

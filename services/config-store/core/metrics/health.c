@@ -11,6 +11,7 @@
 #include "core/metrics/formats.h"
 #include "core/view/warnings.h"
 #include "ha/paths.h"
+#include "pure/array.h"
 #include "pure/codec.h"
 #include "pure/job_state.h"
 #include "pure/replica_record.h"
@@ -139,7 +140,7 @@ static void add_warnings(struct writer *writer)
         begin_labels(writer, warning->id);
         config_prometheus_label(&writer->labels, "kind", warning->kind);
         config_prometheus_label(&writer->labels, "severity", warning->severity);
-        config_prometheus_label(&writer->labels, "remedy", warning->remedy != NULL ? warning->remedy : "");
+        config_prometheus_label(&writer->labels, "remedy", warning->remedy ?: "");
         add_line(writer, WARNING, 1);
     }
 }
@@ -179,7 +180,7 @@ static int compare_guest(const void *vmid, const void *guest)
 {
     uint32_t wanted = *(const uint32_t *)vmid;
     uint32_t found = (*(struct config_guest_row *const *)guest)->vmid;
-    return (wanted > found) - (wanted < found);
+    return ATL_COMPARE(wanted, found);
 }
 
 /* Sets the flag of each listed guest; `flags` has the order of the status. */

@@ -43,7 +43,7 @@ static void write_tags(const struct config_sample *sample, struct atl_buf *out)
 static void write_text_field(struct atl_buf *out, const char *name, const char *value)
 {
     atl_buf_printf(out, ",%s=\"", name);
-    for (const uint8_t *at = (const uint8_t *)(value != NULL ? value : ""); *at != '\0'; at++)
+    for (const uint8_t *at = (const uint8_t *)(value ?: ""); *at != '\0'; at++)
         atl_buf_char(out, (char)(*at >= ' ' && *at <= '~' && *at != '\\' && *at != '"' ? *at : '_'));
     atl_buf_char(out, '"');
 }

@@ -6,6 +6,7 @@
 
 #include "atoll/metrics/v1/metrics.msg.h"
 #include "pure/lines.h"
+#include "pure/url.h"
 
 enum { MTU_DEFAULT = 1500, UDP_HEADERS_BYTES = 48, BODY_DEFAULT_BYTES = 25000000 };
 
@@ -119,7 +120,7 @@ static enum atl_code delete_settings(Atoll__Metrics__V1__Server *server,
                                      const Atoll__Metrics__V1__UpdateServerRequest *request,
                                      struct atl_arena *arena, struct atl_error *err)
 {
-    char *list = atl_arena_strdup(arena, request->delete_ != NULL ? request->delete_ : "");
+    char *list = atl_arena_strdup(arena, request->delete_ ?: "");
     for (const char *name = atl_text_item(&list, ",;"); name != NULL; name = atl_text_item(&list, ",;")) {
         if (strcmp(name, "token") != 0 && atl_message_field(&atl_msg_metrics_v1_Settings, name) == NULL)
             return atl_fail(err, ATL_E_INVALID, "delete", "'%s' is not an optional setting", name);
@@ -167,18 +168,13 @@ char *config_server_token_path(const char *id, struct atl_arena *arena)
 /* The default is the one that existing dashboards and configurations rely on. */
 static void write_query_value(struct atl_buf *out, const char *text)
 {
-    for (const uint8_t *at = (const uint8_t *)(text != NULL ? text : "proxmox"); *at != '\0'; at++) {
-        if (isalnum(*at) || strchr("-._~", *at) != NULL)
-            atl_buf_char(out, (char)*at);
-        else
-            atl_buf_printf(out, "%%%02X", *at);
-    }
+    atl_url_add_escaped(out, text ?: "proxmox", ATL_URL_UNRESERVED);
 }
 
 static char *write_path(const Atoll__Metrics__V1__Settings *settings, struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf path = {0};
-    char *rest = atl_arena_strdup(arena, settings->api_path_prefix != NULL ? settings->api_path_prefix : "");
+    char *rest = atl_arena_strdup(arena, settings->api_path_prefix ?: "");
     for (const char *part = atl_text_item(&rest, "/"); part != NULL; part = atl_text_item(&rest, "/"))
         atl_buf_printf(&path, "/%s", part);
     atl_buf_text(&path, "/api/v2/write?org=");

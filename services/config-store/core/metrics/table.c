@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "pure/array.h"
+
 /* The history files have one column for each metric with a `history` name, in this order. */
 static const struct config_metric node_metrics[] = {
     {CONFIG_CPU, "cpu", "cpu_current", "cpustat", "cpu", "cpu_usage_ratio", "Used share of all processors."},
@@ -86,10 +88,7 @@ const struct config_timeframe config_timeframes[CONFIG_TIMEFRAMES] = {
 
 const struct config_timeframe *config_timeframe_find(const char *name)
 {
-    for (size_t i = 0; i < CONFIG_TIMEFRAMES; i++)
-        if (strcmp(config_timeframes[i].name, name) == 0)
-            return &config_timeframes[i];
-    return NULL;
+    return ATL_FIND(config_timeframes, CONFIG_TIMEFRAMES, name, name);
 }
 
 const struct config_metric *config_metric_find(enum config_kind kind, const char *history_name)

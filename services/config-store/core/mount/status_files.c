@@ -134,7 +134,7 @@ static void write_node_figures(const struct config_node_row *node, int64_t now_s
 static void write_guest_figures(const Atoll__Cluster__V1__ResourcesRow *row, int64_t now_s,
                                 struct atl_buf *out)
 {
-    const char *name = row->name != NULL ? row->name : "";
+    const char *name = row->name ?: "";
     atl_buf_printf(out, "pve2.3-vm/%" PRIu32 ":%" PRId64 ":%.*s:%s:%d:%" PRId64 ":%g:%g", row->vmid,
                    row->uptime, (int)strcspn(name, ":"), name, row->status, row->template_, now_s,
                    row->maxcpu, row->cpu);

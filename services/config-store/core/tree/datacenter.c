@@ -53,7 +53,7 @@ static void delete_options(struct atl_section *section, const char *list, struct
 static void check_id_range(const Atoll__Cluster__V1__Datacenter *options, struct atl_errors *errors)
 {
     static const Atoll__Cluster__V1__NextIdOptions all = ATOLL__CLUSTER__V1__NEXT_ID_OPTIONS__INIT;
-    const Atoll__Cluster__V1__NextIdOptions *range = options->next_id != NULL ? options->next_id : &all;
+    const Atoll__Cluster__V1__NextIdOptions *range = options->next_id ?: &all;
     uint32_t lower = range->has_lower ? range->lower : 100;
     uint32_t upper = range->has_upper ? range->upper : 1000000;
     if (lower >= upper)

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "pure/array.h"
+
 static bool part_valid(const char *part, size_t length)
 {
     if (length == 0 || length > CONFIG_PART_MAX)
@@ -68,7 +70,7 @@ struct config_guest_path config_guest_path(const char *path)
         return guest;
     kind++;
     const char *qemu = after_part(kind, "qemu-server");
-    const char *file = qemu != NULL ? qemu : after_part(kind, "lxc");
+    const char *file = qemu ?: after_part(kind, "lxc");
     uint32_t vmid = file != NULL ? read_vmid(file) : 0;
     if (vmid < CONFIG_VMID_MIN)
         return guest;
@@ -151,10 +153,7 @@ static bool any_matches(const char *const *patterns, const char *path)
 
 static const struct rights *find_rights(const char *service)
 {
-    for (size_t i = 0; i < ATL_COUNT(table); i++)
-        if (strcmp(table[i].service, service) == 0)
-            return &table[i];
-    return NULL;
+    return ATL_FIND(table, ATL_COUNT(table), service, service);
 }
 
 bool config_may_read(const char *service, const char *path)

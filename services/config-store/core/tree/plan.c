@@ -3,6 +3,9 @@
 
 #include <string.h>
 
+#include "pure/array.h"
+#include "pure/text.h"
+
 /* The file at a path before and after the transaction. */
 struct touched {
     const char *path;
@@ -60,9 +63,7 @@ static void add_parents(struct config_plan *plan, struct atl_arena *arena, size_
             at++;
         if (at < plan->no_file_count)
             continue;
-        plan->no_files =
-            atl_arena_grow(arena, plan->no_files, plan->no_file_count, capacity, sizeof plan->no_files[0]);
-        plan->no_files[plan->no_file_count++] = folder;
+        ATL_APPEND(arena, plan->no_files, plan->no_file_count, capacity, folder);
     }
 }
 
@@ -99,7 +100,7 @@ static void add_change(struct config_plan *plan, struct atl_arena *arena, const 
     if (one->after != NULL) {
         change.size = one->after->size;
         change.bytes = atl_arena_copy(arena, one->after->bytes, one->after->size + 1);
-        plan->only_state = plan->only_state && strncmp(one->path, ".state/", 7) == 0;
+        plan->only_state = plan->only_state && atl_text_begins(one->path, ".state/");
     }
     plan->changes[plan->change_count++] = change;
 }
@@ -171,23 +172,18 @@ enum atl_code config_plan_build(struct config_tree *tree, const struct config_tx
     return ATL_OK;
 }
 
-static char *copy_text(struct atl_arena *arena, const char *text)
-{
-    return text != NULL ? atl_arena_strdup(arena, text) : NULL;
-}
-
 void config_txn_copy(const struct config_txn *txn, struct atl_arena *arena, struct config_txn *ret_txn)
 {
     struct config_compare *compares = atl_arena_array(arena, struct config_compare, txn->compare_count + 1);
     struct config_op *ops = atl_arena_array(arena, struct config_op, txn->op_count + 1);
     for (size_t i = 0; i < txn->compare_count; i++) {
         compares[i] = txn->compares[i];
-        compares[i].path = copy_text(arena, txn->compares[i].path);
+        compares[i].path = atl_arena_copy_text(arena, txn->compares[i].path);
     }
     for (size_t i = 0; i < txn->op_count; i++) {
         ops[i] = txn->ops[i];
-        ops[i].path = copy_text(arena, txn->ops[i].path);
-        ops[i].to = copy_text(arena, txn->ops[i].to);
+        ops[i].path = atl_arena_copy_text(arena, txn->ops[i].path);
+        ops[i].to = atl_arena_copy_text(arena, txn->ops[i].to);
         ops[i].bytes = ops[i].size > 0 ? atl_arena_copy(arena, txn->ops[i].bytes, ops[i].size) : NULL;
     }
     *ret_txn = (struct config_txn){

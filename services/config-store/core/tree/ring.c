@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/array.h"
+
 void config_ring_init(struct config_ring *ring, uint64_t number)
 {
     *ring = (struct config_ring){.complete_after = number};
@@ -47,14 +49,5 @@ bool config_ring_reaches(const struct config_ring *ring, uint64_t number)
 
 size_t config_ring_seek(const struct config_ring *ring, uint64_t number)
 {
-    size_t low = 0;
-    size_t high = ring->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (config_ring_at(ring, middle)->number <= number)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return ATL_SEEK(at, ring->count, config_ring_at(ring, at)->number <= number);
 }

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/array.h"
+
 /* --- files
  * -------------------------------------------------------------------------------------------------- */
 
@@ -49,16 +51,7 @@ void config_tree_done(struct config_tree *tree)
 
 size_t config_tree_seek(const struct config_tree *tree, const char *path)
 {
-    size_t low = 0;
-    size_t high = tree->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (strcmp(tree->files[middle]->path, path) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return ATL_SEEK(at, tree->count, strcmp(tree->files[at]->path, path) < 0);
 }
 
 static struct config_file *find_file(const struct config_tree *tree, const char *path)
@@ -77,16 +70,7 @@ const struct config_file *config_tree_get(const struct config_tree *tree, const 
 
 static size_t guest_seek(const struct config_tree *tree, uint32_t vmid)
 {
-    size_t low = 0;
-    size_t high = tree->guest_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (tree->guests[middle].vmid < vmid)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return ATL_SEEK(at, tree->guest_count, tree->guests[at].vmid < vmid);
 }
 
 const struct config_file *config_tree_guest(const struct config_tree *tree, uint32_t vmid)

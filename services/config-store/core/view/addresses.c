@@ -3,12 +3,9 @@
 
 #include <string.h>
 
-enum { MAC_LENGTH = 17 };
+#include "pure/text.h"
 
-static bool has_prefix(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
+enum { MAC_LENGTH = 17 };
 
 static void append(struct atl_buf *list, const char *value, size_t length)
 {
@@ -24,10 +21,10 @@ static void read_part(const char *part, struct atl_buf *macs, struct atl_buf *ip
     if (*value++ != '=')
         return;
     size_t length = strspn(value, "0123456789abcdefABCDEF:.");
-    if (has_prefix(part, "ip=") || has_prefix(part, "ip6=")) {
+    if (atl_text_begins(part, "ip=") || atl_text_begins(part, "ip6=")) {
         if (value[length] == '/')
             append(ips, value, length);
-    } else if (length == MAC_LENGTH && value[2] == ':' && !has_prefix(part, "gw")) {
+    } else if (length == MAC_LENGTH && value[2] == ':' && !atl_text_begins(part, "gw")) {
         append(macs, value, length);
     }
 }
@@ -43,7 +40,7 @@ static void read_line(const char *line, struct atl_buf *macs, struct atl_buf *ip
 void config_addresses_read(const char *text, struct atl_buf *macs, struct atl_buf *ips)
 {
     for (const char *line = text; *line != '\0' && *line != '[';) {
-        if (has_prefix(line, "net") || has_prefix(line, "ipconfig"))
+        if (atl_text_begins(line, "net") || atl_text_begins(line, "ipconfig"))
             read_line(line, macs, ips);
         line += strcspn(line, "\n");
         line += *line == '\n';

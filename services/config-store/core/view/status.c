@@ -9,6 +9,7 @@
 #include "core/tree/options.h"
 #include "core/view/addresses.h"
 #include "core/view/status_internal.h"
+#include "pure/array.h"
 
 struct config_status *config_status_new(void)
 {
@@ -71,16 +72,7 @@ void config_status_free(struct config_status **pointer)
 
 static size_t guest_seek(const struct config_status *status, uint32_t vmid)
 {
-    size_t low = 0;
-    size_t high = status->guest_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (status->guests[middle]->vmid < vmid)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return ATL_SEEK(at, status->guest_count, status->guests[at]->vmid < vmid);
 }
 
 static struct config_guest_row *find_guest(const struct config_status *status, uint32_t vmid)
@@ -252,10 +244,7 @@ static void update_guest(struct config_status *status, const char *node,
 
 static struct config_node_row *find_node(const struct config_status *status, const char *name)
 {
-    for (size_t i = 0; i < status->node_count; i++)
-        if (strcmp(status->nodes[i]->name, name) == 0)
-            return status->nodes[i];
-    return NULL;
+    return ATL_FIND_POINTER(status->nodes, status->node_count, name, name);
 }
 
 void config_status_node(struct config_status *status, const char *name)
@@ -340,9 +329,8 @@ static void update_node(struct config_node_row *node, const Atoll__Store__V1__No
     COPY(row, from, cgroup_mode, int64_t);
     COPY(row, from, pressure, double);
     config_figures_set_node(&node->metrics, from);
-    (void)atl_copy(node->ip, sizeof node->ip, from->ip != NULL ? from->ip : "");
-    (void)atl_copy(node->fingerprint, sizeof node->fingerprint,
-                   from->ssl_fingerprint != NULL ? from->ssl_fingerprint : "");
+    (void)atl_copy(node->ip, sizeof node->ip, from->ip ?: "");
+    (void)atl_copy(node->fingerprint, sizeof node->fingerprint, from->ssl_fingerprint ?: "");
 }
 
 /* --- storages
@@ -402,7 +390,7 @@ static void update_storage(struct config_status *status, const char *service, co
     (void)atl_copy(found->source, sizeof found->source, service);
     found->seen = true;
     Atoll__Cluster__V1__ResourcesRow *row = &found->row;
-    set_text(&row->status, from->status != NULL ? from->status : "unknown");
+    set_text(&row->status, from->status ?: "unknown");
     set_text(&row->plugintype, from->plugintype);
     set_text(&row->content, from->content);
     pb_cluster_resources_row_set_shared(row, from->has_shared && from->shared);

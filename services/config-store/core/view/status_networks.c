@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "core/view/status_internal.h"
+#include "pure/array.h"
 
 enum { NETWORKS_MAX = 4096 }; /* for each node */
 
@@ -24,10 +25,7 @@ void config_status_set_networks(struct config_sender *sender, const Atoll__Store
 /* A sender outlives the removal of its node from the cluster. */
 static bool is_listed(const struct config_status *status, const char *node)
 {
-    for (size_t i = 0; i < status->node_count; i++)
-        if (strcmp(status->nodes[i]->name, node) == 0)
-            return true;
-    return false;
+    return ATL_FIND_POINTER(status->nodes, status->node_count, name, node) != NULL;
 }
 
 void config_status_each_network(const struct config_status *status,

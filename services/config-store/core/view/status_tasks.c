@@ -4,6 +4,7 @@
 
 #include "atoll/cluster/v1/cluster.msg.h"
 #include "core/view/status_internal.h"
+#include "pure/array.h"
 #include "pure/upid.h"
 
 enum { UPID_PARTS = 9, UPID_MAX = 512 };
@@ -65,10 +66,7 @@ static struct config_task_row *read_upid(const char *upid)
 
 static struct config_task_row *find_task(const struct config_status *status, const char *upid)
 {
-    for (size_t i = 0; i < status->task_count; i++)
-        if (strcmp(status->tasks[i]->row.upid, upid) == 0)
-            return status->tasks[i];
-    return NULL;
+    return ATL_FIND_POINTER(status->tasks, status->task_count, row.upid, upid);
 }
 
 /* Evicts the oldest finished task, or the oldest task if all are running. */

@@ -8,6 +8,7 @@
 #include "identity/auth-helper/ldap_session.h"
 #include "io/loop.h"
 #include "pure/acl.h"
+#include "pure/array.h"
 #include "pure/lines.h"
 #include "pure/utf8.h"
 
@@ -93,9 +94,7 @@ static const char *normalise_dn(const char *dn, struct atl_arena *arena)
 
 static void add_link(struct lister *lister, struct links *links, const char *key)
 {
-    links->items =
-        atl_arena_grow(lister->arena, links->items, links->count, &links->capacity, sizeof *links->items);
-    links->items[links->count++] = (struct link){.key = key, .user = (uint32_t)lister->listing->n_user};
+    ATL_PUSH(lister->arena, links, (struct link){.key = key, .user = (uint32_t)lister->listing->n_user});
 }
 
 static int compare_links(const void *a, const void *b)
@@ -144,7 +143,7 @@ static const char *name_of(struct config_ldap *ldap, LDAPMessage *entry, const c
                            const char *attribute)
 {
     const char *name = attribute != NULL ? first_value(ldap, entry, attribute) : NULL;
-    return name != NULL ? name : first_part(dn, attribute, ldap->job->arena);
+    return name ?: first_part(dn, attribute, ldap->job->arena);
 }
 
 static void on_user(struct config_ldap *ldap, LDAPMessage *entry, void *user)
@@ -165,7 +164,7 @@ static void on_user(struct config_ldap *ldap, LDAPMessage *entry, void *user)
         pb_access_listed_user_set_disabled(listed, true);
     add_link(lister, &lister->by_dn, normalise_dn(dn, lister->arena));
     ldap_memfree(dn);
-    add_link(lister, &lister->by_name, listed->name != NULL ? listed->name : "");
+    add_link(lister, &lister->by_name, listed->name ?: "");
     const struct atl_list groups = values_of(ldap, entry, "memberOf");
     for (size_t i = 0; i < groups.count; i++)
         add_link(lister, &lister->by_group, normalise_dn(groups.items[i], lister->arena));
@@ -211,7 +210,7 @@ static const char *build_filter(const char *classes, const char *filter, struct 
 
 static const char *setting_or_default(const char *value, const char *name)
 {
-    return value != NULL ? value : atl_message_field(&atl_msg_access_v1_ServerSettings, name)->fallback;
+    return value ?: atl_message_field(&atl_msg_access_v1_ServerSettings, name)->fallback;
 }
 
 static enum atl_code list_users(struct config_ldap *ldap, struct lister *lister, struct atl_error *err)
@@ -248,7 +247,7 @@ static enum atl_code list_groups(struct config_ldap *ldap, struct lister *lister
     sort_links(&lister->by_name);
     sort_links(&lister->by_group);
     const struct config_ldap_search search = {
-        .base = server->group_dn != NULL ? server->group_dn : config_ldap_base(ldap),
+        .base = server->group_dn ?: config_ldap_base(ldap),
         .base_field = "group_dn",
         .filter_field = "group_filter",
         .filter = build_filter(setting_or_default(server->group_classes, "group_classes"),

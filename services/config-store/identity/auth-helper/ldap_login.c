@@ -14,7 +14,7 @@ static void on_match(struct config_ldap *ldap, LDAPMessage *entry, void *user)
 {
     struct matches *matches = user;
     char *dn = ldap_get_dn(ldap->handle, entry);
-    matches->dn = atl_arena_strdup(ldap->job->arena, dn != NULL ? dn : "");
+    matches->dn = atl_arena_strdup(ldap->job->arena, dn ?: "");
     matches->count++;
     ldap_memfree(dn);
 }

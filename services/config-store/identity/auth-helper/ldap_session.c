@@ -71,7 +71,7 @@ const char *config_ldap_base(const struct config_ldap *ldap)
 
 const char *config_ldap_user_attribute(const struct config_ldap *ldap)
 {
-    return ldap->job->server->user_attr != NULL ? ldap->job->server->user_attr : "sAMAccountName";
+    return ldap->job->server->user_attr ?: "sAMAccountName";
 }
 
 static const char *mode_of(const Atoll__Access__V1__ServerSettings *server)
@@ -97,7 +97,7 @@ enum atl_code config_ldap_fail(const struct config_ldap *ldap, int result, const
     enum atl_code code = field != NULL ? ATL_E_INVALID : ATL_E_STATE;
     if (result == LDAP_BUSY || result == LDAP_UNAVAILABLE)
         code = ATL_E_UNAVAILABLE;
-    return atl_fail(err, code, field, "%s%sthe directory server %s reports: %s", field != NULL ? field : "",
+    return atl_fail(err, code, field, "%s%sthe directory server %s reports: %s", field ?: "",
                     field != NULL ? " does not work; " : "", ldap->host, ldap_err2string(result));
 }
 
@@ -135,7 +135,7 @@ static bool set_oldest_version(LDAP *handle, const char *version)
 
 static bool set_tls(LDAP *handle, const Atoll__Access__V1__ServerSettings *server)
 {
-    const char *authorities = server->capath != NULL ? server->capath : SYSTEM_AUTHORITIES;
+    const char *authorities = server->capath ?: SYSTEM_AUTHORITIES;
     const int check = server->verify ? LDAP_OPT_X_TLS_HARD : LDAP_OPT_X_TLS_NEVER;
     const int is_server = 0;
     struct stat status;
@@ -144,7 +144,7 @@ static bool set_tls(LDAP *handle, const Atoll__Access__V1__ServerSettings *serve
             ldap_set_option(handle, is_folder ? LDAP_OPT_X_TLS_CACERTDIR : LDAP_OPT_X_TLS_CACERTFILE,
                             authorities) == 0) &&
            ldap_set_option(handle, LDAP_OPT_X_TLS_REQUIRE_CERT, &check) == 0 &&
-           set_oldest_version(handle, server->sslversion != NULL ? server->sslversion : "tlsv1_2") &&
+           set_oldest_version(handle, server->sslversion ?: "tlsv1_2") &&
            ldap_set_option(handle, LDAP_OPT_X_TLS_CERTFILE, server->cert) == 0 &&
            ldap_set_option(handle, LDAP_OPT_X_TLS_KEYFILE, server->certkey) == 0 &&
            ldap_set_option(handle, LDAP_OPT_X_TLS_NEWCTX, &is_server) == 0;

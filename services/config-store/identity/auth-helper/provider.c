@@ -7,6 +7,8 @@
 #include "core/identity/openid.h"
 #include "identity/auth-helper/helper.h"
 #include "pure/json_read.h"
+#include "pure/text.h"
+#include "pure/url.h"
 
 enum { REQUEST_TIMEOUT_S = 6, ANSWER_BYTES_MAX = 1 << 20 };
 
@@ -34,7 +36,7 @@ static bool set_options(CURL *curl, const Atoll__Access__V1__ServerSettings *ser
                         const struct exchange *exchange)
 {
     struct stat status;
-    bool is_plain = strncmp(server->issuer_url, "http://", strlen("http://")) == 0;
+    bool is_plain = atl_text_begins(server->issuer_url, "http://");
     bool is_folder = server->capath != NULL && stat(server->capath, &status) == 0 && S_ISDIR(status.st_mode);
     return curl_easy_setopt(curl, CURLOPT_URL, exchange->url) == CURLE_OK &&
            curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, is_plain ? "http,https" : "https") == CURLE_OK &&
@@ -64,7 +66,7 @@ static enum atl_code fetch(const struct config_auth_job *job, struct exchange *e
     if (result == CURLE_OK)
         result = curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &exchange->status);
     curl_easy_cleanup(curl);
-    exchange->answer = atl_arena_strdup(job->arena, body.data != NULL ? body.data : "");
+    exchange->answer = atl_arena_strdup(job->arena, body.data ?: "");
     if (result != CURLE_OK)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "cannot get the %s of the OpenID provider: %s",
                         exchange->what, curl_easy_strerror(result));
@@ -79,8 +81,8 @@ static enum atl_code fetch(const struct config_auth_job *job, struct exchange *e
 
 static bool is_web_address(const char *url, const char *issuer)
 {
-    return strncmp(url, "https://", strlen("https://")) == 0 ||
-           (strncmp(url, "http://", strlen("http://")) == 0 && strncmp(issuer, url, strlen("http://")) == 0);
+    return atl_text_begins(url, "https://") ||
+           (atl_text_begins(url, "http://") && strncmp(issuer, url, strlen("http://")) == 0);
 }
 
 /* The caller frees the document, also after an error. */
@@ -130,17 +132,17 @@ static enum atl_code redeem_code(const struct config_auth_job *job, json_object 
 {
     const Atoll__Access__V1__HelperRequest *request = job->request;
     struct atl_arena *arena = job->arena;
-    const char *client = config_url_escape(job->server->client_id, arena);
+    const char *client = atl_url_escape(job->server->client_id, arena);
     struct exchange exchange = {.what = "token", .url = atl_json_text(document, "token_endpoint")};
     exchange.form = atl_arena_format(
         arena, "grant_type=authorization_code&client_id=%s&code=%s&redirect_uri=%s&code_verifier=%s", client,
-        config_url_escape(request->code, arena), config_url_escape(request->redirect_url, arena),
+        atl_url_escape(request->code, arena), atl_url_escape(request->redirect_url, arena),
         request->verifier);
     if (request->secret != NULL && accepts_basic(document))
-        exchange.basic = atl_arena_format(arena, "%s:%s", client, config_url_escape(request->secret, arena));
+        exchange.basic = atl_arena_format(arena, "%s:%s", client, atl_url_escape(request->secret, arena));
     else if (request->secret != NULL)
         exchange.form = atl_arena_format(arena, "%s&client_secret=%s", exchange.form,
-                                         config_url_escape(request->secret, arena));
+                                         atl_url_escape(request->secret, arena));
     enum atl_code code = fetch(job, &exchange, err);
     *tokens = atl_json_parse(exchange.answer, strlen(exchange.answer));
     return code == ATL_E_STATE ? ATL_E_UNAUTHENTICATED : code;

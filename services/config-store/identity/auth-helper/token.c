@@ -4,6 +4,7 @@
 
 #include "identity/auth-helper/helper.h"
 #include "pure/json_read.h"
+#include "pure/text.h"
 
 enum { KEYS_MAX = 32 };
 
@@ -12,9 +13,9 @@ static const char *key_type_of(const char *algorithm)
 {
     if (algorithm == NULL)
         return NULL;
-    if (strncmp(algorithm, "RS", 2) == 0 || strncmp(algorithm, "PS", 2) == 0)
+    if (atl_text_begins(algorithm, "RS") || atl_text_begins(algorithm, "PS"))
         return "RSA";
-    return strncmp(algorithm, "ES", 2) == 0 ? "EC" : NULL;
+    return atl_text_begins(algorithm, "ES") ? "EC" : NULL;
 }
 
 static bool signed_with(cjose_jws_t *token, json_object *entry, const char *type)

@@ -4,6 +4,7 @@
 #include "import/worker/worker.h"
 #include "io/wait.h"
 #include "pure/text.h"
+#include "pure/url.h"
 
 enum { RENEW_BEFORE_S = 120 };
 #define SILENCE_MAX (2 * ATL_MINUTE) /* of a cluster that runs a task */
@@ -30,7 +31,7 @@ static enum atl_code call_source(struct atl_peer *peer, struct config_call call,
         const char *at = strstr(path, mark);
         if (at != NULL)
             path = atl_arena_format(&arena, "%.*s%s%s", (int)(at - path), path,
-                                    config_url_escape(param->value, &arena), at + strlen(mark));
+                                    atl_url_escape(param->value, &arena), at + strlen(mark));
         else if (param->value != NULL)
             atl_peer_param(peer, param->name, param->value);
     }

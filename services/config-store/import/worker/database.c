@@ -31,11 +31,11 @@ static enum atl_code add_row(sqlite3_stmt *row, struct config_source *source, st
     const char *name = (const char *)sqlite3_column_text(row, 2);
     if (path == NULL)
         return atl_fail(err, ATL_E_INVALID, "source", "config.db is damaged: the file '%s' is in no folder",
-                        name != NULL ? name : "");
+                        name ?: "");
     if (config_map_get(&source->files, path) != NULL)
         return atl_fail(err, ATL_E_INVALID, "source", "config.db is damaged: it has the file '%s' twice",
                         path);
-    return config_source_add(source, path, bytes != NULL ? bytes : "",
+    return config_source_add(source, path, bytes ?: "",
                              bytes != NULL ? (size_t)sqlite3_column_bytes(row, 1) : 0, err);
 }
 

@@ -11,8 +11,7 @@ enum { BLOCK_BYTES = 64 << 10, HEADERS_MAX = 2 * CONFIG_SOURCE_FILES_MAX };
 static enum atl_code fail_archive(struct archive *archive, struct atl_error *err)
 {
     const char *reason = archive_error_string(archive);
-    return atl_fail(err, ATL_E_INVALID, "source", "cannot read the archive: %s",
-                    reason != NULL ? reason : "it is damaged");
+    return atl_fail(err, ATL_E_INVALID, "source", "cannot read the archive: %s", reason ?: "it is damaged");
 }
 
 static enum atl_code read_member(struct archive *archive, struct archive_entry *entry,

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "metrics/rrd/helper.h"
+#include "pure/array.h"
 
 enum {
     RESERVE_MIB = 256, /* no file is created on a disk with less free space */
@@ -78,24 +79,19 @@ static enum atl_code update_file(const char *file, const struct config_history_l
     return rrd_update_r(file, NULL, 1, words) == 0 ? ATL_OK : repair_file(file, line->kind, clock, err);
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /* A batch lists all guests. Nodes and storages can be missing for a while, so their files are kept longer. */
 static void remove_unlisted(const char **files, size_t count, int64_t time_s)
 {
     DIR *folder = opendir(".");
     if (folder == NULL)
         return;
-    qsort(files, count, sizeof files[0], compare_names);
+    qsort(files, count, sizeof files[0], atl_compare_texts);
     for (const struct dirent *entry = readdir(folder); entry != NULL; entry = readdir(folder)) {
         const char *name = entry->d_name;
         enum config_kind kind = CONFIG_KIND_NODE;
         struct stat status;
         if (!config_history_kind(name, &kind) ||
-            bsearch(&name, files, count, sizeof files[0], compare_names) != NULL)
+            bsearch(&name, files, count, sizeof files[0], atl_compare_texts) != NULL)
             continue;
         if (kind == CONFIG_KIND_GUEST ||
             (stat(name, &status) == 0 && status.st_mtime < time_s - ABSENT_KEEP_S))
@@ -117,8 +113,7 @@ enum atl_code config_rrd_write(char *batch, struct config_rrd_clock clock, struc
         if (!config_history_parse_line(strsep(&batch, "\n"), &line))
             continue;
         const char *file = atl_arena_format(&arena, "%s.rrd", line.name);
-        files = atl_arena_grow(&arena, files, count, &capacity, sizeof files[0]);
-        files[count++] = file;
+        ATL_APPEND(&arena, files, count, &capacity, file);
         if (line.values != NULL && update_file(file, &line, clock, &error) != ATL_OK)
             result = atl_fail(err, error.code, NULL, "%s", error.text);
     }

@@ -18,6 +18,7 @@
 #include "core/metrics/formats.h"
 #include "io/fs.h"
 #include "pure/number.h"
+#include "pure/text.h"
 
 enum { INPUT_MAX_BYTES = 256 << 20, UDP_MAX_BYTES = 65000 };
 
@@ -155,7 +156,7 @@ static enum atl_code run(int argc, char *const *argv, struct atl_error *err)
     job.token = input.data;
     job.lines = token_end + 1;
     job.size = input.length - (size_t)(job.lines - input.data);
-    return strncmp(job.protocol, "http", 4) == 0 ? send_http(&job, err) : send_plain(&job, err);
+    return atl_text_begins(job.protocol, "http") ? send_http(&job, err) : send_plain(&job, err);
 }
 
 int main(int argc, char **argv)

@@ -42,7 +42,7 @@ static void apply_file(struct config_etcd_backend *backend, const char *path, co
     struct atl_error error;
     struct config_sealed file = {.epoch = backend->epoch,
                                  .path = path,
-                                 .bytes = kv->value.data != NULL ? kv->value.data : (const uint8_t *)"",
+                                 .bytes = kv->value.data ?: (const uint8_t *)"",
                                  .size = kv->value.len};
     if (config_seal_open(&backend->seal, &file, &arena, &error) != ATL_OK) {
         if (!backend->unreadable)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/text.h"
 #include "tree/drivers/etcd_internal.h"
 
 #define AGAIN     (20 * ATL_MS)
@@ -91,7 +92,7 @@ void config_etcd_writes_cancel(struct config_etcd_backend *backend)
 static atl_ns leader_wait_limit(const struct config_etcd_write *write)
 {
     for (size_t i = 0; i < write->plan->change_count; i++)
-        if (strncmp(write->plan->changes[i].path, ".state/", 7) != 0)
+        if (!atl_text_begins(write->plan->changes[i].path, ".state/"))
             return CONFIG_ETCD_PATIENCE;
     return CONFIG_ETCD_GRACE;
 }

@@ -10,6 +10,7 @@
 
 #include "io/fs.h"
 #include "io/random.h"
+#include "pure/text.h"
 
 enum { TAG_SIZE = 16, MARK_SIZE = 4 };
 static const uint8_t mark[MARK_SIZE] = {'A', 'T', 'L', 1};
@@ -72,7 +73,7 @@ enum atl_code config_seal_load(const char *path, struct config_seal *ret_seal, s
 
 bool config_seal_covers(const struct config_seal *seal, const char *path)
 {
-    return seal->on && strncmp(path, "priv/", 5) == 0;
+    return seal->on && atl_text_begins(path, "priv/");
 }
 
 static void abort_on_failure(int done)
@@ -148,7 +149,7 @@ static bool decrypt_file(const uint8_t *key, const struct config_sealed *file, u
 enum atl_code config_seal_open(const struct config_seal *seal, struct config_sealed *file,
                                struct atl_arena *arena, struct atl_error *err)
 {
-    if (strncmp(file->path, "priv/", 5) != 0)
+    if (!atl_text_begins(file->path, "priv/"))
         return ATL_OK;
     bool marked = file->size >= CONFIG_SEAL_OVERHEAD && memcmp(file->bytes, mark, MARK_SIZE) == 0;
     if (!seal->on && !marked)

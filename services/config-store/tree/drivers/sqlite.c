@@ -132,8 +132,7 @@ static void reserve_log(const char *database)
 static enum atl_code backend_open(const struct config_backend_options *options, void **ret_self,
                                   struct atl_error *err)
 {
-    char *path ATL_FREE_AT_EXIT =
-        atl_format("%s/%s", options->state_dir, options->name != NULL ? options->name : "tree.db");
+    char *path ATL_FREE_AT_EXIT = atl_format("%s/%s", options->state_dir, options->name ?: "tree.db");
     struct backend *backend = atl_new0(struct backend);
     mode_t before = umask(0077); /* the database and all its auxiliary files get 0600 */
     int rc = sqlite3_open_v2(path, &backend->db,
@@ -185,7 +184,7 @@ static enum atl_code load_files(struct backend *backend, const struct config_bac
         const void *bytes = sqlite3_column_blob(query, 2);
         struct config_backend_change file = {
             .path = (const char *)sqlite3_column_text(query, 0),
-            .bytes = bytes != NULL ? bytes : "",
+            .bytes = bytes ?: "",
             .size = (size_t)sqlite3_column_bytes(query, 2),
             .number = (uint64_t)sqlite3_column_int64(query, 1),
         };

@@ -208,11 +208,11 @@ static enum atl_code prepare(struct sdn_call *call, const Atoll__Network__V1__Ap
     ATL_TRY(sdn_host_load(call->interfaces, call->arena, &live, err));
     ATL_TRY(load_target(call, request, live, &target, err));
     ATL_TRY(sdn_probe_state(call->arena, &state, err));
-    const char *fault = target->file.fault != NULL ? target->file.fault : live->file.fault;
+    const char *fault = target->file.fault ?: live->file.fault;
     const struct sdn_host_conflict *conflict =
         sdn_host_check(&live->file, &target->file, &state->links, call->arena);
     if (fault != NULL || conflict != NULL)
-        return atl_fail(err, ATL_E_STATE, NULL, "%s", fault != NULL ? fault : conflict->located);
+        return atl_fail(err, ATL_E_STATE, NULL, "%s", fault ?: conflict->located);
     *transition =
         (struct sdn_transition){.before = live, .after = target, .state = state, .engine = sdn_engine_find()};
     sdn_transition_plan(transition, call->arena);

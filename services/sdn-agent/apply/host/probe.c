@@ -90,7 +90,7 @@ static void provoke_lookup(const char *hop, const char *device)
 
 static const char *find_hop(const struct sdn_baseline *baseline, const struct sdn_route *route)
 {
-    return route->gateway != NULL ? route->gateway : baseline->client;
+    return route->gateway ?: baseline->client;
 }
 
 /* Forgets the neighbour first, so that only a new answer counts. It needs no ping, which a firewall may drop.

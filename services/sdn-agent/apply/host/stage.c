@@ -36,7 +36,7 @@ enum atl_code sdn_stage_load(const struct sdn_call *call, const struct sdn_host_
 {
     const char *path = sdn_host_find_staged(call->interfaces, call->arena);
     struct sdn_host_config *config = NULL;
-    ATL_TRY(sdn_host_load(path != NULL ? path : call->interfaces, call->arena, &config, err));
+    ATL_TRY(sdn_host_load(path ?: call->interfaces, call->arena, &config, err));
     if (is_outdated(call, config->text, live->text))
         return atl_fail(
             err, ATL_E_CONFLICT, NULL,
@@ -139,7 +139,7 @@ enum atl_code sdn_verb_show_change(struct sdn_call *call, const ProtobufCMessage
     (void)input;
     ATL_TRY(sdn_probe_state(call->arena, &state, err));
     ATL_TRY(sdn_host_load(call->interfaces, call->arena, &live, err));
-    ATL_TRY(sdn_host_load(path != NULL ? path : call->interfaces, call->arena, &staged, err));
+    ATL_TRY(sdn_host_load(path ?: call->interfaces, call->arena, &staged, err));
     show_manager(call, state, status);
     if (staged->file.fault != NULL)
         pb_network_change_status_set_problem(status, staged->file.fault);

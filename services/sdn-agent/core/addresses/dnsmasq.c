@@ -4,12 +4,14 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "pure/text.h"
+
 #define HEADER "# made by atoll-sdn-agent for vnet "
 enum { SLAAC_PREFIX = 64, MAC_LENGTH = 17 };
 
 bool sdn_dnsmasq_is_of_vnet(const char *conf)
 {
-    return strncmp(conf, HEADER, strlen(HEADER)) == 0;
+    return atl_text_begins(conf, HEADER);
 }
 
 static void write_ipv4(const struct sdn_subnet *subnet, size_t tag, struct atl_buf *out)

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/array.h"
+
 struct planner {
     const struct sdn_address_facts *facts;
     struct atl_arena *arena;
@@ -20,24 +22,20 @@ struct planner {
 static void add_change(struct planner *planner, struct sdn_address_change change)
 {
     struct sdn_address_plan *plan = &planner->plan;
-    plan->changes = atl_arena_grow(planner->arena, plan->changes, plan->change_count, &plan->change_capacity,
-                                   sizeof change);
-    plan->changes[plan->change_count++] = change;
+    ATL_APPEND(planner->arena, plan->changes, plan->change_count, &plan->change_capacity, change);
 }
 
 static void add_lack(struct planner *planner, struct sdn_address_lack lack)
 {
     struct sdn_address_plan *plan = &planner->plan;
-    plan->lacks =
-        atl_arena_grow(planner->arena, plan->lacks, plan->lack_count, &plan->lack_capacity, sizeof lack);
-    plan->lacks[plan->lack_count++] = lack;
+    ATL_APPEND(planner->arena, plan->lacks, plan->lack_count, &plan->lack_capacity, lack);
 }
 
 static int by_vmid(const void *vmid, const void *place)
 {
     const uint32_t left = *(const uint32_t *)vmid;
     const uint32_t right = ((const struct sdn_guest_place *)place)->vmid;
-    return (left > right) - (left < right);
+    return ATL_COMPARE(left, right);
 }
 
 static const struct sdn_guest_place *find_guest(const struct sdn_address_facts *facts, uint32_t vmid)

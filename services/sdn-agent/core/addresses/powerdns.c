@@ -119,7 +119,7 @@ static enum atl_code put_into_zone(struct rrset *own, const char *exact, bool is
     }
     if (longest == 0)
         return is_present ? atl_fail(err, ATL_E_STATE, NULL, "it has no zone %s %s",
-                                     exact != NULL ? "named" : "for", exact != NULL ? exact : own->name)
+                                     exact != NULL ? "named" : "for", exact ?: own->name)
                           : ATL_OK;
     own->zone = own->name + strlen(own->name) - longest;
     return put_record(own, is_present, err);

@@ -5,7 +5,9 @@
 #include <string.h>
 
 #include "atoll/sdn/v1/address.msg.h"
+#include "pure/array.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 
 static const char *const state_texts[SDN_RESERVATION_STATES] = {"ready",   "claimed",  "changed",
                                                                 "unnamed", "released", "imported"};
@@ -35,7 +37,7 @@ struct sdn_reservation sdn_reservation_of(const char *zone, const struct sdn_add
 static bool take_word(const char *text, const char **ret_word)
 {
     static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.:_-";
-    *ret_word = text != NULL ? text : "";
+    *ret_word = text ?: "";
     return (*ret_word)[strspn(*ret_word, allowed)] == '\0';
 }
 
@@ -69,7 +71,7 @@ static bool read_details(const char *text, struct atl_arena *arena, struct sdn_r
 bool sdn_reservation_read(const char *path, const char *text, struct atl_arena *arena,
                           struct sdn_reservation *ret_reservation)
 {
-    if (strncmp(path, SDN_ADDRESSES_FOLDER, strlen(SDN_ADDRESSES_FOLDER)) != 0)
+    if (!atl_text_begins(path, SDN_ADDRESSES_FOLDER))
         return false;
     const char *zone = path + strlen(SDN_ADDRESSES_FOLDER);
     const char *slash = strchr(zone, '/');
@@ -138,8 +140,7 @@ bool sdn_reservation_is_in_dns(const struct sdn_reservation *reservation)
 void sdn_reservations_add(struct sdn_reservations *all, const struct sdn_reservation *reservation,
                           struct atl_arena *arena)
 {
-    all->items = atl_arena_grow(arena, all->items, all->count, &all->capacity, sizeof *reservation);
-    all->items[all->count++] = *reservation;
+    ATL_PUSH(arena, all, *reservation);
 }
 
 static int compare_place(const struct sdn_reservation *reservation, const char *zone,

@@ -107,8 +107,8 @@ void sdn_subnet_describe(const struct sdn_subnet *subnet, const char *hostname, 
         return;
     reservation->domain = copy_lower(zone->dnszone, strlen(zone->dnszone), arena);
     reservation->name = atl_arena_format(arena, "%s.%s", reservation->hostname, domain);
-    reservation->dns = zone->dns != NULL ? zone->dns : "";
-    reservation->reversedns = zone->reversedns != NULL ? zone->reversedns : "";
+    reservation->dns = zone->dns ?: "";
+    reservation->reversedns = zone->reversedns ?: "";
 }
 
 enum sdn_reservation_state sdn_reservation_first_state(const struct sdn_reservation *reservation,

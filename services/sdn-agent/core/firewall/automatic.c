@@ -5,18 +5,15 @@
 
 #include "core/firewall/world.h"
 #include "pure/number.h"
-
-static const char *after(const char *text, const char *start)
-{
-    return strncmp(text, start, strlen(start)) == 0 ? text + strlen(start) : NULL;
-}
+#include "pure/text.h"
 
 static void add_addresses(const char *value, struct atl_buf *list)
 {
     struct sdn_fw_range range;
     for (const char *part = value; *part != '\0' && *part != '\n';
          part += strcspn(part, ",\n"), part += *part == ',') {
-        const char *start = after(part, "ip=") != NULL ? after(part, "ip=") : after(part, "ip6=");
+        const char *start =
+            atl_text_after(part, "ip=") != NULL ? atl_text_after(part, "ip=") : atl_text_after(part, "ip6=");
         char address[64] = "";
         if (start != NULL && strcspn(start, "/,\n") < sizeof address)
             memcpy(address, start, strcspn(start, "/,\n"));
@@ -31,13 +28,14 @@ struct sdn_fw_member sdn_fw_member_read(const char *text, int nic, struct atl_ar
     ATL_BUF_AT_EXIT struct atl_buf addresses = {0};
     for (const char *line = text; *line != '\0' && *line != '[';
          line += strcspn(line, "\n"), line += *line == '\n') {
-        const char *tags = after(line, "tags: ");
-        const char *number = after(line, "net") != NULL ? after(line, "net") : after(line, "ipconfig");
+        const char *tags = atl_text_after(line, "tags: ");
+        const char *number = atl_text_after(line, "net") != NULL ? atl_text_after(line, "net")
+                                                                 : atl_text_after(line, "ipconfig");
         char *end = NULL;
         if (tags != NULL)
             member.tags = atl_arena_strndup(arena, tags, strcspn(tags, "\n"));
         if (number != NULL && (strtol(number, &end, 10) == nic || nic == SDN_FW_ANY) &&
-            after(end, ": ") != NULL)
+            atl_text_after(end, ": ") != NULL)
             add_addresses(end + 2, &addresses);
     }
     member.addresses = addresses.length > 0 ? atl_arena_strdup(arena, addresses.data) : NULL;
@@ -60,8 +58,8 @@ static bool belongs_to(const struct sdn_fw_member *member, const char *tag, cons
 
 bool sdn_fw_set_lacks_guests(struct sdn_fw_world *world, const char *ref)
 {
-    const char *tag = after(ref, "tag/");
-    const char *pool = after(ref, "pool/");
+    const char *tag = atl_text_after(ref, "tag/");
+    const char *pool = atl_text_after(ref, "pool/");
     if (tag == NULL && pool == NULL)
         return false;
     const struct sdn_fw_members *members = members_of(world);
@@ -140,13 +138,13 @@ static bool add_vnet(struct sdn_fw_world *world, const char *name, struct sdn_fw
 bool sdn_fw_set_fill_automatic(struct sdn_fw_world *world, const char *ref, struct sdn_fw_set *set)
 {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_+./";
-    if (after(ref, "sdn/guest-ipam-") != NULL)
-        return add_assigned(world, after(ref, "sdn/guest-ipam-"), set);
-    const char *vnet = after(ref, "sdn/");
+    if (atl_text_after(ref, "sdn/guest-ipam-") != NULL)
+        return add_assigned(world, atl_text_after(ref, "sdn/guest-ipam-"), set);
+    const char *vnet = atl_text_after(ref, "sdn/");
     if (vnet != NULL)
         return add_vnet(world, vnet, set);
-    const char *tag = after(ref, "tag/");
-    const char *name = tag != NULL ? tag : after(ref, "pool/");
+    const char *tag = atl_text_after(ref, "tag/");
+    const char *name = tag ?: atl_text_after(ref, "pool/");
     if (name == NULL || name[0] == '\0' || name[strspn(name, letters)] != '\0')
         return false;
     add_members(world, tag, name, set);
@@ -155,7 +153,7 @@ bool sdn_fw_set_fill_automatic(struct sdn_fw_world *world, const char *ref, stru
 
 static void add_item(struct atl_buf *list, const char *item)
 {
-    atl_buf_printf(list, " %s", item != NULL ? item : "");
+    atl_buf_printf(list, " %s", item ?: "");
 }
 
 const char *sdn_fw_routers(const struct sdn_config *zones, struct atl_arena *arena)

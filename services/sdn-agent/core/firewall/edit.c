@@ -192,7 +192,7 @@ static size_t find_new_position(const struct sdn_fw_request *request, size_t cou
     if (position == NULL || (!request->is_command && atl_uint_from_text(position, &at)))
         return 0;
     const char *number = atl_text_after(position, "at:");
-    return atl_uint_from_text(number != NULL ? number : position, &at) && at < count ? at : count;
+    return atl_uint_from_text(number ?: position, &at) && at < count ? at : count;
 }
 
 static enum atl_code create_rule(struct sdn_fw_request *request, struct sdn_fw_section *section,
@@ -238,7 +238,7 @@ static enum atl_code put_alias(const struct sdn_fw_request *request, struct sdn_
                                size_t at, struct sdn_fw_renaming *renaming, struct atl_error *err)
 {
     const char *rename = sdn_fw_param(request, "rename");
-    struct sdn_fw_entry entry = {.name = rename != NULL ? rename : sdn_fw_param(request, "name"),
+    struct sdn_fw_entry entry = {.name = rename ?: sdn_fw_param(request, "name"),
                                  .value = sdn_fw_param(request, "cidr"),
                                  .comment = sdn_fw_param(request, "comment")};
     const struct sdn_fw_entry *other = sdn_fw_entry_find(section, entry.name);

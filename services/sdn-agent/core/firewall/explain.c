@@ -45,9 +45,9 @@ const char *sdn_fw_origin_to_text(const struct sdn_fw_origin *origin, struct atl
 {
     if (origin->reason != NULL)
         return origin->reason;
-    return atl_arena_format(
-        arena, "rule %zu of %s%s (%s)", origin->position, origin->group != NULL ? "group " : "",
-        origin->group != NULL ? origin->group : origin->path, sdn_fw_rule_to_text(origin->entry, arena));
+    return atl_arena_format(arena, "rule %zu of %s%s (%s)", origin->position,
+                            origin->group != NULL ? "group " : "", origin->group ?: origin->path,
+                            sdn_fw_rule_to_text(origin->entry, arena));
 }
 
 const char *sdn_fw_why_open(const struct sdn_fw_file *cluster, const struct sdn_fw_file *own,
@@ -81,8 +81,7 @@ static enum atl_code choose_addresses(const Atoll__Firewall__V1__ExplainRequest 
                                       struct sdn_fw_packet *packet, Atoll__Firewall__V1__Explanation *answer,
                                       struct atl_error *err)
 {
-    const char *lists[] = {request->source != NULL ? request->source : ends[0].addresses,
-                           request->dest != NULL ? request->dest : ends[1].addresses};
+    const char *lists[] = {request->source ?: ends[0].addresses, request->dest ?: ends[1].addresses};
     struct sdn_fw_range source;
     struct sdn_fw_range dest;
     for (int i = 0; i < 2; i++)
@@ -123,9 +122,7 @@ static enum atl_code read_service(const Atoll__Firewall__V1__ExplainRequest *req
                                   struct sdn_fw_packet *packet, struct atl_error *err)
 {
     if (packet->protocol == SDN_FW_ICMP || packet->protocol == SDN_FW_ICMP6) {
-        if (!sdn_fw_icmp_read(packet->protocol,
-                              request->icmp_type != NULL ? request->icmp_type : "echo-request",
-                              &packet->icmp) ||
+        if (!sdn_fw_icmp_read(packet->protocol, request->icmp_type ?: "echo-request", &packet->icmp) ||
             packet->icmp.type == SDN_FW_ANY)
             return atl_fail(err, ATL_E_INVALID, "icmp-type", "unknown ICMP type");
         packet->icmp.code = packet->icmp.code == SDN_FW_ANY ? 0 : packet->icmp.code;
@@ -133,8 +130,7 @@ static enum atl_code read_service(const Atoll__Firewall__V1__ExplainRequest *req
     if (!sdn_fw_has_ports(packet->protocol))
         return ATL_OK;
     ATL_TRY(read_port(names, "dport", request->dport, arena, &packet->dport, err));
-    return read_port(names, "sport", request->sport != NULL ? request->sport : "49152", arena, &packet->sport,
-                     err);
+    return read_port(names, "sport", request->sport ?: "49152", arena, &packet->sport, err);
 }
 
 /* --- its way --- */
@@ -202,7 +198,7 @@ static void pass_end(struct way *way, const struct sdn_fw_end *end, enum sdn_fw_
              end->guest != NULL
                  ? atl_arena_format(way->arena, "%s, net%" PRIu32 ", %s", end->label, end->port->nic, word)
                  : atl_arena_format(way->arena, "%s, %s", end->label, word),
-             why_open_at(end, end->guest != NULL ? end->guest : end->node, end->port), &chain, &way->packet);
+             why_open_at(end, end->guest ?: end->node, end->port), &chain, &way->packet);
 }
 
 /* True if the guest's node is its gateway to the other end. */
@@ -314,13 +310,12 @@ enum atl_code sdn_fw_explain(const Atoll__Firewall__V1__ExplainRequest *request,
                              struct atl_arena *arena, Atoll__Firewall__V1__Explanation *answer,
                              struct atl_error *err)
 {
-    struct way way = {
-        .ends = ends,
-        .arena = arena,
-        .answer = answer,
-        .packet = {.iface = request->iface,
-                   .icmp = {SDN_FW_ANY, SDN_FW_ANY},
-                   .protocol = sdn_fw_protocol_read(names, request->proto != NULL ? request->proto : "tcp")}};
+    struct way way = {.ends = ends,
+                      .arena = arena,
+                      .answer = answer,
+                      .packet = {.iface = request->iface,
+                                 .icmp = {SDN_FW_ANY, SDN_FW_ANY},
+                                 .protocol = sdn_fw_protocol_read(names, request->proto ?: "tcp")}};
     if (way.packet.protocol == SDN_FW_ANY)
         return atl_fail(err, ATL_E_INVALID, "proto", "unknown protocol");
     ATL_TRY(choose_addresses(request, ends, arena, &way.packet, answer, err));

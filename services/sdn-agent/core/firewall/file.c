@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "atoll/firewall/v1/common.atl.h"
+#include "pure/array.h"
 
 const char *const sdn_fw_keys[SDN_FW_KEYS] = {"type",  "action", "macro", "iface",     "source", "dest",
                                               "proto", "dport",  "sport", "icmp-type", "log"};
@@ -58,8 +59,7 @@ struct sdn_fw_section *sdn_fw_section_add(struct sdn_fw_file *file, enum sdn_fw_
     section = atl_arena_new(arena, struct sdn_fw_section);
     *section = (struct sdn_fw_section){.part = part,
                                        .header = {.name = name, .before = file->count > 0 ? "\n" : NULL}};
-    file->sections = atl_arena_grow(arena, file->sections, file->count, &file->capacity, sizeof(void *));
-    file->sections[file->count++] = section;
+    ATL_APPEND(arena, file->sections, file->count, &file->capacity, section);
     return section;
 }
 
@@ -85,8 +85,7 @@ void sdn_fw_entry_remove(struct sdn_fw_section *section, size_t at, struct atl_a
 {
     struct sdn_fw_entry *entry = &section->entries[at];
     if (entry->before != NULL && at + 1 < section->count)
-        entry[1].before =
-            atl_arena_format(arena, "%s%s", entry->before, entry[1].before != NULL ? entry[1].before : "");
+        entry[1].before = atl_arena_format(arena, "%s%s", entry->before, entry[1].before ?: "");
     memmove(entry, entry + 1, (--section->count - at) * sizeof *entry);
 }
 
@@ -141,7 +140,7 @@ static void write_rule(const struct sdn_fw_entry *entry, struct atl_buf *out)
         atl_buf_printf(out, " %s", rule[SDN_FW_ACTION]);
     for (enum sdn_fw_key key = SDN_FW_IFACE; key < SDN_FW_KEYS; key++)
         if (rule[key] != NULL)
-            atl_buf_printf(out, " -%s %s", options[key] != NULL ? options[key] : sdn_fw_keys[key], rule[key]);
+            atl_buf_printf(out, " -%s %s", options[key] ?: sdn_fw_keys[key], rule[key]);
 }
 
 const char *sdn_fw_rule_to_text(const struct sdn_fw_entry *entry, struct atl_arena *arena)
@@ -156,8 +155,7 @@ const char *sdn_fw_rule_to_text(const struct sdn_fw_entry *entry, struct atl_are
 static void write_header(const struct sdn_fw_section *section, struct atl_buf *out)
 {
     static const char *const words[] = {"", "OPTIONS", "ALIASES", "IPSET ", "RULES", "group "};
-    atl_buf_printf(out, "[%s%s]", words[section->part],
-                   section->header.name != NULL ? section->header.name : "");
+    atl_buf_printf(out, "[%s%s]", words[section->part], section->header.name ?: "");
 }
 
 /* The id is part of the comment, so that other programs can still read the file. */

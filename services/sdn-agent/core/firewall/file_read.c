@@ -8,6 +8,7 @@
 #include "pure/fnv.h"
 #include "pure/lines.h"
 #include "pure/number.h"
+#include "pure/text.h"
 
 enum { ID_LENGTH = 8, SECTIONS_MAX = 2000, RULES_MAX = 5000 };
 
@@ -97,17 +98,17 @@ static void read_option(const struct reader *reader, char *text, struct sdn_fw_e
         entry->value = is_on ? "1" : "0";
     else
         entry->value = decode_option(
-            table, name, strncmp(name, "policy_", 7) == 0 ? to_upper(value) : atl_text_lower(value),
+            table, name, atl_text_begins(name, "policy_") ? to_upper(value) : atl_text_lower(value),
             reader->arena);
     if (entry->value != NULL)
         return;
     if (sdn_list_has("enable macfilter ipfilter", name))
         entry->value = "1";
-    else if (strncmp(name, "policy_", 7) == 0)
+    else if (atl_text_begins(name, "policy_"))
         entry->value = "DROP";
     set_fault(entry, value,
               atl_arena_format(reader->arena, "invalid value of %s; %s applies", name,
-                               entry->value != NULL ? entry->value : "the default"));
+                               entry->value ?: "the default"));
 }
 
 static void read_alias(const struct reader *reader, char *text, struct sdn_fw_entry *entry)
@@ -119,7 +120,7 @@ static void read_alias(const struct reader *reader, char *text, struct sdn_fw_en
     if (!is_name(entry->name))
         set_fault(entry, entry->name, "expected a name and an address");
     else if (entry->value == NULL || more != NULL || !sdn_fw_range_read(entry->value, &range))
-        set_fault(entry, entry->value == NULL ? entry->name : (more != NULL ? more : entry->value),
+        set_fault(entry, entry->value == NULL ? entry->name : (more ?: entry->value),
                   "expected one address or network");
     else if (sdn_fw_entry_find(reader->section, entry->name) != NULL)
         set_fault(entry, entry->name, "the alias is already defined");
@@ -189,7 +190,7 @@ static void read_rule(const struct reader *reader, char *text, char *comment, st
     const size_t marked = strlen("[id=]") + ID_LENGTH;
     char *mark = comment != NULL && strlen(comment) >= marked ? comment + strlen(comment) - marked : NULL;
     uint32_t seed = atl_fnv32_text(ATL_FNV32_INIT, text);
-    if (mark != NULL && strncmp(mark, "[id=r", 5) == 0 &&
+    if (mark != NULL && atl_text_begins(mark, "[id=r") &&
         strspn(mark + 5, "0123456789abcdef") == ID_LENGTH - 1 && mark[marked - 1] == ']') {
         seed = 0;
         for (size_t i = 5; i < marked - 1; i++)

@@ -4,12 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/array.h"
+
 static void add_holding(struct sdn_fw_holdings *holdings, struct sdn_fw_holding holding,
                         struct atl_arena *arena)
 {
-    holdings->items =
-        atl_arena_grow(arena, holdings->items, holdings->count, &holdings->capacity, sizeof holding);
-    holdings->items[holdings->count++] = holding;
+    ATL_PUSH(arena, holdings, holding);
 }
 
 static void add_copy(struct sdn_fw_holdings *holdings, struct sdn_fw_holding holding, struct atl_arena *arena)

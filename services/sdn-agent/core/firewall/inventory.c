@@ -12,8 +12,7 @@ void sdn_fw_inventory_write(const struct sdn_fw_objects *loaded, struct atl_buf 
     atl_buf_printf(out, "%" PRIu64 "\n", sdn_fw_frame_hash());
     for (const struct sdn_fw_object *object = loaded->items; object < loaded->items + loaded->count; object++)
         atl_buf_printf(out, "%d%d%d%s\t%s\t%" PRIu32 "\n", (int)object->kind, (int)object->table,
-                       object->keeps_old, object->name, object->uses != NULL ? object->uses : "",
-                       object->parts);
+                       object->keeps_old, object->name, object->uses ?: "", object->parts);
 }
 
 static bool read_object(char *line, struct sdn_fw_object *ret_object)

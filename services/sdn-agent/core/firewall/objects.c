@@ -6,7 +6,9 @@
 
 #include "core/zones/network.h"
 #include "pure/acl.h"
+#include "pure/array.h"
 #include "pure/fnv.h"
+#include "pure/text.h"
 
 #define TRACKED                    "0x10000000"
 #define BRIDGED                    "0x08000000"
@@ -100,9 +102,7 @@ uint64_t sdn_fw_frame_hash(void)
 void sdn_fw_objects_add(struct sdn_fw_objects *objects, const struct sdn_fw_object *object,
                         struct atl_arena *arena)
 {
-    objects->items =
-        atl_arena_grow(arena, objects->items, objects->count, &objects->capacity, sizeof *object);
-    objects->items[objects->count++] = *object;
+    ATL_PUSH(arena, objects, *object);
 }
 
 struct sdn_fw_objects sdn_fw_objects_copy(const struct sdn_fw_objects *objects, struct atl_arena *arena)
@@ -111,7 +111,7 @@ struct sdn_fw_objects sdn_fw_objects_copy(const struct sdn_fw_objects *objects, 
     for (size_t i = 0; i < objects->count; i++) {
         struct sdn_fw_object object = objects->items[i];
         object.name = atl_arena_strdup(arena, object.name);
-        object.uses = object.uses != NULL ? atl_arena_strdup(arena, object.uses) : NULL;
+        object.uses = atl_arena_copy_text(arena, object.uses);
         object.content = object.is_shared ? object.content : atl_arena_strdup(arena, object.content);
         sdn_fw_objects_add(&copy, &object, arena);
     }
@@ -151,12 +151,11 @@ static void write_element(const char *verb, const char *table, const struct sdn_
                           const char *value, struct atl_buf *out)
 {
     const char *key = strchr(object->name, ' ') + 1;
-    const bool is_plain = strncmp(object->name, "host ", strlen("host ")) == 0 ||
-                          strncmp(object->name, "owners ", strlen("owners ")) == 0 ||
-                          strncmp(object->name, "nodes", strlen("nodes")) == 0;
+    const bool is_plain = atl_text_begins(object->name, "host ") ||
+                          atl_text_begins(object->name, "owners ") || atl_text_begins(object->name, "nodes");
     const char *quote = is_plain ? "" : "\"";
     atl_buf_printf(out, "%s element %s %.*s{ %s%s%s%s%s }\n", verb, table, (int)(key - object->name),
-                   object->name, quote, key, quote, value != NULL ? " : " : "", value != NULL ? value : "");
+                   object->name, quote, key, quote, value != NULL ? " : " : "", value ?: "");
 }
 
 static void write_removal(const char *table, const struct sdn_fw_object *object, struct atl_buf *out)
@@ -197,7 +196,7 @@ static void write_object(const char *table, const struct sdn_fw_object *object, 
 static void keep_copy(struct sdn_fw_objects *result, struct sdn_fw_object object, struct atl_arena *arena)
 {
     object.name = atl_arena_strdup(arena, object.name);
-    object.uses = object.uses != NULL ? atl_arena_strdup(arena, object.uses) : NULL;
+    object.uses = atl_arena_copy_text(arena, object.uses);
     sdn_fw_objects_add(result, &object, arena);
 }
 

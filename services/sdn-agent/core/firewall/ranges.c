@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/array.h"
 #include "pure/number.h"
 
 static size_t bytes_of(enum sdn_family family)
@@ -52,8 +53,7 @@ bool sdn_fw_range_read(const char *text, struct sdn_fw_range *ret_range)
 void sdn_fw_ranges_add(struct sdn_fw_ranges *ranges, const struct sdn_fw_range *range,
                        struct atl_arena *arena)
 {
-    ranges->items = atl_arena_grow(arena, ranges->items, ranges->count, &ranges->capacity, sizeof *range);
-    ranges->items[ranges->count++] = *range;
+    ATL_PUSH(arena, ranges, *range);
 }
 
 /* An outer range comes before those inside it. Of two equal ranges, the excluded one is the inner. */

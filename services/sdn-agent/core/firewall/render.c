@@ -169,15 +169,14 @@ static const char *limit_of(const struct sdn_fw_file *cluster, struct atl_arena 
 {
     const char *text = sdn_fw_option(cluster, "log_ratelimit");
     ProtobufCMessage *message = NULL;
-    if (atl_property_decode(&atl_msg_firewall_v1_LogLimit, text != NULL ? text : "1", "", arena, &message,
-                            NULL) != ATL_OK)
+    if (atl_property_decode(&atl_msg_firewall_v1_LogLimit, text ?: "1", "", arena, &message, NULL) != ATL_OK)
         return "limit rate 1/second ";
     const Atoll__Firewall__V1__LogLimit *limit = (const void *)message;
     if (limit->has_enable && !limit->enable)
         return "";
     const uint32_t burst = limit->has_burst ? limit->burst : 5;
-    return atl_arena_format(arena, "limit rate %s burst %" PRIu32 " packets ",
-                            limit->rate != NULL ? limit->rate : "1/second", burst > 0 ? burst : 1);
+    return atl_arena_format(arena, "limit rate %s burst %" PRIu32 " packets ", limit->rate ?: "1/second",
+                            burst > 0 ? burst : 1);
 }
 
 static void add_chain(struct sdn_fw_objects *objects, const struct sdn_fw_context *context,
@@ -256,7 +255,7 @@ const char *sdn_fw_objects_add_port(struct sdn_fw_objects *objects, struct sdn_f
             objects, SDN_FW_BRIDGE,
             atl_arena_format(arena, "%s %s", direction == SDN_FW_IN ? "receivers" : "senders", port->name),
             atl_arena_format(arena, "goto %s", chain.name), arena);
-        fault = fault != NULL ? fault : chain.fault;
+        fault = fault ?: chain.fault;
     }
     return fault;
 }

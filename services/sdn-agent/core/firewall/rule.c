@@ -5,7 +5,9 @@
 
 #include "core/firewall/chain.h"
 #include "core/firewall/site.h"
+#include "pure/array.h"
 #include "pure/number.h"
+#include "pure/text.h"
 
 enum { LINES_MAX = 20000 };
 
@@ -21,8 +23,7 @@ static struct sdn_fw_fault fault_at(const char *word, const char *text)
 
 void sdn_fw_chain_add(struct sdn_fw_chain *chain, const struct sdn_fw_line *line, struct atl_arena *arena)
 {
-    chain->lines = atl_arena_grow(arena, chain->lines, chain->count, &chain->capacity, sizeof *line);
-    chain->lines[chain->count++] = *line;
+    ATL_APPEND(arena, chain->lines, chain->count, &chain->capacity, *line);
 }
 
 static struct sdn_fw_fault read_ports(const struct sdn_fw_context *context, const char *text, int protocol,
@@ -132,7 +133,7 @@ static struct sdn_fw_fault check_iface(enum sdn_fw_scope scope, enum sdn_fw_part
     if (part == SDN_FW_GROUP || scope == SDN_FW_VNET)
         return fault_at(iface, "a rule of a group or vnet cannot name an interface");
     if (scope == SDN_FW_GUEST)
-        return strncmp(iface, "net", 3) == 0 && strspn(iface + 3, "0123456789") == strlen(iface + 3) &&
+        return atl_text_begins(iface, "net") && strspn(iface + 3, "0123456789") == strlen(iface + 3) &&
                        atl_uint_from_text(iface + 3, &number) && (iface[3] != '0' || iface[4] == '\0')
                    ? no_fault
                    : fault_at(iface, "expected an interface of the guest, such as net0");
@@ -260,7 +261,7 @@ static const struct sdn_fw_section *add_rule(struct sdn_fw_chain *chain, const s
                                          .entry = entry,
                                          .position = at};
     if (source->nic == NULL)
-        line.iface = source->iface != NULL ? source->iface : rule[SDN_FW_IFACE];
+        line.iface = source->iface ?: rule[SDN_FW_IFACE];
     add_lines(chain, context, rule[SDN_FW_MACRO], line);
     return NULL;
 }

@@ -16,7 +16,7 @@ struct search {
 static bool rewrite_list(const struct search *search, const char **list)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    char *rest = *list != NULL ? atl_arena_strdup(search->arena, *list) : NULL;
+    char *rest = atl_arena_copy_text(search->arena, *list);
     bool is_user = false;
     for (const char *item; (item = strsep(&rest, ",")) != NULL;) {
         const bool matches = strcasecmp(item, search->scoped) == 0 ||

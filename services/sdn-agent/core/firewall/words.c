@@ -97,7 +97,7 @@ bool sdn_fw_ports_read(const struct sdn_fw_names *names, const char *list, struc
 bool sdn_fw_icmp_read(int protocol, const char *word, struct sdn_fw_icmp *ret_icmp)
 {
     const char *found = look_up(protocol == SDN_FW_ICMP ? icmp_types : icmp6_types, word);
-    const char *text = found != NULL ? found : word;
+    const char *text = found ?: word;
     *ret_icmp = (struct sdn_fw_icmp){SDN_FW_ANY, SDN_FW_ANY};
     if (strcasecmp(word, "any") == 0)
         return true;

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "core/option.h"
+#include "pure/array.h"
+#include "pure/text.h"
 
 enum { CONFLICTS_MAX = 1024, DEFAULT_MTU = 1500 };
 
@@ -49,9 +51,8 @@ static const char *make_claim(struct checker *checker, const char *kind, const c
         if (strcmp(checker->claims[i].what, what) == 0)
             return checker->claims[i].owner != checker->iface->name ? checker->claims[i].owner : NULL;
     }
-    checker->claims = atl_arena_grow(checker->arena, checker->claims, checker->claim_count,
-                                     &checker->claim_capacity, sizeof *checker->claims);
-    checker->claims[checker->claim_count++] = (struct claim){what, checker->iface->name};
+    ATL_APPEND(checker->arena, checker->claims, checker->claim_count, &checker->claim_capacity,
+               (struct claim){what, checker->iface->name});
     return NULL;
 }
 
@@ -184,9 +185,8 @@ static void check_stanza(struct checker *checker, const struct sdn_stanza *stanz
     const char *field = is_six ? "gateway6" : "gateway";
     const char *metric = sdn_stanza_get(stanza, "metric");
     const char *vrf = sdn_iface_get(iface, "vrf");
-    const char *other = make_claim(
-        checker, field,
-        atl_arena_format(checker->arena, "%s %s", metric != NULL ? metric : "", vrf != NULL ? vrf : ""));
+    const char *other =
+        make_claim(checker, field, atl_arena_format(checker->arena, "%s %s", metric ?: "", vrf ?: ""));
     if (!has_address)
         add_conflict(
             checker, sdn_iface_option(iface, "gateway"), field, gateway,
@@ -202,7 +202,7 @@ static void check_addresses(struct checker *checker)
     size_t count = 0;
     const struct sdn_address *addresses = sdn_host_addresses(checker->iface, checker->arena, &count);
     for (size_t i = 0; i < count; i++) {
-        const bool is_link_local = strncmp(addresses[i].text, "fe80:", 5) == 0;
+        const bool is_link_local = atl_text_begins(addresses[i].text, "fe80:");
         const char *other = is_link_local ? NULL : make_claim(checker, "address", addresses[i].text);
         if (other != NULL)
             add_conflict(checker, sdn_iface_option(checker->iface, "address"),
@@ -253,7 +253,7 @@ static bool line_has_bridge(const char *line, const char *bridge)
 {
     const size_t length = strlen(bridge);
     for (const char *at = line; *at != '\n' && *at != '\0'; at++) {
-        if ((*at == ',' || *at == ' ' || *at == ':') && strncmp(at + 1, "bridge=", 7) == 0 &&
+        if ((*at == ',' || *at == ' ' || *at == ':') && atl_text_begins(at + 1, "bridge=") &&
             strncmp(at + 8, bridge, length) == 0 && strchr(", \r\n", at[8 + length]) != NULL)
             return true;
     }
@@ -265,8 +265,8 @@ bool sdn_host_guest_uses(const char *config, const char *bridge)
     bool is_snapshot = false;
     for (const char *line = config; *line != '\0'; line += strcspn(line, "\n"), line += *line == '\n') {
         if (*line == '[')
-            is_snapshot = strncmp(line, "[PENDING]", 9) != 0 && strncmp(line, "[pve:pending]", 13) != 0;
-        if (!is_snapshot && strncmp(line, "net", 3) == 0 && line_has_bridge(line, bridge))
+            is_snapshot = !atl_text_begins(line, "[PENDING]") && !atl_text_begins(line, "[pve:pending]");
+        if (!is_snapshot && atl_text_begins(line, "net") && line_has_bridge(line, bridge))
             return true;
     }
     return false;

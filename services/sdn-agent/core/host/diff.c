@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "core/option.h"
+#include "pure/array.h"
 #include "pure/buf.h"
 #include "pure/lines.h"
 
@@ -30,8 +31,7 @@ static struct side split_lines(const char *text, struct atl_arena *arena)
     struct side side = {0};
     size_t capacity = 0;
     for (char *rest = atl_arena_strdup(arena, text); *rest != '\0';) {
-        side.lines = atl_arena_grow(arena, side.lines, side.count, &capacity, sizeof *side.lines);
-        side.lines[side.count++] = rest;
+        ATL_APPEND(arena, side.lines, side.count, &capacity, rest);
         rest += strcspn(rest, "\n");
         if (*rest == '\n')
             *rest++ = '\0';

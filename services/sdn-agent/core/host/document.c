@@ -6,6 +6,7 @@
 #include "core/option.h"
 #include "pure/buf.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 /* --- lines --- */
 
@@ -172,8 +173,8 @@ void sdn_document_set_method(struct sdn_document *document, size_t header, const
     const char *family = atl_text_item(&rest, "");
     (void)atl_text_item(&rest, "");
     replace_value(document, header,
-                  atl_arena_format(document->arena, "%s %s %s%s%s", name, family != NULL ? family : "inet",
-                                   method, *rest != '\0' ? " " : "", rest));
+                  atl_arena_format(document->arena, "%s %s %s%s%s", name, family ?: "inet", method,
+                                   *rest != '\0' ? " " : "", rest));
 }
 
 size_t sdn_document_find_option(const struct sdn_document *document, size_t header, const char *key)
@@ -246,7 +247,7 @@ void sdn_document_set_comments(struct sdn_document *document, size_t header, con
 
 static bool is_class_line(const struct sdn_line *line)
 {
-    return strcmp(line->key, "auto") == 0 || strncmp(line->key, "allow-", 6) == 0;
+    return strcmp(line->key, "auto") == 0 || atl_text_begins(line->key, "allow-");
 }
 
 /* With a NULL keyword, searches all `auto` and `allow-` lines. */

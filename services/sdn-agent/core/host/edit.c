@@ -9,6 +9,7 @@
 #include "core/host/ovs_options.h"
 #include "pure/big_endian.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 
 enum { VLAN_MAX = 4094 };
 
@@ -143,7 +144,7 @@ static enum atl_code edit_comments(struct editor *editor, enum sdn_family family
     const size_t header = text != NULL ? sdn_document_provide(&editor->document, editor->name, family)
                                        : sdn_document_find(&editor->document, editor->name, family, 0);
     if (header != SDN_NO_LINE && is_changed(editor, name))
-        sdn_document_set_comments(&editor->document, header, text != NULL ? text : "");
+        sdn_document_set_comments(&editor->document, header, text ?: "");
     return ATL_OK;
 }
 
@@ -161,8 +162,7 @@ static enum atl_code read_address(const struct editor *editor, const struct fami
     if (cidr != NULL && plain != NULL)
         return atl_fail(err, ATL_E_INVALID, names->address, "give either %s or %s", names->cidr,
                         names->address);
-    if (sdn_address_parse(cidr != NULL ? cidr : plain, get_value(editor, names->netmask), &address, NULL) !=
-        ATL_OK)
+    if (sdn_address_parse(cidr ?: plain, get_value(editor, names->netmask), &address, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, field,
                         "expected an address and its network, such as 10.0.0.1/24");
     if (address.family == SDN_INET && address.prefix < 31) {
@@ -287,7 +287,7 @@ static enum atl_code edit_bridge(struct editor *editor, struct atl_error *err)
 
 static bool is_ovs_bond_mode(const char *mode)
 {
-    return strcmp(mode, "balance-slb") == 0 || strncmp(mode, "lacp-", 5) == 0;
+    return strcmp(mode, "balance-slb") == 0 || atl_text_begins(mode, "lacp-");
 }
 
 static enum atl_code edit_bond(struct editor *editor, struct atl_error *err)
@@ -312,7 +312,7 @@ static const char *find_tag_in_name(const char *name)
 {
     const char *dot = strrchr(name, '.');
     const char *tag = dot != NULL ? dot + 1 : "";
-    if (dot == NULL && strncmp(name, "vlan", 4) == 0)
+    if (dot == NULL && atl_text_begins(name, "vlan"))
         tag = name + 4;
     return tag[0] != '\0' && tag[strspn(tag, "0123456789")] == '\0' ? tag : NULL;
 }
@@ -459,7 +459,7 @@ static enum atl_code edit_ovs_options(struct editor *editor, struct atl_error *e
     if (is_changed(editor, "ovs_tag") || given.tag != NULL)
         options.tag = editor->settings->has_ovs_tag ? get_value(editor, "ovs_tag") : given.tag;
     if (is_changed(editor, "bond_mode") || given.bond_mode != NULL)
-        options.bond_mode = mode != NULL ? mode : given.bond_mode;
+        options.bond_mode = mode ?: given.bond_mode;
     const char *after = sdn_ovs_options_write(&options, editor->arena);
     if (before == NULL || after == NULL || strcmp(before, after) != 0)
         write_ovs_options(editor, after);
@@ -497,7 +497,7 @@ static enum atl_code edit_by_type(struct editor *editor, struct atl_error *err)
         return edit_bond(editor, err);
     if (is_type(editor, "vlan"))
         return edit_vlan(editor, err);
-    return strncmp(editor->type, "OVS", 3) == 0 ? edit_ovs(editor, err) : ATL_OK;
+    return atl_text_begins(editor->type, "OVS") ? edit_ovs(editor, err) : ATL_OK;
 }
 
 static void edit_autostart(struct editor *editor)

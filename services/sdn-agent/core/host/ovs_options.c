@@ -5,6 +5,7 @@
 
 #include "pure/buf.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 #define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
@@ -21,7 +22,7 @@ const char *sdn_ovs_options_find(const struct sdn_iface *iface, struct atl_arena
     const char *options = sdn_iface_get(iface, "ovs-options");
     const char *extra = sdn_iface_get(iface, "ovs-extra");
     const char *prefix = atl_arena_format(arena, "set bridge %s ", iface->name);
-    if (options != NULL || extra == NULL || strncmp(extra, prefix, strlen(prefix)) != 0)
+    if (options != NULL || extra == NULL || !atl_text_begins(extra, prefix))
         return options;
     return sdn_ovs_options_find_unsafe(extra + strlen(prefix), arena) == NULL ? extra + strlen(prefix) : NULL;
 }
@@ -31,18 +32,18 @@ struct sdn_ovs_options sdn_ovs_options_read(const char *text, struct atl_arena *
     ATL_BUF_AT_EXIT struct atl_buf others = {0};
     struct sdn_ovs_options options = {0};
     bool has_lacp = false;
-    char *rest = atl_arena_strdup(arena, text != NULL ? text : "");
+    char *rest = atl_arena_strdup(arena, text ?: "");
     for (const char *word; (word = atl_text_item(&rest, "")) != NULL;) {
-        if (strncmp(word, "tag=", 4) == 0)
+        if (atl_text_begins(word, "tag="))
             options.tag = word + 4;
-        else if (strncmp(word, "bond_mode=", 10) == 0)
+        else if (atl_text_begins(word, "bond_mode="))
             options.bond_mode = word + 10;
         else if (strcmp(word, "lacp=active") == 0)
             has_lacp = true;
         else
             append(&others, "", word);
     }
-    if (has_lacp && options.bond_mode != NULL && strncmp(options.bond_mode, "balance-", 8) == 0)
+    if (has_lacp && options.bond_mode != NULL && atl_text_begins(options.bond_mode, "balance-"))
         options.bond_mode = atl_arena_format(arena, "lacp-%s", options.bond_mode);
     else if (has_lacp)
         append(&others, "", "lacp=active");
@@ -53,7 +54,7 @@ struct sdn_ovs_options sdn_ovs_options_read(const char *text, struct atl_arena *
 const char *sdn_ovs_options_write(const struct sdn_ovs_options *options, struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
-    const bool has_lacp = options->bond_mode != NULL && strncmp(options->bond_mode, "lacp-", 5) == 0;
+    const bool has_lacp = options->bond_mode != NULL && atl_text_begins(options->bond_mode, "lacp-");
     append(&out, "tag=", options->tag);
     append(&out, has_lacp ? "lacp=active bond_mode=" : "bond_mode=",
            has_lacp ? options->bond_mode + 5 : options->bond_mode);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "core/option.h"
+#include "pure/array.h"
 #include "pure/buf.h"
 #include "pure/lines.h"
 
@@ -20,8 +21,7 @@ void sdn_name_list_add(struct sdn_name_list *list, const char *name, struct atl_
 {
     if (sdn_name_list_has(list, name))
         return;
-    list->items = atl_arena_grow(arena, list->items, list->count, &list->capacity, sizeof *list->items);
-    list->items[list->count++] = name;
+    ATL_PUSH(arena, list, name);
 }
 
 struct sdn_name_list sdn_name_list_read(const char *text, struct atl_arena *arena)

@@ -5,6 +5,7 @@
 
 #include "core/host/document.h"
 #include "pure/buf.h"
+#include "pure/text.h"
 
 struct planner {
     struct sdn_transition *plan;
@@ -27,7 +28,7 @@ static const char *describe(const struct sdn_iface *iface, struct atl_arena *are
             atl_buf_printf(&out, "%d %s\n", stanza->family, stanza->method);
         for (size_t k = 0; k < stanza->option_count; k++) {
             const struct sdn_option *option = &stanza->options[k];
-            if (strncmp(option->key, "atoll", 5) != 0)
+            if (!atl_text_begins(option->key, "atoll"))
                 atl_buf_printf(&out, "%s %s\n", option->key, option->value);
         }
     }
@@ -399,7 +400,7 @@ static bool needs_engine(const struct planner *planner, const char *name)
 {
     const struct sdn_iface *old = sdn_host_find(planner->old, name);
     const struct sdn_iface *next = sdn_host_find(planner->next, name);
-    const struct sdn_iface *iface = next != NULL ? next : old;
+    const struct sdn_iface *iface = next ?: old;
     if ((old != NULL && next != NULL) || !sdn_host_is(iface, "bridge"))
         return true;
     return sdn_host_ports(iface, planner->arena).count > 0 || is_vlan_aware(iface) ||

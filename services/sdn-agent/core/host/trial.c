@@ -95,6 +95,6 @@ enum sdn_verdict sdn_trial_judge(const struct sdn_trial_view *view, const char *
             view->route_fault == NULL ? "the node is reachable as before" : "the caller connected again";
         return SDN_TRIAL_CONFIRM;
     }
-    *ret_reason = view->cluster_fault != NULL ? view->cluster_fault : view->route_fault;
+    *ret_reason = view->cluster_fault ?: view->route_fault;
     return view->is_overdue ? SDN_TRIAL_ROLL_BACK : SDN_TRIAL_WAIT;
 }

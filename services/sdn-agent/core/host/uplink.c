@@ -8,6 +8,7 @@
 #include "core/option.h"
 #include "pure/buf.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 static bool has_prefix(const char *key, const char *const *prefixes)
 {
@@ -30,7 +31,7 @@ static bool is_name_at(const char *text, const char *at, const char *name)
 {
     static const char boundaries[] = " \t\n/;\"'=";
     const size_t length = strlen(name);
-    const bool is_key_of_sysctl = at - text >= 5 && strncmp(at - 5, "conf.", 5) == 0;
+    const bool is_key_of_sysctl = at - text >= 5 && atl_text_begins(at - 5, "conf.");
     return strncmp(at, name, length) == 0 &&
            (is_key_of_sysctl ? at[length] == '.'
                              : (at == text || strchr(boundaries, at[-1]) != NULL) &&
@@ -144,7 +145,7 @@ static const char *find_obstacle(const struct sdn_host_config *config, const str
         return atl_arena_format(arena, "it is not in %s", config->path);
     if (sdn_host_is(uplink, "bridge") || sdn_iface_get(uplink, "ovs-type") != NULL)
         return "it already is a bridge, or part of one";
-    if (strncmp(uplink->name, "wl", 2) == 0 || sdn_iface_get(uplink, "wpa-ssid") != NULL ||
+    if (atl_text_begins(uplink->name, "wl") || sdn_iface_get(uplink, "wpa-ssid") != NULL ||
         sdn_iface_get(uplink, "wpa-conf") != NULL)
         return "a wireless card cannot carry the traffic of guests; use a private bridge with NAT";
     if (!sdn_host_has_address(uplink) || sdn_host_is(uplink, "alias") || strcmp(uplink->name, "lo") == 0)

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "pure/array.h"
+
 struct planner {
     const struct sdn_port *port;
     const struct sdn_port_facts *facts;
@@ -21,9 +23,8 @@ static void add_step(const struct planner *planner, enum sdn_port_action action,
     struct sdn_port_plan *plan = planner->plan;
     struct sdn_port_step step = {.action = action, .number = number};
     (void)atl_copy(step.name, sizeof step.name, name); /* both are names of links */
-    (void)atl_copy(step.other, sizeof step.other, other != NULL ? other : "");
-    plan->steps = atl_arena_grow(planner->arena, plan->steps, plan->count, &plan->capacity, sizeof step);
-    plan->steps[plan->count++] = step;
+    (void)atl_copy(step.other, sizeof step.other, other ?: "");
+    ATL_APPEND(planner->arena, plan->steps, plan->count, &plan->capacity, step);
 }
 
 static void add_port_step(const struct planner *planner, enum sdn_port_action action, uint64_t number)
@@ -210,8 +211,7 @@ static bool needs_rewiring(const struct planner *planner, const char *master)
     const struct sdn_port *port = planner->port;
     if (known == NULL || known->attachment != wanted->attachment ||
         known->bridge_index != wanted->bridge_index || known->port.tag != port->tag ||
-        strcmp(known->port.trunks != NULL ? known->port.trunks : "",
-               port->trunks != NULL ? port->trunks : "") != 0)
+        strcmp(known->port.trunks ?: "", port->trunks ?: "") != 0)
         return true;
     if (wanted->attachment == SDN_ON_SWITCH &&
         (known->port.mtu != port->mtu || known->port.has_firewall != port->has_firewall ||

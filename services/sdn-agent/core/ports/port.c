@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "pure/array.h"
 #include "pure/number.h"
+#include "pure/text.h"
 
 enum { MEGABYTE = 1 << 20, RATE_MIN_BYTES_S = 1024, RATE_MAX_MB_S = 1000000, MTU_MAX = 65535 };
 
@@ -27,7 +29,7 @@ bool sdn_port_name_read(const char *name, const char *prefix, uint32_t *ret_vmid
 {
     uint32_t vmid = 0;
     uint32_t nic = 0;
-    if (strncmp(name, prefix, strlen(prefix)) != 0 || strlen(name) >= SDN_NAME_MAX)
+    if (!atl_text_begins(name, prefix) || strlen(name) >= SDN_NAME_MAX)
         return false;
     const char *at = name + strlen(prefix);
     if (!read_digits(&at, 9, &vmid) || vmid < 100 || *at++ != 'i' || !read_digits(&at, 2, &nic) ||
@@ -175,7 +177,7 @@ struct sdn_port sdn_port_copy(const struct sdn_port *port, struct atl_arena *are
     struct sdn_port copy = *port;
     const char **texts[] = {&copy.trunks, &copy.address[SDN_INET], &copy.address[SDN_INET6]};
     for (size_t i = 0; i < ATL_COUNT(texts); i++)
-        *texts[i] = *texts[i] != NULL ? atl_arena_strdup(arena, *texts[i]) : NULL;
+        *texts[i] = atl_arena_copy_text(arena, *texts[i]);
     copy.hostname = NULL;
     return copy;
 }
@@ -231,12 +233,11 @@ static void read_nic_line(char *line, uint32_t vmid, bool container, struct atl_
 {
     struct sdn_port port = {.vmid = vmid};
     const char *at = line + strlen("net");
-    if (!read_digits(&at, 2, &port.nic) || strncmp(at, ": ", 2) != 0 || ports->count >= SDN_PORTS_MAX ||
+    if (!read_digits(&at, 2, &port.nic) || !atl_text_begins(at, ": ") || ports->count >= SDN_PORTS_MAX ||
         !read_settings(line + (at - line) + 2, &port) || port.bridge[0] == '\0' ||
         !set_name(&port, container))
         return;
-    ports->ports = atl_arena_grow(arena, ports->ports, ports->count, &ports->capacity, sizeof port);
-    ports->ports[ports->count++] = port;
+    ATL_APPEND(arena, ports->ports, ports->count, &ports->capacity, port);
 }
 
 void sdn_ports_read(const char *text, size_t length, uint32_t vmid, bool container, struct atl_arena *arena,
@@ -273,7 +274,7 @@ const char *sdn_port_record_to_text(const struct sdn_port_record *record, struct
         record->index, record->bridge_index, (unsigned int)record->attachment, record->is_stale,
         port->rate_bytes_s, port->mac, port->tag, port->mtu, port->link_down, filter,
         port->bridge[0] != '\0' ? ",bridge=" : "", port->bridge, port->trunks != NULL ? ",trunks=" : "",
-        port->trunks != NULL ? port->trunks : "");
+        port->trunks ?: "");
 }
 
 bool sdn_port_record_from_text(const char *name, const char *text, struct atl_arena *arena,

@@ -121,7 +121,7 @@ bool sdn_list_has(const char *list, const char *item)
 
 const char *const *sdn_list_split(const char *list, struct atl_arena *arena)
 {
-    char *at = atl_arena_strdup(arena, list != NULL ? list : "");
+    char *at = atl_arena_strdup(arena, list ?: "");
     const char **items = atl_arena_array(arena, const char *, strlen(at) / 2 + 2);
     size_t count = 0;
     for (const char *item; (item = atl_text_item(&at, ",;")) != NULL;)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "pure/number.h"
+#include "pure/text.h"
 
 #define ANY_ZONE "nodes mtu ipam dns reversedns dnszone "
 
@@ -253,7 +254,7 @@ static enum atl_code check_fabric(const struct sdn_config *config, const Atoll__
 
 static enum atl_code check_prefix_list(const Atoll__Sdn__V1__PrefixList *list, struct atl_error *err)
 {
-    if (strncmp(list->id, "atoll_", strlen("atoll_")) == 0)
+    if (atl_text_begins(list->id, "atoll_"))
         return atl_fail(err, ATL_E_INVALID, "id", "names that begin with atoll_ are reserved");
     uint32_t last = 0;
     for (size_t i = 0; i < list->settings->n_entries; i++) {
@@ -287,7 +288,7 @@ static enum atl_code check_route_rule(const Atoll__Sdn__V1__RouteRule *rule, str
     const Atoll__Sdn__V1__RouteRuleSettings *settings = rule->settings;
     const Atoll__Sdn__V1__RouteExit *next = settings->exit_action;
     uint64_t order = 0;
-    if (strncmp(rule->id, "atoll_", strlen("atoll_")) == 0)
+    if (atl_text_begins(rule->id, "atoll_"))
         return atl_fail(err, ATL_E_INVALID, "route-map-id", "names that begin with atoll_ are reserved");
     if (!atl_uint_from_text(strrchr(rule->id, '_') + 1, &order) || order == 0 || order > ORDER_MAX)
         return atl_fail(err, ATL_E_INVALID, "order", "FRR numbers the entries from 1 to %d", ORDER_MAX);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "core/zones/check.h"
+#include "pure/array.h"
 
 /* Claims with equal texts clash, unless both have networks that do not overlap. */
 struct claim {
@@ -80,7 +81,7 @@ static void claim_for_subnet(struct claims *claims, const Atoll__Sdn__V1__Subnet
 static void claim_for_controller(struct claims *claims, const Atoll__Sdn__V1__Controller *controller)
 {
     const Atoll__Sdn__V1__ControllerSettings *settings = controller->settings;
-    const char *group = settings->peer_group_name != NULL ? settings->peer_group_name : "VTEP";
+    const char *group = settings->peer_group_name ?: "VTEP";
     if (strcmp(controller->type, "evpn") == 0)
         (void)add_claim(claims, "peer-group-name", atl_arena_format(claims->arena, "peer group %s", group));
     else
@@ -131,7 +132,7 @@ static int by_position(const struct claim *left, const struct claim *right)
 {
     if (left->file != right->file)
         return left->file < right->file ? -1 : 1;
-    return (left->section > right->section) - (left->section < right->section);
+    return ATL_COMPARE(left->section, right->section);
 }
 
 static int by_claim(const void *a, const void *b)

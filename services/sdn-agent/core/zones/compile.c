@@ -6,15 +6,14 @@
 #include "atoll/sdn/v1/root.msg.h"
 #include "core/zones/compiler.h"
 #include "core/zones/gateways.h"
+#include "pure/array.h"
 
 enum { ETHERNET_MTU = 1500, TAG_BYTES = 4 };
 
 void sdn_problems_add(struct sdn_problems *problems, const struct sdn_problem *problem,
                       struct atl_arena *arena)
 {
-    problems->items =
-        atl_arena_grow(arena, problems->items, problems->count, &problems->capacity, sizeof *problem);
-    problems->items[problems->count++] = *problem;
+    ATL_PUSH(arena, problems, *problem);
 }
 
 const char *sdn_problem_to_text(const struct sdn_problem *problem, struct atl_arena *arena)

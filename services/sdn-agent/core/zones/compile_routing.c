@@ -27,7 +27,7 @@ static void compile_member(struct sdn_compiler *compiler, const char *fabric,
             continue;
         }
         (void)sdn_compiler_add(compiler, (struct sdn_device){.name = interface->name});
-        add_if_given(compiler, interface->name, interface->ip != NULL ? interface->ip : member->ip);
+        add_if_given(compiler, interface->name, interface->ip ?: member->ip);
         add_if_given(compiler, interface->name, interface->ip6);
     }
 }

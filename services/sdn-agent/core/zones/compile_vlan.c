@@ -181,7 +181,7 @@ static bool add_outer_vlan(struct sdn_compiler *compiler, struct sdn_zone_state 
                            const struct sdn_device *bridge)
 {
     const Atoll__Sdn__V1__ZoneSettings *settings = state->zone->settings;
-    const char *protocol = settings->vlan_protocol != NULL ? settings->vlan_protocol : "802.1q";
+    const char *protocol = settings->vlan_protocol ?: "802.1q";
     const struct sdn_device link = {.name = sdn_compiler_name(compiler, "sv", state->zone->id),
                                     .owner = SDN_OWN,
                                     .master = sdn_compiler_name(compiler, "z", state->zone->id),

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "core/zones/compiler.h"
+#include "pure/array.h"
 
 enum { ETHERNET_MTU = 1500, FIRST_TABLE = 100000, EXIT_LINKS_MAX = 64 };
 
@@ -29,7 +30,7 @@ static void add_end(struct sdn_tunnel *tunnel, struct sdn_address address, bool 
 
 static struct sdn_address member_address(const Atoll__Sdn__V1__Fabric *member)
 {
-    return sdn_address_of(member->member->ip != NULL ? member->member->ip : member->member->ip6);
+    return sdn_address_of(member->member->ip ?: member->member->ip6);
 }
 
 static struct sdn_tunnel fabric_tunnel(struct sdn_compiler *compiler, const char *fabric)
@@ -221,10 +222,7 @@ void sdn_compile_vxlan_uplink(struct sdn_compiler *compiler, const struct sdn_zo
 
 static const struct sdn_cluster_node *find_node(const struct sdn_site *site, const char *name)
 {
-    for (size_t i = 0; i < site->node_count; i++)
-        if (strcmp(site->nodes[i].name, name) == 0)
-            return &site->nodes[i];
-    return NULL;
+    return ATL_FIND(site->nodes, site->node_count, name, name);
 }
 
 /* The address of a node in the zone, as that node has published it, or else its cluster address. */
@@ -280,5 +278,5 @@ void sdn_compile_remote_guests(struct sdn_compiler *compiler)
             strcmp(local, sdn_address_of(own->address).text) != 0)
             atl_buf_printf(&ends, "%s %s\n", state->zone->id, local);
     }
-    compiler->wanted.ends = atl_arena_strdup(compiler->arena, ends.data != NULL ? ends.data : "");
+    compiler->wanted.ends = atl_arena_strdup(compiler->arena, ends.data ?: "");
 }

@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "atoll/sdn/v1/config.atl.h"
+#include "pure/array.h"
+#include "pure/text.h"
 
 enum { ID_MAX = 96 };
 
@@ -79,16 +81,7 @@ void sdn_config_put(struct sdn_config *config, enum sdn_config_file file, const 
 /* The position of the first name that is not less than this one. */
 static size_t lower_bound(const struct sdn_sections *sections, const char *name)
 {
-    size_t low = 0;
-    size_t high = sections->count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (strcmp(sections->by_name[middle]->name, name) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return ATL_SEEK(at, sections->count, strcmp(sections->by_name[at]->name, name) < 0);
 }
 
 const struct atl_section *sdn_config_find(const struct sdn_config *config, enum sdn_config_file file,
@@ -142,7 +135,7 @@ static struct sdn_range find_range(const struct sdn_sections *sections, const ch
     (void)snprintf(prefix, sizeof prefix, "%s%c", owner, separator);
     size_t first = lower_bound(sections, prefix);
     size_t end = first;
-    while (end < sections->count && strncmp(sections->by_name[end]->name, prefix, strlen(prefix)) == 0)
+    while (end < sections->count && atl_text_begins(sections->by_name[end]->name, prefix))
         end++;
     if (end <= first)
         return (struct sdn_range){0};
@@ -226,5 +219,5 @@ bool sdn_fabric_is_member(const Atoll__Sdn__V1__Fabric *section)
 
 const char *sdn_fabric_protocol(const Atoll__Sdn__V1__Fabric *section)
 {
-    return strncmp(section->type, "ospf", strlen("ospf")) == 0 ? "ospf" : "openfabric";
+    return atl_text_begins(section->type, "ospf") ? "ospf" : "openfabric";
 }

@@ -7,6 +7,7 @@
 #include "atoll/sdn/v1/config.msg.h"
 #include "atoll/sdn/v1/routing.atl.h"
 #include "core/zones/check.h"
+#include "pure/array.h"
 #include "pure/number.h"
 
 enum { SEQ_STEP = 5, LIST_ITEMS_MAX = 512 };
@@ -112,7 +113,7 @@ static int by_seq(const void *a, const void *b)
 {
     const Atoll__Sdn__V1__PrefixRule *left = *(Atoll__Sdn__V1__PrefixRule *const *)a;
     const Atoll__Sdn__V1__PrefixRule *right = *(Atoll__Sdn__V1__PrefixRule *const *)b;
-    return (left->seq > right->seq) - (left->seq < right->seq);
+    return ATL_COMPARE(left->seq, right->seq);
 }
 
 static void number_entries(Atoll__Sdn__V1__PrefixListSettings *list)

@@ -79,7 +79,7 @@ static void write_prefix_list(struct sdn_frr_writer *writer, const Atoll__Sdn__V
 static void write_route_word(struct sdn_frr_writer *writer, bool is_match, const char *key, const char *value)
 {
     sdn_frr_line(writer, " %s %s%s%s", is_match ? "match" : "set", sdn_route_word(is_match, key)->command,
-                 value != NULL ? " " : "", value != NULL ? value : "");
+                 value != NULL ? " " : "", value ?: "");
 }
 
 static void write_route_rule(struct sdn_frr_writer *writer, const Atoll__Sdn__V1__RouteRule *rule)

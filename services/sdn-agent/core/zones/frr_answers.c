@@ -4,6 +4,7 @@
 #include "atoll/sdn/v1/status.msg.h"
 #include "core/zones/frr.h"
 #include "pure/json_read.h"
+#include "pure/text.h"
 
 /* Returns a copy of the first of the two members that is a text, or "". */
 static char *copy_text(json_object *object, const char *key, const char *other_key, struct atl_arena *arena)
@@ -31,8 +32,8 @@ void sdn_frr_read_zone_routes(const char *json, struct atl_arena *arena, Atoll__
     json_object_object_foreach(table, prefix, routes)
     {
         json_object *route = atl_json_find(routes, "selected", "true");
-        route = route != NULL ? route : atl_json_at(routes, 0);
-        if (route == NULL || strncmp(prefix, "fe80:", strlen("fe80:")) == 0)
+        route = route ?: atl_json_at(routes, 0);
+        if (route == NULL || atl_text_begins(prefix, "fe80:"))
             continue;
         Atoll__Sdn__V1__ZoneRoute *row = pb_sdn_zone_route_new(arena);
         row->ip = atl_arena_strdup(arena, prefix);

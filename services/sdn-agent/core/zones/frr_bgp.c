@@ -27,7 +27,7 @@ static const char *group_of(const Atoll__Sdn__V1__Controller *controller)
 {
     if (!is_evpn(controller))
         return "BGP";
-    return controller->settings->peer_group_name != NULL ? controller->settings->peer_group_name : "VTEP";
+    return controller->settings->peer_group_name ?: "VTEP";
 }
 
 static bool is_external(const struct router *router, const Atoll__Sdn__V1__Controller *controller)

@@ -55,7 +55,7 @@ static void write_source(struct sdn_frr_writer *writer, const struct place *plac
 /* The system id has the digits of the IPv4 address, or the last six bytes of the IPv6 address. */
 static const char *network_title(const Atoll__Sdn__V1__MemberSettings *member, struct atl_arena *arena)
 {
-    const struct sdn_address address = sdn_address_of(member->ip != NULL ? member->ip : member->ip6);
+    const struct sdn_address address = sdn_address_of(member->ip ?: member->ip6);
     const uint8_t *bytes = address.bytes;
     const char *id = member->ip != NULL
                          ? atl_arena_format(arena, "%03u%03u%03u%03u", bytes[0], bytes[1], bytes[2], bytes[3])
@@ -117,8 +117,7 @@ static void write_ospf(struct sdn_frr_writer *writer, const struct place *places
         for (size_t i = 0; i < place->fabric->settings->n_redistribute; i++) {
             const Atoll__Sdn__V1__Redistribution *routes = place->fabric->settings->redistribute[i];
             sdn_frr_line(writer, " redistribute %s%s%s", routes->source,
-                         routes->route_map != NULL ? " route-map " : "",
-                         routes->route_map != NULL ? routes->route_map : "");
+                         routes->route_map != NULL ? " route-map " : "", routes->route_map ?: "");
         }
     }
     sdn_frr_line(writer, "exit");

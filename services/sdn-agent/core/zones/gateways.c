@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "pure/array.h"
 #include "pure/lines.h"
 
 /* VPN clients replace the default route by a few wide ones. */
@@ -12,8 +13,7 @@ static void add_used(struct sdn_used_networks *used, struct sdn_used_network ite
 {
     if (item.network.text[0] == '\0')
         return;
-    used->items = atl_arena_grow(arena, used->items, used->count, &used->capacity, sizeof item);
-    used->items[used->count++] = item;
+    ATL_PUSH(arena, used, item);
 }
 
 static bool is_of_host(const struct sdn_network *kernel, const struct sdn_device_address *address)
@@ -49,7 +49,7 @@ static void add_kernel(struct sdn_used_networks *used, const struct sdn_network 
 
 static void add_name_servers(struct sdn_used_networks *used, const char *resolver, struct atl_arena *arena)
 {
-    char *rest = atl_arena_strdup(arena, resolver != NULL ? resolver : "");
+    char *rest = atl_arena_strdup(arena, resolver ?: "");
     for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
         const char *key = atl_text_item(&line, "");
         if (key == NULL || strcmp(key, "nameserver") != 0)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/array.h"
 #include "pure/buf.h"
 
 struct sdn_device *sdn_network_add_device(struct sdn_network *network, const struct sdn_device *device,
@@ -18,17 +19,13 @@ struct sdn_device *sdn_network_add_device(struct sdn_network *network, const str
 void sdn_network_add_address(struct sdn_network *network, const struct sdn_device_address *address,
                              struct atl_arena *arena)
 {
-    network->addresses = atl_arena_grow(arena, network->addresses, network->address_count,
-                                        &network->address_capacity, sizeof *address);
-    network->addresses[network->address_count++] = *address;
+    ATL_APPEND(arena, network->addresses, network->address_count, &network->address_capacity, *address);
 }
 
 void sdn_network_add_entry(struct sdn_network *network, const struct sdn_entry *entry,
                            struct atl_arena *arena)
 {
-    network->entries = atl_arena_grow(arena, network->entries, network->entry_count, &network->entry_capacity,
-                                      sizeof *entry);
-    network->entries[network->entry_count++] = *entry;
+    ATL_APPEND(arena, network->entries, network->entry_count, &network->entry_capacity, *entry);
 }
 
 bool sdn_mac_is_zero(const uint8_t mac[SDN_MAC_BYTES])

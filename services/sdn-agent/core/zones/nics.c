@@ -4,14 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/array.h"
 #include "pure/buf.h"
+#include "pure/text.h"
 
 enum { USERS_NAMED = 10 };
-
-static bool starts_with(const char *text, const char *start)
-{
-    return strncmp(text, start, strlen(start)) == 0;
-}
 
 /* `at` is the value of the line. The MAC address follows hwaddr=, macaddr= or the model's name. */
 static void read_parts(const char *at, struct atl_arena *arena, struct sdn_guest_nic *nic)
@@ -19,12 +16,12 @@ static void read_parts(const char *at, struct atl_arena *arena, struct sdn_guest
     while (*at != '\0' && *at != '\n') {
         const size_t length = strcspn(at, ",\n");
         const char *value = memchr(at, '=', length);
-        if (starts_with(at, "bridge=") && value != NULL)
+        if (atl_text_begins(at, "bridge=") && value != NULL)
             nic->bridge = atl_arena_strndup(arena, value + 1, (size_t)(at + length - value - 1));
-        else if ((starts_with(at, "ip=") || starts_with(at, "ip6=")) && value != NULL)
+        else if ((atl_text_begins(at, "ip=") || atl_text_begins(at, "ip6=")) && value != NULL)
             nic->ip[at[2] == '6' ? SDN_INET6 : SDN_INET] =
                 atl_arena_strndup(arena, value + 1, (size_t)(at + length - value - 1));
-        else if (starts_with(at, "mtu=") && value != NULL)
+        else if (atl_text_begins(at, "mtu=") && value != NULL)
             nic->mtu = (uint32_t)strtoul(value + 1, NULL, 10);
         else if (value != NULL && at + length - value == (ptrdiff_t)3 * SDN_MAC_BYTES && !nic->has_mac)
             nic->has_mac = sdn_mac_from_text(value + 1, nic->mac);
@@ -35,8 +32,9 @@ static void read_parts(const char *at, struct atl_arena *arena, struct sdn_guest
 /* Returns the part of the path after the node, or NULL if it is not that of a guest. */
 static const char *find_kind(const char *path)
 {
-    const char *kind = starts_with(path, "nodes/") ? strchr(path + strlen("nodes/"), '/') : NULL;
-    return kind != NULL && (starts_with(kind, "/lxc/") || starts_with(kind, "/qemu-server/")) ? kind : NULL;
+    const char *kind = atl_text_begins(path, "nodes/") ? strchr(path + strlen("nodes/"), '/') : NULL;
+    return kind != NULL && (atl_text_begins(kind, "/lxc/") || atl_text_begins(kind, "/qemu-server/")) ? kind
+                                                                                                      : NULL;
 }
 
 uint32_t sdn_guest_path_vmid(const char *path)
@@ -48,7 +46,7 @@ uint32_t sdn_guest_path_vmid(const char *path)
 static const char *read_slot(const char *line, const char *key, uint32_t *ret_index)
 {
     char *end = NULL;
-    if (!starts_with(line, key) || line[strlen(key)] < '0' || line[strlen(key)] > '9')
+    if (!atl_text_begins(line, key) || line[strlen(key)] < '0' || line[strlen(key)] > '9')
         return NULL;
     *ret_index = (uint32_t)strtoul(line + strlen(key), &end, 10);
     return end + strspn(end, ": ");
@@ -60,9 +58,9 @@ static void read_guest_line(const char *line, struct atl_arena *arena, struct sd
     const char *name_key = nic->is_container ? "hostname: " : "name: ";
     uint32_t index = 0;
     const char *value = read_slot(line, "ipconfig", &index);
-    nic->is_migrating |= starts_with(line, "lock: migrate");
-    nic->is_template |= starts_with(line, "template: 1");
-    if (starts_with(line, name_key))
+    nic->is_migrating |= atl_text_begins(line, "lock: migrate");
+    nic->is_template |= atl_text_begins(line, "template: 1");
+    if (atl_text_begins(line, name_key))
         nic->hostname =
             atl_arena_strndup(arena, line + strlen(name_key), strcspn(line, "\n") - strlen(name_key));
     if (value == NULL || index != nic->index)
@@ -70,12 +68,6 @@ static void read_guest_line(const char *line, struct atl_arena *arena, struct sd
     struct sdn_guest_nic addresses = {0};
     read_parts(value, arena, &addresses);
     memcpy(nic->ip, addresses.ip, sizeof nic->ip);
-}
-
-static const char *next_line(const char *line)
-{
-    line += strcspn(line, "\n");
-    return line + (*line == '\n');
 }
 
 void sdn_guest_nics_read(const char *path, const char *text, struct atl_arena *arena,
@@ -87,10 +79,10 @@ void sdn_guest_nics_read(const char *path, const char *text, struct atl_arena *a
     const char *node = path + strlen("nodes/");
     struct sdn_guest_nic guest = {.node = atl_arena_strndup(arena, node, (size_t)(kind - node)),
                                   .vmid = sdn_guest_path_vmid(path),
-                                  .is_container = starts_with(kind, "/lxc/")};
-    for (const char *line = text; *line != '\0'; line = next_line(line)) {
+                                  .is_container = atl_text_begins(kind, "/lxc/")};
+    for (const char *line = text; *line != '\0'; line = atl_text_next_line(line)) {
         guest.is_pending |= line[0] == '[';
-        if (line[0] == '[' && !starts_with(line, "[PENDING]") && !starts_with(line, "[pve:pending]"))
+        if (line[0] == '[' && !atl_text_begins(line, "[PENDING]") && !atl_text_begins(line, "[pve:pending]"))
             break;
         struct sdn_guest_nic nic = guest;
         const char *value = read_slot(line, "net", &nic.index);
@@ -98,10 +90,9 @@ void sdn_guest_nics_read(const char *path, const char *text, struct atl_arena *a
             read_parts(value, arena, &nic);
         if (nic.bridge == NULL)
             continue;
-        for (const char *other = text; *other != '\0' && *other != '['; other = next_line(other))
+        for (const char *other = text; *other != '\0' && *other != '['; other = atl_text_next_line(other))
             read_guest_line(other, arena, &nic);
-        nics->items = atl_arena_grow(arena, nics->items, nics->count, &nics->capacity, sizeof nic);
-        nics->items[nics->count++] = nic;
+        ATL_PUSH(arena, nics, nic);
     }
 }
 
@@ -109,11 +100,11 @@ void sdn_guest_nics_read_all(const char *path, const char *text, struct atl_aren
                              struct sdn_guest_nics *nics)
 {
     sdn_guest_nics_read(path, text, arena, nics);
-    for (const char *line = text; *line != '\0'; line = next_line(line)) {
-        if (line[0] != '[' || starts_with(line, "[PENDING]") || line[strcspn(line, ":\n")] == ':')
+    for (const char *line = text; *line != '\0'; line = atl_text_next_line(line)) {
+        if (line[0] != '[' || atl_text_begins(line, "[PENDING]") || line[strcspn(line, ":\n")] == ':')
             continue;
         const size_t first = nics->count;
-        sdn_guest_nics_read(path, next_line(line), arena, nics);
+        sdn_guest_nics_read(path, atl_text_next_line(line), arena, nics);
         for (size_t i = first; i < nics->count; i++)
             nics->items[i].snapshot = atl_arena_strndup(arena, line + 1, strcspn(line + 1, "]\n"));
     }
@@ -129,8 +120,7 @@ const char *sdn_guest_nics_users(const struct sdn_guest_nics *nics, const char *
         if (strcmp(nic->bridge, bridge) == 0 && ++count <= USERS_NAMED)
             atl_buf_printf(&users, "%s%s %" PRIu32 " (net%" PRIu32 "%s%s)", count > 1 ? ", " : "",
                            nic->is_container ? "container" : "VM", nic->vmid, nic->index,
-                           nic->snapshot != NULL ? " in snapshot " : "",
-                           nic->snapshot != NULL ? nic->snapshot : "");
+                           nic->snapshot != NULL ? " in snapshot " : "", nic->snapshot ?: "");
     }
     if (count > USERS_NAMED)
         atl_buf_printf(&users, " and %zu more", count - USERS_NAMED);

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "pure/array.h"
+
 struct planner {
     const struct sdn_network *wanted;
     const struct sdn_network *kernel;
@@ -13,9 +15,7 @@ struct planner {
 static void add_change(struct planner *planner, struct sdn_change change)
 {
     struct sdn_changes *changes = &planner->changes;
-    changes->items =
-        atl_arena_grow(planner->arena, changes->items, changes->count, &changes->capacity, sizeof change);
-    changes->items[changes->count++] = change;
+    ATL_PUSH(planner->arena, changes, change);
 }
 
 static void change_if(struct planner *planner, bool is_needed, enum sdn_change_kind kind,
@@ -27,7 +27,7 @@ static void change_if(struct planner *planner, bool is_needed, enum sdn_change_k
 
 static bool same_text(const char *one, const char *other)
 {
-    return strcmp(one != NULL ? one : "", other != NULL ? other : "") == 0;
+    return strcmp(one ?: "", other ?: "") == 0;
 }
 
 /* The kernel cannot change these properties of an existing link. */
@@ -123,7 +123,7 @@ static void plan_device(struct planner *planner, const struct sdn_device *wanted
 {
     const struct sdn_device *existing = sdn_network_device(planner->kernel, wanted->name);
     const struct sdn_device created = after_creation(wanted);
-    const struct sdn_device *found = existing != NULL ? existing : &created;
+    const struct sdn_device *found = existing ?: &created;
     const bool is_own = wanted->owner == SDN_OWN && found->owner == SDN_OWN;
     /* If another program has a link of our name, the creation fails and reports that. */
     const bool is_missing = existing == NULL || (wanted->owner == SDN_OWN && !is_own);

@@ -4,6 +4,7 @@
 #include "atoll/sdn/v1/config.atl.h"
 #include "atoll/sdn/v1/zone.msg.h"
 #include "core/zones/edit.h"
+#include "pure/array.h"
 
 struct params {
     struct atl_arena *arena;
@@ -14,9 +15,7 @@ struct params {
 
 static void add_param(struct params *params, const char *name, const char *value)
 {
-    params->items =
-        atl_arena_grow(params->arena, params->items, params->count, &params->capacity, sizeof *params->items);
-    params->items[params->count++] = (struct atl_param){.name = name, .value = value};
+    ATL_PUSH(params->arena, params, (struct atl_param){.name = name, .value = value});
 }
 
 static struct params settings_of(enum sdn_config_file file, const struct atl_section *section,
@@ -39,7 +38,7 @@ static const char *values_of(const struct params *params, const char *name)
     for (size_t i = 0; i < params->count; i++)
         if (strcmp(params->items[i].name, name) == 0)
             atl_buf_printf(&values, "%s\n", params->items[i].value);
-    return values.data != NULL ? atl_arena_strdup(params->arena, values.data) : NULL;
+    return atl_arena_copy_text(params->arena, values.data);
 }
 
 static bool is_repeat(const struct params *params, size_t i)
@@ -145,7 +144,7 @@ const struct atl_section *sdn_view_section(const struct sdn_view *view, const ch
 {
     const struct atl_section *waiting =
         view->waiting != NULL ? sdn_config_find(view->waiting, view->file, name) : NULL;
-    return waiting != NULL ? waiting : sdn_config_find(view->shown, view->file, name);
+    return waiting ?: sdn_config_find(view->shown, view->file, name);
 }
 
 ProtobufCMessage *sdn_view_row(const struct sdn_view *view, const char *name, struct atl_arena *arena)
@@ -157,8 +156,7 @@ ProtobufCMessage *sdn_view_row(const struct sdn_view *view, const char *name, st
     const struct params settings = settings_of(view->file, section, arena);
     struct params all = {.arena = arena};
     add_identity(&all, view->file, newest);
-    add_param(&all, "digest",
-              (view->waiting != NULL ? view->waiting : view->shown)->files[view->file].digest);
+    add_param(&all, "digest", (view->waiting ?: view->shown)->files[view->file].digest);
     if (view->waiting != NULL)
         add_state(&all, view, name, &settings);
     for (size_t i = 0; i < settings.count; i++)

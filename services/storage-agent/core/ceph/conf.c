@@ -119,13 +119,13 @@ char *storage_ceph_conf_init(const char *conf, const Atoll__Ceph__V1__InitReques
         {"mon_allow_pool_delete", "true"},
         {"osd_pool_default_min_size", atl_arena_format(arena, "%" PRIu32, min_size)},
         {"osd_pool_default_size", atl_arena_format(arena, "%" PRIu32, size)}};
-    char *text = atl_arena_strdup(arena, conf != NULL ? conf : "");
+    char *text = atl_arena_strdup(arena, conf ?: "");
     for (size_t i = 0; i < ATL_COUNT(defaults); i++)
         if (storage_ceph_conf_get(text, "global", defaults[i][0], arena) == NULL)
             text = storage_ceph_conf_set(text, "global", defaults[i][0], defaults[i][1], arena);
     if (request->network == NULL)
         return text;
-    const char *inner = request->cluster_network != NULL ? request->cluster_network : request->network;
+    const char *inner = request->cluster_network ?: request->network;
     const char *old_inner = storage_ceph_conf_get(text, "global", "cluster_network", arena);
     const char *old = storage_ceph_conf_get(text, "global", "public_network", arena);
     if (request->cluster_network != NULL || old_inner == NULL || (old != NULL && strcmp(old, old_inner) == 0))

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "pure/text.h"
+
 static const char *const prefixes[CEPH_TOPICS] = {[CEPH_STATUS] = "status",
                                                   [CEPH_HEALTH] = "health",
                                                   [CEPH_MON_MAP] = "mon dump",
@@ -119,10 +121,7 @@ bool storage_ceph_has_word(const char *list, const char *word)
 
 bool storage_ceph_has_text(char *const *texts, size_t count, const char *text)
 {
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(texts[i], text) == 0)
-            return true;
-    return false;
+    return ATL_TEXTS_HAVE(texts, count, text);
 }
 
 char *storage_ceph_copy(const struct storage_ceph_facts *facts, json_object *object, const char *key)

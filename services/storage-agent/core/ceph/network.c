@@ -1,50 +1,21 @@
 /* See network.h. */
 #include "core/ceph/network.h"
 
-#include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
 
-struct prefix {
-    uint8_t bytes[16];
-    size_t size; /* 0: it is not an address */
-    size_t bits;
-};
-
-static struct prefix read_prefix(const char *text)
-{
-    struct prefix prefix = {0};
-    char address[INET6_ADDRSTRLEN] = "";
-    const size_t length = strcspn(text, "/,; \t");
-    if (length >= sizeof address)
-        return prefix;
-    memcpy(address, text, length);
-    if (inet_pton(AF_INET, address, prefix.bytes) == 1)
-        prefix.size = 4;
-    else if (inet_pton(AF_INET6, address, prefix.bytes) == 1)
-        prefix.size = 16;
-    prefix.bits = text[length] == '/' ? strtoul(text + length + 1, NULL, 10) : prefix.size * 8;
-    return prefix;
-}
-
-static bool contains(const struct prefix *network, const struct prefix *address)
-{
-    if (network->size == 0 || network->size != address->size || network->bits > network->size * 8)
-        return false;
-    for (size_t bit = 0; bit < network->bits; bit++)
-        if (((network->bytes[bit / 8] ^ address->bytes[bit / 8]) & (0x80U >> bit % 8)) != 0)
-            return false;
-    return true;
-}
+#include "pure/ip.h"
 
 bool storage_ceph_network_has(const char *networks, const char *address)
 {
-    const struct prefix inner = read_prefix(address);
-    for (const char *at = networks; *(at += strspn(at, ",; \t")) != '\0'; at += strcspn(at, ",; \t")) {
-        const struct prefix network = read_prefix(at);
-        if (contains(&network, &inner))
+    struct atl_ip inner;
+    struct atl_ip_network network;
+    if (!atl_ip_from_text(address, strcspn(address, "/,; \t"), &inner))
+        return false;
+    for (const char *at = networks; *(at += strspn(at, ",; \t")) != '\0'; at += strcspn(at, ",; \t"))
+        if (atl_ip_network_from_text(at, strcspn(at, ",; \t"), &network) &&
+            atl_ip_network_has(&network, &inner))
             return true;
-    }
     return false;
 }
 
@@ -60,7 +31,7 @@ enum atl_code storage_ceph_choose_address(const Atoll__Ceph__V1__Host *host, con
                         wanted, networks);
     if (wanted == NULL && networks == NULL && own == NULL)
         return atl_fail(err, ATL_E_INVALID, "mon-address", "Ceph has no public network; give mon-address");
-    const char *filter = wanted != NULL ? wanted : networks;
+    const char *filter = wanted ?: networks;
     const char *found = filter == NULL ? own : NULL;
     for (size_t i = 0; filter != NULL && i < host->n_networks; i++) {
         if (!storage_ceph_network_has(filter, host->networks[i]))

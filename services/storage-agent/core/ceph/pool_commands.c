@@ -132,17 +132,16 @@ static void add_erasure_pool(struct storage_ceph_script *script, const char *nam
                              const Atoll__Ceph__V1__ErasureCoding *coding,
                              Atoll__Ceph__V1__PoolSettings settings)
 {
-    const char *words =
-        atl_arena_format(script->arena, "k=%" PRIu32 ",m=%" PRIu32 ",crush-failure-domain=%s%s%s", coding->k,
-                         coding->m, coding->failure_domain != NULL ? coding->failure_domain : "host",
-                         coding->device_class != NULL ? ",crush-device-class=" : "",
-                         coding->device_class != NULL ? coding->device_class : "");
+    const char *words = atl_arena_format(
+        script->arena, "k=%" PRIu32 ",m=%" PRIu32 ",crush-failure-domain=%s%s%s", coding->k, coding->m,
+        coding->failure_domain ?: "host", coding->device_class != NULL ? ",crush-device-class=" : "",
+        coding->device_class ?: "");
     if (coding->profile == NULL)
         STORAGE_CEPH_ADD(script, "osd erasure-code-profile set", {"name", .text = own_profile},
                          {"profile", .words = words});
     settings.has_size = settings.has_min_size = false;
     settings.crush_rule = NULL;
-    add_pool(script, name, settings, coding->profile != NULL ? coding->profile : own_profile);
+    add_pool(script, name, settings, coding->profile ?: own_profile);
     set(script, name, "allow_ec_overwrites", "true");
 }
 

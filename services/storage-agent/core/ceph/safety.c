@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "core/ceph/views.h"
+#include "pure/text.h"
 
 /* The OSDs that are in. */
 struct space {
@@ -138,7 +139,7 @@ const char *storage_ceph_daemons_of(const struct storage_ceph_facts *facts, cons
     for (size_t i = 0; i < facts->host_count; i++) {
         const Atoll__Ceph__V1__Host *host = facts->hosts[i];
         for (size_t k = 0; strcmp(host->node, node) == 0 && k < host->n_daemons; k++)
-            if (strncmp(host->daemons[k], prefix, strlen(prefix)) == 0)
+            if (atl_text_begins(host->daemons[k], prefix))
                 atl_list_add(&ids, host->daemons[k] + strlen(prefix), facts->arena);
     }
     return ids.count > 0 ? atl_list_to_text(&ids, facts->arena) : NULL;

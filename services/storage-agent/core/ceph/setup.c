@@ -7,6 +7,7 @@
 #include "core/ceph/network.h"
 #include "core/ceph/safety.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 enum { MONITORS = 3, PGS_PER_OSD = 100 };
 #define DISK_MIN_BYTES ((uint64_t)5 << 30) /* ceph-volume's limit */
@@ -50,7 +51,7 @@ static bool is_chosen(const struct planner *planner, const Atoll__Ceph__V1__Host
 static const char *daemon_on(const Atoll__Ceph__V1__Host *host, const char *prefix)
 {
     for (size_t i = 0; i < host->n_daemons; i++)
-        if (strncmp(host->daemons[i], prefix, strlen(prefix)) == 0)
+        if (atl_text_begins(host->daemons[i], prefix))
             return host->daemons[i];
     return NULL;
 }
@@ -109,7 +110,7 @@ static enum progress monitor_on(const struct planner *planner, const Atoll__Ceph
 {
     const char *conf = planner->facts->conf;
     const char *daemon = daemon_on(host, "mon.");
-    const char *section = daemon != NULL ? daemon : atl_arena_format(planner->arena, "mon.%s", host->node);
+    const char *section = daemon ?: atl_arena_format(planner->arena, "mon.%s", host->node);
     const char *address = storage_ceph_conf_get(conf, section, "public_addr", planner->arena);
     if (address == NULL)
         return daemon != NULL ? DONE : ABSENT;
@@ -153,7 +154,7 @@ static void plan_monitors(struct planner *planner)
 
 static bool take_name(struct planner *planner, const char *node, const char *path)
 {
-    const char *name = atl_arena_format(planner->arena, "%s:%s", node, path != NULL ? path : "");
+    const char *name = atl_arena_format(planner->arena, "%s:%s", node, path ?: "");
     const bool is_named = atl_list_has(&planner->disks, name);
     atl_list_remove(&planner->disks, name);
     return is_named;
@@ -182,7 +183,7 @@ static uint64_t plan_osds(struct planner *planner, const Atoll__Ceph__V1__Host *
         const Atoll__Disk__V1__Disk *disk = host->disks[i];
         if (!is_wanted(planner, host->node, disk) || (disk->osdid < 0 && !is_chosen(planner, host)))
             continue;
-        char *path = disk->by_id_link != NULL ? disk->by_id_link : disk->devpath;
+        char *path = disk->by_id_link ?: disk->devpath;
         Atoll__Ceph__V1__Step *step =
             add_step(planner, "osd", host->node, disk->osdid >= 0,
                      atl_arena_format(planner->arena, "Create an OSD on %s of %s (%" PRIu64 " GiB).", path,
@@ -267,7 +268,7 @@ bool storage_ceph_names_pool(const struct storage_definition *storage, const cha
 {
     const Atoll__Storage__V1__Config *settings = storage_settings(storage);
     return strcmp(storage->type_name, "rbd") == 0 &&
-           (strcmp(settings->pool != NULL ? settings->pool : "rbd", pool) == 0 ||
+           (strcmp(settings->pool ?: "rbd", pool) == 0 ||
             (settings->data_pool != NULL && strcmp(settings->data_pool, pool) == 0));
 }
 
@@ -278,7 +279,7 @@ static void plan_pool(struct planner *planner, const struct storage_config *stor
         if (planner->facts->conf != NULL &&
             storage_ceph_is_own(planner->facts, &storages->storages[i], "rbd"))
             return; /* a later run only adds disks */
-    name = name != NULL ? name : STORAGE_CEPH_DEFAULT_POOL;
+    name = name ?: STORAGE_CEPH_DEFAULT_POOL;
     const struct storage_definition *storage = storage_config_find(storages, name);
     if (storage != NULL &&
         !(storage_ceph_is_own(planner->facts, storage, "rbd") && storage_ceph_names_pool(storage, name)))

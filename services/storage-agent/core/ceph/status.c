@@ -88,7 +88,7 @@ static json_object *describe_node(const struct storage_ceph_facts *facts, const 
     put(version, "str", json_object_new_string(host->version));
     put(version, "parts", parts);
     put(node, "version", version);
-    put(node, "buildcommit", json_object_new_string(host->commit != NULL ? host->commit : ""));
+    put(node, "buildcommit", json_object_new_string(host->commit ?: ""));
     return node;
 }
 

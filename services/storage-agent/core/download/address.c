@@ -1,12 +1,12 @@
 /* Classifies the addresses of downloads; see address.h. */
 #include "core/download/address.h"
 
-#include <arpa/inet.h>
 #include <string.h>
 
+#include "pure/ip.h"
 #include "pure/number.h"
 
-enum { MAPPED_BYTES = 12, TEXT_MAX = 64 };
+enum { MAPPED_BYTES = 12 };
 
 static const char private_kind[] = "a private address";
 
@@ -34,56 +34,24 @@ static const struct {
     {"ff00::/8", "a reserved address"},
 };
 
-static void map_ipv4(const uint8_t ipv4[4], struct storage_address *ret_address)
+static bool is_in_network(const struct atl_ip *address, const char *network, size_t length)
 {
-    struct storage_address mapped = {.bytes = {[10] = 0xff, [11] = 0xff}};
-    memcpy(mapped.bytes + MAPPED_BYTES, ipv4, 4);
-    *ret_address = mapped;
-}
-
-bool storage_address_from_text(const char *text, struct storage_address *ret_address)
-{
-    uint8_t ipv4[4];
-    if (inet_pton(AF_INET, text, ipv4) != 1)
-        return inet_pton(AF_INET6, text, ret_address->bytes) == 1;
-    map_ipv4(ipv4, ret_address);
-    return true;
-}
-
-static bool is_in_network(const struct storage_address *address, const char *network, size_t length)
-{
-    char text[TEXT_MAX] = "";
-    struct storage_address base;
-    if (length >= sizeof text)
-        return false;
-    memcpy(text, network, length);
-    const uint64_t width = strchr(text, ':') != NULL ? 128 : 32;
-    uint64_t bits = width;
-    char *slash = strchr(text, '/');
-    if (slash != NULL)
-        *slash = '\0';
-    if (!storage_address_from_text(text, &base) || (slash != NULL && !atl_uint_from_text(slash + 1, &bits)) ||
-        bits > width)
-        return false;
-    bits += 128 - width;
-    const size_t whole = (size_t)bits / 8;
-    if (memcmp(address->bytes, base.bytes, whole) != 0)
-        return false;
-    return bits % 8 == 0 || (address->bytes[whole] ^ base.bytes[whole]) >> (8 - bits % 8) == 0;
+    struct atl_ip_network parsed;
+    return atl_ip_network_from_text(network, length, &parsed) && atl_ip_network_covers(&parsed, address);
 }
 
 /* NAT64 and 6to4 deliver the packets to the IPv4 address that the IPv6 address contains. */
-static void unwrap_ipv4(struct storage_address *address)
+static void unwrap_ipv4(struct atl_ip *address)
 {
     static const char nat64[] = "64:ff9b::/96";
     static const char six_to_four[] = "2002::/16";
     if (is_in_network(address, nat64, strlen(nat64)))
-        map_ipv4(address->bytes + MAPPED_BYTES, address);
+        *address = atl_ip_from_v4(address->bytes + MAPPED_BYTES);
     else if (is_in_network(address, six_to_four, strlen(six_to_four)))
-        map_ipv4(address->bytes + 2, address);
+        *address = atl_ip_from_v4(address->bytes + 2);
 }
 
-static const char *find_kind(const struct storage_address *address)
+static const char *find_kind(const struct atl_ip *address)
 {
     for (size_t i = 0; i < ATL_COUNT(internal); i++)
         if (is_in_network(address, internal[i].network, strlen(internal[i].network)))
@@ -91,7 +59,7 @@ static const char *find_kind(const struct storage_address *address)
     return NULL;
 }
 
-static bool is_allowed(const struct storage_address *address, bool is_private, const char *allow)
+static bool is_allowed(const struct atl_ip *address, bool is_private, const char *allow)
 {
     static const char separators[] = ",; ";
     for (const char *item = allow; item != NULL && *item != '\0'; item += strspn(item, separators)) {
@@ -108,8 +76,8 @@ static bool is_allowed(const struct storage_address *address, bool is_private, c
 enum atl_code storage_address_check(const char *address, bool is_own, const char *allow,
                                     struct atl_error *err)
 {
-    struct storage_address parsed;
-    if (!storage_address_from_text(address, &parsed))
+    struct atl_ip parsed;
+    if (!atl_ip_from_text(address, strlen(address), &parsed))
         return atl_fail(err, ATL_E_DENIED, NULL, "'%s' is not an IP address", address);
     unwrap_ipv4(&parsed);
     const char *kind = find_kind(&parsed);

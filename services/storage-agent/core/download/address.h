@@ -4,13 +4,6 @@
 
 #include "pure/error.h"
 
-/* An IPv6 address. An IPv4 address is mapped: ::ffff:a.b.c.d. */
-struct storage_address {
-    uint8_t bytes[16];
-};
-
-bool storage_address_from_text(const char *text, struct storage_address *ret_address);
-
 /*
  * Public addresses are allowed. Loopback, link-local, private and reserved addresses, and those of the node
  * itself, must be in `allow`, the option download-allow (NULL: empty). Its word "private" stands for the

@@ -9,6 +9,7 @@
 #include "core/download/url.h"
 #include "pure/fnv.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 const char *storage_unpacker(const char *ending)
 {
@@ -30,9 +31,8 @@ bool storage_origin_fits(const char *found, const char *wanted)
 /* A URL can hold a password, so the file gets only a hash. */
 static char *origin_of(const Atoll__Image__V1__SourceSettings *settings, struct atl_arena *arena)
 {
-    const char *text = atl_arena_format(arena, "%s\n%s\n%s", settings->url,
-                                        settings->checksum != NULL ? settings->checksum : "",
-                                        settings->checksums != NULL ? settings->checksums : "");
+    const char *text = atl_arena_format(arena, "%s\n%s\n%s", settings->url, settings->checksum ?: "",
+                                        settings->checksums ?: "");
     return atl_arena_format(arena, "%016" PRIx64, atl_fnv64_text(ATL_FNV64_INIT, text));
 }
 
@@ -46,7 +46,7 @@ static const char *read_endings(const Atoll__Image__V1__SourceRow *source, struc
     if (unpacker != NULL)
         *dot = '\0';
     dot = strrchr(name, '.');
-    *ret_ending = dot != NULL ? dot : "";
+    *ret_ending = dot ?: "";
     return unpacker;
 }
 
@@ -114,7 +114,7 @@ static const struct featured *list_featured(const struct storage_catalogue *cata
         while (rest != NULL) {
             char *title = strsep(&rest, ",");
             const char *name = atl_text_trim(strsep(&title, "="));
-            list[count++] = (struct featured){name, title != NULL ? title : name, source};
+            list[count++] = (struct featured){name, title ?: name, source};
             list = atl_arena_grow(catalogue->arena, list, count, &capacity, sizeof *list);
         }
     }
@@ -128,7 +128,7 @@ static const struct storage_stock *find_template_stock(const struct storage_cata
     const struct storage_stock *newest = NULL;
     for (size_t i = 0; i < catalogue->stock_count; i++) {
         const struct storage_stock *stock = &catalogue->stock[i];
-        if (stock->content != STORAGE_VZTMPL || strncmp(stock->file, wanted, strlen(wanted)) != 0 ||
+        if (stock->content != STORAGE_VZTMPL || !atl_text_begins(stock->file, wanted) ||
             !storage_origin_fits(stock->origin, STORAGE_ORIGIN_TEMPLATES))
             continue;
         const char *name = storage_template_name(stock->file, catalogue->arena);
@@ -254,7 +254,7 @@ static void add_row(struct list *list, const struct storage_offer *offer, const 
     Atoll__Image__V1__Image *row = pb_image_image_new(arena);
     pb_image_image_set_id(row, offer->name);
     pb_image_image_set_kind(row, offer->content == STORAGE_VZTMPL ? "ct" : offer->source->type);
-    pb_image_image_set_title(row, title != NULL ? title : offer->name);
+    pb_image_image_set_title(row, title ?: offer->name);
     row->source = offer->source->id;
     row->featured = is_featured;
     row->preset = offer->source->settings->preset;
@@ -305,8 +305,7 @@ Atoll__Image__V1__ListReply *storage_catalogue_list(const struct storage_catalog
     struct list list = {.catalogue = catalogue, .reply = pb_image_list_reply_new(catalogue->arena)};
     for (size_t i = 0; i < catalogue->sources.count; i++) {
         const Atoll__Image__V1__SourceRow *source = catalogue->sources.rows[i];
-        if (strcmp(source->type, "templates") == 0 ||
-            !storage_source_offers(source, kind != NULL ? kind : source->type))
+        if (strcmp(source->type, "templates") == 0 || !storage_source_offers(source, kind ?: source->type))
             continue;
         const struct storage_offer offer = offer_image(catalogue, source);
         add_row(&list, &offer, source->settings->title, true);

@@ -76,7 +76,7 @@ enum atl_code storage_checksum_find(const void *bytes, size_t size, const char *
     if (found == NULL && (count != 1 || unnamed == NULL))
         return atl_fail(err, ATL_E_INVALID, NULL, "the publisher lists no SHA-256 or SHA-512 sum for '%s'",
                         name);
-    *ret_checksum = found != NULL ? found : unnamed;
+    *ret_checksum = found ?: unnamed;
     return ATL_OK;
 }
 

@@ -5,6 +5,7 @@
 
 #include "pure/buf.h"
 #include "pure/json_read.h"
+#include "pure/text.h"
 
 enum { SHA256_DIGITS = 64, TAG_MAX = 128, NAME_MAX_BYTES = 255, SHORT_DIGEST = 12, PLATFORMS_TEXT_MAX = 300 };
 
@@ -81,9 +82,9 @@ char *storage_reference_file(const struct storage_reference *reference, const ch
 {
     static const char library[] = "library/";
     const bool is_hub = strcmp(reference->host, docker_hub) == 0;
-    const bool is_official = is_hub && strncmp(reference->name, library, strlen(library)) == 0;
+    const bool is_official = is_hub && atl_text_begins(reference->name, library);
     const bool is_default_arch = strcmp(arch, "amd64") == 0;
-    const char *version = reference->tag != NULL ? reference->tag : "latest";
+    const char *version = reference->tag ?: "latest";
     if (reference->digest != NULL)
         version =
             atl_arena_format(arena, "sha256-%.*s", SHORT_DIGEST, reference->digest + strlen(sha256_prefix));

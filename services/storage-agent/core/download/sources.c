@@ -4,8 +4,9 @@
 #include <string.h>
 
 #include "atoll/image/v1/catalogue.msg.h"
+#include "pure/array.h"
 #include "pure/lines.h"
-#include "pure/url_password.h"
+#include "pure/url.h"
 
 static Atoll__Image__V1__Source *source_of(const struct atl_section *section)
 {
@@ -26,10 +27,7 @@ static Atoll__Image__V1__SourceSettings *merge_settings(const Atoll__Image__V1__
 
 static struct atl_section *find_section(struct atl_section *sections, size_t count, const char *id)
 {
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(sections[i].name, id) == 0)
-            return &sections[i];
-    return NULL;
+    return ATL_FIND(sections, count, name, id);
 }
 
 static void add_row(struct storage_sources *sources, const Atoll__Image__V1__Source *source, bool is_builtin,
@@ -82,10 +80,7 @@ enum atl_code storage_sources_read(const char *builtin, const char *text, size_t
 
 Atoll__Image__V1__SourceRow *storage_sources_find(const struct storage_sources *sources, const char *id)
 {
-    for (size_t i = 0; i < sources->count; i++)
-        if (strcmp(sources->rows[i]->id, id) == 0)
-            return sources->rows[i];
-    return NULL;
+    return ATL_FIND_POINTER(sources->rows, sources->count, id, id);
 }
 
 bool storage_source_offers(const Atoll__Image__V1__SourceRow *source, const char *type)
@@ -200,7 +195,7 @@ enum atl_code storage_sources_add(const struct storage_sources *sources,
 static enum atl_code delete_settings(Atoll__Image__V1__SourceSettings *settings, const char *names,
                                      struct atl_arena *arena, struct atl_error *err)
 {
-    char *rest = atl_arena_strdup(arena, names != NULL ? names : "");
+    char *rest = atl_arena_strdup(arena, names ?: "");
     for (char *name = atl_text_item(&rest, ",;"); name != NULL; name = atl_text_item(&rest, ",;")) {
         if (atl_message_field(&atl_msg_image_v1_SourceSettings, name) == NULL)
             return atl_fail(err, ATL_E_INVALID, "delete", "a source has no setting '%s'", name);

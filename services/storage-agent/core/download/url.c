@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "pure/number.h"
+#include "pure/text.h"
+#include "pure/url.h"
 #include "pure/utf8.h"
 
 enum { NAME_MAX_BYTES = 255 };
@@ -47,17 +49,16 @@ char *storage_url_folder(const char *url, struct atl_arena *arena)
 {
     const struct parts parts = split(url);
     const char *slash = memrchr(parts.path, '/', (size_t)(parts.end - parts.path));
-    return atl_arena_format(arena, "%.*s/", (int)((slash != NULL ? slash : parts.path) - url), url);
+    return atl_arena_format(arena, "%.*s/", (int)((slash ?: parts.path) - url), url);
 }
 
 static char *decode(const char *text, size_t length, struct atl_arena *arena)
 {
     char *decoded = atl_arena_alloc(arena, length + 1);
     for (size_t from = 0, to = 0; from < length; from++, to++) {
-        const int high = text[from] == '%' && from + 2 < length ? atl_hex_value(text[from + 1]) : -1;
-        const int low = high > 0 ? atl_hex_value(text[from + 2]) : -1;
-        decoded[to] = (char)(low >= 0 ? high * 16 + low : text[from]);
-        from += low >= 0 ? 2 : 0;
+        const int byte = atl_url_read_escape(text + from, length - from);
+        decoded[to] = byte >= 0x10 ? (char)byte : text[from]; /* NUL and line ends stay escaped */
+        from += byte >= 0x10 ? 2 : 0;
     }
     return decoded;
 }
@@ -72,18 +73,10 @@ char *storage_url_name(const char *url, struct atl_arena *arena)
 
 char *storage_url_join(const char *base, const char *path, struct atl_arena *arena)
 {
-    size_t length = strlen(base);
-    char *url = atl_arena_alloc(arena, length + 3 * strlen(path) + 2);
-    memcpy(url, base, length + 1);
-    if (length == 0 || base[length - 1] != '/')
-        url[length++] = '/';
-    for (const unsigned char *c = (const unsigned char *)path; *c != '\0'; c++) {
-        if ((*c < 0x80 && isalnum(*c)) || strchr("-._~/*", *c) != NULL)
-            url[length++] = (char)*c;
-        else
-            length += (size_t)snprintf(url + length, 4, "%%%02X", *c);
-    }
-    return url;
+    ATL_BUF_AT_EXIT struct atl_buf url = {0};
+    atl_buf_printf(&url, "%s%s", base, atl_text_ends(base, "/") ? "" : "/");
+    atl_url_add_escaped(&url, path, ATL_URL_UNRESERVED "/*");
+    return atl_arena_strdup(arena, url.data);
 }
 
 /* Reads a token or a quoted string, and moves *at behind it. */

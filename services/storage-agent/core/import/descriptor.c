@@ -8,6 +8,7 @@
 #include "core/plan.h"
 #include "pure/lines.h"
 #include "pure/number.h"
+#include "pure/text.h"
 
 #define CLONE_IT "clone it with vmkfstools -i, or export the machine as OVF"
 
@@ -15,8 +16,8 @@ enum { SECTOR = 512 };
 
 static bool is_extent(const char *line)
 {
-    return strncmp(line, "RW ", 3) == 0 || strncmp(line, "RDONLY ", 7) == 0 ||
-           strncmp(line, "NOACCESS ", 9) == 0;
+    return atl_text_begins(line, "RW ") || atl_text_begins(line, "RDONLY ") ||
+           atl_text_begins(line, "NOACCESS ");
 }
 
 /* RW 41943040 VMFS "web-flat.vmdk" */
@@ -66,7 +67,7 @@ static enum atl_code read_setting(char *line, struct storage_descriptor *descrip
             err, ATL_E_INVALID, NULL,
             "the disk holds only the changes since a snapshot; delete all snapshots of the machine "
             "and consolidate its disks, or export it as OVF");
-    if (strncmp(key, "encryption", strlen("encryption")) == 0 ||
+    if (atl_text_begins(key, "encryption") ||
         (strcmp(key, "ddb.iofilters") == 0 && strstr(value, "vmwarevmcrypt") != NULL))
         return atl_fail(err, ATL_E_INVALID, NULL, "the disk is encrypted; decrypt it at the source");
     return ATL_OK;

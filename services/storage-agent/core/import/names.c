@@ -8,6 +8,8 @@
 #include "atoll/storage/v1/import.msg.h"
 #include "pure/buf.h"
 #include "pure/number.h"
+#include "pure/text.h"
+#include "pure/url.h"
 
 static bool suits_volume_id(unsigned char c)
 {
@@ -39,15 +41,7 @@ const char *storage_name_escape(const char *part, struct atl_arena *arena)
 
 char *storage_name_unescape(const char *part, struct atl_arena *arena)
 {
-    char *text = atl_arena_alloc(arena, strlen(part) + 1);
-    for (char *to = text; *part != '\0'; to++) {
-        const int high = *part == '%' ? atl_hex_value(part[1]) : -1;
-        const int low = high >= 0 ? atl_hex_value(part[2]) : -1;
-        const bool is_escape = low >= 0 && high + low > 0;
-        *to = is_escape ? (char)(high * 16 + low) : *part;
-        part += is_escape ? 3 : 1;
-    }
-    return text;
+    return atl_url_unescape(atl_arena_strdup(arena, part));
 }
 
 bool storage_name_ends_with(const char *name, const char *ending)
@@ -60,8 +54,7 @@ bool storage_name_split_member(const char *name, struct atl_arena *arena, const 
                                const char **ret_member)
 {
     static const char folder[] = "import/";
-    const char *slash =
-        strncmp(name, folder, strlen(folder)) == 0 ? strchr(name + strlen(folder), '/') : NULL;
+    const char *slash = atl_text_begins(name, folder) ? strchr(name + strlen(folder), '/') : NULL;
     if (slash == NULL)
         return false;
     const char *package = atl_arena_strndup(arena, name, (size_t)(slash - name));
@@ -148,7 +141,7 @@ Atoll__Storage__V1__EsxiFile *storage_esxi_file_resolve(const Atoll__Storage__V1
     if (end != NULL)
         return new_file(from->datacenter, atl_arena_strndup(arena, name + 1, (size_t)(end - name - 1)),
                         end + 2, arena);
-    if (strncmp(name, volumes, strlen(volumes)) == 0) {
+    if (atl_text_begins(name, volumes)) {
         char *rest = atl_arena_strdup(arena, name + strlen(volumes));
         const char *volume = strsep(&rest, "/");
         return new_file(from->datacenter, volume, rest, arena);

@@ -6,10 +6,11 @@
 #include "atoll/storage/v1/import.msg.h"
 #include "core/import/names.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 const char *storage_member_plain(const char *name)
 {
-    while (strncmp(name, "./", 2) == 0)
+    while (atl_text_begins(name, "./"))
         name += 2;
     return name;
 }
@@ -39,7 +40,7 @@ enum atl_code storage_members_add(Atoll__Storage__V1__ReaderResult *result,
                         "the archive is truncated: the member '%s' lacks %" PRIu64 " of its %" PRIu64
                         " bytes",
                         name, entry->offset + entry->size_bytes - archive_bytes, entry->size_bytes);
-    if (strncmp(slash != NULL ? slash + 1 : name, "._", 2) == 0)
+    if (atl_text_begins(slash != NULL ? slash + 1 : name, "._"))
         return ATL_OK;
     if (storage_members_find(result, name) != NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "the archive has the member '%s' twice", name);

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "pure/array.h"
+
 enum { FOLDER_DEPTH_MAX = 32 };
 
 const char *storage_soap_request(const struct storage_soap_call *call, struct atl_arena *arena)
@@ -14,7 +16,7 @@ const char *storage_soap_request(const struct storage_soap_call *call, struct at
                             "<%s xmlns=\"urn:vim25\"><_this type=\"%s\">%s</_this>%s</%s>"
                             "</soapenv:Body></soapenv:Envelope>",
                             call->method, call->type, atl_xml_escape(call->object, arena),
-                            call->arguments != NULL ? call->arguments : "", call->method);
+                            call->arguments ?: "", call->method);
 }
 
 const char *storage_soap_login(const char *username, const char *password, struct atl_arena *arena)
@@ -75,9 +77,7 @@ const char *storage_soap_add_objects(struct storage_soap_objects *objects, const
          item = item->sibling) {
         if (strcmp(item->name, "objects") != 0)
             continue;
-        objects->items =
-            atl_arena_grow(arena, objects->items, objects->count, &objects->capacity, sizeof(void *));
-        objects->items[objects->count++] = item;
+        ATL_PUSH(arena, objects, item);
     }
     return atl_xml_child_text(result, "token", arena);
 }

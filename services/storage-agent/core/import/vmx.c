@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "core/import/names.h"
+#include "pure/array.h"
 #include "pure/lines.h"
 #include "pure/number.h"
 
@@ -102,8 +103,8 @@ static enum atl_code read_settings(struct reader *r, const void *bytes, size_t s
         if (!storage_vmx_split(line, &key, &value))
             return atl_fail(err, ATL_E_INVALID, NULL, "line %" PRIu32 " is not KEY = \"VALUE\"",
                             lines.number);
-        r->settings = atl_arena_grow(r->arena, r->settings, r->count, &capacity, sizeof *r->settings);
-        r->settings[r->count++] = (struct setting){key, decode_value(value), lines.number};
+        ATL_APPEND(r->arena, r->settings, r->count, &capacity,
+                   (struct setting){key, decode_value(value), lines.number});
     }
     return r->count > 0 ? drop_repeats(r, err)
                         : atl_fail(err, ATL_E_INVALID, NULL, "the file has no settings");

@@ -7,6 +7,7 @@
 #include "core/download/address.h"
 #include "core/download/url.h"
 #include "download/fetch/fetch.h"
+#include "pure/ip.h"
 
 enum { REDIRECTS_MAX = 10, CONNECT_S = 15, SILENCE_S = 60, BUFFER_BYTES = 256 << 10, HEADER_MAX = 8192 };
 enum { SKIPPED_MAX = 64 << 10 }; /* of a body that nobody reads; up to here, the connection stays usable */
@@ -29,14 +30,14 @@ static bool read_address(const struct sockaddr *address, char text[NI_MAXHOST])
 static bool is_own_address(const char *address)
 {
     struct ifaddrs *list = NULL;
-    struct storage_address wanted;
-    if (!storage_address_from_text(address, &wanted) || getifaddrs(&list) != 0)
+    struct atl_ip wanted;
+    if (!atl_ip_from_text(address, strlen(address), &wanted) || getifaddrs(&list) != 0)
         return true;
     bool is_own = false;
     for (const struct ifaddrs *entry = list; entry != NULL && !is_own; entry = entry->ifa_next) {
         char text[NI_MAXHOST];
-        struct storage_address own;
-        is_own = read_address(entry->ifa_addr, text) && storage_address_from_text(text, &own) &&
+        struct atl_ip own;
+        is_own = read_address(entry->ifa_addr, text) && atl_ip_from_text(text, strlen(text), &own) &&
                  memcmp(own.bytes, wanted.bytes, sizeof own.bytes) == 0;
     }
     freeifaddrs(list);
@@ -167,7 +168,7 @@ static bool set_options(struct exchange *exchange, struct curl_slist *headers)
     const CURLcode codes[] = {
         curl_easy_setopt(curl, CURLOPT_URL, exchange->response->url),
         curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https"),
-        curl_easy_setopt(curl, CURLOPT_PROXY, job->policy->proxy != NULL ? job->policy->proxy : ""),
+        curl_easy_setopt(curl, CURLOPT_PROXY, job->policy->proxy ?: ""),
         curl_easy_setopt(curl, CURLOPT_OPENSOCKETFUNCTION, open_socket),
         curl_easy_setopt(curl, CURLOPT_OPENSOCKETDATA, exchange->fetch),
         curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, job->skips_certificates ? 0L : 1L),

@@ -11,6 +11,7 @@
 #include "download/fetch/fetch.h"
 #include "pure/codec.h"
 #include "pure/json_read.h"
+#include "pure/text.h"
 #include "pure/utf8.h"
 
 enum { TOKEN_MAX = 1 << 20, TAG_PAGE_MAX = 8 << 20, TAGS_MAX = 50000, TAG_PAGES_MAX = 1000, TAG_MAX = 128 };
@@ -65,7 +66,7 @@ static enum atl_code answer_challenge(struct storage_login *login, const char *c
         login->authorization = account.authorization;
         return ATL_OK;
     }
-    if (realm == NULL || strncmp(realm, "https://", strlen("https://")) != 0)
+    if (realm == NULL || !atl_text_begins(realm, "https://"))
         return atl_fail(err, ATL_E_IO, NULL, "the registry names no token server with TLS");
     const char *url =
         token_url(registry, realm, storage_header_parameter(challenge, "service", &fetch->arena));
@@ -239,11 +240,11 @@ static enum atl_code read_manifest(struct registry *registry, struct atl_buf *te
 {
     struct storage_fetch *fetch = registry->fetch;
     const char *digest = registry->reference.digest;
-    const char *tag = registry->reference.tag != NULL ? registry->reference.tag : "latest";
+    const char *tag = registry->reference.tag ?: "latest";
     for (int depth = 0; depth < NESTING_MAX; depth++) {
         struct storage_response response;
-        ATL_TRY(read_document(registry, url_of(registry, "manifests", digest != NULL ? digest : tag),
-                              STORAGE_MANIFEST_MAX, text, &response, err));
+        ATL_TRY(read_document(registry, url_of(registry, "manifests", digest ?: tag), STORAGE_MANIFEST_MAX,
+                              text, &response, err));
         ATL_TRY(check_digest(digest_of(fetch, text), digest, err));
         ATL_TRY(storage_manifest_read(text->data, text->length, fetch->job->arch, &fetch->arena, ret_manifest,
                                       err));

@@ -71,7 +71,7 @@ static bool read_export(void *context, size_t disk, uint64_t offset, void *data,
     (void)pthread_mutex_lock(&op->lock);
     while (done < size) {
         struct block *block = find_block(op, disk, offset + done);
-        block = block != NULL ? block : fetch_block(op, disk, offset + done, size - done);
+        block = block ?: fetch_block(op, disk, offset + done, size - done);
         if (block == NULL)
             break;
         const size_t start = (size_t)(offset + done - block->offset);

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "pure/array.h"
 #include "pure/json_read.h"
 
 enum { TEXTS_MAX = 24, LAYERS_MAX = 16 };
@@ -20,8 +21,7 @@ void worker_labels_add(struct worker_labels *labels, const char *device, const c
     Atoll__Disk__V1__Label label = pb_disk_label();
     label.device = atl_arena_strdup(arena, device);
     label.text = atl_arena_strdup(arena, text);
-    labels->items = atl_arena_grow(arena, labels->items, labels->count, &labels->capacity, sizeof label);
-    labels->items[labels->count++] = label;
+    ATL_PUSH(arena, labels, label);
 }
 
 static bool is_equal(const char *text, const char *other)
@@ -112,10 +112,9 @@ static void add_content(const struct reader *reader, Atoll__Disk__V1__Disk *disk
     const char *label = atl_json_trimmed(node, "label", arena);
     if (name == NULL || (is_top && format == NULL) || disk->n_contents > TEXTS_MAX)
         return;
-    const char *text =
-        atl_arena_format(arena, "%s: %s%s, %" PRId64 " MiB", name, format != NULL ? format : "no file system",
-                         label != NULL ? atl_arena_format(arena, " '%s'", label) : "",
-                         atl_json_number(node, "size") / (1 << 20));
+    const char *text = atl_arena_format(arena, "%s: %s%s, %" PRId64 " MiB", name, format ?: "no file system",
+                                        label != NULL ? atl_arena_format(arena, " '%s'", label) : "",
+                                        atl_json_number(node, "size") / (1 << 20));
     pb_disk_disk_add_contents(disk, arena, NULL, disk->n_contents < TEXTS_MAX ? text : "and more");
 }
 
@@ -205,7 +204,7 @@ static void describe_hardware(const struct reader *reader, Atoll__Disk__V1__Disk
     const char *transport = atl_json_trimmed(node, "tran", reader->arena);
     for (size_t i = 0; i < ATL_COUNT(keys); i++) {
         char *text = atl_json_trimmed(node, keys[i], reader->arena);
-        *fields[i] = text != NULL ? text : atl_arena_strdup(reader->arena, "unknown");
+        *fields[i] = text ?: atl_arena_strdup(reader->arena, "unknown");
     }
     if (is_equal(transport, "usb") || is_equal(transport, "nvme"))
         pb_disk_disk_set_type(disk, transport);
@@ -245,7 +244,7 @@ static void add_disk(struct reader *reader, struct json_object *node)
             continue;
         add_user(reader, part,
                  "its whole disk is in use"); /* the partition belongs to what lies on the disk */
-        pb_disk_disk_set_used(part, part->used != NULL ? part->used : "in use");
+        pb_disk_disk_set_used(part, part->used ?: "in use");
     }
 }
 
@@ -311,7 +310,7 @@ bool worker_disk_covers(const Atoll__Disk__V1__Disk *disk, const Atoll__Disk__V1
 
 char *worker_disk_path(const Atoll__Disk__V1__Disk *disk)
 {
-    return disk->by_id_link != NULL ? disk->by_id_link : disk->devpath;
+    return disk->by_id_link ?: disk->devpath;
 }
 
 enum atl_code worker_disk_check(const Atoll__Disk__V1__Disk *disk, bool needs_empty, struct atl_error *err)

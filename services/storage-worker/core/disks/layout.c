@@ -5,6 +5,7 @@
 
 #include "pure/buf.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 
 static const struct level {
     const char *name;
@@ -101,7 +102,7 @@ Atoll__Disk__V1__Folder *worker_mount_unit_read(const void *bytes, size_t size, 
             if (strcmp(key, keys[i]) == 0)
                 *values[i] = atl_text_trim(line);
     }
-    if (strncmp(folder->device, "/dev/", strlen("/dev/")) != 0 ||
+    if (!atl_text_begins(folder->device, "/dev/") ||
         strncmp(folder->path, WORKER_FOLDERS "/", sizeof WORKER_FOLDERS) != 0)
         return NULL;
     folder->name = folder->path + sizeof WORKER_FOLDERS;

@@ -7,6 +7,7 @@
 #include "pure/buf.h"
 #include "pure/lines.h"
 #include "pure/number.h"
+#include "pure/text.h"
 
 enum { CELLS = 7, DEPTH_MAX = 8 };
 
@@ -160,7 +161,7 @@ Atoll__Disk__V1__PoolStatus *worker_pool_status_read(char **text, struct atl_are
                 {"errors", &pool->errors}};
     size_t capacity = 0;
     bool in_config = false;
-    while (*text != NULL && (pool->name == NULL || strncmp(*text, "  pool:", strlen("  pool:")) != 0)) {
+    while (*text != NULL && (pool->name == NULL || !atl_text_begins(*text, "  pool:"))) {
         char *line = strsep(text, "\n");
         if (line[0] == '\t' && in_config)
             read_member(pool, line + 1, &capacity, arena);
@@ -174,7 +175,7 @@ Atoll__Disk__V1__PoolStatus *worker_pool_status_read(char **text, struct atl_are
     }
     read_progress(pool, pool->scan, arena);
     read_progress(pool, pool->expand, arena);
-    pb_disk_pool_status_set_state(pool, pool->state != NULL ? pool->state : "UNKNOWN");
-    pb_disk_pool_status_set_errors(pool, pool->errors != NULL ? pool->errors : "");
+    pb_disk_pool_status_set_state(pool, pool->state ?: "UNKNOWN");
+    pb_disk_pool_status_set_errors(pool, pool->errors ?: "");
     return pool->name != NULL ? pool : NULL;
 }

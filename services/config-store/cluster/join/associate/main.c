@@ -15,6 +15,7 @@
 #include "bus/bus.h"
 #include "bus/directory.h"
 #include "cluster/address.h"
+#include "pure/text.h"
 #include "rest/peer.h"
 
 static const char usage[] =
@@ -142,7 +143,7 @@ int main(int argc, char **argv)
     int at = 1;
     (void)gethostname(host, sizeof host - 1); /* the node rejects an empty name */
     host[strcspn(host, ".")] = '\0';
-    for (; at + 1 < argc && strncmp(argv[at], "--", 2) == 0; at += 2) {
+    for (; at + 1 < argc && atl_text_begins(argv[at], "--"); at += 2) {
         if (strcmp(argv[at], "--state-dir") == 0)
             join_op.state_dir = argv[at + 1];
         else if (strcmp(argv[at], "--node") == 0)
