@@ -72,7 +72,8 @@ static void a_lock_is_refused(void **state)
     struct atl_error err = {0};
     assert_int_equal(atl_treelock_wait(f->friend, "guest-100", "test", 1000, DEADLINE, &lock, &err),
                      ATL_E_UNAVAILABLE);
-    assert_string_equal(err.text, f->text);
+    assert_string_equal(err.text, "the wording does not count");
+    assert_int_equal(err.reason, ATL_REASON_NO_QUORUM);
 }
 
 static void on_unexpected_result(const struct atl_txn_result *result, void *user)
