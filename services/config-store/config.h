@@ -84,7 +84,7 @@ void config_serve_pools(struct config_service *config);
 void config_serve_wake(struct atl_bus *bus);
 void config_serve_directory(struct config_service *config);
 
-/* Handlers of the Store service outside tree/rpc_store.c, which has its table. */
+/* Handlers of the Store service outside methods/rpc_store.c, which has its table. */
 enum atl_code config_handle_watch(struct config_service *config, struct atl_request *request,
                                   const Atoll__Store__V1__WatchRequest *watch, struct atl_error *err);
 enum atl_code config_handle_lock(struct config_service *config, struct atl_request *request,

@@ -9,24 +9,24 @@ atl_library(storage_agent_drivers drivers/drivers.c drivers/dir.c drivers/dir_cr
   drivers/dir_snapshot.c drivers/dir_clone.c drivers/dir_backup.c drivers/dir_bitmap.c drivers/dir_download.c
   drivers/dir_flatten.c drivers/dir_probe.c drivers/dir_replica.c drivers/pbs.c
   drivers/device.c drivers/device_create.c drivers/mounted.c worker/client.c worker/health.c worker/holders.c
-  transfer/zeros.c drivers/luns.c
-  transfer/folder_copy.c transfer/folder_copy_data.c transfer/folder_tar.c transfer/run.c transfer/source.c
+  tools/zeros.c drivers/luns.c
+  tools/folder_copy.c tools/folder_copy_data.c tools/folder_tar.c tools/run.c tools/source.c
   LIBS storage_agent_core atl_extract atl_failed_logs atl_pbs atl_io Threads::Threads)
-atl_service(storage-agent main.c storage.c job.c push.c rpc_config.c worker/rpc_scan.c
+atl_service(storage-agent main.c storage.c job.c push.c rpc_config.c content/rpc_scan.c
   content/rpc_node.c content/rpc_snippet.c content/rpc_upload.c content/rpc_copy.c content/rpc_stream.c
   content/meter.c content/stream.c content/task_copy.c content/task_export.c content/task_import.c content/task_native.c
-  transfer/copy_job.c transfer/rpc_import.c transfer/rpc_move.c transfer/wire.c transfer/streams.c transfer/pump.c
+  transfer/copy_job.c transfer/rpc_import.c volumes/rpc_move.c transfer/wire.c transfer/streams.c transfer/pump.c
   transfer/rpc_conversions.c transfer/send_raw.c
   volumes/rpc_alloc.c volumes/rpc_check.c volumes/rpc_clone.c volumes/rpc_path.c volumes/rpc_replica.c
-  volumes/rpc_snapshot.c volumes/rpc_volume.c volumes/snapshot_view.c volumes/task_volume.c
+  volumes/rpc_snapshot.c volumes/rpc_volume.c volumes/snapshot_view.c tasks.c
   LIBS storage_agent_drivers atl_store_client atl_stream atl_block_digest atl_nbd)
 target_sources(storage_agent_core PRIVATE core/lock.c core/chain.c core/history.c core/identity.c)
 target_sources(storage_agent_drivers PRIVATE worker/lock.c drivers/group.c drivers/chain.c drivers/chain_snapshot.c
   drivers/chain_volume.c drivers/dir_chain.c files/client.c files/files.c files/mount.c drivers/btrfs.c drivers/device_replica.c)
 target_link_libraries(storage_agent_drivers PUBLIC atl_store_client)
 target_sources(atoll-storage-agent PRIVATE worker/rpc_lock.c worker/secrets.c content/alias.c content/rpc_about.c)
-atl_service(storage-files files/helper.c LIBS storage_agent_drivers)
-atl_service(storage-tar files/tar.c LIBS atl_file_streams)
+atl_service(storage-files helpers/files.c LIBS storage_agent_drivers)
+atl_service(storage-tar helpers/tar.c LIBS atl_file_streams)
 add_dependencies(atoll-storage-agent atoll-storage-files atoll-storage-tar atoll-confine)
 target_sources(storage_agent_drivers PRIVATE drivers/scratch.c)
 target_sources(atoll-storage-agent PRIVATE volumes/scratch.c volumes/send_staged.c)

@@ -6,7 +6,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "backup/server.h"
 #include "core/secrets.h"
-#include "import/esxi.h"
+#include "drivers/esxi_client.h"
 #include "pure/codec.h"
 #include "pure/text.h"
 #include "storage.h"

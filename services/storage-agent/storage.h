@@ -158,7 +158,7 @@ const char *storage_address(const struct storage_agent *agent);
 void storage_serve_snippets(struct storage_agent *agent); /* rpc_snippet.c */
 void storage_serve_path(struct storage_agent *agent);     /* rpc_path.c */
 void storage_serve_about(struct storage_agent *agent);    /* rpc_about.c */
-void storage_serve_scans(struct storage_agent *agent);    /* worker/rpc_scan.c */
+void storage_serve_scans(struct storage_agent *agent);    /* content/rpc_scan.c */
 void storage_serve_storage(struct storage_agent *agent);
 void storage_serve_locks(struct storage_agent *agent); /* worker/rpc_lock.c */
 void storage_serve_volumes(struct storage_agent *agent);

@@ -8,8 +8,8 @@
 
 #include "atoll/store/v1/store.msg.h"
 #include "config.h"
+#include "methods/rpc_files.h"
 #include "pure/array.h"
-#include "tree/rpc_files.h"
 
 enum {
     WATCHERS_MAX = 1024,

@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "content/volume_tasks.h"
-#include "transfer/folder_tar.h"
-#include "transfer/run.h"
+#include "tools/folder_tar.h"
+#include "tools/run.h"
 
 static enum atl_code write_out(const struct storage_stream *stream, const void *bytes, size_t size,
                                struct atl_error *err)

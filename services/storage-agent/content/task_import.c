@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "content/volume_tasks.h"
-#include "transfer/folder_tar.h"
-#include "transfer/run.h"
+#include "tools/folder_tar.h"
+#include "tools/run.h"
 
 enum { HOLE_BYTES = 64 << 10, TAR_END_BYTES = 1024, CHECK_FOUND_LEAKS = 3 };
 

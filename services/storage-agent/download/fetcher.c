@@ -5,7 +5,7 @@
 #include "atoll/image/v1/work.atl.h"
 #include "download/download.h"
 #include "task/wait.h"
-#include "transfer/run.h"
+#include "tools/run.h"
 
 enum { EVENT_MAX = 12 << 20, MIB = 1 << 20, LOG_STEP_PERCENT = 5 };
 #define LOG_PERIOD_MIN ATL_SECOND

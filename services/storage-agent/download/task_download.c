@@ -9,7 +9,7 @@
 #include "download/download.h"
 #include "pure/fnv.h"
 #include "task/wait.h"
-#include "transfer/source.h"
+#include "tools/source.h"
 
 enum { RESERVE_MAX = 1 << 30, RESERVE_SHARE = 20 };
 

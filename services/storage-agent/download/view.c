@@ -6,7 +6,7 @@
 #include "atoll/image/v1/work.msg.h"
 #include "download/download.h"
 #include "pure/array.h"
-#include "transfer/source.h"
+#include "tools/source.h"
 
 enum { INDEX_MAX_BYTES = 12 << 20, INDEX_LIFE_S = 12 * 3600 };
 #define INDEX_TIMEOUT (40 * ATL_SECOND) /* a request waits for it */

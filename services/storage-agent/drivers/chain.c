@@ -10,8 +10,8 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "drivers/dir.h"
 #include "pure/array.h"
-#include "transfer/run.h"
-#include "transfer/zeros.h"
+#include "tools/run.h"
+#include "tools/zeros.h"
 
 enum { HEAD_BYTES = 4096, WORDS_MAX = 12 };
 

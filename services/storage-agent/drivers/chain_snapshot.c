@@ -6,8 +6,8 @@
 #include "drivers/chain.h"
 #include "drivers/dir.h"
 #include "drivers/group.h"
-#include "transfer/run.h"
-#include "transfer/zeros.h"
+#include "tools/run.h"
+#include "tools/zeros.h"
 
 enum { COPY_MAX_BYTES = 128 << 20, NAME_TRIES = 8, HEAD_BYTES = 4096 };
 

@@ -15,7 +15,7 @@
 #include "drivers/device.h"
 #include "pure/text.h"
 #include "pure/volid.h"
-#include "transfer/zeros.h"
+#include "tools/zeros.h"
 
 enum { HEAD_BYTES = 1 << 20 }; /* a guest must not find the partitions or signatures of an earlier one */
 

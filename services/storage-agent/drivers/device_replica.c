@@ -25,7 +25,7 @@
 #include "drivers/replica.h"
 #include "drivers/scratch.h"
 #include "pure/text.h"
-#include "transfer/run.h"
+#include "tools/run.h"
 
 #define NEXT      "next-"
 #define WAITING   "wait-"

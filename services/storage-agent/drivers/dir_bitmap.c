@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "pure/buf.h"
-#include "transfer/run.h"
+#include "tools/run.h"
 
 #define NAME_MEMBER "\"name\": \""
 

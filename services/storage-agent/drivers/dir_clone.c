@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "transfer/run.h"
+#include "tools/run.h"
 
 enum { BASE_MODE = 0440, LINK_BYTES = 1 << 20 };
 

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "pure/text.h"
-#include "transfer/run.h"
+#include "tools/run.h"
 
 #define PLACEHOLDER_HEAD "Atoll is writing this volume in "
 

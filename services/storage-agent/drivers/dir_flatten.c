@@ -8,7 +8,7 @@
 
 #include <unistd.h>
 
-#include "transfer/run.h"
+#include "tools/run.h"
 
 struct flatten_op {
     const struct storage_definition *storage;

@@ -24,7 +24,7 @@
 #include "drivers/replica.h"
 #include "pure/array.h"
 #include "pure/text.h"
-#include "transfer/run.h"
+#include "tools/run.h"
 
 #define INFIX       "@replica."
 #define IMAGE_AT(n) "\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/fd/" #n "\"}"

@@ -13,7 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "transfer/run.h"
+#include "tools/run.h"
 
 enum { COPY_NAME_MAX = STORAGE_FILE_MAX + 64, CLOCK_MARGIN_S = 2, INTERNAL_SNAPSHOT_BYTES = 4 << 20 };
 

@@ -13,7 +13,7 @@
 #include "core/image.h"
 #include "core/plan.h"
 #include "files/files.h"
-#include "transfer/folder_copy.h"
+#include "tools/folder_copy.h"
 
 void storage_close_fd(int *fd); /* sets it to -1; -1 is fine */
 

@@ -15,7 +15,7 @@
 #include "drivers/luns.h"
 #include "drivers/mounted.h"
 #include "drivers/pbs.h"
-#include "transfer/run.h"
+#include "tools/run.h"
 
 #define FORMAT_TIMEOUT (50 * ATL_SECOND) /* without a job, a request waits for it */
 

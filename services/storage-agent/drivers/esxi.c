@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "core/import/names.h"
-#include "import/esxi.h"
+#include "drivers/esxi_client.h"
 
 /* A request tries the server, even if the last contact has failed. */
 static enum atl_code esxi_activate(const struct storage_definition *storage, struct atl_error *err)

@@ -1,7 +1,7 @@
 # Imports from other hypervisors, and the program that parses their files and talks to their servers.
 pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl)
 pkg_check_modules(ARCHIVE REQUIRED IMPORTED_TARGET libarchive)
-target_sources(storage_agent_drivers PRIVATE ../drivers/esxi.c esxi.c run_reader.c)
+target_sources(storage_agent_drivers PRIVATE ../drivers/esxi.c ../drivers/esxi_client.c ../tools/run_reader.c)
 target_link_libraries(storage_agent_drivers PUBLIC storage_import_core)
 target_sources(atoll-storage-agent PRIVATE feed.c package.c rpc.c source.c)
 

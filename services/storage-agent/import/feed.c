@@ -6,12 +6,12 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/import.msg.h"
-#include "import/esxi.h"
+#include "drivers/esxi_client.h"
 #include "import/import.h"
-#include "import/run_reader.h"
 #include "io/thread.h"
 #include "io/wait.h"
 #include "pure/fnv.h"
+#include "tools/run_reader.h"
 
 enum { SERVER_COPIES_MAX = 3, SERVER_SLOTS = 64 }; /* a host refuses more than about four requests at once */
 

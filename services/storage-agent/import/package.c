@@ -10,9 +10,9 @@
 #include "core/import/names.h"
 #include "import/format/machine.h"
 #include "import/import.h"
-#include "import/run_reader.h"
 #include "io/loop.h"
-#include "transfer/source.h"
+#include "tools/run_reader.h"
+#include "tools/source.h"
 
 enum { HASH_BLOCK = 1 << 20, ROUNDING_BYTES = 1 << 20 };
 /* A request checks its disks one after the other, and has 30 seconds for all. */

@@ -4,7 +4,7 @@
 #include "atoll/storage/v1/import.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "bus/handlers.h"
-#include "import/esxi.h"
+#include "drivers/esxi_client.h"
 #include "import/import.h"
 #include "pure/text.h"
 

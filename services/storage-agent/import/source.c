@@ -3,7 +3,7 @@
 
 #include "atoll/storage/v1/import.msg.h"
 #include "core/import/names.h"
-#include "import/esxi.h"
+#include "drivers/esxi_client.h"
 #include "import/import.h"
 
 static const char *storage_id_of(const char *volid, struct atl_arena *arena)

@@ -8,9 +8,9 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "import/import.h"
+#include "tools/run.h"
+#include "tools/source.h"
 #include "transfer/copy_job.h"
-#include "transfer/run.h"
-#include "transfer/source.h"
 
 /* --- copying, in a thread --- */
 

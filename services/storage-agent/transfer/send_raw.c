@@ -10,7 +10,7 @@
 #include "backup/format/nbd.h"
 #include "core/chain.h"
 #include "io/thread.h"
-#include "transfer/run.h"
+#include "tools/run.h"
 #include "transfer/wire.h"
 
 enum { SECTOR_BYTES = 512 };

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "transfer/zeros.h"
+#include "tools/zeros.h"
 
 #define IDLE_TIMEOUT (60 * ATL_SECOND)
 /* The sender may first flatten a disk of any size, and the receiver may zero any part of one. The stream's

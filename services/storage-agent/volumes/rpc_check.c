@@ -6,7 +6,7 @@
 #include "core/damage.h"
 #include "pure/replica_record.h"
 #include "storage.h"
-#include "transfer/source.h"
+#include "tools/source.h"
 #include "tree/cache_ties.h"
 
 /* --- Inspect, in a thread --- */

@@ -9,8 +9,8 @@
 #include "core/chain.h"
 #include "files/mount.h"
 #include "pure/volid.h"
+#include "tools/run.h"
 #include "transfer/copy_job.h"
-#include "transfer/run.h"
 #include "volumes/rpc_volume.h"
 #include "volumes/snapshot_view.h"
 

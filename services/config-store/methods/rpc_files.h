@@ -1,6 +1,6 @@
 /* Show, Edit and Put: the files of the tree as an administrator reads and writes them. */
-#ifndef CONFIG_TREE_RPC_FILES_H
-#define CONFIG_TREE_RPC_FILES_H
+#ifndef CONFIG_METHODS_RPC_FILES_H
+#define CONFIG_METHODS_RPC_FILES_H
 
 #include "atoll/store/v1/store.pb-c.h"
 #include "config.h"

@@ -1,5 +1,5 @@
 /* Folders as archives; see folder_tar.h. */
-#include "transfer/folder_tar.h"
+#include "tools/folder_tar.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "io/thread.h"
-#include "transfer/run.h"
+#include "tools/run.h"
 
 struct storage_archive {
     pthread_t thread;

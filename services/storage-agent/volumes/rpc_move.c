@@ -12,7 +12,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/history.h"
 #include "files/mount.h"
-#include "transfer/folder_tar.h"
+#include "tools/folder_tar.h"
 #include "transfer/wire.h"
 #include "volumes/rpc_replica.h"
 

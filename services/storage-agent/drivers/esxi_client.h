@@ -4,8 +4,8 @@
  * Five wrong passwords lock an account of ESXi. So the status of a storage needs no login, and the agent does
  * not send a refused password again for 15 minutes.
  */
-#ifndef STORAGE_IMPORT_ESXI_H
-#define STORAGE_IMPORT_ESXI_H
+#ifndef STORAGE_DRIVERS_ESXI_CLIENT_H
+#define STORAGE_DRIVERS_ESXI_CLIENT_H
 
 #include "atoll/storage/v1/import.pb-c.h"
 #include "core/config.h"

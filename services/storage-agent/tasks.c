@@ -13,7 +13,7 @@
 #include "disks/disks.h"
 #include "download/download.h"
 #include "storage.h"
-#include "transfer/source.h"
+#include "tools/source.h"
 #include "worker/worker.h"
 
 enum atl_code storage_task_target(struct atl_task *task, const char *storage_cfg, const char *storage,

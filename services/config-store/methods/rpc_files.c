@@ -1,5 +1,5 @@
 /* Show, Edit and Put. Only the command line may call them, and it may read and write every path. */
-#include "tree/rpc_files.h"
+#include "methods/rpc_files.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* Probes and unpacks untrusted files; see source.h. */
-#include "transfer/source.h"
+#include "tools/source.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -14,7 +14,7 @@
 #include "files/files.h"
 #include "io/loop.h"
 #include "io/wait.h"
-#include "transfer/run.h"
+#include "tools/run.h"
 
 enum { HOLE_BYTES = 4096, MARK_SIZE = 64, GZIP_WARNING = 2 };
 

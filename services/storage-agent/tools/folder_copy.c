@@ -1,5 +1,5 @@
 /* Copies a folder; see folder_copy.h. */
-#include "transfer/folder_copy.h"
+#include "tools/folder_copy.h"
 
 #include <errno.h>
 #include <fcntl.h>

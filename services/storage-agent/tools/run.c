@@ -1,5 +1,5 @@
 /* Reads the progress and the errors of image tools; see run.h. */
-#include "transfer/run.h"
+#include "tools/run.h"
 
 #include <errno.h>
 #include <fcntl.h>

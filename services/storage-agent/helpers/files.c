@@ -18,7 +18,7 @@
 #include "io/descriptors.h"
 #include "io/thread.h"
 #include "pure/codec.h"
-#include "transfer/run.h"
+#include "tools/run.h"
 
 enum { IDLE_MS = 30000, PROGRESS_MS = 200, STANDARD_FDS = 3 };
 

@@ -1,8 +1,8 @@
 /* Zeros on devices, which have no holes. */
-#ifndef STORAGE_TRANSFER_ZEROS_H
-#define STORAGE_TRANSFER_ZEROS_H
+#ifndef STORAGE_TOOLS_ZEROS_H
+#define STORAGE_TOOLS_ZEROS_H
 
-#include "transfer/folder_copy.h"
+#include "tools/folder_copy.h"
 
 bool storage_is_zeros(const uint8_t *bytes, size_t size);
 

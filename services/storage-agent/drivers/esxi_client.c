@@ -1,15 +1,15 @@
 /* Requests to the server of an esxi storage; see esxi.h. */
-#include "import/esxi.h"
+#include "drivers/esxi_client.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "atoll/storage/v1/import.msg.h"
-#include "import/run_reader.h"
 #include "io/loop.h"
 #include "io/thread.h"
 #include "pure/codec.h"
 #include "pure/fnv.h"
+#include "tools/run_reader.h"
 
 #define PROBE_PERIOD ATL_MINUTE
 #define LOCKOUT_TIME (15 * ATL_MINUTE)

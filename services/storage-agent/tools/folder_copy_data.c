@@ -12,8 +12,8 @@
 #include "io/fs.h"
 #include "io/loop.h"
 #include "io/wait.h"
-#include "transfer/folder_copy.h"
-#include "transfer/zeros.h"
+#include "tools/folder_copy.h"
+#include "tools/zeros.h"
 
 enum { BLOCK_BYTES = 1 << 20 };
 

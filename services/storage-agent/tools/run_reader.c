@@ -1,5 +1,5 @@
 /* Runs atoll-import; see run_reader.h. */
-#include "import/run_reader.h"
+#include "tools/run_reader.h"
 
 #include <errno.h>
 #include <string.h>
@@ -7,7 +7,7 @@
 #include "atoll/storage/v1/import.atl.h"
 #include "io/fs.h"
 #include "pure/codec.h"
-#include "transfer/run.h"
+#include "tools/run.h"
 
 enum { RESULT_MAX = 12 << 20, TIMEOUT_S = 80 };
 

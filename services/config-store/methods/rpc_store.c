@@ -11,6 +11,7 @@
 #include "core/tree/sdn_objects.h"
 #include "identity/identity.h"
 #include "identity/pool_guard.h"
+#include "methods/rpc_files.h"
 #include "mount/mount.h"
 #include "pure/arena.h"
 #include "pure/array.h"
@@ -19,7 +20,6 @@
 #include "pure/text.h"
 #include "tree/file_edit.h"
 #include "tree/retry.h"
-#include "tree/rpc_files.h"
 
 enum { PAGE_BYTES_MAX = 4 << 20, PAGE_FILES_MAX = 4096, PREFIXES_MAX = 32 };
 

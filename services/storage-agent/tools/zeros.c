@@ -1,5 +1,5 @@
 /* See zeros.h. */
-#include "transfer/zeros.h"
+#include "tools/zeros.h"
 
 #include <errno.h>
 #include <fcntl.h>

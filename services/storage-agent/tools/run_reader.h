@@ -1,6 +1,6 @@
 /* Runs atoll-import (import/reader/). */
-#ifndef STORAGE_IMPORT_RUN_READER_H
-#define STORAGE_IMPORT_RUN_READER_H
+#ifndef STORAGE_TOOLS_RUN_READER_H
+#define STORAGE_TOOLS_RUN_READER_H
 
 #include "atoll/storage/v1/import.pb-c.h"
 #include "pure/arena.h"
