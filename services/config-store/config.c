@@ -76,6 +76,31 @@ static enum atl_code open_cluster(struct config_service *config, const char *tas
     return ATL_OK;
 }
 
+static void on_file_changed(struct config_service *config, const char *path, const struct config_file *file)
+{
+    config_events_file(config->events, path, file);
+}
+
+static void on_guest_removed(struct config_service *config, uint32_t vmid)
+{
+    config_metrics_forget_guest(config->metrics, vmid);
+}
+
+static void on_committed(struct config_service *config)
+{
+    config_events_commit(config->events);
+}
+
+static void on_pushed(struct config_service *config, const Atoll__Store__V1__PushRequest *push)
+{
+    config_events_push(config->events, push);
+}
+
+static const struct config_view_observer view_observer = {.file_changed = on_file_changed,
+                                                          .guest_removed = on_guest_removed,
+                                                          .committed = on_committed,
+                                                          .pushed = on_pushed};
+
 static enum atl_code open_modules(struct config_service *config, const struct config_service_options *options,
                                   struct config_cluster_start *start, struct atl_error *err)
 {
@@ -90,7 +115,7 @@ static enum atl_code open_modules(struct config_service *config, const struct co
     config->watchers = config_watchers_new(config);
     config->locks = config_locks_new(config);
     config->status_relay = config_status_relay_open(config);
-    config->view = config_view_new(config);
+    config->view = config_view_new(config, &view_observer);
     config->events = config_events_new(config, options->events_listen);
     config->audit = config_audit_new(config);
     config_serve_store(config);
@@ -107,6 +132,21 @@ static enum atl_code open_modules(struct config_service *config, const struct co
     config->metrics = config_metrics_new(config, options->history_step_s);
     config->imports = config_imports_new(config);
     return open_cluster(config, options->tasks_dir, start, err);
+}
+
+struct atl_tasks *config_task_runner(const struct config_service *config)
+{
+    return config_cluster_task_runner(config->cluster);
+}
+
+const char *config_task_program(const struct config_service *config, const char *type)
+{
+    return config_imports_program(config->imports, type);
+}
+
+const struct atl_membership *config_membership(const struct config_service *config)
+{
+    return config_cluster_membership(config->cluster);
 }
 
 struct config_service *config_service_new(const struct atl_program *program)

@@ -9,6 +9,11 @@
 #include "tree/drivers/backend_options.h"
 #include "tree/store.h"
 
+#define CONFIG_SHADOW "priv/shadow.cfg"
+#define CONFIG_TOKENS "priv/token.cfg"
+#define CONFIG_USERS  "user.cfg"
+
+struct atl_membership;
 struct config_watchers;
 struct config_locks;
 struct config_identity;
@@ -70,6 +75,15 @@ Atoll__Bus__V1__Revision *config_new_revision(struct atl_arena *arena, uint64_t 
 
 /* Returns a file as text, including queued changes; "" if it is missing. Borrowed until the next change. */
 const char *config_text_ahead(const struct config_service *config, const char *path, size_t *ret_size);
+
+/* A folder reaches the folders after it only through these functions; tools/check-tree has the order. */
+struct atl_tasks *config_task_runner(const struct config_service *config);
+/* NULL-terminated. One of these tasks runs at a time. */
+extern const char *const config_import_task_types[];
+/* Returns the separate program for a type of task, or NULL. */
+const char *config_task_program(const struct config_service *config, const char *type);
+/* Returns NULL outside a cluster. */
+const struct atl_membership *config_membership(const struct config_service *config);
 
 /* Each of these registers the handlers of one bus service. */
 void config_serve_store(struct config_service *config);

@@ -8,10 +8,10 @@
 #define SDN_H
 
 #include "addresses/addresses.h"
+#include "apply/host/files.h"
 #include "dhcp.h"
 #include "drivers/driver.h"
 #include "firewall/firewall.h"
-#include "host/files.h"
 #include "host/host.h"
 #include "ports/ports.h"
 #include "push.h"

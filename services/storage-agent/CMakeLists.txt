@@ -28,7 +28,7 @@ target_sources(atoll-storage-agent PRIVATE worker/rpc_lock.c worker/secrets.c co
 atl_service(storage-files helpers/files.c LIBS storage_agent_drivers)
 atl_service(storage-tar helpers/tar.c LIBS atl_file_streams)
 add_dependencies(atoll-storage-agent atoll-storage-files atoll-storage-tar atoll-confine)
-target_sources(storage_agent_drivers PRIVATE drivers/scratch.c)
+target_sources(storage_agent_drivers PRIVATE drivers/scratch.c files/tree.c process/process.c tools/image.c)
 target_sources(atoll-storage-agent PRIVATE volumes/scratch.c volumes/send_staged.c)
 add_subdirectory(backup)
 add_subdirectory(core/ceph)

@@ -281,3 +281,25 @@ void storage_task_reply(struct storage_agent *agent, struct atl_request *request
 {
     atl_task_reply(agent->tasks, request, (struct atl_task_start){.type = type, .id = id, .spec = spec});
 }
+
+bool storage_job_may_allocate(struct storage_job *job, const char *storage)
+{
+    static const char *const allocate[] = {"Datastore.Allocate", NULL};
+    const char *path = atl_arena_format(&job->arena, "/storage/%s", storage);
+    return atl_authorizer_require(job->agent->authorizer, atl_request_principal(job->request), path, allocate,
+                                  NULL) == ATL_OK;
+}
+
+enum atl_code storage_job_may_see(struct storage_job *job, const struct storage_volume *volume,
+                                  struct atl_error *err)
+{
+    static const char *const disk[] = {"VM.Config.Disk", NULL};
+    static const char *const backup[] = {"VM.Backup", NULL};
+    if (volume->vmid == 0 && volume->content != STORAGE_BACKUP)
+        return ATL_OK;
+    if (storage_job_may_allocate(job, volume->storage))
+        return ATL_OK;
+    const char *path = atl_arena_format(&job->arena, "/vms/%u", volume->vmid);
+    return atl_authorizer_require(job->agent->authorizer, atl_request_principal(job->request), path,
+                                  volume->content == STORAGE_BACKUP ? backup : disk, err);
+}

@@ -198,8 +198,8 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
                                       .has_standby = true,
                                       .secret_specs = secret_specs,
                                       .user = agent};
-    storage_driver_set_node(program->node);
-    storage_driver_set_folders(program->run_dir, program->state_dir);
+    storage_process_set_node(program->node);
+    storage_process_set_folders(program->run_dir, program->state_dir);
     agent->tree_cache = atl_tree_cache_open(agent->bus, cached_paths);
     agent->authorizer = atl_authorizer_new(agent->bus, agent->tree_cache);
     ATL_FREE_AT_EXIT char *dir = atl_format("%s/storage-agent", program->state_dir);

@@ -20,8 +20,8 @@ enum atl_code storage_task_target(struct atl_task *task, const char *storage_cfg
                                   struct atl_arena *arena, struct storage_target *ret_target,
                                   struct atl_error *err)
 {
-    storage_driver_set_node(atl_task_node(task));
-    storage_driver_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
+    storage_process_set_node(atl_task_node(task));
+    storage_process_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
     ATL_TRY(storage_config_read(storage_cfg, strlen(storage_cfg), arena, &ret_target->config, err));
     ATL_TRY(storage_config_require(&ret_target->config, storage, &ret_target->storage, err));
     ATL_TRY(storage_driver_require(ret_target->storage, &ret_target->driver, err));

@@ -39,6 +39,7 @@ ISCSI = (WORKER + "drivers/iscsi", WORKER + "core/iscsi", STORAGE + "drivers/lun
 SHARES = (WORKER + "drivers/mount", WORKER + "core/mounts", STORAGE + "drivers/mounted")
 BTRFS = (WORKER + "drivers/btrfs", WORKER + "core/subvolume", STORAGE + "drivers/btrfs")
 CHAINS = (STORAGE + "drivers/chain", STORAGE + "drivers/group")
+TRANSFERS = (STORAGE + "transfer/", STORAGE + "tools/", STORAGE + "volumes/rpc_move.c")
 LIVES = ("tests/life/",)
 # A change of a file that begins with one of these paths selects the test. So does a change of the test itself.
 FOLDERS: dict[str, tuple[str, ...]] = {
@@ -92,7 +93,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.device_backup": (COMPUTE + "backup/", STORAGE + "drivers/scratch.", STORAGE + "volumes/scratch."),
     "component.downloads": DOWNLOAD,
     "component.import_pve": IMPORT,
-    "component.import_vmware": (STORAGE + "import/", STORAGE + "core/import/", "common/import/",
+    "component.import_vmware": (STORAGE + "import/", STORAGE + "core/import/", STORAGE + "drivers/esxi", "common/import/",
                                 COMPUTE + "backup/vm_import_live.c", "services/cli/cli_import_machine.c"),
     "component.launch": (*DOWNLOAD, COMPUTE + "launch/", COMPUTE + "core/launch/", "services/cli/cli_launch.c"),
     "component.registry": DOWNLOAD,
@@ -136,8 +137,8 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "testbed.backup_moves": (COMPUTE + "backup/", COMPUTE + "move/vm_bitmaps.c"),
     "testbed.ceph": CEPH,
     "testbed.cluster": (CONFIG + "cluster/", "common/member/"),
-    "testbed.conversions": (STORAGE + "transfer/", STORAGE + "files/", COMPUTE + "move/"),
-    "testbed.copy_volume": (STORAGE + "content/task_copy.c", STORAGE + "transfer/"),
+    "testbed.conversions": (*TRANSFERS, STORAGE + "files/", STORAGE + "helpers/", COMPUTE + "move/"),
+    "testbed.copy_volume": (STORAGE + "content/task_copy.c", *TRANSFERS),
     "testbed.crash_points": (CONFIG + "cluster/",),
     "testbed.failover": (*HA, OPERATION, COMPUTE + "disks/", COMPUTE + "replica/"),
     "testbed.life_device_replicas": (COMPUTE + "replica/", STORAGE + "drivers/device_replica.c"),
@@ -165,7 +166,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "testbed.import_host": IMPORT,
     "testbed.launched": (COMPUTE + "launch/", "services/config-store/metrics/"),
     "testbed.move_ct": (*MOVE, COMPUTE + "ct/"),
-    "testbed.nemesis": (CONFIG + "tree/", "common/etcd/", "common/grpc/"),
+    "testbed.nemesis": (CONFIG + "tree/", CONFIG + "methods/", "common/etcd/", "common/grpc/"),
     "testbed.network_life": (*FIREWALL, SDN + "addresses/"),
     "testbed.ports": (SDN + "ports/", SDN + "core/ports/", SDN + "drivers/", *CT, *VM),
     "testbed.network_change": (SDN + "apply/host/", "services/ha-lrm/"),
@@ -197,7 +198,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "lab.lab_life_nfs": (*SHARES, COMPUTE + "drivers/libvirt_apparmor.c"),
     "lab.lab_storage": (*LVM, *SHARES),
     "lab.lab_storage_faults": (*ZFS, *LVM, *SHARES, STORAGE + "worker/health.c"),
-    "lab.lab_moves": (STORAGE + "transfer/", STORAGE + "drivers/device_create.c"),
+    "lab.lab_moves": (*TRANSFERS, STORAGE + "drivers/device_create.c"),
     "lab.lab_iscsi": (*ISCSI, WORKER + "drivers/rbd_kernel.c"),
     "lab.lab_disks": (STORAGE + "disks/", WORKER + "disks/", WORKER + "core/disks/"),
     "lab.lab_guest_disks": (*ZFS, *LVM, PACKAGE + "node/guest-", COMPUTE + "core/vm/domxml_host.c"),

@@ -17,7 +17,6 @@
 #include "cluster/local_etcd.h"
 #include "cluster/task.h"
 #include "identity/rpc_realms.h"
-#include "import/import.h"
 #include "io/log.h"
 #include "view/view.h"
 
@@ -315,7 +314,7 @@ static void on_task(const struct atl_task_info *info, void *user)
 static const char *find_program(const char *type, void *user)
 {
     const struct config_cluster *cluster = user;
-    return config_imports_program(cluster->config->imports, type);
+    return config_task_program(cluster->config, type);
 }
 
 static enum atl_code open_tasks(struct config_cluster *cluster, const char *dir, struct atl_error *err)

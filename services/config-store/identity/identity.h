@@ -12,9 +12,6 @@
 #define CONFIG_TICKET_KEY "priv/authkey.key"
 #define CONFIG_TICKET_PUB "authkey.pub"
 #define CONFIG_CSRF_KEY   "priv/csrf.key"
-#define CONFIG_SHADOW     "priv/shadow.cfg"
-#define CONFIG_TOKENS     "priv/token.cfg"
-#define CONFIG_USERS      "user.cfg"
 
 /*
  * Creates missing keys and user.cfg, then loads the keys. Blocks for about a second at the first start.

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "atoll/access/v1/access.msg.h"
-#include "cluster/cluster.h"
 #include "core/identity/rights.h"
 #include "identity/helper.h"
 #include "identity/identity.h"
@@ -10,6 +9,7 @@
 #include "identity/password.h"
 #include "identity/rpc_users.h"
 #include "io/log.h"
+#include "member/member.h"
 #include "tree/file_edit.h"
 
 static void log_failure(const struct config_login *login, const char *why)
@@ -149,7 +149,7 @@ void config_login_finish(const struct config_login *login)
     reply.ticket = sign_ticket(login, arena);
     reply.csrfpreventiontoken = config_identity_csrf(config->identity, login->user, arena);
     reply.cap = build_capabilities(&subject, arena);
-    const struct atl_membership *cluster = config_cluster_membership(config->cluster);
+    const struct atl_membership *cluster = config_membership(config);
     if (cluster != NULL && atl_subject_may(&subject, "/", atl_priv_from_text("Sys.Audit"), 0))
         reply.clustername = atl_arena_strdup(arena, cluster->cluster_name);
     if (reply.ticket == NULL) {

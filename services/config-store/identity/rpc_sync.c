@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "atoll/access/v1/realms.msg.h"
-#include "cluster/cluster.h"
 #include "core/identity/factors.h"
 #include "core/identity/sync.h"
 #include "identity/helper.h"
@@ -39,7 +38,7 @@ enum atl_code config_handle_sync(struct config_service *config, struct atl_reque
     ATL_TRY(config_sync_prepare(config, params->realm, &options, arena, &work, err));
     pb_access_sync_work_set_dry_run(work, params->dry_run);
     atl_task_reply(
-        config_cluster_task_runner(config->cluster), request,
+        config_task_runner(config), request,
         (struct atl_task_start){.type = CONFIG_SYNC_TASK, .id = params->realm, .spec = &work->base});
     return ATL_OK;
 }

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cluster/cluster.h"
 #include "core/identity/sync_jobs.h"
 #include "identity/rpc_realms.h"
 #include "io/log.h"
@@ -40,7 +39,7 @@ static void start_job(const struct config_service *config, const Atoll__Access__
                                              .user = "root@pam",
                                              .spec = &work->base,
                                              .request_id = request_id};
-        code = atl_task_start(config_cluster_task_runner(config->cluster), &start, upid, &error);
+        code = atl_task_start(config_task_runner(config), &start, upid, &error);
     }
     if (code != ATL_OK)
         atl_log(ATL_ERROR, "sync-not-started", "cannot start the job '%s': %s %s", job->id, error.field,

@@ -4,9 +4,6 @@
 
 #include "config.h"
 
-/* NULL-terminated. One of these tasks runs at a time. */
-extern const char *const config_import_task_types[];
-
 struct config_imports *config_imports_new(struct config_service *config);
 void config_imports_free(struct config_imports **imports);
 /* Returns the worker program of a task type, or NULL for a task of another module. */

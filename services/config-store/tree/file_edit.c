@@ -5,7 +5,6 @@
 
 #include "core/identity/rights.h"
 #include "core/identity/secrets.h"
-#include "identity/identity.h"
 
 /* For user.cfg and its secrets together. The tree allows a little more, for guests that join pools. */
 enum { ACCOUNTS_MIB_MAX = 7 };

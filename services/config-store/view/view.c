@@ -9,11 +9,8 @@
 #include "atoll/store/v1/status.msg.h"
 #include "bus/handlers.h"
 #include "core/tree/faults.h"
-#include "events/events.h"
 #include "ha/paths.h"
 #include "ha/shown.h"
-#include "identity/identity.h"
-#include "metrics/metrics.h"
 #include "pure/codec.h"
 #include "pure/files.h"
 #include "pure/text.h"
@@ -22,6 +19,7 @@
 #define TICK (2 * ATL_SECOND)
 
 struct config_view {
+    const struct config_view_observer *observer;
     struct config_service *config;
     struct config_status *status;
     struct config_faults *faults;
@@ -93,7 +91,7 @@ static void update_guest(struct config_view *view, const struct config_guest_pat
     if (file != NULL || config_tree_guest(tree, guest->vmid) == NULL) /* otherwise the file has moved */
         config_faults_guest(view->faults, guest->vmid, &warnings);
     if (file == NULL && config_tree_guest(tree, guest->vmid) == NULL)
-        config_metrics_forget_guest(view->config->metrics, guest->vmid);
+        view->observer->guest_removed(view->config, guest->vmid);
     if (file == NULL)
         forget_empty_node(view, tree, guest->node);
 }
@@ -122,7 +120,7 @@ static void on_change(const char *path, const struct config_file *file, void *us
             config_status_forget_node(view->status, path + 11);
         load_maintenance(view, path + 11);
     }
-    config_events_file(view->config->events, path, file);
+    view->observer->file_changed(view->config, path, file);
 }
 
 static void on_commit(void *user)
@@ -131,7 +129,7 @@ static void on_commit(void *user)
     if (view->pools_changed)
         config_status_pools(view->status, atl_authorizer_acl(view->config->authorizer));
     view->pools_changed = false;
-    config_events_commit(view->config->events);
+    view->observer->committed(view->config);
 }
 
 static void on_tick(void *user)
@@ -166,7 +164,7 @@ static enum atl_code handle_push(struct config_service *config, struct atl_reque
     bool fits = config_status_push(config->view->status, source, push, atl_loop_now(config->loop));
     if (push->n_storage > 0)
         config_status_storage_pools(config->view->status, atl_authorizer_acl(config->authorizer));
-    config_events_push(config->events, push);
+    config->view->observer->pushed(config, push);
     bool missed = principal->node == NULL && config_status_relay_send(config->status_relay, source, push);
     pb_store_push_reply_set_want_full(&reply, !fits || missed);
     return atl_request_reply(request, &reply.base);
@@ -174,9 +172,11 @@ static enum atl_code handle_push(struct config_service *config, struct atl_reque
 
 ATL_HANDLERS(store_v1_Status, struct config_service, .Push_try = handle_push);
 
-struct config_view *config_view_new(struct config_service *config)
+struct config_view *config_view_new(struct config_service *config,
+                                    const struct config_view_observer *observer)
 {
     struct config_view *view = atl_new0(struct config_view);
+    view->observer = observer;
     view->config = config;
     view->status = config_status_new();
     view->faults = config_faults_new();

@@ -6,7 +6,16 @@
 #include "config.h"
 #include "core/view/status.h"
 
-struct config_view *config_view_new(struct config_service *config);
+/* The view reports each change after it has applied it. */
+struct config_view_observer {
+    void (*file_changed)(struct config_service *config, const char *path, const struct config_file *file);
+    void (*guest_removed)(struct config_service *config, uint32_t vmid);
+    void (*committed)(struct config_service *config);
+    void (*pushed)(struct config_service *config, const Atoll__Store__V1__PushRequest *push);
+};
+
+struct config_view *config_view_new(struct config_service *config,
+                                    const struct config_view_observer *observer);
 void config_view_free(struct config_view **view);
 /* Records whether corosync sees another node as online. */
 void config_view_member(struct config_view *view, const char *node, bool online);

@@ -63,7 +63,7 @@ static bool is_content(const char *name)
 
 static bool is_empty(int folder)
 {
-    DIR *stream = dir_stream(folder);
+    DIR *stream = files_stream(folder);
     if (stream == NULL)
         return false;
     const struct dirent *entry = readdir(stream);
@@ -77,7 +77,7 @@ static bool is_empty(int folder)
 /* Changes a folder after its content, so that the owner of the top folder shows that the work is complete. */
 static bool give_tree(int folder, const struct passwd *user, int depth)
 {
-    DIR *stream = depth < DEPTH_MAX ? dir_stream(folder) : NULL;
+    DIR *stream = depth < DEPTH_MAX ? files_stream(folder) : NULL;
     bool good = stream != NULL;
     for (const struct dirent *entry = NULL; good && (entry = readdir(stream)) != NULL;) {
         if (!is_content(entry->d_name))

@@ -335,7 +335,7 @@ enum atl_code storage_ceph_task(struct atl_task *task, const uint8_t *spec, size
         .work = work,
         .input = input,
         .node = atl_task_node(task)};
-    storage_driver_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
+    storage_process_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
     ATL_TRY(atl_task_bus(task, &op.bus, err));
     enum atl_code code = reload(&op, err);
     if (code == ATL_OK)

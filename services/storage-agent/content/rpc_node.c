@@ -206,25 +206,6 @@ static void rpc_get_status(struct storage_agent *agent, struct atl_request *requ
 
 /* --- content --- */
 
-bool storage_job_may_allocate(struct storage_job *job, const char *storage)
-{
-    static const char *const allocate[] = {"Datastore.Allocate", NULL};
-    return require_privilege(job, acl_path(job, storage), allocate, NULL) == ATL_OK;
-}
-
-enum atl_code storage_job_may_see(struct storage_job *job, const struct storage_volume *volume,
-                                  struct atl_error *err)
-{
-    static const char *const disk[] = {"VM.Config.Disk", NULL};
-    static const char *const backup[] = {"VM.Backup", NULL};
-    if (volume->vmid == 0 && volume->content != STORAGE_BACKUP)
-        return ATL_OK;
-    if (storage_job_may_allocate(job, volume->storage))
-        return ATL_OK;
-    const char *path = atl_arena_format(&job->arena, "/vms/%u", volume->vmid);
-    return require_privilege(job, path, volume->content == STORAGE_BACKUP ? backup : disk, err);
-}
-
 struct content {
     enum storage_content filter; /* STORAGE_CONTENTS: any */
     uint32_t vmid;

@@ -117,7 +117,7 @@ enum atl_code storage_disks_task(struct atl_task *task, const uint8_t *spec, siz
     if (work == NULL)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot decode the task specification");
     const bool scrubs = strcmp(work->job->action, "zfsscrub") == 0;
-    storage_driver_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
+    storage_process_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
     for (size_t i = 0; i < work->n_disks; i++)
         log_disk(task, work->disks[i]);
     ATL_TRY(storage_disks_send(work->job, !scrubs, &arena, &report, err));

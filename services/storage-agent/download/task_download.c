@@ -179,7 +179,7 @@ static enum atl_code run_download(struct download_op *op, struct atl_error *err)
 enum atl_code storage_download_task(struct atl_task *task, const uint8_t *spec, size_t size,
                                     struct atl_error *err)
 {
-    storage_driver_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
+    storage_process_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
     struct download_op op = {.task = task, .slot = {.fd = -1}};
     op.job = (const void *)atl_unpack(&atl_msg_image_v1_DownloadJob, spec, size, &op.arena);
     enum atl_code code = run_download(&op, err);
@@ -191,7 +191,7 @@ enum atl_code storage_download_task(struct atl_task *task, const uint8_t *spec, 
 enum atl_code storage_update_task(struct atl_task *task, const uint8_t *spec, size_t size,
                                   struct atl_error *err)
 {
-    storage_driver_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
+    storage_process_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const Atoll__Image__V1__UpdateJob *job =
         (const void *)atl_unpack(&atl_msg_image_v1_UpdateJob, spec, size, &arena);

@@ -28,9 +28,9 @@ static enum atl_code find_files(struct chain *chain, const struct storage_volume
     ATL_CLOSE_AT_EXIT int folder = -1;
     size_t capacity = 0;
     ATL_TRY(dir_open_parent(chain->storage, volume, false, &folder, err));
-    DIR *stream = dir_stream(folder);
+    DIR *stream = files_stream(folder);
     if (stream == NULL)
-        return dir_fail(err, "cannot read the folder of", volume->name);
+        return files_fail(err, "cannot read the folder of", volume->name);
     const struct dirent *entry = NULL;
     for (errno = 0; (entry = readdir(stream)) != NULL; errno = 0) {
         struct chain_link link = {.fd = -1};
@@ -116,7 +116,7 @@ static enum atl_code open_file(struct chain *chain, struct chain_link *link, int
     ATL_TRY(dir_open_parent(chain->storage, file, false, &folder, err));
     link->path = storage_volume_path(chain->storage, file, &chain->arena);
     link->fd = files_openat(folder, file->file, access | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
-    return link->fd >= 0 ? ATL_OK : dir_fail(err, "cannot open", file->file);
+    return link->fd >= 0 ? ATL_OK : files_fail(err, "cannot open", file->file);
 }
 
 static enum atl_code open_layer(struct chain *chain, struct chain_link *link, int access,

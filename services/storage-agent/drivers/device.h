@@ -5,6 +5,8 @@
 
 #include "worker/worker.h"
 
+#include "drivers/driver.h"
+
 extern const struct storage_driver storage_driver_device;
 
 /* A volume has this before its name until it is complete. */

@@ -21,7 +21,7 @@ enum { HEAD_BYTES = 1 << 20 }; /* a guest must not find the partitions or signat
 
 static const char *claims_folder(struct atl_arena *arena)
 {
-    return atl_arena_format(arena, "%s/storage-agent/drafts", storage_driver_state_dir());
+    return atl_arena_format(arena, "%s/storage-agent/drafts", storage_process_state_dir());
 }
 
 static const char *claim_path(const struct storage_volume *volume, struct atl_arena *arena)

@@ -43,7 +43,7 @@ struct marked {
 
 static const char *marks_folder(struct atl_arena *arena)
 {
-    return atl_arena_format(arena, "%s/storage-agent/replicas", storage_driver_state_dir());
+    return atl_arena_format(arena, "%s/storage-agent/replicas", storage_process_state_dir());
 }
 
 static const char *mark_path(const struct storage_volume *volume, struct atl_arena *arena)

@@ -19,18 +19,6 @@
 
 enum { ENTRIES_MAX = 100000, BASES_MAX = 16 };
 
-enum atl_code dir_fail(struct atl_error *err, const char *what, const char *name)
-{
-    enum atl_code code = ATL_E_IO;
-    if (errno == ENOSPC || errno == EDQUOT || errno == EFBIG)
-        code = ATL_E_LIMIT;
-    if (errno == ENOENT)
-        code = ATL_E_ABSENT;
-    if (errno == EEXIST)
-        code = ATL_E_EXISTS;
-    return atl_fail(err, code, NULL, "%s '%s': %s", what, name, strerror(errno));
-}
-
 static enum atl_code check_mountpoint(const struct storage_definition *storage, struct atl_error *err)
 {
     struct statx info;
@@ -78,7 +66,7 @@ enum atl_code dir_open_folder(int root, const char *folder, bool create, int *re
             size_t length = strcspn(rest, "/");
             (void)snprintf(part, sizeof part, "%.*s", (int)length, rest);
             if (files_mkdirat(at, part, 0755) < 0 && errno != EEXIST)
-                return dir_fail(err, "cannot create folder", folder);
+                return files_fail(err, "cannot create folder", folder);
             int next = open_beneath(at, part, O_RDONLY | O_DIRECTORY);
             storage_close_fd(&at);
             at = next;
@@ -87,7 +75,7 @@ enum atl_code dir_open_folder(int root, const char *folder, bool create, int *re
         fd = ATL_STEAL_FD(at);
     }
     if (fd < 0)
-        return dir_fail(err, "cannot open folder", folder);
+        return files_fail(err, "cannot open folder", folder);
     *ret_fd = fd;
     return ATL_OK;
 }
@@ -103,15 +91,6 @@ enum atl_code dir_open_parent(const struct storage_definition *storage, const st
                         volume->name);
     ATL_TRY(dir_open_root(storage, &root, err));
     return dir_open_folder(root, folder, create, ret_fd, err);
-}
-
-DIR *dir_stream(int fd)
-{
-    int own = files_openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
-    DIR *stream = own >= 0 ? fdopendir(own) : NULL;
-    if (stream == NULL && own >= 0)
-        (void)close(own);
-    return stream;
 }
 
 /* Creates the folder and its parents, like `mkdir -p`. */
@@ -238,7 +217,7 @@ static enum atl_code dir_open(const struct storage_definition *storage, const st
     if (folder >= 0)
         fd = files_openat(folder, volume->file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
     if (folder >= 0 && fd < 0 && errno != ENOENT && errno != ELOOP)
-        return dir_fail(err, "cannot open", volume->name);
+        return files_fail(err, "cannot open", volume->name);
     mode_t requested = volume->format == STORAGE_SUBVOL ? S_IFDIR : S_IFREG;
     if (fd < 0 || fstat(fd, &st) < 0 || (st.st_mode & S_IFMT) != requested ||
         dir_is_placeholder(folder, volume->file, &st))
@@ -284,7 +263,7 @@ static enum atl_code dir_prepare(const struct storage_definition *storage,
 void dir_protect_folder(int folder, bool adds_subvol)
 {
     struct stat st;
-    DIR *stream = adds_subvol ? NULL : dir_stream(folder);
+    DIR *stream = adds_subvol ? NULL : files_stream(folder);
     const struct dirent *entry = NULL;
     bool has_subvol = adds_subvol;
     while (stream != NULL && !has_subvol && (entry = readdir(stream)) != NULL)
@@ -307,7 +286,7 @@ struct list_op {
 
 static void list_folder(struct list_op *list_op, int folder, enum storage_content content, uint32_t vmid)
 {
-    DIR *stream = dir_stream(folder);
+    DIR *stream = files_stream(folder);
     const struct dirent *entry = NULL;
     while (stream != NULL && !list_op->end && (entry = readdir(stream)) != NULL) {
         struct storage_volume volume;
@@ -326,7 +305,7 @@ static void list_folder(struct list_op *list_op, int folder, enum storage_conten
 
 static void list_images(struct list_op *list_op, int images, uint32_t vmid)
 {
-    DIR *stream = dir_stream(images);
+    DIR *stream = files_stream(images);
     const struct dirent *entry = NULL;
     while (stream != NULL && !list_op->end && (entry = readdir(stream)) != NULL) {
         unsigned int owner = 0;

@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 
 #include "drivers/driver.h"
+#include "files/tree.h"
 
 /* For qemu-img: the qcow2 image in descriptor 3, without the base of a linked clone. */
 extern const char dir_qcow2_alone[];
@@ -33,9 +34,6 @@ ATL_MUST_CHECK enum atl_code dir_open_parent(const struct storage_definition *st
                                              const struct storage_volume *volume, bool create, int *ret_fd,
                                              struct atl_error *err);
 
-/* Opens a directory stream, or returns NULL. fd is borrowed. */
-DIR *dir_stream(int fd);
-
 /*
  * Sets the mode of a guest's folder. Only its owner and root may enter a folder with the files of a
  * container; QEMU's user must enter one with the disks of a VM.
@@ -45,8 +43,6 @@ void dir_protect_folder(int folder, bool adds_subvol);
 /* Renames without replacing the target. Returns -1 and sets errno on failure. */
 int dir_rename_new(int from_folder, const char *from, int to_folder, const char *to);
 
-/* Generates a temporary name that is unique on this host. */
-void dir_temporary_name(char *name, size_t size);
 /* True for a temporary name of this node's agent. */
 bool dir_temporary_ours(const char *name);
 
@@ -54,13 +50,6 @@ bool dir_temporary_ours(const char *name);
 bool dir_read_placeholder(int folder, const char *name, char *ret_temporary, size_t size);
 /* st: the status of `name`. Every symbolic link counts. */
 bool dir_is_placeholder(int folder, const char *name, const struct stat *st);
-
-/* Converts errno to an error. A full disk or exceeded quota gives ATL_E_LIMIT. */
-enum atl_code dir_fail(struct atl_error *err, const char *what, const char *name);
-
-/* Removes a tree of any depth without following links or crossing into its parents. `name` in fd is a folder.
- */
-ATL_MUST_CHECK enum atl_code dir_remove_tree(int fd, const char *name, struct atl_error *err);
 
 /* Removes a temporary file or folder. Skips a locked file, which a task worker is still using. */
 void dir_remove_leftover(int folder, const char *name);

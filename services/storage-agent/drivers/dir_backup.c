@@ -60,9 +60,9 @@ enum atl_code dir_write_log(const struct storage_definition *storage, const stru
     if (!log_name(volume, name))
         return atl_fail(err, ATL_E_INVALID, "volid", "'%s' is not an archive", volume->name);
     ATL_TRY(dir_open_parent(storage, volume, false, &folder, err));
-    dir_temporary_name(temporary, sizeof temporary);
+    files_temporary_name(temporary, sizeof temporary);
     return files_replace(folder, name, temporary, bytes, size, 0644) ? ATL_OK
-                                                                     : dir_fail(err, "cannot write", name);
+                                                                     : files_fail(err, "cannot write", name);
 }
 
 void dir_remove_log(int folder, const struct storage_volume *volume)

@@ -44,7 +44,7 @@ enum atl_code dir_rename(const struct storage_definition *storage, const struct 
         return code;
     dir_protect_folder(target, to->format == STORAGE_SUBVOL);
     if (dir_rename_new(source, from->file, target, to->file) < 0 || fsync(target) < 0 || fsync(source) < 0)
-        return dir_fail(err, "cannot rename the volume to", to->name);
+        return files_fail(err, "cannot rename the volume to", to->name);
     return ATL_OK;
 }
 
@@ -56,7 +56,7 @@ enum atl_code dir_make_base(const struct storage_definition *storage, const stru
         ATL_TRY(dir_rename(storage, volume, base, err));
     ATL_TRY(storage_driver_dir.open(storage, base, &fd, err));
     if (base->format != STORAGE_SUBVOL && files_fchmod(fd, BASE_MODE) < 0)
-        return dir_fail(err, "cannot protect", base->name);
+        return files_fail(err, "cannot protect", base->name);
     return ATL_OK;
 }
 

@@ -19,19 +19,10 @@
 enum { VOLUME_MODE = 0640, NAME_TRIES = 100, PLACEHOLDER_MAX = 256 };
 static const atl_ns tool_timeout = 50 * ATL_SECOND;
 
-void dir_temporary_name(char *name, size_t size)
-{
-    static atomic_uint counter;
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    (void)snprintf(name, size, ".atoll-%s-%llx%lx%x", storage_driver_node(), (unsigned long long)now.tv_sec,
-                   (unsigned long)now.tv_nsec, atomic_fetch_add(&counter, 1));
-}
-
 bool dir_temporary_ours(const char *name)
 {
     char prefix[STORAGE_ID_MAX + 16];
-    int length = snprintf(prefix, sizeof prefix, ".atoll-%s-", storage_driver_node());
+    int length = snprintf(prefix, sizeof prefix, ".atoll-%s-", storage_process_node());
     return strncmp(name, prefix, (size_t)length) == 0 && strchr(name + length, '-') == NULL;
 }
 
@@ -50,9 +41,9 @@ enum atl_code dir_find_disk(int folder, const struct storage_plan *plan, uint32_
                             struct atl_error *err)
 {
     struct storage_disks disks = {0};
-    DIR *stream = dir_stream(folder);
+    DIR *stream = files_stream(folder);
     if (stream == NULL)
-        return dir_fail(err, "cannot read folder of", plan->volume.storage);
+        return files_fail(err, "cannot read folder of", plan->volume.storage);
     const struct dirent *entry = NULL;
     while ((entry = readdir(stream)) != NULL)
         storage_disks_mark_used(&disks, plan->volume.vmid, entry->d_name);
@@ -137,7 +128,7 @@ static enum atl_code reserve_name(const struct reserve_op *reserve_op, const str
             return ATL_OK;
         }
         if (errno != EEXIST)
-            return dir_fail(err, "cannot create volume", plan.volume.name);
+            return files_fail(err, "cannot create volume", plan.volume.name);
         if (!plan.next_free)
             return atl_fail(err, ATL_E_EXISTS, "filename", "volume '%s:%s' already exists",
                             plan.volume.storage, plan.volume.name);
@@ -165,7 +156,7 @@ enum atl_code dir_reserve(const struct storage_definition *storage, const struct
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_CLOSE_AT_EXIT int folder = -1;
     ATL_TRY(dir_open_parent(storage, &plan->volume, true, &folder, err));
-    dir_temporary_name(slot.temporary, sizeof slot.temporary);
+    files_temporary_name(slot.temporary, sizeof slot.temporary);
     struct reserve_op reserve_op = {.folder = folder, .temporary = slot.temporary};
     ATL_TRY(reserve_name(&reserve_op, plan, &slot.volume, err));
     slot.reserved = true;
@@ -173,7 +164,7 @@ enum atl_code dir_reserve(const struct storage_definition *storage, const struct
     slot.fd = create_temporary(folder, &slot);
     enum atl_code code = ATL_OK;
     if (slot.fd < 0) {
-        code = dir_fail(err, "cannot create volume", slot.volume.name);
+        code = files_fail(err, "cannot create volume", slot.volume.name);
         (void)files_unlinkat(folder, slot.volume.file, 0);
         return code;
     }
@@ -189,11 +180,11 @@ enum atl_code dir_begin_successor(const struct storage_definition *storage,
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_CLOSE_AT_EXIT int folder = -1;
     ATL_TRY(dir_open_parent(storage, volume, false, &folder, err));
-    dir_temporary_name(slot.temporary, sizeof slot.temporary);
+    files_temporary_name(slot.temporary, sizeof slot.temporary);
     (void)atl_copy(slot.folder, sizeof slot.folder, storage_volume_folder(storage, volume, &arena));
     slot.fd = create_temporary(folder, &slot);
     if (slot.fd < 0)
-        return dir_fail(err, "cannot create a file next to", volume->name);
+        return files_fail(err, "cannot create a file next to", volume->name);
     *ret_slot = slot;
     return ATL_OK;
 }
@@ -204,10 +195,10 @@ enum atl_code dir_receive(const struct storage_definition *storage, struct stora
     struct storage_slot slot = {.fd = -1, .folder = "."};
     ATL_CLOSE_AT_EXIT int root = -1;
     ATL_TRY(dir_open_root(storage, &root, err));
-    dir_temporary_name(slot.temporary, sizeof slot.temporary);
+    files_temporary_name(slot.temporary, sizeof slot.temporary);
     slot.fd = files_openat(root, slot.temporary, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (slot.fd < 0)
-        return dir_fail(err, "cannot create a file in", storage->path);
+        return files_fail(err, "cannot create a file in", storage->path);
     *ret_slot = slot;
     return ATL_OK;
 }
@@ -247,9 +238,9 @@ static bool holds_name(int folder, const struct storage_slot *slot)
 static enum atl_code commit_folder(int folder, struct storage_slot *slot, struct atl_error *err)
 {
     if (holds_name(folder, slot) && files_unlinkat(folder, slot->volume.file, 0) < 0)
-        return dir_fail(err, "cannot rename the new volume to", slot->volume.name);
+        return files_fail(err, "cannot rename the new volume to", slot->volume.name);
     if (dir_rename_new(folder, slot->temporary, folder, slot->volume.file) < 0)
-        return dir_fail(err, "cannot rename the new volume to", slot->volume.name);
+        return files_fail(err, "cannot rename the new volume to", slot->volume.name);
     (void)fsync(folder); /* a name lost in a power failure is noticed and created again */
     slot_close(slot);
     return ATL_OK;
@@ -263,7 +254,7 @@ enum atl_code dir_commit(const struct storage_definition *storage, struct storag
     ATL_CLOSE_AT_EXIT int folder = -1;
     /* This comes first, because a share that is busy writing may seem to hang. */
     if ((slot->volume.format == STORAGE_SUBVOL ? syncfs(slot->fd) : fsync(slot->fd)) < 0)
-        return dir_fail(err, "cannot write", slot->volume.name);
+        return files_fail(err, "cannot write", slot->volume.name);
     ATL_TRY(dir_open_root(storage, &root, err));
     ATL_TRY(dir_open_folder(root, slot->folder, false, &from, err));
     ATL_TRY(dir_open_parent(storage, &slot->volume, true, &folder, err));
@@ -273,9 +264,9 @@ enum atl_code dir_commit(const struct storage_definition *storage, struct storag
     mode_t mode = slot->volume.content == STORAGE_IMAGES ? VOLUME_MODE : 0644;
     bool keeps_mode = slot->volume.content == STORAGE_SNIPPETS; /* it may be a hook script */
     if ((!keeps_mode && files_fchmod(slot->fd, mode) < 0) || fsync(slot->fd) < 0)
-        return dir_fail(err, "cannot write", slot->volume.name);
+        return files_fail(err, "cannot write", slot->volume.name);
     if (files_renameat(from, slot->temporary, folder, slot->volume.file) < 0)
-        return dir_fail(err, "cannot rename the new volume to", slot->volume.name);
+        return files_fail(err, "cannot rename the new volume to", slot->volume.name);
     (void)fsync(folder); /* a name lost in a power failure is noticed and created again */
     slot_close(slot);
     return ATL_OK;
@@ -290,7 +281,7 @@ void dir_discard(const struct storage_definition *storage, struct storage_slot *
         if (holds_name(folder, slot))
             (void)files_unlinkat(folder, slot->volume.file, 0);
         if (slot->volume.format == STORAGE_SUBVOL && slot->reserved)
-            (void)!dir_remove_tree(folder, slot->temporary, NULL); /* the next start retries */
+            (void)!files_remove_tree(folder, slot->temporary, NULL); /* the next start retries */
         else
             (void)files_unlinkat(folder, slot->temporary, 0);
     }
@@ -323,7 +314,7 @@ static enum atl_code write_image(const struct storage_definition *storage, const
     const enum storage_format format = slot->volume.format;
     if (format == STORAGE_RAW && storage->preallocation <= STORAGE_PREALLOCATE_METADATA)
         return ftruncate(slot->fd, (off_t)size) < 0
-                   ? dir_fail(err, "cannot set the size of the volume in", storage->path)
+                   ? files_fail(err, "cannot set the size of the volume in", storage->path)
                    : ATL_OK;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *mode = preallocation_text(storage->preallocation);
@@ -389,8 +380,8 @@ static enum atl_code grow_file(int fd, const struct storage_volume *volume, uint
 {
     if (volume->format == STORAGE_RAW) {
         if (ftruncate(fd, (off_t)size) < 0)
-            return dir_fail(err, "cannot grow", volume->name);
-        return fsync(fd) < 0 ? dir_fail(err, "cannot grow", volume->name) : ATL_OK;
+            return files_fail(err, "cannot grow", volume->name);
+        return fsync(fd) < 0 ? files_fail(err, "cannot grow", volume->name) : ATL_OK;
     }
     ATL_TRY(dir_remove_bitmaps(fd, err));
     char size_text[32];
@@ -424,6 +415,6 @@ enum atl_code dir_grow(const struct storage_definition *storage, const struct st
     ATL_CLOSE_AT_EXIT int fd =
         files_openat(folder, volume->file, O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
     if (fd < 0)
-        return dir_fail(err, "cannot open", volume->name);
+        return files_fail(err, "cannot open", volume->name);
     return grow_file(fd, volume, size, err);
 }

@@ -20,7 +20,7 @@ enum atl_code dir_begin_download(const struct storage_definition *storage, struc
     for (int i = 0; i < TRIES; i++) { /* a sweep may remove the file before it is locked */
         struct storage_slot slot = {.folder = "."};
         struct stat st;
-        dir_temporary_name(slot.temporary, sizeof slot.temporary - strlen(ending));
+        files_temporary_name(slot.temporary, sizeof slot.temporary - strlen(ending));
         memcpy(slot.temporary + strlen(slot.temporary), ending, sizeof ending);
         slot.fd =
             files_openat(root, slot.temporary, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
@@ -34,13 +34,13 @@ enum atl_code dir_begin_download(const struct storage_definition *storage, struc
         dir_discard(storage, &slot);
         errno = cause;
     }
-    return dir_fail(err, "cannot create a file in", storage->path);
+    return files_fail(err, "cannot create a file in", storage->path);
 }
 
 void dir_sweep_downloads(const struct storage_definition *storage)
 {
     ATL_CLOSE_AT_EXIT int root = -1;
-    DIR *stream = dir_open_root(storage, &root, NULL) == ATL_OK ? dir_stream(root) : NULL;
+    DIR *stream = dir_open_root(storage, &root, NULL) == ATL_OK ? files_stream(root) : NULL;
     if (stream == NULL)
         return;
     for (const struct dirent *entry = readdir(stream); entry != NULL; entry = readdir(stream))

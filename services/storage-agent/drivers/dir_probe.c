@@ -127,7 +127,7 @@ static bool is_on_system_disk(struct probe *probe)
     const struct storage_definition *storage = &probe->storage;
     struct stat own;
     struct stat st;
-    if (stat(storage_driver_state_dir(), &own) != 0 || stat(storage->path, &st) != 0 ||
+    if (stat(storage_process_state_dir(), &own) != 0 || stat(storage->path, &st) != 0 ||
         st.st_dev != own.st_dev)
         return false;
     for (size_t i = 0; i < STORAGE_CONTENTS; i++) {

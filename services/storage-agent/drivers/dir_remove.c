@@ -9,125 +9,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "files/client.h"
-
-/*
- * Empties one folder of the heap, a flat temporary folder: deletes files and moves subfolders into the heap
- * under a number. Any depth thus needs at most three descriptors, and no name is resolved twice.
- */
-static enum atl_code empty_folder(int heap, const char *name, unsigned int *next, struct atl_error *err)
-{
-    ATL_CLOSE_AT_EXIT int fd = files_openat(heap, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
-    DIR *stream = fd >= 0 ? dir_stream(fd) : NULL;
-    if (stream == NULL)
-        return dir_fail(err, "cannot read folder", name);
-    enum atl_code code = ATL_OK;
-    const struct dirent *entry = NULL;
-    while (code == ATL_OK && (entry = readdir(stream)) != NULL) {
-        char number[16];
-        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
-            continue;
-        if (files_unlinkat(fd, entry->d_name, 0) == 0 || errno == ENOENT)
-            continue;
-        if (errno != EISDIR && errno != EPERM) {
-            code = dir_fail(err, "cannot remove", entry->d_name);
-            break;
-        }
-        (void)snprintf(number, sizeof number, "%u", (*next)++);
-        if (files_renameat(fd, entry->d_name, heap, number) < 0)
-            code = dir_fail(err, "cannot remove folder", entry->d_name);
-    }
-    (void)closedir(stream);
-    if (code == ATL_OK && files_unlinkat(heap, name, AT_REMOVEDIR) < 0)
-        code = dir_fail(err, "cannot remove folder", name);
-    return code;
-}
-
-static enum atl_code remove_by_heap(int fd, const char *name, const char *heap_name, struct atl_error *err)
-{
-    unsigned int next = 1;
-    if (files_mkdirat(fd, heap_name, 0700) < 0)
-        return dir_fail(err, "cannot create folder", heap_name);
-    ATL_CLOSE_AT_EXIT int heap =
-        files_openat(fd, heap_name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
-    if (heap < 0 || files_renameat(fd, name, heap, "0") < 0) {
-        enum atl_code code = dir_fail(err, "cannot remove folder", name);
-        (void)files_unlinkat(fd, heap_name, AT_REMOVEDIR);
-        return code;
-    }
-    for (unsigned int done = 0; done < next; done++) {
-        char number[16];
-        (void)snprintf(number, sizeof number, "%u", done);
-        ATL_TRY(empty_folder(heap, number, &next, err));
-    }
-    if (files_unlinkat(fd, heap_name, AT_REMOVEDIR) < 0)
-        ATL_TRY(dir_fail(err, "cannot remove folder", heap_name));
-    return ATL_OK;
-}
-
-/* Removes a file or an empty folder; a folder with content is opened instead. A mount point is an error. */
-static enum atl_code remove_or_open(int fd, const char *name, int *ret_child, struct atl_error *err)
-{
-    if (files_unlinkat(fd, name, 0) == 0 || errno == ENOENT)
-        return ATL_OK;
-    if ((errno == EISDIR || errno == EPERM) && files_unlinkat(fd, name, AT_REMOVEDIR) == 0)
-        return ATL_OK;
-    if (errno == ENOTEMPTY || errno == EEXIST)
-        *ret_child = files_openat(fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
-    return *ret_child >= 0 ? ATL_OK : dir_fail(err, "cannot remove", name);
-}
-
-/* Removes the entries of a folder up to the first one that has content. The folder must have an entry. */
-static enum atl_code remove_leaves(int fd, int *ret_child, struct atl_error *err)
-{
-    DIR *stream = dir_stream(fd);
-    enum atl_code code = ATL_OK;
-    const struct dirent *entry = NULL;
-    bool any = false;
-    while (stream != NULL && code == ATL_OK && *ret_child < 0 && (entry = readdir(stream)) != NULL) {
-        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
-            continue;
-        any = true;
-        code = remove_or_open(fd, entry->d_name, ret_child, err);
-    }
-    if (stream != NULL)
-        (void)closedir(stream);
-    return any ? code : atl_fail(err, ATL_E_IO, NULL, "cannot read a folder of the volume");
-}
-
-/* Empties one innermost folder, which needs no free space. *ret_removed: nothing was left to empty. */
-static enum atl_code prune_innermost(int fd, const char *name, bool *ret_removed, struct atl_error *err)
-{
-    ATL_CLOSE_AT_EXIT int child = -1;
-    enum atl_code code = remove_or_open(fd, name, &child, err);
-    *ret_removed = child < 0;
-    while (code == ATL_OK && child >= 0) {
-        ATL_CLOSE_AT_EXIT int folder = ATL_STEAL_FD(child);
-        code = remove_leaves(folder, &child, err);
-    }
-    return code;
-}
-
-enum atl_code dir_remove_tree(int fd, const char *name, struct atl_error *err)
-{
-    struct files_call call = files_call_of(FILES_REMOVE_TREE, &fd, 1);
-    pb_storage_files_request_set_name(&call.request, name);
-    if (files_need_helper())
-        return files_ask_for_code(&call, err);
-    char heap_name[STORAGE_ID_MAX + 64];
-    dir_temporary_name(heap_name, sizeof heap_name);
-    enum atl_code code = remove_by_heap(fd, name, heap_name, err);
-    if (code != ATL_E_LIMIT)
-        return code;
-    /* A full file system has no space for the heap. Fall back to slower, repeated walks from the top. */
-    const char *rest = files_exists(fd, heap_name) ? heap_name : name;
-    bool is_removed = false;
-    do
-        code = prune_innermost(fd, rest, &is_removed, err);
-    while (code == ATL_OK && !is_removed);
-    return code;
-}
-
 /* Sidecar of a backup: "FILE.notes", "FILE.protected". */
 static void sidecar_name(char *name, size_t size, const struct storage_volume *volume, const char *kind)
 {
@@ -148,22 +29,22 @@ static enum atl_code write_notes(int folder, const char *name, const char *notes
 {
     size_t length = strlen(notes);
     if (length == 0)
-        return files_unlinkat(folder, name, 0) < 0 && errno != ENOENT ? dir_fail(err, "cannot remove", name)
+        return files_unlinkat(folder, name, 0) < 0 && errno != ENOENT ? files_fail(err, "cannot remove", name)
                                                                       : ATL_OK;
     char temporary[STORAGE_ID_MAX + 64];
-    dir_temporary_name(temporary, sizeof temporary);
+    files_temporary_name(temporary, sizeof temporary);
     if (!files_replace(folder, name, temporary, notes, length, 0644))
-        return dir_fail(err, "cannot write", name);
+        return files_fail(err, "cannot write", name);
     return ATL_OK;
 }
 
 static enum atl_code write_protection(int folder, const char *name, bool protected, struct atl_error *err)
 {
     if (!protected)
-        return files_unlinkat(folder, name, 0) < 0 && errno != ENOENT ? dir_fail(err, "cannot remove", name)
+        return files_unlinkat(folder, name, 0) < 0 && errno != ENOENT ? files_fail(err, "cannot remove", name)
                                                                       : ATL_OK;
     ATL_CLOSE_AT_EXIT int fd = files_openat(folder, name, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0644);
-    return fd < 0 ? dir_fail(err, "cannot write", name) : ATL_OK;
+    return fd < 0 ? files_fail(err, "cannot write", name) : ATL_OK;
 }
 
 enum atl_code dir_mark(const struct storage_definition *storage, const struct storage_volume *volume,
@@ -204,7 +85,7 @@ static enum atl_code remove_file(int folder, const struct storage_volume *volume
         dir_remove_log(folder, volume);
     }
     if (files_unlinkat(folder, volume->file, 0) < 0 && errno != ENOENT)
-        return dir_fail(err, "cannot remove", volume->name);
+        return files_fail(err, "cannot remove", volume->name);
     return ATL_OK;
 }
 
@@ -224,7 +105,7 @@ enum atl_code dir_remove(const struct storage_definition *storage, const struct 
         return ATL_OK;
     code = dir_remove_snapshot_copies(folder, volume, err);
     if (code == ATL_OK)
-        code = S_ISDIR(st.st_mode) ? dir_remove_tree(folder, volume->file, err)
+        code = S_ISDIR(st.st_mode) ? files_remove_tree(folder, volume->file, err)
                                    : remove_file(folder, volume, err);
     if (code != ATL_OK)
         return code;
@@ -246,7 +127,7 @@ void dir_remove_leftover(int folder, const char *name)
         return;
     enum atl_code code = ATL_OK;
     if (S_ISDIR(st.st_mode))
-        code = dir_remove_tree(folder, name, NULL);
+        code = files_remove_tree(folder, name, NULL);
     else if (flock(fd, LOCK_EX | LOCK_NB) == 0)
         (void)files_unlinkat(folder, name, 0);
     (void)code; /* the next start retries */
@@ -254,7 +135,7 @@ void dir_remove_leftover(int folder, const char *name)
 
 static void sweep_folder(int folder)
 {
-    DIR *stream = dir_stream(folder);
+    DIR *stream = files_stream(folder);
     const struct dirent *entry = NULL;
     while (stream != NULL && (entry = readdir(stream)) != NULL) {
         char target[256];
@@ -281,7 +162,7 @@ void dir_sweep(const struct storage_definition *storage)
         sweep_folder(dump);
     if (dir_open_folder(root, storage->dirs[STORAGE_IMAGES], false, &images, NULL) != ATL_OK)
         return;
-    DIR *stream = dir_stream(images);
+    DIR *stream = files_stream(images);
     const struct dirent *entry = NULL;
     while (stream != NULL && (entry = readdir(stream)) != NULL) {
         ATL_CLOSE_AT_EXIT int folder = -1;

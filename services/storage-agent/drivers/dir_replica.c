@@ -68,12 +68,12 @@ static int open_file(int folder, const char *name, int flags)
 static enum atl_code remove_file(int folder, const char *name, struct atl_error *err)
 {
     return files_unlinkat(folder, name, 0) == 0 || errno == ENOENT ? ATL_OK
-                                                                   : dir_fail(err, "cannot remove", name);
+                                                                   : files_fail(err, "cannot remove", name);
 }
 
 static enum atl_code sync_folder(int folder, const struct storage_volume *volume, struct atl_error *err)
 {
-    return fsync(folder) < 0 ? dir_fail(err, "cannot write the folder of", volume->name) : ATL_OK;
+    return fsync(folder) < 0 ? files_fail(err, "cannot write the folder of", volume->name) : ATL_OK;
 }
 
 /* Opens the guest's folder. Its lock orders the calls of a former and a new owner of the guest. */
@@ -84,7 +84,7 @@ static enum atl_code lock_folder(const struct storage_definition *storage,
     ATL_TRY(dir_open_parent(storage, volume, create, ret_fd, err));
     while (flock(*ret_fd, LOCK_EX) < 0)
         if (errno != EINTR)
-            ATL_TRY(dir_fail(err, "cannot lock the folder of", volume->name));
+            ATL_TRY(files_fail(err, "cannot lock the folder of", volume->name));
     return ATL_OK;
 }
 
@@ -113,7 +113,7 @@ static enum atl_code dir_stage(const struct storage_replica *replica, uint64_t n
     ATL_TRY(dir_open_parent(replica->storage, replica->volume, false, &folder, err));
     ATL_CLOSE_AT_EXIT int fd = open_file(folder, name.text, O_RDWR | O_CREAT | O_EXCL);
     if (fd < 0)
-        return dir_fail(err, "cannot create", name.text);
+        return files_fail(err, "cannot create", name.text);
     const char *size = atl_arena_format(arena, "%" PRIu64, info.size_bytes);
     const char *const argv[] = {"qemu-img", "create", "-q", "-f", "qcow2", "/proc/self/fd/3", size, NULL};
     ATL_TRY(storage_run(&(const struct storage_run){.argv = argv, .fds = &fd, .fd_count = 1}, err));
@@ -130,7 +130,7 @@ static enum atl_code dir_open_staged(const struct storage_replica *replica, int 
     ATL_TRY(dir_open_parent(replica->storage, replica->volume, false, &folder, err));
     int fd = open_file(folder, name.text, O_RDONLY);
     if (fd < 0)
-        return dir_fail(err, "cannot open", name.text);
+        return files_fail(err, "cannot open", name.text);
     *ret_fd = fd;
     *ret_format = STORAGE_QCOW2;
     return ATL_OK;
@@ -152,7 +152,7 @@ static enum atl_code write_mark(int folder, const struct storage_replica *replic
     const struct side_name temporary = side_name(replica->volume, "at.new");
     if (!files_replace(folder, name.text, temporary.text, replica->generation, strlen(replica->generation),
                        0640))
-        return dir_fail(err, "cannot write", name.text);
+        return files_fail(err, "cannot write", name.text);
     return sync_folder(folder, replica->volume, err);
 }
 
@@ -161,10 +161,10 @@ static enum atl_code remove_waiting(int folder, const struct storage_volume *vol
 {
     const struct side_name prefix = side_name(volume, "");
     size_t length = strlen(prefix.text);
-    DIR *stream = dir_stream(folder);
+    DIR *stream = files_stream(folder);
     enum atl_code code = ATL_OK;
     if (stream == NULL)
-        return dir_fail(err, "cannot read the folder of", volume->name);
+        return files_fail(err, "cannot read the folder of", volume->name);
     for (const struct dirent *entry; code == ATL_OK && (entry = readdir(stream)) != NULL;)
         if (strncmp(entry->d_name, prefix.text, length) == 0 && strcmp(entry->d_name + length, "at") != 0)
             code = remove_file(folder, entry->d_name, err);
@@ -207,14 +207,14 @@ static enum atl_code write_blocks(const struct storage_replica *replica, int fol
     ATL_CLOSE_AT_EXIT int from = open_file(folder, data.text, O_RDWR);
     ATL_CLOSE_AT_EXIT int to = open_file(folder, name, replica->base != NULL ? O_RDWR : O_RDWR | O_CREAT);
     if (from < 0 || to < 0)
-        return dir_fail(err, "cannot open", name);
+        return files_fail(err, "cannot open", name);
     const int fds[] = {from, to};
     const struct storage_run run = {
         .argv = replica->base != NULL ? commit : convert, .fds = fds, .fd_count = 2, .cancel = cancel};
     ATL_TRY(storage_run(&run, err));
     if (replica->volume->format == STORAGE_QCOW2) /* a migration brings those of backups */
         ATL_TRY(dir_copy_bitmaps(from, to, err));
-    return fsync(to) < 0 ? dir_fail(err, "cannot write", name) : ATL_OK;
+    return fsync(to) < 0 ? files_fail(err, "cannot write", name) : ATL_OK;
 }
 
 /* Renames an original, with the copies that are its snapshots, before a replica takes its name. */
@@ -228,9 +228,9 @@ static enum atl_code keep_original(int folder, const struct storage_volume *volu
         return ATL_OK;
     const char *kept = atl_arena_format(&arena, "%skept-%jd-", prefix, (intmax_t)time(NULL));
     const size_t length = strlen(volume->file);
-    DIR *stream = dir_stream(folder);
+    DIR *stream = files_stream(folder);
     if (stream == NULL)
-        return dir_fail(err, "cannot read the folder of", volume->name);
+        return files_fail(err, "cannot read the folder of", volume->name);
     enum atl_code code = ATL_OK;
     for (const struct dirent *entry; code == ATL_OK && (entry = readdir(stream)) != NULL;) {
         const char *name = entry->d_name;
@@ -239,7 +239,7 @@ static enum atl_code keep_original(int folder, const struct storage_volume *volu
             continue;
         if (files_renameat(folder, name, folder,
                            atl_arena_format(&arena, "%s%s", kept, name + strlen(prefix))) < 0)
-            code = dir_fail(err, "cannot rename", name);
+            code = files_fail(err, "cannot rename", name);
     }
     (void)closedir(stream);
     return code;
@@ -284,7 +284,7 @@ static enum atl_code apply_data(const struct storage_replica *replica, int folde
         ATL_TRY(keep_original(folder, volume, err));
     ATL_TRY(write_mark(folder, replica, err));
     if (replica->base == NULL && files_renameat(folder, whole, folder, volume->file) < 0)
-        ATL_TRY(dir_fail(err, "cannot replace", volume->name));
+        ATL_TRY(files_fail(err, "cannot replace", volume->name));
     ATL_TRY(remove_file(folder, data.text, err));
     return sync_folder(folder, volume, err);
 }
@@ -367,7 +367,7 @@ static enum atl_code flatten_clone(const struct storage_replica *replica, int fo
         return code;
     ATL_CLOSE_AT_EXIT int fd = open_file(folder, replica->volume->file, O_RDWR);
     if (fd < 0)
-        return dir_fail(err, "cannot open", replica->volume->name);
+        return files_fail(err, "cannot open", replica->volume->name);
     const int fds[] = {fd, base};
     const char *chain = chain_onto(source.base_format);
     const char *const argv[] = {"qemu-img", "rebase", "-q", "-b", "", chain, NULL};
@@ -385,7 +385,7 @@ static enum atl_code dir_demote(const struct storage_replica *replica, struct at
     ATL_TRY(flatten_clone(replica, folder, err));
     ATL_CLOSE_AT_EXIT int fd = open_file(folder, replica->volume->file, O_RDONLY);
     if (fd < 0 || fsync(fd) < 0)
-        return dir_fail(err, "cannot write", replica->volume->name);
+        return files_fail(err, "cannot write", replica->volume->name);
     return write_mark(folder, replica, err);
 }
 
@@ -429,7 +429,7 @@ static enum atl_code keep_memory(int folder, const char *name, uint32_t vmid, st
         return ATL_OK;
     const char *kept =
         atl_arena_format(&arena, "%skept-%jd-%s", prefix, (intmax_t)time(NULL), name + strlen(prefix));
-    return files_renameat(folder, name, folder, kept) < 0 ? dir_fail(err, "cannot rename", name) : ATL_OK;
+    return files_renameat(folder, name, folder, kept) < 0 ? files_fail(err, "cannot rename", name) : ATL_OK;
 }
 
 static enum atl_code dir_drop(const struct storage_definition *storage, uint32_t vmid, char *const *keep,
@@ -443,9 +443,9 @@ static enum atl_code dir_drop(const struct storage_definition *storage, uint32_t
     enum atl_code code = lock_folder(storage, &any, false, &folder, err);
     if (code != ATL_OK)
         return code == ATL_E_ABSENT ? ATL_OK : code;
-    DIR *stream = dir_stream(folder);
+    DIR *stream = files_stream(folder);
     if (stream == NULL)
-        return dir_fail(err, "cannot read a folder of storage", storage->id);
+        return files_fail(err, "cannot read a folder of storage", storage->id);
     const char **names = NULL; /* drop_volume() reads the folder too, so list it first */
     size_t count = 0;
     size_t capacity = 0;

@@ -42,7 +42,7 @@ static enum atl_code remove_entry(int folder, const char *name, struct atl_error
 {
     if (files_unlinkat(folder, name, 0) == 0 || errno == ENOENT)
         return ATL_OK;
-    return errno == EISDIR ? dir_remove_tree(folder, name, err) : dir_fail(err, "cannot remove", name);
+    return errno == EISDIR ? files_remove_tree(folder, name, err) : files_fail(err, "cannot remove", name);
 }
 
 static enum atl_code remove_draft(int folder, const struct copy_names *names, struct atl_error *err)
@@ -54,7 +54,7 @@ static enum atl_code remove_draft(int folder, const struct copy_names *names, st
 static enum atl_code sync_entry(int fd, const struct storage_volume *volume, struct atl_error *err)
 {
     int result = volume->format == STORAGE_SUBVOL ? syncfs(fd) : fsync(fd);
-    return result < 0 ? dir_fail(err, "cannot write", volume->name) : ATL_OK;
+    return result < 0 ? files_fail(err, "cannot write", volume->name) : ATL_OK;
 }
 
 enum atl_code dir_check_space(const struct storage_definition *storage, uint64_t bytes, struct atl_error *err)
@@ -153,7 +153,7 @@ static enum atl_code start_draft(const struct storage_snapshot *snapshot, int fo
     if (code != ATL_OK || snapshot->volume->format != STORAGE_SUBVOL)
         return code;
     if (files_mkdirat(folder, names->draft, 0700) < 0)
-        return dir_fail(err, "cannot create folder", names->draft);
+        return files_fail(err, "cannot create folder", names->draft);
     /* A write through a memory mapping updates the file's times only if the page was clean. */
     return sync_entry(source, snapshot->volume, err);
 }
@@ -162,7 +162,7 @@ static enum atl_code write_stamp(int folder, const char *name, time_t started_at
 {
     ATL_CLOSE_AT_EXIT int fd = files_openat(folder, name, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0640);
     return fd < 0 || files_set_mtime(fd, (struct timespec){.tv_sec = started_at}) < 0
-               ? dir_fail(err, "cannot write", name)
+               ? files_fail(err, "cannot write", name)
                : ATL_OK;
 }
 
@@ -171,7 +171,7 @@ static enum atl_code publish_draft(int folder, const struct copy_names *names, s
     ATL_TRY(remove_entry(folder, names->stamp, err));
     ATL_TRY(remove_entry(folder, names->whole, err));
     if (files_renameat(folder, names->draft, folder, names->whole) < 0 || fsync(folder) < 0)
-        return dir_fail(err, "cannot rename the snapshot to", names->whole);
+        return files_fail(err, "cannot rename the snapshot to", names->whole);
     return ATL_OK;
 }
 
@@ -189,7 +189,7 @@ static enum atl_code take_copy(const struct storage_snapshot *snapshot, int fold
         ATL_TRY(start_draft(snapshot, folder, source, &names, err));
     ATL_CLOSE_AT_EXIT int target = open_entry(folder, names.draft, snapshot->volume, O_RDWR | O_CREAT);
     if (target < 0)
-        return dir_fail(err, "cannot open", names.draft);
+        return files_fail(err, "cannot open", names.draft);
     /* The guest is frozen during the second pass, so that pass does not sync the whole file system. */
     snapshot->folder_copy->syncs =
         snapshot->folder_copy->copied_at != 0 && snapshot->volume->format == STORAGE_SUBVOL;
@@ -207,7 +207,7 @@ enum atl_code dir_open_snapshot(const struct storage_definition *storage, const 
     const struct copy_names names = names_of(volume, name);
     int fd = open_entry(folder, names.whole, volume, O_RDONLY);
     if (fd < 0)
-        return dir_fail(err, "cannot open snapshot", names.whole);
+        return files_fail(err, "cannot open snapshot", names.whole);
     *ret_fd = fd;
     return ATL_OK;
 }
@@ -237,7 +237,7 @@ enum atl_code dir_roll_back(const struct storage_snapshot *snapshot, struct atl_
     ATL_TRY(dir_open_parent(snapshot->storage, snapshot->volume, false, &folder, err));
     ATL_CLOSE_AT_EXIT int target = open_entry(folder, snapshot->volume->file, snapshot->volume, O_RDWR);
     if (target < 0)
-        return dir_fail(err, "cannot open", snapshot->volume->name);
+        return files_fail(err, "cannot open", snapshot->volume->name);
     snapshot->folder_copy->total_bytes = storage_folder_copy_measure(source);
     ATL_TRY(storage_folder_copy(snapshot->folder_copy, source, target, err));
     return sync_entry(target, snapshot->volume, err);
@@ -279,14 +279,14 @@ enum atl_code dir_adopt_snapshot(const struct storage_snapshot *snapshot, const 
     ATL_TRY(sync_entry(slot->fd, snapshot->volume, err));
     ATL_TRY(remove_entry(folder, names.whole, err));
     if (files_renameat(folder, slot->temporary, folder, names.whole) < 0 || fsync(folder) < 0)
-        return dir_fail(err, "cannot rename the snapshot to", names.whole);
+        return files_fail(err, "cannot rename the snapshot to", names.whole);
     return ATL_OK;
 }
 
 static bool find_copy(int folder, const struct storage_volume *volume, char ret_name[NAME_MAX + 1])
 {
     size_t length = strlen(volume->file);
-    DIR *stream = dir_stream(folder);
+    DIR *stream = files_stream(folder);
     bool found = false;
     if (stream == NULL)
         return false;

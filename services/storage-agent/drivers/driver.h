@@ -12,35 +12,11 @@
 #include "atoll/storage/v1/volume.pb-c.h"
 #include "core/image.h"
 #include "core/plan.h"
+#include "core/usage.h"
 #include "files/files.h"
+#include "process/process.h"
 #include "tools/folder_copy.h"
-
-void storage_close_fd(int *fd); /* sets it to -1; -1 is fine */
-
-/* Reads the image header of an open file in the given format. Errors: ATL_E_INVALID, ATL_E_IO. */
-ATL_MUST_CHECK enum atl_code storage_read_image(int fd, enum storage_format format,
-                                                struct storage_image *ret_image, struct atl_error *err);
-
-/* The same for an image that begins at an offset. */
-ATL_MUST_CHECK enum atl_code storage_read_image_at(int fd, uint64_t offset, enum storage_format format,
-                                                   struct storage_image *ret_image, struct atl_error *err);
-
-struct storage_usage {
-    uint64_t total_bytes;
-    uint64_t used_bytes;
-    uint64_t avail_bytes;
-    bool has_snapshots;
-    bool has_clones;
-    /* These are for devices; see WorkerStatus in worker.proto. */
-    bool is_zeroed;
-    bool rolls_back_any;
-    bool freezes;
-    bool has_quotas;
-    bool needs_lock;
-    bool wipes;
-    char warnings[4][160]; /* each may be empty */
-    atl_ns answered_at;    /* when the storage gave these figures, on the monotonic clock; 0: now */
-};
+#include "tools/image.h"
 
 struct storage_info {
     uint64_t size_bytes; /* as a guest sees it; 0 for a subvol */
@@ -288,14 +264,6 @@ const struct storage_driver *storage_driver_find(const char *type);
 ATL_MUST_CHECK enum atl_code storage_driver_require(const struct storage_definition *storage,
                                                     const struct storage_driver **ret_driver,
                                                     struct atl_error *err);
-
-/* Name of this node, part of the names of temporary files; set once at the start. */
-void storage_driver_set_node(const char *node);
-const char *storage_driver_node(void);
-/* The node's folders; set once at the start. */
-void storage_driver_set_folders(const char *run_dir, const char *state_dir);
-const char *storage_driver_run_dir(void);
-const char *storage_driver_state_dir(void);
 
 extern const struct storage_driver storage_driver_dir; /* it sees only the lowest layer of a chain */
 const struct storage_driver *storage_driver_dir_with_chains(void);

@@ -19,10 +19,6 @@
 
 #define FORMAT_TIMEOUT (50 * ATL_SECOND) /* without a job, a request waits for it */
 
-static char node_name[STORAGE_ID_MAX] = "node";
-static char run_folder[STORAGE_PATH_MAX];
-static char state_folder[STORAGE_PATH_MAX];
-
 const struct storage_driver *storage_driver_find(const char *type)
 {
     if (storage_type_has_chains(type))
@@ -52,32 +48,6 @@ enum atl_code storage_driver_require(const struct storage_definition *storage,
     return ATL_OK;
 }
 
-void storage_driver_set_node(const char *node)
-{
-    (void)atl_copy(node_name, sizeof node_name, node);
-}
-
-const char *storage_driver_node(void)
-{
-    return node_name;
-}
-
-void storage_driver_set_folders(const char *run_dir, const char *state_dir)
-{
-    (void)atl_copy(run_folder, sizeof run_folder, run_dir); /* the paths of sockets are much shorter */
-    (void)atl_copy(state_folder, sizeof state_folder, state_dir);
-}
-
-const char *storage_driver_run_dir(void)
-{
-    return run_folder;
-}
-
-const char *storage_driver_state_dir(void)
-{
-    return state_folder;
-}
-
 /* Old data in a journal could be replayed after a crash. */
 enum atl_code storage_make_file_system(int fd, const struct storage_fs_options *fs, bool is_zeroed,
                                        const struct storage_folder_copy *control, struct atl_error *err)
@@ -103,13 +73,6 @@ enum atl_code storage_make_file_system(int fd, const struct storage_fs_options *
                                     .timeout = control == NULL ? FORMAT_TIMEOUT : 0,
                                     .cancel = control != NULL ? control->cancel : NULL};
     return storage_run(&run, err);
-}
-
-void storage_close_fd(int *fd)
-{
-    if (*fd >= 0)
-        (void)close(*fd);
-    *fd = -1;
 }
 
 void storage_source_close(struct storage_source *source)
@@ -143,28 +106,4 @@ const char *storage_source_add_backing(const struct storage_source *source, int 
         fds[(*fd_count)++] = source->lower_fds[i];
     }
     return backing;
-}
-
-enum atl_code storage_read_image(int fd, enum storage_format format, struct storage_image *ret_image,
-                                 struct atl_error *err)
-{
-    return storage_read_image_at(fd, 0, format, ret_image, err);
-}
-
-enum atl_code storage_read_image_at(int fd, uint64_t offset, enum storage_format format,
-                                    struct storage_image *ret_image, struct atl_error *err)
-{
-    static _Thread_local uint8_t head[STORAGE_IMAGE_HEAD];
-    size_t length = 0;
-    while (length < sizeof head) {
-        ssize_t got = pread(fd, head + length, sizeof head - length, (off_t)(offset + length));
-        if (got < 0 && errno == EINTR)
-            continue;
-        if (got < 0)
-            return atl_fail(err, ATL_E_IO, NULL, "cannot read the image: %s", strerror(errno));
-        if (got == 0)
-            break;
-        length += (size_t)got;
-    }
-    return storage_image_read(format, head, length, ret_image, err);
 }

@@ -21,7 +21,7 @@ enum { RECORD_BYTES = 64, HOLD_WITHIN_S = 60 };
 
 static const char *records_folder(struct atl_arena *arena)
 {
-    return atl_arena_format(arena, "%s/storage-agent/scratch", storage_driver_state_dir());
+    return atl_arena_format(arena, "%s/storage-agent/scratch", storage_process_state_dir());
 }
 
 static const char *record_path(const struct storage_volume *volume, struct atl_arena *arena)
@@ -129,7 +129,7 @@ static void sweep_volume(const struct storage_config *config, const char *volid,
         return;
     const struct storage_definition *storage = storage_config_find(config, volume.storage);
     if (storage == NULL ||
-        storage_check_usable(storage, storage_driver_node(), STORAGE_CONTENTS, NULL, NULL) != ATL_OK)
+        storage_check_usable(storage, storage_process_node(), STORAGE_CONTENTS, NULL, NULL) != ATL_OK)
         return;
     ATL_CLOSE_AT_EXIT int record = storage_lock_record(record_path(&volume, arena), false);
     if (record >= 0 && has_expired(record, arena) && remove_volume(storage, &volume, NULL) == ATL_OK)

@@ -10,8 +10,9 @@
 #include "atoll/storage/v1/files.atl.h"
 #include "files/files.h"
 #include "io/descriptors.h"
+#include "io/fs.h"
+#include "process/process.h"
 #include "pure/codec.h"
-#include "worker/worker.h"
 
 enum { IDLE_MAX = 4, POLL_MS = 50 };
 #define REUSE_TIME (10 * ATL_SECOND) /* a helper waits much longer, so it never ends during a request */

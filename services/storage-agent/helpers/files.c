@@ -11,13 +11,16 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/files.atl.h"
-#include "drivers/dir.h"
 #include "files/client.h"
 #include "files/files.h"
 #include "files/mount.h"
+#include "files/tree.h"
 #include "io/descriptors.h"
+#include "io/fs.h"
 #include "io/thread.h"
+#include "process/process.h"
 #include "pure/codec.h"
+#include "tools/folder_copy.h"
 #include "tools/run.h"
 
 enum { IDLE_MS = 30000, PROGRESS_MS = 200, STANDARD_FDS = 3 };
@@ -207,7 +210,7 @@ static enum atl_code carry_out(struct operation *operation)
     if (request->operation == FILES_COPY && request->copy != NULL && count == 2)
         return run_watched(operation, copy_folder);
     if (request->operation == FILES_REMOVE_TREE && request->name != NULL && count == 1)
-        return dir_remove_tree(operation->passed.fds[0], request->name, &operation->error);
+        return files_remove_tree(operation->passed.fds[0], request->name, &operation->error);
     if (request->operation == FILES_MOUNT_IMAGE && count == 1)
         return files_mount_image(operation->passed.fds[0], &operation->fd, &operation->error);
     if ((request->operation == FILES_MEASURE || request->operation == FILES_MEASURE_FOR_IMAGE) &&

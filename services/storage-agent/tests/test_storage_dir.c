@@ -38,7 +38,7 @@ static int set_up(void **state)
         bench->storage.dirs[i] = dirs[i];
         bench->storage.contents |= 1U << i;
     }
-    storage_driver_set_node("pve1");
+    storage_process_set_node("pve1");
     *state = bench;
     struct atl_error err;
     assert_atl_ok(dir->activate(&bench->storage, &err), &err);
@@ -303,10 +303,10 @@ static void the_sweep_removes_leftovers_but_not_files_of_tasks(void **state)
     assert_atl_ok(dir->receive(&bench->storage, &slots[1], &err), &err);
     assert_atl_ok(dir->receive(&bench->storage, &slots[2], &err), &err);
     assert_int_equal(flock(slots[2].fd, LOCK_EX), 0);
-    storage_driver_set_node("pve");
+    storage_process_set_node("pve");
     dir->sweep(&bench->storage); /* another node's */
     assert_int_equal(entries(bench->path), 4);
-    storage_driver_set_node("pve1");
+    storage_process_set_node("pve1");
     dir->sweep(&bench->storage);
     assert_int_equal(entries(bench->path), 1);
     for (size_t i = 0; i < 3; i++)

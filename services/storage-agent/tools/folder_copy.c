@@ -7,8 +7,10 @@
 
 #include "backup/extract.h"
 #include "backup/walk.h"
-#include "drivers/dir.h"
 #include "files/client.h"
+#include "files/files.h"
+#include "files/tree.h"
+#include "io/fs.h"
 
 enum { DEPTH_MAX = 128 };
 
@@ -48,7 +50,7 @@ static enum atl_code remove_entry(int folder, const char *name, struct atl_error
 {
     if (unlinkat(folder, name, 0) == 0 || errno == ENOENT)
         return ATL_OK;
-    return errno == EISDIR ? dir_remove_tree(folder, name, err) : storage_folder_copy_fail(err, name);
+    return errno == EISDIR ? files_remove_tree(folder, name, err) : storage_folder_copy_fail(err, name);
 }
 
 /* The sync follows the attributes, so it needs its own descriptor. */

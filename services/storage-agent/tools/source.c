@@ -9,11 +9,12 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "core/plan.h"
 #include "core/volume_chunk.h"
-#include "drivers/driver.h"
 #include "files/files.h"
 #include "io/loop.h"
 #include "io/wait.h"
+#include "tools/image.h"
 #include "tools/run.h"
 
 enum { HOLE_BYTES = 4096, MARK_SIZE = 64, GZIP_WARNING = 2 };

@@ -16,7 +16,6 @@
 #include "worker/worker.h"
 
 enum { SILENCE_MS = 10000, REPLY_MAX_BYTES = 32 << 20, READ_BYTES = 64 << 10 };
-#define RESTART_TIMEOUT (3 * ATL_SECOND)
 
 Atoll__Storage__V1__WorkerRequest *storage_worker_request(const struct storage_definition *storage,
                                                           const char *verb, struct atl_arena *arena)
@@ -37,20 +36,6 @@ char *storage_worker_encode(const Atoll__Storage__V1__WorkerRequest *request, st
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     atl_json_encode(&atl_msg_storage_v1_WorkerRequest, &request->base, &text, NULL);
     return atl_arena_format(arena, "%s\n", text.data);
-}
-
-int storage_worker_connect(const char *name, int type)
-{
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
-    ATL_FREE_AT_EXIT char *path = atl_format("%s/storage-worker/%s", storage_driver_run_dir(), name);
-    struct atl_wait wait = atl_wait_begin(RESTART_TIMEOUT, 50 * ATL_MS);
-    (void)atl_copy(address.sun_path, sizeof address.sun_path, path); /* the worker refuses a longer path */
-    do {
-        ATL_CLOSE_AT_EXIT int fd = socket(AF_UNIX, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-        if (fd >= 0 && connect(fd, (const struct sockaddr *)&address, sizeof address) == 0)
-            return ATL_STEAL_FD(fd);
-    } while (atl_wait_pause(&wait));
-    return -1;
 }
 
 /* Reads until the buffer has a whole line, and returns its length with the line end. */

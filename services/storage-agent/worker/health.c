@@ -153,7 +153,7 @@ static enum atl_code activate_base(const struct storage_definition *storage, str
     if (below == NULL || storage_access_of(below) != STORAGE_DEVICES ||
         storage_settings(below)->base_ != NULL)
         (void)atl_fail(&cause, ATL_E_STATE, NULL, "its base '%s' is not on a storage with LUNs", base);
-    else if (storage_check_usable(below, storage_driver_node(), STORAGE_CONTENTS, NULL, &cause) == ATL_OK &&
+    else if (storage_check_usable(below, storage_process_node(), STORAGE_CONTENTS, NULL, &cause) == ATL_OK &&
              storage_health_read(below, STORAGE_LAST, NULL, &cause) == ATL_OK)
         return ATL_OK;
     return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' is not active: %s", storage->id, cause.text);

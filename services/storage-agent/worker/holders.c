@@ -38,7 +38,7 @@ int storage_lock_record(const char *path, bool waits)
 
 static char *folder_of(const char *storage, struct atl_arena *arena)
 {
-    return atl_arena_format(arena, "%s/storage-agent/active/%s", storage_driver_run_dir(), storage);
+    return atl_arena_format(arena, "%s/storage-agent/active/%s", storage_process_run_dir(), storage);
 }
 
 static const char *record_of(const struct storage_volume *volume, const char *snapshot,

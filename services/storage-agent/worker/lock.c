@@ -38,7 +38,7 @@ static void close_lock(struct storage_lock *lock)
 /* Returns -1 if the file stays locked. */
 static int lock_file(struct storage_lock *lock, const char *ending, struct atl_wait *wait)
 {
-    const char *folder = atl_arena_format(&lock->arena, "%s/storage-agent/locks", storage_driver_run_dir());
+    const char *folder = atl_arena_format(&lock->arena, "%s/storage-agent/locks", storage_process_run_dir());
     const char *path = atl_arena_format(&lock->arena, "%s/%s:%s", folder,
                                         storage_lock_name(lock->storage, &lock->arena), ending);
     (void)mkdir(folder, 0700); /* the lock reports a failure */
@@ -63,8 +63,8 @@ static enum atl_code open_bus(struct storage_lock *lock, struct atl_error *err)
     lock->loop = atl_loop_new();
     const struct atl_bus_options options = {.loop = lock->loop,
                                             .service = "storage-agent",
-                                            .node = storage_driver_node(),
-                                            .run_dir = storage_driver_run_dir(),
+                                            .node = storage_process_node(),
+                                            .run_dir = storage_process_run_dir(),
                                             .client_only = true};
     return atl_bus_open(&options, &lock->bus, err);
 }
@@ -125,9 +125,9 @@ static const Atoll__Ha__V1__NodeRecord *read_record(struct attempt *attempt, con
 static bool is_watched(struct attempt *attempt)
 {
     struct atl_arena *arena = &attempt->txn.arena;
-    const char *node = storage_driver_node();
+    const char *node = storage_process_node();
     ATL_BUF_AT_EXIT struct atl_buf boot = {0};
-    if (atl_fs_read(atl_arena_format(arena, "%s/ha-lrm/boot", storage_driver_run_dir()), 64, NULL, &boot,
+    if (atl_fs_read(atl_arena_format(arena, "%s/ha-lrm/boot", storage_process_run_dir()), 64, NULL, &boot,
                     NULL) != ATL_OK ||
         boot.length == 0)
         return false;
@@ -155,13 +155,13 @@ static enum atl_code try_acquire(struct storage_lock *lock, struct atl_error *er
     const char *path = storage_lock_path(lock->storage, &attempt.txn.arena);
     const Atoll__Storage__V1__StorageLock *held = read_lock(&attempt, path);
     const Atoll__Ha__V1__NodeRecord *holder = held != NULL ? read_record(&attempt, held->node) : NULL;
-    if (held != NULL && !storage_lock_is_available(held, storage_driver_node(), holder))
+    if (held != NULL && !storage_lock_is_available(held, storage_process_node(), holder))
         return atl_fail(err, ATL_E_CONFLICT, NULL,
                         "node '%s' is changing it; if that node is switched off, run "
                         "'atoll storage unlock %s --holder %s'",
                         held->node, lock->storage->id, held->node);
     Atoll__Storage__V1__StorageLock own = pb_storage_storage_lock();
-    pb_storage_storage_lock_set_node(&own, storage_driver_node());
+    pb_storage_storage_lock_set_node(&own, storage_process_node());
     pb_storage_storage_lock_set_is_watched(&own, is_watched(&attempt));
     uint8_t *bytes = atl_arena_alloc(&attempt.txn.arena, protobuf_c_message_get_packed_size(&own.base));
     atl_txn_put(&attempt.txn, path, bytes, protobuf_c_message_pack(&own.base, bytes));
@@ -210,7 +210,7 @@ void storage_lock_release(struct storage_lock *lock)
     if (lock->bus != NULL)
         lock->tool = lock_file(lock, "tool", &wait);
     if (lock->tool >= 0)
-        (void)remove_if_held(lock, storage_driver_node(), NULL); /* the next tidying tries again */
+        (void)remove_if_held(lock, storage_process_node(), NULL); /* the next tidying tries again */
     close_lock(lock);
 }
 
@@ -219,7 +219,7 @@ void storage_lock_tidy(const struct storage_definition *storage)
     struct atl_wait wait = atl_wait_tries(1, 0);
     struct storage_lock lock = lock_of(storage);
     if (lock_files(&lock, &wait) && open_bus(&lock, NULL) == ATL_OK)
-        (void)remove_if_held(&lock, storage_driver_node(), NULL); /* it is normally free */
+        (void)remove_if_held(&lock, storage_process_node(), NULL); /* it is normally free */
     close_lock(&lock);
 }
 

@@ -26,7 +26,8 @@ static enum atl_code call_worker(struct storage_job *job, const char *verb, cons
 /* The worker has the folder from its first request on. */
 static void list_copies(struct storage_job *job)
 {
-    const char *folder = atl_arena_format(&job->arena, "%s/storage-worker/secrets", storage_driver_run_dir());
+    const char *folder =
+        atl_arena_format(&job->arena, "%s/storage-worker/secrets", storage_process_run_dir());
     Atoll__Storage__V1__WorkerReply *reply = pb_storage_worker_reply_new(&job->arena);
     if (access(folder, F_OK) == 0)
         job->code = call_worker(job, "list", NULL, &reply);

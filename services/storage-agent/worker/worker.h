@@ -2,14 +2,17 @@
 #ifndef STORAGE_WORKER_WORKER_H
 #define STORAGE_WORKER_WORKER_H
 
+#include <stdatomic.h>
+
 #include "atoll/storage/v1/worker.msg.h"
-#include "drivers/driver.h"
+#include "core/plan.h"
+#include "core/usage.h"
+#include "files/files.h"
+#include "io/fs.h"
+#include "process/process.h"
 
 /* --- client.c --- */
 
-/* Connects to one of the worker's sockets, and waits for a worker that restarts. Returns -1 after a failure.
- */
-int storage_worker_connect(const char *name, int type);
 /* Returns a request with the storage's settings, in the arena. */
 Atoll__Storage__V1__WorkerRequest *storage_worker_request(const struct storage_definition *storage,
                                                           const char *verb, struct atl_arena *arena);

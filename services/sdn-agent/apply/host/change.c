@@ -4,9 +4,9 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "apply/host/files.h"
 #include "apply/host/host.h"
 #include "atoll/network/v1/network.msg.h"
-#include "host/files.h"
 #include "io/fs.h"
 #include "io/log.h"
 #include "io/wait.h"

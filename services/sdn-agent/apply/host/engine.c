@@ -5,8 +5,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "apply/host/files.h"
 #include "apply/host/host.h"
-#include "host/files.h"
 #include "io/fs.h"
 #include "io/process.h"
 #include "pure/lines.h"

@@ -1,5 +1,5 @@
 /* Reads the files of the host's network; see files.h. */
-#include "host/files.h"
+#include "apply/host/files.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,6 +1,6 @@
 /* Reads the host's interfaces file with its sourced files, for sdn-agent and atoll-network-apply. */
-#ifndef SDN_HOST_FILES_H
-#define SDN_HOST_FILES_H
+#ifndef SDN_APPLY_HOST_FILES_H
+#define SDN_APPLY_HOST_FILES_H
 
 #include "core/host/check.h"
 
