@@ -14,7 +14,6 @@
 #include "backup/file_restore.h"
 #include "core/ct/helper_spec.h"
 #include "core/vm/config.h"
-#include "disks/rpc.h"
 #include "guest/boot.h"
 #include "guest/tags.h"
 #include "host/module.h"
@@ -23,7 +22,7 @@
 #include "io/random.h"
 #include "launch/launch.h"
 #include "local/module.h"
-#include "move/module.h"
+#include "migration/module.h"
 #include "node/push.h"
 #include "node/rpc_tasks.h"
 #include "pure/array.h"
@@ -35,6 +34,7 @@
 #include "replica/replica.h"
 #include "task/request.h"
 #include "tree/cache_text.h"
+#include "vm/volumes/rpc.h"
 
 static const struct compute_module *const all_modules[] = {
     &compute_vm_module,           &compute_ha_module,        &compute_ct_module,

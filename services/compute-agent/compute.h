@@ -162,7 +162,7 @@ struct compute_boot_guest {
 
 struct compute_module {
     const char *name; /* "qemu", "lxc", "node" */
-    /* Sets the hooks of the subjects below (vm/hooks.h, ct/hooks.h, move/hooks.h), also in a worker.
+    /* Sets the hooks of the subjects below (vm/hooks.h, ct/hooks.h, migration/hooks.h), also in a worker.
      * Optional. */
     void (*attach)(void);
     /* Registers the methods and watches. The tree cache may still be empty. */

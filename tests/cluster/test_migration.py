@@ -24,7 +24,7 @@ LEFTOVER = f'<domain type="qemu"><name>atoll-{VM}</name><memory>16384</memory><o
 
 
 def all_points():
-    with open(os.path.join(TOP, "services", "compute-agent", "move", "crash.c"), encoding="utf-8") as source:
+    with open(os.path.join(TOP, "services", "compute-agent", "migration", "crash.c"), encoding="utf-8") as source:
         return re.findall(r'\[COMPUTE_CRASH_VM_\w+\] = "vm-([a-z-]+)"', source.read())
 
 

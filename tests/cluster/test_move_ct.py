@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Container migration: offline and with a restart, with all data and a bandwidth limit. Invalid requests change nothing.
 
-A migration is also stopped, disconnected, and killed at each crash point (services/compute-agent/move/crash.c). Afterwards
+A migration is also stopped, disconnected, and killed at each crash point (services/compute-agent/migration/crash.c). Afterwards
 the container is on exactly one node, runs if it ran before, and has no leftovers anywhere."""
 import os
 import random
@@ -26,7 +26,7 @@ ROLLBACK_POINTS = ("ct-taken-back", "ct-up-again")
 
 def crash_points():
     """Returns all points in a full run, otherwise two random ones. ATL_SEED repeats the choice."""
-    with open(os.path.join(TOP, "services", "compute-agent", "move", "crash.c"), encoding="utf-8") as source:
+    with open(os.path.join(TOP, "services", "compute-agent", "migration", "crash.c"), encoding="utf-8") as source:
         points = re.findall(r'\[COMPUTE_CRASH_CT_\w+\] = "([a-z-]+)"', source.read())
     assert len(points) > 7, points
     if FULL:

@@ -20,7 +20,7 @@ HA = ("services/ha-", "common/ha/")
 VM = (COMPUTE + "vm/", COMPUTE + "core/vm/", COMPUTE + "core/hardware/", COMPUTE + "guest/", COMPUTE + "drivers/")
 OPERATION = COMPUTE + "operation/"
 CT = (COMPUTE + "ct/", COMPUTE + "core/ct/", COMPUTE + "guest/", COMPUTE + "drivers/lxc")
-MOVE = (COMPUTE + "move/", COMPUTE + "core/move/", "common/stream/")
+MOVE = (COMPUTE + "migration/", COMPUTE + "core/migration/", "common/stream/")
 MOUNT = ("services/config-fs/", CONFIG + "mount/", CONFIG + "core/mount/")
 DOWNLOAD = (STORAGE + "download/", STORAGE + "core/download/")
 CEPH = (STORAGE + "ceph/", STORAGE + "core/ceph/", "services/storage-worker/ceph/")
@@ -130,23 +130,23 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.vm_disks": VM,
     "component.vm_power": VM,
     "component.vm_settings": VM,
-    "component.vm_snapshots": (*VM, OPERATION, COMPUTE + "disks/", STORAGE),
+    "component.vm_snapshots": (*VM, OPERATION, STORAGE),
     "component.watchdog": ("services/watchdog/",),
     "testbed.addresses": (SDN + "addresses/", SDN + "core/addresses/", SDN + "dhcp."),
     "testbed.associate": (GATEWAY + "cluster.c", CONFIG + "cluster/join/"),
-    "testbed.backup_moves": (COMPUTE + "backup/", COMPUTE + "move/vm_bitmaps.c"),
+    "testbed.backup_moves": (COMPUTE + "backup/", COMPUTE + "migration/vm_bitmaps.c"),
     "testbed.ceph": CEPH,
     "testbed.cluster": (CONFIG + "cluster/", "common/member/"),
-    "testbed.conversions": (*TRANSFERS, STORAGE + "files/", STORAGE + "helpers/", COMPUTE + "move/"),
+    "testbed.conversions": (*TRANSFERS, STORAGE + "files/", STORAGE + "helpers/", COMPUTE + "migration/"),
     "testbed.copy_volume": (STORAGE + "content/task_copy.c", *TRANSFERS),
     "testbed.crash_points": (CONFIG + "cluster/",),
-    "testbed.failover": (*HA, OPERATION, COMPUTE + "disks/", COMPUTE + "replica/"),
+    "testbed.failover": (*HA, OPERATION, COMPUTE + "vm/volumes/", COMPUTE + "replica/"),
     "testbed.life_device_replicas": (COMPUTE + "replica/", STORAGE + "drivers/device_replica.c"),
     "testbed.life_mixed": (STORAGE,),
-    "testbed.life_chain": (STORAGE + "drivers/", "services/compute-agent/disks/"),
-    "testbed.life_dir_chain": (STORAGE + "drivers/", "services/compute-agent/disks/"),
+    "testbed.life_chain": (STORAGE + "drivers/", "services/compute-agent/vm/volumes/"),
+    "testbed.life_dir_chain": (STORAGE + "drivers/", "services/compute-agent/vm/volumes/"),
     "testbed.life_btrfs": (STORAGE, "services/storage-worker/"),
-    "testbed.life_streams": (STORAGE, "services/storage-worker/", COMPUTE + "move/", COMPUTE + "replica/"),
+    "testbed.life_streams": (STORAGE, "services/storage-worker/", COMPUTE + "migration/", COMPUTE + "replica/"),
     "testbed.life_rbd": (STORAGE, "services/storage-worker/"),
     "testbed.life_glusterfs": ("services/storage-worker/",),
     "testbed.life_strict": (STORAGE, "services/storage-worker/"),

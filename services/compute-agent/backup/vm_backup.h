@@ -6,10 +6,10 @@
 #include "backup/backup.h"
 #include "backup/scratch.h"
 #include "core/vm/backup.h"
-#include "disks/operation.h"
 #include "io/process.h"
 #include "vm/sockets.h"
 #include "vm/vm.h"
+#include "vm/volumes/operation.h"
 
 struct json_object;
 

@@ -1,4 +1,4 @@
-/* The task that backs up one VM. It is an operation (disks/operation.h) with the lock `backup`. */
+/* The task that backs up one VM. It is an operation (vm/volumes/operation.h) with the lock `backup`. */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>

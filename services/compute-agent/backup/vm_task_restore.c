@@ -1,6 +1,6 @@
 /*
- * The task that restores a VM. It is an operation (disks/operation.h) with the lock `restore`. It fills new
- * volumes, and then one write replaces the guest's file. A live restore writes the file before the guest
+ * The task that restores a VM. It is an operation (vm/volumes/operation.h) with the lock `restore`. It fills
+ * new volumes, and then one write replaces the guest's file. A live restore writes the file before the guest
  * starts; the note "previous" then has the text that returns if the note "complete" is missing.
  */
 #include <errno.h>
@@ -16,7 +16,7 @@
 #include "guest/ha.h"
 #include "io/fs.h"
 #include "io/random.h"
-#include "move/move.h"
+#include "migration/move.h"
 #include "pure/firewall_path.h"
 #include "pure/volid.h"
 #include "tree/txn.h"

@@ -11,7 +11,7 @@
 typedef enum atl_code compute_ct_worker_fn(struct compute_ct_task *worker, struct atl_error *err);
 
 struct compute_ct_hooks {
-    /* --- move/; see move/module.h --- */
+    /* --- migration/; see migration/module.h --- */
     enum atl_code (*receive)(struct compute_guest_task *task,
                              const Atoll__Remote__V1__IncomingRequest *incoming, struct atl_error *err);
     atl_handler_fn *migrate;

@@ -12,7 +12,7 @@
 #include "bus/handlers.h"
 #include "core/guest/ha_list.h"
 #include "core/guest/ha_progress.h"
-#include "core/move/nodes.h"
+#include "core/migration/nodes.h"
 #include "ha/paths.h"
 #include "pure/codec.h"
 #include "pure/text.h"

@@ -2,7 +2,7 @@
 #include "guest/handover.h"
 
 #include "atoll/store/v1/store.msg.h"
-#include "core/move/move_owner.h"
+#include "core/migration/move_owner.h"
 #include "io/wait.h"
 #include "tree/txn.h"
 

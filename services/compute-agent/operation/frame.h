@@ -5,8 +5,8 @@
  * completes or undoes the work, and unlocks. The locked file has a line `journal`. If the worker or its node
  * dies, another task builds the same operation from that line and only settles.
  *
- * VMs and containers differ in their files and in the format of that line. disks/operation.h and ct/journal.h
- * each provide a compute_op_kind.
+ * VMs and containers differ in their files and in the format of that line. vm/volumes/operation.h and
+ * ct/journal.h each provide a compute_op_kind.
  */
 #ifndef COMPUTE_OPERATION_FRAME_H
 #define COMPUTE_OPERATION_FRAME_H

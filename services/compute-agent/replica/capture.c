@@ -245,7 +245,7 @@ static bool is_reliable(struct json_object *bitmap)
     return compute_json_flag(bitmap, "recording") && !compute_json_flag(bitmap, "inconsistent");
 }
 
-/* A running guest takes its bitmaps along with its memory; see move/vm_bitmaps.c. */
+/* A running guest takes its bitmaps along with its memory; see migration/vm_bitmaps.c. */
 static void list_carried(struct capture *capture, struct compute_replica_disk *disk,
                          struct json_object *bitmaps)
 {

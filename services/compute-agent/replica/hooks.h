@@ -1,10 +1,10 @@
-/* The functions that replication gives to vm/hooks.h, ct/hooks.h and move/hooks.h. */
+/* The functions that replication gives to vm/hooks.h, ct/hooks.h and migration/hooks.h. */
 #ifndef COMPUTE_REPLICA_HOOKS_H
 #define COMPUTE_REPLICA_HOOKS_H
 
 #include "ct/task.h"
-#include "move/task_ct.h"
-#include "move/task_vm_source.h"
+#include "migration/task_ct.h"
+#include "migration/task_vm_source.h"
 #include "vm/task.h"
 
 /*

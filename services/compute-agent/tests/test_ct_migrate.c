@@ -1,7 +1,7 @@
 /* Container migration: target storages, obstacles and the configuration for the target. */
 #include "atl_test.h"
 
-#include "core/move/ct.h"
+#include "core/migration/ct.h"
 #include "pure/storage_map.h"
 
 static struct atl_arena arena;

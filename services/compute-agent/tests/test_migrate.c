@@ -1,9 +1,9 @@
 /* VM migration: volume plans, obstacles, ownership and the domain on the target. */
 #include "atl_test.h"
 
-#include "core/move/move_owner.h"
-#include "core/move/nodes.h"
-#include "core/move/vm.h"
+#include "core/migration/move_owner.h"
+#include "core/migration/nodes.h"
+#include "core/migration/vm.h"
 
 /* --- plans and checks --- */
 

@@ -9,7 +9,7 @@
 #include "vm/vm.h"
 
 struct compute_vm_hooks {
-    /* --- disks/; see disks/operation.h and disks/rpc.h --- */
+    /* --- vm/volumes/; see vm/volumes/operation.h and vm/volumes/rpc.h --- */
     enum atl_code (*restore_memory)(struct compute_vm_task *worker, const struct compute_machine *machine,
                                     struct atl_error *err);
     enum atl_code (*wake)(struct compute_vm_task *worker, struct atl_error *err);
@@ -19,7 +19,7 @@ struct compute_vm_hooks {
     void (*sweep_operations)(struct compute_vm_module *qemu);
     void (*repair_operation)(uint32_t vmid, void *qemu);
 
-    /* --- move/; see move/module.h --- */
+    /* --- migration/; see migration/module.h --- */
     enum atl_code (*receive)(struct compute_guest_task *task,
                              const Atoll__Remote__V1__IncomingRequest *incoming, struct atl_error *err);
     atl_task_fn *receive_live;

@@ -7,7 +7,7 @@
 
 #include "atoll/node/v1/care.atl.h"
 #include "atoll/node/v1/node.msg.h"
-#include "core/move/nodes.h"
+#include "core/migration/nodes.h"
 #include "host/certificate/files.h"
 #include "host/notify/notify.h"
 #include "host/system/system.h"

@@ -1,0 +1,48 @@
+/* The module of operations on the volumes of VMs. It shares the state of the VM module. */
+#include "vm/hooks.h"
+#include "vm/volumes/journal.h"
+#include "vm/volumes/rpc.h"
+
+static void module_attach(void)
+{
+    compute_vm_hooks.restore_memory = compute_vm_restore_memory;
+    compute_vm_hooks.wake = compute_vm_wake;
+    compute_vm_hooks.discard_memory = compute_vm_discard_memory;
+    compute_vm_hooks.check_no_readers = compute_vm_check_no_readers;
+    compute_vm_hooks.hibernate = compute_vm_hibernate;
+    compute_vm_hooks.sweep_operations = compute_vm_operation_sweep;
+    compute_vm_hooks.repair_operation = compute_vm_operation_repair;
+}
+
+static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
+{
+    (void)err;
+    struct compute_vm_module *qemu = compute_module_state(compute, &compute_vm_module);
+    compute_vm_snapshots_serve(qemu);
+    compute_vm_disks_serve(qemu);
+    compute_guest_info_on_locked_arrival(qemu->infos, compute_vm_operation_arrived, qemu);
+    *ret_self = qemu;
+    return ATL_OK;
+}
+
+static void task_changed(void *self, const struct atl_task_info *info)
+{
+    if (info->state == ATL_TASK_STOPPED)
+        compute_vm_operation_ended(self, info);
+}
+
+static const struct atl_task_type tasks[] = {
+    {"qmsnapshot", compute_vm_task_snapshot}, {"qmdelsnapshot", compute_vm_task_delete_snapshot},
+    {"qmrollback", compute_vm_task_rollback}, {"qmsuspend", compute_vm_task_hibernate},
+    {"qmclone", compute_vm_task_clone},       {"qmtemplate", compute_vm_task_template},
+    {"qmmove", compute_vm_task_move_disk},    {"qmrepair", compute_vm_task_repair},
+};
+
+const struct compute_module compute_disks_module = {
+    .name = "disks",
+    .attach = module_attach,
+    .open = module_open,
+    .tasks = tasks,
+    .task_count = ATL_COUNT(tasks),
+    .task_changed = task_changed,
+};

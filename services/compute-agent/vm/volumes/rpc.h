@@ -1,0 +1,42 @@
+/* The methods for snapshots, hibernation, clones, templates and disk moves, and the recovery of their tasks.
+ */
+#ifndef COMPUTE_VM_VOLUMES_RPC_H
+#define COMPUTE_VM_VOLUMES_RPC_H
+
+#include "core/vm/disks.h"
+#include "vm/vm.h"
+
+extern const struct compute_module compute_disks_module;
+
+void compute_vm_snapshots_serve(struct compute_vm_module *qemu);
+void compute_vm_disks_serve(struct compute_vm_module *qemu);
+atl_handler_fn compute_vm_hibernate;
+
+/* A request that starts an operation (vm/volumes/operation.h). The handler sets the first four fields. */
+struct compute_vm_start {
+    struct compute_vm_module *qemu;
+    struct atl_request *request;
+    const char *type;
+    uint32_t vmid;
+    struct compute_file file;
+    Atoll__Qemu__V1__Work *spec;
+    struct atl_error error;
+};
+/*
+ * Reads the file, checks its lock and creates the specification. Returns false after it has set `error`.
+ * repairs: a list of locks that the operation takes over if no task is active.
+ */
+bool compute_vm_prepare_operation(struct compute_vm_start *start, const char *repairs);
+/* Requires Datastore.AllocateSpace, or sets `error`. storage: its name, or a volume on it. */
+bool compute_vm_may_allocate(struct compute_vm_start *start, const char *storage);
+/* Answers the request with `error` if it is set, and otherwise starts the task. */
+void compute_vm_start_operation(struct compute_vm_start *start);
+
+/* Start a task that settles an operation whose worker was killed: when it ends, and at the agent's start. */
+void compute_vm_operation_ended(struct compute_vm_module *qemu, const struct atl_task_info *info);
+void compute_vm_operation_sweep(struct compute_vm_module *qemu);
+void compute_vm_operation_repair(uint32_t vmid, void *user);
+/* The same for a locked guest that has come from another node. user: the module. */
+compute_guest_arrival_fn compute_vm_operation_arrived;
+
+#endif
