@@ -15,6 +15,7 @@
 #include "pure/codec_text.h"
 #include "pure/format.h"
 #include "pure/lxc_keys.h"
+#include "pure/storage_types.h"
 #include "pure/text.h"
 
 static const struct kind {
@@ -99,7 +100,7 @@ static void check_storage(const struct atl_section *section, struct atl_warnings
     const Atoll__Storage__V1__Entry *entry = (const void *)section->message;
     if (!atl_codec_text_is_valid(atl_message_field(&atl_msg_storage_v1_CreateRequest, "type"), entry->type))
         atl_warnings_add(warnings, section->line, entry->type, "unknown storage type");
-    else if (strcmp(entry->type, "dir") == 0 && entry->config->path == NULL)
+    else if (atl_storage_type_of(entry->type)->kind == ATL_STORAGE_FOLDER && entry->config->path == NULL)
         atl_warnings_add(warnings, section->line, section->name, "the storage has no path");
 }
 

@@ -80,30 +80,3 @@ const char **atl_storage_map_targets(const char *map, struct atl_arena *arena)
     targets[count] = NULL;
     return targets;
 }
-
-bool atl_storage_type_is_shared(const char *type)
-{
-    static const char *const shared[] = {"cephfs",      "cifs", "esxi", "glusterfs", "iscsi",
-                                         "iscsidirect", "nfs",  "pbs",  "rbd",       "zfs"};
-    for (size_t i = 0; i < ATL_COUNT(shared); i++)
-        if (strcmp(type, shared[i]) == 0)
-            return true;
-    return false;
-}
-
-bool atl_storage_type_has_devices(const char *type)
-{
-    static const char *const types[] = {"iscsi",  "iscsidirect", "lvm", "lvmthin",
-                                        "plugin", "rbd",         "zfs", "zfspool"};
-    for (size_t i = 0; i < ATL_COUNT(types); i++)
-        if (strcmp(type, types[i]) == 0)
-            return true;
-    return false;
-}
-
-const char *atl_storage_type_stream(const char *type)
-{
-    if (strcmp(type, "zfspool") == 0)
-        return "zfs";
-    return strcmp(type, "btrfs") == 0 ? "btrfs" : NULL;
-}

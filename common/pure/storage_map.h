@@ -19,11 +19,4 @@ void atl_storage_map_check(const char *map, const char *field, struct atl_errors
 /* Returns the target storages in the order of the map, NULL-terminated. */
 const char **atl_storage_map_targets(const char *map, struct atl_arena *arena);
 
-/* True if all nodes see the same data on every storage of this type. */
-bool atl_storage_type_is_shared(const char *type);
-/* True if the volumes of this type are devices or datasets, and not files in a folder. */
-bool atl_storage_type_has_devices(const char *type);
-/* Returns the format in which the type sends its raw volumes and folders with their snapshots, or NULL. */
-const char *atl_storage_type_stream(const char *type);
-
 #endif

@@ -8,6 +8,7 @@
 #include "core/secrets.h"
 #include "drivers/esxi_client.h"
 #include "pure/codec.h"
+#include "pure/storage_types.h"
 #include "pure/text.h"
 #include "storage.h"
 #include "tree/txn.h"
@@ -175,7 +176,7 @@ static enum atl_code check_folders(struct storage_job *job, const char *type,
     static const char *const modify[] = {"Sys.Modify", NULL};
     static const char *const names[] = {"path",   "content-dirs", "options",       "program",
                                         "vgname", "pool",         "zfs-base-path", "keyring"};
-    const size_t count = ATL_COUNT(names) - (atl_text_begins(type, "zfs") ? 0 : 3);
+    const size_t count = ATL_COUNT(names) - (atl_storage_type_of(type)->has_datasets ? 0 : 3);
     struct atl_error cause = {0};
     if (atl_authorizer_require(job->agent->authorizer, atl_request_principal(job->request), "/", modify,
                                &cause) == ATL_OK)
@@ -202,7 +203,7 @@ static enum atl_code check_server_change(struct storage_job *job, const struct s
 
 static bool is_plugin_with_password(struct storage_job *job, const struct storage_definition *storage)
 {
-    return strcmp(storage->type_name, "plugin") == 0 &&
+    return atl_storage_type_of(storage->type_name)->is_plugin &&
            atl_tree_cache_get(job->agent->tree_cache, credential_path_of(job, storage)) != NULL;
 }
 

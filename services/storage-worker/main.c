@@ -14,6 +14,7 @@
 #include "io/fs.h"
 #include "io/log.h"
 #include "io/process.h"
+#include "pure/storage_types.h"
 #include "pure/text.h"
 #include "reuse.h"
 #include "service/service.h"
@@ -66,8 +67,7 @@ static void on_driver_ended(const struct atl_process_end *end, void *user)
 
 static bool is_reusable_type(const char *type)
 {
-    static const char *const types[] = {"rbd", "ceph", "btrfs", "zfspool", "zfs", "lvmthin"};
-    return ATL_TEXTS_HAVE(types, ATL_COUNT(types), type);
+    return atl_storage_type_of(type)->reuses_driver || strcmp(type, "ceph") == 0; /* the commands of Ceph */
 }
 
 /* Returns the storage of the waiting request if its driver can be reused, and NULL otherwise. */

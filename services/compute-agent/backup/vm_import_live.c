@@ -14,6 +14,7 @@
 #include "guest/task_volumes.h"
 #include "io/fs.h"
 #include "pure/codec.h"
+#include "pure/storage_types.h"
 
 enum { RESULT_MAX = 1 << 20 };
 
@@ -32,7 +33,8 @@ static const char *find_obstacle(struct compute_vm_task *worker, const struct co
     if (!compute_volume_storage(drive->import_from, storage, sizeof storage) ||
         atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Check, &request.base, 0, &worker->arena,
                       &output, NULL) != ATL_OK ||
-        !compute_list_has(((const Atoll__Storage__V1__CheckReply *)output)->type, "esxi"))
+        atl_storage_type_of(((const Atoll__Storage__V1__CheckReply *)output)->type ?: "")->kind !=
+            ATL_STORAGE_HYPERVISOR)
         return "its source is not on an esxi storage";
     if (first != NULL && strncmp(first, drive->import_from, strlen(storage) + 1) != 0)
         return "its source is on another storage than that of the first disk";

@@ -8,7 +8,7 @@
 #include "core/config.h"
 #include "pure/array.h"
 #include "pure/lines.h"
-#include "pure/storage_map.h"
+#include "pure/storage_types.h"
 #include "pure/ties.h"
 
 struct crm_storages crm_storages_read(const char *text, struct atl_arena *arena)
@@ -25,10 +25,10 @@ struct crm_storages crm_storages_read(const char *text, struct atl_arena *arena)
         const Atoll__Storage__V1__Config *config = entry->config;
         if (entry->storage == NULL || entry->type == NULL)
             continue;
-        storage[storages.count++] = (struct crm_storage){.name = entry->storage,
-                                                         .nodes = config != NULL ? config->nodes : NULL,
-                                                         .shared = atl_storage_type_is_shared(entry->type) ||
-                                                                   (config != NULL && config->shared)};
+        storage[storages.count++] = (struct crm_storage){
+            .name = entry->storage,
+            .nodes = config != NULL ? config->nodes : NULL,
+            .shared = atl_storage_type_of(entry->type)->is_shared || (config != NULL && config->shared)};
     }
     storages.storage = storage;
     return storages;

@@ -6,6 +6,7 @@
 
 #include "core/identity.h"
 #include "core/plan.h"
+#include "pure/storage_types.h"
 #include "pure/text.h"
 
 static const char *identity_of(struct storage_job *job, const struct storage_definition *storage)
@@ -20,7 +21,7 @@ const char *storage_alias_place(struct storage_job *job, const struct storage_de
 {
     const char *path = storage_volume_path(storage, volume, &job->arena);
     struct stat folder;
-    if (path == NULL || strcmp(storage->type_name, "plugin") == 0)
+    if (path == NULL || atl_storage_type_of(storage->type_name)->is_plugin)
         return atl_arena_format(&job->arena, "%s/%s", identity_of(job, storage), volume->file);
     if (storage_access_of(storage) == STORAGE_DEVICES ||
         stat(atl_arena_strndup(&job->arena, path, (size_t)(strrchr(path, '/') - path)), &folder) != 0)

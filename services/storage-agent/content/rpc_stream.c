@@ -4,15 +4,17 @@
 #include "atoll/local/v1/local.msg.h"
 #include "atoll/storage/v1/job.msg.h"
 #include "content/volume_tasks.h"
+#include "pure/storage_types.h"
 
 static enum atl_code check_native(struct storage_job *job, const char *text)
 {
     const char *own = storage_stream_of(job->storage, &job->volume);
     if (own != NULL && strcmp(own, text) == 0)
         return ATL_OK;
+    const struct atl_storage_type *sender = atl_storage_type_of_stream(text);
     return atl_fail(&job->err, ATL_E_INVALID, "format",
                     "the format %s needs a raw image or a folder on a %s storage", text,
-                    strcmp(text, "zfs") == 0 ? "zfspool" : text);
+                    sender != NULL ? sender->name : text);
 }
 
 static enum atl_code check_format(struct storage_job *job, const char *text, bool exports,

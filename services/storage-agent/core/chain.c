@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "pure/storage_types.h"
 #include "pure/text.h"
 
 #define PREFIX "layer-"
@@ -12,7 +13,7 @@ enum { TABLES_SHARE = 2048, RESERVE_BYTES = 2 << 20, EXTENT_BYTES = 4 << 20, NUM
 
 bool storage_type_has_chains(const char *type)
 {
-    return strcmp(type, "lvm") == 0 || strcmp(type, "plugin") == 0;
+    return atl_storage_type_of(type)->kind == ATL_STORAGE_GROUP;
 }
 
 /* A volume's name cannot contain '@'. AppArmor lets libvirt read the headers of files with this ending. */

@@ -9,7 +9,7 @@
 #include "core/types.h"
 #include "pure/import_lock.h"
 #include "pure/lines.h"
-#include "pure/storage_map.h"
+#include "pure/storage_types.h"
 
 /* The default folder of each content type, as API users expect it. */
 static const char *const usual_dirs[STORAGE_CONTENTS] = {
@@ -32,6 +32,30 @@ uint32_t storage_content_bits(const char *list, const char **ret_wrong, struct a
             bits |= 1U << content;
         else if (*ret_wrong == NULL)
             *ret_wrong = atl_arena_strndup(arena, at, length);
+        at += length;
+    }
+    return bits;
+}
+
+uint32_t storage_contents_of(const char *list)
+{
+    const char *wrong = NULL;
+    return storage_content_bits(list, &wrong,
+                                NULL); /* the table has no wrong word, which would need an arena */
+}
+
+uint32_t storage_formats_of(const char *list)
+{
+    uint32_t bits = 0;
+    for (const char *at = list ?: ""; *at != '\0'; at += strspn(at, ",")) {
+        char word[16] = "";
+        enum storage_format format = STORAGE_RAW;
+        const size_t length = strcspn(at, ",");
+        atl_assert(length < sizeof word);
+        memcpy(word, at, length);
+        const bool is_known = storage_format_from_text(word, &format);
+        atl_assert(is_known);
+        bits |= 1U << format;
         at += length;
     }
     return bits;
@@ -140,9 +164,9 @@ bool storage_mountpoint_read(const char *text, const char *path, struct atl_aren
 
 static void choose_formats(struct storage_definition *storage, const Atoll__Storage__V1__Config *config)
 {
-    const struct storage_type *type = storage->type;
-    storage->default_format = type != NULL ? type->default_format : STORAGE_RAW;
-    storage->formats = type != NULL ? type->formats : 0;
+    const struct atl_storage_type *type = storage->type;
+    storage->default_format = STORAGE_RAW;
+    storage->formats = type != NULL ? storage_formats_of(type->formats) : 0;
     if (config->snapshot_as_volume_chain && storage_type_has_chains(storage->type_name))
         storage->formats |= 1U << STORAGE_QCOW2;
     if (config->snapshot_as_volume_chain && (storage->formats & 1U << STORAGE_QCOW2) != 0)
@@ -154,17 +178,17 @@ static void choose_formats(struct storage_definition *storage, const Atoll__Stor
 static void apply_settings(struct storage_definition *storage, const Atoll__Storage__V1__Config *config,
                            struct atl_arena *arena)
 {
-    const struct storage_type *type = storage->type;
+    const struct atl_storage_type *type = storage->type;
     const char *wrong = NULL;
     storage->path = storage_path_plain(config->path, arena);
     storage->contents = config->content != NULL ? storage_content_bits(config->content, &wrong, arena)
-                        : type != NULL          ? type->default_contents
+                        : type != NULL          ? storage_contents_of(type->default_contents)
                                                 : 0;
     if (type != NULL)
-        storage->contents &= type->contents;
+        storage->contents &= storage_contents_of(type->contents);
     storage->content_text = config->content ?: content_list(storage->contents, arena);
     storage->shared =
-        atl_storage_type_is_shared(storage->type_name) || (config->has_shared && config->shared);
+        atl_storage_type_of(storage->type_name)->is_shared || (config->has_shared && config->shared);
     storage->disabled = config->has_disable && config->disable;
     bool may_create = !config->has_mkdir || config->mkdir;
     storage->create_base = config->has_create_base_path ? config->create_base_path : may_create;
@@ -212,7 +236,7 @@ enum atl_code storage_config_read(const char *text, size_t length, struct atl_ar
         storage->secrets.keyring = config.keyring;
         storage->id = entry->storage ?: "";
         storage->type_name = entry->type ?: "";
-        storage->type = storage_type_find(storage->type_name);
+        storage->type = atl_storage_type_find(storage->type_name);
         apply_settings(storage, storage_settings(storage), arena);
     }
     for (size_t i = 0; i < config.count; i++) {
@@ -248,7 +272,12 @@ enum atl_code storage_config_require(const struct storage_config *config, const 
 
 enum storage_access storage_access_of(const struct storage_definition *storage)
 {
-    return storage->type != NULL ? storage->type->access : STORAGE_DIRECT;
+    const enum atl_storage_kind kind = storage->type != NULL ? storage->type->kind : ATL_STORAGE_UNKNOWN;
+    if (kind == ATL_STORAGE_SHARE)
+        return STORAGE_MOUNTED;
+    if (kind == ATL_STORAGE_SUBVOLUMES)
+        return STORAGE_SUBVOLUMES;
+    return atl_storage_kind_has_devices(kind) ? STORAGE_DEVICES : STORAGE_DIRECT;
 }
 
 bool storage_manages(const struct storage_definition *storage, const struct storage_volume *volume)
@@ -261,7 +290,7 @@ bool storage_manages(const struct storage_definition *storage, const struct stor
 
 const char *storage_stream_of(const struct storage_definition *storage, const struct storage_volume *volume)
 {
-    return storage_manages(storage, volume) ? atl_storage_type_stream(storage->type_name) : NULL;
+    return storage_manages(storage, volume) ? atl_storage_type_of(storage->type_name)->stream : NULL;
 }
 
 bool storage_is_on_node(const struct storage_definition *storage, const char *node)
@@ -319,7 +348,7 @@ enum atl_code storage_check_usable(const struct storage_definition *storage, con
     if (!storage_is_on_node(storage, node))
         return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' is not available on node '%s'", storage->id,
                         node);
-    if (storage->type == NULL || storage->type->keys == NULL)
+    if (storage->type == NULL)
         return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL, "storage '%s': there is no driver for type '%s'",
                         storage->id, storage->type_name);
     const char *key = NULL;

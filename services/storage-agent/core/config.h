@@ -14,6 +14,7 @@
 #include "core/volume.h"
 #include "pure/codec.h"
 #include "pure/digest.h"
+#include "pure/storage_types.h"
 #include "pure/warnings.h"
 
 enum { STORAGE_STORAGES_MAX = 256 }; /* no more can be added; a longer file is still read */
@@ -33,20 +34,10 @@ enum storage_access {
     STORAGE_SUBVOLUMES, /* by itself, but storage-worker manages the raw volumes and the folders */
 };
 
-/* A storage type of the API, with or without a driver. */
-struct storage_type {
-    const char *name;
-    uint32_t contents; /* bits 1 << enum storage_content that it may hold */
-    uint32_t default_contents;
-    uint32_t formats; /* bits 1 << enum storage_format that may be allocated */
-    enum storage_format default_format;
-    const char *const *keys;  /* accepted settings, NULL-terminated; NULL: not implemented */
-    const char *const *fixed; /* settings that are required at creation and cannot change */
-    enum storage_access access;
-};
-
-/* NULL: no such type. */
-const struct storage_type *storage_type_find(const char *name);
+/* These return bits 1 << enum storage_content, and 1 << enum storage_format, for a list in the table of
+ * types. */
+uint32_t storage_contents_of(const char *list);
+uint32_t storage_formats_of(const char *list);
 
 struct storage_key {
     const char *text; /* of the key file */
@@ -74,10 +65,10 @@ struct storage_secrets {
 struct storage_definition {
     const char *id;
     const char *type_name;
-    const struct storage_type *type; /* NULL: unknown type */
-    const char *path;                /* absolute, or NULL */
-    uint32_t contents;               /* bits */
-    const char *content_text;        /* "images,iso" */
+    const struct atl_storage_type *type; /* NULL: unknown type */
+    const char *path;                    /* absolute, or NULL */
+    uint32_t contents;                   /* bits */
+    const char *content_text;            /* "images,iso" */
     bool shared;
     bool disabled;
     bool create_base; /* create the folder at `path` if it is missing */

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "pure/storage_types.h"
 #include "pure/volid.h"
 
 bool storage_volume_of_lun(const char *name, struct storage_volume *ret_volume)
@@ -22,5 +23,5 @@ bool storage_volume_is_lun(const struct storage_volume *volume)
 
 bool storage_type_has_luns(const char *type)
 {
-    return strcmp(type, "iscsi") == 0 || strcmp(type, "iscsidirect") == 0;
+    return atl_storage_type_of(type)->kind == ATL_STORAGE_LUNS;
 }

@@ -36,7 +36,7 @@ static enum atl_code choose_format(const struct storage_definition *storage,
         return atl_fail(err, ATL_E_INVALID, "format", "'%s' is not a volume format", options->format);
     /* Only the disks of VMs can be chains. */
     const bool is_disk = options->purpose == STORAGE_FOR_IMAGES;
-    const uint32_t formats = storage->type->formats | (is_disk ? storage->formats : 0);
+    const uint32_t formats = storage_formats_of(storage->type->formats) | (is_disk ? storage->formats : 0);
     if (options->format_is_wish && format != STORAGE_SUBVOL && (formats & 1U << format) == 0)
         format = (formats & 1U << storage->default_format) != 0 ? storage->default_format : STORAGE_RAW;
     if (has_ending && format != named)
@@ -244,9 +244,9 @@ static const char *place_of_devices(const struct storage_definition *storage, st
     const Atoll__Storage__V1__Config *settings = storage_settings(storage);
     if (settings->vgname != NULL)
         return atl_arena_format(arena, "/dev/%s", settings->vgname);
-    if (atl_text_begins(storage->type_name, "zfs") && settings->pool != NULL)
+    if (atl_storage_type_of(storage->type_name)->has_datasets && settings->pool != NULL)
         return atl_arena_format(arena, "%s/dev/zvol/%s", settings->portal ?: "", settings->pool);
-    if (strcmp(storage->type_name, "rbd") != 0)
+    if (!atl_storage_type_of(storage->type_name)->is_ceph)
         return atl_arena_format(arena, "%s:", storage->id);
     return atl_arena_format(arena, "rbd:%s/%s/%s", settings->monhost ?: "", settings->pool ?: "rbd",
                             settings->namespace_ ?: "");
@@ -273,7 +273,8 @@ bool storage_plan_is_thin(const struct storage_definition *storage, bool is_zero
 {
     if (storage_access_of(storage) != STORAGE_DEVICES)
         return storage->formats != 0 && storage->preallocation <= STORAGE_PREALLOCATE_METADATA;
-    const bool reserves = atl_text_begins(storage->type_name, "zfs") && !storage_settings(storage)->sparse;
+    const bool reserves =
+        atl_storage_type_of(storage->type_name)->has_datasets && !storage_settings(storage)->sparse;
     return is_zeroed && !reserves;
 }
 

@@ -18,14 +18,20 @@ static bool ends_with(const char *text, const char *ending)
 const char *storage_credential_path(const char *type, const char *id,
                                     const Atoll__Storage__V1__Config *settings, struct atl_arena *arena)
 {
-    if (strcmp(type, "rbd") == 0)
+    switch (atl_storage_type_of(type)->credential) {
+    case ATL_STORAGE_CEPH_KEYRING:
         return atl_arena_format(arena, STORAGE_CEPH_SECRETS "%s.keyring", id);
-    if (strcmp(type, "cephfs") == 0)
+    case ATL_STORAGE_CEPH_SECRET:
         return atl_arena_format(arena, STORAGE_CEPH_SECRETS "%s.secret", id);
-    if (strcmp(type, "zfs") == 0 && settings != NULL && settings->portal != NULL)
+    case ATL_STORAGE_SSH_KEY:
+        if (settings == NULL || settings->portal == NULL)
+            return NULL;
         return atl_arena_format(arena, STORAGE_ZFS_SECRETS "%s_id_rsa", settings->portal);
-    if (strcmp(type, "cifs") == 0 || strcmp(type, "plugin") == 0 || strcmp(type, "esxi") == 0)
+    case ATL_STORAGE_PASSWORD:
         return atl_arena_format(arena, STORAGE_SECRETS "%s.pw", id);
+    case ATL_STORAGE_NO_CREDENTIAL:
+        break;
+    }
     return NULL;
 }
 
@@ -44,9 +50,9 @@ const char *storage_credential_read(const char *type, const void *bytes, size_t 
 {
     static const char key[] = "password=";
     char *text = atl_text_decode(bytes, size, arena, NULL);
-    if (strcmp(type, "rbd") == 0 || strcmp(type, "cephfs") == 0)
+    if (atl_storage_type_of(type)->is_ceph)
         return text;
-    if (strcmp(type, "zfs") == 0)
+    if (atl_storage_type_of(type)->credential == ATL_STORAGE_SSH_KEY)
         return without_returns(text);
     text[strcspn(text, "\r\n")] = '\0';
     return atl_text_begins(text, key) ? text + sizeof key - 1 : text;

@@ -7,114 +7,11 @@
 #include "backup/format/snapshot.h"
 #include "core/prune.h"
 #include "pure/lines.h"
-#include "pure/storage_map.h"
+#include "pure/storage_types.h"
 #include "pure/utf8.h"
 #include "pure/wipe_rate.h"
 
 #define BIT(x) (1U << (x))
-
-enum {
-    ALL_FILES = BIT(STORAGE_VZTMPL) | BIT(STORAGE_ISO) | BIT(STORAGE_BACKUP) | BIT(STORAGE_SNIPPETS) |
-                BIT(STORAGE_IMPORT),
-    DISKS = BIT(STORAGE_IMAGES) | BIT(STORAGE_ROOTDIR),
-    IMAGE_FORMATS = BIT(STORAGE_RAW) | BIT(STORAGE_QCOW2) | BIT(STORAGE_VMDK),
-    FILE_FORMATS = IMAGE_FORMATS | BIT(STORAGE_SUBVOL),
-};
-
-static const char *const dir_keys[] = {
-    "path",
-    "content-dirs",
-    "nodes",
-    "shared",
-    "disable",
-    "content",
-    "prune-backups",
-    "format",
-    "mkdir",
-    "max-protected-backups",
-    "bwlimit",
-    "preallocation",
-    "create-base-path",
-    "create-subdirs",
-    "is_mountpoint",
-    "snapshot-as-volume-chain",
-    NULL,
-};
-static const char *const dir_fixed[] = {"path", NULL};
-
-static const char *const pbs_keys[] = {
-    "server",   "port",        "datastore",      "namespace",     "username",
-    "password", "fingerprint", "encryption-key", "master-pubkey", "nodes",
-    "shared",   "disable",     "content",        "prune-backups", "max-protected-backups",
-    "bwlimit",  NULL};
-static const char *const pbs_fixed[] = {"datastore", NULL};
-
-#define ANY_KEYS "nodes", "disable", "content", "bwlimit", "shared"
-#define FILE_KEYS                                                                                            \
-    ANY_KEYS, "path", "content-dirs", "prune-backups", "max-protected-backups", "mkdir", "create-base-path", \
-        "create-subdirs"
-#define IMAGE_KEYS FILE_KEYS, "format", "preallocation"
-#define KEYS(...)  ((const char *const[]){__VA_ARGS__, NULL})
-
-static const char *const none_fixed[] = {NULL};
-
-static const struct storage_type types[] = {
-    {"dir", ALL_FILES | DISKS | BIT(STORAGE_NO_CONTENT), DISKS, FILE_FORMATS, STORAGE_RAW, dir_keys,
-     dir_fixed, STORAGE_DIRECT},
-    {"nfs", ALL_FILES | DISKS, BIT(STORAGE_IMAGES), FILE_FORMATS, STORAGE_RAW,
-     KEYS(IMAGE_KEYS, "server", "export", "options", "snapshot-as-volume-chain"), KEYS("server", "export"),
-     STORAGE_MOUNTED},
-    {"cifs", ALL_FILES | DISKS, BIT(STORAGE_IMAGES), IMAGE_FORMATS, STORAGE_RAW,
-     KEYS(IMAGE_KEYS, "server", "share", "subdir", "username", "password", "domain", "smbversion", "options",
-          "snapshot-as-volume-chain"),
-     KEYS("server", "share"), STORAGE_MOUNTED},
-    {"glusterfs", ALL_FILES | BIT(STORAGE_IMAGES), BIT(STORAGE_IMAGES), IMAGE_FORMATS, STORAGE_RAW,
-     KEYS(IMAGE_KEYS, "server", "server2", "volume", "transport"), KEYS("server", "volume"), STORAGE_MOUNTED},
-    {"cephfs", ALL_FILES, BIT(STORAGE_BACKUP), 0, STORAGE_RAW,
-     KEYS(FILE_KEYS, "monhost", "username", "keyring", "subdir", "fs-name", "fuse", "options"), none_fixed,
-     STORAGE_MOUNTED},
-    {"lvm", DISKS, DISKS, BIT(STORAGE_RAW), STORAGE_RAW,
-     KEYS(ANY_KEYS, "vgname", "saferemove", "saferemove-stepsize", "saferemove_throughput", "tagged_only",
-          "base", "snapshot-as-volume-chain"),
-     KEYS("vgname"), STORAGE_DEVICES},
-    {"lvmthin", DISKS, DISKS, BIT(STORAGE_RAW), STORAGE_RAW, KEYS(ANY_KEYS, "vgname", "thinpool"),
-     KEYS("vgname", "thinpool"), STORAGE_DEVICES},
-    {"rbd", DISKS, BIT(STORAGE_IMAGES), BIT(STORAGE_RAW), STORAGE_RAW,
-     KEYS(ANY_KEYS, "monhost", "pool", "data-pool", "namespace", "username", "keyring", "krbd"), none_fixed,
-     STORAGE_DEVICES},
-    {"iscsi", BIT(STORAGE_IMAGES) | BIT(STORAGE_NO_CONTENT), BIT(STORAGE_IMAGES), BIT(STORAGE_RAW),
-     STORAGE_RAW, KEYS(ANY_KEYS, "portal", "target"), KEYS("portal", "target"), STORAGE_DEVICES},
-    {"iscsidirect", BIT(STORAGE_IMAGES), BIT(STORAGE_IMAGES), BIT(STORAGE_RAW), STORAGE_RAW,
-     KEYS(ANY_KEYS, "portal", "target"), KEYS("portal", "target"), STORAGE_DEVICES},
-    {"btrfs", ALL_FILES | DISKS | BIT(STORAGE_NO_CONTENT), DISKS, FILE_FORMATS, STORAGE_RAW,
-     KEYS(ANY_KEYS, "path", "prune-backups", "max-protected-backups", "mkdir", "create-base-path",
-          "create-subdirs", "format", "preallocation", "is_mountpoint", "nocow"),
-     dir_fixed, STORAGE_SUBVOLUMES},
-    {"zfspool", DISKS, DISKS, BIT(STORAGE_RAW) | BIT(STORAGE_SUBVOL), STORAGE_RAW,
-     KEYS(ANY_KEYS, "pool", "blocksize", "sparse", "mountpoint"), KEYS("pool"), STORAGE_DEVICES},
-    {"zfs", BIT(STORAGE_IMAGES), BIT(STORAGE_IMAGES), BIT(STORAGE_RAW), STORAGE_RAW,
-     KEYS(ANY_KEYS, "pool", "blocksize", "sparse", "portal", "target", "iscsiprovider", "lio_tpg",
-          "nowritecache", "zfs-base-path", "keyring"),
-     KEYS("pool", "portal", "target", "iscsiprovider"), STORAGE_DEVICES},
-    {"plugin", DISKS, DISKS, BIT(STORAGE_RAW), STORAGE_RAW,
-     KEYS(ANY_KEYS, "program", "path", "server", "port", "pool", "username", "password", "options",
-          "snapshot-as-volume-chain"),
-     KEYS("program"), STORAGE_DEVICES},
-    {"pbs", BIT(STORAGE_BACKUP) | BIT(STORAGE_NO_CONTENT), BIT(STORAGE_BACKUP), 0, STORAGE_RAW, pbs_keys,
-     pbs_fixed, STORAGE_DIRECT},
-    {"esxi", BIT(STORAGE_IMPORT), BIT(STORAGE_IMPORT), 0, STORAGE_RAW,
-     KEYS(ANY_KEYS, "server", "port", "username", "password", "fingerprint", "skip-cert-verification"),
-     none_fixed, STORAGE_DIRECT},
-};
-
-const struct storage_type *storage_type_find(const char *name)
-{
-    for (size_t i = 0; i < ATL_COUNT(types); i++) {
-        if (strcmp(types[i].name, name) == 0)
-            return &types[i];
-    }
-    return NULL;
-}
 
 bool storage_path_ok(const char *path)
 {
@@ -136,7 +33,7 @@ static const ProtobufCMessage *base_of(const Atoll__Storage__V1__Config *config)
 }
 
 /* Rejects settings that the storage type does not support. */
-static void check_keys(const struct storage_type *type, const Atoll__Storage__V1__Config *config,
+static void check_keys(const struct atl_storage_type *type, const Atoll__Storage__V1__Config *config,
                        struct atl_errors *errors)
 {
     const struct atl_message *table = &atl_msg_storage_v1_Config;
@@ -147,7 +44,7 @@ static void check_keys(const struct storage_type *type, const Atoll__Storage__V1
     }
 }
 
-static void check_content(const struct storage_type *type, const char *content, struct atl_arena *arena,
+static void check_content(const struct atl_storage_type *type, const char *content, struct atl_arena *arena,
                           struct atl_errors *errors)
 {
     const char *wrong = NULL;
@@ -159,27 +56,25 @@ static void check_content(const struct storage_type *type, const char *content, 
     else if ((bits & BIT(STORAGE_NO_CONTENT)) != 0 && bits != BIT(STORAGE_NO_CONTENT))
         atl_errors_add(errors, "content", "'none' cannot be combined with other content types");
     for (uint32_t i = 0; i < STORAGE_CONTENTS; i++) {
-        if ((bits & BIT(i) & ~type->contents) != 0)
+        if ((bits & BIT(i) & ~storage_contents_of(type->contents)) != 0)
             atl_errors_add(errors, "content", "storage type '%s' does not support content type '%s'",
                            type->name, storage_content_to_text(i));
     }
 }
 
-const char *storage_type_obstacle(const struct storage_type *type, const Atoll__Storage__V1__Config *config,
-                                  const char **ret_key)
+const char *storage_type_obstacle(const struct atl_storage_type *type,
+                                  const Atoll__Storage__V1__Config *config, const char **ret_key)
 {
     *ret_key = "shared";
-    if (config->shared && strcmp(type->name, "lvmthin") == 0)
-        return "nodes cannot share a thin pool; use the type lvm";
-    if (config->shared && atl_storage_type_stream(type->name) != NULL)
-        return "nodes cannot share this file system; use replication";
+    if (config->shared && type->why_unshared != NULL)
+        return type->why_unshared;
     *ret_key = "iscsiprovider";
     if (config->iscsiprovider != NULL && strcasecmp(config->iscsiprovider, "LIO") != 0)
         return "only LIO is supported";
     return NULL;
 }
 
-static void check_values(const struct storage_type *type, const Atoll__Storage__V1__Config *config,
+static void check_values(const struct atl_storage_type *type, const Atoll__Storage__V1__Config *config,
                          struct atl_arena *arena, struct atl_errors *errors)
 {
     const char *key = NULL;
@@ -196,8 +91,8 @@ static void check_values(const struct storage_type *type, const Atoll__Storage__
         atl_errors_add(errors, "content-dirs",
                        "give CONTENT=FOLDER,... with folders below the storage's path");
     enum storage_format format;
-    if (config->format != NULL &&
-        (!storage_format_from_text(config->format, &format) || (type->formats & BIT(format)) == 0))
+    if (config->format != NULL && (!storage_format_from_text(config->format, &format) ||
+                                   (storage_formats_of(type->formats) & BIT(format)) == 0))
         atl_errors_add(errors, "format", "storage type '%s' cannot create volumes of format '%s'", type->name,
                        config->format);
     if (config->namespace_ != NULL && strcmp(config->namespace_, "/") != 0 &&
@@ -241,7 +136,7 @@ void storage_config_check(const struct storage_config *config, struct atl_warnin
     struct atl_errors *errors = atl_arena_new(warnings->arena, struct atl_errors);
     for (size_t i = 0; i < config->count && warnings->dropped == 0; i++) {
         const struct storage_definition *storage = &config->storages[i];
-        if (storage->type == NULL || storage->type->keys == NULL || storage->entry->config == NULL)
+        if (storage->type == NULL || storage->entry->config == NULL)
             continue;
         errors->count = 0;
         check_values(storage->type, storage->entry->config, warnings->arena, errors);
@@ -267,13 +162,13 @@ enum atl_code storage_config_add(const struct storage_config *config,
                                  const Atoll__Storage__V1__CreateRequest *request, struct atl_arena *arena,
                                  const struct storage_change *change)
 {
-    const struct storage_type *type = storage_type_find(request->type);
+    const struct atl_storage_type *type = atl_storage_type_find(request->type);
     if (storage_config_find(config, request->storage) != NULL)
         return atl_fail(change->err, ATL_E_EXISTS, NULL, "storage ID '%s' already defined", request->storage);
     if (config->count >= STORAGE_STORAGES_MAX)
         return atl_fail(change->err, ATL_E_INVALID, "storage",
                         "a cluster can have at most %d storages; remove one first", STORAGE_STORAGES_MAX);
-    if (type == NULL || type->keys == NULL)
+    if (type == NULL)
         return atl_fail(change->err, ATL_E_UNIMPLEMENTED, "type", "storage type '%s' is not implemented",
                         request->type);
     Atoll__Storage__V1__Config *settings = pb_storage_config_new(arena);
@@ -295,7 +190,7 @@ enum atl_code storage_config_add(const struct storage_config *config,
     return encode_if_valid(change, sections, config->count + 1);
 }
 
-static void clear_keys(const struct storage_type *type, const char *list,
+static void clear_keys(const struct atl_storage_type *type, const char *list,
                        Atoll__Storage__V1__Config *settings, struct atl_arena *arena,
                        struct atl_errors *errors)
 {
@@ -322,8 +217,8 @@ enum atl_code storage_config_change(const struct storage_config *config,
     const struct storage_definition *storage = NULL;
     ATL_TRY(storage_config_require(config, request->storage, &storage, change->err));
     ATL_TRY(atl_digest_check(config->digest, request->digest, change->err));
-    const struct storage_type *type = storage->type;
-    if (type == NULL || type->keys == NULL)
+    const struct atl_storage_type *type = storage->type;
+    if (type == NULL)
         return atl_fail(change->err, ATL_E_UNIMPLEMENTED, NULL, "storage type '%s' is not implemented",
                         storage->type_name);
     Atoll__Storage__V1__Entry *entry = pb_storage_entry_new(arena);

@@ -25,7 +25,7 @@ bool storage_mountpoint_read(const char *text, const char *path, struct atl_aren
                              const char **ret_path);
 
 /* Returns why the type cannot work with these settings, or NULL. *ret_key is the setting. */
-const char *storage_type_obstacle(const struct storage_type *type, const Atoll__Storage__V1__Config *config,
-                                  const char **ret_key);
+const char *storage_type_obstacle(const struct atl_storage_type *type,
+                                  const Atoll__Storage__V1__Config *config, const char **ret_key);
 
 #endif

@@ -183,7 +183,7 @@ static void resolve(struct storage_job *job)
     if (storage == NULL)
         return;
     pb_image_resolved_set_storage(op->out, storage->id);
-    if ((storage->type->formats & (1U << STORAGE_QCOW2)) != 0)
+    if ((storage_formats_of(storage->type->formats) & (1U << STORAGE_QCOW2)) != 0)
         pb_image_resolved_set_format(op->out, "qcow2");
     job->output = &op->out->base;
     if (op->in->image != NULL)

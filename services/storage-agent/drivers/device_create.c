@@ -350,17 +350,10 @@ static enum atl_code make_whole(const struct storage_definition *storage, struct
     return ATL_OK;
 }
 
-/* These types refuse every name that their list would show. A plugin is not trusted with that. */
-static bool refuses_used_names(const struct storage_definition *storage)
-{
-    const char *type = storage->type_name;
-    return strcmp(type, "rbd") == 0 || strcmp(type, "zfspool") == 0 || strcmp(type, "lvmthin") == 0;
-}
-
 static enum atl_code alloc_empty(const struct storage_definition *storage, struct storage_plan *plan,
                                  struct atl_error *err)
 {
-    if (plan->next_free || !refuses_used_names(storage))
+    if (plan->next_free || !atl_storage_type_of(storage->type_name)->refuses_used_names)
         return make_whole(storage, plan, make_empty, NULL, err);
     int claim = -1;
     struct atl_error cause = {0};

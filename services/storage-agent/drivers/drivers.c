@@ -6,8 +6,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "core/chain.h"
-#include "core/lun.h"
 #include "drivers/btrfs.h"
 #include "drivers/device.h"
 #include "drivers/esxi.h"
@@ -21,20 +19,27 @@
 
 const struct storage_driver *storage_driver_find(const char *type)
 {
-    if (storage_type_has_chains(type))
-        return storage_driver_group();
-    const struct storage_type *known = storage_type_find(type);
-    if (known == NULL || known->keys == NULL)
-        return NULL;
-    if (storage_type_has_luns(type))
-        return storage_driver_luns();
-    if (strcmp(type, "esxi") == 0)
-        return &storage_driver_esxi;
-    if (known->access == STORAGE_SUBVOLUMES)
+    switch (atl_storage_type_of(type)->kind) {
+    case ATL_STORAGE_FOLDER:
+        return storage_driver_dir_with_chains();
+    case ATL_STORAGE_SHARE:
+        return storage_driver_mounted();
+    case ATL_STORAGE_SUBVOLUMES:
         return storage_driver_btrfs();
-    if (known->access != STORAGE_DIRECT)
-        return known->access == STORAGE_MOUNTED ? storage_driver_mounted() : &storage_driver_device;
-    return strcmp(type, "pbs") == 0 ? &storage_driver_pbs : storage_driver_dir_with_chains();
+    case ATL_STORAGE_DEVICES:
+        return &storage_driver_device;
+    case ATL_STORAGE_GROUP:
+        return storage_driver_group();
+    case ATL_STORAGE_LUNS:
+        return storage_driver_luns();
+    case ATL_STORAGE_BACKUP_SERVER:
+        return &storage_driver_pbs;
+    case ATL_STORAGE_HYPERVISOR:
+        return &storage_driver_esxi;
+    case ATL_STORAGE_UNKNOWN:
+        break;
+    }
+    return NULL;
 }
 
 enum atl_code storage_driver_require(const struct storage_definition *storage,

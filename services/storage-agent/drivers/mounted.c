@@ -27,7 +27,8 @@ static enum atl_code mounted_read_usage(const struct storage_definition *storage
                                         struct storage_usage *ret_usage, struct atl_error *err)
 {
     const enum atl_code code = storage_health_read(storage, STORAGE_LAST, ret_usage, err);
-    ret_usage->has_snapshots = ret_usage->has_clones = (storage->type->formats & 1U << STORAGE_QCOW2) != 0;
+    ret_usage->has_snapshots = ret_usage->has_clones =
+        (storage_formats_of(storage->type->formats) & 1U << STORAGE_QCOW2) != 0;
     return code;
 }
 

@@ -24,7 +24,7 @@ static int set_up(void **state)
     bench->storage = (struct storage_definition){
         .id = "local",
         .type_name = "dir",
-        .type = storage_type_find("dir"),
+        .type = atl_storage_type_find("dir"),
         .path = bench->path,
         .contents = bench->storage.contents,
         .create_base = true,

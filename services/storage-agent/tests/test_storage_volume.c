@@ -188,7 +188,7 @@ static void a_qcow2_header_reveals_size_and_external_files(void **state)
 static const struct storage_definition *local_storage(void)
 {
     static struct storage_definition storage = {.id = "local", .path = "/srv", .default_format = STORAGE_RAW};
-    storage.type = storage_type_find("dir");
+    storage.type = atl_storage_type_find("dir");
     storage.dirs[STORAGE_IMAGES] = "images";
     storage.dirs[STORAGE_ISO] = "template/iso";
     return &storage;

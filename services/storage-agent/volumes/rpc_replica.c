@@ -11,7 +11,7 @@
 #include "drivers/replica.h"
 #include "io/block_digest.h"
 #include "io/fs.h"
-#include "pure/storage_map.h"
+#include "pure/storage_types.h"
 #include "transfer/copy_job.h"
 #include "volumes/scratch.h"
 
@@ -25,7 +25,7 @@ static struct storage_replica replica_of(const struct storage_job *job,
 static bool stages_on_devices(const struct storage_definition *storage)
 {
     return storage_access_of(storage) == STORAGE_DEVICES && !storage_type_has_luns(storage->type_name) &&
-           atl_storage_type_stream(storage->type_name) == NULL;
+           atl_storage_type_of(storage->type_name)->stream == NULL;
 }
 
 static const struct storage_replica_driver *replicas_of(const struct storage_definition *storage,
@@ -282,7 +282,7 @@ static void drop_replicas(struct storage_job *job)
     for (size_t i = 0; job->code == ATL_OK && i < job->config.count; i++) {
         const struct storage_definition *storage = &job->config.storages[i];
         const struct storage_driver *driver = storage_driver_find(storage->type_name);
-        const bool has_devices = atl_storage_type_stream(storage->type_name) != NULL ||
+        const bool has_devices = atl_storage_type_of(storage->type_name)->stream != NULL ||
                                  (driver != NULL && stages_on_devices(storage));
         if (driver == NULL || (driver->replicas == NULL && !has_devices) ||
             !holds_local_disks(job, storage) || driver->activate(storage, NULL) != ATL_OK)

@@ -10,7 +10,7 @@
 #include "drivers/device.h"
 #include "drivers/scratch.h"
 #include "import/import.h"
-#include "pure/storage_map.h"
+#include "pure/storage_types.h"
 #include "transfer/copy_job.h"
 #include "volumes/rpc_replica.h"
 #include "volumes/scratch.h"
@@ -365,7 +365,7 @@ static void check_storage(struct storage_job *job)
         pb_storage_check_reply_set_thin(reply, storage_plan_is_thin(job->storage, usage.is_zeroed));
         pb_storage_check_reply_set_quotas(reply, usage.has_quotas);
         pb_storage_check_reply_set_takes_snapshots(reply, job->driver->adopt_snapshot != NULL);
-        pb_storage_check_reply_set_stream(reply, atl_storage_type_stream(job->storage->type_name));
+        pb_storage_check_reply_set_stream(reply, atl_storage_type_of(job->storage->type_name)->stream);
     }
     job->output = &reply->base;
 }

@@ -7,7 +7,7 @@
 #include "atoll/storage/v1/storage.atl.h"
 #include "atoll/storage/v1/storage.pb-c.h"
 #include "pure/ip.h"
-#include "pure/storage_map.h"
+#include "pure/storage_types.h"
 
 const struct compute_move_storage_config *compute_move_storage_configs(const char *text,
                                                                        struct atl_arena *arena,
@@ -30,10 +30,10 @@ const struct compute_move_storage_config *compute_move_storage_configs(const cha
         storages[used++] = (struct compute_move_storage_config){
             .storage = entry->storage,
             .nodes = config != NULL ? config->nodes : NULL,
-            .stream = atl_storage_type_stream(entry->type),
-            .has_devices = atl_storage_type_has_devices(entry->type),
+            .stream = atl_storage_type_of(entry->type)->stream,
+            .has_devices = atl_storage_kind_has_devices(atl_storage_type_of(entry->type)->kind),
             .has_chains = config != NULL && config->snapshot_as_volume_chain,
-            .shared = atl_storage_type_is_shared(entry->type) ||
+            .shared = atl_storage_type_of(entry->type)->is_shared ||
                       (config != NULL && config->has_shared && config->shared),
             .disabled = config != NULL && config->has_disable && config->disable};
     }

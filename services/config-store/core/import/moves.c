@@ -3,7 +3,7 @@
 #include "core/import/planner.h"
 #include "pure/import_lock.h"
 #include "pure/number.h"
-#include "pure/storage_map.h"
+#include "pure/storage_types.h"
 #include "pure/text.h"
 
 const struct config_move *config_import_moves(const struct config_import *import, size_t *ret_count)
@@ -45,7 +45,8 @@ static bool is_on_both_sides(struct config_import *import, const struct config_i
 {
     const struct config_import_storage *storage = volume->storage;
     if (storage == NULL || storage->location == NULL ||
-        !(atl_storage_type_is_shared(storage->entry->type) || config_entry_is_on(storage->entry, "shared")))
+        !(atl_storage_type_of(storage->entry->type)->is_shared ||
+          config_entry_is_on(storage->entry, "shared")))
         return false;
     return is_cloud_init(volume) || config_import_has_volume(import, guest, volume);
 }

@@ -3,7 +3,7 @@
 #include "pure/digest.h"
 #include "pure/fnv.h"
 #include "pure/lines.h"
-#include "pure/storage_map.h"
+#include "pure/storage_types.h"
 
 #define FILE_NAME "storage.cfg"
 
@@ -13,7 +13,8 @@ static const char *plain_location_value(const struct config_entry *entry, const 
 {
     struct atl_arena *arena = entry->doc->arena;
     const char *value = config_entry_get(entry, key);
-    if (strcmp(key, "path") == 0 && !config_words_have("dir btrfs", entry->type))
+    const enum atl_storage_kind kind = atl_storage_type_of(entry->type)->kind;
+    if (strcmp(key, "path") == 0 && kind != ATL_STORAGE_FOLDER && kind != ATL_STORAGE_SUBVOLUMES)
         return ""; /* only a mount point */
     if (value == NULL)
         return strcmp(key, "pool") == 0 ? "rbd" : "";
@@ -39,7 +40,7 @@ static const char *location_of(const struct config_entry *entry, bool with_monit
 
 static bool uses_own_ceph(const struct config_entry *entry)
 {
-    return config_words_have("rbd cephfs", entry->type) && config_entry_get(entry, "monhost") == NULL;
+    return atl_storage_type_of(entry->type)->is_ceph && config_entry_get(entry, "monhost") == NULL;
 }
 
 static bool is_same_place(const struct config_import *import, const struct config_import_storage *storage,
@@ -216,8 +217,9 @@ static void copy_secrets(struct config_import *import, const char *old,
 
 static void warn_about_storage(struct config_import *import, const struct config_entry *entry, uint32_t line)
 {
-    const bool is_shared = atl_storage_type_is_shared(entry->type) || config_entry_is_on(entry, "shared");
-    if (is_shared && strcmp(entry->type, "lvm") == 0)
+    const struct atl_storage_type *type = atl_storage_type_of(entry->type);
+    const bool is_shared = type->is_shared || config_entry_is_on(entry, "shared");
+    if (is_shared && type->kind == ATL_STORAGE_GROUP && !type->is_plugin)
         config_import_note(import, CONFIG_WARNING, line,
                            "storage '%s': create and grow no volume here while the source runs, because the "
                            "two clusters share no lock",
