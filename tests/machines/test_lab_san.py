@@ -25,7 +25,7 @@ def setUpModule() -> None:
     global lab
     lab = SanLab(f"lab{os.getpid()}", os.environ.get("ATL_LAB_BUILD_DIR"))
     unittest.addModuleCleanup(lab.down)
-    lab.up(1)
+    lab.up(1, slow_clocks=True)  # on one core, the activation of a long chain misses its deadline in real time
     offer_packages(lab, "swtpm", "swtpm-tools")
     shell("apt-get update; apt-get install --no-install-recommends swtpm swtpm-tools")
     add_storage()
