@@ -34,7 +34,7 @@ do, shell = lab.do, lab.shell
 
 def setUpModule() -> None:
     unittest.addModuleCleanup(lab.down)
-    lab.up(1)
+    lab.up(1, slow_clocks=True)  # on one core, the login through two paths misses its deadline in real time
     shell(SERVER)
 
 
