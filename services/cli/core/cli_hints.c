@@ -5,13 +5,13 @@
 
 #include "pure/reason.h"
 
-#define UNLOCK_HINT(noun)                                                                                    \
-    "wait for its task (atoll task list), or remove a stale lock: atoll " noun " unlock VMID"
-
 static const char *const hints[ATL_REASONS] = {
-    [ATL_REASON_VM_IS_LOCKED] = UNLOCK_HINT("vm"),
-    [ATL_REASON_CT_IS_LOCKED] = UNLOCK_HINT("ct"),
-    [ATL_REASON_GUEST_MIGRATES] = UNLOCK_HINT("vm") " (for a container: atoll ct unlock)",
+    [ATL_REASON_VM_IS_LOCKED] =
+        "wait for its task (atoll task list), or remove a stale lock: atoll vm unlock VMID",
+    [ATL_REASON_CT_IS_LOCKED] =
+        "wait for its task (atoll task list), or remove a stale lock: atoll ct unlock VMID",
+    [ATL_REASON_GUEST_MIGRATES] =
+        "wait for its task (atoll task list), or remove a stale lock: atoll vm|ct unlock VMID",
     [ATL_REASON_GUEST_IS_IMPORTED] = "to remove the imported guests instead, run: atoll import cancel",
     [ATL_REASON_VM_HIBERNATES] =
         "the VM is hibernated: atoll vm start VMID resumes it; atoll vm unlock VMID discards its memory",
