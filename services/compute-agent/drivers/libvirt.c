@@ -488,6 +488,18 @@ static enum atl_code libvirt_resize(void *self, uint32_t vmid, const char *targe
     return ATL_OK;
 }
 
+/* A firmware that resets the drive closes its tray again, and QEMU then refuses to change the medium. */
+static int update_device(virDomainPtr domain, const char *xml)
+{
+    enum { TRIES_MAX = 3 };
+    for (int tries = 1;; tries++) {
+        const int result = virDomainUpdateDeviceFlags(domain, xml, VIR_DOMAIN_AFFECT_LIVE);
+        const virError *last = result < 0 ? virGetLastError() : NULL;
+        if (last == NULL || last->code != VIR_ERR_INTERNAL_ERROR || tries == TRIES_MAX)
+            return result;
+    }
+}
+
 static enum atl_code libvirt_device(void *self, uint32_t vmid, enum compute_device_action action,
                                     const char *xml, struct atl_error *err)
 {
@@ -501,7 +513,7 @@ static enum atl_code libvirt_device(void *self, uint32_t vmid, enum compute_devi
     else if (action == COMPUTE_DETACH_ALIAS)
         result = virDomainDetachDeviceAlias(domain, xml, VIR_DOMAIN_AFFECT_LIVE);
     else
-        result = virDomainUpdateDeviceFlags(domain, xml, VIR_DOMAIN_AFFECT_LIVE);
+        result = update_device(domain, xml);
     return result < 0 ? libvirt_fail(err, NULL) : ATL_OK;
 }
 
