@@ -125,6 +125,8 @@ class Routing(VnetCase):
                         peers=f"10.77.0.{3 - node}", loopback="lo")
         self.rest.put(f"{SDN}/controllers/evpn", **{"bgp-mode": "internal"})
         for node in (2, 3):
+            # FRR announces the network of a bridge only while the bridge has a carrier, which takes an active port.
+            self.sh(node, "ip link add port0 up master vmbr0 type veth peer name peer0 && ip link set peer0 up")
             self.sh(node, f"ip address add 10.96.{node}.1/24 dev vmbr0")
             self.create("controllers", controller=f"isisn{node}", type="isis", node=f"n{node}", **{
                 "isis-domain": "core", "isis-ifaces": "eth1", "isis-net": f"49.0002.0000.0000.000{node}.00"})
