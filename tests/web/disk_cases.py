@@ -29,7 +29,9 @@ class DiskCases(BrowserCase):
         page.find("dialog li", "ext4 'photos'")
         page.fill("dialog input", disk.removeprefix("/dev/"))
         page.click("dialog button", "Wipe")
-        page.wait("the wipe", lambda: env.run("wipefs", disk).stdout == "")
+        # A poll with wipefs would hold the disk open, and the node refuses to wipe a disk that is in use.
+        page.wait("the wipe", lambda: env.rest.get(env.path("tasks"), typefilter="wipedisk", source="archive"))
+        self.assertEqual(env.run("wipefs", disk).stdout, "")
         page.go(f"/node/{env.name}/disks?view=zfs&add=1")
         page.find(f"[name=devices] [value='{disk}']")
         page.inspect("disks-pool-form")
