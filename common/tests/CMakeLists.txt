@@ -1,5 +1,6 @@
 add_library(atl_test_main INTERFACE)
 atl_unit_test(test_base test_base.c LIBS atl_pure)
+atl_unit_test(test_drain test_drain.c LIBS atl_pure)
 atl_unit_test(test_fs test_fs.c LIBS atl_os)
 atl_unit_test(test_calendar test_calendar.c LIBS atl_os atl_pure)
 atl_unit_test(test_retention test_retention.c LIBS atl_pure)

@@ -12,9 +12,9 @@
 #include "bus/directory.h"
 #include "core/ct/update.h"
 #include "core/guest/startup.h"
-#include "core/node/drain.h"
 #include "core/vm/config.h"
 #include "guest/ha.h"
+#include "pure/drain.h"
 
 enum { WORKERS_DEFAULT = 4, WORKERS_MAX = 64 };
 
@@ -361,8 +361,7 @@ struct drain_op {
 };
 
 static size_t nodes_with_space(const struct drain_op *drain_op,
-                               const Atoll__Cluster__V1__ListNodesReply *reply,
-                               struct compute_drain_node *nodes)
+                               const Atoll__Cluster__V1__ListNodesReply *reply, struct atl_drain_node *nodes)
 {
     size_t count = 0;
     for (size_t i = 0; i < reply->n_entry; i++) {
@@ -374,23 +373,23 @@ static size_t nodes_with_space(const struct drain_op *drain_op,
             strcmp(row->node, drain_op->selection.compute->options.node) == 0)
             continue;
         nodes[count++] =
-            (struct compute_drain_node){.name = row->node, .free_bytes = (uint64_t)(row->maxmem - row->mem)};
+            (struct atl_drain_node){.name = row->node, .free_bytes = (uint64_t)(row->maxmem - row->mem)};
     }
     return count;
 }
 
-static void place_guests(struct drain_op *drain_op, struct compute_drain_node *nodes, size_t node_count)
+static void place_guests(struct drain_op *drain_op, struct atl_drain_node *nodes, size_t node_count)
 {
     struct selection *selection = &drain_op->selection;
-    struct compute_drain_guest *guests =
-        atl_arena_array(selection->arena, struct compute_drain_guest, selection->count + 1);
+    struct atl_drain_guest *guests =
+        atl_arena_array(selection->arena, struct atl_drain_guest, selection->count + 1);
     for (size_t i = 0; i < selection->count; i++) {
         const struct selected_guest *guest = &selection->guests[i];
-        guests[i] = (struct compute_drain_guest){
+        guests[i] = (struct atl_drain_guest){
             .vmid = guest->row->vmid,
             .memory_bytes = guest->running && guest->row->has_maxmem ? guest->row->maxmem : 0};
     }
-    compute_drain_place(guests, selection->count, nodes, node_count);
+    atl_drain_place(guests, selection->count, nodes, node_count);
     for (size_t i = 0; i < selection->count; i++) {
         if (guests[i].target != NULL)
             add_item(selection, find_guest(selection, guests[i].vmid), 0)->target =
@@ -412,8 +411,8 @@ static void on_node_list(const struct atl_reply *reply, void *user)
     }
     const Atoll__Cluster__V1__ListNodesReply *list =
         (const Atoll__Cluster__V1__ListNodesReply *)reply->output;
-    struct compute_drain_node *nodes =
-        atl_arena_array(selection->arena, struct compute_drain_node, list->n_entry + 1);
+    struct atl_drain_node *nodes =
+        atl_arena_array(selection->arena, struct atl_drain_node, list->n_entry + 1);
     place_guests(drain_op, nodes, nodes_with_space(drain_op, list, nodes));
     start_task(selection);
 }

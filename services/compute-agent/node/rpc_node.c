@@ -21,6 +21,7 @@
 #include "node/figures.h"
 #include "node/power.h"
 #include "pure/digest.h"
+#include "pure/resolver.h"
 #include "service/service.h"
 
 /* The Proxmox VE API version that clients see. It is not Atoll's version. */
@@ -209,11 +210,11 @@ static void get_dns(struct node_module *module, struct atl_request *request,
     (void)module, (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Node__V1__GetDnsReply reply = pb_node_get_dns_reply();
-    struct compute_node_resolver resolver;
+    struct atl_resolver resolver;
     const char *text = compute_read_optional_file("/etc/resolv.conf", arena);
     if (strstr(text, "nameserver 127.0.0.53") != NULL) /* the stub of systemd-resolved */
         text = compute_read_optional_file("/run/systemd/resolve/resolv.conf", arena);
-    compute_node_parse_resolver(text, arena, &resolver);
+    atl_resolver_from_text(text, arena, &resolver);
     char **servers[] = {&reply.dns1, &reply.dns2, &reply.dns3};
     for (size_t i = 0; i < ATL_COUNT(servers); i++)
         if (resolver.servers[i] != NULL)

@@ -8,6 +8,7 @@
 #include "core/ct/helper_spec.h"
 #include "core/ct/stat.h"
 #include "core/node/host_info.h"
+#include "pure/resolver.h"
 
 static const char base[] = "arch: amd64\ncores: 1\nhostname: ct\nmemory: 512\n"
                            "mp0: local:101/vm-101-disk-1.raw,mp=/srv,size=4G\n"
@@ -284,9 +285,9 @@ static void node_texts_are_read(void **state)
     assert_string_equal(loads[2], "2.5");
     compute_node_parse_loadavg("", &arena, loads);
     assert_string_equal(loads[0], "0.00");
-    struct compute_node_resolver resolver;
-    compute_node_parse_resolver("# c\nsearch example.org other\nnameserver 10.0.0.1\nnameserver fd00::1\n",
-                                &arena, &resolver);
+    struct atl_resolver resolver;
+    atl_resolver_from_text("# c\nsearch example.org other\nnameserver 10.0.0.1\nnameserver fd00::1\n", &arena,
+                           &resolver);
     assert_string_equal(resolver.search, "example.org");
     assert_string_equal(resolver.servers[1], "fd00::1");
     assert_null(resolver.servers[2]);

@@ -1,2 +1,2 @@
 # The node itself: pure decisions.
-target_sources(compute_core PRIVATE drain.c figures.c host_info.c)
+target_sources(compute_core PRIVATE figures.c host_info.c)

@@ -107,26 +107,6 @@ void compute_node_parse_loadavg(const char *text, struct atl_arena *arena, char 
     }
 }
 
-void compute_node_parse_resolver(const char *text, struct atl_arena *arena,
-                                 struct compute_node_resolver *ret_resolver)
-{
-    struct compute_node_resolver resolver = {0};
-    size_t count = 0;
-    for (const char *line = text; *line != '\0'; line = atl_text_next_line(line)) {
-        size_t word = strcspn(line, " \t\n");
-        const char *value = line + word + strspn(line + word, " \t");
-        size_t length = strcspn(value, " \t\r\n#");
-        if (length == 0)
-            continue;
-        if (word == 10 && strncmp(line, "nameserver", word) == 0 && count < 3)
-            resolver.servers[count++] = atl_arena_strndup(arena, value, length);
-        if ((word == 6 && strncmp(line, "search", word) == 0) ||
-            (word == 6 && strncmp(line, "domain", word) == 0))
-            resolver.search = atl_arena_strndup(arena, value, length);
-    }
-    *ret_resolver = resolver;
-}
-
 const char *compute_node_parse_zone(const char *link, const char *file, struct atl_arena *arena)
 {
     const char *zone_folder = strstr(link, "zoneinfo/");

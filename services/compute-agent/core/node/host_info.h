@@ -34,14 +34,6 @@ double compute_node_parse_pressure(const char *text);
 /* "0.12 0.34 0.56 1/234 567" -> three texts; missing ones are "0.00". */
 void compute_node_parse_loadavg(const char *text, struct atl_arena *arena, char *ret_loads[3]);
 
-struct compute_node_resolver {
-    const char *search;     /* NULL: none */
-    const char *servers[3]; /* NULL: none */
-};
-/* /etc/resolv.conf. */
-void compute_node_parse_resolver(const char *text, struct atl_arena *arena,
-                                 struct compute_node_resolver *ret_resolver);
-
 /* "/usr/share/zoneinfo/Europe/Vienna" (the target of /etc/localtime) or the text of /etc/timezone -> the
  * zone. */
 const char *compute_node_parse_zone(const char *link, const char *file, struct atl_arena *arena);

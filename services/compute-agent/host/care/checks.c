@@ -7,7 +7,7 @@
 
 #include "atoll/node/v1/care.atl.h"
 #include "atoll/node/v1/node.msg.h"
-#include "core/migration/nodes.h"
+#include "atoll/storage/v1/storage.msg.h"
 #include "host/certificate/files.h"
 #include "host/notify/notify.h"
 #include "host/system/system.h"
@@ -86,13 +86,21 @@ static bool stands_in(struct compute_host *host, const struct compute_host_check
     if (checks->earlier.count == 0 ||
         compute_host_tree_read(host, "storage.cfg", &file, &ignored) != ATL_OK || file.size == 0)
         return false;
-    const struct compute_move_storage_config *config =
-        compute_move_storage_configs(file.bytes, host->arena, &count);
-    for (; count > 0 && strcmp(config->storage, storage) != 0; count--)
-        config++;
-    if (count == 0 || config->nodes == NULL)
+    struct atl_section *sections = NULL;
+    if (atl_sections_decode(&atl_msg_storage_v1_Entry, "type", "storage", file.bytes, file.size, host->arena,
+                            &sections, &count, NULL) != ATL_OK)
         return false;
-    const struct atl_list nodes = atl_list_from_text(config->nodes, host->arena);
+
+    const char *allowed = NULL;
+    for (size_t i = 0; i < count; i++) {
+        const Atoll__Storage__V1__Entry *entry = (const void *)sections[i].message;
+        if (allowed == NULL && atl_text_is(entry->storage, storage) && entry->config != NULL)
+            allowed = entry->config->nodes;
+    }
+    if (allowed == NULL)
+        return false;
+
+    const struct atl_list nodes = atl_list_from_text(allowed, host->arena);
     for (size_t i = 0; i < checks->earlier.count; i++)
         if (atl_list_has(&nodes, checks->earlier.items[i]))
             return false;

@@ -6,8 +6,8 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/task/v1/common.pb-c.h"
 #include "atoll/task/v1/task.msg.h"
-#include "core/node/drain.h"
 #include "host/care/upgrade.h"
+#include "pure/drain.h"
 #include "task/wait.h"
 
 enum { MISSED_POLLS_MAX = 120 };
@@ -116,21 +116,20 @@ static enum atl_code set_maintenance(struct compute_host *host, const Atoll__Nod
         &request.base, NULL, err);
 }
 
-static enum atl_code place_guests(struct compute_host *host, struct compute_drain_guest *guests, size_t count,
+static enum atl_code place_guests(struct compute_host *host, struct atl_drain_guest *guests, size_t count,
                                   struct atl_error *err)
 {
     const Atoll__Cluster__V1__ListResourcesReply *rows = NULL;
     ATL_TRY(compute_host_read_resources(host, "node", &rows, err));
-    struct compute_drain_node *nodes =
-        atl_arena_array(host->arena, struct compute_drain_node, rows->n_entry + 1);
+    struct atl_drain_node *nodes = atl_arena_array(host->arena, struct atl_drain_node, rows->n_entry + 1);
     size_t node_count = 0;
     for (size_t i = 0; i < rows->n_entry; i++) {
         const Atoll__Cluster__V1__ResourcesRow *row = rows->entry[i];
         if (strcmp(row->node, host->node) != 0 && strcmp(row->status, "online") == 0 && !row->maintenance &&
             row->maxmem > row->mem)
-            nodes[node_count++] = (struct compute_drain_node){row->node, (uint64_t)(row->maxmem - row->mem)};
+            nodes[node_count++] = (struct atl_drain_node){row->node, (uint64_t)(row->maxmem - row->mem)};
     }
-    compute_drain_place(guests, count, nodes, node_count);
+    atl_drain_place(guests, count, nodes, node_count);
     for (size_t i = 0; i < count; i++)
         if (guests[i].target == NULL)
             return atl_fail(err, ATL_E_STATE, NULL, "no other node has the memory for guest %" PRIu32,
@@ -155,13 +154,12 @@ enum atl_code compute_host_empty_node(struct compute_host *host, Atoll__Node__V1
     const Atoll__Cluster__V1__ListResourcesReply *rows = NULL;
     ATL_TRY(compute_host_note_guests(host, record, err)); /* some may have started since the check */
     ATL_TRY(compute_host_read_resources(host, "vm", &rows, err));
-    struct compute_drain_guest *guests =
-        atl_arena_array(host->arena, struct compute_drain_guest, rows->n_entry + 1);
+    struct atl_drain_guest *guests = atl_arena_array(host->arena, struct atl_drain_guest, rows->n_entry + 1);
     size_t count = 0;
     for (size_t i = 0; i < rows->n_entry; i++)
         if (runs_here(host, rows->entry[i]) && is_noted(record, rows->entry[i]->vmid))
-            guests[count++] = (struct compute_drain_guest){.vmid = rows->entry[i]->vmid,
-                                                           .memory_bytes = (uint64_t)rows->entry[i]->maxmem};
+            guests[count++] = (struct atl_drain_guest){.vmid = rows->entry[i]->vmid,
+                                                       .memory_bytes = (uint64_t)rows->entry[i]->maxmem};
     ATL_TRY(place_guests(host, guests, count, err));
     ATL_TRY(set_maintenance(host, record, true, err));
     for (size_t i = 0; i < count; i++) {

@@ -7,6 +7,7 @@
 #include "core/host/text.h"
 #include "core/node/host_info.h"
 #include "host/certificate/files.h"
+#include "pure/resolver.h"
 
 static enum atl_code open_authority(struct compute_host *host, struct compute_host_pair *ret_authority,
                                     struct atl_error *err)
@@ -47,8 +48,8 @@ enum atl_code compute_host_issue_own(struct compute_host *host, struct atl_list 
                                      struct compute_host_pair *ret_pair, struct atl_error *err)
 {
     struct compute_host_pair authority;
-    struct compute_node_resolver resolver;
-    compute_node_parse_resolver(compute_host_read_optional(host, "/etc/resolv.conf"), host->arena, &resolver);
+    struct atl_resolver resolver;
+    atl_resolver_from_text(compute_host_read_optional(host, "/etc/resolv.conf"), host->arena, &resolver);
     if (resolver.search != NULL && strcmp(resolver.search, ".") != 0)
         atl_list_add(&names, atl_arena_format(host->arena, "%s.%s", host->node, resolver.search),
                      host->arena);

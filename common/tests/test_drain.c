@@ -1,11 +1,11 @@
 /* Target selection for the guests of a drained node. */
 #include "atl_test.h"
 
-#include "core/node/drain.h"
+#include "pure/drain.h"
 
 static const uint64_t gib = 1 << 30;
 
-static const char *target_of(const struct compute_drain_guest *guests, size_t count, uint32_t vmid)
+static const char *target_of(const struct atl_drain_guest *guests, size_t count, uint32_t vmid)
 {
     for (size_t i = 0; i < count; i++)
         if (guests[i].vmid == vmid)
@@ -16,10 +16,10 @@ static const char *target_of(const struct compute_drain_guest *guests, size_t co
 static void the_largest_guest_gets_the_node_with_most_free_memory(void **state)
 {
     (void)state;
-    struct compute_drain_guest guests[] = {
+    struct atl_drain_guest guests[] = {
         {100, 2 * gib, NULL}, {101, 8 * gib, NULL}, {102, 4 * gib, NULL}, {103, 0, NULL}};
-    struct compute_drain_node nodes[] = {{"n2", 10 * gib}, {"n3", 7 * gib}};
-    compute_drain_place(guests, 4, nodes, 2);
+    struct atl_drain_node nodes[] = {{"n2", 10 * gib}, {"n3", 7 * gib}};
+    atl_drain_place(guests, 4, nodes, 2);
     assert_string_equal(target_of(guests, 4, 101), "n2"); /* 2 are left */
     assert_string_equal(target_of(guests, 4, 102), "n3"); /* 3 are left */
     assert_string_equal(target_of(guests, 4, 100), "n3"); /* 1 */
@@ -31,10 +31,9 @@ static void the_largest_guest_gets_the_node_with_most_free_memory(void **state)
 static void an_oversized_guest_stays_and_smaller_guests_move(void **state)
 {
     (void)state;
-    struct compute_drain_guest guests[] = {
-        {100, 32 * gib, NULL}, {101, 1 * gib, NULL}, {102, 15 * gib, NULL}};
-    struct compute_drain_node nodes[] = {{"n2", 16 * gib}};
-    compute_drain_place(guests, 3, nodes, 1);
+    struct atl_drain_guest guests[] = {{100, 32 * gib, NULL}, {101, 1 * gib, NULL}, {102, 15 * gib, NULL}};
+    struct atl_drain_node nodes[] = {{"n2", 16 * gib}};
+    atl_drain_place(guests, 3, nodes, 1);
     assert_string_equal(target_of(guests, 3, 100), "stays");
     assert_string_equal(target_of(guests, 3, 102), "n2"); /* just fits into 16 minus a sixteenth */
     assert_string_equal(target_of(guests, 3, 101), "stays");
@@ -43,9 +42,9 @@ static void an_oversized_guest_stays_and_smaller_guests_move(void **state)
 static void ties_are_broken_by_node_name_and_guest_id(void **state)
 {
     (void)state;
-    struct compute_drain_guest guests[] = {{102, gib, NULL}, {101, gib, NULL}, {100, gib, NULL}};
-    struct compute_drain_node nodes[] = {{"n3", 8 * gib}, {"n2", 8 * gib}};
-    compute_drain_place(guests, 3, nodes, 2);
+    struct atl_drain_guest guests[] = {{102, gib, NULL}, {101, gib, NULL}, {100, gib, NULL}};
+    struct atl_drain_node nodes[] = {{"n3", 8 * gib}, {"n2", 8 * gib}};
+    atl_drain_place(guests, 3, nodes, 2);
     assert_int_equal(guests[0].vmid, 100);
     assert_string_equal(guests[0].target, "n2");
     assert_string_equal(guests[1].target, "n3");
@@ -55,8 +54,8 @@ static void ties_are_broken_by_node_name_and_guest_id(void **state)
 static void without_another_node_all_stays(void **state)
 {
     (void)state;
-    struct compute_drain_guest guests[] = {{100, gib, NULL}, {101, 0, NULL}};
-    compute_drain_place(guests, 2, NULL, 0);
+    struct atl_drain_guest guests[] = {{100, gib, NULL}, {101, 0, NULL}};
+    atl_drain_place(guests, 2, NULL, 0);
     assert_null(guests[0].target);
     assert_null(guests[1].target);
 }
