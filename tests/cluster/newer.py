@@ -18,13 +18,12 @@ EDITS = [
       get: "/nodes/{node}/newer"
       summary: "Shows the version a node runs; only in the newer version."
       perm: { user: true }
-      idempotent: true
     };
   }
 
   rpc GetTime("""),
-    ("services/compute-agent/node/rpc_node.c", '{"GetVersion", get_version},',
-     '{"GetVersion", get_version},\n    {"GetNewer", get_version},'),
+    ("services/compute-agent/node/rpc_node.c", ".GetVersion = get_version,",
+     ".GetVersion = get_version, .GetNewer = get_version,"),
     # a parameter of a guest
     ("proto/atoll/lxc/v1/lxc.proto", "message Config {\n", """message Config {
   optional string newer = 990 [(atoll.api.v1.field) = { summary: "A setting that older versions do not have." max_length: 40 }];
