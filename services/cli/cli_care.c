@@ -84,11 +84,11 @@ enum atl_code cli_follow_upgrade(const struct cli_transport *transport, struct a
     return ATL_OK;
 }
 
-/* atoll-host lies beside this program in a build, and in libexec in an installation. */
+/* atoll-node-agent lies beside this program in a build, and in libexec in an installation. */
 static const char *find_host_program(struct atl_arena *arena)
 {
-    const char *beside = atl_process_sibling("atoll-host", arena);
-    return access(beside, X_OK) == 0 ? beside : atl_process_sibling("../libexec/atoll/atoll-host", arena);
+    const char *beside = atl_process_sibling("atoll-node-agent", arena);
+    return access(beside, X_OK) == 0 ? beside : atl_process_sibling("../libexec/atoll/atoll-node-agent", arena);
 }
 
 static const char *find_node_name(const char *state_dir, struct atl_arena *arena)
@@ -132,7 +132,7 @@ static enum atl_code ask_host(struct cli_args *args, struct atl_arena *arena,
     *ret_reply = answer != NULL && answer->code == ATL_OK
                      ? (const void *)atl_unpack(rpc->output, answer->output.data, answer->output.len, arena)
                      : NULL;
-    return *ret_reply != NULL ? ATL_OK : atl_fail(err, ATL_E_INTERNAL, NULL, "atoll-host gave no result");
+    return *ret_reply != NULL ? ATL_OK : atl_fail(err, ATL_E_INTERNAL, NULL, "atoll-node-agent gave no result");
 }
 
 int cli_doctor_run(struct cli_args *args, struct atl_arena *arena)

@@ -1,4 +1,4 @@
-/* Hands the methods about the host to atoll-host, one process for each call, and starts the tasks that it
+/* Hands the methods about the host to atoll-node-agent, one process for each call, and starts the tasks that it
  * asks for. */
 #include "host/module.h"
 
@@ -90,12 +90,12 @@ static void plan_asked_chores(struct host_module *module, const char *next_chore
 static enum atl_code use_answer(struct call *call, const struct atl_process_end *end, struct atl_error *err)
 {
     if (end->timed_out)
-        return atl_fail(err, ATL_E_DEADLINE, NULL, "atoll-host did not answer in time");
+        return atl_fail(err, ATL_E_DEADLINE, NULL, "atoll-node-agent did not answer in time");
     const Atoll__Node__V1__HostAnswer *answer =
         (const void *)atl_unpack(&atl_msg_node_v1_HostAnswer, end->output, end->output_size, &call->arena);
     if (end->exit_status != 0 || end->truncated || answer == NULL || answer->code >= ATL_CODES) {
-        atl_log(ATL_ERROR, "host-call-failed", "atoll-host failed in %s: %s", call->rpc->name, end->errors);
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "atoll-host failed; see the log of compute-agent");
+        atl_log(ATL_ERROR, "host-call-failed", "atoll-node-agent failed in %s: %s", call->rpc->name, end->errors);
+        return atl_fail(err, ATL_E_INTERNAL, NULL, "atoll-node-agent failed; see the log of compute-agent");
     }
     for (size_t i = 0; call->request != NULL && i < answer->n_warning; i++)
         atl_request_warn(call->request, "%s", answer->warning[i]);
@@ -109,7 +109,7 @@ static enum atl_code use_answer(struct call *call, const struct atl_process_end 
     const ProtobufCMessage *output =
         atl_unpack(call->rpc->output, answer->output.data, answer->output.len, &call->arena);
     if (output == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "atoll-host gave an invalid answer");
+        return atl_fail(err, ATL_E_INTERNAL, NULL, "atoll-node-agent gave an invalid answer");
     atl_request_reply(call->request, output);
     return ATL_OK;
 }
@@ -232,7 +232,7 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
     (void)err;
     struct host_module *module = atl_new0(struct host_module);
     module->compute = compute;
-    module->program = atl_process_sibling("atoll-host", &module->arena);
+    module->program = atl_process_sibling("atoll-node-agent", &module->arena);
     for (size_t i = 0; i < ATL_COUNT(chores); i++) /* a node that has just started needs time to settle */
         module->last_runs[i] =
             *chores[i].rpc == &atl_rpc_node_v1_HostChores_UpdateWarnings ? atl_clock_wall_seconds() : 0;

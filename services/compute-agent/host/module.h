@@ -1,4 +1,4 @@
-/* The agent's side of atoll-host; see README.md in this folder. */
+/* The agent's side of atoll-node-agent; see README.md in this folder. */
 #ifndef COMPUTE_HOST_MODULE_H
 #define COMPUTE_HOST_MODULE_H
 

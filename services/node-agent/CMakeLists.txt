@@ -1,0 +1,16 @@
+pkg_check_modules(NODE_JSON REQUIRED IMPORTED_TARGET json-c)
+pkg_check_modules(NODE_CRYPTO REQUIRED IMPORTED_TARGET libcrypto)
+pkg_check_modules(NODE_PCRE REQUIRED IMPORTED_TARGET libpcre2-8)
+pkg_check_modules(NODE_SYSTEMD REQUIRED IMPORTED_TARGET libsystemd)
+pkg_check_modules(NODE_JOSE REQUIRED IMPORTED_TARGET cjose jansson)
+pkg_check_modules(NODE_HTTPD REQUIRED libmicrohttpd) # only the headers; see certificate/http01.c
+
+file(GLOB core CONFIGURE_DEPENDS core/*.c)
+atl_core(node_agent_core ${core} LIBS atl_identity atl_proto PkgConfig::NODE_CRYPTO PkgConfig::NODE_JSON PkgConfig::NODE_PCRE)
+target_include_directories(node_agent_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
+
+file(GLOB sources CONFIGURE_DEPENDS *.c program/*.c system/*.c certificate/*.c notify/*.c health/*.c upgrade/*.c)
+# jansson, which cjose uses, shares two names with json-c. Our calls must reach json-c, so it comes first.
+atl_service(node-agent ${sources}
+  LIBS PkgConfig::NODE_JSON node_agent_core atl_store_client atl_proto PkgConfig::NODE_SYSTEMD PkgConfig::NODE_JOSE)
+add_subdirectory(tests)

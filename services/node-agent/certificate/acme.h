@@ -1,0 +1,69 @@
+/* The ACME client (RFC 8555): a session with a directory, accounts, plugins and the proofs of names. */
+#ifndef NODE_CERTIFICATE_ACME_H
+#define NODE_CERTIFICATE_ACME_H
+
+#include "atoll/certificate/v1/certificate.pb-c.h"
+#include "core/acme.h"
+#include "program/http.h"
+
+#define NODE_LETS_ENCRYPT "https://acme-v02.api.letsencrypt.org/directory"
+
+/* --- session.c --- */
+
+struct node_acme {
+    struct node_agent *host;
+    Atoll__Certificate__V1__Account *account; /* without a location, requests carry the public key */
+    const char *directory;                    /* its JSON */
+    const char *proxy;
+    const char *nonce;
+};
+
+/* Fetches the account's directory. Errors: ATL_E_UNAVAILABLE. */
+ATL_MUST_CHECK enum atl_code node_acme_open(struct node_agent *host, Atoll__Certificate__V1__Account *account,
+                                            struct node_acme *ret_acme, struct atl_error *err);
+/* Sends a signed request; the payload "" only reads. url may be NULL. Errors: ATL_E_UNAVAILABLE; ATL_E_STATE
+ * with the server's words. */
+ATL_MUST_CHECK enum atl_code node_acme_post(struct node_acme *acme, const char *url, const char *payload,
+                                            struct node_response *ret_response, struct atl_error *err);
+/* Reads an order or authorization until it has the wanted status. Errors: ATL_E_STATE it is invalid;
+ * ATL_E_DEADLINE. */
+ATL_MUST_CHECK enum atl_code node_acme_wait(struct node_acme *acme, const char *url, const char *status,
+                                            char **ret_body, struct atl_error *err);
+/* Returns a string member of a JSON object, or NULL. */
+char *node_json_text(struct node_agent *host, const char *json, const char *key);
+char *node_json_quote(struct node_agent *host, const char *text);
+
+/* --- accounts.c, plugins.c --- */
+
+/* Errors: ATL_E_ABSENT. */
+ATL_MUST_CHECK enum atl_code node_read_account(struct node_agent *host, const char *name,
+                                               struct atl_file *ret_file,
+                                               Atoll__Certificate__V1__Account **ret_account,
+                                               struct atl_error *err);
+/* Errors: ATL_E_STATE this node cannot use it. */
+ATL_MUST_CHECK enum atl_code node_read_plugin(struct node_agent *host, const char *id,
+                                              const Atoll__Certificate__V1__Plugin **ret_plugin,
+                                              struct atl_error *err);
+
+/* --- http01.c, dns01.c --- */
+
+struct node_responder {
+    const char *path;
+    const char *text;
+    struct atl_loop *loop;
+    struct atl_process *process;
+    bool has_ended;
+};
+/* Answers one path on port 80, in a process without privileges. */
+ATL_MUST_CHECK enum atl_code node_start_responder(struct node_responder *responder, struct atl_error *err);
+void node_stop_responder(struct node_responder *responder);
+/* The work of that process. It returns only after a failure. */
+void node_responder_main(const char *path, const char *text);
+
+#define NODE_DNS_SCRIPTS "/etc/atoll/acme-dns"
+ATL_MUST_CHECK enum atl_code node_change_record(struct node_agent *host,
+                                                const Atoll__Certificate__V1__PluginSettings *plugin,
+                                                bool adds, const char *record, const char *value,
+                                                struct atl_error *err);
+
+#endif

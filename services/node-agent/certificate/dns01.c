@@ -1,0 +1,69 @@
+/* Adds and deletes the TXT record for the challenge dns-01. Credentials stay out of arguments and logs. */
+#include <unistd.h>
+
+#include "certificate/acme.h"
+#include "core/text.h"
+#include "io/process.h"
+
+#define TIMEOUT (2 * ATL_MINUTE)
+
+enum { OUTPUT_MAX_BYTES = 65536, SECRET_MIN_LENGTH = 6 };
+
+/* The arguments are the script, its function, the record and the value. */
+static const char call_script[] =
+    "[ ! -e " NODE_DNS_SCRIPTS "/library.sh ] || . " NODE_DNS_SCRIPTS "/library.sh\n. \"$0\" && \"$@\"";
+
+enum atl_code node_change_record(struct node_agent *host,
+                                 const Atoll__Certificate__V1__PluginSettings *plugin, bool adds,
+                                 const char *record, const char *value, struct atl_error *err)
+{
+    struct atl_error why = {0};
+    struct atl_list variables;
+    struct atl_list secrets = {0};
+    char *update = NULL;
+    ATL_TRY(node_parse_variables(plugin->data, host->arena, &variables, err));
+    const char **env = atl_arena_array(host->arena, const char *, variables.count + 1);
+    for (size_t i = 0; i < variables.count; i++) {
+        env[i] = variables.items[i];
+        const char *secret = strchr(env[i], '=') + 1;
+        if (strlen(secret) >= SECRET_MIN_LENGTH)
+            atl_list_add(&secrets, secret, host->arena);
+    }
+    const char *const script[] = {
+        "bash",
+        "-c",
+        call_script,
+        atl_arena_format(host->arena, NODE_DNS_SCRIPTS "/dns_%s.sh", plugin->api),
+        atl_arena_format(host->arena, "dns_%s_%s", plugin->api, adds ? "add" : "rm"),
+        record,
+        value,
+        NULL};
+    static const char *const nsupdate[] = {"setpriv",
+                                           "--reuid=65534",
+                                           "--regid=65534",
+                                           "--clear-groups",
+                                           "--no-new-privs",
+                                           "nsupdate",
+                                           "-v",
+                                           "-t",
+                                           "30",
+                                           NULL};
+    struct atl_process_options options = {
+        .argv = script, .env = env, .capture = OUTPUT_MAX_BYTES, .timeout = TIMEOUT};
+    if (strcmp(plugin->api, "nsupdate") == 0) {
+        ATL_TRY(node_write_update(&variables, adds, record, value, host->arena, &update, err));
+        options.argv = nsupdate;
+        options.input = update;
+        options.input_size = strlen(update);
+    }
+    ATL_BUF_AT_EXIT struct atl_buf errors = {0};
+    enum atl_code code = atl_process_run(&options, NULL, &errors, &why);
+    if (code == ATL_OK)
+        return ATL_OK;
+    if (errors.length > 0 && strstr(errors.data, "failed to execute nsupdate") != NULL)
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "this node has no nsupdate; install the package bind9-dnsutils");
+    const char *cause = node_mask_secrets(errors.length > 0 ? errors.data : why.text, &secrets, host->arena);
+    return atl_fail(err, ATL_E_STATE, NULL, "the DNS API %s cannot %s %s: %.*s", plugin->api,
+                    adds ? "add" : "delete", record, (int)strcspn(cause, "\n"), cause);
+}

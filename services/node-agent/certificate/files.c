@@ -1,0 +1,170 @@
+/* The files of this node's certificates. */
+#include "certificate/files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "atoll/certificate/v1/certificate.msg.h"
+#include "io/fs.h"
+#include "pure/text.h"
+
+#define SPARE   "own-certificate.pem" /* certificate and key */
+#define PENDING "next-certificate.pem"
+#define ORIGINS "certificate-origins" /* lines of fingerprint and origin, the newest first */
+
+enum { PEM_MAX_BYTES = 1 << 17, ORIGIN_LINE_MAX = 128 };
+
+enum atl_code node_lock_certificates(struct node_agent *host, int *ret_fd, struct atl_error *err)
+{
+    return node_lock(host, "certificate", 5 * ATL_SECOND, ret_fd, err);
+}
+
+/* The gateway owns the folder, so a file there may be anything. */
+static char *read_served(struct node_agent *host, const char *name, int flags)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    const struct atl_fs_read_options options = {.open_flags = flags | O_NONBLOCK};
+    return atl_arena_strdup(host->arena,
+                            atl_fs_read(atl_arena_format(host->arena, "%s/gateway/%s", host->state_dir, name),
+                                        PEM_MAX_BYTES, &options, &text, NULL) == ATL_OK
+                                ? text.data
+                                : "");
+}
+
+static Atoll__Certificate__V1__Certificate *describe_own(struct node_agent *host, const char *chain,
+                                                         const char *authority)
+{
+    Atoll__Certificate__V1__Certificate *row = node_describe_certificate(chain, host->arena);
+    if (row == NULL)
+        return NULL;
+    row->filename = atl_arena_strdup(host->arena, "pve-ssl.pem");
+    row->origin = atl_arena_strdup(host->arena, node_is_signed_by(chain, chain) ? "self-signed" : "other");
+    if (node_is_signed_by(chain, authority))
+        row->origin = atl_arena_strdup(host->arena, "own-ca");
+    pb_certificate_certificate_set_active(row, false);
+    return row;
+}
+
+Atoll__Certificate__V1__Certificate *node_read_active(struct node_agent *host, const char *authority)
+{
+    Atoll__Certificate__V1__Certificate *row =
+        describe_own(host, read_served(host, "cert.pem", 0), authority);
+    if (row == NULL)
+        return NULL;
+    row->active = true;
+    const char *line = strstr(node_read_optional(host, node_state_path(host, ORIGINS)), row->fingerprint);
+    if (line != NULL) {
+        row->filename = atl_arena_strdup(host->arena, "pveproxy-ssl.pem");
+        row->origin = atl_arena_strdup(
+            host->arena, atl_text_begins(line + strlen(row->fingerprint), " acme") ? "acme" : "uploaded");
+    }
+    return row;
+}
+
+static bool serves_custom(struct node_agent *host)
+{
+    const Atoll__Certificate__V1__Certificate *active = node_read_active(host, "");
+    return active != NULL && strcmp(active->filename, "pveproxy-ssl.pem") == 0;
+}
+
+Atoll__Certificate__V1__Certificate *node_read_spare(struct node_agent *host, const char *authority)
+{
+    return serves_custom(host)
+               ? describe_own(host, node_read_optional(host, node_state_path(host, SPARE)), authority)
+               : NULL;
+}
+
+enum atl_code node_read_pair(struct node_agent *host, struct node_pair *ret_pair, struct atl_error *err)
+{
+    struct node_pair pair = {read_served(host, "cert.pem", O_NOFOLLOW),
+                             read_served(host, "key.pem", O_NOFOLLOW)};
+    if (pair.chain[0] == '\0' || pair.key[0] == '\0')
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "cert.pem or key.pem in %s/gateway is missing or a link, so another program manages "
+                        "the certificate",
+                        host->state_dir);
+    *ret_pair = pair;
+    return ATL_OK;
+}
+
+static enum atl_code write_served(struct node_agent *host, const char *name, const char *text, mode_t mode,
+                                  struct atl_error *err)
+{
+    struct stat folder;
+    const char *path = atl_arena_format(host->arena, "%s/gateway/%s", host->state_dir, name);
+    ATL_TRY(node_write_file(path, text, mode, err));
+    if (stat(atl_arena_format(host->arena, "%s/gateway", host->state_dir), &folder) != 0 ||
+        lchown(path, folder.st_uid, folder.st_gid) != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot give '%s' to the gateway: %s", path, strerror(errno));
+    return ATL_OK;
+}
+
+static enum atl_code write_joined(struct node_agent *host, const char *name, const struct node_pair *pair,
+                                  struct atl_error *err)
+{
+    return node_write_file(node_state_path(host, name),
+                           atl_arena_format(host->arena, "%s\n%s", pair->chain, pair->key), 0600, err);
+}
+
+static enum atl_code read_joined(struct node_agent *host, const char *name, struct node_pair *ret_pair,
+                                 struct atl_error *err)
+{
+    ret_pair->chain = ret_pair->key = node_read_optional(host, node_state_path(host, name));
+    return node_check_pair(ret_pair, host->arena, err);
+}
+
+static enum atl_code serve_pair(struct node_agent *host, const struct node_pair *pair, struct atl_error *err)
+{
+    ATL_TRY(write_joined(host, PENDING, pair, err));
+    ATL_TRY(write_served(host, "key.pem", pair->key, 0600, err));
+    ATL_TRY(write_served(host, "cert.pem", pair->chain, 0644, err));
+    (void)unlink(node_state_path(host, PENDING));
+    return ATL_OK;
+}
+
+enum atl_code node_finish_installation(struct node_agent *host, struct atl_error *err)
+{
+    struct node_pair pair;
+    return read_joined(host, PENDING, &pair, NULL) == ATL_OK ? serve_pair(host, &pair, err) : ATL_OK;
+}
+
+enum atl_code node_install_custom(struct node_agent *host, const struct node_pair *pair, const char *origin,
+                                  struct atl_error *err)
+{
+    struct node_pair old;
+    ATL_TRY(node_finish_installation(host, err));
+    ATL_TRY(node_read_pair(host, &old, err));
+    if (!serves_custom(host))
+        ATL_TRY(write_joined(host, SPARE, &old, err));
+    /* The old line stays, so that the origin is known whichever certificate an interruption leaves. */
+    const char *path = node_state_path(host, ORIGINS);
+    const char *fingerprint = node_describe_certificate(pair->chain, host->arena)->fingerprint;
+    ATL_TRY(node_write_file(path,
+                            atl_arena_format(host->arena, "%s %s\n%.*s", fingerprint, origin,
+                                             4 * ORIGIN_LINE_MAX, node_read_optional(host, path)),
+                            0600, err));
+    return serve_pair(host, pair, err);
+}
+
+enum atl_code node_install_own(struct node_agent *host, const struct node_pair *pair, struct atl_error *err)
+{
+    struct node_pair old;
+    ATL_TRY(node_finish_installation(host, err));
+    ATL_TRY(node_read_pair(host, &old, err));
+    return serves_custom(host) ? write_joined(host, SPARE, pair, err) : serve_pair(host, pair, err);
+}
+
+enum atl_code node_restore_own(struct node_agent *host, struct atl_error *err)
+{
+    struct node_pair pair;
+    if (!serves_custom(host))
+        return atl_fail(err, ATL_E_ABSENT, NULL, "the node has no uploaded or ordered certificate");
+    if (read_joined(host, SPARE, &pair, NULL) != ATL_OK)
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "the node's own certificate is damaged; run 'atoll certificate issue' first");
+    ATL_TRY(serve_pair(host, &pair, err));
+    (void)unlink(node_state_path(host, ORIGINS));
+    return ATL_OK;
+}

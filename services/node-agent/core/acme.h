@@ -1,0 +1,53 @@
+/* The decisions of the ACME client (RFC 8555). Results live in the arena. */
+#ifndef NODE_CORE_ACME_H
+#define NODE_CORE_ACME_H
+
+#include "atoll/certificate/v1/certificate.pb-c.h"
+#include "atoll/node/v1/host.pb-c.h"
+#include "pure/acl.h"
+#include "pure/error.h"
+
+/* Renews after two thirds of the lifetime, because authorities shorten it. */
+bool node_is_renewal_due(int64_t not_before, int64_t not_after, int64_t now);
+
+struct node_domain {
+    const char *name;
+    const char *plugin;
+    const char *alias; /* or NULL */
+};
+enum { NODE_DOMAINS_MAX = 100 };
+
+/* Lists the names of a node's certificate in lower case. Errors: ATL_E_STATE none, too many, or one twice. */
+ATL_MUST_CHECK enum atl_code node_list_domains(const Atoll__Node__V1__NodeConfig *config,
+                                               struct atl_arena *arena,
+                                               struct node_domain domains[NODE_DOMAINS_MAX],
+                                               size_t *ret_count, struct atl_error *err);
+/* Returns the name of the TXT record for dns-01. */
+char *node_name_record(const struct node_domain *domain, struct atl_arena *arena);
+
+/* Reads the `data` of a plugin as KEY=value. data may be NULL. Errors: ATL_E_INVALID, without the values. */
+ATL_MUST_CHECK enum atl_code node_parse_variables(const char *data, struct atl_arena *arena,
+                                                  struct atl_list *ret_variables, struct atl_error *err);
+/* Returns the input of nsupdate(1) that adds or deletes the record. Errors: ATL_E_INVALID. */
+ATL_MUST_CHECK enum atl_code node_write_update(const struct atl_list *variables, bool adds,
+                                               const char *record, const char *value, struct atl_arena *arena,
+                                               char **ret_text, struct atl_error *err);
+
+/* Returns the detail of a problem document with those of its subproblems, or NULL. The document may be inside
+ * an order. */
+char *node_describe_problem(const char *body, struct atl_arena *arena);
+
+struct node_challenge {
+    const char *url; /* NULL: not offered */
+    const char *token;
+};
+struct node_authorization {
+    const char *status;
+    const char *name; /* with "*." for a wildcard */
+    struct node_challenge http;
+    struct node_challenge dns;
+};
+/* Leaves out a challenge whose token is not base64url. */
+struct node_authorization node_parse_authorization(const char *body, struct atl_arena *arena);
+
+#endif

@@ -1,0 +1,218 @@
+/* The targets and matchers of notifications. */
+#include "core/entries.h"
+
+#include <string.h>
+
+#include "atoll/notification/v1/notification.msg.h"
+#include "core/letter.h"
+#include "core/matcher.h"
+#include "pure/base64.h"
+#include "pure/url.h"
+
+static const char built_in_text[] =
+    "sendmail: mail-to-root\n\tmailto-user root@pam\n\tcomment Mail to the address of root@pam\n\n"
+    "matcher: default-matcher\n\ttarget mail-to-root\n\tmode any\n\tmatch-severity "
+    "notice,warning,error,unknown\n"
+    "\tmatch-field exact:type=package-updates\n\tcomment Everything except reports of success\n";
+
+static struct node_sections no_entries(void)
+{
+    return (struct node_sections){.table = &atl_msg_notification_v1_Entry, .id_field = "name"};
+}
+
+static void copy_secrets(Atoll__Notification__V1__Entry *to, const Atoll__Notification__V1__Entry *from)
+{
+    to->password = from->password;
+    to->token = from->token;
+    to->secret = from->secret;
+    to->n_secret = from->n_secret;
+}
+
+enum atl_code node_parse_entries(const char *text, const char *private_text, struct atl_arena *arena,
+                                 struct node_sections *ret_entries, struct atl_error *err)
+{
+    struct node_sections entries = no_entries();
+    struct node_sections secrets = no_entries();
+    struct node_sections built_in = no_entries();
+    ATL_TRY(node_parse_sections(&entries, text, arena, err));
+    ATL_TRY(node_parse_sections(&secrets, private_text, arena, err));
+    ATL_TRY(node_parse_sections(&built_in, built_in_text, arena, err));
+    for (size_t i = 0; i < entries.count; i++) {
+        Atoll__Notification__V1__Entry *entry = (void *)entries.items[i].message;
+        const Atoll__Notification__V1__Entry *secret = node_find_section(&secrets, entry->name);
+        if (secret != NULL)
+            copy_secrets(entry, secret);
+        entry->origin = atl_arena_strdup(
+            arena, node_find_section(&built_in, entry->name) != NULL ? "modified-builtin" : "user-created");
+    }
+    for (size_t i = 0; i < built_in.count; i++) {
+        Atoll__Notification__V1__Entry *entry = (void *)built_in.items[i].message;
+        entry->origin = atl_arena_strdup(arena, "builtin");
+        if (node_find_section(&entries, entry->name) == NULL)
+            node_add_section(&entries, entry->name, &entry->base, arena);
+    }
+    *ret_entries = entries;
+    return ATL_OK;
+}
+
+void node_format_entries(struct node_sections *entries, struct atl_arena *arena, char **ret_text,
+                         char **ret_private_text)
+{
+    const Atoll__Notification__V1__Entry empty = pb_notification_entry();
+    struct node_sections secrets = no_entries();
+    size_t kept = 0;
+    for (size_t i = 0; i < entries->count; i++) {
+        Atoll__Notification__V1__Entry *entry = (void *)entries->items[i].message;
+        if (entry->origin != NULL && strcmp(entry->origin, "builtin") == 0)
+            continue;
+        entry->origin = entry->digest = NULL;
+        entries->items[kept++] = entries->items[i];
+        if (entry->password == NULL && entry->token == NULL && entry->n_secret == 0)
+            continue;
+        Atoll__Notification__V1__Entry *secret = pb_notification_entry_new(arena);
+        secret->name = entry->name;
+        secret->type = entry->type;
+        copy_secrets(secret, entry);
+        copy_secrets(entry, &empty);
+        node_add_section(&secrets, secret->name, &secret->base, arena);
+    }
+    entries->count = kept;
+    *ret_text = node_format_sections(entries, arena);
+    *ret_private_text = node_format_sections(&secrets, arena);
+}
+
+static enum atl_code check_required(const Atoll__Notification__V1__Entry *entry, struct atl_error *err)
+{
+    static const char *const required[][2] = {{"smtp", "server"},   {"smtp", "from-address"},
+                                              {"gotify", "server"}, {"gotify", "token"},
+                                              {"webhook", "url"},   {"webhook", "method"}};
+    for (size_t i = 0; i < ATL_COUNT(required); i++)
+        if (strcmp(entry->type, required[i][0]) == 0 &&
+            !atl_message_given(&atl_msg_notification_v1_Entry, &entry->base, required[i][1]))
+            return atl_fail(err, ATL_E_INVALID, required[i][1], "a target of the type %s needs %s",
+                            entry->type, required[i][1]);
+    if ((strcmp(entry->type, "smtp") == 0 || strcmp(entry->type, "sendmail") == 0) &&
+        entry->n_mailto + entry->n_mailto_user == 0)
+        return atl_fail(err, ATL_E_INVALID, "mailto", "the target needs mailto or mailto-user");
+    if (entry->password != NULL && entry->username == NULL)
+        return atl_fail(err, ATL_E_INVALID, "username", "a password needs a username");
+    return ATL_OK;
+}
+
+enum atl_code node_check_entry(const struct node_sections *entries,
+                               const Atoll__Notification__V1__Entry *entry, struct atl_arena *arena,
+                               struct atl_error *err)
+{
+    Atoll__Notification__V1__Message sample = pb_notification_message();
+    struct node_webhook webhook;
+    bool matches = false;
+    sample.title = sample.severity = atl_arena_strdup(arena, "info");
+    ATL_TRY(check_required(entry, err));
+    for (size_t i = 0; i < entry->n_target; i++) {
+        const Atoll__Notification__V1__Entry *target = node_find_section(entries, entry->target[i]);
+        if (target == NULL || strcmp(target->type, "matcher") == 0)
+            return atl_fail(err, ATL_E_INVALID, "target", "there is no target '%s'", entry->target[i]);
+    }
+    return strcmp(entry->type, "webhook") == 0 ? node_write_webhook(entry, &sample, arena, &webhook, err)
+                                               : node_match(entry, &sample, 0, &matches, err);
+}
+
+static bool differs(const char *given, const char *stored)
+{
+    return given != NULL && (stored == NULL || strcmp(given, stored) != 0);
+}
+
+/* Gives each secret without a value the stored one. Sets *keeps if it does. */
+static enum atl_code fill_secrets(const Atoll__Notification__V1__Entry *entry,
+                                  Atoll__Notification__V1__Entry *change, struct atl_arena *arena,
+                                  bool *keeps, struct atl_error *err)
+{
+    struct node_pairs given;
+    struct node_pairs stored = {0};
+    ATL_TRY(node_parse_pairs(change->secret, change->n_secret, "secret", arena, &given, err));
+    if (node_parse_pairs(entry->secret, entry->n_secret, "secret", arena, &stored, NULL) != ATL_OK)
+        return ATL_OK;
+    for (size_t i = 0; i < given.count; i++)
+        for (size_t k = 0; k < stored.count; k++) {
+            if (given.items[i].value != NULL || strcmp(given.items[i].name, stored.items[k].name) != 0)
+                continue;
+            change->secret[i] = entry->secret[k];
+            *keeps = true;
+        }
+    return ATL_OK;
+}
+
+enum atl_code node_merge_entry(Atoll__Notification__V1__Entry *entry, Atoll__Notification__V1__Entry *change,
+                               bool is_privileged, struct atl_arena *arena, struct atl_error *err)
+{
+    bool keeps_secret = (entry->password != NULL && change->password == NULL) ||
+                        (entry->token != NULL && change->token == NULL) ||
+                        (entry->n_secret > 0 && change->n_secret == 0);
+    ATL_TRY(fill_secrets(entry, change, arena, &keeps_secret, err));
+    bool moves = differs(change->server, entry->server) || differs(change->url, entry->url) ||
+                 differs(change->mode, entry->mode) || (change->has_port && change->port != entry->port);
+    const bool gives_address = change->server != NULL || change->url != NULL;
+    if (moves && keeps_secret && !is_privileged)
+        return atl_fail(err, ATL_E_INVALID, change->url != NULL ? "url" : "server",
+                        "a new address needs the password, token or secrets again");
+    atl_message_merge(&atl_msg_notification_v1_Entry, &entry->base, &change->base, arena);
+    entry->origin = NULL;
+    if (!is_privileged || gives_address) /* another change does not approve the address of a delegate */
+        entry->has_restricted = entry->restricted =
+            !is_privileged && (entry->server != NULL || entry->url != NULL);
+    return ATL_OK;
+}
+
+void node_hide_secrets(Atoll__Notification__V1__Entry *entry, struct atl_arena *arena)
+{
+    struct node_pairs pairs = {0};
+    entry->password = entry->token = NULL;
+    if (node_parse_pairs(entry->secret, entry->n_secret, "secret", arena, &pairs, NULL) != ATL_OK)
+        entry->n_secret = 0;
+    for (size_t i = 0; i < pairs.count; i++)
+        entry->secret[i] = atl_arena_format(arena, "name=%s", pairs.items[i].name);
+}
+
+static bool is_login_header(const char *name)
+{
+    static const char *const words[] = {"auth", "cookie", "key", "passw", "secret", "token"};
+    for (size_t i = 0; i < ATL_COUNT(words); i++)
+        if (strcasestr(name, words[i]) != NULL)
+            return true;
+    return false;
+}
+
+void node_mask_passwords(Atoll__Notification__V1__Entry *entry, struct atl_arena *arena)
+{
+    static const char mask[] = "Kioq"; /* ATL_URL_MASK in base64 */
+    struct node_pairs headers = {0};
+    entry->url = atl_url_mask_password(entry->url, arena);
+    entry->server = atl_url_mask_password(entry->server, arena);
+    if (node_parse_pairs(entry->header, entry->n_header, "header", arena, &headers, NULL) != ATL_OK) {
+        entry->n_header = 0;
+        return;
+    }
+    for (size_t i = 0; i < headers.count; i++)
+        if (is_login_header(headers.items[i].name))
+            entry->header[i] = atl_arena_format(arena, "name=%s,value=%s", headers.items[i].name, mask);
+}
+
+struct atl_list node_choose_targets(const struct node_sections *entries,
+                                    const Atoll__Notification__V1__Message *message, int64_t local_time,
+                                    struct atl_arena *arena)
+{
+    struct atl_list targets = {0};
+    for (size_t i = 0; i < entries->count; i++) {
+        const Atoll__Notification__V1__Entry *matcher = (const void *)entries->items[i].message;
+        bool matches = true;
+        if (strcmp(matcher->type, "matcher") != 0 || matcher->disable ||
+            (node_match(matcher, message, local_time, &matches, NULL) == ATL_OK && !matches))
+            continue;
+        for (size_t k = 0; k < matcher->n_target; k++) {
+            const Atoll__Notification__V1__Entry *target = node_find_section(entries, matcher->target[k]);
+            if (target != NULL && !target->disable)
+                atl_list_add(&targets, target->name, arena);
+        }
+    }
+    return targets;
+}

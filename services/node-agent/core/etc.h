@@ -1,0 +1,30 @@
+/* The texts of a host's settings and of its report. Results live in the arena. */
+#ifndef NODE_CORE_ETC_H
+#define NODE_CORE_ETC_H
+
+#include "pure/arena.h"
+#include "pure/error.h"
+
+/*
+ * Checks a new /etc/hosts, and returns it with plain line ends. The node must keep its name, and an address
+ * other than loopback if the old text had one. Errors: ATL_E_INVALID for "data", with the line.
+ */
+ATL_MUST_CHECK enum atl_code node_check_hosts(const char *text, const char *old_text, const char *node,
+                                              struct atl_arena *arena, char **ret_text,
+                                              struct atl_error *err);
+
+/* Replaces the search domains and the servers of a resolv.conf, and keeps its other lines. servers: separated
+ * by blanks. */
+char *node_edit_resolver(const char *old_text, const char *search, const char *servers,
+                         struct atl_arena *arena);
+
+enum { NODE_WAKE_BYTES = 102 };
+/* Returns false if the text is no MAC address. */
+bool node_build_wake_packet(const char *mac, uint8_t ret_packet[NODE_WAKE_BYTES]);
+
+/* Removes comments, credentials in URLs, and the rest of each line after a word such as "password". */
+char *node_remove_secrets(const char *text, struct atl_arena *arena);
+/* Replaces IP and MAC addresses. Equal addresses get the same number. */
+char *node_hide_addresses(const char *text, struct atl_arena *arena);
+
+#endif

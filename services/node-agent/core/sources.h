@@ -1,0 +1,37 @@
+/* Reads and changes APT's lists of repositories, in both formats of sources.list(5). Results live in the
+ * arena. */
+#ifndef NODE_CORE_SOURCES_H
+#define NODE_CORE_SOURCES_H
+
+#include "atoll/node/v1/apt.pb-c.h"
+#include "pure/arena.h"
+#include "pure/error.h"
+
+struct node_source {
+    Atoll__Node__V1__Repository *repository;
+    size_t line;        /* its only or first line, from 0 */
+    size_t switch_line; /* of the field Enabled; SIZE_MAX: none */
+};
+
+struct node_sources {
+    bool is_deb822;
+    char **lines;
+    size_t line_count;
+    struct node_source *entries;
+    size_t count;
+};
+
+/* The entries show no passwords. Errors: ATL_E_INVALID, with the line. */
+ATL_MUST_CHECK enum atl_code node_parse_sources(const char *text, bool is_deb822, struct atl_arena *arena,
+                                                struct node_sources *ret_sources, struct atl_error *err);
+/* Returns the file with one entry enabled or disabled. All other lines stay. */
+char *node_switch_source(const struct node_sources *sources, size_t index, bool is_enabled,
+                         struct atl_arena *arena);
+/* Does the entry offer binary packages of this suite? */
+bool node_offers_suite(const Atoll__Node__V1__Repository *repository, const char *suite);
+/* Returns a suite of the entry that belongs to another release of Debian, or NULL. */
+const char *node_find_foreign_suite(const Atoll__Node__V1__Repository *repository, const char *codename);
+/* True if the entry offers packages of Proxmox, from its own servers or from a mirror. */
+bool node_is_proxmox_source(const Atoll__Node__V1__Repository *repository);
+
+#endif

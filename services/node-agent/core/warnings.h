@@ -1,0 +1,63 @@
+/* Judges the facts about a node and its cluster, and compares the findings with the stored warnings. */
+#ifndef NODE_CORE_WARNINGS_H
+#define NODE_CORE_WARNINGS_H
+
+#include "atoll/cluster/v1/cluster.pb-c.h"
+#include "atoll/cluster/v1/warnings.pb-c.h"
+#include "atoll/disk/v1/disk.pb-c.h"
+#include "atoll/node/v1/apt.pb-c.h"
+#include "pure/acl.h"
+
+/* The result of one round of checks. Start with the first three members. Everything lives in the arena. */
+struct node_findings {
+    struct atl_arena *arena;
+    const char *node; /* NULL: the findings are about the cluster */
+    int64_t now;
+    Atoll__Cluster__V1__Warning **items;
+    size_t count;
+    size_t capacity;
+    struct atl_list
+        unknown; /* kinds, ids or their parents that could not be checked; their old warnings stay */
+};
+
+/* Returns "KIND/NODE/SUBJECT", without the parts that are NULL. */
+char *node_warning_id(const struct node_findings *findings, const char *kind, const char *subject);
+/* Adds a finding. The caller may raise its severity. */
+Atoll__Cluster__V1__Warning *node_add_finding(struct node_findings *findings, const char *kind,
+                                              const char *subject, const char *text, const char *remedy);
+
+void node_judge_disk(struct node_findings *findings, const char *device, const Atoll__Disk__V1__Smart *smart);
+void node_judge_certificate(struct node_findings *findings, int64_t not_before, int64_t not_after,
+                            const char *origin);
+void node_judge_quorum(struct node_findings *findings, const Atoll__Cluster__V1__GetStatusReply *status);
+/* Adds one finding for each file of APT that has warnings. */
+void node_judge_repositories(struct node_findings *findings,
+                             const Atoll__Node__V1__Repositories *repositories);
+
+/* Adds a sample to a history of lines "TIME USED", at most one an hour, and drops those older than a week. */
+char *node_add_sample(const char *history, int64_t now, int64_t used, struct atl_arena *arena);
+struct node_space {
+    const char *subject;
+    const char *label; /* "Storage local" */
+    int64_t used;
+    int64_t free;
+    const char *history;
+};
+void node_judge_space(struct node_findings *findings, const struct node_space *space);
+
+/* Adds a risk that a storage reports. Its id lies below that of the storage, and ignores the numbers. */
+void node_add_storage_risk(struct node_findings *findings, const char *storage, const char *text);
+
+struct node_clock {
+    const char *node;
+    int64_t offset_ms;
+};
+/* Names the nodes whose clock differs from that of most others. */
+void node_judge_clocks(struct node_findings *findings, const struct node_clock *clocks, size_t count);
+
+/* Returns the list to store. Warnings that begin, get worse or end are marked `unannounced`. Takes both
+ * inputs. */
+Atoll__Cluster__V1__WarningList *node_merge_warnings(const Atoll__Cluster__V1__WarningList *stored,
+                                                     const struct node_findings *findings);
+
+#endif

@@ -1,0 +1,39 @@
+/* Gathers the facts for warnings. A check that cannot run says why, and its old warnings stay. */
+#ifndef NODE_HEALTH_CHECKS_H
+#define NODE_HEALTH_CHECKS_H
+
+#include "atoll/storage/v1/storage.pb-c.h"
+#include "core/warnings.h"
+#include "program/host.h"
+
+struct node_checks {
+    struct node_findings own;
+    struct node_findings cluster;
+    bool is_thorough;          /* also runs the checks that cost more, which is due once an hour */
+    bool leads;                /* this node keeps the warnings of the cluster */
+    struct atl_list earlier;   /* the online nodes whose names come before this one's */
+    struct atl_list unchecked; /* sentences */
+};
+
+struct node_checks node_run_checks(struct node_agent *host, bool is_thorough);
+/* True for a service of Atoll. */
+bool node_is_own_service(const char *name);
+
+/* backups.c */
+ATL_MUST_CHECK enum atl_code node_check_backups(struct node_agent *host, struct node_checks *checks,
+                                                struct atl_error *err);
+
+/* facts.c: these ask the other services of this node. */
+ATL_MUST_CHECK enum atl_code node_read_status(struct node_agent *host,
+                                              const Atoll__Cluster__V1__GetStatusReply **ret_status,
+                                              struct atl_error *err);
+/* type: "vm" or "node". */
+ATL_MUST_CHECK enum atl_code node_read_resources(struct node_agent *host, const char *type,
+                                                 const Atoll__Cluster__V1__ListResourcesReply **ret_rows,
+                                                 struct atl_error *err);
+/* Lists the enabled storages. content may be NULL. */
+ATL_MUST_CHECK enum atl_code node_read_storages(struct node_agent *host, const char *content,
+                                                const Atoll__Storage__V1__ListOnNodeReply **ret_rows,
+                                                struct atl_error *err);
+
+#endif

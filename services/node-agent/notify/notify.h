@@ -1,0 +1,62 @@
+/* Notifications: their configuration, the node's queue, and the senders. */
+#ifndef NODE_NOTIFY_NOTIFY_H
+#define NODE_NOTIFY_NOTIFY_H
+
+#include "atoll/notification/v1/notification.pb-c.h"
+#include "core/entries.h"
+#include "program/host.h"
+
+/* --- entries.c --- */
+
+struct node_entries {
+    struct atl_file file;
+    struct atl_file private_file;
+    struct node_sections sections;
+};
+ATL_MUST_CHECK enum atl_code node_read_entries(struct node_agent *host, struct node_entries *ret_entries,
+                                               struct atl_error *err);
+
+/* --- queue.c: one file for each message, named by its time --- */
+
+#define NODE_QUEUE   "queue"
+#define NODE_HISTORY "sent"
+
+struct node_queued {
+    const char *name;
+    Atoll__Notification__V1__Queued *content;
+};
+
+/* Returns the readable messages of a folder, the oldest first. */
+struct node_queued *node_read_queue(struct node_agent *host, const char *folder, size_t *ret_count);
+/* Adds a message, unless one with its id is in the queue or the history. */
+ATL_MUST_CHECK enum atl_code node_enqueue(struct node_agent *host,
+                                          const Atoll__Notification__V1__Message *message,
+                                          struct atl_error *err);
+/* Saves the state. A message without a waiting delivery moves to the history. */
+ATL_MUST_CHECK enum atl_code node_save_queued(struct node_agent *host, const struct node_queued *queued,
+                                              struct atl_error *err);
+bool node_is_waiting(const Atoll__Notification__V1__Delivery *delivery);
+
+/* --- outbox.c --- */
+
+/* Hands a message to the agent, which queues and delivers it. */
+ATL_MUST_CHECK enum atl_code node_notify(struct node_agent *host, Atoll__Notification__V1__Message *message,
+                                         const char *body, struct atl_error *err);
+
+/* --- deliver.c --- */
+
+#define NODE_RETRY "retry-notifications" /* this file makes the next pass ignore the pauses */
+
+Atoll__Notification__V1__Delivery *node_new_delivery(struct node_agent *host,
+                                                     const Atoll__Notification__V1__Message *message,
+                                                     const char *target);
+
+/* --- send.c --- */
+
+/* Sends the message now. The error holds no secret. */
+ATL_MUST_CHECK enum atl_code node_send_message(struct node_agent *host,
+                                               const Atoll__Notification__V1__Entry *target,
+                                               const Atoll__Notification__V1__Message *message,
+                                               struct atl_error *err);
+
+#endif

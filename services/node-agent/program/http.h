@@ -1,0 +1,36 @@
+/* Sends one request from a process without privileges, and blocks. */
+#ifndef NODE_PROGRAM_HTTP_H
+#define NODE_PROGRAM_HTTP_H
+
+#include "atoll/node/v1/chores.pb-c.h"
+#include "program/host.h"
+
+struct node_request {
+    const char *method;
+    const char *url;
+    const char *const *headers; /* whole lines; NULL-terminated, or NULL */
+    const char *body;           /* or NULL */
+    const char *proxy;          /* or NULL */
+    bool is_restricted;         /* refuse loopback and link-local addresses */
+};
+
+struct node_response {
+    long status;
+    char *body;
+    char *headers;
+};
+
+/* Follows no redirect. Any status is a success. Errors: ATL_E_UNAVAILABLE; the text never has the URL's path.
+ */
+ATL_MUST_CHECK enum atl_code node_send_http(struct node_agent *host, const struct node_request *request,
+                                            struct node_response *ret_response, struct atl_error *err);
+/* Returns the value of a header, or NULL. */
+char *node_find_header(struct node_agent *host, const struct node_response *response, const char *name);
+/* Like node_send_http(), but also for a mail. */
+ATL_MUST_CHECK enum atl_code node_run_transfer(struct node_agent *host,
+                                               const Atoll__Node__V1__Transfer *transfer,
+                                               struct node_response *ret_response, struct atl_error *err);
+/* The work of that process. Returns false if it has written no result. */
+bool node_transfer_main(void);
+
+#endif

@@ -1,0 +1,131 @@
+/* The configuration file of a node, and wake on LAN. */
+#include <arpa/inet.h>
+#include <errno.h>
+#include <sys/socket.h>
+
+#include "atoll/node/v1/host.msg.h"
+#include "core/etc.h"
+#include "io/fs.h"
+#include "pure/lines.h"
+#include "pure/text.h"
+#include "system/system.h"
+
+enum { WAKE_PORT = 9 };
+
+static const struct atl_message *const table = &atl_msg_node_v1_NodeConfig;
+
+struct config_file {
+    struct atl_file file;
+    struct atl_section *sections;
+    size_t count;
+};
+
+static enum atl_code read_file(struct node_agent *host, const char *node, struct config_file *config,
+                               struct atl_error *err)
+{
+    struct atl_errors errors = {0};
+    ATL_TRY(node_tree_read(host, atl_arena_format(host->arena, "nodes/%s/config", node), &config->file, err));
+    if (atl_guest_decode(table, config->file.bytes, config->file.size, host->arena, &config->sections,
+                         &config->count, &errors) != ATL_OK)
+        return atl_fail(err, ATL_E_STATE, NULL, "%s is not text; repair it with 'atoll store edit'",
+                        config->file.path);
+    for (size_t i = 0; i < errors.count; i++)
+        node_warn(host, atl_arena_format(host->arena, "%s: %s: %s", config->file.path, errors.items[i].field,
+                                         errors.items[i].text));
+    return ATL_OK;
+}
+
+enum atl_code node_read_config(struct node_agent *host, const char *node,
+                               Atoll__Node__V1__NodeConfig **ret_config, struct atl_error *err)
+{
+    struct config_file config;
+    ATL_TRY(read_file(host, node, &config, err));
+    *ret_config = (void *)config.sections[0].message;
+    return ATL_OK;
+}
+
+static enum atl_code get_config(struct node_agent *host, const void *input, struct atl_error *err)
+{
+    const Atoll__Node__V1__GetConfigRequest *in = input;
+    struct config_file config;
+    ATL_TRY(read_file(host, in->node, &config, err));
+    Atoll__Node__V1__GetConfigReply *reply = pb_node_get_config_reply_new(host->arena);
+    reply->config = (void *)config.sections[0].message;
+    reply->digest = node_digest(host, config.file.bytes);
+    const char *const *names = atl_message_field(host->rpc->input, "property")->values;
+    for (size_t i = 0; in->property != NULL && names[i] != NULL; i++)
+        if (strcmp(names[i], in->property) != 0)
+            (void)atl_message_clear(table, &reply->config->base, names[i]);
+    host->output = &reply->base;
+    return ATL_OK;
+}
+
+static enum atl_code set_config(struct node_agent *host, const void *input, struct atl_error *err)
+{
+    const Atoll__Node__V1__SetConfigRequest *in = input;
+    struct config_file config;
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    ATL_TRY(read_file(host, in->node, &config, err));
+    ATL_TRY(node_check_digest(config.file.bytes, in->digest, err));
+    char *rest = atl_arena_strdup(host->arena, in->delete_ ?: "");
+    for (const char *name; (name = atl_text_item(&rest, ",;")) != NULL;) {
+        if (in->config != NULL && atl_message_given(table, &in->config->base, name))
+            return atl_fail(err, ATL_E_INVALID, "delete", "cannot set and delete '%s' at once", name);
+        bool was_set = atl_message_clear(table, config.sections[0].message, name);
+        if (atl_section_remove(config.sections, name) == NULL && !was_set &&
+            atl_message_field(table, name) == NULL && !atl_text_begins(name, "acmedomain"))
+            return atl_fail(err, ATL_E_INVALID, "delete", "a node has no setting '%s'", name);
+    }
+    if (in->config != NULL)
+        atl_message_merge(table, config.sections[0].message, &in->config->base, host->arena);
+    atl_guest_encode(table, config.sections, config.count, &text);
+    return node_tree_write(host, &config.file, text.length > 0 ? text.data : "", err);
+}
+
+static enum atl_code send_wake(struct node_agent *host, const void *input, struct atl_error *err)
+{
+    const Atoll__Node__V1__HostRequest *in = input;
+    Atoll__Node__V1__NodeConfig *config = NULL;
+    if (strcmp(in->node, host->node) == 0)
+        return atl_fail(err, ATL_E_INVALID, "node", "node %s is running; it cannot wake itself", in->node);
+    ATL_TRY(node_read_config(host, in->node, &config, err));
+    const Atoll__Node__V1__WakeSetting *wake = config->wakeonlan;
+    uint8_t packet[NODE_WAKE_BYTES];
+    if (wake == NULL || wake->mac == NULL || !node_build_wake_packet(wake->mac, packet))
+        return atl_fail(err, ATL_E_STATE, "node",
+                        "node %s has no MAC address for wake on LAN; set it with 'atoll node set "
+                        "--wakeonlan' while the node runs",
+                        in->node);
+    struct sockaddr_in to = {
+        .sin_family = AF_INET, .sin_port = htons(WAKE_PORT), .sin_addr.s_addr = htonl(INADDR_BROADCAST)};
+    if (wake->broadcast_address != NULL && inet_pton(AF_INET, wake->broadcast_address, &to.sin_addr) != 1)
+        return atl_fail(err, ATL_E_STATE, "node", "the broadcast address of node %s is invalid", in->node);
+    const int on = 1;
+    const char *link = wake->bind_interface ?: "";
+    ATL_CLOSE_AT_EXIT int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_BROADCAST, &on, sizeof on) != 0 ||
+        setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, link, (socklen_t)strlen(link)) != 0 ||
+        sendto(fd, packet, sizeof packet, 0, (const void *)&to, sizeof to) < 0)
+        return atl_fail(err, ATL_E_IO, NULL,
+                        "node %s cannot send the packet: %s; check bind-interface and broadcast-address",
+                        host->node, strerror(errno));
+    node_answer_text(host, wake->mac);
+    return ATL_OK;
+}
+
+static enum atl_code refuse_key(struct node_agent *host, const void *input, struct atl_error *err)
+{
+    (void)host;
+    (void)input;
+    return atl_fail(err, ATL_E_INVALID, "key", "Atoll needs no subscription and accepts no key");
+}
+
+const struct node_method node_config_methods[] = {
+    {.rpc = &atl_rpc_node_v1_NodeSettings_GetConfig_ptr, .answer = get_config},
+    {.rpc = &atl_rpc_node_v1_NodeSettings_SetConfig_ptr, .answer = set_config},
+    {.rpc = &atl_rpc_node_v1_NodeSettings_SendWake_ptr, .answer = send_wake},
+    {.rpc = &atl_rpc_node_v1_NodeSettings_CheckSubscription_ptr},
+    {.rpc = &atl_rpc_node_v1_NodeSettings_SetSubscription_ptr, .answer = refuse_key},
+    {.rpc = &atl_rpc_node_v1_NodeSettings_DeleteSubscription_ptr},
+    {0},
+};

@@ -1,0 +1,235 @@
+/* Lists, switches and adds APT's repositories. */
+#include <fnmatch.h>
+#include <openssl/sha.h>
+#include <unistd.h>
+
+#include "atoll/node/v1/apt.msg.h"
+#include "core/sources.h"
+#include "io/fs.h"
+#include "pure/digest.h"
+#include "system/system.h"
+
+#define MAIN_FILE "/etc/apt/sources.list"
+#define FOLDER    MAIN_FILE ".d"
+
+static const struct standard {
+    const char *handle;
+    const char *name;
+    const char *archive;
+    const char *suffix;
+} standards[] = {
+    {"debian", "Debian", "debian", ""},
+    {"debian-updates", "Debian updates", "debian", "-updates"},
+    {"debian-security", "Debian security updates", "debian-security", "-security"},
+    {"debian-backports", "Debian backports", "debian", "-backports"},
+};
+
+struct survey {
+    Atoll__Node__V1__Repositories *reply;
+    struct node_sources *sources; /* for each file of the reply */
+    const char *codename;
+};
+
+struct position {
+    size_t file;
+    size_t entry;
+};
+
+static const char *read_codename(struct node_agent *host)
+{
+    static const char key[] = "VERSION_CODENAME=";
+    const char *value = strstr(node_read_optional(host, "/etc/os-release"), key);
+    if (value == NULL)
+        return "";
+    value += strlen(key) + (value[strlen(key)] == '"');
+    return atl_arena_strndup(host->arena, value, strspn(value, "abcdefghijklmnopqrstuvwxyz"));
+}
+
+static void add_warning(struct node_agent *host, struct survey *survey, char *path, size_t index,
+                        const char *property, const char *message)
+{
+    Atoll__Node__V1__RepositoryInfo *info = pb_node_repository_info_new(host->arena);
+    info->path = path;
+    info->index = atl_arena_format(host->arena, "%zu", index);
+    info->property = atl_arena_strdup(host->arena, property);
+    info->kind = atl_arena_strdup(host->arena, "warning");
+    info->message = atl_arena_strdup(host->arena, message);
+    pb_node_repositories_add_infos(survey->reply, host->arena, NULL, info);
+}
+
+static void warn_about_entry(struct node_agent *host, struct survey *survey,
+                             Atoll__Node__V1__RepositoryFile *file, size_t index)
+{
+    const Atoll__Node__V1__Repository *repository = file->repositories[index];
+    const char *suite = node_find_foreign_suite(repository, survey->codename);
+    if (!repository->enabled)
+        return;
+    if (node_is_proxmox_source(repository))
+        add_warning(host, survey, file->path, index, "URIs",
+                    "The repository belongs to Proxmox, and its packages replace those that Atoll needs.");
+    if (suite != NULL && survey->codename[0] != '\0')
+        add_warning(host, survey, file->path, index, "Suites",
+                    atl_arena_format(host->arena, "The suite %s does not belong to the installed release %s.",
+                                     suite, survey->codename));
+}
+
+static void add_file(struct node_agent *host, struct survey *survey, char *path, struct atl_buf *all)
+{
+    struct node_sources *sources = &survey->sources[survey->reply->n_files];
+    struct atl_error error = {0};
+    bool is_deb822 = fnmatch("*.sources", path, 0) == 0;
+    char *text = NULL;
+    if ((!is_deb822 && fnmatch("*.list", path, 0) != 0) || access(path, F_OK) != 0)
+        return;
+    if (node_read_file(host, path, &text, &error) != ATL_OK ||
+        node_parse_sources(text, is_deb822, host->arena, sources, &error) != ATL_OK) {
+        Atoll__Node__V1__RepositoryError *row = pb_node_repository_error_new(host->arena);
+        row->path = path;
+        row->error = atl_arena_strdup(host->arena, error.text);
+        pb_node_repositories_add_errors(survey->reply, host->arena, NULL, row);
+        return;
+    }
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    Atoll__Node__V1__RepositoryFile *file = pb_node_repository_file_new(host->arena);
+    file->path = path;
+    file->file_type = atl_arena_strdup(host->arena, is_deb822 ? "sources" : "list");
+    (void)SHA256((const uint8_t *)text, strlen(text), digest);
+    for (size_t i = 0; i < sizeof digest; i++)
+        pb_node_repository_file_add_digest(file, host->arena, NULL, digest[i]);
+    size_t capacity = 0;
+    for (size_t i = 0; i < sources->count; i++) {
+        pb_node_repository_file_add_repositories(file, host->arena, &capacity,
+                                                 sources->entries[i].repository);
+        warn_about_entry(host, survey, file, i);
+    }
+    pb_node_repositories_add_files(survey->reply, host->arena, NULL, file);
+    atl_buf_printf(all, "%s\n%s\n", path, text);
+}
+
+/* Prefers an enabled entry. Returns NULL if there is none. */
+static const Atoll__Node__V1__Repository *find_suite(const struct survey *survey, const char *suite,
+                                                     struct position *ret_position)
+{
+    const Atoll__Node__V1__Repository *found = NULL;
+    for (size_t i = 0; i < survey->reply->n_files; i++)
+        for (size_t k = 0; k < survey->sources[i].count; k++) {
+            const Atoll__Node__V1__Repository *repository = survey->sources[i].entries[k].repository;
+            if (!node_offers_suite(repository, suite) || (found != NULL && found->enabled))
+                continue;
+            found = repository;
+            *ret_position = (struct position){i, k};
+        }
+    return found;
+}
+
+static struct survey read_all(struct node_agent *host)
+{
+    ATL_BUF_AT_EXIT struct atl_buf all = {0};
+    const struct atl_list names = node_list_folder(host, FOLDER);
+    struct survey survey = {pb_node_repositories_new(host->arena),
+                            atl_arena_array(host->arena, struct node_sources, names.count + 1),
+                            read_codename(host)};
+    add_file(host, &survey, atl_arena_strdup(host->arena, MAIN_FILE), &all);
+    for (size_t i = 0; i < names.count; i++)
+        add_file(host, &survey, atl_arena_format(host->arena, FOLDER "/%s", names.items[i]), &all);
+    survey.reply->digest = node_digest(host, all.length > 0 ? all.data : "");
+    for (size_t i = 0; i < ATL_COUNT(standards); i++) {
+        struct position position;
+        const Atoll__Node__V1__Repository *found = find_suite(
+            &survey, atl_arena_format(host->arena, "%s%s", survey.codename, standards[i].suffix), &position);
+        Atoll__Node__V1__StandardRepository *row = pb_node_standard_repository_new(host->arena);
+        row->handle = atl_arena_strdup(host->arena, standards[i].handle);
+        row->name = atl_arena_strdup(host->arena, standards[i].name);
+        if (found != NULL)
+            pb_node_standard_repository_set_status(row, found->enabled);
+        pb_node_repositories_add_standard_repos(survey.reply, host->arena, NULL, row);
+    }
+    return survey;
+}
+
+Atoll__Node__V1__Repositories *node_list_repositories(struct node_agent *host)
+{
+    return read_all(host).reply;
+}
+
+static enum atl_code get_repositories(struct node_agent *host, const void *input, struct atl_error *err)
+{
+    (void)input;
+    (void)err;
+    host->output = &node_list_repositories(host)->base;
+    return ATL_OK;
+}
+
+static enum atl_code begin_change(struct node_agent *host, const char *digest, int *ret_lock,
+                                  struct survey *ret_survey, struct atl_error *err)
+{
+    ATL_TRY(node_lock(host, "repositories", 10 * ATL_SECOND, ret_lock, err));
+    *ret_survey = read_all(host);
+    return atl_digest_check(ret_survey->reply->digest, digest, err);
+}
+
+static enum atl_code switch_entry(struct node_agent *host, const struct survey *survey, struct position at,
+                                  bool is_enabled, struct atl_error *err)
+{
+    const struct node_sources *sources = &survey->sources[at.file];
+    if ((sources->entries[at.entry].repository->enabled != 0) == is_enabled)
+        return ATL_OK;
+    return node_write_file(survey->reply->files[at.file]->path,
+                           node_switch_source(sources, at.entry, is_enabled, host->arena), 0644, err);
+}
+
+static enum atl_code set_repository(struct node_agent *host, const void *input, struct atl_error *err)
+{
+    const Atoll__Node__V1__SetRepositoryRequest *in = input;
+    ATL_CLOSE_AT_EXIT int lock = -1;
+    struct survey survey;
+    ATL_TRY(begin_change(host, in->digest, &lock, &survey, err));
+    size_t file = 0;
+    while (file < survey.reply->n_files && strcmp(survey.reply->files[file]->path, in->path) != 0)
+        file++;
+    if (file == survey.reply->n_files)
+        return atl_fail(err, ATL_E_INVALID, "path", "'%s' is not a readable list of repositories", in->path);
+    if ((size_t)in->index >= survey.sources[file].count)
+        return atl_fail(err, ATL_E_INVALID, "index", "the file has %zu entries, which count from 0",
+                        survey.sources[file].count);
+    return in->has_enabled
+               ? switch_entry(host, &survey, (struct position){file, (size_t)in->index}, in->enabled, err)
+               : ATL_OK;
+}
+
+static enum atl_code add_repository(struct node_agent *host, const void *input, struct atl_error *err)
+{
+    const Atoll__Node__V1__AddRepositoryRequest *in = input;
+    ATL_CLOSE_AT_EXIT int lock = -1;
+    struct survey survey;
+    struct position position;
+    const struct standard *standard = standards;
+    while (standard < standards + ATL_COUNT(standards) && strcmp(standard->handle, in->handle) != 0)
+        standard++;
+    if (standard == standards + ATL_COUNT(standards))
+        return atl_fail(err, ATL_E_INVALID, "handle",
+                        "Atoll does not use the repository '%s'; choose debian, debian-updates, "
+                        "debian-security or debian-backports",
+                        in->handle);
+    ATL_TRY(begin_change(host, in->digest, &lock, &survey, err));
+    if (survey.codename[0] == '\0')
+        return atl_fail(err, ATL_E_STATE, NULL, "/etc/os-release does not name the release");
+    const char *suite = atl_arena_format(host->arena, "%s%s", survey.codename, standard->suffix);
+    if (find_suite(&survey, suite, &position) != NULL)
+        return switch_entry(host, &survey, position, true, err);
+    const char *path = atl_arena_format(host->arena, FOLDER "/atoll-%s.sources", standard->handle);
+    return node_write_file(
+        path,
+        atl_arena_format(host->arena,
+                         "Types: deb\nURIs: http://deb.debian.org/%s\nSuites: %s\nComponents: "
+                         "main\nSigned-By: /usr/share/keyrings/debian-archive-keyring.gpg\n",
+                         standard->archive, suite),
+        0644, err);
+}
+
+const struct node_method node_repository_methods[] = {
+    {.rpc = &atl_rpc_node_v1_NodePackages_GetRepositories_ptr, .answer = get_repositories},
+    {.rpc = &atl_rpc_node_v1_NodePackages_SetRepository_ptr, .answer = set_repository},
+    {.rpc = &atl_rpc_node_v1_NodePackages_AddRepository_ptr, .answer = add_repository},
+    {0},
+};

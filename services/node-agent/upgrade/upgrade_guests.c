@@ -1,0 +1,229 @@
+/* Moves the running guests away from this node, and back. The HA manager moves its own, through the
+ * maintenance. */
+#include "atoll/ha/v1/ha.msg.h"
+#include "atoll/lxc/v1/lxc.msg.h"
+#include "atoll/node/v1/care.msg.h"
+#include "atoll/qemu/v1/qemu.msg.h"
+#include "atoll/task/v1/common.pb-c.h"
+#include "atoll/task/v1/task.msg.h"
+#include "pure/drain.h"
+#include "task/wait.h"
+#include "upgrade/upgrade.h"
+
+enum { MISSED_POLLS_MAX = 120 };
+
+static bool runs_here(struct node_agent *host, const Atoll__Cluster__V1__ResourcesRow *guest)
+{
+    return guest->node != NULL && strcmp(guest->node, host->node) == 0 && !guest->template_ &&
+           (guest->status == NULL || strcmp(guest->status, "stopped") != 0);
+}
+
+static bool is_managed(const Atoll__Cluster__V1__ResourcesRow *guest)
+{
+    return guest->hastate != NULL && strcmp(guest->hastate, "ignored") != 0;
+}
+
+static bool is_noted(const Atoll__Node__V1__UpgradeNode *record, uint32_t vmid)
+{
+    for (size_t i = 0; i < record->n_guests; i++)
+        if (record->guests[i] == vmid)
+            return true;
+    return false;
+}
+
+enum atl_code node_note_guests(struct node_agent *host, Atoll__Node__V1__UpgradeNode *record,
+                               struct atl_error *err)
+{
+    const Atoll__Cluster__V1__ListResourcesReply *guests = NULL;
+    const Atoll__Cluster__V1__ListResourcesReply *nodes = NULL;
+    ATL_TRY(node_read_resources(host, "vm", &guests, err));
+    ATL_TRY(node_read_resources(host, "node", &nodes, err));
+    bool is_in_maintenance = false;
+    for (size_t i = 0; i < nodes->n_entry; i++)
+        is_in_maintenance = is_in_maintenance ||
+                            (nodes->entry[i]->maintenance && strcmp(nodes->entry[i]->node, host->node) == 0);
+    for (size_t i = 0; i < guests->n_entry; i++) {
+        const Atoll__Cluster__V1__ResourcesRow *guest = guests->entry[i];
+        if (is_managed(guest) && !is_in_maintenance)
+            pb_node_upgrade_node_set_maintenance(record, true);
+        if (runs_here(host, guest) && nodes->n_entry < 2)
+            return atl_fail(err, ATL_E_STATE, NULL,
+                            "guest %" PRIu32
+                            " has no other node; shut it down first, or use 'atoll node install-updates'",
+                            guest->vmid);
+        if (runs_here(host, guest) && !is_managed(guest) && !is_noted(record, guest->vmid))
+            pb_node_upgrade_node_add_guests(record, host->arena, NULL, guest->vmid);
+    }
+    return ATL_OK;
+}
+
+static enum atl_code wait_for_task(struct node_agent *host, const char *node, const char *upid,
+                                   struct atl_error *err)
+{
+    Atoll__Task__V1__GetStatusRequest request = pb_task_get_status_request();
+    struct atl_wait wait = atl_task_wait(host->task, 24 * ATL_HOUR, ATL_SECOND);
+    request.node = atl_arena_strdup(host->arena, node);
+    request.upid = atl_arena_strdup(host->arena, upid);
+    for (int missed = 0; atl_wait_pause(&wait);) {
+        const void *output = NULL;
+        enum atl_code code =
+            node_call_node(host, node, &atl_rpc_task_v1_Tasks_GetStatus, &request.base, &output, err);
+        missed = code == ATL_OK ? 0 : missed + 1;
+        if (missed > MISSED_POLLS_MAX)
+            return code;
+        const char *exit =
+            code == ATL_OK ? ((const Atoll__Task__V1__GetStatusReply *)output)->exitstatus : NULL;
+        if (exit != NULL)
+            return atl_outcome_is_success(atl_outcome_from_text(exit))
+                       ? ATL_OK
+                       : atl_fail(err, ATL_E_STATE, NULL, "%s", exit);
+    }
+    return atl_fail(err, ATL_E_CANCELLED, NULL, "its migration still runs");
+}
+
+static enum atl_code migrate(struct node_agent *host, const Atoll__Cluster__V1__ResourcesRow *guest,
+                             const char *target, struct atl_error *err)
+{
+    Atoll__Qemu__V1__MigrateRequest vm = pb_qemu_migrate_request();
+    Atoll__Lxc__V1__MigrateRequest container = pb_lxc_migrate_request();
+    struct atl_error why = {0};
+    const void *output = NULL;
+    bool is_vm = strcmp(guest->type, "qemu") == 0;
+    vm.node = container.node = guest->node;
+    vm.vmid = container.vmid = guest->vmid;
+    vm.target = container.target = atl_arena_strdup(host->arena, target);
+    vm.has_online = vm.online = vm.has_with_local_disks = vm.with_local_disks = true;
+    pb_lxc_migrate_request_set_restart(&container, true);
+    atl_task_log(host->task, "guest %" PRIu32 " moves from %s to %s", guest->vmid, guest->node, target);
+    if (node_call_node(host, guest->node, is_vm ? &atl_rpc_qemu_v1_Qemu_Migrate : &atl_rpc_lxc_v1_Lxc_Migrate,
+                       is_vm ? &vm.base : &container.base, &output, &why) != ATL_OK ||
+        wait_for_task(host, guest->node, ((const Atoll__Task__V1__TaskRef *)output)->upid, &why) != ATL_OK)
+        return atl_fail(err, ATL_E_STATE, NULL, "guest %" PRIu32 " cannot move to node %s: %s", guest->vmid,
+                        target, why.text);
+    return ATL_OK;
+}
+
+static enum atl_code set_maintenance(struct node_agent *host, const Atoll__Node__V1__UpgradeNode *record,
+                                     bool is_on, struct atl_error *err)
+{
+    Atoll__Ha__V1__NodeRequest request = pb_ha_node_request();
+    request.node = record->node;
+    if (!record->maintenance)
+        return ATL_OK;
+    return node_call(host, is_on ? &atl_rpc_ha_v1_Ha_EnableMaintenance : &atl_rpc_ha_v1_Ha_DisableMaintenance,
+                     &request.base, NULL, err);
+}
+
+static enum atl_code place_guests(struct node_agent *host, struct atl_drain_guest *guests, size_t count,
+                                  struct atl_error *err)
+{
+    const Atoll__Cluster__V1__ListResourcesReply *rows = NULL;
+    ATL_TRY(node_read_resources(host, "node", &rows, err));
+    struct atl_drain_node *nodes = atl_arena_array(host->arena, struct atl_drain_node, rows->n_entry + 1);
+    size_t node_count = 0;
+    for (size_t i = 0; i < rows->n_entry; i++) {
+        const Atoll__Cluster__V1__ResourcesRow *row = rows->entry[i];
+        if (strcmp(row->node, host->node) != 0 && strcmp(row->status, "online") == 0 && !row->maintenance &&
+            row->maxmem > row->mem)
+            nodes[node_count++] = (struct atl_drain_node){row->node, (uint64_t)(row->maxmem - row->mem)};
+    }
+    atl_drain_place(guests, count, nodes, node_count);
+    for (size_t i = 0; i < count; i++)
+        if (guests[i].target == NULL)
+            return atl_fail(err, ATL_E_STATE, NULL, "no other node has the memory for guest %" PRIu32,
+                            guests[i].vmid);
+    return ATL_OK;
+}
+
+enum atl_code node_require_empty(struct node_agent *host, struct atl_error *err)
+{
+    const Atoll__Cluster__V1__ListResourcesReply *guests = NULL;
+    ATL_TRY(node_read_resources(host, "vm", &guests, err));
+    for (size_t i = 0; i < guests->n_entry; i++)
+        if (runs_here(host, guests->entry[i]))
+            return atl_fail(err, ATL_E_STATE, NULL, "guest %" PRIu32 " still runs on node %s",
+                            guests->entry[i]->vmid, host->node);
+    return ATL_OK;
+}
+
+enum atl_code node_empty_node(struct node_agent *host, Atoll__Node__V1__UpgradeNode *record,
+                              struct atl_error *err)
+{
+    const Atoll__Cluster__V1__ListResourcesReply *rows = NULL;
+    ATL_TRY(node_note_guests(host, record, err)); /* some may have started since the check */
+    ATL_TRY(node_read_resources(host, "vm", &rows, err));
+    struct atl_drain_guest *guests = atl_arena_array(host->arena, struct atl_drain_guest, rows->n_entry + 1);
+    size_t count = 0;
+    for (size_t i = 0; i < rows->n_entry; i++)
+        if (runs_here(host, rows->entry[i]) && is_noted(record, rows->entry[i]->vmid))
+            guests[count++] = (struct atl_drain_guest){.vmid = rows->entry[i]->vmid,
+                                                       .memory_bytes = (uint64_t)rows->entry[i]->maxmem};
+    ATL_TRY(place_guests(host, guests, count, err));
+    ATL_TRY(set_maintenance(host, record, true, err));
+    for (size_t i = 0; i < count; i++) {
+        size_t row = 0;
+        while (rows->entry[row]->vmid != guests[i].vmid)
+            row++;
+        ATL_TRY(migrate(host, rows->entry[row], guests[i].target, err));
+    }
+    return node_wait_until(host, node_require_empty, ATL_HOUR, err);
+}
+
+enum atl_code node_return_guests(struct node_agent *host, Atoll__Node__V1__UpgradeNode *record,
+                                 struct atl_error *err)
+{
+    ATL_TRY(set_maintenance(host, record, false, err));
+    for (size_t i = 0; i < record->n_guests; i++) {
+        const Atoll__Cluster__V1__ListResourcesReply *rows = NULL;
+        ATL_TRY(node_read_resources(host, "vm", &rows, err));
+        for (size_t k = 0; k < rows->n_entry; k++) {
+            if (rows->entry[k]->vmid != record->guests[i] || strcmp(rows->entry[k]->node, host->node) == 0)
+                continue;
+            ATL_TRY(migrate(host, rows->entry[k], host->node, err));
+        }
+    }
+    return ATL_OK;
+}
+
+static enum atl_code require_settled(struct node_agent *host, struct atl_error *err)
+{
+    const Atoll__Cluster__V1__ListResourcesReply *guests = NULL;
+    const Atoll__Cluster__V1__ListResourcesReply *nodes = NULL;
+    ATL_TRY(node_read_resources(host, "node", &nodes, err));
+    for (size_t i = 0; i < nodes->n_entry; i++)
+        if (nodes->entry[i]->maintenance && strcmp(nodes->entry[i]->node, host->node) == 0)
+            return atl_fail(err, ATL_E_STATE, NULL, "node %s is still in maintenance", host->node);
+    ATL_TRY(node_read_resources(host, "vm", &guests, err));
+    for (size_t i = 0; i < guests->n_entry; i++) {
+        const char *state = guests->entry[i]->hastate;
+        if (state != NULL && (strcmp(state, "migrate") == 0 || strcmp(state, "relocate") == 0))
+            return atl_fail(err, ATL_E_STATE, NULL, "guest %" PRIu32 " is moving", guests->entry[i]->vmid);
+    }
+    return ATL_OK;
+}
+
+static enum atl_code require_no_failed_guest(struct node_agent *host, struct atl_error *err)
+{
+    const Atoll__Cluster__V1__ListResourcesReply *guests = NULL;
+    ATL_TRY(node_read_resources(host, "vm", &guests, err));
+    for (size_t i = 0; i < guests->n_entry; i++) {
+        const Atoll__Cluster__V1__ResourcesRow *guest = guests->entry[i];
+        if (guest->hastate != NULL && strcmp(guest->hastate, "error") == 0 &&
+            strcmp(guest->node, host->node) == 0)
+            return atl_fail(err, ATL_E_STATE, NULL, "guest %" PRIu32 " is in the HA state 'error'",
+                            guest->vmid);
+    }
+    return ATL_OK;
+}
+
+enum atl_code node_wait_for_ha(struct node_agent *host, const Atoll__Node__V1__UpgradeNode *record,
+                               struct atl_error *err)
+{
+    if (!record->maintenance)
+        return ATL_OK;
+    /* The manager begins the moves a round after the end of the maintenance. */
+    ATL_TRY(node_wait_until(host, require_settled, ATL_HOUR, err));
+    atl_task_pause(host->task, 10 * ATL_SECOND);
+    ATL_TRY(node_wait_until(host, require_settled, ATL_HOUR, err));
+    return require_no_failed_guest(host, err);
+}
