@@ -342,7 +342,7 @@ static bool parse_arguments(struct atl_task *task, int argc, char **argv)
 static const struct atl_task_type *find_type(const struct atl_task_type *types, size_t count,
                                              const char *name)
 {
-    return ATL_FIND(types, count, type, name);
+    return ATL_FIND(types, count, type, name) ?: ATL_FIND(types, count, type, "*");
 }
 
 static enum atl_code run_task(struct atl_task *task, const struct atl_task_type *types, size_t count,

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "atoll/bus/v1/oneshot.msg.h"
 #include "atoll/cluster/v1/warnings.atl.h"
 #include "atoll/node/v1/care.atl.h"
 #include "atoll/node/v1/host.msg.h"
@@ -88,7 +89,8 @@ enum atl_code cli_follow_upgrade(const struct cli_transport *transport, struct a
 static const char *find_host_program(struct atl_arena *arena)
 {
     const char *beside = atl_process_sibling("atoll-node-agent", arena);
-    return access(beside, X_OK) == 0 ? beside : atl_process_sibling("../libexec/atoll/atoll-node-agent", arena);
+    return access(beside, X_OK) == 0 ? beside
+                                     : atl_process_sibling("../libexec/atoll/atoll-node-agent", arena);
 }
 
 static const char *find_node_name(const char *state_dir, struct atl_arena *arena)
@@ -105,7 +107,7 @@ static enum atl_code ask_host(struct cli_args *args, struct atl_arena *arena,
                               const Atoll__Node__V1__DoctorReply **ret_reply, struct atl_error *err)
 {
     const struct atl_rpc *rpc = &atl_rpc_node_v1_Doctor_Check;
-    Atoll__Node__V1__HostCall call = pb_node_host_call();
+    Atoll__Bus__V1__OneshotCall call = pb_bus_oneshot_call();
     ATL_BUF_AT_EXIT struct atl_buf output = {0};
     cli_find_folders(args);
     if (args->host != NULL)
@@ -116,10 +118,10 @@ static enum atl_code ask_host(struct cli_args *args, struct atl_arena *arena,
                         args->run_dir);
     if (geteuid() != 0)
         return atl_fail(err, ATL_E_DENIED, NULL, "atoll doctor needs root");
-    pb_node_host_call_set_method(&call, rpc->name);
-    pb_node_host_call_set_run_dir(&call, args->run_dir);
-    pb_node_host_call_set_state_dir(&call, cli_state_dir(args, arena));
-    pb_node_host_call_set_node(&call, find_node_name(call.state_dir, arena));
+    pb_bus_oneshot_call_set_method(&call, rpc->name);
+    pb_bus_oneshot_call_set_run_dir(&call, args->run_dir);
+    pb_bus_oneshot_call_set_state_dir(&call, cli_state_dir(args, arena));
+    pb_bus_oneshot_call_set_node(&call, find_node_name(call.state_dir, arena));
     uint8_t *input = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(&call.base));
     const struct atl_process_options options = {.argv = (const char *const[]){find_host_program(arena), NULL},
                                                 .input = (const char *)input,
@@ -127,12 +129,13 @@ static enum atl_code ask_host(struct cli_args *args, struct atl_arena *arena,
                                                 .capture = ATL_PROCESS_CAPTURE_MAX,
                                                 .timeout = rpc->deadline_ms * ATL_MS};
     ATL_TRY(atl_process_run(&options, &output, NULL, err));
-    const Atoll__Node__V1__HostAnswer *answer =
-        (const void *)atl_unpack(&atl_msg_node_v1_HostAnswer, output.data, output.length, arena);
+    const Atoll__Bus__V1__OneshotAnswer *answer =
+        (const void *)atl_unpack(&atl_msg_bus_v1_OneshotAnswer, output.data, output.length, arena);
     *ret_reply = answer != NULL && answer->code == ATL_OK
                      ? (const void *)atl_unpack(rpc->output, answer->output.data, answer->output.len, arena)
                      : NULL;
-    return *ret_reply != NULL ? ATL_OK : atl_fail(err, ATL_E_INTERNAL, NULL, "atoll-node-agent gave no result");
+    return *ret_reply != NULL ? ATL_OK
+                              : atl_fail(err, ATL_E_INTERNAL, NULL, "atoll-node-agent gave no result");
 }
 
 int cli_doctor_run(struct cli_args *args, struct atl_arena *arena)

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "atoll/bus/v1/oneshot.atl.h"
 #include "atoll/lxc/v1/helper.atl.h"
-#include "atoll/node/v1/host.atl.h"
 #include "atoll/qemu/v1/work.atl.h"
 #include "backup/backup.h"
 #include "backup/file_restore.h"
@@ -72,7 +72,7 @@ static const struct atl_task_lane lanes[] = {
     {quick_tasks, 16}, {start_tasks, 16}, {shutdown_tasks, 64}, {parent_tasks, 32}};
 
 static const struct atl_message *const secret_specs[] = {&atl_msg_qemu_v1_Work, &atl_msg_lxc_v1_TaskSpec,
-                                                         &atl_msg_node_v1_HostCall, NULL};
+                                                         &atl_msg_bus_v1_OneshotCall, NULL};
 
 void compute_attach_modules(void)
 {

@@ -6,19 +6,19 @@
 
 #define FOLDER "priv/acme/"
 
-enum atl_code node_read_account(struct node_agent *host, const char *name, struct atl_file *ret_file,
+enum atl_code node_read_account(struct atl_oneshot *call, const char *name, struct atl_file *ret_file,
                                 Atoll__Certificate__V1__Account **ret_account, struct atl_error *err)
 {
     ProtobufCMessage *message = NULL;
-    ATL_TRY(node_tree_read(host, atl_arena_format(host->arena, FOLDER "%s", name), ret_file, err));
+    ATL_TRY(atl_oneshot_read(call, atl_arena_format(call->arena, FOLDER "%s", name), ret_file, err));
     if (ret_file->size == 0)
         return atl_fail(err, ATL_E_ABSENT, "name",
                         "there is no ACME account '%s'; 'atoll certificate register' creates one", name);
     enum atl_code code = atl_json_decode(&atl_msg_certificate_v1_Account, ret_file->bytes, ret_file->size,
-                                         host->arena, &message, NULL);
+                                         call->arena, &message, NULL);
     Atoll__Certificate__V1__Account *account = (void *)message;
     if (code != ATL_OK || account->jwk == NULL || account->location == NULL ||
-        node_thumbprint(account->jwk, host->arena) == NULL)
+        node_thumbprint(account->jwk, call->arena) == NULL)
         return atl_fail(
             err, ATL_E_STATE, "name",
             "Atoll cannot read the ACME account '%s'; deactivate it with force, and register again", name);
@@ -26,7 +26,7 @@ enum atl_code node_read_account(struct node_agent *host, const char *name, struc
     return ATL_OK;
 }
 
-static enum atl_code save_account(struct node_agent *host, const struct atl_file *file,
+static enum atl_code save_account(struct atl_oneshot *call, const struct atl_file *file,
                                   Atoll__Certificate__V1__Account *account, const char *answer,
                                   struct atl_error *err)
 {
@@ -35,232 +35,237 @@ static enum atl_code save_account(struct node_agent *host, const struct atl_file
     if (object == NULL || account->location == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "the answer of the ACME server is not an account");
     account->account =
-        atl_arena_strdup(host->arena, json_object_to_json_string_ext(object, JSON_C_TO_STRING_PLAIN));
+        atl_arena_strdup(call->arena, json_object_to_json_string_ext(object, JSON_C_TO_STRING_PLAIN));
     atl_json_encode(&atl_msg_certificate_v1_Account, &account->base, &text, NULL);
-    return node_tree_write(host, file, text.data, err);
+    return atl_oneshot_write(call, file, text.data, err);
 }
 
-static enum atl_code list_accounts(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code list_accounts(struct atl_oneshot *call, const Atoll__Certificate__V1__ClusterRequest *in,
+                                   struct atl_error *err)
 {
-    (void)input;
+    (void)in;
     struct atl_file *files = NULL;
     size_t count = 0;
-    ATL_TRY(node_tree_list(host, FOLDER, &files, &count, err));
-    Atoll__Certificate__V1__AccountList *list = pb_certificate_account_list_new(host->arena);
+    ATL_TRY(atl_oneshot_list(call, FOLDER, &files, &count, err));
+    Atoll__Certificate__V1__AccountList *list = pb_certificate_account_list_new(call->arena);
     for (size_t i = 0; i < count; i++) {
-        Atoll__Certificate__V1__AccountRow *row = pb_certificate_account_row_new(host->arena);
-        row->name = atl_arena_strdup(host->arena, files[i].path + strlen(FOLDER));
+        Atoll__Certificate__V1__AccountRow *row = pb_certificate_account_row_new(call->arena);
+        row->name = atl_arena_strdup(call->arena, files[i].path + strlen(FOLDER));
         if (strchr(row->name, '.') == NULL && row->name[0] != '_')
-            pb_certificate_account_list_add_entry(list, host->arena, NULL, row);
+            pb_certificate_account_list_add_entry(list, call->arena, NULL, row);
     }
-    host->output = &list->base;
+    call->output = &list->base;
     return ATL_OK;
 }
 
-static enum atl_code get_account(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code get_account(struct atl_oneshot *call, const Atoll__Certificate__V1__AccountRequest *in,
+                                 struct atl_error *err)
 {
-    const Atoll__Certificate__V1__AccountRequest *in = input;
     struct atl_file file;
     Atoll__Certificate__V1__Account *account = NULL;
-    ATL_TRY(node_read_account(host, in->name, &file, &account, err));
+    ATL_TRY(node_read_account(call, in->name, &file, &account, err));
     account->jwk = NULL;
-    host->output = &account->base;
+    call->output = &account->base;
     return ATL_OK;
 }
 
-static enum atl_code open_directory(struct node_agent *host, const char *url, struct node_acme *ret_acme,
+static enum atl_code open_directory(struct atl_oneshot *call, const char *url, struct node_acme *ret_acme,
                                     Atoll__Certificate__V1__Meta **ret_meta, struct atl_error *err)
 {
-    Atoll__Certificate__V1__Account *account = pb_certificate_account_new(host->arena);
-    account->directory = atl_arena_strdup(host->arena, url ?: NODE_LETS_ENCRYPT);
-    ATL_TRY(node_acme_open(host, account, ret_acme, err));
+    Atoll__Certificate__V1__Account *account = pb_certificate_account_new(call->arena);
+    account->directory = atl_arena_strdup(call->arena, url ?: NODE_LETS_ENCRYPT);
+    ATL_TRY(node_acme_open(call, account, ret_acme, err));
     ATL_JSON_AT_EXIT json_object *directory =
         atl_json_parse(ret_acme->directory, strlen(ret_acme->directory));
     json_object *object = atl_json_get(directory, "meta");
     json_object *item = NULL;
-    Atoll__Certificate__V1__Meta *meta = pb_certificate_meta_new(host->arena);
+    Atoll__Certificate__V1__Meta *meta = pb_certificate_meta_new(call->arena);
     size_t capacity = 0;
-    meta->terms_of_service = atl_json_trimmed(object, "termsOfService", host->arena);
-    meta->website = atl_json_trimmed(object, "website", host->arena);
+    meta->terms_of_service = atl_json_trimmed(object, "termsOfService", call->arena);
+    meta->website = atl_json_trimmed(object, "website", call->arena);
     pb_certificate_meta_set_external_account_required(
         meta, atl_json_number(object, "externalAccountRequired") != 0);
     for (size_t i = 0; (item = atl_json_item(object, "caaIdentities", i)) != NULL; i++)
-        pb_certificate_meta_add_caa_identities(meta, host->arena, &capacity,
-                                               atl_arena_strdup(host->arena, json_object_get_string(item)));
+        pb_certificate_meta_add_caa_identities(meta, call->arena, &capacity,
+                                               atl_arena_strdup(call->arena, json_object_get_string(item)));
     *ret_meta = meta;
     return ATL_OK;
 }
 
-static enum atl_code get_meta(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code get_meta(struct atl_oneshot *call, const Atoll__Certificate__V1__DirectoryRequest *in,
+                              struct atl_error *err)
 {
-    const Atoll__Certificate__V1__DirectoryRequest *in = input;
     struct node_acme acme;
     Atoll__Certificate__V1__Meta *meta = NULL;
-    ATL_TRY(open_directory(host, in->directory, &acme, &meta, err));
-    if (host->rpc == &atl_rpc_certificate_v1_Acme_GetMeta)
-        host->output = &meta->base;
+    ATL_TRY(open_directory(call, in->directory, &acme, &meta, err));
+    if (call->rpc == &atl_rpc_certificate_v1_Acme_GetMeta)
+        call->output = &meta->base;
     else if (meta->terms_of_service != NULL)
-        node_answer_text(host, meta->terms_of_service);
+        node_answer_text(call, meta->terms_of_service);
     return ATL_OK;
 }
 
-static enum atl_code list_directories(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code list_directories(struct atl_oneshot *call,
+                                      const Atoll__Certificate__V1__ClusterRequest *in, struct atl_error *err)
 {
-    (void)input;
+    (void)in;
     (void)err;
     static const char *const known[][2] = {
         {"Let's Encrypt V2", NODE_LETS_ENCRYPT},
         {"Let's Encrypt V2 Staging", "https://acme-staging-v02.api.letsencrypt.org/directory"}};
-    Atoll__Certificate__V1__DirectoryList *list = pb_certificate_directory_list_new(host->arena);
+    Atoll__Certificate__V1__DirectoryList *list = pb_certificate_directory_list_new(call->arena);
     for (size_t i = 0; i < ATL_COUNT(known); i++) {
-        Atoll__Certificate__V1__Directory *row = pb_certificate_directory_new(host->arena);
-        row->name = atl_arena_strdup(host->arena, known[i][0]);
-        row->url = atl_arena_strdup(host->arena, known[i][1]);
-        pb_certificate_directory_list_add_entry(list, host->arena, NULL, row);
+        Atoll__Certificate__V1__Directory *row = pb_certificate_directory_new(call->arena);
+        row->name = atl_arena_strdup(call->arena, known[i][0]);
+        row->url = atl_arena_strdup(call->arena, known[i][1]);
+        pb_certificate_directory_list_add_entry(list, call->arena, NULL, row);
     }
-    host->output = &list->base;
+    call->output = &list->base;
     return ATL_OK;
 }
 
-static char *format_contact(struct node_agent *host, const char *addresses)
+static char *format_contact(struct atl_oneshot *call, const char *addresses)
 {
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
-    const struct atl_list list = atl_list_from_text(addresses, host->arena);
+    const struct atl_list list = atl_list_from_text(addresses, call->arena);
     for (size_t i = 0; i < list.count; i++)
         atl_buf_printf(&out, "%s%s", i > 0 ? "," : "",
-                       node_json_quote(host, atl_arena_format(host->arena, "mailto:%s", list.items[i])));
-    return atl_arena_format(host->arena, "\"contact\":[%s]", out.length > 0 ? out.data : "");
+                       node_json_quote(call, atl_arena_format(call->arena, "mailto:%s", list.items[i])));
+    return atl_arena_format(call->arena, "\"contact\":[%s]", out.length > 0 ? out.data : "");
 }
 
-static enum atl_code read_free_place(struct node_agent *host,
+static enum atl_code read_free_place(struct atl_oneshot *call,
                                      const Atoll__Certificate__V1__RegisterRequest *in,
                                      struct atl_file *ret_file, struct atl_error *err)
 {
-    host->answer.task_id = atl_arena_strdup(host->arena, in->name ?: "default");
-    ATL_TRY(node_tree_read(host, atl_arena_format(host->arena, FOLDER "%s", host->answer.task_id), ret_file,
-                           err));
+    call->task_id = atl_arena_strdup(call->arena, in->name ?: "default");
+    ATL_TRY(atl_oneshot_read(call, atl_arena_format(call->arena, FOLDER "%s", call->task_id), ret_file, err));
     if (ret_file->size > 0)
-        return atl_fail(err, ATL_E_EXISTS, "name", "the ACME account '%s' already exists",
-                        host->answer.task_id);
+        return atl_fail(err, ATL_E_EXISTS, "name", "the ACME account '%s' already exists", call->task_id);
     return ATL_OK;
 }
 
-static enum atl_code check_register(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code check_register(struct atl_oneshot *call,
+                                    const Atoll__Certificate__V1__RegisterRequest *in, struct atl_error *err)
 {
     struct atl_file file;
-    return read_free_place(host, input, &file, err);
+    return read_free_place(call, in, &file, err);
 }
 
-static char *bind_account(struct node_agent *host, const Atoll__Certificate__V1__RegisterRequest *in,
+static char *bind_account(struct atl_oneshot *call, const Atoll__Certificate__V1__RegisterRequest *in,
                           const char *url, const char *jwk)
 {
-    char *secret = atl_arena_strdup(host->arena, in->eab_hmac_key);
+    char *secret = atl_arena_strdup(call->arena, in->eab_hmac_key);
     secret[strcspn(secret, "=")] = '\0';
     for (char *at = secret; (at = strpbrk(at, "+/")) != NULL;)
         *at = *at == '+' ? '-' : '_';
-    const char *header = atl_arena_format(host->arena, "{\"alg\":\"HS256\",\"kid\":%s,\"url\":%s}",
-                                          node_json_quote(host, in->eab_kid), node_json_quote(host, url));
-    return node_sign(atl_arena_format(host->arena, "{\"kty\":\"oct\",\"k\":\"%s\"}", secret), header,
-                     node_public_jwk(jwk, host->arena), host->arena);
+    const char *header = atl_arena_format(call->arena, "{\"alg\":\"HS256\",\"kid\":%s,\"url\":%s}",
+                                          node_json_quote(call, in->eab_kid), node_json_quote(call, url));
+    return node_sign(atl_arena_format(call->arena, "{\"kty\":\"oct\",\"k\":\"%s\"}", secret), header,
+                     node_public_jwk(jwk, call->arena), call->arena);
 }
 
-static enum atl_code register_account(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code register_account(struct atl_oneshot *call,
+                                      const Atoll__Certificate__V1__RegisterRequest *in,
+                                      struct atl_error *err)
 {
-    const Atoll__Certificate__V1__RegisterRequest *in = input;
     struct atl_file file;
     struct node_acme acme;
     struct node_response response;
     Atoll__Certificate__V1__Meta *meta = NULL;
-    ATL_TRY(read_free_place(host, in, &file, err));
-    ATL_TRY(open_directory(host, in->directory, &acme, &meta, err));
+    ATL_TRY(read_free_place(call, in, &file, err));
+    ATL_TRY(open_directory(call, in->directory, &acme, &meta, err));
     if (meta->terms_of_service != NULL && in->tos_url == NULL)
         return atl_fail(err, ATL_E_INVALID, "tos_url",
                         "read the terms at %s, and pass that address as tos_url to agree",
                         meta->terms_of_service);
     if (meta->external_account_required && in->eab_kid == NULL)
         return atl_fail(err, ATL_E_INVALID, "eab-kid", "the authority requires eab-kid and eab-hmac-key");
-    const char *url = node_json_text(host, acme.directory, "newAccount");
-    acme.account->jwk = node_create_jwk(host->arena);
+    const char *url = node_json_text(call, acme.directory, "newAccount");
+    acme.account->jwk = node_create_jwk(call->arena);
     acme.account->tos = in->tos_url;
     const char *binding =
-        in->eab_kid != NULL && url != NULL ? bind_account(host, in, url, acme.account->jwk) : "";
+        in->eab_kid != NULL && url != NULL ? bind_account(call, in, url, acme.account->jwk) : "";
     if (binding == NULL)
         return atl_fail(err, ATL_E_INVALID, "eab-hmac-key", "the key must be at least 32 bytes in base64");
     const char *payload =
-        atl_arena_format(host->arena, "{%s,\"termsOfServiceAgreed\":%s%s%s}",
-                         format_contact(host, in->contact), in->tos_url != NULL ? "true" : "false",
+        atl_arena_format(call->arena, "{%s,\"termsOfServiceAgreed\":%s%s%s}",
+                         format_contact(call, in->contact), in->tos_url != NULL ? "true" : "false",
                          binding[0] != '\0' ? ",\"externalAccountBinding\":" : "", binding);
     ATL_TRY(node_acme_post(&acme, url, payload, &response, err));
-    acme.account->location = node_find_header(host, &response, "Location");
-    return save_account(host, &file, acme.account, response.body, err);
+    acme.account->location = node_find_header(call, &response, "Location");
+    return save_account(call, &file, acme.account, response.body, err);
 }
 
-static enum atl_code check_update(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code check_update(struct atl_oneshot *call,
+                                  const Atoll__Certificate__V1__UpdateAccountRequest *in,
+                                  struct atl_error *err)
 {
-    const Atoll__Certificate__V1__UpdateAccountRequest *in = input;
     struct atl_file file;
     Atoll__Certificate__V1__Account *account = NULL;
-    host->answer.task_id = in->name;
-    return node_read_account(host, in->name, &file, &account, err);
+    call->task_id = in->name;
+    return node_read_account(call, in->name, &file, &account, err);
 }
 
-static enum atl_code post_to_account(struct node_agent *host, Atoll__Certificate__V1__Account *account,
+static enum atl_code post_to_account(struct atl_oneshot *call, Atoll__Certificate__V1__Account *account,
                                      const char *payload, struct node_response *ret_response,
                                      struct atl_error *err)
 {
     struct node_acme acme;
-    ATL_TRY(node_acme_open(host, account, &acme, err));
+    ATL_TRY(node_acme_open(call, account, &acme, err));
     return node_acme_post(&acme, account->location, payload, ret_response, err);
 }
 
-static enum atl_code update_account(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code update_account(struct atl_oneshot *call,
+                                    const Atoll__Certificate__V1__UpdateAccountRequest *in,
+                                    struct atl_error *err)
 {
-    const Atoll__Certificate__V1__UpdateAccountRequest *in = input;
     struct atl_file file;
     struct node_response response;
     Atoll__Certificate__V1__Account *account = NULL;
-    ATL_TRY(node_read_account(host, in->name, &file, &account, err));
+    ATL_TRY(node_read_account(call, in->name, &file, &account, err));
     ATL_TRY(post_to_account(
-        host, account,
-        in->contact != NULL ? atl_arena_format(host->arena, "{%s}", format_contact(host, in->contact)) : "",
+        call, account,
+        in->contact != NULL ? atl_arena_format(call->arena, "{%s}", format_contact(call, in->contact)) : "",
         &response, err));
-    return save_account(host, &file, account, response.body, err);
+    return save_account(call, &file, account, response.body, err);
 }
 
-static enum atl_code check_deactivate(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code check_deactivate(struct atl_oneshot *call,
+                                      const Atoll__Certificate__V1__DeactivateRequest *in,
+                                      struct atl_error *err)
 {
-    const Atoll__Certificate__V1__DeactivateRequest *in = input;
     struct atl_file file;
     Atoll__Certificate__V1__Account *account = NULL;
-    host->answer.task_id = in->name;
-    enum atl_code code = node_read_account(host, in->name, &file, &account, err);
+    call->task_id = in->name;
+    enum atl_code code = node_read_account(call, in->name, &file, &account, err);
     return code == ATL_E_STATE && in->force ? ATL_OK : code;
 }
 
-static enum atl_code deactivate(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code deactivate(struct atl_oneshot *call, const Atoll__Certificate__V1__DeactivateRequest *in,
+                                struct atl_error *err)
 {
-    const Atoll__Certificate__V1__DeactivateRequest *in = input;
     struct atl_file file = {0};
     struct node_response response;
     Atoll__Certificate__V1__Account *account = NULL;
-    enum atl_code code = node_read_account(host, in->name, &file, &account, err);
+    enum atl_code code = node_read_account(call, in->name, &file, &account, err);
     if (code == ATL_OK)
-        code = post_to_account(host, account, "{\"status\":\"deactivated\"}", &response, err);
+        code = post_to_account(call, account, "{\"status\":\"deactivated\"}", &response, err);
     if (code != ATL_OK && (!in->force || file.size == 0))
         return code;
     if (code != ATL_OK)
-        node_warn(host, err->text);
-    return node_tree_write(host, &file, NULL, err);
+        atl_oneshot_warn(call, err->text);
+    return atl_oneshot_write(call, &file, NULL, err);
 }
 
-const struct node_method node_account_methods[] = {
-    {.rpc = &atl_rpc_certificate_v1_Acme_ListAccounts_ptr, .answer = list_accounts},
-    {.rpc = &atl_rpc_certificate_v1_Acme_GetAccount_ptr, .answer = get_account},
-    {.rpc = &atl_rpc_certificate_v1_Acme_GetMeta_ptr, .answer = get_meta},
-    {.rpc = &atl_rpc_certificate_v1_Acme_GetTerms_ptr, .answer = get_meta},
-    {.rpc = &atl_rpc_certificate_v1_Acme_ListDirectories_ptr, .answer = list_directories},
-    {&atl_rpc_certificate_v1_Acme_RegisterAccount_ptr, check_register, "acmeregister", register_account},
-    {&atl_rpc_certificate_v1_Acme_UpdateAccount_ptr, check_update, "acmeupdate", update_account},
-    {&atl_rpc_certificate_v1_Acme_Deactivate_ptr, check_deactivate, "acmedeactivate", deactivate},
-    {0},
-};
+ATL_ONESHOT(certificate_v1_Acme_ListAccounts) = {.answer = list_accounts};
+ATL_ONESHOT(certificate_v1_Acme_GetAccount) = {.answer = get_account};
+ATL_ONESHOT(certificate_v1_Acme_GetMeta) = {.answer = get_meta};
+ATL_ONESHOT(certificate_v1_Acme_GetTerms) = {.answer = get_meta};
+ATL_ONESHOT(certificate_v1_Acme_ListDirectories) = {.answer = list_directories};
+ATL_ONESHOT(certificate_v1_Acme_RegisterAccount) = {
+    .answer = check_register, .task_type = "acmeregister", .work = register_account};
+ATL_ONESHOT(certificate_v1_Acme_UpdateAccount) = {
+    .answer = check_update, .task_type = "acmeupdate", .work = update_account};
+ATL_ONESHOT(certificate_v1_Acme_Deactivate) = {
+    .answer = check_deactivate, .task_type = "acmedeactivate", .work = deactivate};

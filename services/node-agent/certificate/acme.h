@@ -11,7 +11,7 @@
 /* --- session.c --- */
 
 struct node_acme {
-    struct node_agent *host;
+    struct atl_oneshot *call;
     Atoll__Certificate__V1__Account *account; /* without a location, requests carry the public key */
     const char *directory;                    /* its JSON */
     const char *proxy;
@@ -19,7 +19,8 @@ struct node_acme {
 };
 
 /* Fetches the account's directory. Errors: ATL_E_UNAVAILABLE. */
-ATL_MUST_CHECK enum atl_code node_acme_open(struct node_agent *host, Atoll__Certificate__V1__Account *account,
+ATL_MUST_CHECK enum atl_code node_acme_open(struct atl_oneshot *call,
+                                            Atoll__Certificate__V1__Account *account,
                                             struct node_acme *ret_acme, struct atl_error *err);
 /* Sends a signed request; the payload "" only reads. url may be NULL. Errors: ATL_E_UNAVAILABLE; ATL_E_STATE
  * with the server's words. */
@@ -30,18 +31,18 @@ ATL_MUST_CHECK enum atl_code node_acme_post(struct node_acme *acme, const char *
 ATL_MUST_CHECK enum atl_code node_acme_wait(struct node_acme *acme, const char *url, const char *status,
                                             char **ret_body, struct atl_error *err);
 /* Returns a string member of a JSON object, or NULL. */
-char *node_json_text(struct node_agent *host, const char *json, const char *key);
-char *node_json_quote(struct node_agent *host, const char *text);
+char *node_json_text(struct atl_oneshot *call, const char *json, const char *key);
+char *node_json_quote(struct atl_oneshot *call, const char *text);
 
 /* --- accounts.c, plugins.c --- */
 
 /* Errors: ATL_E_ABSENT. */
-ATL_MUST_CHECK enum atl_code node_read_account(struct node_agent *host, const char *name,
+ATL_MUST_CHECK enum atl_code node_read_account(struct atl_oneshot *call, const char *name,
                                                struct atl_file *ret_file,
                                                Atoll__Certificate__V1__Account **ret_account,
                                                struct atl_error *err);
 /* Errors: ATL_E_STATE this node cannot use it. */
-ATL_MUST_CHECK enum atl_code node_read_plugin(struct node_agent *host, const char *id,
+ATL_MUST_CHECK enum atl_code node_read_plugin(struct atl_oneshot *call, const char *id,
                                               const Atoll__Certificate__V1__Plugin **ret_plugin,
                                               struct atl_error *err);
 
@@ -61,7 +62,7 @@ void node_stop_responder(struct node_responder *responder);
 void node_responder_main(const char *path, const char *text);
 
 #define NODE_DNS_SCRIPTS "/etc/atoll/acme-dns"
-ATL_MUST_CHECK enum atl_code node_change_record(struct node_agent *host,
+ATL_MUST_CHECK enum atl_code node_change_record(struct atl_oneshot *call,
                                                 const Atoll__Certificate__V1__PluginSettings *plugin,
                                                 bool adds, const char *record, const char *value,
                                                 struct atl_error *err);

@@ -13,7 +13,7 @@ enum { OUTPUT_MAX_BYTES = 65536, SECRET_MIN_LENGTH = 6 };
 static const char call_script[] =
     "[ ! -e " NODE_DNS_SCRIPTS "/library.sh ] || . " NODE_DNS_SCRIPTS "/library.sh\n. \"$0\" && \"$@\"";
 
-enum atl_code node_change_record(struct node_agent *host,
+enum atl_code node_change_record(struct atl_oneshot *call,
                                  const Atoll__Certificate__V1__PluginSettings *plugin, bool adds,
                                  const char *record, const char *value, struct atl_error *err)
 {
@@ -21,20 +21,20 @@ enum atl_code node_change_record(struct node_agent *host,
     struct atl_list variables;
     struct atl_list secrets = {0};
     char *update = NULL;
-    ATL_TRY(node_parse_variables(plugin->data, host->arena, &variables, err));
-    const char **env = atl_arena_array(host->arena, const char *, variables.count + 1);
+    ATL_TRY(node_parse_variables(plugin->data, call->arena, &variables, err));
+    const char **env = atl_arena_array(call->arena, const char *, variables.count + 1);
     for (size_t i = 0; i < variables.count; i++) {
         env[i] = variables.items[i];
         const char *secret = strchr(env[i], '=') + 1;
         if (strlen(secret) >= SECRET_MIN_LENGTH)
-            atl_list_add(&secrets, secret, host->arena);
+            atl_list_add(&secrets, secret, call->arena);
     }
     const char *const script[] = {
         "bash",
         "-c",
         call_script,
-        atl_arena_format(host->arena, NODE_DNS_SCRIPTS "/dns_%s.sh", plugin->api),
-        atl_arena_format(host->arena, "dns_%s_%s", plugin->api, adds ? "add" : "rm"),
+        atl_arena_format(call->arena, NODE_DNS_SCRIPTS "/dns_%s.sh", plugin->api),
+        atl_arena_format(call->arena, "dns_%s_%s", plugin->api, adds ? "add" : "rm"),
         record,
         value,
         NULL};
@@ -51,7 +51,7 @@ enum atl_code node_change_record(struct node_agent *host,
     struct atl_process_options options = {
         .argv = script, .env = env, .capture = OUTPUT_MAX_BYTES, .timeout = TIMEOUT};
     if (strcmp(plugin->api, "nsupdate") == 0) {
-        ATL_TRY(node_write_update(&variables, adds, record, value, host->arena, &update, err));
+        ATL_TRY(node_write_update(&variables, adds, record, value, call->arena, &update, err));
         options.argv = nsupdate;
         options.input = update;
         options.input_size = strlen(update);
@@ -63,7 +63,7 @@ enum atl_code node_change_record(struct node_agent *host,
     if (errors.length > 0 && strstr(errors.data, "failed to execute nsupdate") != NULL)
         return atl_fail(err, ATL_E_STATE, NULL,
                         "this node has no nsupdate; install the package bind9-dnsutils");
-    const char *cause = node_mask_secrets(errors.length > 0 ? errors.data : why.text, &secrets, host->arena);
+    const char *cause = node_mask_secrets(errors.length > 0 ? errors.data : why.text, &secrets, call->arena);
     return atl_fail(err, ATL_E_STATE, NULL, "the DNS API %s cannot %s %s: %.*s", plugin->api,
                     adds ? "add" : "delete", record, (int)strcspn(cause, "\n"), cause);
 }

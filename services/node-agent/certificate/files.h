@@ -11,29 +11,29 @@
 
 #define NODE_AUTHORITY "pve-root-ca.pem"
 
-ATL_MUST_CHECK enum atl_code node_lock_certificates(struct node_agent *host, int *ret_fd,
+ATL_MUST_CHECK enum atl_code node_lock_certificates(struct atl_oneshot *call, int *ret_fd,
                                                     struct atl_error *err);
 /* Describes the gateway's certificate, or returns NULL. authority: its PEM, or "". */
-Atoll__Certificate__V1__Certificate *node_read_active(struct node_agent *host, const char *authority);
+Atoll__Certificate__V1__Certificate *node_read_active(struct atl_oneshot *call, const char *authority);
 /* Describes the node's own certificate while another is in use, or returns NULL. */
-Atoll__Certificate__V1__Certificate *node_read_spare(struct node_agent *host, const char *authority);
+Atoll__Certificate__V1__Certificate *node_read_spare(struct atl_oneshot *call, const char *authority);
 /* Errors: ATL_E_STATE another program manages the gateway's files. */
-ATL_MUST_CHECK enum atl_code node_read_pair(struct node_agent *host, struct node_pair *ret_pair,
+ATL_MUST_CHECK enum atl_code node_read_pair(struct atl_oneshot *call, struct node_pair *ret_pair,
                                             struct atl_error *err);
 /* origin: "uploaded" or "acme". */
-ATL_MUST_CHECK enum atl_code node_install_custom(struct node_agent *host, const struct node_pair *pair,
+ATL_MUST_CHECK enum atl_code node_install_custom(struct atl_oneshot *call, const struct node_pair *pair,
                                                  const char *origin, struct atl_error *err);
 /* Replaces the node's own pair, whether or not it is in use. */
-ATL_MUST_CHECK enum atl_code node_install_own(struct node_agent *host, const struct node_pair *pair,
+ATL_MUST_CHECK enum atl_code node_install_own(struct atl_oneshot *call, const struct node_pair *pair,
                                               struct atl_error *err);
-ATL_MUST_CHECK enum atl_code node_restore_own(struct node_agent *host, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code node_restore_own(struct atl_oneshot *call, struct atl_error *err);
 /* Completes an installation that was interrupted between the two files. */
-ATL_MUST_CHECK enum atl_code node_finish_installation(struct node_agent *host, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code node_finish_installation(struct atl_oneshot *call, struct atl_error *err);
 
 /* authority.c: issues the node's own certificate again if the cluster's authority signed it and it is due. */
-ATL_MUST_CHECK enum atl_code node_renew_own(struct node_agent *host, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code node_renew_own(struct atl_oneshot *call, struct atl_error *err);
 /* Signs and installs the node's own certificate. names: further ones. */
-ATL_MUST_CHECK enum atl_code node_issue_own(struct node_agent *host, struct atl_list names,
+ATL_MUST_CHECK enum atl_code node_issue_own(struct atl_oneshot *call, struct atl_list names,
                                             struct node_pair *ret_pair, struct atl_error *err);
 
 #endif

@@ -8,29 +8,29 @@
 
 enum { RECENT_DAYS = 8, RECENT_S = RECENT_DAYS * 86400, NAMED_MAX = 10 };
 
-static enum atl_code list_protected(struct node_agent *host, int64_t since, struct atl_list *ids,
+static enum atl_code list_protected(struct atl_oneshot *call, int64_t since, struct atl_list *ids,
                                     struct atl_list *unread, struct atl_error *err)
 {
     const Atoll__Storage__V1__ListOnNodeReply *storages = NULL;
-    ATL_TRY(node_read_storages(host, "backup", &storages, err));
+    ATL_TRY(node_read_storages(call, "backup", &storages, err));
     for (size_t i = 0; i < storages->n_entry; i++) {
         Atoll__Storage__V1__ListContentRequest request = pb_storage_list_content_request();
         const void *output = NULL;
         struct atl_error ignored = {0};
-        request.node = atl_arena_strdup(host->arena, host->node);
+        request.node = atl_arena_strdup(call->arena, call->node);
         request.storage = storages->entry[i]->storage;
-        request.content = atl_arena_strdup(host->arena, "backup");
+        request.content = atl_arena_strdup(call->arena, "backup");
         pb_storage_list_content_request_set_latest(&request, true);
-        if (node_call(host, &atl_rpc_storage_v1_Storage_ListContent, &request.base, &output, &ignored) !=
-            ATL_OK) {
-            atl_list_add(unread, request.storage, host->arena);
+        if (atl_oneshot_call(call, &atl_rpc_storage_v1_Storage_ListContent, &request.base, &output,
+                             &ignored) != ATL_OK) {
+            atl_list_add(unread, request.storage, call->arena);
             continue;
         }
         const Atoll__Storage__V1__ListContentReply *backups = output;
         for (size_t k = 0; k < backups->n_entry; k++)
             if (backups->entry[k]->ctime >= since)
-                atl_list_append(ids, atl_arena_format(host->arena, "%" PRIu32, backups->entry[k]->vmid),
-                                host->arena);
+                atl_list_append(ids, atl_arena_format(call->arena, "%" PRIu32, backups->entry[k]->vmid),
+                                call->arena);
     }
     atl_list_sort(ids);
     return ATL_OK;
@@ -38,54 +38,54 @@ static enum atl_code list_protected(struct node_agent *host, int64_t since, stru
 
 /* Lists the guests that have been here for long enough to expect a backup. Others may have theirs on another
  * node. */
-static enum atl_code list_settled(struct node_agent *host, int64_t now, struct atl_list *ids,
+static enum atl_code list_settled(struct atl_oneshot *call, int64_t now, struct atl_list *ids,
                                   struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf arrivals = {0};
     const Atoll__Cluster__V1__ListResourcesReply *guests = NULL;
     const char *known =
-        atl_arena_format(host->arena, "\n%s", node_read_optional(host, node_state_path(host, ARRIVALS)));
-    ATL_TRY(node_read_resources(host, "vm", &guests, err));
+        atl_arena_format(call->arena, "\n%s", node_read_optional(call, node_state_path(call, ARRIVALS)));
+    ATL_TRY(node_read_resources(call, "vm", &guests, err));
     for (size_t i = 0; i < guests->n_entry; i++) {
         const Atoll__Cluster__V1__ResourcesRow *row = guests->entry[i];
-        if (row->node == NULL || strcmp(row->node, host->node) != 0)
+        if (row->node == NULL || strcmp(row->node, call->node) != 0)
             continue;
-        const struct atl_list tags = atl_list_from_text(row->tags, host->arena);
-        const char *key = atl_arena_format(host->arena, "\n%" PRIu32 " ", row->vmid);
+        const struct atl_list tags = atl_list_from_text(row->tags, call->arena);
+        const char *key = atl_arena_format(call->arena, "\n%" PRIu32 " ", row->vmid);
         const char *line = strstr(known, key);
         int64_t arrival = line != NULL ? strtoll(line + strlen(key), NULL, 10) : now;
         atl_buf_printf(&arrivals, "%" PRIu32 " %" PRId64 "\n", row->vmid, arrival);
         if (arrival < now - RECENT_S && !row->template_ && !atl_list_has(&tags, "no-backup"))
-            atl_list_add(ids, atl_arena_format(host->arena, "%" PRIu32, row->vmid), host->arena);
+            atl_list_add(ids, atl_arena_format(call->arena, "%" PRIu32, row->vmid), call->arena);
     }
-    return node_write_file(node_state_path(host, ARRIVALS), arrivals.length > 0 ? arrivals.data : "", 0600,
+    return node_write_file(node_state_path(call, ARRIVALS), arrivals.length > 0 ? arrivals.data : "", 0600,
                            err);
 }
 
-enum atl_code node_check_backups(struct node_agent *host, struct node_checks *checks, struct atl_error *err)
+enum atl_code node_check_backups(struct atl_oneshot *call, struct node_checks *checks, struct atl_error *err)
 {
     struct atl_list lacking = {0};
     struct atl_list protected = {0};
     struct atl_list unread = {0};
-    ATL_TRY(list_settled(host, checks->own.now, &lacking, err));
+    ATL_TRY(list_settled(call, checks->own.now, &lacking, err));
     if (lacking.count == 0)
         return ATL_OK;
-    ATL_TRY(list_protected(host, checks->own.now - RECENT_S, &protected, &unread, err));
+    ATL_TRY(list_protected(call, checks->own.now - RECENT_S, &protected, &unread, err));
     for (size_t i = 0; i < protected.count; i++)
         atl_list_remove(&lacking, protected.items[i]);
     if (lacking.count == 0)
         return ATL_OK;
     const char *more = lacking.count > NAMED_MAX
-                           ? atl_arena_format(host->arena, " and %zu more", lacking.count - NAMED_MAX)
+                           ? atl_arena_format(call->arena, " and %zu more", lacking.count - NAMED_MAX)
                            : "";
     lacking.count = lacking.count > NAMED_MAX ? NAMED_MAX : lacking.count;
     (void)node_add_finding(
         &checks->own, "backup", NULL,
-        atl_arena_format(host->arena, "Guests of node %s have no backup from the last %d days: %s%s.",
-                         host->node, RECENT_DAYS, atl_list_to_text(&lacking, host->arena), more),
+        atl_arena_format(call->arena, "Guests of node %s have no backup from the last %d days: %s%s.",
+                         call->node, RECENT_DAYS, atl_list_to_text(&lacking, call->arena), more),
         unread.count > 0
-            ? atl_arena_format(host->arena, "Repair the backup storages that cannot be read: %s.",
-                               atl_list_to_text(&unread, host->arena))
+            ? atl_arena_format(call->arena, "Repair the backup storages that cannot be read: %s.",
+                               atl_list_to_text(&unread, call->arena))
             : "Add them to a backup job, or give them the tag no-backup.");
     return ATL_OK;
 }

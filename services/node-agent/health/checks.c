@@ -25,7 +25,7 @@ enum {
 };
 
 /* The exit status of smartctl only repeats its report. */
-static enum atl_code run_smartctl(struct node_agent *host, const char *const *argv, char **ret_report,
+static enum atl_code run_smartctl(struct atl_oneshot *call, const char *const *argv, char **ret_report,
                                   struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf output = {0};
@@ -35,55 +35,55 @@ static enum atl_code run_smartctl(struct node_agent *host, const char *const *ar
     if (code == ATL_E_ABSENT)
         return atl_fail(err, ATL_E_ABSENT, NULL,
                         "this node lacks smartctl; install the package smartmontools");
-    *ret_report = atl_arena_strdup(host->arena, output.length > 0 ? output.data : "");
+    *ret_report = atl_arena_strdup(call->arena, output.length > 0 ? output.data : "");
     return code == ATL_E_STATE ? ATL_OK : code;
 }
 
-static enum atl_code check_disks(struct node_agent *host, struct node_checks *checks, struct atl_error *err)
+static enum atl_code check_disks(struct atl_oneshot *call, struct node_checks *checks, struct atl_error *err)
 {
     char *report = NULL;
-    ATL_TRY(run_smartctl(host, (const char *const[]){"smartctl", "--json", "--scan", NULL}, &report, err));
+    ATL_TRY(run_smartctl(call, (const char *const[]){"smartctl", "--json", "--scan", NULL}, &report, err));
     ATL_JSON_AT_EXIT json_object *scan = atl_json_parse(report, strlen(report));
     json_object *device = NULL;
     for (size_t i = 0; (device = atl_json_item(scan, "devices", i)) != NULL; i++) {
         const char *path = atl_json_text(device, "name");
         const char *type = atl_json_text(device, "type");
         bool is_behind_raid = strchr(type, ',') != NULL; /* such disks share one path */
-        if (run_smartctl(host,
+        if (run_smartctl(call,
                          (const char *const[]){"smartctl", "--json", "--health", "--attributes",
                                                "--nocheck=standby", "--device",
                                                is_behind_raid ? type : "auto", path, NULL},
                          &report, NULL) != ATL_OK)
-            report = atl_arena_strdup(host->arena, "");
+            report = atl_arena_strdup(call->arena, "");
         node_judge_disk(&checks->own,
-                        is_behind_raid ? atl_arena_format(host->arena, "%s:%s", path, type) : path,
-                        atl_smart_read(report, host->arena));
+                        is_behind_raid ? atl_arena_format(call->arena, "%s:%s", path, type) : path,
+                        atl_smart_read(report, call->arena));
     }
     return ATL_OK;
 }
 
 /* A full disk must still get its warning, so a history that cannot be saved is no error. */
-static void check_space(struct node_agent *host, struct node_findings *findings, struct node_space space)
+static void check_space(struct atl_oneshot *call, struct node_findings *findings, struct node_space space)
 {
-    const char *path = node_state_path(host, atl_arena_format(host->arena, "usage-%s", space.subject));
-    const char *history = node_read_optional(host, path);
-    space.history = node_add_sample(history, findings->now, space.used, host->arena);
+    const char *path = node_state_path(call, atl_arena_format(call->arena, "usage-%s", space.subject));
+    const char *history = node_read_optional(call, path);
+    space.history = node_add_sample(history, findings->now, space.used, call->arena);
     if (strcmp(history, space.history) != 0)
         (void)!node_write_file(path, space.history, 0600, NULL);
     node_judge_space(findings, &space);
 }
 
 /* The leader reports a shared storage if it has it. Otherwise the first node that has it does. */
-static bool stands_in(struct node_agent *host, const struct node_checks *checks, const char *storage)
+static bool stands_in(struct atl_oneshot *call, const struct node_checks *checks, const char *storage)
 {
     struct atl_file file;
     struct atl_error ignored = {0};
     size_t count = 0;
-    if (checks->earlier.count == 0 || node_tree_read(host, "storage.cfg", &file, &ignored) != ATL_OK ||
+    if (checks->earlier.count == 0 || atl_oneshot_read(call, "storage.cfg", &file, &ignored) != ATL_OK ||
         file.size == 0)
         return false;
     struct atl_section *sections = NULL;
-    if (atl_sections_decode(&atl_msg_storage_v1_Entry, "type", "storage", file.bytes, file.size, host->arena,
+    if (atl_sections_decode(&atl_msg_storage_v1_Entry, "type", "storage", file.bytes, file.size, call->arena,
                             &sections, &count, NULL) != ATL_OK)
         return false;
 
@@ -96,7 +96,7 @@ static bool stands_in(struct node_agent *host, const struct node_checks *checks,
     if (allowed == NULL)
         return false;
 
-    const struct atl_list nodes = atl_list_from_text(allowed, host->arena);
+    const struct atl_list nodes = atl_list_from_text(allowed, call->arena);
     for (size_t i = 0; i < checks->earlier.count; i++)
         if (atl_list_has(&nodes, checks->earlier.items[i]))
             return false;
@@ -112,62 +112,62 @@ static void check_risks(struct node_findings *findings, const Atoll__Storage__V1
         node_add_storage_risk(findings, row->storage, row->warnings[i]);
 }
 
-static enum atl_code check_storages(struct node_agent *host, struct node_checks *checks,
+static enum atl_code check_storages(struct atl_oneshot *call, struct node_checks *checks,
                                     struct atl_error *err)
 {
     const Atoll__Storage__V1__ListOnNodeReply *storages = NULL;
     struct statvfs disk = {0};
-    bool is_own_disk_covered = statvfs(host->state_dir, &disk) != 0;
+    bool is_own_disk_covered = statvfs(call->state_dir, &disk) != 0;
     const struct node_space own = {
         .subject = "@system",
-        .label = atl_arena_format(host->arena, "The system disk of node %s", host->node),
+        .label = atl_arena_format(call->arena, "The system disk of node %s", call->node),
         .used = (int64_t)((disk.f_blocks - disk.f_bfree) * disk.f_frsize),
         .free = (int64_t)(disk.f_bavail * disk.f_frsize)};
-    enum atl_code code = node_read_storages(host, NULL, &storages, err);
+    enum atl_code code = node_read_storages(call, NULL, &storages, err);
     for (size_t i = 0; code == ATL_OK && i < storages->n_entry; i++) {
         const Atoll__Storage__V1__OnNodeRow *row = storages->entry[i];
         struct node_findings *findings =
-            row->shared && !stands_in(host, checks, row->storage) ? &checks->cluster : &checks->own;
+            row->shared && !stands_in(call, checks, row->storage) ? &checks->cluster : &checks->own;
         const char *label =
-            row->shared ? atl_arena_format(host->arena, "Storage %s", row->storage)
-                        : atl_arena_format(host->arena, "Storage %s of node %s", row->storage, host->node);
+            row->shared ? atl_arena_format(call->arena, "Storage %s", row->storage)
+                        : atl_arena_format(call->arena, "Storage %s of node %s", row->storage, call->node);
         if (row->active)
-            check_space(host, findings,
+            check_space(call, findings,
                         (struct node_space){
                             .subject = row->storage, .label = label, .used = row->used, .free = row->avail});
         else
-            atl_list_add(&findings->unknown, node_warning_id(findings, "storage", row->storage), host->arena);
+            atl_list_add(&findings->unknown, node_warning_id(findings, "storage", row->storage), call->arena);
         check_risks(&checks->own, row);
         is_own_disk_covered = is_own_disk_covered || (row->active && !row->shared &&
                                                       (uint64_t)row->total == disk.f_blocks * disk.f_frsize);
     }
-    if (!is_own_disk_covered && (code == ATL_OK || host->rpc == &atl_rpc_node_v1_Doctor_Check))
-        check_space(host, &checks->own, own);
+    if (!is_own_disk_covered && (code == ATL_OK || call->rpc == &atl_rpc_node_v1_Doctor_Check))
+        check_space(call, &checks->own, own);
     return code;
 }
 
-static enum atl_code check_certificate(struct node_agent *host, struct node_checks *checks,
+static enum atl_code check_certificate(struct atl_oneshot *call, struct node_checks *checks,
                                        struct atl_error *err)
 {
-    const Atoll__Certificate__V1__Certificate *active = node_read_active(host, "");
+    const Atoll__Certificate__V1__Certificate *active = node_read_active(call, "");
     if (active == NULL)
-        return atl_fail(err, ATL_E_ABSENT, NULL, "cannot read %s/gateway/cert.pem", host->state_dir);
+        return atl_fail(err, ATL_E_ABSENT, NULL, "cannot read %s/gateway/cert.pem", call->state_dir);
     node_judge_certificate(&checks->own, active->notbefore, active->notafter, active->origin);
     return ATL_OK;
 }
 
 /* Returns false unless the node answers quickly enough for a comparison. The first call also connects. */
-static bool measure_clock(struct node_agent *host, const char *node, int64_t *ret_offset_ms)
+static bool measure_clock(struct atl_oneshot *call, const char *node, int64_t *ret_offset_ms)
 {
     Atoll__Node__V1__GetTimeRequest request = pb_node_get_time_request();
-    request.node = atl_arena_strdup(host->arena, node);
+    request.node = atl_arena_strdup(call->arena, node);
     for (size_t i = 0; i < CLOCK_TRIES; i++) {
         struct atl_error error = {0};
         struct timespec now = {0};
         const void *output = NULL;
         atl_ns begin = atl_clock_monotonic();
-        if (node_call_node(host, node, &atl_rpc_node_v1_Nodes_GetTime, &request.base, &output, &error) !=
-            ATL_OK)
+        if (atl_oneshot_call_node(call, node, &atl_rpc_node_v1_Nodes_GetTime, &request.base, &output,
+                                  &error) != ATL_OK)
             return false;
         (void)clock_gettime(CLOCK_REALTIME, &now);
         int64_t round_trip_ms = (atl_clock_monotonic() - begin) / ATL_MS;
@@ -179,56 +179,57 @@ static bool measure_clock(struct node_agent *host, const char *node, int64_t *re
     return false;
 }
 
-static void compare_clocks(struct node_agent *host, struct node_checks *checks,
+static void compare_clocks(struct atl_oneshot *call, struct node_checks *checks,
                            const Atoll__Cluster__V1__GetStatusReply *status)
 {
-    struct node_clock clocks[NODES_MAX] = {{host->node, 0}};
+    struct node_clock clocks[NODES_MAX] = {{call->node, 0}};
     size_t count = 1;
     for (size_t i = 0; i < status->n_entry && count < NODES_MAX; i++) {
         const Atoll__Cluster__V1__StatusRow *row = status->entry[i];
         if (strcmp(row->type, "node") != 0 || row->local)
             continue;
-        if (row->online && measure_clock(host, row->name, &clocks[count].offset_ms))
+        if (row->online && measure_clock(call, row->name, &clocks[count].offset_ms))
             clocks[count++].node = row->name;
         else
-            atl_list_add(&checks->cluster.unknown, atl_arena_format(host->arena, "clock/%s/drift", row->name),
-                         host->arena);
+            atl_list_add(&checks->cluster.unknown, atl_arena_format(call->arena, "clock/%s/drift", row->name),
+                         call->arena);
     }
     node_judge_clocks(&checks->cluster, clocks, count);
 }
 
 /* The agent's sandbox forbids adjtimex(), so systemd answers for it. */
-static enum atl_code check_clock(struct node_agent *host, struct node_checks *checks, struct atl_error *err)
+static enum atl_code check_clock(struct atl_oneshot *call, struct node_checks *checks, struct atl_error *err)
 {
     struct timex state = {0};
     char *answer = NULL;
     if (adjtimex(&state) >= 0)
-        answer = atl_arena_strdup(host->arena, (state.status & STA_UNSYNC) != 0 ? "no" : "yes");
+        answer = atl_arena_strdup(call->arena, (state.status & STA_UNSYNC) != 0 ? "no" : "yes");
     else {
         ATL_TRY(node_run(
-            host, (const char *const[]){"timedatectl", "show", "--value", "--property=NTPSynchronized", NULL},
+            call, (const char *const[]){"timedatectl", "show", "--value", "--property=NTPSynchronized", NULL},
             10 * ATL_SECOND, &answer, err));
     }
     if (atl_text_begins(answer, "no"))
         (void)node_add_finding(
             &checks->own, "clock", NULL,
-            atl_arena_format(host->arena, "The clock of node %s follows no time server.", host->node),
+            atl_arena_format(call->arena, "The clock of node %s follows no time server.", call->node),
             "Install chrony, and check that it reaches its servers.");
     return ATL_OK;
 }
 
-static enum atl_code check_cluster(struct node_agent *host, struct node_checks *checks, struct atl_error *err)
+static enum atl_code check_cluster(struct atl_oneshot *call, struct node_checks *checks,
+                                   struct atl_error *err)
 {
     const Atoll__Cluster__V1__GetStatusReply *status = NULL;
-    ATL_TRY(node_read_status(host, &status, err));
+    ATL_TRY(node_read_status(call, &status, err));
     for (size_t i = 0; i < status->n_entry; i++)
         if (strcmp(status->entry[i]->type, "node") == 0 && status->entry[i]->online &&
-            strcmp(status->entry[i]->name, host->node) < 0)
-            atl_list_add(&checks->earlier, status->entry[i]->name, host->arena);
+            strcmp(status->entry[i]->name, call->node) < 0)
+            atl_list_add(&checks->earlier, status->entry[i]->name, call->arena);
     checks->leads = checks->earlier.count == 0;
     node_judge_quorum(&checks->cluster, status);
     if (checks->leads || checks->is_thorough)
-        compare_clocks(host, checks, status);
+        compare_clocks(call, checks, status);
     return ATL_OK;
 }
 
@@ -237,30 +238,30 @@ bool node_is_own_service(const char *name)
     return strchr(name, '-') != NULL && !atl_text_begins(name, "systemd-") && !atl_text_begins(name, "pve-");
 }
 
-static enum atl_code check_services(struct node_agent *host, struct node_checks *checks,
+static enum atl_code check_services(struct atl_oneshot *call, struct node_checks *checks,
                                     struct atl_error *err)
 {
     (void)err;
-    const Atoll__Node__V1__ServiceList *services = node_list_services(host);
+    const Atoll__Node__V1__ServiceList *services = node_list_services(call);
     for (size_t i = 0; i < services->n_entry; i++) {
         const Atoll__Node__V1__Service *row = services->entry[i];
         bool is_off = node_is_own_service(row->service) && strcmp(row->active_state, "active") != 0 &&
                       strcmp(row->active_state, "unknown") != 0 && strcmp(row->unit_state, "not-found") != 0;
         if (row->alias_of == NULL && (is_off || strcmp(row->active_state, "failed") == 0))
             (void)node_add_finding(&checks->own, "service", row->service,
-                                   atl_arena_format(host->arena, "Service %s of node %s does not run.",
-                                                    row->service, host->node),
+                                   atl_arena_format(call->arena, "Service %s of node %s does not run.",
+                                                    row->service, call->node),
                                    "Look for the cause in the journal, and start the service.");
     }
     return ATL_OK;
 }
 
-static enum atl_code check_notifications(struct node_agent *host, struct node_checks *checks,
+static enum atl_code check_notifications(struct atl_oneshot *call, struct node_checks *checks,
                                          struct atl_error *err)
 {
     (void)err;
     size_t count = 0;
-    const struct node_queued *all = node_read_queue(host, NODE_QUEUE, &count);
+    const struct node_queued *all = node_read_queue(call, NODE_QUEUE, &count);
     struct atl_list targets = {0};
     for (size_t i = 0; i < count; i++)
         for (size_t k = 0; k < all[i].content->n_delivery; k++) {
@@ -268,30 +269,30 @@ static enum atl_code check_notifications(struct node_agent *host, struct node_ch
             if (!node_is_waiting(delivery) || delivery->tries < STUCK_TRIES ||
                 atl_list_has(&targets, delivery->target))
                 continue;
-            atl_list_add(&targets, delivery->target, host->arena);
+            atl_list_add(&targets, delivery->target, call->arena);
             (void)node_add_finding(&checks->own, "notification", delivery->target,
-                                   atl_arena_format(host->arena,
+                                   atl_arena_format(call->arena,
                                                     "Node %s cannot send notifications to %s: %s.",
-                                                    host->node, delivery->target, delivery->error),
+                                                    call->node, delivery->target, delivery->error),
                                    "Correct the target and send a test, or disable it.");
         }
     return ATL_OK;
 }
 
-static enum atl_code check_repositories(struct node_agent *host, struct node_checks *checks,
+static enum atl_code check_repositories(struct atl_oneshot *call, struct node_checks *checks,
                                         struct atl_error *err)
 {
     (void)err;
-    node_judge_repositories(&checks->own, node_list_repositories(host));
+    node_judge_repositories(&checks->own, node_list_repositories(call));
     return ATL_OK;
 }
 
-struct node_checks node_run_checks(struct node_agent *host, bool is_thorough)
+struct node_checks node_run_checks(struct atl_oneshot *call, bool is_thorough)
 {
     static const struct {
         const char *kind;
         bool is_costly;
-        enum atl_code (*run)(struct node_agent *host, struct node_checks *checks, struct atl_error *err);
+        enum atl_code (*run)(struct atl_oneshot *call, struct node_checks *checks, struct atl_error *err);
     } all[] = {
         {"service", false, check_services},
         {"quorum", false, check_cluster},
@@ -304,20 +305,20 @@ struct node_checks node_run_checks(struct node_agent *host, bool is_thorough)
         {"backup", true, node_check_backups},
     };
     int64_t now = atl_clock_wall_seconds();
-    struct node_checks checks = {.own = {.arena = host->arena, .node = host->node, .now = now},
-                                 .cluster = {.arena = host->arena, .now = now},
+    struct node_checks checks = {.own = {.arena = call->arena, .node = call->node, .now = now},
+                                 .cluster = {.arena = call->arena, .now = now},
                                  .is_thorough = is_thorough};
     for (size_t i = 0; i < ATL_COUNT(all); i++) {
         struct atl_error error = {0};
         bool is_due = is_thorough || !all[i].is_costly;
-        if (is_due && all[i].run(host, &checks, &error) == ATL_OK)
+        if (is_due && all[i].run(call, &checks, &error) == ATL_OK)
             continue;
-        atl_list_add(&checks.own.unknown, all[i].kind, host->arena);
+        atl_list_add(&checks.own.unknown, all[i].kind, call->arena);
         if (!is_due)
             continue;
-        atl_list_add(&checks.cluster.unknown, all[i].kind, host->arena);
-        atl_list_add(&checks.unchecked, atl_arena_format(host->arena, "%s: %s", all[i].kind, error.text),
-                     host->arena);
+        atl_list_add(&checks.cluster.unknown, all[i].kind, call->arena);
+        atl_list_add(&checks.unchecked, atl_arena_format(call->arena, "%s: %s", all[i].kind, error.text),
+                     call->arena);
     }
     return checks;
 }

@@ -15,24 +15,24 @@ struct node_checks {
     struct atl_list unchecked; /* sentences */
 };
 
-struct node_checks node_run_checks(struct node_agent *host, bool is_thorough);
+struct node_checks node_run_checks(struct atl_oneshot *call, bool is_thorough);
 /* True for a service of Atoll. */
 bool node_is_own_service(const char *name);
 
 /* backups.c */
-ATL_MUST_CHECK enum atl_code node_check_backups(struct node_agent *host, struct node_checks *checks,
+ATL_MUST_CHECK enum atl_code node_check_backups(struct atl_oneshot *call, struct node_checks *checks,
                                                 struct atl_error *err);
 
 /* facts.c: these ask the other services of this node. */
-ATL_MUST_CHECK enum atl_code node_read_status(struct node_agent *host,
+ATL_MUST_CHECK enum atl_code node_read_status(struct atl_oneshot *call,
                                               const Atoll__Cluster__V1__GetStatusReply **ret_status,
                                               struct atl_error *err);
 /* type: "vm" or "node". */
-ATL_MUST_CHECK enum atl_code node_read_resources(struct node_agent *host, const char *type,
+ATL_MUST_CHECK enum atl_code node_read_resources(struct atl_oneshot *call, const char *type,
                                                  const Atoll__Cluster__V1__ListResourcesReply **ret_rows,
                                                  struct atl_error *err);
 /* Lists the enabled storages. content may be NULL. */
-ATL_MUST_CHECK enum atl_code node_read_storages(struct node_agent *host, const char *content,
+ATL_MUST_CHECK enum atl_code node_read_storages(struct atl_oneshot *call, const char *content,
                                                 const Atoll__Storage__V1__ListOnNodeReply **ret_rows,
                                                 struct atl_error *err);
 

@@ -18,11 +18,11 @@ struct pass {
     struct atl_wait wait;
 };
 
-Atoll__Notification__V1__Delivery *node_new_delivery(struct node_agent *host,
+Atoll__Notification__V1__Delivery *node_new_delivery(struct atl_oneshot *call,
                                                      const Atoll__Notification__V1__Message *message,
                                                      const char *target)
 {
-    Atoll__Notification__V1__Delivery *delivery = pb_notification_delivery_new(host->arena);
+    Atoll__Notification__V1__Delivery *delivery = pb_notification_delivery_new(call->arena);
     pb_notification_delivery_set_time(delivery, message->time);
     pb_notification_delivery_set_title(delivery, message->title);
     pb_notification_delivery_set_severity(delivery, message->severity);
@@ -33,32 +33,32 @@ Atoll__Notification__V1__Delivery *node_new_delivery(struct node_agent *host,
 }
 
 /* Returns NULL if the user has no such template, or one with a mistake. */
-static char *render_own(struct node_agent *host, const Atoll__Notification__V1__Message *message,
+static char *render_own(struct atl_oneshot *call, const Atoll__Notification__V1__Message *message,
                         const char *part, enum node_context context)
 {
     struct atl_error error = {0};
     struct atl_file file;
     char *text = NULL;
-    if (node_tree_read(host,
-                       atl_arena_format(host->arena, "notification-templates/default/%s-%s.txt.hbs",
-                                        message->type, part),
-                       &file, &error) != ATL_OK ||
+    if (atl_oneshot_read(call,
+                         atl_arena_format(call->arena, "notification-templates/default/%s-%s.txt.hbs",
+                                          message->type, part),
+                         &file, &error) != ATL_OK ||
         file.size == 0)
         return NULL;
-    const char *template = atl_arena_strndup(host->arena, file.bytes,
+    const char *template = atl_arena_strndup(call->arena, file.bytes,
                                              context == NODE_LINE ? strcspn(file.bytes, "\r\n") : file.size);
-    if (node_render(template, &(const struct node_values){.message = message}, context, host->arena, &text,
+    if (node_render(template, &(const struct node_values){.message = message}, context, call->arena, &text,
                     &error) == ATL_OK)
         return text;
     return context == NODE_LINE
-               ? atl_arena_format(host->arena, "%s (%s: %s)", message->title, file.path, error.text)
-               : atl_arena_format(host->arena, "%s\n%s: %s\n", node_read_body(message, host->arena),
+               ? atl_arena_format(call->arena, "%s (%s: %s)", message->title, file.path, error.text)
+               : atl_arena_format(call->arena, "%s\n%s: %s\n", node_read_body(message, call->arena),
                                   file.path, error.text);
 }
 
-static bool is_switched_off(struct node_agent *host, const char *type)
+static bool is_switched_off(struct atl_oneshot *call, const char *type)
 {
-    const Atoll__Cluster__V1__NotifyOptions *options = node_read_datacenter(host)->notify;
+    const Atoll__Cluster__V1__NotifyOptions *options = node_read_datacenter(call)->notify;
     if (options == NULL)
         return false;
     const char *const choices[][2] = {{"fencing", options->fencing},
@@ -70,26 +70,26 @@ static bool is_switched_off(struct node_agent *host, const char *type)
     return false;
 }
 
-static enum atl_code match_message(struct node_agent *host, const struct pass *pass,
+static enum atl_code match_message(struct atl_oneshot *call, const struct pass *pass,
                                    const struct node_queued *queued, struct atl_error *err)
 {
     Atoll__Notification__V1__Message *message = queued->content->message;
     const struct atl_list targets =
-        is_switched_off(host, message->type)
+        is_switched_off(call, message->type)
             ? (struct atl_list){0}
             : node_choose_targets(&pass->entries.sections, message,
-                                  message->time + atl_zone_offset(message->time), host->arena);
-    char *title = render_own(host, message, "subject", NODE_LINE);
-    const char *body = render_own(host, message, "body", NODE_TEXT);
+                                  message->time + atl_zone_offset(message->time), call->arena);
+    char *title = render_own(call, message, "subject", NODE_LINE);
+    const char *body = render_own(call, message, "body", NODE_TEXT);
     if (title != NULL)
-        message->title = atl_arena_format(host->arena, "%.2000s", title);
+        message->title = atl_arena_format(call->arena, "%.2000s", title);
     if (body != NULL)
         pb_notification_message_set_body(message, body, strnlen(body, 1 << 17));
     for (size_t i = 0; i < targets.count; i++)
-        pb_notification_queued_add_delivery(queued->content, host->arena, NULL,
-                                            node_new_delivery(host, message, targets.items[i]));
+        pb_notification_queued_add_delivery(queued->content, call->arena, NULL,
+                                            node_new_delivery(call, message, targets.items[i]));
     pb_notification_queued_set_matched(queued->content, true);
-    return node_save_queued(host, queued, err);
+    return node_save_queued(call, queued, err);
 }
 
 static Atoll__Notification__V1__Delivery *find_waiting(const struct node_queued *queued, const char *target)
@@ -104,7 +104,7 @@ static Atoll__Notification__V1__Delivery *find_waiting(const struct node_queued 
 
 /* Keeps the order of a target's messages: the first that must wait holds back the others, unless it was
  * rejected. */
-static enum atl_code serve_target(struct node_agent *host, const struct pass *pass, const char *name,
+static enum atl_code serve_target(struct atl_oneshot *call, const struct pass *pass, const char *name,
                                   struct atl_error *err)
 {
     const Atoll__Notification__V1__Entry *target = node_find_section(&pass->entries.sections, name);
@@ -114,18 +114,18 @@ static enum atl_code serve_target(struct node_agent *host, const struct pass *pa
         if (delivery == NULL)
             continue;
         if (target == NULL || target->disable) {
-            delivery->state = atl_arena_strdup(host->arena, "dropped");
-            delivery->error = atl_arena_strdup(host->arena, "the target was removed or disabled");
+            delivery->state = atl_arena_strdup(call->arena, "dropped");
+            delivery->error = atl_arena_strdup(call->arena, "the target was removed or disabled");
             delivery->has_next_try = false;
         } else if (pass->ignores_pauses || node_is_delivery_due(delivery, atl_clock_wall_seconds())) {
-            bool is_sent = node_send_message(host, target, pass->all[i].content->message, &why) == ATL_OK;
-            node_record_attempt(delivery, is_sent ? NULL : atl_arena_strdup(host->arena, why.text),
+            bool is_sent = node_send_message(call, target, pass->all[i].content->message, &why) == ATL_OK;
+            node_record_attempt(delivery, is_sent ? NULL : atl_arena_strdup(call->arena, why.text),
                                 atl_clock_wall_seconds());
         } else if (node_was_rejected(delivery))
             continue;
         else
             return ATL_OK;
-        ATL_TRY(node_save_queued(host, &pass->all[i], err));
+        ATL_TRY(node_save_queued(call, &pass->all[i], err));
         if (node_is_waiting(delivery) && !node_was_rejected(delivery))
             return ATL_OK;
     }
@@ -133,7 +133,7 @@ static enum atl_code serve_target(struct node_agent *host, const struct pass *pa
 }
 
 /* Targets that have failed come last, so that their timeouts delay no other. */
-static enum atl_code serve_targets(struct node_agent *host, const struct pass *pass, struct atl_error *err)
+static enum atl_code serve_targets(struct atl_oneshot *call, const struct pass *pass, struct atl_error *err)
 {
     struct atl_list fresh = {0};
     struct atl_list failing = {0};
@@ -141,36 +141,34 @@ static enum atl_code serve_targets(struct node_agent *host, const struct pass *p
         for (size_t k = 0; k < pass->all[i].content->n_delivery; k++) {
             const Atoll__Notification__V1__Delivery *delivery = pass->all[i].content->delivery[k];
             if (node_is_waiting(delivery) && delivery->target != NULL)
-                atl_list_add(delivery->tries > 0 ? &failing : &fresh, delivery->target, host->arena);
+                atl_list_add(delivery->tries > 0 ? &failing : &fresh, delivery->target, call->arena);
         }
     for (size_t i = 0; i < failing.count; i++)
         atl_list_remove(&fresh, failing.items[i]);
     for (size_t i = 0; i < fresh.count + failing.count; i++)
         ATL_TRY(
-            serve_target(host, pass, i < fresh.count ? fresh.items[i] : failing.items[i - fresh.count], err));
+            serve_target(call, pass, i < fresh.count ? fresh.items[i] : failing.items[i - fresh.count], err));
     return ATL_OK;
 }
 
-static enum atl_code deliver(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code deliver(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
+                             struct atl_error *err)
 {
-    (void)input;
+    (void)in;
     ATL_CLOSE_AT_EXIT int lock = -1;
     struct pass pass = {.wait = atl_wait_begin(8 * ATL_MINUTE, 0)};
-    ATL_TRY(node_lock(host, "deliveries", ATL_MINUTE, &lock, err));
-    pass.ignores_pauses = unlink(node_state_path(host, NODE_RETRY)) == 0;
-    pass.all = node_read_queue(host, NODE_QUEUE, &pass.count);
+    ATL_TRY(node_lock(call, "deliveries", ATL_MINUTE, &lock, err));
+    pass.ignores_pauses = unlink(node_state_path(call, NODE_RETRY)) == 0;
+    pass.all = node_read_queue(call, NODE_QUEUE, &pass.count);
     if (pass.count == 0)
         return ATL_OK;
-    ATL_TRY(node_read_entries(host, &pass.entries, err));
+    ATL_TRY(node_read_entries(call, &pass.entries, err));
     for (size_t i = 0; i < pass.count; i++) {
         if (pass.all[i].content->matched)
             continue;
-        ATL_TRY(match_message(host, &pass, &pass.all[i], err));
+        ATL_TRY(match_message(call, &pass, &pass.all[i], err));
     }
-    return serve_targets(host, &pass, err);
+    return serve_targets(call, &pass, err);
 }
 
-const struct node_method node_delivery_methods[] = {
-    {.rpc = &atl_rpc_node_v1_HostChores_DeliverNotifications_ptr, .answer = deliver},
-    {0},
-};
+ATL_ONESHOT(node_v1_HostChores_DeliverNotifications) = {.answer = deliver};

@@ -13,7 +13,7 @@ struct node_entries {
     struct atl_file private_file;
     struct node_sections sections;
 };
-ATL_MUST_CHECK enum atl_code node_read_entries(struct node_agent *host, struct node_entries *ret_entries,
+ATL_MUST_CHECK enum atl_code node_read_entries(struct atl_oneshot *call, struct node_entries *ret_entries,
                                                struct atl_error *err);
 
 /* --- queue.c: one file for each message, named by its time --- */
@@ -27,34 +27,34 @@ struct node_queued {
 };
 
 /* Returns the readable messages of a folder, the oldest first. */
-struct node_queued *node_read_queue(struct node_agent *host, const char *folder, size_t *ret_count);
+struct node_queued *node_read_queue(struct atl_oneshot *call, const char *folder, size_t *ret_count);
 /* Adds a message, unless one with its id is in the queue or the history. */
-ATL_MUST_CHECK enum atl_code node_enqueue(struct node_agent *host,
+ATL_MUST_CHECK enum atl_code node_enqueue(struct atl_oneshot *call,
                                           const Atoll__Notification__V1__Message *message,
                                           struct atl_error *err);
 /* Saves the state. A message without a waiting delivery moves to the history. */
-ATL_MUST_CHECK enum atl_code node_save_queued(struct node_agent *host, const struct node_queued *queued,
+ATL_MUST_CHECK enum atl_code node_save_queued(struct atl_oneshot *call, const struct node_queued *queued,
                                               struct atl_error *err);
 bool node_is_waiting(const Atoll__Notification__V1__Delivery *delivery);
 
 /* --- outbox.c --- */
 
 /* Hands a message to the agent, which queues and delivers it. */
-ATL_MUST_CHECK enum atl_code node_notify(struct node_agent *host, Atoll__Notification__V1__Message *message,
+ATL_MUST_CHECK enum atl_code node_notify(struct atl_oneshot *call, Atoll__Notification__V1__Message *message,
                                          const char *body, struct atl_error *err);
 
 /* --- deliver.c --- */
 
 #define NODE_RETRY "retry-notifications" /* this file makes the next pass ignore the pauses */
 
-Atoll__Notification__V1__Delivery *node_new_delivery(struct node_agent *host,
+Atoll__Notification__V1__Delivery *node_new_delivery(struct atl_oneshot *call,
                                                      const Atoll__Notification__V1__Message *message,
                                                      const char *target);
 
 /* --- send.c --- */
 
 /* Sends the message now. The error holds no secret. */
-ATL_MUST_CHECK enum atl_code node_send_message(struct node_agent *host,
+ATL_MUST_CHECK enum atl_code node_send_message(struct atl_oneshot *call,
                                                const Atoll__Notification__V1__Entry *target,
                                                const Atoll__Notification__V1__Message *message,
                                                struct atl_error *err);

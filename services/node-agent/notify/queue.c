@@ -21,15 +21,15 @@ bool node_is_waiting(const Atoll__Notification__V1__Delivery *delivery)
     return delivery->state != NULL && strcmp(delivery->state, "waiting") == 0;
 }
 
-static char *path_of(struct node_agent *host, const char *folder, const char *name)
+static char *path_of(struct atl_oneshot *call, const char *folder, const char *name)
 {
-    return node_state_path(host, atl_arena_format(host->arena, "%s/%s", folder, name));
+    return node_state_path(call, atl_arena_format(call->arena, "%s/%s", folder, name));
 }
 
 /* Leaves out the temporary files of writers. */
-static struct atl_list list_names(struct node_agent *host, const char *folder)
+static struct atl_list list_names(struct atl_oneshot *call, const char *folder)
 {
-    struct atl_list names = node_list_folder(host, node_state_path(host, folder));
+    struct atl_list names = node_list_folder(call, node_state_path(call, folder));
     size_t kept = 0;
     for (size_t i = 0; i < names.count; i++)
         if (strchr(names.items[i], '.') == NULL)
@@ -38,17 +38,17 @@ static struct atl_list list_names(struct node_agent *host, const char *folder)
     return names;
 }
 
-struct node_queued *node_read_queue(struct node_agent *host, const char *folder, size_t *ret_count)
+struct node_queued *node_read_queue(struct atl_oneshot *call, const char *folder, size_t *ret_count)
 {
-    const struct atl_list names = list_names(host, folder);
-    struct node_queued *all = atl_arena_array(host->arena, struct node_queued, names.count + 1);
+    const struct atl_list names = list_names(call, folder);
+    struct node_queued *all = atl_arena_array(call->arena, struct node_queued, names.count + 1);
     *ret_count = 0;
     for (size_t i = 0; i < names.count; i++) {
         ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
-        if (atl_fs_read(path_of(host, folder, names.items[i]), FILE_MAX_BYTES, NULL, &bytes, NULL) != ATL_OK)
+        if (atl_fs_read(path_of(call, folder, names.items[i]), FILE_MAX_BYTES, NULL, &bytes, NULL) != ATL_OK)
             continue;
         Atoll__Notification__V1__Queued *content =
-            (void *)atl_unpack(&atl_msg_notification_v1_Queued, bytes.data, bytes.length, host->arena);
+            (void *)atl_unpack(&atl_msg_notification_v1_Queued, bytes.data, bytes.length, call->arena);
         if (content != NULL)
             all[(*ret_count)++] = (struct node_queued){names.items[i], content};
     }
@@ -56,61 +56,61 @@ struct node_queued *node_read_queue(struct node_agent *host, const char *folder,
 }
 
 /* A full folder loses its oldest files. */
-static enum atl_code write_queued(struct node_agent *host, const char *folder, size_t limit,
+static enum atl_code write_queued(struct atl_oneshot *call, const char *folder, size_t limit,
                                   const struct node_queued *queued, struct atl_error *err)
 {
     const struct atl_fs_replace_options options = {.sync = true, .sync_folder = true};
-    uint8_t *bytes = atl_arena_alloc(host->arena, protobuf_c_message_get_packed_size(&queued->content->base));
-    (void)mkdir(node_state_path(host, folder), 0700); /* it may exist */
-    ATL_TRY(atl_fs_replace(path_of(host, folder, queued->name), bytes,
+    uint8_t *bytes = atl_arena_alloc(call->arena, protobuf_c_message_get_packed_size(&queued->content->base));
+    (void)mkdir(node_state_path(call, folder), 0700); /* it may exist */
+    ATL_TRY(atl_fs_replace(path_of(call, folder, queued->name), bytes,
                            protobuf_c_message_pack(&queued->content->base, bytes), &options, err));
-    const struct atl_list names = limit > 0 ? list_names(host, folder) : (struct atl_list){0};
+    const struct atl_list names = limit > 0 ? list_names(call, folder) : (struct atl_list){0};
     for (size_t i = 0; i + limit < names.count; i++)
-        (void)unlink(path_of(host, folder, names.items[i]));
+        (void)unlink(path_of(call, folder, names.items[i]));
     return ATL_OK;
 }
 
-static bool has_message(struct node_agent *host, const char *folder, const char *digest)
+static bool has_message(struct atl_oneshot *call, const char *folder, const char *digest)
 {
-    const struct atl_list names = list_names(host, folder);
+    const struct atl_list names = list_names(call, folder);
     for (size_t i = 0; i < names.count; i++)
         if (strstr(names.items[i], digest) != NULL)
             return true;
     return false;
 }
 
-enum atl_code node_enqueue(struct node_agent *host, const Atoll__Notification__V1__Message *message,
+enum atl_code node_enqueue(struct atl_oneshot *call, const Atoll__Notification__V1__Message *message,
                            struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int lock = -1;
-    const char *digest = node_digest(host, message->id);
-    ATL_TRY(node_lock(host, "queue", 10 * ATL_SECOND, &lock, err));
-    if (has_message(host, NODE_QUEUE, digest) || has_message(host, NODE_HISTORY, digest))
+    const char *digest = node_digest(call, message->id);
+    ATL_TRY(node_lock(call, "queue", 10 * ATL_SECOND, &lock, err));
+    if (has_message(call, NODE_QUEUE, digest) || has_message(call, NODE_HISTORY, digest))
         return ATL_OK;
     struct timespec now = {0};
     (void)clock_gettime(CLOCK_REALTIME, &now);
     Atoll__Notification__V1__Message copy = *message;
     Atoll__Notification__V1__Queued content = pb_notification_queued();
     content.message = &copy;
-    copy.title = atl_arena_format(host->arena, "%.*s", TITLE_MAX_BYTES, copy.title);
+    copy.title = atl_arena_format(call->arena, "%.*s", TITLE_MAX_BYTES, copy.title);
     copy.body.len = copy.body.len < BODY_MAX_BYTES ? copy.body.len : BODY_MAX_BYTES;
     if (copy.hostname == NULL)
-        copy.hostname = atl_arena_strdup(host->arena, host->node);
+        copy.hostname = atl_arena_strdup(call->arena, call->node);
     pb_notification_message_set_time(&copy, now.tv_sec);
     const struct node_queued queued = {
-        atl_arena_format(host->arena, "%012" PRId64 "%09ld-%s", copy.time, now.tv_nsec, digest), &content};
-    return write_queued(host, NODE_QUEUE, QUEUE_MAX, &queued, err);
+        atl_arena_format(call->arena, "%012" PRId64 "%09ld-%s", copy.time, now.tv_nsec, digest), &content};
+    return write_queued(call, NODE_QUEUE, QUEUE_MAX, &queued, err);
 }
 
-enum atl_code node_save_queued(struct node_agent *host, const struct node_queued *queued,
+enum atl_code node_save_queued(struct atl_oneshot *call, const struct node_queued *queued,
                                struct atl_error *err)
 {
     for (size_t i = 0; i < queued->content->n_delivery; i++)
         if (node_is_waiting(queued->content->delivery[i]))
-            return write_queued(host, NODE_QUEUE, 0, queued, err);
+            return write_queued(call, NODE_QUEUE, 0, queued, err);
     queued->content->message->body.len = 0;
-    enum atl_code code = write_queued(host, NODE_HISTORY, HISTORY_MAX, queued, err);
+    enum atl_code code = write_queued(call, NODE_HISTORY, HISTORY_MAX, queued, err);
     (void)unlink(
-        path_of(host, NODE_QUEUE, queued->name)); /* even on a full disk, or it would be sent again */
+        path_of(call, NODE_QUEUE, queued->name)); /* even on a full disk, or it would be sent again */
     return code;
 }

@@ -12,56 +12,56 @@
 enum { HTTP_ERRORS = 300, PORT_PLAIN = 25, PORT_STARTTLS = 587, PORT_TLS = 465 };
 
 /* root@pam without an address means the local user root, which only sendmail can reach. */
-static enum atl_code list_recipients(struct node_agent *host, const Atoll__Notification__V1__Entry *target,
+static enum atl_code list_recipients(struct atl_oneshot *call, const Atoll__Notification__V1__Entry *target,
                                      struct atl_list *recipients, struct atl_error *err)
 {
     struct atl_file file;
-    ATL_TRY(node_tree_read(host, "user.cfg", &file, err));
-    const struct atl_acl *acl = atl_acl_parse(file.bytes, file.size, host->arena, NULL);
+    ATL_TRY(atl_oneshot_read(call, "user.cfg", &file, err));
+    const struct atl_acl *acl = atl_acl_parse(file.bytes, file.size, call->arena, NULL);
     for (size_t i = 0; i < target->n_mailto; i++)
         if (node_is_mail_address(target->mailto[i]))
-            atl_list_add(recipients, target->mailto[i], host->arena);
+            atl_list_add(recipients, target->mailto[i], call->arena);
     for (size_t i = 0; i < target->n_mailto_user; i++) {
         const struct atl_user *user = atl_acl_user(acl, target->mailto_user[i]);
         if (user != NULL && node_is_mail_address(user->email))
-            atl_list_add(recipients, user->email, host->arena);
+            atl_list_add(recipients, user->email, call->arena);
         else if (strcmp(target->mailto_user[i], "root@pam") == 0 && strcmp(target->type, "sendmail") == 0)
-            atl_list_add(recipients, "root", host->arena);
+            atl_list_add(recipients, "root", call->arena);
     }
     return recipients->count > 0
                ? ATL_OK
                : atl_fail(err, ATL_E_STATE, NULL, "none of the target's users has an email address");
 }
 
-static enum atl_code prepare_mail(struct node_agent *host, const Atoll__Notification__V1__Entry *target,
+static enum atl_code prepare_mail(struct atl_oneshot *call, const Atoll__Notification__V1__Entry *target,
                                   const Atoll__Notification__V1__Message *message, struct node_mail *mail,
                                   struct atl_error *err)
 {
     enum { DATE_MAX = 40 };
     struct tm parts;
-    char *date = atl_arena_alloc(host->arena, DATE_MAX);
+    char *date = atl_arena_alloc(call->arena, DATE_MAX);
     if (gmtime_r(&(const time_t){message->time}, &parts) != NULL)
         (void)strftime(date, DATE_MAX, "%a, %d %b %Y %H:%M:%S +0000", &parts);
-    const char *from = target->from_address ?: node_read_datacenter(host)->email_from;
+    const char *from = target->from_address ?: node_read_datacenter(call)->email_from;
     *mail = (struct node_mail){.message = message,
                                .author = target->author ?: "Atoll",
                                .from = node_is_mail_address(from) ? from : "root",
                                .date = date,
-                               .id = node_digest(host, atl_arena_format(host->arena, "%s %s %s", host->node,
+                               .id = node_digest(call, atl_arena_format(call->arena, "%s %s %s", call->node,
                                                                         message->id, target->name)),
                                .line_end = strcmp(target->type, "smtp") == 0 ? "\r\n" : "\n"};
-    return list_recipients(host, target, &mail->to, err);
+    return list_recipients(call, target, &mail->to, err);
 }
 
-static enum atl_code send_by_sendmail(struct node_agent *host, const struct node_mail *mail,
+static enum atl_code send_by_sendmail(struct atl_oneshot *call, const struct node_mail *mail,
                                       struct atl_error *err)
 {
     const char *const head[] = {"sendmail", "-f", mail->from, "-i", "--"};
-    const char **argv = atl_arena_array(host->arena, const char *, ATL_COUNT(head) + mail->to.count + 1);
+    const char **argv = atl_arena_array(call->arena, const char *, ATL_COUNT(head) + mail->to.count + 1);
     memcpy(argv, head, sizeof head);
     for (size_t i = 0; i < mail->to.count; i++)
         argv[ATL_COUNT(head) + i] = mail->to.items[i];
-    const char *text = node_write_mail(mail, host->arena);
+    const char *text = node_write_mail(mail, call->arena);
     const struct atl_process_options options = {.argv = argv,
                                                 .input = text,
                                                 .input_size = strlen(text),
@@ -75,7 +75,7 @@ static enum atl_code send_by_sendmail(struct node_agent *host, const struct node
     return code;
 }
 
-static enum atl_code send_by_smtp(struct node_agent *host, const Atoll__Notification__V1__Entry *target,
+static enum atl_code send_by_smtp(struct atl_oneshot *call, const Atoll__Notification__V1__Entry *target,
                                   const struct node_mail *mail, struct atl_error *err)
 {
     bool is_tls = target->mode == NULL || strcmp(target->mode, "tls") == 0;
@@ -84,25 +84,26 @@ static enum atl_code send_by_smtp(struct node_agent *host, const Atoll__Notifica
     if (is_tls)
         usual_port = PORT_TLS;
     const char *server = strchr(target->server, ':') != NULL
-                             ? atl_arena_format(host->arena, "[%s]", target->server)
+                             ? atl_arena_format(call->arena, "[%s]", target->server)
                              : target->server;
     Atoll__Node__V1__Transfer transfer = pb_node_transfer();
     struct node_response response;
-    transfer.url = atl_arena_format(host->arena, "%s://%s:%" PRId64 "/%s", is_tls ? "smtps" : "smtp", server,
-                                    target->has_port ? target->port : usual_port, host->node);
-    transfer.body = node_write_mail(mail, host->arena);
-    transfer.sender = atl_arena_format(host->arena, "<%s>", mail->from);
+    transfer.url = atl_arena_format(call->arena, "%s://%s:%" PRId64 "/%s", is_tls ? "smtps" : "smtp", server,
+                                    target->has_port ? target->port : usual_port, call->node);
+    transfer.body = node_write_mail(mail, call->arena);
+    transfer.sender = atl_arena_format(call->arena, "<%s>", mail->from);
     transfer.username = target->username;
     transfer.password = target->password;
     pb_node_transfer_set_restricted(&transfer, target->restricted);
     pb_node_transfer_set_needs_tls(&transfer, !is_plain);
     for (size_t i = 0; i < mail->to.count; i++)
-        pb_node_transfer_add_recipient(&transfer, host->arena, NULL,
-                                       atl_arena_format(host->arena, "<%s>", mail->to.items[i]));
-    return node_run_transfer(host, &transfer, &response, err);
+        pb_node_transfer_add_recipient(&transfer, call->arena, NULL,
+                                       atl_arena_format(call->arena, "<%s>", mail->to.items[i]));
+    return node_run_transfer(call, &transfer, &response, err);
 }
 
-static struct node_webhook write_gotify(struct node_agent *host, const Atoll__Notification__V1__Entry *target,
+static struct node_webhook write_gotify(struct atl_oneshot *call,
+                                        const Atoll__Notification__V1__Entry *target,
                                         const Atoll__Notification__V1__Message *message)
 {
     static const struct {
@@ -110,7 +111,7 @@ static struct node_webhook write_gotify(struct node_agent *host, const Atoll__No
         int priority;
     } levels[] = {{"error", 9}, {"warning", 5}, {"info", 1}};
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
-    const char *body = node_read_body(message, host->arena);
+    const char *body = node_read_body(message, call->arena);
     int priority = 3;
     for (size_t i = 0; i < ATL_COUNT(levels); i++)
         if (strcmp(levels[i].severity, message->severity) == 0)
@@ -123,17 +124,17 @@ static struct node_webhook write_gotify(struct node_agent *host, const Atoll__No
     atl_json_string(&json, body, strlen(body));
     bool has_slash = target->server[0] != '\0' && target->server[strlen(target->server) - 1] == '/';
     struct node_webhook request = {
-        .url = atl_arena_format(host->arena, "%s%smessage", target->server, has_slash ? "" : "/"),
-        .headers = atl_arena_array(host->arena, const char *, 3),
-        .body = atl_arena_format(host->arena, "%s}", json.data)};
+        .url = atl_arena_format(call->arena, "%s%smessage", target->server, has_slash ? "" : "/"),
+        .headers = atl_arena_array(call->arena, const char *, 3),
+        .body = atl_arena_format(call->arena, "%s}", json.data)};
     request.headers[0] = "Content-Type: application/json";
-    request.headers[1] = atl_arena_format(host->arena, "X-Gotify-Key: %s", target->token);
-    atl_list_add(&request.secrets, target->token, host->arena);
+    request.headers[1] = atl_arena_format(call->arena, "X-Gotify-Key: %s", target->token);
+    atl_list_add(&request.secrets, target->token, call->arena);
     return request;
 }
 
 /* The server's answer stays out of the error, because it may repeat a secret in any encoding. */
-static enum atl_code send_by_http(struct node_agent *host, const Atoll__Notification__V1__Entry *target,
+static enum atl_code send_by_http(struct atl_oneshot *call, const Atoll__Notification__V1__Entry *target,
                                   const struct node_webhook *webhook, struct atl_error *err)
 {
     struct atl_error why = {0};
@@ -144,32 +145,32 @@ static enum atl_code send_by_http(struct node_agent *host, const Atoll__Notifica
                                    .body = webhook->body,
                                    .is_restricted = target->restricted};
     if (!target->no_proxy)
-        request.proxy = node_read_datacenter(host)->http_proxy;
+        request.proxy = node_read_datacenter(call)->http_proxy;
     if (target->method != NULL && strcmp(target->method, "post") != 0)
         request.method = strcmp(target->method, "put") == 0 ? "PUT" : "GET";
-    if (node_send_http(host, &request, &response, &why) != ATL_OK)
+    if (node_send_http(call, &request, &response, &why) != ATL_OK)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s",
-                        node_mask_secrets(why.text, &webhook->secrets, host->arena));
+                        node_mask_secrets(why.text, &webhook->secrets, call->arena));
     return response.status < HTTP_ERRORS
                ? ATL_OK
                : atl_fail(err, ATL_E_STATE, NULL, NODE_STATUS_ERROR "%ld", response.status);
 }
 
-enum atl_code node_send_message(struct node_agent *host, const Atoll__Notification__V1__Entry *target,
+enum atl_code node_send_message(struct atl_oneshot *call, const Atoll__Notification__V1__Entry *target,
                                 const Atoll__Notification__V1__Message *message, struct atl_error *err)
 {
     struct node_webhook webhook;
     struct node_mail mail;
-    ATL_TRY(node_check_entry(&(const struct node_sections){0}, target, host->arena, err));
+    ATL_TRY(node_check_entry(&(const struct node_sections){0}, target, call->arena, err));
     if (strcmp(target->type, "gotify") == 0) {
-        webhook = write_gotify(host, target, message);
-        return send_by_http(host, target, &webhook, err);
+        webhook = write_gotify(call, target, message);
+        return send_by_http(call, target, &webhook, err);
     }
     if (strcmp(target->type, "webhook") == 0) {
-        ATL_TRY(node_write_webhook(target, message, host->arena, &webhook, err));
-        return send_by_http(host, target, &webhook, err);
+        ATL_TRY(node_write_webhook(target, message, call->arena, &webhook, err));
+        return send_by_http(call, target, &webhook, err);
     }
-    ATL_TRY(prepare_mail(host, target, message, &mail, err));
-    return strcmp(target->type, "smtp") == 0 ? send_by_smtp(host, target, &mail, err)
-                                             : send_by_sendmail(host, &mail, err);
+    ATL_TRY(prepare_mail(call, target, message, &mail, err));
+    return strcmp(target->type, "smtp") == 0 ? send_by_smtp(call, target, &mail, err)
+                                             : send_by_sendmail(call, &mail, err);
 }

@@ -14,12 +14,12 @@ static char *text_of(ProtobufCBinaryData bytes, struct atl_arena *arena)
     return atl_arena_strndup(arena, bytes.len > 0 ? (const char *)bytes.data : "", bytes.len);
 }
 
-enum atl_code node_run_transfer(struct node_agent *host, const Atoll__Node__V1__Transfer *transfer,
+enum atl_code node_run_transfer(struct atl_oneshot *call, const Atoll__Node__V1__Transfer *transfer,
                                 struct node_response *ret_response, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf output = {0};
     struct atl_error why = {0};
-    uint8_t *bytes = atl_arena_alloc(host->arena, protobuf_c_message_get_packed_size(&transfer->base));
+    uint8_t *bytes = atl_arena_alloc(call->arena, protobuf_c_message_get_packed_size(&transfer->base));
     const struct atl_process_options options = {
         .argv = (const char *const[]){"/proc/self/exe", "--transfer", NULL},
         .input = (const char *)bytes,
@@ -29,16 +29,16 @@ enum atl_code node_run_transfer(struct node_agent *host, const Atoll__Node__V1__
     if (atl_process_run(&options, &output, NULL, &why) != ATL_OK)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the process for the connection failed: %s", why.text);
     const Atoll__Node__V1__TransferResult *result =
-        (const void *)atl_unpack(&atl_msg_node_v1_TransferResult, output.data, output.length, host->arena);
+        (const void *)atl_unpack(&atl_msg_node_v1_TransferResult, output.data, output.length, call->arena);
     if (result == NULL || result->error != NULL)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s",
                         result != NULL ? result->error : "the process for the connection gave no result");
-    *ret_response = (struct node_response){result->status, text_of(result->body, host->arena),
-                                           text_of(result->headers, host->arena)};
+    *ret_response = (struct node_response){result->status, text_of(result->body, call->arena),
+                                           text_of(result->headers, call->arena)};
     return ATL_OK;
 }
 
-enum atl_code node_send_http(struct node_agent *host, const struct node_request *request,
+enum atl_code node_send_http(struct atl_oneshot *call, const struct node_request *request,
                              struct node_response *ret_response, struct atl_error *err)
 {
     Atoll__Node__V1__Transfer transfer = pb_node_transfer();
@@ -48,16 +48,16 @@ enum atl_code node_send_http(struct node_agent *host, const struct node_request 
     pb_node_transfer_set_proxy(&transfer, request->proxy);
     pb_node_transfer_set_restricted(&transfer, request->is_restricted);
     for (size_t i = 0; request->headers != NULL && request->headers[i] != NULL; i++)
-        pb_node_transfer_add_header(&transfer, host->arena, NULL, request->headers[i]);
-    return node_run_transfer(host, &transfer, ret_response, err);
+        pb_node_transfer_add_header(&transfer, call->arena, NULL, request->headers[i]);
+    return node_run_transfer(call, &transfer, ret_response, err);
 }
 
-char *node_find_header(struct node_agent *host, const struct node_response *response, const char *name)
+char *node_find_header(struct atl_oneshot *call, const struct node_response *response, const char *name)
 {
-    const char *key = atl_arena_format(host->arena, "\n%s:", name);
+    const char *key = atl_arena_format(call->arena, "\n%s:", name);
     const char *value = strcasestr(response->headers, key);
     if (value == NULL)
         return NULL;
     value += strlen(key);
-    return atl_text_trim(atl_arena_strndup(host->arena, value, strcspn(value, "\r\n")));
+    return atl_text_trim(atl_arena_strndup(call->arena, value, strcspn(value, "\r\n")));
 }

@@ -22,12 +22,12 @@ struct node_response {
 
 /* Follows no redirect. Any status is a success. Errors: ATL_E_UNAVAILABLE; the text never has the URL's path.
  */
-ATL_MUST_CHECK enum atl_code node_send_http(struct node_agent *host, const struct node_request *request,
+ATL_MUST_CHECK enum atl_code node_send_http(struct atl_oneshot *call, const struct node_request *request,
                                             struct node_response *ret_response, struct atl_error *err);
 /* Returns the value of a header, or NULL. */
-char *node_find_header(struct node_agent *host, const struct node_response *response, const char *name);
+char *node_find_header(struct atl_oneshot *call, const struct node_response *response, const char *name);
 /* Like node_send_http(), but also for a mail. */
-ATL_MUST_CHECK enum atl_code node_run_transfer(struct node_agent *host,
+ATL_MUST_CHECK enum atl_code node_run_transfer(struct atl_oneshot *call,
                                                const Atoll__Node__V1__Transfer *transfer,
                                                struct node_response *ret_response, struct atl_error *err);
 /* The work of that process. Returns false if it has written no result. */

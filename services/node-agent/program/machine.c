@@ -6,29 +6,31 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 
+#include "atoll/cluster/v1/options.msg.h"
 #include "atoll/node/v1/host.msg.h"
 #include "io/fs.h"
 #include "io/process.h"
 #include "io/wait.h"
 #include "program/host.h"
+#include "pure/digest.h"
 
 enum { FILE_MAX_BYTES = 4 << 20, OUTPUT_MAX_BYTES = 8 << 20 };
 
-enum atl_code node_read_file(struct node_agent *host, const char *path, char **ret_text,
+enum atl_code node_read_file(struct atl_oneshot *call, const char *path, char **ret_text,
                              struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf content = {0};
     enum atl_code code = atl_fs_read(path, FILE_MAX_BYTES, NULL, &content, err);
     if (code != ATL_OK && code != ATL_E_ABSENT)
         return code;
-    *ret_text = atl_arena_strdup(host->arena, code == ATL_OK ? content.data : "");
+    *ret_text = atl_arena_strdup(call->arena, code == ATL_OK ? content.data : "");
     return ATL_OK;
 }
 
-char *node_read_optional(struct node_agent *host, const char *path)
+char *node_read_optional(struct atl_oneshot *call, const char *path)
 {
     char *text = NULL;
-    return node_read_file(host, path, &text, NULL) == ATL_OK ? text : atl_arena_strdup(host->arena, "");
+    return node_read_file(call, path, &text, NULL) == ATL_OK ? text : atl_arena_strdup(call->arena, "");
 }
 
 enum atl_code node_write_file(const char *path, const char *text, mode_t mode, struct atl_error *err)
@@ -42,7 +44,7 @@ enum atl_code node_write_file(const char *path, const char *text, mode_t mode, s
     return atl_fs_replace(path, text, strlen(text), &options, err);
 }
 
-struct atl_list node_list_folder(struct node_agent *host, const char *path)
+struct atl_list node_list_folder(struct atl_oneshot *call, const char *path)
 {
     struct atl_list names = {0};
     DIR *folder = opendir(path);
@@ -50,22 +52,22 @@ struct atl_list node_list_folder(struct node_agent *host, const char *path)
         return names;
     for (const struct dirent *entry; (entry = readdir(folder)) != NULL;)
         if (entry->d_name[0] != '.')
-            atl_list_add(&names, atl_arena_strdup(host->arena, entry->d_name), host->arena);
+            atl_list_add(&names, atl_arena_strdup(call->arena, entry->d_name), call->arena);
     (void)closedir(folder);
     return names;
 }
 
-char *node_state_path(struct node_agent *host, const char *name)
+char *node_state_path(struct atl_oneshot *call, const char *name)
 {
-    const char *folder = atl_arena_format(host->arena, "%s/compute-agent/host", host->state_dir);
+    const char *folder = atl_arena_format(call->arena, "%s/compute-agent/host", call->state_dir);
     (void)mkdir(folder, 0700); /* the caller's access reports a failure */
-    return atl_arena_format(host->arena, "%s/%s", folder, name);
+    return atl_arena_format(call->arena, "%s/%s", folder, name);
 }
 
-enum atl_code node_lock(struct node_agent *host, const char *name, atl_ns timeout, int *ret_fd,
+enum atl_code node_lock(struct atl_oneshot *call, const char *name, atl_ns timeout, int *ret_fd,
                         struct atl_error *err)
 {
-    const char *path = node_state_path(host, atl_arena_format(host->arena, "%s.lock", name));
+    const char *path = node_state_path(call, atl_arena_format(call->arena, "%s.lock", name));
     ATL_CLOSE_AT_EXIT int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", path, strerror(errno));
@@ -78,43 +80,61 @@ enum atl_code node_lock(struct node_agent *host, const char *name, atl_ns timeou
     return ATL_OK;
 }
 
-enum atl_code node_run(struct node_agent *host, const char *const *argv, atl_ns timeout, char **ret_output,
+enum atl_code node_run(struct atl_oneshot *call, const char *const *argv, atl_ns timeout, char **ret_output,
                        struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf output = {0};
     const struct atl_process_options options = {
         .argv = argv, .capture = OUTPUT_MAX_BYTES, .timeout = timeout};
     ATL_TRY(atl_process_run(&options, &output, NULL, err));
-    *ret_output = atl_arena_strdup(host->arena, output.length > 0 ? output.data : "");
+    *ret_output = atl_arena_strdup(call->arena, output.length > 0 ? output.data : "");
     return ATL_OK;
 }
 
-bool node_take_turn(struct node_agent *host, const char *name, int64_t period_s)
+bool node_take_turn(struct atl_oneshot *call, const char *name, int64_t period_s)
 {
     struct stat last;
-    const char *path = node_state_path(host, name);
+    const char *path = node_state_path(call, name);
     if (stat(path, &last) == 0 && llabs(atl_clock_wall_seconds() - last.st_mtime) < period_s)
         return false;
     return node_write_file(path, "", 0600, NULL) == ATL_OK;
 }
 
-bool node_is_installed(struct node_agent *host)
+bool node_is_installed(struct atl_oneshot *call)
 {
-    return strstr(node_read_optional(host, "/proc/self/cgroup"), "/atoll-compute-agent.service") != NULL;
+    return strstr(node_read_optional(call, "/proc/self/cgroup"), "/atoll-compute-agent.service") != NULL;
 }
 
-void node_answer_text(struct node_agent *host, const char *text)
+void node_answer_text(struct atl_oneshot *call, const char *text)
 {
-    Atoll__Node__V1__HostText *reply = pb_node_host_text_new(host->arena);
-    reply->text = atl_arena_strdup(host->arena, text);
-    host->output = &reply->base;
+    Atoll__Node__V1__HostText *reply = pb_node_host_text_new(call->arena);
+    reply->text = atl_arena_strdup(call->arena, text);
+    call->output = &reply->base;
 }
 
-void node_warn(struct node_agent *host, const char *text)
+const Atoll__Cluster__V1__Datacenter *node_read_datacenter(struct atl_oneshot *call)
 {
-    if (host->task != NULL)
-        atl_task_warn(host->task, "%s", text);
-    else
-        pb_node_host_answer_add_warning(&host->answer, host->arena, NULL,
-                                        atl_arena_strdup(host->arena, text));
+    struct atl_error error = {0};
+    struct atl_file file;
+    struct atl_section *sections = NULL;
+    size_t count = 0;
+    if (atl_oneshot_read(call, "datacenter.cfg", &file, &error) != ATL_OK ||
+        atl_guest_decode(&atl_msg_cluster_v1_Datacenter, file.bytes, file.size, call->arena, &sections,
+                         &count, NULL) != ATL_OK)
+        return pb_cluster_datacenter_new(call->arena);
+    return (const void *)sections[0].message;
+}
+
+char *node_digest(struct atl_oneshot *call, const char *text)
+{
+    char *digest = atl_arena_alloc(call->arena, ATL_DIGEST_SIZE);
+    atl_digest(text, strlen(text), digest);
+    return digest;
+}
+
+enum atl_code node_check_digest(const char *text, const char *expected, struct atl_error *err)
+{
+    char digest[ATL_DIGEST_SIZE];
+    atl_digest(text, strlen(text), digest);
+    return atl_digest_check(digest, expected, err);
 }

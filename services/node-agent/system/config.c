@@ -20,54 +20,55 @@ struct config_file {
     size_t count;
 };
 
-static enum atl_code read_file(struct node_agent *host, const char *node, struct config_file *config,
+static enum atl_code read_file(struct atl_oneshot *call, const char *node, struct config_file *config,
                                struct atl_error *err)
 {
     struct atl_errors errors = {0};
-    ATL_TRY(node_tree_read(host, atl_arena_format(host->arena, "nodes/%s/config", node), &config->file, err));
-    if (atl_guest_decode(table, config->file.bytes, config->file.size, host->arena, &config->sections,
+    ATL_TRY(
+        atl_oneshot_read(call, atl_arena_format(call->arena, "nodes/%s/config", node), &config->file, err));
+    if (atl_guest_decode(table, config->file.bytes, config->file.size, call->arena, &config->sections,
                          &config->count, &errors) != ATL_OK)
         return atl_fail(err, ATL_E_STATE, NULL, "%s is not text; repair it with 'atoll store edit'",
                         config->file.path);
     for (size_t i = 0; i < errors.count; i++)
-        node_warn(host, atl_arena_format(host->arena, "%s: %s: %s", config->file.path, errors.items[i].field,
-                                         errors.items[i].text));
+        atl_oneshot_warn(call, atl_arena_format(call->arena, "%s: %s: %s", config->file.path,
+                                                errors.items[i].field, errors.items[i].text));
     return ATL_OK;
 }
 
-enum atl_code node_read_config(struct node_agent *host, const char *node,
+enum atl_code node_read_config(struct atl_oneshot *call, const char *node,
                                Atoll__Node__V1__NodeConfig **ret_config, struct atl_error *err)
 {
     struct config_file config;
-    ATL_TRY(read_file(host, node, &config, err));
+    ATL_TRY(read_file(call, node, &config, err));
     *ret_config = (void *)config.sections[0].message;
     return ATL_OK;
 }
 
-static enum atl_code get_config(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code get_config(struct atl_oneshot *call, const Atoll__Node__V1__GetConfigRequest *in,
+                                struct atl_error *err)
 {
-    const Atoll__Node__V1__GetConfigRequest *in = input;
     struct config_file config;
-    ATL_TRY(read_file(host, in->node, &config, err));
-    Atoll__Node__V1__GetConfigReply *reply = pb_node_get_config_reply_new(host->arena);
+    ATL_TRY(read_file(call, in->node, &config, err));
+    Atoll__Node__V1__GetConfigReply *reply = pb_node_get_config_reply_new(call->arena);
     reply->config = (void *)config.sections[0].message;
-    reply->digest = node_digest(host, config.file.bytes);
-    const char *const *names = atl_message_field(host->rpc->input, "property")->values;
+    reply->digest = node_digest(call, config.file.bytes);
+    const char *const *names = atl_message_field(call->rpc->input, "property")->values;
     for (size_t i = 0; in->property != NULL && names[i] != NULL; i++)
         if (strcmp(names[i], in->property) != 0)
             (void)atl_message_clear(table, &reply->config->base, names[i]);
-    host->output = &reply->base;
+    call->output = &reply->base;
     return ATL_OK;
 }
 
-static enum atl_code set_config(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code set_config(struct atl_oneshot *call, const Atoll__Node__V1__SetConfigRequest *in,
+                                struct atl_error *err)
 {
-    const Atoll__Node__V1__SetConfigRequest *in = input;
     struct config_file config;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    ATL_TRY(read_file(host, in->node, &config, err));
+    ATL_TRY(read_file(call, in->node, &config, err));
     ATL_TRY(node_check_digest(config.file.bytes, in->digest, err));
-    char *rest = atl_arena_strdup(host->arena, in->delete_ ?: "");
+    char *rest = atl_arena_strdup(call->arena, in->delete_ ?: "");
     for (const char *name; (name = atl_text_item(&rest, ",;")) != NULL;) {
         if (in->config != NULL && atl_message_given(table, &in->config->base, name))
             return atl_fail(err, ATL_E_INVALID, "delete", "cannot set and delete '%s' at once", name);
@@ -77,18 +78,18 @@ static enum atl_code set_config(struct node_agent *host, const void *input, stru
             return atl_fail(err, ATL_E_INVALID, "delete", "a node has no setting '%s'", name);
     }
     if (in->config != NULL)
-        atl_message_merge(table, config.sections[0].message, &in->config->base, host->arena);
+        atl_message_merge(table, config.sections[0].message, &in->config->base, call->arena);
     atl_guest_encode(table, config.sections, config.count, &text);
-    return node_tree_write(host, &config.file, text.length > 0 ? text.data : "", err);
+    return atl_oneshot_write(call, &config.file, text.length > 0 ? text.data : "", err);
 }
 
-static enum atl_code send_wake(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code send_wake(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
+                               struct atl_error *err)
 {
-    const Atoll__Node__V1__HostRequest *in = input;
     Atoll__Node__V1__NodeConfig *config = NULL;
-    if (strcmp(in->node, host->node) == 0)
+    if (strcmp(in->node, call->node) == 0)
         return atl_fail(err, ATL_E_INVALID, "node", "node %s is running; it cannot wake itself", in->node);
-    ATL_TRY(node_read_config(host, in->node, &config, err));
+    ATL_TRY(node_read_config(call, in->node, &config, err));
     const Atoll__Node__V1__WakeSetting *wake = config->wakeonlan;
     uint8_t packet[NODE_WAKE_BYTES];
     if (wake == NULL || wake->mac == NULL || !node_build_wake_packet(wake->mac, packet))
@@ -108,24 +109,22 @@ static enum atl_code send_wake(struct node_agent *host, const void *input, struc
         sendto(fd, packet, sizeof packet, 0, (const void *)&to, sizeof to) < 0)
         return atl_fail(err, ATL_E_IO, NULL,
                         "node %s cannot send the packet: %s; check bind-interface and broadcast-address",
-                        host->node, strerror(errno));
-    node_answer_text(host, wake->mac);
+                        call->node, strerror(errno));
+    node_answer_text(call, wake->mac);
     return ATL_OK;
 }
 
-static enum atl_code refuse_key(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code refuse_key(struct atl_oneshot *call, const Atoll__Node__V1__SetSubscriptionRequest *in,
+                                struct atl_error *err)
 {
-    (void)host;
-    (void)input;
+    (void)call;
+    (void)in;
     return atl_fail(err, ATL_E_INVALID, "key", "Atoll needs no subscription and accepts no key");
 }
 
-const struct node_method node_config_methods[] = {
-    {.rpc = &atl_rpc_node_v1_NodeSettings_GetConfig_ptr, .answer = get_config},
-    {.rpc = &atl_rpc_node_v1_NodeSettings_SetConfig_ptr, .answer = set_config},
-    {.rpc = &atl_rpc_node_v1_NodeSettings_SendWake_ptr, .answer = send_wake},
-    {.rpc = &atl_rpc_node_v1_NodeSettings_CheckSubscription_ptr},
-    {.rpc = &atl_rpc_node_v1_NodeSettings_SetSubscription_ptr, .answer = refuse_key},
-    {.rpc = &atl_rpc_node_v1_NodeSettings_DeleteSubscription_ptr},
-    {0},
-};
+ATL_ONESHOT(node_v1_NodeSettings_GetConfig) = {.answer = get_config};
+ATL_ONESHOT(node_v1_NodeSettings_SetConfig) = {.answer = set_config};
+ATL_ONESHOT(node_v1_NodeSettings_SendWake) = {.answer = send_wake};
+ATL_ONESHOT(node_v1_NodeSettings_CheckSubscription) = {0};
+ATL_ONESHOT(node_v1_NodeSettings_SetSubscription) = {.answer = refuse_key};
+ATL_ONESHOT(node_v1_NodeSettings_DeleteSubscription) = {0};

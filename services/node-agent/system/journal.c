@@ -21,39 +21,40 @@ static int add_match(sd_journal *journal, const char *field, const char *value)
 }
 
 /* Takes the entries of the unit, systemd's entries about it, and those of a program with its name. */
-static bool match_unit(struct node_agent *host, sd_journal *journal, const char *name)
+static bool match_unit(struct atl_oneshot *call, sd_journal *journal, const char *name)
 {
     const struct node_service *service = node_find_service(name);
     const char *stem = service != NULL ? service->unit : name;
-    const char *unit = strchr(stem, '.') != NULL ? stem : atl_arena_format(host->arena, "%s.service", stem);
+    const char *unit = strchr(stem, '.') != NULL ? stem : atl_arena_format(call->arena, "%s.service", stem);
     return add_match(journal, "_SYSTEMD_UNIT", unit) >= 0 && sd_journal_add_disjunction(journal) >= 0 &&
            add_match(journal, "UNIT", unit) >= 0 && sd_journal_add_disjunction(journal) >= 0 &&
            add_match(journal, "SYSLOG_IDENTIFIER", stem) >= 0 && sd_journal_add_conjunction(journal) >= 0;
 }
 
-static bool match_priority(struct node_agent *host, sd_journal *journal, const char *range)
+static bool match_priority(struct atl_oneshot *call, sd_journal *journal, const char *range)
 {
     int one = strlen(range) > 1 ? range[0] - '0' : 0;
     int other = range[strlen(range) - 1] - '0';
     for (int level = one < other ? one : other; level <= one || level <= other; level++)
-        if (add_match(journal, "PRIORITY", atl_arena_format(host->arena, "%d", level)) < 0)
+        if (add_match(journal, "PRIORITY", atl_arena_format(call->arena, "%d", level)) < 0)
             return false;
     return true;
 }
 
-static enum atl_code open_journal(struct node_agent *host, const Atoll__Node__V1__JournalRequest *in,
+static enum atl_code open_journal(struct atl_oneshot *call, const Atoll__Node__V1__JournalRequest *in,
                                   sd_journal **ret_journal, struct atl_error *err)
 {
     int result = sd_journal_open(ret_journal, SD_JOURNAL_LOCAL_ONLY);
     if (result < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot open the journal: %s", strerror(-result));
     if (!sd_journal_has_runtime_files(*ret_journal) && !sd_journal_has_persistent_files(*ret_journal))
-        node_warn(host, atl_arena_format(host->arena,
-                                         "this node has no journal; the logs of its services are in %s/log",
-                                         host->state_dir));
-    if ((in->unit != NULL && !match_unit(host, *ret_journal, in->unit)) ||
+        atl_oneshot_warn(call,
+                         atl_arena_format(call->arena,
+                                          "this node has no journal; the logs of its services are in %s/log",
+                                          call->state_dir));
+    if ((in->unit != NULL && !match_unit(call, *ret_journal, in->unit)) ||
         (in->priority != NULL && in->priority[0] != '\0' &&
-         !match_priority(host, *ret_journal, in->priority)) ||
+         !match_priority(call, *ret_journal, in->priority)) ||
         (in->kernel && add_match(*ret_journal, "_TRANSPORT", "kernel") < 0))
         return atl_fail(err, ATL_E_IO, NULL, "the journal refuses the filter");
     return ATL_OK;
@@ -83,7 +84,7 @@ static int64_t read_time(sd_journal *journal)
 }
 
 /* Returns NULL for an entry that the filters on text leave out. */
-static char *format_entry(struct node_agent *host, sd_journal *journal,
+static char *format_entry(struct atl_oneshot *call, sd_journal *journal,
                           const Atoll__Node__V1__JournalRequest *in)
 {
     ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
@@ -100,15 +101,15 @@ static char *format_entry(struct node_agent *host, sd_journal *journal,
     const time_t time = read_time(journal);
     if (localtime_r(&time, &local) != NULL)
         (void)strftime(stamp, sizeof stamp, "%b %d %H:%M:%S", &local);
-    return atl_arena_format(host->arena, "%s %.64s %.64s%s: %s", stamp,
+    return atl_arena_format(call->arena, "%s %.64s %.64s%s: %s", stamp,
                             read_field(journal, "_HOSTNAME", &scratch), program,
                             pid[0] != '\0' ? atl_arena_format(&scratch, "[%.10s]", pid) : "", message);
 }
 
-static char *read_cursor(struct node_agent *host, sd_journal *journal)
+static char *read_cursor(struct atl_oneshot *call, sd_journal *journal)
 {
     ATL_FREE_AT_EXIT char *cursor = NULL;
-    return atl_arena_strdup(host->arena, sd_journal_get_cursor(journal, &cursor) >= 0 ? cursor : "");
+    return atl_arena_strdup(call->arena, sd_journal_get_cursor(journal, &cursor) >= 0 ? cursor : "");
 }
 
 static enum atl_code seek_start(sd_journal *journal, const Atoll__Node__V1__JournalRequest *in,
@@ -146,7 +147,7 @@ static bool step(sd_journal *journal, const Atoll__Node__V1__JournalRequest *in,
 }
 
 /* Lists the cursor of the first entry read, the lines, and the cursor of the last entry read. */
-static void read_lines(struct node_agent *host, sd_journal *journal,
+static void read_lines(struct atl_oneshot *call, sd_journal *journal,
                        const Atoll__Node__V1__JournalRequest *in, bool is_forward,
                        Atoll__Node__V1__JournalReply *reply)
 {
@@ -158,37 +159,37 @@ static void read_lines(struct node_agent *host, sd_journal *journal,
     while (left > 0 && !atl_wait_is_over(&wait) && step(journal, in, is_forward)) {
         ATL_FREE_AT_EXIT char *cursor = NULL;
         if (reply->n_line == 0)
-            pb_node_journal_reply_add_line(reply, host->arena, &capacity, read_cursor(host, journal));
+            pb_node_journal_reply_add_line(reply, call->arena, &capacity, read_cursor(call, journal));
         if (sd_journal_get_cursor(journal, &cursor) >= 0)
             (void)atl_copy(last, sizeof last, cursor);
-        char *line = format_entry(host, journal, in);
+        char *line = format_entry(call, journal, in);
         if (line == NULL)
             continue;
-        const char *own_boot = read_field(journal, "_BOOT_ID", host->arena);
+        const char *own_boot = read_field(journal, "_BOOT_ID", call->arena);
         if (boot != NULL && strcmp(boot, own_boot) != 0)
             pb_node_journal_reply_add_line(
-                reply, host->arena, &capacity,
-                atl_arena_format(host->arena, "-- Boot %s --", is_forward ? own_boot : boot));
+                reply, call->arena, &capacity,
+                atl_arena_format(call->arena, "-- Boot %s --", is_forward ? own_boot : boot));
         boot = own_boot;
-        pb_node_journal_reply_add_line(reply, host->arena, &capacity, line);
+        pb_node_journal_reply_add_line(reply, call->arena, &capacity, line);
         left--;
     }
     if (reply->n_line > 0)
-        pb_node_journal_reply_add_line(reply, host->arena, &capacity, atl_arena_strdup(host->arena, last));
+        pb_node_journal_reply_add_line(reply, call->arena, &capacity, atl_arena_strdup(call->arena, last));
     if (atl_wait_is_over(&wait))
-        node_warn(host, "the search took too long; continue it at the cursor");
+        atl_oneshot_warn(call, "the search took too long; continue it at the cursor");
 }
 
-static enum atl_code get_journal(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code get_journal(struct atl_oneshot *call, const Atoll__Node__V1__JournalRequest *in,
+                                 struct atl_error *err)
 {
-    const Atoll__Node__V1__JournalRequest *in = input;
     JOURNAL_AT_EXIT sd_journal *journal = NULL;
     bool is_forward =
         in->startcursor != NULL || (in->has_since && in->lastentries == 0 && in->endcursor == NULL);
-    ATL_TRY(open_journal(host, in, &journal, err));
+    ATL_TRY(open_journal(call, in, &journal, err));
     ATL_TRY(seek_start(journal, in, is_forward, err));
-    Atoll__Node__V1__JournalReply *reply = pb_node_journal_reply_new(host->arena);
-    read_lines(host, journal, in, is_forward, reply);
+    Atoll__Node__V1__JournalReply *reply = pb_node_journal_reply_new(call->arena);
+    read_lines(call, journal, in, is_forward, reply);
     for (size_t i = 0; !is_forward && i < reply->n_line / 2; i++) {
         char *line = reply->line[i];
         reply->line[i] = reply->line[reply->n_line - 1 - i];
@@ -196,8 +197,8 @@ static enum atl_code get_journal(struct node_agent *host, const void *input, str
     }
     const char *cursor = is_forward ? in->startcursor : in->endcursor;
     while (cursor != NULL && reply->n_line < 2)
-        pb_node_journal_reply_add_line(reply, host->arena, NULL, cursor);
-    host->output = &reply->base;
+        pb_node_journal_reply_add_line(reply, call->arena, NULL, cursor);
+    call->output = &reply->base;
     return ATL_OK;
 }
 
@@ -216,39 +217,36 @@ static enum atl_code parse_local_time(const char *text, const char *field, int64
     return ATL_OK;
 }
 
-static enum atl_code get_syslog(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code get_syslog(struct atl_oneshot *call, const Atoll__Node__V1__SyslogRequest *in,
+                                struct atl_error *err)
 {
-    const Atoll__Node__V1__SyslogRequest *in = input;
     JOURNAL_AT_EXIT sd_journal *journal = NULL;
     Atoll__Node__V1__JournalRequest filter = pb_node_journal_request();
     filter.unit = in->service;
     filter.has_until = in->until != NULL;
     ATL_TRY(parse_local_time(in->since, "since", &filter.since, err));
     ATL_TRY(parse_local_time(in->until, "until", &filter.until, err));
-    ATL_TRY(open_journal(host, &filter, &journal, err));
+    ATL_TRY(open_journal(call, &filter, &journal, err));
     ATL_TRY(seek_start(journal, &filter, true, err));
     size_t limit = in->has_limit ? (size_t)in->limit : SYSLOG_DEFAULT_LINES;
     limit = limit > 0 && limit < LINES_MAX ? limit : LINES_MAX;
-    Atoll__Node__V1__SyslogReply *reply = pb_node_syslog_reply_new(host->arena);
+    Atoll__Node__V1__SyslogReply *reply = pb_node_syslog_reply_new(call->arena);
     const struct atl_wait wait = atl_wait_begin(SCAN_TIMEOUT, 0);
     size_t capacity = 0;
     while (!atl_wait_is_over(&wait) && step(journal, &filter, true)) {
         if (reply->total++ < in->start || reply->n_entry >= limit)
             continue;
-        Atoll__Node__V1__SyslogLine *line = pb_node_syslog_line_new(host->arena);
+        Atoll__Node__V1__SyslogLine *line = pb_node_syslog_line_new(call->arena);
         pb_node_syslog_line_set_n(line, reply->total);
-        line->t = format_entry(host, journal, &filter);
-        pb_node_syslog_reply_add_entry(reply, host->arena, &capacity, line);
+        line->t = format_entry(call, journal, &filter);
+        pb_node_syslog_reply_add_entry(reply, call->arena, &capacity, line);
     }
     if (atl_wait_is_over(&wait))
-        node_warn(host, "the journal is too long to count; narrow it with 'since'");
+        atl_oneshot_warn(call, "the journal is too long to count; narrow it with 'since'");
     reply->has_total = true;
-    host->output = &reply->base;
+    call->output = &reply->base;
     return ATL_OK;
 }
 
-const struct node_method node_journal_methods[] = {
-    {.rpc = &atl_rpc_node_v1_NodeServices_GetJournal_ptr, .answer = get_journal},
-    {.rpc = &atl_rpc_node_v1_NodeServices_GetSyslog_ptr, .answer = get_syslog},
-    {0},
-};
+ATL_ONESHOT(node_v1_NodeServices_GetJournal) = {.answer = get_journal};
+ATL_ONESHOT(node_v1_NodeServices_GetSyslog) = {.answer = get_syslog};

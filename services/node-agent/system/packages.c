@@ -21,73 +21,74 @@
 
 enum { DAY_S = 86400 };
 
-enum atl_code node_list_updates(struct node_agent *host, Atoll__Node__V1__PackageList **ret_list,
+enum atl_code node_list_updates(struct atl_oneshot *call, Atoll__Node__V1__PackageList **ret_list,
                                 struct atl_error *err)
 {
     char *text = NULL;
-    ATL_TRY(node_run(host, (const char *const[]){"apt-get", "--simulate", "dist-upgrade", NULL},
+    ATL_TRY(node_run(call, (const char *const[]){"apt-get", "--simulate", "dist-upgrade", NULL},
                      QUERY_TIMEOUT, &text, err));
-    Atoll__Node__V1__PackageList *list = node_parse_simulation(text, host->arena);
+    Atoll__Node__V1__PackageList *list = node_parse_simulation(text, call->arena);
     *ret_list = list;
     if (list->n_entry == 0)
         return ATL_OK;
-    const char **argv = atl_arena_array(host->arena, const char *, list->n_entry + 4);
+    const char **argv = atl_arena_array(call->arena, const char *, list->n_entry + 4);
     argv[0] = "apt-cache";
     argv[1] = "show";
     argv[2] = "--";
     for (size_t i = 0; i < list->n_entry; i++)
         argv[3 + i] =
-            atl_arena_format(host->arena, "%s=%s", list->entry[i]->package, list->entry[i]->version);
-    ATL_TRY(node_run(host, argv, QUERY_TIMEOUT, &text, err));
-    node_add_descriptions(list, text, host->arena);
+            atl_arena_format(call->arena, "%s=%s", list->entry[i]->package, list->entry[i]->version);
+    ATL_TRY(node_run(call, argv, QUERY_TIMEOUT, &text, err));
+    node_add_descriptions(list, text, call->arena);
     return ATL_OK;
 }
 
-enum atl_code node_list_versions(struct node_agent *host, Atoll__Node__V1__PackageList **ret_list,
+enum atl_code node_list_versions(struct atl_oneshot *call, Atoll__Node__V1__PackageList **ret_list,
                                  struct atl_error *err)
 {
     char *text = NULL;
     static const char format[] = NODE_DPKG_FORMAT;
     struct utsname system = {0};
-    ATL_TRY(node_run(host, (const char *const[]){"dpkg-query", "--show", "--showformat", format, NULL},
+    ATL_TRY(node_run(call, (const char *const[]){"dpkg-query", "--show", "--showformat", format, NULL},
                      20 * ATL_SECOND, &text, err));
     (void)uname(&system);
     const char *own = atl_arena_format(
-        host->arena,
+        call->arena,
         "pve-manager\t%s\tall\tinstalled\tadmin\toptional\tAtoll, under the name that clients look for",
         atl_version());
     Atoll__Node__V1__PackageList *list =
-        node_parse_installed(atl_arena_format(host->arena, "%s\n%s", own, text), host->arena);
+        node_parse_installed(atl_arena_format(call->arena, "%s\n%s", own, text), call->arena);
     list->entry[0]->manager_version = list->entry[0]->version;
-    list->entry[0]->running_kernel = atl_arena_strdup(host->arena, system.release);
+    list->entry[0]->running_kernel = atl_arena_strdup(call->arena, system.release);
     pb_node_package_set_restart_kernel(list->entry[0], node_find_newer_kernel(list, system.release));
     *ret_list = list;
     return ATL_OK;
 }
 
-static enum atl_code list_packages(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code list_packages(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
+                                   struct atl_error *err)
 {
-    (void)input;
+    (void)in;
     Atoll__Node__V1__PackageList *list = NULL;
-    ATL_TRY((host->rpc == &atl_rpc_node_v1_NodePackages_ListUpdates ? node_list_updates
-                                                                    : node_list_versions)(host, &list, err));
-    host->output = &list->base;
+    ATL_TRY((call->rpc == &atl_rpc_node_v1_NodePackages_ListUpdates ? node_list_updates
+                                                                    : node_list_versions)(call, &list, err));
+    call->output = &list->base;
     return ATL_OK;
 }
 
-static enum atl_code get_changelog(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code get_changelog(struct atl_oneshot *call, const Atoll__Node__V1__ChangelogRequest *in,
+                                   struct atl_error *err)
 {
-    const Atoll__Node__V1__ChangelogRequest *in = input;
     struct atl_error why = {0};
     char *text = NULL;
     const char *package =
-        in->version != NULL ? atl_arena_format(host->arena, "%s=%s", in->name, in->version) : in->name;
-    if (node_run(host, (const char *const[]){"apt-get", "-qq", "changelog", "--", package, NULL},
+        in->version != NULL ? atl_arena_format(call->arena, "%s=%s", in->name, in->version) : in->name;
+    if (node_run(call, (const char *const[]){"apt-get", "-qq", "changelog", "--", package, NULL},
                  QUERY_TIMEOUT, &text, &why) != ATL_OK)
         return atl_fail(err, ATL_E_STATE, "name",
                         "cannot get the changelog of %s; its repository may have none: %s", package,
                         why.text);
-    node_answer_text(host, text);
+    node_answer_text(call, text);
     return ATL_OK;
 }
 
@@ -138,46 +139,46 @@ static void on_ended(const struct atl_process_end *end, void *user)
     run->exit_status = end->exit_status;
 }
 
-static enum atl_code run_apt(struct node_agent *host, const char *const *argv, bool may_stop,
+static enum atl_code run_apt(struct atl_oneshot *call, const char *const *argv, bool may_stop,
                              struct atl_error *err)
 {
-    struct apt_run run = {.task = host->task};
+    struct apt_run run = {.task = call->task};
     const struct atl_process_options options = {
         .argv = argv,
         .env = (const char *const[]){"DEBIAN_FRONTEND=noninteractive", NULL},
         .timeout = 4 * ATL_HOUR,
-        .cancel = may_stop ? atl_task_cancel(host->task) : NULL,
+        .cancel = may_stop ? atl_task_cancel(call->task) : NULL,
         .on_output = on_output,
         .merges_errors = true};
     enum atl_code code = atl_process_wait(&options, on_ended, &run, err);
     atl_buf_done(&run.line);
     if (code != ATL_OK || run.exit_status == 0)
         return code;
-    if (atl_task_stopped(host->task))
+    if (atl_task_stopped(call->task))
         return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
     return atl_fail(err, ATL_E_STATE, NULL, "apt-get failed: %s",
                     run.failure[0] != '\0' ? run.failure : "see the log of the task");
 }
 
 /* DPkg::Lock::Timeout does not cover the lock of the lists, which another refresh may hold. */
-enum atl_code node_refresh_packages(struct node_agent *host, bool is_quiet, struct atl_error *err)
+enum atl_code node_refresh_packages(struct atl_oneshot *call, bool is_quiet, struct atl_error *err)
 {
     const char *const argv[] = {
         "apt-get", is_quiet ? "-qq" : "-q", "--error-on=any", "-oAPT::Status-Fd=1", "update", NULL};
-    for (struct atl_wait wait = atl_task_wait(host->task, LOCK_TIMEOUT, 5 * ATL_SECOND);;) {
+    for (struct atl_wait wait = atl_task_wait(call->task, LOCK_TIMEOUT, 5 * ATL_SECOND);;) {
         struct atl_error cause = {0};
-        const enum atl_code code = run_apt(host, argv, true, &cause);
+        const enum atl_code code = run_apt(call, argv, true, &cause);
         if (code == ATL_OK)
             return code;
         if (strstr(cause.text, "Could not get lock") == NULL || atl_wait_is_over(&wait))
             return atl_fail(err, code, NULL, "%s", cause.text);
-        atl_task_log(host->task, "waiting for the other refresh of the package lists");
+        atl_task_log(call->task, "waiting for the other refresh of the package lists");
         (void)atl_wait_pause(&wait);
     }
 }
 
 /* A unit of its own frees dpkg from the agent's sandbox, and lets it finish if the task is killed. */
-enum atl_code node_install_updates(struct node_agent *host, struct atl_error *err)
+enum atl_code node_install_updates(struct atl_oneshot *call, struct atl_error *err)
 {
     enum { OWN_UNIT_WORDS = 7 };
     static const char *const argv[] = {"systemd-run",
@@ -197,20 +198,20 @@ enum atl_code node_install_updates(struct node_agent *host, struct atl_error *er
                                        "--no-remove",
                                        "dist-upgrade",
                                        NULL};
-    return run_apt(host, node_is_installed(host) ? argv : argv + OWN_UNIT_WORDS, false, err);
+    return run_apt(call, node_is_installed(call) ? argv : argv + OWN_UNIT_WORDS, false, err);
 }
 
 /* Sends the whole list if it has a version that the last notification lacked. */
-static enum atl_code announce_updates(struct node_agent *host, const Atoll__Node__V1__PackageList *list,
+static enum atl_code announce_updates(struct atl_oneshot *call, const Atoll__Node__V1__PackageList *list,
                                       struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf lines = {0};
-    const char *path = node_state_path(host, "packages-announced");
-    const char *announced = node_read_optional(host, path);
+    const char *path = node_state_path(call, "packages-announced");
+    const char *announced = node_read_optional(call, path);
     bool has_news = false;
     for (size_t i = 0; i < list->n_entry; i++) {
         const Atoll__Node__V1__Package *package = list->entry[i];
-        const char *line = atl_arena_format(host->arena, "  %s %s%s\n", package->package, package->version,
+        const char *line = atl_arena_format(call->arena, "  %s %s%s\n", package->package, package->version,
                                             package->security ? " (security)" : "");
         has_news = has_news || strstr(announced, line) == NULL;
         atl_buf_text(&lines, line);
@@ -218,58 +219,59 @@ static enum atl_code announce_updates(struct node_agent *host, const Atoll__Node
     if (!has_news)
         return ATL_OK;
     Atoll__Notification__V1__Message message = pb_notification_message();
-    message.id = atl_arena_format(host->arena, "updates %s", node_digest(host, lines.data));
-    message.type = atl_arena_strdup(host->arena, "package-updates");
-    message.severity = atl_arena_strdup(host->arena, "info");
-    message.title = atl_arena_format(host->arena, "New software packages available (%s)", host->node);
+    message.id = atl_arena_format(call->arena, "updates %s", node_digest(call, lines.data));
+    message.type = atl_arena_strdup(call->arena, "package-updates");
+    message.severity = atl_arena_strdup(call->arena, "info");
+    message.title = atl_arena_format(call->arena, "New software packages available (%s)", call->node);
     ATL_TRY(node_notify(
-        host, &message,
-        atl_arena_format(host->arena, "Node %s has these updates:\n\n%s", host->node, lines.data), err));
+        call, &message,
+        atl_arena_format(call->arena, "Node %s has these updates:\n\n%s", call->node, lines.data), err));
     return node_write_file(path, lines.data, 0600, err);
 }
 
-static enum atl_code refresh_and_count(struct node_agent *host, bool is_quiet, bool notifies,
+static enum atl_code refresh_and_count(struct atl_oneshot *call, bool is_quiet, bool notifies,
                                        struct atl_error *err)
 {
     Atoll__Node__V1__PackageList *list = NULL;
-    ATL_TRY(node_refresh_packages(host, is_quiet, err));
-    ATL_TRY(node_list_updates(host, &list, err));
-    atl_task_log(host->task, "updates: %zu", list->n_entry);
-    return notifies ? announce_updates(host, list, err) : ATL_OK;
+    ATL_TRY(node_refresh_packages(call, is_quiet, err));
+    ATL_TRY(node_list_updates(call, &list, err));
+    atl_task_log(call->task, "updates: %zu", list->n_entry);
+    return notifies ? announce_updates(call, list, err) : ATL_OK;
 }
 
-static enum atl_code refresh(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code refresh(struct atl_oneshot *call, const Atoll__Node__V1__RefreshRequest *in,
+                             struct atl_error *err)
 {
-    const Atoll__Node__V1__RefreshRequest *in = input;
-    return refresh_and_count(host, in->quiet, in->notify, err);
+    return refresh_and_count(call, in->quiet, in->notify, err);
 }
 
-static enum atl_code install(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code install(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
+                             struct atl_error *err)
 {
-    (void)input;
-    return node_install_updates(host, err);
+    (void)in;
+    return node_install_updates(call, err);
 }
 
-static enum atl_code check_daily_refresh(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code check_daily_refresh(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
+                                         struct atl_error *err)
 {
-    (void)input;
+    (void)in;
     (void)err;
-    host->skips_task = !node_is_installed(host) || !node_take_turn(host, "packages-refreshed", DAY_S);
+    call->skips_task = !node_is_installed(call) || !node_take_turn(call, "packages-refreshed", DAY_S);
     return ATL_OK;
 }
 
-static enum atl_code refresh_daily(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code refresh_daily(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
+                                   struct atl_error *err)
 {
-    (void)input;
-    return refresh_and_count(host, true, true, err);
+    (void)in;
+    return refresh_and_count(call, true, true, err);
 }
 
-const struct node_method node_package_methods[] = {
-    {.rpc = &atl_rpc_node_v1_NodePackages_ListUpdates_ptr, .answer = list_packages},
-    {.rpc = &atl_rpc_node_v1_NodePackages_ListVersions_ptr, .answer = list_packages},
-    {.rpc = &atl_rpc_node_v1_NodePackages_GetChangelog_ptr, .answer = get_changelog},
-    {&atl_rpc_node_v1_NodePackages_Refresh_ptr, NULL, "aptupdate", refresh},
-    {&atl_rpc_node_v1_NodePackages_Install_ptr, NULL, "aptupgrade", install},
-    {&atl_rpc_node_v1_HostChores_RefreshPackages_ptr, check_daily_refresh, "aptupdate", refresh_daily},
-    {0},
-};
+ATL_ONESHOT(node_v1_NodePackages_ListUpdates) = {.answer = list_packages};
+ATL_ONESHOT(node_v1_NodePackages_ListVersions) = {.answer = list_packages};
+ATL_ONESHOT(node_v1_NodePackages_GetChangelog) = {.answer = get_changelog};
+ATL_ONESHOT(node_v1_NodePackages_Refresh) = {.task_type = "aptupdate", .work = refresh};
+ATL_ONESHOT(node_v1_NodePackages_Install) = {.task_type = "aptupgrade", .work = install};
+ATL_ONESHOT(node_v1_HostChores_RefreshPackages) = {
+    .answer = check_daily_refresh, .task_type = "aptupdate", .work = refresh_daily};

@@ -35,29 +35,29 @@ struct position {
     size_t entry;
 };
 
-static const char *read_codename(struct node_agent *host)
+static const char *read_codename(struct atl_oneshot *call)
 {
     static const char key[] = "VERSION_CODENAME=";
-    const char *value = strstr(node_read_optional(host, "/etc/os-release"), key);
+    const char *value = strstr(node_read_optional(call, "/etc/os-release"), key);
     if (value == NULL)
         return "";
     value += strlen(key) + (value[strlen(key)] == '"');
-    return atl_arena_strndup(host->arena, value, strspn(value, "abcdefghijklmnopqrstuvwxyz"));
+    return atl_arena_strndup(call->arena, value, strspn(value, "abcdefghijklmnopqrstuvwxyz"));
 }
 
-static void add_warning(struct node_agent *host, struct survey *survey, char *path, size_t index,
+static void add_warning(struct atl_oneshot *call, struct survey *survey, char *path, size_t index,
                         const char *property, const char *message)
 {
-    Atoll__Node__V1__RepositoryInfo *info = pb_node_repository_info_new(host->arena);
+    Atoll__Node__V1__RepositoryInfo *info = pb_node_repository_info_new(call->arena);
     info->path = path;
-    info->index = atl_arena_format(host->arena, "%zu", index);
-    info->property = atl_arena_strdup(host->arena, property);
-    info->kind = atl_arena_strdup(host->arena, "warning");
-    info->message = atl_arena_strdup(host->arena, message);
-    pb_node_repositories_add_infos(survey->reply, host->arena, NULL, info);
+    info->index = atl_arena_format(call->arena, "%zu", index);
+    info->property = atl_arena_strdup(call->arena, property);
+    info->kind = atl_arena_strdup(call->arena, "warning");
+    info->message = atl_arena_strdup(call->arena, message);
+    pb_node_repositories_add_infos(survey->reply, call->arena, NULL, info);
 }
 
-static void warn_about_entry(struct node_agent *host, struct survey *survey,
+static void warn_about_entry(struct atl_oneshot *call, struct survey *survey,
                              Atoll__Node__V1__RepositoryFile *file, size_t index)
 {
     const Atoll__Node__V1__Repository *repository = file->repositories[index];
@@ -65,15 +65,15 @@ static void warn_about_entry(struct node_agent *host, struct survey *survey,
     if (!repository->enabled)
         return;
     if (node_is_proxmox_source(repository))
-        add_warning(host, survey, file->path, index, "URIs",
+        add_warning(call, survey, file->path, index, "URIs",
                     "The repository belongs to Proxmox, and its packages replace those that Atoll needs.");
     if (suite != NULL && survey->codename[0] != '\0')
-        add_warning(host, survey, file->path, index, "Suites",
-                    atl_arena_format(host->arena, "The suite %s does not belong to the installed release %s.",
+        add_warning(call, survey, file->path, index, "Suites",
+                    atl_arena_format(call->arena, "The suite %s does not belong to the installed release %s.",
                                      suite, survey->codename));
 }
 
-static void add_file(struct node_agent *host, struct survey *survey, char *path, struct atl_buf *all)
+static void add_file(struct atl_oneshot *call, struct survey *survey, char *path, struct atl_buf *all)
 {
     struct node_sources *sources = &survey->sources[survey->reply->n_files];
     struct atl_error error = {0};
@@ -81,28 +81,28 @@ static void add_file(struct node_agent *host, struct survey *survey, char *path,
     char *text = NULL;
     if ((!is_deb822 && fnmatch("*.list", path, 0) != 0) || access(path, F_OK) != 0)
         return;
-    if (node_read_file(host, path, &text, &error) != ATL_OK ||
-        node_parse_sources(text, is_deb822, host->arena, sources, &error) != ATL_OK) {
-        Atoll__Node__V1__RepositoryError *row = pb_node_repository_error_new(host->arena);
+    if (node_read_file(call, path, &text, &error) != ATL_OK ||
+        node_parse_sources(text, is_deb822, call->arena, sources, &error) != ATL_OK) {
+        Atoll__Node__V1__RepositoryError *row = pb_node_repository_error_new(call->arena);
         row->path = path;
-        row->error = atl_arena_strdup(host->arena, error.text);
-        pb_node_repositories_add_errors(survey->reply, host->arena, NULL, row);
+        row->error = atl_arena_strdup(call->arena, error.text);
+        pb_node_repositories_add_errors(survey->reply, call->arena, NULL, row);
         return;
     }
     uint8_t digest[SHA256_DIGEST_LENGTH];
-    Atoll__Node__V1__RepositoryFile *file = pb_node_repository_file_new(host->arena);
+    Atoll__Node__V1__RepositoryFile *file = pb_node_repository_file_new(call->arena);
     file->path = path;
-    file->file_type = atl_arena_strdup(host->arena, is_deb822 ? "sources" : "list");
+    file->file_type = atl_arena_strdup(call->arena, is_deb822 ? "sources" : "list");
     (void)SHA256((const uint8_t *)text, strlen(text), digest);
     for (size_t i = 0; i < sizeof digest; i++)
-        pb_node_repository_file_add_digest(file, host->arena, NULL, digest[i]);
+        pb_node_repository_file_add_digest(file, call->arena, NULL, digest[i]);
     size_t capacity = 0;
     for (size_t i = 0; i < sources->count; i++) {
-        pb_node_repository_file_add_repositories(file, host->arena, &capacity,
+        pb_node_repository_file_add_repositories(file, call->arena, &capacity,
                                                  sources->entries[i].repository);
-        warn_about_entry(host, survey, file, i);
+        warn_about_entry(call, survey, file, i);
     }
-    pb_node_repositories_add_files(survey->reply, host->arena, NULL, file);
+    pb_node_repositories_add_files(survey->reply, call->arena, NULL, file);
     atl_buf_printf(all, "%s\n%s\n", path, text);
 }
 
@@ -122,68 +122,69 @@ static const Atoll__Node__V1__Repository *find_suite(const struct survey *survey
     return found;
 }
 
-static struct survey read_all(struct node_agent *host)
+static struct survey read_all(struct atl_oneshot *call)
 {
     ATL_BUF_AT_EXIT struct atl_buf all = {0};
-    const struct atl_list names = node_list_folder(host, FOLDER);
-    struct survey survey = {pb_node_repositories_new(host->arena),
-                            atl_arena_array(host->arena, struct node_sources, names.count + 1),
-                            read_codename(host)};
-    add_file(host, &survey, atl_arena_strdup(host->arena, MAIN_FILE), &all);
+    const struct atl_list names = node_list_folder(call, FOLDER);
+    struct survey survey = {pb_node_repositories_new(call->arena),
+                            atl_arena_array(call->arena, struct node_sources, names.count + 1),
+                            read_codename(call)};
+    add_file(call, &survey, atl_arena_strdup(call->arena, MAIN_FILE), &all);
     for (size_t i = 0; i < names.count; i++)
-        add_file(host, &survey, atl_arena_format(host->arena, FOLDER "/%s", names.items[i]), &all);
-    survey.reply->digest = node_digest(host, all.length > 0 ? all.data : "");
+        add_file(call, &survey, atl_arena_format(call->arena, FOLDER "/%s", names.items[i]), &all);
+    survey.reply->digest = node_digest(call, all.length > 0 ? all.data : "");
     for (size_t i = 0; i < ATL_COUNT(standards); i++) {
         struct position position;
         const Atoll__Node__V1__Repository *found = find_suite(
-            &survey, atl_arena_format(host->arena, "%s%s", survey.codename, standards[i].suffix), &position);
-        Atoll__Node__V1__StandardRepository *row = pb_node_standard_repository_new(host->arena);
-        row->handle = atl_arena_strdup(host->arena, standards[i].handle);
-        row->name = atl_arena_strdup(host->arena, standards[i].name);
+            &survey, atl_arena_format(call->arena, "%s%s", survey.codename, standards[i].suffix), &position);
+        Atoll__Node__V1__StandardRepository *row = pb_node_standard_repository_new(call->arena);
+        row->handle = atl_arena_strdup(call->arena, standards[i].handle);
+        row->name = atl_arena_strdup(call->arena, standards[i].name);
         if (found != NULL)
             pb_node_standard_repository_set_status(row, found->enabled);
-        pb_node_repositories_add_standard_repos(survey.reply, host->arena, NULL, row);
+        pb_node_repositories_add_standard_repos(survey.reply, call->arena, NULL, row);
     }
     return survey;
 }
 
-Atoll__Node__V1__Repositories *node_list_repositories(struct node_agent *host)
+Atoll__Node__V1__Repositories *node_list_repositories(struct atl_oneshot *call)
 {
-    return read_all(host).reply;
+    return read_all(call).reply;
 }
 
-static enum atl_code get_repositories(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code get_repositories(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
+                                      struct atl_error *err)
 {
-    (void)input;
+    (void)in;
     (void)err;
-    host->output = &node_list_repositories(host)->base;
+    call->output = &node_list_repositories(call)->base;
     return ATL_OK;
 }
 
-static enum atl_code begin_change(struct node_agent *host, const char *digest, int *ret_lock,
+static enum atl_code begin_change(struct atl_oneshot *call, const char *digest, int *ret_lock,
                                   struct survey *ret_survey, struct atl_error *err)
 {
-    ATL_TRY(node_lock(host, "repositories", 10 * ATL_SECOND, ret_lock, err));
-    *ret_survey = read_all(host);
+    ATL_TRY(node_lock(call, "repositories", 10 * ATL_SECOND, ret_lock, err));
+    *ret_survey = read_all(call);
     return atl_digest_check(ret_survey->reply->digest, digest, err);
 }
 
-static enum atl_code switch_entry(struct node_agent *host, const struct survey *survey, struct position at,
+static enum atl_code switch_entry(struct atl_oneshot *call, const struct survey *survey, struct position at,
                                   bool is_enabled, struct atl_error *err)
 {
     const struct node_sources *sources = &survey->sources[at.file];
     if ((sources->entries[at.entry].repository->enabled != 0) == is_enabled)
         return ATL_OK;
     return node_write_file(survey->reply->files[at.file]->path,
-                           node_switch_source(sources, at.entry, is_enabled, host->arena), 0644, err);
+                           node_switch_source(sources, at.entry, is_enabled, call->arena), 0644, err);
 }
 
-static enum atl_code set_repository(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code set_repository(struct atl_oneshot *call, const Atoll__Node__V1__SetRepositoryRequest *in,
+                                    struct atl_error *err)
 {
-    const Atoll__Node__V1__SetRepositoryRequest *in = input;
     ATL_CLOSE_AT_EXIT int lock = -1;
     struct survey survey;
-    ATL_TRY(begin_change(host, in->digest, &lock, &survey, err));
+    ATL_TRY(begin_change(call, in->digest, &lock, &survey, err));
     size_t file = 0;
     while (file < survey.reply->n_files && strcmp(survey.reply->files[file]->path, in->path) != 0)
         file++;
@@ -193,13 +194,13 @@ static enum atl_code set_repository(struct node_agent *host, const void *input, 
         return atl_fail(err, ATL_E_INVALID, "index", "the file has %zu entries, which count from 0",
                         survey.sources[file].count);
     return in->has_enabled
-               ? switch_entry(host, &survey, (struct position){file, (size_t)in->index}, in->enabled, err)
+               ? switch_entry(call, &survey, (struct position){file, (size_t)in->index}, in->enabled, err)
                : ATL_OK;
 }
 
-static enum atl_code add_repository(struct node_agent *host, const void *input, struct atl_error *err)
+static enum atl_code add_repository(struct atl_oneshot *call, const Atoll__Node__V1__AddRepositoryRequest *in,
+                                    struct atl_error *err)
 {
-    const Atoll__Node__V1__AddRepositoryRequest *in = input;
     ATL_CLOSE_AT_EXIT int lock = -1;
     struct survey survey;
     struct position position;
@@ -211,25 +212,22 @@ static enum atl_code add_repository(struct node_agent *host, const void *input, 
                         "Atoll does not use the repository '%s'; choose debian, debian-updates, "
                         "debian-security or debian-backports",
                         in->handle);
-    ATL_TRY(begin_change(host, in->digest, &lock, &survey, err));
+    ATL_TRY(begin_change(call, in->digest, &lock, &survey, err));
     if (survey.codename[0] == '\0')
         return atl_fail(err, ATL_E_STATE, NULL, "/etc/os-release does not name the release");
-    const char *suite = atl_arena_format(host->arena, "%s%s", survey.codename, standard->suffix);
+    const char *suite = atl_arena_format(call->arena, "%s%s", survey.codename, standard->suffix);
     if (find_suite(&survey, suite, &position) != NULL)
-        return switch_entry(host, &survey, position, true, err);
-    const char *path = atl_arena_format(host->arena, FOLDER "/atoll-%s.sources", standard->handle);
+        return switch_entry(call, &survey, position, true, err);
+    const char *path = atl_arena_format(call->arena, FOLDER "/atoll-%s.sources", standard->handle);
     return node_write_file(
         path,
-        atl_arena_format(host->arena,
+        atl_arena_format(call->arena,
                          "Types: deb\nURIs: http://deb.debian.org/%s\nSuites: %s\nComponents: "
                          "main\nSigned-By: /usr/share/keyrings/debian-archive-keyring.gpg\n",
                          standard->archive, suite),
         0644, err);
 }
 
-const struct node_method node_repository_methods[] = {
-    {.rpc = &atl_rpc_node_v1_NodePackages_GetRepositories_ptr, .answer = get_repositories},
-    {.rpc = &atl_rpc_node_v1_NodePackages_SetRepository_ptr, .answer = set_repository},
-    {.rpc = &atl_rpc_node_v1_NodePackages_AddRepository_ptr, .answer = add_repository},
-    {0},
-};
+ATL_ONESHOT(node_v1_NodePackages_GetRepositories) = {.answer = get_repositories};
+ATL_ONESHOT(node_v1_NodePackages_SetRepository) = {.answer = set_repository};
+ATL_ONESHOT(node_v1_NodePackages_AddRepository) = {.answer = add_repository};

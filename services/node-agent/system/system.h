@@ -6,27 +6,27 @@
 #include "program/host.h"
 
 /* Reads nodes/NODE/config. */
-ATL_MUST_CHECK enum atl_code node_read_config(struct node_agent *host, const char *node,
+ATL_MUST_CHECK enum atl_code node_read_config(struct atl_oneshot *call, const char *node,
                                               Atoll__Node__V1__NodeConfig **ret_config,
                                               struct atl_error *err);
 
 /* method: of systemd's manager, such as "RestartUnit". Waits for the result. unit: without ".service". */
-ATL_MUST_CHECK enum atl_code node_control_unit(struct node_agent *host, const char *unit, const char *method,
+ATL_MUST_CHECK enum atl_code node_control_unit(struct atl_oneshot *call, const char *unit, const char *method,
                                                struct atl_error *err);
 /* Lists the services. Their state is "unknown" on a node without a supervisor that Atoll knows. */
-Atoll__Node__V1__ServiceList *node_list_services(struct node_agent *host);
+Atoll__Node__V1__ServiceList *node_list_services(struct atl_oneshot *call);
 
 /* Reads APT's lists. The `infos` warn about entries that can damage the node. */
-Atoll__Node__V1__Repositories *node_list_repositories(struct node_agent *host);
+Atoll__Node__V1__Repositories *node_list_repositories(struct atl_oneshot *call);
 
 /* These two need a task, and log the output of APT. */
-ATL_MUST_CHECK enum atl_code node_refresh_packages(struct node_agent *host, bool is_quiet,
+ATL_MUST_CHECK enum atl_code node_refresh_packages(struct atl_oneshot *call, bool is_quiet,
                                                    struct atl_error *err);
-ATL_MUST_CHECK enum atl_code node_install_updates(struct node_agent *host, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code node_list_updates(struct node_agent *host,
+ATL_MUST_CHECK enum atl_code node_install_updates(struct atl_oneshot *call, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code node_list_updates(struct atl_oneshot *call,
                                                Atoll__Node__V1__PackageList **ret_list,
                                                struct atl_error *err);
-ATL_MUST_CHECK enum atl_code node_list_versions(struct node_agent *host,
+ATL_MUST_CHECK enum atl_code node_list_versions(struct atl_oneshot *call,
                                                 Atoll__Node__V1__PackageList **ret_list,
                                                 struct atl_error *err);
 

@@ -6,9 +6,9 @@
 
 struct node_supervisor {
     /* Sets the three states of the row, or leaves them if it cannot tell. */
-    void (*describe)(struct node_agent *host, const char *unit, Atoll__Node__V1__Service *row);
+    void (*describe)(struct atl_oneshot *call, const char *unit, Atoll__Node__V1__Service *row);
     /* method: as in systemd's manager, such as "RestartUnit". Waits for the result. */
-    enum atl_code (*control)(struct node_agent *host, const char *unit, const char *method,
+    enum atl_code (*control)(struct atl_oneshot *call, const char *unit, const char *method,
                              struct atl_error *err);
 };
 

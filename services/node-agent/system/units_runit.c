@@ -1,18 +1,18 @@
 /* Controls the services of a node that the quickstart runs without systemd. */
 #include "system/units.h"
 
-static void runit_describe(struct node_agent *host, const char *unit, Atoll__Node__V1__Service *row)
+static void runit_describe(struct atl_oneshot *call, const char *unit, Atoll__Node__V1__Service *row)
 {
     bool is_running =
         strncmp(node_read_optional(
-                    host, atl_arena_format(host->arena, "%s/sv/%s/supervise/stat", host->run_dir, unit)),
+                    call, atl_arena_format(call->arena, "%s/sv/%s/supervise/stat", call->run_dir, unit)),
                 "run", 3) == 0;
-    row->state = atl_arena_strdup(host->arena, is_running ? "running" : "dead");
-    row->active_state = atl_arena_strdup(host->arena, is_running ? "active" : "inactive");
-    row->unit_state = atl_arena_strdup(host->arena, "enabled");
+    row->state = atl_arena_strdup(call->arena, is_running ? "running" : "dead");
+    row->active_state = atl_arena_strdup(call->arena, is_running ? "active" : "inactive");
+    row->unit_state = atl_arena_strdup(call->arena, "enabled");
 }
 
-static enum atl_code runit_control(struct node_agent *host, const char *unit, const char *method,
+static enum atl_code runit_control(struct atl_oneshot *call, const char *unit, const char *method,
                                    struct atl_error *err)
 {
     const char *verb = "restart";
@@ -21,8 +21,8 @@ static enum atl_code runit_control(struct node_agent *host, const char *unit, co
         verb = "start";
     else if (strcmp(method, "StopUnit") == 0)
         verb = "stop";
-    const char *folder = atl_arena_format(host->arena, "%s/sv/%s", host->run_dir, unit);
-    return node_run(host, (const char *const[]){"sv", "-w", "60", verb, folder, NULL}, 2 * ATL_MINUTE,
+    const char *folder = atl_arena_format(call->arena, "%s/sv/%s", call->run_dir, unit);
+    return node_run(call, (const char *const[]){"sv", "-w", "60", verb, folder, NULL}, 2 * ATL_MINUTE,
                     &output, err);
 }
 

@@ -18,29 +18,29 @@ static int open_bus(sd_bus **ret_bus)
     return result < 0 ? result : sd_bus_set_method_call_timeout(*ret_bus, CALL_TIMEOUT_US);
 }
 
-static bool read_property(struct node_agent *host, sd_bus *bus, const char *path, const char *name,
+static bool read_property(struct atl_oneshot *call, sd_bus *bus, const char *path, const char *name,
                           char **ret_value)
 {
     ATL_FREE_AT_EXIT char *value = NULL;
     if (sd_bus_get_property_string(bus, SYSTEMD, path, SYSTEMD ".Unit", name, NULL, &value) < 0)
         return false;
     if (value[0] != '\0')
-        *ret_value = atl_arena_strdup(host->arena, value);
+        *ret_value = atl_arena_strdup(call->arena, value);
     return true;
 }
 
-static void systemd_describe(struct node_agent *host, const char *unit, Atoll__Node__V1__Service *row)
+static void systemd_describe(struct atl_oneshot *call, const char *unit, Atoll__Node__V1__Service *row)
 {
     BUS_AT_EXIT sd_bus *bus = NULL;
     ATL_FREE_AT_EXIT char *path = NULL;
-    char *load_state = atl_arena_strdup(host->arena, "");
+    char *load_state = atl_arena_strdup(call->arena, "");
     if (open_bus(&bus) < 0 ||
-        sd_bus_path_encode(ROOT_PATH "/unit", atl_arena_format(host->arena, "%s.service", unit), &path) < 0 ||
-        !read_property(host, bus, path, "LoadState", &load_state))
+        sd_bus_path_encode(ROOT_PATH "/unit", atl_arena_format(call->arena, "%s.service", unit), &path) < 0 ||
+        !read_property(call, bus, path, "LoadState", &load_state))
         return;
-    (void)read_property(host, bus, path, "SubState", &row->state);
-    (void)read_property(host, bus, path, "ActiveState", &row->active_state);
-    (void)read_property(host, bus, path, "UnitFileState", &row->unit_state);
+    (void)read_property(call, bus, path, "SubState", &row->state);
+    (void)read_property(call, bus, path, "ActiveState", &row->active_state);
+    (void)read_property(call, bus, path, "UnitFileState", &row->unit_state);
     if (strcmp(load_state, "not-found") == 0)
         row->unit_state = load_state;
 }
@@ -62,11 +62,11 @@ static int on_job_removed(sd_bus_message *message, void *user, sd_bus_error *err
     return 0;
 }
 
-static enum atl_code wait_for_job(struct node_agent *host, sd_bus *bus, const struct job *job,
+static enum atl_code wait_for_job(struct atl_oneshot *call, sd_bus *bus, const struct job *job,
                                   const char *unit, struct atl_error *err)
 {
     struct atl_wait wait =
-        host->task != NULL ? atl_task_wait(host->task, JOB_TIMEOUT, 0) : atl_wait_begin(20 * ATL_SECOND, 0);
+        call->task != NULL ? atl_task_wait(call->task, JOB_TIMEOUT, 0) : atl_wait_begin(20 * ATL_SECOND, 0);
     while (job->result[0] == '\0') {
         int result = sd_bus_process(bus, NULL);
         if (result < 0)
@@ -83,7 +83,7 @@ static enum atl_code wait_for_job(struct node_agent *host, sd_bus *bus, const st
     return ATL_OK;
 }
 
-static enum atl_code systemd_control(struct node_agent *host, const char *unit, const char *method,
+static enum atl_code systemd_control(struct atl_oneshot *call, const char *unit, const char *method,
                                      struct atl_error *err)
 {
     struct job job = {0};
@@ -99,10 +99,10 @@ static enum atl_code systemd_control(struct node_agent *host, const char *unit, 
                         "cannot reach systemd: %s; control %s with the host's commands", strerror(-result),
                         unit);
     result = sd_bus_call_method(bus, SYSTEMD, ROOT_PATH, SYSTEMD ".Manager", method, &error, &reply, "ss",
-                                atl_arena_format(host->arena, "%s.service", unit), "replace");
+                                atl_arena_format(call->arena, "%s.service", unit), "replace");
     if (result < 0 || sd_bus_message_read(reply, "o", &job.path) < 0)
         return atl_fail(err, ATL_E_STATE, NULL, "systemd refuses: %s", error.message ?: "invalid answer");
-    return wait_for_job(host, bus, &job, unit, err);
+    return wait_for_job(call, bus, &job, unit, err);
 }
 
 const struct node_supervisor node_systemd = {systemd_describe, systemd_control};

@@ -8,29 +8,29 @@
 /* upgrade_wait.c */
 
 /* Fails with the reason while the condition does not hold. */
-typedef enum atl_code node_condition_fn(struct node_agent *host, struct atl_error *err);
+typedef enum atl_code node_condition_fn(struct atl_oneshot *call, struct atl_error *err);
 /* Logs each new reason. Errors: the last reason, after the timeout; ATL_E_CANCELLED. */
-ATL_MUST_CHECK enum atl_code node_wait_until(struct node_agent *host, node_condition_fn *condition,
+ATL_MUST_CHECK enum atl_code node_wait_until(struct atl_oneshot *call, node_condition_fn *condition,
                                              atl_ns timeout, struct atl_error *err);
 /* Waits until all nodes are online, the node's storages are active, and Ceph's placement groups are clean. */
-ATL_MUST_CHECK enum atl_code node_wait_for_cluster(struct node_agent *host, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code node_wait_for_cluster(struct atl_oneshot *call, struct atl_error *err);
 /* Waits until no service of Atoll on this node has failed or keeps restarting. */
-ATL_MUST_CHECK enum atl_code node_wait_for_services(struct node_agent *host, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code node_wait_for_services(struct atl_oneshot *call, struct atl_error *err);
 
 /* upgrade_guests.c */
 
 /* Adds the running guests that HA does not manage to the record, and decides on the maintenance. */
-ATL_MUST_CHECK enum atl_code node_note_guests(struct node_agent *host, Atoll__Node__V1__UpgradeNode *record,
+ATL_MUST_CHECK enum atl_code node_note_guests(struct atl_oneshot *call, Atoll__Node__V1__UpgradeNode *record,
                                               struct atl_error *err);
-ATL_MUST_CHECK enum atl_code node_empty_node(struct node_agent *host, Atoll__Node__V1__UpgradeNode *record,
+ATL_MUST_CHECK enum atl_code node_empty_node(struct atl_oneshot *call, Atoll__Node__V1__UpgradeNode *record,
                                              struct atl_error *err);
 /* Errors: ATL_E_STATE a guest runs here. */
-ATL_MUST_CHECK enum atl_code node_require_empty(struct node_agent *host, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code node_return_guests(struct node_agent *host, Atoll__Node__V1__UpgradeNode *record,
-                                                struct atl_error *err);
+ATL_MUST_CHECK enum atl_code node_require_empty(struct atl_oneshot *call, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code node_return_guests(struct atl_oneshot *call,
+                                                Atoll__Node__V1__UpgradeNode *record, struct atl_error *err);
 /* Waits until the maintenance has ended and the HA guests have returned. Fails if one of them has failed
  * here. */
-ATL_MUST_CHECK enum atl_code node_wait_for_ha(struct node_agent *host,
+ATL_MUST_CHECK enum atl_code node_wait_for_ha(struct atl_oneshot *call,
                                               const Atoll__Node__V1__UpgradeNode *record,
                                               struct atl_error *err);
 

@@ -12,9 +12,9 @@
 
 enum { MISSED_POLLS_MAX = 120 };
 
-static bool runs_here(struct node_agent *host, const Atoll__Cluster__V1__ResourcesRow *guest)
+static bool runs_here(struct atl_oneshot *call, const Atoll__Cluster__V1__ResourcesRow *guest)
 {
-    return guest->node != NULL && strcmp(guest->node, host->node) == 0 && !guest->template_ &&
+    return guest->node != NULL && strcmp(guest->node, call->node) == 0 && !guest->template_ &&
            (guest->status == NULL || strcmp(guest->status, "stopped") != 0);
 }
 
@@ -31,43 +31,43 @@ static bool is_noted(const Atoll__Node__V1__UpgradeNode *record, uint32_t vmid)
     return false;
 }
 
-enum atl_code node_note_guests(struct node_agent *host, Atoll__Node__V1__UpgradeNode *record,
+enum atl_code node_note_guests(struct atl_oneshot *call, Atoll__Node__V1__UpgradeNode *record,
                                struct atl_error *err)
 {
     const Atoll__Cluster__V1__ListResourcesReply *guests = NULL;
     const Atoll__Cluster__V1__ListResourcesReply *nodes = NULL;
-    ATL_TRY(node_read_resources(host, "vm", &guests, err));
-    ATL_TRY(node_read_resources(host, "node", &nodes, err));
+    ATL_TRY(node_read_resources(call, "vm", &guests, err));
+    ATL_TRY(node_read_resources(call, "node", &nodes, err));
     bool is_in_maintenance = false;
     for (size_t i = 0; i < nodes->n_entry; i++)
         is_in_maintenance = is_in_maintenance ||
-                            (nodes->entry[i]->maintenance && strcmp(nodes->entry[i]->node, host->node) == 0);
+                            (nodes->entry[i]->maintenance && strcmp(nodes->entry[i]->node, call->node) == 0);
     for (size_t i = 0; i < guests->n_entry; i++) {
         const Atoll__Cluster__V1__ResourcesRow *guest = guests->entry[i];
         if (is_managed(guest) && !is_in_maintenance)
             pb_node_upgrade_node_set_maintenance(record, true);
-        if (runs_here(host, guest) && nodes->n_entry < 2)
+        if (runs_here(call, guest) && nodes->n_entry < 2)
             return atl_fail(err, ATL_E_STATE, NULL,
                             "guest %" PRIu32
                             " has no other node; shut it down first, or use 'atoll node install-updates'",
                             guest->vmid);
-        if (runs_here(host, guest) && !is_managed(guest) && !is_noted(record, guest->vmid))
-            pb_node_upgrade_node_add_guests(record, host->arena, NULL, guest->vmid);
+        if (runs_here(call, guest) && !is_managed(guest) && !is_noted(record, guest->vmid))
+            pb_node_upgrade_node_add_guests(record, call->arena, NULL, guest->vmid);
     }
     return ATL_OK;
 }
 
-static enum atl_code wait_for_task(struct node_agent *host, const char *node, const char *upid,
+static enum atl_code wait_for_task(struct atl_oneshot *call, const char *node, const char *upid,
                                    struct atl_error *err)
 {
     Atoll__Task__V1__GetStatusRequest request = pb_task_get_status_request();
-    struct atl_wait wait = atl_task_wait(host->task, 24 * ATL_HOUR, ATL_SECOND);
-    request.node = atl_arena_strdup(host->arena, node);
-    request.upid = atl_arena_strdup(host->arena, upid);
+    struct atl_wait wait = atl_task_wait(call->task, 24 * ATL_HOUR, ATL_SECOND);
+    request.node = atl_arena_strdup(call->arena, node);
+    request.upid = atl_arena_strdup(call->arena, upid);
     for (int missed = 0; atl_wait_pause(&wait);) {
         const void *output = NULL;
         enum atl_code code =
-            node_call_node(host, node, &atl_rpc_task_v1_Tasks_GetStatus, &request.base, &output, err);
+            atl_oneshot_call_node(call, node, &atl_rpc_task_v1_Tasks_GetStatus, &request.base, &output, err);
         missed = code == ATL_OK ? 0 : missed + 1;
         if (missed > MISSED_POLLS_MAX)
             return code;
@@ -81,7 +81,7 @@ static enum atl_code wait_for_task(struct node_agent *host, const char *node, co
     return atl_fail(err, ATL_E_CANCELLED, NULL, "its migration still runs");
 }
 
-static enum atl_code migrate(struct node_agent *host, const Atoll__Cluster__V1__ResourcesRow *guest,
+static enum atl_code migrate(struct atl_oneshot *call, const Atoll__Cluster__V1__ResourcesRow *guest,
                              const char *target, struct atl_error *err)
 {
     Atoll__Qemu__V1__MigrateRequest vm = pb_qemu_migrate_request();
@@ -91,39 +91,41 @@ static enum atl_code migrate(struct node_agent *host, const Atoll__Cluster__V1__
     bool is_vm = strcmp(guest->type, "qemu") == 0;
     vm.node = container.node = guest->node;
     vm.vmid = container.vmid = guest->vmid;
-    vm.target = container.target = atl_arena_strdup(host->arena, target);
+    vm.target = container.target = atl_arena_strdup(call->arena, target);
     vm.has_online = vm.online = vm.has_with_local_disks = vm.with_local_disks = true;
     pb_lxc_migrate_request_set_restart(&container, true);
-    atl_task_log(host->task, "guest %" PRIu32 " moves from %s to %s", guest->vmid, guest->node, target);
-    if (node_call_node(host, guest->node, is_vm ? &atl_rpc_qemu_v1_Qemu_Migrate : &atl_rpc_lxc_v1_Lxc_Migrate,
-                       is_vm ? &vm.base : &container.base, &output, &why) != ATL_OK ||
-        wait_for_task(host, guest->node, ((const Atoll__Task__V1__TaskRef *)output)->upid, &why) != ATL_OK)
+    atl_task_log(call->task, "guest %" PRIu32 " moves from %s to %s", guest->vmid, guest->node, target);
+    if (atl_oneshot_call_node(call, guest->node,
+                              is_vm ? &atl_rpc_qemu_v1_Qemu_Migrate : &atl_rpc_lxc_v1_Lxc_Migrate,
+                              is_vm ? &vm.base : &container.base, &output, &why) != ATL_OK ||
+        wait_for_task(call, guest->node, ((const Atoll__Task__V1__TaskRef *)output)->upid, &why) != ATL_OK)
         return atl_fail(err, ATL_E_STATE, NULL, "guest %" PRIu32 " cannot move to node %s: %s", guest->vmid,
                         target, why.text);
     return ATL_OK;
 }
 
-static enum atl_code set_maintenance(struct node_agent *host, const Atoll__Node__V1__UpgradeNode *record,
+static enum atl_code set_maintenance(struct atl_oneshot *call, const Atoll__Node__V1__UpgradeNode *record,
                                      bool is_on, struct atl_error *err)
 {
     Atoll__Ha__V1__NodeRequest request = pb_ha_node_request();
     request.node = record->node;
     if (!record->maintenance)
         return ATL_OK;
-    return node_call(host, is_on ? &atl_rpc_ha_v1_Ha_EnableMaintenance : &atl_rpc_ha_v1_Ha_DisableMaintenance,
-                     &request.base, NULL, err);
+    return atl_oneshot_call(
+        call, is_on ? &atl_rpc_ha_v1_Ha_EnableMaintenance : &atl_rpc_ha_v1_Ha_DisableMaintenance,
+        &request.base, NULL, err);
 }
 
-static enum atl_code place_guests(struct node_agent *host, struct atl_drain_guest *guests, size_t count,
+static enum atl_code place_guests(struct atl_oneshot *call, struct atl_drain_guest *guests, size_t count,
                                   struct atl_error *err)
 {
     const Atoll__Cluster__V1__ListResourcesReply *rows = NULL;
-    ATL_TRY(node_read_resources(host, "node", &rows, err));
-    struct atl_drain_node *nodes = atl_arena_array(host->arena, struct atl_drain_node, rows->n_entry + 1);
+    ATL_TRY(node_read_resources(call, "node", &rows, err));
+    struct atl_drain_node *nodes = atl_arena_array(call->arena, struct atl_drain_node, rows->n_entry + 1);
     size_t node_count = 0;
     for (size_t i = 0; i < rows->n_entry; i++) {
         const Atoll__Cluster__V1__ResourcesRow *row = rows->entry[i];
-        if (strcmp(row->node, host->node) != 0 && strcmp(row->status, "online") == 0 && !row->maintenance &&
+        if (strcmp(row->node, call->node) != 0 && strcmp(row->status, "online") == 0 && !row->maintenance &&
             row->maxmem > row->mem)
             nodes[node_count++] = (struct atl_drain_node){row->node, (uint64_t)(row->maxmem - row->mem)};
     }
@@ -135,65 +137,65 @@ static enum atl_code place_guests(struct node_agent *host, struct atl_drain_gues
     return ATL_OK;
 }
 
-enum atl_code node_require_empty(struct node_agent *host, struct atl_error *err)
+enum atl_code node_require_empty(struct atl_oneshot *call, struct atl_error *err)
 {
     const Atoll__Cluster__V1__ListResourcesReply *guests = NULL;
-    ATL_TRY(node_read_resources(host, "vm", &guests, err));
+    ATL_TRY(node_read_resources(call, "vm", &guests, err));
     for (size_t i = 0; i < guests->n_entry; i++)
-        if (runs_here(host, guests->entry[i]))
+        if (runs_here(call, guests->entry[i]))
             return atl_fail(err, ATL_E_STATE, NULL, "guest %" PRIu32 " still runs on node %s",
-                            guests->entry[i]->vmid, host->node);
+                            guests->entry[i]->vmid, call->node);
     return ATL_OK;
 }
 
-enum atl_code node_empty_node(struct node_agent *host, Atoll__Node__V1__UpgradeNode *record,
+enum atl_code node_empty_node(struct atl_oneshot *call, Atoll__Node__V1__UpgradeNode *record,
                               struct atl_error *err)
 {
     const Atoll__Cluster__V1__ListResourcesReply *rows = NULL;
-    ATL_TRY(node_note_guests(host, record, err)); /* some may have started since the check */
-    ATL_TRY(node_read_resources(host, "vm", &rows, err));
-    struct atl_drain_guest *guests = atl_arena_array(host->arena, struct atl_drain_guest, rows->n_entry + 1);
+    ATL_TRY(node_note_guests(call, record, err)); /* some may have started since the check */
+    ATL_TRY(node_read_resources(call, "vm", &rows, err));
+    struct atl_drain_guest *guests = atl_arena_array(call->arena, struct atl_drain_guest, rows->n_entry + 1);
     size_t count = 0;
     for (size_t i = 0; i < rows->n_entry; i++)
-        if (runs_here(host, rows->entry[i]) && is_noted(record, rows->entry[i]->vmid))
+        if (runs_here(call, rows->entry[i]) && is_noted(record, rows->entry[i]->vmid))
             guests[count++] = (struct atl_drain_guest){.vmid = rows->entry[i]->vmid,
                                                        .memory_bytes = (uint64_t)rows->entry[i]->maxmem};
-    ATL_TRY(place_guests(host, guests, count, err));
-    ATL_TRY(set_maintenance(host, record, true, err));
+    ATL_TRY(place_guests(call, guests, count, err));
+    ATL_TRY(set_maintenance(call, record, true, err));
     for (size_t i = 0; i < count; i++) {
         size_t row = 0;
         while (rows->entry[row]->vmid != guests[i].vmid)
             row++;
-        ATL_TRY(migrate(host, rows->entry[row], guests[i].target, err));
+        ATL_TRY(migrate(call, rows->entry[row], guests[i].target, err));
     }
-    return node_wait_until(host, node_require_empty, ATL_HOUR, err);
+    return node_wait_until(call, node_require_empty, ATL_HOUR, err);
 }
 
-enum atl_code node_return_guests(struct node_agent *host, Atoll__Node__V1__UpgradeNode *record,
+enum atl_code node_return_guests(struct atl_oneshot *call, Atoll__Node__V1__UpgradeNode *record,
                                  struct atl_error *err)
 {
-    ATL_TRY(set_maintenance(host, record, false, err));
+    ATL_TRY(set_maintenance(call, record, false, err));
     for (size_t i = 0; i < record->n_guests; i++) {
         const Atoll__Cluster__V1__ListResourcesReply *rows = NULL;
-        ATL_TRY(node_read_resources(host, "vm", &rows, err));
+        ATL_TRY(node_read_resources(call, "vm", &rows, err));
         for (size_t k = 0; k < rows->n_entry; k++) {
-            if (rows->entry[k]->vmid != record->guests[i] || strcmp(rows->entry[k]->node, host->node) == 0)
+            if (rows->entry[k]->vmid != record->guests[i] || strcmp(rows->entry[k]->node, call->node) == 0)
                 continue;
-            ATL_TRY(migrate(host, rows->entry[k], host->node, err));
+            ATL_TRY(migrate(call, rows->entry[k], call->node, err));
         }
     }
     return ATL_OK;
 }
 
-static enum atl_code require_settled(struct node_agent *host, struct atl_error *err)
+static enum atl_code require_settled(struct atl_oneshot *call, struct atl_error *err)
 {
     const Atoll__Cluster__V1__ListResourcesReply *guests = NULL;
     const Atoll__Cluster__V1__ListResourcesReply *nodes = NULL;
-    ATL_TRY(node_read_resources(host, "node", &nodes, err));
+    ATL_TRY(node_read_resources(call, "node", &nodes, err));
     for (size_t i = 0; i < nodes->n_entry; i++)
-        if (nodes->entry[i]->maintenance && strcmp(nodes->entry[i]->node, host->node) == 0)
-            return atl_fail(err, ATL_E_STATE, NULL, "node %s is still in maintenance", host->node);
-    ATL_TRY(node_read_resources(host, "vm", &guests, err));
+        if (nodes->entry[i]->maintenance && strcmp(nodes->entry[i]->node, call->node) == 0)
+            return atl_fail(err, ATL_E_STATE, NULL, "node %s is still in maintenance", call->node);
+    ATL_TRY(node_read_resources(call, "vm", &guests, err));
     for (size_t i = 0; i < guests->n_entry; i++) {
         const char *state = guests->entry[i]->hastate;
         if (state != NULL && (strcmp(state, "migrate") == 0 || strcmp(state, "relocate") == 0))
@@ -202,28 +204,28 @@ static enum atl_code require_settled(struct node_agent *host, struct atl_error *
     return ATL_OK;
 }
 
-static enum atl_code require_no_failed_guest(struct node_agent *host, struct atl_error *err)
+static enum atl_code require_no_failed_guest(struct atl_oneshot *call, struct atl_error *err)
 {
     const Atoll__Cluster__V1__ListResourcesReply *guests = NULL;
-    ATL_TRY(node_read_resources(host, "vm", &guests, err));
+    ATL_TRY(node_read_resources(call, "vm", &guests, err));
     for (size_t i = 0; i < guests->n_entry; i++) {
         const Atoll__Cluster__V1__ResourcesRow *guest = guests->entry[i];
         if (guest->hastate != NULL && strcmp(guest->hastate, "error") == 0 &&
-            strcmp(guest->node, host->node) == 0)
+            strcmp(guest->node, call->node) == 0)
             return atl_fail(err, ATL_E_STATE, NULL, "guest %" PRIu32 " is in the HA state 'error'",
                             guest->vmid);
     }
     return ATL_OK;
 }
 
-enum atl_code node_wait_for_ha(struct node_agent *host, const Atoll__Node__V1__UpgradeNode *record,
+enum atl_code node_wait_for_ha(struct atl_oneshot *call, const Atoll__Node__V1__UpgradeNode *record,
                                struct atl_error *err)
 {
     if (!record->maintenance)
         return ATL_OK;
     /* The manager begins the moves a round after the end of the maintenance. */
-    ATL_TRY(node_wait_until(host, require_settled, ATL_HOUR, err));
-    atl_task_pause(host->task, 10 * ATL_SECOND);
-    ATL_TRY(node_wait_until(host, require_settled, ATL_HOUR, err));
-    return require_no_failed_guest(host, err);
+    ATL_TRY(node_wait_until(call, require_settled, ATL_HOUR, err));
+    atl_task_pause(call->task, 10 * ATL_SECOND);
+    ATL_TRY(node_wait_until(call, require_settled, ATL_HOUR, err));
+    return require_no_failed_guest(call, err);
 }

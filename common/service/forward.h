@@ -1,0 +1,45 @@
+/*
+ * Serves methods on the bus by running a program for each call (service/oneshot.h), and starts the tasks that
+ * the program asks for. Callers thus keep the name of the resident service, whichever release they have.
+ */
+#ifndef ATL_SERVICE_FORWARD_H
+#define ATL_SERVICE_FORWARD_H
+
+#include "atoll/bus/v1/oneshot.pb-c.h"
+#include "service/service.h"
+
+struct atl_forwarder;
+
+struct atl_forwarder_options {
+    const char *program; /* its name; it lies beside this program */
+    struct atl_loop *loop;
+    struct atl_bus *bus;
+    const char *node;
+    const char *run_dir;
+    const char *state_dir;
+    const struct atl_service *const *services; /* NULL-terminated */
+    const struct atl_message *task_spec;       /* the type of an answer's `task_spec`; may be NULL */
+    /* Sets the rights of the caller. request NULL: the service itself calls. */
+    void (*grant)(const struct atl_request *request, Atoll__Bus__V1__OneshotCall *call, void *user);
+    /* Starts a task, and answers the request unless that is NULL. */
+    enum atl_code (*start_task)(struct atl_request *request, const struct atl_task_start *start, void *user,
+                                struct atl_error *err);
+    /* Gets the `next_method` of an answer. May be NULL. */
+    void (*on_next_method)(const char *name, void *user);
+    void *user;
+};
+
+/* The options are copied; what they point to is borrowed. */
+struct atl_forwarder *atl_forwarder_new(const struct atl_forwarder_options *options);
+/* Kills the running calls, without callbacks. Tasks continue. */
+void atl_forwarder_free(struct atl_forwarder **forwarder);
+/* Returns the program's path, for atl_tasks_options.program. */
+const char *atl_forwarder_program(const struct atl_forwarder *forwarder);
+
+/* output is borrowed. It is NULL after a failure, and if the call has started a task. */
+typedef void atl_forwarder_fn(const ProtobufCMessage *output, const struct atl_error *error, void *user);
+/* Calls a method for the service itself. Calls `done` exactly once, possibly before it returns. */
+void atl_forwarder_call(struct atl_forwarder *forwarder, const struct atl_rpc *rpc,
+                        const ProtobufCMessage *input, atl_forwarder_fn *done, void *user);
+
+#endif
