@@ -1,5 +1,6 @@
 add_subdirectory(pure)
 add_subdirectory(io)
+add_subdirectory(tool)
 add_subdirectory(confine)
 add_subdirectory(bus)
 add_subdirectory(task)

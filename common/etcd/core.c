@@ -4,9 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/foreign.h"
+
 bool atl_etcd_is_full(const char *error_text)
 {
-    return strstr(error_text, "database space exceeded") != NULL;
+    return atl_foreign_says(error_text, ATL_ETCD_IS_FULL);
 }
 
 /*
@@ -33,7 +35,7 @@ enum atl_etcd_outcome atl_etcd_outcome(const struct atl_etcd_ending *ending)
     case ATL_E_UNAUTHENTICATED:
         return ATL_ETCD_NOT_DONE;
     case ATL_E_UNAVAILABLE: /* "no leader" is returned before the proposal */
-        return strcmp(ending->text, "etcdserver: no leader") == 0 ? ATL_ETCD_NOT_DONE : ATL_ETCD_UNKNOWN;
+        return atl_foreign_says(ending->text, ATL_ETCD_HAS_NO_LEADER) ? ATL_ETCD_NOT_DONE : ATL_ETCD_UNKNOWN;
     default:
         return ATL_ETCD_UNKNOWN;
     }

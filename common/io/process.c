@@ -15,6 +15,7 @@
 
 #include "io/fs.h"
 #include "io/loop_internal.h"
+#include "io/search_path.h"
 #include "pure/arena.h"
 #include "pure/buf.h"
 #include "pure/text.h"
@@ -109,6 +110,12 @@ static bool find_program(const char *name, char path[PATH_MAX])
         at += length + (at[length] == ':');
     }
     return false;
+}
+
+bool atl_search_path_has(const char *name)
+{
+    char path[PATH_MAX];
+    return find_program(name, path) && access(path, X_OK) == 0;
 }
 
 /* Creates a pipe. The child gets one end as descriptor `child`, and we watch the other. */

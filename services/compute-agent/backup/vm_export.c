@@ -16,6 +16,7 @@
 #include "atoll/backup/v1/image.msg.h"
 #include "backup/vm_backup.h"
 #include "guest/crash.h"
+#include "pure/foreign.h"
 #include "pure/text.h"
 #include "task/wait.h"
 #include "vm/bitmaps.h"
@@ -99,7 +100,7 @@ enum atl_code compute_vm_export_begin(struct compute_vm_task *worker, struct atl
     struct atl_error error = {0};
     ATL_TRY(compute_vm_export_end(worker, false, err)); /* after an unlock by hand */
     enum atl_code code = compute_qmp_start_nbd(worker, compute_vm_socket_path(worker, "nbd.sock"), &error);
-    if (code == ATL_OK || strstr(error.text, "already running") != NULL)
+    if (code == ATL_OK || atl_foreign_says(error.text, ATL_QEMU_NBD_SERVER_RUNS))
         return ATL_OK;
     return atl_fail(err, code, NULL, "%s", error.text);
 }

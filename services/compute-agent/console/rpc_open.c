@@ -7,6 +7,8 @@
 #include "console/console.h"
 #include "ct/ct.h"
 #include "pure/text.h"
+#include "tool/apt.h"
+#include "tool/unit.h"
 #include "vm/vm.h"
 
 static void refuse(struct atl_request *request, enum atl_code code, const char *field, const char *text)
@@ -237,27 +239,15 @@ static void open_shell(struct compute_console_module *module, struct atl_request
         atl_request_fail(request, &error, NULL);
         return;
     }
+
+    const char *const login[] = {"/bin/login", compute_is_root(request) ? "-f" : NULL, "root", NULL};
+    const char *const *argv = is_login ? login : atl_apt_interactive_upgrade;
+
     /* A transient unit runs the program outside the sandbox of the agent's unit. */
-    enum { PREFIX_WORDS = 6 };
-    const char *argv[] = {"systemd-run",
-                          "--quiet",
-                          "--pty",
-                          "--wait",
-                          "--collect",
-                          "--setenv=TERM=xterm-256color",
-                          is_login ? "/bin/login" : "/usr/bin/apt-get",
-                          NULL,
-                          NULL,
-                          NULL};
-    if (!is_login) {
-        argv[PREFIX_WORDS + 1] = "dist-upgrade";
-    } else if (compute_is_root(request)) {
-        argv[PREFIX_WORDS + 1] = "-f";
-        argv[PREFIX_WORDS + 2] = "root";
-    }
+    const struct atl_transient_unit unit = {.variable = "TERM=xterm-256color", .has_terminal = true};
     const char *cgroups = compute_read_optional_file("/proc/self/cgroup", atl_request_arena(request));
     bool is_unit = strstr(cgroups, "/atoll-compute-agent.service") != NULL;
-    order.argv = is_unit ? argv : argv + PREFIX_WORDS;
+    order.argv = is_unit ? atl_unit_wrap(&unit, argv, atl_request_arena(request)) : argv;
     compute_console_start(module, request, &order);
 }
 

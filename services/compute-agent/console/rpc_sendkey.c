@@ -5,6 +5,7 @@
 #include "atoll/qemu/v1/console.pb-c.h"
 #include "atoll/task/v1/common.msg.h"
 #include "console/console.h"
+#include "pure/foreign.h"
 #include "vm/vm.h"
 
 enum { KEY_MAX = 128 };
@@ -22,7 +23,7 @@ static void run_key(struct compute_job *job, const struct compute_driver *driver
     ATL_FREE_AT_EXIT char *command = atl_format("sendkey %s", op->key);
     ATL_FREE_AT_EXIT char *answer = NULL;
     job->code = driver->monitor(self, op->vmid, command, &answer, &job->error);
-    if (job->code == ATL_OK && answer != NULL && strstr(answer, "invalid parameter") != NULL)
+    if (job->code == ATL_OK && answer != NULL && atl_foreign_says(answer, ATL_QEMU_LACKS_KEY))
         job->code = atl_fail(&job->error, ATL_E_INVALID, "key", "QEMU does not know the key '%s'", op->key);
 }
 

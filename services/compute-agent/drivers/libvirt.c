@@ -17,6 +17,7 @@
 #include "drivers/procfs.h"
 #include "drivers/serial_agent.h"
 #include "pure/array.h"
+#include "pure/foreign.h"
 
 enum { KILL_MS = 1000 };
 
@@ -299,7 +300,7 @@ enum atl_code compute_libvirt_fail_start(void *self, const char *xml, struct atl
     struct libvirt *libvirt = self;
     const char *message = virGetLastErrorMessage();
     const char *twin = strstr(message, "domain 'atoll-");
-    if (twin != NULL && strstr(twin, "with uuid") != NULL)
+    if (twin != NULL && atl_foreign_says(twin, ATL_LIBVIRT_UUID_IS_TAKEN))
         return atl_fail(
             err, ATL_E_STATE, "smbios1",
             "%s: VM %lu runs on this node with the same uuid in smbios1; give one of the two VMs another",

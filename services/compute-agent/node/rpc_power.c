@@ -7,6 +7,7 @@
 #include "io/log.h"
 #include "io/process.h"
 #include "node/power.h"
+#include "tool/unit.h"
 
 enum { OUTPUT_MAX_BYTES = 4096 };
 
@@ -31,25 +32,27 @@ static void on_systemctl_ended(const struct atl_process_end *end, void *user)
     atl_request_fail(request, &error, NULL);
 }
 
-static enum atl_code start_systemctl(struct compute_agent *compute, struct atl_request *request,
-                                     const char *verb, struct atl_error *err)
+static enum atl_code start_systemctl(struct compute_agent *compute, struct atl_request *request, bool reboots,
+                                     struct atl_error *err)
 {
     if (!is_installed_unit(atl_request_arena(request)))
         return atl_fail(
             err, ATL_E_STATE, NULL,
             "systemd does not run this node; restart or shut down its host with the host's commands");
-    const char *const argv[] = {"systemctl", "--no-block", verb, NULL};
+
+    const struct atl_tool tool =
+        atl_unit_queue(reboots ? ATL_UNIT_REBOOT : ATL_UNIT_POWER_OFF, NULL, atl_request_arena(request));
     const struct atl_process_options options = {
-        .argv = argv, .capture = OUTPUT_MAX_BYTES, .timeout = 20 * ATL_SECOND};
+        .argv = tool.argv, .capture = OUTPUT_MAX_BYTES, .timeout = 20 * ATL_SECOND};
     struct atl_process *process = NULL;
-    atl_log(ATL_NOTICE, "node-power", "a user has asked for 'systemctl %s'", verb);
+    atl_log(ATL_NOTICE, "node-power", "a user has asked for 'systemctl %s'", reboots ? "reboot" : "poweroff");
     return atl_process_start(compute->loop, &options, on_systemctl_ended, request, &process, err);
 }
 
 static enum atl_code set_power(struct compute_agent *compute, struct atl_request *request,
                                const Atoll__Node__V1__SetPowerRequest *in, struct atl_error *err)
 {
-    return start_systemctl(compute, request, strcmp(in->command, "reboot") == 0 ? "reboot" : "poweroff", err);
+    return start_systemctl(compute, request, strcmp(in->command, "reboot") == 0, err);
 }
 
 ATL_HANDLERS(node_v1_NodePower, struct compute_agent, .SetPower_try = set_power);

@@ -11,25 +11,26 @@
 
 #include "io/fs.h"
 #include "io/loop.h"
-#include "io/process.h"
 #include "io/wait.h"
+#include "tool/unit.h"
 
 #define DAEMON_TIMEOUT (15 * ATL_SECOND)
 #define TASK_TIMEOUT   (2 * ATL_MINUTE) /* longer than the 90 s that systemd gives a unit */
 enum { PAUSE_MS = 50 };
 
-static enum atl_code run_systemctl(const char *name, enum config_daemon_action action, atl_ns timeout,
-                                   struct atl_error *err)
+/* After a restart or a final stop, the caller checks the result itself. */
+static enum atl_code control_unit(const char *name, enum config_daemon_action action, atl_ns timeout,
+                                  struct atl_error *err)
 {
-    static const char *const verbs[] = {"start", "stop", "restart", "stop"};
-    char *unit ATL_FREE_AT_EXIT = atl_format("atoll-%s.service", name);
-    const char *argv[] = {"systemctl", verbs[action], unit, NULL, NULL};
-    if (action == CONFIG_DAEMON_RESTART ||
-        action == CONFIG_DAEMON_OFF) /* the caller checks the result itself */
-        argv[3] = "--no-block";
-    return atl_process_run(
-        &(const struct atl_process_options){.argv = argv, .capture = 4096, .timeout = timeout}, NULL, NULL,
-        err);
+    static const enum atl_unit_action actions[] = {ATL_UNIT_START, ATL_UNIT_STOP, ATL_UNIT_RESTART,
+                                                   ATL_UNIT_STOP};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *unit = atl_arena_format(&arena, "atoll-%s.service", name);
+    struct atl_tool tool = action == CONFIG_DAEMON_RESTART || action == CONFIG_DAEMON_OFF
+                               ? atl_unit_queue(actions[action], unit, &arena)
+                               : ATL_UNIT_CONTROL(&arena, actions[action], unit);
+    tool.timeout = timeout;
+    return atl_tool_run(&tool, &arena, NULL, err);
 }
 
 /* runsv reads one-letter commands from a FIFO, which has no reader while runsv is starting. */
@@ -56,7 +57,7 @@ enum atl_code config_daemon_set(const struct config_node_files *node_files, cons
 {
     const atl_ns timeout = node_files->is_in_task ? TASK_TIMEOUT : DAEMON_TIMEOUT;
     if (node_files->supervisor == NULL)
-        return run_systemctl(name, action, timeout, err);
+        return control_unit(name, action, timeout, err);
     static const char letters[] = {'u', 'd', 't', 'd'};
     char *folder ATL_FREE_AT_EXIT = atl_format("%s/%s/supervise", node_files->supervisor, name);
     struct atl_wait wait = atl_wait_begin(timeout, PAUSE_MS * ATL_MS);

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "cluster/internal.h"
+#include "pure/foreign.h"
 #include "pure/text.h"
 
 #define CALL_TIMEOUT (5 * ATL_SECOND)
@@ -129,7 +130,7 @@ static void fail_removal(struct removal *removal, const struct atl_etcd_answer *
 static void on_removed(const struct atl_etcd_answer *answer, void *user)
 {
     config_crash_at(&((const struct removal *)user)->cluster->node_files, CONFIG_CRASH_REMOVE_MEMBER);
-    if (answer->code != ATL_OK && strstr(answer->error.text, "member not found") == NULL)
+    if (answer->code != ATL_OK && !atl_foreign_says(answer->error.text, ATL_ETCD_LACKS_MEMBER))
         fail_removal(user, answer);
     else
         remove_from_tree(user);

@@ -10,6 +10,7 @@
 #include "core/zones/frr.h"
 #include "io/fs.h"
 #include "io/process.h"
+#include "tool/unit.h"
 
 #define CONFIG_PATH     "/etc/frr/frr.conf"
 #define DAEMONS_PATH    "/etc/frr/daemons"
@@ -64,13 +65,13 @@ static bool is_running(void)
  */
 static enum atl_code start_daemons(bool has_new_daemons, struct atl_error *err)
 {
-    const bool has_systemd = access("/run/systemd/system", F_OK) == 0;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     if (!has_new_daemons && is_running())
         return run((const char *const[]){RELOAD_SCRIPT, "--reload", "--stdout", "--log-level", "error",
                                          CONFIG_PATH, NULL},
                    "FRR did not take the configuration", err);
-    if (has_systemd)
-        return run((const char *const[]){"systemctl", "reload-or-restart", "frr.service", NULL},
+    if (atl_unit_has_systemd())
+        return run(ATL_UNIT_CONTROL(&arena, ATL_UNIT_RELOAD_OR_RESTART, "frr.service").argv,
                    "cannot start FRR", err);
     const bool has_watchdog =
         run((const char *const[]){"vtysh", "-d", "watchfrr", "-c", "show watchfrr", NULL}, "", NULL) ==

@@ -5,6 +5,7 @@
 #include "atoll/storage/v1/storage.msg.h"
 #include "disks/disks.h"
 #include "io/wait.h"
+#include "pure/foreign.h"
 #include "worker/worker.h"
 
 #define POLL_PERIOD (2 * ATL_SECOND)
@@ -50,7 +51,7 @@ static enum atl_code judge_pool(struct atl_task *task, const Atoll__Disk__V1__Po
 {
     if (pool->scan != NULL)
         atl_task_log(task, "%s", pool->scan);
-    if (strstr(pool->errors, "No known data errors") == NULL)
+    if (!atl_foreign_says(pool->errors, ATL_ZFS_DATA_IS_INTACT))
         return atl_fail(err, ATL_E_IO, NULL, "pool '%s' has damaged data: %s", pool->name, pool->errors);
     for (size_t i = 0; i < pool->n_members; i++) {
         const Atoll__Disk__V1__Member *member = pool->members[i];

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "pure/buf.h"
+#include "pure/foreign.h"
 #include "tools/run.h"
 
 #define NAME_MEMBER "\"name\": \""
@@ -28,7 +29,8 @@ static enum atl_code remove_bitmap(const int *fds, const char *name, struct atl_
     const char *const argv[] = {"qemu-img", "bitmap", "--remove", dir_qcow2_alone, name, NULL};
     enum atl_code code = storage_run(
         &(const struct storage_run){.argv = argv, .fds = fds, .fd_count = 1, .writes_first = true}, &cause);
-    if (code == ATL_OK || strstr(cause.text, "not found") != NULL) /* the name was that of a snapshot */
+    if (code == ATL_OK ||
+        atl_foreign_says(cause.text, ATL_QEMU_IMG_LACKS_BITMAP)) /* the name was that of a snapshot */
         return ATL_OK;
     return atl_fail(err, code, NULL, "%s", cause.text);
 }

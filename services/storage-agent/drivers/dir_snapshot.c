@@ -13,6 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "pure/foreign.h"
 #include "tools/run.h"
 
 enum { COPY_NAME_MAX = STORAGE_FILE_MAX + 64, CLOCK_MARGIN_S = 2, INTERNAL_SNAPSHOT_BYTES = 4 << 20 };
@@ -87,7 +88,7 @@ static enum atl_code delete_internal(const struct storage_snapshot *snapshot, st
 {
     struct atl_error cause = {0};
     enum atl_code code = run_internal(snapshot, "-d", &cause);
-    if (code == ATL_OK || code == ATL_E_ABSENT || strstr(cause.text, "snapshot not found") != NULL)
+    if (code == ATL_OK || code == ATL_E_ABSENT || atl_foreign_says(cause.text, ATL_QEMU_IMG_LACKS_SNAPSHOT))
         return ATL_OK;
     return atl_fail(err, code, NULL, "%s", cause.text);
 }

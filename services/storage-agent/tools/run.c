@@ -1,4 +1,4 @@
-/* Reads the progress and the errors of image tools; see run.h. */
+/* Reads the progress and the errors of image tools. */
 #include "tools/run.h"
 
 #include <errno.h>
@@ -11,9 +11,11 @@
 #include "files/client.h"
 #include "io/confine.h"
 #include "io/fs.h"
+#include "pure/foreign.h"
 #include "pure/text.h"
+#include "tool/tool.h"
 
-enum { OUTPUT_MAX = 4096, NOT_FOUND = 127 };
+enum { OUTPUT_MAX = 4096 };
 
 struct run_op {
     const struct storage_run *run;
@@ -69,14 +71,14 @@ static enum atl_code check_end(struct run_op *op, const struct atl_process_end *
         return atl_fail(err, ATL_E_DEADLINE, NULL, "%s took too long and was stopped", program);
     if (end->exit_status == 0 || end->exit_status == op->run->good_status)
         return ATL_OK;
-    const char *message = last_error_line(op->output);
-    if (end->exit_status == NOT_FOUND && message != NULL &&
-        strstr(message, "failed to execute") != NULL) /* atoll-confine */
+    if (atl_tool_is_missing(program, end->exit_status))
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the program %s is not installed", program);
+
+    const char *message = last_error_line(op->output);
     if (message != NULL && atl_text_begins(message, program) &&
         atl_text_begins(message + strlen(program), ": "))
         message += strlen(program) + 2;
-    if (message != NULL && strstr(message, strerror(ENOSPC)) != NULL)
+    if (message != NULL && atl_foreign_says(message, ATL_LIBC_DISK_IS_FULL))
         return atl_fail(err, ATL_E_LIMIT, NULL, "%s: %s", program, message);
     if (end->signal != 0)
         return atl_fail(err, ATL_E_IO, NULL, "%s was killed by signal %d", program, end->signal);

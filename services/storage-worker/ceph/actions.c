@@ -41,10 +41,16 @@ static const struct action {
     {"destroy-osd", worker_node_destroy_osd, DAEMON | CHANGES | HOST},
 };
 
+enum atl_code worker_node_run_tool(struct worker_node *node, struct atl_tool tool, struct atl_error *err)
+{
+    tool.timeout = WORKER_CEPH_STEP_TIMEOUT;
+    return worker_run(node->call, &tool, NULL, err);
+}
+
 enum atl_code worker_node_run(struct worker_node *node, const char *package, const char *const *argv,
                               char **ret_output, struct atl_error *err)
 {
-    const struct worker_tool tool = {.argv = argv, .package = package, .timeout = WORKER_CEPH_STEP_TIMEOUT};
+    const struct atl_tool tool = {.argv = argv, .package = package, .timeout = WORKER_CEPH_STEP_TIMEOUT};
     return worker_run(node->call, &tool, ret_output, err);
 }
 

@@ -8,11 +8,10 @@
 
 #include "ceph/node.h"
 #include "core/request.h"
-#include "io/wait.h"
 #include "pure/text.h"
+#include "tool/apt.h"
 
 #define INSTALL_TIMEOUT ATL_HOUR
-#define LOCK_TIMEOUT    (300 * ATL_SECOND)
 
 static bool is_complete(void)
 {
@@ -108,74 +107,32 @@ enum atl_code worker_node_survey(struct worker_node *node, struct atl_error *err
 
 /* --- packages --- */
 
-/* Returns "" if apt does not offer the package. */
-static char *find_candidate(struct worker_node *node, const char *package)
-{
-    static const char label[] = "Candidate: ";
-    char *report = NULL;
-    if (worker_node_run(node, "apt", (const char *const[]){"apt-cache", "policy", package, NULL}, &report,
-                        NULL) != ATL_OK ||
-        (report = strstr(report, label)) == NULL || report[strlen(label)] == '(')
-        return atl_arena_strdup(node->arena, "");
-    report += strlen(label);
-    return strsep(&report, "\n");
-}
-
 enum atl_code worker_node_candidate(struct worker_node *node, struct atl_error *err)
 {
     (void)err;
-    node->report->text = find_candidate(node, "ceph-mon");
+    worker_expect(WORKER_CEPH_STEP_TIMEOUT);
+    node->report->text = atl_apt_find_candidate("ceph-mon", node->arena);
     return ATL_OK;
 }
 
-/* DPkg::Lock::Timeout does not cover the lock of the lists, which the node's daily refresh may hold. */
-static enum atl_code update_lists(struct worker_node *node, const struct worker_tool *update,
-                                  struct atl_error *err)
-{
-    for (struct atl_wait wait = atl_wait_begin(LOCK_TIMEOUT, 5 * ATL_SECOND);;) {
-        struct atl_error cause = {0};
-        const enum atl_code code = worker_run(node->call, update, NULL, &cause);
-        if (code == ATL_OK)
-            return code;
-        if (strstr(cause.text, "Unable to lock directory") == NULL || atl_wait_is_over(&wait))
-            return atl_fail(err, code, NULL, "%s", cause.text);
-        worker_expect(LOCK_TIMEOUT);
-        (void)atl_wait_pause(&wait);
-    }
-}
-
-/* Debian 12 has ceph-volume in the package ceph-osd. */
 enum atl_code worker_node_install(struct worker_node *node, struct atl_error *err)
 {
-    static const char *const env[] = {"DEBIAN_FRONTEND=noninteractive", "NEEDRESTART_SUSPEND=1", NULL};
-    static const char *const update[] = {"apt-get", "update", "--quiet", NULL};
-    struct worker_tool tool = {.argv = update, .package = "apt", .timeout = INSTALL_TIMEOUT, .env = env};
+    const struct atl_apt apt = {.timeout = INSTALL_TIMEOUT, .stdin_fd = node->call->lock};
     struct atl_error cause = {0};
     if (is_complete() && access("/usr/bin/ceph-mds", F_OK) == 0)
         return ATL_OK;
-    if (update_lists(node, &tool, &cause) != ATL_OK)
+
+    worker_expect(ATL_APT_LOCK_TIMEOUT + INSTALL_TIMEOUT);
+    if (atl_apt_update(&apt, 0, &cause) != ATL_OK)
         node->report->warning =
             atl_arena_format(node->arena, "cannot update the lists of packages: %s", cause.text);
-    const char *const install[] = {"apt-get",
-                                   "install",
-                                   "--yes",
-                                   "--quiet",
-                                   "--no-install-recommends",
-                                   "--no-upgrade",
-                                   "--no-remove",
-                                   "-o",
-                                   "DPkg::Lock::Timeout=300",
-                                   "ceph-common",
-                                   "ceph-mon",
-                                   "ceph-mgr",
-                                   "ceph-osd",
-                                   "ceph-mds",
-                                   "ceph-fuse",
-                                   "cryptsetup-bin",
-                                   "lvm2",
-                                   "qemu-block-extra",
-                                   find_candidate(node, "ceph-volume")[0] != '\0' ? "ceph-volume" : NULL,
-                                   NULL};
-    tool.argv = install;
-    return worker_run(node->call, &tool, NULL, err);
+
+    /* Debian 12 has ceph-volume in the package ceph-osd. */
+    worker_expect(WORKER_CEPH_STEP_TIMEOUT + INSTALL_TIMEOUT);
+    struct atl_argv packages = {.arena = node->arena};
+    ATL_ARGV_ADD(&packages, "ceph-common", "ceph-mon", "ceph-mgr", "ceph-osd", "ceph-mds", "ceph-fuse",
+                 "cryptsetup-bin", "lvm2", "qemu-block-extra");
+    if (atl_apt_find_candidate("ceph-volume", node->arena)[0] != '\0')
+        ATL_ARGV_ADD(&packages, "ceph-volume");
+    return atl_apt_install(&apt, packages.items, err);
 }

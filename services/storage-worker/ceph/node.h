@@ -24,6 +24,8 @@ typedef enum atl_code worker_node_fn(struct worker_node *node, struct atl_error 
 ATL_MUST_CHECK enum atl_code worker_node_run(struct worker_node *node, const char *package,
                                              const char *const *argv, char **ret_output,
                                              struct atl_error *err);
+ATL_MUST_CHECK enum atl_code worker_node_run_tool(struct worker_node *node, struct atl_tool tool,
+                                                  struct atl_error *err);
 #define WORKER_NODE_RUN(node, err, package, ...)                                                             \
     worker_node_run(node, package, (const char *const[]){__VA_ARGS__, NULL}, NULL, err)
 

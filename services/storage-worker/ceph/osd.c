@@ -8,6 +8,7 @@
 #include "ceph/node.h"
 #include "io/fs.h"
 #include "pure/text.h"
+#include "tool/unit.h"
 
 #define BOOTSTRAP "/var/lib/ceph/bootstrap-osd"
 enum { WORDS_MAX = 24 };
@@ -16,7 +17,7 @@ enum { WORDS_MAX = 24 };
 static enum atl_code run_ceph_volume(struct worker_node *node, const char *const *argv, struct atl_error *err)
 {
     struct atl_error cause = {0};
-    const struct worker_tool tool = {.argv = argv, .package = "ceph-osd or ceph-volume"};
+    const struct atl_tool tool = {.argv = argv, .package = "ceph-osd or ceph-volume"};
     if (worker_run(node->call, &tool, NULL, &cause) == ATL_OK)
         return ATL_OK;
     return atl_fail(err, ATL_E_IO, NULL, "ceph-volume failed: %s; see /var/log/ceph/ceph-volume.log",
@@ -129,8 +130,9 @@ static enum atl_code create_volumes(struct worker_node *node, struct atl_error *
     ATL_TRY(WORKER_NODE_RUN(node, err, "coreutils", "install", "-d", "-o", "ceph", "-g", "ceph", BOOTSTRAP));
     ATL_TRY(worker_node_fetch_key(node, "client.bootstrap-osd", "\"mon\",\"allow profile bootstrap-osd\"",
                                   BOOTSTRAP "/ceph.keyring", err));
-    ATL_TRY(WORKER_NODE_RUN(node, err, "systemd", "systemctl", "enable", "--now", "ceph.target",
-                            "ceph-osd.target"));
+    ATL_TRY(worker_node_run_tool(
+        node, ATL_UNIT_CONTROL(node->arena, ATL_UNIT_ENABLE_AND_START, "ceph.target", "ceph-osd.target"),
+        err));
     return run_ceph_volume(node, words.items, err);
 }
 

@@ -8,6 +8,7 @@
 #include "io/fs.h"
 #include "io/process.h"
 #include "io/wait.h"
+#include "tool/unit.h"
 
 #define RUNSV_TIMEOUT (30 * ATL_SECOND)
 
@@ -20,21 +21,33 @@ bool worker_node_has_systemd(void)
 
 /* --- systemd --- */
 
+static enum atl_code run_on_unit(struct worker_node *node, enum atl_unit_action action, const char *unit,
+                                 struct atl_error *err)
+{
+    return worker_node_run_tool(node, ATL_UNIT_CONTROL(node->arena, action, unit), err);
+}
+
 static enum atl_code control_unit(struct worker_node *node, const char *verb, const char *kind,
                                   const char *name, struct atl_error *err)
 {
     const char *unit = atl_arena_format(node->arena, "ceph-%s@%s.service", kind, name);
     if (strcmp(verb, "disable") == 0) {
-        (void)!WORKER_NODE_RUN(node, NULL, "systemd", "systemctl", "disable", "--runtime",
-                               unit); /* ceph-volume's link */
-        return WORKER_NODE_RUN(node, err, "systemd", "systemctl", "disable", "--now", unit);
+        (void)!run_on_unit(node, ATL_UNIT_DISABLE_RUNTIME, unit, NULL); /* ceph-volume's link */
+        return run_on_unit(node, ATL_UNIT_DISABLE_AND_STOP, unit, err);
     }
+
     /* Ceph's units allow three starts in half an hour. This fails for a unit that is not loaded. */
-    (void)!WORKER_NODE_RUN(node, NULL, "systemd", "systemctl", "reset-failed", unit);
-    if (strcmp(verb, "enable") != 0)
-        return WORKER_NODE_RUN(node, err, "systemd", "systemctl", verb, unit);
-    return WORKER_NODE_RUN(node, err, "systemd", "systemctl", "enable", "--now", "ceph.target",
-                           atl_arena_format(node->arena, "ceph-%s.target", kind), unit);
+    (void)!run_on_unit(node, ATL_UNIT_RESET_FAILED, unit, NULL);
+    if (strcmp(verb, "start") == 0)
+        return run_on_unit(node, ATL_UNIT_START, unit, err);
+    if (strcmp(verb, "stop") == 0)
+        return run_on_unit(node, ATL_UNIT_STOP, unit, err);
+    if (strcmp(verb, "restart") == 0)
+        return run_on_unit(node, ATL_UNIT_RESTART, unit, err);
+
+    const char *target = atl_arena_format(node->arena, "ceph-%s.target", kind);
+    return worker_node_run_tool(
+        node, ATL_UNIT_CONTROL(node->arena, ATL_UNIT_ENABLE_AND_START, "ceph.target", target, unit), err);
 }
 
 /* --- runsv. Its folder is in RUN, so the first request after a boot enables each daemon again. --- */
@@ -101,13 +114,16 @@ static enum atl_code control_service(struct worker_node *node, const char *verb,
         ATL_TRY(write_script(node, kind, name, err));
         return supervise(node, service, err);
     }
-    if (is_supervised(node, service) &&
-        (!starts || strcmp(verb, "restart") == 0)) /* it fails if it had to kill */
-        (void)!WORKER_NODE_RUN(node, NULL, "runit", "sv", "-w", "90",
-                               disables ? "force-shutdown" : "force-stop", service);
+
+    if (is_supervised(node, service) && (!starts || strcmp(verb, "restart") == 0)) {
+        const enum atl_runit_action action = disables ? ATL_RUNIT_FORCE_SHUTDOWN : ATL_RUNIT_FORCE_STOP;
+        /* sv fails if it had to kill the daemon. */
+        (void)!worker_node_run_tool(node, atl_runit_control(action, service, 90, node->arena), NULL);
+    }
     if (disables)
         return WORKER_NODE_RUN(node, err, "coreutils", "rm", "-rf", service);
-    return starts ? WORKER_NODE_RUN(node, err, "runit", "sv", "up", service) : ATL_OK;
+    return starts ? worker_node_run_tool(node, atl_runit_control(ATL_RUNIT_UP, service, 0, node->arena), err)
+                  : ATL_OK;
 }
 
 bool worker_node_is_enabled(const struct worker_node *node, const char *kind, const char *name)

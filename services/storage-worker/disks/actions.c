@@ -42,7 +42,7 @@ static const struct action {
 enum atl_code worker_disks_run(struct worker_disks *disks, const char *package, const char *const *argv,
                                struct atl_error *err)
 {
-    return worker_run(disks->call, &(const struct worker_tool){.argv = argv, .package = package}, NULL, err);
+    return worker_run(disks->call, &(const struct atl_tool){.argv = argv, .package = package}, NULL, err);
 }
 
 static bool is_complete(const struct action *action, const Atoll__Disk__V1__Job *job)

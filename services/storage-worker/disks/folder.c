@@ -12,15 +12,19 @@
 #include "io/fs.h"
 #include "io/random.h"
 #include "io/wait.h"
+#include "tool/unit.h"
 
 #define UNITS             "/etc/systemd/system"
 #define PARTITION_TIMEOUT (30 * ATL_SECOND)
 
 enum { UNIT_MAX_BYTES = 64 << 10 };
 
-static bool has_systemd(void)
+/* `unit` may be NULL. */
+static enum atl_code control_unit(struct worker_disks *disks, enum atl_unit_action action, const char *unit,
+                                  struct atl_error *err)
 {
-    return access("/run/systemd/system", F_OK) == 0;
+    const struct atl_tool tool = ATL_UNIT_CONTROL(disks->arena, action, unit);
+    return worker_run(disks->call, &tool, NULL, err);
 }
 
 enum atl_code worker_disks_folders(struct worker_disks *disks, struct atl_error *err)
@@ -65,9 +69,9 @@ static enum atl_code mount_folder(struct worker_disks *disks, const char *device
                                   const char *unit, struct atl_error *err)
 {
     worker_disks_settle(disks);
-    if (has_systemd()) {
-        ATL_TRY(WORKER_DISKS_RUN(disks, err, "systemd", "systemctl", "daemon-reload"));
-        return WORKER_DISKS_RUN(disks, err, "systemd", "systemctl", "enable", "--now", unit);
+    if (atl_unit_has_systemd()) {
+        ATL_TRY(control_unit(disks, ATL_UNIT_READ_FILES, NULL, err));
+        return control_unit(disks, ATL_UNIT_ENABLE_AND_START, unit, err);
     }
     pb_disk_report_set_warning(disks->report,
                                "systemd does not run, so nothing mounts the folder after a reboot");
@@ -76,11 +80,11 @@ static enum atl_code mount_folder(struct worker_disks *disks, const char *device
 
 static enum atl_code remove_unit(struct worker_disks *disks, const char *file, struct atl_error *err)
 {
-    if (has_systemd())
-        ATL_TRY(WORKER_DISKS_RUN(disks, err, "systemd", "systemctl", "disable", strrchr(file, '/') + 1));
+    if (atl_unit_has_systemd())
+        ATL_TRY(control_unit(disks, ATL_UNIT_DISABLE, strrchr(file, '/') + 1, err));
     if (unlink(file) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot remove '%s': %s", file, strerror(errno));
-    return has_systemd() ? WORKER_DISKS_RUN(disks, err, "systemd", "systemctl", "daemon-reload") : ATL_OK;
+    return atl_unit_has_systemd() ? control_unit(disks, ATL_UNIT_READ_FILES, NULL, err) : ATL_OK;
 }
 
 static enum atl_code make_folder(struct worker_disks *disks, const char *path, const char *file, bool is_xfs,
@@ -139,7 +143,7 @@ static const char *find_device(struct worker_disks *disks, const Atoll__Disk__V1
     char *source = NULL;
     if (worker_run(
             disks->call,
-            &(const struct worker_tool){.argv = argv, .package = "util-linux", .timeout = PARTITION_TIMEOUT},
+            &(const struct atl_tool){.argv = argv, .package = "util-linux", .timeout = PARTITION_TIMEOUT},
             &source, NULL) != ATL_OK)
         return folder->device;
     return strsep(&source, "\n");

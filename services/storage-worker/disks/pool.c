@@ -5,6 +5,7 @@
 #include "core/disks/layout.h"
 #include "core/disks/reports.h"
 #include "disks/disks.h"
+#include "pure/foreign.h"
 #include "pure/text.h"
 
 #define REPORT_TIMEOUT (20 * ATL_SECOND)
@@ -19,7 +20,7 @@ static bool has_zfs(void)
 enum atl_code worker_disks_ask_zfs(struct worker_disks *disks, const char *const *argv, char **ret_output,
                                    struct atl_error *err)
 {
-    const struct worker_tool tool = {
+    const struct atl_tool tool = {
         .argv = argv, .package = PACKAGE, .timeout = REPORT_TIMEOUT, .names_cause_first = true};
     return worker_run(disks->call, &tool, ret_output, err);
 }
@@ -42,7 +43,7 @@ static enum atl_code read_status(struct worker_disks *disks, const char *flags, 
     struct atl_error cause = {0};
     char *report = NULL;
     if (has_zfs() && worker_disks_ask_zfs(disks, argv, &report, &cause) != ATL_OK &&
-        strstr(cause.text, "no such pool") == NULL)
+        !atl_foreign_says(cause.text, ATL_ZFS_LACKS_POOL))
         return atl_fail(err, ATL_E_IO, NULL, "%s", cause.text);
     disks->report->pool = worker_pool_status_read(&report, disks->arena);
     return disks->report->pool != NULL
@@ -84,7 +85,7 @@ static enum atl_code run_on_claimed(struct worker_disks *disks, const char *cons
         const enum atl_code code = worker_disks_run(disks, PACKAGE, argv, &cause);
         if (code == ATL_OK)
             return code;
-        if (strstr(cause.text, "devices is currently unavailable") == NULL ||
+        if (!atl_foreign_says(cause.text, ATL_ZFS_LACKS_DEVICE) ||
             worker_disks_wipe_noted(disks, NULL) != ATL_OK || tries == TRIES_MAX)
             return atl_fail(err, code, NULL, "%s", cause.text);
     }
@@ -216,10 +217,9 @@ enum atl_code worker_disks_remove_pool(struct worker_disks *disks, struct atl_er
         worker_disks_note(disks, disks->report->pool->members[i]->name, 2);
     if (disks->job->only_checks)
         return ATL_OK;
-    const struct worker_tool tool = {.argv =
-                                         (const char *const[]){"zpool", "destroy", disks->job->name, NULL},
-                                     .package = PACKAGE,
-                                     .names_cause_first = true};
+    const struct atl_tool tool = {.argv = (const char *const[]){"zpool", "destroy", disks->job->name, NULL},
+                                  .package = PACKAGE,
+                                  .names_cause_first = true};
     ATL_TRY(worker_run(disks->call, &tool, NULL, err));
     return worker_disks_wipe_noted(disks, err);
 }

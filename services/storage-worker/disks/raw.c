@@ -51,7 +51,7 @@ static enum atl_code check_signatures(struct worker_disks *disks, const Atoll__D
 {
     const char *const argv[] = {"partx", "--show", "--noheadings", disk->devpath, NULL};
     const char *const wipefs[] = {"wipefs", "--noheadings", "--output=TYPE", disk->devpath, NULL};
-    struct worker_tool tool = {.argv = wipefs, .package = "util-linux", .timeout = PROBE_TIMEOUT};
+    struct atl_tool tool = {.argv = wipefs, .package = "util-linux", .timeout = PROBE_TIMEOUT};
     char *report = NULL;
     ATL_TRY(worker_run(disks->call, &tool, &report, err));
     bool has_table = false;

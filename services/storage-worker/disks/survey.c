@@ -103,7 +103,7 @@ static void probe_all(struct worker_disks *disks)
     for (size_t i = 0; i < disks->all.n_entry; i++) {
         Atoll__Disk__V1__Disk *disk = disks->all.entry[i];
         const char *const argv[] = {"blkid", "--probe", "--output=export", disk->devpath, NULL};
-        const struct worker_tool tool = {.argv = argv, .package = "util-linux", .timeout = LSBLK_TIMEOUT};
+        const struct atl_tool tool = {.argv = argv, .package = "util-linux", .timeout = LSBLK_TIMEOUT};
         char *report = NULL;
         if (worker_run(disks->call, &tool, &report, NULL) == ATL_OK)
             worker_disk_add_probe(disk, report, disks->arena);
@@ -118,10 +118,10 @@ enum atl_code worker_disks_survey(struct worker_disks *disks, struct atl_error *
     struct worker_disk_facts facts = {.storage_groups = disks->job->groups,
                                       .storage_group_count = disks->job->n_groups};
     char *report = NULL;
-    ATL_TRY(worker_run(
-        disks->call,
-        &(const struct worker_tool){.argv = argv, .package = "util-linux", .timeout = LSBLK_TIMEOUT}, &report,
-        err));
+    ATL_TRY(
+        worker_run(disks->call,
+                   &(const struct atl_tool){.argv = argv, .package = "util-linux", .timeout = LSBLK_TIMEOUT},
+                   &report, err));
     ATL_TRY(worker_disks_groups(disks, err));
     ATL_TRY(read_users(disks, &facts.users, err));
     facts.lsblk = report;

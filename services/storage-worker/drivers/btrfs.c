@@ -525,7 +525,7 @@ static enum atl_code send_snapshot(const struct place *place, const char *name, 
         argv[count++] = path_of(place, since);
     }
     argv[count] = path_of(place, name);
-    const struct worker_tool tool = {.argv = argv, .package = "btrfs-progs", .writes_pipe = true};
+    const struct atl_tool tool = {.argv = argv, .package = "btrfs-progs", .stdout_fd = place->call->pipe};
     return worker_run(place->call, &tool, NULL, err);
 }
 
@@ -592,10 +592,10 @@ static enum atl_code receive_snapshots(const struct place *place, struct atl_err
     const bool imports = strcmp(call->in->verb, "import") == 0;
     const char *name = work_name(place, "inbox");
     const char *path = atl_arena_format(call->arena, "%s/%s", place->path, name);
-    const struct worker_tool tool = {
+    const struct atl_tool tool = {
         .argv = (const char *const[]){"btrfs", "receive", imports ? "-C" : "-e", path, NULL},
         .package = "btrfs-progs",
-        .reads_pipe = true};
+        .stdin_fd = place->call->pipe};
     ATL_CLOSE_AT_EXIT int inbox = open_folder(place->folder, name, true);
     const enum atl_code code = worker_run(call, &tool, NULL, err);
     worker_expect(CHANGE_TIMEOUT);

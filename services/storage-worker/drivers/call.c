@@ -1,4 +1,4 @@
-/* What all drivers need: replies, programs, private files; see driver.h. */
+/* What all drivers need: replies, programs and private files. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdatomic.h>
@@ -86,56 +86,23 @@ void worker_expect(atl_ns time)
 
 /* --- programs --- */
 
-/* Returns the first or last line that is neither a warning nor a pointer to a manual, or NULL. */
-static const char *find_cause(char *text, bool is_first)
-{
-    const char *cause = NULL;
-    while (text != NULL && (cause == NULL || !is_first)) {
-        const char *line = atl_text_trim(strsep(&text, "\n"));
-        if (line[0] != '\0' && strncasecmp(line, "WARNING", 7) != 0 && !atl_text_begins(line, "Refer to") &&
-            !atl_text_begins(line, "dmesg(1)"))
-            cause = line;
-    }
-    return cause;
-}
-
-enum atl_code worker_run(struct worker_call *call, const struct worker_tool *tool, char **ret_output,
+enum atl_code worker_run(struct worker_call *call, const struct atl_tool *tool, char **ret_output,
                          struct atl_error *err)
 {
-    ATL_BUF_AT_EXIT struct atl_buf output = {0};
-    ATL_BUF_AT_EXIT struct atl_buf errors = {0};
-    struct atl_error error = {0};
-    const int lock = tool->input == NULL ? call->lock : 0; /* lvm closes all descriptors but its input */
-    const struct atl_process_options options = {.argv = tool->argv,
-                                                .env = tool->env,
-                                                .pass = &tool->passed,
-                                                .pass_count = tool->passed > 0,
-                                                .capture = ATL_PROCESS_CAPTURE_MAX,
-                                                .timeout = tool->timeout,
-                                                .input = tool->input,
-                                                .input_size = tool->input != NULL ? strlen(tool->input) : 0,
-                                                .stdin_fd = tool->reads_pipe ? call->pipe : lock,
-                                                .stdout_fd = tool->writes_pipe ? call->pipe : 0};
+    struct atl_error cause = {0};
+    struct atl_tool own = *tool;
+    own.quotes_cause_alone = true;
+    if (own.stdin_fd == 0 && own.input == NULL)
+        own.stdin_fd = call->lock; /* lvm closes all descriptors but its input */
+
     worker_expect(tool->timeout != 0 ? tool->timeout : INT64_MAX / 4);
-    const enum atl_code code = atl_process_run(&options, &output, &errors, &error);
+    const enum atl_code code = atl_tool_run(&own, call->arena, ret_output, &cause);
     worker_expect(0);
-    if (code == ATL_OK && ret_output != NULL)
-        *ret_output = atl_arena_strdup(call->arena, output.length > 0 ? output.data : "");
-    if (code == ATL_OK && tool->ret_warnings != NULL)
-        *tool->ret_warnings = atl_arena_strdup(call->arena, errors.length > 0 ? errors.data : "");
-    if (code == ATL_OK)
-        return ATL_OK;
-    if (code == ATL_E_ABSENT)
-        return atl_fail(err, ATL_E_IO, NULL, "this node lacks %s; install the Debian package %s",
-                        tool->argv[0], tool->package);
-    const char *cause = code == ATL_E_STATE ? find_cause(errors.length > 0 ? errors.data : output.data,
-                                                         tool->names_cause_first)
-                                            : NULL;
-    return atl_fail(err, ATL_E_IO, NULL, "%s", cause ?: error.text);
+    return code == ATL_OK ? code : atl_fail(err, ATL_E_IO, NULL, "%s", cause.text);
 }
 
-enum atl_code worker_scan(struct worker_call *call, const struct worker_tool *tool,
-                          enum worker_listing listing, struct atl_error *err)
+enum atl_code worker_scan(struct worker_call *call, const struct atl_tool *tool, enum worker_listing listing,
+                          struct atl_error *err)
 {
     char *output = NULL;
     ATL_TRY(worker_run(call, tool, &output, err));

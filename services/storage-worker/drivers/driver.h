@@ -9,6 +9,7 @@
 #include "core/findings.h"
 #include "pure/arena.h"
 #include "pure/error.h"
+#include "tool/tool.h"
 
 struct worker_call {
     Atoll__Storage__V1__WorkerRequest *in;
@@ -54,23 +55,14 @@ void worker_progress(double share);
 /* Keeps the agent waiting for at most this time. For a step that has a time limit of its own. */
 void worker_expect(atl_ns time);
 
-struct worker_tool {
-    const char *const *argv;
-    const char *package;    /* the Debian package that has the program */
-    atl_ns timeout;         /* 0: none, for a program that ends with its pipe */
-    const char *const *env; /* may be NULL */
-    const char *input;      /* may be NULL */
-    int passed;             /* >0: becomes its descriptor 3; borrowed */
-    bool reads_pipe;
-    bool writes_pipe;
-    bool names_cause_first; /* advice follows its error message */
-    char **ret_warnings;    /* may be NULL; gets the standard error of a program that succeeds */
-};
-/* ret_output may be NULL. Errors: ATL_E_IO, with the program's message. */
-ATL_MUST_CHECK enum atl_code worker_run(struct worker_call *call, const struct worker_tool *tool,
+/*
+ * Runs the program, keeps the agent waiting, and lets the program hold the storage's lock. ret_output may be
+ * NULL. Errors: ATL_E_IO, with the program's message.
+ */
+ATL_MUST_CHECK enum atl_code worker_run(struct worker_call *call, const struct atl_tool *tool,
                                         char **ret_output, struct atl_error *err);
 /* Runs the tool, and adds what it lists to the reply. */
-ATL_MUST_CHECK enum atl_code worker_scan(struct worker_call *call, const struct worker_tool *tool,
+ATL_MUST_CHECK enum atl_code worker_scan(struct worker_call *call, const struct atl_tool *tool,
                                          enum worker_listing listing, struct atl_error *err);
 
 /* Returns the path of a file in a folder of RUN that only root can read, and creates that folder. */

@@ -105,7 +105,7 @@ static enum atl_code start_export(struct worker_call *call, const char *options,
         "--monitor",
         "chardev=qmp",
         NULL};
-    const struct worker_tool tool = {
+    const struct atl_tool tool = {
         .argv = argv, .package = "qemu-system-common", .timeout = EXPORT_TIMEOUT, .passed = export->socket};
     enum atl_code code = worker_run(call, &tool, NULL, err);
     if (code != ATL_OK)

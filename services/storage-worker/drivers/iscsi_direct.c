@@ -98,7 +98,7 @@ static enum atl_code scan_with_iscsiadm(struct worker_call *call, struct atl_err
     const char *const argv[] = {"iscsiadm", "--mode=discovery", "--type=sendtargets",
                                 "--portal", portal.text,        "--op=nonpersistent",
                                 NULL};
-    const struct worker_tool tool = {.argv = argv, .package = "open-iscsi", .timeout = 20 * ATL_SECOND};
+    const struct atl_tool tool = {.argv = argv, .package = "open-iscsi", .timeout = 20 * ATL_SECOND};
     ATL_TRY(worker_run(call, &tool, &output, err));
     worker_targets_read(output, call->arena, call->out);
     return ATL_OK;

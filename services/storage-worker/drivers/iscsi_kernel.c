@@ -21,10 +21,10 @@ enum { DISCOVERY_PERIOD_S = 60, SECTOR_BYTES = 512, PORTALS_MAX = 16 };
 static enum atl_code run_tool(struct worker_call *call, const char *const *argv, char **ret_output,
                               struct atl_error *err)
 {
-    const struct worker_tool tool = {.argv = argv,
-                                     .package =
-                                         strcmp(argv[0], "iscsiadm") == 0 ? "open-iscsi" : "multipath-tools",
-                                     .timeout = 30 * ATL_SECOND};
+    const struct atl_tool tool = {.argv = argv,
+                                  .package =
+                                      strcmp(argv[0], "iscsiadm") == 0 ? "open-iscsi" : "multipath-tools",
+                                  .timeout = 30 * ATL_SECOND};
     return worker_run(call, &tool, ret_output, err);
 }
 #define RUN(call, ret_output, err, ...)                                                                      \

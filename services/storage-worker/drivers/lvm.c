@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "io/fs.h"
+#include "pure/foreign.h"
 #include "pure/text.h"
 
 enum { WORDS_MAX = 24, CONFIG_MAX_BYTES = 1 << 20 };
@@ -22,15 +23,6 @@ enum { WORDS_MAX = 24, CONFIG_MAX_BYTES = 1 << 20 };
 /* The limit for a change is long, because a killed lvm can leave a device suspended. */
 #define REPORT_TIMEOUT (30 * ATL_SECOND)
 #define CHANGE_TIMEOUT (10 * ATL_MINUTE)
-
-static enum atl_code classify(const char *message)
-{
-    if (strcasestr(message, "insufficient") != NULL)
-        return ATL_E_LIMIT;
-    if (strstr(message, "already exists") != NULL)
-        return ATL_E_EXISTS;
-    return strstr(message, "in use") != NULL ? ATL_E_CONFLICT : ATL_E_IO;
-}
 
 /* The option would replace the administrator's filter. */
 static bool has_own_filter(void)
@@ -54,14 +46,14 @@ enum atl_code worker_lvm_run(struct worker_call *call, const char *const *words,
         atl_assert(i < WORDS_MAX);
         argv[i + 2] = words[i];
     }
-    const struct worker_tool tool = {.argv = argv,
-                                     .package = "lvm2",
-                                     .env = env,
-                                     .timeout = ret_output != NULL ? REPORT_TIMEOUT : CHANGE_TIMEOUT};
+    const struct atl_tool tool = {.argv = argv,
+                                  .package = "lvm2",
+                                  .env = env,
+                                  .timeout = ret_output != NULL ? REPORT_TIMEOUT : CHANGE_TIMEOUT};
     struct atl_error error = {0};
     if (worker_run(call, &tool, ret_output, &error) == ATL_OK)
         return ATL_OK;
-    return atl_fail(err, classify(error.text), NULL, "%s: %s", words[0], error.text);
+    return atl_fail(err, atl_foreign_lvm_code(error.text), NULL, "%s: %s", words[0], error.text);
 }
 
 enum atl_code worker_lvm_read(struct worker_call *call, struct worker_lvs *ret_lvs, struct atl_error *err)
@@ -74,7 +66,7 @@ enum atl_code worker_lvm_read(struct worker_call *call, struct worker_lvs *ret_l
         return ATL_E_INVALID;
     struct atl_error cause = {0};
     const enum atl_code code = worker_lvm_run(call, words, &report, &cause);
-    if (code != ATL_OK && strstr(cause.text, "Cannot process volume group") != NULL)
+    if (code != ATL_OK && atl_foreign_says(cause.text, ATL_LVM_LACKS_GROUP))
         return atl_fail(err, code, "vgname", "lvm does not find the volume group '%s'",
                         call->settings->vgname);
     if (code != ATL_OK)
@@ -214,7 +206,7 @@ static enum atl_code remove_stale_device(struct worker_call *call, struct atl_er
     const char *path =
         atl_arena_format(call->arena, "/dev/mapper/%s-%s", mapped_name(call, call->settings->vgname),
                          mapped_name(call, call->in->volume));
-    const struct worker_tool tool = {
+    const struct atl_tool tool = {
         .argv = (const char *const[]){"dmsetup", "remove", strrchr(path, '/') + 1, NULL},
         .package = "dmsetup",
         .timeout = REPORT_TIMEOUT};

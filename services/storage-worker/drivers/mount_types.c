@@ -5,6 +5,7 @@
 
 #include "drivers/ceph.h"
 #include "drivers/mount.h"
+#include "pure/foreign.h"
 
 #define SCAN_TIMEOUT (15 * ATL_SECOND)
 #define CEPH_FUSE    "/usr/bin/ceph-fuse"
@@ -31,7 +32,7 @@ static const char *port_of(const struct worker_call *call, const char *usual)
 static enum atl_code run_mount(struct worker_call *call, const char *const *argv, const char *package,
                                struct atl_error *err)
 {
-    const struct worker_tool tool = {.argv = argv, .package = package, .timeout = WORKER_MOUNT_TIMEOUT};
+    const struct atl_tool tool = {.argv = argv, .package = package, .timeout = WORKER_MOUNT_TIMEOUT};
     return worker_run(call, &tool, NULL, err);
 }
 
@@ -66,7 +67,7 @@ static enum atl_code nfs_status(struct worker_call *call, struct atl_error *err)
 static enum atl_code nfs_scan(struct worker_call *call, struct atl_error *err)
 {
     const char *const argv[] = {"showmount", "--no-headers", "--exports", "--", call->settings->server, NULL};
-    const struct worker_tool tool = {.argv = argv, .package = "nfs-common", .timeout = SCAN_TIMEOUT};
+    const struct atl_tool tool = {.argv = argv, .package = "nfs-common", .timeout = SCAN_TIMEOUT};
     if (worker_require(call->settings->server, "server", err) != ATL_OK)
         return ATL_E_INVALID;
     ATL_TRY(worker_probe_port(call->settings->server, "111", err));
@@ -145,7 +146,7 @@ static enum atl_code cifs_scan(struct worker_call *call, struct atl_error *err)
     const char *const argv[] = {
         "smbclient", "--grepable", atl_arena_format(call->arena, "--list=%s", call->settings->server),
         login != NULL ? atl_arena_format(call->arena, "--authentication-file=%s", login) : "--no-pass", NULL};
-    const struct worker_tool tool = {.argv = argv, .package = "smbclient", .timeout = SCAN_TIMEOUT};
+    const struct atl_tool tool = {.argv = argv, .package = "smbclient", .timeout = SCAN_TIMEOUT};
     enum atl_code code = worker_scan(call, &tool, WORKER_SHARES, err);
     if (login != NULL)
         (void)unlink(login);
@@ -199,7 +200,7 @@ static enum atl_code glusterfs_scan(struct worker_call *call, struct atl_error *
     const char *const argv[] = {"gluster",
                                 atl_arena_format(call->arena, "--remote-host=%s", call->settings->server),
                                 "volume", "list", NULL};
-    const struct worker_tool tool = {.argv = argv, .package = "glusterfs-cli", .timeout = SCAN_TIMEOUT};
+    const struct atl_tool tool = {.argv = argv, .package = "glusterfs-cli", .timeout = SCAN_TIMEOUT};
     ATL_TRY(worker_probe_port(call->settings->server, "24007", err));
     return worker_scan(call, &tool, WORKER_NAMES, err);
 }
@@ -264,7 +265,7 @@ static enum atl_code mount_cephfs(struct worker_call *call, struct atl_error *er
     enum atl_code code = run_mount(call, argv, "ceph-common", &cause);
     return code == ATL_OK ? code
                           : atl_fail(err, code, cause.field, "%s%s", cause.text,
-                                     strstr(cause.text, "not supported") != NULL
+                                     atl_foreign_says(cause.text, ATL_MOUNT_LACKS_KERNEL_DRIVER)
                                          ? "; set fuse=1 to mount it without the kernel"
                                          : "");
 }

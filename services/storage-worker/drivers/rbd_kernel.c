@@ -16,7 +16,7 @@
 
 enum atl_code worker_krbd_load(struct worker_call *call, struct atl_error *err)
 {
-    const struct worker_tool tool = {
+    const struct atl_tool tool = {
         .argv = (const char *const[]){"modprobe", "rbd", NULL}, .package = "kmod", .timeout = ATL_MINUTE};
     if (access(BUS, F_OK) == 0 || (worker_run(call, &tool, NULL, NULL) == ATL_OK && access(BUS, F_OK) == 0))
         return ATL_OK;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "io/wait.h"
+#include "pure/foreign.h"
 #include "pure/text.h"
 #include "pure/volid.h"
 
@@ -13,28 +14,10 @@
 
 enum { MIB = 1 << 20 };
 
-static enum atl_code classify(const char *message)
-{
-    static const struct {
-        const char *words;
-        enum atl_code code;
-    } causes[] = {{"out of space", ATL_E_LIMIT},
-                  {"greater than available space", ATL_E_LIMIT},
-                  {"quota exceeded", ATL_E_LIMIT},
-                  {"already exists", ATL_E_EXISTS},
-                  {"dataset does not exist", ATL_E_ABSENT},
-                  {"busy", ATL_E_CONFLICT},
-                  {"dependent clones", ATL_E_CONFLICT}};
-    for (size_t i = 0; i < ATL_COUNT(causes); i++)
-        if (strstr(message, causes[i].words) != NULL)
-            return causes[i].code;
-    return ATL_E_IO;
-}
-
-enum atl_code worker_zfs_run(struct worker_call *call, const struct worker_tool *tool, char **ret_output,
+enum atl_code worker_zfs_run(struct worker_call *call, const struct atl_tool *tool, char **ret_output,
                              struct atl_error *err)
 {
-    struct worker_tool own = *tool;
+    struct atl_tool own = *tool;
     struct atl_error error = {0};
     own.package = "zfsutils-linux";
     own.names_cause_first = true;
@@ -44,8 +27,8 @@ enum atl_code worker_zfs_run(struct worker_call *call, const struct worker_tool 
                                        : worker_run(call, &own, ret_output, &error);
         if (code == ATL_OK)
             return ATL_OK;
-        if (tool->timeout == 0 || strstr(error.text, "busy") == NULL || !atl_wait_pause(&wait))
-            return atl_fail(err, classify(error.text), NULL, "%s", error.text);
+        if (tool->timeout == 0 || !atl_foreign_says(error.text, ATL_ZFS_IS_BUSY) || !atl_wait_pause(&wait))
+            return atl_fail(err, atl_foreign_zfs_code(error.text), NULL, "%s", error.text);
         worker_progress(0);
     }
 }
@@ -61,7 +44,7 @@ enum atl_code worker_zfs_change(struct worker_call *call, const char *const *wor
 {
     if (check_pool(call, err) != ATL_OK)
         return ATL_E_INVALID;
-    return worker_zfs_run(call, &(const struct worker_tool){.argv = words, .timeout = CHANGE_TIMEOUT}, NULL,
+    return worker_zfs_run(call, &(const struct atl_tool){.argv = words, .timeout = CHANGE_TIMEOUT}, NULL,
                           err);
 }
 
@@ -94,8 +77,8 @@ static enum atl_code read_datasets(struct worker_call *call, const char *name, c
     char *report = NULL;
     if (check_pool(call, err) != ATL_OK)
         return ATL_E_INVALID;
-    ATL_TRY(worker_zfs_run(
-        call, &(const struct worker_tool){.argv = argv, .timeout = WORKER_ZFS_REPORT_TIMEOUT}, &report, err));
+    ATL_TRY(worker_zfs_run(call, &(const struct atl_tool){.argv = argv, .timeout = WORKER_ZFS_REPORT_TIMEOUT},
+                           &report, err));
     *ret_datasets = worker_zfs_read(report, call->arena);
     return ATL_OK;
 }
@@ -127,8 +110,8 @@ enum atl_code worker_zfs_status(struct worker_call *call, uint64_t *ret_guid, st
         return ATL_E_INVALID;
     const char *const argv[] = {
         "zpool", "list", "-Hp", "-o", "health,capacity,guid", worker_zfs_pool_name(call), NULL};
-    ATL_TRY(worker_zfs_run(
-        call, &(const struct worker_tool){.argv = argv, .timeout = WORKER_ZFS_REPORT_TIMEOUT}, &health, err));
+    ATL_TRY(worker_zfs_run(call, &(const struct atl_tool){.argv = argv, .timeout = WORKER_ZFS_REPORT_TIMEOUT},
+                           &health, err));
     if (atl_text_begins(health, "SUSPENDED")) /* other commands would hang */
         return atl_fail(err, ATL_E_IO, NULL,
                         "ZFS has suspended the pool after disk errors; see zpool status");

@@ -12,7 +12,7 @@
 
 /* Runs a program on the machine that has the pool. Repeats it for a while if a dataset is busy. Errors:
  * LIMIT, CONFLICT, EXISTS, ABSENT, IO. */
-ATL_MUST_CHECK enum atl_code worker_zfs_run(struct worker_call *call, const struct worker_tool *tool,
+ATL_MUST_CHECK enum atl_code worker_zfs_run(struct worker_call *call, const struct atl_tool *tool,
                                             char **ret_output, struct atl_error *err);
 /* The words end with NULL. */
 ATL_MUST_CHECK enum atl_code worker_zfs_change(struct worker_call *call, const char *const *words,
@@ -58,7 +58,7 @@ ATL_MUST_CHECK enum atl_code worker_zfs_remember_pool(struct worker_call *call, 
                                                       struct atl_error *err);
 
 /* zfs_iscsi.c: runs the program on the server. */
-ATL_MUST_CHECK enum atl_code worker_zfs_run_remote(struct worker_call *call, const struct worker_tool *tool,
+ATL_MUST_CHECK enum atl_code worker_zfs_run_remote(struct worker_call *call, const struct atl_tool *tool,
                                                    char **ret_output, struct atl_error *err);
 
 #endif

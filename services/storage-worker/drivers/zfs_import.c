@@ -63,7 +63,7 @@ static const char *resolve(const struct worker_call *call, const char *path)
 static enum atl_code ask_zfs(struct worker_call *call, const char *const *argv, char **ret_output,
                              struct atl_error *err)
 {
-    const struct worker_tool tool = {.argv = argv, .timeout = WORKER_ZFS_REPORT_TIMEOUT};
+    const struct atl_tool tool = {.argv = argv, .timeout = WORKER_ZFS_REPORT_TIMEOUT};
     return worker_zfs_run(call, &tool, ret_output, err);
 }
 

@@ -52,8 +52,8 @@ static enum atl_code take_session(const char *control, int *ret_lock, struct atl
 }
 
 /* The connection stays open for a minute. It belongs to one server and one key. */
-enum atl_code worker_zfs_run_remote(struct worker_call *call, const struct worker_tool *tool,
-                                    char **ret_output, struct atl_error *err)
+enum atl_code worker_zfs_run_remote(struct worker_call *call, const struct atl_tool *tool, char **ret_output,
+                                    struct atl_error *err)
 {
     struct worker_portal portal = {0};
     const char *key = NULL;
@@ -69,7 +69,7 @@ enum atl_code worker_zfs_run_remote(struct worker_call *call, const struct worke
     ATL_CLOSE_AT_EXIT int session = -1;
     if (strcmp(call->in->verb, "status") != 0) /* a busy storage must not look dead */
         ATL_TRY(take_session(control, &session, err));
-    struct worker_tool ssh = *tool;
+    struct atl_tool ssh = *tool;
     ssh.package = "openssh-client";
     ssh.argv = (const char *const[]){
         "ssh",
@@ -121,10 +121,10 @@ static enum atl_code read_luns(struct worker_call *call, char **ret_text, struct
         "cd \"../acls/$3\" 2>/dev/null || exit 0; echo acl; "
         "find . -type l -printf '%P %l\\n' | while read -r link lun; do "
         "echo \"map ${lun##*/} ${link%%/*}\"; done";
-    const struct worker_tool tool = {.argv = (const char *const[]){"sh", "-c", script, "sh",
-                                                                   call->settings->target, group_of(call),
-                                                                   worker_iscsi_initiator(call), NULL},
-                                     .timeout = WORKER_ZFS_REPORT_TIMEOUT};
+    const struct atl_tool tool = {.argv = (const char *const[]){"sh", "-c", script, "sh",
+                                                                call->settings->target, group_of(call),
+                                                                worker_iscsi_initiator(call), NULL},
+                                  .timeout = WORKER_ZFS_REPORT_TIMEOUT};
     return worker_zfs_run_remote(call, &tool, ret_text, err);
 }
 
@@ -141,7 +141,7 @@ static enum atl_code find_lun(struct worker_call *call, const char *volume, stru
 static enum atl_code run_targetcli(struct worker_call *call, const char *commands, char **ret_output,
                                    struct atl_error *err)
 {
-    const struct worker_tool tool = {
+    const struct atl_tool tool = {
         .argv = (const char *const[]){"sh", "-c", "udevadm settle; targetcli 2>&1", NULL},
         .input = atl_arena_format(call->arena, "%s/ saveconfig\nexit\n", commands),
         .timeout = TARGET_TIMEOUT};

@@ -8,6 +8,7 @@
 #include "drivers/zfs.h"
 #include "io/fs.h"
 #include "io/wait.h"
+#include "pure/foreign.h"
 
 enum { NAME_BYTES = 256 };
 #define BLKZNAME     _IOR(0x12, 125, char[NAME_BYTES])
@@ -18,7 +19,7 @@ static enum atl_code pool_status(struct worker_call *call, struct atl_error *err
     struct atl_error error = {0};
     uint64_t guid = 0;
     enum atl_code code = worker_zfs_status(call, &guid, &error);
-    if (code != ATL_OK && strstr(error.text, "no such pool") != NULL) {
+    if (code != ATL_OK && atl_foreign_says(error.text, ATL_ZFS_LACKS_POOL)) {
         code = worker_zfs_import_pool(call, &error);
         code = code == ATL_OK ? worker_zfs_status(call, &guid, &error) : code;
     }
@@ -31,7 +32,7 @@ static enum atl_code pool_status(struct worker_call *call, struct atl_error *err
 /* A node without ZFS has no pools. */
 static enum atl_code pool_scan(struct worker_call *call, struct atl_error *err)
 {
-    const struct worker_tool tool = {
+    const struct atl_tool tool = {
         .argv = (const char *const[]){"zfs", "list", "-H", "-t", "filesystem", "-o", "name", NULL},
         .package = "zfsutils-linux",
         .timeout = WORKER_ZFS_REPORT_TIMEOUT};
@@ -123,7 +124,7 @@ static enum atl_code pool_send(struct worker_call *call, struct atl_error *err)
     argv[count] = worker_zfs_name(call, volume, call->in->snapshot);
     struct worker_datasets datasets = {0};
     ATL_TRY(worker_zfs_describe(call, volume, &datasets, err));
-    return worker_zfs_run(call, &(const struct worker_tool){.argv = argv, .writes_pipe = true}, NULL, err);
+    return worker_zfs_run(call, &(const struct atl_tool){.argv = argv, .stdout_fd = call->pipe}, NULL, err);
 }
 
 /* A stream has no properties. */
@@ -144,8 +145,9 @@ static enum atl_code pool_receive(struct worker_call *call, struct atl_error *er
 {
     const char *name = worker_zfs_name(call, call->in->volume, call->in->snapshot);
     const bool adds = call->in->since != NULL;
-    const struct worker_tool tool = {
-        .argv = (const char *const[]){"zfs", "receive", adds ? "-uF" : "-u", name, NULL}, .reads_pipe = true};
+    const struct atl_tool tool = {
+        .argv = (const char *const[]){"zfs", "receive", adds ? "-uF" : "-u", name, NULL},
+        .stdin_fd = call->pipe};
     if (call->settings->pool == NULL || !worker_zfs_pool_ok(call->settings->pool))
         return atl_fail(err, ATL_E_INVALID, "pool", "the storage has no valid pool");
     const bool has_quota = adds && call->in->folder;
@@ -167,7 +169,7 @@ static enum atl_code pool_export(struct worker_call *call, struct atl_error *err
     if (call->in->with_snapshots && worker_zfs_child(call->settings->pool, datasets.items[0].origin) != NULL)
         return atl_fail(err, ATL_E_INVALID, NULL,
                         "a linked clone can be exported only without its snapshots");
-    return worker_zfs_run(call, &(const struct worker_tool){.argv = argv, .writes_pipe = true}, NULL, err);
+    return worker_zfs_run(call, &(const struct atl_tool){.argv = argv, .stdout_fd = call->pipe}, NULL, err);
 }
 
 /* The mount point of the sender must not apply here. */
@@ -177,8 +179,8 @@ static enum atl_code pool_import(struct worker_call *call, struct atl_error *err
     const char *const folder[] = {"zfs", "receive", "-u", "-x", "mountpoint", name, NULL};
     const char *const image[] = {"zfs", "receive", "-u", "-x", "refreservation", name, NULL};
     char *warnings = NULL;
-    const struct worker_tool tool = {
-        .argv = call->in->folder ? folder : image, .reads_pipe = true, .ret_warnings = &warnings};
+    const struct atl_tool tool = {
+        .argv = call->in->folder ? folder : image, .stdin_fd = call->pipe, .ret_warnings = &warnings};
     struct worker_datasets datasets = {0};
     if (call->settings->pool == NULL || !worker_zfs_pool_ok(call->settings->pool))
         return atl_fail(err, ATL_E_INVALID, "pool", "the storage has no valid pool");
@@ -187,9 +189,8 @@ static enum atl_code pool_import(struct worker_call *call, struct atl_error *err
     if (datasets.items[0].is_folder != call->in->folder)
         return worker_fail_stream_kind(call, err);
     call->in->size_bytes = datasets.items[0].size_bytes;
-    if (strstr(warnings, "cannot receive refquota") !=
-        NULL) /* the data exceeds it, so the least one is right */
-        call->in->size_bytes = 1;
+    if (atl_foreign_says(warnings, ATL_ZFS_DATA_EXCEEDS_QUOTA))
+        call->in->size_bytes = 1; /* the least quota that holds the data */
     return set_properties(call, err);
 }
 

@@ -10,6 +10,7 @@
 #include "guest/crash.h"
 #include "io/fs.h"
 #include "io/wait.h"
+#include "pure/foreign.h"
 #include "vm/bitmaps.h"
 #include "vm/qmp.h"
 #include "vm/volumes/chain.h"
@@ -144,7 +145,8 @@ static enum atl_code pivot(struct compute_vm_task *worker, const char *target, s
     do
         code =
             worker->driver->volumes->end_mirror(worker->hypervisor, worker->spec->vmid, target, true, &cause);
-    while (code != ATL_OK && strstr(cause.text, "not ready") != NULL && atl_wait_pause(&wait));
+    while (code != ATL_OK && atl_foreign_says(cause.text, ATL_LIBVIRT_JOB_IS_NOT_READY) &&
+           atl_wait_pause(&wait));
     return code == ATL_OK ? code : atl_fail(err, code, NULL, "%s", cause.text);
 }
 

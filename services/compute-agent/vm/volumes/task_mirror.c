@@ -4,6 +4,7 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/vm/disk_source.h"
+#include "pure/foreign.h"
 #include "task/wait.h"
 #include "vm/volumes/operation.h"
 
@@ -92,7 +93,7 @@ enum atl_code compute_vm_end_mirror(struct compute_vm_task *worker, const char *
         if (worker->driver->volumes->end_mirror(worker->hypervisor, worker->spec->vmid, target, pivot,
                                                 &error) == ATL_OK)
             return ATL_OK;
-    } while (strstr(error.text, "not ready") != NULL && atl_wait_pause(&wait));
+    } while (atl_foreign_says(error.text, ATL_LIBVIRT_JOB_IS_NOT_READY) && atl_wait_pause(&wait));
     return atl_fail(err, error.code, NULL, "%s: %s", drive, error.text);
 }
 

@@ -3,6 +3,7 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "io/random.h"
+#include "pure/foreign.h"
 #include "pure/volid.h"
 #include "vm/qmp.h"
 #include "vm/volumes/chain.h"
@@ -62,7 +63,7 @@ static enum atl_code delete_on_disk(struct compute_vm_task *worker, const char *
         return compute_guest_snapshot_volume(&worker->guest, COMPUTE_VOLUME_DELETE_SNAPSHOT, volid,
                                              snapshot_name(worker), err);
     enum atl_code code = run_in_qemu(worker, "blockdev-snapshot-delete-internal-sync", node, &error);
-    if (code == ATL_OK || strstr(error.text, "does not exist") != NULL)
+    if (code == ATL_OK || atl_foreign_says(error.text, ATL_QEMU_LACKS_SNAPSHOT))
         return ATL_OK;
     return atl_fail(err, code, NULL, "%s", error.text);
 }

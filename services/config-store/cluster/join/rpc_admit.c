@@ -13,6 +13,7 @@
 #include "cluster/secrets/pki.h"
 #include "identity/identity.h"
 #include "pure/codec.h"
+#include "pure/foreign.h"
 #include "pure/number.h"
 #include "view/view.h"
 
@@ -243,9 +244,9 @@ static void answer_busy(struct admission *admission, const char *why)
 static void answer_failed(struct admission *admission, const struct atl_etcd_answer *answer)
 {
     struct atl_error error = {0};
-    bool busy = strstr(answer->error.text, "too many learner") != NULL;
-    if (busy || strstr(answer->error.text, "unhealthy cluster") != NULL ||
-        strstr(answer->error.text, "member not found") != NULL || answer->code == ATL_E_UNAVAILABLE ||
+    bool busy = atl_foreign_says(answer->error.text, ATL_ETCD_HAS_LEARNER);
+    if (busy || atl_foreign_says(answer->error.text, ATL_ETCD_IS_UNHEALTHY) ||
+        atl_foreign_says(answer->error.text, ATL_ETCD_LACKS_MEMBER) || answer->code == ATL_E_UNAVAILABLE ||
         answer->code == ATL_E_DEADLINE) {
         answer_busy(admission, busy ? "another node is joining" : answer->error.text);
         return;

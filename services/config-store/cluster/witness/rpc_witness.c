@@ -10,6 +10,7 @@
 #include "cluster/local_etcd.h"
 #include "io/log.h"
 #include "pure/codec.h"
+#include "pure/foreign.h"
 #include "pure/text.h"
 
 #define CALL_TIMEOUT  (5 * ATL_SECOND)
@@ -361,7 +362,7 @@ static void on_removed(const struct atl_etcd_answer *answer, void *user)
     struct removal *removal = user;
     removal->cluster->witness_call = NULL;
     config_crash_at(&removal->cluster->node_files, CONFIG_CRASH_WITNESS_REMOVED);
-    if (answer->code != ATL_OK && strstr(answer->error.text, "member not found") == NULL)
+    if (answer->code != ATL_OK && !atl_foreign_says(answer->error.text, ATL_ETCD_LACKS_MEMBER))
         finish_removal(removal, ATL_E_STATE, answer->error.text);
     else
         remove_from_tree(removal);

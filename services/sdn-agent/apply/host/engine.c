@@ -9,6 +9,7 @@
 #include "apply/host/host.h"
 #include "io/fs.h"
 #include "io/process.h"
+#include "pure/foreign.h"
 #include "pure/lines.h"
 
 #define RESET_TIMEOUT   (30 * ATL_SECOND)
@@ -65,16 +66,6 @@ enum atl_code sdn_engine_require_link(const struct sdn_link *link, const char **
 
 /* --- commands --- */
 
-static bool is_error_line(const char *line)
-{
-    static const char *const signs[] = {"error", "failed", "cannot", "ovs-vsctl:", "RTNETLINK"};
-    for (size_t i = 0; i < ATL_COUNT(signs); i++) {
-        if (strcasestr(line, signs[i]) != NULL)
-            return true;
-    }
-    return false;
-}
-
 /* Sends the lines to the caller. Returns the first that reports an error, or else the last. */
 static const char *report_output(struct sdn_call *call, int fd)
 {
@@ -89,7 +80,7 @@ static const char *report_output(struct sdn_call *call, int fd)
         sdn_call_log(call, "  %s", line);
         if (!is_error)
             cause = line;
-        is_error |= is_error_line(line);
+        is_error |= atl_foreign_says(line, ATL_IFUPDOWN_HAS_FAILED);
     }
     return cause;
 }
