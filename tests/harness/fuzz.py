@@ -12,7 +12,7 @@ from report import TOP, Report, run_logged
 
 # Compared values include addresses, and the clock decides when libFuzzer reads its folder again.
 REPEATABLE = ["-use_cmp=0", "-use_memmem=0", "-reload=0"]
-SLOW = ("fuzz_config_import", "fuzz_firewall")  # they get a quarter of the runs, to fit into the gate
+SLOW = ("fuzz_pve_plan", "fuzz_firewall")  # they get a quarter of the runs, to fit into the gate
 
 
 def recorded_inputs(name: str) -> list[str]:

@@ -28,7 +28,8 @@ FIREWALL = ("services/sdn-agent/firewall/", "services/sdn-agent/core/firewall/",
 ZONES = ("services/sdn-agent/zones/", "services/sdn-agent/core/zones/")
 HOST = ("services/compute-agent/host/", "services/node-agent/")
 IDENTITY = (CONFIG + "identity/", CONFIG + "core/identity/", "tests/support/identity.py")
-IMPORT = (CONFIG + "import/", CONFIG + "core/import/", "services/cli/cli_pve.c")
+IMPORT = (CONFIG + "import/", CONFIG + "core/import/", "services/importer/pve/", "services/importer/core/pve/",
+          "services/cli/cli_pve.c")
 C_CODE = ("common/", "services/", "tools/simulate/")
 WORKER, PACKAGE = "services/storage-worker/", "deploy/package/"
 # Each kernel driver uses the frame of the worker, and storage-agent's driver for devices.

@@ -77,8 +77,10 @@ function(atl_core name)
   if(NOT name STREQUAL atl_pure)
     target_link_libraries(${name} PUBLIC atl_pure)
   endif()
-  add_test(NAME purity.${name}
-    COMMAND ${CMAKE_SOURCE_DIR}/tools/check-purity ${CMAKE_SOURCE_DIR} $<TARGET_FILE:${name}>)
+  set(cores ${name} ${ARGN}) # it may call the cores that it links
+  list(FILTER cores INCLUDE REGEX "^${name}$|_core$")
+  list(TRANSFORM cores REPLACE ".+" "$<TARGET_FILE:\\0>")
+  add_test(NAME purity.${name} COMMAND ${CMAKE_SOURCE_DIR}/tools/check-purity ${CMAKE_SOURCE_DIR} ${cores})
   set_tests_properties(purity.${name} PROPERTIES LABELS purity)
 endfunction()
 

@@ -1,9 +1,0 @@
-/* The files in STATE/import, which the service and the worker share. An upload is named by its id. */
-#ifndef CONFIG_IMPORT_FILES_H
-#define CONFIG_IMPORT_FILES_H
-
-#define CONFIG_IMPORT_REPORT "report"
-#define CONFIG_IMPORT_EXPORT "export.tar.gz"
-#define CONFIG_IMPORT_UPLOAD "upload-"
-
-#endif

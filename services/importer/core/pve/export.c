@@ -1,0 +1,122 @@
+/* Selects the files of an export, and converts those that Proxmox VE spells differently. */
+#include "core/cluster/backup.h"
+#include "core/identity/factors.h"
+#include "core/import/document.h"
+#include "core/pve/import.h"
+#include "pure/mount_paths.h"
+#include "pure/text.h"
+
+static bool is_exported(const char *path)
+{
+    static const char *const states[] = {"sdn/running/", "sdn/.lock",  "sdn/.version",
+                                         "retired/",     "priv/lock/", ".folders/"};
+    for (size_t i = 0; i < ATL_COUNT(states); i++)
+        if (config_path_below(path, states[i]))
+            return false;
+    return config_backup_covers(path);
+}
+
+/* Proxmox VE has only the fixed layout, and no setting for it. */
+static void convert_vm(struct config_doc *doc)
+{
+    for (size_t i = 0; i < doc->count; i++) {
+        struct config_entry *section = doc->entries[i];
+        if (strcmp(section->id, "PENDING") != 0 && atl_text_after(section->id, "special:") == NULL)
+            config_entry_set(section, "pci-layout",
+                             atl_text_is(config_entry_get(section, "pci-layout"), "fixed") ? NULL
+                                                                                           : "automatic");
+    }
+}
+
+static void add_server_secrets(const struct config_tree *tree, struct config_doc *doc, const char *kind,
+                               const char *key)
+{
+    for (size_t i = 0; i < doc->count; i++) {
+        const struct config_file *file = config_tree_get(
+            tree, atl_arena_format(doc->arena, "priv/sdn/%s-%s.%s", kind, doc->entries[i]->id, key));
+        if (file != NULL)
+            config_entry_set(doc->entries[i], key,
+                             atl_arena_strndup(doc->arena, (const char *)file->bytes,
+                                               strcspn((const char *)file->bytes, "\r\n")));
+    }
+}
+
+static enum atl_code export_file(const struct config_tree *tree, const struct config_file *file,
+                                 struct importer_source *files, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const bool is_vm = config_guest_path(file->path).type == CONFIG_QEMU;
+    struct config_doc *doc = is_vm || config_words_have("sdn/ipams.cfg sdn/dns.cfg", file->path)
+                                 ? config_doc_load(tree, file->path, &arena)
+                                 : NULL;
+    if (doc == NULL || doc->is_unreadable)
+        return importer_source_add(files, atl_mount_path_from_stored(file->path, &arena), file->bytes,
+                                   file->size, err);
+    if (is_vm)
+        convert_vm(doc);
+    else if (strcmp(file->path, "sdn/dns.cfg") == 0)
+        add_server_secrets(tree, doc, "dns", "key");
+    else
+        add_server_secrets(tree, doc, "ipam", "token");
+    const char *text = config_doc_write(doc);
+    return importer_source_add(files, file->path, text, strlen(text), err);
+}
+
+static void add_member(struct atl_buf *out, const char *key, const char *text)
+{
+    atl_buf_printf(out, ",\"%s\":", key);
+    atl_json_string(out, text ?: "", text != NULL ? strlen(text) : 0);
+}
+
+static void add_totp(const char *user, const Atoll__Access__V1__StoredFactors *factors, struct atl_buf *out)
+{
+    const char *separator = ":{\"totp\":[";
+    atl_buf_text(out, out->length == 0 ? "{\"users\":{" : ",");
+    atl_json_string(out, user, strlen(user));
+    for (size_t i = 0; i < factors->n_factor; i++) {
+        const Atoll__Access__V1__StoredFactor *factor = factors->factor[i];
+        if (!config_factor_usable(factor, "totp"))
+            continue;
+        atl_buf_printf(out, "%s{\"created\":%" PRId64, separator, factor->info->created);
+        add_member(out, "id", factor->info->id);
+        add_member(out, "description", factor->info->description);
+        add_member(out, "entry", factor->totp);
+        atl_buf_char(out, '}');
+        separator = ",";
+    }
+    atl_buf_text(out, "]}");
+}
+
+/* The files in priv/tfa/ have all factors, but only Atoll reads them. */
+static enum atl_code export_factors(const struct config_tree *tree, struct importer_source *files,
+                                    struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    ATL_BUF_AT_EXIT struct atl_buf out = {0};
+    const struct config_file *file = config_tree_get(tree, "user.cfg");
+    if (file == NULL) /* an import recognises the export by this file */
+        return importer_source_add(files, "user.cfg", "", 0, err);
+    const struct atl_acl *acl = atl_acl_parse((const char *)file->bytes, file->size, &arena, NULL);
+    for (size_t i = 0; i < acl->user_count; i++) {
+        file = acl->users[i].keys[0] != '\0'
+                   ? config_tree_get(tree, config_factors_path(acl->users[i].id, &arena))
+                   : NULL;
+        const Atoll__Access__V1__StoredFactors *factors =
+            file != NULL ? config_factors_read((const char *)file->bytes, file->size, &arena) : NULL;
+        if (factors != NULL && config_factors_usable(factors, "totp"))
+            add_totp(acl->users[i].id, factors, &out);
+    }
+    if (out.length == 0)
+        return ATL_OK;
+    atl_buf_text(&out, "}}\n");
+    return importer_source_add(files, "priv/tfa.cfg", out.data, out.length, err);
+}
+
+enum atl_code importer_export_files(const struct config_tree *tree, struct importer_source *files,
+                                    struct atl_error *err)
+{
+    for (size_t i = 0; i < tree->count; i++)
+        if (is_exported(tree->files[i]->path))
+            ATL_TRY(export_file(tree, tree->files[i], files, err));
+    return export_factors(tree, files, err);
+}

@@ -1,0 +1,152 @@
+/*
+ * Imports the firewall. The rules of the old hosts could lock the administrator out. So they are stored only
+ * while the firewall is off, and the confirmation switches it on with the usual check.
+ */
+#include "core/pve/planner.h"
+
+#define IS_ON_HERE "the firewall of this cluster is on, and rules for the old hosts could lock you out"
+
+const struct atl_list *importer_firewall_files(const struct importer_import *import)
+{
+    return &import->firewall_files;
+}
+
+static void check_later(struct importer_import *import, const struct importer_source_file *file)
+{
+    atl_list_append(&import->firewall_files, file->path, import->arena);
+}
+
+/* A file may have a section twice. */
+static void join_sections(struct config_doc *doc)
+{
+    for (size_t i = 0; i < doc->count; i++) {
+        struct config_entry *first = config_doc_find(doc, doc->entries[i]->id);
+        for (size_t k = 0; first != doc->entries[i] && k < doc->entries[i]->count; k++)
+            config_entry_add(first, doc->entries[i]->lines[k].text);
+    }
+}
+
+static void merge_keys(struct importer_import *import, struct config_doc *ours,
+                       const struct config_entry *entry)
+{
+    if (config_doc_find(ours, entry->id) == NULL) {
+        struct config_entry *empty = config_entry_copy(entry);
+        empty->count = 0;
+        config_doc_add(ours, empty);
+    }
+    ours->is_changed |= importer_merge_keys(import, config_doc_find(ours, entry->id), entry);
+}
+
+static void merge_options(struct importer_import *import, struct config_doc *ours, struct config_entry *entry)
+{
+    const uint32_t line = config_entry_number(entry, "enable");
+    config_entry_set(entry, "enable", NULL);
+    merge_keys(import, ours, entry);
+    if (!import->lacks_firewall || (config_holds_find(&import->holds, ours->path, entry->id, NULL) &&
+                                    config_entry_get(config_doc_find(ours, entry->id), "enable") != NULL))
+        return;
+    config_entry_set(config_doc_find(ours, entry->id), "enable", "0");
+    config_holds_add(&import->holds, ours->path, entry->id, "1");
+    importer_note(import, IMPORTER_CHANGE, line, "the firewall stays off until the confirmation");
+    ours->is_changed = true;
+}
+
+static void merge_section(struct importer_import *import, struct config_doc *ours, struct config_entry *entry,
+                          bool is_on)
+{
+    const struct config_entry *old = config_doc_find(ours, entry->id);
+    const bool is_for_hosts = config_words_have("options rules", entry->id);
+    if (old != NULL && config_entry_same(old, entry)) {
+        importer_note(import, IMPORTER_KEEP, entry->number, "'%s'", entry->id);
+    } else if (entry->header == NULL) {
+        importer_note(import, IMPORTER_SKIP, 1, "the lines before the first section are left out");
+    } else if (is_for_hosts && import->is_remote) {
+        importer_note(import, IMPORTER_SKIP, entry->number, "the options and the rules for the hosts");
+    } else if (is_for_hosts && is_on) {
+        importer_note(import, IMPORTER_WARNING, entry->number, "'%s' is left out: " IS_ON_HERE, entry->id);
+    } else if (strcmp(entry->id, "options") == 0) {
+        merge_options(import, ours, entry);
+    } else if (strcmp(entry->id, "aliases") == 0) {
+        merge_keys(import, ours, entry);
+    } else {
+        (void)importer_merge_entry(import, ours, entry);
+    }
+}
+
+static void merge_cluster_file(struct importer_import *import, struct config_doc *ours, bool is_on)
+{
+    const struct importer_source_file *file = importer_take(import, CONFIG_CLUSTER_FIREWALL);
+    struct config_doc *theirs = importer_read(import, file);
+    if (theirs == NULL)
+        return;
+    check_later(import, file);
+    join_sections(theirs);
+    import->lacks_firewall = !is_on && config_entry_is_on(config_doc_find(theirs, "options"), "enable");
+    struct config_entry *aliases = config_doc_find(theirs, "aliases");
+    if (is_on && config_entry_get(aliases, "local_network") != NULL &&
+        config_entry_get(config_doc_find(ours, "aliases"), "local_network") == NULL) {
+        importer_note(import, IMPORTER_WARNING, config_entry_number(aliases, "local_network"),
+                      "'local_network' is left out: " IS_ON_HERE);
+        config_entry_set(aliases, "local_network", NULL);
+    }
+    for (size_t i = 0; i < theirs->by_id.count; i++)
+        merge_section(import, ours, theirs->by_id.items[i].value, is_on);
+    if (!importer_has(import, file->path, file->bytes, file->size))
+        importer_put_doc(import, ours);
+}
+
+static void copy_host_file(struct importer_import *import, const struct importer_source_file *file,
+                           bool is_on)
+{
+    const char *old = file->path + strlen("nodes/");
+    const char *path = file->path;
+    if (!importer_has(import, path, file->bytes, file->size))
+        path =
+            atl_arena_format(import->arena, "nodes/%s/host.fw",
+                             importer_node(import, atl_arena_strndup(import->arena, old, strcspn(old, "/"))));
+    if (is_on && config_tree_get(import->in.tree, path) == NULL) {
+        importer_note(import, IMPORTER_WARNING, 0, "the file is left out: " IS_ON_HERE);
+        return;
+    }
+    check_later(import, file);
+    importer_copy(import, file, path);
+}
+
+static void copy_guest_file(struct importer_import *import, const struct importer_source_file *file)
+{
+    const char *name = file->path + strlen("firewall/");
+    struct importer_guest *guest =
+        config_map_get(&import->guests, atl_arena_strndup(import->arena, name, strlen(name) - strlen(".fw")));
+    if (guest == NULL || (guest->fate != IMPORTER_GUEST_NEW && guest->fate != IMPORTER_GUEST_HERE)) {
+        importer_note(import, IMPORTER_SKIP, 0, "its guest is not imported");
+        return;
+    }
+    import->vmid = guest->old.vmid;
+    if (guest->fate == IMPORTER_GUEST_HERE) {
+        importer_note(import, IMPORTER_KEEP, 0, "the guest keeps the rules that it has here");
+        return;
+    }
+    check_later(import, file);
+    guest->rules = file->bytes;
+    importer_note(import,
+                  importer_has(import, file->path, file->bytes, file->size) ? IMPORTER_KEEP : IMPORTER_ADD, 0,
+                  "the rules of %s", guest->label);
+    if (!import->is_remote)
+        importer_put(import, file->path, file->bytes, file->size);
+}
+
+void importer_firewall(struct importer_import *import)
+{
+    struct config_doc *ours = config_doc_load(import->in.tree, CONFIG_CLUSTER_FIREWALL, import->arena);
+    const bool is_on = config_entry_is_on(config_doc_find(ours, "options"), "enable");
+    const struct importer_source_file *file = NULL;
+    merge_cluster_file(import, ours, is_on);
+    for (size_t at = 0; (file = importer_take_next(import, "nodes/*/host.fw", &at)) != NULL;)
+        copy_host_file(import, file, is_on);
+    for (size_t at = 0; (file = importer_take_next(import, "firewall/*.fw", &at)) != NULL;)
+        copy_guest_file(import, file);
+    for (size_t at = 0; (file = importer_take_next(import, "sdn/firewall/*.fw", &at)) != NULL;) {
+        check_later(import, file);
+        importer_copy(import, file, file->path);
+    }
+}

@@ -1,0 +1,97 @@
+/*
+ * Plans an import, its confirmation and its cancellation, and makes an export. A plan changes a private copy
+ * of the tree. The caller stores the changes in their order; after any of them, a new plan completes the
+ * work.
+ */
+#ifndef IMPORTER_CORE_PVE_IMPORT_H
+#define IMPORTER_CORE_PVE_IMPORT_H
+
+#include "core/import/holds.h"
+#include "core/pve/source.h"
+#include "pure/acl.h"
+#include "pure/codec.h"
+
+#define IMPORTER_MOVE_NOTES ".state/import/"
+
+enum importer_fact {
+    IMPORTER_CPUS,
+    IMPORTER_MACHINES,
+    IMPORTER_BRIDGES,
+    IMPORTER_STORES,
+    IMPORTER_STORAGES, /* of the content type `of` */
+    IMPORTER_VOLUMES,  /* on the storage `of` */
+};
+
+struct importer_fact_query {
+    enum importer_fact fact;
+    const char *node;
+    const char *of;
+};
+/* Appends the names that a node has. */
+typedef enum atl_code importer_fact_fn(void *user, const struct importer_fact_query *query,
+                                       struct atl_list *names, struct atl_error *err);
+
+/* Everything is borrowed until the plan is no longer used. */
+struct importer_input {
+    const Atoll__Import__V1__ImportRequest *request;
+    struct importer_source *source;
+    struct config_tree *tree;
+    struct config_batch *changes; /* gets the changes of the tree */
+    const char *node;             /* that runs the import */
+    struct atl_list nodes;        /* of this cluster */
+    uint8_t random[16];
+    importer_fact_fn *list;
+    void *user;
+};
+
+enum importer_move_way { IMPORTER_BY_SHARED_STORAGE, IMPORTER_BY_BACKUP, IMPORTER_ARRIVED };
+
+/* A guest of a running cluster. */
+struct importer_move {
+    enum importer_move_way way;
+    const char *vmid;
+    const char *kind; /* "qemu" or "lxc" */
+    const char *source_node;
+    const char *source_text; /* its file when the plan was made */
+    const char *node;
+    const char *path;
+    const char *text;
+    const char *rules; /* may be NULL, as may the next three */
+    const char *pool;
+    const char *storage;
+    Atoll__Import__V1__MoveNote *note; /* of an interrupted move */
+    struct atl_param *settings;        /* that differ from the backup */
+    size_t setting_count;
+    const char *store; /* has the backups that the move removes at its end; may be NULL */
+    bool needs_lock;   /* it must not arrive while the source can start it */
+};
+
+struct importer_import;
+
+struct importer_import *importer_plan(const struct importer_input *input, struct atl_arena *arena);
+/* Returns the first finding that prevents the import, or NULL. */
+const char *importer_first_error(const struct importer_import *import);
+const struct importer_move *importer_moves(const struct importer_import *import, size_t *ret_count);
+/* Returns the backup store for the moves, or NULL if they need none. */
+const char *importer_store(const struct importer_import *import);
+
+/* Reports the volumes that the nodes lack. Unless the changes are stored, it skips the new storages. */
+void importer_check_volumes(struct importer_import *import, bool is_stored);
+/* Returns the firewall files of the source that the plan uses. */
+const struct atl_list *importer_firewall_files(const struct importer_import *import);
+void importer_add_firewall_fault(struct importer_import *import, const char *path, uint32_t line,
+                                 const char *text);
+Atoll__Import__V1__Report *importer_report(const struct importer_import *import, const char *upid);
+
+/* Activates the waiting objects. Errors: see config_tree_apply(). */
+ATL_MUST_CHECK enum atl_code importer_release(struct config_tree *tree, struct config_batch *changes,
+                                              struct atl_error *err);
+/* Removes them. */
+ATL_MUST_CHECK enum atl_code importer_cancel(struct config_tree *tree, struct config_batch *changes,
+                                             struct atl_error *err);
+
+/* Adds the files of a released tree, as Proxmox VE names and spells them. Errors: ATL_E_LIMIT. */
+ATL_MUST_CHECK enum atl_code importer_export_files(const struct config_tree *tree,
+                                                   struct importer_source *files, struct atl_error *err);
+
+#endif

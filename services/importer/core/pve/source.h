@@ -1,0 +1,39 @@
+/* The files of a copy of /etc/pve. */
+#ifndef IMPORTER_CORE_PVE_SOURCE_H
+#define IMPORTER_CORE_PVE_SOURCE_H
+
+#include "core/import/files.h"
+#include "core/import/map.h"
+#include "pure/error.h"
+
+enum { IMPORTER_SOURCE_FILES_MAX = 200000 };
+
+struct importer_source_file {
+    const char *path;
+    const char *bytes; /* with a NUL after them; NULL: a link or a special file */
+    size_t size;
+    bool is_taken; /* a part of the plan has handled it */
+};
+
+/* Start with {.arena = arena}. */
+struct importer_source {
+    struct atl_arena *arena;
+    struct config_map files; /* by path */
+    size_t bytes;
+    size_t outside_count; /* files of the archive that are not in the copy of /etc/pve */
+    bool may_be_stale;    /* it is a database without its log */
+};
+
+/* Skips "/" and "./" at the start. */
+const char *importer_source_plain_path(const char *path);
+/* Copies a file, and replaces one of the same path. Errors: ATL_E_LIMIT. */
+ATL_MUST_CHECK enum atl_code importer_source_add(struct importer_source *source, const char *path,
+                                                 const void *bytes, size_t size, struct atl_error *err);
+
+/*
+ * Finds the copy of /etc/pve among the files, makes the paths relative to it and sorts them.
+ * Errors: ATL_E_ABSENT there is none, and nothing has changed; ATL_E_INVALID there are several.
+ */
+ATL_MUST_CHECK enum atl_code importer_source_find_top(struct importer_source *source, struct atl_error *err);
+
+#endif

@@ -1,0 +1,58 @@
+/* Tasks "pveconfirm" and "pvecancel": end the wait of the imported objects. */
+#include "atoll/firewall/v1/common.msg.h"
+#include "pve/worker.h"
+
+/* Networks and rules come first, because HA starts a guest as soon as it is unlocked. */
+static enum atl_code enable_network(struct importer_worker *worker, const Atoll__Import__V1__Status *status,
+                                    struct atl_error *err)
+{
+    const Atoll__Import__V1__ConfirmRequest *request = worker->work->confirm;
+    const Atoll__Firewall__V1__Guard guard =
+        request != NULL && request->guard != NULL ? *request->guard : pb_firewall_guard();
+    const struct importer_call enable = IMPORTER_CALL(
+        ATL_PUT, "/cluster/firewall/options", {"enable", "1"}, {"force", guard.force ? "1" : NULL},
+        {"client-address", guard.client_address}, {"server-address", guard.server_address});
+    struct atl_error error = {0};
+    if (status->firewall && importer_side_call(&worker->here, enable, NULL, &error) != ATL_OK)
+        return atl_fail(err, error.code, NULL, "cannot enable the firewall: %s", error.text);
+    if (status->firewall)
+        atl_task_log(worker->task, "enabled the firewall");
+    if (status->sdn &&
+        importer_side_run(&worker->here, IMPORTER_CALL(ATL_PUT, "/cluster/sdn", {0}), &error) != ATL_OK)
+        return atl_fail(err, error.code, NULL,
+                        "cannot apply the SDN configuration: %s; correct it, and confirm again", error.text);
+    return ATL_OK;
+}
+
+static enum atl_code end_wait(struct importer_worker *worker, bool is_confirmed, struct atl_error *err)
+{
+    ATL_TRY(importer_worker_lock(worker, err));
+    ATL_TRY(importer_worker_load_tree(worker, err));
+    const struct config_holds holds = config_holds_read(&worker->tree, &worker->arena);
+    const Atoll__Import__V1__Status status = config_holds_count(&holds);
+    if (is_confirmed)
+        ATL_TRY(enable_network(worker, &status, err));
+    if (is_confirmed)
+        ATL_TRY(importer_worker_load_tree(worker, err));
+    ATL_TRY((is_confirmed ? importer_release : importer_cancel)(&worker->tree, &worker->changes, err));
+    ATL_TRY(importer_worker_store_changes(worker, err));
+    if (worker->changes.count == 0)
+        atl_task_log(worker->task, "no import waits");
+    else
+        atl_task_log(worker->task, "%s guests: %" PRIu32 ", HA resources: %" PRIu32 ", jobs: %" PRIu32,
+                     is_confirmed ? "released" : "removed", status.guests, status.ha, status.jobs);
+    if (config_tree_get(&worker->tree, CONFIG_HOLDS_PATH) != NULL)
+        atl_task_warn(worker->task, "guests of this cluster use imported storages; those stay protected "
+                                    "until 'atoll import confirm'");
+    return ATL_OK;
+}
+
+enum atl_code importer_worker_confirm(struct importer_worker *worker, struct atl_error *err)
+{
+    return end_wait(worker, true, err);
+}
+
+enum atl_code importer_worker_cancel(struct importer_worker *worker, struct atl_error *err)
+{
+    return end_wait(worker, false, err);
+}

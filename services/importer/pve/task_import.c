@@ -1,0 +1,267 @@
+/* Task "pveimport": reads the source, plans, writes the report, stores the files and moves the guests. */
+#include <glob.h>
+#include <unistd.h>
+
+#include "atoll/firewall/v1/files.msg.h"
+#include "core/import/files.h"
+#include "core/pve/remote.h"
+#include "io/fs.h"
+#include "io/random.h"
+#include "pure/format.h"
+#include "pure/text.h"
+#include "pve/readers.h"
+#include "pve/worker.h"
+
+enum { CHECKED_BYTES = 128 << 10, ANSWER_BYTES_MAX = 64 << 20 };
+#define LINKS "/sys/class/net/"
+
+/* --- the source --- */
+
+static const char *upload_path(struct importer_worker *worker)
+{
+    return atl_arena_format(&worker->arena, "%s/" CONFIG_IMPORT_UPLOAD "%s", worker->work->folder,
+                            worker->work->request->source);
+}
+
+static enum atl_code read_upload(struct importer_worker *worker, struct importer_source *source,
+                                 struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
+    ATL_TRY(atl_fs_read(upload_path(worker), CONFIG_SOURCE_BYTES_MAX, NULL, &bytes, err));
+    return importer_source_unpack(bytes.data, bytes.length, worker->work->folder, source, err);
+}
+
+/* Also accepts the address of the web page. Returns NULL for other text. */
+static const char *endpoint_of(const char *host, struct atl_arena *arena)
+{
+    if (atl_text_after(host, "https://") != NULL)
+        host += strlen("https://");
+    host = atl_arena_strndup(arena, host, strcspn(host, "/"));
+    if (atl_format_ipv6(host, strlen(host)))
+        return atl_arena_format(arena, "[%s]:8006", host);
+    if (strchr(host, ':') == NULL || atl_text_ends(host, "]"))
+        host = atl_arena_format(arena, "%s:8006", host);
+    return atl_format_portal(host, strlen(host)) ? host : NULL;
+}
+
+/* No certificate has an empty fingerprint, so the probe sends nothing. */
+static enum atl_code explain_certificate(const char *endpoint, struct atl_error *err)
+{
+    struct atl_peer *probe = atl_peer_new(endpoint, "");
+    ATL_JSON_AT_EXIT json_object *data = NULL;
+    if (atl_peer_call(probe, "GET", "/version", &data, NULL) == ATL_E_DENIED)
+        (void)atl_fail(err, ATL_E_DENIED, "fingerprint",
+                       "the certificate of %s is not trusted; if 'pvenode cert info' there shows it too, "
+                       "give the fingerprint %s",
+                       endpoint, atl_peer_seen_fingerprint(probe));
+    atl_peer_free(&probe);
+    return err->code;
+}
+
+static enum atl_code get_with_progress(void *user, const char *path, json_object **ret_data,
+                                       struct atl_error *err)
+{
+    atl_task_progress(((struct importer_worker *)user)->task, 0, "reading %s", path);
+    return importer_worker_get_source(user, path, ret_data, err);
+}
+
+static enum atl_code read_cluster(struct importer_worker *worker, struct importer_source *source,
+                                  struct atl_error *err)
+{
+    static const char scheme[] = "PVEAPIToken=";
+    const Atoll__Import__V1__ImportRequest *request = worker->work->request;
+    const char *endpoint = endpoint_of(request->source, &worker->arena);
+    struct importer_remote remote = {.get = get_with_progress, .user = worker, .source = source, .err = err};
+    ATL_JSON_AT_EXIT json_object *version = NULL;
+    if (endpoint == NULL)
+        return atl_fail(err, ATL_E_INVALID, "source", "with a token, the source must be HOST or HOST:PORT");
+    worker->source.peer = atl_peer_new(endpoint, request->fingerprint);
+    atl_peer_limit_answer(worker->source.peer, ANSWER_BYTES_MAX);
+    atl_peer_authorize(worker->source.peer,
+                       atl_arena_format(&worker->arena, "%s%s",
+                                        atl_text_after(request->token, scheme) == NULL ? scheme : "",
+                                        request->token));
+    const enum atl_code code = atl_peer_call(worker->source.peer, "GET", "/version", &version, err);
+    if (code != ATL_OK)
+        return code == ATL_E_UNAVAILABLE && request->fingerprint == NULL ? explain_certificate(endpoint, err)
+                                                                         : code;
+    atl_task_log(worker->task, "%s has version %s", endpoint, atl_json_text(version, "version"));
+    importer_remote_read(&remote, request);
+    return remote.code;
+}
+
+/* --- this cluster --- */
+
+static enum atl_code list_names(struct importer_worker *worker, struct importer_call call, const char *key,
+                                struct atl_list *names, struct atl_error *err)
+{
+    ATL_JSON_AT_EXIT json_object *rows = NULL;
+    enum atl_code code = importer_worker_go_on(worker, err);
+    if (code == ATL_OK)
+        code = importer_side_call(&worker->here, call, &rows, err);
+    for (size_t i = 0; i < atl_json_length(rows); i++)
+        atl_list_append(names, atl_arena_strdup(&worker->arena, atl_json_text(atl_json_at(rows, i), key)),
+                        &worker->arena);
+    return code;
+}
+
+/* The interfaces file does not have the bridges of other network managers. */
+static void add_own_bridges(struct importer_worker *worker, struct atl_list *names)
+{
+    glob_t found = {0};
+    if (glob(LINKS "*/bridge", 0, NULL, &found) != 0)
+        return;
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        const char *name = found.gl_pathv[i] + strlen(LINKS);
+        atl_list_append(names, atl_arena_strndup(&worker->arena, name, strcspn(name, "/")), &worker->arena);
+    }
+    globfree(&found);
+}
+
+static enum atl_code list_fact(void *user, const struct importer_fact_query *query, struct atl_list *names,
+                               struct atl_error *err)
+{
+    const struct {
+        const char *path;
+        const char *key;
+        struct atl_param filters[2];
+    } facts[] = {
+        [IMPORTER_CPUS] = {"/nodes/{node}/capabilities/qemu/cpu", "name", {{0}}},
+        [IMPORTER_MACHINES] = {"/nodes/{node}/capabilities/qemu/machines", "id", {{0}}},
+        [IMPORTER_BRIDGES] = {"/nodes/{node}/network", "iface", {{"type", "any_bridge"}}},
+        [IMPORTER_STORES] = {"/nodes/{node}/backup-stores", "store", {{0}}},
+        [IMPORTER_STORAGES] = {"/nodes/{node}/storage",
+                               "storage",
+                               {{"content", query->of}, {"enabled", "1"}}},
+        [IMPORTER_VOLUMES] = {"/nodes/{node}/storage/{storage}/content", "volid", {{"storage", query->of}}},
+    };
+    const struct atl_param *filters = facts[query->fact].filters;
+    struct importer_worker *worker = user;
+    if (query->fact == IMPORTER_BRIDGES && strcmp(query->node, atl_task_node(worker->task)) == 0)
+        add_own_bridges(worker, names);
+    return list_names(
+        worker,
+        IMPORTER_CALL(ATL_GET, facts[query->fact].path, {"node", query->node}, filters[0], filters[1]),
+        facts[query->fact].key, names, err);
+}
+
+static Atoll__Firewall__V1__FileToCheck *new_file(const char *path, const void *bytes, size_t size,
+                                                  struct atl_arena *arena)
+{
+    Atoll__Firewall__V1__FileToCheck *file = pb_firewall_file_to_check_new(arena);
+    pb_firewall_file_to_check_set_path(file, path);
+    pb_firewall_file_to_check_set_content(file, bytes, size);
+    return file;
+}
+
+/* Only sdn-agent reads firewall rules. */
+static enum atl_code check_firewall(struct importer_worker *worker, struct importer_import *import,
+                                    const struct importer_source *source, struct atl_error *err)
+{
+    static const char *const context[] = {CONFIG_CLUSTER_FIREWALL, "sdn/zones.cfg", "sdn/vnets.cfg",
+                                          "sdn/subnets.cfg"};
+    const struct atl_list *paths = importer_firewall_files(import);
+    Atoll__Firewall__V1__CheckFilesRequest request = pb_firewall_check_files_request();
+    const struct atl_task_call call = {
+        .rpc = &atl_rpc_firewall_v1_FirewallFiles_Check, .input = &request.base, .patience = 10 * ATL_SECOND};
+    size_t capacity = 0;
+    for (size_t i = 0; i < ATL_COUNT(context); i++) {
+        const struct config_file *file = config_tree_get(&worker->tree, context[i]);
+        if (file != NULL)
+            pb_firewall_check_files_request_add_context(
+                &request, &worker->arena, NULL,
+                new_file(file->path, file->bytes, file->size, &worker->arena));
+    }
+    for (size_t at = 0; at < paths->count; request.n_file = 0) {
+        const ProtobufCMessage *output = NULL;
+        for (size_t bytes = 0; at < paths->count && bytes < CHECKED_BYTES; at++) {
+            const struct importer_source_file *file = config_map_get(&source->files, paths->items[at]);
+            pb_firewall_check_files_request_add_file(
+                &request, &worker->arena, &capacity,
+                new_file(file->path, file->bytes, file->size, &worker->arena));
+            bytes += file->size + strlen(file->path);
+        }
+        ATL_TRY(atl_task_call_at(worker->task, &call, &worker->arena, &output, err));
+        const Atoll__Firewall__V1__CheckFilesReply *reply = (const void *)output;
+        for (size_t i = 0; i < reply->n_fault; i++)
+            importer_add_firewall_fault(import, reply->fault[i]->path, reply->fault[i]->line,
+                                        reply->fault[i]->text);
+    }
+    return ATL_OK;
+}
+
+static enum atl_code write_report(struct importer_worker *worker, const struct importer_import *import,
+                                  struct atl_error *err)
+{
+    const Atoll__Import__V1__Report *report = importer_report(import, atl_task_upid(worker->task));
+    uint8_t *bytes = atl_arena_alloc(&worker->arena, protobuf_c_message_get_packed_size(&report->base));
+    return atl_fs_replace(atl_arena_format(&worker->arena, "%s/" CONFIG_IMPORT_REPORT, worker->work->folder),
+                          bytes, protobuf_c_message_pack(&report->base, bytes), NULL, err);
+}
+
+/* --- the work --- */
+
+static enum atl_code move_guests(struct importer_worker *worker, const struct importer_import *import,
+                                 struct atl_error *err)
+{
+    size_t count = 0;
+    const struct importer_move *moves = importer_moves(import, &count);
+    const char *store = importer_store(import);
+    enum atl_code code = store != NULL ? importer_transfer_open(worker, store, err) : ATL_OK;
+    for (size_t i = 0; i < count && code == ATL_OK; i++) {
+        struct atl_error error = {0};
+        atl_task_progress(worker->task, (double)i / (double)count, "guest %s, %zu of %zu", moves[i].vmid,
+                          i + 1, count);
+        code = importer_worker_move(worker, &moves[i], &error);
+        if (code != ATL_OK)
+            (void)atl_fail(err, code, NULL, "cannot move guest %s: %s", moves[i].vmid, error.text);
+    }
+    if (!worker->is_unsettled)
+        importer_transfer_close(worker);
+    return code;
+}
+
+static enum atl_code carry_out(struct importer_worker *worker, struct importer_import *import,
+                               struct atl_error *err)
+{
+    const char *error = importer_first_error(import);
+    if (error != NULL)
+        return atl_fail(err, ATL_E_STATE, NULL, "nothing was imported: %s", error);
+    ATL_TRY(importer_worker_store_changes(worker, err));
+    atl_task_log(worker->task, "files stored: %zu", worker->changes.count);
+    if (worker->source.peer != NULL)
+        return move_guests(worker, import, err);
+    (void)unlink(upload_path(worker)); /* config-store removes it later otherwise */
+    importer_check_volumes(import, true);
+    return write_report(worker, import, err);
+}
+
+enum atl_code importer_worker_import(struct importer_worker *worker, struct atl_error *err)
+{
+    const Atoll__Import__V1__ImportRequest *request = worker->work->request;
+    struct importer_source source = {.arena = &worker->arena};
+    struct importer_input input = {.request = request,
+                                   .source = &source,
+                                   .tree = &worker->tree,
+                                   .changes = &worker->changes,
+                                   .node = atl_task_node(worker->task),
+                                   .list = list_fact,
+                                   .user = worker};
+    if (!request->dry_run)
+        ATL_TRY(importer_worker_lock(worker, err));
+    if (request->token != NULL)
+        ATL_TRY(read_cluster(worker, &source, err));
+    else
+        ATL_TRY(read_upload(worker, &source, err));
+    ATL_TRY(list_names(worker, IMPORTER_CALL(ATL_GET, "/nodes", {0}), "node", &input.nodes, err));
+    ATL_TRY(importer_worker_load_tree(worker, err));
+    atl_list_sort(&input.nodes);
+    atl_random_bytes_or_abort(input.random, sizeof input.random);
+    atl_task_log(worker->task, "files read: %zu", source.files.count);
+    struct importer_import *import = importer_plan(&input, &worker->arena);
+    if (request->dry_run)
+        importer_check_volumes(import, false);
+    ATL_TRY(check_firewall(worker, import, &source, err));
+    ATL_TRY(write_report(worker, import, err));
+    return request->dry_run ? ATL_OK : carry_out(worker, import, err);
+}

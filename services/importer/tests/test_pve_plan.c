@@ -1,0 +1,365 @@
+/* The plan of an import: collisions with this cluster, old formats, and interruptions. */
+#include "atl_test.h"
+#include "atoll/import/v1/pve.msg.h"
+#include "import_rig.h"
+
+#define VM      "==> nodes/pve1/qemu-server/100.conf\nnet0: virtio=BC:24:11:00:00:01,bridge=vmbr0\n"
+#define VM_HERE "nodes/n1/qemu-server/100.conf"
+
+static const char *plan(struct import_rig *rig, const char *files)
+{
+    return import_rig_plan(rig, import_rig_source(rig, files));
+}
+
+static const char *text_of(const struct import_rig *rig, const char *path)
+{
+    const struct config_file *file = config_tree_get(&rig->tree, path);
+    return file != NULL ? (const char *)file->bytes : "";
+}
+
+static void assert_has(const char *text, const char *part)
+{
+    if (strstr(text, part) == NULL)
+        fail_msg("'%s' is not in:\n%s", part, text);
+}
+
+/* Makes the source a running cluster, from which the move of guest 100 was interrupted. */
+static void interrupt_move(struct import_rig *rig, Atoll__Import__V1__MoveNote note)
+{
+    pb_import_import_request_set_token(&rig->request, "a@pve!b=c");
+    pb_import_import_request_set_source(&rig->request, "https://pve1:8006/");
+    pb_import_move_note_set_source(&note, "pve1");
+    pb_import_move_note_set_locked(&note, true);
+    uint8_t *bytes = atl_arena_alloc(&rig->arena, protobuf_c_message_get_packed_size(&note.base));
+    assert_int_equal(config_tree_load(&rig->tree, IMPORTER_MOVE_NOTES "100", bytes,
+                                      protobuf_c_message_pack(&note.base, bytes), 0, NULL),
+                     ATL_OK);
+}
+
+static void old_spellings_are_converted(void **state)
+{
+    static const char *const cases[][3] = {
+        {VM "machine: type=pc-q35-10.1+pve2,viommu=intel\n", VM_HERE, "pc-q35-7.2,viommu=intel"},
+        {VM "machine: pc-0.13\n", VM_HERE, "machine: pc-i440fx-2.12"},
+        {VM "machine: pc-q35-7.2+pve1\n", VM_HERE, "machine: pc-q35-7.2+pve1"},
+        {VM "cpu: EPYC-Milan-v2,flags=+aes\n", VM_HERE, "cpu: EPYC-Milan-v1,flags=+aes"},
+        {VM "memory: 128\ncores: 2\nmemory: 2048\n[old]\nmemory: 64\n", VM_HERE, "memory: 2048\n"},
+        {VM "cpu: custom-gone\n", VM_HERE, "cpu: x86-64-v2-AES"},
+        {VM "SCSI0 = local:100/vm-100-disk-0.raw,unknown=1\n", VM_HERE, "local-pve:100/"},
+        {VM "cicustom: user=local:snippets/a.yml\n", "storage.cfg", "/var/lib/vz"},
+        {"==> storage.cfg\nrbd: pool\n==> ceph.conf\n[global]\n\tmon host = "
+         "[v2:10.0.0.1:3300/0,v1:10.0.0.1:6789] 10.0.0.2\n",
+         "storage.cfg", "monhost 10.0.0.1:3300,10.0.0.1:6789,10.0.0.2"},
+        {"==> vzdump.cron\n0 2 * * 0-3 root #vzdump --all --notes-template 'a b' --maxfiles 0\n", "jobs.cfg",
+         "schedule sun,mon..wed 2:00\n\tenabled 0\n\tall 1\n\tnotes-template a b\n\tprune-backups "
+         "keep-all=1"},
+        {"==> sdn/dns.cfg\npowerdns: a\n\tkey hidden\n", "priv/sdn/dns-a.key", "hidden"},
+        {"==> mapping/pci.cfg\ngpu\n\tmap id=1:2,node=pve1,path=0000:01:00\n", "mapping/pci.cfg",
+         "node=n1,path"},
+        {"==> user.cfg\nuser:a@pve:1:0:::::x!oath:\n==> "
+         "priv/tfa.cfg\na@pve:oath:eyJrZXlzIjoidjItMHgzMTMyMzMzNDM1MzYzNzM4MzkzMCJ9\n",
+         "priv/tfa/a@pve", "secret=GEZDGNBVGY3TQOJQ"},
+        {"==> user.cfg\nuser:a@pve:1:0::::::\n==> priv/tfa.cfg\n{\"users\":{\"a@pve\":{\"yubico\":[{}]}}}",
+         "user.cfg", "x!required"},
+        {"==> user.cfg\nuser:a@pve:1:0:::::x:\n==> "
+         "priv/tfa.cfg\n{\"users\":{\"a@pve\":{\"webauthn\":[{\"entry\":{\"cred_id\":[1,2,3],\"cred\":"
+         "{\"type_\":\"EDDSA\",\"key\":{\"EC_OKP\":{\"x\":\"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA\"}}}}"
+         "}]}}}",
+         "priv/tfa/a@pve", "\"credential\":\"AQID\""},
+    };
+    (void)state;
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        IMPORT_RIG_AT_EXIT struct import_rig rig;
+        import_rig_init(&rig, "==> storage.cfg\ndir: local\n\tpath /here\n");
+        (void)plan(&rig, cases[i][0]);
+        assert_has(text_of(&rig, cases[i][1]), cases[i][2]);
+        (void)plan(&rig, cases[i][0]);
+        assert_int_equal(rig.changes.count, 0);
+    }
+}
+
+static void nothing_of_the_source_reaches_a_guest_or_a_login_of_this_cluster(void **state)
+{
+    IMPORT_RIG_AT_EXIT struct import_rig rig;
+    (void)state;
+    import_rig_init(
+        &rig, "==> " VM_HERE
+              "\nname: ours\n==> user.cfg\nuser:a@pve:1:0::::::7:\npool:p::::\n==> priv/shadow.cfg\na:ours:\n"
+              "==> firewall/cluster.fw\n[OPTIONS]\nenable: 1\n");
+    pb_import_import_request_set_exclude(&rig.request, "100");
+    const char *report =
+        plan(&rig, VM
+             "==> user.cfg\nuser:a@pve:1:0::::::\npool:p::100::\nacl:1:/vms/100:a@pve:PVEAdmin:\n"
+             "==> priv/shadow.cfg\na:theirs:\n==> firewall/100.fw\n[RULES]\n==> ha/resources.cfg\nvm: 100\n"
+             "==> firewall/cluster.fw\n[RULES]\nIN DROP\n==> nodes/n1/host.fw\n[RULES]\nIN DROP\n"
+             "==> .state/key/n1\nx\n==> priv/authkey.key\nx\n==> corosync.conf\nx\n==> ../out\nx\n");
+    assert_int_equal(rig.changes.count, 0);
+    assert_has(report, "warning user.cfg:1: user 'a@pve' exists here");
+}
+
+static void a_user_of_this_cluster_gets_only_the_fields_that_it_lacks(void **state)
+{
+    IMPORT_RIG_AT_EXIT struct import_rig rig;
+    (void)state;
+    import_rig_init(&rig, "==> user.cfg\nuser:a@pve:1:0:::::::\nuser:b@pve:1:0:::b@here.invalid::::\n");
+    const char *report =
+        plan(&rig, "==> user.cfg\nuser:b@pve:1:0:Bo::b@there.invalid:::\n==> notifications.cfg\n"
+                   "sendmail: one\n\tmailto-user a@pve\n\n"
+                   "sendmail: two\n\tmailto-user a@pve\n\tmailto-user b@pve\n");
+    assert_has(text_of(&rig, "user.cfg"), "user:b@pve:1:0:Bo::b@here.invalid:");
+    assert_has(report, "target 'mail-to-root' has no recipient");
+    assert_has(report, "target 'one' has no recipient");
+    assert_null(strstr(report, "target 'two'"));
+    report = plan(&rig, "==> user.cfg\nuser:root@pam:1:0:::admin@there.invalid::\n");
+    assert_has(text_of(&rig, "user.cfg"), "user:root@pam:1:0:::admin@there.invalid:");
+    assert_null(strstr(report, "mail-to-root"));
+}
+
+static void a_backup_key_is_never_lost_or_replaced(void **state)
+{
+    IMPORT_RIG_AT_EXIT struct import_rig rig;
+    (void)state;
+    import_rig_init(&rig, "==> storage.cfg\npbs: v\n\tserver s\n==> priv/storage/v.enc\nours");
+    (void)plan(&rig, "==> storage.cfg\npbs: v\n\tserver s\n==> priv/storage/v.enc\ntheirs");
+    assert_int_equal(rig.changes.count, 1);
+    assert_has(rig.changes.changes[0].new->path, "priv/storage/keys/");
+    assert_string_equal((const char *)rig.changes.changes[0].new->bytes, "theirs");
+}
+
+static void every_faulty_line_is_reported(void **state)
+{
+    IMPORT_RIG_AT_EXIT struct import_rig rig;
+    const char *files = VM;
+    (void)state;
+    import_rig_init(&rig, "");
+    for (int i = 0; i < 99; i++)
+        files = atl_arena_format(&rig.arena, "%sodd%d: 1\n", files, i);
+    assert_has(plan(&rig, files), "100.conf:100: 'odd98'");
+    assert_has(text_of(&rig, VM_HERE), "odd98: 1");
+    assert_has(plan(&rig, "==> nodes/pve1/lxc/101.conf\n"),
+               "warning nodes/pve1/lxc/101.conf:0: the guest has no settings");
+}
+
+static void a_newer_copy_updates_a_guest_only_while_it_waits(void **state)
+{
+    IMPORT_RIG_AT_EXIT struct import_rig rig;
+    (void)state;
+    import_rig_init(&rig, "");
+    (void)plan(&rig, VM "cores: 2\n");
+    (void)plan(&rig, VM "cores: 3\n");
+    assert_int_equal(importer_release(&rig.tree, &rig.changes, NULL), ATL_OK);
+    (void)plan(&rig, VM "cores: 4\n");
+    assert_has(text_of(&rig, VM_HERE), "cores: 3");
+    assert_null(strstr(text_of(&rig, VM_HERE), "lock"));
+}
+
+static void a_second_plan_completes_an_import_that_stopped_after_any_file(void **state)
+{
+    static const char files[] =
+        VM "scsi0: v:100/vm-100-disk-0.raw\n==> storage.cfg\ncifs: v\n\tserver s\n==> "
+           "priv/storage/v.pw\nsecret\n"
+           "==> user.cfg\nuser:a@pve:1:0:::::GEZDGNBVGY3TQOJQ:\ntoken:a@pve!t:0:0::\n==> "
+           "priv/shadow.cfg\na:hash:\n==> priv/token.cfg\na@pve!t secret\n"
+           "==> ha/resources.cfg\nvm: 100\n==> jobs.cfg\nvzdump: j\n\tschedule daily\n==> "
+           "replication.cfg\nlocal: 100-0\n\ttarget n2\n"
+           "==> firewall/cluster.fw\n[OPTIONS]\nenable: 1\n==> firewall/100.fw\n[RULES]\n==> "
+           "sdn/zones.cfg\nsimple: zz\n";
+    IMPORT_RIG_AT_EXIT struct import_rig whole;
+    (void)state;
+    import_rig_init(&whole, "");
+    (void)plan(&whole, files);
+    const char *stored = "";
+    for (size_t i = 0; i < whole.changes.count; i++) {
+        IMPORT_RIG_AT_EXIT struct import_rig rig;
+        const struct config_file *file = whole.changes.changes[i].new;
+        stored =
+            atl_arena_format(&whole.arena, "%s==> %s\n%s", stored, file->path, (const char *)file->bytes);
+        import_rig_init(&rig, stored);
+        (void)plan(&rig, files);
+        assert_int_equal(rig.tree.count, whole.tree.count);
+        for (size_t k = 0; k < whole.tree.count; k++)
+            assert_string_equal(text_of(&rig, whole.tree.files[k]->path),
+                                (const char *)whole.tree.files[k]->bytes);
+    }
+}
+
+static void a_move_finds_its_note_under_another_name_of_the_source(void **state)
+{
+    static const char *const cases[][2] = {
+        {"net0: virtio=BC:24:11:00:00:01\n", "moves to node 'n1'"},
+        {"net0: virtio=BC:24:11:00:00:02\n", "is locked (migrate) on the source"}};
+    (void)state;
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        IMPORT_RIG_AT_EXIT struct import_rig rig;
+        Atoll__Import__V1__MoveNote note = pb_import_move_note();
+        import_rig_init(&rig, "");
+        pb_import_move_note_set_text(&note, cases[i][0]);
+        interrupt_move(&rig, note);
+        const char *report = plan(&rig, VM "lock: migrate\n");
+        assert_has(report, cases[i][1]);
+        assert_int_equal(strstr(report, "error") != NULL, i == 1);
+    }
+}
+
+static void a_resumed_move_removes_its_backups(void **state)
+{
+    IMPORT_RIG_AT_EXIT struct import_rig rig;
+    Atoll__Import__V1__MoveNote note = pb_import_move_note();
+    size_t count = 0;
+    (void)state;
+    import_rig_init(&rig, "==> " VM_HERE "\nnet0: virtio=BC:24:11:00:00:01\n");
+    pb_import_move_note_set_text(&note, text_of(&rig, VM_HERE));
+    pb_import_move_note_set_store(&note, "main");
+    interrupt_move(&rig, note);
+    (void)plan(&rig, VM "lock: migrate\n");
+    const struct importer_move *moves = importer_moves(rig.plan, &count);
+    assert_int_equal(count, 1);
+    assert_int_equal(moves[0].way, IMPORTER_ARRIVED);
+    assert_string_equal(moves[0].store, "main");
+    assert_string_equal(importer_store(rig.plan), "main");
+}
+
+static void a_guest_gets_no_claim_of_a_removed_file(void **state)
+{
+    IMPORT_RIG_AT_EXIT struct import_rig rig;
+    (void)state;
+    import_rig_init(&rig,
+                    "==> .state/unlinked/100\n==> firewall/100.fw\n[RULES]\nIN ACCEPT\n"
+                    "==> user.cfg\nuser:a@pve:1:0::::::\npool:old::100::\nacl:1:/vms/100:a@pve:PVEAdmin:\n");
+    (void)plan(&rig,
+               VM "==> user.cfg\nuser:b@pve:1:0::::::\npool:new::100::\nacl:1:/vms/100:b@pve:PVEVMUser:\n");
+    assert_null(config_tree_get(&rig.tree, ".state/unlinked/100"));
+    assert_null(config_tree_get(&rig.tree, "firewall/100.fw"));
+    assert_has(text_of(&rig, "user.cfg"), "pool:new::100:");
+    assert_has(text_of(&rig, "user.cfg"), "/vms/100:b@pve:");
+    assert_null(strstr(text_of(&rig, "user.cfg"), "pool:old::100"));
+    assert_null(strstr(text_of(&rig, "user.cfg"), "PVEAdmin"));
+}
+
+static void the_plan_warns_about_the_id_of_a_deleted_guest(void **state)
+{
+    IMPORT_RIG_AT_EXIT struct import_rig rig;
+    (void)state;
+    import_rig_init(&rig, "==> retired/100\ntime: 5\nstorages: vault\n");
+    assert_has(plan(&rig, VM), "backups or volumes on vault; the users of VM 100 can read them");
+    assert_has(text_of(&rig, "retired/100"), "time: 5");
+}
+
+static void an_import_after_a_cancellation_applies_the_pending_sdn(void **state)
+{
+    static const char files[] = VM "==> sdn/zones.cfg\nsimple: zz\n";
+    IMPORT_RIG_AT_EXIT struct import_rig rig;
+    IMPORT_RIG_AT_EXIT struct import_rig applied;
+    (void)state;
+    import_rig_init(&rig, "");
+    (void)plan(&rig, files);
+    assert_int_equal(importer_cancel(&rig.tree, &rig.changes, NULL), ATL_OK);
+    (void)plan(&rig, files);
+    assert_has(text_of(&rig, CONFIG_HOLDS_PATH), "sdn pending");
+    import_rig_init(&applied, "==> sdn/zones.cfg\nsimple: zz\n==> sdn/running/zones.cfg\nsimple: zz\n");
+    (void)plan(&applied, files);
+    assert_null(strstr(text_of(&applied, CONFIG_HOLDS_PATH), "sdn"));
+}
+
+static void the_plan_warns_if_permissions_reach_the_other_side(void **state)
+{
+    static const char files[] = VM "==> user.cfg\nuser:b@pve:1:0::::::\npool:p::100::\npool:q::::\n"
+                                   "acl:1:/pool/p:b@pve:PVEAdmin:\nacl:1:/vms:b@pve:PVEAuditor:\n";
+    IMPORT_RIG_AT_EXIT struct import_rig rig;
+    IMPORT_RIG_AT_EXIT struct import_rig empty;
+    (void)state;
+    import_rig_init(&rig, "==> nodes/n1/lxc/7000.conf\n==> user.cfg\nuser:a@pve:1:0::::::\npool:p::7000::\n"
+                          "pool:q::::\nacl:1:/pool/q:a@pve:PVEAdmin:\n");
+    const char *report = plan(&rig, files);
+    assert_has(report, "warning user.cfg:2: pool 'p' exists here with other members");
+    assert_has(report, "warning user.cfg:3: pool 'q' has permissions here");
+    assert_has(report, "warning user.cfg:5: PVEAuditor for 'b@pve' on /vms also applies");
+    import_rig_init(&empty, "");
+    (void)plan(&empty, files);
+    assert_null(strstr(plan(&empty, files), "also appl"));
+}
+
+static void permissions_follow_the_bridge_map(void **state)
+{
+    IMPORT_RIG_AT_EXIT struct import_rig rig;
+    (void)state;
+    import_rig_init(&rig, "==> sdn/vnets.cfg\nvnet: inner\n\tzone lab\n");
+    pb_import_import_request_set_bridge_map(&rig.request, "vmbr1:vmbr0,vmbr2:inner");
+    (void)plan(
+        &rig, "==> user.cfg\nuser:b@pve:1:0::::::\nacl:1:/sdn/zones/localnetwork/vmbr1/20:b@pve:PVESDNUser:\n"
+              "acl:1:/sdn/zones/localnetwork/vmbr2:b@pve:PVESDNUser:\n"
+              "acl:1:/sdn/zones/localnetwork/vmbr10:b@pve:PVESDNUser:\n");
+    assert_has(text_of(&rig, "user.cfg"), ":/sdn/zones/localnetwork/vmbr0/20:");
+    assert_has(text_of(&rig, "user.cfg"), ":/sdn/zones/lab/inner:");
+    assert_has(text_of(&rig, "user.cfg"), ":/sdn/zones/localnetwork/vmbr10:");
+}
+
+static void a_huge_file_is_refused_before_it_is_parsed(void **state)
+{
+    static const char *const cases[][3] = {{"storage.cfg", "\n", "more than 5000000 lines"},
+                                           {"user.cfg", "\r", "more than 5000000 lines"},
+                                           {"user.cfg", "#", "is too large"},
+                                           {"firewall/cluster.fw", "#", "is too large"}};
+    const size_t size = 8 << 20;
+    (void)state;
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        IMPORT_RIG_AT_EXIT struct import_rig rig;
+        import_rig_init(&rig, "");
+        struct importer_source *source = import_rig_source(&rig, "");
+        const char *bytes = memset(atl_arena_alloc(&rig.arena, size), cases[i][1][0], size);
+        assert_int_equal(importer_source_add(source, cases[i][0], bytes, size, NULL), ATL_OK);
+        assert_has(import_rig_plan(&rig, source), cases[i][2]);
+    }
+}
+
+static void a_byte_order_mark_changes_nothing(void **state)
+{
+    static const char *const files[][2] = {{"nodes/pve1/qemu-server/100.conf", "name: web\n"},
+                                           {"storage.cfg", "dir: d\n\tpath /d\n"},
+                                           {"user.cfg", "user:a@pve:1:0::::::\ntoken:a@pve!t:0:0::\n"},
+                                           {"priv/shadow.cfg", "a:$5$x:\n"},
+                                           {"priv/token.cfg", "a@pve!t secret\n"},
+                                           {"datacenter.cfg", "keyboard: de\n"},
+                                           {"firewall/cluster.fw", "[OPTIONS]\nenable: 1\n"},
+                                           {"ha/resources.cfg", "vm: 100\n"},
+                                           {"sdn/zones.cfg", "simple: zz\n"},
+                                           {"sdn/pve-ipam-state.json", "{\"zones\":{}}"},
+                                           {"vzdump.cron", "0 2 * * * root vzdump --all\n"},
+                                           {"priv/tfa.cfg", "{\"users\":{}}"}};
+    IMPORT_RIG_AT_EXIT struct import_rig plain;
+    IMPORT_RIG_AT_EXIT struct import_rig marked;
+    const char *texts[2] = {"", ""};
+    (void)state;
+    import_rig_init(&plain, "");
+    import_rig_init(&marked, "");
+    for (size_t i = 0; i < 2 * ATL_COUNT(files); i++)
+        texts[i % 2] = atl_arena_format(&plain.arena, "%s==> %s\n%s%s", texts[i % 2], files[i / 2][0],
+                                        i % 2 == 1 ? "\xef\xbb\xbf" : "", files[i / 2][1]);
+    assert_string_equal(plan(&marked, texts[1]), plan(&plain, texts[0]));
+    for (size_t i = 0; i < plain.tree.count; i++)
+        assert_string_equal(text_of(&marked, plain.tree.files[i]->path),
+                            (const char *)plain.tree.files[i]->bytes);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(old_spellings_are_converted),
+        cmocka_unit_test(nothing_of_the_source_reaches_a_guest_or_a_login_of_this_cluster),
+        cmocka_unit_test(a_user_of_this_cluster_gets_only_the_fields_that_it_lacks),
+        cmocka_unit_test(a_backup_key_is_never_lost_or_replaced),
+        cmocka_unit_test(every_faulty_line_is_reported),
+        cmocka_unit_test(a_newer_copy_updates_a_guest_only_while_it_waits),
+        cmocka_unit_test(a_second_plan_completes_an_import_that_stopped_after_any_file),
+        cmocka_unit_test(a_move_finds_its_note_under_another_name_of_the_source),
+        cmocka_unit_test(a_resumed_move_removes_its_backups),
+        cmocka_unit_test(a_guest_gets_no_claim_of_a_removed_file),
+        cmocka_unit_test(the_plan_warns_about_the_id_of_a_deleted_guest),
+        cmocka_unit_test(an_import_after_a_cancellation_applies_the_pending_sdn),
+        cmocka_unit_test(the_plan_warns_if_permissions_reach_the_other_side),
+        cmocka_unit_test(permissions_follow_the_bridge_map),
+        cmocka_unit_test(a_huge_file_is_refused_before_it_is_parsed),
+        cmocka_unit_test(a_byte_order_mark_changes_nothing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
