@@ -1,113 +1,43 @@
 /* REST client for the gateway of a cluster node. */
 #include "rest/peer.h"
-#include "rest/curl.h"
 
 #include <json-c/json.h>
-#include <openssl/ssl.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
-#include "pure/text.h"
+#include "http/client.h"
+#include "pure/url.h"
 
-enum { ANSWER_MAX = 1 << 20, CONNECT_SECONDS = 5, ANSWER_SECONDS = 40, HTTP_OK = 200 };
-enum { FINGERPRINT_SIZE = 96 }; /* 32 bytes as AA:BB:..., and the NUL */
+enum { HEADERS_MAX = 8, HTTP_OK = 200 };
 
 struct atl_peer {
-    CURL *curl;
+    struct atl_http_policy policy;
+    struct atl_http_client *client; /* NULL until the first request */
     char *endpoint;
-    char fingerprint[FINGERPRINT_SIZE];
-    char seen_fingerprint[FINGERPRINT_SIZE];
-    char reason[ATL_TEXT_MAX]; /* in the status line, where Proxmox VE puts its message */
-    size_t answer_max;
-    bool is_wrong_certificate; /* the fingerprint did not match */
+    char *fingerprint;
     struct atl_buf form;
-    struct atl_buf answer;
-    struct curl_slist *headers;
+    char *headers[HEADERS_MAX + 1];
+    size_t header_count;
 };
-
-/* --- trust --- */
-
-/* Replaces the chain verification: accepts only a leaf certificate with the expected fingerprint. */
-static int check_leaf(X509_STORE_CTX *context, void *user)
-{
-    struct atl_peer *peer = user;
-    X509 *leaf = X509_STORE_CTX_get0_cert(context);
-    uint8_t digest[EVP_MAX_MD_SIZE];
-    unsigned int size = 0;
-    char *text = peer->seen_fingerprint;
-    if (leaf == NULL || X509_digest(leaf, EVP_sha256(), digest, &size) != 1)
-        return 0;
-    for (unsigned int i = 0; i < size; i++)
-        (void)snprintf(text + (size_t)i * 3, 4, i + 1 < size ? "%02X:" : "%02X", digest[i]);
-    peer->is_wrong_certificate = strcasecmp(text, peer->fingerprint) != 0;
-    if (peer->is_wrong_certificate)
-        X509_STORE_CTX_set_error(context, X509_V_ERR_CERT_REJECTED);
-    return peer->is_wrong_certificate ? 0 : 1;
-}
-
-static CURLcode set_trust(CURL *curl, void *ssl_context, void *user)
-{
-    (void)curl;
-    SSL_CTX_set_cert_verify_callback(ssl_context, check_leaf, user);
-    return CURLE_OK;
-}
-
-static size_t on_data(char *bytes, size_t size, size_t count, void *user)
-{
-    struct atl_peer *peer = user;
-    if (peer->answer.length + size * count > peer->answer_max)
-        return 0;
-    atl_buf_add(&peer->answer, bytes, size * count);
-    return size * count;
-}
-
-static size_t on_header(char *bytes, size_t size, size_t count, void *user)
-{
-    struct atl_peer *peer = user;
-    const size_t start = strlen("HTTP/1.1 500 ");
-    if (size * count > start && atl_text_begins(bytes, "HTTP/1."))
-        (void)snprintf(peer->reason, sizeof peer->reason, "%.*s", (int)(size * count - start), bytes + start);
-    peer->reason[strcspn(peer->reason, "\r\n")] = '\0';
-    return size * count;
-}
 
 struct atl_peer *atl_peer_new(const char *endpoint, const char *fingerprint)
 {
     struct atl_peer *peer = atl_new0(struct atl_peer);
     peer->endpoint = atl_strdup(endpoint);
-    peer->answer_max = ANSWER_MAX;
-    peer->curl = curl_easy_init();
-    atl_assert(peer->curl != NULL);
-    if (fingerprint != NULL) {
-        (void)atl_copy(peer->fingerprint, sizeof peer->fingerprint, fingerprint);
-        (void)curl_easy_setopt(peer->curl, CURLOPT_SSL_CTX_FUNCTION, set_trust);
-        (void)curl_easy_setopt(peer->curl, CURLOPT_SSL_CTX_DATA, peer);
-        (void)curl_easy_setopt(peer->curl, CURLOPT_SSL_VERIFYHOST,
-                               0L); /* the fingerprint check is stricter */
-    }
-    (void)curl_easy_setopt(peer->curl, CURLOPT_CONNECTTIMEOUT, (long)CONNECT_SECONDS);
-    (void)curl_easy_setopt(peer->curl, CURLOPT_TIMEOUT, (long)ANSWER_SECONDS);
-    (void)curl_easy_setopt(peer->curl, CURLOPT_NOSIGNAL, 1L);
-    (void)curl_easy_setopt(peer->curl, CURLOPT_NOPROXY, "*");
-    (void)curl_easy_setopt(peer->curl, CURLOPT_PROTOCOLS_STR, "https");
-    (void)curl_easy_setopt(peer->curl, CURLOPT_WRITEFUNCTION, on_data);
-    (void)curl_easy_setopt(peer->curl, CURLOPT_WRITEDATA, peer);
-    (void)curl_easy_setopt(peer->curl, CURLOPT_HEADERFUNCTION, on_header);
-    (void)curl_easy_setopt(peer->curl, CURLOPT_HEADERDATA, peer);
+    peer->fingerprint = fingerprint != NULL ? atl_strdup(fingerprint) : NULL;
+    peer->policy = (struct atl_http_policy){.fingerprint = peer->fingerprint,
+                                            .limits = {.connect = 5 * ATL_SECOND, .total = 40 * ATL_SECOND}};
     return peer;
 }
 
 void atl_peer_limit_answer(struct atl_peer *peer, size_t bytes)
 {
-    peer->answer_max = bytes;
+    peer->policy.limits.answer_bytes = bytes;
 }
 
 void atl_peer_limit(struct atl_peer *peer, unsigned int seconds)
 {
-    (void)curl_easy_setopt(peer->curl, CURLOPT_CONNECTTIMEOUT, (long)seconds);
-    (void)curl_easy_setopt(peer->curl, CURLOPT_TIMEOUT, (long)seconds);
+    peer->policy.limits.connect = peer->policy.limits.total = seconds * ATL_SECOND;
 }
 
 static void wipe_form(struct atl_peer *peer)
@@ -124,10 +54,13 @@ void atl_peer_free(struct atl_peer **pointer)
     if (peer == NULL)
         return;
     wipe_form(peer);
-    curl_easy_cleanup(peer->curl);
-    curl_slist_free_all(peer->headers);
     atl_buf_done(&peer->form);
-    atl_buf_done(&peer->answer);
+    for (size_t i = 0; i < peer->header_count; i++) {
+        explicit_bzero(peer->headers[i], strlen(peer->headers[i]));
+        free(peer->headers[i]);
+    }
+    atl_http_client_free(&peer->client);
+    free(peer->fingerprint);
     free(peer->endpoint);
     free(peer);
 }
@@ -136,11 +69,8 @@ void atl_peer_free(struct atl_peer **pointer)
 
 void atl_peer_param(struct atl_peer *peer, const char *name, const char *value)
 {
-    char *escaped = curl_easy_escape(peer->curl, value, 0);
-    atl_assert(escaped != NULL);
-    atl_buf_printf(&peer->form, "%s%s=%s", peer->form.length > 0 ? "&" : "", name, escaped);
-    explicit_bzero(escaped, strlen(escaped));
-    curl_free(escaped);
+    atl_buf_printf(&peer->form, "%s%s=", peer->form.length > 0 ? "&" : "", name);
+    atl_url_add_escaped(&peer->form, value, ATL_URL_UNRESERVED);
 }
 
 const char *atl_peer_text(struct json_object *data, const char *name)
@@ -163,13 +93,14 @@ static const char *get_error_text(const struct atl_peer *peer, struct json_objec
     const char *message = atl_peer_text(answer, "message");
     if (message != NULL)
         return message;
-    return peer->reason[0] != '\0' ? peer->reason : "no reason given";
+    const char *reason = atl_http_client_reply(peer->client)->reason; /* Proxmox VE puts its message there */
+    return reason[0] != '\0' ? reason : "no reason given";
 }
 
-static enum atl_code parse_answer(struct atl_peer *peer, long status, struct json_object **ret_data,
-                                  struct atl_error *err)
+static enum atl_code parse_answer(struct atl_peer *peer, struct json_object **ret_data, struct atl_error *err)
 {
-    struct json_object *answer = json_tokener_parse(peer->answer.data ?: "");
+    const long status = atl_http_client_reply(peer->client)->status;
+    struct json_object *answer = json_tokener_parse(atl_http_client_reply(peer->client)->body.data);
     struct json_object *data = NULL;
     enum atl_code code = ATL_OK;
     if (answer == NULL || !json_object_is_type(answer, json_type_object))
@@ -186,23 +117,26 @@ static enum atl_code parse_answer(struct atl_peer *peer, long status, struct jso
     return code;
 }
 
-static enum atl_code perform(struct atl_peer *peer, const char *url, long *ret_status, struct atl_error *err)
+static enum atl_code send_request(struct atl_peer *peer, const char *method, const char *url,
+                                  const char *body, struct atl_error *err)
 {
-    peer->is_wrong_certificate = false;
-    peer->reason[0] = '\0';
-    atl_buf_reset(&peer->answer);
-    (void)curl_easy_setopt(peer->curl, CURLOPT_URL, url);
-    (void)curl_easy_setopt(peer->curl, CURLOPT_HTTPHEADER, peer->headers);
-    CURLcode done = curl_easy_perform(peer->curl);
+    const struct atl_http_call call = {.method = method,
+                                       .url = url,
+                                       .headers = (const char *const *)peer->headers,
+                                       .body = body,
+                                       .limits = &peer->policy.limits};
+    struct atl_error why = {0};
+    if (peer->client == NULL)
+        peer->client = atl_http_client_new(&peer->policy);
+    const enum atl_code code = atl_http_send(peer->client, &call, &why);
     wipe_form(peer);
-    if (peer->is_wrong_certificate)
+
+    if (code == ATL_E_UNAUTHENTICATED && peer->fingerprint != NULL)
         return atl_fail(err, ATL_E_DENIED, "fingerprint",
                         "the certificate of %s has a different fingerprint; nothing was sent to it",
                         peer->endpoint);
-    if (done != CURLE_OK)
-        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "cannot reach %s: %s", peer->endpoint,
-                        curl_easy_strerror(done));
-    (void)curl_easy_getinfo(peer->curl, CURLINFO_RESPONSE_CODE, ret_status);
+    if (code != ATL_OK)
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "cannot reach %s: %s", peer->endpoint, why.text);
     return ATL_OK;
 }
 
@@ -214,14 +148,8 @@ enum atl_code atl_peer_call(struct atl_peer *peer, const char *method, const cha
     const char *query = has_body ? "" : form;
     char *url ATL_FREE_AT_EXIT =
         atl_format("https://%s/api2/json%s%s%s", peer->endpoint, path, query[0] != '\0' ? "?" : "", query);
-    long status = 0;
-    (void)curl_easy_setopt(peer->curl, CURLOPT_POSTFIELDSIZE, (long)peer->form.length);
-    (void)curl_easy_setopt(peer->curl, CURLOPT_POSTFIELDS, form);
-    if (!has_body)
-        (void)curl_easy_setopt(peer->curl, CURLOPT_HTTPGET, 1L);
-    (void)curl_easy_setopt(peer->curl, CURLOPT_CUSTOMREQUEST, method);
-    ATL_TRY(perform(peer, url, &status, err));
-    return parse_answer(peer, status, ret_data, err);
+    ATL_TRY(send_request(peer, method, url, has_body ? form : NULL, err));
+    return parse_answer(peer, ret_data, err);
 }
 
 static enum atl_code call_for_data(struct atl_peer *peer, const char *method, const char *path,
@@ -247,28 +175,23 @@ enum atl_code atl_peer_get(struct atl_peer *peer, const char *path, struct json_
 
 const char *atl_peer_seen_fingerprint(const struct atl_peer *peer)
 {
-    return peer->seen_fingerprint;
+    return peer->client != NULL ? atl_http_client_fingerprint(peer->client) : "";
 }
 
 const char *atl_peer_own_address(const struct atl_peer *peer)
 {
-    char *address = NULL;
-    (void)curl_easy_getinfo(peer->curl, CURLINFO_LOCAL_IP, &address);
-    return address ?: "";
+    return peer->client != NULL ? atl_http_client_address(peer->client, true) : "";
 }
 
 const char *atl_peer_address(const struct atl_peer *peer)
 {
-    char *address = NULL;
-    (void)curl_easy_getinfo(peer->curl, CURLINFO_PRIMARY_IP, &address);
-    return address ?: "";
+    return peer->client != NULL ? atl_http_client_address(peer->client, false) : "";
 }
 
 static void add_header(struct atl_peer *peer, const char *name, const char *value)
 {
-    char *line ATL_FREE_AT_EXIT = atl_format("%s%s", name, value);
-    peer->headers = curl_slist_append(peer->headers, line);
-    explicit_bzero(line, strlen(line));
+    atl_assert(peer->header_count < HEADERS_MAX);
+    peer->headers[peer->header_count++] = atl_format("%s%s", name, value);
 }
 
 void atl_peer_authorize(struct atl_peer *peer, const char *value)
@@ -287,10 +210,9 @@ enum atl_code atl_peer_login(struct atl_peer *peer, const char *user, const char
     const char *csrf = atl_peer_text(data, "CSRFPreventionToken");
     enum atl_code code = ATL_OK;
     if (ticket != NULL && csrf != NULL && !json_object_object_get_ex(data, "NeedTFA", NULL)) {
-        char *escaped = curl_easy_escape(peer->curl, ticket, 0);
-        add_header(peer, "Cookie: PVEAuthCookie=", escaped);
+        ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+        add_header(peer, "Cookie: PVEAuthCookie=", atl_url_escape(ticket, &arena));
         add_header(peer, "CSRFPreventionToken: ", csrf);
-        curl_free(escaped);
     } else {
         code = atl_fail(err, ATL_E_STATE, NULL, "%s requires a second factor", peer->endpoint);
     }
@@ -302,7 +224,8 @@ enum atl_code atl_peer_login(struct atl_peer *peer, const char *user, const char
 
 void atl_peer_use_json(struct atl_peer *peer, const char *header)
 {
-    (void)curl_easy_setopt(peer->curl, CURLOPT_PROTOCOLS_STR, "http,https");
+    atl_assert(peer->client == NULL);
+    peer->policy.allows_plain_http = true;
     add_header(peer, "Content-Type: ", "application/json");
     add_header(peer, "Accept: ", "application/json");
     add_header(peer, header, "");
@@ -314,13 +237,11 @@ enum atl_code atl_peer_send(struct atl_peer *peer, const struct atl_peer_request
     const size_t length = strlen(peer->endpoint);
     const bool has_slash = length > 0 && peer->endpoint[length - 1] == '/';
     char *url ATL_FREE_AT_EXIT = atl_format("%s%s%s", peer->endpoint, has_slash ? "" : "/", request->path);
-    if (request->body != NULL)
-        (void)curl_easy_setopt(peer->curl, CURLOPT_POSTFIELDS, request->body);
-    else
-        (void)curl_easy_setopt(peer->curl, CURLOPT_HTTPGET, 1L);
-    (void)curl_easy_setopt(peer->curl, CURLOPT_CUSTOMREQUEST, request->method);
-    ATL_TRY(perform(peer, url, ret_status, err));
-    if (peer->answer.length > 0)
-        atl_buf_add(answer, peer->answer.data, peer->answer.length);
+    ATL_TRY(send_request(peer, request->method, url, request->body, err));
+
+    const struct atl_http_reply *reply = atl_http_client_reply(peer->client);
+    *ret_status = reply->status;
+    if (reply->body.length > 0)
+        atl_buf_add(answer, reply->body.data, reply->body.length);
     return ATL_OK;
 }

@@ -40,7 +40,7 @@ ATL_MUST_CHECK enum atl_code atl_peer_get(struct atl_peer *peer, const char *pat
 /* Like these two, with any method. The data may be NULL. */
 ATL_MUST_CHECK enum atl_code atl_peer_call(struct atl_peer *peer, const char *method, const char *path,
                                            struct json_object **ret_data, struct atl_error *err);
-/* Returns the fingerprint that was last compared with the trusted one, or "". */
+/* Returns the fingerprint that the peer has last shown, or "". */
 const char *atl_peer_seen_fingerprint(const struct atl_peer *peer);
 /* Returns the local IP address of the last request; borrowed until the next request. */
 const char *atl_peer_own_address(const struct atl_peer *peer);
@@ -55,7 +55,7 @@ ATL_MUST_CHECK enum atl_code atl_peer_login(struct atl_peer *peer, const char *u
 
 /* --- the JSON API of another program; `endpoint` is then its URL, with http or https --- */
 
-/* Call it once. `header` is a whole line, such as "X-API-Key: SECRET". */
+/* Call it once, before the first request. `header` is a whole line, such as "X-API-Key: SECRET". */
 void atl_peer_use_json(struct atl_peer *peer, const char *header);
 
 struct atl_peer_request {

@@ -2,7 +2,3 @@
 pkg_check_modules(SSL REQUIRED IMPORTED_TARGET GLOBAL libssl libcrypto)
 find_package(Threads REQUIRED)
 atl_library(atl_stream console.c frame.c listen.c pump.c stream.c LIBS atl_io atl_proto PkgConfig::SSL Threads::Threads)
-
-# Self-signed certificates. Needs no libssl.
-pkg_check_modules(CERT_CRYPTO REQUIRED IMPORTED_TARGET GLOBAL libcrypto)
-atl_library(atl_cert cert.c LIBS atl_os PkgConfig::CERT_CRYPTO)

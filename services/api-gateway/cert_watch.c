@@ -6,7 +6,7 @@
 
 #include "io/log.h"
 #include "pure/fnv.h"
-#include "stream/cert.h"
+#include "tls/cert.h"
 
 enum { TRIES = 5 };
 

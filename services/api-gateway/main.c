@@ -11,7 +11,7 @@
 #include "io/log.h"
 #include "service/service.h"
 #include "spice.h"
-#include "stream/cert.h"
+#include "tls/cert.h"
 
 #define DRAIN_TIME (5 * ATL_SECOND) /* time for requests in flight when the gateway stops */
 

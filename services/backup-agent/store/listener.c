@@ -17,7 +17,7 @@
 #include "pure/fnv.h"
 #include "pure/throttle.h"
 #include "store/stores.h"
-#include "stream/cert.h"
+#include "tls/cert.h"
 
 /* A stranger is a connection that has not shown valid credentials yet. */
 enum { CONNECTIONS_MAX = 256, STRANGERS_MAX = 96, CLIENT_STRANGERS_MAX = 32, BACKLOG = 128 };

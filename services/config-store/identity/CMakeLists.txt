@@ -9,7 +9,7 @@ pkg_check_modules(LDAP REQUIRED IMPORTED_TARGET ldap lber)
 atl_library(config_auth_checks auth-helper/security_key.c auth-helper/token.c LIBS config_store_core PkgConfig::AUTH_CHECKS)
 add_executable(atoll-auth-helper auth-helper/main.c auth-helper/ldap_list.c auth-helper/ldap_login.c auth-helper/ldap_session.c
   auth-helper/provider.c)
-target_link_libraries(atoll-auth-helper PRIVATE config_auth_checks atl_os PkgConfig::LDAP PkgConfig::CURL atl_flags)
+target_link_libraries(atoll-auth-helper PRIVATE config_auth_checks atl_http_client PkgConfig::LDAP atl_flags)
 atl_program(atoll-auth-helper)
 add_dependencies(atoll-config-store atoll-auth-helper)
 install(TARGETS atoll-auth-helper RUNTIME DESTINATION libexec/atoll)

@@ -7,7 +7,7 @@ add_executable(atoll-rrd rrd/main.c rrd/read.c rrd/write.c)
 target_link_libraries(atoll-rrd PRIVATE config_store_core atl_os PkgConfig::RRD atl_flags)
 
 add_executable(atoll-send-metrics send/main.c)
-target_link_libraries(atoll-send-metrics PRIVATE config_store_core atl_os PkgConfig::CURL atl_flags)
+target_link_libraries(atoll-send-metrics PRIVATE config_store_core atl_http_client atl_flags)
 
 foreach(helper atoll-rrd atoll-send-metrics)
   atl_program(${helper})

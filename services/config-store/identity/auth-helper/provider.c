@@ -1,16 +1,16 @@
 /* The requests to an OpenID provider: discovery, token, keys and userinfo. */
-#include <curl/curl.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "core/identity/encoding.h"
 #include "core/identity/openid.h"
+#include "http/client.h"
 #include "identity/auth-helper/helper.h"
+#include "pure/base64.h"
 #include "pure/json_read.h"
 #include "pure/text.h"
 #include "pure/url.h"
 
-enum { REQUEST_TIMEOUT_S = 6, ANSWER_BYTES_MAX = 1 << 20 };
+#define REQUEST_TIMEOUT (6 * ATL_SECOND)
 
 struct exchange {
     const char *what; /* for errors */
@@ -22,54 +22,39 @@ struct exchange {
     const char *answer; /* in the arena */
 };
 
-static size_t on_data(const char *bytes, size_t size, size_t count, void *user)
+/* Returns the header with the credentials of the exchange, or NULL. */
+static const char *make_authorization(const struct exchange *exchange, struct atl_arena *arena)
 {
-    struct atl_buf *body = user;
-    if (body->length + size * count > ANSWER_BYTES_MAX)
-        return 0;
-    atl_buf_add(body, bytes, size * count);
-    return size * count;
+    if (exchange->basic != NULL)
+        return atl_arena_format(arena, "Authorization: Basic %s",
+                                atl_base64_encode(exchange->basic, strlen(exchange->basic), arena));
+    return exchange->bearer != NULL ? atl_arena_format(arena, "Authorization: Bearer %s", exchange->bearer)
+                                    : NULL;
 }
 
-/* A provider with https cannot send the secrets to an address without it. libcurl follows no redirect. */
-static bool set_options(CURL *curl, const Atoll__Access__V1__ServerSettings *server,
-                        const struct exchange *exchange)
-{
-    struct stat status;
-    bool is_plain = atl_text_begins(server->issuer_url, "http://");
-    bool is_folder = server->capath != NULL && stat(server->capath, &status) == 0 && S_ISDIR(status.st_mode);
-    return curl_easy_setopt(curl, CURLOPT_URL, exchange->url) == CURLE_OK &&
-           curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, is_plain ? "http,https" : "https") == CURLE_OK &&
-           curl_easy_setopt(curl, CURLOPT_TIMEOUT, (long)REQUEST_TIMEOUT_S) == CURLE_OK &&
-           curl_easy_setopt(curl, CURLOPT_USERAGENT, "Atoll") == CURLE_OK &&
-           curl_easy_setopt(curl, CURLOPT_USERPWD, exchange->basic) == CURLE_OK &&
-           (server->capath == NULL || curl_easy_setopt(curl, is_folder ? CURLOPT_CAPATH : CURLOPT_CAINFO,
-                                                       server->capath) == CURLE_OK) &&
-           (exchange->form == NULL ||
-            curl_easy_setopt(curl, CURLOPT_POSTFIELDS, exchange->form) == CURLE_OK) &&
-           (exchange->bearer == NULL ||
-            (curl_easy_setopt(curl, CURLOPT_HTTPAUTH, CURLAUTH_BEARER) == CURLE_OK &&
-             curl_easy_setopt(curl, CURLOPT_XOAUTH2_BEARER, exchange->bearer) == CURLE_OK));
-}
-
-/* Errors: ATL_E_UNAVAILABLE no answer, or the status 5xx; ATL_E_STATE any other status but 200. */
+/*
+ * Sends one request. A provider with https cannot send the secrets to an address without it.
+ * Errors: ATL_E_UNAVAILABLE no answer, or the status 5xx; ATL_E_STATE any other status but 200.
+ */
 static enum atl_code fetch(const struct config_auth_job *job, struct exchange *exchange,
                            struct atl_error *err)
 {
-    struct atl_buf body ATL_BUF_AT_EXIT = {0};
-    CURL *curl = curl_easy_init();
-    CURLcode result = CURLE_FAILED_INIT;
-    if (curl != NULL && set_options(curl, job->server, exchange) &&
-        curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_data) == CURLE_OK &&
-        curl_easy_setopt(curl, CURLOPT_WRITEDATA, &body) == CURLE_OK)
-        result = curl_easy_perform(curl);
-    if (result == CURLE_OK)
-        result = curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &exchange->status);
-    curl_easy_cleanup(curl);
-    exchange->answer = atl_arena_strdup(job->arena, body.data ?: "");
-    if (result != CURLE_OK)
+    const struct atl_http_policy policy = {.authorities = job->server->capath,
+                                           .allows_plain_http =
+                                               atl_text_begins(job->server->issuer_url, "http://"),
+                                           .limits.total = REQUEST_TIMEOUT,
+                                           .agent = "Atoll"};
+    const char *const headers[] = {make_authorization(exchange, job->arena), NULL};
+    const struct atl_http_call call = {.url = exchange->url, .headers = headers, .body = exchange->form};
+    ATL_HTTP_CLIENT_AT_EXIT struct atl_http_client *client = atl_http_client_new(&policy);
+    struct atl_error why = {0};
+    const enum atl_code code = atl_http_send(client, &call, &why);
+    exchange->status = atl_http_client_reply(client)->status;
+    exchange->answer = atl_arena_strdup(job->arena, atl_http_client_reply(client)->body.data);
+
+    if (code != ATL_OK)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "cannot get the %s of the OpenID provider: %s",
-                        exchange->what, curl_easy_strerror(result));
+                        exchange->what, why.text);
     if (exchange->status == 200)
         return ATL_OK;
     json_object *refusal ATL_JSON_AT_EXIT = atl_json_parse(exchange->answer, strlen(exchange->answer));

@@ -5,7 +5,6 @@
  *
  * The first line of stdin is the token, or empty. On failure, stderr has the reason.
  */
-#include <curl/curl.h>
 #include <errno.h>
 #include <netdb.h>
 #include <signal.h>
@@ -16,6 +15,7 @@
 #include <unistd.h>
 
 #include "core/metrics/formats.h"
+#include "http/client.h"
 #include "io/fs.h"
 #include "pure/number.h"
 #include "pure/text.h"
@@ -83,30 +83,25 @@ static enum atl_code send_plain(const struct job *job, struct atl_error *err)
 }
 
 /* The body of the answer is never shown, because the server could be any service that the node can reach. */
-static size_t discard_body(const char *bytes, size_t size, size_t count, void *user)
+static enum atl_code discard_body(ATL_UNUSED const void *bytes, ATL_UNUSED size_t size, ATL_UNUSED void *user,
+                                  ATL_UNUSED struct atl_error *err)
 {
-    (void)bytes;
-    (void)user;
-    return size * count;
+    return ATL_OK;
 }
 
-static enum atl_code post_lines(CURL *curl, const struct job *job, struct atl_error *err)
+static enum atl_code post_lines(struct atl_http_client *client, const struct atl_http_call *call,
+                                const struct job *job, struct atl_error *err)
 {
-    for (size_t at = 0; at < job->size;) {
-        size_t size = config_lines_packet_size(job->lines + at, job->size - at, job->limit_bytes);
-        long status = 0;
-        (void)curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)size);
-        (void)curl_easy_setopt(curl, CURLOPT_POSTFIELDS, job->lines + at);
-        CURLcode result = curl_easy_perform(curl);
-        if (result != CURLE_OK)
-            return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s port %s: %s", job->host, job->port,
-                            result == CURLE_OPERATION_TIMEDOUT ? "got timeout" : curl_easy_strerror(result));
-        (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
-        if (status / 100 != 2)
-            return atl_fail(err, ATL_E_IO, NULL, "%s port %s: the server answered with HTTP status %ld",
-                            job->host, job->port, status);
-        at += size;
-    }
+    struct atl_error why = {0};
+    const enum atl_code code = atl_http_send(client, call, &why);
+    if (code != ATL_OK)
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s port %s: %s", job->host, job->port,
+                        code == ATL_E_DEADLINE ? "got timeout" : why.text);
+
+    const long status = atl_http_client_reply(client)->status;
+    if (status / 100 != 2)
+        return atl_fail(err, ATL_E_IO, NULL, "%s port %s: the server answered with HTTP status %ld",
+                        job->host, job->port, status);
     return ATL_OK;
 }
 
@@ -116,24 +111,20 @@ static enum atl_code send_http(const struct job *job, struct atl_error *err)
     ATL_FREE_AT_EXIT char *url = atl_format("%s://%s%s%s:%s%s", job->protocol, brackets ? "[" : "", job->host,
                                             brackets ? "]" : "", job->port, job->path);
     ATL_FREE_AT_EXIT char *authorization = atl_format("Authorization: Token %s", job->token);
-    CURL *curl = curl_easy_init();
-    if (curl == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot initialise libcurl");
-    struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: text/plain; charset=utf-8");
-    headers = curl_slist_append(headers, "Expect:");
-    if (job->token[0] != '\0')
-        headers = curl_slist_append(headers, authorization);
-    (void)curl_easy_setopt(curl, CURLOPT_URL, url);
-    (void)curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
-    (void)curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
-    (void)curl_easy_setopt(curl, CURLOPT_TIMEOUT, (long)job->timeout_s);
-    (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, discard_body);
-    (void)curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, job->verify ? 1L : 0L);
-    (void)curl_easy_setopt(curl, CURLOPT_SSL_VERIFYHOST, job->verify ? 2L : 0L);
-    enum atl_code code = post_lines(curl, job, err);
-    curl_easy_cleanup(curl);
-    curl_slist_free_all(headers);
-    return code;
+    const char *const headers[] = {"Content-Type: text/plain; charset=utf-8",
+                                   "Expect:", job->token[0] != '\0' ? authorization : NULL, NULL};
+    const struct atl_http_policy policy = {.trusts_anyone = !job->verify,
+                                           .allows_plain_http = true,
+                                           .limits.total = job->timeout_s * ATL_SECOND};
+    ATL_HTTP_CLIENT_AT_EXIT struct atl_http_client *client = atl_http_client_new(&policy);
+
+    struct atl_http_call call = {.url = url, .headers = headers, .consume = discard_body};
+    for (size_t at = 0; at < job->size; at += call.body_size) {
+        call.body = job->lines + at;
+        call.body_size = config_lines_packet_size(call.body, job->size - at, job->limit_bytes);
+        ATL_TRY(post_lines(client, &call, job, err));
+    }
+    return ATL_OK;
 }
 
 static enum atl_code run(int argc, char *const *argv, struct atl_error *err)

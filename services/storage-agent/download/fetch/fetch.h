@@ -2,10 +2,10 @@
 #ifndef STORAGE_DOWNLOAD_FETCH_FETCH_H
 #define STORAGE_DOWNLOAD_FETCH_FETCH_H
 
-#include <curl/curl.h>
 #include <openssl/evp.h>
 
 #include "atoll/image/v1/work.pb-c.h"
+#include "http/client.h"
 #include "pure/arena.h"
 #include "pure/buf.h"
 #include "pure/error.h"
@@ -16,8 +16,7 @@ struct storage_fetch {
     const Atoll__Image__V1__Fetch *job;
     struct atl_arena arena;
     Atoll__Image__V1__FetchEvent result;
-    CURL *curl;
-    struct atl_error refusal; /* why the last connection was not allowed */
+    struct atl_http_client *client;
     atl_ns reported_at;
 };
 
@@ -28,6 +27,9 @@ ATL_PRINTF(2, 3) void storage_fetch_log(struct storage_fetch *fetch, const char 
 void storage_fetch_progress(struct storage_fetch *fetch, uint64_t done_bytes, uint64_t total_bytes);
 
 /* --- one request (http.c) --- */
+
+/* Returns a client that follows the policy of the job. */
+struct atl_http_client *storage_fetch_open_client(struct storage_fetch *fetch);
 
 /* The texts live in the arena. A header that the server did not send is NULL. */
 struct storage_response {

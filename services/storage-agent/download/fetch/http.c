@@ -1,4 +1,4 @@
-/* One HTTP request with its redirects, under the cluster's policy; see fetch.h. */
+/* One HTTP request with its redirects, under the cluster's policy. */
 #include <ifaddrs.h>
 #include <netdb.h>
 #include <string.h>
@@ -9,7 +9,7 @@
 #include "download/fetch/fetch.h"
 #include "pure/ip.h"
 
-enum { REDIRECTS_MAX = 10, CONNECT_S = 15, SILENCE_S = 60, BUFFER_BYTES = 256 << 10, HEADER_MAX = 8192 };
+enum { REDIRECTS_MAX = 10, HEADER_MAX = 8192 };
 enum { SKIPPED_MAX = 64 << 10 }; /* of a body that nobody reads; up to here, the connection stays usable */
 
 /* --- the policy --- */
@@ -27,65 +27,41 @@ static bool read_address(const struct sockaddr *address, char text[NI_MAXHOST])
 }
 
 /* If the list cannot be read, every address counts as the node's own. */
-static bool is_own_address(const char *address)
+static bool is_own_address(const struct atl_ip *address)
 {
     struct ifaddrs *list = NULL;
-    struct atl_ip wanted;
-    if (!atl_ip_from_text(address, strlen(address), &wanted) || getifaddrs(&list) != 0)
+    if (getifaddrs(&list) != 0)
         return true;
     bool is_own = false;
     for (const struct ifaddrs *entry = list; entry != NULL && !is_own; entry = entry->ifa_next) {
         char text[NI_MAXHOST];
         struct atl_ip own;
         is_own = read_address(entry->ifa_addr, text) && atl_ip_from_text(text, strlen(text), &own) &&
-                 memcmp(own.bytes, wanted.bytes, sizeof own.bytes) == 0;
+                 memcmp(own.bytes, address->bytes, sizeof own.bytes) == 0;
     }
     freeifaddrs(list);
     return is_own;
 }
 
-static enum atl_code check_address(struct storage_fetch *fetch, const struct sockaddr *address)
+static enum atl_code check_address(const struct atl_ip *address, void *user, struct atl_error *err)
 {
-    char text[NI_MAXHOST];
-    if (!read_address(address, text))
-        return atl_fail(&fetch->refusal, ATL_E_DENIED, NULL, "it has no IP address");
-    return storage_address_check(text, is_own_address(text), fetch->job->policy->allow, &fetch->refusal);
+    const struct storage_fetch *fetch = user;
+    char text[ATL_IP_TEXT_MAX];
+    atl_ip_to_text(address, text);
+    return storage_address_check(text, is_own_address(address), fetch->job->policy->allow, err);
 }
 
-/* libcurl calls this with the address that it is about to use, so a name cannot change its address in
- * between. */
-static curl_socket_t open_socket(void *user, curlsocktype purpose, struct curl_sockaddr *address)
+struct atl_http_client *storage_fetch_open_client(struct storage_fetch *fetch)
 {
-    struct storage_fetch *fetch = user;
-    (void)purpose;
-    if (fetch->job->policy->proxy == NULL && check_address(fetch, &address->addr) != ATL_OK)
-        return CURL_SOCKET_BAD;
-    return socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
-}
-
-/* A proxy resolves the name itself. A name that the node cannot resolve is left to the proxy's own rules. */
-static enum atl_code check_behind_proxy(struct storage_fetch *fetch, const char *url)
-{
-    CURLU *parsed = curl_url();
-    char *host = NULL;
-    struct addrinfo *list = NULL;
-    enum atl_code code = ATL_OK;
-    if (curl_url_set(parsed, CURLUPART_URL, url, 0) != CURLUE_OK ||
-        curl_url_get(parsed, CURLUPART_HOST, &host, 0) != CURLUE_OK)
-        code = atl_fail(&fetch->refusal, ATL_E_DENIED, NULL, "the URL is not valid");
-    if (host != NULL) {
-        host[strcspn(host, "]")] = '\0';
-        if (getaddrinfo(host + (host[0] == '['), NULL, &(const struct addrinfo){.ai_socktype = SOCK_STREAM},
-                        &list) != 0)
-            list = NULL;
-    }
-    for (const struct addrinfo *entry = list; entry != NULL && code == ATL_OK; entry = entry->ai_next)
-        code = check_address(fetch, entry->ai_addr);
-    if (list != NULL)
-        freeaddrinfo(list);
-    curl_free(host);
-    curl_url_cleanup(parsed);
-    return code;
+    return atl_http_client_new(
+        &(struct atl_http_policy){.trusts_anyone = fetch->job->skips_certificates,
+                                  .allows_plain_http = true,
+                                  .proxy = fetch->job->policy->proxy,
+                                  .check_address = check_address,
+                                  .user = fetch,
+                                  .checks_behind_proxy = true,
+                                  .limits = {.connect = 15 * ATL_SECOND, .silence = ATL_MINUTE},
+                                  .agent = "atoll/" ATL_VERSION});
 }
 
 /* --- one exchange --- */
@@ -97,30 +73,25 @@ struct exchange {
     bool has_headers;
     bool is_ended; /* by us, because the rest of the body is not needed */
     size_t skipped_bytes;
-    struct atl_error error; /* of consume() */
-    char curl_error[CURL_ERROR_SIZE];
+    bool has_failed; /* consume() has returned an error */
 };
 
 static const char *read_header(struct storage_fetch *fetch, const char *name)
 {
-    struct curl_header *header = NULL;
-    if (curl_easy_header(fetch->curl, name, 0, CURLH_HEADER, -1, &header) != CURLHE_OK ||
-        strlen(header->value) > HEADER_MAX)
-        return NULL;
-    return atl_arena_strdup(&fetch->arena, header->value);
+    const char *value = atl_http_client_header(fetch->client, name);
+    return value != NULL && strlen(value) <= HEADER_MAX ? atl_arena_strdup(&fetch->arena, value) : NULL;
 }
 
 static void read_headers(struct exchange *exchange)
 {
     struct storage_fetch *fetch = exchange->fetch;
     struct storage_response *response = exchange->response;
-    curl_off_t length = -1;
     if (exchange->has_headers)
         return;
     exchange->has_headers = true;
-    (void)curl_easy_getinfo(fetch->curl, CURLINFO_RESPONSE_CODE, &response->status);
-    (void)curl_easy_getinfo(fetch->curl, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &length);
-    response->length = length;
+
+    response->status = atl_http_client_reply(fetch->client)->status;
+    response->length = atl_http_client_reply(fetch->client)->length;
     response->type = read_header(fetch, "Content-Type");
     response->disposition = read_header(fetch, "Content-Disposition");
     response->range = read_header(fetch, "Content-Range");
@@ -136,78 +107,48 @@ static bool is_success(long status)
     return status == 200 || status == 203 || status == 206;
 }
 
-static size_t on_body(char *bytes, size_t one, size_t size, void *user)
+/* Passes the body of a success to the request. Skips any other body, and ends a long one. */
+static enum atl_code on_body(const void *bytes, size_t size, void *user, struct atl_error *err)
 {
     struct exchange *exchange = user;
     const struct storage_request *request = exchange->request;
-    (void)one;
     read_headers(exchange);
-    if (is_success(exchange->response->status) && request->consume != NULL)
-        return request->consume(exchange->response, bytes, size, request->user, &exchange->error) == ATL_OK
-                   ? size
-                   : 0;
+    if (is_success(exchange->response->status) && request->consume != NULL) {
+        const enum atl_code code = request->consume(exchange->response, bytes, size, request->user, err);
+        exchange->has_failed = code != ATL_OK;
+        return code;
+    }
+
     exchange->skipped_bytes += size;
     exchange->is_ended = is_success(exchange->response->status) || exchange->skipped_bytes > SKIPPED_MAX;
-    return exchange->is_ended ? 0 : size;
+    return exchange->is_ended ? ATL_E_CANCELLED : ATL_OK;
 }
 
-static struct curl_slist *add_header(struct storage_fetch *fetch, struct curl_slist *list, const char *name,
-                                     const char *value)
+/* Writes a header at `next`, unless its value is missing or unusable. Returns the place for the next one. */
+static const char **add_header(const char **next, const char *start, const char *value,
+                               struct atl_arena *arena)
 {
-    if (value == NULL || strpbrk(value, "\r\n") != NULL)
-        return list;
-    return curl_slist_append(list, atl_arena_format(&fetch->arena, "%s: %s", name, value));
+    if (value != NULL && strpbrk(value, "\r\n") == NULL)
+        *next++ = atl_arena_format(arena, "%s%s", start, value);
+    return next;
 }
 
-static bool set_options(struct exchange *exchange, struct curl_slist *headers)
-{
-    const struct storage_request *request = exchange->request;
-    const Atoll__Image__V1__Fetch *job = exchange->fetch->job;
-    CURL *curl = exchange->fetch->curl;
-    curl_easy_reset(curl);
-    const CURLcode codes[] = {
-        curl_easy_setopt(curl, CURLOPT_URL, exchange->response->url),
-        curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https"),
-        curl_easy_setopt(curl, CURLOPT_PROXY, job->policy->proxy ?: ""),
-        curl_easy_setopt(curl, CURLOPT_OPENSOCKETFUNCTION, open_socket),
-        curl_easy_setopt(curl, CURLOPT_OPENSOCKETDATA, exchange->fetch),
-        curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, job->skips_certificates ? 0L : 1L),
-        curl_easy_setopt(curl, CURLOPT_SSL_VERIFYHOST, job->skips_certificates ? 0L : 2L),
-        curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT, (long)CONNECT_S),
-        curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, 1L),
-        curl_easy_setopt(curl, CURLOPT_LOW_SPEED_TIME, (long)SILENCE_S),
-        curl_easy_setopt(curl, CURLOPT_BUFFERSIZE, (long)BUFFER_BYTES),
-        curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L),
-        curl_easy_setopt(curl, CURLOPT_USERAGENT, "atoll/" ATL_VERSION),
-        curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers),
-        curl_easy_setopt(curl, CURLOPT_RANGE, request->range),
-        curl_easy_setopt(curl, CURLOPT_NOBODY, request->is_head ? 1L : 0L),
-        curl_easy_setopt(curl, CURLOPT_ACCEPT_ENCODING, request->may_be_compressed ? "gzip" : NULL),
-        curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_body),
-        curl_easy_setopt(curl, CURLOPT_WRITEDATA, exchange),
-        curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, exchange->curl_error),
-    };
-    for (size_t i = 0; i < ATL_COUNT(codes); i++)
-        if (codes[i] != CURLE_OK)
-            return false;
-    return true;
-}
-
-static enum atl_code explain_failure(const struct exchange *exchange, CURLcode result, struct atl_error *err)
+static enum atl_code explain_failure(const struct exchange *exchange, const struct atl_error *why,
+                                     struct atl_error *err)
 {
     struct storage_fetch *fetch = exchange->fetch;
     const char *server = storage_url_origin(exchange->response->url, &fetch->arena);
-    const char *cause = exchange->curl_error[0] != '\0' ? exchange->curl_error : curl_easy_strerror(result);
-    if (exchange->error.code != ATL_OK)
-        return atl_fail(err, exchange->error.code, exchange->error.field, "%s", exchange->error.text);
-    if (result == CURLE_COULDNT_CONNECT && fetch->refusal.code != ATL_OK)
-        return atl_fail(err, ATL_E_DENIED, NULL, "downloads may not reach %s: %s", server,
-                        fetch->refusal.text);
-    if (result == CURLE_PEER_FAILED_VERIFICATION)
+    const char *cause = atl_http_client_reply(fetch->client)->detail;
+    if (exchange->has_failed)
+        return atl_fail(err, why->code, why->field, "%s", why->text);
+    if (why->code == ATL_E_DENIED)
+        return atl_fail(err, ATL_E_DENIED, NULL, "downloads may not reach %s: %s", server, why->text);
+    if (why->code == ATL_E_UNAUTHENTICATED)
         return atl_fail(err, ATL_E_IO, NULL, "the node does not trust the certificate of %s: %s", server,
                         cause);
-    if (result == CURLE_URL_MALFORMAT || result == CURLE_UNSUPPORTED_PROTOCOL)
+    if (why->code == ATL_E_INVALID)
         return atl_fail(err, ATL_E_IO, NULL, "cannot use %s: %s", server, cause);
+
     exchange->response->is_cut = true;
     if (exchange->response->status == 0)
         return atl_fail(err, ATL_E_IO, NULL, "the node cannot reach %s: %s", server, cause);
@@ -218,19 +159,24 @@ static enum atl_code exchange_once(struct storage_fetch *fetch, const struct sto
                                    bool is_first_server, struct storage_response *response,
                                    struct atl_error *err)
 {
+    const char *headers[5] = {0};
+    const char **next = add_header(headers, "Accept: ", request->accept, &fetch->arena);
+    next = add_header(next, "Range: bytes=", request->range, &fetch->arena);
+    next = add_header(next, "If-Range: ", request->if_range, &fetch->arena);
+    if (is_first_server && request->login != NULL)
+        (void)add_header(next, "Authorization: ", request->login->authorization, &fetch->arena);
+
     struct exchange exchange = {.fetch = fetch, .request = request, .response = response};
-    const bool sends_login = is_first_server && request->login != NULL;
-    fetch->refusal.code = ATL_OK;
-    if (fetch->job->policy->proxy != NULL && check_behind_proxy(fetch, response->url) != ATL_OK)
-        return explain_failure(&exchange, CURLE_COULDNT_CONNECT, err);
-    struct curl_slist *headers = add_header(fetch, NULL, "Accept", request->accept);
-    headers = add_header(fetch, headers, "If-Range", request->if_range);
-    headers = add_header(fetch, headers, "Authorization", sends_login ? request->login->authorization : NULL);
-    const CURLcode result =
-        set_options(&exchange, headers) ? curl_easy_perform(fetch->curl) : CURLE_URL_MALFORMAT;
+    const struct atl_http_call call = {.method = request->is_head ? "HEAD" : NULL,
+                                       .url = response->url,
+                                       .headers = headers,
+                                       .accepts_gzip = request->may_be_compressed,
+                                       .consume = on_body,
+                                       .user = &exchange};
+    struct atl_error why = {0};
+    const enum atl_code code = atl_http_send(fetch->client, &call, &why);
     read_headers(&exchange);
-    curl_slist_free_all(headers);
-    return result == CURLE_OK || exchange.is_ended ? ATL_OK : explain_failure(&exchange, result, err);
+    return code == ATL_OK || exchange.is_ended ? ATL_OK : explain_failure(&exchange, &why, err);
 }
 
 /* --- redirects and logins --- */
@@ -252,20 +198,13 @@ static bool is_tls(const char *url)
     return strncasecmp(url, "https:", strlen("https:")) == 0;
 }
 
-/* The location of a redirect is absolute, also if libcurl did not read the whole body. */
+/* Returns the absolute location of a redirect, or NULL. */
 static const char *find_redirect(struct storage_fetch *fetch, const struct storage_response *response)
 {
     const char *location = response->status / 100 == 3 ? read_header(fetch, "Location") : NULL;
-    CURLU *url = curl_url();
-    char *text = NULL;
-    const char *found = NULL;
-    if (location != NULL && curl_url_set(url, CURLUPART_URL, response->url, 0) == CURLUE_OK &&
-        curl_url_set(url, CURLUPART_URL, encode_spaces(location, &fetch->arena), 0) == CURLUE_OK &&
-        curl_url_get(url, CURLUPART_URL, &text, 0) == CURLUE_OK)
-        found = atl_arena_strdup(&fetch->arena, text);
-    curl_free(text);
-    curl_url_cleanup(url);
-    return found;
+    if (location == NULL)
+        return NULL;
+    return atl_http_resolve_url(response->url, encode_spaces(location, &fetch->arena), &fetch->arena);
 }
 
 static enum atl_code follow_redirects(struct storage_fetch *fetch, const struct storage_request *request,

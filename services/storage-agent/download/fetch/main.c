@@ -81,9 +81,8 @@ static enum atl_code run_job(struct storage_fetch *fetch, struct atl_error *err)
             (const void *)atl_unpack(&atl_msg_image_v1_Fetch, input.data, input.length, &fetch->arena);
     if (fetch->job == NULL || fetch->job->policy == NULL)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "atoll-fetch cannot read its job");
-    fetch->curl = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK ? curl_easy_init() : NULL;
-    if (fetch->curl == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot start libcurl");
+
+    fetch->client = storage_fetch_open_client(fetch);
     for (size_t i = 0; i < ATL_COUNT(verbs); i++)
         if (strcmp(verbs[i].name, fetch->job->verb) == 0)
             return verbs[i].fn(fetch, err);

@@ -2,12 +2,12 @@
 #ifndef STORAGE_IMPORT_READER_READER_H
 #define STORAGE_IMPORT_READER_READER_H
 
-#include <curl/curl.h>
 #include <stdatomic.h>
 
 #include "atoll/storage/v1/import.pb-c.h"
 #include "core/import/descriptor.h"
 #include "core/import/soap.h"
+#include "http/client.h"
 #include "io/loop.h"
 #include "pure/buf.h"
 
@@ -16,8 +16,7 @@ struct storage_reader {
     const Atoll__Storage__V1__ReaderJob *job;
     Atoll__Storage__V1__ReaderResult result;
     struct atl_arena arena;
-    CURL *curl;
-    char fingerprint[32 * 3]; /* of the certificate that the server has shown */
+    struct atl_http_client *client; /* NULL until the first request */
     const char *root_folder, *session_manager, *view_manager, *collector;
     atl_ns logged_in_at;   /* 0: there is no session */
     bool is_patient;       /* it also retries after a broken connection, and for longer */

@@ -49,7 +49,7 @@ static void end_session(struct storage_reader *reader)
         return;
     reader->logged_in_at = 0;
     (void)!call(reader, &soap, &response, NULL); /* the session also expires */
-    (void)curl_easy_setopt(reader->curl, CURLOPT_COOKIELIST, "ALL");
+    atl_http_client_forget_cookies(reader->client);
 }
 
 void storage_reader_logout(struct storage_reader *reader)

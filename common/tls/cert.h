@@ -1,11 +1,17 @@
-/* A certificate for a server that has none yet. */
-#ifndef ATL_STREAM_CERT_H
-#define ATL_STREAM_CERT_H
+/* Certificates: their fingerprints, and one for a server that has none yet. */
+#ifndef ATL_TLS_CERT_H
+#define ATL_TLS_CERT_H
 
+#include <openssl/types.h>
 #include <stdio.h>
 #include <sys/types.h>
 
 #include "pure/error.h"
+
+enum { ATL_CERT_FINGERPRINT_SIZE = 32 * 3 };
+
+/* Writes the SHA-256 of a certificate as AA:BB:... Returns false if the certificate is NULL or broken. */
+ATL_MUST_CHECK bool atl_cert_fingerprint(const X509 *cert, char ret_text[ATL_CERT_FINGERPRINT_SIZE]);
 
 /*
  * Writes a new P-256 key (mode 0600) and a self-signed server certificate, valid for ten years, to two PEM

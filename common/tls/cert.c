@@ -1,5 +1,5 @@
-/* Self-signed certificates. */
-#include "stream/cert.h"
+/* Fingerprints, and self-signed certificates. */
+#include "tls/cert.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -15,6 +15,14 @@
 #include "pure/buf.h"
 
 enum { DAYS = 3650, NAME_MAX_BYTES = 64, SERIAL_BITS = 127 };
+
+bool atl_cert_fingerprint(const X509 *cert, char ret_text[ATL_CERT_FINGERPRINT_SIZE])
+{
+    uint8_t digest[ATL_CERT_FINGERPRINT_SIZE / 3];
+    if (cert == NULL || X509_digest(cert, EVP_sha256(), digest, NULL) != 1)
+        return false;
+    return OPENSSL_buf2hexstr_ex(ret_text, ATL_CERT_FINGERPRINT_SIZE, NULL, digest, sizeof digest, ':') == 1;
+}
 
 static bool add_extension(X509 *cert, int nid, const char *value)
 {
