@@ -10,4 +10,16 @@ atl_service(import-pve pve/api.c pve/main.c pve/move.c pve/task_confirm.c pve/ta
   pve/tree.c LIBS importer_pve_readers atl_store_client atl_rest)
 add_dependencies(atoll-config-store atoll-import-pve)
 
+# The machines of other hypervisors: OVA, OVF and ESXi.
+file(GLOB readers CONFIGURE_DEPENDS core/machines/*.c)
+atl_core(importer_machines_core ${readers} LIBS storage_import_core storage_agent_core atl_import_format)
+target_include_directories(importer_machines_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
+file(GLOB sources CONFIGURE_DEPENDS machines/*.c)
+add_executable(atoll-import ${sources})
+target_link_libraries(atoll-import PRIVATE importer_machines_core atl_import atl_nbd_server atl_http_client PkgConfig::ARCHIVE
+  atl_flags)
+target_compile_definitions(atoll-import PRIVATE ATL_VERSION="${PROJECT_VERSION}")
+atl_program(atoll-import)
+install(TARGETS atoll-import RUNTIME DESTINATION libexec/atoll)
+
 add_subdirectory(tests)

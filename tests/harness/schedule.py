@@ -95,6 +95,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.downloads": DOWNLOAD,
     "component.import_pve": IMPORT,
     "component.import_vmware": (STORAGE + "import/", STORAGE + "core/import/", STORAGE + "drivers/esxi", "common/import/",
+                                "services/importer/machines/", "services/importer/core/machines/",
                                 COMPUTE + "backup/vm_import_live.c", "services/cli/cli_import_machine.c"),
     "component.launch": (*DOWNLOAD, COMPUTE + "launch/", COMPUTE + "core/launch/", "services/cli/cli_launch.c"),
     "component.registry": DOWNLOAD,

@@ -22,7 +22,7 @@ from .paths import TOP
 from .publisher import Publisher, Request, make_certificate, node_network
 
 OVF = Path(TOP, "common/import/tests/corpus/fuzz_ovf/vmware.ovf").read_text()
-VMX = Path(TOP, "services/storage-agent/tests/corpus/fuzz_import/web.vmx").read_text()
+VMX = Path(TOP, "services/importer/tests/corpus/fuzz_machines/web.vmx").read_text()
 PASSWORD = "s3cr<t&\"word"
 DATASTORES = {"datastore1": "5f1e0001-aabbccdd", "SSD+2 (fast)": "5f1e0002-aabbccdd"}
 VIM = "{urn:vim25}"

@@ -1,4 +1,4 @@
-/* Runs atoll-import (import/reader/). */
+/* Runs atoll-import (services/importer/machines). */
 #ifndef STORAGE_TOOLS_RUN_READER_H
 #define STORAGE_TOOLS_RUN_READER_H
 

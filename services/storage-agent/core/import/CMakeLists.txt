@@ -1,2 +1,2 @@
-# Decisions and readers of imports from other hypervisors.
-atl_core(storage_import_core descriptor.c names.c package.c soap.c vmx.c LIBS storage_agent_core atl_import_format)
+# The names and the packages of machines to import.
+atl_core(storage_import_core names.c package.c LIBS storage_agent_core atl_import_format)

@@ -12,17 +12,17 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/import.msg.h"
-#include "import/reader/reader.h"
 #include "io/fs.h"
 #include "io/nobody.h"
+#include "machines/reader.h"
 #include "pure/codec.h"
 
 enum { JOB_MAX_BYTES = 1 << 20 };
 
-void storage_reader_exit(struct storage_reader *reader, const struct atl_error *error)
+void importer_reader_exit(struct importer_reader *reader, const struct atl_error *error)
 {
     Atoll__Storage__V1__ReaderResult *result = &reader->result;
-    storage_reader_logout(reader);
+    importer_reader_logout(reader);
     if (error->code != ATL_OK) {
         *result = pb_storage_reader_result();
         result->code = error->code;
@@ -35,17 +35,17 @@ void storage_reader_exit(struct storage_reader *reader, const struct atl_error *
                                                      : 1); /* a leak check would have to trace this process */
 }
 
-static enum atl_code run_job(struct storage_reader *reader, struct atl_error *err)
+static enum atl_code run_job(struct importer_reader *reader, struct atl_error *err)
 {
     static const struct {
         const char *name;
-        storage_reader_verb_fn *fn;
+        importer_reader_verb_fn *fn;
         bool needs_server;
         size_t files_min;
-    } verbs[] = {{"ova", storage_reader_ova, false, 0},      {"ovf", storage_reader_ovf, false, 0},
-                 {"status", storage_reader_status, true, 0}, {"login", storage_reader_login, true, 0},
-                 {"list", storage_reader_list, true, 0},     {"machine", storage_reader_machine, true, 1},
-                 {"disks", storage_reader_disks, true, 1},   {"serve", storage_reader_serve, true, 1}};
+    } verbs[] = {{"ova", importer_reader_ova, false, 0},      {"ovf", importer_reader_ovf, false, 0},
+                 {"status", importer_reader_status, true, 0}, {"login", importer_reader_login, true, 0},
+                 {"list", importer_reader_list, true, 0},     {"machine", importer_reader_machine, true, 1},
+                 {"disks", importer_reader_disks, true, 1},   {"serve", importer_reader_serve, true, 1}};
     ATL_BUF_AT_EXIT struct atl_buf input = {0};
     if (!atl_become_nobody())
         return atl_fail(err, ATL_E_INTERNAL, NULL, "atoll-import cannot give up its privileges: %s",
@@ -63,7 +63,7 @@ static enum atl_code run_job(struct storage_reader *reader, struct atl_error *er
 
 int main(int argc, char **argv)
 {
-    static struct storage_reader reader;
+    static struct importer_reader reader;
     struct atl_error err = {0};
     if (argc != 1) {
         (void)fprintf(stderr, "%s takes no arguments; only the services of Atoll run it\n", argv[0]);
@@ -74,5 +74,5 @@ int main(int argc, char **argv)
     reader.result = pb_storage_reader_result();
     if (run_job(&reader, &err) == ATL_OK)
         err.code = ATL_OK;
-    storage_reader_exit(&reader, &err);
+    importer_reader_exit(&reader, &err);
 }

@@ -8,12 +8,12 @@
 #include "core/import/package.h"
 #include "core/probe.h"
 #include "import/format/ovf.h"
-#include "import/reader/reader.h"
 #include "import/xml_read.h"
+#include "machines/reader.h"
 
 enum { PACKAGE_FD = 3, BLOCK_BYTES = 16384, ENTRIES_MAX = 4 * STORAGE_MEMBERS_MAX };
 
-static enum atl_code read_machine(struct storage_reader *reader, uint64_t offset, uint64_t size,
+static enum atl_code read_machine(struct importer_reader *reader, uint64_t offset, uint64_t size,
                                   struct atl_error *err)
 {
     struct atl_machine machine = {.arena = &reader->arena};
@@ -35,7 +35,7 @@ static uint64_t package_bytes(void)
     return end > 0 && lseek(PACKAGE_FD, 0, SEEK_SET) == 0 ? (uint64_t)end : 0;
 }
 
-enum atl_code storage_reader_ovf(struct storage_reader *reader, struct atl_error *err)
+enum atl_code importer_reader_ovf(struct importer_reader *reader, struct atl_error *err)
 {
     return read_machine(reader, 0, package_bytes(), err);
 }
@@ -65,7 +65,7 @@ static const char *find_oddity(struct archive_entry *entry)
     return archive_entry_sparse_count(entry) > 0 ? "stored as a sparse file" : NULL;
 }
 
-static enum atl_code read_members(struct storage_reader *reader, struct archive *archive, uint64_t size,
+static enum atl_code read_members(struct importer_reader *reader, struct archive *archive, uint64_t size,
                                   struct atl_error *err)
 {
     const char *last = "";
@@ -94,7 +94,7 @@ static void free_archive(struct archive **archive)
     (void)archive_read_free(*archive);
 }
 
-enum atl_code storage_reader_ova(struct storage_reader *reader, struct atl_error *err)
+enum atl_code importer_reader_ova(struct importer_reader *reader, struct atl_error *err)
 {
     ATL_CLEANUP(free_archive) struct archive *archive = archive_read_new();
     const uint64_t size = package_bytes();

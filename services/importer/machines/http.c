@@ -2,9 +2,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "import/reader/reader.h"
 #include "io/random.h"
 #include "io/wait.h"
+#include "machines/reader.h"
 
 #define CONNECT_TIMEOUT (8 * ATL_SECOND)
 #define REQUEST_TIMEOUT (10 * ATL_MINUTE)
@@ -17,7 +17,7 @@
 
 /* --- one attempt --- */
 
-static struct atl_http_client *open_client(const struct storage_reader *reader)
+static struct atl_http_client *open_client(const struct importer_reader *reader)
 {
     const Atoll__Storage__V1__EsxiServer *server = reader->job->server;
     return atl_http_client_new(&(struct atl_http_policy){.fingerprint = server->fingerprint,
@@ -31,7 +31,7 @@ static struct atl_http_client *open_client(const struct storage_reader *reader)
 /* Keeps the body up to the size of the request. ATL_E_RANGE stops a server that ignores the range. */
 static enum atl_code keep_body(const void *bytes, size_t size, void *user, struct atl_error *err)
 {
-    struct storage_reader_request *request = user;
+    struct importer_reader_request *request = user;
     const size_t room = request->size - request->answer->length;
     atl_buf_add(request->answer, bytes, size < room ? size : room);
     return size <= room ? ATL_OK : atl_fail(err, ATL_E_RANGE, NULL, "the answer is full");
@@ -49,7 +49,7 @@ static uint64_t read_file_size(const char *range, uint64_t offset)
     return first == offset ? total : 0;
 }
 
-static enum atl_code send_once(const struct storage_reader *reader, struct storage_reader_request *request,
+static enum atl_code send_once(const struct importer_reader *reader, struct importer_reader_request *request,
                                struct atl_error *err)
 {
     static const char *const soap_headers[] = {"Content-Type: text/xml; charset=utf-8",
@@ -80,7 +80,7 @@ static enum atl_code send_once(const struct storage_reader *reader, struct stora
     return code == ATL_E_RANGE ? ATL_OK : code;
 }
 
-static enum atl_code explain_certificate(const struct storage_reader *reader, struct atl_error *err)
+static enum atl_code explain_certificate(const struct importer_reader *reader, struct atl_error *err)
 {
     const char *shown = atl_http_client_fingerprint(reader->client);
     if (reader->job->server->fingerprint != NULL)
@@ -98,7 +98,7 @@ static bool is_busy(long status)
     return status == 408 || status == 429 || (status >= 502 && status <= 504);
 }
 
-static void tell_of_wait(struct storage_reader *reader, const char *cause)
+static void tell_of_wait(struct importer_reader *reader, const char *cause)
 {
     if (!reader->is_patient || reader->has_told_of_wait || atomic_load(&reader->is_ending))
         return;
@@ -106,8 +106,8 @@ static void tell_of_wait(struct storage_reader *reader, const char *cause)
     (void)fprintf(stderr, "%s: %s; the import waits and tries again\n", reader->job->server->host, cause);
 }
 
-enum atl_code storage_reader_send(struct storage_reader *reader, struct storage_reader_request *request,
-                                  struct atl_error *err)
+enum atl_code importer_reader_send(struct importer_reader *reader, struct importer_reader_request *request,
+                                   struct atl_error *err)
 {
     const char *host = reader->job->server->host;
     struct atl_wait wait = atl_wait_begin(reader->is_patient ? PATIENT_WAIT : BUSY_WAIT, 0);

@@ -1,5 +1,5 @@
 /* The requests and answers of VMware's SOAP interface; see soap.h. */
-#include "core/import/soap.h"
+#include "core/machines/soap.h"
 
 #include <string.h>
 
@@ -7,7 +7,7 @@
 
 enum { FOLDER_DEPTH_MAX = 32 };
 
-const char *storage_soap_request(const struct storage_soap_call *call, struct atl_arena *arena)
+const char *importer_soap_request(const struct importer_soap_call *call, struct atl_arena *arena)
 {
     return atl_arena_format(arena,
                             "<?xml version=\"1.0\" encoding=\"UTF-8\"?>"
@@ -19,22 +19,22 @@ const char *storage_soap_request(const struct storage_soap_call *call, struct at
                             call->arguments ?: "", call->method);
 }
 
-const char *storage_soap_login(const char *username, const char *password, struct atl_arena *arena)
+const char *importer_soap_login(const char *username, const char *password, struct atl_arena *arena)
 {
     return atl_arena_format(arena, "<userName>%s</userName><password>%s</password>",
                             atl_xml_escape(username, arena), atl_xml_escape(password, arena));
 }
 
-const char *storage_soap_view(const char *container_type, const char *container, const char *type,
-                              struct atl_arena *arena)
+const char *importer_soap_view(const char *container_type, const char *container, const char *type,
+                               struct atl_arena *arena)
 {
     return atl_arena_format(arena,
                             "<container type=\"%s\">%s</container><type>%s</type><recursive>true</recursive>",
                             container_type, atl_xml_escape(container, arena), type);
 }
 
-const char *storage_soap_retrieve(const char *view, const char *type, const char *const *paths,
-                                  struct atl_arena *arena)
+const char *importer_soap_retrieve(const char *view, const char *type, const char *const *paths,
+                                   struct atl_arena *arena)
 {
     const char *wanted = "";
     for (; *paths != NULL; paths++)
@@ -49,8 +49,8 @@ const char *storage_soap_retrieve(const char *view, const char *type, const char
         type, wanted, atl_xml_escape(view, arena));
 }
 
-enum atl_code storage_soap_answer(const struct atl_xml *envelope, struct atl_arena *arena,
-                                  const struct atl_xml **ret_response, struct atl_error *err)
+enum atl_code importer_soap_answer(const struct atl_xml *envelope, struct atl_arena *arena,
+                                   const struct atl_xml **ret_response, struct atl_error *err)
 {
     const struct atl_xml *body = atl_xml_child(envelope, "Body");
     const struct atl_xml *fault = atl_xml_child(body, "Fault");
@@ -69,8 +69,8 @@ enum atl_code storage_soap_answer(const struct atl_xml *envelope, struct atl_are
     return ATL_OK;
 }
 
-const char *storage_soap_add_objects(struct storage_soap_objects *objects, const struct atl_xml *response,
-                                     struct atl_arena *arena)
+const char *importer_soap_add_objects(struct importer_soap_objects *objects, const struct atl_xml *response,
+                                      struct atl_arena *arena)
 {
     const struct atl_xml *result = atl_xml_child(response, "returnval");
     for (const struct atl_xml *item = result != NULL ? result->child : NULL; item != NULL;
@@ -82,7 +82,7 @@ const char *storage_soap_add_objects(struct storage_soap_objects *objects, const
     return atl_xml_child_text(result, "token", arena);
 }
 
-const char *storage_soap_property(const struct atl_xml *object, const char *path, struct atl_arena *arena)
+const char *importer_soap_property(const struct atl_xml *object, const char *path, struct atl_arena *arena)
 {
     for (const struct atl_xml *set = object->child; set != NULL; set = set->sibling)
         if (strcmp(set->name, "propSet") == 0 && strcmp(atl_xml_child_text(set, "name", arena), path) == 0)
@@ -90,7 +90,7 @@ const char *storage_soap_property(const struct atl_xml *object, const char *path
     return "";
 }
 
-static const struct atl_xml *find_object(const struct storage_soap_objects *objects, const char *id,
+static const struct atl_xml *find_object(const struct importer_soap_objects *objects, const char *id,
                                          struct atl_arena *arena)
 {
     for (size_t i = 0; i < objects->count; i++)
@@ -100,27 +100,28 @@ static const struct atl_xml *find_object(const struct storage_soap_objects *obje
 }
 
 /* The top folder is not part of a path. It has no parent. */
-const char *storage_soap_datacenter_path(const struct atl_xml *datacenter,
-                                         const struct storage_soap_objects *folders, struct atl_arena *arena)
+const char *importer_soap_datacenter_path(const struct atl_xml *datacenter,
+                                          const struct importer_soap_objects *folders,
+                                          struct atl_arena *arena)
 {
-    const char *path = storage_soap_property(datacenter, "name", arena);
+    const char *path = importer_soap_property(datacenter, "name", arena);
     const struct atl_xml *object = datacenter;
     for (int depth = 0; depth < FOLDER_DEPTH_MAX; depth++) {
-        object = find_object(folders, storage_soap_property(object, "parent", arena), arena);
-        if (object == NULL || storage_soap_property(object, "parent", arena)[0] == '\0')
+        object = find_object(folders, importer_soap_property(object, "parent", arena), arena);
+        if (object == NULL || importer_soap_property(object, "parent", arena)[0] == '\0')
             break;
-        path = atl_arena_format(arena, "%s/%s", storage_soap_property(object, "name", arena), path);
+        path = atl_arena_format(arena, "%s/%s", importer_soap_property(object, "name", arena), path);
     }
     return path;
 }
 
-const char *storage_soap_datastore_name(const struct storage_soap_objects *datastores, const char *volume,
-                                        struct atl_arena *arena)
+const char *importer_soap_datastore_name(const struct importer_soap_objects *datastores, const char *volume,
+                                         struct atl_arena *arena)
 {
     const char *part = atl_arena_format(arena, "/vmfs/volumes/%s/", volume);
     for (size_t i = 0; i < datastores->count; i++) {
-        const char *name = storage_soap_property(datastores->items[i], "name", arena);
-        const char *url = storage_soap_property(datastores->items[i], "summary.url", arena);
+        const char *name = importer_soap_property(datastores->items[i], "name", arena);
+        const char *url = importer_soap_property(datastores->items[i], "summary.url", arena);
         if (strcmp(name, volume) == 0 || strstr(atl_arena_format(arena, "%s/", url), part) != NULL)
             return name;
     }

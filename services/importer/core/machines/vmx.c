@@ -1,5 +1,5 @@
 /* Reads the machine of a .vmx file; see vmx.h. */
-#include "core/import/vmx.h"
+#include "core/machines/vmx.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -25,7 +25,7 @@ struct reader {
     size_t count;
 };
 
-bool storage_vmx_split(char *line, char **ret_key, char **ret_value)
+bool importer_vmx_split(char *line, char **ret_key, char **ret_value)
 {
     char *equals = strchr(line, '=');
     if (equals == NULL)
@@ -92,7 +92,7 @@ static enum atl_code read_settings(struct reader *r, const void *bytes, size_t s
 {
     struct atl_lines lines = {0};
     size_t capacity = 0;
-    if (size >= STORAGE_VMX_MAX || atl_lines_init(&lines, bytes, size, r->arena, NULL) != ATL_OK)
+    if (size >= IMPORTER_VMX_MAX || atl_lines_init(&lines, bytes, size, r->arena, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, NULL, "the file is not a text of less than 1 MiB");
     for (char *line = atl_lines_next(&lines); line != NULL; line = atl_lines_next(&lines)) {
         char *key = NULL;
@@ -100,7 +100,7 @@ static enum atl_code read_settings(struct reader *r, const void *bytes, size_t s
         line = atl_text_trim(line);
         if (line[0] == '\0' || line[0] == '#')
             continue;
-        if (!storage_vmx_split(line, &key, &value))
+        if (!importer_vmx_split(line, &key, &value))
             return atl_fail(err, ATL_E_INVALID, NULL, "line %" PRIu32 " is not KEY = \"VALUE\"",
                             lines.number);
         ATL_APPEND(r->arena, r->settings, r->count, &capacity,
@@ -252,8 +252,8 @@ static enum atl_code read_system(const struct reader *r, struct atl_error *err)
     return read_number(r, "cpuid.corespersocket", &machine->cores_per_socket, err);
 }
 
-enum atl_code storage_vmx_read(const void *bytes, size_t size, struct atl_machine *machine,
-                               struct atl_error *err)
+enum atl_code importer_vmx_read(const void *bytes, size_t size, struct atl_machine *machine,
+                                struct atl_error *err)
 {
     struct reader r = {.machine = machine, .arena = machine->arena};
     ATL_TRY(read_settings(&r, bytes, size, err));

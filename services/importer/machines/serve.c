@@ -11,7 +11,7 @@
 
 #include "backup/nbd_server.h"
 #include "core/import/names.h"
-#include "import/reader/reader.h"
+#include "machines/reader.h"
 
 enum { CONTROL_FD = 3, SOCKET_FD = 4, BLOCKS = 6, BLOCK_MIN = 256 << 10, BLOCK_MAX = 8 << 20 };
 
@@ -23,8 +23,8 @@ struct block {
 };
 
 struct serve_op {
-    struct storage_reader *reader;
-    struct storage_reader_disk *disks;
+    struct importer_reader *reader;
+    struct importer_reader_disk *disks;
     struct atl_nbd_server server;
     pthread_mutex_t lock; /* for the reader and the blocks */
     struct block blocks[BLOCKS];
@@ -55,11 +55,11 @@ static struct block *fetch_block(struct serve_op *op, size_t disk, uint64_t offs
     struct atl_error error = {0};
     oldest->disk = disk;
     oldest->offset = offset;
-    if (storage_reader_read_disk(op->reader, &op->disks[disk], offset, size < rest ? size : (size_t)rest,
-                                 &oldest->data, &error) == ATL_OK)
+    if (importer_reader_read_disk(op->reader, &op->disks[disk], offset, size < rest ? size : (size_t)rest,
+                                  &oldest->data, &error) == ATL_OK)
         return oldest;
     if (!atomic_load(&op->reader->is_ending))
-        storage_reader_exit(op->reader, &error);
+        importer_reader_exit(op->reader, &error);
     atl_buf_reset(&oldest->data);
     return NULL;
 }
@@ -87,15 +87,15 @@ static bool read_export(void *context, size_t disk, uint64_t offset, void *data,
 
 static enum atl_code open_disks(struct serve_op *op, struct atl_error *err)
 {
-    struct storage_reader *reader = op->reader;
+    struct importer_reader *reader = op->reader;
     const size_t count = reader->job->n_files;
     struct atl_nbd_export *exports = atl_arena_array(&reader->arena, struct atl_nbd_export, count);
-    op->disks = atl_arena_array(&reader->arena, struct storage_reader_disk, count);
+    op->disks = atl_arena_array(&reader->arena, struct importer_reader_disk, count);
     op->server = (struct atl_nbd_server){
         .exports = exports, .export_count = count, .read = read_export, .context = op};
     for (size_t i = 0; i < count; i++) {
         const Atoll__Storage__V1__EsxiFile *file = reader->job->files[i];
-        ATL_TRY(storage_reader_open_disk(reader, file, &op->disks[i], err));
+        ATL_TRY(importer_reader_open_disk(reader, file, &op->disks[i], err));
         if (op->disks[i].descriptor.size_bytes != file->size_bytes)
             return atl_fail(err, ATL_E_CONFLICT, NULL, "the size of '%s' has just changed; try again",
                             storage_esxi_file_label(file, &reader->arena));
@@ -136,9 +136,9 @@ static enum atl_code serve_until_closed(struct serve_op *op, struct atl_error *e
 static enum atl_code check_unchanged(const struct serve_op *op, struct atl_error *err)
 {
     for (size_t i = 0; i < op->server.export_count; i++) {
-        const struct storage_reader_disk *before = &op->disks[i];
-        struct storage_reader_disk now = {0};
-        ATL_TRY(storage_reader_open_disk(op->reader, before->file, &now, err));
+        const struct importer_reader_disk *before = &op->disks[i];
+        struct importer_reader_disk now = {0};
+        ATL_TRY(importer_reader_open_disk(op->reader, before->file, &now, err));
         if (strcmp(now.descriptor.content_id, before->descriptor.content_id) != 0)
             return atl_fail(err, ATL_E_CONFLICT, NULL,
                             "'%s' was changed during the import; keep its machine off",
@@ -147,7 +147,7 @@ static enum atl_code check_unchanged(const struct serve_op *op, struct atl_error
     return ATL_OK;
 }
 
-enum atl_code storage_reader_serve(struct storage_reader *reader, struct atl_error *err)
+enum atl_code importer_reader_serve(struct importer_reader *reader, struct atl_error *err)
 {
     static struct serve_op op = {.lock = PTHREAD_MUTEX_INITIALIZER}; /* the threads outlive this function */
     char mark = 0;

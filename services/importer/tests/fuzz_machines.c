@@ -1,11 +1,11 @@
 /* Fuzzes the readers of .vmx files, disk descriptors, manifests, SOAP answers, and the names of imports. */
 #include <string.h>
 
-#include "core/import/descriptor.h"
 #include "core/import/names.h"
 #include "core/import/package.h"
-#include "core/import/soap.h"
-#include "core/import/vmx.h"
+#include "core/machines/descriptor.h"
+#include "core/machines/soap.h"
+#include "core/machines/vmx.h"
 #include "import/xml_read.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -30,14 +30,14 @@ static void read_names(const char *text, struct atl_arena *arena)
 static void read_answer(const uint8_t *data, size_t size, struct atl_arena *arena)
 {
     const struct atl_xml *xml = NULL;
-    struct storage_soap_objects objects = {0};
+    struct importer_soap_objects objects = {0};
     if (atl_xml_read(data, size, arena, &xml, NULL) != ATL_OK ||
-        storage_soap_answer(xml, arena, &xml, NULL) != ATL_OK)
+        importer_soap_answer(xml, arena, &xml, NULL) != ATL_OK)
         return;
-    (void)storage_soap_add_objects(&objects, xml, arena);
-    (void)storage_soap_datastore_name(&objects, "a", arena);
+    (void)importer_soap_add_objects(&objects, xml, arena);
+    (void)importer_soap_datastore_name(&objects, "a", arena);
     if (objects.count > 0)
-        (void)storage_soap_datacenter_path(objects.items[0], &objects, arena);
+        (void)importer_soap_datacenter_path(objects.items[0], &objects, arena);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -45,12 +45,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_machine machine = {.arena = &arena};
     Atoll__Storage__V1__ImportMetadata *metadata = NULL;
-    struct storage_descriptor descriptor;
+    struct importer_descriptor descriptor;
     struct storage_checksum checksum;
-    if (storage_vmx_read(data, size, &machine, NULL) == ATL_OK &&
+    if (importer_vmx_read(data, size, &machine, NULL) == ATL_OK &&
         atl_machine_translate(&machine, "esxi", &metadata, NULL) == ATL_OK)
         atl_assert(metadata->disks->n_entry == machine.disk_count);
-    if (storage_descriptor_read(data, size, &arena, &descriptor, NULL) == ATL_OK)
+    if (importer_descriptor_read(data, size, &arena, &descriptor, NULL) == ATL_OK)
         atl_assert(strchr(descriptor.flat_file, '/') == NULL && descriptor.size_bytes > 0);
     if (storage_manifest_find(data, size, "disk 1.vmdk", &arena, &checksum, NULL) == ATL_OK)
         atl_assert(checksum.algorithm == NULL || strlen(checksum.digits) >= 40);

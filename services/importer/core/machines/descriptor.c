@@ -1,10 +1,10 @@
 /* Reads the descriptor of a disk on an ESXi host; see descriptor.h. */
-#include "core/import/descriptor.h"
+#include "core/machines/descriptor.h"
 
 #include <string.h>
 #include <strings.h>
 
-#include "core/import/vmx.h"
+#include "core/machines/vmx.h"
 #include "core/plan.h"
 #include "pure/lines.h"
 #include "pure/number.h"
@@ -21,7 +21,7 @@ static bool is_extent(const char *line)
 }
 
 /* RW 41943040 VMFS "web-flat.vmdk" */
-static enum atl_code read_extent(char *line, struct storage_descriptor *descriptor, struct atl_error *err)
+static enum atl_code read_extent(char *line, struct importer_descriptor *descriptor, struct atl_error *err)
 {
     char *rest = line;
     char *head = strsep(&rest, "\"");
@@ -53,11 +53,11 @@ static enum atl_code read_extent(char *line, struct storage_descriptor *descript
     return ATL_OK;
 }
 
-static enum atl_code read_setting(char *line, struct storage_descriptor *descriptor, struct atl_error *err)
+static enum atl_code read_setting(char *line, struct importer_descriptor *descriptor, struct atl_error *err)
 {
     char *key = NULL;
     char *value = NULL;
-    if (line[0] == '#' || !storage_vmx_split(line, &key, &value))
+    if (line[0] == '#' || !importer_vmx_split(line, &key, &value))
         return ATL_OK;
     if (strcmp(key, "cid") == 0)
         descriptor->content_id = value;
@@ -73,13 +73,13 @@ static enum atl_code read_setting(char *line, struct storage_descriptor *descrip
     return ATL_OK;
 }
 
-enum atl_code storage_descriptor_read(const void *bytes, size_t size, struct atl_arena *arena,
-                                      struct storage_descriptor *ret_descriptor, struct atl_error *err)
+enum atl_code importer_descriptor_read(const void *bytes, size_t size, struct atl_arena *arena,
+                                       struct importer_descriptor *ret_descriptor, struct atl_error *err)
 {
-    struct storage_descriptor descriptor = {.content_id = ""};
+    struct importer_descriptor descriptor = {.content_id = ""};
     struct atl_error extent_error = {0}; /* a setting explains an odd extent better */
     struct atl_lines lines = {0};
-    if (size >= STORAGE_DESCRIPTOR_MAX ||
+    if (size >= IMPORTER_DESCRIPTOR_MAX ||
         atl_lines_init(&lines, bytes, size > 0 ? strnlen(bytes, size) : 0, arena, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, NULL, "the file is not the descriptor of a flat disk; " CLONE_IT);
     for (char *line = atl_lines_next(&lines); line != NULL; line = atl_lines_next(&lines)) {

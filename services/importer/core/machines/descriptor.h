@@ -2,15 +2,15 @@
  * Reads the text that describes a disk on an ESXi host. QEMU never sees this text, so it cannot make QEMU
  * open a file.
  */
-#ifndef STORAGE_CORE_IMPORT_DESCRIPTOR_H
-#define STORAGE_CORE_IMPORT_DESCRIPTOR_H
+#ifndef IMPORTER_CORE_MACHINES_DESCRIPTOR_H
+#define IMPORTER_CORE_MACHINES_DESCRIPTOR_H
 
 #include "pure/arena.h"
 #include "pure/error.h"
 
-enum { STORAGE_DESCRIPTOR_MAX = 64 << 10 };
+enum { IMPORTER_DESCRIPTOR_MAX = 64 << 10 };
 
-struct storage_descriptor {
+struct importer_descriptor {
     const char *flat_file; /* has the bytes of the disk, and lies beside the descriptor */
     uint64_t size_bytes;
     const char *content_id; /* changes when a machine writes to the disk; may be "" */
@@ -18,8 +18,8 @@ struct storage_descriptor {
 
 /* Accepts only a disk that is one flat file. The texts live in the arena. Errors: ATL_E_INVALID, with advice.
  */
-ATL_MUST_CHECK enum atl_code storage_descriptor_read(const void *bytes, size_t size, struct atl_arena *arena,
-                                                     struct storage_descriptor *ret_descriptor,
-                                                     struct atl_error *err);
+ATL_MUST_CHECK enum atl_code importer_descriptor_read(const void *bytes, size_t size, struct atl_arena *arena,
+                                                      struct importer_descriptor *ret_descriptor,
+                                                      struct atl_error *err);
 
 #endif

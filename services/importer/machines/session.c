@@ -2,33 +2,33 @@
 #include <string.h>
 
 #include "core/import/names.h"
-#include "import/reader/reader.h"
 #include "import/xml_read.h"
+#include "machines/reader.h"
 
 enum { PAGES_MAX = 500 };
 #define SESSION_AGE (500 * ATL_SECOND) /* reading files does not keep a session alive */
 
-static enum atl_code call(struct storage_reader *reader, const struct storage_soap_call *soap,
+static enum atl_code call(struct importer_reader *reader, const struct importer_soap_call *soap,
                           const struct atl_xml **ret_response, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf answer = {0};
-    struct storage_reader_request request = {.path = "/sdk",
-                                             .soap = storage_soap_request(soap, &reader->arena),
-                                             .size = ATL_XML_MAX_BYTES,
-                                             .answer = &answer};
+    struct importer_reader_request request = {.path = "/sdk",
+                                              .soap = importer_soap_request(soap, &reader->arena),
+                                              .size = ATL_XML_MAX_BYTES,
+                                              .answer = &answer};
     const struct atl_xml *envelope = NULL;
-    ATL_TRY(storage_reader_send(reader, &request, err));
+    ATL_TRY(importer_reader_send(reader, &request, err));
     if (atl_xml_read(answer.data, answer.length, &reader->arena, &envelope, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_IO, NULL,
                         "'%s' is neither an ESXi host nor a vCenter: %s got status %ld and no SOAP",
                         reader->job->server->host, soap->method, request.status);
-    return storage_soap_answer(envelope, &reader->arena, ret_response, err);
+    return importer_soap_answer(envelope, &reader->arena, ret_response, err);
 }
 
-enum atl_code storage_reader_status(struct storage_reader *reader, struct atl_error *err)
+enum atl_code importer_reader_status(struct importer_reader *reader, struct atl_error *err)
 {
-    static const struct storage_soap_call soap = {"RetrieveServiceContent", "ServiceInstance",
-                                                  "ServiceInstance", NULL};
+    static const struct importer_soap_call soap = {"RetrieveServiceContent", "ServiceInstance",
+                                                   "ServiceInstance", NULL};
     const struct atl_xml *response = NULL;
     ATL_TRY(call(reader, &soap, &response, err));
     const struct atl_xml *content = atl_xml_child(response, "returnval");
@@ -41,10 +41,10 @@ enum atl_code storage_reader_status(struct storage_reader *reader, struct atl_er
     return ATL_OK;
 }
 
-static void end_session(struct storage_reader *reader)
+static void end_session(struct importer_reader *reader)
 {
     const struct atl_xml *response = NULL;
-    const struct storage_soap_call soap = {"Logout", "SessionManager", reader->session_manager, NULL};
+    const struct importer_soap_call soap = {"Logout", "SessionManager", reader->session_manager, NULL};
     if (reader->logged_in_at == 0)
         return;
     reader->logged_in_at = 0;
@@ -52,14 +52,14 @@ static void end_session(struct storage_reader *reader)
     atl_http_client_forget_cookies(reader->client);
 }
 
-void storage_reader_logout(struct storage_reader *reader)
+void importer_reader_logout(struct importer_reader *reader)
 {
     reader->is_patient = false;
     atomic_store(&reader->is_ending, false);
     end_session(reader);
 }
 
-enum atl_code storage_reader_login(struct storage_reader *reader, struct atl_error *err)
+enum atl_code importer_reader_login(struct importer_reader *reader, struct atl_error *err)
 {
     const Atoll__Storage__V1__EsxiServer *server = reader->job->server;
     const struct atl_xml *response = NULL;
@@ -70,10 +70,10 @@ enum atl_code storage_reader_login(struct storage_reader *reader, struct atl_err
                         "the storage needs a user name and a password");
     end_session(reader);
     if (reader->session_manager == NULL)
-        ATL_TRY(storage_reader_status(reader, err));
-    const struct storage_soap_call soap = {
+        ATL_TRY(importer_reader_status(reader, err));
+    const struct importer_soap_call soap = {
         "Login", "SessionManager", reader->session_manager,
-        storage_soap_login(server->username, server->password, &reader->arena)};
+        importer_soap_login(server->username, server->password, &reader->arena)};
     ATL_TRY(call(reader, &soap, &response, err));
     reader->logged_in_at = atl_clock_monotonic();
     return ATL_OK;
@@ -81,15 +81,15 @@ enum atl_code storage_reader_login(struct storage_reader *reader, struct atl_err
 
 /* --- the inventory --- */
 
-static enum atl_code read_pages(struct storage_reader *reader, const char *arguments,
-                                struct storage_soap_objects *objects, struct atl_error *err)
+static enum atl_code read_pages(struct importer_reader *reader, const char *arguments,
+                                struct importer_soap_objects *objects, struct atl_error *err)
 {
-    struct storage_soap_call soap = {"RetrievePropertiesEx", "PropertyCollector", reader->collector,
-                                     arguments};
+    struct importer_soap_call soap = {"RetrievePropertiesEx", "PropertyCollector", reader->collector,
+                                      arguments};
     for (int page = 0; page < PAGES_MAX; page++) {
         const struct atl_xml *response = NULL;
         ATL_TRY(call(reader, &soap, &response, err));
-        const char *token = storage_soap_add_objects(objects, response, &reader->arena);
+        const char *token = importer_soap_add_objects(objects, response, &reader->arena);
         if (token[0] == '\0')
             return ATL_OK;
         soap.method = "ContinueRetrievePropertiesEx";
@@ -100,25 +100,26 @@ static enum atl_code read_pages(struct storage_reader *reader, const char *argum
 }
 
 /* The logout removes the view. */
-static enum atl_code retrieve_once(struct storage_reader *reader, const struct storage_reader_query *query,
-                                   struct storage_soap_objects *objects, struct atl_error *err)
+static enum atl_code retrieve_once(struct importer_reader *reader, const struct importer_reader_query *query,
+                                   struct importer_soap_objects *objects, struct atl_error *err)
 {
     struct atl_arena *arena = &reader->arena;
     const struct atl_xml *response = NULL;
-    ATL_TRY(storage_reader_login(reader, err));
+    ATL_TRY(importer_reader_login(reader, err));
     const char *arguments = query->datacenter != NULL
-                                ? storage_soap_view("Datacenter", query->datacenter, query->type, arena)
-                                : storage_soap_view("Folder", reader->root_folder, query->type, arena);
+                                ? importer_soap_view("Datacenter", query->datacenter, query->type, arena)
+                                : importer_soap_view("Folder", reader->root_folder, query->type, arena);
     ATL_TRY(call(
         reader,
-        &(struct storage_soap_call){"CreateContainerView", "ViewManager", reader->view_manager, arguments},
+        &(struct importer_soap_call){"CreateContainerView", "ViewManager", reader->view_manager, arguments},
         &response, err));
     const char *view = atl_xml_child_text(response, "returnval", arena);
-    return read_pages(reader, storage_soap_retrieve(view, query->type, query->paths, arena), objects, err);
+    return read_pages(reader, importer_soap_retrieve(view, query->type, query->paths, arena), objects, err);
 }
 
-enum atl_code storage_reader_retrieve(struct storage_reader *reader, const struct storage_reader_query *query,
-                                      struct storage_soap_objects *objects, struct atl_error *err)
+enum atl_code importer_reader_retrieve(struct importer_reader *reader,
+                                       const struct importer_reader_query *query,
+                                       struct importer_soap_objects *objects, struct atl_error *err)
 {
     const size_t count = objects->count;
     enum atl_code code = retrieve_once(reader, query, objects, err);
@@ -152,15 +153,15 @@ static enum atl_code check_status(long status, const char *label, struct atl_err
     return atl_fail(err, ATL_E_IO, NULL, "the server answers status %ld for '%s'", status, label);
 }
 
-static enum atl_code get_once(struct storage_reader *reader, struct storage_reader_request *request,
+static enum atl_code get_once(struct importer_reader *reader, struct importer_reader_request *request,
                               struct atl_error *err)
 {
-    ATL_TRY(storage_reader_login(reader, err));
-    return storage_reader_send(reader, request, err);
+    ATL_TRY(importer_reader_login(reader, err));
+    return importer_reader_send(reader, request, err);
 }
 
-enum atl_code storage_reader_get(struct storage_reader *reader, const Atoll__Storage__V1__EsxiFile *file,
-                                 struct storage_reader_request *request, struct atl_error *err)
+enum atl_code importer_reader_get(struct importer_reader *reader, const Atoll__Storage__V1__EsxiFile *file,
+                                  struct importer_reader_request *request, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     request->path = storage_esxi_file_url(file, &arena);

@@ -1,9 +1,9 @@
 /* Tests what the readers of VMware's files refuse. */
 #include "atl_test.h"
 
-#include "core/import/descriptor.h"
 #include "core/import/package.h"
-#include "core/import/vmx.h"
+#include "core/machines/descriptor.h"
+#include "core/machines/vmx.h"
 
 static void assert_refused(enum atl_code code, const struct atl_error *err, const char *cause)
 {
@@ -30,9 +30,9 @@ static void only_a_flat_file_beside_its_descriptor_is_a_disk(void **state)
     };
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-        struct storage_descriptor descriptor;
+        struct importer_descriptor descriptor;
         struct atl_error err = {0};
-        assert_refused(storage_descriptor_read(cases[i][0], strlen(cases[i][0]), &arena, &descriptor, &err),
+        assert_refused(importer_descriptor_read(cases[i][0], strlen(cases[i][0]), &arena, &descriptor, &err),
                        &err, cases[i][1]);
     }
 }
@@ -51,7 +51,8 @@ static void an_unclear_vmx_file_is_refused(void **state)
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
         struct atl_machine machine = {.arena = &arena};
         struct atl_error err = {0};
-        assert_refused(storage_vmx_read(cases[i][0], strlen(cases[i][0]), &machine, &err), &err, cases[i][1]);
+        assert_refused(importer_vmx_read(cases[i][0], strlen(cases[i][0]), &machine, &err), &err,
+                       cases[i][1]);
     }
 }
 
@@ -63,7 +64,7 @@ static void a_vmx_file_names_its_persistent_memory_and_its_floppy_image(void **s
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_machine machine = {.arena = &arena};
     struct atl_error err = {0};
-    assert_atl_ok(storage_vmx_read(text, strlen(text), &machine, &err), &err);
+    assert_atl_ok(importer_vmx_read(text, strlen(text), &machine, &err), &err);
     assert_int_equal(machine.warning_count, 2);
     assert_string_equal(machine.warnings[0]->type, "disk-ignored");
     assert_string_equal(machine.warnings[1]->key, "floppy1");

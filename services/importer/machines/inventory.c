@@ -3,8 +3,8 @@
 
 #include "atoll/storage/v1/import.msg.h"
 #include "core/import/names.h"
-#include "core/import/vmx.h"
-#include "import/reader/reader.h"
+#include "core/machines/vmx.h"
+#include "machines/reader.h"
 #include "pure/number.h"
 
 #define PATHS(...) ((const char *const[]){__VA_ARGS__, NULL})
@@ -14,22 +14,23 @@ struct datacenter {
     const char *path;
 };
 
-static enum atl_code list_datacenters(struct storage_reader *reader, const struct datacenter **ret_list,
+static enum atl_code list_datacenters(struct importer_reader *reader, const struct datacenter **ret_list,
                                       struct atl_error *err)
 {
-    struct storage_soap_objects found = {0};
-    struct storage_soap_objects folders = {0};
-    struct storage_reader_query query = {.type = "Datacenter", .paths = PATHS("name", "parent")};
-    enum atl_code code = storage_reader_retrieve(reader, &query, &found, err);
+    struct importer_soap_objects found = {0};
+    struct importer_soap_objects folders = {0};
+    struct importer_reader_query query = {.type = "Datacenter", .paths = PATHS("name", "parent")};
+    enum atl_code code = importer_reader_retrieve(reader, &query, &found, err);
     query.type = "Folder";
     if (code == ATL_OK)
-        code = storage_reader_retrieve(reader, &query, &folders, err);
+        code = importer_reader_retrieve(reader, &query, &folders, err);
     if (code != ATL_OK)
         return code;
     struct datacenter *list = atl_arena_array(&reader->arena, struct datacenter, found.count + 1);
     for (size_t i = 0; i < found.count; i++)
-        list[i] = (struct datacenter){atl_xml_child_text(found.items[i], "obj", &reader->arena),
-                                      storage_soap_datacenter_path(found.items[i], &folders, &reader->arena)};
+        list[i] =
+            (struct datacenter){atl_xml_child_text(found.items[i], "obj", &reader->arena),
+                                importer_soap_datacenter_path(found.items[i], &folders, &reader->arena)};
     *ret_list = list;
     return ATL_OK;
 }
@@ -40,17 +41,17 @@ static Atoll__Storage__V1__EsxiFile *file_of(const struct datacenter *datacenter
 {
     Atoll__Storage__V1__EsxiFile top = pb_storage_esxi_file();
     pb_storage_esxi_file_set_datacenter(&top, datacenter->path);
-    return storage_esxi_file_resolve(&top, storage_soap_property(machine, "config.files.vmPathName", arena),
+    return storage_esxi_file_resolve(&top, importer_soap_property(machine, "config.files.vmPathName", arena),
                                      arena);
 }
 
 static uint64_t size_of(const struct atl_xml *machine, const char *path, struct atl_arena *arena)
 {
     uint64_t size = 0;
-    return atl_uint_from_text(storage_soap_property(machine, path, arena), &size) ? size : 0;
+    return atl_uint_from_text(importer_soap_property(machine, path, arena), &size) ? size : 0;
 }
 
-enum atl_code storage_reader_list(struct storage_reader *reader, struct atl_error *err)
+enum atl_code importer_reader_list(struct importer_reader *reader, struct atl_error *err)
 {
     struct atl_arena *arena = &reader->arena;
     const struct datacenter *datacenter = NULL;
@@ -58,18 +59,18 @@ enum atl_code storage_reader_list(struct storage_reader *reader, struct atl_erro
     ATL_TRY(list_datacenters(reader, &datacenter, err));
     enum atl_code code = ATL_OK;
     for (; code == ATL_OK && datacenter->id != NULL; datacenter++) {
-        const struct storage_reader_query query = {datacenter->id, "VirtualMachine",
-                                                   PATHS("name", "config.files.vmPathName",
-                                                         "summary.storage.committed",
-                                                         "summary.storage.uncommitted")};
-        struct storage_soap_objects machines = {0};
-        code = storage_reader_retrieve(reader, &query, &machines, err);
+        const struct importer_reader_query query = {datacenter->id, "VirtualMachine",
+                                                    PATHS("name", "config.files.vmPathName",
+                                                          "summary.storage.committed",
+                                                          "summary.storage.uncommitted")};
+        struct importer_soap_objects machines = {0};
+        code = importer_reader_retrieve(reader, &query, &machines, err);
         for (size_t i = 0; i < machines.count; i++) {
             const struct atl_xml *machine = machines.items[i];
             Atoll__Storage__V1__EsxiFile *file = file_of(datacenter, machine, arena);
             if (file == NULL)
                 continue;
-            file->name = storage_name_unescape(storage_soap_property(machine, "name", arena), arena);
+            file->name = storage_name_unescape(importer_soap_property(machine, "name", arena), arena);
             pb_storage_esxi_file_set_size_bytes(file,
                                                 size_of(machine, "summary.storage.committed", arena) +
                                                     size_of(machine, "summary.storage.uncommitted", arena));
@@ -82,10 +83,10 @@ enum atl_code storage_reader_list(struct storage_reader *reader, struct atl_erro
 /* --- one machine --- */
 
 struct machine_op {
-    struct storage_reader *reader;
+    struct importer_reader *reader;
     const Atoll__Storage__V1__EsxiFile *file;
     const struct datacenter *datacenter;
-    struct storage_soap_objects datastores; /* read when a disk needs them */
+    struct importer_soap_objects datastores; /* read when a disk needs them */
     struct atl_machine machine;
 };
 
@@ -102,13 +103,13 @@ static enum atl_code find_datacenter(struct machine_op *op, struct atl_error *er
 static enum atl_code read_power_state(struct machine_op *op, struct atl_error *err)
 {
     struct atl_arena *arena = &op->reader->arena;
-    const struct storage_reader_query query = {op->datacenter->id, "VirtualMachine",
-                                               PATHS("config.files.vmPathName", "runtime.powerState")};
-    struct storage_soap_objects machines = {0};
-    ATL_TRY(storage_reader_retrieve(op->reader, &query, &machines, err));
+    const struct importer_reader_query query = {op->datacenter->id, "VirtualMachine",
+                                                PATHS("config.files.vmPathName", "runtime.powerState")};
+    struct importer_soap_objects machines = {0};
+    ATL_TRY(importer_reader_retrieve(op->reader, &query, &machines, err));
     for (size_t i = 0; i < machines.count; i++) {
         const Atoll__Storage__V1__EsxiFile *file = file_of(op->datacenter, machines.items[i], arena);
-        const char *state = storage_soap_property(machines.items[i], "runtime.powerState", arena);
+        const char *state = importer_soap_property(machines.items[i], "runtime.powerState", arena);
         if (file != NULL && strcmp(file->datastore, op->file->datastore) == 0 &&
             strcmp(file->path, op->file->path) == 0 && strcmp(state, "poweredOff") != 0)
             atl_machine_warn(&op->machine, "guest-is-running", NULL, state);
@@ -119,10 +120,10 @@ static enum atl_code read_power_state(struct machine_op *op, struct atl_error *e
 static enum atl_code read_settings(struct machine_op *op, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    struct storage_reader_request request = {.size = STORAGE_VMX_MAX, .answer = &text};
+    struct importer_reader_request request = {.size = IMPORTER_VMX_MAX, .answer = &text};
     struct atl_error cause = {0};
-    ATL_TRY(storage_reader_get(op->reader, op->file, &request, err));
-    if (storage_vmx_read(text.data, text.length, &op->machine, &cause) == ATL_OK)
+    ATL_TRY(importer_reader_get(op->reader, op->file, &request, err));
+    if (importer_vmx_read(text.data, text.length, &op->machine, &cause) == ATL_OK)
         return ATL_OK;
     return atl_fail(err, cause.code, NULL, "'%s': %s", storage_esxi_file_label(op->file, &op->reader->arena),
                     cause.text);
@@ -132,10 +133,11 @@ static enum atl_code read_settings(struct machine_op *op, struct atl_error *err)
 static enum atl_code name_datastore(struct machine_op *op, Atoll__Storage__V1__EsxiFile *file,
                                     struct atl_error *err)
 {
-    const struct storage_reader_query query = {op->datacenter->id, "Datastore", PATHS("name", "summary.url")};
+    const struct importer_reader_query query = {op->datacenter->id, "Datastore",
+                                                PATHS("name", "summary.url")};
     if (op->datastores.count == 0)
-        ATL_TRY(storage_reader_retrieve(op->reader, &query, &op->datastores, err));
-    const char *name = storage_soap_datastore_name(&op->datastores, file->datastore, &op->reader->arena);
+        ATL_TRY(importer_reader_retrieve(op->reader, &query, &op->datastores, err));
+    const char *name = importer_soap_datastore_name(&op->datastores, file->datastore, &op->reader->arena);
     if (name == NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL,
                         "the disk '%s' is on the datastore '%s', which the server lacks", file->path,
@@ -147,18 +149,18 @@ static enum atl_code name_datastore(struct machine_op *op, Atoll__Storage__V1__E
 static enum atl_code locate_disk(struct machine_op *op, struct atl_machine_disk *disk, struct atl_error *err)
 {
     Atoll__Storage__V1__EsxiFile *file = storage_esxi_file_resolve(op->file, disk->file, &op->reader->arena);
-    struct storage_reader_disk found = {0};
+    struct importer_reader_disk found = {0};
     if (file == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "the disk '%s' is not on a datastore", disk->file);
     enum atl_code code = disk->file[0] == '/' ? name_datastore(op, file, err) : ATL_OK;
     if (code == ATL_OK)
-        code = storage_reader_open_disk(op->reader, file, &found, err);
+        code = importer_reader_open_disk(op->reader, file, &found, err);
     disk->file = storage_esxi_file_name(file, &op->reader->arena);
     disk->size_bytes = found.descriptor.size_bytes;
     return code;
 }
 
-enum atl_code storage_reader_machine(struct storage_reader *reader, struct atl_error *err)
+enum atl_code importer_reader_machine(struct importer_reader *reader, struct atl_error *err)
 {
     struct machine_op op = {
         .reader = reader, .file = reader->job->files[0], .machine = {.arena = &reader->arena}};

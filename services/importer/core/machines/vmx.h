@@ -1,0 +1,16 @@
+/* Reads the machine of a .vmx file. */
+#ifndef IMPORTER_CORE_MACHINES_VMX_H
+#define IMPORTER_CORE_MACHINES_VMX_H
+
+#include "import/format/machine.h"
+
+enum { IMPORTER_VMX_MAX = 1 << 20 };
+
+/* Fills a machine that has only its arena. The disks have no sizes. Errors: ATL_E_INVALID. */
+ATL_MUST_CHECK enum atl_code importer_vmx_read(const void *bytes, size_t size, struct atl_machine *machine,
+                                               struct atl_error *err);
+
+/* Splits `key = "value"`, which descriptors have too, in place. Returns false for any other line. */
+bool importer_vmx_split(char *line, char **ret_key, char **ret_value);
+
+#endif
