@@ -1,6 +1,6 @@
 # Calls and events between services.
 target_sources(atl_io PRIVATE age.c any.c builtin.c bus.c client.c cluster.c directory.c listen.c loop.c map.c peer.c
-  publish.c reply_cache.c request.c server.c subscribe.c wire.c zap.c)
+  index.c publish.c reply_cache.c request.c server.c subscribe.c wire.c zap.c)
 # A test includes this file, and must still link with the others.
 set_source_files_properties(subscribe.c TARGET_DIRECTORY atl_io PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "bus/index.h"
 #include "bus/internal.h"
 #include "io/log.h"
 
@@ -35,6 +36,12 @@ static void grow_methods(struct atl_bus *bus)
     free(old);
 }
 
+static void answer_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    (void)input, (void)user;
+    atl_request_reply(request, atl_index_answer(atl_request_rpc(request), atl_request_arena(request)));
+}
+
 void atl_bus_add_method(struct atl_bus *bus, const struct atl_bus_method *method)
 {
     atl_assert(atl_bus_method(bus, method->rpc->name) == NULL);
@@ -42,6 +49,8 @@ void atl_bus_add_method(struct atl_bus *bus, const struct atl_bus_method *method
         grow_methods(bus);
     struct atl_bus_method *own = atl_new0(struct atl_bus_method); /* requests point to it */
     *own = *method;
+    if ((own->rpc->flags & ATL_R_INDEX) != 0)
+        own->fn = answer_index;
     bus->methods[method_slot(bus, own->rpc->name)] = own;
     bus->method_count++;
 }

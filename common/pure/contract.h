@@ -58,6 +58,21 @@ enum atl_unit { /* as Unit in options.proto */
                 ATL_UNIT_TASK,
 };
 
+enum atl_setting_trait { /* of a guest's setting; see Field in options.proto */
+                         ATL_S_AT_ONCE = 1 << 0,
+                         ATL_S_AS_LIMIT = 1 << 1,
+                         ATL_S_BY_HOTPLUG = 1 << 2,
+                         ATL_S_NOT_IN_CLONE = 1 << 3,
+                         ATL_S_NOT_IN_SNAPSHOT = 1 << 4,
+                         ATL_S_NOT_IN_BACKUP = 1 << 5,
+                         ATL_S_NOT_IN_RESTORE = 1 << 6,
+                         ATL_S_NOT_IN_TEST_RESTORE = 1 << 7,
+                         ATL_S_SURVIVES_ROLLBACK = 1 << 8,
+                         ATL_S_HOLDS_VOLUME = 1 << 9,
+                         ATL_S_IN_CLOUD_INIT = 1 << 10,
+                         ATL_S_NAMES_HOST_OBJECT = 1 << 11,
+};
+
 struct atl_message;
 
 struct atl_field {
@@ -77,10 +92,11 @@ struct atl_field {
     uint32_t max_length; /* 0: only the general limit */
     uint32_t max_index;
     uint32_t flags;
-    uint16_t index; /* into descriptor->fields */
-    uint8_t kind;   /* enum atl_kind */
-    char separator; /* joins a repeated scalar into one text; 0: a real array */
-    uint8_t unit;   /* enum atl_unit */
+    uint16_t index;  /* into descriptor->fields */
+    uint16_t traits; /* enum atl_setting_trait */
+    uint8_t kind;    /* enum atl_kind */
+    char separator;  /* joins a repeated scalar into one text; 0: a real array */
+    uint8_t unit;    /* enum atl_unit */
 };
 
 struct atl_message {
@@ -103,6 +119,7 @@ enum atl_rpc_flag {
     ATL_R_IDEMPOTENT = 1 << 2,
     ATL_R_TASK = 1 << 3,
     ATL_R_ALL_NODES = 1 << 4,
+    ATL_R_INDEX = 1 << 5, /* the bus answers with the subpaths, without a handler */
 };
 
 struct atl_perm {
@@ -133,13 +150,14 @@ struct atl_rpc {
     const char *name; /* "atoll.qemu.v1.Qemu.Start": the method on the bus */
     const char *path; /* "/nodes/{node}/qemu/{vmid}/status/start", or NULL: bus only */
     const char *summary;
-    const char *cli;
+    const char *cli; /* the command: "sdn zone create"; NULL: none */
     const struct atl_service *service;
     const struct atl_message *input;
     const struct atl_message *output;
     const struct atl_perm *perm;   /* NULL: users are not admitted */
     const char *const *callers;    /* NULL-terminated: services that may call without a user, or NULL */
     const struct atl_words *words; /* for the command line; NULL: none */
+    const char *const *subpaths;   /* of an index, NULL-terminated; otherwise NULL */
     uint32_t flags;
     uint32_t deadline_ms; /* never 0 */
     uint16_t index;       /* into service->descriptor->methods */

@@ -203,7 +203,7 @@ def make_admin(node, _steps):
     try:
         rest.login(USER, password)
     except ApiError:
-        command = node.enter(node.program("atoll"), "identity", "set-password", "--userid", USER,
+        command = node.enter(node.program("atoll"), "identity", "password", "set", "--userid", USER,
                              "--password", "-", "--create", "1", "--administrator", "1", "--run-dir", node.run_dir)
         local = {name: value for name, value in os.environ.items() if name not in ("ATOLL_HOST", "ATOLL_NODE")}
         done = subprocess.run(command, input=password + "\n", text=True, capture_output=True, check=False, env=local)
@@ -245,7 +245,7 @@ def show_end(node, rest):
 Try next (the first line sets the variables for the others):
   set -a; . {shlex.quote(os.path.relpath(node.env_file, layout.TOP))}; set +a
   {atoll} cluster resources
-  {atoll} vm agent-network-get-interfaces {guests.VM}
+  {atoll} vm agent interface list {guests.VM}
   {atoll} ct shutdown {guests.CT} && {atoll} ct start {guests.CT}
   curl --cacert "$ATOLL_CACERT" -H "Authorization: PVEAPIToken=$ATOLL_TOKEN" "$ATOLL_URL/api2/json/nodes"
 To stop everything: {shlex.join(["./deploy/quickstart", "--down", *folders])}

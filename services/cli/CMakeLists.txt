@@ -3,7 +3,7 @@ find_path(CZMQ_HEADERS czmq.h REQUIRED) # only the headers; see cli_certificate.
 pkg_check_modules(JSONC REQUIRED IMPORTED_TARGET json-c)
 atl_core(cli_core core/cli_ceph.c core/cli_commands.c core/cli_args.c core/cli_complete.c core/cli_forms.c core/cli_help.c core/cli_man.c core/cli_confirm.c core/cli_table.c
   core/cli_text.c core/cli_units.c core/cli_aliases.c core/cli_hints.c core/cli_answer.c core/cli_children.c core/cli_data.c
-  core/cli_link.c core/cli_machine.c core/cli_owner.c core/cli_report.c
+  core/cli_former.c core/cli_link.c core/cli_machine.c core/cli_owner.c core/cli_report.c
   LIBS atl_identity atl_proto PkgConfig::JSONC)
 target_include_directories(cli_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 

@@ -38,7 +38,7 @@ bool cli_console_handles(const struct cli_args *args)
     const char *verb = args->command->verb;
     bool is_api = args->noun != NULL && strcmp(args->noun, "api") == 0;
     return args->command->rpc->output == &atl_msg_console_v1_TermReply && !is_api &&
-           strcmp(verb, "termproxy") != 0;
+           strcmp(verb, "terminal open") != 0;
 }
 
 static void queue_size(struct terminal *terminal)

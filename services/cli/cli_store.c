@@ -33,7 +33,7 @@ static const char *text_of(const Atoll__Store__V1__File *file, struct atl_arena 
     const char *text =
         file->content.len > 0 ? atl_text_decode(file->content.data, file->content.len, arena, NULL) : "";
     if (text == NULL)
-        (void)atl_fail(err, ATL_E_INVALID, "path", "'%s' is not text; atoll store get prints its bytes",
+        (void)atl_fail(err, ATL_E_INVALID, "path", "'%s' is not text; atoll store read prints its bytes",
                        file->path);
     return text;
 }

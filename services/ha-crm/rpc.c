@@ -108,52 +108,20 @@ enum atl_code crm_queue_request(struct atl_request *request, struct atl_txn *txn
     return ATL_OK;
 }
 
-static void index_all(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__IndexRequest *in)
-{
-    (void)crm, (void)in;
-    static const char *const names[] = {"balance",   "fencing", "groups",   "nodes",
-                                        "resources", "rules",   "simulate", "status"};
-    struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Ha__V1__IndexReply reply = pb_ha_index_reply();
-    reply.entry = atl_arena_array(arena, Atoll__Ha__V1__IndexEntry *, ATL_COUNT(names));
-    for (; reply.n_entry < ATL_COUNT(names); reply.n_entry++) {
-        reply.entry[reply.n_entry] = pb_ha_index_entry_new(arena);
-        reply.entry[reply.n_entry]->id = atl_arena_strdup(arena, names[reply.n_entry]);
-        reply.entry[reply.n_entry]->subdir = reply.entry[reply.n_entry]->id;
-    }
-    atl_request_reply(request, &reply.base);
-}
-
-static void index_status(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__IndexRequest *in)
-{
-    (void)crm, (void)in;
-    static const char *const names[] = {"arm-ha", "current", "disarm-ha", "manager_status"};
-    struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Ha__V1__StatusIndexReply reply = pb_ha_status_index_reply();
-    reply.entry = atl_arena_array(arena, Atoll__Ha__V1__StatusIndexEntry *, ATL_COUNT(names));
-    for (; reply.n_entry < ATL_COUNT(names); reply.n_entry++) {
-        reply.entry[reply.n_entry] = pb_ha_status_index_entry_new(arena);
-        reply.entry[reply.n_entry]->name = atl_arena_strdup(arena, names[reply.n_entry]);
-        reply.entry[reply.n_entry]->subdir = reply.entry[reply.n_entry]->name;
-    }
-    atl_request_reply(request, &reply.base);
-}
-
-ATL_HANDLERS(ha_v1_Ha, struct crm, .Index = index_all, .StatusIndex = index_status,
-             .ListResources_try = crm_rpc_resources, .AddResource = crm_rpc_resource_add,
-             .GetResource_try = crm_rpc_resource, .SetResource = crm_rpc_resource_set,
-             .RemoveResource = crm_rpc_resource_remove, .Migrate = crm_rpc_migrate,
-             .Relocate = crm_rpc_relocate, .Stop = crm_rpc_stop, .Why_try = crm_rpc_why,
-             .ListRules_try = crm_rpc_rules, .AddRule = crm_rpc_rule_add, .GetRule_try = crm_rpc_rule,
-             .SetRule = crm_rpc_rule_set, .RemoveRule = crm_rpc_rule_remove, .ListGroups_try = crm_rpc_groups,
-             .AddGroup = crm_rpc_group_add, .GetGroup_try = crm_rpc_group, .SetGroup = crm_rpc_group_set,
-             .RemoveGroup = crm_rpc_group_remove, .ListFencing_try = crm_rpc_fencings,
-             .GetFencing_try = crm_rpc_fencing, .SetFencing = crm_rpc_fencing_set,
-             .RemoveFencing = crm_rpc_fencing_remove, .TestFencing_try = crm_rpc_fencing_test,
-             .Current = crm_rpc_current, .ManagerStatus = crm_rpc_manager_status, .Arm = crm_rpc_arm,
-             .Disarm = crm_rpc_disarm, .EnableMaintenance = crm_rpc_maintenance,
-             .DisableMaintenance = crm_rpc_maintenance, .Balance = crm_rpc_balance,
-             .Simulate = crm_rpc_simulate);
+ATL_HANDLERS(ha_v1_Ha, struct crm, .ListResources_try = crm_rpc_resources,
+             .AddResource = crm_rpc_resource_add, .GetResource_try = crm_rpc_resource,
+             .SetResource = crm_rpc_resource_set, .RemoveResource = crm_rpc_resource_remove,
+             .Migrate = crm_rpc_migrate, .Relocate = crm_rpc_relocate, .Stop = crm_rpc_stop,
+             .Why_try = crm_rpc_why, .ListRules_try = crm_rpc_rules, .AddRule = crm_rpc_rule_add,
+             .GetRule_try = crm_rpc_rule, .SetRule = crm_rpc_rule_set, .RemoveRule = crm_rpc_rule_remove,
+             .ListGroups_try = crm_rpc_groups, .AddGroup = crm_rpc_group_add, .GetGroup_try = crm_rpc_group,
+             .SetGroup = crm_rpc_group_set, .RemoveGroup = crm_rpc_group_remove,
+             .ListFencing_try = crm_rpc_fencings, .GetFencing_try = crm_rpc_fencing,
+             .SetFencing = crm_rpc_fencing_set, .RemoveFencing = crm_rpc_fencing_remove,
+             .TestFencing_try = crm_rpc_fencing_test, .Current = crm_rpc_current,
+             .ManagerStatus = crm_rpc_manager_status, .Arm = crm_rpc_arm, .Disarm = crm_rpc_disarm,
+             .EnableMaintenance = crm_rpc_maintenance, .DisableMaintenance = crm_rpc_maintenance,
+             .Balance = crm_rpc_balance, .Simulate = crm_rpc_simulate);
 
 ATL_HANDLERS(ha_v1_Affinity, struct crm, .Effects_try = crm_rpc_effects);
 

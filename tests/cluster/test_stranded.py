@@ -61,10 +61,10 @@ class Stranded(unittest.TestCase):
         self.assertIn("no node now: 100, 101", self.atoll("cluster remove n3 --force 1"))
         self.assertTrue(wait_until(120, lambda: self.cluster().get("secrets") == "done" and self.cluster()["writable"]))
 
-        self.assertIn("atoll cluster move-guest 100 --target", self.atoll("cluster check"))
+        self.assertIn("atoll cluster guest move 100 --target", self.atoll("cluster check"))
         self.atoll("cluster move-guest 100 --target n1")
         self.rest.wait(self.rest.post("/nodes/n1/qemu/100/status/start"), 120)
-        self.refused("cluster forget-guest 101", "atoll ha remove vm:101")
+        self.refused("cluster forget-guest 101", "atoll ha resource delete vm:101")
         self.atoll("ha remove vm:101")
         self.expect(101, node="n3", hastate=None)
         self.refused("cluster forget-guest 101", "is protected")

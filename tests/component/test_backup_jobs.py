@@ -300,7 +300,7 @@ class BackupJobs(unittest.TestCase):
             self.plant_state(job, schedule, now - 5 * 3600)
         self.env.run("sv", "up", service)
         self.assertEqual([self.result_of(job)["result"] for job in ("dropped", "repeated")], ["missed", "ok"])
-        self.assertRegex(self.shell("atoll backup runs --output table").stdout, "dropped .* missed .*backup-agent was down")
+        self.assertRegex(self.shell("atoll backup run list --output table").stdout, "dropped .* missed .*backup-agent was down")
         status = "atoll cluster status --output table"
         self.assertIn("dropped missed", self.shell(status).stdout)
         self.assertNotIn("repeated", self.shell(status).stdout)

@@ -284,7 +284,7 @@ class BackupStore(unittest.TestCase):
         client.back_up("100", NOON, b"disk", ns="lost")
         for storage in ("empty", "found"):
             self.addCleanup(rest.delete, f"/storage/{storage}")
-        self.assertIn("atoll storage update empty --namespace lost", self.task("old", "connect", storage="empty"))
+        self.assertIn("atoll storage set empty --namespace lost", self.task("old", "connect", storage="empty"))
         self.assertNotIn("storage update", self.task("old", "connect", storage="found", namespace="lost"))
         self.assertEqual([row["ctime"] for row in rest.get(self.env.path("storage", "found", "content"))], [NOON])
 

@@ -6,6 +6,7 @@ import re
 import shlex
 import subprocess
 import unittest
+from pathlib import Path
 
 import support_path  # noqa: F401
 from support.node import NodeEnv
@@ -191,14 +192,31 @@ class CommandLine(unittest.TestCase):
         _, errors = self.atoll("vm", "start", "999", remote=True, code=5)
         self.assertIn("guest 999 does not exist, or is not visible", errors)
 
+    def test_each_index_lists_subpaths_that_have_methods(self) -> None:
+        methods = json.loads(Path(BUILD, "gen", "reference.json").read_bytes())["methods"]
+        paths = {method["path"] for method in methods if "path" in method}
+        values = {"node": self.env.name, "storage": "local", "vmid": "100", "osdid": "0", "id": "100-0", "service": "sshd",
+                  "pci-id-or-mapping": "0000:00:00.0"}
+        indexes = [method["path"] for method in methods if method["command"].endswith(" index")]
+        self.assertGreater(len(indexes), 50)
+        indexes.remove("/nodes/{node}/sdn/vnets/{vnet}")  # the node has no vnet
+        for index in indexes:
+            with self.subTest(index):
+                rows = self.env.rest.get(re.sub(r"\{(.*?)\}", lambda name: values.get(name[1], "abc"), index))
+                self.assertTrue(rows)
+                for (name,) in (set(row.values()) for row in rows):
+                    self.assertTrue(any(f"{path}/".startswith(f"{index}/{name}/") for path in paths), name)
+        self.assertIn("does not exist", self.atoll("storage", "index", "absent", code=5)[1])
+        self.assertIn("does not exist", self.atoll("sdn", "vnet", "index", "absent", code=5)[1])
+
     def test_completion_lists_current_objects(self):
         self.atoll("qemu", "create", "312", "--memory", "64")
         self.addCleanup(self.atoll, "qemu", "delete", "312")
         script = ('eval "$(atoll completion bash)"; COMP_LINE=$1; COMP_POINT=${#1}; _atoll "${1%% *}"; '
                   'printf "%s\\n" "${COMPREPLY[@]}"')
         for line, wanted in (("atoll vm start 31", "312"), ("atoll node drain ", self.env.name), ("qm start ", "312"),
-                             ("atoll storage content l", "local"), ("atoll user delete-user admin@", "pve"),
-                             ("qm sta", "start")):
+                             ("atoll storage volume list l", "local"), ("atoll user user delete admin@", "pve"),
+                             ("qm sta", "start"), ("atoll vm snapshot ", "rollback"), ("atoll firewall vm ", "rule")):
             def offered(line=line):
                 # Completion times out after half a second, which a busy machine with sanitizers sometimes exceeds.
                 return self.env.run("env", f"ATOLL_RUN_DIR={self.env.node.run_dir}",
@@ -214,14 +232,14 @@ class CommandLine(unittest.TestCase):
         with open(os.path.join(self.env.folder, "note"), "w", encoding="utf-8") as out:
             out.write("from a file\n")
         for command, stdin, code, comment, message in (
-                ("atoll pool update notes --comment -", "piped\n", 0, "piped", "^$"),
-                ("atoll pool update notes --comment -", "", 2, "piped", "nothing to read"),
-                ("atoll pool update notes --comment @./missing", "", 2, "piped", "cannot read"),
-                ("atoll pool update notes --comment @note", "", 0, "from a file", "^$"),
-                ("atoll pool update notes --comment @home", "", 0, "@home", "used as text"),
-                ("atoll pool update notes --comment @missing", "", 0, "@missing", "used as text"),
-                ("atoll pool update notes --comment=@note", "", 0, "@note", "^$"),
-                ("atoll pool update notes --comment=-", "piped", 0, "-", "^$"),
+                ("atoll pool set notes --comment -", "piped\n", 0, "piped", "^$"),
+                ("atoll pool set notes --comment -", "", 2, "piped", "nothing to read"),
+                ("atoll pool set notes --comment @./missing", "", 2, "piped", "cannot read"),
+                ("atoll pool set notes --comment @note", "", 0, "from a file", "^$"),
+                ("atoll pool set notes --comment @home", "", 0, "@home", "used as text"),
+                ("atoll pool set notes --comment @missing", "", 0, "@missing", "used as text"),
+                ("atoll pool set notes --comment=@note", "", 0, "@note", "^$"),
+                ("atoll pool set notes --comment=-", "piped", 0, "-", "^$"),
                 ("pveum pool modify notes --comment @note", "", 0, "@note", "^$")):
             with self.subTest(command):
                 program, *words = command.split()

@@ -131,8 +131,8 @@ class Launch(unittest.TestCase):
         self.rest.wait(self.rest.upload(self.env.name, "local", "import", planted, name="debian-13-cloud-amd64.qcow2"))
         self.rest.wait(self.launch(201, image="debian-13"))
         self.shell(f"qemu-img compare {guests.DISK} {self.folder}/images/201/vm-201-disk-0.qcow2")
-        self.shell(f"atoll image update-source debian-13 --checksum {'0' * 64}")
-        self.addCleanup(self.shell, "atoll image update-source debian-13 --delete checksum")
+        self.shell(f"atoll image source set debian-13 --checksum {'0' * 64}")
+        self.addCleanup(self.shell, "atoll image source set debian-13 --delete checksum")
         with self.assertRaisesRegex(TaskError, "checksum mismatch"):
             self.rest.wait(self.launch(202, image="debian-13"))
 
@@ -162,11 +162,11 @@ class Launch(unittest.TestCase):
         signed = f"-----BEGIN PGP SIGNED MESSAGE-----\nSHA256 (os-1.10.qcow2.xz) = {hashlib.sha256(packed).hexdigest()}\n"
         self.server.files.update({"/os/": b'<a href="os-1.9.qcow2.xz"> <a href="./os-1.10.qcow2.xz"> <a href=os-1.10-CHECKSUM>',
                                   "/os/os-1.10.qcow2.xz": packed, "/os/os-1.10-CHECKSUM": signed.encode()})
-        self.shell(f"atoll image create-source own --type vm --url '{self.server.url}/os/os-*.qcow2.xz' "
+        self.shell(f"atoll image source create own --type vm --url '{self.server.url}/os/os-*.qcow2.xz' "
                    "--checksums 'os-*-CHECKSUM' --title 'Our OS'; atoll image check own; atoll image download local own")
         self.assertEqual(Path(self.folder, "import/own-cloud-amd64.qcow2").read_bytes(), self.image)
         self.assertEqual(self.rest.get(self.env.path("images"))[0]["title"], "Our OS")
-        self.shell("atoll image delete-source own; atoll image update-source arch --disable 1")
+        self.shell("atoll image source delete own; atoll image source set arch --disable 1")
         self.assertFalse({"own", "arch"} & {row["id"] for row in self.rest.get(self.env.path("images"))})
 
     def assert_nothing_is_left(self) -> None:

@@ -251,7 +251,7 @@ class Storage(unittest.TestCase):
                          [(200, "wrong-format"), (200, "wrong-format"), (201, "shared-volume"), (202, "missing-volume"),
                           (202, "missing-volume"), (202, "shared-volume"), (203, "missing-volume"),
                           (204, "removed-node"), (205, "removed-node")])
-        self.assertIn("\n    atoll cluster forget-guest 205\n", self.env.atoll("cluster", "check", "--output", "table").stdout)
+        self.assertIn("\n    atoll cluster guest forget 205\n", self.env.atoll("cluster", "check", "--output", "table").stdout)
         for _ in range(2):  # the first round leaves unused volumes
             for command in (command for finding in self.findings() for command in finding.get("commands", [])):
                 done = self.env.run("env", f"PATH={BUILD}/bin:/usr/bin:/bin", f"ATOLL_RUN_DIR={self.env.node.run_dir}",

@@ -83,7 +83,7 @@ class Words(unittest.TestCase):
     def test_a_wrong_one_is_noticed(self):
         with tempfile.TemporaryDirectory() as folder:
             for said in ("atoll ha disarm freeze twice", "atoll ha why --of vm:100", "atoll cluster witness put",
-                         "atoll nothing", "atoll ha add vm:100 --max-restart"):
+                         "atoll nothing", "atoll ha resource create vm:100 --max-restart"):
                 for words in commands(said):
                     self.assertIsNotNone(is_known(words, folder, True), words)
 

@@ -195,11 +195,11 @@ class Smoke(unittest.TestCase):
         before = self.guest_pids()
         self.inside(CT, "echo saved >/in-backup")
         self.shell("atoll datastore create main /srv/backup --storage vault", timeout=600)
-        self.shell("atoll storage update vault --encryption-key autogen")
+        self.shell("atoll storage set vault --encryption-key autogen")
         self.shell("atoll storage create archives --type dir --path /srv/archives --content backup")
         for storage in ("vault", "archives"):
             self.shell(f"vzdump {VM} {CT} --storage {storage} --compress zstd", timeout=900)
-            self.assertEqual(self.shell(f"atoll backup file-download {storage} --volume {newest(storage, CT)} --filepath "
+            self.assertEqual(self.shell(f"atoll backup file download {storage} --volume {newest(storage, CT)} --filepath "
                                         f"{'/root.mpxar.didx' if storage == 'vault' else ''}/in-backup", timeout=300), "saved")
             self.shell(f"qmrestore {newest(storage, VM)} 110 --unique 1 && qm destroy 110", timeout=900)
             self.shell(f"pct restore 111 {newest(storage, CT)} --unique 1 && pct destroy 111", timeout=900)

@@ -139,7 +139,7 @@ class LabCluster(unittest.TestCase):
         self.assertTrue(wait_until(60, lambda: any(row["node"] == "l3" and row["status"] == "offline"
                                                    for row in self.rest(self.one).get("/nodes")), 1))
         began = time.monotonic()
-        self.one.run("atoll cluster remove l3", timeout=240)
+        self.one.run("atoll cluster member delete l3", timeout=240)
         self.wait_healthy(self.one, self.two)
         self.report(f"removed, and all secrets changed, after {time.monotonic() - began:.0f} s")
         self.assertEqual([row["node"] for row in self.rest(self.two).get("/nodes")], ["l1", "l2"])
@@ -151,7 +151,7 @@ class LabCluster(unittest.TestCase):
         self.assertTrue(wait_until(60, lambda: self.active(self.three, "atoll-witness"), 1))
         for unit in ("etcd", "corosync-qnetd"):
             self.assertFalse(self.active(self.three, unit), unit)
-        token = json.loads(self.one.run(f"atoll cluster witness add {self.three.address}"))
+        token = json.loads(self.one.run(f"atoll cluster witness create {self.three.address}"))
         self.three.run(f"runuser -u atoll-witness -- atoll-witness join {token}", timeout=300)
 
         def votes(each):
@@ -168,7 +168,7 @@ class LabCluster(unittest.TestCase):
         self.two.link(True)
         self.wait_healthy(self.one, self.two)
         self.assertTrue(wait_until(60, lambda: "without-l2" in {row["poolid"] for row in self.rest(self.two).get("/pools")}, 1))
-        self.one.run("atoll cluster witness remove", timeout=240)
+        self.one.run("atoll cluster witness delete", timeout=240)
         self.wait_healthy(self.one, self.two)
         self.assertEqual(self.rest(self.one).get("/cluster/config/qdevice"), {})
         self.assertTrue(wait_until(60, lambda: not self.active(self.two, "atoll-qdevice"), 1))
@@ -182,7 +182,7 @@ class LabCluster(unittest.TestCase):
 
     def test_5_and_then_the_host_of_a_gateway(self):
         self.three.run("dpkg -P atoll-witness && dpkg -i /share/atoll-associate.deb", timeout=SLOW_S)
-        token = json.loads(self.one.run("atoll cluster associate add l3"))
+        token = json.loads(self.one.run("atoll cluster associate create l3"))
         self.three.run(f"runuser -u atoll-gateway -- atoll-associate join {token}\nsystemctl restart atoll-associate")
 
         def serves():
@@ -194,7 +194,7 @@ class LabCluster(unittest.TestCase):
         self.assertTrue(wait_until(60, serves, 1), self.three.run("journalctl --no-pager -n 30 -u atoll-associate"))
         self.assertEqual(self.rest(self.three).get(f"/nodes/l2/lxc/{CT}/status/current")["status"], "running")
         self.assertEqual(self.three.run("ps -eo comm= | grep ^atoll-").split(), ["atoll-api-gatew"])
-        self.one.run("atoll cluster associate remove l3")
+        self.one.run("atoll cluster associate delete l3")
         self.assertTrue(wait_until(30, lambda: not serves(), 0.5))
 
 

@@ -63,7 +63,7 @@ class Confined(unittest.TestCase):
 
     def test_2_the_running_vm_is_backed_up(self) -> None:
         self.first.run(f"vzdump {VM} --storage local", timeout=LIMIT_S)
-        archive = self.first.run("atoll storage content local --content backup | grep -o 'local:backup/[^\"]*'").strip()
+        archive = self.first.run("atoll storage volume list local --content backup | grep -o 'local:backup/[^\"]*'").strip()
         self.first.run(f"qmrestore {archive} {COPY} --unique 1", timeout=LIMIT_S)
         self.assertEqual(sums(self.first, COPY), self.expected)
 

@@ -61,7 +61,7 @@ class LabHa(HaStatus, unittest.TestCase):
     @classmethod
     def policy(cls, word):
         text = f"ha: tick={TICK_MS},shutdown_policy={word}\n".encode().hex()
-        cls.lab.machine(1).run(f"atoll store txn --operation kind=put,path=datacenter.cfg,content={text}")
+        cls.lab.machine(1).run(f"atoll store transact --operation kind=put,path=datacenter.cfg,content={text}")
 
     def runs_on(self, each):
         """True if the container's init runs on this machine."""

@@ -88,8 +88,8 @@ class Quickstart(unittest.TestCase):
         self.assertEqual(self.pids(), before)
 
     def test_4_the_suggested_commands_work(self):
-        self.machine.run(f"cd {TREE} && set -a && . build/quickstart.env && set +a && atoll cluster resources && "
-                         f"atoll vm agent-network-get-interfaces {guests.VM} && "
+        self.machine.run(f"cd {TREE} && set -a && . build/quickstart.env && set +a && atoll cluster resource list && "
+                         f"atoll vm agent interface list {guests.VM} && "
                          "curl -fsS --cacert \"$ATOLL_CACERT\" -H \"Authorization: PVEAPIToken=$ATOLL_TOKEN\" "
                          "\"$ATOLL_URL/api2/json/nodes\"")
 

@@ -8,6 +8,7 @@ FIELD_FLAGS = [("numbered", "ATL_F_NUMBERED"), ("inline", "ATL_F_INLINE"), ("def
                ("secret", "ATL_F_SECRET"), ("not_implemented", "ATL_F_NOT_IMPLEMENTED"), ("as_string", "ATL_F_AS_STRING"),
                ("raw_json", "ATL_F_RAW_JSON"), ("only_in", "ATL_F_ONLY_IN"), ("as_json_bool", "ATL_F_JSON_BOOL"),
                ("mebibytes", "ATL_F_MEBIBYTES")]
+TRAITS = ("survives_rollback", "holds_volume", "in_cloud_init", "names_host_object")
 DEFAULT_DEADLINE_MS = 30000
 
 
@@ -94,6 +95,12 @@ def field_flags(field):
     return " | ".join(flags) or "0"
 
 
+def field_traits(field: model.Field) -> list[str]:
+    names = [model.APPLIES[field.text("applies")]] if field.given("applies") else []
+    names += ["NOT_IN_" + model.COPIES[copy] for copy in field.list("not_in")]
+    return ["ATL_S_" + name for name in names + [name.upper() for name in TRAITS if field.given(name)]]
+
+
 def number(value):
     return str(int(value)) + ".0" if value == int(value) else repr(value)
 
@@ -114,6 +121,8 @@ def field_text(writer, field):
     for option in ("min_length", "max_length", "max_index"):
         if field.text(option) is not None:
             members.append(f".{option} = {field.text(option)}")
+    if traits := field_traits(field):
+        members.append(f".traits = {' | '.join(traits)}")
     if field.sub is not None:
         members.append(f".sub = &{field.sub.symbol}")
     if field.text("unit"):
@@ -152,14 +161,18 @@ def rpc_text(writer, method):
             members.append(f".perm = &{writer.perm(rest.perm)}")
         if rest.summary:
             members.append(f".summary = {quoted(rest.summary)}")
-        if rest.cli:
-            members.append(f".cli = {quoted(rest.cli)}")
         if any(rest.HasField(name) for name in WORDS) or rest.names:
             members.append(f".words = &{writer.words(rest)}")
         flags = [c for name, c in RPC_FLAGS if getattr(rest, name)]
         deadline = rest.deadline_ms or deadline
     if method.path is None:
         members.append(".verb = ATL_NO_VERB")
+    if method.command is not None:
+        members.append(f".cli = {quoted(method.command)}")
+    if method.is_index():
+        members.append(f".subpaths = {writer.text_list(method.subpaths)}")
+    if not method.needs_handler():
+        flags.append("ATL_R_INDEX")
     if method.is_idempotent():
         flags.append("ATL_R_IDEMPOTENT")
     if method.callers:
@@ -184,7 +197,7 @@ def service_text(writer, service):
 def method_list(service):
     """Returns the macro from which common/bus/handlers.h builds the typed handlers of a service."""
     rows = [f"    EACH(argument, {method.index}, {method.name}, {model.c_type(method.input.full_name)})"
-            for method in service.methods]
+            for method in service.methods if method.needs_handler()]
     name = model.symbol("", service.full_name)
     return [f"#define ATL_METHOD_COUNT_{name} {len(rows)}",
             " \\\n".join([f"#define ATL_METHODS_{name}(EACH, argument)", *rows])]

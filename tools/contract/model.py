@@ -4,6 +4,8 @@ from typing import Any
 
 from google.protobuf import descriptor_pb2, descriptor_pool
 
+import commands
+import indexes
 import presets
 from errors import ContractError
 
@@ -15,6 +17,8 @@ KINDS = {
 }
 STYLES = ["OBJECT", "PROPERTY", "VALUE", "LIST", "NOTHING", "MAP", "SLOT"]
 UNITS = ["NUMBER", "BYTES", "SPAN", "TIME", "CLOCK", "SHARE", "PERCENT", "TASK"]
+APPLIES = ["AT_START", "AT_ONCE", "AS_LIMIT", "BY_HOTPLUG"]
+COPIES = ["CLONE", "SNAPSHOT", "BACKUP", "RESTORE", "TEST_RESTORE"]
 VERBS = ["get", "post", "put", "delete"]
 OPTIONS = "atoll/api/v1/options.proto"
 PRESETS = "atoll/api/v1/presets.proto"
@@ -137,6 +141,14 @@ class Method:
             presets.expand_privileges(self.rest.perm, self.input.flat(), self.full_name)
         elif not self.callers:
             raise ContractError(f"{self.full_name}: a method needs the option rest or caller")
+        self.command = commands.command_of(self)
+        self.subpaths = []  # of an index; the contract fills them in
+
+    def is_index(self) -> bool:
+        return self.rest is not None and self.rest.HasField("index")
+
+    def needs_handler(self) -> bool:
+        return not self.is_index() or self.rest.index.guarded
 
     def is_idempotent(self):
         if self.rest is not None and self.rest.HasField("idempotent"):
@@ -195,6 +207,9 @@ class Contract:
                 self.services.append(made)
                 self.by_file[proto.name][1].append(made)
         self.check()
+        methods = [method for service in self.services for method in service.methods]
+        commands.check(methods)
+        indexes.fill(methods)
 
     def expand_presets(self, protos: list[Any]) -> None:
         definitions = next((p.options for p in protos if p.name == PRESETS), descriptor_pb2.FileOptions())

@@ -3,6 +3,7 @@ import json
 from collections.abc import Iterator
 from typing import Any
 
+import commands
 import openapi
 import web
 
@@ -52,16 +53,8 @@ def all_rules(perm: Any) -> Iterator[Any]:
         yield from all_rules(rule)
 
 
-def command_of(method: Any) -> str:
-    """A method without a path takes its noun from the name of its service."""
-    if method.path is not None:
-        return web.command_of(method)
-    noun = web.kebab_case(method.service.full_name.split(".")[-1])
-    return f"{web.NOUNS.get(noun, noun)} {web.verb_of(method, noun)}"
-
-
 def describe_method(method: Any, parts: Json) -> Json:
-    found = {"command": command_of(method), "input": method.input.full_name,
+    found = {"command": commands.for_people(method.command), "input": method.input.full_name,
              "fields": [describe_field(field, parts) for field in method.input.flat()]}
     if method.path is None:
         return found
@@ -77,5 +70,5 @@ def describe_method(method: Any, parts: Json) -> Json:
 def files(contract: Any) -> Iterator[tuple[str, str]]:
     parts: Json = {}
     methods = [describe_method(method, parts) for service in contract.services for method in service.methods
-               if not service.full_name.startswith("atoll.test.") and (method.path is not None or "cli" in method.callers)]
+               if method.command is not None]
     yield "reference.json", json.dumps({"methods": methods, "parts": parts}, separators=(",", ":")) + "\n"

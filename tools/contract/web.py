@@ -1,15 +1,14 @@
 """Writes the contract for the web page: TypeScript types, the list of methods, and the data for forms."""
 import json
-import re
 from collections.abc import Iterator
 from typing import Any
 
+import commands
 import openapi
 import variants
 from model import UNITS
 
 Json = dict[str, Any]
-NOUNS = {"qemu": "vm", "lxc": "ct"}
 TYPESCRIPT = {"boolean": "boolean", "integer": "number", "number": "number", "string": "string", "null": "null"}
 # A request may give each scalar as text.
 TYPESCRIPT_INPUT = {"boolean": "boolean | number | string", "integer": "number | string", "number": "number | string",
@@ -55,22 +54,6 @@ def typescript(methods: dict[str, Any]) -> str:
     return "\n".join([*lines, "}", "export type Method = keyof Api;", ""])
 
 
-def kebab_case(name: str) -> str:
-    return re.sub(r"(?<!^)([A-Z])", r"-\1", name).lower()
-
-
-def verb_of(method: Any, noun: str) -> str:
-    if method.rest is not None and method.rest.cli:
-        return str(method.rest.cli)
-    return re.sub(r"^(get|list)-", "", re.sub(rf"(?<=.)-{noun}s?$", "", kebab_case(method.name)))
-
-
-def command_of(method: Any) -> str:
-    """Returns the noun and verb of the method's command, by the rules of services/cli/core/cli_commands.c."""
-    noun = method.service.full_name.split(".")[1]
-    return f"{NOUNS.get(noun, noun)} {verb_of(method, noun)}"
-
-
 def form_field(field: Any, parts: Json) -> Json:
     """Describes one parameter, and adds the parts of its property string to `parts`."""
     value = next(f for f in field.sub.fields if f.name == "value") if field.given("numbered") else field
@@ -104,7 +87,8 @@ def form_field(field: Any, parts: Json) -> Json:
 
 def forms(methods: dict[str, Any]) -> Json:
     parts: Json = {}
-    described = {name: {"command": command_of(method), "summary": method.rest.summary, "task": method.rest.task,
+    described = {name: {"command": commands.for_people(method.command), "summary": method.rest.summary,
+                        "task": method.rest.task,
                         "fields": {field.name: form_field(field, parts) for field in method.input.flat()}}
                  for name, method in methods.items()}
     return {"methods": described, "parts": parts}

@@ -68,8 +68,6 @@ void backup_rpc_get_job(struct backup_jobs *jobs, struct atl_request *request,
                         const Atoll__Backup__V1__JobRequest *in);
 void backup_rpc_included_volumes(struct backup_jobs *jobs, struct atl_request *request,
                                  const Atoll__Backup__V1__JobRequest *in);
-void backup_rpc_list_paths(struct backup_jobs *jobs, struct atl_request *request,
-                           const Atoll__Backup__V1__JobsRequest *in);
 void backup_rpc_list_uncovered(struct backup_jobs *jobs, struct atl_request *request,
                                const Atoll__Backup__V1__JobsRequest *in);
 void backup_rpc_list_runs(struct backup_jobs *jobs, struct atl_request *request,

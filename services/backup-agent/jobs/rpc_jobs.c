@@ -213,7 +213,6 @@ ATL_HANDLERS(backup_v1_BackupJobs, struct backup_jobs, .ListBackupJobs = backup_
              .GetRestoreTest = backup_rpc_get_job, .CreateRestoreTest_any = handle_change,
              .UpdateRestoreTest_any = handle_change, .DeleteRestoreTest_any = handle_change,
              .RunRestoreTest_any = handle_change, .GetIncludedVolumes = backup_rpc_included_volumes,
-             .ListInfo = backup_rpc_list_paths, .ListJobKinds = backup_rpc_list_paths,
              .ListUncovered = backup_rpc_list_uncovered, .ListRuns = backup_rpc_list_runs,
              .AnalyzeSchedule_try = backup_rpc_analyze_schedule);
 

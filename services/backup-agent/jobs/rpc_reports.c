@@ -4,7 +4,6 @@
 
 #include "atoll/backup/v1/jobs.msg.h"
 #include "atoll/backup/v1/vzdump.atl.h"
-#include "atoll/guest/v1/index.msg.h"
 #include "core/jobs/settings.h"
 #include "io/zone.h"
 #include "jobs/jobs.h"
@@ -137,22 +136,6 @@ void backup_rpc_included_volumes(struct backup_jobs *jobs, struct atl_request *r
         if (is_on_node(job, &guests.items[i]) && may_see(jobs, request, &guests.items[i]))
             pb_backup_included_volumes_add_children(&reply, arena, &capacity,
                                                     backup_guest_volumes(&guests.items[i], arena));
-    atl_request_reply(request, &reply.base);
-}
-
-void backup_rpc_list_paths(struct backup_jobs *jobs, struct atl_request *request,
-                           const Atoll__Backup__V1__JobsRequest *in)
-{
-    (void)jobs, (void)in;
-    static const char *const names[2][2] = {{"not-backed-up", "runs"}, {"restore-test", "schedule-analyze"}};
-    bool is_jobs = atl_request_rpc(request) == &atl_rpc_backup_v1_BackupJobs_ListJobKinds;
-    struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Guest__V1__SubdirReply reply = pb_guest_subdir_reply();
-    for (size_t i = 0; i < ATL_COUNT(names[0]); i++) {
-        Atoll__Guest__V1__Subdir *row = pb_guest_subdir_new(arena);
-        row->subdir = row->name = atl_arena_strdup(arena, names[is_jobs][i]);
-        pb_guest_subdir_reply_add_entry(&reply, arena, NULL, row);
-    }
     atl_request_reply(request, &reply.base);
 }
 

@@ -278,21 +278,6 @@ static enum atl_code handle_list_status(struct backup_replication *replication, 
     return atl_request_reply(request, &reply.base);
 }
 
-static void handle_index(struct backup_replication *replication, struct atl_request *request,
-                         const Atoll__Replication__V1__NodeJobRequest *in)
-{
-    (void)replication, (void)in;
-    static const char *const names[] = {"log", "recover", "schedule_now", "status"};
-    struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Replication__V1__JobIndexReply reply = pb_replication_job_index_reply();
-    for (size_t i = 0; i < ATL_COUNT(names); i++) {
-        Atoll__Replication__V1__JobIndexRow *row = pb_replication_job_index_row_new(arena);
-        row->name = row->subdir = atl_arena_strdup(arena, names[i]);
-        pb_replication_job_index_reply_add_entry(&reply, arena, NULL, row);
-    }
-    atl_request_reply(request, &reply.base);
-}
-
 static void handle_status(struct backup_replication *replication, struct atl_request *request,
                           const Atoll__Replication__V1__NodeJobRequest *params)
 {
@@ -367,8 +352,8 @@ static void handle_log(struct backup_replication *replication, struct atl_reques
 
 ATL_HANDLERS(replication_v1_Replication, struct backup_replication, .ListJobs_try = handle_list,
              .CreateJob = handle_create, .GetJob_try = handle_get, .UpdateJob = handle_update,
-             .DeleteJob = handle_delete, .ListStatus_try = handle_list_status, .JobIndex = handle_index,
-             .GetStatus = handle_status, .ReadLog = handle_log, .ScheduleNow = handle_schedule_now);
+             .DeleteJob = handle_delete, .ListStatus_try = handle_list_status, .GetStatus = handle_status,
+             .ReadLog = handle_log, .ScheduleNow = handle_schedule_now);
 
 void backup_replication_serve(struct backup_replication *replication)
 {

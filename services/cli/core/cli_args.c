@@ -12,6 +12,8 @@
 #include "pure/number.h"
 #include "pure/text.h"
 
+enum { VERB_WORDS_MAX = 4 }; /* as in tools/contract/commands.py */
+
 struct reader {
     const struct cli_commands *commands;
     struct atl_arena *arena;
@@ -368,7 +370,7 @@ static size_t list_positionals(const struct atl_rpc *rpc, struct atl_arena *aren
         return count;
     }
     if (is_required(rpc, "rule") && is_required(rpc, "type"))
-        names[count++] = "type"; /* "rules add node-affinity NAME" */
+        names[count++] = "type"; /* "rule create node-affinity NAME" */
     for (size_t i = 0; i < ATL_COUNT(more) && count < CLI_POSITIONALS; i++)
         if (is_required(rpc, more[i]))
             names[count++] = more[i];
@@ -425,36 +427,43 @@ static bool accepts_node_argument(const struct cli_args *args)
            atl_message_field(args->command->rpc->input, "node") != NULL;
 }
 
-/* Tries to join an unknown verb with the next word: "witness add" finds witness-add. */
-static const struct cli_command *find_verb(struct reader *r, const char *word)
+/*
+ * Reads the longest run of words that names a command. Without such a run, it reads the words with which some
+ * command begins. args->verb gets the words that were read.
+ */
+static void read_verb(struct reader *r)
 {
-    const struct cli_command *command = cli_commands_find(r->commands, r->args->noun, word);
-    if (command != NULL || r->at + 1 >= r->argc)
-        return command;
-    const char *both = atl_arena_format(r->arena, "%s-%s", word, r->argv[r->at + 1]);
-    command = cli_commands_find(r->commands, r->args->noun, both);
-    if (command != NULL)
-        r->at++;
-    return command;
+    struct cli_args *args = r->args;
+    const int first = r->at;
+    const char *words = args->verb = r->argv[first];
+    for (int last = first; last < r->argc && last < first + VERB_WORDS_MAX; last++) {
+        if (last > first)
+            words = atl_arena_format(r->arena, "%s %s", words, r->argv[last]);
+        const struct cli_command *command = cli_commands_find(r->commands, args->noun, words);
+        if (command == NULL && args->command == NULL) /* among former names, the shortest wins */
+            command = cli_commands_find_former(r->commands, args->noun, words);
+        if (command == NULL && (args->command != NULL ||
+                                *cli_commands_next_words(r->commands, args->noun, words, r->arena) == NULL))
+            continue;
+        args->command = command;
+        args->verb = words;
+        r->at = last;
+    }
 }
 
-/* Reports an unknown verb. For a prefix such as "atoll ha rules", lists the possible next words. */
-static enum atl_code no_such_verb(struct reader *r, const char *word)
+/* Reports an unknown verb. After an object, as in "atoll ha rule", it lists the possible next words. */
+static enum atl_code no_such_verb(struct reader *r)
 {
-    const char *noun = cli_commands_find(r->commands, r->args->noun, NULL)->noun; /* qemu for vm */
-    size_t length = strlen(word);
-    struct atl_buf more ATL_BUF_AT_EXIT = {0};
-    for (size_t i = 0; i < r->commands->count; i++) {
-        const struct cli_command *command = &r->commands->items[i];
-        if (strcmp(command->noun, noun) == 0 && strncmp(command->verb, word, length) == 0 &&
-            command->verb[length] == '-')
-            atl_buf_printf(&more, "%s%s", more.length > 0 ? ", " : "", command->verb + length + 1);
-    }
+    const struct cli_args *args = r->args;
+    ATL_BUF_AT_EXIT struct atl_buf more = {0};
+    for (const char **word = cli_commands_next_words(r->commands, args->noun, args->verb, r->arena);
+         *word != NULL; word++)
+        atl_buf_printf(&more, "%s%s", more.length > 0 ? ", " : "", *word);
     if (more.length > 0)
         return atl_fail(r->err, ATL_E_INVALID, NULL, "'atoll %s %s' must be followed by one of: %s",
-                        r->args->noun, word, more.data);
+                        args->noun, args->verb, more.data);
     return atl_fail(r->err, ATL_E_INVALID, NULL, "unknown command 'atoll %s %s'; see atoll %s --help",
-                    r->args->noun, word, r->args->noun);
+                    args->noun, args->verb, args->noun);
 }
 
 static enum atl_code add_fixed_params(struct reader *r)
@@ -529,10 +538,9 @@ static enum atl_code read_word(struct reader *r, const char *word)
     if (strcmp(args->noun, "api") == 0)
         return read_api(r, word);
     if (args->verb == NULL) {
-        args->verb = word;
-        args->command = find_verb(r, word);
+        read_verb(r);
         if (args->command == NULL)
-            return no_such_verb(r, word);
+            return no_such_verb(r);
         r->positionals = cli_positionals(r->args->command->rpc, r->arena, r->positional);
         return add_fixed_params(r);
     }

@@ -1,4 +1,4 @@
-/* Derives the commands from the contract: nouns from packages, verbs from method names. */
+/* Lists the commands of the contract, and finds a command by its words or by its REST path. */
 #include "core/cli_core.h"
 
 #include <ctype.h>
@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "atoll/events/v1/events.atl.h"
+#include "core/cli_former.h"
 #include "pure/array.h"
 #include "pure/text.h"
 
@@ -17,7 +18,7 @@ static const struct {
 static const struct cli_shortcut shortcuts[] = {
     {.noun = "lxc",
      .verb = "enter",
-     .base_verb = "termproxy",
+     .base_verb = "terminal open",
      .summary = "Opens a root shell in a container.",
      .done = "The shell of container {vmid} has ended."},
     {.noun = "qemu",
@@ -35,64 +36,6 @@ static const struct cli_shortcut shortcuts[] = {
      .params = {{"delete", "lock"}},
      .count = 1},
 };
-
-/* "AgentNetworkGetInterfaces" -> "agent-network-get-interfaces" */
-static char *to_kebab_case(struct atl_arena *arena, const char *name)
-{
-    char *text = atl_arena_alloc(arena, 2 * strlen(name) + 1);
-    size_t length = 0;
-    for (const char *c = name; *c != '\0'; c++) {
-        if (isupper((unsigned char)*c) && c != name)
-            text[length++] = '-';
-        text[length++] = (char)tolower((unsigned char)*c);
-    }
-    return text;
-}
-
-/* "atoll.qemu.v1.Qemu" -> "qemu". A method without a REST path uses the name of its service. */
-static char *noun_of(struct atl_arena *arena, const struct atl_rpc *rpc)
-{
-    const char *area = strchr(rpc->service->name, '.');
-    const char *last = strrchr(rpc->service->name, '.');
-    atl_assert(area != NULL);
-    if (rpc->path == NULL)
-        return to_kebab_case(arena, last + 1);
-    area++;
-    return atl_arena_strndup(arena, area, strcspn(area, "."));
-}
-
-/* Shortens the method name: "pool create-pool" becomes "pool create", "get-config" becomes "config". */
-static char *verb_of(struct atl_arena *arena, const struct atl_rpc *rpc, const char *noun)
-{
-    if (rpc->cli != NULL)
-        return atl_arena_strdup(arena, rpc->cli);
-    char *verb = to_kebab_case(arena, strrchr(rpc->name, '.') + 1);
-    size_t length = strlen(verb);
-    size_t noun_length = strlen(noun);
-    size_t end = length > 0 && verb[length - 1] == 's' ? length - 1 : length;
-    if (end > noun_length + 1 && strncmp(verb + end - noun_length, noun, noun_length) == 0 &&
-        verb[end - noun_length - 1] == '-')
-        verb[end - noun_length - 1] = '\0';
-    static const char *const leading[] = {"get-", "list-"};
-    for (size_t i = 0; i < ATL_COUNT(leading); i++)
-        if (strncmp(verb, leading[i], strlen(leading[i])) == 0)
-            return verb + strlen(leading[i]);
-    return verb;
-}
-
-static bool lists_cli(const struct atl_rpc *rpc)
-{
-    for (const char *const *caller = rpc->callers; caller != NULL && *caller != NULL; caller++)
-        if (strcmp(*caller, "cli") == 0)
-            return true;
-    return false;
-}
-
-static bool is_command(const struct atl_rpc *rpc)
-{
-    return rpc->path != NULL || (lists_cli(rpc) && strstr(rpc->name, "LocalAssertion") == NULL &&
-                                 strstr(rpc->name, "AddAuditEntry") == NULL);
-}
 
 static int by_noun(const void *a, const void *b)
 {
@@ -112,16 +55,15 @@ static void add_command(struct cli_commands *commands, size_t *capacity, struct 
     ATL_APPEND(arena, commands->items, commands->count, capacity, command);
 }
 
-/* Adds the second name of a command, such as "node list". */
-static void add_other_name(struct cli_commands *commands, size_t *capacity, struct atl_arena *arena,
-                           const struct atl_rpc *rpc)
+/* Adds a command by its whole name, such as "sdn zone create". NULL adds nothing. */
+static void add_named(struct cli_commands *commands, size_t *capacity, struct atl_arena *arena,
+                      const struct atl_rpc *rpc, const char *name)
 {
-    const char *also = rpc->words != NULL ? rpc->words->also : NULL;
-    if (also == NULL)
+    if (name == NULL)
         return;
-    size_t noun = strcspn(also, " ");
+    const size_t length = strcspn(name, " ");
     const struct cli_command command = {
-        .rpc = rpc, .noun = atl_arena_strndup(arena, also, noun), .verb = also + noun + (also[noun] == ' ')};
+        .rpc = rpc, .noun = atl_arena_strndup(arena, name, length), .verb = name + length + 1};
     add_command(commands, capacity, arena, command);
 }
 
@@ -143,16 +85,10 @@ void cli_commands_list(const struct atl_service *const *contract, struct atl_are
     size_t capacity = 0;
     *ret_commands = (struct cli_commands){0};
     for (const struct atl_service *const *service = contract; *service != NULL; service++) {
-        if (atl_text_begins((*service)->name, "atoll.test."))
-            continue;
         for (uint32_t i = 0; i < (*service)->count; i++) {
             const struct atl_rpc *rpc = &(*service)->rpcs[i];
-            if (!is_command(rpc))
-                continue;
-            const char *noun = noun_of(arena, rpc);
-            add_command(ret_commands, &capacity, arena,
-                        (struct cli_command){.rpc = rpc, .noun = noun, .verb = verb_of(arena, rpc, noun)});
-            add_other_name(ret_commands, &capacity, arena, rpc);
+            add_named(ret_commands, &capacity, arena, rpc, rpc->cli);
+            add_named(ret_commands, &capacity, arena, rpc, rpc->words != NULL ? rpc->words->also : NULL);
         }
     }
     add_shortcuts(ret_commands, &capacity, arena);
@@ -160,18 +96,64 @@ void cli_commands_list(const struct atl_service *const *contract, struct atl_are
         qsort(ret_commands->items, ret_commands->count, sizeof *ret_commands->items, by_noun);
 }
 
-const struct cli_command *cli_commands_find(const struct cli_commands *commands, const char *noun,
-                                            const char *verb)
+static const char *full_noun(const char *noun)
 {
     for (size_t i = 0; i < ATL_COUNT(short_forms); i++)
         if (strcmp(noun, short_forms[i].other) == 0)
-            noun = short_forms[i].noun;
+            return short_forms[i].noun;
+    return noun;
+}
+
+/* Returns the rest of a name after the typed words, or NULL. A hyphen and a space count as equal. */
+static const char *skip_words(const char *name, const char *typed)
+{
+    for (; *typed != '\0'; name++, typed++)
+        if (*name != *typed && !((*name == ' ' || *name == '-') && (*typed == ' ' || *typed == '-')))
+            return NULL;
+    return name;
+}
+
+const struct cli_command *cli_commands_find(const struct cli_commands *commands, const char *noun,
+                                            const char *verb)
+{
+    noun = full_noun(noun);
     for (size_t i = 0; i < commands->count; i++) {
         const struct cli_command *command = &commands->items[i];
-        if (strcmp(command->noun, noun) == 0 && (verb == NULL || strcmp(command->verb, verb) == 0))
+        if (strcmp(command->noun, noun) == 0 &&
+            (verb == NULL || atl_text_is(skip_words(command->verb, verb), "")))
             return command;
     }
     return NULL;
+}
+
+const struct cli_command *cli_commands_find_former(const struct cli_commands *commands, const char *noun,
+                                                   const char *verb)
+{
+    for (size_t i = 0; i < cli_former_name_count; i++) {
+        const struct cli_former_name *name = &cli_former_names[i];
+        if (strcmp(name->noun, full_noun(noun)) == 0 && atl_text_is(skip_words(name->former, verb), ""))
+            return cli_commands_find(commands, noun, name->verb);
+    }
+    return NULL;
+}
+
+const char **cli_commands_next_words(const struct cli_commands *commands, const char *noun, const char *typed,
+                                     struct atl_arena *arena)
+{
+    const char **words = atl_arena_array(arena, const char *, commands->count + 1);
+    const char *start = typed != NULL ? atl_arena_format(arena, "%s ", typed) : "";
+    for (size_t i = 0; i < commands->count; i++) {
+        const char *rest = skip_words(commands->items[i].verb, start);
+        if (rest == NULL || strcmp(commands->items[i].noun, full_noun(noun)) != 0)
+            continue;
+
+        const char *word = atl_arena_strndup(arena, rest, strcspn(rest, " "));
+        const char **slot = words;
+        while (*slot != NULL && strcmp(*slot, word) != 0)
+            slot++;
+        *slot = word;
+    }
+    return words;
 }
 
 /*

@@ -43,13 +43,20 @@ static void offer_nouns(const struct cli_commands *commands, const char *typed, 
         cli_offer(out, others[i], typed);
 }
 
-static void offer_verbs(const struct cli_commands *commands, const char *noun, const char *typed,
-                        struct atl_buf *out)
+static void offer_verbs(const struct cli_commands *commands, const struct cli_args *args, const char *typed,
+                        struct atl_arena *arena, struct atl_buf *out)
 {
-    const struct cli_command *first = cli_commands_find(commands, noun, NULL);
-    for (size_t i = 0; first != NULL && i < commands->count; i++)
-        if (strcmp(commands->items[i].noun, first->noun) == 0)
-            cli_offer(out, commands->items[i].verb, typed);
+    for (const char **word = cli_commands_next_words(commands, args->noun, args->verb, arena); *word != NULL;
+         word++)
+        cli_offer(out, *word, typed);
+}
+
+/* True after the words "vm snapshot": that is the former name of a command, but now also an object. */
+static bool ends_with_object(const struct cli_commands *commands, const struct cli_args *args,
+                             struct atl_arena *arena)
+{
+    return args->count == 0 && cli_commands_find(commands, args->noun, args->verb) == NULL &&
+           *cli_commands_next_words(commands, args->noun, args->verb, arena) != NULL;
 }
 
 /* --- candidates from the running node --- */
@@ -168,8 +175,8 @@ void cli_complete(const struct cli_commands *commands, int argc, const char *con
     (void)!cli_args_parse(commands, argc > 1 ? argc - 1 : 1, argv, arena, args, &error);
     if (args->noun == NULL)
         offer_nouns(commands, typed, out);
-    else if (args->command == NULL)
-        offer_verbs(commands, args->noun, typed, out);
+    else if (args->command == NULL || ends_with_object(commands, args, arena))
+        offer_verbs(commands, args, typed, arena, out);
     else
         complete_command(commands, args, argv[argc - 2], typed, arena, out, ret_live);
 }

@@ -23,11 +23,11 @@ struct cli_shortcut {
     size_t count;
 };
 
-/* One command: `atoll NOUN VERB POSITIONALS... --options`. */
+/* One command: `atoll NOUN [OBJECT] VERB POSITIONALS... --options`. */
 struct cli_command {
     const struct atl_rpc *rpc;
     const char *noun;                    /* "qemu" */
-    const char *verb;                    /* "start" */
+    const char *verb;                    /* with its objects: "start", "snapshot create" */
     const struct cli_shortcut *shortcut; /* NULL: an ordinary command */
 };
 
@@ -43,6 +43,14 @@ void cli_commands_list(const struct atl_service *const *contract, struct atl_are
 /* Returns the command for a noun (or its short form, such as vm) and a verb, or NULL. */
 const struct cli_command *cli_commands_find(const struct cli_commands *commands, const char *noun,
                                             const char *verb);
+
+/* Returns the command that once had this verb, or NULL. */
+const struct cli_command *cli_commands_find_former(const struct cli_commands *commands, const char *noun,
+                                                   const char *verb);
+
+/* Returns the words that may follow the noun and the typed words, which may be NULL. NULL ends the list. */
+const char **cli_commands_next_words(const struct cli_commands *commands, const char *noun, const char *typed,
+                                     struct atl_arena *arena);
 
 /*
  * Returns the command for a REST path and verb ("get", "create", "set", "delete"), or NULL. Adds the values

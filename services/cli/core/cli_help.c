@@ -69,7 +69,7 @@ const char *cli_noun_summary(const char *noun)
 static void help_all(const struct cli_commands *commands, struct atl_buf *out)
 {
     atl_buf_text(out, "atoll - manages virtual machines and containers on Linux hosts\n\n"
-                      "usage: atoll NOUN VERB [ARGUMENTS] [--option value ...]\n"
+                      "usage: atoll NOUN [OBJECT] VERB [ARGUMENTS] [--option value ...]\n"
                       "       atoll api get|create|set|delete PATH [--parameter value ...]\n\n"
                       "Nouns:\n");
     const char *previous = "";
@@ -92,7 +92,8 @@ static void help_noun(const struct cli_commands *commands, const char *noun, str
         atl_buf_text(out, global_help);
         return;
     }
-    atl_buf_printf(out, "usage: atoll %s VERB [ARGUMENTS] [--option value ...]\n\nVerbs:\n", first->noun);
+    atl_buf_printf(out, "usage: atoll %s [OBJECT] VERB [ARGUMENTS] [--option value ...]\n\nCommands:\n",
+                   first->noun);
     int width = 0;
     for (size_t i = 0; i < commands->count; i++)
         if (strcmp(commands->items[i].noun, first->noun) == 0 && (int)strlen(commands->items[i].verb) > width)
@@ -101,7 +102,7 @@ static void help_noun(const struct cli_commands *commands, const char *noun, str
         if (strcmp(commands->items[i].noun, first->noun) == 0)
             atl_buf_printf(out, "  %-*s  %s\n", width, commands->items[i].verb,
                            cli_command_summary(&commands->items[i]));
-    atl_buf_printf(out, "\natoll %s VERB --help shows the options of a command.\n", first->noun);
+    atl_buf_printf(out, "\natoll %s [OBJECT] VERB --help shows the options of a command.\n", first->noun);
 }
 
 static const char *kind_text(const struct atl_field *field)

@@ -210,7 +210,7 @@ static enum atl_code add_retention(const struct cli_commands *commands, struct c
                                          option->name, option->value);
     }
     if (cli_link_flag(args, "dry-run", false))
-        args->command = cli_commands_find(commands, "storage", "preview-prune");
+        args->command = cli_commands_find(commands, "storage", "backup preview");
     return retention != NULL ? cli_args_add(args, "prune-backups", retention, err) : ATL_OK;
 }
 
@@ -230,7 +230,7 @@ enum atl_code cli_link_finish(const struct cli_commands *commands, struct cli_ar
     if (cli_link_flag(args, "verbose", false))
         args->link.form = form == CLI_FORM_STATUS ? CLI_FORM_KEYS : CLI_FORM_VERSIONS;
     if (form == CLI_FORM_FACTORS && cli_args_value(args, "userid") == NULL)
-        args->command = cli_commands_find(commands, "access", "all-factors");
+        args->command = cli_commands_find(commands, "access", "all-factors list");
     if (form == CLI_FORM_CERTIFICATES && cli_link_flag(args, "force", false))
         args->command = cli_commands_find(commands, "certificate", "issue");
     if (form == CLI_FORM_TOKEN)

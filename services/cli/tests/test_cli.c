@@ -11,6 +11,7 @@
 #include "atoll/store/v1/store.atl.h"
 #include "atoll/task/v1/task.atl.h"
 #include "core/cli_core.h"
+#include "core/cli_former.h"
 #include "core/cli_units.h"
 
 struct fixture {
@@ -76,14 +77,41 @@ static void a_verb_may_be_two_words_and_its_first_word_lists_the_choices(void **
 {
     struct fixture *f = *state;
     assert_atl_ok(PARSE(f, "ha", "rules", "add", "node-affinity", "near", "--resources", "vm:100"), &f->err);
-    assert_string_equal(f->args.command->verb, "rules-add");
+    assert_string_equal(f->args.command->verb, "rule create");
     assert_atl_ok(PARSE(f, "ha", "disarm", "freeze"), &f->err);
     assert_string_equal(param(f, "resource-mode"), "freeze");
-    assert_int_equal(PARSE(f, "ha", "rules", "--help"), ATL_E_INVALID);
+    assert_int_equal(PARSE(f, "ha", "rule", "--help"), ATL_E_INVALID);
     assert_non_null(
-        strstr(f->err.text, "'atoll ha rules' must be followed by one of: config, add, show, set, remove"));
+        strstr(f->err.text, "'atoll ha rule' must be followed by one of: list, create, show, set, delete"));
     assert_int_equal(PARSE(f, "vm", "rule"), ATL_E_INVALID);
     assert_non_null(strstr(f->err.text, "unknown command 'atoll vm rule'"));
+}
+
+static void a_former_name_leads_to_its_command_and_help_hides_it(void **state)
+{
+    struct fixture *f = *state;
+    for (size_t i = 0; i < cli_former_name_count; i++) {
+        const struct cli_former_name *name = &cli_former_names[i];
+        ATL_BUF_AT_EXIT struct atl_buf help = {0};
+        assert_atl_ok(PARSE(f, name->noun, name->former, "--help"), &f->err);
+        assert_string_equal(f->args.command->verb, name->verb);
+        cli_help(&f->commands, name->noun, NULL, &help);
+        assert_null(strstr(help.data, atl_arena_format(&f->arena, "\n  %s  ", name->former)));
+    }
+}
+
+static void the_longest_name_wins_and_hyphens_may_join_its_words(void **state)
+{
+    struct fixture *f = *state;
+    assert_atl_ok(PARSE(f, "vm", "snapshot", "delete", "100", "old"), &f->err);
+    assert_string_equal(f->args.command->verb, "snapshot delete");
+    assert_atl_ok(PARSE(f, "vm", "snapshot", "100", "--snapname", "delete"), &f->err);
+    assert_string_equal(f->args.command->verb, "snapshot create");
+    assert_string_equal(param(f, "snapname"), "delete");
+    assert_atl_ok(PARSE(f, "firewall", "vm-rule", "list", "100"), &f->err);
+    assert_string_equal(f->args.command->verb, "vm rule list");
+    assert_atl_ok(PARSE(f, "node", "upgrade", "status"), &f->err); /* a node of that name */
+    assert_string_equal(f->args.command->verb, "upgrade");
 }
 
 static void vm_and_ct_are_short_forms(void **state)
@@ -103,7 +131,7 @@ static void a_verb_does_not_repeat_its_noun(void **state)
     assert_null(cli_commands_find(&f->commands, "pool", "create-pool"));
     assert_non_null(cli_commands_find(&f->commands, "vm", "config"));
     assert_non_null(cli_commands_find(&f->commands, "vm", "set"));
-    assert_non_null(cli_commands_find(&f->commands, "cluster", "resources"));
+    assert_non_null(cli_commands_find(&f->commands, "cluster", "resource list"));
 }
 
 static void options_become_parameters_and_flags_need_no_value(void **state)
@@ -597,6 +625,8 @@ int main(void)
         cmocka_unit_test(a_guest_is_named_by_its_id_alone),
         cmocka_unit_test(options_may_be_spelled_with_hyphens_or_underscores),
         cmocka_unit_test(a_verb_may_be_two_words_and_its_first_word_lists_the_choices),
+        cmocka_unit_test(a_former_name_leads_to_its_command_and_help_hides_it),
+        cmocka_unit_test(the_longest_name_wins_and_hyphens_may_join_its_words),
         cmocka_unit_test(vm_and_ct_are_short_forms),
         cmocka_unit_test(a_verb_does_not_repeat_its_noun),
         cmocka_unit_test(options_become_parameters_and_flags_need_no_value),

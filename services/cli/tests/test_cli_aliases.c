@@ -80,15 +80,15 @@ static void known_commands_are_translated(void **state)
     char *create ATL_FREE_AT_EXIT = TRANSLATED("/usr/bin/pvecm", "create", "demo", "--link0", "10.0.0.1");
     assert_string_equal(create, "cluster create demo --link0 10.0.0.1");
     char *add ATL_FREE_AT_EXIT = TRANSLATED("pvecm", "add", "10.0.0.1", "--fingerprint", "AA");
-    assert_string_equal(add, "cluster join-with-password --password - 10.0.0.1 --fingerprint AA");
+    assert_string_equal(add, "cluster password join --password - 10.0.0.1 --fingerprint AA");
     char *delete ATL_FREE_AT_EXIT = TRANSLATED("pvecm", "delnode", "n3");
-    assert_string_equal(delete, "cluster remove n3");
+    assert_string_equal(delete, "cluster member delete n3");
     char *expected ATL_FREE_AT_EXIT = TRANSLATED("pvecm", "expected", "1", "--run-dir", "/run/x");
-    assert_string_equal(expected, "cluster expected --expected 1 --run-dir /run/x");
+    assert_string_equal(expected, "cluster expected-votes set --expected 1 --run-dir /run/x");
     char *setup ATL_FREE_AT_EXIT = TRANSLATED("pvecm", "qdevice", "setup", "10.0.0.9");
-    assert_string_equal(setup, "cluster witness-add 10.0.0.9");
+    assert_string_equal(setup, "cluster witness create 10.0.0.9");
     char *none ATL_FREE_AT_EXIT = TRANSLATED("pvecm", "expected");
-    assert_string_equal(none, "cluster expected");
+    assert_string_equal(none, "cluster expected-votes set");
 }
 
 static void under_its_own_name_nothing_changes(void **state)
@@ -110,29 +110,29 @@ static void guest_storage_and_user_commands_are_translated(void **state)
         {"qm start 100 101", "unexpected argument '101'; options begin with --"},
         {"pct create 101 s:t --start true", "lxc create vmid=101 ostemplate=s:t start=true"},
         {"qm importdisk 100 a.img local -format raw",
-         "qemu set-task vmid=100 scsi30=local:0,import-from=a.img,format=raw"},
+         "qemu task set vmid=100 scsi30=local:0,import-from=a.img,format=raw"},
         {"qm disk import --target-disk=sata1 100 a local",
-         "qemu set-task vmid=100 sata1=local:0,import-from=a"},
+         "qemu task set vmid=100 sata1=local:0,import-from=a"},
         {"qm importdisk 100 a.img", "storage is missing; see --help"},
-        {"pvesh get cluster/resources/ --type vm --noborder 1", "cluster resources type=vm"},
-        {"pveum user token add a@pve ci -privsep 0", "access create-token userid=a@pve tokenid=ci privsep=0"},
-        {"pveum user token permissions a@pve ci", "access permissions userid=a@pve!ci"},
+        {"pvesh get cluster/resources/ --type vm --noborder 1", "cluster resource list type=vm"},
+        {"pveum user token add a@pve ci -privsep 0", "access token create userid=a@pve tokenid=ci privsep=0"},
+        {"pveum user token permissions a@pve ci", "access permission list userid=a@pve!ci"},
         {"pveum aclmod / -group ops -role R -user a -token b",
-         "access update-acl path=/ groups=ops roles=R users=a tokens=b"},
+         "access acl set path=/ groups=ops roles=R users=a tokens=b"},
         {"qm guest exec 100 -timeout 5 --pass-stdin --synchronous=0 -- a --timeout x",
-         "qemu agent-exec vmid=100 command=a command=--timeout command=x"},
+         "qemu agent exec vmid=100 command=a command=--timeout command=x"},
         {"qm wait 100 --timeout soon", "--timeout needs a number of seconds, got 'soon'"},
         {"pvesm prune-backups s --keep-last 2 --keep-daily=3 --dry-run",
-         "storage preview-prune storage=s prune-backups=keep-last=2,keep-daily=3"},
-        {"pvesm prune-backups s --dry-run 0", "storage prune storage=s"},
+         "storage backup preview storage=s prune-backups=keep-last=2,keep-daily=3"},
+        {"pvesm prune-backups s --dry-run 0", "storage backup prune storage=s"},
         {"vzdump 100 101 --all 0 102", "backup create vmid=100 vmid=101 all=0 vmid=102"},
-        {"qm disk import --help", "help of qemu set-task"},
+        {"qm disk import --help", "help of qemu task set"},
         {"qm help set", "help of qemu set"},
         {"qm disk --help", "list of commands"},
         {"pveversion", "node status"},
         {"pvecm updatecerts -f", "certificate issue"},
-        {"pveam available -section system", "image templates section=system"},
-        {"pveam download local a.tar.zst", "image download-template storage=local template=a.tar.zst"},
+        {"pveam available -section system", "image template list section=system"},
+        {"pveam download local a.tar.zst", "image template download storage=local template=a.tar.zst"},
     };
     check_lines(cases, ATL_COUNT(cases));
 }
@@ -147,7 +147,7 @@ static void only_links_accept_unambiguous_prefixes(void **state)
         {"pct des --purge 200", "lxc delete purge=1 vmid=200"},
         {"qm shut 100 --forcestop", "qemu shutdown vmid=100 forceStop=1"},
         {"qm di res 100", "'qm disk res' is ambiguous: resize, rescan"},
-        {"qm move 100 scsi0 s", "qemu move-disk vmid=100 disk=scsi0 storage=s"},
+        {"qm move 100 scsi0 s", "qemu disk move vmid=100 disk=scsi0 storage=s"},
         {"qm set 100 --cpul 1 --ipc x", "option --ipc is ambiguous: --ipconfigN"},
         {"qm set 100 --ciu x", "option --ciu is ambiguous: --ciupgrade, --ciuser"},
         {"atoll vm set 100 --mem 64", "unknown option --mem; see atoll qemu set --help"},
@@ -256,14 +256,14 @@ static void a_link_accepts_a_password_as_an_argument(void **state)
 {
     (void)state;
     assert_string_equal(parsed("pveum user add a@pve --password secret"),
-                        "access create-user userid=a@pve password=secret");
+                        "access user create userid=a@pve password=secret");
 }
 
 static void a_missing_command_is_refused_with_advice(void **state)
 {
     (void)state;
     struct cli_aliases words;
-    static const char *const known[][3] = {{"qm", "vncproxy", "atoll vm vncproxy"},
+    static const char *const known[][3] = {{"qm", "vncproxy", "atoll vm vnc open"},
                                            {"pvecm", "addnode", "pvecm add"}};
     for (size_t i = 0; i < ATL_COUNT(known); i++) {
         const char *const argv[] = {known[i][0], known[i][1], "100"};
@@ -378,7 +378,9 @@ static void every_alias_leads_to_an_existing_command(void **state)
             char noun[64];
             char verb[64];
             at += strlen("\tatoll ");
-            assert_int_equal(sscanf(at, "%63s %63s", noun, verb), 2);
+            assert_int_equal(sscanf(at, "%63s %63[^\n]", noun, verb), 2);
+            if (strstr(verb, " --") != NULL)
+                *strstr(verb, " --") = '\0';
             if (strcmp(noun, "api") != 0 && cli_commands_find(&commands, noun, verb) == NULL)
                 fail_msg("there is no 'atoll %s %s'", noun, verb);
         }

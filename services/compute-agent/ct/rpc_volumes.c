@@ -7,7 +7,6 @@
 #include "bus/handlers.h"
 #include "core/ct/slots.h"
 #include "ct/ct.h"
-#include "guest/index.h"
 #include "io/log.h"
 #include "pure/array.h"
 #include "task/request.h"
@@ -204,13 +203,11 @@ void compute_ct_volumes_sweep(struct compute_ct_module *module, uint32_t vmid)
 
 ATL_HANDLERS(lxc_v1_LxcVolumes, struct compute_ct_module, .ListSnapshots_try = compute_ct_rpc_list_snapshots,
              .CreateSnapshot_try = compute_ct_rpc_create_snapshot,
-             .SnapshotIndex_any = compute_guest_rpc_snapshot_index,
              .GetSnapshotConfig_try = compute_ct_rpc_get_snapshot_config,
              .UpdateSnapshot_try = compute_ct_rpc_update_snapshot,
              .DeleteSnapshot = compute_ct_rpc_delete_snapshot, .Rollback_try = compute_ct_rpc_roll_back,
              .GetFeature_try = compute_ct_rpc_feature, .Clone_try = compute_ct_rpc_clone,
-             .Template_try = rpc_template, .MoveVolume_try = rpc_move_volume, .Repair_try = rpc_repair,
-             .Index_any = compute_guest_rpc_index, .StatusIndex_any = compute_guest_rpc_index);
+             .Template_try = rpc_template, .MoveVolume_try = rpc_move_volume, .Repair_try = rpc_repair);
 
 void compute_ct_volumes_serve(struct compute_ct_module *module)
 {

@@ -86,7 +86,8 @@ enum atl_code compute_ha_check_removal(const struct compute_agent *compute,
         return ATL_OK;
     return atl_fail(err, ATL_E_STATE, NULL,
                     "unable to remove %s %" PRIu32
-                    " - used in HA resources; first: atoll ha remove %s:%" PRIu32 ", or add --purge 1",
+                    " - used in HA resources; first: atoll ha resource delete %s:%" PRIu32
+                    ", or add --purge 1",
                     kind->label, vmid, kind->ha_type, vmid);
 }
 

@@ -1,1 +1,1 @@
-target_sources(atoll-compute-agent PRIVATE module.c rpc_index.c)
+target_sources(atoll-compute-agent PRIVATE module.c)

@@ -11,6 +11,7 @@
 #include "atoll/node/v1/chores.atl.h"
 #include "atoll/node/v1/host.msg.h"
 #include "atoll/notification/v1/notification.atl.h"
+#include "bus/index.h"
 #include "core/vm/config.h"
 #include "io/log.h"
 #include "io/scheduler.h"
@@ -164,7 +165,9 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
                                                                 .on_next_method = on_next_method,
                                                                 .user = module});
     module->passes = atl_scheduler_new(compute->loop, PERIOD_S, ask_for_due_methods, module);
-    compute_host_serve_indexes(compute->bus);
+    atl_bus_serve_indexes(compute->bus, &atl_svc_notification_v1_NotificationIndex);
+    atl_bus_serve_indexes(compute->bus, &atl_svc_certificate_v1_CertificateIndex);
+    atl_bus_serve_indexes(compute->bus, &atl_svc_node_v1_NodeIndex);
     *ret_self = module;
     return ATL_OK;
 }

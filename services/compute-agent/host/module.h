@@ -6,7 +6,4 @@
 
 extern const struct compute_module compute_host_module;
 
-/* Serves the methods that return IndexReply, with the subpaths that the contract has below their paths. */
-void compute_host_serve_indexes(struct atl_bus *bus);
-
 #endif

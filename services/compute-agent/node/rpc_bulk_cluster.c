@@ -8,7 +8,6 @@
 #include "bus/directory.h"
 #include "bus/handlers.h"
 #include "core/guest/startup.h"
-#include "guest/index.h"
 #include "node/bulk.h"
 
 enum { WORKERS_DEFAULT = 4 };
@@ -183,8 +182,7 @@ static void rpc_migrate(struct compute_agent *compute, struct atl_request *reque
 }
 
 ATL_HANDLERS(cluster_v1_BulkActions, struct compute_agent, .BulkStart = rpc_start,
-             .BulkShutdown = rpc_shutdown, .BulkSuspend = rpc_suspend, .BulkMigrate = rpc_migrate,
-             .BulkIndex_any = compute_guest_rpc_index, .BulkGuestIndex_any = compute_guest_rpc_index);
+             .BulkShutdown = rpc_shutdown, .BulkSuspend = rpc_suspend, .BulkMigrate = rpc_migrate);
 
 void compute_node_serve_cluster_bulk(struct compute_agent *compute)
 {

@@ -8,11 +8,11 @@
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/qemu/v1/work.msg.h"
 #include "bus/handlers.h"
+#include "bus/index.h"
 #include "core/vm/cloudinit.h"
 #include "core/vm/domxml.h"
 #include "guest/file_warnings.h"
 #include "guest/ha.h"
-#include "guest/index.h"
 #include "io/log.h"
 #include "pure/codec.h"
 #include "pure/text.h"
@@ -89,7 +89,7 @@ enum atl_code compute_vm_check_settings(const struct compute_vm_module *qemu, st
     if (set->has_autostart && set->autostart)
         atl_request_warn(request,
                          "autostart has no effect: set onboot=1 to start the guest with the node, or run "
-                         "'atoll ha add vm:%" PRIu32 "' to restart it after a crash",
+                         "'atoll ha resource create vm:%" PRIu32 "' to restart it after a crash",
                          vmid);
     if (set->cipassword != NULL && strcmp(set->cipassword, ATL_SECRET_MASK) == 0)
         set->cipassword = NULL; /* a client sends back what it has read */
@@ -396,9 +396,6 @@ static void handle_resume(struct compute_vm_module *qemu, struct atl_request *re
     compute_vm_refresh_state(qemu, request, &in->base, in->vmid, begin_resume);
 }
 
-ATL_HANDLERS(qemu_v1_GuestIndex, struct compute_vm_module, .Index_any = compute_guest_rpc_index,
-             .StatusIndex_any = compute_guest_rpc_index, .AgentIndex_any = compute_guest_rpc_index);
-
 static void migrate(struct compute_vm_module *qemu, struct atl_request *request,
                     const Atoll__Qemu__V1__MigrateRequest *in)
 {
@@ -429,5 +426,5 @@ void compute_vm_rpc_serve(struct compute_vm_module *qemu)
     ATL_SERVE(qemu->compute->bus, qemu_v1_Qemu, qemu);
     compute_vm_agent_serve(qemu);
     compute_vm_cloudinit_serve(qemu);
-    ATL_SERVE(qemu->compute->bus, qemu_v1_GuestIndex, qemu);
+    atl_bus_serve_indexes(qemu->compute->bus, &atl_svc_qemu_v1_GuestIndex);
 }

@@ -216,23 +216,6 @@ static void handle_restore(struct config_service *config, struct atl_request *re
 
 /* --- reading --- */
 
-static void handle_index(struct config_service *config, struct atl_request *request,
-                         const Atoll__Cluster__V1__ListConfigRequest *in)
-{
-    (void)config, (void)in;
-    static const char *const names[] = {"apiversion", "associates", "backup",  "join",  "leave",
-                                        "nodes",      "qdevice",    "restore", "token", "totem"};
-    struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Cluster__V1__ListConfigReply reply = pb_cluster_list_config_reply();
-    reply.entry = atl_arena_array(arena, Atoll__Cluster__V1__ConfigRow *, ATL_COUNT(names));
-    for (size_t i = 0; i < ATL_COUNT(names); i++) {
-        Atoll__Cluster__V1__ConfigRow *row = pb_cluster_config_row_new(arena);
-        row->subdir = row->name = atl_arena_strdup(arena, names[i]);
-        reply.entry[reply.n_entry++] = row;
-    }
-    atl_request_reply(request, &reply.base);
-}
-
 static void handle_nodes(struct config_service *config, struct atl_request *request,
                          const Atoll__Cluster__V1__ListConfigNodesRequest *in)
 {
@@ -341,19 +324,18 @@ static enum atl_code handle_join_info(struct config_service *config, struct atl_
     return atl_request_reply(request, &reply.base);
 }
 
-ATL_HANDLERS(cluster_v1_ClusterConfig, struct config_service, .ListConfig = handle_index,
-             .CreateCluster_try = handle_create, .ListConfigNodes = handle_nodes,
-             .AddNode = config_handle_add_node, .AdmitNode = config_handle_admit_node,
-             .RemoveNode = config_handle_remove_node, .MoveGuest = config_handle_move_guest,
-             .ForgetGuest = config_handle_forget_guest, .LeaveCluster_try = config_handle_leave,
-             .SetExpected_try = config_handle_expected, .GetJoinInfo_try = handle_join_info,
-             .JoinCluster = handle_join, .JoinWithToken_try = handle_join_token,
-             .MakeJoinToken_try = config_handle_make_join_token, .BackupTree = handle_backup,
-             .RestoreTree = handle_restore, .GetTotem = handle_totem, .GetQdevice = config_handle_get_qdevice,
-             .AddWitness_try = config_handle_add_witness, .RemoveWitness_try = config_handle_remove_witness,
-             .AdmitWitness = config_handle_admit_witness, .SyncWitness_try = config_handle_sync_witness,
-             .ListAssociates = config_handle_list_associates, .AddAssociate_try = config_handle_add_associate,
-             .AdmitAssociate = config_handle_admit_associate,
+ATL_HANDLERS(cluster_v1_ClusterConfig, struct config_service, .CreateCluster_try = handle_create,
+             .ListConfigNodes = handle_nodes, .AddNode = config_handle_add_node,
+             .AdmitNode = config_handle_admit_node, .RemoveNode = config_handle_remove_node,
+             .MoveGuest = config_handle_move_guest, .ForgetGuest = config_handle_forget_guest,
+             .LeaveCluster_try = config_handle_leave, .SetExpected_try = config_handle_expected,
+             .GetJoinInfo_try = handle_join_info, .JoinCluster = handle_join,
+             .JoinWithToken_try = handle_join_token, .MakeJoinToken_try = config_handle_make_join_token,
+             .BackupTree = handle_backup, .RestoreTree = handle_restore, .GetTotem = handle_totem,
+             .GetQdevice = config_handle_get_qdevice, .AddWitness_try = config_handle_add_witness,
+             .RemoveWitness_try = config_handle_remove_witness, .AdmitWitness = config_handle_admit_witness,
+             .SyncWitness_try = config_handle_sync_witness, .ListAssociates = config_handle_list_associates,
+             .AddAssociate_try = config_handle_add_associate, .AdmitAssociate = config_handle_admit_associate,
              .RemoveAssociate_try = config_handle_remove_associate, .GetApiVersion = handle_api_version);
 
 void config_serve_cluster_config(struct config_service *config)

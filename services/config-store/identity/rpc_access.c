@@ -17,26 +17,6 @@ static void handle_check_ticket(struct config_service *config, struct atl_reques
     config_reply_nothing(request);
 }
 
-void config_reply_paths(struct atl_request *request, const char *names)
-{
-    struct atl_arena *arena = atl_request_arena(request);
-    const struct atl_list list = atl_list_from_text(names, arena);
-    Atoll__Access__V1__PathsReply reply = pb_access_paths_reply();
-    for (size_t i = 0; i < list.count; i++) {
-        Atoll__Access__V1__PathsRow *row = pb_access_paths_row_new(arena);
-        pb_access_paths_row_set_subdir(row, list.items[i]);
-        pb_access_paths_reply_add_entry(&reply, arena, NULL, row);
-    }
-    atl_request_reply(request, &reply.base);
-}
-
-static void handle_paths(struct config_service *config, struct atl_request *request,
-                         const Atoll__Access__V1__PathsRequest *in)
-{
-    (void)config, (void)in;
-    config_reply_paths(request, "acl domains groups openid password permissions roles tfa ticket users");
-}
-
 /* --- permissions
  * -------------------------------------------------------------------------------------------- */
 
@@ -270,7 +250,7 @@ static enum atl_code handle_update_acl(struct config_service *config, struct atl
 }
 
 ATL_HANDLERS(access_v1_Access, struct config_service, .CheckTicket = handle_check_ticket,
-             .Login = config_handle_login, .Logout_try = config_handle_logout, .ListPaths = handle_paths,
+             .Login = config_handle_login, .Logout_try = config_handle_logout,
              .ListDomains = config_handle_list_domains, .GetPermissions_try = handle_permissions,
              .ListRoles = config_handle_list_roles, .ListAcl = handle_list_acl,
              .UpdateAcl_try = handle_update_acl, .ListUsers = config_handle_list_users,

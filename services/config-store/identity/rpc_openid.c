@@ -136,15 +136,7 @@ static void handle_login(struct config_service *config, struct atl_request *requ
     config_helper_call(config, request, call, on_redeemed, op);
 }
 
-static void handle_paths(struct config_service *config, struct atl_request *request,
-                         const Atoll__Access__V1__PathsRequest *in)
-{
-    (void)config, (void)in;
-    config_reply_paths(request, "auth-url login");
-}
-
-ATL_HANDLERS(access_v1_Openid, struct config_service, .ListOpenidPaths = handle_paths,
-             .OpenidUrl = handle_url, .OpenidLogin = handle_login);
+ATL_HANDLERS(access_v1_Openid, struct config_service, .OpenidUrl = handle_url, .OpenidLogin = handle_login);
 
 void config_serve_openid(struct config_service *config)
 {

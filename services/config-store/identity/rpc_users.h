@@ -56,8 +56,6 @@ void config_handle_update_role(struct config_service *config, struct atl_request
 void config_handle_delete_role(struct config_service *config, struct atl_request *request,
                                const Atoll__Access__V1__DeleteRoleRequest *in);
 
-/* Answers with the paths below another one. names: separated by blanks. */
-void config_reply_paths(struct atl_request *request, const char *names);
 /* Returns for each user of the subject's acl whether the subject may see it. */
 bool *config_visible_users(struct atl_subject *subject, struct atl_arena *arena);
 

@@ -7,22 +7,6 @@
 
 enum { LOG_DEFAULT = 50 };
 
-static void handle_index(struct config_metrics *metrics, struct atl_request *request,
-                         const Atoll__Metrics__V1__GetIndexRequest *in)
-{
-    (void)metrics, (void)in;
-    static const char *const names[] = {"export", "prometheus", "server"};
-    struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Metrics__V1__GetIndexReply reply = pb_metrics_get_index_reply();
-    for (size_t i = 0; i < ATL_COUNT(names); i++) {
-        Atoll__Metrics__V1__IndexRow *row = pb_metrics_index_row_new(arena);
-        pb_metrics_index_row_set_subdir(row, names[i]);
-        pb_metrics_index_row_set_name(row, names[i]);
-        pb_metrics_get_index_reply_add_entry(&reply, arena, NULL, row);
-    }
-    atl_request_reply(request, &reply.base);
-}
-
 static void handle_export(struct config_metrics *metrics, struct atl_request *request,
                           const Atoll__Metrics__V1__ExportRequest *in)
 {
@@ -47,7 +31,7 @@ static void handle_log(struct config_metrics *metrics, struct atl_request *reque
     atl_request_reply(request, &reply->base);
 }
 
-ATL_HANDLERS(metrics_v1_Metrics, struct config_metrics, .GetIndex = handle_index, .Export = handle_export,
+ATL_HANDLERS(metrics_v1_Metrics, struct config_metrics, .Export = handle_export,
              .GetPrometheus = config_metrics_handle_prometheus, .GetLog = handle_log);
 
 void config_serve_metrics(struct config_metrics *metrics)

@@ -73,16 +73,6 @@ enum atl_code sdn_fw_request_open(struct sdn_firewall *firewall, struct atl_requ
     return ATL_OK;
 }
 
-static void rpc_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
-{
-    static const char *const paths[SDN_FW_SCOPES] = {
-        "aliases explain groups ipset macros options refs rules", "log options rules ruleset status",
-        "aliases ipset log options refs rules status", "options rules"};
-    (void)input;
-    (void)user;
-    sdn_reply_subpaths(request, paths[scope_of(atl_request_rpc(request))]);
-}
-
 static void rpc_list_macros(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     struct atl_arena *arena = atl_request_arena(request);
@@ -154,11 +144,6 @@ static void rpc_suspend(struct atl_request *request, const ProtobufCMessage *inp
 /* The services share the names of their methods, and the handlers. */
 static const struct atl_handler all_handlers[] = {
     {"Compile", rpc_compile},
-    {"IndexCluster", rpc_index},
-    {"IndexCt", rpc_index},
-    {"IndexNode", rpc_index},
-    {"IndexVm", rpc_index},
-    {"IndexVnet", rpc_index},
     {"ListMacros", rpc_list_macros},
     {"Suspend", rpc_suspend},
     {"Create", sdn_fw_rpc_change},

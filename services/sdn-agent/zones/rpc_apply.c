@@ -298,23 +298,7 @@ static void rpc_lock(struct sdn_zones *zones, struct atl_request *request,
     begin_edit(edit);
 }
 
-static void rpc_index(struct sdn_zones *zones, struct atl_request *request,
-                      const Atoll__Sdn__V1__IndexRequest *in)
-{
-    (void)zones, (void)in;
-    struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Sdn__V1__IndexReply reply = pb_sdn_index_reply();
-    for (const char *const *name =
-             sdn_list_split("vnets zones controllers ipams dns fabrics prefix-lists route-maps", arena);
-         *name != NULL; name++) {
-        Atoll__Sdn__V1__IndexEntry *entry = pb_sdn_index_entry_new(arena);
-        pb_sdn_index_entry_set_id(entry, *name);
-        pb_sdn_index_reply_add_entry(&reply, arena, NULL, entry);
-    }
-    atl_request_reply(request, &reply.base);
-}
-
-ATL_HANDLERS(sdn_v1_Sdn, struct sdn_zones, .Index = rpc_index, .Apply = rpc_apply, .Rollback = rpc_rollback,
+ATL_HANDLERS(sdn_v1_Sdn, struct sdn_zones, .Apply = rpc_apply, .Rollback = rpc_rollback,
              .DryRun_try = sdn_rpc_dry_run, .Check_try = sdn_rpc_check, .Lock = rpc_lock,
              .Unlock = rpc_unlock, .CreateNetwork_any = rpc_change_network,
              .DestroyNetwork_any = rpc_change_network);

@@ -1,7 +1,6 @@
 /* Lists, shows, creates, changes and removes the sections of all files. */
 #include <string.h>
 
-#include "atoll/guest/v1/index.msg.h"
 #include "atoll/sdn/v1/config.atl.h"
 #include "atoll/sdn/v1/routing.msg.h"
 #include "atoll/sdn/v1/zone.atl.h"
@@ -271,25 +270,6 @@ static void rpc_list_fabrics_and_nodes(struct atl_request *request, const Protob
     atl_request_reply(request, &reply.base);
 }
 
-void sdn_reply_subpaths(struct atl_request *request, const char *names)
-{
-    struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Guest__V1__SubdirReply reply = pb_guest_subdir_reply();
-    for (const char *const *name = sdn_list_split(names, arena); *name != NULL; name++) {
-        Atoll__Guest__V1__Subdir *entry = pb_guest_subdir_new(arena);
-        entry->name = entry->subdir = atl_arena_strdup(arena, *name);
-        pb_guest_subdir_reply_add_entry(&reply, arena, NULL, entry);
-    }
-    atl_request_reply(request, &reply.base);
-}
-
-static void rpc_fabric_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
-{
-    (void)input;
-    (void)user;
-    sdn_reply_subpaths(request, "fabric node all");
-}
-
 static void rpc_list_route_maps(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     const struct query query = query_of(request, input, user);
@@ -355,7 +335,6 @@ void sdn_serve_sections(struct sdn_zones *zones)
             {"Update", rpc_change},
             {"Delete", rpc_change},
             {"ListAll", &subjects[i] == fabrics ? rpc_list_fabrics_and_nodes : rpc_list},
-            {"Index", rpc_fabric_index},
             {"ListMaps", rpc_list_route_maps}};
         struct atl_handler handlers[ATL_COUNT(all)];
         size_t count = 0;

@@ -5,6 +5,7 @@
 #include "atoll/sdn/v1/status.msg.h"
 #include "atoll/store/v1/status.msg.h"
 #include "bus/handlers.h"
+#include "bus/index.h"
 #include "core/ports/port.h"
 #include "pure/fnv.h"
 #include "pure/text.h"
@@ -227,26 +228,15 @@ static enum atl_code rpc_list_bridges(struct sdn_zones *zones, struct atl_reques
     return atl_request_reply(request, &reply.base);
 }
 
-static void rpc_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code rpc_vnet_index(struct sdn_zones *zones, struct atl_request *request,
+                                    const Atoll__Sdn__V1__VnetRequest *in, struct atl_error *err)
 {
-    const struct sdn_zones *zones = user;
-    const struct atl_rpc *rpc = atl_request_rpc(request);
-    struct atl_error err = {0};
-    if (rpc == &atl_rpc_sdn_v1_Status_Index)
-        sdn_reply_subpaths(request, "fabrics vnets zones");
-    else if (rpc == &atl_rpc_sdn_v1_Status_ZoneIndex)
-        sdn_reply_subpaths(request, "content bridges ip-vrf");
-    else if (rpc == &atl_rpc_sdn_v1_Status_FabricIndex)
-        sdn_reply_subpaths(request, "interfaces neighbors routes");
-    else if (sdn_require_on_vnet(zones->sdn, request, ((const Atoll__Sdn__V1__VnetRequest *)input)->vnet,
-                                 sdn_may_read, &err) == ATL_OK)
-        sdn_reply_subpaths(request, "mac-vrf");
-    else
-        atl_request_fail(request, &err, NULL);
+    ATL_TRY(sdn_require_on_vnet(zones->sdn, request, in->vnet, sdn_may_read, err));
+    atl_request_reply(request, atl_index_answer(atl_request_rpc(request), atl_request_arena(request)));
+    return ATL_OK;
 }
 
-ATL_HANDLERS(sdn_v1_Status, struct sdn_zones, .Index_any = rpc_index, .ZoneIndex_any = rpc_index,
-             .VnetIndex_any = rpc_index, .FabricIndex_any = rpc_index, .ListZones = rpc_list_zones,
+ATL_HANDLERS(sdn_v1_Status, struct sdn_zones, .VnetIndex_try = rpc_vnet_index, .ListZones = rpc_list_zones,
              .ListContent_try = rpc_list_content, .ListBridges_try = rpc_list_bridges,
              .ListZoneRoutes_any = sdn_rpc_ask_frr, .ListVnetHosts_any = sdn_rpc_ask_frr,
              .ListFabricNeighbors_any = sdn_rpc_ask_frr, .ListFabricRoutes_any = sdn_rpc_ask_frr,

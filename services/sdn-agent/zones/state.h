@@ -180,7 +180,5 @@ ATL_MUST_CHECK enum atl_code sdn_check_files(struct sdn *sdn, const char *outcom
                                              struct atl_error *err);
 void sdn_serve_sections(struct sdn_zones *zones);
 void sdn_serve_apply(struct sdn_zones *zones);
-/* Answers with the names of subpaths, which blanks separate. */
-void sdn_reply_subpaths(struct atl_request *request, const char *names);
 
 #endif

@@ -256,9 +256,10 @@ char *storage_server_report(struct storage_job *job, const struct storage_server
         atl_request_warn(job->request, "%s", change->warning);
     if (!change->key_is_new)
         return NULL;
-    atl_request_warn(job->request,
-                     "keep a copy of the new key outside the cluster: atoll storage keys %s --output table",
-                     change->id);
+    atl_request_warn(
+        job->request,
+        "keep a copy of the new key outside the cluster: atoll storage key list %s --output table",
+        change->id);
     struct json_object *config = json_object_new_object();
     (void)json_object_object_add(config, "encryption-key", json_object_new_string(change->secrets.key));
     char *text =

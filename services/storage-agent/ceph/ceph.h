@@ -55,8 +55,8 @@ void storage_serve_ceph(struct storage_agent *agent);
 /* rpc_read.c, rpc_change.c, rpc_task.c and rpc_setup.c. Each finds its work by the method. */
 void storage_ceph_rpc_init(struct storage_agent *agent, struct atl_request *request,
                            const Atoll__Ceph__V1__InitRequest *in);
-atl_handler_fn storage_ceph_rpc_index, storage_ceph_rpc_view, storage_ceph_rpc_local, storage_ceph_rpc_change,
-    storage_ceph_rpc_task, storage_ceph_rpc_setup;
+atl_handler_fn storage_ceph_rpc_view, storage_ceph_rpc_local, storage_ceph_rpc_change, storage_ceph_rpc_task,
+    storage_ceph_rpc_setup;
 /* Starts the task for the job's request, and frees the job. */
 void storage_ceph_start_task(struct storage_job *job, const char *type, const char *id,
                              Atoll__Ceph__V1__Work *work);

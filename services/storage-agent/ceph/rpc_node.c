@@ -108,19 +108,17 @@ static void handle_act(struct storage_agent *agent, struct atl_request *request,
     storage_job_submit(job, act);
 }
 
-ATL_HANDLERS(ceph_v1_Cluster, struct storage_agent, .Index_any = storage_ceph_rpc_index,
-             .NodeIndex_any = storage_ceph_rpc_index, .ConfigIndex_any = storage_ceph_rpc_index,
-             .GetPlan_any = storage_ceph_rpc_setup, .Setup_any = storage_ceph_rpc_setup,
-             .Purge_any = storage_ceph_rpc_task, .Install_any = storage_ceph_rpc_task,
-             .SetFlags_any = storage_ceph_rpc_task, .ListReleases_any = storage_ceph_rpc_local,
-             .GetLog_any = storage_ceph_rpc_local, .Initialize = storage_ceph_rpc_init,
-             .GetOverview_any = storage_ceph_rpc_view, .GetHealth_any = storage_ceph_rpc_view,
-             .GetStatus_any = storage_ceph_rpc_view, .GetNodeStatus_any = storage_ceph_rpc_view,
-             .GetMetadata_any = storage_ceph_rpc_view, .ListFlags_any = storage_ceph_rpc_view,
-             .GetFlag_any = storage_ceph_rpc_view, .GetFile_any = storage_ceph_rpc_view,
-             .ListSettings_any = storage_ceph_rpc_view, .GetValues_any = storage_ceph_rpc_view,
-             .SetFlag_any = storage_ceph_rpc_change, .SetNoout_any = storage_ceph_rpc_change,
-             .SetSetting_any = storage_ceph_rpc_change);
+ATL_HANDLERS(ceph_v1_Cluster, struct storage_agent, .GetPlan_any = storage_ceph_rpc_setup,
+             .Setup_any = storage_ceph_rpc_setup, .Purge_any = storage_ceph_rpc_task,
+             .Install_any = storage_ceph_rpc_task, .SetFlags_any = storage_ceph_rpc_task,
+             .ListReleases_any = storage_ceph_rpc_local, .GetLog_any = storage_ceph_rpc_local,
+             .Initialize = storage_ceph_rpc_init, .GetOverview_any = storage_ceph_rpc_view,
+             .GetHealth_any = storage_ceph_rpc_view, .GetStatus_any = storage_ceph_rpc_view,
+             .GetNodeStatus_any = storage_ceph_rpc_view, .GetMetadata_any = storage_ceph_rpc_view,
+             .ListFlags_any = storage_ceph_rpc_view, .GetFlag_any = storage_ceph_rpc_view,
+             .GetFile_any = storage_ceph_rpc_view, .ListSettings_any = storage_ceph_rpc_view,
+             .GetValues_any = storage_ceph_rpc_view, .SetFlag_any = storage_ceph_rpc_change,
+             .SetNoout_any = storage_ceph_rpc_change, .SetSetting_any = storage_ceph_rpc_change);
 ATL_HANDLERS(ceph_v1_Daemons, struct storage_agent, .ListMonitors_any = storage_ceph_rpc_view,
              .ListManagers_any = storage_ceph_rpc_view, .ListServers_any = storage_ceph_rpc_view,
              .GetSafety_any = storage_ceph_rpc_change, .AddMonitor_any = storage_ceph_rpc_task,
@@ -131,20 +129,19 @@ ATL_HANDLERS(ceph_v1_Daemons, struct storage_agent, .ListMonitors_any = storage_
              .Start_any = storage_ceph_rpc_task, .Stop_any = storage_ceph_rpc_task,
              .Restart_any = storage_ceph_rpc_task, .RestartAll_any = storage_ceph_rpc_task,
              .RestartOsds_any = storage_ceph_rpc_task);
-ATL_HANDLERS(ceph_v1_Osds, struct storage_agent, .Index_any = storage_ceph_rpc_index,
-             .GetTree_any = storage_ceph_rpc_view, .List_any = storage_ceph_rpc_view,
-             .Create_any = storage_ceph_rpc_task, .Destroy_any = storage_ceph_rpc_task,
-             .Replace_any = storage_ceph_rpc_task, .MarkIn_any = storage_ceph_rpc_change,
-             .MarkOut_any = storage_ceph_rpc_change, .Scrub_any = storage_ceph_rpc_change,
-             .GetDetails_any = storage_ceph_rpc_local, .GetVolume_any = storage_ceph_rpc_local);
-ATL_HANDLERS(ceph_v1_Pools, struct storage_agent, .Index_any = storage_ceph_rpc_index,
-             .List_any = storage_ceph_rpc_view, .Get_any = storage_ceph_rpc_view,
-             .ListRules_any = storage_ceph_rpc_view, .ListFileSystems_any = storage_ceph_rpc_view,
-             .GetCrush_any = storage_ceph_rpc_local, .CreateRule_any = storage_ceph_rpc_change,
-             .DestroyRule_any = storage_ceph_rpc_change, .Create_any = storage_ceph_rpc_task,
-             .Update_any = storage_ceph_rpc_task, .Destroy_any = storage_ceph_rpc_task,
-             .AddFileSystem_any = storage_ceph_rpc_task, .CreateFileSystem_any = storage_ceph_rpc_task,
-             .DestroyFileSystem_any = storage_ceph_rpc_task);
+ATL_HANDLERS(ceph_v1_Osds, struct storage_agent, .GetTree_any = storage_ceph_rpc_view,
+             .List_any = storage_ceph_rpc_view, .Create_any = storage_ceph_rpc_task,
+             .Destroy_any = storage_ceph_rpc_task, .Replace_any = storage_ceph_rpc_task,
+             .MarkIn_any = storage_ceph_rpc_change, .MarkOut_any = storage_ceph_rpc_change,
+             .Scrub_any = storage_ceph_rpc_change, .GetDetails_any = storage_ceph_rpc_local,
+             .GetVolume_any = storage_ceph_rpc_local);
+ATL_HANDLERS(ceph_v1_Pools, struct storage_agent, .List_any = storage_ceph_rpc_view,
+             .Get_any = storage_ceph_rpc_view, .ListRules_any = storage_ceph_rpc_view,
+             .ListFileSystems_any = storage_ceph_rpc_view, .GetCrush_any = storage_ceph_rpc_local,
+             .CreateRule_any = storage_ceph_rpc_change, .DestroyRule_any = storage_ceph_rpc_change,
+             .Create_any = storage_ceph_rpc_task, .Update_any = storage_ceph_rpc_task,
+             .Destroy_any = storage_ceph_rpc_task, .AddFileSystem_any = storage_ceph_rpc_task,
+             .CreateFileSystem_any = storage_ceph_rpc_task, .DestroyFileSystem_any = storage_ceph_rpc_task);
 ATL_HANDLERS(ceph_v1_CephNode, struct storage_agent, .Act = handle_act,
              .ExpectRestart_try = storage_ceph_rpc_expect_restart);
 

@@ -2,7 +2,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "atoll/guest/v1/index.msg.h"
 #include "ceph/ceph.h"
 
 enum { LOG_LINES = 50 };
@@ -177,32 +176,4 @@ void storage_ceph_rpc_local(struct atl_request *request, const ProtobufCMessage 
     struct storage_job *job = storage_ceph_job(user, request, input, acts[at].act != show_releases);
     if (job != NULL)
         storage_job_submit(job, acts[at].act);
-}
-
-void storage_ceph_rpc_index(struct atl_request *request, const ProtobufCMessage *input, void *user)
-{
-    static const struct {
-        const char *method;
-        const char *names;
-    } indexes[] = {
-        {"Cluster.Index", "flags health metadata noout osds overview purge restart-bulk setup status"},
-        {"Cluster.NodeIndex", "cfg cmd-safety crush fs init install log mds mgr mon osd pool "
-                              "releases restart restart-bulk rules start status stop"},
-        {"Cluster.ConfigIndex", "db raw value"},
-        {"Osds.Index", "in lv-info metadata out replace scrub"},
-        {"Pools.Index", "status"}};
-    struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Guest__V1__SubdirReply reply = pb_guest_subdir_reply();
-    size_t at = 0;
-    (void)input;
-    (void)user;
-    while (at + 1 < ATL_COUNT(indexes) &&
-           !storage_ceph_is_method(atl_request_rpc(request)->name, indexes[at].method))
-        at++;
-    for (char *rest = atl_arena_strdup(arena, indexes[at].names); rest != NULL;) {
-        Atoll__Guest__V1__Subdir *entry = pb_guest_subdir_new(arena);
-        entry->name = entry->subdir = strsep(&rest, " ");
-        pb_guest_subdir_reply_add_entry(&reply, arena, NULL, entry);
-    }
-    atl_request_reply(request, &reply.base);
 }

@@ -107,7 +107,7 @@ static enum atl_code check_destroyable(struct storage_ceph_op *op, const Atoll__
     struct atl_error cause = {0};
     if (osd->in)
         return atl_fail(err, ATL_E_STATE, NULL,
-                        "%s is in; run 'atoll ceph out %s', and wait until its data has moved", osd->name,
+                        "%s is in; run 'atoll ceph osd out %s', and wait until its data has moved", osd->name,
                         id);
     if (strcmp(osd->status, "up") == 0)
         return atl_fail(err, ATL_E_STATE, NULL, "%s is still running; run 'atoll ceph stop --service %s'",
@@ -119,7 +119,7 @@ static enum atl_code check_destroyable(struct storage_ceph_op *op, const Atoll__
     if (stuck != NULL)
         return atl_fail(err, ATL_E_STATE, NULL,
                         "the data of %s has nowhere to go: %s; add an OSD, use 'atoll ceph "
-                        "replace-osd', or give force",
+                        "osd replace', or give force",
                         osd->name, stuck);
     return atl_fail(err, cause.code, NULL, "%s", cause.text);
 }

@@ -199,7 +199,7 @@ static enum atl_code plan_file_system(struct storage_ceph_op *op, const char *na
         return atl_fail(err, ATL_E_EXISTS, "name", "file system '%s' already exists", name);
     if (!has_server(op, "up:standby", NULL))
         return atl_fail(err, ATL_E_STATE, NULL,
-                        "no metadata server is free for a file system; run 'atoll ceph create-mds'");
+                        "no metadata server is free for a file system; run 'atoll ceph mds create'");
     for (size_t i = 0; i < ATL_COUNT(pools); i++) {
         Atoll__Ceph__V1__CreatePoolRequest pool = pb_ceph_create_pool_request();
         pool.name = pools[i];

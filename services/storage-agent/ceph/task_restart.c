@@ -181,7 +181,7 @@ static enum atl_code restart_one(struct storage_ceph_op *op, const struct roll *
     if (code == ATL_OK)
         code = storage_ceph_await_daemon(op, daemon->kind, daemon->name, incarnation, roll->timeout, err);
     if (is_osd && roll->sets_noout && set_noout(op, daemon, false, NULL) != ATL_OK)
-        atl_task_warn(op->task, "%s still has the flag noout; run 'atoll ceph noout %s --value 0'",
+        atl_task_warn(op->task, "%s still has the flag noout; run 'atoll ceph noout set %s --value 0'",
                       daemon->id, daemon->id);
     if (code != ATL_OK || !is_osd)
         return code;

@@ -76,10 +76,10 @@ static enum atl_code await_left_osds(struct storage_ceph_op *op, struct atl_erro
                          op->arena);
     for (size_t i = 0; i < ids.count; i++) {
         const char *id = ids.items[i];
-        const char *remedy = atl_arena_format(
-            op->arena,
-            "run 'atoll ceph out %s' and 'atoll ceph destroy-osd %s --cleanup 1', and then the setup again",
-            id, id);
+        const char *remedy = atl_arena_format(op->arena,
+                                              "run 'atoll ceph osd out %s' and 'atoll ceph osd delete %s "
+                                              "--cleanup 1', and then the setup again",
+                                              id, id);
         atl_task_log(op->task, "waiting for osd.%s, which has never started", id);
         atl_task_log(op->task, "if its creation was interrupted, stop this task, %s", remedy);
         if (storage_ceph_await_osds(op, id, &cause) != ATL_OK)

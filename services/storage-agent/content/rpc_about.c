@@ -1,27 +1,17 @@
 /* The service About: the API paths and the identity of a storage. */
-#include "atoll/guest/v1/index.msg.h"
 #include "atoll/storage/v1/about.msg.h"
 #include "bus/handlers.h"
+#include "bus/index.h"
 #include "core/identity.h"
 #include "storage.h"
 
 static void rpc_index(struct storage_agent *agent, struct atl_request *request,
                       const Atoll__Storage__V1__AboutRequest *in)
 {
-    static const char *const names[] = {
-        "content",      "download-url", "file-restore", "identity", "import-metadata", "oci-registry-pull",
-        "prunebackups", "rrd",          "rrddata",      "status",   "upload"};
     struct storage_job *job = storage_job_new(agent, request, &in->base, in->node);
     if (job == NULL)
         return;
-    Atoll__Guest__V1__SubdirReply *reply = pb_guest_subdir_reply_new(&job->arena);
-    for (size_t i = 0; i < ATL_COUNT(names); i++) {
-        Atoll__Guest__V1__Subdir *entry = pb_guest_subdir_new(&job->arena);
-        pb_guest_subdir_set_subdir(entry, names[i]);
-        pb_guest_subdir_set_name(entry, names[i]);
-        pb_guest_subdir_reply_add_entry(reply, &job->arena, NULL, entry);
-    }
-    job->output = &reply->base;
+    job->output = atl_index_answer(&atl_rpc_storage_v1_About_Index, &job->arena);
     job->code = storage_config_require(&job->config, in->storage, &job->storage, &job->err);
     storage_job_end(job);
 }

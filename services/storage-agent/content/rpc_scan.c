@@ -185,23 +185,8 @@ static void handle_zfs(struct storage_agent *agent, struct atl_request *request,
         &(const struct scan_op){.type = "zfspool", .settings = pb_storage_config(), .answer = answer_zfs});
 }
 
-static void handle_index(struct storage_agent *agent, struct atl_request *request,
-                         const Atoll__Storage__V1__ScanRequest *in)
-{
-    (void)agent, (void)in;
-    static const char *const names[] = {"cifs", "glusterfs", "iscsi", "lvm", "lvmthin", "nfs", "pbs", "zfs"};
-    struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Storage__V1__ScanMethods reply = pb_storage_scan_methods();
-    for (size_t i = 0, capacity = 0; i < ATL_COUNT(names); i++) {
-        Atoll__Storage__V1__ScanMethod *row = pb_storage_scan_method_new(arena);
-        pb_storage_scan_method_set_method(row, names[i]);
-        pb_storage_scan_methods_add_entry(&reply, arena, &capacity, row);
-    }
-    atl_request_reply(request, &reply.base);
-}
-
-ATL_HANDLERS(storage_v1_Scan, struct storage_agent, .Index = handle_index, .Nfs = handle_nfs,
-             .Cifs = handle_cifs, .Glusterfs = handle_glusterfs, .Lvm = handle_lvm, .Lvmthin = handle_lvmthin,
+ATL_HANDLERS(storage_v1_Scan, struct storage_agent, .Nfs = handle_nfs, .Cifs = handle_cifs,
+             .Glusterfs = handle_glusterfs, .Lvm = handle_lvm, .Lvmthin = handle_lvmthin,
              .Iscsi = handle_iscsi, .Zfs = handle_zfs, .Pbs = storage_rpc_scan_pbs);
 
 void storage_serve_scans(struct storage_agent *agent)

@@ -324,7 +324,7 @@ static void advise_move(Atoll__Cluster__V1__GuestFinding *finding, const char *t
         arena,
         "Node %s has all its disks. Make sure that the guest does not run anywhere, then move it there.",
         target);
-    add_command(finding, atl_arena_format(arena, "atoll cluster move-guest %u --target %s", finding->vmid,
+    add_command(finding, atl_arena_format(arena, "atoll cluster guest move %u --target %s", finding->vmid,
                                           storage_shell_word(target, arena)));
 }
 
@@ -370,9 +370,9 @@ static void report_removed(struct storage_damage *damage, const struct storage_g
                                        "node and check again. Otherwise delete its configuration.",
                                        missing);
     if (damage->guests[guest->index].ha_resource)
-        add_command(finding, atl_arena_format(arena, "atoll ha remove %s:%u", guest->container ? "ct" : "vm",
-                                              guest->vmid));
-    add_command(finding, atl_arena_format(arena, "atoll cluster forget-guest %u", guest->vmid));
+        add_command(finding, atl_arena_format(arena, "atoll ha resource delete %s:%u",
+                                              guest->container ? "ct" : "vm", guest->vmid));
+    add_command(finding, atl_arena_format(arena, "atoll cluster guest forget %u", guest->vmid));
 }
 
 static void report_missing(struct storage_damage *damage, const struct use_info *info)

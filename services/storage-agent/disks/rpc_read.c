@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "atoll/disk/v1/disk.atl.h"
-#include "atoll/guest/v1/index.msg.h"
 #include "atoll/task/v1/common.msg.h"
 #include "bus/handlers.h"
 #include "disks/disks.h"
@@ -193,31 +192,15 @@ static void handle_set_arc(struct storage_agent *agent, struct atl_request *requ
     submit(job);
 }
 
-static void handle_index(struct storage_agent *agent, struct atl_request *request,
-                         const Atoll__Disk__V1__NodeRequest *in)
-{
-    (void)agent, (void)in;
-    static const char *const names[] = {"directory", "initgpt",  "list", "lvm",    "lvmthin",
-                                        "smart",     "wipedisk", "zfs",  "zfs-arc"};
-    struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Guest__V1__SubdirReply reply = pb_guest_subdir_reply();
-    for (size_t i = 0; i < ATL_COUNT(names); i++) {
-        Atoll__Guest__V1__Subdir *entry = pb_guest_subdir_new(arena);
-        entry->name = entry->subdir = atl_arena_strdup(arena, names[i]);
-        pb_guest_subdir_reply_add_entry(&reply, arena, NULL, entry);
-    }
-    atl_request_reply(request, &reply.base);
-}
-
-ATL_HANDLERS(disk_v1_Disks, struct storage_agent, .Index = handle_index, .List = handle_list,
-             .GetSmart = handle_smart, .Initialize = storage_rpc_initialize_disk,
-             .Wipe = storage_rpc_wipe_disk, .ListFolders = handle_report,
-             .CreateFolder = storage_rpc_create_folder, .RemoveFolder = storage_rpc_remove_folder,
-             .ListGroups = handle_report, .CreateGroup = storage_rpc_create_group,
-             .RemoveGroup = storage_rpc_remove_group, .ListThinPools = handle_report,
-             .CreateThinPool = storage_rpc_create_thin_pool, .RemoveThinPool = storage_rpc_remove_thin_pool,
-             .ListPools = handle_report, .CreatePool = storage_rpc_create_pool, .GetPool = handle_pool,
-             .UpdatePool = handle_schedule, .RemovePool = storage_rpc_remove_pool, .Scrub = storage_rpc_scrub,
+ATL_HANDLERS(disk_v1_Disks, struct storage_agent, .List = handle_list, .GetSmart = handle_smart,
+             .Initialize = storage_rpc_initialize_disk, .Wipe = storage_rpc_wipe_disk,
+             .ListFolders = handle_report, .CreateFolder = storage_rpc_create_folder,
+             .RemoveFolder = storage_rpc_remove_folder, .ListGroups = handle_report,
+             .CreateGroup = storage_rpc_create_group, .RemoveGroup = storage_rpc_remove_group,
+             .ListThinPools = handle_report, .CreateThinPool = storage_rpc_create_thin_pool,
+             .RemoveThinPool = storage_rpc_remove_thin_pool, .ListPools = handle_report,
+             .CreatePool = storage_rpc_create_pool, .GetPool = handle_pool, .UpdatePool = handle_schedule,
+             .RemovePool = storage_rpc_remove_pool, .Scrub = storage_rpc_scrub,
              .Replace = storage_rpc_replace_member, .Attach = storage_rpc_attach_member,
              .Extend = storage_rpc_extend_pool, .GetArc = handle_report, .SetArc = handle_set_arc);
 

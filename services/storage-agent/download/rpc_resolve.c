@@ -56,7 +56,7 @@ static const struct storage_definition *choose_storage(struct storage_job *job, 
     if (is_any_allowed)
         job->code = atl_fail(&job->err, ATL_E_STATE, wish->field,
                              "no active storage of node '%s' that you may use accepts the content '%s'; "
-                             "'atoll storage update STORAGE --content ...' adds it",
+                             "'atoll storage set STORAGE --content ...' adds it",
                              job->agent->node, content);
     else
         job->code =

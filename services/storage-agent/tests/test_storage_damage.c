@@ -125,10 +125,10 @@ static void a_guest_is_sent_only_to_a_node_with_all_its_disks(void **state)
     vm(bench, "old", 104, "scsi0: local:104/a.raw\n");
     assert_string_equal(
         check(bench, "local:101/a.raw all:103/a.raw", "local:100/a.raw local:101/b.raw all:103/a.raw"),
-        "100 missing-volume atoll cluster move-guest 100 --target n2\n"
+        "100 missing-volume atoll cluster guest move 100 --target n2\n"
         "101 missing-volume atoll vm set 101 --node n1 --delete scsi1\n"
-        "103 removed-node atoll cluster move-guest 103 --target n1\n"
-        "104 removed-node atoll cluster forget-guest 104\n");
+        "103 removed-node atoll cluster guest move 103 --target n1\n"
+        "104 removed-node atoll cluster guest forget 104\n");
     assert_non_null(strstr(bench->reply->report, "Copy it from node n2"));
     assert_non_null(
         strstr(bench->reply->report,
@@ -141,11 +141,11 @@ static void a_guest_of_a_removed_node_goes_where_most_disks_are(void **state)
     vm(bench, "old", 105, "scsi0: all:105/a.raw\nscsi1: local:105/b.raw\nscsi2: local:105/c.raw\n");
     vm(bench, "old", 106, "scsi0: local:106/a.raw\nide2: all:iso/x.iso,media=cdrom\n");
     assert_string_equal(check(bench, "all:105/a.raw all:iso/x.iso", "all:105/a.raw local:105/b.raw"),
-                        "105 removed-node atoll cluster move-guest 105 --target n2\n"
-                        "106 removed-node atoll ha remove vm:106\n");
+                        "105 removed-node atoll cluster guest move 105 --target n2\n"
+                        "106 removed-node atoll ha resource delete vm:106\n");
     assert_non_null(strstr(bench->reply->findings[0]->remedy, "except local:105/c.raw (scsi2)."));
     assert_non_null(strstr(bench->reply->findings[1]->remedy, "has local:106/a.raw (scsi0)."));
-    assert_string_equal(bench->reply->findings[1]->commands[1], "atoll cluster forget-guest 106");
+    assert_string_equal(bench->reply->findings[1]->commands[1], "atoll cluster guest forget 106");
 }
 
 static void commands_quote_user_input(void **state)

@@ -1,4 +1,4 @@
-"""Runs the generator on small protos to test presets and the privileges of fields."""
+"""Runs the generator on small protos to test presets, the privileges of fields, indexes and the names of commands."""
 import json
 import subprocess
 import tempfile
@@ -24,7 +24,16 @@ CARD = """message Card {
 message CardRequest { required uint32 vmid = 1; optional Card card = 2; }
 service Cards {
   option (atoll.api.v1.server) = "demo";
-  rpc GetCardDemo(CardRequest) returns (Request) { option (atoll.api.v1.rest) = { post: "/card/{vmid}" perm: { user: true } }; }
+  rpc AddCard(CardRequest) returns (Request) { option (atoll.api.v1.rest) = { post: "/card/{vmid}" perm: { user: true } }; }
+}
+"""
+METHOD = """message Row { optional string name = 1; }
+message Rows { repeated Row row = 1; }
+service More {
+  option (atoll.api.v1.server) = "demo";
+  rpc Zone(Request) returns (Rows) { option (atoll.api.v1.rest) = { put: "/top/zone/x" cli: "zone set" perm: { user: true } }; }
+  rpc Area(Request) returns (Rows) { option (atoll.api.v1.rest) = { put: "/top/area" cli: "area set" perm: { user: true } }; }
+  rpc Other(Request) returns (Rows) { option (atoll.api.v1.rest) = { %s perm: { user: true } }; }
 }
 """
 
@@ -58,7 +67,7 @@ class Generator(unittest.TestCase):
         self.assertIn('in: { "vmid": number | string; "card"?: string | number };', generate(more=CARD, names=("web/api.ts",)))
         forms = json.loads(generate(more=CARD, names=("web/forms.api.json",)))
         form = forms["methods"]["POST /card/{vmid}"]
-        self.assertEqual(form["command"], "demo card")
+        self.assertEqual(form["command"], "demo card create")
         self.assertEqual(forms["parts"][form["fields"]["card"]["parts"]], {
             "model": {"type": "string", "values": ["virtio"], "defaultKey": True},
             "tag": {"type": "integer", "help": "VLAN.", "min": 1, "unbuilt": True}})
@@ -68,6 +77,27 @@ class Generator(unittest.TestCase):
         card = body["content"]["application/json"]["schema"]["properties"]["card"]
         self.assertEqual(card["type"], "string")
         self.assertEqual(card["x-atoll-parts"]["model"], {"type": "string", "enum": ["virtio"], "x-atoll-default-key": True})
+
+    def test_an_index_lists_the_next_segments_and_has_no_handler(self) -> None:
+        for option, names in [("", '"zone", "area"'), ("sorted: true", '"area", "zone"'), ('only: "area"', '"area"')]:
+            text = generate(more=METHOD % f'get: "/top" cli: "index" index: {{ {option} }}',
+                            names=("atoll/demo.atl.c", "atoll/demo.atl.h"))
+            self.assertIn(f"{{{names}, NULL}}", text)
+            self.assertIn("ATL_METHOD_COUNT_demo_v1_More 2", text)
+
+    def test_bad_commands_and_indexes_are_refused(self) -> None:
+        for options, error in [
+            ('post: "/x" cli: "create-zone"', "must end with a verb"),
+            ('post: "/x" cli: "zone add"', "write 'create' for 'add'"),
+            ('post: "/x" cli: "create zone start"', "the verb comes last"),
+            ('post: "/x" cli: "zone status"', "must end with a verb"),
+            ('post: "/x" cli: "start" also: "demo zone destroy"', "write 'delete' for 'destroy'"),
+            ('post: "/x" cli: "zone set"', "already used by atoll.demo.v1.More.Zone"),
+            ('get: "/top" cli: "index" index: { only: "gone" }', "no method has the subpath gone"),
+            ('get: "/x" cli: "index" index: {}', "has no subpaths"),
+        ]:
+            with self.subTest(error), self.assertRaisesRegex(ValueError, error):
+                generate(more=METHOD % options)
 
     def test_mistakes_are_errors_that_name_their_place(self) -> None:
         for field, perm, error in [

@@ -11,7 +11,7 @@ LINKS = "reference/commands/links.md"
 INTRODUCTION = """# Commands
 
 These pages list each command of `atoll` with its options. They are generated from the program and the API's definition.
-`atoll NOUN VERB --help` and `man atoll-NOUN` show the same commands on a node."""
+`atoll NOUN [OBJECT] VERB --help` and `man atoll-NOUN` show the same commands on a node."""
 LINKS_INTRODUCTION = """# qm, pct and other links
 
 These programs are links to `atoll`. Each command has the options of the `atoll` command that it runs."""
@@ -65,7 +65,8 @@ def links_page(facts: Facts) -> str:
     def target(words: str) -> str:
         if not words.startswith("atoll "):
             return markup.text(words)
-        name, rest = " ".join(words.split()[1:3]), " ".join(words.split()[3:])
+        name, dashes, rest = words.removeprefix("atoll ").partition(" --")
+        rest = dashes.strip() + rest
         return f"{link_command(LINKS, name)} {rest and code(rest)}" if name in known else code(words)
 
     return markup.blocks(LINKS_INTRODUCTION, *(

@@ -13,7 +13,7 @@ VERBS = {"get": "GET", "create": "POST", "set": "PUT", "delete": "DELETE"}
 
 @dataclass(frozen=True)
 class Command:
-    name: str  # noun and verb
+    name: str  # noun, objects and verb
     arguments: list[str]
     summary: str
     has_options: bool
@@ -47,8 +47,8 @@ def help_texts(roff: str) -> list[str]:
 
 
 def read_command(help_text: str) -> Command:
-    found = re.match(r"usage: atoll (\S+ \S+)((?: [A-Z][\w-]*)*)( \[--option value \.\.\.\])?\n(?:\n(?!Options:)(.*))?",
-                     help_text)
+    found = re.match(r"usage: atoll (\S+(?: [a-z]\S*)+)((?: [A-Z][\w-]*)*)( \[--option value \.\.\.\])?\n"
+                     r"(?:\n(?!Options:)(.*))?", help_text)
     if not found:
         raise ManualError(f"cannot read the help of a command: {help_text.splitlines()[0]}")
     same = re.search(r"^The same as: atoll api (\w+) (\S+)$", help_text, flags=re.M)

@@ -131,10 +131,9 @@ static void log_namespaces(struct setup *setup)
         return;
     atl_task_log(setup->task, "these namespaces hold backups: %s", atl_list_to_text(&used, setup->arena));
     if (!atl_list_has(&used, ns))
-        atl_task_log(
-            setup->task,
-            "the storage shows none of them; to use one, run 'atoll storage update %s --namespace %s'",
-            name.value, used.items[0]);
+        atl_task_log(setup->task,
+                     "the storage shows none of them; to use one, run 'atoll storage set %s --namespace %s'",
+                     name.value, used.items[0]);
 }
 
 enum atl_code backup_task_connect(struct atl_task *task, Atoll__Datastore__V1__Job *job,

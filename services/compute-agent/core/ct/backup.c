@@ -8,6 +8,7 @@
 #include "core/ct/slots.h"
 #include "core/ct/volume.h"
 #include "core/guest/cleanup.h"
+#include "core/guest/traits.h"
 #include "pure/text.h"
 
 enum { DEFAULT_GIB = 4 };
@@ -63,7 +64,6 @@ static enum atl_code choose_volumes(Atoll__Lxc__V1__Config *config,
                                     struct atl_error *err)
 {
     const char *storage = request->storage ?: "local";
-    config->n_unused = 0;
     if (request->config != NULL && request->config->rootfs != NULL) {
         config->rootfs = NULL;
         config->n_mp = 0;
@@ -103,6 +103,7 @@ enum atl_code compute_ct_restore_doc(const struct compute_ct_restore *restore, s
     const Atoll__Lxc__V1__CreateRequest *request = restore->request;
     struct compute_ct_doc saved;
     ATL_TRY(compute_ct_doc_read(restore->text, strlen(restore->text), arena, &saved, err));
+    compute_settings_drop(&atl_msg_lxc_v1_Config, &saved.now->config->base, ATL_S_NOT_IN_RESTORE);
     ATL_TRY(choose_volumes(saved.now->config, request, arena, err));
     Atoll__Lxc__V1__Config *config = saved.now->config;
     for (size_t i = 0; request->unique && i < config->n_net; i++)

@@ -96,7 +96,4 @@ ATL_MUST_CHECK enum atl_code compute_ct_doc_update(struct compute_ct_doc *doc,
 void compute_ct_fill_macs(Atoll__Lxc__V1__Config *config, const Atoll__Lxc__V1__Config *old,
                           const uint8_t *random, const char *prefix, struct atl_arena *arena);
 
-/* Can that setting ("net0", "memory") change while the container runs? */
-bool compute_ct_setting_is_live(const char *name);
-
 #endif

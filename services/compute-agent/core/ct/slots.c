@@ -353,10 +353,9 @@ enum atl_code compute_ct_clone_doc(struct compute_ct_doc *source, const Atoll__L
         return atl_fail(err, ATL_E_STATE, NULL, "a running container can be cloned only from a snapshot");
     struct compute_ct_doc clone;
     compute_ct_doc_new(NULL, source->arena, &clone);
-    clone.sections[0] = compute_snapshots_copy_settings(&file, section);
+    clone.sections[0] = compute_snapshots_copy_settings(&file, section, ATL_S_NOT_IN_CLONE);
     clone.now = (Atoll__Lxc__V1__File *)clone.sections[0].message;
     Atoll__Lxc__V1__Config *config = clone.now->config;
-    config->has_template_ = config->template_ = false;
     config->description = request->description ?: source->now->config->description;
     if (request->hostname != NULL)
         config->hostname = request->hostname;

@@ -8,6 +8,7 @@
 #include "core/ct/effect.h"
 #include "core/ct/volume.h"
 #include "core/guest/guest.h"
+#include "core/guest/traits.h"
 #include "pure/text.h"
 
 static const struct atl_message *const config_table = &atl_msg_lxc_v1_Config;
@@ -32,24 +33,14 @@ bool compute_ct_next_name(const char **at, char ret_name[COMPUTE_CT_NAME])
     return true;
 }
 
-bool compute_ct_setting_is_live(const char *name)
+static bool is_never_pending(const char *name)
 {
-    static const char *const live[] = {
-        "memory", "swap",    "cpulimit", "cpuunits",   "cores",    "snapshot-schedule", "description",
-        "onboot", "startup", "tags",     "protection", "template", "hookscript",        "debug"};
-    for (size_t i = 0; i < ATL_COUNT(live); i++)
-        if (strcmp(name, live[i]) == 0)
-            return true;
-    return atl_text_begins(name, "unused");
+    return compute_setting_has(&atl_msg_lxc_v1_Config, name, ATL_S_AT_ONCE | ATL_S_AS_LIMIT);
 }
 
 static bool is_limit(const char *name)
 {
-    static const char *const limits[] = {"memory", "swap", "cpulimit", "cpuunits", "cores"};
-    for (size_t i = 0; i < ATL_COUNT(limits); i++)
-        if (strcmp(name, limits[i]) == 0)
-            return true;
-    return false;
+    return compute_setting_has(&atl_msg_lxc_v1_Config, name, ATL_S_AS_LIMIT);
 }
 
 static bool is_listed(const char *list, const char *key)
@@ -252,7 +243,7 @@ static enum atl_code remove_setting(struct compute_ct_doc *doc, const struct com
         (void)atl_message_clear(config_table, &doc->pending->config->base, name); /* may be unset */
     if (!atl_message_given(config_table, &now->base, name))
         return ATL_OK;
-    if (update->running && !compute_ct_setting_is_live(name)) {
+    if (update->running && !is_never_pending(name)) {
         add_pending_delete(doc, name);
         return ATL_OK;
     }
@@ -305,7 +296,7 @@ static enum atl_code apply_settings(struct compute_ct_doc *doc, const struct com
         if (is_empty)
             continue;
         cancel_pending_delete(doc, params[i].name);
-        if (update->running && !compute_ct_setting_is_live(params[i].name) &&
+        if (update->running && !is_never_pending(params[i].name) &&
             !compute_ct_same_effect(doc->now->config, params[i].name, params[i].value, doc->arena)) {
             later[later_count++] = params[i];
             continue;

@@ -1,19 +1,10 @@
-/* Cuts the copy of a guest off from the network and the host; see isolate.h. */
+/* Cuts the copy of a guest off from the network and the host. */
 #include "core/guest/isolate.h"
 
 #include <string.h>
 
+#include "core/guest/traits.h"
 #include "pure/text.h"
-
-/* A name also stands for its numbered options. */
-static bool is_among(const char *option, const char *const *names, size_t count)
-{
-    size_t length = strcspn(option, "0123456789");
-    for (size_t i = 0; i < count; i++)
-        if (strlen(names[i]) == length && strncmp(option, names[i], length) == 0)
-            return true;
-    return false;
-}
 
 static bool owns_volume(const char *value, uint32_t vmid, struct atl_arena *arena)
 {
@@ -24,19 +15,14 @@ static bool owns_volume(const char *value, uint32_t vmid, struct atl_arena *aren
             strstr(name, atl_arena_format(arena, "-%" PRIu32 "-", vmid)) != NULL);
 }
 
-static bool must_go(const struct atl_param *option, uint32_t vmid, struct atl_arena *arena)
+static bool must_go(const struct atl_message *table, const struct atl_param *option, uint32_t vmid,
+                    struct atl_arena *arena)
 {
-    static const char *const unsafe[] = {"net",      "ipconfig",   "hostpci",   "usb",
-                                         "parallel", "virtiofs",   "ivshmem",   "dev",
-                                         "args",     "startup",    "onboot",    "hookscript",
-                                         "affinity", "protection", "hugepages", "snapshot-schedule"};
-    static const char *const volumes[] = {"ide",     "sata",     "scsi", "virtio",
-                                          "efidisk", "tpmstate", "mp",   "unused"};
     if (atl_text_begins(option->name, "serial"))
         return strcmp(option->value, "socket") != 0;
-    if (is_among(option->name, volumes, ATL_COUNT(volumes)))
+    if (compute_setting_has(table, option->name, ATL_S_HOLDS_VOLUME))
         return !owns_volume(option->value, vmid, arena);
-    return is_among(option->name, unsafe, ATL_COUNT(unsafe));
+    return compute_setting_has(table, option->name, ATL_S_NOT_IN_TEST_RESTORE);
 }
 
 static void set_boot_order(const struct atl_message *table, ProtobufCMessage *settings, const char *order,
@@ -64,7 +50,7 @@ void compute_guest_isolate(const struct atl_message *table, struct atl_section *
     const char *order = NULL;
     atl_params_encode(table, section->message, arena, &options, &count);
     for (size_t i = 0; i < count; i++) {
-        if (must_go(&options[i], vmid, arena))
+        if (must_go(table, &options[i], vmid, arena))
             (void)atl_message_clear(table, section->message, options[i].name);
         if (strcmp(options[i].name, "boot") == 0)
             order = strstr(options[i].value, "order=");

@@ -1,4 +1,4 @@
-/* The snapshots in a guest's file; see snapshots.h. */
+/* Adds, removes, lists and rolls back the snapshots in a guest's file. */
 #include "core/guest/snapshots.h"
 
 #include <stdlib.h>
@@ -6,8 +6,7 @@
 #include <strings.h>
 
 #include "atoll/guest/v1/snapshot.msg.h"
-
-enum { UNUSED_MAX = 256 };
+#include "core/guest/traits.h"
 
 bool compute_snapshots_is_snapshot(const struct atl_section *section)
 {
@@ -65,25 +64,9 @@ void compute_snapshots_set(const struct compute_snapshots *file, struct atl_sect
         atl_message_merge(file->table, section->message, change, file->arena);
 }
 
-static const char *unused_key(const struct compute_snapshots *file, unsigned int index)
-{
-    return atl_arena_format(file->arena, "unused%u", index);
-}
-
 struct atl_section compute_snapshots_copy_settings(const struct compute_snapshots *file,
-                                                   const struct atl_section *section)
+                                                   const struct atl_section *section, unsigned int dropped)
 {
-    static const char *const dropped[] = {"description",
-                                          "lock",
-                                          "journal",
-                                          "parent",
-                                          "snaptime",
-                                          "snapstate",
-                                          "vmstate",
-                                          "runningmachine",
-                                          "runningcpu",
-                                          "vmstate-digest",
-                                          "running-nets-host-mtu"};
     struct atl_section copy = {.name = "", .unknown_count = section->unknown_count};
     size_t size = protobuf_c_message_get_packed_size(section->message);
     uint8_t *bytes = atl_arena_alloc(file->arena, size + 1);
@@ -93,10 +76,7 @@ struct atl_section compute_snapshots_copy_settings(const struct compute_snapshot
     if (copy.unknown_count > 0)
         copy.unknown =
             atl_arena_copy(file->arena, section->unknown, copy.unknown_count * sizeof *copy.unknown);
-    for (size_t i = 0; i < ATL_COUNT(dropped); i++)
-        compute_snapshots_set(file, &copy, dropped[i], NULL);
-    for (unsigned int i = 0; i < UNUSED_MAX; i++)
-        compute_snapshots_set(file, &copy, unused_key(file, i), NULL);
+    compute_settings_drop(file->table, copy.message, dropped);
     return copy;
 }
 
@@ -117,7 +97,7 @@ struct atl_section *compute_snapshots_add(const struct compute_snapshots *file, 
     memcpy(sections, *file->sections, *file->count * sizeof *sections);
     struct atl_section *added = &sections[(*file->count)++];
     *file->sections = sections;
-    *added = compute_snapshots_copy_settings(file, &sections[0]);
+    *added = compute_snapshots_copy_settings(file, &sections[0], ATL_S_NOT_IN_SNAPSHOT);
     added->name = atl_arena_strdup(file->arena, name);
     if (description != NULL && description[0] != '\0')
         compute_snapshots_set(file, added, "description", description);
@@ -156,17 +136,16 @@ void compute_snapshots_remove(const struct compute_snapshots *file, const char *
 
 void compute_snapshots_roll_back(const struct compute_snapshots *file, const char *name)
 {
-    static const char *const kept[] = {"description", "lock", "journal", "protection", "snapshot-schedule"};
     const struct atl_section *snapshot = compute_snapshots_find(file, name);
     atl_assert(snapshot != NULL);
     struct atl_section *current = *file->sections;
-    struct atl_section next = compute_snapshots_copy_settings(file, snapshot);
-    for (size_t i = 0; i < ATL_COUNT(kept); i++)
-        compute_snapshots_set(file, &next, kept[i], compute_snapshots_get(file, current, kept[i]));
-    for (unsigned int i = 0; i < UNUSED_MAX; i++) {
-        const char *key = unused_key(file, i);
-        compute_snapshots_set(file, &next, key, compute_snapshots_get(file, current, key));
-    }
+    struct atl_section next =
+        compute_snapshots_copy_settings(file, snapshot, ATL_S_NOT_IN_SNAPSHOT | ATL_S_SURVIVES_ROLLBACK);
+
+    const struct atl_section survivors = compute_snapshots_copy_settings(file, current, 0);
+    compute_settings_keep(file->table, survivors.message, ATL_S_SURVIVES_ROLLBACK);
+    atl_message_merge(file->table, next.message, survivors.message, file->arena);
+
     compute_snapshots_set(file, &next, "parent", name);
     memcpy(current->message, next.message, next.message->descriptor->sizeof_message);
     next.message = current->message;
@@ -211,17 +190,5 @@ Atoll__Guest__V1__ListSnapshotsReply *compute_snapshots_list(const struct comput
     pb_guest_snapshot_summary_copy_digest(current, file->arena, digest);
     pb_guest_snapshot_summary_set_running(current, running);
     pb_guest_list_snapshots_reply_add_data(reply, file->arena, &capacity, current);
-    return reply;
-}
-
-Atoll__Guest__V1__SnapshotIndexReply *compute_snapshots_index(struct atl_arena *arena)
-{
-    static const char *const names[] = {"rollback", "config"};
-    Atoll__Guest__V1__SnapshotIndexReply *reply = pb_guest_snapshot_index_reply_new(arena);
-    for (size_t i = 0; i < ATL_COUNT(names); i++) {
-        Atoll__Guest__V1__SnapshotCommand *row = pb_guest_snapshot_command_new(arena);
-        pb_guest_snapshot_command_copy_cmd(row, arena, names[i]);
-        pb_guest_snapshot_index_reply_add_data(reply, arena, NULL, row);
-    }
     return reply;
 }

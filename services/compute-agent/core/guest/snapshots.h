@@ -39,9 +39,9 @@ const char *compute_snapshots_get(const struct compute_snapshots *file, const st
 /* Sets a setting to a value that must be valid. NULL clears it. */
 void compute_snapshots_set(const struct compute_snapshots *file, struct atl_section *section, const char *key,
                            const char *value);
-/* Returns a deep copy of a section without its unused volumes, lock, description and snapshot data. */
+/* Returns a deep copy of a section without the settings that have one of the traits `dropped`. */
 struct atl_section compute_snapshots_copy_settings(const struct compute_snapshots *file,
-                                                   const struct atl_section *section);
+                                                   const struct atl_section *section, unsigned int dropped);
 
 /* Errors: ATL_E_INVALID the name is reserved; ATL_E_EXISTS "snapshot name 'x' already used". */
 ATL_MUST_CHECK enum atl_code compute_snapshots_check_name(const struct compute_snapshots *file,
@@ -62,6 +62,5 @@ void compute_snapshots_roll_back(const struct compute_snapshots *file, const cha
 /* Builds the answer of the list method. Its last row is "current". */
 Atoll__Guest__V1__ListSnapshotsReply *compute_snapshots_list(const struct compute_snapshots *file,
                                                              bool running, const char *digest);
-Atoll__Guest__V1__SnapshotIndexReply *compute_snapshots_index(struct atl_arena *arena);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/qemu/v1/work.msg.h"
+#include "core/guest/traits.h"
 #include "core/vm/update.h"
 #include "pure/array.h"
 #include "pure/fnv.h"
@@ -47,8 +48,7 @@ enum atl_code compute_backup_write_config(const struct compute_file *file, struc
     compute_file_new(file->arena, &current);
     current.sections[0] = copy.sections[0];
     current.main = copy.main;
-    current.main->config->n_unused = 0;
-    current.main->state->lock = current.main->state->parent = current.main->state->vmstate = NULL;
+    compute_settings_drop(&atl_msg_qemu_v1_File, &current.main->base, ATL_S_NOT_IN_BACKUP);
     compute_file_write(&current, out);
     return ATL_OK;
 }
@@ -195,7 +195,7 @@ static enum atl_code read_settings(struct planner *planner, struct atl_error *er
     if (compute_file_read(text, strlen(text), planner->arena, &file, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, "archive", "the configuration in the backup is damaged");
     remark_on_file(planner, &file);
-    file.main->config->n_unused = 0;
+    compute_settings_drop(&atl_msg_qemu_v1_Config, &file.main->config->base, ATL_S_NOT_IN_RESTORE);
     if (file.main->config->pci_layout == NULL && !has_automatic_layout(file.main->state->meta))
         pb_qemu_config_copy_pci_layout(file.main->config, planner->arena, "fixed");
     /* Each value passes the checks of a parameter. */

@@ -1,6 +1,7 @@
 /* Finds the cloud-init drive of a VM and the settings that determine its content. */
 #include <string.h>
 
+#include "core/guest/traits.h"
 #include "core/vm/cloudinit.h"
 #include "core/vm/config.h"
 
@@ -22,19 +23,8 @@ const char *compute_cloudinit_settings(const Atoll__Qemu__V1__Config *config, st
     char digest[ATL_DIGEST_SIZE];
     compute_file_new(arena, &file);
     Atoll__Qemu__V1__Config *only = file.main->config;
-    only->cicustom = config->cicustom;
-    only->citype = config->citype;
-    only->has_ciagent = config->has_ciagent;
-    only->ciagent = config->ciagent;
-    only->has_ciupgrade = config->has_ciupgrade;
-    only->ciupgrade = config->ciupgrade;
-    only->ciuser = config->ciuser;
-    only->n_ipconfig = config->n_ipconfig;
-    only->ipconfig = config->ipconfig;
-    only->name = config->name;
-    only->nameserver = config->nameserver;
-    only->searchdomain = config->searchdomain;
-    only->sshkeys = config->sshkeys;
+    *only = *config;
+    compute_settings_keep(&atl_msg_qemu_v1_Config, &only->base, ATL_S_IN_CLOUD_INIT);
     if (config->cipassword != NULL) {
         atl_digest(config->cipassword, strlen(config->cipassword), digest);
         only->cipassword = atl_arena_strdup(arena, digest);

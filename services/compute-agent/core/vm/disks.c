@@ -285,11 +285,10 @@ void compute_file_clone(struct compute_file *source, const struct atl_section *s
     struct atl_arena *arena = source->arena;
     const struct compute_snapshots snapshots = compute_file_snapshots(source);
     compute_file_new(arena, ret_clone);
-    ret_clone->sections[0] = compute_snapshots_copy_settings(&snapshots, section);
+    ret_clone->sections[0] = compute_snapshots_copy_settings(&snapshots, section, ATL_S_NOT_IN_CLONE);
     ret_clone->main = compute_section_settings(ret_clone->sections, arena);
     Atoll__Qemu__V1__Config *config = ret_clone->main->config;
     config->description = source->main->config->description;
-    config->has_template_ = config->template_ = false;
     for (size_t i = 0; i < config->n_net; i++) {
         if (config->net[i]->value != NULL)
             config->net[i]->value->macaddr = NULL;

@@ -7,21 +7,13 @@
 #include <string.h>
 
 #include "atoll/qemu/v1/qemu.msg.h"
+#include "core/guest/traits.h"
 #include "core/vm/cloudinit.h"
 #include "core/vm/domxml.h"
 #include "core/vm/request.h"
 #include "pure/array.h"
 #include "pure/text.h"
 #include "pure/volid.h"
-
-/* Settings that never become pending: the hypervisor ignores them, or reads them only at the next start. */
-static const char *const immediate_names[] = {
-    "autostart",        "cipassword", "citype",     "ciagent",      "ciupgrade",  "ciuser",
-    "description",      "freeze",     "hookscript", "name",         "nameserver", "migrate_speed",
-    "migrate_downtime", "onboot",     "protection", "searchdomain", "shares",     "sshkeys",
-    "startdate",        "startup",    "tags",       "template",     "cicustom",   "snapshot-schedule",
-    "vmstatestorage",
-};
 
 const char *compute_hot_to_text(enum compute_hot_kind kind)
 {
@@ -40,12 +32,9 @@ static bool is_slot_of(const char *name, const char *base)
     return strncmp(name, base, length) == 0 && isdigit((unsigned char)name[length]);
 }
 
-static bool is_immediate(const char *name)
+static bool has_trait(const char *name, unsigned int traits)
 {
-    for (size_t i = 0; i < ATL_COUNT(immediate_names); i++)
-        if (strcmp(immediate_names[i], name) == 0)
-            return true;
-    return is_slot_of(name, "ipconfig") || is_slot_of(name, "unused");
+    return compute_setting_has(&atl_msg_qemu_v1_Config, name, traits);
 }
 
 /* The next name of a list "a,b;c", or NULL at its end. */
@@ -402,7 +391,10 @@ static bool hot_usb(const struct update *update, const char *name, const Atoll__
            (now == NULL || (!present && has_controller && !compute_usb_is_spice(now)));
 }
 
-/* set: the configuration with the new value, or NULL if the setting is deleted. */
+/*
+ * Decides whether and how a change can be applied to the running guest. `set` is the configuration with the
+ * new value, or NULL if the setting is deleted.
+ */
 static bool hot_kind(const struct update *update, const char *name, const Atoll__Qemu__V1__Config *set,
                      enum compute_hot_kind *ret_kind)
 {
@@ -410,6 +402,10 @@ static bool hot_kind(const struct update *update, const char *name, const Atoll_
     uint32_t index = 0;
     if (update->change->cold != NULL && compute_list_has(update->change->cold, name))
         return false;
+    *ret_kind = COMPUTE_HOT_CPU_LIMITS;
+    if (!has_trait(name, ATL_S_BY_HOTPLUG))
+        return has_trait(name, ATL_S_AS_LIMIT);
+
     if (compute_drive_name(name, &bus, &index))
         return hot_drive(update, name, set != NULL ? compute_drive_find(set, name) : NULL, ret_kind);
     if (is_slot_of(name, "net"))
@@ -423,29 +419,19 @@ static bool hot_kind(const struct update *update, const char *name, const Atoll_
         return compute_hotplug_has(update->main, "cpu") &&
                (set == NULL || set->vcpus <= compute_vcpus_max(update->main));
     *ret_kind = COMPUTE_HOT_MEMORY;
-    if (strcmp(name, "memory") == 0)
-        return compute_can_hotplug_memory(update->main);
-    *ret_kind = COMPUTE_HOT_CPU_LIMITS;
-    return strcmp(name, "cpulimit") == 0 || strcmp(name, "cpuunits") == 0;
-}
-
-/* The domain shows these settings only after the node has looked up their devices and volumes. */
-static bool refers_to_host(const char *name)
-{
-    return is_slot_of(name, "hostpci") || is_slot_of(name, "usb") || is_slot_of(name, "virtiofs") ||
-           strcmp(name, "efidisk0") == 0 || strcmp(name, "tpmstate0") == 0;
+    return strcmp(name, "memory") == 0 && compute_can_hotplug_memory(update->main);
 }
 
 /* Would the running guest differ with this value (NULL: without the setting)? It does not for another
  * spelling, a default that is written out, or an option that QEMU never sees. */
 static bool affects_guest(const struct update *update, const char *name, const char *value)
 {
-    if (!update->change->running || is_immediate(name))
+    if (!update->change->running || has_trait(name, ATL_S_AT_ONCE))
         return false;
     if (is_missing(update, name))
         return value != NULL;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    if (refers_to_host(name)) {
+    if (has_trait(name, ATL_S_NAMES_HOST_OBJECT)) {
         const char *current = compute_setting_get(update->main, name, &arena);
         return current == NULL || value == NULL ||
                !atl_setting_same(&atl_msg_qemu_v1_Config, name, current, value);

@@ -28,12 +28,8 @@ bool compute_catalog_may_see(const struct compute_agent *compute, struct atl_req
                              enum compute_catalog_kind kind, const char *id);
 
 void compute_capabilities_serve(struct compute_hardware *hardware);
-void compute_hardware_index(struct compute_hardware *hardware, struct atl_request *request,
-                            const Atoll__Hardware__V1__NodeRequest *in);
 void compute_hardware_pci(struct compute_hardware *hardware, struct atl_request *request,
                           const Atoll__Hardware__V1__PciRequest *in);
-void compute_hardware_pci_index(struct compute_hardware *hardware, struct atl_request *request,
-                                const Atoll__Hardware__V1__PciDeviceRequest *in);
 enum atl_code compute_hardware_mdev(struct compute_hardware *hardware, struct atl_request *request,
                                     const Atoll__Hardware__V1__PciDeviceRequest *in, struct atl_error *err);
 void compute_hardware_usb(struct compute_hardware *hardware, struct atl_request *request,

@@ -5,7 +5,6 @@
 #include "atoll/hardware/v1/hardware.msg.h"
 #include "bus/handlers.h"
 #include "core/hardware/names.h"
-#include "guest/index.h"
 #include "io/process.h"
 #include "vm/hardware/hardware.h"
 #include "vm/vm.h"
@@ -172,11 +171,9 @@ static void get_migration(struct compute_hardware *hardware, struct atl_request 
     atl_request_reply(request, &reply.base);
 }
 
-ATL_HANDLERS(hardware_v1_Hardware, struct compute_hardware, .CapabilitiesIndex_any = compute_guest_rpc_index,
-             .QemuIndex_any = compute_guest_rpc_index, .ClusterIndex_any = compute_guest_rpc_index,
-             .ListCpus = list_cpus, .ListCpuFlags_any = list_flags, .ListClusterCpuFlags_any = list_flags,
-             .ListMachines = list_machines, .GetMigration = get_migration, .Index = compute_hardware_index,
-             .ListPci = compute_hardware_pci, .PciIndex = compute_hardware_pci_index,
+ATL_HANDLERS(hardware_v1_Hardware, struct compute_hardware, .ListCpus = list_cpus,
+             .ListCpuFlags_any = list_flags, .ListClusterCpuFlags_any = list_flags,
+             .ListMachines = list_machines, .GetMigration = get_migration, .ListPci = compute_hardware_pci,
              .ListMdev_try = compute_hardware_mdev, .ListUsb = compute_hardware_usb);
 
 void compute_capabilities_serve(struct compute_hardware *hardware)

@@ -6,7 +6,6 @@
 #include "atoll/mapping/v1/mapping.msg.h"
 #include "atoll/task/v1/common.msg.h"
 #include "bus/handlers.h"
-#include "guest/index.h"
 #include "pure/text.h"
 #include "tree/edit.h"
 #include "vm/hardware/hardware.h"
@@ -339,13 +338,12 @@ static void get_entry(struct atl_request *request, const ProtobufCMessage *input
         atl_request_reply(request, &build_mapping(&catalog, entry, digest)->base);
 }
 
-ATL_HANDLERS(mapping_v1_Mappings, struct compute_hardware, .Index_any = compute_guest_rpc_index,
-             .Check = check_mappings, .ListPci = list_mappings, .GetPci_any = get_entry,
-             .CreatePci_any = change_entry, .UpdatePci_any = change_entry, .DeletePci_any = change_entry,
-             .ListUsb = list_mappings, .GetUsb_any = get_entry, .CreateUsb_any = change_entry,
-             .UpdateUsb_any = change_entry, .DeleteUsb_any = change_entry, .ListDir = list_mappings,
-             .GetDir_any = get_entry, .CreateDir_any = change_entry, .UpdateDir_any = change_entry,
-             .DeleteDir_any = change_entry);
+ATL_HANDLERS(mapping_v1_Mappings, struct compute_hardware, .Check = check_mappings, .ListPci = list_mappings,
+             .GetPci_any = get_entry, .CreatePci_any = change_entry, .UpdatePci_any = change_entry,
+             .DeletePci_any = change_entry, .ListUsb = list_mappings, .GetUsb_any = get_entry,
+             .CreateUsb_any = change_entry, .UpdateUsb_any = change_entry, .DeleteUsb_any = change_entry,
+             .ListDir = list_mappings, .GetDir_any = get_entry, .CreateDir_any = change_entry,
+             .UpdateDir_any = change_entry, .DeleteDir_any = change_entry);
 
 ATL_HANDLERS(hardware_v1_CpuModels, struct compute_hardware, .List = list_models, .Get_any = get_entry,
              .Create_any = change_entry, .Update_any = change_entry, .Delete_any = change_entry);

@@ -13,32 +13,6 @@
 
 enum { PCI_IDS_MAX = 8 << 20 };
 
-void compute_hardware_index(struct compute_hardware *hardware, struct atl_request *request,
-                            const Atoll__Hardware__V1__NodeRequest *in)
-{
-    (void)hardware, (void)in;
-    static const char *const names[] = {"pci", "usb"};
-    struct atl_arena *arena = atl_request_arena(request);
-    Atoll__Hardware__V1__KindsReply reply = pb_hardware_kinds_reply();
-    for (size_t i = 0; i < ATL_COUNT(names); i++) {
-        Atoll__Hardware__V1__Kind *kind = pb_hardware_kind_new(arena);
-        pb_hardware_kind_set_type(kind, names[i]);
-        pb_hardware_kinds_reply_add_entry(&reply, arena, NULL, kind);
-    }
-    atl_request_reply(request, &reply.base);
-}
-
-void compute_hardware_pci_index(struct compute_hardware *hardware, struct atl_request *request,
-                                const Atoll__Hardware__V1__PciDeviceRequest *in)
-{
-    (void)hardware, (void)in;
-    Atoll__Hardware__V1__MethodsReply reply = pb_hardware_methods_reply();
-    Atoll__Hardware__V1__Method method = pb_hardware_method();
-    pb_hardware_method_set_method(&method, "mdev");
-    pb_hardware_methods_reply_add_entry(&reply, atl_request_arena(request), NULL, &method);
-    atl_request_reply(request, &reply.base);
-}
-
 /* --- PCI --- */
 
 /* Returns the digits of "0x8086". */

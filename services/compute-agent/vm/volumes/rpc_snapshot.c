@@ -4,7 +4,6 @@
 #include "atoll/qemu/v1/volumes.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "bus/handlers.h"
-#include "guest/index.h"
 #include "pure/volid.h"
 #include "vm/volumes/rpc.h"
 
@@ -200,8 +199,7 @@ static void rpc_feature(struct compute_vm_module *qemu, struct atl_request *requ
 }
 
 ATL_HANDLERS(qemu_v1_Snapshots, struct compute_vm_module, .ListSnapshots_try = rpc_list,
-             .Snapshot = rpc_snapshot, .SnapshotIndex_any = compute_guest_rpc_snapshot_index,
-             .DeleteSnapshot = rpc_delete, .GetSnapshotConfig = rpc_get_config,
+             .Snapshot = rpc_snapshot, .DeleteSnapshot = rpc_delete, .GetSnapshotConfig = rpc_get_config,
              .UpdateSnapshot_try = rpc_update, .Rollback = rpc_rollback, .Feature = rpc_feature);
 
 void compute_vm_snapshots_serve(struct compute_vm_module *qemu)

@@ -15,7 +15,7 @@ static const char usage[] =
     "       atoll-witness [--state-dir DIR] join TOKEN\n"
     "\n"
     "The witness of an Atoll cluster. 'serve' runs as a service. 'join' makes this machine the\n"
-    "witness; create its join token on a node with 'atoll cluster witness add ADDRESS'.\n"
+    "witness; create its join token on a node with 'atoll cluster witness create ADDRESS'.\n"
     "\n"
     "  --state-dir DIR    state folder (default: /var/lib/atoll-witness)\n"
     "  --launcher PATH    starts corosync-qnetd (default: atoll-qdevice next to this program)\n";

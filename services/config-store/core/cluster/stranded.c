@@ -150,8 +150,8 @@ enum atl_code config_stranded_forget(const struct config_stranded *guest, bool f
             row->node, type, guest->vmid);
     if (row->hastate != NULL)
         return atl_fail(err, ATL_E_STATE, NULL,
-                        "guest %u is an HA resource; run 'atoll ha remove %s:%u' first", guest->vmid, type,
-                        guest->vmid);
+                        "guest %u is an HA resource; run 'atoll ha resource delete %s:%u' first", guest->vmid,
+                        type, guest->vmid);
     if (!force && is_protected(config_tree_guest(guest->tree, guest->vmid)))
         return atl_fail(err, ATL_E_STATE, NULL, "guest %u is protected; add --force 1 to delete it",
                         guest->vmid);

@@ -41,7 +41,7 @@ enum atl_code sdn_stage_load(const struct sdn_call *call, const struct sdn_host_
         return atl_fail(
             err, ATL_E_CONFLICT, NULL,
             "%s was edited after the changes were staged, and they would undo that; discard them with "
-            "`atoll network revert`, and stage them again",
+            "`atoll network discard`, and stage them again",
             call->interfaces);
     config->path = call->interfaces;
     *ret_config = config;

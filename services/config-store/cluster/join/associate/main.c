@@ -22,7 +22,7 @@ static const char usage[] =
     "usage: atoll-associate [--state-dir DIR] [--node NAME] join TOKEN\n"
     "\n"
     "Makes this host an associate of a cluster. Create the join token on a node with\n"
-    "'atoll cluster associate add NAME'. Run this program as the gateway's user,\n"
+    "'atoll cluster associate create NAME'. Run this program as the gateway's user,\n"
     "then start atoll-api-gateway --associate.\n"
     "\n"
     "  --state-dir DIR    state folder of the gateway (default: /var/lib/atoll)\n"
