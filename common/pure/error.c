@@ -48,6 +48,7 @@ static const enum atl_code reason_codes[ATL_REASONS] = {
     [ATL_REASON_NEEDS_SYS_MODIFY] = ATL_E_DENIED,
     [ATL_REASON_ABSENT] = ATL_E_ABSENT,
     [ATL_REASON_EXISTS] = ATL_E_EXISTS,
+    [ATL_REASON_LOCKS_OUT] = ATL_E_STATE,
 };
 
 struct cause {

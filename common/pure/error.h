@@ -54,6 +54,7 @@ enum atl_reason {
     ATL_REASON_NEEDS_SYS_MODIFY = 20, /* only clients derive this and the next two, from a text */
     ATL_REASON_ABSENT = 21,
     ATL_REASON_EXISTS = 22,
+    ATL_REASON_LOCKS_OUT = 23, /* a change of the firewall would cut the caller off */
     ATL_REASONS,
 };
 

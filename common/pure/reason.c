@@ -8,6 +8,7 @@ static const struct {
     const char *fragment;
     enum atl_reason reason;
 } released[] = {
+    {"Allow that address first", ATL_REASON_LOCKS_OUT},
     {"has no quorum", ATL_REASON_NO_QUORUM},
     {"detected modified configuration", ATL_REASON_DIGEST_CHANGED},
     {"has not ended", ATL_REASON_CHANGE_IN_PROGRESS},
@@ -36,4 +37,13 @@ enum atl_reason atl_reason_from_text(enum atl_code code, const char *text)
             strstr(text, released[i].fragment) != NULL)
             return released[i].reason;
     return ATL_REASON_NONE;
+}
+
+const char *atl_reason_to_text(enum atl_reason reason)
+{
+    static const char *const names[ATL_REASONS] = {
+        [ATL_REASON_WRONG_PASSWORD] = "wrong-password",
+        [ATL_REASON_LOCKS_OUT] = "locks-out",
+    };
+    return reason < ATL_REASONS ? names[reason] : NULL;
 }

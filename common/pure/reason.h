@@ -11,4 +11,7 @@
  */
 enum atl_reason atl_reason_from_text(enum atl_code code, const char *text);
 
+/* Returns the name under which REST clients get a reason, or NULL if they do not get it. */
+const char *atl_reason_to_text(enum atl_reason reason);
+
 #endif

@@ -9,6 +9,7 @@
 #include "atoll/task/v1/task.msg.h"
 #include "bus/handlers.h"
 #include "node/push.h"
+#include "pure/reason.h"
 #include "task/request.h"
 
 enum { LOG_LINES_MAX = 50000, ROWS_MAX = 10000 };
@@ -121,6 +122,7 @@ static void reply_status(struct atl_request *request, struct atl_task_info *info
     pb_task_get_status_reply_set_status(&reply, info->state == ATL_TASK_STOPPED ? "stopped" : "running");
     if (info->state == ATL_TASK_STOPPED) {
         reply.exitstatus = info->exit;
+        pb_task_get_status_reply_set_reason(&reply, atl_reason_to_text(info->reason));
         pb_task_get_status_reply_set_endtime(&reply, info->ended);
     } else if (info->progress >= 0) {
         pb_task_get_status_reply_set_progress(&reply, info->progress);
