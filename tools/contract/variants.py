@@ -4,34 +4,17 @@ The services enforce these rules. Forms and /openapi.json use them to offer only
 """
 from typing import Any
 
+import tables
 from errors import ContractError
 
-DIR_SETTINGS = """path content-dirs nodes shared disable content prune-backups format mkdir max-protected-backups bwlimit
-                  preallocation create-base-path create-subdirs is_mountpoint""".split()
-PBS_SETTINGS = """server port datastore namespace username password fingerprint encryption-key master-pubkey nodes
-                  disable content prune-backups max-protected-backups bwlimit""".split()
-ANY = "nodes disable content bwlimit".split()
-FILES = [*ANY, *"path content-dirs prune-backups max-protected-backups mkdir create-base-path create-subdirs".split()]
-IMAGES = [*FILES, "format", "preallocation"]
-STORAGES = {
-    "dir": [*DIR_SETTINGS, "snapshot-as-volume-chain"],
-    "nfs": [*IMAGES, "server", "export", "options", "snapshot-as-volume-chain"],
-    "cifs": [*IMAGES, *"server share subdir username password domain smbversion options snapshot-as-volume-chain".split()],
-    "glusterfs": [*IMAGES, "server", "server2", "volume", "transport"],
-    "cephfs": [*FILES, *"monhost username keyring subdir fs-name fuse options".split()],
-    "rbd": [*ANY, *"monhost pool data-pool namespace username keyring krbd".split()],
-    "iscsi": [*ANY, "portal", "target"],
-    "iscsidirect": [*ANY, "portal", "target"],
-    "lvmthin": [*ANY, "vgname", "thinpool"],
-    "lvm": [*ANY, *"vgname shared base tagged_only snapshot-as-volume-chain".split(),
-            "saferemove", "saferemove-stepsize", "saferemove_throughput"],
-    "zfspool": [*ANY, "pool", "blocksize", "sparse", "mountpoint"],
-    "zfs": [*ANY, *"portal target pool iscsiprovider lio_tpg keyring blocksize sparse nowritecache zfs-base-path".split()],
-    "btrfs": [*(name for name in IMAGES if name != "content-dirs"), "is_mountpoint", "nocow"],
-    "pbs": PBS_SETTINGS,
-    "esxi": "server port username password fingerprint skip-cert-verification nodes disable content bwlimit".split(),
-    "plugin": [*ANY, *"program shared path server port pool username password options snapshot-as-volume-chain".split()],
-}
+
+def settings_of(storage_type: tables.Row) -> list[str]:
+    """Every type accepts `shared`, but only some offer a choice."""
+    is_decided = storage_type.get("is_shared") or "why_unshared" in storage_type
+    return [key for key in storage_type["keys"] if key != "shared" or not is_decided]
+
+
+STORAGES = {row["name"]: settings_of(row) for row in tables.storage_types()}
 RULE_SETTINGS = ["rule", "type", "resources", "disable", "comment", "delete", "digest"]
 RULES = {"node-affinity": [*RULE_SETTINGS, "nodes", "strict"], "resource-affinity": [*RULE_SETTINGS, "affinity"]}
 

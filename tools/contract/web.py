@@ -5,6 +5,7 @@ from typing import Any
 
 import commands
 import openapi
+import tables
 import variants
 from model import UNITS
 
@@ -94,9 +95,17 @@ def forms(methods: dict[str, Any]) -> Json:
     return {"methods": described, "parts": parts}
 
 
+def storage_types() -> list[Json]:
+    return [{"name": row["name"], "kind": row["kind"].removeprefix("ATL_STORAGE_").lower(),
+             "contents": row["contents"].split(","),
+             "keys": [key for key in row["keys"] if not all(key in keys for keys in variants.STORAGES.values())]}
+            for row in tables.storage_types()]
+
+
 def files(contract: Any) -> Iterator[tuple[str, str]]:
     variants.check(contract.messages)
     methods = rest_methods(contract)
     yield "web/api.ts", typescript(methods)
+    yield "web/storage-types.json", json.dumps(storage_types(), separators=(",", ":")) + "\n"
     yield "web/methods.json", json.dumps(list(methods), indent=0) + "\n"
     yield "web/forms.api.json", json.dumps(forms(methods), separators=(",", ":")) + "\n"

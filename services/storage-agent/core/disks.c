@@ -1,4 +1,4 @@
-/* See disks.h. */
+/* Decides which guests and storages lie on a folder, volume group or pool, and plans its storage. */
 #include "core/disks.h"
 
 #include <string.h>
@@ -6,6 +6,7 @@
 #include "atoll/disk/v1/disk.atl.h"
 #include "atoll/storage/v1/storage.msg.h"
 #include "pure/codec.h"
+#include "pure/storage_types.h"
 
 static bool is_equal(const char *text, const char *other)
 {
@@ -18,25 +19,35 @@ static bool is_below(const char *path, const char *top)
     return path != NULL && strncmp(path, top, length) == 0 && (path[length] == '\0' || path[length] == '/');
 }
 
+static bool is_folder(const struct storage_place *place)
+{
+    return atl_storage_type_of(place->type)->kind == ATL_STORAGE_FOLDER;
+}
+
+static bool has_datasets(const struct storage_place *place)
+{
+    return atl_storage_type_of(place->type)->has_datasets;
+}
+
 /* Returns the folder in which its files or devices appear. */
 static const char *folder_of(const struct storage_place *place, struct atl_arena *arena)
 {
-    if (is_equal(place->type, "dir"))
+    if (is_folder(place))
         return atl_arena_format(arena, "/mnt/pve/%s", place->name);
-    return atl_arena_format(arena, is_equal(place->type, "zfspool") ? "/%s" : "/dev/%s", place->name);
+    return atl_arena_format(arena, has_datasets(place) ? "/%s" : "/dev/%s", place->name);
 }
 
 static bool holds_storage(const struct storage_place *place, const struct storage_definition *storage,
                           struct atl_arena *arena)
 {
     const Atoll__Storage__V1__Config *settings = storage_settings(storage);
-    if (is_equal(place->type, "lvmthin"))
-        return is_equal(settings->vgname, place->group) && is_equal(settings->thinpool, place->name);
-    if (is_equal(place->type, "lvm"))
-        return is_equal(settings->vgname, place->name);
-    if (is_equal(place->type, "zfspool") && is_equal(storage->type_name, "zfspool"))
+    if (has_datasets(place) && is_equal(storage->type_name, place->type))
         return is_below(settings->pool, place->name);
-    return is_below(storage->path, folder_of(place, arena));
+    if (has_datasets(place) || is_folder(place))
+        return is_below(storage->path, folder_of(place, arena));
+    if (atl_storage_type_of(place->type)->kind == ATL_STORAGE_GROUP)
+        return is_equal(settings->vgname, place->name);
+    return is_equal(settings->vgname, place->group) && is_equal(settings->thinpool, place->name);
 }
 
 /* A pool's file systems can be mounted anywhere, so the worker also gets the folders that guests use. */
@@ -44,7 +55,7 @@ static const char *path_to_protect(const struct storage_use *use, const char *no
                                    const struct storage_place *removed)
 {
     const bool is_here = is_equal(use->guest->node, node);
-    if (is_here && removed != NULL && is_equal(removed->type, "zfspool"))
+    if (is_here && removed != NULL && has_datasets(removed))
         return use->storage != NULL ? use->storage->path : use->volid;
     /* The guest of another node can name a disk of a SAN only by its id. */
     return is_below(use->volid, is_here ? "/dev" : "/dev/disk/by-id") ? use->volid : NULL;
@@ -83,10 +94,10 @@ enum atl_code storage_place_check_unused(const struct storage_place *place, cons
         const struct storage_use *use = &uses->items[i];
         const bool reaches =
             is_equal(use->guest->node, place->node) || (use->storage != NULL && use->storage->shared);
-        const bool lies_there = use->storage != NULL
-                                    ? holds_storage(place, use->storage, uses->arena)
-                                    : is_below(use->volid, folder) ||
-                                          (is_equal(place->type, "zfspool") && is_below(use->volid, zvols));
+        const bool lies_there =
+            use->storage != NULL
+                ? holds_storage(place, use->storage, uses->arena)
+                : is_below(use->volid, folder) || (has_datasets(place) && is_below(use->volid, zvols));
         if (reaches && lies_there)
             return atl_fail(err, ATL_E_STATE, NULL, "'%s' is in use: guest %" PRIu32 " has '%s' as %s",
                             place->name, use->guest->vmid, use->volid, use->key);
@@ -122,11 +133,11 @@ static Atoll__Storage__V1__Config *settings_of(const struct storage_place *place
     Atoll__Storage__V1__Config *settings = pb_storage_config_new(arena);
     pb_storage_config_set_nodes(settings, place->node);
     pb_storage_config_set_content(settings, "images,rootdir");
-    if (is_equal(place->type, "dir")) {
+    if (is_folder(place)) {
         pb_storage_config_set_path(settings, folder_of(place, arena));
         pb_storage_config_set_is_mountpoint(settings, "1");
         pb_storage_config_set_content(settings, "backup,images,import,iso,rootdir,snippets,vztmpl");
-    } else if (is_equal(place->type, "zfspool")) {
+    } else if (has_datasets(place)) {
         pb_storage_config_set_pool(settings, place->name);
     } else {
         pb_storage_config_set_vgname(settings, place->name);

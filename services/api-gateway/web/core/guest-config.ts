@@ -1,5 +1,6 @@
 // Sorts the settings of a guest into the tabs of its page, and tells what they mean.
 import { stemOf, toText, type Values } from './schema';
+import { storageType } from './storage-types';
 
 export type SettingGroup = 'hardware' | 'cloudinit' | 'options' | 'hidden';
 
@@ -49,7 +50,8 @@ export function formatOfDisk(value: string): string {
 
 /** Tells whether a type of storage keeps disks as files, which have a choice of formats. */
 export function isFolderType(plugintype = ''): boolean {
-    return ['dir', 'nfs', 'cifs'].includes(plugintype);
+    const { kind, keys } = storageType(plugintype);
+    return (kind === 'folder' || kind === 'share') && keys.includes('snapshot-as-volume-chain');
 }
 
 export type HardwareCard = 'processor' | 'memory' | 'disks' | 'drives' | 'network' | 'devices' | 'system';

@@ -7,6 +7,7 @@ import type { Choice, Option } from '../core/choice';
 import { compareNames } from '../core/filter';
 import { isMachineFile } from '../core/machine-import';
 import { splitList, toText, toValues, type Field, type Values } from '../core/schema';
+import { isHypervisor } from '../core/storage-types';
 import { formatBytes } from '../words/format';
 import { t } from '../words/forms';
 import type { Row } from './data';
@@ -35,7 +36,7 @@ export function storageNames(node?: string, content?: string): string[] {
         (storage) =>
             (!node || storage.node === node) &&
             (!content ||
-                (splitList(storage.content ?? '').includes(content) && storage.plugintype !== 'esxi')),
+                (splitList(storage.content ?? '').includes(content) && !isHypervisor(storage.plugintype))),
     );
     return [...new Set(fitting.map((storage) => storage.name))].sort();
 }

@@ -1,5 +1,6 @@
 // The side panel that backs up one guest. openPanel({ action: 'backup' }) opens it on the guest's page.
 import { resourcesOf } from '../app/resources';
+import { storageType } from '../core/storage-types';
 import { storageChoices, storageNames } from '../forms/choices';
 import { FormPanel } from '../forms/form';
 import { closePanel } from '../forms/panel';
@@ -13,7 +14,9 @@ const OF_CONTAINERS = ['exclude-path', 'stdexcludes', 'pbs-change-detection-mode
 export default function GuestBackupNow({ guest: { node, vmid, type, status, name } }: GuestProps) {
     const storages = storageNames(node, 'backup');
     const isServer = (storage: string) =>
-        resourcesOf('storage').some((one) => one.name === storage && one.plugintype === 'pbs');
+        resourcesOf('storage').some(
+            (one) => one.name === storage && storageType(one.plugintype).kind === 'backup_server',
+        );
     return (
         <FormPanel
             title={t('backUpNow')}

@@ -7,6 +7,7 @@ import { query, setQuery } from '../app/router';
 import { fileOf } from '../core/gallery';
 import { findFingerprint, isMachineFile } from '../core/machine-import';
 import type { Values } from '../core/schema';
+import { isHypervisor, typeOfKind } from '../core/storage-types';
 import { storageNames } from '../forms/choices';
 import { FormPanel } from '../forms/form';
 import { closePanel } from '../forms/panel';
@@ -24,7 +25,7 @@ export interface Machine {
 
 export function hostNames(node: string): string[] {
     return resourcesOf('storage')
-        .filter((storage) => storage.node === node && storage.plugintype === 'esxi')
+        .filter((storage) => storage.node === node && isHypervisor(storage.plugintype))
         .map(({ name }) => name)
         .sort();
 }
@@ -69,8 +70,8 @@ function HostPanel() {
             title={t('connect')}
             verb={t('connectVerb')}
             method="POST /storage"
-            fixed={{ type: 'esxi' }}
-            initial={{ storage: 'esxi', username: 'root' }}
+            fixed={{ type: typeOfKind('hypervisor') }}
+            initial={{ storage: typeOfKind('hypervisor'), username: 'root' }}
             only={[...inputs, 'port', 'nodes', 'bwlimit', 'skip-cert-verification']}
             first={inputs}
             labels={{ storage: labelOf('name'), server: t('host') }}

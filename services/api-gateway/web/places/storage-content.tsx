@@ -4,6 +4,7 @@ import { store } from '../app/resources';
 import { lacks, may } from '../app/rights';
 import { query } from '../app/router';
 import { toText } from '../core/schema';
+import { isHypervisor } from '../core/storage-types';
 import { formatValue } from '../forms/answer';
 import type { Row } from '../forms/data';
 import { openPanel } from '../forms/panel';
@@ -40,7 +41,7 @@ function ImportLink({ node, host }: { node: string; host: string }) {
 
 export function StorageContent(target: UploadTarget) {
     const { node, storage, content } = target;
-    if (store.peek(`storage/${node}/${storage}`)?.plugintype === 'esxi') {
+    if (isHypervisor(store.peek(`storage/${node}/${storage}`)?.plugintype)) {
         return (
             <Empty title={imports('machines')} text={imports('hostText')}>
                 <ImportLink node={node} host={storage} />

@@ -3,6 +3,7 @@ import { signal } from '@preact/signals';
 import { describeError, request } from '../app/api';
 import { resourcesOf } from '../app/resources';
 import { splitList, toText, type Values } from '../core/schema';
+import { storageType } from '../core/storage-types';
 import { Input, type InputProps } from '../forms/input';
 import { Note } from '../ui/note';
 import { t } from '../words/sections';
@@ -30,21 +31,21 @@ function scansOf(values: Values): Scan[] {
         const given = Object.entries(params).filter(([, value]) => value);
         return { kind, input, column, params: { node, ...Object.fromEntries(given) } };
     };
-    if (type === 'lvmthin' && vgname) {
-        return [scan('lvm', 'vgname', 'vg'), scan(type, 'thinpool', 'lv', { vg: vgname })];
+    // The settings of the type tell what can be searched.
+    const has = (key: string) => storageType(type).keys.includes(key);
+    if (has('vgname')) {
+        const pools = has('thinpool') && vgname ? [scan(type, 'thinpool', 'lv', { vg: vgname })] : [];
+        return [scan('lvm', 'vgname', 'vg'), ...pools];
     }
-    if (type === 'lvm' || type === 'lvmthin') return [scan('lvm', 'vgname', 'vg')];
-    if (type === 'zfspool') return [scan('zfs', 'pool', 'pool')];
-    if (['iscsi', 'iscsidirect', 'zfs'].includes(type)) {
-        return portal ? [scan('iscsi', 'target', 'target', { portal })] : [];
-    }
+    if (has('portal')) return portal ? [scan('iscsi', 'target', 'target', { portal })] : [];
+    if (has('mountpoint')) return [scan('zfs', 'pool', 'pool')];
     if (!server) return [];
-    if (type === 'pbs' && username && password) {
+    if (has('datastore') && username && password) {
         return [scan(type, 'datastore', 'store', { server, username, password, port, fingerprint })];
     }
-    if (type === 'nfs') return [scan(type, 'export', 'path', { server })];
-    if (type === 'glusterfs') return [scan(type, 'volume', 'volname', { server })];
-    return type === 'cifs' ? [scan(type, 'share', 'share', { server, username, password, domain })] : [];
+    if (has('export')) return [scan(type, 'export', 'path', { server })];
+    if (has('volume')) return [scan(type, 'volume', 'volname', { server })];
+    return has('share') ? [scan(type, 'share', 'share', { server, username, password, domain })] : [];
 }
 
 const keyOf = ({ kind, params }: Scan) => JSON.stringify([kind, { ...params, password: '' }]);

@@ -1,6 +1,7 @@
 // The storages of the cluster.
 import { query } from '../app/router';
 import { splitList, toText, type Values } from '../core/schema';
+import { storageType, typeOfKind } from '../core/storage-types';
 import type { Row } from '../forms/data';
 import type { InputProps } from '../forms/input';
 import { openPanel } from '../forms/panel';
@@ -21,31 +22,43 @@ const WHERE = splitList(
         'vgname thinpool base lio_tpg sparse blocksize fingerprint datastore encryption-key path snapshot-as-volume-chain',
 );
 const FIXED = splitList('path datastore export share volume vgname thinpool program portal target');
-const VMS_ONLY = ['glusterfs', 'iscsi', 'iscsidirect', 'zfs'];
-const DISKS_ONLY = ['lvm', 'lvmthin', 'rbd', 'zfspool', 'iscsidirect', 'zfs', 'plugin'];
-const MOUNTED = ['nfs', 'cifs', 'glusterfs'];
+const DISKS = ['images', 'rootdir'];
+const FOLDER = typeOfKind('folder');
 
-function proposeContent(type: string): string {
-    if (type === 'cephfs') return 'backup,iso,vztmpl';
-    const hasFiles = ['dir', 'btrfs', ...MOUNTED].includes(type);
-    if (hasFiles && query.value.get('for') === 'backup') return 'backup';
-    return VMS_ONLY.includes(type) ? 'images' : 'images,rootdir';
+/** Tells whether the type mounts a server's folder that can hold disks. */
+function isDiskShare(type: unknown): boolean {
+    const { kind, contents } = storageType(type);
+    return kind === 'share' && contents.includes('images');
 }
 
-function propose({ type = 'dir' }: Values): Values {
-    if (type === 'esxi') return { content: 'import', username: 'root' };
-    if (type === 'pbs') return { content: 'backup', 'encryption-key': 'autogen' };
+function holdsOnlyDisks(type: unknown): boolean {
+    const { contents } = storageType(type);
+    return contents.length > 0 && contents.every((content) => DISKS.includes(content));
+}
+
+function proposeContent(type: string): string {
+    const { contents } = storageType(type);
+    const among = (wanted: string[]) => wanted.filter((content) => contents.includes(content)).join(',');
+    if (!contents.includes('images')) return among(['backup', 'iso', 'vztmpl']);
+    return (query.value.get('for') === 'backup' && among(['backup'])) || among(DISKS);
+}
+
+function propose({ type }: Values): Values {
+    const { kind, keys } = storageType(type);
+    if (kind === 'hypervisor') return { content: 'import', username: 'root' };
+    if (kind === 'backup_server') return { content: 'backup', 'encryption-key': 'autogen' };
     return {
-        type: 'dir',
-        content: proposeContent(type || 'dir'),
-        ...(MOUNTED.includes(type) && { format: 'qcow2' }),
-        ...(type === 'zfs' && { iscsiprovider: 'LIO', lio_tpg: 'tpg1' }),
+        type: FOLDER,
+        content: proposeContent(type || FOLDER),
+        ...(isDiskShare(type) && { format: 'qcow2' }),
+        ...(keys.includes('iscsiprovider') && { iscsiprovider: 'LIO', lio_tpg: 'tpg1' }),
     };
 }
 
 /** The content "none" excludes all others. */
 function contentControl(input: InputProps, type: unknown) {
-    if (type !== 'iscsi') return undefined;
+    const { kind, contents } = storageType(type);
+    if (kind !== 'luns' || !contents.includes('none')) return undefined;
     const options = [
         { value: 'images', label: t('lunsAsDisks'), detail: t('lunsAsDisksDetail') },
         { value: 'none', label: t('noContent'), detail: t('noContentDetail') },
@@ -93,24 +106,24 @@ function StorageList() {
                 initial: propose,
                 first: ['storage', 'type', ...WHERE, 'content', 'nodes', 'shared'],
                 controls: { ...scanControls, content: (input, { type }) => contentControl(input, type) },
-                labels: { storage: labelOf('name'), path: wordFor('type', 'dir'), target: t('iscsiTarget') },
+                labels: { storage: labelOf('name'), path: wordFor('type', FOLDER), target: t('iscsiTarget') },
                 suggestions: (values) => ({
                     'encryption-key': [{ value: 'autogen', label: backups('newKey') }],
                     pool: [], // not a pool of guests
-                    ...(DISKS_ONLY.includes(values.type) && {
+                    ...(holdsOnlyDisks(values.type) && {
                         content: splitList(proposeContent(values.type)),
                     }),
                     ...scanSuggestions(values),
                 }),
                 effective: ({ type, storage }) => ({
                     'encryption-key': backups('noKey'),
-                    path: [...MOUNTED, 'cephfs'].includes(type) && storage ? `/mnt/pve/${storage}` : '',
+                    path: storageType(type).kind === 'share' && storage ? `/mnt/pve/${storage}` : '',
                 }),
                 help: { storage: '', path: '', 'encryption-key': backups('keyHelp') },
                 onDone: showKeyOfNewStorage,
             }}
             edit={(row) => ({
-                hide: MOUNTED.includes(toText(row.type)) ? [...FIXED, 'server'] : FIXED,
+                hide: isDiskShare(row.type) ? [...FIXED, 'server'] : FIXED,
                 controls: { content: (input) => contentControl(input, row.type) },
             })}
             actions={[

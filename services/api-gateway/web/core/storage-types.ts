@@ -1,0 +1,28 @@
+// The storage types and their abilities, from the rows of common/pure/storage_types.c.
+import rows from '../gen/storage-types.json';
+
+export interface StorageType {
+    name: string;
+    /** As enum atl_storage_kind, in lower case. */
+    kind: string;
+    contents: string[];
+    /** The accepted settings, without those that all types have. */
+    keys: string[];
+}
+
+const UNKNOWN: StorageType = { name: '', kind: 'unknown', contents: [], keys: [] };
+
+/** An unknown type has no abilities. */
+export function storageType(name: unknown): StorageType {
+    return rows.find((row) => row.name === name) ?? UNKNOWN;
+}
+
+/** Returns the name of the first type of a kind. */
+export function typeOfKind(kind: 'folder' | 'hypervisor'): string {
+    return rows.find((row) => row.kind === kind)!.name;
+}
+
+/** Tells whether such a storage is another hypervisor, from which machines can be imported. */
+export function isHypervisor(name: unknown): boolean {
+    return storageType(name).kind === 'hypervisor';
+}
