@@ -12,6 +12,7 @@
 
 #include "bus/internal.h"
 #include "io/log.h"
+#include "pure/backoff.h"
 
 #define BIND_FIRST (2 * ATL_MS) /* a closed socket releases its port with a short delay */
 #define BIND_LATER (500 * ATL_MS)
@@ -193,9 +194,7 @@ static void bind_later(struct bus_listener *listener, int error)
         listener->is_error_logged = true;
     }
     listener->bind = atl_loop_timer(listener->bus->loop, listener->bind_pause, 0, try_bind, listener);
-    listener->bind_pause *= 2;
-    if (listener->bind_pause > BIND_LATER)
-        listener->bind_pause = BIND_LATER;
+    listener->bind_pause = atl_backoff_next(listener->bind_pause, BIND_FIRST, BIND_LATER);
 }
 
 static void try_bind(void *user)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "bus/internal.h"
+#include "pure/backoff.h"
 
 static void peer_tick(void *user);
 
@@ -182,11 +183,9 @@ static void close_socket(struct atl_bus_peer *peer)
 static void handle_disconnect(struct atl_bus_peer *peer)
 {
     close_socket(peer); /* also discards the queued messages of the old connection */
-    peer->backoff = peer->backoff == 0 ? 10 * ATL_MS : peer->backoff * 2;
     /* Shorter than a call's wait for a silent node, so that each call gets a connection attempt. */
     atl_ns longest = peer->node != NULL ? ATL_BUS_SILENCE / 2 : ATL_SECOND;
-    if (peer->backoff > longest)
-        peer->backoff = longest;
+    peer->backoff = atl_backoff_next(peer->backoff, 10 * ATL_MS, longest);
     peer->reopen_at = atl_clock_monotonic() + peer->backoff;
     ensure_tick(peer);
     uint64_t broken = peer->connection++;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "grpc/internal.h"
+#include "pure/backoff.h"
 
 enum { PREFERRED_AGAIN_TIMES = 12 };
 
@@ -143,10 +144,7 @@ static void track_disconnect(struct atl_grpc *channel, const struct atl_grpc_con
         return;
     bool was_stable =
         channel->preferred_since != 0 && atl_loop_now(channel->loop) - channel->preferred_since >= longest;
-    channel->preferred_wait =
-        channel->preferred_wait == 0 || was_stable ? first : channel->preferred_wait * 2;
-    if (channel->preferred_wait > longest)
-        channel->preferred_wait = longest;
+    channel->preferred_wait = atl_backoff_next(was_stable ? 0 : channel->preferred_wait, first, longest);
     channel->preferred_since = 0;
 }
 

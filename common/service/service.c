@@ -7,13 +7,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
 #include "bus/directory.h"
+#include "io/lock.h"
 #include "io/log.h"
 #include "pure/number.h"
 
@@ -149,7 +149,7 @@ static enum atl_code lock_ready(struct instance *instance, struct atl_error *err
     if (instance->ready_fd < 0)
         return atl_fail(err, ATL_E_IO, "run-dir", "cannot create '%s': %s", instance->ready_path,
                         strerror(errno));
-    if (flock(instance->ready_fd, LOCK_EX | LOCK_NB) != 0)
+    if (!atl_lock_try(instance->ready_fd, ATL_LOCK_EXCLUSIVE))
         return atl_fail(err, ATL_E_STATE, NULL, "atoll-%s is already running with --run-dir %s",
                         program->name, program->run_dir);
     if (ftruncate(instance->ready_fd, 0) != 0)

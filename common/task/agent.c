@@ -5,11 +5,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "io/lock.h"
 #include "io/log.h"
 #include "io/process.h"
 #include "pure/array.h"
@@ -272,7 +272,8 @@ static int lock_spool(const char *dir)
     char path[PATH_MAX + 8];
     (void)snprintf(path, sizeof path, "%s/lock", dir);
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0640);
-    if (fd >= 0 && flock(fd, LOCK_EX) != 0) { /* only a reader can hold it, and only briefly */
+    if (fd >= 0 &&
+        !atl_lock_block(fd, ATL_LOCK_EXCLUSIVE)) { /* only a reader can hold it, and only briefly */
         (void)close(fd);
         return -1;
     }

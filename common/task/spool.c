@@ -7,11 +7,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "io/fs.h"
+#include "io/lock.h"
 #include "io/log.h"
 #include "pure/reason.h"
 
@@ -171,14 +171,7 @@ bool atl_spool_has(const char *dir, const char *name)
 bool atl_spool_locked(const char *dir)
 {
     char path[PATH_MAX];
-    if (!join_path(path, dir, "lock"))
-        return false;
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-    if (fd < 0)
-        return false;
-    bool locked = flock(fd, LOCK_SH | LOCK_NB) != 0; /* shared, so that readers do not block each other */
-    (void)close(fd);
-    return locked;
+    return join_path(path, dir, "lock") && atl_lock_is_held(path);
 }
 
 static void clean_line(char line[ATL_TASK_LINE_MAX + 1], const char *text)

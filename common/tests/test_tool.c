@@ -1,9 +1,17 @@
 /* Programs of other projects: how they run, their commands, and the meaning of their messages. */
 #include "atl_test.h"
 
+#include <sys/socket.h>
+
+#include "io/fs.h"
 #include "pure/buf.h"
 #include "pure/foreign.h"
+#include "pure/json_read.h"
 #include "tool/apt.h"
+#include "tool/disk.h"
+#include "tool/ext4.h"
+#include "tool/qemu_img.h"
+#include "tool/qmp.h"
 #include "tool/unit.h"
 
 static void assert_words(const char *const *argv, const char *expected)
@@ -87,6 +95,74 @@ static void the_commands_of_supervisors_have_their_words(void **state)
         "systemd-run --quiet --wait --collect --pipe --unit=u --setenv=A=1 /usr/bin/apt-get dist-upgrade");
 }
 
+static void assert_qemu_img(struct atl_qemu_img job, const char *expected)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    job.image = "a";
+    assert_words(atl_qemu_img(&job, &arena).argv + 1, expected);
+}
+
+static void qemu_img_gets_a_size_unless_the_backing_image_gives_it(void **state)
+{
+    (void)state;
+    assert_qemu_img((struct atl_qemu_img){ATL_IMG_CREATE, .format = "qcow2"}, "create -f qcow2 -q a 0");
+    assert_qemu_img((struct atl_qemu_img){ATL_IMG_CREATE, .backing = "b"}, "create -b b -q a");
+    assert_qemu_img((struct atl_qemu_img){ATL_IMG_CREATE, .backing = "b", .trusts_backing = true},
+                    "create -u -b b -q a 0");
+}
+
+static void qemu_img_skips_zeros_only_on_a_target_that_exists(void **state)
+{
+    (void)state;
+    struct atl_qemu_img job = {ATL_IMG_CONVERT, .target = "t", .target_format = "raw",
+                               .target_is_zero = true};
+    assert_qemu_img(job, "convert -O raw a t");
+    job.target_exists = true;
+    assert_qemu_img(job, "convert -n --target-is-zero -O raw a t");
+    job.target_is_zero = false;
+    assert_qemu_img(job, "convert -n -O raw a t");
+}
+
+static void the_commands_for_disks_end_with_their_device(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    assert_words(atl_disk_wipe_signatures("/d", false, &arena).argv, "wipefs --all /d");
+    assert_words(atl_disk_wipe_signatures("/d", true, &arena).argv, "wipefs --all --force /d");
+    assert_words(atl_disk_write_table("/d", NULL, &arena).argv, "sgdisk --clear --mbrtogpt --disk-guid R /d");
+    assert_words(
+        atl_ext4_make_volume(&(const struct atl_ext4_volume){"/d", 7, .content = "/c"}, &arena).argv,
+        "mkfs.ext4 -qF -m0 -E root_owner=7:7,nodiscard,lazy_itable_init=1,lazy_journal_init=0 -d /c /d");
+    assert_string_equal(atl_ext4_check(ATL_EXT4_CHECK, "/d", &arena).grants[0].path, "/d");
+}
+
+static void qmp_skips_events_and_reports_a_rejection_or_an_exit(void **state)
+{
+    (void)state;
+    static const char answers[] = "{\"QMP\":{}}\n{\"return\":{}}\nnoise\n{\"event\":\"X\"}\n{\"return\":7}\n"
+                                  "{\"error\":{\"desc\":\"no\"}}\n";
+    int ends[2];
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
+    ATL_CLOSE_AT_EXIT int daemon = ends[1];
+    ATL_CLEANUP(atl_qmp_done) struct atl_qmp qmp = {.socket = ends[0], .timeout = ATL_MINUTE};
+    assert_true(atl_write_all(daemon, answers, strlen(answers)));
+    assert_int_equal(shutdown(daemon, SHUT_WR), 0);
+
+    ATL_JSON_AT_EXIT json_object *value = NULL;
+    struct atl_error error = {0};
+    assert_int_equal(atl_qmp_begin(&qmp, NULL), ATL_OK);
+    assert_int_equal(atl_qmp_run(&qmp, "a", json_object_new_object(), &value, NULL), ATL_OK);
+    assert_int_equal(json_object_get_int(value), 7);
+    assert_int_equal(atl_qmp_run(&qmp, "b", NULL, NULL, &error), ATL_E_IO);
+    assert_string_equal(error.text, "QEMU rejected b: no");
+    assert_int_equal(atl_qmp_run(&qmp, "c", NULL, NULL, &error), ATL_E_IO);
+    assert_string_equal(error.text, "qemu-storage-daemon has exited");
+
+    char sent[256] = "";
+    assert_true(recv(daemon, sent, sizeof sent - 1, 0) > 0);
+    assert_non_null(strstr(sent, "{\"execute\":\"qmp_capabilities\"}{\"execute\":\"a\",\"arguments\":{}}"));
+}
+
 static void note_line(const char *line, void *user)
 {
     atl_buf_printf(user, "[%s]", line);
@@ -133,6 +209,10 @@ int main(void)
         cmocka_unit_test(a_program_with_a_grant_is_confined),
         cmocka_unit_test(the_commands_of_supervisors_have_their_words),
         cmocka_unit_test(the_output_of_apt_has_progress_lines_and_errors),
+        cmocka_unit_test(qemu_img_gets_a_size_unless_the_backing_image_gives_it),
+        cmocka_unit_test(qemu_img_skips_zeros_only_on_a_target_that_exists),
+        cmocka_unit_test(the_commands_for_disks_end_with_their_device),
+        cmocka_unit_test(qmp_skips_events_and_reports_a_rejection_or_an_exit),
         cmocka_unit_test(messages_give_causes_and_codes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,13 @@
-/* Waits: deadline, tries and cancellation. */
+/* Waits: deadline, tries and cancellation. Pauses that double, and locks on files. */
 #include "atl_test.h"
 
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "io/fs.h"
+#include "io/lock.h"
 #include "io/wait.h"
+#include "pure/backoff.h"
 
 static void a_wait_ends_at_its_deadline_and_not_after_its_period(void **state)
 {
@@ -36,10 +42,46 @@ static void a_cancellation_ends_a_wait_without_a_deadline(void **state)
     assert_false(atl_wait_sleep(ATL_HOUR, &cancel));
 }
 
+static void a_pause_doubles_up_to_its_limit(void **state)
+{
+    (void)state;
+    assert_int_equal(atl_backoff_next(0, 10, 45), 10);
+    assert_int_equal(atl_backoff_next(22, 10, 45), 44);
+    assert_int_equal(atl_backoff_next(23, 10, 45), 45);
+    assert_int_equal(atl_backoff(10, -1, 45), 10);
+    assert_int_equal(atl_backoff(10, 2, 45), 40);
+    assert_int_equal(atl_backoff(10, INT64_MAX, INT64_MAX), INT64_MAX);
+}
+
+static void a_lock_excludes_others_until_its_release(void **state)
+{
+    (void)state;
+    char path[] = "/tmp/atl-lock-XXXXXX";
+    ATL_CLOSE_AT_EXIT int other = mkstemp(path);
+    ATL_CLOSE_AT_EXIT int fd = -1;
+    assert_true(atl_lock_try(other, ATL_LOCK_SHARED));
+    assert_false(atl_lock_is_held(path));
+    assert_int_equal(atl_lock_file(path, atl_wait_tries(2, 0), &fd, NULL), ATL_E_CONFLICT);
+    assert_int_equal(atl_lock_removable(path, false), -1);
+
+    atl_lock_release(other);
+    assert_int_equal(atl_lock_file(path, atl_wait_tries(1, 0), &fd, NULL), ATL_OK);
+    assert_true(atl_lock_is_held(path));
+    assert_false(atl_lock_try(other, ATL_LOCK_SHARED));
+
+    assert_int_equal(unlink(path), 0);
+    assert_false(atl_lock_is_held(path));
+    ATL_CLOSE_AT_EXIT int next = atl_lock_removable(path, false);
+    assert_true(next >= 0);
+    assert_int_equal(unlink(path), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_wait_ends_at_its_deadline_and_not_after_its_period),
+        cmocka_unit_test(a_pause_doubles_up_to_its_limit),
+        cmocka_unit_test(a_lock_excludes_others_until_its_release),
         cmocka_unit_test(three_tries_have_two_pauses),
         cmocka_unit_test(a_cancellation_ends_a_wait_without_a_deadline),
     };

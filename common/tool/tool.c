@@ -29,6 +29,15 @@ void atl_argv_add_list(struct atl_argv *words, const char *const *list)
     atl_argv_add(words, list, count);
 }
 
+struct atl_tool atl_tool_of(const char *package, const char *const *head, const char *const *tail,
+                            struct atl_arena *arena)
+{
+    struct atl_argv words = {.arena = arena};
+    atl_argv_add_list(&words, head);
+    atl_argv_add_list(&words, tail);
+    return (struct atl_tool){.argv = words.items, .package = package};
+}
+
 static bool is_confined(const struct atl_tool *tool)
 {
     return tool->grants[0].option != NULL;

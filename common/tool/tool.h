@@ -56,6 +56,13 @@ struct atl_process_options atl_tool_options(const struct atl_tool *tool, struct 
 /* Did atoll-confine end with this status because the program is not installed? */
 bool atl_tool_is_missing(const char *program, int exit_status);
 
+/* A list of words that ends with NULL. It lives until the end of the enclosing block. */
+#define ATL_ARGS(...) ((const char *const[]){__VA_ARGS__, NULL})
+
+/* Returns the tool whose words are both lists. Each ends with NULL; `tail` may be NULL. */
+struct atl_tool atl_tool_of(const char *package, const char *const *head, const char *const *tail,
+                            struct atl_arena *arena);
+
 /* The arguments of a program, while they are collected. They always end with NULL. */
 struct atl_argv {
     struct atl_arena *arena;

@@ -26,8 +26,7 @@ bool atl_unit_has_systemd(void);
 /* `units` ends with NULL, and may be NULL. systemctl waits for the result. */
 struct atl_tool atl_unit_control(enum atl_unit_action action, const char *const *units,
                                  struct atl_arena *arena);
-#define ATL_UNIT_CONTROL(arena, action, ...)                                                                 \
-    atl_unit_control(action, (const char *const[]){__VA_ARGS__, NULL}, arena)
+#define ATL_UNIT_CONTROL(arena, action, ...) atl_unit_control(action, ATL_ARGS(__VA_ARGS__), arena)
 /* systemctl only queues the job. `unit` may be NULL. */
 struct atl_tool atl_unit_queue(enum atl_unit_action action, const char *unit, struct atl_arena *arena);
 

@@ -10,6 +10,7 @@
 #include "atoll/store/v1/store.msg.h"
 #include "io/loop.h"
 #include "pure/array.h"
+#include "pure/backoff.h"
 #include "pure/files.h"
 #include "tree/cache_text.h"
 
@@ -277,8 +278,7 @@ static void retry_later(struct atl_tree_cache *tree_cache)
 {
     tree_cache->retry =
         atl_loop_timer(atl_bus_loop(tree_cache->bus), tree_cache->retry_delay, 0, on_retry, tree_cache);
-    tree_cache->retry_delay =
-        tree_cache->retry_delay * 2 < RETRY_LAST ? tree_cache->retry_delay * 2 : RETRY_LAST;
+    tree_cache->retry_delay = atl_backoff_next(tree_cache->retry_delay, RETRY_FIRST, RETRY_LAST);
 }
 
 /* Ends the current call. If it failed, schedules a retry and returns false. */

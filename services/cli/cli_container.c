@@ -21,6 +21,7 @@
 #include "io/wait.h"
 #include "pure/number.h"
 #include "pure/text.h"
+#include "tool/lxc.h"
 
 enum { STREAMS = 3, ATTACH_LIMIT_S = 10, CONFIG_MAX_BYTES = 1 << 20 };
 enum { EXIT_NOT_EXECUTABLE = 126, EXIT_NOT_FOUND = 127, SIGNAL_EXIT_BASE = 128 };
@@ -191,19 +192,17 @@ static void require_program(const struct cli_args *args, const char *entrance, i
 static enum atl_code attach_container(const struct cli_args *args, const char *entrance,
                                       bool keeps_environment, struct atl_arena *arena, struct atl_error *err)
 {
-    const char *const place[] = {"lxc-attach", "-P", cli_json_text(entrance, "lxc_path", arena), "-n",
-                                 cli_args_value(args, "vmid")};
-    static const char *const clean[] = {"--clear-env", "--keep-var", "TERM", "--set-var", "HOME=/root"};
-    char **argv =
-        atl_arena_array(arena, char *, ATL_COUNT(place) + ATL_COUNT(clean) + args->program_count + 2);
-    size_t count = 0;
-    for (size_t i = 0; i < ATL_COUNT(place); i++)
-        argv[count++] = atl_arena_strdup(arena, place[i] ?: "");
-    for (size_t i = 0; !keeps_environment && i < ATL_COUNT(clean); i++)
-        argv[count++] = atl_arena_strdup(arena, clean[i]);
-    argv[count++] = atl_arena_strdup(arena, "--");
-    for (size_t i = 0; i < args->program_count; i++)
-        argv[count++] = atl_arena_strdup(arena, args->program[i]);
+    struct atl_argv program = {.arena = arena};
+    atl_argv_add(&program, (const char *const *)args->program, args->program_count);
+    const struct atl_lxc_attach attach = {.lxc_path = cli_json_text(entrance, "lxc_path", arena) ?: "",
+                                          .name = cli_args_value(args, "vmid") ?: "",
+                                          .keeps_environment = keeps_environment,
+                                          .program = program.items};
+    const union { /* execvpe does not modify the words, but its parameter is not const */
+        const char *const *from;
+        char *const *to;
+    } argv = {.from = atl_lxc_attach(&attach, arena).argv};
+
     extend_path(arena);
     (void)signal(SIGPIPE, SIG_DFL);
     /* An inherited descriptor of a folder would lead the container to the files of the host. */
@@ -211,7 +210,7 @@ static enum atl_code attach_container(const struct cli_args *args, const char *e
     share_pipes();
     char **environment = filter_environment(arena);
     if (guard_files())
-        (void)execvpe(argv[0], argv, environment);
+        (void)execvpe(argv.to[0], argv.to, environment);
     return atl_fail(err, ATL_E_IO, NULL, "cannot run lxc-attach: %s", strerror(errno));
 }
 

@@ -7,6 +7,7 @@
 #include "core/cli_link.h"
 #include "io/loop.h"
 #include "io/wait.h"
+#include "pure/backoff.h"
 
 enum { PAUSE_MIN_MS = 20, PAUSE_MAX_MS = 500 };
 
@@ -48,7 +49,7 @@ static enum atl_code wait_for_result(const struct cli_args *args, const struct c
             cli_warn("timeout reached; the program still runs. Read its result with 'qm guest exec-status'");
             return ATL_OK;
         }
-        wait.period = 2 * wait.period < PAUSE_MAX_MS * ATL_MS ? 2 * wait.period : PAUSE_MAX_MS * ATL_MS;
+        wait.period = atl_backoff(wait.period, 1, PAUSE_MAX_MS * ATL_MS);
     }
 }
 

@@ -12,5 +12,6 @@ target_include_directories(node_agent_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 file(GLOB sources CONFIGURE_DEPENDS *.c program/*.c system/*.c certificate/*.c notify/*.c health/*.c upgrade/*.c)
 # jansson, which cjose uses, shares two names with json-c. Our calls must reach json-c, so it comes first.
 atl_service(node-agent ${sources}
-  LIBS PkgConfig::NODE_JSON node_agent_core atl_http_client atl_store_client atl_proto PkgConfig::NODE_SYSTEMD PkgConfig::NODE_JOSE)
+  LIBS PkgConfig::NODE_JSON node_agent_core atl_http_client atl_store_client atl_unit_bus atl_proto
+  PkgConfig::NODE_SYSTEMD PkgConfig::NODE_JOSE)
 add_subdirectory(tests)

@@ -6,11 +6,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "core/zones/address.h"
+#include "io/lock.h"
 #include "io/log.h"
 #include "pure/fnv.h"
 #include "pure/text.h"
@@ -400,13 +400,8 @@ static bool remove_recorded_objects(struct sdn *sdn)
 /* A running agent would recreate everything. It holds a lock on this file (service/service.h). */
 static bool agent_runs(const char *run_dir)
 {
-    char *path = atl_format("%s/sdn-agent.ready", run_dir);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    free(path);
-    bool runs = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) < 0;
-    if (fd >= 0)
-        (void)close(fd);
-    return runs;
+    ATL_FREE_AT_EXIT char *path = atl_format("%s/sdn-agent.ready", run_dir);
+    return atl_lock_is_held(path);
 }
 
 int sdn_teardown(const char *run_dir, const char *state_dir)

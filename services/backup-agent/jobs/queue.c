@@ -5,11 +5,11 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/file.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "io/fs.h"
+#include "io/lock.h"
 #include "io/wait.h"
 
 static enum atl_code fail_queue(struct atl_error *err)
@@ -125,10 +125,9 @@ static enum atl_code begin_if_due(struct backup_queue *queue, struct atl_error *
 enum atl_code backup_queue_try(struct backup_queue *queue, struct atl_error *err)
 {
     struct atl_wait wait = atl_wait_begin(ATL_SECOND, 5 * ATL_MS);
-    while (flock(queue->mutex_fd, LOCK_EX | LOCK_NB) != 0)
-        if (!atl_wait_pause(&wait))
-            return ATL_E_CONFLICT;
+    if (!atl_lock_wait(queue->mutex_fd, ATL_LOCK_EXCLUSIVE, &wait))
+        return ATL_E_CONFLICT;
     enum atl_code code = begin_if_due(queue, err);
-    (void)flock(queue->mutex_fd, LOCK_UN); /* cannot fail for a lock that we hold */
+    atl_lock_release(queue->mutex_fd);
     return code;
 }

@@ -14,14 +14,14 @@
 #include "bus/handlers.h"
 #include "io/fs.h"
 #include "io/log.h"
-#include "io/process.h"
 #include "io/random.h"
 #include "pure/archive_name.h"
 #include "pure/array.h"
 #include "pure/codec.h"
 #include "pure/retention.h"
+#include "tool/mail.h"
 
-enum { LINES_MAX = 1000, OUTPUT_MAX = 64 << 10 };
+enum { LINES_MAX = 1000 };
 #define MAIL_TIMEOUT   (2 * ATL_MINUTE)
 #define CLEANUP_DELAY  (3 * ATL_SECOND)
 #define CLEANUP_PERIOD (5 * ATL_MINUTE)
@@ -65,31 +65,23 @@ static enum atl_code send_mail(struct atl_task *task, const uint8_t *spec, size_
         (const void *)atl_unpack(&atl_msg_backup_v1_Mail, spec, size, &arena);
     if (mail == NULL || mail->n_recipient == 0)
         return atl_fail(err, ATL_E_INVALID, NULL, "the task's specification is damaged");
-    const char **argv = atl_arena_array(&arena, const char *, mail->n_recipient + 4);
-    argv[0] = "sendmail";
-    argv[1] = "-i"; /* a line with a single dot does not end the mail */
-    argv[2] = "--";
-    for (size_t i = 0; i < mail->n_recipient; i++) {
-        argv[3 + i] = mail->recipient[i];
+
+    for (size_t i = 0; i < mail->n_recipient; i++)
         atl_buf_printf(&text, i == 0 ? "To: %s" : ",\n %s", mail->recipient[i]);
-    }
     atl_buf_printf(&text,
                    "\nFrom: Atoll <root>\nSubject: %s\nAuto-Submitted: auto-generated\nMIME-Version: 1.0\n"
                    "Content-Type: text/plain; charset=UTF-8\nContent-Transfer-Encoding: 8bit\n\n",
                    mail->subject);
     if (mail->body.len > 0)
         atl_buf_add(&text, mail->body.data, mail->body.len);
-    const struct atl_process_options options = {.argv = argv,
-                                                .input = text.data,
-                                                .input_size = text.length,
-                                                .capture = OUTPUT_MAX,
-                                                .timeout = MAIL_TIMEOUT};
-    enum atl_code code = atl_process_run(&options, NULL, NULL, err);
-    if (code == ATL_E_ABSENT)
-        return atl_fail(err, code, NULL, "this node has no sendmail; install a mail server such as postfix");
-    if (code == ATL_OK)
-        atl_task_log(task, "sent the mail '%s'", mail->subject);
-    return code;
+
+    const struct atl_mail letter = {.to = (const char *const *)mail->recipient,
+                                    .to_count = mail->n_recipient,
+                                    .text = text.data,
+                                    .text_size = text.length};
+    ATL_TRY(atl_mail_send(&letter, MAIL_TIMEOUT, err));
+    atl_task_log(task, "sent the mail '%s'", mail->subject);
+    return ATL_OK;
 }
 
 struct archive {

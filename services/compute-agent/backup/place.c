@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -12,6 +11,7 @@
 #include "atoll/backup/v1/place.msg.h"
 #include "backup/backup.h"
 #include "io/fs.h"
+#include "io/lock.h"
 #include "pure/archive_name.h"
 
 static enum atl_code ask_storage(struct atl_task *task, const struct atl_rpc *rpc,
@@ -119,7 +119,7 @@ enum atl_code compute_archive_open(struct atl_task *task, const char *path,
         ret_archive->temporary = atl_format("%s.atoll-%s-XXXXXX", folder, atl_task_node(task));
         ret_archive->fd = mkostemp(ret_archive->temporary, O_CLOEXEC);
         if (ret_archive->fd >= 0)
-            (void)flock(ret_archive->fd, LOCK_EX); /* only keeps the sweep away */
+            (void)atl_lock_block(ret_archive->fd, ATL_LOCK_EXCLUSIVE); /* only keeps the sweep away */
     }
     if (ret_archive->fd < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot create a file in '%s': %s", folder, strerror(errno));

@@ -14,10 +14,9 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "guest/task_volumes.h"
-#include "io/confine.h"
 #include "io/fs.h"
 #include "io/loop_device.h"
-#include "io/process.h"
+#include "tool/ext4.h"
 
 enum { MIB = 1 << 20, SPARE_BYTES = 32 * MIB };
 
@@ -124,24 +123,12 @@ static enum atl_code enter_folder(struct compute_scratch *scratch, int parent, c
 
 /* --- a file system on a device --- */
 
-/* It need not survive a crash, and has few files. So it takes little time and space at any size. */
 static enum atl_code format_device(const char *device, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const char *const argv[] = {atl_confine_program(&arena),
-                                ATL_CONFINE_WRITE,
-                                device,
-                                "mkfs.ext4",
-                                "-qF",
-                                "-b4096",
-                                "-m0",
-                                "-N256",
-                                "-O^has_journal,^resize_inode,sparse_super2",
-                                "-Enodiscard,lazy_itable_init=1,num_backup_sb=0,packed_meta_blocks=1",
-                                device,
-                                NULL};
-    const struct atl_process_options options = {.argv = argv, .capture = 4096, .timeout = 5 * ATL_MINUTE};
-    return atl_process_run(&options, NULL, NULL, err);
+    struct atl_tool tool = atl_ext4_make_scratch(device, &arena);
+    tool.timeout = 5 * ATL_MINUTE;
+    return atl_tool_run(&tool, &arena, NULL, err);
 }
 
 /* With `discard`, the storage gets back the ranges that the backup has read. */

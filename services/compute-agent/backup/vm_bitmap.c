@@ -4,6 +4,7 @@
 #include "atoll/backup/v1/image.msg.h"
 #include "backup/vm_backup.h"
 #include "io/confine.h"
+#include "tool/qemu_img.h"
 #include "vm/json.h"
 
 /* A bitmap that was in use when QEMU or the host died lacks changes. */
@@ -61,30 +62,26 @@ const char **compute_vm_obsolete_bitmaps(struct compute_vm_task *worker, struct 
 
 /* --- images that are not open --- */
 
-static enum atl_code run_qemu_img(const char *const *argv, struct atl_buf *output, struct atl_error *err)
+/* Runs the command on the source's image. Only `info` leaves the image as it is. */
+static enum atl_code run_qemu_img(struct compute_vm_task *worker, const struct compute_vm_source *source,
+                                  struct atl_qemu_img job, char **ret_output, struct atl_error *err)
 {
-    const struct atl_process_options options = {.argv = argv, .capture = 1 << 20, .timeout = 5 * ATL_MINUTE};
-    return atl_process_run(&options, output, NULL, err);
+    const bool writes = job.command != ATL_IMG_INFO;
+    job.image = source->path;
+    job.format = writes ? "qcow2" : source->format;
+
+    struct atl_tool tool = atl_qemu_img(&job, &worker->arena);
+    tool.grants[0] = (struct atl_tool_grant){atl_confine_option(job.format, writes), source->path};
+    tool.timeout = 5 * ATL_MINUTE;
+    return atl_tool_run(&tool, &worker->arena, ret_output, err);
 }
 
-static enum atl_code read_info(const struct compute_vm_source *source, struct json_object **ret_info,
-                               struct atl_error *err)
+static enum atl_code read_info(struct compute_vm_task *worker, const struct compute_vm_source *source,
+                               struct json_object **ret_info, struct atl_error *err)
 {
-    ATL_BUF_AT_EXIT struct atl_buf output = {0};
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const char *const argv[] = {atl_confine_program(&arena),
-                                atl_confine_option(source->format, false),
-                                source->path,
-                                "qemu-img",
-                                "info",
-                                "--output=json",
-                                "-f",
-                                source->format,
-                                source->path,
-                                NULL};
-    ATL_TRY(run_qemu_img(argv, &output, err));
-    if (output.length > 0)
-        *ret_info = json_tokener_parse(output.data);
+    char *output = NULL;
+    ATL_TRY(run_qemu_img(worker, source, (struct atl_qemu_img){.command = ATL_IMG_INFO}, &output, err));
+    *ret_info = json_tokener_parse(output);
     return ATL_OK;
 }
 
@@ -98,7 +95,7 @@ enum atl_code compute_vm_inspect_image(struct compute_vm_task *worker, struct co
                                        struct atl_error *err)
 {
     COMPUTE_JSON_AT_EXIT struct json_object *info = NULL;
-    ATL_TRY(read_info(source, &info, err));
+    ATL_TRY(read_info(worker, source, &info, err));
     source->image->size_bytes = json_object_get_uint64(compute_json_member(info, "virtual-size"));
     if (source->image->size_bytes == 0)
         return atl_fail(err, ATL_E_IO, NULL, "'%s' has no size", source->path);
@@ -110,26 +107,16 @@ void compute_vm_renew_bitmap(struct compute_vm_task *worker, const struct comput
 {
     COMPUTE_JSON_AT_EXIT struct json_object *info = NULL;
     struct atl_error error = {0};
-    const char *confine = atl_confine_program(&worker->arena);
-    enum atl_code code = read_info(source, &info, &error);
+    enum atl_code code = read_info(worker, source, &info, &error);
     for (const char **name = compute_vm_obsolete_bitmaps(worker, bitmaps_of(info), true);
          code == ATL_OK && *name != NULL; name++) {
-        const char *const argv[] = {confine,      ATL_CONFINE_WRITE_CHAIN,
-                                    source->path, "qemu-img",
-                                    "bitmap",     "--remove",
-                                    "-f",         "qcow2",
-                                    source->path, *name,
-                                    NULL};
-        code = run_qemu_img(argv, NULL, &error);
+        const struct atl_qemu_img removal = {.command = ATL_IMG_REMOVE_BITMAP, .name = *name};
+        code = run_qemu_img(worker, source, removal, NULL, &error);
     }
-    const char *const argv[] = {confine,      ATL_CONFINE_WRITE_CHAIN,
-                                source->path, "qemu-img",
-                                "bitmap",     "--add",
-                                "-g",         "4M",
-                                "-f",         "qcow2",
-                                source->path, compute_vm_new_bitmap(worker, source),
-                                NULL};
-    if (code != ATL_OK || run_qemu_img(argv, NULL, &error) != ATL_OK)
+
+    const struct atl_qemu_img addition = {
+        .command = ATL_IMG_ADD_BITMAP, .name = compute_vm_new_bitmap(worker, source), .granularity = "4M"};
+    if (code != ATL_OK || run_qemu_img(worker, source, addition, NULL, &error) != ATL_OK)
         atl_task_warn(worker->task, "%s: the next backup reads the whole disk: %s", source->disk->name,
                       error.text);
 }

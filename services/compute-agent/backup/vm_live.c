@@ -10,6 +10,7 @@
 #include "backup/vm_backup.h"
 #include "guest/crash.h"
 #include "io/fs.h"
+#include "tool/qemu_img.h"
 
 char *compute_vm_offered_format(struct compute_vm_task *worker, char *storage, const char *format)
 {
@@ -31,10 +32,11 @@ enum atl_code compute_vm_remove_preallocation(struct compute_vm_task *worker,
                                               const Atoll__Storage__V1__VolumeInfo *info,
                                               struct atl_error *err)
 {
-    const char *size = atl_arena_format(&worker->arena, "%" PRIu64, info->size_bytes);
-    const char *const argv[] = {"qemu-img", "create", "-q", "-f", "qcow2", info->path, size, NULL};
-    const struct atl_process_options options = {.argv = argv, .capture = 4096, .timeout = 5 * ATL_MINUTE};
-    return atl_process_run(&options, NULL, NULL, err);
+    const struct atl_qemu_img job = {
+        .command = ATL_IMG_CREATE, .image = info->path, .format = "qcow2", .size_bytes = info->size_bytes};
+    struct atl_tool tool = atl_qemu_img(&job, &worker->arena);
+    tool.timeout = 5 * ATL_MINUTE;
+    return atl_tool_run(&tool, &worker->arena, NULL, err);
 }
 
 /* The socket is prepared outside the guest's folder, where QEMU's user cannot replace it. */

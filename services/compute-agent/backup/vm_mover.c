@@ -12,6 +12,7 @@
 #include "io/confine.h"
 #include "io/fs.h"
 #include "pure/text.h"
+#include "tool/qemu.h"
 
 enum { FIRST_PASSED_FD = 3, ERRORS_MAX = 16384, LINE_MAX_BYTES = 4096 };
 
@@ -129,28 +130,22 @@ static enum atl_code start_server(struct compute_vm_mover *mover, Atoll__Backup_
     (void)unlink(socket_path);
     pb_backup_image_disk_set_fd(disk, compute_vm_mover_pass(mover, fd));
     pb_backup_image_disk_set_nbd(disk, true);
-    const char *const argv[] = {atl_confine_program(arena),
-                                ATL_CONFINE_DEATH,
-                                "KILL",
-                                atl_confine_option(format, writes),
-                                path,
-                                "sh",
-                                "-c",
-                                "LISTEN_PID=$$ LISTEN_FDS=1 exec qemu-nbd \"$@\"",
-                                "sh",
-                                atl_arena_format(arena, "--format=%s", format),
-                                atl_arena_format(arena, "--export-name=%s", disk->device),
-                                writes ? write_option(mover, path) : "--read-only",
-                                path,
-                                disk->bitmap != NULL ? atl_arena_format(arena, "--bitmap=%s", disk->bitmap)
-                                                     : NULL,
-                                NULL};
+
+    const char *bitmap = disk->bitmap != NULL ? atl_arena_format(arena, "--bitmap=%s", disk->bitmap) : NULL;
+    const char *const *words = ATL_ARGS(atl_arena_format(arena, "--format=%s", format),
+                                        atl_arena_format(arena, "--export-name=%s", disk->device),
+                                        writes ? write_option(mover, path) : "--read-only", path, bitmap);
+    struct atl_tool tool = atl_qemu_nbd(listener, words, arena);
+    tool.grants[0] = (struct atl_tool_grant){atl_confine_option(format, writes), path};
+    tool.death_signal = "KILL";
     /* Otherwise each request maps a new buffer, and faults in its pages. */
     const char *const env[] = {"GLIBC_TUNABLES=glibc.malloc.mmap_threshold=16777216:"
                                "glibc.malloc.trim_threshold=67108864:glibc.malloc.hugetlb=1",
                                NULL};
-    const struct atl_process_options options = {
-        .argv = argv, .env = env, .pass = &listener, .pass_count = 1, .capture = ERRORS_MAX};
+    tool.env = env;
+
+    struct atl_process_options options = atl_tool_options(&tool, arena);
+    options.capture = ERRORS_MAX;
     struct compute_vm_helper *server = &mover->servers[mover->server_count++];
     return atl_process_start(atl_task_loop(worker->task), &options, on_helper_ended, server, &server->process,
                              err);

@@ -8,6 +8,7 @@
 #include "ct/ct.h"
 #include "pure/text.h"
 #include "tool/apt.h"
+#include "tool/lxc.h"
 #include "tool/unit.h"
 #include "vm/vm.h"
 
@@ -170,13 +171,12 @@ static void open_container(struct compute_console_module *module, struct atl_req
     if (mode == NULL)
         mode = config != NULL && config->cmode != NULL ? config->cmode : "tty";
     const char *folder = containers->host.run_dir;
-    const char *const shell[] = {"lxc-attach", "-P",   folder,      "-n",         name, "--clear-env",
-                                 "--keep-var", "TERM", "--set-var", "HOME=/root", NULL};
+    const struct atl_lxc_attach attach = {.lxc_path = folder, .name = name};
     /* Terminal 0 is /dev/console. Without -t, it takes the first free tty. The escape key -1 is none. */
     const char *const console[] = {"lxc-console", "-P", folder, "-n",
                                    name,          "-e", "-1",   strcmp(mode, "console") == 0 ? "-t0" : NULL,
                                    NULL};
-    order.argv = strcmp(mode, "shell") == 0 ? shell : console;
+    order.argv = strcmp(mode, "shell") == 0 ? atl_lxc_attach(&attach, arena).argv : console;
     compute_console_start(module, request, &order);
 }
 

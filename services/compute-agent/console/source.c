@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -14,6 +13,7 @@
 #include "console/worker.h"
 #include "core/console/rfb.h"
 #include "io/fs.h"
+#include "io/lock.h"
 #include "io/wait.h"
 
 enum { QEMU_SECONDS = 20, LOCK_SECONDS = 5 };
@@ -60,12 +60,8 @@ static bool lock_serial(struct compute_console_worker *worker)
     ATL_FREE_AT_EXIT char *path =
         atl_format("%s/compute-agent/%" PRIu32 "-%s.lock", atl_task_run_dir(worker->task), worker->work->vmid,
                    strrchr(worker->work->source, '/') + 1);
-    worker->held_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-    struct atl_wait wait = atl_wait_begin(LOCK_SECONDS * ATL_SECOND, 50 * ATL_MS);
-    while (worker->held_fd >= 0 && flock(worker->held_fd, LOCK_EX | LOCK_NB) != 0)
-        if (!atl_wait_pause(&wait))
-            return false;
-    return worker->held_fd >= 0;
+    return atl_lock_file(path, atl_wait_begin(LOCK_SECONDS * ATL_SECOND, 50 * ATL_MS), &worker->held_fd,
+                         NULL) == ATL_OK;
 }
 
 static void on_program_end(const struct atl_process_end *end, void *user)

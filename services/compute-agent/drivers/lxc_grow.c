@@ -14,10 +14,10 @@
 #include <unistd.h>
 
 #include "drivers/lxc.h"
-#include "io/confine.h"
 #include "io/fs.h"
 #include "io/loop.h"
 #include "io/process.h"
+#include "tool/ext4.h"
 
 #define EXT4_RESIZE _IOW('f', 16, uint64_t) /* EXT4_IOC_RESIZE_FS; Debian 12 has no header for it */
 
@@ -27,15 +27,13 @@ enum { GROW_LIMIT_S = 3600 };
 enum { SPARE_MIB = 4, GROWTH_PER_METADATA = 1024 };
 
 /* The e2fsprogs print their version, then "NAME: cause", then advice. */
-static enum atl_code run_tool(const char *program, const char *option, const char *path,
-                              struct atl_buf *output, struct atl_error *err)
+static enum atl_code run_tool(struct atl_tool tool, struct atl_buf *output, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const char *const argv[] = {
-        atl_confine_program(&arena), ATL_CONFINE_WRITE, path, program, option, path, NULL};
     ATL_BUF_AT_EXIT struct atl_buf errors = {0};
-    const struct atl_process_options options = {
-        .argv = argv, .capture = 65536, .timeout = GROW_LIMIT_S * ATL_SECOND};
+    tool.timeout = GROW_LIMIT_S * ATL_SECOND;
+    const struct atl_process_options options = atl_tool_options(&tool, &arena);
+
     enum atl_code code = atl_process_run(&options, output, &errors, err);
     for (char *rest = errors.data; code == ATL_E_STATE && rest != NULL;) {
         const char *line = strsep(&rest, "\n");
@@ -45,13 +43,14 @@ static enum atl_code run_tool(const char *program, const char *option, const cha
     return code;
 }
 
-static enum atl_code check_file_system(const char *path, const char *mode, struct atl_error *err)
+static enum atl_code check_file_system(const char *path, enum atl_ext4_check check, struct atl_error *err)
 {
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_error cause = {0};
-    enum atl_code code = run_tool("e2fsck", mode, path, NULL, &cause);
+    enum atl_code code = run_tool(atl_ext4_check(check, path, &arena), NULL, &cause);
     /* e2fsck also fails when it has corrected everything, so the second run decides. */
     if (code == ATL_E_STATE)
-        code = run_tool("e2fsck", mode, path, NULL, &cause);
+        code = run_tool(atl_ext4_check(check, path, &arena), NULL, &cause);
     if (code == ATL_E_STATE)
         return atl_fail(
             err, code, NULL,
@@ -75,7 +74,7 @@ enum atl_code compute_ct_grow_check_wait(const char *path, uint64_t growth, bool
                         "not enough space on the storage: the resize needs %" PRIu64 " MiB, %" PRIu64
                         " MiB are free",
                         needed_mib, free_mib);
-    return running ? ATL_OK : check_file_system(path, "-fp", err);
+    return running ? ATL_OK : check_file_system(path, ATL_EXT4_CHECK, err);
 }
 
 static uint64_t number_after(const struct atl_buf *text, const char *label)
@@ -86,9 +85,10 @@ static uint64_t number_after(const struct atl_buf *text, const char *label)
 
 enum atl_code compute_ct_grow_undo_wait(const char *path, uint64_t old_bytes, struct atl_error *err)
 {
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf header = {0};
-    ATL_TRY(check_file_system(path, "-fy", err));
-    ATL_TRY(run_tool("dumpe2fs", "-h", path, &header, err));
+    ATL_TRY(check_file_system(path, ATL_EXT4_REPAIR_ALL, err));
+    ATL_TRY(run_tool(atl_ext4_describe(path, &arena), &header, err));
     uint64_t blocks = number_after(&header, "\nBlock count:");
     uint64_t block_size = number_after(&header, "\nBlock size:");
     if (blocks == 0 || block_size == 0 || blocks > old_bytes / block_size)
@@ -148,7 +148,7 @@ enum atl_code compute_ct_grow_wait(const struct compute_ct_host *host, uint32_t 
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct compute_ct_run now;
     if (!running || !compute_ct_running(host, vmid, &now))
-        return run_tool("resize2fs", "--", path, NULL, err);
+        return run_tool(atl_ext4_grow(path, &arena), NULL, err);
     const char *mount_point = atl_arena_format(&arena, "%s/%s", compute_ct_folder(host, vmid, &arena), slot);
     const char *device = mounted_device(now.monitor, mount_point, &arena);
     if (device == NULL)

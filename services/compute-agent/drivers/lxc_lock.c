@@ -3,17 +3,17 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "drivers/lxc_mounted.h"
 #include "io/fs.h"
+#include "io/lock.h"
 #include "io/wait.h"
 
 enum { LOCK_WAIT_MS = 10000, LOCK_TRY_MS = 20 };
 
-static enum atl_code lock_file(const struct compute_ct_host *host, uint32_t vmid, int mode,
+static enum atl_code lock_file(const struct compute_ct_host *host, uint32_t vmid, enum atl_lock_mode mode,
                                bool (*stopped)(void *), void *user, int *ret_fd, struct atl_error *err)
 {
     char path[320];
@@ -24,7 +24,7 @@ static enum atl_code lock_file(const struct compute_ct_host *host, uint32_t vmid
     if (fd < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", path, strerror(errno));
     struct atl_wait wait = atl_wait_begin(LOCK_WAIT_MS * ATL_MS, LOCK_TRY_MS * ATL_MS);
-    while (flock(fd, mode | LOCK_NB) != 0) {
+    while (!atl_lock_try(fd, mode)) {
         if ((stopped != NULL && stopped(user)) || !atl_wait_pause(&wait)) {
             (void)close(fd); /* nothing was written */
             return atl_fail(err, ATL_E_CONFLICT, NULL,
@@ -39,13 +39,13 @@ static enum atl_code lock_file(const struct compute_ct_host *host, uint32_t vmid
 enum atl_code compute_ct_lock(const struct compute_ct_host *host, uint32_t vmid, bool (*stopped)(void *),
                               void *user, int *ret_fd, struct atl_error *err)
 {
-    return lock_file(host, vmid, LOCK_EX, stopped, user, ret_fd, err);
+    return lock_file(host, vmid, ATL_LOCK_EXCLUSIVE, stopped, user, ret_fd, err);
 }
 
 enum atl_code compute_ct_lock_shared(const struct compute_ct_host *host, uint32_t vmid, int *ret_fd,
                                      struct atl_error *err)
 {
-    return lock_file(host, vmid, LOCK_SH, NULL, NULL, ret_fd, err);
+    return lock_file(host, vmid, ATL_LOCK_SHARED, NULL, NULL, ret_fd, err);
 }
 
 static char *mounted_path(const struct compute_ct_host *host, uint32_t vmid)

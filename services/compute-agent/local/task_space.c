@@ -13,10 +13,10 @@
 #include "core/ct/slots.h"
 #include "core/local/report.h"
 #include "guest/task_volumes.h"
-#include "io/confine.h"
 #include "io/fs.h"
 #include "io/process.h"
 #include "local/task.h"
+#include "tool/ext4.h"
 
 /* e2fsck adds 1 and 2 to its exit status for errors that it has corrected. */
 enum { FSCK_CORRECTED_MAX = 3, FSCK_OUTPUT_BYTES = 1 << 20 };
@@ -106,18 +106,13 @@ static void on_fsck_end(const struct atl_process_end *end, void *user)
 static enum atl_code run_fsck(struct compute_ct_task *worker, const char *path, bool force,
                               struct atl_error *err)
 {
-    const char *const argv[] = {atl_confine_program(&worker->arena),
-                                ATL_CONFINE_WRITE,
-                                path,
-                                "e2fsck",
-                                force ? "-pf" : "-p",
-                                path,
-                                NULL};
-    const struct atl_process_options options = {.argv = argv,
-                                                .capture = FSCK_OUTPUT_BYTES,
-                                                .merges_errors = true,
-                                                .pass = &worker->lock_fd,
-                                                .pass_count = 1};
+    struct atl_tool tool =
+        atl_ext4_check(force ? ATL_EXT4_CHECK : ATL_EXT4_CHECK_IF_DIRTY, path, &worker->arena);
+    tool.passed = worker->lock_fd;
+    struct atl_process_options options = atl_tool_options(&tool, &worker->arena);
+    options.capture = FSCK_OUTPUT_BYTES;
+    options.merges_errors = true;
+
     struct fsck_op op = {.task = worker->task};
     ATL_TRY(atl_process_wait(&options, on_fsck_end, &op, err));
     if (op.exit_status >= 0 && op.exit_status <= FSCK_CORRECTED_MAX)

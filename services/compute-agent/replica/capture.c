@@ -18,6 +18,7 @@
 #include "pure/text.h"
 #include "replica/replica.h"
 #include "task/wait.h"
+#include "tool/qemu_img.h"
 #include "vm/bitmaps.h"
 #include "vm/qmp.h"
 
@@ -480,26 +481,20 @@ static enum atl_code copy_files(struct capture *capture, enum compute_replica_wr
         const struct compute_replica_disk *disk = &capture->sync->disks[i];
         if (disk->writer != writer || disk->image == NULL || disk->method == COMPUTE_REPLICA_COMPARE)
             continue;
-        const char *const argv[] = {atl_confine_program(&capture->worker->arena),
-                                    ATL_CONFINE_DEATH,
-                                    "TERM",
-                                    atl_confine_option(disk->format, false),
-                                    disk->path,
-                                    ATL_CONFINE_WRITE,
-                                    disk->image,
-                                    "qemu-img",
-                                    "convert",
-                                    "-U",
-                                    "-n",
-                                    "--target-is-zero",
-                                    "-f",
-                                    disk->format,
-                                    "-O",
-                                    "qcow2",
-                                    disk->path,
-                                    disk->image,
-                                    NULL};
-        ATL_TRY(atl_process_run(&(const struct atl_process_options){.argv = argv}, NULL, NULL, err));
+
+        const struct atl_qemu_img job = {.command = ATL_IMG_CONVERT,
+                                         .image = disk->path,
+                                         .format = disk->format,
+                                         .target = disk->image,
+                                         .target_format = "qcow2",
+                                         .target_exists = true,
+                                         .target_is_zero = true,
+                                         .shares_image = true};
+        struct atl_tool tool = atl_qemu_img(&job, &capture->worker->arena);
+        tool.grants[0] = (struct atl_tool_grant){atl_confine_option(disk->format, false), disk->path};
+        tool.grants[1] = (struct atl_tool_grant){ATL_CONFINE_WRITE, disk->image};
+        tool.death_signal = "TERM";
+        ATL_TRY(atl_tool_run(&tool, &capture->worker->arena, NULL, err));
     }
     return ATL_OK;
 }

@@ -14,10 +14,10 @@
 #include "io/fs.h"
 #include "io/process.h"
 #include "replica/replica.h"
+#include "tool/qemu.h"
+#include "tool/qemu_img.h"
 #include "vm/qmp.h"
 #include "vm/sockets.h"
-
-enum { OUTPUT_MAX_BYTES = 4096 };
 
 enum atl_code compute_replica_create_image(struct compute_replica_sync *sync,
                                            struct compute_replica_disk *disk, struct atl_error *err)
@@ -44,24 +44,17 @@ enum atl_code compute_replica_fail_staging(const struct compute_replica_disk *di
 enum atl_code compute_replica_measure_image(const struct compute_replica_disk *disk, uint64_t *ret_bytes,
                                             struct atl_error *err)
 {
-    ATL_BUF_AT_EXIT struct atl_buf output = {0};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const char *const argv[] = {atl_confine_program(&arena),
-                                ATL_CONFINE_READ,
-                                disk->image,
-                                "qemu-img",
-                                "check",
-                                "--output=json",
-                                "-f",
-                                "qcow2",
-                                disk->image,
-                                NULL};
+    char *output = NULL;
     if (fdatasync(disk->held_fd) != 0)
         return compute_replica_fail_staging(disk, err);
-    ATL_TRY(atl_process_run(&(const struct atl_process_options){.argv = argv, .capture = OUTPUT_MAX_BYTES},
-                            &output, NULL, err));
-    COMPUTE_JSON_AT_EXIT struct json_object *report =
-        json_tokener_parse(output.length > 0 ? output.data : "");
+
+    const struct atl_qemu_img job = {.command = ATL_IMG_MEASURE, .image = disk->image, .format = "qcow2"};
+    struct atl_tool tool = atl_qemu_img(&job, &arena);
+    tool.grants[0] = (struct atl_tool_grant){ATL_CONFINE_READ, disk->image};
+    ATL_TRY(atl_tool_run(&tool, &arena, &output, err));
+
+    COMPUTE_JSON_AT_EXIT struct json_object *report = json_tokener_parse(output);
     *ret_bytes = compute_json_number(report, "image-end-offset");
     if (*ret_bytes == 0)
         return atl_fail(err, ATL_E_IO, NULL, "%s: qemu-img does not report the size of the staged image",
@@ -89,21 +82,13 @@ enum atl_code compute_replica_start_server(struct compute_vm_task *worker, const
     if (fd < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot use the socket '%s': %s", path, strerror(errno));
     (void)unlink(path);
-    const char *const argv[] = {atl_confine_program(&worker->arena),
-                                ATL_CONFINE_DEATH,
-                                "KILL",
-                                ATL_CONFINE_WRITE,
-                                image,
-                                "sh",
-                                "-c",
-                                "LISTEN_PID=$$ LISTEN_FDS=1 exec qemu-nbd \"$@\"",
-                                "sh",
-                                "--format=qcow2",
-                                "--cache=unsafe",
-                                "--detect-zeroes=on",
-                                image,
-                                NULL};
-    const struct atl_process_options options = {.argv = argv, .pass = &listener, .pass_count = 1};
+
+    struct atl_tool tool = atl_qemu_nbd(
+        listener, ATL_ARGS("--format=qcow2", "--cache=unsafe", "--detect-zeroes=on", image), &worker->arena);
+    tool.grants[0] = (struct atl_tool_grant){ATL_CONFINE_WRITE, image};
+    tool.death_signal = "KILL";
+    struct atl_process_options options = atl_tool_options(&tool, &worker->arena);
+    options.capture = 0; /* its messages go to the task's log */
     ATL_TRY(atl_process_start(atl_task_loop(worker->task), &options, on_server_ended, server,
                               &server->process, err));
     *ret_fd = ATL_STEAL_FD(fd);

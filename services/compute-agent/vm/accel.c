@@ -17,6 +17,7 @@
 #include "io/log.h"
 #include "io/process.h"
 #include "pure/text.h"
+#include "tool/qemu.h"
 #include "vm/vm.h"
 
 enum { RETRIES = 3, RETRY_S = 300 };
@@ -143,28 +144,13 @@ static void start_probe(struct compute_vm_accel *probe)
 {
     char drive[4200];
     (void)snprintf(drive, sizeof drive, "file=%s,format=raw,if=ide,snapshot=on", probe->image);
-    const char *const argv[] = {"/usr/bin/qemu-system-x86_64",
-                                "-accel",
-                                "kvm",
-                                "-machine",
-                                "q35",
-                                "-cpu",
-                                "host",
-                                "-m",
-                                "32",
-                                "-nodefaults",
-                                "-display",
-                                "none",
-                                "-serial",
-                                "stdio",
-                                "-device",
-                                "isa-debug-exit,iobase=0xf4,iosize=0x04",
-                                "-drive",
-                                drive,
-                                "-no-reboot",
-                                NULL};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct atl_tool tool =
+        ATL_QEMU(&arena, "-accel", "kvm", "-machine", "q35", "-cpu", "host", "-m", "32", "-nodefaults",
+                 "-display", "none", "-serial", "stdio", "-device", "isa-debug-exit,iobase=0xf4,iosize=0x04",
+                 "-drive", drive, "-no-reboot");
     const struct atl_process_options options = {
-        .argv = argv, .capture = 65536, .timeout = COMPUTE_PROBE_S * ATL_SECOND};
+        .argv = tool.argv, .capture = 65536, .timeout = COMPUTE_PROBE_S * ATL_SECOND};
     struct atl_error error = {0};
     if (!write_image(probe) || atl_process_start(probe->qemu->compute->loop, &options, on_probe_exit, probe,
                                                  &probe->process, &error) != ATL_OK)

@@ -1,8 +1,7 @@
-/* The QMP client; see qmp.h. */
+/* Sends QMP commands to the QEMU of a guest, or to a qemu-storage-daemon that stands in for it. */
 #include "vm/qmp.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -13,17 +12,16 @@
 #include "io/fs.h"
 #include "io/process.h"
 #include "io/thread.h"
-
-enum { ANSWER_MAX = 8 << 20 };
+#include "tool/qemu.h"
+#include "tool/qmp.h"
 
 static const atl_ns answer_within = 120 * ATL_SECOND;
 
 struct compute_qmp_daemon {
     struct atl_process *process;
     bool has_ended;
-    int socket;
+    struct atl_qmp qmp;
     int grants;
-    struct atl_buf input;
 };
 
 /* --- qemu-storage-daemon --- */
@@ -37,23 +35,18 @@ static void on_daemon_ended(const struct atl_process_end *end, void *user)
 enum atl_code compute_qmp_open_daemon(struct compute_vm_task *worker, struct atl_error *err)
 {
     /* If the worker is killed, the daemon must release the images. */
-    const char *const argv[] = {atl_confine_program(&worker->arena),
-                                ATL_CONFINE_DEATH,
-                                "TERM",
-                                ATL_CONFINE_GRANTS,
-                                "4",
-                                "qemu-storage-daemon",
-                                "--chardev",
-                                "socket,id=qmp,fd=3",
-                                "--monitor",
-                                "chardev=qmp",
-                                NULL};
+    const char *const confined[] = {
+        atl_confine_program(&worker->arena), ATL_CONFINE_DEATH, "TERM", ATL_CONFINE_GRANTS, "4", NULL};
+    const struct atl_tool tool = atl_qemu_storage_daemon(
+        ATL_ARGS("--chardev", "socket,id=qmp,fd=3", "--monitor", "chardev=qmp"), &worker->arena);
+    const char *const *argv = atl_tool_of(tool.package, confined, tool.argv, &worker->arena).argv;
+
     int ends[2] = {-1, -1};
     int grants[2] = {-1, -1};
     const bool has_sockets = socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) == 0 &&
                              socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, grants) == 0;
     struct compute_qmp_daemon *daemon = atl_new0(struct compute_qmp_daemon);
-    daemon->socket = ends[0];
+    daemon->qmp = (struct atl_qmp){.socket = ends[0], .timeout = answer_within};
     daemon->grants = grants[0];
     worker->daemon = daemon;
     int passed[] = {ends[1], grants[1]};
@@ -65,7 +58,7 @@ enum atl_code compute_qmp_open_daemon(struct compute_vm_task *worker, struct atl
                              : atl_fail(err, ATL_E_IO, NULL, "cannot create a socket: %s", strerror(errno));
     atl_close_ptr(&passed[0]);
     atl_close_ptr(&passed[1]);
-    return code == ATL_OK ? compute_qmp_run(worker, "qmp_capabilities", NULL, err) : code;
+    return code == ATL_OK ? atl_qmp_begin(&daemon->qmp, err) : code;
 }
 
 enum atl_code compute_qmp_grant(struct compute_vm_task *worker, const char *option, const char *path,
@@ -87,61 +80,9 @@ void compute_qmp_close_daemon(struct compute_vm_task *worker)
         if (!atl_loop_wait(atl_task_loop(worker->task), &daemon->has_ended, answer_within))
             atl_process_free(daemon->process);
     }
-    atl_close_ptr(&daemon->socket);
+    atl_qmp_done(&daemon->qmp);
     atl_close_ptr(&daemon->grants);
-    atl_buf_done(&daemon->input);
     free(ATL_STEAL(worker->daemon));
-}
-
-/* Parses the next line. *ret_message is NULL if it is not JSON. */
-static enum atl_code read_message(struct compute_qmp_daemon *daemon, atl_ns end,
-                                  struct json_object **ret_message, struct atl_error *err)
-{
-    struct atl_buf *input = &daemon->input;
-    char *newline = NULL;
-    while (input->length == 0 || (newline = memchr(input->data, '\n', input->length)) == NULL) {
-        char bytes[4096];
-        struct pollfd readable = {.fd = daemon->socket, .events = POLLIN};
-        if (atl_clock_monotonic() > end || input->length > ANSWER_MAX)
-            return atl_fail(err, ATL_E_DEADLINE, NULL, "qemu-storage-daemon does not answer");
-        if (poll(&readable, 1, 1000) <= 0)
-            continue;
-        ssize_t got = read(daemon->socket, bytes, sizeof bytes);
-        if (got == 0 || (got < 0 && errno != EINTR))
-            return atl_fail(err, ATL_E_IO, NULL, "qemu-storage-daemon has exited");
-        atl_buf_add(input, bytes, got > 0 ? (size_t)got : 0);
-    }
-    *newline = '\0';
-    *ret_message = json_tokener_parse(input->data);
-    input->length -= (size_t)(newline + 1 - input->data);
-    memmove(input->data, newline + 1, input->length);
-    return ATL_OK;
-}
-
-static char *format_command(const char *command, struct json_object *arguments)
-{
-    COMPUTE_JSON_AT_EXIT struct json_object *message =
-        COMPUTE_JSON({"execute", .text = command}, {"arguments", .json = arguments});
-    return atl_strdup(
-        json_object_to_json_string_ext(message, JSON_C_TO_STRING_PLAIN | JSON_C_TO_STRING_NOSLASHESCAPE));
-}
-
-static enum atl_code exchange_with_daemon(struct compute_qmp_daemon *daemon, const char *command,
-                                          struct json_object *arguments, struct json_object **ret_answer,
-                                          struct atl_error *err)
-{
-    const atl_ns end = atl_clock_monotonic() + answer_within;
-    ATL_FREE_AT_EXIT char *text = format_command(command, arguments);
-    if (!atl_write_all(daemon->socket, text, strlen(text)))
-        return atl_fail(err, ATL_E_IO, NULL, "qemu-storage-daemon has exited");
-    for (;;) { /* skips the greeting and the events */
-        COMPUTE_JSON_AT_EXIT struct json_object *message = NULL;
-        ATL_TRY(read_message(daemon, end, &message, err));
-        if (compute_json_member(message, "return") != NULL || compute_json_member(message, "error") != NULL) {
-            *ret_answer = ATL_STEAL(message);
-            return ATL_OK;
-        }
-    }
 }
 
 /* --- commands --- */
@@ -150,33 +91,24 @@ enum atl_code compute_qmp_exchange(const struct compute_driver *driver, void *hy
                                    const char *command, struct json_object *arguments,
                                    struct json_object **ret_answer, struct atl_error *err)
 {
-    ATL_FREE_AT_EXIT char *text = format_command(command, arguments);
+    ATL_FREE_AT_EXIT char *text = atl_qmp_format(command, arguments);
     ATL_FREE_AT_EXIT char *answer = NULL;
     ATL_TRY(driver->qmp(hypervisor, vmid, text, &answer, err));
     *ret_answer = json_tokener_parse(answer);
     return ATL_OK;
 }
 
-static enum atl_code check_answer(struct json_object *answer, const char *command, struct atl_error *err)
-{
-    if (compute_json_member(answer, "return") != NULL)
-        return ATL_OK;
-    const char *reason = compute_json_text(compute_json_member(answer, "error"), "desc");
-    return atl_fail(err, ATL_E_IO, NULL, "QEMU rejected %s: %s", command,
-                    reason[0] != '\0' ? reason : "no reason given");
-}
-
 enum atl_code compute_qmp_query(struct compute_vm_task *worker, const char *command,
                                 struct json_object *arguments, struct json_object **ret_value,
                                 struct atl_error *err)
 {
-    COMPUTE_JSON_AT_EXIT struct json_object *answer = NULL;
     if (worker->daemon != NULL)
-        ATL_TRY(exchange_with_daemon(worker->daemon, command, arguments, &answer, err));
-    else
-        ATL_TRY(compute_qmp_exchange(worker->driver, worker->hypervisor, worker->spec->vmid, command,
-                                     arguments, &answer, err));
-    ATL_TRY(check_answer(answer, command, err));
+        return atl_qmp_run(&worker->daemon->qmp, command, arguments, ret_value, err);
+
+    COMPUTE_JSON_AT_EXIT struct json_object *answer = NULL;
+    ATL_TRY(compute_qmp_exchange(worker->driver, worker->hypervisor, worker->spec->vmid, command, arguments,
+                                 &answer, err));
+    ATL_TRY(atl_qmp_check(answer, command, err));
     *ret_value = json_object_get(compute_json_member(answer, "return"));
     return ATL_OK;
 }
@@ -228,7 +160,7 @@ enum atl_code compute_qmp_run_watched(struct compute_vm_task *worker, const char
     watched = (struct watched_command){.driver = worker->driver,
                                        .hypervisor = worker->hypervisor,
                                        .vmid = vmid,
-                                       .text = format_command(command, arguments)};
+                                       .text = atl_qmp_format(command, arguments)};
     int failed = atl_thread_start(&thread, send_watched, &watched);
     atl_assert(failed == 0); /* fatal, like running out of memory */
     worker->is_stalled = !join_unless_stalled(thread, vmid);
@@ -242,7 +174,7 @@ enum atl_code compute_qmp_run_watched(struct compute_vm_task *worker, const char
     if (watched.code != ATL_OK)
         return atl_fail(err, watched.code, NULL, "%s", watched.error.text);
     COMPUTE_JSON_AT_EXIT struct json_object *answer = json_tokener_parse(text);
-    return check_answer(answer, command, err);
+    return atl_qmp_check(answer, command, err);
 }
 
 enum atl_code compute_qmp_run(struct compute_vm_task *worker, const char *command,
@@ -255,6 +187,6 @@ enum atl_code compute_qmp_run(struct compute_vm_task *worker, const char *comman
 enum atl_code compute_qmp_pass_fd(struct compute_vm_task *worker, const char *command,
                                   struct json_object *arguments, int fd, struct atl_error *err)
 {
-    ATL_FREE_AT_EXIT char *text = format_command(command, arguments);
+    ATL_FREE_AT_EXIT char *text = atl_qmp_format(command, arguments);
     return worker->driver->volumes->qmp_with_fd(worker->hypervisor, worker->spec->vmid, text, fd, err);
 }

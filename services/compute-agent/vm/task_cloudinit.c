@@ -12,6 +12,7 @@
 #include "io/fs.h"
 #include "io/process.h"
 #include "pure/text.h"
+#include "tool/qemu_img.h"
 #include "vm/task.h"
 
 enum { IMAGE_MAX = 4 << 20, SNIPPET_MAX = 768 << 10 };
@@ -80,11 +81,15 @@ static enum atl_code build_image(const struct staging *staging, const char *labe
 /* qemu-img reads only the staged file, not the volume, which QEMU's user can change. */
 static enum atl_code convert_image(const char *from, const char *to, struct atl_error *err)
 {
-    const char *const argv[] = {"qemu-img", "convert", "-fraw", "-Oqcow2", from, to, NULL};
-    const struct atl_process_options options = {.argv = argv, .capture = 65536, .timeout = 30 * ATL_SECOND};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     if (truncate(from, IMAGE_MAX) < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot create the cloud-init drive: %s", strerror(errno));
-    return atl_process_run(&options, NULL, NULL, err);
+
+    const struct atl_qemu_img job = {
+        .command = ATL_IMG_CONVERT, .image = from, .format = "raw", .target = to, .target_format = "qcow2"};
+    struct atl_tool tool = atl_qemu_img(&job, &arena);
+    tool.timeout = 30 * ATL_SECOND;
+    return atl_tool_run(&tool, &arena, NULL, err);
 }
 
 static enum atl_code copy_image(const struct staging *staging, const struct compute_volume *volume,

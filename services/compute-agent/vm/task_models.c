@@ -8,14 +8,13 @@
 #include "io/fs.h"
 #include "io/process.h"
 #include "pure/text.h"
+#include "tool/qemu.h"
 #include "vm/task.h"
-
-static const char qemu_program[] = "/usr/bin/qemu-system-x86_64";
 
 /* "QEMU emulator version 7.2.22 (Debian ...)" -> "7.2.22" */
 static const char *query_version(struct compute_vm_task *worker)
 {
-    const char *const argv[] = {qemu_program, "--version", NULL};
+    const char *const *argv = ATL_QEMU(&worker->arena, "--version").argv;
     ATL_BUF_AT_EXIT struct atl_buf output = {0};
     const struct atl_process_options options = {.argv = argv, .capture = 4096, .timeout = 10 * ATL_SECOND};
     if (atl_process_run(&options, &output, NULL, NULL) != ATL_OK || output.data == NULL)
@@ -32,7 +31,7 @@ const char *compute_vm_qemu_version(struct compute_vm_task *worker)
     struct atl_arena *arena = &worker->arena;
     struct stat program;
     char saved[128];
-    if (stat(qemu_program, &program) != 0)
+    if (stat(ATL_QEMU_PATH, &program) != 0)
         return NULL;
     const char *path =
         atl_arena_format(arena, "%s/compute-agent/qemu-version", atl_task_run_dir(worker->task));
@@ -53,7 +52,7 @@ const char *compute_vm_qemu_version(struct compute_vm_task *worker)
 /* Returns the output of `qemu -OPTION help`, or NULL. */
 static const char *read_help(struct compute_vm_task *worker, const char *option)
 {
-    const char *const argv[] = {qemu_program, option, "help", NULL};
+    const char *const *argv = ATL_QEMU(&worker->arena, option, "help").argv;
     const struct atl_process_options options = {.argv = argv, .capture = 1 << 20, .timeout = 20 * ATL_SECOND};
     ATL_BUF_AT_EXIT struct atl_buf output = {0};
     if (atl_process_run(&options, &output, NULL, NULL) != ATL_OK || output.data == NULL)

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "pure/backoff.h"
 #include "pure/text.h"
 
 enum { LINES_MAX = 32, MESSAGE_MAX = 200 };
@@ -189,10 +190,10 @@ enum crm_fence_step crm_fence_next(const struct crm_fence *fence, atl_ns now)
 
 static void schedule_retry(struct crm_fence *fence, atl_ns now)
 {
-    uint32_t pause_s = fence->failures < 6 ? 1U << fence->failures : CRM_FENCE_PAUSE_MAX_S;
+    const int64_t pause_s = atl_backoff(1, fence->failures, CRM_FENCE_PAUSE_MAX_S);
     fence->failures++;
     fence->step = CRM_FENCE_IDLE;
-    fence->due = now + (atl_ns)pause_s * ATL_SECOND;
+    fence->due = now + pause_s * ATL_SECOND;
 }
 
 bool crm_fence_answer(struct crm_fence *fence, bool off, const struct crm_fence_revisions *seen, atl_ns now)

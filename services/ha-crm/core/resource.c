@@ -6,9 +6,10 @@
 #include "atoll/ha/v1/state.msg.h"
 #include "core/crm_internal.h"
 #include "core/placement.h"
+#include "pure/backoff.h"
 #include "pure/text.h"
 
-enum { RETRY_S = 15, REFUSED_RETRY_S = 120, MOVE_RETRY_MAX_S = 600, DOUBLINGS_MAX = 6 };
+enum { RETRY_S = 15, REFUSED_RETRY_S = 120, MOVE_RETRY_MAX_S = 600 };
 
 /* --- changes of a record --- */
 
@@ -349,8 +350,7 @@ static void step_move(struct crm_round *round, struct crm_guest *guest)
     const char *target = guest->record->target ?: "?";
     const uint32_t rounds = guest->record->missed_rounds;
     const int64_t first = guest->outcome == CRM_REFUSED ? REFUSED_RETRY_S : RETRY_S;
-    const int64_t doubled = first << (rounds < DOUBLINGS_MAX ? rounds : DOUBLINGS_MAX);
-    wait_before_retry(round, guest, doubled < MOVE_RETRY_MAX_S ? doubled : MOVE_RETRY_MAX_S);
+    wait_before_retry(round, guest, atl_backoff(first, rounds, MOVE_RETRY_MAX_S));
     guest->record->move_failure = atl_arena_strdup(round->arena, crm_failure_reason(guest));
     guest->record->target = NULL;
     crm_plan_node(round, guest, guest->at);

@@ -10,6 +10,7 @@
 #include "atoll/ha/v1/state.msg.h"
 #include "core/crm_internal.h"
 #include "core/placement.h"
+#include "pure/backoff.h"
 #include "pure/text.h"
 
 enum {
@@ -49,7 +50,7 @@ static bool is_done_here(const struct crm_guest *guest)
 
 static int64_t wait_of(const Atoll__Ha__V1__ResourceRecord *record)
 {
-    return record->failing || record->tries > 6 ? WAIT_MAX_S : 1 << (record->tries - 1);
+    return record->failing ? WAIT_MAX_S : atl_backoff(1, (int64_t)record->tries - 1, WAIT_MAX_S);
 }
 
 const char *crm_failure_reason(const struct crm_guest *guest)

@@ -4,6 +4,7 @@
 #include "certificate/acme.h"
 #include "core/text.h"
 #include "io/process.h"
+#include "io/search_path.h"
 
 #define TIMEOUT (2 * ATL_MINUTE)
 
@@ -60,7 +61,7 @@ enum atl_code node_change_record(struct atl_oneshot *call,
     enum atl_code code = atl_process_run(&options, NULL, &errors, &why);
     if (code == ATL_OK)
         return ATL_OK;
-    if (errors.length > 0 && strstr(errors.data, "failed to execute nsupdate") != NULL)
+    if (options.argv == nsupdate && !atl_search_path_has("nsupdate"))
         return atl_fail(err, ATL_E_STATE, NULL,
                         "this node has no nsupdate; install the package bind9-dnsutils");
     const char *cause = node_mask_secrets(errors.length > 0 ? errors.data : why.text, &secrets, call->arena);

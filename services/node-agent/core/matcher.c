@@ -10,6 +10,7 @@
 
 #include "atoll/notification/v1/notification.msg.h"
 #include "core/template.h"
+#include "pure/backoff.h"
 #include "pure/lines.h"
 #include "pure/text.h"
 
@@ -179,9 +180,7 @@ enum atl_code node_match(const Atoll__Notification__V1__Entry *matcher,
 
 void node_record_attempt(Atoll__Notification__V1__Delivery *delivery, char *error, int64_t now)
 {
-    int64_t pause_s = PAUSE_MIN_S;
-    for (int64_t i = 0; i < delivery->tries && pause_s < PAUSE_MAX_S; i++)
-        pause_s *= 2;
+    const int64_t pause_s = atl_backoff(PAUSE_MIN_S, delivery->tries, PAUSE_MAX_S);
     bool waits = error != NULL && now - delivery->time < GIVE_UP_S;
     pb_notification_delivery_set_tries(delivery, delivery->tries + 1);
     pb_notification_delivery_set_state(delivery, error == NULL ? "sent" : "dropped");
@@ -189,7 +188,7 @@ void node_record_attempt(Atoll__Notification__V1__Delivery *delivery, char *erro
         pb_notification_delivery_set_state(delivery, "waiting");
     delivery->error = error;
     delivery->has_next_try = waits;
-    delivery->next_try = now + (pause_s < PAUSE_MAX_S ? pause_s : PAUSE_MAX_S);
+    delivery->next_try = now + pause_s;
 }
 
 bool node_was_rejected(const Atoll__Notification__V1__Delivery *delivery)

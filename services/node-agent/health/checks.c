@@ -9,51 +9,34 @@
 #include "atoll/node/v1/node.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
 #include "certificate/files.h"
-#include "io/process.h"
 #include "notify/notify.h"
 #include "pure/json_read.h"
 #include "pure/smart.h"
 #include "pure/text.h"
 #include "system/system.h"
+#include "tool/disk.h"
 
-enum {
-    REPORT_MAX_BYTES = 1 << 20,
-    NODES_MAX = 256,
-    ROUND_TRIP_MAX_MS = 200,
-    CLOCK_TRIES = 3,
-    STUCK_TRIES = 3
-};
+enum { NODES_MAX = 256, ROUND_TRIP_MAX_MS = 200, CLOCK_TRIES = 3, STUCK_TRIES = 3 };
 
-/* The exit status of smartctl only repeats its report. */
-static enum atl_code run_smartctl(struct atl_oneshot *call, const char *const *argv, char **ret_report,
+static enum atl_code run_smartctl(struct atl_oneshot *call, struct atl_tool tool, char **ret_report,
                                   struct atl_error *err)
 {
-    ATL_BUF_AT_EXIT struct atl_buf output = {0};
-    const struct atl_process_options options = {
-        .argv = argv, .capture = REPORT_MAX_BYTES, .timeout = 10 * ATL_SECOND};
-    enum atl_code code = atl_process_run(&options, &output, NULL, err);
-    if (code == ATL_E_ABSENT)
-        return atl_fail(err, ATL_E_ABSENT, NULL,
-                        "this node lacks smartctl; install the package smartmontools");
-    *ret_report = atl_arena_strdup(call->arena, output.length > 0 ? output.data : "");
-    return code == ATL_E_STATE ? ATL_OK : code;
+    tool.timeout = 10 * ATL_SECOND;
+    return atl_tool_run(&tool, call->arena, ret_report, err);
 }
 
 static enum atl_code check_disks(struct atl_oneshot *call, struct node_checks *checks, struct atl_error *err)
 {
     char *report = NULL;
-    ATL_TRY(run_smartctl(call, (const char *const[]){"smartctl", "--json", "--scan", NULL}, &report, err));
+    ATL_TRY(run_smartctl(call, atl_smart_scan(call->arena), &report, err));
     ATL_JSON_AT_EXIT json_object *scan = atl_json_parse(report, strlen(report));
     json_object *device = NULL;
     for (size_t i = 0; (device = atl_json_item(scan, "devices", i)) != NULL; i++) {
         const char *path = atl_json_text(device, "name");
         const char *type = atl_json_text(device, "type");
         bool is_behind_raid = strchr(type, ',') != NULL; /* such disks share one path */
-        if (run_smartctl(call,
-                         (const char *const[]){"smartctl", "--json", "--health", "--attributes",
-                                               "--nocheck=standby", "--device",
-                                               is_behind_raid ? type : "auto", path, NULL},
-                         &report, NULL) != ATL_OK)
+        const struct atl_smart_query query = {.device = path, .type = is_behind_raid ? type : NULL};
+        if (run_smartctl(call, atl_smart_query(&query, call->arena), &report, NULL) != ATL_OK)
             report = atl_arena_strdup(call->arena, "");
         node_judge_disk(&checks->own,
                         is_behind_raid ? atl_arena_format(call->arena, "%s:%s", path, type) : path,

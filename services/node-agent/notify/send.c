@@ -5,9 +5,9 @@
 #include "core/letter.h"
 #include "core/matcher.h"
 #include "core/text.h"
-#include "io/process.h"
 #include "notify/notify.h"
 #include "program/http.h"
+#include "tool/mail.h"
 
 enum { HTTP_ERRORS = 300, PORT_PLAIN = 25, PORT_STARTTLS = 587, PORT_TLS = 465 };
 
@@ -56,23 +56,16 @@ static enum atl_code prepare_mail(struct atl_oneshot *call, const Atoll__Notific
 static enum atl_code send_by_sendmail(struct atl_oneshot *call, const struct node_mail *mail,
                                       struct atl_error *err)
 {
-    const char *const head[] = {"sendmail", "-f", mail->from, "-i", "--"};
-    const char **argv = atl_arena_array(call->arena, const char *, ATL_COUNT(head) + mail->to.count + 1);
-    memcpy(argv, head, sizeof head);
-    for (size_t i = 0; i < mail->to.count; i++)
-        argv[ATL_COUNT(head) + i] = mail->to.items[i];
     const char *text = node_write_mail(mail, call->arena);
-    const struct atl_process_options options = {.argv = argv,
-                                                .input = text,
-                                                .input_size = strlen(text),
-                                                .capture = ATL_TEXT_MAX,
-                                                .timeout = 20 * ATL_SECOND};
-    enum atl_code code = atl_process_run(&options, NULL, NULL, err);
+    const struct atl_mail letter = {.from = mail->from,
+                                    .to = (const char *const *)mail->to.items,
+                                    .to_count = mail->to.count,
+                                    .text = text};
+    struct atl_error cause = {0};
+    const enum atl_code code = atl_mail_send(&letter, 20 * ATL_SECOND, &cause);
     if (code == ATL_E_ABSENT)
-        return atl_fail(err, ATL_E_STATE, NULL,
-                        "this node has no sendmail; install a mail server such as postfix, or use another "
-                        "type of target");
-    return code;
+        return atl_fail(err, ATL_E_STATE, NULL, "%s, or use another type of target", cause.text);
+    return code == ATL_OK ? code : atl_fail_from(err, &cause, "%s", cause.text);
 }
 
 static enum atl_code send_by_smtp(struct atl_oneshot *call, const Atoll__Notification__V1__Entry *target,

@@ -3,12 +3,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 
 #include "atoll/cluster/v1/options.msg.h"
 #include "atoll/node/v1/host.msg.h"
 #include "io/fs.h"
+#include "io/lock.h"
 #include "io/process.h"
 #include "io/wait.h"
 #include "program/host.h"
@@ -68,16 +68,11 @@ enum atl_code node_lock(struct atl_oneshot *call, const char *name, atl_ns timeo
                         struct atl_error *err)
 {
     const char *path = node_state_path(call, atl_arena_format(call->arena, "%s.lock", name));
-    ATL_CLOSE_AT_EXIT int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", path, strerror(errno));
-    struct atl_wait wait = atl_wait_begin(timeout, 20 * ATL_MS);
-    while (flock(fd, LOCK_EX | LOCK_NB) != 0)
-        if (!atl_wait_pause(&wait))
-            return atl_fail(err, ATL_E_CONFLICT, NULL,
-                            "another operation changes the %s of this node; try again later", name);
-    *ret_fd = ATL_STEAL_FD(fd);
-    return ATL_OK;
+    const enum atl_code code = atl_lock_file(path, atl_wait_begin(timeout, 20 * ATL_MS), ret_fd, err);
+    if (code == ATL_E_CONFLICT)
+        return atl_fail(err, code, NULL, "another operation changes the %s of this node; try again later",
+                        name);
+    return code;
 }
 
 enum atl_code node_run(struct atl_oneshot *call, const char *const *argv, atl_ns timeout, char **ret_output,

@@ -48,7 +48,7 @@ static enum atl_code set_resolved(struct atl_oneshot *call, const char *search, 
         RESOLVED_FOLDER "/atoll.conf",
         atl_arena_format(call->arena, "[Resolve]\nDNS=\nDNS=%s\nDomains=\nDomains=%s\n", servers, search),
         0644, err));
-    return node_control_unit(call, "systemd-resolved", "RestartUnit", err);
+    return node_control_unit(call, "systemd-resolved", ATL_UNIT_RESTART, err);
 }
 
 static enum atl_code set_dns(struct atl_oneshot *call, const Atoll__Node__V1__SetDnsRequest *in,

@@ -1,5 +1,4 @@
 /* Lists, downloads and installs updates with APT. */
-#include <stdlib.h>
 #include <string.h>
 #include <sys/utsname.h>
 
@@ -9,15 +8,12 @@
 #include "atoll/notification/v1/notification.msg.h"
 #include "core/packages.h"
 #include "io/fs.h"
-#include "io/process.h"
 #include "notify/notify.h"
 #include "pure/text.h"
 #include "service/service.h"
 #include "system/system.h"
 #include "task/wait.h"
-
-#define QUERY_TIMEOUT (50 * ATL_SECOND)
-#define LOCK_TIMEOUT  (300 * ATL_SECOND)
+#include "tool/apt.h"
 
 enum { DAY_S = 86400 };
 
@@ -25,20 +21,16 @@ enum atl_code node_list_updates(struct atl_oneshot *call, Atoll__Node__V1__Packa
                                 struct atl_error *err)
 {
     char *text = NULL;
-    ATL_TRY(node_run(call, (const char *const[]){"apt-get", "--simulate", "dist-upgrade", NULL},
-                     QUERY_TIMEOUT, &text, err));
+    ATL_TRY(atl_apt_simulate_upgrade(call->arena, &text, err));
     Atoll__Node__V1__PackageList *list = node_parse_simulation(text, call->arena);
     *ret_list = list;
     if (list->n_entry == 0)
         return ATL_OK;
-    const char **argv = atl_arena_array(call->arena, const char *, list->n_entry + 4);
-    argv[0] = "apt-cache";
-    argv[1] = "show";
-    argv[2] = "--";
+
+    const char **names = atl_arena_array(call->arena, const char *, list->n_entry + 1);
     for (size_t i = 0; i < list->n_entry; i++)
-        argv[3 + i] =
-            atl_arena_format(call->arena, "%s=%s", list->entry[i]->package, list->entry[i]->version);
-    ATL_TRY(node_run(call, argv, QUERY_TIMEOUT, &text, err));
+        names[i] = atl_arena_format(call->arena, "%s=%s", list->entry[i]->package, list->entry[i]->version);
+    ATL_TRY(atl_apt_show(names, call->arena, &text, err));
     node_add_descriptions(list, text, call->arena);
     return ATL_OK;
 }
@@ -47,10 +39,8 @@ enum atl_code node_list_versions(struct atl_oneshot *call, Atoll__Node__V1__Pack
                                  struct atl_error *err)
 {
     char *text = NULL;
-    static const char format[] = NODE_DPKG_FORMAT;
     struct utsname system = {0};
-    ATL_TRY(node_run(call, (const char *const[]){"dpkg-query", "--show", "--showformat", format, NULL},
-                     20 * ATL_SECOND, &text, err));
+    ATL_TRY(atl_apt_list_installed(NODE_DPKG_FORMAT, call->arena, &text, err));
     (void)uname(&system);
     const char *own = atl_arena_format(
         call->arena,
@@ -83,8 +73,7 @@ static enum atl_code get_changelog(struct atl_oneshot *call, const Atoll__Node__
     char *text = NULL;
     const char *package =
         in->version != NULL ? atl_arena_format(call->arena, "%s=%s", in->name, in->version) : in->name;
-    if (node_run(call, (const char *const[]){"apt-get", "-qq", "changelog", "--", package, NULL},
-                 QUERY_TIMEOUT, &text, &why) != ATL_OK)
+    if (atl_apt_changelog(package, call->arena, &text, &why) != ATL_OK)
         return atl_fail(err, ATL_E_STATE, "name",
                         "cannot get the changelog of %s; its repository may have none: %s", package,
                         why.text);
@@ -92,113 +81,36 @@ static enum atl_code get_changelog(struct atl_oneshot *call, const Atoll__Node__
     return ATL_OK;
 }
 
-struct apt_run {
-    struct atl_task *task;
-    struct atl_buf line;
-    char failure[ATL_TEXT_MAX];
-    int exit_status;
-};
-
-/* A line of APT::Status-Fd is "dlstatus:N:PERCENT:TEXT" or "pmstatus:PACKAGE[:ARCH]:PERCENT:TEXT". */
-static void handle_line(struct apt_run *run, const char *line)
+static void log_apt_line(const char *line, void *user)
 {
-    if (atl_text_begins(line, "E: ") && run->failure[0] == '\0')
-        (void)atl_copy(run->failure, sizeof run->failure, line + 3);
-    if (!atl_text_begins(line, "dlstatus:") && !atl_text_begins(line, "pmstatus:")) {
-        atl_task_log(run->task, "%s", line);
-        return;
-    }
-    for (const char *at = strchr(line + 9, ':'); at != NULL; at = strchr(at + 1, ':')) {
-        char *end = NULL;
-        double percent = strtod(at + 1, &end);
-        if (end == at + 1 || *end != ':')
-            continue;
-        atl_task_progress(run->task, percent / 100, "%s", end + 1);
-        return;
-    }
+    atl_task_log(user, "%s", line);
 }
 
-static bool on_output(const uint8_t *bytes, size_t size, void *user)
+static void show_apt_progress(double share, const char *step, void *user)
 {
-    struct apt_run *run = user;
-    for (size_t i = 0; i < size; i++) {
-        bool ends_line = bytes[i] == '\n' || bytes[i] == '\r';
-        if (!ends_line && run->line.length < ATL_TASK_LINE_MAX)
-            atl_buf_char(&run->line, (char)bytes[i]);
-        if (!ends_line || run->line.length == 0)
-            continue;
-        handle_line(run, run->line.data);
-        atl_buf_reset(&run->line);
-    }
-    return true;
+    atl_task_progress(user, share, "%s", step);
 }
 
-static void on_ended(const struct atl_process_end *end, void *user)
+static struct atl_apt apt_of_task(struct atl_task *task)
 {
-    struct apt_run *run = user;
-    run->exit_status = end->exit_status;
+    return (struct atl_apt){.timeout = 4 * ATL_HOUR,
+                            .cancel = atl_task_cancel(task),
+                            .on_line = log_apt_line,
+                            .on_progress = show_apt_progress,
+                            .user = task};
 }
 
-static enum atl_code run_apt(struct atl_oneshot *call, const char *const *argv, bool may_stop,
-                             struct atl_error *err)
-{
-    struct apt_run run = {.task = call->task};
-    const struct atl_process_options options = {
-        .argv = argv,
-        .env = (const char *const[]){"DEBIAN_FRONTEND=noninteractive", NULL},
-        .timeout = 4 * ATL_HOUR,
-        .cancel = may_stop ? atl_task_cancel(call->task) : NULL,
-        .on_output = on_output,
-        .merges_errors = true};
-    enum atl_code code = atl_process_wait(&options, on_ended, &run, err);
-    atl_buf_done(&run.line);
-    if (code != ATL_OK || run.exit_status == 0)
-        return code;
-    if (atl_task_stopped(call->task))
-        return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
-    return atl_fail(err, ATL_E_STATE, NULL, "apt-get failed: %s",
-                    run.failure[0] != '\0' ? run.failure : "see the log of the task");
-}
-
-/* DPkg::Lock::Timeout does not cover the lock of the lists, which another refresh may hold. */
 enum atl_code node_refresh_packages(struct atl_oneshot *call, bool is_quiet, struct atl_error *err)
 {
-    const char *const argv[] = {
-        "apt-get", is_quiet ? "-qq" : "-q", "--error-on=any", "-oAPT::Status-Fd=1", "update", NULL};
-    for (struct atl_wait wait = atl_task_wait(call->task, LOCK_TIMEOUT, 5 * ATL_SECOND);;) {
-        struct atl_error cause = {0};
-        const enum atl_code code = run_apt(call, argv, true, &cause);
-        if (code == ATL_OK)
-            return code;
-        if (strstr(cause.text, "Could not get lock") == NULL || atl_wait_is_over(&wait))
-            return atl_fail(err, code, NULL, "%s", cause.text);
-        atl_task_log(call->task, "waiting for the other refresh of the package lists");
-        (void)atl_wait_pause(&wait);
-    }
+    const struct atl_apt apt = apt_of_task(call->task);
+    return atl_apt_update(&apt, ATL_APT_STRICT | (is_quiet ? ATL_APT_QUIET : 0), err);
 }
 
 /* A unit of its own frees dpkg from the agent's sandbox, and lets it finish if the task is killed. */
 enum atl_code node_install_updates(struct atl_oneshot *call, struct atl_error *err)
 {
-    enum { OWN_UNIT_WORDS = 7 };
-    static const char *const argv[] = {"systemd-run",
-                                       "--quiet",
-                                       "--wait",
-                                       "--pipe",
-                                       "--collect",
-                                       "--unit=atoll-install-updates",
-                                       "--setenv=DEBIAN_FRONTEND=noninteractive",
-                                       "apt-get",
-                                       "-qy",
-                                       "-oAPT::Status-Fd=1",
-                                       "-oDPkg::Lock::Timeout=300",
-                                       "-oDpkg::Use-Pty=0",
-                                       "-oDpkg::Options::=--force-confdef",
-                                       "-oDpkg::Options::=--force-confold",
-                                       "--no-remove",
-                                       "dist-upgrade",
-                                       NULL};
-    return run_apt(call, node_is_installed(call) ? argv : argv + OWN_UNIT_WORDS, false, err);
+    const struct atl_apt apt = apt_of_task(call->task);
+    return atl_apt_upgrade(&apt, node_is_installed(call) ? "atoll-install-updates" : NULL, err);
 }
 
 /* Sends the whole list if it has a version that the last notification lacked. */

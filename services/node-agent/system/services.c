@@ -3,19 +3,60 @@
 
 #include "atoll/node/v1/host.msg.h"
 #include "core/services.h"
+#include "pure/text.h"
 #include "system/system.h"
-#include "system/units.h"
+#include "task/wait.h"
 
-static const struct node_supervisor *find_supervisor(struct atl_oneshot *call, const char *unit)
+#define JOB_TIMEOUT (10 * ATL_MINUTE)
+
+/* Returns the unit's folder if runit supervises it, as on a node of the quickstart. Otherwise NULL. */
+static const char *find_runit_folder(struct atl_oneshot *call, const char *unit)
 {
-    return access(atl_arena_format(call->arena, "%s/sv/%s", call->run_dir, unit), F_OK) == 0 ? &node_runit
-                                                                                             : &node_systemd;
+    const char *folder = atl_arena_format(call->arena, "%s/sv/%s", call->run_dir, unit);
+    return access(folder, F_OK) == 0 ? folder : NULL;
 }
 
-enum atl_code node_control_unit(struct atl_oneshot *call, const char *unit, const char *method,
+static struct atl_unit_states read_states(struct atl_oneshot *call, const char *unit)
+{
+    const char *folder = find_runit_folder(call, unit);
+    if (folder == NULL)
+        return atl_unit_read_states(unit, call->arena);
+
+    const char *state = node_read_optional(call, atl_arena_format(call->arena, "%s/supervise/stat", folder));
+    const bool is_running = atl_text_begins(state, "run");
+    return (struct atl_unit_states){.active =
+                                        atl_arena_strdup(call->arena, is_running ? "active" : "inactive"),
+                                    .detail = atl_arena_strdup(call->arena, is_running ? "running" : "dead"),
+                                    .file = atl_arena_strdup(call->arena, "enabled")};
+}
+
+/* Sets the three states of the row, or leaves those that the supervisor does not tell. */
+static void fill_states(struct atl_oneshot *call, const char *unit, Atoll__Node__V1__Service *row)
+{
+    const struct atl_unit_states states = read_states(call, unit);
+    row->state = states.detail ?: row->state;
+    row->active_state = states.active ?: row->active_state;
+    row->unit_state = states.file ?: row->unit_state;
+}
+
+enum atl_code node_control_unit(struct atl_oneshot *call, const char *unit, enum atl_unit_action action,
                                 struct atl_error *err)
 {
-    return find_supervisor(call, unit)->control(call, unit, method, err);
+    const char *folder = find_runit_folder(call, unit);
+    if (folder == NULL) {
+        const struct atl_wait wait = call->task != NULL ? atl_task_wait(call->task, JOB_TIMEOUT, 0)
+                                                        : atl_wait_begin(20 * ATL_SECOND, 0);
+        return atl_unit_run_job(action, unit, &wait, err);
+    }
+
+    enum atl_runit_action step = ATL_RUNIT_RESTART;
+    if (action == ATL_UNIT_START)
+        step = ATL_RUNIT_START;
+    else if (action == ATL_UNIT_STOP)
+        step = ATL_RUNIT_STOP;
+    struct atl_tool tool = atl_runit_control(step, folder, 60, call->arena);
+    tool.timeout = 2 * ATL_MINUTE;
+    return atl_tool_run(&tool, call->arena, NULL, err);
 }
 
 static Atoll__Node__V1__Service *describe(struct atl_oneshot *call, const struct node_service *service)
@@ -27,7 +68,7 @@ static Atoll__Node__V1__Service *describe(struct atl_oneshot *call, const struct
     row->state = row->active_state = row->unit_state = atl_arena_strdup(call->arena, "unknown");
     row->alias_of = own != service ? atl_arena_strdup(call->arena, own->name) : NULL;
     pb_node_service_set_essential(row, own->is_essential);
-    find_supervisor(call, service->unit)->describe(call, service->unit, row);
+    fill_states(call, service->unit, row);
     return row;
 }
 
@@ -79,17 +120,17 @@ static enum atl_code control(struct atl_oneshot *call, const Atoll__Node__V1__Se
                              struct atl_error *err)
 {
     const struct node_service *service = node_find_service(in->service);
-    const char *method = "ReloadOrRestartUnit";
+    enum atl_unit_action action = ATL_UNIT_RELOAD_OR_RESTART;
     if (service == NULL)
         return atl_fail(err, ATL_E_INVALID, "service", "there is no service '%s'", in->service);
     if (call->rpc == &atl_rpc_node_v1_NodeServices_StartService)
-        method = "StartUnit";
+        action = ATL_UNIT_START;
     else if (call->rpc == &atl_rpc_node_v1_NodeServices_StopService)
-        method = "StopUnit";
+        action = ATL_UNIT_STOP;
     else if (call->rpc == &atl_rpc_node_v1_NodeServices_RestartService)
-        method = "RestartUnit";
+        action = ATL_UNIT_RESTART;
     atl_task_log(call->task, "waiting for %s", service->unit);
-    return node_control_unit(call, service->unit, method, err);
+    return node_control_unit(call, service->unit, action, err);
 }
 
 ATL_ONESHOT(node_v1_NodeServices_ListServices) = {.answer = list_services};

@@ -4,6 +4,7 @@
 
 #include "atoll/node/v1/apt.pb-c.h"
 #include "program/host.h"
+#include "tool/unit.h"
 
 /* Reads nodes/NODE/config. */
 ATL_MUST_CHECK enum atl_code node_read_config(struct atl_oneshot *call, const char *node,
@@ -11,8 +12,8 @@ ATL_MUST_CHECK enum atl_code node_read_config(struct atl_oneshot *call, const ch
                                               struct atl_error *err);
 
 /* method: of systemd's manager, such as "RestartUnit". Waits for the result. unit: without ".service". */
-ATL_MUST_CHECK enum atl_code node_control_unit(struct atl_oneshot *call, const char *unit, const char *method,
-                                               struct atl_error *err);
+ATL_MUST_CHECK enum atl_code node_control_unit(struct atl_oneshot *call, const char *unit,
+                                               enum atl_unit_action action, struct atl_error *err);
 /* Lists the services. Their state is "unknown" on a node without a supervisor that Atoll knows. */
 Atoll__Node__V1__ServiceList *node_list_services(struct atl_oneshot *call);
 

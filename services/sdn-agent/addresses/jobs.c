@@ -4,11 +4,13 @@
 
 #include "addresses/state.h"
 #include "io/log.h"
+#include "pure/backoff.h"
 #include "pure/fnv.h"
 
-#define FIRST_RETRY  ATL_SECOND
-#define FOREIGN_TIME (60 * ATL_SECOND)
-enum { THREADS = 4, DOUBLINGS_MAX = 6, FOREIGN_MAX = 1 << 17 };
+#define FIRST_RETRY   ATL_SECOND
+#define LONGEST_RETRY (64 * ATL_SECOND)
+#define FOREIGN_TIME  (60 * ATL_SECOND)
+enum { THREADS = 4, FOREIGN_MAX = 1 << 17 };
 
 struct sdn_address_job *sdn_address_job_find(const struct sdn_addresses *addresses, const char *path)
 {
@@ -43,8 +45,7 @@ static void note_failure(struct sdn_address_job *job, const struct atl_error *er
                 error->text);
     job->error = *error;
     job->failed_at = atl_clock_monotonic();
-    job->retry_at = job->failed_at + (FIRST_RETRY << job->failures);
-    job->failures += job->failures < DOUBLINGS_MAX;
+    job->retry_at = job->failed_at + atl_backoff(FIRST_RETRY, job->failures++, LONGEST_RETRY);
 }
 
 static void run_job(struct atl_pool_job *pool_job)

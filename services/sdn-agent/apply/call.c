@@ -6,13 +6,13 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 
 #include "apply/frame.h"
 #include "atoll/network/v1/root.msg.h"
 #include "io/fs.h"
+#include "io/lock.h"
 #include "io/wait.h"
 
 enum { SOCKET_TIMEOUT_S = 5, LINE_MAX_BYTES = 2048 };
@@ -43,17 +43,10 @@ enum atl_code sdn_call_lock(const struct sdn_call *call, const char *name, atl_n
                             struct atl_error *err)
 {
     const char *path = atl_arena_format(call->arena, "%s/%s.lock", call->run_folder, name);
-    ATL_CLOSE_AT_EXIT int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-    if (fd < 0)
-        return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", path, strerror(errno));
-    struct atl_wait wait = atl_wait_begin(timeout, 10 * ATL_MS);
-    while (flock(fd, LOCK_EX | LOCK_NB) != 0) {
-        if (!atl_wait_pause(&wait))
-            return atl_fail(err, ATL_E_CONFLICT, NULL, "another change of the network (%s) is still running",
-                            name);
-    }
-    *ret_fd = ATL_STEAL_FD(fd);
-    return ATL_OK;
+    const enum atl_code code = atl_lock_file(path, atl_wait_begin(timeout, 10 * ATL_MS), ret_fd, err);
+    if (code == ATL_E_CONFLICT)
+        return atl_fail(err, code, NULL, "another change of the network (%s) is still running", name);
+    return code;
 }
 
 static const ProtobufCMessage *read_request(const struct sdn_call *call)

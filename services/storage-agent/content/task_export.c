@@ -68,14 +68,13 @@ static enum atl_code convert_to_raw(const struct storage_stream *stream, const s
     const char *image = atl_arena_format(
         stream->arena, "json:{\"driver\":\"%s\",\"file\":{\"filename\":\"/proc/self/fd/3\"}%s}",
         storage_format_to_text(stream->volume.format), backing);
-    const char *snapshot = source->snapshot != NULL
-                               ? atl_arena_format(stream->arena, "-lsnapshot.name=%s", source->snapshot)
-                               : "-q";
+    const struct atl_qemu_img job = {.command = ATL_IMG_CONVERT,
+                                     .image = image,
+                                     .name = source->snapshot,
+                                     .target = "/proc/self/fd/4",
+                                     .target_format = "raw"};
     const int fds[] = {source->fd, slot->fd, source->base_fd};
-    const struct storage_run run = {.argv = (const char *const[]){"qemu-img", "convert", "-Oraw", snapshot,
-                                                                  image, "/proc/self/fd/4", NULL},
-                                    .fds = fds,
-                                    .fd_count = source->base_fd >= 0 ? 3 : 2};
+    const struct storage_run run = {.qemu_img = &job, .fds = fds, .fd_count = source->base_fd >= 0 ? 3 : 2};
     return storage_run(&run, err);
 }
 

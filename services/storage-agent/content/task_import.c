@@ -8,7 +8,7 @@
 #include "tools/folder_tar.h"
 #include "tools/run.h"
 
-enum { HOLE_BYTES = 64 << 10, TAR_END_BYTES = 1024, CHECK_FOUND_LEAKS = 3 };
+enum { HOLE_BYTES = 64 << 10, TAR_END_BYTES = 1024 };
 
 static enum atl_code fail_short(struct atl_error *err)
 {
@@ -110,10 +110,11 @@ static enum atl_code check_image(const struct storage_stream *stream, const stru
     if (image.has_external_files)
         return atl_fail(err, ATL_E_INVALID, NULL,
                         "the image depends on another file; flatten it with qemu-img convert first");
-    const char *const argv[] = {
-        "qemu-img", "check", "-q", "-f", storage_format_to_text(stream->format), "/proc/self/fd/3", NULL};
+    const struct atl_qemu_img job = {.command = ATL_IMG_CHECK,
+                                     .image = "/proc/self/fd/3",
+                                     .format = storage_format_to_text(stream->format)};
     const struct storage_run run = {
-        .argv = argv, .fds = &slot->fd, .fd_count = 1, .good_status = CHECK_FOUND_LEAKS};
+        .qemu_img = &job, .fds = &slot->fd, .fd_count = 1, .good_status = ATL_IMG_ONLY_LEAKS};
     if (storage_run(&run, &cause) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, NULL, "the image is damaged or incomplete: %s", cause.text);
     return ATL_OK;

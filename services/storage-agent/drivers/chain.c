@@ -13,7 +13,7 @@
 #include "tools/run.h"
 #include "tools/zeros.h"
 
-enum { HEAD_BYTES = 4096, WORDS_MAX = 12 };
+enum { HEAD_BYTES = 4096 };
 
 static int by_number(const void *a, const void *b)
 {
@@ -249,21 +249,23 @@ enum atl_code chain_open_layers(struct chain *chain, const char *snapshot, struc
 
 enum atl_code chain_format(int fd, uint64_t size_bytes, const char *backing, struct atl_error *err)
 {
-    ATL_FREE_AT_EXIT char *size = atl_format("%" PRIu64, size_bytes);
-    const char *const alone[] = {"qemu-img", "create", "-q", "-fqcow2", "/proc/self/fd/3", size, NULL};
-    const char *const above[] = {"qemu-img", "create",          "-q", "-fqcow2", "-u", "-Fqcow2", "-b",
-                                 backing,    "/proc/self/fd/3", size, NULL};
-    const struct storage_run run = {.argv = backing != NULL ? above : alone, .fds = &fd, .fd_count = 1};
+    const struct atl_qemu_img job = {.command = ATL_IMG_CREATE,
+                                     .image = "/proc/self/fd/3",
+                                     .format = "qcow2",
+                                     .size_bytes = size_bytes,
+                                     .backing = backing,
+                                     .backing_format = backing != NULL ? "qcow2" : NULL,
+                                     .trusts_backing = backing != NULL};
+    const struct storage_run run = {.qemu_img = &job, .fds = &fd, .fd_count = 1};
     ATL_TRY(storage_run(&run, err));
     if (fsync(fd) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot write the image: %s", strerror(errno));
     return ATL_OK;
 }
 
-enum atl_code chain_run(struct chain *chain, size_t top, const char *const *words, atomic_uint *progress,
+enum atl_code chain_run(struct chain *chain, size_t top, struct atl_qemu_img job, atomic_uint *progress,
                         struct atl_error *err)
 {
-    const char *argv[WORDS_MAX + 2] = {"qemu-img"};
     const char *image = "null";
     int fds[STORAGE_LAYERS_MAX + 1];
     unsigned int count = 0;
@@ -284,10 +286,9 @@ enum atl_code chain_run(struct chain *chain, size_t top, const char *const *word
             image);
         fds[count++] = chain->links[i].fd;
     }
-    for (size_t i = 0; words[i] != NULL; i++) {
-        atl_assert(i < WORDS_MAX);
-        argv[i + 1] = words[i][0] != '\0' ? words[i] : atl_arena_format(&chain->arena, "json:%s", image);
-    }
+
+    job.image = atl_arena_format(&chain->arena, "json:%s", image);
     return storage_run(
-        &(const struct storage_run){.argv = argv, .fds = fds, .fd_count = count, .progress = progress}, err);
+        &(const struct storage_run){.qemu_img = &job, .fds = fds, .fd_count = count, .progress = progress},
+        err);
 }

@@ -5,6 +5,7 @@
 
 #include "core/chain.h"
 #include "drivers/device.h"
+#include "tool/qemu_img.h"
 
 struct chain_link {
     struct storage_layer layer;
@@ -45,8 +46,8 @@ ATL_MUST_CHECK enum atl_code chain_evict(struct chain *chain, struct atl_error *
 /* Writes an empty image. backing may be NULL. */
 ATL_MUST_CHECK enum atl_code chain_format(int fd, uint64_t size_bytes, const char *backing,
                                           struct atl_error *err);
-/* Runs qemu-img with these words, in which "" stands for the layer `top` and those below it. */
-ATL_MUST_CHECK enum atl_code chain_run(struct chain *chain, size_t top, const char *const *words,
+/* Runs qemu-img on the layer `top` and those below it. */
+ATL_MUST_CHECK enum atl_code chain_run(struct chain *chain, size_t top, struct atl_qemu_img job,
                                        atomic_uint *progress, struct atl_error *err);
 /* Opens a layer for writing, in place of its descriptor. */
 ATL_MUST_CHECK enum atl_code chain_make_writable(struct chain *chain, struct chain_link *link,

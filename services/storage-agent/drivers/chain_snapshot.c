@@ -171,18 +171,16 @@ static enum atl_code bypass_layer(struct chain *chain, size_t at, struct atl_err
     while (above < chain->count && !chain->links[above].is_used)
         above++;
     struct chain_link *link = &chain->links[above < chain->count ? above : at];
-    const char *const argv[] = {"qemu-img",
-                                "rebase",
-                                "-u",
-                                "-fqcow2",
-                                "-Fqcow2",
-                                "-b",
-                                chain->links[chain_top(chain, at)].layer.device.file,
-                                "/proc/self/fd/3",
-                                NULL};
+    const struct atl_qemu_img job = {.command = ATL_IMG_REBASE,
+                                     .image = "/proc/self/fd/3",
+                                     .format = "qcow2",
+                                     .backing = chain->links[chain_top(chain, at)].layer.device.file,
+                                     .backing_format = "qcow2",
+                                     .trusts_backing = true};
     ATL_TRY(chain_make_writable(chain, link, err));
     if (above < chain->count)
-        ATL_TRY(storage_run(&(const struct storage_run){.argv = argv, .fds = &link->fd, .fd_count = 1}, err));
+        ATL_TRY(
+            storage_run(&(const struct storage_run){.qemu_img = &job, .fds = &link->fd, .fd_count = 1}, err));
     else
         ATL_TRY(storage_write_zeros(link->fd, 0, HEAD_BYTES, NULL, err));
     if (fsync(link->fd) != 0)
@@ -197,7 +195,8 @@ static enum atl_code merge_layer(struct chain *chain, size_t at, atomic_uint *pr
     ATL_TRY(chain_open(chain, chain->count, false, err));
     ATL_TRY(chain_make_writable(chain, &chain->links[at], err));
     ATL_TRY(chain_make_writable(chain, &chain->links[chain_top(chain, at)], err));
-    ATL_TRY(chain_run(chain, at, (const char *const[]){"commit", "-p", "-d", "", NULL}, progress, err));
+    ATL_TRY(chain_run(chain, at, (struct atl_qemu_img){.command = ATL_IMG_COMMIT, .reports_progress = true},
+                      progress, err));
     return bypass_layer(chain, at, err);
 }
 

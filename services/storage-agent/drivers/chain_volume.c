@@ -231,10 +231,9 @@ static enum atl_code chain_grow(const struct storage_definition *storage, const 
         *ret_size = chain.links[top].image_bytes;
         return ATL_OK;
     }
-    const char *const words[] = {"resize", "-q", "", atl_arena_format(&chain.arena, "%" PRIu64, *ret_size),
-                                 NULL};
+    const struct atl_qemu_img job = {.command = ATL_IMG_RESIZE, .size_bytes = *ret_size};
     ATL_TRY(chain_make_writable(&chain, &chain.links[top], err));
-    return chain_run(&chain, top, words, NULL, err);
+    return chain_run(&chain, top, job, NULL, err);
 }
 
 /* The names of the layers contain that of the volume. The device driver reports other failures. */

@@ -13,6 +13,7 @@
 
 #include "core/history.h"
 #include "drivers/device.h"
+#include "io/lock.h"
 #include "pure/text.h"
 #include "pure/volid.h"
 #include "tools/zeros.h"
@@ -85,7 +86,7 @@ static enum atl_code claim_and_make(const struct storage_definition *storage, co
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     (void)mkdir(claims_folder(&arena), 0700); /* the lock reports a failure */
-    *ret_claim = storage_lock_record(claim_path(&plan->volume, &arena), false);
+    *ret_claim = atl_lock_removable(claim_path(&plan->volume, &arena), false);
     if (*ret_claim < 0)
         return atl_fail(err, errno == EWOULDBLOCK ? ATL_E_EXISTS : ATL_E_IO, NULL,
                         "cannot reserve '%s:%s': %s", storage->id, plan->volume.file,
@@ -290,7 +291,7 @@ enum atl_code device_begin_move(const struct storage_definition *storage, const 
     struct storage_worker_call call = {
         .verb = "snapshot", .volume = volume->file, .snapshot = STORAGE_MOVE_SNAPSHOT};
     (void)mkdir(claims_folder(&arena), 0700); /* the lock reports a failure */
-    *ret_claim = storage_lock_record(atl_arena_format(&arena, "%s@", claim_path(volume, &arena)), true);
+    *ret_claim = atl_lock_removable(atl_arena_format(&arena, "%s@", claim_path(volume, &arena)), true);
     if (*ret_claim < 0 || !atl_write_all(*ret_claim, "move\n", 5) || fsync(*ret_claim) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot record a transfer: %s", strerror(errno));
     return storage_worker_call(storage, &call, err);
@@ -322,7 +323,7 @@ void device_sweep(const struct storage_definition *storage)
         if (!atl_text_begins(entry->d_name, prefix))
             continue;
         const char *path = atl_arena_format(&arena, "%s/%s", claims_folder(&arena), entry->d_name);
-        ATL_CLOSE_AT_EXIT int claim = storage_lock_record(path, false);
+        ATL_CLOSE_AT_EXIT int claim = atl_lock_removable(path, false);
         if (claim >= 0 && (lseek(claim, 0, SEEK_END) == 0 ||
                            remove_claimed(storage, entry->d_name + strlen(prefix), &arena)))
             (void)unlink(path);

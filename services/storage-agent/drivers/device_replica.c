@@ -24,6 +24,7 @@
 #include "drivers/device.h"
 #include "drivers/replica.h"
 #include "drivers/scratch.h"
+#include "io/lock.h"
 #include "pure/text.h"
 #include "tools/run.h"
 
@@ -66,7 +67,7 @@ static enum atl_code lock_mark(const struct storage_replica *replica, bool waits
     marked->storage = replica->storage;
     marked->volume = replica->volume;
     (void)mkdir(marks_folder(&marked->arena), 0700); /* the lock reports a failure */
-    marked->fd = storage_lock_record(mark_path(replica->volume, &marked->arena), waits);
+    marked->fd = atl_lock_removable(mark_path(replica->volume, &marked->arena), waits);
     if (marked->fd >= 0 && pread(marked->fd, marked->mark, sizeof marked->mark - 1, 0) >= 0)
         return ATL_OK;
     const int error = errno;
@@ -502,10 +503,10 @@ static enum atl_code apply_difference(struct marked *marked, int image, const at
         "json:{\"driver\":\"qcow2\",\"file\":{\"driver\":\"%s\",\"filename\":\"/proc/self/fd/3\"},"
         "\"backing\":{\"driver\":\"raw\",\"file\":{\"driver\":\"%s\",\"filename\":\"/proc/self/fd/4\"}}}",
         protocol_of(image), protocol_of(fd));
-    const char *const argv[] = {"qemu-img", "commit", "-q", "-d", chain, NULL};
+    const struct atl_qemu_img job = {.command = ATL_IMG_COMMIT, .image = chain};
     const int fds[] = {image, fd};
     ATL_TRY(storage_run(
-        &(const struct storage_run){.argv = argv, .fds = fds, .fd_count = 2, .cancel = cancel}, err));
+        &(const struct storage_run){.qemu_img = &job, .fds = fds, .fd_count = 2, .cancel = cancel}, err));
     return fsync(fd) != 0 ? storage_folder_copy_fail(err, marked->volume->name) : ATL_OK;
 }
 
@@ -525,18 +526,16 @@ static enum atl_code create_successor(struct marked *marked, int image, const at
         code = device_reserve(marked->storage, &plan, &slot, err);
     if (code != ATL_OK)
         return code;
-    const char *const argv[] = {"qemu-img",
-                                "convert",
-                                "-n",
-                                "-fqcow2",
-                                "-Oraw",
-                                "/proc/self/fd/3",
-                                "/proc/self/fd/4",
-                                slot.is_zeroed ? "--target-is-zero" : NULL,
-                                NULL};
+    const struct atl_qemu_img job = {.command = ATL_IMG_CONVERT,
+                                     .image = "/proc/self/fd/3",
+                                     .format = "qcow2",
+                                     .target = "/proc/self/fd/4",
+                                     .target_format = "raw",
+                                     .target_exists = true,
+                                     .target_is_zero = slot.is_zeroed};
     const int fds[] = {image, slot.fd};
-    code = storage_run(&(const struct storage_run){.argv = argv, .fds = fds, .fd_count = 2, .cancel = cancel},
-                       err);
+    code = storage_run(
+        &(const struct storage_run){.qemu_img = &job, .fds = fds, .fd_count = 2, .cancel = cancel}, err);
     if (code == ATL_OK)
         code = device_commit(marked->storage, &slot, err);
     device_discard(marked->storage, &slot);

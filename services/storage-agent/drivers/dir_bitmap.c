@@ -26,9 +26,11 @@ static enum atl_code collect(const uint8_t *bytes, size_t size, void *user, stru
 static enum atl_code remove_bitmap(const int *fds, const char *name, struct atl_error *err)
 {
     struct atl_error cause = {0};
-    const char *const argv[] = {"qemu-img", "bitmap", "--remove", dir_qcow2_alone, name, NULL};
+    const struct atl_qemu_img job = {
+        .command = ATL_IMG_REMOVE_BITMAP, .image = dir_qcow2_alone, .name = name};
     enum atl_code code = storage_run(
-        &(const struct storage_run){.argv = argv, .fds = fds, .fd_count = 1, .writes_first = true}, &cause);
+        &(const struct storage_run){.qemu_img = &job, .fds = fds, .fd_count = 1, .writes_first = true},
+        &cause);
     if (code == ATL_OK ||
         atl_foreign_says(cause.text, ATL_QEMU_IMG_LACKS_BITMAP)) /* the name was that of a snapshot */
         return ATL_OK;
@@ -40,10 +42,13 @@ static enum atl_code copy_bitmap(const int *fds, const char *name, struct atl_er
 {
     static const char source[] = "json:{\"driver\":\"qcow2\",\"backing\":null,"
                                  "\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/fd/4\"}}";
-    const char *const argv[] = {"qemu-img", "bitmap", "--add",         "-g", "4M", "--merge", name,
-                                "-b",       source,   dir_qcow2_alone, name, NULL};
+    const struct atl_qemu_img job = {.command = ATL_IMG_ADD_BITMAP,
+                                     .image = dir_qcow2_alone,
+                                     .name = name,
+                                     .granularity = "4M",
+                                     .merged = source};
     ATL_TRY(remove_bitmap(fds, name, err));
-    if (storage_run(&(const struct storage_run){.argv = argv, .fds = fds, .fd_count = 2}, NULL) == ATL_OK)
+    if (storage_run(&(const struct storage_run){.qemu_img = &job, .fds = fds, .fd_count = 2}, NULL) == ATL_OK)
         return ATL_OK;
     return remove_bitmap(fds, name, err); /* an empty bitmap would claim that nothing has changed */
 }
@@ -53,10 +58,10 @@ typedef enum atl_code bitmap_fn(const int *fds, const char *name, struct atl_err
 static enum atl_code visit_bitmaps(int fd, bitmap_fn *fn, const int *fds, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf info = {0};
-    const char *const argv[] = {"qemu-img", "info", "--output=json", dir_qcow2_alone, NULL};
+    const struct atl_qemu_img job = {.command = ATL_IMG_INFO, .image = dir_qcow2_alone};
     const struct storage_filter filter = {.input = fd, .consume = collect, .user = &info};
     ATL_TRY(storage_run(
-        &(const struct storage_run){.argv = argv, .fds = &fd, .fd_count = 1, .filter = &filter}, err));
+        &(const struct storage_run){.qemu_img = &job, .fds = &fd, .fd_count = 1, .filter = &filter}, err));
     const char *at = info.length > 0 ? strstr(info.data, "\"bitmaps\": [") : NULL;
     if (at == NULL)
         return ATL_OK;

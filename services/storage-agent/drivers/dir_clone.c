@@ -99,12 +99,15 @@ enum atl_code dir_link(const struct storage_definition *storage, const struct st
     ATL_TRY(dir_check_space(storage, LINK_BYTES, err));
     ATL_TRY(storage_plan_alloc(storage, &options, &plan, err));
     ATL_TRY(dir_reserve(storage, &plan, &slot, err));
-    const char *backing = atl_arena_format(&arena, "../%s", base->name);
-    const char *format = storage_format_to_text(base->format);
-    const char *size = atl_arena_format(&arena, "%" PRIu64, info.size_bytes);
-    const char *const argv[] = {"qemu-img", "create",          "-q", "-u", "-fqcow2", "-b", backing, "-F",
-                                format,     "/proc/self/fd/3", size, NULL};
-    const struct storage_run run = {.argv = argv, .fds = &slot.fd, .fd_count = 1, .timeout = 50 * ATL_SECOND};
+    const struct atl_qemu_img job = {.command = ATL_IMG_CREATE,
+                                     .image = "/proc/self/fd/3",
+                                     .format = "qcow2",
+                                     .size_bytes = info.size_bytes,
+                                     .backing = atl_arena_format(&arena, "../%s", base->name),
+                                     .backing_format = storage_format_to_text(base->format),
+                                     .trusts_backing = true};
+    const struct storage_run run = {
+        .qemu_img = &job, .fds = &slot.fd, .fd_count = 1, .timeout = 50 * ATL_SECOND};
     enum atl_code code = storage_volume_link(base, &slot.volume, ret_volume, err);
     if (code == ATL_OK)
         code = storage_run(&run, err);

@@ -6,11 +6,11 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "io/lock.h"
 #include "pure/text.h"
 #include "tools/run.h"
 
@@ -211,7 +211,7 @@ enum atl_code dir_resume(const struct storage_definition *storage, struct storag
     ATL_TRY(dir_open_root(storage, &root, err));
     ATL_TRY(dir_open_folder(root, slot->folder, false, &folder, err));
     slot->fd = files_openat(folder, slot->temporary, O_RDWR | O_NOFOLLOW | O_CLOEXEC, 0);
-    if (slot->fd < 0 || flock(slot->fd, LOCK_EX | LOCK_NB) < 0)
+    if (slot->fd < 0 || !atl_lock_try(slot->fd, ATL_LOCK_EXCLUSIVE))
         return atl_fail(err, ATL_E_ABSENT, NULL, "the uploaded file is missing, upload it again");
     return ATL_OK;
 }
@@ -294,10 +294,10 @@ static const char *preallocation_text(enum storage_preallocation preallocation)
     return texts[preallocation];
 }
 
-static enum atl_code run_tool(const char *const *argv, int fd, const struct storage_folder_copy *control,
-                              struct atl_error *err)
+static enum atl_code run_qemu_img(const struct atl_qemu_img *job, int fd,
+                                  const struct storage_folder_copy *control, struct atl_error *err)
 {
-    const struct storage_run run = {.argv = argv,
+    const struct storage_run run = {.qemu_img = job,
                                     .fds = &fd,
                                     .fd_count = 1,
                                     .timeout = control == NULL ? tool_timeout : 0,
@@ -316,25 +316,19 @@ static enum atl_code write_image(const struct storage_definition *storage, const
         return ftruncate(slot->fd, (off_t)size) < 0
                    ? files_fail(err, "cannot set the size of the volume in", storage->path)
                    : ATL_OK;
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const char *mode = preallocation_text(storage->preallocation);
+
+    const char *mode = format != STORAGE_VMDK ? preallocation_text(storage->preallocation) : NULL;
     const uint64_t step = control != NULL ? storage_plan_step(storage, format, size) : size;
     enum atl_code code = ATL_OK;
     for (uint64_t done = 0; code == ATL_OK && done < size;) {
-        const char *option =
-            atl_arena_format(&arena, done == 0 ? "-opreallocation=%s" : "--preallocation=%s", mode);
-        const char *command = done == 0 ? "create" : "resize";
+        const enum atl_qemu_img_command command = done == 0 ? ATL_IMG_CREATE : ATL_IMG_RESIZE;
         done = size - done > step ? done + step : size;
-        const char *const argv[] = {"qemu-img",
-                                    command,
-                                    "-q",
-                                    "-f",
-                                    storage_format_to_text(format),
-                                    format != STORAGE_VMDK ? option : "--",
-                                    "/proc/self/fd/3",
-                                    atl_arena_format(&arena, "%" PRIu64, done),
-                                    NULL};
-        code = run_tool(argv, slot->fd, control, err);
+        const struct atl_qemu_img job = {.command = command,
+                                         .image = "/proc/self/fd/3",
+                                         .format = storage_format_to_text(format),
+                                         .size_bytes = done,
+                                         .preallocation = mode};
+        code = run_qemu_img(&job, slot->fd, control, err);
         if (control != NULL)
             atomic_store(control->progress, (unsigned int)((double)done / (double)size * 10000));
     }
@@ -384,10 +378,8 @@ static enum atl_code grow_file(int fd, const struct storage_volume *volume, uint
         return fsync(fd) < 0 ? files_fail(err, "cannot grow", volume->name) : ATL_OK;
     }
     ATL_TRY(dir_remove_bitmaps(fd, err));
-    char size_text[32];
-    (void)snprintf(size_text, sizeof size_text, "%" PRIu64, size);
-    const char *const argv[] = {"qemu-img", "resize", "-q", dir_qcow2_alone, size_text, NULL};
-    struct storage_run run = {.argv = argv, .fds = &fd, .fd_count = 1, .timeout = tool_timeout};
+    const struct atl_qemu_img job = {.command = ATL_IMG_RESIZE, .image = dir_qcow2_alone, .size_bytes = size};
+    struct storage_run run = {.qemu_img = &job, .fds = &fd, .fd_count = 1, .timeout = tool_timeout};
     return storage_run(&run, err);
 }
 

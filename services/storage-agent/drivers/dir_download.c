@@ -2,11 +2,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "drivers/dir.h"
+#include "io/lock.h"
 
 enum { TRIES = 3 };
 
@@ -26,7 +26,7 @@ enum atl_code dir_begin_download(const struct storage_definition *storage, struc
             files_openat(root, slot.temporary, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
         if (slot.fd < 0)
             break;
-        if (flock(slot.fd, LOCK_EX) == 0 && files_stat(root, slot.temporary, &st) == 0) {
+        if (atl_lock_block(slot.fd, ATL_LOCK_EXCLUSIVE) && files_stat(root, slot.temporary, &st) == 0) {
             *ret_slot = slot;
             return ATL_OK;
         }

@@ -37,57 +37,46 @@ static enum atl_code convert_state(struct flatten_op *op, const char *snapshot, 
         "json:{\"driver\":\"qcow2\",\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/fd/3\"},"
         "\"backing\":{\"driver\":\"%s\",\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/fd/5\"}}}",
         storage_format_to_text(op->source.base_format));
-    const char *const argv[] = {
-        "qemu-img",
-        "convert",
-        "-Oqcow2",
-        image,
-        "/proc/self/fd/4",
-        snapshot != NULL ? atl_arena_format(&op->arena, "-lsnapshot.name=%s", snapshot) : NULL,
-        NULL};
+    const struct atl_qemu_img job = {.command = ATL_IMG_CONVERT,
+                                     .image = image,
+                                     .name = snapshot,
+                                     .target = "/proc/self/fd/4",
+                                     .target_format = "qcow2"};
     const int fds[] = {op->source.fd, to, op->source.base_fd};
     return storage_run(
         &(const struct storage_run){
-            .argv = argv, .fds = fds, .fd_count = ATL_COUNT(fds), .cancel = op->control->cancel},
+            .qemu_img = &job, .fds = fds, .fd_count = ATL_COUNT(fds), .cancel = op->control->cancel},
         err);
 }
 
 /* Descriptor 3 is the image of the changes, 4 the state and 5 the result. */
-static enum atl_code run_tool(const struct flatten_op *op, const char *const *argv, struct atl_error *err)
+static enum atl_code run_qemu_img(const struct flatten_op *op, const struct atl_qemu_img *job,
+                                  struct atl_error *err)
 {
     const int fds[] = {op->changes.fd, op->state.fd, op->result->fd};
     return storage_run(
         &(const struct storage_run){
-            .argv = argv, .fds = fds, .fd_count = ATL_COUNT(fds), .cancel = op->control->cancel},
+            .qemu_img = job, .fds = fds, .fd_count = ATL_COUNT(fds), .cancel = op->control->cancel},
         err);
 }
 
 /* An empty image above the state keeps its content when it gets the result as its base. */
 static enum atl_code apply_state(struct flatten_op *op, const char *snapshot, struct atl_error *err)
 {
-    static const char *const steps[][8] = {
-        {"qemu-img", "create", "-q", "-fqcow2", "-Fqcow2", "-b/proc/self/fd/4", "/proc/self/fd/3", NULL},
-        {"qemu-img", "rebase", "-q", "-fqcow2", "-Fqcow2", "-b/proc/self/fd/5", "/proc/self/fd/3", NULL},
-        {"qemu-img", "commit", "-q", "-fqcow2", "-d", "/proc/self/fd/3", NULL},
-    };
-    enum atl_code code = convert_state(op, snapshot, op->state.fd, err);
     struct storage_image state = {0};
-    if (code == ATL_OK)
-        code = storage_read_image(op->state.fd, STORAGE_QCOW2, &state, err);
+    ATL_TRY(convert_state(op, snapshot, op->state.fd, err));
+    ATL_TRY(storage_read_image(op->state.fd, STORAGE_QCOW2, &state, err));
+
     /* A rollback may have led back to a smaller size. */
-    const char *const resize[] = {"qemu-img",
-                                  "resize",
-                                  "-q",
-                                  "-fqcow2",
-                                  "--shrink",
-                                  "/proc/self/fd/5",
-                                  atl_arena_format(&op->arena, "%" PRIu64, state.size_bytes),
-                                  NULL};
-    if (code == ATL_OK)
-        code = run_tool(op, resize, err);
-    for (size_t i = 0; code == ATL_OK && i < ATL_COUNT(steps); i++)
-        code = run_tool(op, steps[i], err);
-    return code;
+    const struct atl_qemu_img steps[] = {
+        {ATL_IMG_RESIZE, "/proc/self/fd/5", "qcow2", .size_bytes = state.size_bytes, .may_shrink = true},
+        {ATL_IMG_CREATE, "/proc/self/fd/3", "qcow2", .backing = "/proc/self/fd/4", .backing_format = "qcow2"},
+        {ATL_IMG_REBASE, "/proc/self/fd/3", "qcow2", .backing = "/proc/self/fd/5", .backing_format = "qcow2"},
+        {ATL_IMG_COMMIT, "/proc/self/fd/3", .format = "qcow2"},
+    };
+    for (size_t i = 0; i < ATL_COUNT(steps); i++)
+        ATL_TRY(run_qemu_img(op, &steps[i], err));
+    return ATL_OK;
 }
 
 static enum atl_code copy_states(struct flatten_op *op, struct atl_error *err)
@@ -95,8 +84,9 @@ static enum atl_code copy_states(struct flatten_op *op, struct atl_error *err)
     const char *const *names = dir_internal_snapshots(op->source.fd, &op->arena);
     ATL_TRY(convert_state(op, names[0], op->result->fd, err));
     for (const char *const *name = names; *name != NULL; name++) {
-        const char *const argv[] = {"qemu-img", "snapshot", "-c", *name, "/proc/self/fd/5", NULL};
-        ATL_TRY(run_tool(op, argv, err));
+        const struct atl_qemu_img job = {
+            .command = ATL_IMG_CREATE_SNAPSHOT, .image = "/proc/self/fd/5", .name = *name};
+        ATL_TRY(run_qemu_img(op, &job, err));
         ATL_TRY(apply_state(op, name[1], err));
     }
     return ATL_OK;

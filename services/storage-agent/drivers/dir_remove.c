@@ -5,9 +5,10 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "io/lock.h"
 
 /* Sidecar of a backup: "FILE.notes", "FILE.protected". */
 static void sidecar_name(char *name, size_t size, const struct storage_volume *volume, const char *kind)
@@ -128,7 +129,7 @@ void dir_remove_leftover(int folder, const char *name)
     enum atl_code code = ATL_OK;
     if (S_ISDIR(st.st_mode))
         code = files_remove_tree(folder, name, NULL);
-    else if (flock(fd, LOCK_EX | LOCK_NB) == 0)
+    else if (atl_lock_try(fd, ATL_LOCK_EXCLUSIVE))
         (void)files_unlinkat(folder, name, 0);
     (void)code; /* the next start retries */
 }

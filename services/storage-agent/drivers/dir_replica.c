@@ -15,13 +15,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "drivers/dir.h"
 #include "drivers/replica.h"
+#include "io/lock.h"
 #include "pure/array.h"
 #include "pure/text.h"
 #include "tools/run.h"
@@ -82,7 +82,7 @@ static enum atl_code lock_folder(const struct storage_definition *storage,
                                  struct atl_error *err)
 {
     ATL_TRY(dir_open_parent(storage, volume, create, ret_fd, err));
-    while (flock(*ret_fd, LOCK_EX) < 0)
+    while (!atl_lock_block(*ret_fd, ATL_LOCK_EXCLUSIVE))
         if (errno != EINTR)
             ATL_TRY(files_fail(err, "cannot lock the folder of", volume->name));
     return ATL_OK;
@@ -114,9 +114,11 @@ static enum atl_code dir_stage(const struct storage_replica *replica, uint64_t n
     ATL_CLOSE_AT_EXIT int fd = open_file(folder, name.text, O_RDWR | O_CREAT | O_EXCL);
     if (fd < 0)
         return files_fail(err, "cannot create", name.text);
-    const char *size = atl_arena_format(arena, "%" PRIu64, info.size_bytes);
-    const char *const argv[] = {"qemu-img", "create", "-q", "-f", "qcow2", "/proc/self/fd/3", size, NULL};
-    ATL_TRY(storage_run(&(const struct storage_run){.argv = argv, .fds = &fd, .fd_count = 1}, err));
+    const struct atl_qemu_img job = {.command = ATL_IMG_CREATE,
+                                     .image = "/proc/self/fd/3",
+                                     .format = "qcow2",
+                                     .size_bytes = info.size_bytes};
+    ATL_TRY(storage_run(&(const struct storage_run){.qemu_img = &job, .fds = &fd, .fd_count = 1}, err));
     reply->image = atl_arena_format(arena, "%s" INFIX "out",
                                     storage_volume_path(replica->storage, replica->volume, arena));
     return ATL_OK;
@@ -201,16 +203,18 @@ static enum atl_code write_blocks(const struct storage_replica *replica, int fol
     const struct side_name data = side_name(replica->volume, replica->generation);
     const char *chain = chain_onto(replica->volume->format);
     const char *format = storage_format_to_text(replica->volume->format);
-    const char *const commit[] = {"qemu-img", "commit", "-q", "-d", chain, NULL};
-    const char *const convert[] = {"qemu-img",      "convert",         "-O", format,
-                                   dir_qcow2_alone, "/proc/self/fd/4", NULL};
+    const struct atl_qemu_img commit = {.command = ATL_IMG_COMMIT, .image = chain};
+    const struct atl_qemu_img convert = {.command = ATL_IMG_CONVERT,
+                                         .image = dir_qcow2_alone,
+                                         .target = "/proc/self/fd/4",
+                                         .target_format = format};
     ATL_CLOSE_AT_EXIT int from = open_file(folder, data.text, O_RDWR);
     ATL_CLOSE_AT_EXIT int to = open_file(folder, name, replica->base != NULL ? O_RDWR : O_RDWR | O_CREAT);
     if (from < 0 || to < 0)
         return files_fail(err, "cannot open", name);
     const int fds[] = {from, to};
     const struct storage_run run = {
-        .argv = replica->base != NULL ? commit : convert, .fds = fds, .fd_count = 2, .cancel = cancel};
+        .qemu_img = replica->base != NULL ? &commit : &convert, .fds = fds, .fd_count = 2, .cancel = cancel};
     ATL_TRY(storage_run(&run, err));
     if (replica->volume->format == STORAGE_QCOW2) /* a migration brings those of backups */
         ATL_TRY(dir_copy_bitmaps(from, to, err));
@@ -328,11 +332,11 @@ static enum atl_code dir_open_settled(const struct storage_replica *replica, int
 
 static void add_bitmap(int folder, const struct storage_volume *volume, const char *bitmap)
 {
-    const char *const argv[] = {"qemu-img", "bitmap",          "--add", "-f",
-                                "qcow2",    "/proc/self/fd/3", bitmap,  NULL};
+    const struct atl_qemu_img job = {
+        .command = ATL_IMG_ADD_BITMAP, .image = "/proc/self/fd/3", .format = "qcow2", .name = bitmap};
     ATL_CLOSE_AT_EXIT int fd = open_file(folder, volume->file, O_RDWR);
     if (fd >= 0) /* without the bitmap, the next run sends the whole disk */
-        (void)!storage_run(&(const struct storage_run){.argv = argv, .fds = &fd, .fd_count = 1}, NULL);
+        (void)!storage_run(&(const struct storage_run){.qemu_img = &job, .fds = &fd, .fd_count = 1}, NULL);
 }
 
 static enum atl_code dir_promote(const struct storage_replica *replica, const char *bitmap,
@@ -370,9 +374,9 @@ static enum atl_code flatten_clone(const struct storage_replica *replica, int fo
         return files_fail(err, "cannot open", replica->volume->name);
     const int fds[] = {fd, base};
     const char *chain = chain_onto(source.base_format);
-    const char *const argv[] = {"qemu-img", "rebase", "-q", "-b", "", chain, NULL};
+    const struct atl_qemu_img job = {.command = ATL_IMG_REBASE, .image = chain, .backing = ""};
     ATL_TRY(dir_check_space(replica->storage, storage_folder_copy_measure(base) + SPARE_BYTES, err));
-    return storage_run(&(const struct storage_run){.argv = argv, .fds = fds, .fd_count = 2}, err);
+    return storage_run(&(const struct storage_run){.qemu_img = &job, .fds = fds, .fd_count = 2}, err);
 }
 
 static enum atl_code dir_demote(const struct storage_replica *replica, struct atl_error *err)

@@ -72,22 +72,22 @@ enum atl_code dir_check_space(const struct storage_definition *storage, uint64_t
 /* --- inside a qcow2 image --- */
 
 /* Snapshots do not involve the base of a linked clone, so qemu-img does not open it. */
-static enum atl_code run_internal(const struct storage_snapshot *snapshot, const char *action,
+static enum atl_code run_internal(const struct storage_snapshot *snapshot, enum atl_qemu_img_command command,
                                   struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int fd = -1;
     ATL_TRY(storage_driver_dir.open(snapshot->storage, snapshot->volume, &fd, err));
-    if (strcmp(action, "-a") == 0)
+    if (command == ATL_IMG_APPLY_SNAPSHOT)
         ATL_TRY(dir_remove_bitmaps(fd, err));
-    const char *const argv[] = {"qemu-img", "snapshot", action, snapshot->name, dir_qcow2_alone, NULL};
+    const struct atl_qemu_img job = {.command = command, .image = dir_qcow2_alone, .name = snapshot->name};
     return storage_run(
-        &(const struct storage_run){.argv = argv, .fds = &fd, .fd_count = 1, .writes_first = true}, err);
+        &(const struct storage_run){.qemu_img = &job, .fds = &fd, .fd_count = 1, .writes_first = true}, err);
 }
 
 static enum atl_code delete_internal(const struct storage_snapshot *snapshot, struct atl_error *err)
 {
     struct atl_error cause = {0};
-    enum atl_code code = run_internal(snapshot, "-d", &cause);
+    enum atl_code code = run_internal(snapshot, ATL_IMG_DELETE_SNAPSHOT, &cause);
     if (code == ATL_OK || code == ATL_E_ABSENT || atl_foreign_says(cause.text, ATL_QEMU_IMG_LACKS_SNAPSHOT))
         return ATL_OK;
     return atl_fail(err, code, NULL, "%s", cause.text);
@@ -139,7 +139,7 @@ static enum atl_code take_internal(const struct storage_snapshot *snapshot, bool
     if (draft)
         return ATL_OK;
     ATL_TRY(delete_internal(snapshot, err));
-    return run_internal(snapshot, "-c", err);
+    return run_internal(snapshot, ATL_IMG_CREATE_SNAPSHOT, err);
 }
 
 /* --- as a copy --- */
@@ -231,7 +231,7 @@ enum atl_code dir_snapshot(const struct storage_snapshot *snapshot, bool draft, 
 enum atl_code dir_roll_back(const struct storage_snapshot *snapshot, struct atl_error *err)
 {
     if (snapshot->volume->format == STORAGE_QCOW2)
-        return run_internal(snapshot, "-a", err);
+        return run_internal(snapshot, ATL_IMG_APPLY_SNAPSHOT, err);
     ATL_CLOSE_AT_EXIT int folder = -1;
     ATL_CLOSE_AT_EXIT int source = -1;
     ATL_TRY(dir_open_snapshot(snapshot->storage, snapshot->volume, snapshot->name, &source, err));

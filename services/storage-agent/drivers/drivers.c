@@ -13,6 +13,7 @@
 #include "drivers/luns.h"
 #include "drivers/mounted.h"
 #include "drivers/pbs.h"
+#include "tool/ext4.h"
 #include "tools/run.h"
 
 #define FORMAT_TIMEOUT (50 * ATL_SECOND) /* without a job, a request waits for it */
@@ -53,25 +54,16 @@ enum atl_code storage_driver_require(const struct storage_definition *storage,
     return ATL_OK;
 }
 
-/* Old data in a journal could be replayed after a crash. */
 enum atl_code storage_make_file_system(int fd, const struct storage_fs_options *fs, bool is_zeroed,
                                        const struct storage_folder_copy *control, struct atl_error *err)
 {
-    ATL_FREE_AT_EXIT char *option =
-        atl_format("root_owner=%u:%u,nodiscard,lazy_itable_init=1,lazy_journal_init=%d", fs->root_id,
-                   fs->root_id, is_zeroed);
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const bool is_filled = fs->content_fd > 0;
-    const char *const argv[] = {"mkfs.ext4",
-                                "-q",
-                                "-F",
-                                "-m",
-                                "0",
-                                "-E",
-                                option,
-                                "/proc/self/fd/3",
-                                is_filled ? "-d/proc/self/fd/4/." : NULL,
-                                NULL};
-    const struct storage_run run = {.argv = argv,
+    const struct atl_ext4_volume volume = {.device = "/proc/self/fd/3",
+                                           .root_id = fs->root_id,
+                                           .is_zeroed = is_zeroed,
+                                           .content = is_filled ? "/proc/self/fd/4/." : NULL};
+    const struct storage_run run = {.argv = atl_ext4_make_volume(&volume, &arena).argv,
                                     .fds = (const int[]){fd, fs->content_fd},
                                     .fd_count = is_filled ? 2 : 1,
                                     .keeps_capabilities = is_filled,

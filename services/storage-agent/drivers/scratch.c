@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "io/lock.h"
 #include "io/process.h"
 #include "worker/worker.h"
 
@@ -80,7 +81,7 @@ enum atl_code storage_scratch_create(const struct storage_definition *storage,
                                        .folder = volume->format == STORAGE_SUBVOL};
     (void)mkdir(records_folder(&arena), 0700); /* the lock reports a failure */
     ATL_CLOSE_AT_EXIT int folder = open(records_folder(&arena), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    ATL_CLOSE_AT_EXIT int record = storage_lock_record(record_path(volume, &arena), true);
+    ATL_CLOSE_AT_EXIT int record = atl_lock_removable(record_path(volume, &arena), true);
     const bool may_exist = record >= 0 && lseek(record, 0, SEEK_END) > 0;
     if (folder < 0 || !write_record(record, NEW) || fsync(record) != 0 || fsync(folder) != 0)
         return fail_record(err);
@@ -95,7 +96,7 @@ enum atl_code storage_scratch_hold(const struct storage_volume *volume, uint32_t
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *path = record_path(volume, &arena);
-    ATL_CLOSE_AT_EXIT int record = access(path, F_OK) == 0 ? storage_lock_record(path, true) : -1;
+    ATL_CLOSE_AT_EXIT int record = access(path, F_OK) == 0 ? atl_lock_removable(path, true) : -1;
     if (record < 0 || has_expired(record, &arena))
         return atl_fail(err, ATL_E_ABSENT, NULL, "scratch volume '%s:%s' has expired", volume->storage,
                         volume->file);
@@ -131,7 +132,7 @@ static void sweep_volume(const struct storage_config *config, const char *volid,
     if (storage == NULL ||
         storage_check_usable(storage, storage_process_node(), STORAGE_CONTENTS, NULL, NULL) != ATL_OK)
         return;
-    ATL_CLOSE_AT_EXIT int record = storage_lock_record(record_path(&volume, arena), false);
+    ATL_CLOSE_AT_EXIT int record = atl_lock_removable(record_path(&volume, arena), false);
     if (record >= 0 && has_expired(record, arena) && remove_volume(storage, &volume, NULL) == ATL_OK)
         (void)unlink(record_path(&volume, arena)); /* a record that stays only causes another removal */
 }

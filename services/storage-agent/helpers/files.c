@@ -20,6 +20,8 @@
 #include "io/thread.h"
 #include "process/process.h"
 #include "pure/codec.h"
+#include "tool/ext4.h"
+#include "tool/qemu_img.h"
 #include "tools/folder_copy.h"
 #include "tools/run.h"
 
@@ -122,8 +124,8 @@ static enum atl_code copy_folder(struct operation *operation)
 /* Returns the program to start, or NULL if the helper does not run it in this way. */
 static const char *find_tool(const char *name, bool keeps_capabilities, struct atl_arena *arena)
 {
-    static const char *const confined[] = {"qemu-img", "gzip", "bzip2", "xz", "zstd", "lzop"};
-    if (strcmp(name, "mkfs.ext4") == 0)
+    static const char *const confined[] = {ATL_QEMU_IMG, "gzip", "bzip2", "xz", "zstd", "lzop"};
+    if (strcmp(name, ATL_MKFS_EXT4) == 0)
         return name;
     for (size_t i = 0; !keeps_capabilities && i < ATL_COUNT(confined); i++)
         if (strcmp(name, confined[i]) == 0)

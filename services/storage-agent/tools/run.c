@@ -181,7 +181,7 @@ static enum atl_code run_in_helper(struct run_op *op, struct atl_arena *arena, s
     return ATL_OK;
 }
 
-enum atl_code storage_run(const struct storage_run *run, struct atl_error *err)
+static enum atl_code run_program(const struct storage_run *run, struct atl_error *err)
 {
     struct run_op op = {.run = run, .err = err};
     struct atl_error cause = {0};
@@ -196,4 +196,13 @@ enum atl_code storage_run(const struct storage_run *run, struct atl_error *err)
     if (code != ATL_OK)
         return atl_fail(err, code == ATL_E_ABSENT ? ATL_E_UNAVAILABLE : code, NULL, "%s", cause.text);
     return op.code;
+}
+
+enum atl_code storage_run(const struct storage_run *run, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct storage_run own = *run;
+    if (run->qemu_img != NULL)
+        own.argv = atl_qemu_img(run->qemu_img, &arena).argv;
+    return run_program(&own, err);
 }

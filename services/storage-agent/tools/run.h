@@ -7,6 +7,7 @@
 
 #include "io/process.h"
 #include "pure/arena.h"
+#include "tool/qemu_img.h"
 
 /* For a program that reads a file on standard input and writes its result to standard output. */
 struct storage_filter {
@@ -17,8 +18,9 @@ struct storage_filter {
 };
 
 struct storage_run {
-    const char *const *argv; /* see atl_process_options */
-    const int *fds;          /* become descriptors 3, 4 ... of the child: name them as /proc/self/fd/3 */
+    const char *const *argv;             /* see atl_process_options */
+    const struct atl_qemu_img *qemu_img; /* replaces argv in storage_run() */
+    const int *fds; /* become descriptors 3, 4 ... of the child: name them as /proc/self/fd/3 */
     unsigned int fd_count;
     bool writes_first;                   /* the child writes to fds[0], although that is open for reading */
     atl_ns timeout;                      /* 0: none */

@@ -269,14 +269,15 @@ enum atl_code storage_copy_start(struct storage_copy *copy, struct atl_pool *poo
     return atl_pool_add(pool, &copy->pool_job, err);
 }
 
-size_t storage_copy_target_options(const struct storage_copy *copy, const char **words)
+struct atl_qemu_img storage_copy_conversion(const struct storage_copy *copy)
 {
-    size_t count = 0;
-    if (copy->slot.device_bytes != 0)
-        words[count++] = "-n";
-    if (copy->slot.device_bytes != 0 && copy->slot.is_zeroed)
-        words[count++] = "--target-is-zero";
-    return count;
+    return (struct atl_qemu_img){.command = ATL_IMG_CONVERT,
+                                 .target = "/proc/self/fd/4",
+                                 .target_format = storage_format_to_text(copy->slot.volume.format),
+                                 .limit_bytes_s = copy->limit_bytes_s,
+                                 .target_exists = copy->slot.device_bytes != 0,
+                                 .target_is_zero = copy->slot.is_zeroed,
+                                 .reports_progress = true};
 }
 
 enum atl_code storage_copy_read_source(struct storage_copy *copy, const char *name, struct atl_error *err)

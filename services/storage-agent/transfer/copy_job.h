@@ -9,6 +9,7 @@
 
 #include "storage.h"
 #include "stream/stream.h"
+#include "tool/qemu_img.h"
 
 enum storage_copy_state { STORAGE_COPY_RUNNING, STORAGE_COPY_DONE, STORAGE_COPY_FAILED };
 
@@ -60,8 +61,8 @@ void storage_copy_abandon(struct storage_copy *copy);
 ATL_MUST_CHECK enum atl_code storage_copy_start(struct storage_copy *copy, struct atl_pool *pool,
                                                 void (*act)(struct storage_copy *copy),
                                                 struct atl_error *err);
-/* Adds the words with which qemu-img convert writes to a device, and returns their number: at most 2. */
-size_t storage_copy_target_options(const struct storage_copy *copy, const char **words);
+/* Returns the conversion into the slot, which becomes descriptor 4. The caller adds the source. */
+struct atl_qemu_img storage_copy_conversion(const struct storage_copy *copy);
 /* Cancels the transfers that keep the storage from deleting this snapshot (NULL: any) of the volume. */
 void storage_copies_stop_streams(struct storage_copies *copies, const struct storage_volume *volume,
                                  const char *snapshot);

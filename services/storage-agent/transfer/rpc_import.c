@@ -77,23 +77,18 @@ static enum atl_code unpack_source(struct storage_copy *copy, struct storage_slo
 /* qemu-img convert reads zeroes past the end of a truncated file and reports success. */
 static enum atl_code check_complete(struct storage_copy *copy, struct atl_error *err)
 {
-    enum { ONLY_LEAKS = 3 };
     if (copy->probed_name == NULL ||
         (copy->source_format != STORAGE_QCOW2 && copy->source_format != STORAGE_VMDK))
         return ATL_OK;
     struct atl_error cause = {0};
-    const char *const argv[] = {"qemu-img",
-                                "check",
-                                "-q",
-                                "-f",
-                                storage_format_to_text(copy->source_format),
-                                ((const struct origin *)copy->op)->name,
-                                NULL};
-    const struct storage_run run = {.argv = argv,
+    const struct atl_qemu_img job = {.command = ATL_IMG_CHECK,
+                                     .image = ((const struct origin *)copy->op)->name,
+                                     .format = storage_format_to_text(copy->source_format)};
+    const struct storage_run run = {.qemu_img = &job,
                                     .fds = &copy->source,
                                     .fd_count = 1,
                                     .cancel = &copy->cancel,
-                                    .good_status = ONLY_LEAKS};
+                                    .good_status = ATL_IMG_ONLY_LEAKS};
     enum atl_code code = storage_run(&run, &cause);
     if (code == ATL_OK)
         return ATL_OK;
@@ -105,18 +100,13 @@ static enum atl_code check_complete(struct storage_copy *copy, struct atl_error 
 
 static enum atl_code convert_image(struct storage_copy *copy, struct atl_error *err)
 {
-    char rate[32];
-    const char *from =
-        copy->source_format == STORAGE_VHD ? "vpc" : storage_format_to_text(copy->source_format);
-    const char *to = storage_format_to_text(copy->slot.volume.format);
-    int fds[] = {copy->source, copy->slot.fd};
-    (void)snprintf(rate, sizeof rate, "%" PRIu64, copy->limit_bytes_s);
-    const char *argv[14] = {"qemu-img", "convert", "-p", "-r", rate, "-f", from, "-O", to};
-    size_t count = 9 + storage_copy_target_options(copy, argv + 9);
-    argv[count++] = ((const struct origin *)copy->op)->name;
-    argv[count] = "/proc/self/fd/4";
+    struct atl_qemu_img job = storage_copy_conversion(copy);
+    job.image = ((const struct origin *)copy->op)->name;
+    job.format = copy->source_format == STORAGE_VHD ? "vpc" : storage_format_to_text(copy->source_format);
+
+    const int fds[] = {copy->source, copy->slot.fd};
     struct storage_run run = {
-        .argv = argv, .fds = fds, .fd_count = 2, .cancel = &copy->cancel, .progress = &copy->progress};
+        .qemu_img = &job, .fds = fds, .fd_count = 2, .cancel = &copy->cancel, .progress = &copy->progress};
     return storage_run(&run, err);
 }
 

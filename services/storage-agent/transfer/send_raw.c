@@ -30,16 +30,14 @@ static void *run_converter(void *user)
     unsigned int fd_count = 2;
     const char *backing = storage_source_add_backing(converter->source, fds, &fd_count, &arena);
     const char *image = storage_image_options(converter->copy->source_format, 3, backing, &arena);
-    const char *const argv[] = {
-        "qemu-img",
-        "convert",
-        "-n",
-        "-Oraw",
-        atl_arena_format(&arena, "json:%s", image),
-        "json:{\"file\":{\"driver\":\"nbd\",\"server\":{\"type\":\"fd\",\"str\":\"4\"}}}",
-        NULL};
+    const struct atl_qemu_img job = {
+        .command = ATL_IMG_CONVERT,
+        .image = atl_arena_format(&arena, "json:%s", image),
+        .target = "json:{\"file\":{\"driver\":\"nbd\",\"server\":{\"type\":\"fd\",\"str\":\"4\"}}}",
+        .target_format = "raw",
+        .target_exists = true};
     const struct storage_run run = {
-        .argv = argv, .fds = fds, .fd_count = fd_count, .cancel = &converter->copy->cancel};
+        .qemu_img = &job, .fds = fds, .fd_count = fd_count, .cancel = &converter->copy->cancel};
     (void)!storage_run(&run, &converter->error);
     (void)close(converter->socket);
     return NULL;

@@ -39,26 +39,26 @@ static enum atl_code run_convert(struct storage_copy *copy, const struct storage
 {
     const struct clone_op *op = copy->op;
     struct atl_arena *arena = &copy->arena;
-    const char *argv[16] = {"qemu-img", "convert",
-                            "-p",       atl_arena_format(arena, "-r%" PRIu64, copy->limit_bytes_s),
-                            "-O",       storage_format_to_text(copy->slot.volume.format)};
-    size_t count = 6 + storage_copy_target_options(copy, argv + 6);
+    struct atl_qemu_img job = storage_copy_conversion(copy);
     int fds[4 + STORAGE_LAYERS_MAX] = {source->fd, copy->slot.fd};
     unsigned int fd_count = 2;
     const char *backing = storage_source_add_backing(source, fds, &fd_count, arena);
     const char *image = storage_image_options(op->volume.format, 3, backing, arena);
-    if (source->snapshot != NULL)
-        argv[count++] = "-U"; /* a running guest does not change its snapshots */
+
+    job.shares_image = source->snapshot != NULL; /* a running guest does not change its snapshots */
     if (view >= 0) {
         image = view_options(3 + (int)fd_count, backing, arena);
         fds[fd_count++] = view;
-    } else if (source->snapshot != NULL) {
-        argv[count++] = atl_arena_format(arena, "-lsnapshot.name=%s", source->snapshot);
+    } else {
+        job.name = source->snapshot;
     }
-    argv[count++] = atl_arena_format(arena, "json:%s", image);
-    argv[count] = "/proc/self/fd/4";
-    const struct storage_run run = {
-        .argv = argv, .fds = fds, .fd_count = fd_count, .cancel = &copy->cancel, .progress = &copy->progress};
+    job.image = atl_arena_format(arena, "json:%s", image);
+
+    const struct storage_run run = {.qemu_img = &job,
+                                    .fds = fds,
+                                    .fd_count = fd_count,
+                                    .cancel = &copy->cancel,
+                                    .progress = &copy->progress};
     return storage_run(&run, &copy->err);
 }
 

@@ -9,12 +9,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "core/chain.h"
+#include "io/lock.h"
 #include "io/log.h"
 #include "io/process.h"
 #include "pure/text.h"
@@ -23,18 +23,6 @@
 
 /* A guest that reboots releases and prepares its volumes in any order, so a volume stays for a while. */
 enum { RECORD_MAX_BYTES = 64 << 10, LINGER_S = 10 };
-
-int storage_lock_record(const char *path, bool waits)
-{
-    for (;;) {
-        struct stat st;
-        ATL_CLOSE_AT_EXIT int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-        if (fd < 0 || flock(fd, LOCK_EX | (waits ? 0 : LOCK_NB)) != 0 || fstat(fd, &st) != 0)
-            return -1;
-        if (st.st_nlink > 0)
-            return ATL_STEAL_FD(fd);
-    }
-}
 
 static char *folder_of(const char *storage, struct atl_arena *arena)
 {
@@ -132,7 +120,7 @@ static enum atl_code activate(const struct storage_definition *storage, const st
     char *folder = folder_of(volume->storage, call->arena);
     (void)mkdir(atl_arena_strndup(call->arena, folder, (size_t)(strrchr(folder, '/') - folder)), 0700);
     (void)mkdir(folder, 0700); /* the lock reports a failure */
-    *ret_record = storage_lock_record(record_of(volume, call->snapshot, call->arena), true);
+    *ret_record = atl_lock_removable(record_of(volume, call->snapshot, call->arena), true);
     if (*ret_record < 0)
         return fail_record(err);
     call->verb = "activate";
@@ -185,7 +173,7 @@ void storage_holders_release(const struct storage_volume *volume)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *path = record_of(volume, NULL, &arena);
-    ATL_CLOSE_AT_EXIT int record = access(path, F_OK) == 0 ? storage_lock_record(path, true) : -1;
+    ATL_CLOSE_AT_EXIT int record = access(path, F_OK) == 0 ? atl_lock_removable(path, true) : -1;
     if (record >= 0 && write_holders(record, read_holders(record, "guest", &arena)))
         (void)futimens(record, NULL); /* LINGER_S counts from now */
 }
@@ -207,7 +195,7 @@ enum atl_code storage_holders_keep(const struct storage_volume *volume, const st
                                    struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    ATL_CLOSE_AT_EXIT int record = storage_lock_record(record_of(volume, NULL, &arena), true);
+    ATL_CLOSE_AT_EXIT int record = atl_lock_removable(record_of(volume, NULL, &arena), true);
     if (record < 0)
         return fail_record(err);
     return add_holder(record, hold->pid != 0 ? describe_process((pid_t)hold->pid, &arena) : "guest", &arena,
@@ -237,7 +225,7 @@ enum atl_code storage_holders_evict(const struct storage_definition *storage,
     const char *path = record_of(volume, snapshot, &arena);
     if (access(path, F_OK) != 0)
         return ATL_OK;
-    ATL_CLOSE_AT_EXIT int record = storage_lock_record(path, true);
+    ATL_CLOSE_AT_EXIT int record = atl_lock_removable(path, true);
     return record >= 0 ? deactivate(storage, path, err) : fail_record(err);
 }
 
@@ -245,7 +233,7 @@ static void collect_volume(const struct storage_definition *storage, const char 
                            struct atl_arena *arena)
 {
     struct stat st;
-    ATL_CLOSE_AT_EXIT int record = storage_lock_record(path, linger_s == 0);
+    ATL_CLOSE_AT_EXIT int record = atl_lock_removable(path, linger_s == 0);
     if (record < 0 || fstat(record, &st) != 0 || labs(time(NULL) - st.st_mtime) < linger_s ||
         read_holders(record, "", arena)[0] != '\0')
         return;

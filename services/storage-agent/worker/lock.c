@@ -8,6 +8,7 @@
 #include "atoll/storage/v1/lock.msg.h"
 #include "core/lock.h"
 #include "ha/paths.h"
+#include "io/lock.h"
 #include "io/wait.h"
 #include "tree/txn.h"
 #include "worker/worker.h"
@@ -42,9 +43,9 @@ static int lock_file(struct storage_lock *lock, const char *ending, struct atl_w
     const char *path = atl_arena_format(&lock->arena, "%s/%s:%s", folder,
                                         storage_lock_name(lock->storage, &lock->arena), ending);
     (void)mkdir(folder, 0700); /* the lock reports a failure */
-    int fd = storage_lock_record(path, false);
+    int fd = atl_lock_removable(path, false);
     while (fd < 0 && errno == EWOULDBLOCK && atl_wait_pause(wait))
-        fd = storage_lock_record(path, false);
+        fd = atl_lock_removable(path, false);
     return fd;
 }
 

@@ -105,8 +105,4 @@ void storage_holders_collect_snapshots(const struct storage_definition *storage,
 /* Deactivates the volumes that have no holder. */
 void storage_holders_collect(const struct storage_definition *storage);
 
-/* Opens and locks a file that its last holder removes. Returns -1 if it fails, or would wait against `waits`.
- */
-int storage_lock_record(const char *path, bool waits);
-
 #endif

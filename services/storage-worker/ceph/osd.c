@@ -8,6 +8,7 @@
 #include "ceph/node.h"
 #include "io/fs.h"
 #include "pure/text.h"
+#include "tool/disk.h"
 #include "tool/unit.h"
 
 #define BOOTSTRAP "/var/lib/ceph/bootstrap-osd"
@@ -155,7 +156,8 @@ enum atl_code worker_node_create_osd(struct worker_node *node, struct atl_error 
 {
     ATL_TRY(worker_node_check_osd(node, err));
     for (size_t i = 0; i < node->disks.job->n_devices; i++) /* they may have an empty GPT */
-        ATL_TRY(WORKER_NODE_RUN(node, err, "util-linux", "wipefs", "--all", node->disks.job->devices[i]));
+        ATL_TRY(worker_node_run_tool(
+            node, atl_disk_wipe_signatures(node->disks.job->devices[i], false, node->arena), err));
     worker_disks_settle(&node->disks);
     if (!worker_node_has_systemd())
         return worker_node_create_direct_osd(node, err);

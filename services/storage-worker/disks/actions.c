@@ -39,6 +39,11 @@ static const struct action {
     {"set-arc", worker_disks_set_arc, CHANGES},
 };
 
+enum atl_code worker_disks_run_tool(struct worker_disks *disks, struct atl_tool tool, struct atl_error *err)
+{
+    return worker_run(disks->call, &tool, NULL, err);
+}
+
 enum atl_code worker_disks_run(struct worker_disks *disks, const char *package, const char *const *argv,
                                struct atl_error *err)
 {

@@ -7,6 +7,7 @@
 
 #include "core/disks/inventory.h"
 #include "drivers/driver.h"
+#include "tool/disk.h"
 
 struct worker_disks {
     struct worker_call *call;
@@ -22,6 +23,8 @@ typedef enum atl_code worker_disks_fn(struct worker_disks *disks, struct atl_err
 /* actions.c. Runs a program without a time limit, because its work can grow with the disk. */
 ATL_MUST_CHECK enum atl_code worker_disks_run(struct worker_disks *disks, const char *package,
                                               const char *const *argv, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code worker_disks_run_tool(struct worker_disks *disks, struct atl_tool tool,
+                                                   struct atl_error *err);
 #define WORKER_DISKS_RUN(disks, err, package, ...)                                                           \
     worker_disks_run(disks, package, (const char *const[]){__VA_ARGS__, NULL}, err)
 
@@ -62,7 +65,7 @@ worker_disks_fn worker_disks_arc, worker_disks_set_arc;
 ATL_MUST_CHECK enum atl_code worker_disks_pool_users(struct worker_disks *disks, struct worker_labels *users,
                                                      struct atl_error *err);
 /* Runs zpool or zfs for a report. */
-ATL_MUST_CHECK enum atl_code worker_disks_ask_zfs(struct worker_disks *disks, const char *const *argv,
+ATL_MUST_CHECK enum atl_code worker_disks_ask_zfs(struct worker_disks *disks, struct atl_tool tool,
                                                   char **ret_output, struct atl_error *err);
 
 #endif

@@ -12,6 +12,7 @@
 #include "io/fs.h"
 #include "io/random.h"
 #include "io/wait.h"
+#include "tool/ext4.h"
 #include "tool/unit.h"
 
 #define UNITS             "/etc/systemd/system"
@@ -23,8 +24,7 @@ enum { UNIT_MAX_BYTES = 64 << 10 };
 static enum atl_code control_unit(struct worker_disks *disks, enum atl_unit_action action, const char *unit,
                                   struct atl_error *err)
 {
-    const struct atl_tool tool = ATL_UNIT_CONTROL(disks->arena, action, unit);
-    return worker_run(disks->call, &tool, NULL, err);
+    return worker_disks_run_tool(disks, ATL_UNIT_CONTROL(disks->arena, action, unit), err);
 }
 
 enum atl_code worker_disks_folders(struct worker_disks *disks, struct atl_error *err)
@@ -51,16 +51,16 @@ static enum atl_code make_partition(struct worker_disks *disks, const char *disk
                                     struct atl_error *err)
 {
     const bool ends_with_digit = strchr("0123456789", disk[strlen(disk) - 1]) != NULL;
-    ATL_TRY(WORKER_DISKS_RUN(disks, err, "gdisk", "sgdisk", "--clear", "--mbrtogpt", "--new=1:0:0",
-                             "--typecode=1:8300", disk));
+    ATL_TRY(worker_disks_run_tool(disks, atl_disk_write_partition(disk, disks->arena), err));
     *ret_device = atl_arena_format(disks->arena, "%s%s1", disk, ends_with_digit ? "p" : "");
     struct atl_wait wait = atl_wait_begin(PARTITION_TIMEOUT, 100 * ATL_MS);
     do {
         worker_disks_settle(disks);
         if (access(*ret_device, F_OK) == 0)
             return ATL_OK;
-        (void)!WORKER_DISKS_RUN(disks, NULL, "util-linux", "partx", "--add",
-                                disk); /* udev had the disk open */
+        /* udev had the disk open. */
+        (void)!worker_disks_run_tool(disks, atl_disk_partitions(ATL_PARTITIONS_ADD, disk, disks->arena),
+                                     NULL);
     } while (atl_wait_pause(&wait));
     return atl_fail(err, ATL_E_IO, NULL, "the kernel does not show the new partition %s", *ret_device);
 }
@@ -100,7 +100,7 @@ static enum atl_code make_folder(struct worker_disks *disks, const char *path, c
         ATL_TRY(WORKER_DISKS_RUN(disks, err, "xfsprogs", "mkfs.xfs", "-q", "-f", "-m",
                                  atl_arena_format(disks->arena, "uuid=%s", uuid), device));
     else
-        ATL_TRY(WORKER_DISKS_RUN(disks, err, "e2fsprogs", "mkfs.ext4", "-q", "-F", "-U", uuid, device));
+        ATL_TRY(worker_disks_run_tool(disks, atl_ext4_make_disk(device, uuid, disks->arena), err));
     ATL_TRY(atl_fs_replace(
         file, unit, strlen(unit),
         &(const struct atl_fs_replace_options){.mode = 0644, .sync = true, .sync_folder = true}, err));

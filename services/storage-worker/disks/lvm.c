@@ -61,8 +61,8 @@ enum atl_code worker_disks_create_group(struct worker_disks *disks, struct atl_e
         return atl_fail(err, ATL_E_EXISTS, NULL, "name: volume group '%s' already exists", name);
     if (disks->job->only_checks)
         return ATL_OK;
-    enum atl_code code =
-        WORKER_DISKS_RUN(disks, err, "util-linux", "wipefs", "--all", disks->job->devices[0]);
+    enum atl_code code = worker_disks_run_tool(
+        disks, atl_disk_wipe_signatures(disks->job->devices[0], false, disks->arena), err);
     worker_disks_settle(disks);
     return code == ATL_OK ? WORKER_LVM(disks->call, err, "vgcreate", name, disks->job->devices[0]) : code;
 }

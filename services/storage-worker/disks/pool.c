@@ -7,9 +7,9 @@
 #include "disks/disks.h"
 #include "pure/foreign.h"
 #include "pure/text.h"
+#include "tool/module.h"
 
 #define REPORT_TIMEOUT (20 * ATL_SECOND)
-#define PACKAGE        "zfsutils-linux"
 enum { TRIES_MAX = 4 };
 
 static bool has_zfs(void)
@@ -17,11 +17,11 @@ static bool has_zfs(void)
     return access("/sys/module/zfs", F_OK) == 0;
 }
 
-enum atl_code worker_disks_ask_zfs(struct worker_disks *disks, const char *const *argv, char **ret_output,
+enum atl_code worker_disks_ask_zfs(struct worker_disks *disks, struct atl_tool tool, char **ret_output,
                                    struct atl_error *err)
 {
-    const struct atl_tool tool = {
-        .argv = argv, .package = PACKAGE, .timeout = REPORT_TIMEOUT, .names_cause_first = true};
+    tool.timeout = REPORT_TIMEOUT;
+    tool.names_cause_first = true;
     return worker_run(disks->call, &tool, ret_output, err);
 }
 
@@ -31,7 +31,7 @@ enum atl_code worker_disks_pools(struct worker_disks *disks, struct atl_error *e
     if (!has_zfs())
         return ATL_OK;
     const enum atl_code code = worker_disks_ask_zfs(
-        disks, (const char *const[]){"zpool", "list", "-Hp", "-o", WORKER_ZPOOL_COLUMNS, NULL}, &report, err);
+        disks, ATL_ZPOOL(disks->arena, "list", "-Hp", "-o", WORKER_ZPOOL_COLUMNS), &report, err);
     worker_pools_read(report, disks->arena, disks->report);
     return code == ATL_OK && disks->report->n_pools > 0 ? worker_disks_read_schedules(disks, err) : code;
 }
@@ -39,10 +39,10 @@ enum atl_code worker_disks_pools(struct worker_disks *disks, struct atl_error *e
 /* -L gives the kernel's names of the devices. */
 static enum atl_code read_status(struct worker_disks *disks, const char *flags, struct atl_error *err)
 {
-    const char *const argv[] = {"zpool", "status", flags, disks->job->name, NULL};
+    const struct atl_tool tool = ATL_ZPOOL(disks->arena, "status", flags, disks->job->name);
     struct atl_error cause = {0};
     char *report = NULL;
-    if (has_zfs() && worker_disks_ask_zfs(disks, argv, &report, &cause) != ATL_OK &&
+    if (has_zfs() && worker_disks_ask_zfs(disks, tool, &report, &cause) != ATL_OK &&
         !atl_foreign_says(cause.text, ATL_ZFS_LACKS_POOL))
         return atl_fail(err, ATL_E_IO, NULL, "%s", cause.text);
     disks->report->pool = worker_pool_status_read(&report, disks->arena);
@@ -61,8 +61,7 @@ enum atl_code worker_disks_pool_users(struct worker_disks *disks, struct worker_
 {
     char *report = NULL;
     const enum atl_code code =
-        has_zfs() ? worker_disks_ask_zfs(disks, (const char *const[]){"zpool", "status", "-pPL", NULL},
-                                         &report, err)
+        has_zfs() ? worker_disks_ask_zfs(disks, ATL_ZPOOL(disks->arena, "status", "-pPL"), &report, err)
                   : ATL_OK;
     for (const Atoll__Disk__V1__PoolStatus *pool = NULL;
          (pool = worker_pool_status_read(&report, disks->arena)) != NULL;)
@@ -77,12 +76,12 @@ enum atl_code worker_disks_pool_users(struct worker_disks *disks, struct worker_
  * zpool partitions the claimed disks, and then opens the partitions by their links. That fails while udev
  * renews a link. The disks were empty, so they are wiped for the next try.
  */
-static enum atl_code run_on_claimed(struct worker_disks *disks, const char *const *argv,
+static enum atl_code run_on_claimed(struct worker_disks *disks, const char *const *words,
                                     struct atl_error *err)
 {
     for (int tries = 1;; tries++) {
         struct atl_error cause = {0};
-        const enum atl_code code = worker_disks_run(disks, PACKAGE, argv, &cause);
+        const enum atl_code code = worker_disks_run_tool(disks, atl_zpool(words, disks->arena), &cause);
         if (code == ATL_OK)
             return code;
         if (!atl_foreign_says(cause.text, ATL_ZFS_LACKS_DEVICE) ||
@@ -109,13 +108,16 @@ enum atl_code worker_disks_create_pool(struct worker_disks *disks, struct atl_er
 {
     const Atoll__Disk__V1__Job *job = disks->job;
     const char *first[] = {
-        "zpool",   "create",
-        "-o",      atl_arena_format(disks->arena, "ashift=%" PRIu32, job->has_ashift ? job->ashift : 12),
-        "-O",      atl_arena_format(disks->arena, "compression=%s", job->compression ?: "on"),
-        job->name, NULL};
-    if (!has_zfs() && WORKER_DISKS_RUN(disks, NULL, "kmod", "modprobe", "zfs") != ATL_OK)
+        "create",
+        "-o",
+        atl_arena_format(disks->arena, "ashift=%" PRIu32, job->has_ashift ? job->ashift : 12),
+        "-O",
+        atl_arena_format(disks->arena, "compression=%s", job->compression ?: "on"),
+        job->name,
+        NULL};
+    if (!has_zfs() && worker_disks_run_tool(disks, atl_module_load("zfs", disks->arena), NULL) != ATL_OK)
         return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL,
-                        "this node has no ZFS; install the Debian packages zfs-dkms and " PACKAGE);
+                        "this node has no ZFS; install the Debian packages zfs-dkms and " ATL_ZFS_PACKAGE);
     if (worker_disks_pool(disks, NULL) == ATL_OK)
         return atl_fail(err, ATL_E_EXISTS, NULL, "name: ZFS pool '%s' already exists", job->name);
     return run_with_devices(disks, first, err);
@@ -124,16 +126,16 @@ enum atl_code worker_disks_create_pool(struct worker_disks *disks, struct atl_er
 enum atl_code worker_disks_extend(struct worker_disks *disks, struct atl_error *err)
 {
     ATL_TRY(worker_disks_pool(disks, err));
-    return run_with_devices(disks, (const char *[]){"zpool", "add", disks->job->name, NULL}, err);
+    return run_with_devices(disks, (const char *[]){"add", disks->job->name, NULL}, err);
 }
 
 static enum atl_code check_expansion(struct worker_disks *disks, struct atl_error *err)
 {
-    const char *const argv[] = {"zpool",          "get", "-H", "-o", "value", "feature@raidz_expansion",
-                                disks->job->name, NULL};
+    const struct atl_tool tool =
+        ATL_ZPOOL(disks->arena, "get", "-H", "-o", "value", "feature@raidz_expansion", disks->job->name);
     char *state = NULL;
     /* For a feature that it does not know, ZFS 2.1 succeeds without a state. */
-    if (worker_disks_ask_zfs(disks, argv, &state, NULL) != ATL_OK || state[0] < 'a' || state[0] > 'z')
+    if (worker_disks_ask_zfs(disks, tool, &state, NULL) != ATL_OK || state[0] < 'a' || state[0] > 'z')
         return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL,
                         "the installed ZFS cannot expand a RAID-Z group; extend the pool with another group");
     if (atl_text_begins(state, "disabled"))
@@ -163,9 +165,7 @@ static enum atl_code change_member(struct worker_disks *disks, const char *comma
     ATL_TRY(worker_disks_claim(disks, err));
     if (disks->job->only_checks)
         return ATL_OK;
-    return run_on_claimed(
-        disks, (const char *const[]){"zpool", command, disks->job->name, name, disks->job->devices[0], NULL},
-        err);
+    return run_on_claimed(disks, ATL_ARGS(command, disks->job->name, name, disks->job->devices[0]), err);
 }
 
 enum atl_code worker_disks_replace(struct worker_disks *disks, struct atl_error *err)
@@ -192,10 +192,10 @@ static const Atoll__Disk__V1__Label *find_guest_below(const Atoll__Disk__V1__Job
 /* zpool would unmount the other datasets before it fails at the root file system. */
 static enum atl_code check_mount_points(struct worker_disks *disks, struct atl_error *err)
 {
-    const char *const argv[] = {"zfs",        "list",           "-Hr", "-t", "filesystem", "-o",
-                                "mountpoint", disks->job->name, NULL};
+    const struct atl_tool tool =
+        ATL_ZFS(disks->arena, "list", "-Hr", "-t", "filesystem", "-o", "mountpoint", disks->job->name);
     char *report = NULL;
-    const enum atl_code code = worker_disks_ask_zfs(disks, argv, &report, err);
+    const enum atl_code code = worker_disks_ask_zfs(disks, tool, &report, err);
     for (char *path = NULL; worker_next_row(&report, &path, 1);) {
         if (strcmp(path, "/") == 0 || strcmp(path, "/boot") == 0)
             return atl_fail(err, ATL_E_CONFLICT, NULL, "pool '%s' holds the node's file system %s",
@@ -217,9 +217,8 @@ enum atl_code worker_disks_remove_pool(struct worker_disks *disks, struct atl_er
         worker_disks_note(disks, disks->report->pool->members[i]->name, 2);
     if (disks->job->only_checks)
         return ATL_OK;
-    const struct atl_tool tool = {.argv = (const char *const[]){"zpool", "destroy", disks->job->name, NULL},
-                                  .package = PACKAGE,
-                                  .names_cause_first = true};
+    struct atl_tool tool = ATL_ZPOOL(disks->arena, "destroy", disks->job->name);
+    tool.names_cause_first = true;
     ATL_TRY(worker_run(disks->call, &tool, NULL, err));
     return worker_disks_wipe_noted(disks, err);
 }

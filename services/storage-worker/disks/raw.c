@@ -49,9 +49,8 @@ static enum atl_code check_unclaimed(const Atoll__Disk__V1__Disk *disk, struct a
 static enum atl_code check_signatures(struct worker_disks *disks, const Atoll__Disk__V1__Disk *disk,
                                       struct atl_error *err)
 {
-    const char *const argv[] = {"partx", "--show", "--noheadings", disk->devpath, NULL};
-    const char *const wipefs[] = {"wipefs", "--noheadings", "--output=TYPE", disk->devpath, NULL};
-    struct atl_tool tool = {.argv = wipefs, .package = "util-linux", .timeout = PROBE_TIMEOUT};
+    struct atl_tool tool = atl_disk_list_signatures(disk->devpath, disks->arena);
+    tool.timeout = PROBE_TIMEOUT;
     char *report = NULL;
     ATL_TRY(worker_run(disks->call, &tool, &report, err));
     bool has_table = false;
@@ -63,7 +62,8 @@ static enum atl_code check_signatures(struct worker_disks *disks, const Atoll__D
                             worker_disk_path(disk), type);
         has_table = has_table || is_table;
     }
-    tool.argv = argv;
+
+    tool.argv = atl_disk_partitions(ATL_PARTITIONS_LIST, disk->devpath, disks->arena).argv;
     if (has_table && worker_run(disks->call, &tool, &report, NULL) == ATL_OK && report[0] != '\0')
         return atl_fail(err, ATL_E_CONFLICT, NULL, "device '%s' has partitions; wipe it first",
                         worker_disk_path(disk));
@@ -98,14 +98,13 @@ enum atl_code worker_disks_claim(struct worker_disks *disks, struct atl_error *e
 
 enum atl_code worker_disks_initialize(struct worker_disks *disks, struct atl_error *err)
 {
-    const char *uuid = disks->job->uuid ?: "R"; /* a random one */
     ATL_TRY(worker_disks_claim(disks, err));
     if (disks->report->disks[0]->parent != NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "disk: '%s' is a partition", disks->job->devices[0]);
     if (disks->job->only_checks)
         return ATL_OK;
-    enum atl_code code = WORKER_DISKS_RUN(disks, err, "gdisk", "sgdisk", "--clear", "--mbrtogpt",
-                                          "--disk-guid", uuid, disks->job->devices[0]);
+    enum atl_code code = worker_disks_run_tool(
+        disks, atl_disk_write_table(disks->job->devices[0], disks->job->uuid, disks->arena), err);
     worker_disks_settle(disks);
     return code;
 }
@@ -155,13 +154,15 @@ static enum atl_code wipe_disk(struct worker_disks *disks, const Atoll__Disk__V1
         const Atoll__Disk__V1__Disk *device = disks->all.entry[i - 1];
         if (!worker_disk_covers(disk, device))
             continue;
-        code = WORKER_DISKS_RUN(disks, err, "util-linux", "wipefs", "--all", "--force", device->devpath);
+        code =
+            worker_disks_run_tool(disks, atl_disk_wipe_signatures(device->devpath, true, disks->arena), err);
         if (code == ATL_OK)
             code = zero_edges(disks, device, err);
         worker_disks_settle(disks);
     }
     if (code == ATL_OK && disk->parent == NULL) /* it fails if the disk had no partitions */
-        (void)!WORKER_DISKS_RUN(disks, NULL, "util-linux", "partx", "--delete", disk->devpath);
+        (void)!worker_disks_run_tool(
+            disks, atl_disk_partitions(ATL_PARTITIONS_FORGET, disk->devpath, disks->arena), NULL);
     worker_disks_settle(disks);
     return code;
 }

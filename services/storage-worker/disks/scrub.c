@@ -13,14 +13,14 @@
 #define SINCE                "org.atoll:scrub-since"
 #define DEBIAN               "org.debian:periodic-scrub" /* Debian's cron job skips a pool that has "disable" */
 
-#define ZFS(disks, err, ...) worker_disks_ask_zfs(disks, (const char *const[]){__VA_ARGS__, NULL}, NULL, err)
+#define ZFS(disks, err, ...) worker_disks_ask_zfs(disks, ATL_ZFS((disks)->arena, __VA_ARGS__), NULL, err)
 
 enum atl_code worker_disks_read_schedules(struct worker_disks *disks, struct atl_error *err)
 {
     static const char columns[] = "name," SCHEDULE "," SINCE;
     char *report = NULL;
     const enum atl_code code = worker_disks_ask_zfs(
-        disks, (const char *const[]){"zfs", "list", "-H", "-d", "0", "-o", columns, NULL}, &report, err);
+        disks, ATL_ZFS(disks->arena, "list", "-H", "-d", "0", "-o", columns), &report, err);
     for (char *cells[3]; worker_next_row(&report, cells, ATL_COUNT(cells));) {
         struct atl_calendar calendar;
         int64_t since = 0;
@@ -49,11 +49,10 @@ enum atl_code worker_disks_schedule(struct worker_disks *disks, struct atl_error
     const char *name = disks->job->name;
     ATL_TRY(worker_disks_pool(disks, err));
     if (disks->job->schedule != NULL)
-        return ZFS(disks, err, "zfs", "set",
-                   atl_arena_format(disks->arena, SCHEDULE "=%s", disks->job->schedule), since_now(disks),
-                   disabled, name);
+        return ZFS(disks, err, "set", atl_arena_format(disks->arena, SCHEDULE "=%s", disks->job->schedule),
+                   since_now(disks), disabled, name);
     for (size_t i = 0; i < ATL_COUNT(properties); i++)
-        ATL_TRY(ZFS(disks, err, "zfs", "inherit", properties[i], name));
+        ATL_TRY(ZFS(disks, err, "inherit", properties[i], name));
     return ATL_OK;
 }
 
@@ -65,12 +64,12 @@ enum atl_code worker_disks_scrub(struct worker_disks *disks, struct atl_error *e
                         disks->job->name);
     if (disks->job->only_checks)
         return ATL_OK;
-    return WORKER_DISKS_RUN(disks, err, "zfsutils-linux", "zpool", "scrub", disks->job->name);
+    return worker_disks_run_tool(disks, ATL_ZPOOL(disks->arena, "scrub", disks->job->name), err);
 }
 
 enum atl_code worker_disks_stop_scrub(struct worker_disks *disks, struct atl_error *err)
 {
-    return ZFS(disks, err, "zpool", "scrub", "-s", disks->job->name);
+    return worker_disks_ask_zfs(disks, ATL_ZPOOL(disks->arena, "scrub", "-s", disks->job->name), NULL, err);
 }
 
 /* Reports the pools that are due, and moves their schedules on. The agent starts their tasks. */
@@ -81,7 +80,7 @@ enum atl_code worker_disks_scrub_due(struct worker_disks *disks, struct atl_erro
     size_t count = 0;
     for (size_t i = 0; i < report->n_pools; i++)
         if (report->pools[i]->has_next_scrub && report->pools[i]->next_scrub <= atl_clock_wall_seconds() &&
-            ZFS(disks, NULL, "zfs", "set", since_now(disks), report->pools[i]->name) == ATL_OK)
+            ZFS(disks, NULL, "set", since_now(disks), report->pools[i]->name) == ATL_OK)
             report->pools[count++] = report->pools[i];
     report->n_pools = count;
     return code;

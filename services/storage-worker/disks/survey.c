@@ -102,8 +102,8 @@ static void probe_all(struct worker_disks *disks)
 {
     for (size_t i = 0; i < disks->all.n_entry; i++) {
         Atoll__Disk__V1__Disk *disk = disks->all.entry[i];
-        const char *const argv[] = {"blkid", "--probe", "--output=export", disk->devpath, NULL};
-        const struct atl_tool tool = {.argv = argv, .package = "util-linux", .timeout = LSBLK_TIMEOUT};
+        struct atl_tool tool = atl_disk_probe(disk->devpath, disks->arena);
+        tool.timeout = LSBLK_TIMEOUT;
         char *report = NULL;
         if (worker_run(disks->call, &tool, &report, NULL) == ATL_OK)
             worker_disk_add_probe(disk, report, disks->arena);
@@ -134,20 +134,19 @@ enum atl_code worker_disks_survey(struct worker_disks *disks, struct atl_error *
     return code != ATL_OK ? code : worker_disks_mark_osds(disks, err);
 }
 
-/* The exit status of smartctl only repeats its report. */
 static Atoll__Disk__V1__Smart *read_smart(const struct worker_disks *disks, const char *device, bool wakes)
 {
-    const char *const argv[] = {
-        "smartctl", "--json=o", "--health", "--attributes", wakes ? "--nocheck=never" : "--nocheck=standby",
-        device,     NULL};
-    const struct atl_process_options options = {
-        .argv = argv, .capture = ATL_PROCESS_CAPTURE_MAX, .timeout = SMART_TIMEOUT};
-    ATL_BUF_AT_EXIT struct atl_buf output = {0};
+    const struct atl_smart_query query = {.device = device, .wakes = wakes, .with_text = true};
+    struct atl_tool tool = atl_smart_query(&query, disks->arena);
+    struct atl_error cause = {0};
+    char *report = NULL;
+    tool.timeout = SMART_TIMEOUT;
     worker_expect(2 * SMART_TIMEOUT);
-    const enum atl_code code = atl_process_run(&options, &output, NULL, NULL);
-    Atoll__Disk__V1__Smart *smart = atl_smart_read(output.length > 0 ? output.data : "", disks->arena);
+    const enum atl_code code = atl_tool_run(&tool, disks->arena, &report, &cause);
+
+    Atoll__Disk__V1__Smart *smart = atl_smart_read(report ?: "", disks->arena);
     if (code == ATL_E_ABSENT)
-        pb_disk_smart_set_text(smart, "this node lacks smartctl; install the Debian package smartmontools");
+        pb_disk_smart_copy_text(smart, disks->arena, cause.text);
     return smart;
 }
 

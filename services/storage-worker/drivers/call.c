@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <stdatomic.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -117,16 +116,6 @@ char *worker_private_path(const struct worker_call *call, const char *folder, co
     const char *path = atl_arena_format(call->arena, "%s/%s", call->run_dir, folder);
     (void)mkdir(path, 0700); /* the use of the file reports a failure */
     return atl_arena_format(call->arena, "%s/%s", path, name);
-}
-
-int worker_try_lock(const char *path)
-{
-    struct stat st;
-    ATL_CLOSE_AT_EXIT int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) != 0 || fstat(fd, &st) != 0 || st.st_nlink == 0)
-        return -1;
-    /* cppcheck-suppress resourceLeak ; the function returns the descriptor */
-    return ATL_STEAL_FD(fd);
 }
 
 enum atl_code worker_write_secret(const struct worker_call *call, const char *ending, const char *text,

@@ -67,8 +67,6 @@ ATL_MUST_CHECK enum atl_code worker_scan(struct worker_call *call, const struct 
 
 /* Returns the path of a file in a folder of RUN that only root can read, and creates that folder. */
 char *worker_private_path(const struct worker_call *call, const char *folder, const char *name);
-/* Returns the open and locked file, or -1. The holder may remove the file. */
-int worker_try_lock(const char *path);
 /* Writes a secret of the storage to such a file, because the arguments of a program are public. */
 ATL_MUST_CHECK enum atl_code worker_write_secret(const struct worker_call *call, const char *ending,
                                                  const char *text, const char **ret_path,

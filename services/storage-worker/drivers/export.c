@@ -1,4 +1,4 @@
-/* See export.h. */
+/* Shows a volume of a network storage as a file, through the FUSE export of qemu-storage-daemon. */
 #include "drivers/export.h"
 
 #include <errno.h>
@@ -8,9 +8,7 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/mount.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "io/fs.h"
@@ -18,6 +16,8 @@
 #include "io/wait.h"
 #include "pure/fnv.h"
 #include "pure/text.h"
+#include "tool/qemu.h"
+#include "tool/qmp.h"
 
 #define EXPORT_TIMEOUT (30 * ATL_SECOND)
 #define STOP_TIMEOUT   (10 * ATL_SECOND)
@@ -89,24 +89,20 @@ static enum atl_code start_export(struct worker_call *call, const char *options,
     const char *fuse = atl_arena_format(
         arena, "type=fuse,id=export,node-name=image,allow-other=on,writable=%s,mountpoint=%s",
         is_read_only(call, export) ? "off" : "on", path);
-    const char *const argv[] = {
-        "qemu-storage-daemon",
-        "--daemonize",
-        "--pidfile",
-        pid_path(call, path),
-        "--object",
-        atl_arena_format(arena, "secret,id=key,format=base64,file=%s", key_file),
-        "--blockdev",
-        options,
-        "--export",
-        fuse,
-        has_monitor(call) ? "--chardev" : NULL, /* NULL ends the list */
-        atl_arena_format(arena, "socket,id=qmp,server=on,wait=off,path=%s", monitor_path(call, path)),
-        "--monitor",
-        "chardev=qmp",
-        NULL};
-    const struct atl_tool tool = {
-        .argv = argv, .package = "qemu-system-common", .timeout = EXPORT_TIMEOUT, .passed = export->socket};
+
+    struct atl_argv words = {.arena = arena};
+    ATL_ARGV_ADD(&words, "--daemonize", "--pidfile", pid_path(call, path), "--object",
+                 atl_arena_format(arena, "secret,id=key,format=base64,file=%s", key_file), "--blockdev",
+                 options, "--export", fuse);
+    if (has_monitor(call))
+        ATL_ARGV_ADD(
+            &words, "--chardev",
+            atl_arena_format(arena, "socket,id=qmp,server=on,wait=off,path=%s", monitor_path(call, path)),
+            "--monitor", "chardev=qmp");
+
+    struct atl_tool tool = atl_qemu_storage_daemon(words.items, arena);
+    tool.timeout = EXPORT_TIMEOUT;
+    tool.passed = export->socket;
     enum atl_code code = worker_run(call, &tool, NULL, err);
     if (code != ATL_OK)
         (void)unlink(path);
@@ -162,49 +158,31 @@ static enum atl_code stop_export(struct worker_call *call, const char *path, str
     return ATL_OK;
 }
 
-/* Sends one command after the greeting. Returns false and sets errno unless it succeeds. */
-static bool run_monitor_command(const char *socket_path, const char *command)
+static enum atl_code fail_growth(const char *path, const char *cause, struct atl_error *err)
 {
-    static const char greeting[] = "{\"execute\":\"qmp_capabilities\"}";
-    const struct timeval timeout = {.tv_sec = EXPORT_TIMEOUT / ATL_SECOND};
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
-    char replies[4096] = "";
-    ATL_CLOSE_AT_EXIT int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    (void)atl_copy(address.sun_path, sizeof address.sun_path, socket_path); /* QEMU refuses a longer path */
-    if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout) != 0 ||
-        connect(fd, (const struct sockaddr *)&address, sizeof address) != 0 ||
-        !atl_write_all(fd, greeting, strlen(greeting)) || !atl_write_all(fd, command, strlen(command)))
-        return false;
-    for (size_t length = 0; strstr(replies, "\"error\"") == NULL;) {
-        const char *first = strstr(replies, "\"return\"");
-        if (first != NULL && strstr(first + 1, "\"return\"") != NULL)
-            return true;
-        const ssize_t got = read(fd, replies + length, sizeof replies - 1 - length);
-        if (got <= 0)
-            break;
-        length += (size_t)got;
-    }
-    errno = EIO;
-    return false;
+    return atl_fail(err, ATL_E_IO, NULL, "cannot grow '%s': %s", path, cause);
 }
 
-/* The kernel caches the size of the file, so it must ask again. */
-static bool grow_by_monitor(const struct worker_call *call, const char *path, uint64_t size_bytes)
+static enum atl_code grow_by_monitor(const struct worker_call *call, const char *path, uint64_t size_bytes,
+                                     struct atl_error *err)
 {
+    ATL_CLEANUP(atl_qmp_done) struct atl_qmp qmp = {.socket = -1, .timeout = EXPORT_TIMEOUT};
+    struct atl_error cause = {0};
+    worker_expect(2 * EXPORT_TIMEOUT);
+    if (atl_qmp_connect(&qmp, monitor_path(call, path), &cause) != ATL_OK)
+        return fail_growth(path, cause.text, err);
+
+    struct json_object *arguments = json_object_new_object();
+    worker_export_add_option(arguments, "node-name", "image");
+    (void)json_object_object_add(arguments, "size", json_object_new_uint64(size_bytes));
+    if (atl_qmp_run(&qmp, "block_resize", arguments, NULL, &cause) != ATL_OK)
+        return fail_growth(path, cause.text, err);
+
+    /* The kernel caches the size of the file, so it must ask again. */
     struct statx about;
-    const char *command = atl_arena_format(
-        call->arena,
-        "{\"execute\":\"block_resize\",\"arguments\":{\"node-name\":\"image\",\"size\":%" PRIu64 "}}",
-        size_bytes);
-    worker_expect(EXPORT_TIMEOUT);
-    return run_monitor_command(monitor_path(call, path), command) &&
-           statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC, STATX_SIZE, &about) == 0;
-}
-
-static bool grow_file(const struct worker_call *call, const char *path, uint64_t size_bytes)
-{
-    return has_monitor(call) ? grow_by_monitor(call, path, size_bytes)
-                             : truncate(path, (off_t)size_bytes) == 0;
+    return statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC, STATX_SIZE, &about) == 0
+               ? ATL_OK
+               : fail_growth(path, strerror(errno), err);
 }
 
 enum atl_code worker_export_grow(const struct worker_call *call, uint64_t size_bytes, struct atl_error *err)
@@ -213,9 +191,14 @@ enum atl_code worker_export_grow(const struct worker_call *call, uint64_t size_b
     struct stat st;
     if (worker_find_mount(call, path) == NULL)
         return ATL_OK;
-    if (stat(path, &st) != 0 || ((uint64_t)st.st_size < size_bytes && !grow_file(call, path, size_bytes)))
-        return atl_fail(err, ATL_E_IO, NULL, "cannot grow '%s': %s", path, strerror(errno));
-    return ATL_OK;
+    if (stat(path, &st) != 0)
+        return fail_growth(path, strerror(errno), err);
+    if ((uint64_t)st.st_size >= size_bytes)
+        return ATL_OK;
+
+    if (has_monitor(call))
+        return grow_by_monitor(call, path, size_bytes, err);
+    return truncate(path, (off_t)size_bytes) == 0 ? ATL_OK : fail_growth(path, strerror(errno), err);
 }
 
 /* An export that remains from an earlier use may be dead, or another node may have resized its disk. */

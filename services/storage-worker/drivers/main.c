@@ -12,6 +12,7 @@
 #include "drivers/ceph.h"
 #include "drivers/driver.h"
 #include "io/fs.h"
+#include "io/lock.h"
 #include "io/loop.h"
 #include "io/wait.h"
 #include "pure/worker_error.h"
@@ -68,10 +69,10 @@ static enum atl_code run_locked(struct worker_call *call, worker_verb_fn *fn, st
     const char *path = worker_private_path(
         call, "locks", atl_arena_format(call->arena, "%.50s:%s", call->in->storage, volume ?: ""));
     struct atl_wait wait = atl_wait_begin(timeout, 10 * ATL_MS);
-    ATL_CLOSE_AT_EXIT int fd = worker_try_lock(path);
+    ATL_CLOSE_AT_EXIT int fd = atl_lock_removable(path, false);
     while (fd < 0 && atl_wait_pause(&wait)) {
         worker_progress(0);
-        fd = worker_try_lock(path);
+        fd = atl_lock_removable(path, false);
     }
     if (fd < 0 && volume != NULL)
         return atl_fail_for(err, ATL_REASON_CHANGE_IN_PROGRESS, NULL,

@@ -11,13 +11,14 @@
 #include "drivers/export.h"
 #include "io/fs.h"
 #include "io/wait.h"
+#include "tool/module.h"
 
 #define BUS "/sys/bus/rbd"
 
 enum atl_code worker_krbd_load(struct worker_call *call, struct atl_error *err)
 {
-    const struct atl_tool tool = {
-        .argv = (const char *const[]){"modprobe", "rbd", NULL}, .package = "kmod", .timeout = ATL_MINUTE};
+    struct atl_tool tool = atl_module_load("rbd", call->arena);
+    tool.timeout = ATL_MINUTE;
     if (access(BUS, F_OK) == 0 || (worker_run(call, &tool, NULL, NULL) == ATL_OK && access(BUS, F_OK) == 0))
         return ATL_OK;
     return atl_fail(err, ATL_E_IO, "krbd", "the kernel of this node has no module rbd; set krbd to 0");

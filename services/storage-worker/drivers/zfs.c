@@ -19,7 +19,6 @@ enum atl_code worker_zfs_run(struct worker_call *call, const struct atl_tool *to
 {
     struct atl_tool own = *tool;
     struct atl_error error = {0};
-    own.package = "zfsutils-linux";
     own.names_cause_first = true;
     for (struct atl_wait wait = atl_wait_begin(BUSY_TIMEOUT, 100 * ATL_MS);;) {
         const enum atl_code code = strcmp(call->in->type, "zfs") == 0
@@ -40,12 +39,12 @@ static enum atl_code check_pool(const struct worker_call *call, struct atl_error
     return atl_fail(err, ATL_E_INVALID, "pool", "pool: give a ZFS dataset such as tank or tank/guests");
 }
 
-enum atl_code worker_zfs_change(struct worker_call *call, const char *const *words, struct atl_error *err)
+enum atl_code worker_zfs_change(struct worker_call *call, struct atl_tool tool, struct atl_error *err)
 {
     if (check_pool(call, err) != ATL_OK)
         return ATL_E_INVALID;
-    return worker_zfs_run(call, &(const struct atl_tool){.argv = words, .timeout = CHANGE_TIMEOUT}, NULL,
-                          err);
+    tool.timeout = CHANGE_TIMEOUT;
+    return worker_zfs_run(call, &tool, NULL, err);
 }
 
 const char *worker_zfs_pool_name(const struct worker_call *call)
@@ -71,14 +70,13 @@ static enum atl_code read_datasets(struct worker_call *call, const char *name, c
                                    const char *depth, struct worker_datasets *ret_datasets,
                                    struct atl_error *err)
 {
-    const char *const argv[] = {
-        "zfs", "list", "-Hp", "-t", types, "-d", depth, "-s", "createtxg", "-o", WORKER_ZFS_COLUMNS,
-        name,  NULL};
+    struct atl_tool tool = ATL_ZFS(call->arena, "list", "-Hp", "-t", types, "-d", depth, "-s", "createtxg",
+                                   "-o", WORKER_ZFS_COLUMNS, name);
     char *report = NULL;
     if (check_pool(call, err) != ATL_OK)
         return ATL_E_INVALID;
-    ATL_TRY(worker_zfs_run(call, &(const struct atl_tool){.argv = argv, .timeout = WORKER_ZFS_REPORT_TIMEOUT},
-                           &report, err));
+    tool.timeout = WORKER_ZFS_REPORT_TIMEOUT;
+    ATL_TRY(worker_zfs_run(call, &tool, &report, err));
     *ret_datasets = worker_zfs_read(report, call->arena);
     return ATL_OK;
 }
@@ -108,10 +106,10 @@ enum atl_code worker_zfs_status(struct worker_call *call, uint64_t *ret_guid, st
     char *health = NULL;
     if (check_pool(call, err) != ATL_OK)
         return ATL_E_INVALID;
-    const char *const argv[] = {
-        "zpool", "list", "-Hp", "-o", "health,capacity,guid", worker_zfs_pool_name(call), NULL};
-    ATL_TRY(worker_zfs_run(call, &(const struct atl_tool){.argv = argv, .timeout = WORKER_ZFS_REPORT_TIMEOUT},
-                           &health, err));
+    struct atl_tool tool =
+        ATL_ZPOOL(call->arena, "list", "-Hp", "-o", "health,capacity,guid", worker_zfs_pool_name(call));
+    tool.timeout = WORKER_ZFS_REPORT_TIMEOUT;
+    ATL_TRY(worker_zfs_run(call, &tool, &health, err));
     if (atl_text_begins(health, "SUSPENDED")) /* other commands would hang */
         return atl_fail(err, ATL_E_IO, NULL,
                         "ZFS has suspended the pool after disk errors; see zpool status");
@@ -196,17 +194,15 @@ enum atl_code worker_zfs_create(struct worker_call *call, struct atl_error *err)
     if (call->in->folder)
         return WORKER_ZFS(call, err, "create", "-o", "acltype=posixacl", "-o", "xattr=sa", "-o",
                           describe_quota(call, call->in->size_bytes), name);
-    const char *words[9] = {"zfs", "create", "-V",
-                            atl_arena_format(call->arena, "%" PRIu64, rounded_size(call))};
-    size_t count = 4;
+
+    struct atl_argv words = {.arena = call->arena};
+    ATL_ARGV_ADD(&words, "create", "-V", atl_arena_format(call->arena, "%" PRIu64, rounded_size(call)));
     if (call->settings->sparse || call->in->sparse)
-        words[count++] = "-s";
-    if (call->settings->blocksize != NULL) {
-        words[count++] = "-b";
-        words[count++] = call->settings->blocksize;
-    }
-    words[count] = name;
-    return worker_zfs_change(call, words, err);
+        ATL_ARGV_ADD(&words, "-s");
+    if (call->settings->blocksize != NULL)
+        ATL_ARGV_ADD(&words, "-b", call->settings->blocksize);
+    ATL_ARGV_ADD(&words, name);
+    return worker_zfs_change(call, atl_zfs(words.items, call->arena), err);
 }
 
 enum atl_code worker_zfs_resize(struct worker_call *call, struct atl_error *err)

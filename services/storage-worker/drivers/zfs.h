@@ -7,6 +7,7 @@
 
 #include "core/zfs.h"
 #include "drivers/driver.h"
+#include "tool/disk.h"
 
 #define WORKER_ZFS_REPORT_TIMEOUT ATL_MINUTE
 
@@ -14,11 +15,10 @@
  * LIMIT, CONFLICT, EXISTS, ABSENT, IO. */
 ATL_MUST_CHECK enum atl_code worker_zfs_run(struct worker_call *call, const struct atl_tool *tool,
                                             char **ret_output, struct atl_error *err);
-/* The words end with NULL. */
-ATL_MUST_CHECK enum atl_code worker_zfs_change(struct worker_call *call, const char *const *words,
+/* The same, with the time limit of a change. */
+ATL_MUST_CHECK enum atl_code worker_zfs_change(struct worker_call *call, struct atl_tool tool,
                                                struct atl_error *err);
-#define WORKER_ZFS(call, err, ...)                                                                           \
-    worker_zfs_change(call, (const char *const[]){"zfs", __VA_ARGS__, NULL}, err)
+#define WORKER_ZFS(call, err, ...) worker_zfs_change(call, ATL_ZFS((call)->arena, __VA_ARGS__), err)
 
 /* Returns the first part of the setting `pool`. */
 const char *worker_zfs_pool_name(const struct worker_call *call);

@@ -60,10 +60,10 @@ static const char *resolve(const struct worker_call *call, const char *path)
     return atl_arena_strdup(call->arena, real ?: path);
 }
 
-static enum atl_code ask_zfs(struct worker_call *call, const char *const *argv, char **ret_output,
+static enum atl_code ask_zfs(struct worker_call *call, struct atl_tool tool, char **ret_output,
                              struct atl_error *err)
 {
-    const struct atl_tool tool = {.argv = argv, .timeout = WORKER_ZFS_REPORT_TIMEOUT};
+    tool.timeout = WORKER_ZFS_REPORT_TIMEOUT;
     return worker_zfs_run(call, &tool, ret_output, err);
 }
 
@@ -105,8 +105,6 @@ static enum worker_origin find_origin(const struct worker_call *call, const char
 /* Returns the devices that may hold the node's pools and have a label of ZFS, one on each line. */
 static char *find_members(struct worker_call *call, const struct worker_pool_record *record)
 {
-    static const char *const blkid[] = {"blkid", "--cache-file=/dev/null", "--match-token=TYPE=zfs_member",
-                                        "--output=device", NULL};
     const struct words all = list_paths(call, "/sys/class/block/*");
     struct words devices = {0};
     char *members = NULL;
@@ -114,7 +112,7 @@ static char *find_members(struct worker_call *call, const struct worker_pool_rec
         if (worker_pool_may_use(record, find_origin(call, all.items[i], false, 0)))
             add_word(call, &devices, atl_arena_format(call->arena, "/dev%s", strrchr(all.items[i], '/')));
     if (devices.count > 0) /* blkid fails if it finds nothing */
-        (void)!ask_zfs(call, join_words(call, blkid, devices.items).items, &members, NULL);
+        (void)!ask_zfs(call, atl_disk_find_zfs_members(devices.items, call->arena), &members, NULL);
     return members;
 }
 
@@ -169,7 +167,7 @@ enum atl_code worker_zfs_remember_pool(struct worker_call *call, uint64_t guid, 
     char *report = NULL;
     if (read_record(call, name).guid == guid)
         return ATL_OK;
-    ATL_TRY(ask_zfs(call, (const char *const[]){"zpool", "status", "-pPL", name, NULL}, &report, err));
+    ATL_TRY(ask_zfs(call, ATL_ZPOOL(call->arena, "status", "-pPL", name), &report, err));
     const Atoll__Disk__V1__PoolStatus *pool = worker_pool_status_read(&report, call->arena);
     for (size_t i = 0; pool != NULL && i < pool->n_members; i++) {
         const char *device = atl_text_after(pool->members[i]->name, "/dev/");
@@ -192,10 +190,10 @@ enum atl_code worker_zfs_remember_pool(struct worker_call *call, uint64_t guid, 
 static enum atl_code mount_pool(struct worker_call *call, const char *name, bool is_found,
                                 struct atl_error *err)
 {
-    const char *const chosen[] = {"zfs",        "get", "-Hr", "-tfilesystem", "-slocal,received", "-oname",
-                                  "mountpoint", name,  NULL};
-    const char *const all[] = {
-        "zfs", "list", "-Hr", "-tfilesystem", "-smountpoint", "-o", WORKER_MOUNT_COLUMNS, name, NULL};
+    const struct atl_tool chosen =
+        ATL_ZFS(call->arena, "get", "-Hr", "-tfilesystem", "-slocal,received", "-oname", "mountpoint", name);
+    const struct atl_tool all =
+        ATL_ZFS(call->arena, "list", "-Hr", "-tfilesystem", "-smountpoint", "-o", WORKER_MOUNT_COLUMNS, name);
     char *report = NULL;
     if (is_found)
         ATL_TRY(ask_zfs(call, chosen, &report, err));
@@ -212,20 +210,21 @@ static enum atl_code mount_pool(struct worker_call *call, const char *name, bool
 /* zpool refuses a pool that another machine has imported. */
 enum atl_code worker_zfs_import_pool(struct worker_call *call, struct atl_error *err)
 {
-    static const char *const search[] = {"zpool", "import", NULL};
-    static const char *const import[] = {"zpool", "import", "-N", "-o", "cachefile=none", NULL};
+    static const char *const search[] = {"import", NULL};
+    static const char *const import[] = {"import", "-N", "-o", "cachefile=none", NULL};
     const char *name = worker_zfs_pool_name(call);
     const struct worker_pool_record old = read_record(call, name);
     struct worker_pool_record record = {.is_found = old.guid == 0 || old.is_found};
     const struct words options = list_search_options(call, &old);
     char *listing = NULL;
     if (options.count > 0) /* zpool may fail if it finds nothing */
-        (void)!ask_zfs(call, join_words(call, search, options.items).items, &listing, NULL);
+        (void)!ask_zfs(call, atl_zpool(join_words(call, search, options.items).items, call->arena), &listing,
+                       NULL);
     ATL_TRY(worker_pool_choose(listing, name, &old, &record.guid, err));
     if (old.guid == 0) /* before the status of another storage sees the pool */
         write_record(call, name, &record);
     struct words words = join_words(call, import, options.items);
     add_word(call, &words, atl_arena_format(call->arena, "%" PRIu64, record.guid));
-    ATL_TRY(worker_zfs_change(call, words.items, err));
+    ATL_TRY(worker_zfs_change(call, atl_zpool(words.items, call->arena), err));
     return mount_pool(call, name, record.is_found, err);
 }

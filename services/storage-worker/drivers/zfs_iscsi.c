@@ -5,6 +5,7 @@
 #include "drivers/iscsi.h"
 #include "drivers/zfs.h"
 #include "io/fs.h"
+#include "io/lock.h"
 #include "io/wait.h"
 #include "pure/buf.h"
 #include "pure/fnv.h"
@@ -41,7 +42,7 @@ static enum atl_code take_session(const char *control, int *ret_lock, struct atl
     do {
         for (int i = 0; i < SESSIONS_MAX; i++) {
             ATL_FREE_AT_EXIT char *path = atl_format("%s.%d", control, i);
-            *ret_lock = worker_try_lock(path);
+            *ret_lock = atl_lock_removable(path, false);
             if (*ret_lock >= 0)
                 return ATL_OK;
         }

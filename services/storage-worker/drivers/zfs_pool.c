@@ -32,10 +32,8 @@ static enum atl_code pool_status(struct worker_call *call, struct atl_error *err
 /* A node without ZFS has no pools. */
 static enum atl_code pool_scan(struct worker_call *call, struct atl_error *err)
 {
-    const struct atl_tool tool = {
-        .argv = (const char *const[]){"zfs", "list", "-H", "-t", "filesystem", "-o", "name", NULL},
-        .package = "zfsutils-linux",
-        .timeout = WORKER_ZFS_REPORT_TIMEOUT};
+    struct atl_tool tool = ATL_ZFS(call->arena, "list", "-H", "-t", "filesystem", "-o", "name");
+    tool.timeout = WORKER_ZFS_REPORT_TIMEOUT;
     if (access("/sys/module/zfs", F_OK) != 0)
         return ATL_OK;
     const enum atl_code code = worker_scan(call, &tool, WORKER_NAMES, err);
@@ -105,8 +103,7 @@ static enum atl_code pool_snapshot(struct worker_call *call, struct atl_error *e
 /* ZFS counts data only after it has written it. */
 static enum atl_code pool_limit(struct worker_call *call, struct atl_error *err)
 {
-    ATL_TRY(worker_zfs_change(call, (const char *const[]){"zpool", "sync", worker_zfs_pool_name(call), NULL},
-                              err));
+    ATL_TRY(worker_zfs_change(call, ATL_ZPOOL(call->arena, "sync", worker_zfs_pool_name(call)), err));
     return worker_zfs_fit_quota(call, call->in->size_bytes, WORKER_QUOTA_ROOM_BYTES, err);
 }
 
@@ -115,16 +112,17 @@ static enum atl_code pool_limit(struct worker_call *call, struct atl_error *err)
 static enum atl_code pool_send(struct worker_call *call, struct atl_error *err)
 {
     const char *volume = call->in->volume;
-    const char *argv[8] = {"zfs", "send", "-Lc"}; /* large and compressed blocks stay as they are */
-    size_t count = 3;
-    if (call->in->since != NULL) {
-        argv[count++] = "-i";
-        argv[count++] = worker_zfs_name(call, volume, call->in->since);
-    }
-    argv[count] = worker_zfs_name(call, volume, call->in->snapshot);
+    struct atl_argv words = {.arena = call->arena};
+    ATL_ARGV_ADD(&words, "send", "-Lc"); /* large and compressed blocks stay as they are */
+    if (call->in->since != NULL)
+        ATL_ARGV_ADD(&words, "-i", worker_zfs_name(call, volume, call->in->since));
+    ATL_ARGV_ADD(&words, worker_zfs_name(call, volume, call->in->snapshot));
+    struct atl_tool tool = atl_zfs(words.items, call->arena);
+
     struct worker_datasets datasets = {0};
     ATL_TRY(worker_zfs_describe(call, volume, &datasets, err));
-    return worker_zfs_run(call, &(const struct atl_tool){.argv = argv, .stdout_fd = call->pipe}, NULL, err);
+    tool.stdout_fd = call->pipe;
+    return worker_zfs_run(call, &tool, NULL, err);
 }
 
 /* A stream has no properties. */
@@ -145,9 +143,8 @@ static enum atl_code pool_receive(struct worker_call *call, struct atl_error *er
 {
     const char *name = worker_zfs_name(call, call->in->volume, call->in->snapshot);
     const bool adds = call->in->since != NULL;
-    const struct atl_tool tool = {
-        .argv = (const char *const[]){"zfs", "receive", adds ? "-uF" : "-u", name, NULL},
-        .stdin_fd = call->pipe};
+    struct atl_tool tool = ATL_ZFS(call->arena, "receive", adds ? "-uF" : "-u", name);
+    tool.stdin_fd = call->pipe;
     if (call->settings->pool == NULL || !worker_zfs_pool_ok(call->settings->pool))
         return atl_fail(err, ATL_E_INVALID, "pool", "the storage has no valid pool");
     const bool has_quota = adds && call->in->folder;
@@ -162,25 +159,26 @@ static enum atl_code pool_receive(struct worker_call *call, struct atl_error *er
 /* With -R, the stream of a clone would be the difference from its base. */
 static enum atl_code pool_export(struct worker_call *call, struct atl_error *err)
 {
-    const char *const argv[] = {"zfs", "send", call->in->with_snapshots ? "-LcR" : "-Lcp",
-                                worker_zfs_name(call, call->in->volume, call->in->snapshot), NULL};
+    struct atl_tool tool = ATL_ZFS(call->arena, "send", call->in->with_snapshots ? "-LcR" : "-Lcp",
+                                   worker_zfs_name(call, call->in->volume, call->in->snapshot));
     struct worker_datasets datasets = {0};
     ATL_TRY(worker_zfs_describe(call, call->in->volume, &datasets, err));
     if (call->in->with_snapshots && worker_zfs_child(call->settings->pool, datasets.items[0].origin) != NULL)
         return atl_fail(err, ATL_E_INVALID, NULL,
                         "a linked clone can be exported only without its snapshots");
-    return worker_zfs_run(call, &(const struct atl_tool){.argv = argv, .stdout_fd = call->pipe}, NULL, err);
+    tool.stdout_fd = call->pipe;
+    return worker_zfs_run(call, &tool, NULL, err);
 }
 
 /* The mount point of the sender must not apply here. */
 static enum atl_code pool_import(struct worker_call *call, struct atl_error *err)
 {
     const char *name = worker_zfs_name(call, call->in->volume, NULL);
-    const char *const folder[] = {"zfs", "receive", "-u", "-x", "mountpoint", name, NULL};
-    const char *const image[] = {"zfs", "receive", "-u", "-x", "refreservation", name, NULL};
     char *warnings = NULL;
-    const struct atl_tool tool = {
-        .argv = call->in->folder ? folder : image, .stdin_fd = call->pipe, .ret_warnings = &warnings};
+    struct atl_tool tool =
+        ATL_ZFS(call->arena, "receive", "-u", "-x", call->in->folder ? "mountpoint" : "refreservation", name);
+    tool.stdin_fd = call->pipe;
+    tool.ret_warnings = &warnings;
     struct worker_datasets datasets = {0};
     if (call->settings->pool == NULL || !worker_zfs_pool_ok(call->settings->pool))
         return atl_fail(err, ATL_E_INVALID, "pool", "the storage has no valid pool");

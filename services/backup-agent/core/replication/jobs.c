@@ -6,6 +6,7 @@
 
 #include "atoll/replication/v1/replication.msg.h"
 #include "pure/array.h"
+#include "pure/backoff.h"
 
 enum { RETRY_FIRST_S = 60, RETRY_MAX_S = 1800, CLOCK_STEP_S = 60, DIGITS_MAX = 9 };
 
@@ -180,10 +181,7 @@ bool backup_replication_follow(struct backup_replication_job *job, const char *g
 
 static int64_t retry_delay_s(uint32_t fail_count)
 {
-    int64_t delay = RETRY_FIRST_S;
-    for (uint32_t i = 1; i < fail_count && delay < RETRY_MAX_S; i++)
-        delay *= 2;
-    return delay < RETRY_MAX_S ? delay : RETRY_MAX_S;
+    return atl_backoff(RETRY_FIRST_S, (int64_t)fail_count - 1, RETRY_MAX_S);
 }
 
 bool backup_replication_next(const struct backup_replication_job *job,

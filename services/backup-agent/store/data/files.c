@@ -5,10 +5,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "io/lock.h"
 #include "io/wait.h"
 
 enum { LOCK_STEP_MS = 10 };
@@ -105,10 +105,10 @@ enum atl_code backup_path_lock(int fd, const char *path, struct backup_lock lock
         own_fd = openat(fd, path, O_RDONLY | O_CLOEXEC);
     if (own_fd < 0)
         return backup_fail_errno(err, "open", path);
-    int operation = (lock.exclusive ? LOCK_EX : LOCK_SH) | (lock.wait_ms >= 0 ? LOCK_NB : 0);
+    const enum atl_lock_mode mode = lock.exclusive ? ATL_LOCK_EXCLUSIVE : ATL_LOCK_SHARED;
     struct atl_wait wait =
         atl_wait_begin(lock.wait_ms >= 0 ? lock.wait_ms * ATL_MS : ATL_NO_TIMEOUT, LOCK_STEP_MS * ATL_MS);
-    while (flock(own_fd, operation) != 0) {
+    while (!(lock.wait_ms >= 0 ? atl_lock_try(own_fd, mode) : atl_lock_block(own_fd, mode))) {
         if (errno != EWOULDBLOCK && errno != EINTR)
             return backup_fail_errno(err, "lock", path);
         if (!atl_wait_pause(&wait))

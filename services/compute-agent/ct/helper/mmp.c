@@ -9,9 +9,8 @@
 #include <unistd.h>
 
 #include "ct/helper/helper.h"
-#include "io/confine.h"
 #include "io/fs.h"
-#include "io/process.h"
+#include "tool/ext4.h"
 
 /* Offsets in the volume, as the kernel's documentation of ext4 has them. */
 enum { LOG_BLOCK_SIZE = 0x418, INCOMPATIBLE_FEATURES = 0x460, MMP_BLOCK = 0x568 };
@@ -52,15 +51,7 @@ void compute_ct_mmp_clear(const char *source)
     if (!is_marked_by_this_node(source))
         return;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const char *const argv[] = {atl_confine_program(&arena),
-                                ATL_CONFINE_WRITE,
-                                source,
-                                "tune2fs",
-                                "-f",
-                                "-E",
-                                "clear_mmp",
-                                source,
-                                NULL};
-    const struct atl_process_options options = {.argv = argv, .capture = 4096, .timeout = ATL_MINUTE};
-    (void)!atl_process_run(&options, NULL, NULL, NULL); /* after a failure, the mount only waits */
+    struct atl_tool tool = atl_ext4_clear_mmp(source, &arena);
+    tool.timeout = ATL_MINUTE;
+    (void)!atl_tool_run(&tool, &arena, NULL, NULL); /* after a failure, the mount only waits */
 }

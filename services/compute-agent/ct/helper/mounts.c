@@ -13,7 +13,7 @@
 #include "ct/helper/helper.h"
 #include "io/fs.h"
 #include "io/loop_device.h"
-#include "io/process.h"
+#include "tool/ext4.h"
 
 enum { PATH_BYTES = 4096 };
 
@@ -107,10 +107,10 @@ static enum atl_code mount_folder(const Atoll__Lxc__V1__Mount *mount_, const cha
 /* Creates an ext4 file system owned by the container's root user. */
 static enum atl_code format_image(const char *source, uint32_t id, struct atl_error *err)
 {
-    char owner[64];
-    (void)snprintf(owner, sizeof owner, "root_owner=%" PRIu32 ":%" PRIu32 ",discard", id, id);
-    const char *const argv[] = {"mkfs.ext4", "-qF", "-m", "0", "-E", owner, source, NULL};
-    return atl_process_run(&(const struct atl_process_options){.argv = argv}, NULL, NULL, err);
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct atl_ext4_volume volume = {.device = source, .root_id = id, .discards = true};
+    const struct atl_tool tool = atl_ext4_make_volume(&volume, &arena);
+    return atl_tool_run(&tool, &arena, NULL, err);
 }
 
 /* Gives a volume the owner and mode of the folder that it will cover, if the root file system has one. */

@@ -6,12 +6,12 @@
 #include <net/if.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 #include "ct/helper/helper.h"
 #include "drivers/lxc.h"
 #include "io/fs.h"
+#include "io/lock.h"
 #include "io/process.h"
 
 /* Each line has the index and the name of a link. */
@@ -35,8 +35,9 @@ static int await_ports(const char *folder)
         open(atl_arena_format(&arena, "%s/" COMPUTE_CT_PORTS, folder), O_RDONLY | O_CLOEXEC);
     char lines[2048];
     /* The holder of the lock has deadlines. */
-    if (flock(lock_fd, LOCK_SH) == 0 && atl_fs_read_text(done, lines, sizeof lines, NULL, NULL) == ATL_OK &&
-        unlink(done) == 0 && strchr(lines, '\n') != NULL && are_links_current(lines))
+    if (atl_lock_block(lock_fd, ATL_LOCK_SHARED) &&
+        atl_fs_read_text(done, lines, sizeof lines, NULL, NULL) == ATL_OK && unlink(done) == 0 &&
+        strchr(lines, '\n') != NULL && are_links_current(lines))
         return access(failure, F_OK) == 0;
     const char *program = atl_process_sibling("atoll-lxc-plug", &arena);
     (void)unlink(failure); /* it concerns other links */

@@ -5,7 +5,6 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
@@ -17,6 +16,7 @@
 #include "ct/lxc-start/start.h"
 #include "drivers/lxc.h"
 #include "io/fs.h"
+#include "io/lock.h"
 #include "io/process.h"
 
 enum { DEFAULT_MTU = 1500 };
@@ -62,7 +62,7 @@ enum atl_code compute_ct_ports_begin(const Atoll__Lxc__V1__StartSpec *spec, pid_
     const enum atl_code code =
         atl_fs_write(path, bytes, protobuf_c_message_pack(&spec->ports->base, bytes), &options, err);
     ATL_CLOSE_AT_EXIT int lock_fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (code != ATL_OK || flock(lock_fd, LOCK_EX | LOCK_NB) != 0)
+    if (code != ATL_OK || !atl_lock_try(lock_fd, ATL_LOCK_EXCLUSIVE))
         return code;
     const pid_t pid = fork(); /* without this process, the hook does all the work */
     if (pid == 0)

@@ -8,13 +8,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "guest/crash.h"
 #include "io/fs.h"
+#include "io/lock.h"
 #include "io/random.h"
 #include "operation/clone.h"
 #include "task/wait.h"
@@ -45,7 +45,7 @@ static int open_readers(struct compute_vm_task *worker, int flags)
 enum atl_code compute_vm_check_no_readers(struct compute_vm_task *worker, struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int fd = open_readers(worker, 0);
-    if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) == 0)
+    if (fd < 0 || atl_lock_try(fd, ATL_LOCK_EXCLUSIVE))
         return ATL_OK;
     return compute_guest_check_unlocked(&compute_vm_kind, "clone", err);
 }
@@ -117,7 +117,7 @@ static enum atl_code add_reader(struct clone_op *op, struct atl_error *err)
     struct compute_vm_task *worker = op->worker;
     enum compute_state state = COMPUTE_STOPPED;
     op->readers = open_readers(worker, O_CREAT);
-    if (op->readers < 0 || flock(op->readers, LOCK_SH) < 0)
+    if (op->readers < 0 || !atl_lock_block(op->readers, ATL_LOCK_SHARED))
         return atl_fail(err, ATL_E_IO, NULL, "cannot lock the source: %s", strerror(errno));
     if (!op->live)
         return ATL_OK;

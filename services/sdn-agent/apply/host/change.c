@@ -1,13 +1,13 @@
 /* Applies a change of the host's network on trial, and confirms it or rolls it back; see host.h. */
 #include <fcntl.h>
 #include <string.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 #include "apply/host/files.h"
 #include "apply/host/host.h"
 #include "atoll/network/v1/network.msg.h"
 #include "io/fs.h"
+#include "io/lock.h"
 #include "io/log.h"
 #include "io/wait.h"
 #include "pure/network_change.h"
@@ -27,9 +27,7 @@ enum { DEFAULT_CONFIRM_S = 60 };
 /* A service locks this file while it runs. */
 static bool does_lrm_run(const struct sdn_call *call)
 {
-    ATL_CLOSE_AT_EXIT int fd =
-        open(atl_arena_format(call->arena, "%s/ha-lrm.ready", call->run_dir), O_RDONLY | O_CLOEXEC);
-    return fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) != 0;
+    return atl_lock_is_held(atl_arena_format(call->arena, "%s/ha-lrm.ready", call->run_dir));
 }
 
 /* A node is fenced within seconds, long before a rollback. So ha-lrm first gives up its lock and the
