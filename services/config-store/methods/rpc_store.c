@@ -8,7 +8,7 @@
 #include "core/tree/claims.h"
 #include "core/tree/ha_guard.h"
 #include "core/tree/options.h"
-#include "core/tree/sdn_objects.h"
+#include "core/tree/removed.h"
 #include "identity/identity.h"
 #include "identity/pool_guard.h"
 #include "methods/rpc_files.h"

@@ -1,5 +1,5 @@
-/* Compares the objects before and after a transaction; see sdn_objects.h. */
-#include "core/tree/sdn_objects.h"
+/* Compares the objects before and after a transaction; see removed.h. */
+#include "core/tree/removed.h"
 
 #include <string.h>
 
