@@ -53,6 +53,7 @@ endforeach()
 
 atl_unit_test(test_acl test_acl.c LIBS atl_identity atl_pure atl_proto)
 atl_unit_test(test_identity test_identity.c LIBS atl_identity)
+atl_unit_test(test_collection test_collection.c LIBS atl_identity atl_pure atl_proto)
 atl_unit_test(test_ties test_ties.c LIBS atl_ties)
 atl_fuzzer(fuzz_user_cfg fuzz_user_cfg.c LIBS atl_identity)
 atl_fuzzer(fuzz_identity fuzz_identity.c LIBS atl_identity)

@@ -11,7 +11,7 @@
 #include "pure/storage_types.h"
 #include "pure/text.h"
 #include "storage.h"
-#include "tree/txn.h"
+#include "tree/collection.h"
 #include "worker/worker.h"
 
 #define FILE_PATH "storage.cfg"
@@ -92,11 +92,8 @@ static enum atl_code build_transaction(struct atl_request *request, const Protob
     ATL_TRY(storage_read_config(job->agent, &job->arena, &job->config, err));
     storage_read_secrets(job->agent, &job->config, &job->arena);
     ATL_TRY(op->apply(job, &change));
-    const struct atl_file *file = atl_tree_cache_get(job->agent->tree_cache, FILE_PATH);
-    if (file != NULL)
-        atl_txn_compare(txn, FILE_PATH, file->revision);
-    else
-        atl_txn_absent(txn, FILE_PATH);
+
+    (void)atl_txn_depend(txn, job->agent->tree_cache, FILE_PATH);
     atl_txn_put(txn, FILE_PATH, text.length > 0 ? text.data : "", text.length);
     if (job->extra != NULL)
         storage_server_write(job, job->extra, txn);
@@ -437,7 +434,7 @@ void storage_rpc_get(struct storage_agent *agent, struct atl_request *request,
     storage_job_warn(job);
     job->code = storage_config_require(&job->config, get->storage, &job->storage, &job->err);
     if (job->code == ATL_OK)
-        job->output = &storage_api_entry(job->storage, job->config.digest, &job->arena)->base;
+        job->output = &storage_api_entry(job->storage, job->config.file.digest, &job->arena)->base;
     storage_job_end(job);
 }
 
@@ -458,7 +455,7 @@ void storage_rpc_list(struct storage_agent *agent, struct atl_request *request,
             continue;
         if (atl_authorizer_require(job->agent->authorizer, atl_request_principal(request), path, any, NULL) ==
             ATL_OK)
-            reply->entry[reply->n_entry++] = storage_api_entry(storage, job->config.digest, &job->arena);
+            reply->entry[reply->n_entry++] = storage_api_entry(storage, job->config.file.digest, &job->arena);
     }
     job->output = &reply->base;
     storage_job_end(job);

@@ -218,7 +218,7 @@ class Metrics(unittest.TestCase):
         self.assertEqual([self.rest.get(path).get(name) for name in ("port", "path", "disable")], [2004, None, 1])
         self.refused(500, "modified", lambda: self.rest.put(path, port=1, digest=shown["digest"]))
         self.refused(400, "no setting 'bucket'", lambda: self.rest.put(path, bucket="a"))
-        self.refused(400, "not an optional setting", lambda: self.rest.put(path, delete="server"))
+        self.refused(400, "unable to delete required option", lambda: self.rest.put(path, delete="server"))
         self.refused(400, "token", lambda: self.rest.put(path, token="a\r\nHost: b"))
         again = {"server": "127.0.0.1", "port": 1, "disable": 1}
         self.refused(500, "already exists", lambda: self.rest.post(path, type="graphite", **again))

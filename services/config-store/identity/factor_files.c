@@ -33,7 +33,7 @@ void config_factors_store(struct config_edit *edit, const char *user,
 const char *config_factor_of_realm(const struct config_service *config, const char *user,
                                    struct atl_arena *arena)
 {
-    const struct config_sections realms = config_current_realms(config, arena);
+    const struct atl_objects realms = config_current_realms(config, arena);
     const Atoll__Access__V1__Realm *realm = config_realms_find(&realms, strrchr(user, '@') + 1);
     return realm != NULL ? realm->settings->tfa : NULL;
 }

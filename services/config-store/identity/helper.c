@@ -144,7 +144,7 @@ enum atl_code config_helper_wait(const Atoll__Access__V1__HelperRequest *input, 
     return ATL_OK;
 }
 
-struct config_sections config_current_realms(const struct config_service *config, struct atl_arena *arena)
+struct atl_objects config_current_realms(const struct config_service *config, struct atl_arena *arena)
 {
     size_t size = 0;
     const char *text = config_text_ahead(config, CONFIG_DOMAINS, &size);

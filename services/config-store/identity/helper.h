@@ -26,7 +26,7 @@ ATL_MUST_CHECK enum atl_code config_helper_wait(const Atoll__Access__V1__HelperR
                                                 struct atl_error *err);
 
 /* Reads domains.cfg with the queued changes. */
-struct config_sections config_current_realms(const struct config_service *config, struct atl_arena *arena);
+struct atl_objects config_current_realms(const struct config_service *config, struct atl_arena *arena);
 /* Returns a request for a job on a realm, with the realm's stored secret. */
 Atoll__Access__V1__HelperRequest *config_helper_request(const struct config_service *config, const char *job,
                                                         Atoll__Access__V1__Realm *realm,

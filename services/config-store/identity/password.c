@@ -29,7 +29,7 @@ void config_password_check(struct config_service *config, struct atl_request *re
     struct atl_arena *arena = atl_request_arena(request);
     const char *at = strrchr(userid, '@');
     char *name = atl_arena_strndup(arena, userid, (size_t)(at - userid));
-    const struct config_sections realms = config_current_realms(config, arena);
+    const struct atl_objects realms = config_current_realms(config, arena);
     Atoll__Access__V1__Realm *realm = config_realms_find(&realms, at + 1);
     bool is_known = atl_acl_user(atl_authorizer_acl(config->authorizer), userid) != NULL ||
                     strcmp(userid, "root@pam") == 0;

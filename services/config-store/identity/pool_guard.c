@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "atoll/pool/v1/pool.msg.h"
+#include "tree/objects.h"
 
 /* Commits the queued transactions first, because the authorizer knows only committed members. */
 static struct config_pools current_pools(struct config_service *config, struct atl_arena *arena)
@@ -99,13 +100,12 @@ enum atl_code config_handle_check_growth(struct config_service *config, struct a
 
 /* --- changes of pools --- */
 
-static bool store_limits(struct config_edit *edit, const struct config_sections *limits)
+static bool store_limits(struct config_edit *edit, const struct atl_objects *limits)
 {
-    struct atl_buf text = {0};
     struct atl_error error;
-    if (config_sections_write(limits, CONFIG_POOL_LIMITS, &text, &error) != ATL_OK)
+    if (atl_objects_check_readable(limits, &error) != ATL_OK)
         return config_edit_refuse(edit, &error);
-    config_edit_file(edit, CONFIG_POOL_LIMITS, &text);
+    config_edit_objects(edit, limits, NULL);
     return true;
 }
 
@@ -154,7 +154,7 @@ bool config_pool_guard_edit(struct config_edit *edit, const char *pool,
 bool config_pool_guard_forget(struct config_edit *edit, const char *pool)
 {
     struct config_pools pools = current_pools(edit->config, atl_request_arena(edit->request));
-    if (config_sections_find(&pools.limits, pool) == NULL)
+    if (atl_objects_find(&pools.limits, pool) == NULL)
         return true;
     config_pool_limits_change(&pools.limits, pool, NULL);
     return may_set_limits(edit, pool) && store_limits(edit, &pools.limits);

@@ -152,7 +152,7 @@ void config_factors_confirm(struct config_service *config, struct atl_request *r
                             void (*then)(void *user), void *user)
 {
     const char *caller = atl_request_principal(request)->user;
-    const struct config_sections realms = config_current_realms(config, atl_request_arena(request));
+    const struct atl_objects realms = config_current_realms(config, atl_request_arena(request));
     const Atoll__Access__V1__Realm *realm = config_realms_find(&realms, strrchr(caller, '@') + 1);
     if (strcmp(caller, "root@pam") == 0 || (realm != NULL && config_realm_is_openid(realm)))
         then(user);

@@ -239,7 +239,7 @@ void config_handle_login(struct config_service *config, struct atl_request *requ
                                    .challenge = params->tfa_challenge};
     (void)config_store_tree(config->store);
     const struct atl_acl *acl = atl_authorizer_acl(config->authorizer);
-    const struct config_sections realms = config_current_realms(config, arena);
+    const struct atl_objects realms = config_current_realms(config, arena);
     const Atoll__Access__V1__Realm *realm =
         atl_userid_valid(login->user) ? config_realms_find(&realms, strrchr(login->user, '@') + 1) : NULL;
     if (realm == NULL) {

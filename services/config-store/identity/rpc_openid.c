@@ -28,7 +28,7 @@ static struct openid_op *new_op(struct config_service *config, struct atl_reques
 /* Returns NULL if it has refused the request. */
 static Atoll__Access__V1__HelperRequest *find_provider(struct openid_op *op, const char *job)
 {
-    const struct config_sections realms = config_current_realms(op->login.config, op->openid.arena);
+    const struct atl_objects realms = config_current_realms(op->login.config, op->openid.arena);
     op->realm = config_realms_find(&realms, op->openid.realm);
     if (op->realm != NULL && config_realm_is_openid(op->realm))
         return config_helper_request(op->login.config, job, op->realm, op->openid.arena);
@@ -86,7 +86,7 @@ static void on_account_stored(const struct config_store_result *result, void *us
 static bool store_account(struct config_edit *edit, const void *params)
 {
     struct openid_op *op = *(struct openid_op *const *)params;
-    const struct config_sections realms = config_current_realms(edit->config, op->openid.arena);
+    const struct atl_objects realms = config_current_realms(edit->config, op->openid.arena);
     if (!config_openid_apply(&op->account, &realms, config_new_stamp(), edit->acl)) {
         continue_login(op);
         return false;

@@ -34,16 +34,7 @@ ATL_MUST_CHECK enum atl_code config_sync_prepare(const struct config_service *co
                                                  struct atl_error *err);
 atl_task_fn config_task_sync;
 
-void config_handle_list_sync_jobs(struct config_service *config, struct atl_request *request,
-                                  const Atoll__Access__V1__ListSyncJobsRequest *in);
-void config_handle_get_sync_job(struct config_service *config, struct atl_request *request,
-                                const Atoll__Access__V1__SyncJobRequest *in);
-void config_handle_create_sync_job(struct config_service *config, struct atl_request *request,
-                                   const Atoll__Access__V1__CreateSyncJobRequest *in);
-void config_handle_update_sync_job(struct config_service *config, struct atl_request *request,
-                                   const Atoll__Access__V1__UpdateSyncJobRequest *in);
-void config_handle_delete_sync_job(struct config_service *config, struct atl_request *request,
-                                   const Atoll__Access__V1__SyncJobRequest *in);
+atl_handler_fn config_handle_sync_jobs; /* all five methods */
 
 struct config_sync_scheduler;
 struct config_sync_scheduler *config_sync_scheduler_new(struct config_service *config);

@@ -14,7 +14,7 @@ enum atl_code config_sync_prepare(const struct config_service *config, const cha
                                   const Atoll__Access__V1__SyncOptions *options, struct atl_arena *arena,
                                   Atoll__Access__V1__SyncWork **ret_work, struct atl_error *err)
 {
-    const struct config_sections realms = config_current_realms(config, arena);
+    const struct atl_objects realms = config_current_realms(config, arena);
     Atoll__Access__V1__Realm *realm = config_realms_find(&realms, name);
     if (realm == NULL)
         return atl_fail(err, ATL_E_ABSENT, "realm", "domain '%s' does not exist", name);
@@ -60,7 +60,7 @@ static void on_listed(const Atoll__Access__V1__HelperReply *reply, const struct 
     }
     struct config_edit copy;
     config_edit_begin(&copy, op->config, op->request);
-    const struct config_sections realms = config_current_realms(op->config, copy.acl->arena);
+    const struct atl_objects realms = config_current_realms(op->config, copy.acl->arena);
     op->sync.realms = &realms;
     op->sync.listing = reply->listing ?: pb_access_listing_new(copy.acl->arena);
     Atoll__Access__V1__SyncReport *report = config_sync_apply(&op->sync, copy.acl);
@@ -115,7 +115,7 @@ static void remove_secrets(struct config_edit *edit, const struct atl_acl *befor
 static bool apply_listing(struct config_edit *edit, const void *input)
 {
     const Atoll__Access__V1__ApplySyncRequest *params = input;
-    const struct config_sections realms = config_current_realms(edit->config, edit->acl->arena);
+    const struct atl_objects realms = config_current_realms(edit->config, edit->acl->arena);
     const struct config_sync sync = {.realms = &realms,
                                      .realm = config_realms_find(&realms, params->realm),
                                      .options = params->options,

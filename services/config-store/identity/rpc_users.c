@@ -108,7 +108,7 @@ bool *config_visible_users(struct atl_subject *subject, struct atl_arena *arena)
     return visible;
 }
 
-static void add_login_state(const struct config_service *config, const struct config_sections *realms,
+static void add_login_state(const struct config_service *config, const struct atl_objects *realms,
                             Atoll__Access__V1__UsersRow *row)
 {
     const Atoll__Access__V1__Realm *realm = config_realms_find(realms, strrchr(row->userid, '@') + 1);
@@ -133,7 +133,7 @@ void config_handle_list_users(struct config_service *config, struct atl_request 
     const struct atl_acl *acl = subject.acl;
     const struct atl_list *groups = list_memberships(acl, arena);
     const bool *visible = config_visible_users(&subject, arena);
-    const struct config_sections realms = config_current_realms(config, arena);
+    const struct atl_objects realms = config_current_realms(config, arena);
     config_report_users(config, request, &subject);
     Atoll__Access__V1__ListUsersReply reply = pb_access_list_users_reply();
     reply.entry = atl_arena_array(arena, Atoll__Access__V1__UsersRow *, acl->user_count + 1);
@@ -333,7 +333,7 @@ enum atl_code config_handle_create_user(struct config_service *config, struct at
     struct create_op *create_op = atl_arena_new(atl_request_arena(request), struct create_op);
     *create_op = (struct create_op){.config = config, .request = request, .input = params};
     const char *realm = strrchr(params->userid, '@');
-    const struct config_sections realms = config_current_realms(config, atl_request_arena(request));
+    const struct atl_objects realms = config_current_realms(config, atl_request_arena(request));
     if (realm == NULL || config_realms_find(&realms, realm + 1) == NULL)
         return atl_fail(err, ATL_E_INVALID, "userid", "'%s' is not NAME@REALM of a realm that exists",
                         params->userid);

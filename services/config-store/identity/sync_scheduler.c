@@ -87,10 +87,10 @@ static int64_t run_pass(int64_t now, void *user)
         return now + 1;
     size_t size = 0;
     const char *text = config_text_ahead(self->config, CONFIG_JOBS, &size);
-    const struct config_sections jobs = config_sync_jobs_read(text, size, &self->arena);
+    const struct atl_objects jobs = config_sync_jobs_read(text, size, &self->arena);
     int64_t next = 0;
     for (size_t i = 0; i < jobs.count; i++) {
-        const Atoll__Access__V1__SyncJob *job = config_sync_job_of(&jobs.items[i], &self->arena);
+        const Atoll__Access__V1__SyncJob *job = config_sync_job_of(&jobs.items[i]);
         if (job == NULL)
             continue;
         const struct config_sync_times times = config_sync_times_read(

@@ -358,14 +358,14 @@ static enum atl_code remove_firewalls(const struct config_service *config, const
     return ATL_OK;
 }
 
-struct sdn_change {
+struct txn_view {
     const struct config_service *config;
     const struct config_txn *txn;
 };
 
-static const char *read_sdn_file(void *user, const char *path, bool is_after, size_t *ret_size)
+static const char *read_txn_file(void *user, const char *path, bool is_after, size_t *ret_size)
 {
-    const struct sdn_change *change = user;
+    const struct txn_view *change = user;
     const struct config_op *op = is_after ? find_last_op(change->txn, path) : NULL;
     if (op == NULL)
         return config_text_ahead(change->config, path, ret_size);
@@ -373,42 +373,44 @@ static const char *read_sdn_file(void *user, const char *path, bool is_after, si
     return *ret_size > 0 ? (const char *)op->bytes : "";
 }
 
-static enum atl_code add_sdn_op(struct config_txn *txn, struct config_op *ops, struct config_op op,
-                                struct atl_error *err)
+static enum atl_code add_op(struct config_txn *txn, struct config_op *ops, struct config_op op,
+                            struct atl_error *err)
 {
-    if (txn->op_count == CONFIG_TXN_OPS_MAX)
+    if (txn->op_count >= CONFIG_TXN_OPS_MAX)
         return atl_fail(err, ATL_E_LIMIT, NULL,
                         "the change removes too many vnets with firewall rules; remove at most 80 at a time");
     ops[txn->op_count++] = op;
     return ATL_OK;
 }
 
-/* The next zone or vnet of a name must not inherit the permissions and rules of a removed one. */
-static enum atl_code forget_sdn_objects(const struct config_service *config, struct config_txn *txn,
-                                        struct config_op *ops, struct atl_arena *arena, struct atl_error *err)
+/* Removes the permissions and firewall rules of removed objects, so that new ones do not inherit them. */
+static enum atl_code forget_objects(const struct config_service *config, const char *service,
+                                    struct config_txn *txn, struct config_op *ops, struct atl_arena *arena,
+                                    struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
-    const struct config_sdn_reader reader = {read_sdn_file, &(struct sdn_change){config, txn}};
-    const struct config_sdn_removed removed = config_sdn_find_removed(&reader, arena);
+    const struct config_txn_reader reader = {read_txn_file, &(struct txn_view){config, txn}};
+    const struct config_removed removed = config_find_removed(&reader, service, arena);
     size_t size = 0;
     for (size_t i = 0; i < removed.files.count; i++) {
         const struct config_op op = {.kind = CONFIG_DELETE, .path = removed.files.items[i]};
         (void)config_text_ahead(config, op.path, &size);
-        if (size > 0 && add_sdn_op(txn, ops, op, err) != ATL_OK)
+        if (size > 0 && add_op(txn, ops, op, err) != ATL_OK)
             return ATL_E_LIMIT;
     }
     if (removed.acl_paths.count == 0)
         return ATL_OK;
-    const char *text = config_text_ahead(config, CONFIG_USERS, &size);
+
+    const char *text = read_txn_file(reader.user, CONFIG_USERS, true, &size);
     struct atl_acl *acl = atl_acl_parse(text, size, arena, NULL);
-    if (!config_forget_paths(acl, &removed.acl_paths))
+    if (!config_forget_removed(acl, &removed))
         return ATL_OK;
     atl_acl_write(acl, &out);
     const struct config_op put = {.kind = CONFIG_PUT,
                                   .path = CONFIG_USERS,
                                   .bytes = atl_arena_copy(arena, out.data, out.length),
                                   .size = out.length};
-    return add_sdn_op(txn, ops, put, err);
+    return add_op(txn, ops, put, err);
 }
 
 /* Guests under high availability change only while their node holds its lock. */
@@ -433,7 +435,7 @@ static enum atl_code build_txn(struct config_service *config, const char *servic
     const bool is_sdn = strcmp(service, "sdn-agent") == 0;
     struct config_compare *compares = atl_arena_array(arena, struct config_compare, message->n_compare + 1);
     struct config_op *ops = atl_arena_array(arena, struct config_op,
-                                            4 * message->n_operation + 3 + (is_sdn ? CONFIG_TXN_OPS_MAX : 0));
+                                            4 * message->n_operation + 4 + (is_sdn ? CONFIG_TXN_OPS_MAX : 0));
     enum atl_code code = ATL_OK;
     for (size_t i = 0; i < message->n_compare && code == ATL_OK; i++)
         code = parse_compare(service, message->compare[i], &compares[i], err);
@@ -456,8 +458,7 @@ static enum atl_code build_txn(struct config_service *config, const char *servic
     find_freed_ids(config_store_ahead(config->store), is_mount, txn, ops, arena, frees_id);
     ATL_TRY(update_guest_acl(config, frees_id, message, txn, ops, arena, err));
     ATL_TRY(remove_firewalls(config, frees_id, message, txn, ops, arena, err));
-    if (is_sdn)
-        ATL_TRY(forget_sdn_objects(config, txn, ops, arena, err));
+    ATL_TRY(forget_objects(config, service, txn, ops, arena, err));
     return update_replicas(config, message, txn, ops, arena, err);
 }
 

@@ -11,6 +11,7 @@
 #include "io/log.h"
 #include "io/process.h"
 #include "metrics/metrics.h"
+#include "tree/objects.h"
 #include "view/view.h"
 
 /* Added to the server's timeout, for name resolution and for a batch of several requests. */
@@ -112,12 +113,9 @@ static void send_to(struct config_senders *senders, const Atoll__Metrics__V1__Se
 void config_senders_tick(struct config_senders *senders, int64_t now_s)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const struct config_file *file =
-        config_tree_get(config_store_tree(senders->config->store), CONFIG_SERVERS_FILE);
-    struct config_servers servers = {0};
-    if (file != NULL &&
-        config_servers_read((const char *)file->bytes, file->size, &arena, &servers, NULL) != ATL_OK)
-        servers.count = 0; /* the list of servers reports the error */
+    struct atl_objects servers;
+    (void)config_objects_load(config_store_tree(senders->config->store), &config_metric_servers, &arena,
+                              &servers, NULL); /* the list of servers reports a failure */
     for (size_t i = 0; i < servers.count; i++) {
         const Atoll__Metrics__V1__Server *server = config_servers_at(&servers, i);
         if (server != NULL && !server->settings->disable)

@@ -33,7 +33,7 @@ static void check_reads_back(const struct atl_acl *acl)
         atl_assert(strcmp(again->users[i].id, acl->users[i].id) == 0 && again->users[i].keys[0] == '\0');
 }
 
-static void try_openid(char *text, const struct config_sections *realms)
+static void try_openid(char *text, const struct atl_objects *realms)
 {
     static const uint8_t key[ATL_CSRF_KEY_SIZE] = {0};
     struct atl_arena *arena = realms->arena;
@@ -54,7 +54,7 @@ static void try_openid(char *text, const struct config_sections *realms)
         atl_assert(reply.claims != NULL);
 }
 
-static void try_directory(char *text, const struct config_sections *realms)
+static void try_directory(char *text, const struct atl_objects *realms)
 {
     struct atl_arena *arena = realms->arena;
     Atoll__Access__V1__Listing listing = pb_access_listing();
@@ -102,7 +102,7 @@ static void try_factors(char *text, char *encoded, struct atl_arena *arena)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
-    const struct config_sections realms = config_realms_read(domains, sizeof domains - 1, &arena, NULL);
+    const struct atl_objects realms = config_realms_read(domains, sizeof domains - 1, &arena, NULL);
     char *text = atl_arena_strndup(&arena, (const char *)data, size);
     char *encoded = config_base64url(data, size, &arena);
     const struct atl_bytes decoded = config_base64url_decode(encoded, &arena);

@@ -12,11 +12,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     char *text = atl_arena_alloc(&arena, size + 1);
-    struct config_servers servers;
+    struct atl_objects servers = {.collection = &config_metric_servers, .arena = &arena};
     struct config_history_line line;
     if (size > 0)
         memcpy(text, data, size);
-    if (config_servers_read(text, size, &arena, &servers, NULL) == ATL_OK) {
+    if (atl_objects_read(&servers, text, size, NULL) == ATL_OK) {
         for (size_t i = 0; i < servers.count; i++) {
             const Atoll__Metrics__V1__Server *server = config_servers_at(&servers, i);
             if (server == NULL)
@@ -24,7 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             atl_assert(strchr(server->id, '/') == NULL);
             atl_assert(strpbrk(config_server_arguments(server, &arena)[6], " \r\n#") == NULL);
         }
-        config_servers_write(&servers, &out);
+        atl_objects_write(&servers, &out);
     }
     if (config_history_parse_line(atl_arena_strdup(&arena, text), &line))
         atl_assert(strchr(line.name, '/') == NULL);

@@ -63,7 +63,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct atl_buf out = {0};
     try_tree(text, strlen(text), &arena);
     try_status(text);
-    const struct config_sections realms = config_realms_read(text, strlen(text), &arena, NULL);
+    const struct atl_objects realms = config_realms_read(text, strlen(text), &arena, NULL);
     atl_assert(config_realms_find(&realms, "pam") != NULL);
     config_secret_set(text, "name", ':', "value", &out);
     const char *found = config_secret_get(out.data, "name", ':', &arena);

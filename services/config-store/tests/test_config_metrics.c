@@ -270,15 +270,15 @@ static void unknown_servers_are_kept_but_not_used(void **state)
     static const char text[] =
         "influxdb: one\n\tserver ::1\n\tport 8086\n\tinfluxdbproto https\n\tbucket a&b c\n"
         "\tapi-path-prefix /x/y/\n\nopentelemetry: two\n\tserver ::1\n\tport 1\n";
-    struct config_servers servers;
-    assert_int_equal(config_servers_read(text, sizeof text - 1, &arena, &servers, NULL), ATL_OK);
+    struct atl_objects servers = {.collection = &config_metric_servers, .arena = &arena};
+    assert_int_equal(atl_objects_read(&servers, text, sizeof text - 1, NULL), ATL_OK);
     assert_int_equal(servers.count, 2);
     assert_null(config_servers_at(&servers, 1));
     const char **arguments = config_server_arguments(config_servers_at(&servers, 0), &arena);
     assert_string_equal(arguments[6], "/x/y/api/v2/write?org=proxmox&bucket=a%26b%20c");
     assert_string_equal(arguments[7], "verify");
-    assert_int_equal(config_servers_delete(&servers, "one", NULL), ATL_OK);
-    config_servers_write(&servers, &out);
+    atl_objects_remove(&servers, atl_objects_find(&servers, "one"));
+    atl_objects_write(&servers, &out);
     expect_part("opentelemetry: two\n");
 }
 

@@ -27,7 +27,7 @@ static int forget(void **state)
 static const char *user_for(const char *setting, const char *claims, const char *userinfo)
 {
     const char *text = atl_arena_format(&arena, REALM "\t%s\n", setting);
-    const struct config_sections realms = config_realms_read(text, strlen(text), &arena, NULL);
+    const struct atl_objects realms = config_realms_read(text, strlen(text), &arena, NULL);
     const struct config_openid login = {.realm = "sso", .nonce = "N", .now = 1000, .arena = &arena};
     Atoll__Access__V1__HelperReply reply = pb_access_helper_reply();
     struct config_openid_account account;

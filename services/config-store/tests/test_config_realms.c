@@ -6,7 +6,7 @@
 
 static struct atl_arena arena;
 static struct atl_warnings warnings;
-static struct config_sections realms;
+static struct atl_objects realms;
 
 static void read_text(const char *text)
 {

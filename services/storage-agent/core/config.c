@@ -1,4 +1,4 @@
-/* Parses and interprets storage.cfg; see config.h. */
+/* Parses and interprets storage.cfg. */
 #include "core/config.h"
 
 #include <stdio.h>
@@ -10,6 +10,12 @@
 #include "pure/import_lock.h"
 #include "pure/lines.h"
 #include "pure/storage_types.h"
+
+static const struct atl_collection storages = {.path = "storage.cfg",
+                                               .table = &atl_msg_storage_v1_Entry,
+                                               .noun = "storage ID",
+                                               .id_field = "storage",
+                                               .exists = "already defined"};
 
 /* The default folder of each content type, as API users expect it. */
 static const char *const usual_dirs[STORAGE_CONTENTS] = {
@@ -219,18 +225,14 @@ const Atoll__Storage__V1__Config *storage_settings(const struct storage_definiti
 enum atl_code storage_config_read(const char *text, size_t length, struct atl_arena *arena,
                                   struct storage_config *ret_config, struct atl_error *err)
 {
-    struct storage_config config = {.keyring = atl_arena_new(arena, struct storage_keyring)};
-    struct atl_errors *errors = atl_arena_new(arena, struct atl_errors);
-    enum atl_code code = ATL_OK;
-    if (length > 0)
-        code = atl_sections_decode(&atl_msg_storage_v1_Entry, "type", "storage", text, length, arena,
-                                   &config.sections, &config.count, errors);
-    if (code != ATL_OK)
-        return atl_fail(err, code, NULL, "cannot parse storage.cfg: %s",
-                        errors->count > 0 ? errors->items[0].text : "not a section file");
+    struct storage_config config = {.file = {.collection = &storages, .arena = arena},
+                                    .keyring = atl_arena_new(arena, struct storage_keyring)};
+    ATL_TRY(atl_objects_read(&config.file, text, length, err));
+
+    config.count = config.file.count;
     config.storages = atl_arena_array(arena, struct storage_definition, config.count + 1);
     for (size_t i = 0; i < config.count; i++) {
-        const Atoll__Storage__V1__Entry *entry = (const void *)config.sections[i].message;
+        const Atoll__Storage__V1__Entry *entry = (const void *)config.file.items[i].message;
         struct storage_definition *storage = &config.storages[i];
         storage->entry = entry;
         storage->secrets.keyring = config.keyring;
@@ -246,7 +248,6 @@ enum atl_code storage_config_read(const char *text, size_t length, struct atl_ar
                 storage_config_find(&config, atl_arena_strndup(arena, base, strcspn(base, ":")));
     }
     config.text = atl_text_decode(text ?: "", length, arena, NULL);
-    atl_digest(text ?: "", length, config.digest);
     *ret_config = config;
     return ATL_OK;
 }

@@ -13,7 +13,7 @@
 #include "atoll/storage/v1/storage.pb-c.h"
 #include "core/volume.h"
 #include "pure/codec.h"
-#include "pure/digest.h"
+#include "pure/collection.h"
 #include "pure/storage_types.h"
 #include "pure/warnings.h"
 
@@ -85,17 +85,16 @@ struct storage_definition {
 };
 
 struct storage_config {
-    struct atl_section *sections;        /* message: Entry */
+    struct atl_objects file;             /* message: Entry */
     struct storage_definition *storages; /* same order and count */
     size_t count;
     struct storage_keyring *keyring;
     char *text; /* the file as UTF-8 */
-    char digest[ATL_DIGEST_SIZE];
 };
 
 /*
  * Parses storage.cfg; text is NULL if the file is missing. Invalid lines and sections are kept and are not
- * fatal. Errors: ATL_E_INVALID not a section file.
+ * fatal. Errors: ATL_E_STATE the file is not text.
  */
 ATL_MUST_CHECK enum atl_code storage_config_read(const char *text, size_t length, struct atl_arena *arena,
                                                  struct storage_config *ret_config, struct atl_error *err);

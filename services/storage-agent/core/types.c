@@ -1,4 +1,4 @@
-/* The storage types, and validated changes to storage.cfg; see config.h. */
+/* The storage types, and validated changes to storage.cfg. */
 #include "core/types.h"
 
 #include <string.h>
@@ -142,19 +142,19 @@ void storage_config_check(const struct storage_config *config, struct atl_warnin
         check_values(storage->type, storage->entry->config, warnings->arena, errors);
         for (size_t k = 0; k < errors->count; k++) {
             const char *key = errors->items[k].field;
-            atl_warnings_add(warnings, line_of(config->text, config->sections[i].line, key), key, "%s",
+            atl_warnings_add(warnings, line_of(config->text, config->file.items[i].line, key), key, "%s",
                              errors->items[k].text);
         }
     }
 }
 
-static enum atl_code encode_if_valid(const struct storage_change *change, const struct atl_section *sections,
-                                     size_t count)
+/* Fails if a check has found faults. Otherwise writes the file. */
+static enum atl_code write_if_valid(const struct atl_objects *file, const struct storage_change *change)
 {
     if (change->errors->count > 0)
         return atl_fail(change->err, ATL_E_INVALID, change->errors->items[0].field,
                         "Parameter verification failed.");
-    atl_sections_encode(&atl_msg_storage_v1_Entry, "type", "storage", sections, count, change->ret_text);
+    atl_objects_write(file, change->ret_text);
     return ATL_OK;
 }
 
@@ -163,50 +163,48 @@ enum atl_code storage_config_add(const struct storage_config *config,
                                  const struct storage_change *change)
 {
     const struct atl_storage_type *type = atl_storage_type_find(request->type);
-    if (storage_config_find(config, request->storage) != NULL)
-        return atl_fail(change->err, ATL_E_EXISTS, NULL, "storage ID '%s' already defined", request->storage);
+    struct atl_objects file = config->file;
+    struct atl_change addition = {
+        .verb = ATL_POST, .table = &atl_msg_storage_v1_CreateRequest, .input = &request->base};
+    file.arena = arena;
+    ATL_TRY(atl_objects_change(&file, &addition, change->err));
     if (config->count >= STORAGE_STORAGES_MAX)
         return atl_fail(change->err, ATL_E_INVALID, "storage",
                         "a cluster can have at most %d storages; remove one first", STORAGE_STORAGES_MAX);
     if (type == NULL)
         return atl_fail(change->err, ATL_E_UNIMPLEMENTED, "type", "storage type '%s' is not implemented",
                         request->type);
-    Atoll__Storage__V1__Config *settings = pb_storage_config_new(arena);
-    if (request->config != NULL)
-        *settings = *request->config;
+
+    const Atoll__Storage__V1__Config *settings = ((const Atoll__Storage__V1__Entry *)addition.after)->config;
     for (const char *const *key = type->fixed; *key != NULL; key++) {
         if (!atl_message_given(&atl_msg_storage_v1_Config, base_of(settings), *key))
             atl_errors_add(change->errors, *key, "property is missing and it is not optional");
     }
     check_values(type, settings, arena, change->errors);
-    Atoll__Storage__V1__Entry *entry = pb_storage_entry_new(arena);
-    entry->type = request->type;
-    entry->storage = request->storage;
-    entry->config = settings;
-    struct atl_section *sections = atl_arena_array(arena, struct atl_section, config->count + 1);
-    if (config->count > 0)
-        memcpy(sections, config->sections, config->count * sizeof *sections);
-    sections[config->count] = (struct atl_section){.name = request->storage, .message = &entry->base};
-    return encode_if_valid(change, sections, config->count + 1);
+    return write_if_valid(&file, change);
 }
 
-static void clear_keys(const struct atl_storage_type *type, const char *list,
-                       Atoll__Storage__V1__Config *settings, struct atl_arena *arena,
-                       struct atl_errors *errors)
+/* Checks an update against the settings that the storage's type has, and those that it fixes. */
+static void check_update(const struct atl_storage_type *type,
+                         const Atoll__Storage__V1__UpdateRequest *request, struct atl_arena *arena,
+                         struct atl_errors *errors)
 {
-    for (const char *at = list; *at != '\0';) {
-        at += strspn(at, ",; ");
-        size_t length = strcspn(at, ",; ");
-        if (length == 0)
-            break;
-        const char *name = atl_arena_strndup(arena, at, length);
-        if (is_listed(type->fixed, name))
-            atl_errors_add(errors, "delete", "unable to delete required option '%s'", name);
-        else if (!is_listed(type->keys, name))
-            atl_errors_add(errors, "delete", "a storage of type '%s' has no setting '%s'", type->name, name);
-        else
-            (void)atl_message_clear(&atl_msg_storage_v1_Config, &settings->base, name); /* not given: fine */
-        at += length;
+    if (request->config != NULL) {
+        for (const char *const *key = type->fixed; *key != NULL; key++) {
+            if (atl_message_given(&atl_msg_storage_v1_Config, base_of(request->config), *key))
+                atl_errors_add(errors, *key, "can't change value of fixed parameter '%s'", *key);
+        }
+        check_values(type, request->config, arena, errors);
+    }
+
+    const struct atl_list names = atl_list_from_text(request->delete_, arena);
+    for (size_t i = 0; i < names.count; i++) {
+        const struct atl_deletion deletion = {.name = names.items[i],
+                                              .is_known = is_listed(type->keys, names.items[i]),
+                                              .is_required = is_listed(type->fixed, names.items[i])};
+        struct atl_error error;
+        if (atl_deletion_check(deletion, &error) != ATL_OK)
+            atl_errors_add(errors, error.field, "%s", error.text);
     }
 }
 
@@ -216,31 +214,19 @@ enum atl_code storage_config_change(const struct storage_config *config,
 {
     const struct storage_definition *storage = NULL;
     ATL_TRY(storage_config_require(config, request->storage, &storage, change->err));
-    ATL_TRY(atl_digest_check(config->digest, request->digest, change->err));
-    const struct atl_storage_type *type = storage->type;
-    if (type == NULL)
+    ATL_TRY(atl_digest_check(config->file.digest, request->digest, change->err));
+    if (storage->type == NULL)
         return atl_fail(change->err, ATL_E_UNIMPLEMENTED, NULL, "storage type '%s' is not implemented",
                         storage->type_name);
-    Atoll__Storage__V1__Entry *entry = pb_storage_entry_new(arena);
-    Atoll__Storage__V1__Config *settings = pb_storage_config_new(arena);
-    *entry = *storage->entry;
-    if (entry->config != NULL)
-        *settings = *entry->config;
-    entry->config = settings;
-    if (request->config != NULL) {
-        for (const char *const *key = type->fixed; *key != NULL; key++) {
-            if (atl_message_given(&atl_msg_storage_v1_Config, base_of(request->config), *key))
-                atl_errors_add(change->errors, *key, "can't change value of fixed parameter '%s'", *key);
-        }
-        check_values(type, request->config, arena, change->errors);
-        atl_message_merge(&atl_msg_storage_v1_Config, &settings->base, base_of(request->config), arena);
-    }
-    if (request->delete_ != NULL)
-        clear_keys(type, request->delete_, settings, arena, change->errors);
-    struct atl_section *sections = atl_arena_array(arena, struct atl_section, config->count);
-    memcpy(sections, config->sections, config->count * sizeof *sections);
-    sections[storage - config->storages].message = &entry->base;
-    return encode_if_valid(change, sections, config->count);
+    check_update(storage->type, request, arena, change->errors);
+
+    struct atl_objects file = config->file;
+    struct atl_change update = {
+        .verb = ATL_PUT, .table = &atl_msg_storage_v1_UpdateRequest, .input = &request->base};
+    file.arena = arena;
+    if (change->errors->count == 0)
+        ATL_TRY(atl_objects_change(&file, &update, change->err));
+    return write_if_valid(&file, change);
 }
 
 enum atl_code storage_config_remove(const struct storage_config *config, const char *id,
@@ -248,9 +234,9 @@ enum atl_code storage_config_remove(const struct storage_config *config, const c
 {
     const struct storage_definition *storage = NULL;
     ATL_TRY(storage_config_require(config, id, &storage, change->err));
-    size_t at = (size_t)(storage - config->storages);
-    atl_sections_encode(&atl_msg_storage_v1_Entry, "type", "storage", config->sections, at, change->ret_text);
-    atl_sections_encode(&atl_msg_storage_v1_Entry, "type", "storage", config->sections + at + 1,
-                        config->count - at - 1, change->ret_text);
+
+    struct atl_objects file = config->file;
+    atl_objects_remove(&file, &file.items[storage - config->storages]);
+    atl_objects_write(&file, change->ret_text);
     return ATL_OK;
 }

@@ -4,6 +4,7 @@
 #include "bus/handlers.h"
 #include "download/download.h"
 #include "tree/cache_text.h"
+#include "tree/collection.h"
 
 static enum atl_code read_sources(struct storage_agent *agent, struct atl_request *request,
                                   struct storage_sources *ret_sources, struct atl_error *err)
@@ -55,33 +56,20 @@ static enum atl_code handle_get(struct storage_agent *agent, struct atl_request 
     return err->code;
 }
 
-static enum atl_code apply_change(const struct storage_sources *sources, const ProtobufCMessage *input,
-                                  struct atl_arena *arena, struct storage_source_files *files,
-                                  struct atl_error *err)
-{
-    if (input->descriptor == &atoll__image__v1__create_source_request__descriptor)
-        return storage_sources_add(sources, (const void *)input, arena, files, err);
-    if (input->descriptor == &atoll__image__v1__update_source_request__descriptor)
-        return storage_sources_change(sources, (const void *)input, arena, files, err);
-    return storage_sources_remove(sources, ((const Atoll__Image__V1__SourceRequest *)input)->id, arena, files,
-                                  err);
-}
-
 static enum atl_code build_transaction(struct atl_request *request, const ProtobufCMessage *input,
                                        struct atl_txn *txn, void *user, struct atl_errors *errors,
                                        struct atl_error *err)
 {
     struct storage_agent *agent = user;
-    const struct atl_file *file = atl_tree_cache_get(agent->tree_cache, STORAGE_SOURCES_FILE);
+    const struct atl_rpc *rpc = atl_request_rpc(request);
+    struct atl_change change = {.verb = rpc->verb, .table = rpc->input, .input = input};
     struct storage_source_files files = {0};
     struct storage_sources sources = {0};
     (void)errors;
     ATL_TRY(read_sources(agent, request, &sources, err));
-    ATL_TRY(apply_change(&sources, input, atl_request_arena(request), &files, err));
-    if (file != NULL)
-        atl_txn_compare(txn, STORAGE_SOURCES_FILE, file->revision);
-    else
-        atl_txn_absent(txn, STORAGE_SOURCES_FILE);
+    ATL_TRY(storage_sources_change(&sources, &change, &files, err));
+
+    (void)atl_txn_depend(txn, agent->tree_cache, STORAGE_SOURCES_FILE);
     atl_txn_put(txn, STORAGE_SOURCES_FILE, files.sources.data, files.sources.length);
     const struct atl_file *passwords = atl_tree_cache_get(agent->tree_cache, STORAGE_SOURCE_PASSWORDS);
     if (passwords != NULL) /* a new password alone does not change images.cfg */

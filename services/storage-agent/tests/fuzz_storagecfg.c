@@ -24,7 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             atl_assert(left.count + 1 == config.count);
         }
         for (size_t i = 0; i < config.count; i++)
-            (void)storage_api_entry(&config.storages[i], config.digest, &arena);
+            (void)storage_api_entry(&config.storages[i], config.file.digest, &arena);
         atl_buf_done(&text);
     }
     atl_arena_done(&arena);

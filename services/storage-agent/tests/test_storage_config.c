@@ -110,9 +110,9 @@ static void the_digest_is_the_sha1_of_the_file(void **state)
     struct bench *bench = *state;
     struct storage_config empty;
     assert_atl_ok(storage_config_read(NULL, 0, &bench->arena, &empty, &bench->err), &bench->err);
-    assert_string_equal(empty.digest, "da39a3ee5e6b4b0d3255bfef95601890afd80709");
-    assert_int_equal(strlen(bench->config.digest), 40);
-    assert_string_not_equal(bench->config.digest, empty.digest);
+    assert_string_equal(empty.file.digest, "da39a3ee5e6b4b0d3255bfef95601890afd80709");
+    assert_int_equal(strlen(bench->config.file.digest), 40);
+    assert_string_not_equal(bench->config.file.digest, empty.file.digest);
 }
 
 static void a_new_storage_comes_last_and_others_stay_as_they_are(void **state)
@@ -211,7 +211,7 @@ static void a_change_keeps_the_rest_and_honours_the_digest(void **state)
     config.shared = true;
     assert_int_equal(storage_config_change(&bench->config, &request, &bench->arena, &bench->change),
                      ATL_E_CONFLICT);
-    request.digest = bench->config.digest;
+    request.digest = bench->config.file.digest;
     request.delete_ = deleted_keys;
     assert_atl_ok(storage_config_change(&bench->config, &request, &bench->arena, &bench->change),
                   &bench->err);

@@ -154,7 +154,9 @@ static void the_password_of_a_source_is_kept_apart_and_stays_with_its_address(vo
     Atoll__Image__V1__UpdateSourceRequest request = pb_image_update_source_request();
     pb_image_update_source_request_set_id(&request, "old");
     assert_int_equal(storage_sources_read("", old, strlen(old), &arena, &sources, NULL), ATL_OK);
-    assert_int_equal(storage_sources_change(&sources, &request, &arena, &files, NULL), ATL_OK);
+    struct atl_change change = {
+        .verb = ATL_PUT, .table = &atl_msg_image_v1_UpdateSourceRequest, .input = &request.base};
+    assert_int_equal(storage_sources_change(&sources, &change, &files, NULL), ATL_OK);
     assert_null(strstr(files.sources.data, "first"));
     assert_null(strstr(files.sources.data, "second"));
 

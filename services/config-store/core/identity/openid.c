@@ -244,7 +244,7 @@ static void create_user(const struct config_openid_account *account, uint64_t st
     user->lastname = account->lastname ?: "";
 }
 
-static bool set_groups(const struct config_openid_account *account, const struct config_sections *realms,
+static bool set_groups(const struct config_openid_account *account, const struct atl_objects *realms,
                        const Atoll__Access__V1__Realm *realm, struct atl_acl *acl)
 {
     const Atoll__Access__V1__ServerSettings *server = realm->settings->server;
@@ -273,7 +273,7 @@ static bool set_groups(const struct config_openid_account *account, const struct
     return changed;
 }
 
-bool config_openid_apply(const struct config_openid_account *account, const struct config_sections *realms,
+bool config_openid_apply(const struct config_openid_account *account, const struct atl_objects *realms,
                          uint64_t stamp, struct atl_acl *acl)
 {
     const Atoll__Access__V1__Realm *realm = config_realms_find(realms, strrchr(account->user, '@') + 1);

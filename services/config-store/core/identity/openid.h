@@ -48,7 +48,7 @@ ATL_MUST_CHECK enum atl_code config_openid_read_account(const struct config_open
                                                         struct atl_error *err);
 
 /* Creates the user and sets its groups, as far as the realm asks for it. Returns whether the acl changed. */
-bool config_openid_apply(const struct config_openid_account *account, const struct config_sections *realms,
+bool config_openid_apply(const struct config_openid_account *account, const struct atl_objects *realms,
                          uint64_t stamp, struct atl_acl *acl);
 
 #endif

@@ -25,12 +25,14 @@ static const struct {
 
 /* --- the file --- */
 
-static struct config_sections read_limits(const char *text, size_t size, struct atl_arena *arena,
-                                          struct atl_warnings *warnings)
+static const struct atl_collection collection = {
+    .path = CONFIG_POOL_LIMITS, .table = &atl_msg_pool_v1_PoolSection, .noun = "pool", .id_field = "poolid"};
+
+static struct atl_objects read_limits(const char *text, size_t size, struct atl_arena *arena,
+                                      struct atl_warnings *warnings)
 {
-    struct config_sections limits = {
-        .table = &atl_msg_pool_v1_PoolSection, .id_field = "poolid", .arena = arena};
-    config_sections_read(&limits, text, size, warnings);
+    struct atl_objects limits = {.collection = &collection, .arena = arena, .warnings = warnings};
+    (void)atl_objects_read(&limits, text, size, NULL);
     return limits;
 }
 
@@ -56,9 +58,9 @@ static int64_t limit_of(const Atoll__Pool__V1__PoolLimits *limits, size_t resour
     return values[resource] * resources[resource].factor;
 }
 
-Atoll__Pool__V1__PoolLimits *config_pool_limits(const struct config_sections *limits, const char *pool)
+Atoll__Pool__V1__PoolLimits *config_pool_limits(const struct atl_objects *limits, const char *pool)
 {
-    const struct atl_section *section = config_sections_find(limits, pool);
+    const struct atl_section *section = atl_objects_find(limits, pool);
     Atoll__Pool__V1__PoolLimits *found =
         section != NULL ? ((Atoll__Pool__V1__PoolSection *)section->message)->limits : NULL;
     for (size_t i = 0; found != NULL && i < CONFIG_RESOURCES; i++)
@@ -67,28 +69,28 @@ Atoll__Pool__V1__PoolLimits *config_pool_limits(const struct config_sections *li
     return NULL;
 }
 
-void config_pool_limits_change(struct config_sections *limits, const char *pool,
+void config_pool_limits_change(struct atl_objects *limits, const char *pool,
                                const Atoll__Pool__V1__PoolLimits *change)
 {
     const struct atl_message *table = &atl_msg_pool_v1_PoolLimits;
-    Atoll__Pool__V1__PoolSection *entry = pb_pool_pool_section_new(limits->arena);
-    struct atl_section *old = config_sections_find(limits, pool);
-    entry->limits = config_pool_limits(limits, pool);
+    const Atoll__Pool__V1__PoolLimits *before = config_pool_limits(limits, pool);
+    const struct atl_section *old = atl_objects_find(limits, pool);
     if (old != NULL)
-        config_sections_remove(limits, old);
+        atl_objects_remove(limits, old);
     if (change == NULL)
         return;
-    if (entry->limits == NULL)
-        entry->limits = pb_pool_pool_limits_new(limits->arena);
-    atl_message_merge(table, &entry->limits->base, &change->base, limits->arena);
+
+    const struct atl_section *added = atl_objects_add(limits, SECTION_TYPE, pool);
+    Atoll__Pool__V1__PoolLimits *after = ((Atoll__Pool__V1__PoolSection *)added->message)->limits;
+    if (before != NULL)
+        atl_message_merge(table, &after->base, &before->base, limits->arena);
+    atl_message_merge(table, &after->base, &change->base, limits->arena);
+
     for (size_t i = 0; i < CONFIG_RESOURCES; i++)
-        if (limit_of(entry->limits, i) == 0)
-            (void)atl_message_clear(table, &entry->limits->base, resources[i].setting);
-    pb_pool_pool_section_set_type(entry, SECTION_TYPE);
-    pb_pool_pool_section_set_poolid(entry, pool);
-    struct atl_section *added = config_sections_add(limits, pool, &entry->base);
+        if (limit_of(after, i) == 0)
+            (void)atl_message_clear(table, &after->base, resources[i].setting);
     if (config_pool_limits(limits, pool) == NULL)
-        config_sections_remove(limits, added);
+        atl_objects_remove(limits, added);
 }
 
 /* --- usage --- */

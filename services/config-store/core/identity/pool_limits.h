@@ -4,9 +4,9 @@
 #define CONFIG_CORE_IDENTITY_POOL_LIMITS_H
 
 #include "atoll/pool/v1/pool.pb-c.h"
-#include "core/identity/sections.h"
 #include "core/tree/tree.h"
 #include "pure/acl.h"
+#include "pure/collection.h"
 
 #define CONFIG_POOL_LIMITS "pools.cfg"
 /* Each change that was checked against a limit writes this file, so that two nodes cannot both use the rest.
@@ -19,7 +19,7 @@
 struct config_pools {
     const struct config_tree *tree;
     const struct atl_acl *acl; /* indexed */
-    struct config_sections limits;
+    struct atl_objects limits;
     int64_t now;       /* seconds since 1970; 0: resizes do not count */
     uint32_t resizing; /* this guest replaces its reservation, so that does not count; or 0 */
 };
@@ -31,9 +31,9 @@ struct config_pools config_pools_read(const struct config_tree *tree, const stru
                                       struct atl_arena *arena);
 
 /* Returns NULL for a pool without limits. */
-Atoll__Pool__V1__PoolLimits *config_pool_limits(const struct config_sections *limits, const char *pool);
+Atoll__Pool__V1__PoolLimits *config_pool_limits(const struct atl_objects *limits, const char *pool);
 /* Sets the given limits; 0 removes one. change NULL removes all. */
-void config_pool_limits_change(struct config_sections *limits, const char *pool,
+void config_pool_limits_change(struct atl_objects *limits, const char *pool,
                                const Atoll__Pool__V1__PoolLimits *change);
 Atoll__Pool__V1__PoolUsage *config_pool_usage(const struct config_pools *pools, const char *pool);
 

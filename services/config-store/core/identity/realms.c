@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "atoll/access/v1/realms.msg.h"
+#include "core/identity/sync_jobs.h"
 #include "pure/acl.h"
 #include "pure/array.h"
 #include "pure/format.h"
@@ -66,8 +67,9 @@ bool config_realm_ignores_case(const Atoll__Access__V1__Realm *realm)
 
 /* --- reading --- */
 
-static bool header_valid(const Atoll__Access__V1__Realm *realm)
+static bool has_valid_header(const struct atl_section *section)
 {
+    const Atoll__Access__V1__Realm *realm = (const void *)section->message;
     const char *expected = NULL;
     if (find_type(realm->type) == NULL ||
         !atl_format_matches("pve-realm", realm->realm, strlen(realm->realm), &expected))
@@ -76,54 +78,27 @@ static bool header_valid(const Atoll__Access__V1__Realm *realm)
            strcmp(realm->type, realm->realm) == 0;
 }
 
-static Atoll__Access__V1__Realm *realm_of(const struct config_sections *realms, size_t index)
+Atoll__Access__V1__Realm *config_realms_find(const struct atl_objects *realms, const char *name)
 {
-    Atoll__Access__V1__Realm *realm = (void *)realms->items[index].message;
-    if (realm->settings == NULL)
-        realm->settings = pb_access_realm_settings_new(realms->arena);
-    if (realm->settings->server == NULL)
-        realm->settings->server = pb_access_server_settings_new(realms->arena);
-    return realm;
+    struct atl_section *section = NULL;
+    return atl_objects_require(realms, name, &section, NULL) == ATL_OK ? (void *)section->message : NULL;
 }
 
-/* Returns realms->count if there is no such realm. */
-static size_t index_of(const struct config_sections *realms, const char *name)
+Atoll__Access__V1__Realm *config_realms_at(const struct atl_objects *realms, size_t index)
 {
-    size_t i = 0;
-    while (i < realms->count &&
-           (strcmp(realms->items[i].name, name) != 0 || !header_valid(realm_of(realms, i))))
-        i++;
-    return i;
+    Atoll__Access__V1__Realm *realm = config_realms_find(realms, realms->items[index].name);
+    return realm == (void *)realms->items[index].message ? realm : NULL;
 }
 
-Atoll__Access__V1__Realm *config_realms_find(const struct config_sections *realms, const char *name)
-{
-    size_t index = index_of(realms, name);
-    return index < realms->count ? realm_of(realms, index) : NULL;
-}
-
-Atoll__Access__V1__Realm *config_realms_at(const struct config_sections *realms, size_t index)
-{
-    return index_of(realms, realms->items[index].name) == index ? realm_of(realms, index) : NULL;
-}
-
-static void add_realm(struct config_sections *realms, const char *name, const char *type)
-{
-    Atoll__Access__V1__Realm *realm = pb_access_realm_new(realms->arena);
-    pb_access_realm_copy_realm(realm, realms->arena, name);
-    pb_access_realm_copy_type(realm, realms->arena, type);
-    (void)config_sections_add(realms, realm->realm, &realm->base);
-}
-
-static void add_builtin(struct config_sections *realms, const struct realm_type *type)
+static void add_builtin(struct atl_objects *realms, const struct realm_type *type)
 {
     for (size_t i = 0; i < realms->count; i++) {
-        Atoll__Access__V1__Realm *written = realm_of(realms, i);
+        Atoll__Access__V1__Realm *written = (void *)realms->items[i].message;
         if (strcasecmp(written->realm, type->name) == 0 && strcmp(written->type, type->name) == 0)
             realms->items[i].name = atl_text_lower(written->realm);
     }
     if (config_realms_find(realms, type->name) == NULL)
-        add_realm(realms, type->name, type->name);
+        (void)atl_objects_add(realms, type->name, type->name);
     const Atoll__Access__V1__Realm *realm = config_realms_find(realms, type->name);
     atl_assert(realm != NULL);
     Atoll__Access__V1__RealmSettings *settings = realm->settings;
@@ -169,11 +144,11 @@ static void secure_faulty_lines(const struct atl_section *section, Atoll__Access
     }
 }
 
-struct config_sections config_realms_read(const char *text, size_t length, struct atl_arena *arena,
-                                          struct atl_warnings *warnings)
+struct atl_objects config_realms_read(const char *text, size_t length, struct atl_arena *arena,
+                                      struct atl_warnings *warnings)
 {
-    struct config_sections realms = {.table = &atl_msg_access_v1_Realm, .id_field = "realm", .arena = arena};
-    config_sections_read(&realms, text, length, warnings);
+    struct atl_objects realms = {.collection = &config_realms, .arena = arena, .warnings = warnings};
+    (void)atl_objects_read(&realms, text, length, NULL);
     for (size_t i = 0; i < ATL_COUNT(types) && types[i].comment != NULL; i++)
         add_builtin(&realms, &types[i]);
     for (size_t i = 0; i < realms.count; i++) {
@@ -291,34 +266,64 @@ static enum atl_code check_request(const Atoll__Access__V1__Realm *realm, const 
 
 /* --- changes --- */
 
-enum atl_code config_realms_add(struct config_sections *realms, const char *name, const char *type,
-                                struct atl_error *err)
+/* Moves the client key out of the settings. It is the secret of an OpenID realm, which has no password. */
+static void take_client_key(struct atl_change *change)
 {
-    if (config_sections_find(realms, name) != NULL)
-        return atl_fail(err, ATL_E_EXISTS, "realm", "domain '%s' already exists", name);
-    if (is_builtin_name(type))
-        return atl_fail(err, ATL_E_INVALID, "type", "only the built-in realm has the type %s", type);
-    if (realms->count >= CONFIG_REALMS_MAX)
+    Atoll__Access__V1__Realm *realm = change->after;
+    const char *key = ATL_STEAL(realm->settings->server->client_key);
+    if (key != NULL && !atl_message_given(change->table, change->input, "password")) {
+        change->secret = key;
+    } else if (config_realm_is_openid(realm) && change->verb == ATL_PUT) {
+        const bool is_removed = atl_message_given(change->table, change->input, "client-key") ||
+                                atl_message_lists(change->table, change->input, "client-key");
+        change->secret = is_removed ? "" : NULL;
+    }
+}
+
+static enum atl_code check_realm(struct atl_objects *realms, struct atl_change *change, struct atl_error *err)
+{
+    const Atoll__Access__V1__Realm *realm = change->after;
+    if (change->verb == ATL_POST && config_realm_is_builtin(realm))
+        return atl_fail(err, ATL_E_INVALID, "type", "only the built-in realm has the type %s", realm->type);
+    if (change->verb == ATL_POST && realms->count > CONFIG_REALMS_MAX)
         return atl_fail(err, ATL_E_INVALID, "realm", "a cluster has at most %d realms", CONFIG_REALMS_MAX);
-    add_realm(realms, name, type);
+    ATL_TRY(check_request(realm, change->table, change->input, err));
+    ATL_TRY(config_realm_check_complete(realm, err));
+
+    take_client_key(change);
+    for (size_t i = 0; i < realms->count && realm->settings->default_; i++)
+        if (realms->items[i].message != &realm->base)
+            (void)atl_message_clear(config_realms.table, realms->items[i].message, "default");
     return ATL_OK;
 }
 
-enum atl_code config_realms_change(struct config_sections *realms, const char *name,
-                                   const struct atl_message *table, const ProtobufCMessage *request,
-                                   struct atl_error *err)
+static enum atl_code find_jobs(const struct atl_objects *realms, const struct atl_change *change,
+                               struct atl_list *users, struct atl_error *err)
 {
-    size_t index = index_of(realms, name);
-    if (index == realms->count)
-        return atl_fail(err, ATL_E_ABSENT, "realm", "domain '%s' does not exist", name);
-    ATL_TRY(check_request(realm_of(realms, index), table, request, err));
-    ATL_TRY(config_sections_change(realms, &realms->items[index], table, request, err));
-    const Atoll__Access__V1__Realm *realm = realm_of(realms, index);
-    for (size_t i = 0; i < realms->count && realm->settings->default_; i++)
-        if (i != index)
-            (void)atl_message_clear(realms->table, realms->items[i].message, "default");
-    return config_realm_check_complete(realm, err);
+    if (is_builtin_name(change->id))
+        return atl_fail(err, ATL_E_INVALID, "realm", "a built-in realm cannot be removed");
+
+    struct atl_objects jobs;
+    (void)atl_change_read(change, &config_sync_jobs, realms->arena, &jobs, NULL); /* if faulty, no job runs */
+    for (size_t i = 0; i < jobs.count; i++) {
+        const Atoll__Access__V1__SyncJob *job = config_sync_job_of(&jobs.items[i]);
+        if (job != NULL && atl_text_is(job->realm, change->id))
+            atl_list_add(users, atl_arena_format(realms->arena, "job %s", job->id), realms->arena);
+    }
+    return ATL_OK;
 }
+
+const struct atl_collection config_realms = {
+    .path = CONFIG_DOMAINS,
+    .table = &atl_msg_access_v1_Realm,
+    .noun = "domain",
+    .id_field = "realm",
+    .drops_empty = true,
+    .refuses_line_breaks = true,
+    .secret = {.parameter = "password", .path = config_realm_secret_path, .ends_line = true},
+    .is_usable = has_valid_header,
+    .check = check_realm,
+    .find_users = find_jobs};
 
 char *config_realm_secret_path(const char *name, struct atl_arena *arena)
 {

@@ -3,37 +3,30 @@
 #define CONFIG_CORE_IDENTITY_REALMS_H
 
 #include "atoll/access/v1/realms.pb-c.h"
-#include "core/identity/sections.h"
+#include "pure/collection.h"
 
 #define CONFIG_DOMAINS "domains.cfg"
 
 enum { CONFIG_REALMS_MAX = 64 };
+
+/* A change leaves a realm with all that its type needs, and nothing else. A new default replaces the old one.
+ */
+extern const struct atl_collection config_realms;
 
 /*
  * Reads domains.cfg ("" if there is none), and adds pam and pve if they are missing. Faulty lines and
  * sections are named in warnings, which may be NULL. A line that may have meant a second factor counts as
  * one.
  */
-struct config_sections config_realms_read(const char *text, size_t length, struct atl_arena *arena,
-                                          struct atl_warnings *warnings);
+struct atl_objects config_realms_read(const char *text, size_t length, struct atl_arena *arena,
+                                      struct atl_warnings *warnings);
 /* Collects only the warnings. */
 void config_realms_check(const char *text, size_t length, struct atl_warnings *warnings);
 
 /* These two return NULL for a section that is ignored. A realm has `settings` and `settings->server`. */
-Atoll__Access__V1__Realm *config_realms_at(const struct config_sections *realms, size_t index);
-Atoll__Access__V1__Realm *config_realms_find(const struct config_sections *realms, const char *name);
+Atoll__Access__V1__Realm *config_realms_at(const struct atl_objects *realms, size_t index);
+Atoll__Access__V1__Realm *config_realms_find(const struct atl_objects *realms, const char *name);
 
-/* Errors: ATL_E_EXISTS; ATL_E_INVALID a built-in type, or too many realms. */
-ATL_MUST_CHECK enum atl_code config_realms_add(struct config_sections *realms, const char *name,
-                                               const char *type, struct atl_error *err);
-/*
- * Applies the settings of a request, and checks that the realm has all that it needs and nothing of other
- * types. A new default replaces the old one.
- * Errors: ATL_E_ABSENT; ATL_E_INVALID and ATL_E_UNIMPLEMENTED, naming the parameter.
- */
-ATL_MUST_CHECK enum atl_code config_realms_change(struct config_sections *realms, const char *name,
-                                                  const struct atl_message *table,
-                                                  const ProtobufCMessage *request, struct atl_error *err);
 /* Checks a realm from a file that a person may have written. Errors: ATL_E_INVALID, naming the setting. */
 ATL_MUST_CHECK enum atl_code config_realm_check_complete(const Atoll__Access__V1__Realm *realm,
                                                          struct atl_error *err);

@@ -60,7 +60,7 @@ static bool has_suffix(const char *id, char separator, const char *realm)
 }
 
 /* With the realms "corp" and "eu-corp", the group "ops-eu-corp" belongs to the second. */
-static bool owns_group(const struct config_sections *realms, const char *realm, const char *id)
+static bool owns_group(const struct atl_objects *realms, const char *realm, const char *id)
 {
     for (size_t i = 0; i < realms->count; i++)
         if (strlen(realms->items[i].name) > strlen(realm) && has_suffix(id, '-', realms->items[i].name))
@@ -68,7 +68,7 @@ static bool owns_group(const struct config_sections *realms, const char *realm, 
     return has_suffix(id, '-', realm);
 }
 
-const char *config_sync_group_id(const struct config_sections *realms, const char *realm, const char *name,
+const char *config_sync_group_id(const struct atl_objects *realms, const char *realm, const char *name,
                                  struct atl_arena *arena)
 {
     const char *id = atl_arena_format(arena, "%s-%s", name, realm);

@@ -18,7 +18,7 @@ ATL_MUST_CHECK enum atl_code config_sync_options(const Atoll__Access__V1__Realm 
 char *config_sync_older_options(bool full, bool purge, struct atl_arena *arena);
 
 struct config_sync {
-    const struct config_sections *realms;
+    const struct atl_objects *realms;
     const Atoll__Access__V1__Realm *realm;
     const Atoll__Access__V1__SyncOptions *options; /* from config_sync_options() */
     const Atoll__Access__V1__Listing *listing;     /* borrowed by the acl */
@@ -33,7 +33,7 @@ Atoll__Access__V1__SyncReport *config_sync_apply(const struct config_sync *sync,
 
 /* Returns the id of the realm's copy of a group, NAME-REALM, or NULL if that is not a valid id of this realm.
  */
-const char *config_sync_group_id(const struct config_sections *realms, const char *realm, const char *name,
+const char *config_sync_group_id(const struct atl_objects *realms, const char *realm, const char *name,
                                  struct atl_arena *arena);
 /* Returns the value if user.cfg can hold it as "email", "firstname", "lastname" or "comment", else NULL. */
 const char *config_sync_property(const char *property, const char *value);

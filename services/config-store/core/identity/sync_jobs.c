@@ -8,21 +8,26 @@
 #include "core/identity/encoding.h"
 #include "pure/url.h"
 
-struct config_sections config_sync_jobs_read(const char *text, size_t size, struct atl_arena *arena)
+const struct atl_collection config_sync_jobs = {.path = CONFIG_JOBS,
+                                                .table = &atl_msg_access_v1_SyncJob,
+                                                .noun = "job",
+                                                .type = CONFIG_SYNC_JOB_TYPE,
+                                                .drops_empty = true,
+                                                .refuses_line_breaks = true,
+                                                .absent = "no such synchronisation job",
+                                                .state_path = config_sync_times_path};
+
+struct atl_objects config_sync_jobs_read(const char *text, size_t size, struct atl_arena *arena)
 {
-    struct config_sections jobs = {.table = &atl_msg_access_v1_SyncJob, .id_field = "id", .arena = arena};
-    config_sections_read(&jobs, text, size, NULL);
+    struct atl_objects jobs = {.collection = &config_sync_jobs, .arena = arena};
+    (void)atl_objects_read(&jobs, text, size, NULL);
     return jobs;
 }
 
-Atoll__Access__V1__SyncJob *config_sync_job_of(const struct atl_section *section, struct atl_arena *arena)
+Atoll__Access__V1__SyncJob *config_sync_job_of(const struct atl_section *section)
 {
     Atoll__Access__V1__SyncJob *job = section != NULL ? (void *)section->message : NULL;
-    if (job == NULL || strcmp(job->type, CONFIG_SYNC_JOB_TYPE) != 0)
-        return NULL;
-    if (job->settings == NULL)
-        job->settings = pb_access_sync_job_settings_new(arena);
-    return job;
+    return job != NULL && strcmp(job->type, CONFIG_SYNC_JOB_TYPE) == 0 ? job : NULL;
 }
 
 char *config_sync_times_path(const char *id, struct atl_arena *arena)

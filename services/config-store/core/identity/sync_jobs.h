@@ -3,15 +3,17 @@
 #define CONFIG_CORE_IDENTITY_SYNC_JOBS_H
 
 #include "atoll/access/v1/realms.pb-c.h"
-#include "core/identity/sections.h"
 #include "pure/calendar.h"
+#include "pure/collection.h"
 
 #define CONFIG_JOBS          "jobs.cfg"
 #define CONFIG_SYNC_JOB_TYPE "realm-sync"
 
-struct config_sections config_sync_jobs_read(const char *text, size_t size, struct atl_arena *arena);
+extern const struct atl_collection config_sync_jobs;
+
+struct atl_objects config_sync_jobs_read(const char *text, size_t size, struct atl_arena *arena);
 /* Returns NULL for NULL and for a job of another type. A job has `settings`. */
-Atoll__Access__V1__SyncJob *config_sync_job_of(const struct atl_section *section, struct atl_arena *arena);
+Atoll__Access__V1__SyncJob *config_sync_job_of(const struct atl_section *section);
 
 /* The file .state/realm-sync/ID. The node that changes it runs the job. */
 struct config_sync_times {

@@ -1,12 +1,16 @@
-/* Reads and changes the sources of the catalogue; see sources.h. */
+/* Reads and changes the sources of the catalogue. */
 #include "core/download/sources.h"
 
 #include <string.h>
 
 #include "atoll/image/v1/catalogue.msg.h"
 #include "pure/array.h"
-#include "pure/lines.h"
 #include "pure/url.h"
+
+static const struct atl_collection collection = {.path = STORAGE_SOURCES_FILE,
+                                                 .table = &atl_msg_image_v1_Source,
+                                                 .noun = "source",
+                                                 .count_max = STORAGE_SOURCES_MAX};
 
 static Atoll__Image__V1__Source *source_of(const struct atl_section *section)
 {
@@ -25,11 +29,6 @@ static Atoll__Image__V1__SourceSettings *merge_settings(const Atoll__Image__V1__
     return merged;
 }
 
-static struct atl_section *find_section(struct atl_section *sections, size_t count, const char *id)
-{
-    return ATL_FIND(sections, count, name, id);
-}
-
 static void add_row(struct storage_sources *sources, const Atoll__Image__V1__Source *source, bool is_builtin,
                     struct atl_arena *arena)
 {
@@ -38,7 +37,7 @@ static void add_row(struct storage_sources *sources, const Atoll__Image__V1__Sou
     row->id = source->id;
     row->settings = merge_settings(source->settings, NULL, arena);
     row->builtin = is_builtin;
-    row->digest = sources->digest;
+    row->digest = atl_arena_strdup(arena, sources->file.digest);
     sources->rows[sources->count++] = row;
 }
 
@@ -46,32 +45,24 @@ enum atl_code storage_sources_read(const char *builtin, const char *text, size_t
                                    struct atl_arena *arena, struct storage_sources *ret_sources,
                                    struct atl_error *err)
 {
-    const struct atl_message *table = &atl_msg_image_v1_Source;
-    struct storage_sources sources = {.digest = atl_arena_alloc(arena, ATL_DIGEST_SIZE)};
-    struct atl_errors *errors = atl_arena_new(arena, struct atl_errors);
-    struct atl_section *shipped = NULL;
-    size_t shipped_count = 0;
-    if (atl_sections_decode(table, "type", "id", builtin, strlen(builtin), arena, &shipped, &shipped_count,
-                            NULL) != ATL_OK ||
-        atl_sections_decode(table, "type", "id", text, length, arena, &sources.sections,
-                            &sources.section_count, NULL) != ATL_OK)
-        return atl_fail(err, ATL_E_INVALID, NULL, STORAGE_SOURCES_FILE " is not a text file");
-    atl_digest(text, length, sources.digest);
-    sources.rows = atl_arena_array(arena, Atoll__Image__V1__SourceRow *, shipped_count + STORAGE_SOURCES_MAX);
-    for (size_t i = 0; i < sources.section_count && sources.count < STORAGE_SOURCES_MAX; i++) {
-        const struct atl_section *section = &sources.sections[i];
-        if (find_section(shipped, shipped_count, section->name) == NULL &&
+    struct storage_sources sources = {.file = {.collection = &collection, .arena = arena}};
+    struct atl_objects shipped = {.collection = &collection, .arena = arena};
+    ATL_TRY(atl_objects_read(&shipped, builtin, strlen(builtin), err));
+    ATL_TRY(atl_objects_read(&sources.file, text, length, err));
+
+    sources.rows = atl_arena_array(arena, Atoll__Image__V1__SourceRow *, shipped.count + STORAGE_SOURCES_MAX);
+    for (size_t i = 0; i < sources.file.count && sources.count < STORAGE_SOURCES_MAX; i++) {
+        const struct atl_section *section = &sources.file.items[i];
+        if (atl_objects_find(&shipped, section->name) == NULL &&
             storage_sources_find(&sources, section->name) == NULL &&
-            atl_validate(table, section->message, errors) == ATL_OK)
+            atl_validate(collection.table, section->message, NULL) == ATL_OK)
             add_row(&sources, source_of(section), false, arena);
-        errors->count = 0;
     }
-    for (size_t i = 0; i < shipped_count; i++) {
-        const struct atl_section *own =
-            find_section(sources.sections, sources.section_count, shipped[i].name);
-        Atoll__Image__V1__Source *source = source_of(&shipped[i]);
-        source->settings =
-            merge_settings(source->settings, own != NULL ? source_of(own)->settings : NULL, arena);
+
+    for (size_t i = 0; i < shipped.count; i++) {
+        const Atoll__Image__V1__Source *own = atl_objects_get(&sources.file, shipped.items[i].name);
+        Atoll__Image__V1__Source *source = source_of(&shipped.items[i]);
+        source->settings = merge_settings(source->settings, own != NULL ? own->settings : NULL, arena);
         add_row(&sources, source, true, arena);
     }
     *ret_sources = sources;
@@ -109,7 +100,7 @@ void storage_sources_add_passwords(struct storage_sources *sources, const char *
     for (char *url = strsep(&rest, "\n"); url != NULL; url = strsep(&rest, "\n")) {
         const char *id = strsep(&url, " ");
         const Atoll__Image__V1__SourceRow *row = storage_sources_find(sources, id);
-        const struct atl_section *section = find_section(sources->sections, sources->section_count, id);
+        const struct atl_section *section = atl_objects_find(&sources->file, id);
         if (url != NULL && row != NULL)
             restore_url(row->settings, url, arena);
         if (url != NULL && section != NULL)
@@ -141,27 +132,13 @@ static void split_passwords(struct atl_section *section, struct atl_arena *arena
 
 /* --- changes --- */
 
-/* Writes the files with this source in place of the sections that have its id. NULL removes them. */
-static void write_sources(const struct storage_sources *sources, const char *id,
-                          Atoll__Image__V1__Source *source, struct atl_arena *arena,
-                          struct storage_source_files *out)
+static void write_sources(struct atl_objects file, struct storage_source_files *out)
 {
-    struct atl_section *sections = atl_arena_array(arena, struct atl_section, sources->section_count + 1);
-    size_t count = 0;
-    for (size_t i = 0; i < sources->section_count; i++) {
-        const bool is_replaced = strcmp(sources->sections[i].name, id) == 0;
-        if (is_replaced && source == NULL)
-            continue;
-        sections[count] = sources->sections[i];
-        if (is_replaced)
-            sections[count].message = &ATL_STEAL(source)->base;
-        count++;
-    }
-    if (source != NULL)
-        sections[count++] = (struct atl_section){.name = id, .message = &source->base};
-    for (size_t i = 0; i < count; i++)
-        split_passwords(&sections[i], arena, &out->passwords);
-    atl_sections_encode(&atl_msg_image_v1_Source, "type", "id", sections, count, &out->sources);
+    if (file.count > 0)
+        file.items = atl_arena_copy(file.arena, file.items, file.count * sizeof *file.items);
+    for (size_t i = 0; i < file.count; i++)
+        split_passwords(&file.items[i], file.arena, &out->passwords);
+    atl_objects_write(&file, &out->sources);
 }
 
 static enum atl_code check_source(const Atoll__Image__V1__Source *source, struct atl_error *err)
@@ -174,71 +151,36 @@ static enum atl_code check_source(const Atoll__Image__V1__Source *source, struct
     return ATL_OK;
 }
 
-enum atl_code storage_sources_add(const struct storage_sources *sources,
-                                  const Atoll__Image__V1__CreateSourceRequest *request,
-                                  struct atl_arena *arena, struct storage_source_files *out,
-                                  struct atl_error *err)
+/* Makes the file agree with the rows, which also have the built-in sources and lack the faulty ones. */
+static enum atl_code prepare_section(struct atl_objects *file, const Atoll__Image__V1__SourceRow *row,
+                                     const struct atl_change *change, struct atl_error *err)
 {
-    Atoll__Image__V1__Source source = pb_image_source();
-    source.type = request->type;
-    source.id = request->id;
-    source.settings = merge_settings(request->settings, NULL, arena);
-    if (storage_sources_find(sources, request->id) != NULL)
-        return atl_fail(err, ATL_E_EXISTS, "id", "source '%s' already exists", request->id);
-    if (sources->section_count >= STORAGE_SOURCES_MAX)
-        return atl_fail(err, ATL_E_LIMIT, NULL, "a cluster can have up to %d sources", STORAGE_SOURCES_MAX);
-    ATL_TRY(check_source(&source, err));
-    write_sources(sources, request->id, &source, arena, out);
+    const bool has_section = atl_objects_find(file, change->id) != NULL;
+    if (row != NULL && !has_section && change->verb == ATL_DELETE)
+        return atl_fail(err, ATL_E_INVALID, "id", "source '%s' is built in; set disable to hide it", row->id);
+    if (row != NULL && !has_section)
+        (void)atl_objects_add(file, row->type, row->id);
+
+    while (row == NULL && change->verb != ATL_DELETE && atl_objects_find(file, change->id) != NULL)
+        atl_objects_remove(file, atl_objects_find(file, change->id));
     return ATL_OK;
 }
 
-static enum atl_code delete_settings(Atoll__Image__V1__SourceSettings *settings, const char *names,
-                                     struct atl_arena *arena, struct atl_error *err)
+enum atl_code storage_sources_change(const struct storage_sources *sources, struct atl_change *change,
+                                     struct storage_source_files *out, struct atl_error *err)
 {
-    char *rest = atl_arena_strdup(arena, names ?: "");
-    for (char *name = atl_text_item(&rest, ",;"); name != NULL; name = atl_text_item(&rest, ",;")) {
-        if (atl_message_field(&atl_msg_image_v1_SourceSettings, name) == NULL)
-            return atl_fail(err, ATL_E_INVALID, "delete", "a source has no setting '%s'", name);
-        (void)atl_message_clear(&atl_msg_image_v1_SourceSettings, &settings->base,
-                                name); /* it may be unset */
-    }
+    struct atl_objects file = sources->file;
+    change->id = atl_message_text(change->table, change->input, "id", file.arena);
+    const Atoll__Image__V1__SourceRow *row = storage_sources_find(sources, change->id);
+    ATL_TRY(prepare_section(&file, row, change, err));
+    ATL_TRY(atl_objects_change(&file, change, err));
+    if (change->after != NULL && (row == NULL || !row->builtin))
+        ATL_TRY(check_source(change->after, err));
+
+    /* A second section with the id would take the place of the first. */
+    for (size_t i = file.count; i > 0; i--)
+        if (strcmp(file.items[i - 1].name, change->id) == 0 && file.items[i - 1].message != change->after)
+            atl_objects_remove(&file, &file.items[i - 1]);
+    write_sources(file, out);
     return ATL_OK;
-}
-
-enum atl_code storage_sources_change(const struct storage_sources *sources,
-                                     const Atoll__Image__V1__UpdateSourceRequest *request,
-                                     struct atl_arena *arena, struct storage_source_files *out,
-                                     struct atl_error *err)
-{
-    const Atoll__Image__V1__SourceRow *row = storage_sources_find(sources, request->id);
-    const struct atl_section *own = find_section(sources->sections, sources->section_count, request->id);
-    if (row == NULL)
-        return atl_fail(err, ATL_E_ABSENT, "id", "source '%s' does not exist", request->id);
-    Atoll__Image__V1__SourceSettings *kept =
-        merge_settings(own != NULL ? source_of(own)->settings : NULL, NULL, arena);
-    enum atl_code code = atl_digest_check(sources->digest, request->digest, err);
-    if (code == ATL_OK)
-        code = delete_settings(kept, request->delete_, arena, err);
-    Atoll__Image__V1__Source source = pb_image_source();
-    source.type = row->type;
-    source.id = row->id;
-    source.settings = merge_settings(kept, request->settings, arena);
-    if (code == ATL_OK && !row->builtin)
-        code = check_source(&source, err);
-    if (code == ATL_OK)
-        write_sources(sources, row->id, &source, arena, out);
-    return code;
-}
-
-enum atl_code storage_sources_remove(const struct storage_sources *sources, const char *id,
-                                     struct atl_arena *arena, struct storage_source_files *out,
-                                     struct atl_error *err)
-{
-    if (find_section(sources->sections, sources->section_count, id) != NULL) {
-        write_sources(sources, id, NULL, arena, out);
-        return ATL_OK;
-    }
-    if (storage_sources_find(sources, id) != NULL)
-        return atl_fail(err, ATL_E_INVALID, "id", "source '%s' is built in; set disable to hide it", id);
-    return atl_fail(err, ATL_E_ABSENT, "id", "source '%s' does not exist", id);
 }

@@ -4,8 +4,7 @@
 #define STORAGE_CORE_DOWNLOAD_SOURCES_H
 
 #include "atoll/image/v1/catalogue.pb-c.h"
-#include "pure/codec.h"
-#include "pure/digest.h"
+#include "pure/collection.h"
 
 #define STORAGE_SOURCES_FILE "images.cfg"
 /* Has a line "ID URL" for each URL with a password. images.cfg has the same URL with a mask. */
@@ -18,12 +17,10 @@ struct storage_sources {
      * settings. */
     Atoll__Image__V1__SourceRow **rows;
     size_t count;
-    struct atl_section *sections; /* of images.cfg; message: Source */
-    size_t section_count;
-    char *digest;
+    struct atl_objects file; /* message: Source */
 };
 
-/* Leaves out a section that is not valid. Errors: ATL_E_INVALID images.cfg is not text. */
+/* Leaves out a section that is not valid. Errors: ATL_E_STATE images.cfg is not text. */
 ATL_MUST_CHECK enum atl_code storage_sources_read(const char *builtin, const char *text, size_t length,
                                                   struct atl_arena *arena,
                                                   struct storage_sources *ret_sources, struct atl_error *err);
@@ -47,19 +44,11 @@ Atoll__Image__V1__SourceRow *storage_sources_find(const struct storage_sources *
 bool storage_source_offers(const Atoll__Image__V1__SourceRow *source, const char *type);
 
 /*
- * These append the new texts of the files.
- * Errors: ATL_E_INVALID; ATL_E_EXISTS; ATL_E_ABSENT; ATL_E_CONFLICT another digest; ATL_E_LIMIT.
+ * Adds, changes or removes a source, and appends the new texts of the files.
+ * Errors: those of atl_objects_change().
  */
-ATL_MUST_CHECK enum atl_code storage_sources_add(const struct storage_sources *sources,
-                                                 const Atoll__Image__V1__CreateSourceRequest *request,
-                                                 struct atl_arena *arena, struct storage_source_files *out,
-                                                 struct atl_error *err);
 ATL_MUST_CHECK enum atl_code storage_sources_change(const struct storage_sources *sources,
-                                                    const Atoll__Image__V1__UpdateSourceRequest *request,
-                                                    struct atl_arena *arena, struct storage_source_files *out,
-                                                    struct atl_error *err);
-ATL_MUST_CHECK enum atl_code storage_sources_remove(const struct storage_sources *sources, const char *id,
-                                                    struct atl_arena *arena, struct storage_source_files *out,
-                                                    struct atl_error *err);
+                                                    struct atl_change *change,
+                                                    struct storage_source_files *out, struct atl_error *err);
 
 #endif
