@@ -165,8 +165,7 @@ static void prune_guest(struct storage_job *job)
                                       .arena = &job->arena,
                                       .former = *(const struct storage_former_guests *)job->extra};
     const char *retention =
-        prune->retention
-            ?: storage_retention_text(storage_settings(job->storage)->prune_backups, &job->arena);
+        prune->retention ?: storage_retention_text(storage_settings(job->storage), NULL, &job->arena);
     job->code = storage_backups_list(&backups, retention, &job->err);
     char **refusals = atl_arena_array(&job->arena, char *, backups.count + 1);
     size_t refusal_count = 0;

@@ -8,8 +8,7 @@
 static const char *retention_of(struct storage_job *job)
 {
     const Atoll__Storage__V1__PruneRequest *prune = (const void *)job->input;
-    return storage_retention_text(prune->prune_backups ?: storage_settings(job->storage)->prune_backups,
-                                  &job->arena);
+    return storage_retention_text(storage_settings(job->storage), prune->prune_backups, &job->arena);
 }
 
 /* Returns NULL if it has failed the request. */

@@ -13,12 +13,15 @@ const char *storage_mark_to_text(enum storage_mark mark)
     return texts[mark];
 }
 
-const char *storage_retention_text(const Atoll__Storage__V1__PruneBackups *rules, struct atl_arena *arena)
+const char *storage_retention_text(const Atoll__Storage__V1__Config *config,
+                                   const Atoll__Storage__V1__PruneBackups *given, struct atl_arena *arena)
 {
+    if (given == NULL)
+        return atl_message_text(&atl_msg_storage_v1_Config, &config->base, "prune-backups", arena) ?: "";
+
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    if (rules != NULL)
-        atl_property_encode(&atl_msg_storage_v1_PruneBackups, &rules->base, &text);
-    return text.length > 0 ? atl_arena_strndup(arena, text.data, text.length) : "";
+    atl_property_encode(&atl_msg_storage_v1_PruneBackups, &given->base, &text);
+    return atl_arena_strndup(arena, text.data, text.length);
 }
 
 static int by_guest(const struct storage_backup *left, const struct storage_backup *right)

@@ -20,8 +20,9 @@ struct storage_backup {
 
 const char *storage_mark_to_text(enum storage_mark mark);
 
-/* Returns the rules as atl_retention_parse() reads them; "" for NULL. */
-const char *storage_retention_text(const Atoll__Storage__V1__PruneBackups *rules, struct atl_arena *arena);
+/* Returns the given rules (may be NULL), or else the storage's, as atl_retention_parse() reads them. */
+const char *storage_retention_text(const Atoll__Storage__V1__Config *config,
+                                   const Atoll__Storage__V1__PruneBackups *given, struct atl_arena *arena);
 
 /* Sorts the backups by guest, newest first, and marks those that the retention does not keep. */
 void storage_prune_mark(const struct atl_retention *retention, struct storage_backup *backups, size_t count);

@@ -106,8 +106,7 @@ static void check_values(const struct atl_storage_type *type, const Atoll__Stora
         atl_errors_add(errors, "saferemove_throughput", "give bytes per second, such as 104857600 or 100M");
     struct atl_retention retention;
     struct atl_error error = {0};
-    if (atl_retention_parse(storage_retention_text(config->prune_backups, arena), &retention, &error) !=
-        ATL_OK)
+    if (atl_retention_parse(storage_retention_text(config, NULL, arena), &retention, &error) != ATL_OK)
         atl_errors_add(errors, "prune-backups", "%s", error.text);
     const char *mountpoint = NULL;
     bool clear = config->is_mountpoint == NULL ||
