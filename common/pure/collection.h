@@ -107,7 +107,7 @@ struct atl_change {
     const struct atl_message *table; /* of the input */
     const ProtobufCMessage *input;
     const char *id;   /* NULL: the input has it */
-    const char *type; /* of a new object; NULL: the collection or the input has it */
+    const char *type; /* of a new object; NULL: the collection or the input has it, or there is only one */
 
     /* Only hooks use these. */
     struct atl_tree_reader tree;

@@ -51,15 +51,17 @@ static enum atl_code delete_setting(const struct atl_objects *objects, struct at
     const char *name = parameter != NULL && (parameter->flags & ATL_F_NUMBERED) == 0 ? parameter->name : word;
     const char *value = read_parameter(objects, change, name);
     const bool is_secret = atl_text_is(name, collection->secret.parameter);
+    const bool is_ignored = is_listed(collection->ignored, name, objects->arena);
     const bool was_unread = atl_section_remove(change->section, name) != NULL;
     const struct atl_deletion deletion = {
         .name = word,
-        .is_known = was_unread || (parameter != NULL && (is_secret || is_setting(collection, name))),
+        .is_known =
+            was_unread || is_ignored || (parameter != NULL && (is_secret || is_setting(collection, name))),
         .is_required = is_header(collection, name) || is_listed(collection->required, name, objects->arena),
         .is_set = value != NULL && value[0] != '\0'};
     ATL_TRY(atl_deletion_check(deletion, err));
 
-    if (parameter != NULL)
+    if (parameter != NULL && !is_ignored)
         (void)atl_message_clear(collection->table, change->after, name);
     if (is_secret)
         change->secret = "";
@@ -72,8 +74,7 @@ static enum atl_code delete_settings(const struct atl_objects *objects, struct a
     const struct atl_list names =
         atl_list_from_text(read_parameter(objects, change, "delete"), objects->arena);
     for (size_t i = 0; i < names.count; i++)
-        if (!is_listed(objects->collection->ignored, names.items[i], objects->arena))
-            ATL_TRY(delete_setting(objects, change, names.items[i], err));
+        ATL_TRY(delete_setting(objects, change, names.items[i], err));
     return ATL_OK;
 }
 
@@ -145,6 +146,9 @@ static enum atl_code add_section(struct atl_objects *objects, struct atl_change 
                         collection->path, collection->count_max);
 
     change->type = change->type ?: collection->type ?: read_parameter(objects, change, "type");
+    const char *const *types = atl_message_field(collection->table, "type")->values;
+    if (change->type == NULL && types != NULL && types[1] == NULL)
+        change->type = types[0];
     atl_assert(change->type != NULL);
     change->section = atl_objects_add(objects, change->type, change->id);
     change->secret = ""; /* a new object inherits none */

@@ -14,6 +14,14 @@ const struct atl_file *atl_txn_depend(struct atl_txn *txn, const struct atl_tree
     return file;
 }
 
+void atl_txn_discard(struct atl_txn *txn, const struct atl_tree_cache *cache, const char *path)
+{
+    if (atl_tree_cache_get(cache, path) == NULL)
+        return;
+    atl_txn_exists(txn, path); /* an edit starts again if another request has removed it */
+    atl_txn_delete(txn, path);
+}
+
 enum atl_code atl_collection_load(const struct atl_tree_cache *cache, const struct atl_collection *collection,
                                   struct atl_arena *arena, struct atl_objects *ret_objects,
                                   struct atl_error *err)
@@ -29,12 +37,10 @@ void atl_collection_store(const struct atl_tree_cache *cache, const struct atl_o
     const struct atl_writes writes = atl_objects_list_writes(objects, change);
     (void)atl_txn_depend(txn, cache, objects->collection->path);
     for (const struct atl_write *write = writes.items; write < writes.items + writes.count; write++) {
-        if (write->bytes != NULL) {
+        if (write->bytes != NULL)
             atl_txn_put(txn, write->path, write->bytes, write->size);
-        } else if (atl_tree_cache_get(cache, write->path) != NULL) {
-            atl_txn_exists(txn, write->path); /* start again if another request has removed it */
-            atl_txn_delete(txn, write->path);
-        }
+        else
+            atl_txn_discard(txn, cache, write->path);
     }
 }
 

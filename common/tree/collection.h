@@ -8,6 +8,8 @@
 /* Requires that the file stays as the cache has it, or stays missing. Returns the file, or NULL. */
 const struct atl_file *atl_txn_depend(struct atl_txn *txn, const struct atl_tree_cache *cache,
                                       const char *path);
+/* Removes the file if the cache has it. */
+void atl_txn_discard(struct atl_txn *txn, const struct atl_tree_cache *cache, const char *path);
 
 /* Reads the objects from the cache. Errors: ATL_E_STATE the file is not text. */
 ATL_MUST_CHECK enum atl_code atl_collection_load(const struct atl_tree_cache *cache,

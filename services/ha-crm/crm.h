@@ -19,7 +19,7 @@
 #include "service/cluster.h"
 #include "service/service.h"
 #include "tree/authorizer.h"
-#include "tree/edit.h"
+#include "tree/collection.h"
 #include "tree/txn.h"
 
 enum { CRM_CHANGE_TIME_MAX = 512, CRM_FENCERS_MAX = 128, CRM_FENCE_TESTS_MAX = 4 };
@@ -129,7 +129,7 @@ Atoll__Ha__V1__ManagerView *crm_view(struct crm *crm, struct atl_arena *arena);
 Atoll__Ha__V1__ManagerView *crm_view_as_manager(struct crm *crm, struct atl_arena *arena);
 /* Reads an HA configuration file from the tree cache. */
 ATL_MUST_CHECK enum atl_code crm_read(const struct crm *crm, enum crm_file file, struct atl_arena *arena,
-                                      struct crm_config *ret_config, struct atl_error *err);
+                                      struct atl_objects *ret_config, struct atl_error *err);
 /* Unpacks a file of .state/ha/; NULL if it is missing or invalid. */
 ProtobufCMessage *crm_state(const struct crm *crm, const struct atl_message *table, const char *path,
                             struct atl_arena *arena);
@@ -171,7 +171,7 @@ struct crm_fence_result {
 };
 typedef void crm_fence_result_fn(const struct crm_fence_result *result, void *user);
 /* The enabled fence device of a node, or NULL. */
-Atoll__Ha__V1__Fencing *crm_fence_usable(const struct crm_config *config, const char *node);
+Atoll__Ha__V1__Fencing *crm_fence_usable(const struct atl_objects *config, const char *node);
 /* Like crm_fence_usable(), with ha/fence.cfg from the tree cache. */
 Atoll__Ha__V1__Fencing *crm_fence_device(const struct crm *crm, const char *node, struct atl_arena *arena);
 /* The password of the node's fence device, or NULL. */
@@ -204,8 +204,9 @@ ATL_MUST_CHECK enum atl_code crm_need_node(const struct crm *crm, const char *no
 void crm_edit(struct crm *crm, struct atl_request *request, const ProtobufCMessage *input, atl_edit_fn *make);
 /* Adds the warnings about the files that HA reads, if the caller may read them. user is the struct crm. */
 void crm_warn(struct atl_request *request, void *user);
-/* Adds a configuration file to the transaction, with a compare of its cached revision. */
-void crm_write_config(const struct crm *crm, struct atl_txn *txn, const struct crm_config *config);
+/* Completes the server, which needs only its collection and hooks, and answers with it. */
+void crm_answer(struct crm *crm, struct atl_collection_server server, struct atl_request *request,
+                const ProtobufCMessage *input);
 /* Adds a request for the manager to the transaction. */
 ATL_MUST_CHECK enum atl_code crm_queue_request(struct atl_request *request, struct atl_txn *txn,
                                                Atoll__Ha__V1__Request *ha_request, struct atl_error *err);
@@ -215,12 +216,7 @@ enum atl_code crm_rpc_resources(struct crm *crm, struct atl_request *request,
                                 const Atoll__Ha__V1__ListResourcesRequest *params, struct atl_error *err);
 enum atl_code crm_rpc_resource(struct crm *crm, struct atl_request *request,
                                const Atoll__Ha__V1__ResourceRequest *params, struct atl_error *err);
-void crm_rpc_resource_add(struct crm *crm, struct atl_request *request,
-                          const Atoll__Ha__V1__AddResourceRequest *in);
-void crm_rpc_resource_set(struct crm *crm, struct atl_request *request,
-                          const Atoll__Ha__V1__SetResourceRequest *in);
-void crm_rpc_resource_remove(struct crm *crm, struct atl_request *request,
-                             const Atoll__Ha__V1__RemoveResourceRequest *in);
+atl_handler_fn crm_rpc_change_resource;
 void crm_rpc_migrate(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__MoveRequest *in);
 void crm_rpc_relocate(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__MoveRequest *in);
 enum atl_code crm_rpc_effects(struct crm *crm, struct atl_request *request,
@@ -232,27 +228,9 @@ enum atl_code crm_rpc_rules(struct crm *crm, struct atl_request *request,
                             const Atoll__Ha__V1__ListRulesRequest *params, struct atl_error *err);
 enum atl_code crm_rpc_rule(struct crm *crm, struct atl_request *request,
                            const Atoll__Ha__V1__RuleRequest *params, struct atl_error *err);
-void crm_rpc_rule_add(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__AddRuleRequest *in);
-void crm_rpc_rule_set(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__SetRuleRequest *in);
-void crm_rpc_rule_remove(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__RuleRequest *in);
-enum atl_code crm_rpc_groups(struct crm *crm, struct atl_request *request,
-                             const Atoll__Ha__V1__ListGroupsRequest *in, struct atl_error *err);
-enum atl_code crm_rpc_group(struct crm *crm, struct atl_request *request,
-                            const Atoll__Ha__V1__GroupRequest *params, struct atl_error *err);
-void crm_rpc_group_add(struct crm *crm, struct atl_request *request,
-                       const Atoll__Ha__V1__AddGroupRequest *in);
-void crm_rpc_group_set(struct crm *crm, struct atl_request *request,
-                       const Atoll__Ha__V1__SetGroupRequest *in);
-void crm_rpc_group_remove(struct crm *crm, struct atl_request *request,
-                          const Atoll__Ha__V1__GroupRequest *in);
-enum atl_code crm_rpc_fencings(struct crm *crm, struct atl_request *request,
-                               const Atoll__Ha__V1__ListFencingRequest *in, struct atl_error *err);
-enum atl_code crm_rpc_fencing(struct crm *crm, struct atl_request *request,
-                              const Atoll__Ha__V1__NodeRequest *params, struct atl_error *err);
-void crm_rpc_fencing_set(struct crm *crm, struct atl_request *request,
-                         const Atoll__Ha__V1__SetFencingRequest *in);
-void crm_rpc_fencing_remove(struct crm *crm, struct atl_request *request,
-                            const Atoll__Ha__V1__NodeRequest *in);
+atl_handler_fn crm_rpc_change_rule;
+atl_handler_fn crm_rpc_groups;
+atl_handler_fn crm_rpc_fencings;
 enum atl_code crm_rpc_fencing_test(struct crm *crm, struct atl_request *request,
                                    const Atoll__Ha__V1__NodeRequest *params, struct atl_error *err);
 void crm_rpc_current(struct crm *crm, struct atl_request *request,

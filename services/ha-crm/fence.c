@@ -31,20 +31,19 @@ struct crm_fence_call {
 
 const char *crm_fence_password(const struct crm *crm, const char *node, struct atl_arena *arena)
 {
-    const struct atl_file *file =
-        atl_tree_cache_get(crm->tree_cache, atl_arena_format(arena, ATL_HA_PRIVATE "%s.pw", node));
+    const struct atl_file *file = atl_tree_cache_get(crm->tree_cache, crm_fence_password_path(node, arena));
     return file != NULL ? atl_arena_strndup(arena, file->bytes, file->size) : NULL;
 }
 
-Atoll__Ha__V1__Fencing *crm_fence_usable(const struct crm_config *config, const char *node)
+Atoll__Ha__V1__Fencing *crm_fence_usable(const struct atl_objects *config, const char *node)
 {
-    Atoll__Ha__V1__Fencing *device = (Atoll__Ha__V1__Fencing *)crm_config_find(config, node);
+    Atoll__Ha__V1__Fencing *device = (Atoll__Ha__V1__Fencing *)atl_objects_get(config, node);
     return device != NULL && device->agent != NULL && !device->disable ? device : NULL;
 }
 
 Atoll__Ha__V1__Fencing *crm_fence_device(const struct crm *crm, const char *node, struct atl_arena *arena)
 {
-    struct crm_config config;
+    struct atl_objects config;
     struct atl_error err = {0};
     return crm_read(crm, CRM_FENCE, arena, &config, &err) == ATL_OK ? crm_fence_usable(&config, node) : NULL;
 }

@@ -45,7 +45,7 @@ void crm_warn(struct atl_request *request, void *user)
         atl_authorizer_require(crm->authorizer, principal, "/", audit, NULL) != ATL_OK)
         return;
     for (enum crm_file file = CRM_RESOURCES; file < CRM_FILES; file++)
-        atl_tree_cache_warn(atl_tree_cache_get(crm->tree_cache, crm_file_path(file)), request);
+        atl_tree_cache_warn(atl_tree_cache_get(crm->tree_cache, crm_files[file].path), request);
     atl_tree_cache_warn(atl_tree_cache_get(crm->tree_cache, "datacenter.cfg"), request);
 }
 
@@ -60,18 +60,14 @@ void crm_edit(struct crm *crm, struct atl_request *request, const ProtobufCMessa
                                                         .user = crm});
 }
 
-void crm_write_config(const struct crm *crm, struct atl_txn *txn, const struct crm_config *config)
+void crm_answer(struct crm *crm, struct atl_collection_server server, struct atl_request *request,
+                const ProtobufCMessage *input)
 {
-    const char *path = crm_file_path(config->file);
-    const struct atl_file *file = atl_tree_cache_get(crm->tree_cache, path);
-    struct atl_buf text = {0};
-    if (file != NULL)
-        atl_txn_compare(txn, path, file->revision);
-    else
-        atl_txn_absent(txn, path);
-    crm_config_write(config, &text);
-    atl_txn_put(txn, path, text.length > 0 ? text.data : "", text.length);
-    atl_buf_done(&text);
+    server.cache = crm->tree_cache;
+    server.edits = crm->edits;
+    server.user = crm;
+    server.warn = crm_warn;
+    atl_collection_answer(&server, request, input);
 }
 
 enum atl_code crm_need_node(const struct crm *crm, const char *node, struct atl_error *err)
@@ -109,19 +105,20 @@ enum atl_code crm_queue_request(struct atl_request *request, struct atl_txn *txn
 }
 
 ATL_HANDLERS(ha_v1_Ha, struct crm, .ListResources_try = crm_rpc_resources,
-             .AddResource = crm_rpc_resource_add, .GetResource_try = crm_rpc_resource,
-             .SetResource = crm_rpc_resource_set, .RemoveResource = crm_rpc_resource_remove,
+             .AddResource_any = crm_rpc_change_resource, .GetResource_try = crm_rpc_resource,
+             .SetResource_any = crm_rpc_change_resource, .RemoveResource_any = crm_rpc_change_resource,
              .Migrate = crm_rpc_migrate, .Relocate = crm_rpc_relocate, .Stop = crm_rpc_stop,
-             .Why_try = crm_rpc_why, .ListRules_try = crm_rpc_rules, .AddRule = crm_rpc_rule_add,
-             .GetRule_try = crm_rpc_rule, .SetRule = crm_rpc_rule_set, .RemoveRule = crm_rpc_rule_remove,
-             .ListGroups_try = crm_rpc_groups, .AddGroup = crm_rpc_group_add, .GetGroup_try = crm_rpc_group,
-             .SetGroup = crm_rpc_group_set, .RemoveGroup = crm_rpc_group_remove,
-             .ListFencing_try = crm_rpc_fencings, .GetFencing_try = crm_rpc_fencing,
-             .SetFencing = crm_rpc_fencing_set, .RemoveFencing = crm_rpc_fencing_remove,
-             .TestFencing_try = crm_rpc_fencing_test, .Current = crm_rpc_current,
-             .ManagerStatus = crm_rpc_manager_status, .Arm = crm_rpc_arm, .Disarm = crm_rpc_disarm,
-             .EnableMaintenance = crm_rpc_maintenance, .DisableMaintenance = crm_rpc_maintenance,
-             .Balance = crm_rpc_balance, .Simulate = crm_rpc_simulate);
+             .Why_try = crm_rpc_why, .ListRules_try = crm_rpc_rules, .AddRule_any = crm_rpc_change_rule,
+             .GetRule_try = crm_rpc_rule, .SetRule_any = crm_rpc_change_rule,
+             .RemoveRule_any = crm_rpc_change_rule, .ListGroups_any = crm_rpc_groups,
+             .AddGroup_any = crm_rpc_groups, .GetGroup_any = crm_rpc_groups, .SetGroup_any = crm_rpc_groups,
+             .RemoveGroup_any = crm_rpc_groups, .ListFencing_any = crm_rpc_fencings,
+             .GetFencing_any = crm_rpc_fencings, .SetFencing_any = crm_rpc_fencings,
+             .RemoveFencing_any = crm_rpc_fencings, .TestFencing_try = crm_rpc_fencing_test,
+             .Current = crm_rpc_current, .ManagerStatus = crm_rpc_manager_status, .Arm = crm_rpc_arm,
+             .Disarm = crm_rpc_disarm, .EnableMaintenance = crm_rpc_maintenance,
+             .DisableMaintenance = crm_rpc_maintenance, .Balance = crm_rpc_balance,
+             .Simulate = crm_rpc_simulate);
 
 ATL_HANDLERS(ha_v1_Affinity, struct crm, .Effects_try = crm_rpc_effects);
 

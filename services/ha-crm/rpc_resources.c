@@ -23,7 +23,7 @@ enum atl_code crm_rpc_resources(struct crm *crm, struct atl_request *request,
 {
     crm_warn(request, crm);
     struct atl_arena *arena = atl_request_arena(request);
-    struct crm_config config;
+    struct atl_objects config;
     ATL_TRY(crm_read(crm, CRM_RESOURCES, arena, &config, err));
     size_t count = 0;
     Atoll__Ha__V1__Resource **all = crm_resources(&config, &count);
@@ -58,7 +58,7 @@ enum atl_code crm_rpc_resources(struct crm *crm, struct atl_request *request,
 
 /* The resource that a request names, and its file. */
 static enum atl_code find_resource(struct crm *crm, struct atl_request *request, const char *given,
-                                   struct crm_config *ret_config, Atoll__Ha__V1__Resource **ret_resource,
+                                   struct atl_objects *ret_config, Atoll__Ha__V1__Resource **ret_resource,
                                    struct atl_error *err)
 {
     struct atl_arena *arena = atl_request_arena(request);
@@ -75,7 +75,7 @@ enum atl_code crm_rpc_resource(struct crm *crm, struct atl_request *request,
                                const Atoll__Ha__V1__ResourceRequest *params, struct atl_error *err)
 {
     crm_warn(request, crm);
-    struct crm_config config;
+    struct atl_objects config;
     Atoll__Ha__V1__Resource *one = NULL;
     ATL_TRY(find_resource(crm, request, params->sid, &config, &one, err));
     Atoll__Ha__V1__ResourceReply reply = pb_ha_resource_reply();
@@ -101,11 +101,11 @@ enum atl_code crm_rpc_resource(struct crm *crm, struct atl_request *request,
 static enum atl_code need_group(const struct crm *crm, const char *group, struct atl_arena *arena,
                                 struct atl_error *err)
 {
-    struct crm_config groups;
+    struct atl_objects groups;
     if (group == NULL)
         return ATL_OK;
     ATL_TRY(crm_read(crm, CRM_GROUPS, arena, &groups, err));
-    if (crm_config_find(&groups, group) == NULL)
+    if (atl_objects_get(&groups, group) == NULL)
         return atl_fail(err, ATL_E_ABSENT, "group", "no such group '%s'", group);
     return ATL_OK;
 }
@@ -142,20 +142,17 @@ static enum atl_code need_shared_disks(const struct crm *crm, const char *sid, c
                     sid, guest.disks_on, node);
 }
 
-static enum atl_code add_resource(struct atl_request *request, const ProtobufCMessage *input,
-                                  struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                  struct atl_error *err)
+/* Checks that the guest can become a resource, and names its section. */
+static enum atl_code prepare_addition(struct atl_change *change, struct atl_arena *arena,
+                                      struct atl_error *err)
 {
-    const Atoll__Ha__V1__AddResourceRequest *params = (const void *)input;
-    struct crm *crm = user;
-    struct atl_arena *arena = atl_request_arena(request);
+    const Atoll__Ha__V1__AddResourceRequest *params = (const void *)change->input;
+    struct crm *crm = change->user;
     const char *sid = NULL;
     const char *node = NULL;
-    struct crm_config config;
-    (void)errors;
     ATL_TRY(crm_sid(crm, params->sid, arena, &sid, err));
     ATL_TRY(need_group(crm, params->group, arena, err));
-    ATL_TRY(crm_read(crm, CRM_RESOURCES, arena, &config, err));
+
     const char *type = atl_arena_strndup(arena, sid, 2);
     if (params->type != NULL && strcmp(params->type, type) != 0)
         return atl_fail(err, ATL_E_INVALID, "type", "resource '%s' is not of type '%s'", sid, params->type);
@@ -166,19 +163,14 @@ static enum atl_code add_resource(struct atl_request *request, const ProtobufCMe
         if (!params->local_disks)
             ATL_TRY(need_shared_disks(crm, sid, node, arena, err));
     }
-    ATL_TRY(crm_config_add(&config, type, sid + 3, &atl_msg_ha_v1_AddResourceRequest, input, err));
-    crm_write_config(crm, txn, &config);
+
+    change->id = sid;
+    change->type = type;
     return ATL_OK;
 }
 
-void crm_rpc_resource_add(struct crm *crm, struct atl_request *request,
-                          const Atoll__Ha__V1__AddResourceRequest *in)
-{
-    crm_edit(crm, request, &in->base, add_resource);
-}
-
 /* A user who starts a guest that waits for a retry has probably fixed the cause, so retry at once. */
-static enum atl_code start_again(const struct crm *crm, struct atl_request *request, char *sid,
+static enum atl_code start_again(const struct crm *crm, struct atl_request *request, const char *sid,
                                  const char *state, struct atl_txn *txn, struct atl_error *err)
 {
     struct atl_arena *arena = atl_request_arena(request);
@@ -189,54 +181,52 @@ static enum atl_code start_again(const struct crm *crm, struct atl_request *requ
         return ATL_OK;
     Atoll__Ha__V1__Request ha_request = pb_ha_request();
     ha_request.kind = atl_arena_strdup(arena, "start");
-    ha_request.sid = sid;
+    ha_request.sid = atl_arena_strdup(arena, sid);
     return crm_queue_request(request, txn, &ha_request, err);
 }
 
-static enum atl_code set_resource(struct atl_request *request, const ProtobufCMessage *input,
-                                  struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                  struct atl_error *err)
+static enum atl_code prepare_resource(const struct atl_objects *config, struct atl_change *change,
+                                      struct atl_txn *txn, struct atl_error *err)
 {
-    const Atoll__Ha__V1__SetResourceRequest *params = (const void *)input;
-    struct crm *crm = user;
-    struct crm_config config;
-    Atoll__Ha__V1__Resource *one = NULL;
-    ATL_TRY(find_resource(crm, request, params->sid, &config, &one, err));
-    ATL_TRY(need_group(crm, params->group, atl_request_arena(request), err));
-    ATL_TRY(crm_config_set(&config, one->sid, &atl_msg_ha_v1_SetResourceRequest, input, errors, err));
-    crm_write_config(crm, txn, &config);
-    return start_again(crm, request, one->sid, params->state, txn, err);
+    (void)txn;
+    if (change->verb == ATL_POST)
+        return prepare_addition(change, config->arena, err);
+    if (change->verb == ATL_DELETE) {
+        const Atoll__Ha__V1__RemoveResourceRequest *removal = (const void *)change->input;
+        return crm_sid(change->user, removal->sid, config->arena, &change->id, err);
+    }
+
+    const Atoll__Ha__V1__SetResourceRequest *update = (const void *)change->input;
+    struct atl_section *section = NULL;
+    ATL_TRY(crm_sid(change->user, update->sid, config->arena, &change->id, err));
+    ATL_TRY(atl_objects_require(config, change->id, &section, err));
+    return need_group(change->user, update->group, config->arena, err);
 }
 
-void crm_rpc_resource_set(struct crm *crm, struct atl_request *request,
-                          const Atoll__Ha__V1__SetResourceRequest *in)
+/* Retries a resource that is started again, and takes a removed one out of the rules. */
+static enum atl_code follow_resource(const struct atl_objects *config, struct atl_change *change,
+                                     struct atl_txn *txn, struct atl_error *err)
 {
-    crm_edit(crm, request, &in->base, set_resource);
-}
+    const struct crm *crm = change->user;
+    if (change->verb == ATL_POST)
+        return ATL_OK;
+    if (change->verb == ATL_PUT)
+        return start_again(crm, change->request, change->id,
+                           ((const Atoll__Ha__V1__Resource *)change->given)->state, txn, err);
 
-static enum atl_code remove_resource(struct atl_request *request, const ProtobufCMessage *input,
-                                     struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                     struct atl_error *err)
-{
-    const Atoll__Ha__V1__RemoveResourceRequest *params = (const void *)input;
-    struct crm *crm = user;
-    struct crm_config config;
-    struct crm_config rules;
-    Atoll__Ha__V1__Resource *one = NULL;
-    (void)errors;
-    ATL_TRY(find_resource(crm, request, params->sid, &config, &one, err));
-    ATL_TRY(crm_read(crm, CRM_RULES, atl_request_arena(request), &rules, err));
-    ATL_TRY(crm_config_remove(&config, one->sid, err));
-    crm_write_config(crm, txn, &config);
-    if ((!params->has_purge || params->purge) && crm_rules_forget(&rules, one->sid))
-        crm_write_config(crm, txn, &rules);
+    const Atoll__Ha__V1__RemoveResourceRequest *removal = (const void *)change->input;
+    struct atl_objects rules;
+    ATL_TRY(crm_read(crm, CRM_RULES, config->arena, &rules, err));
+    if ((!removal->has_purge || removal->purge) && crm_rules_forget(&rules, change->id))
+        atl_collection_store(crm->tree_cache, &rules, NULL, txn);
     return ATL_OK;
 }
 
-void crm_rpc_resource_remove(struct crm *crm, struct atl_request *request,
-                             const Atoll__Ha__V1__RemoveResourceRequest *in)
+void crm_rpc_change_resource(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
-    crm_edit(crm, request, &in->base, remove_resource);
+    const struct atl_collection_server server = {
+        .collection = &crm_files[CRM_RESOURCES], .before = prepare_resource, .after = follow_resource};
+    crm_answer(user, server, request, input);
 }
 
 /* --- requests for the manager --- */
@@ -273,7 +263,7 @@ static enum atl_code request_move(struct atl_request *request, const ProtobufCMe
 {
     const Atoll__Ha__V1__MoveRequest *params = (const void *)input;
     struct crm *crm = user;
-    struct crm_config config;
+    struct atl_objects config;
     Atoll__Ha__V1__Resource *one = NULL;
     (void)errors;
     ATL_TRY(find_resource(crm, request, params->sid, &config, &one, err));
@@ -300,8 +290,8 @@ static void handle_move(struct atl_request *request, const ProtobufCMessage *inp
     const Atoll__Ha__V1__MoveRequest *params = (const void *)input;
     struct crm *crm = user;
     struct atl_arena *arena = atl_request_arena(request);
-    struct crm_config config;
-    struct crm_config rules;
+    struct atl_objects config;
+    struct atl_objects rules;
     Atoll__Ha__V1__Resource *one = NULL;
     struct atl_error err = {0};
     Atoll__Ha__V1__MoveReply *reply = pb_ha_move_reply_new(arena);
@@ -332,7 +322,7 @@ enum atl_code crm_rpc_effects(struct crm *crm, struct atl_request *request,
                               const Atoll__Ha__V1__EffectsRequest *params, struct atl_error *err)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    struct crm_config rules;
+    struct atl_objects rules;
     ATL_TRY(crm_read(crm, CRM_RULES, arena, &rules, err));
     struct crm_locations locations = crm_locations_read(crm, arena);
     size_t count = 0;
@@ -360,9 +350,9 @@ void crm_rpc_relocate(struct crm *crm, struct atl_request *request, const Atoll_
 }
 
 /* Sets the requested state to stopped. The manager gets the timeout from the separate stop request. */
-static enum atl_code set_state_stopped(struct crm *crm, struct atl_arena *arena, struct crm_config *config,
+static enum atl_code set_state_stopped(struct crm *crm, struct atl_arena *arena, struct atl_objects *config,
                                        const Atoll__Ha__V1__Resource *one, struct atl_txn *txn,
-                                       struct atl_errors *errors, struct atl_error *err)
+                                       struct atl_error *err)
 {
     Atoll__Ha__V1__SetResourceRequest set = pb_ha_set_resource_request();
     bool runs =
@@ -371,8 +361,11 @@ static enum atl_code set_state_stopped(struct crm *crm, struct atl_arena *arena,
     set.state = atl_arena_strdup(arena, "stopped");
     if (!runs)
         return ATL_OK;
-    ATL_TRY(crm_config_set(config, one->sid, &atl_msg_ha_v1_SetResourceRequest, &set.base, errors, err));
-    crm_write_config(crm, txn, config);
+
+    struct atl_change change = {
+        .verb = ATL_PUT, .table = &atl_msg_ha_v1_SetResourceRequest, .input = &set.base};
+    ATL_TRY(atl_objects_change(config, &change, err));
+    atl_collection_store(crm->tree_cache, config, &change, txn);
     return ATL_OK;
 }
 
@@ -380,12 +373,13 @@ static enum atl_code request_stop(struct atl_request *request, const ProtobufCMe
                                   struct atl_txn *txn, void *user, struct atl_errors *errors,
                                   struct atl_error *err)
 {
+    (void)errors;
     const Atoll__Ha__V1__StopRequest *params = (const void *)input;
     struct atl_arena *arena = atl_request_arena(request);
-    struct crm_config config;
+    struct atl_objects config;
     Atoll__Ha__V1__Resource *one = NULL;
     ATL_TRY(find_resource(user, request, params->sid, &config, &one, err));
-    ATL_TRY(set_state_stopped(user, arena, &config, one, txn, errors, err));
+    ATL_TRY(set_state_stopped(user, arena, &config, one, txn, err));
     Atoll__Ha__V1__Request ha_request = pb_ha_request();
     ha_request.kind = atl_arena_strdup(arena, "stop");
     ha_request.sid = one->sid;
@@ -410,7 +404,7 @@ static void add_inputs(struct crm *crm, const Atoll__Ha__V1__Resource *one,
                        const Atoll__Ha__V1__ResourceRecord *record, struct atl_arena *arena,
                        Atoll__Ha__V1__WhyReply *reply)
 {
-    struct crm_config rules;
+    struct atl_objects rules;
     struct atl_error err = {0};
     enum { FIXED = 4 };
     enum atl_code code = crm_read(crm, CRM_RULES, arena, &rules, &err);
@@ -436,7 +430,7 @@ enum atl_code crm_rpc_why(struct crm *crm, struct atl_request *request,
 {
     crm_warn(request, crm);
     struct atl_arena *arena = atl_request_arena(request);
-    struct crm_config config;
+    struct atl_objects config;
     Atoll__Ha__V1__Resource *one = NULL;
     ATL_TRY(find_resource(crm, request, params->sid, &config, &one, err));
     Atoll__Ha__V1__WhyReply reply = pb_ha_why_reply();

@@ -8,11 +8,11 @@
 #include "tree/txn.h"
 
 /* Returns the rules of a file, each with its validation result in `errors`. */
-static enum atl_code read_checked_rules(const struct crm *crm, const struct crm_config *config,
+static enum atl_code read_checked_rules(const struct crm *crm, const struct atl_objects *config,
                                         struct atl_arena *arena, Atoll__Ha__V1__Rule ***ret_rules,
                                         size_t *ret_count, struct atl_error *err)
 {
-    struct crm_config resources;
+    struct atl_objects resources;
     size_t resource_count = 0;
     ATL_TRY(crm_read(crm, CRM_RESOURCES, arena, &resources, err));
     *ret_rules = crm_rules(config, ret_count);
@@ -53,7 +53,7 @@ enum atl_code crm_rpc_rules(struct crm *crm, struct atl_request *request,
 {
     crm_warn(request, crm);
     struct atl_arena *arena = atl_request_arena(request);
-    struct crm_config config;
+    struct atl_objects config;
     Atoll__Ha__V1__Rule **rules = NULL;
     const char *sid = NULL;
     size_t count = 0;
@@ -76,7 +76,7 @@ enum atl_code crm_rpc_rule(struct crm *crm, struct atl_request *request,
 {
     crm_warn(request, crm);
     struct atl_arena *arena = atl_request_arena(request);
-    struct crm_config config;
+    struct atl_objects config;
     Atoll__Ha__V1__Rule **rules = NULL;
     size_t count = 0;
     enum atl_code code = crm_read(crm, CRM_RULES, arena, &config, err);
@@ -91,24 +91,22 @@ enum atl_code crm_rpc_rule(struct crm *crm, struct atl_request *request,
     return atl_request_reply(request, &rule->base);
 }
 
-/* Writes the file if the new or changed rule is complete and compatible with the other rules. */
-static enum atl_code write_rule(struct crm *crm, struct atl_arena *arena, const struct crm_config *config,
-                                const char *name, struct atl_txn *txn, struct atl_errors *errors,
-                                struct atl_error *err)
+/* Checks that a new or changed rule is complete, and compatible with the other rules. */
+static enum atl_code check_rule(const struct atl_objects *config, struct atl_change *change,
+                                struct atl_txn *txn, struct atl_error *err)
 {
+    (void)txn;
     Atoll__Ha__V1__Rule **rules = NULL;
     size_t count = 0;
-    enum atl_code code = read_checked_rules(crm, config, arena, &rules, &count, err);
-    const Atoll__Ha__V1__Rule *rule = code == ATL_OK ? find_rule(rules, count, name) : NULL;
-    atl_assert(code != ATL_OK || rule != NULL); /* the caller has just stored it */
-    if (code == ATL_OK)
-        code = crm_rule_complete(rule, errors, err);
-    if (code != ATL_OK)
-        return code;
+    if (change->verb == ATL_DELETE)
+        return ATL_OK;
+    ATL_TRY(read_checked_rules(change->user, config, config->arena, &rules, &count, err));
+
+    const Atoll__Ha__V1__Rule *rule = find_rule(rules, count, change->id);
     atl_assert(rule != NULL);
+    ATL_TRY(crm_rule_complete(rule, change->errors, err));
     if (!rule->disable && rule->errors != NULL)
-        return atl_fail(err, ATL_E_INVALID, NULL, "rule '%s': %s", name, rule->errors);
-    crm_write_config(crm, txn, config);
+        return atl_fail(err, ATL_E_INVALID, NULL, "rule '%s': %s", change->id, rule->errors);
     return ATL_OK;
 }
 
@@ -137,153 +135,39 @@ static enum atl_code expand_sids(const struct crm *crm, char **list, struct atl_
     return code;
 }
 
-static enum atl_code add_rule(struct atl_request *request, const ProtobufCMessage *input, struct atl_txn *txn,
-                              void *user, struct atl_errors *errors, struct atl_error *err)
+/* Replaces the input with one that has full sids, and refuses a change of the type. */
+static enum atl_code prepare_rule(const struct atl_objects *config, struct atl_change *change,
+                                  struct atl_txn *txn, struct atl_error *err)
 {
-    Atoll__Ha__V1__AddRuleRequest params = *(const Atoll__Ha__V1__AddRuleRequest *)(const void *)input;
-    struct atl_arena *arena = atl_request_arena(request);
-    struct crm_config config;
-    ATL_TRY(expand_sids(user, &params.resources, arena, err));
-    ATL_TRY(crm_read(user, CRM_RULES, arena, &config, err));
-    ATL_TRY(
-        crm_config_add(&config, params.type, params.rule, &atl_msg_ha_v1_AddRuleRequest, &params.base, err));
-    return write_rule(user, arena, &config, params.rule, txn, errors, err);
-}
+    (void)txn;
+    if (change->verb == ATL_DELETE)
+        return ATL_OK;
+    if (change->verb == ATL_POST) {
+        Atoll__Ha__V1__AddRuleRequest *add = atl_arena_copy(config->arena, change->input, sizeof *add);
+        change->input = &add->base;
+        return expand_sids(change->user, &add->resources, config->arena, err);
+    }
 
-void crm_rpc_rule_add(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__AddRuleRequest *in)
-{
-    crm_edit(crm, request, &in->base, add_rule);
-}
-
-static enum atl_code set_rule(struct atl_request *request, const ProtobufCMessage *input, struct atl_txn *txn,
-                              void *user, struct atl_errors *errors, struct atl_error *err)
-{
-    Atoll__Ha__V1__SetRuleRequest params = *(const Atoll__Ha__V1__SetRuleRequest *)(const void *)input;
-    struct atl_arena *arena = atl_request_arena(request);
-    struct crm_config config;
-    ATL_TRY(expand_sids(user, &params.resources, arena, err));
-    ATL_TRY(crm_read(user, CRM_RULES, arena, &config, err));
-    const Atoll__Ha__V1__Rule *rule = (const void *)crm_config_find(&config, params.rule);
-    if (rule != NULL && strcmp(rule->type, params.type) != 0)
+    Atoll__Ha__V1__SetRuleRequest *set = atl_arena_copy(config->arena, change->input, sizeof *set);
+    change->input = &set->base;
+    ATL_TRY(expand_sids(change->user, &set->resources, config->arena, err));
+    const Atoll__Ha__V1__Rule *rule = atl_objects_get(config, set->rule);
+    if (rule != NULL && strcmp(rule->type, set->type) != 0)
         return atl_fail(err, ATL_E_INVALID, "type",
-                        "rule '%s' is of type '%s', and the type cannot be changed", params.rule, rule->type);
-    ATL_TRY(crm_config_set(&config, params.rule, &atl_msg_ha_v1_SetRuleRequest, &params.base, errors, err));
-    return write_rule(user, arena, &config, params.rule, txn, errors, err);
-}
-
-void crm_rpc_rule_set(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__SetRuleRequest *in)
-{
-    crm_edit(crm, request, &in->base, set_rule);
-}
-
-static enum atl_code remove_rule(struct atl_request *request, const ProtobufCMessage *input,
-                                 struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                 struct atl_error *err)
-{
-    const Atoll__Ha__V1__RuleRequest *params = (const void *)input;
-    struct crm_config config;
-    (void)errors;
-    ATL_TRY(crm_read(user, CRM_RULES, atl_request_arena(request), &config, err));
-    ATL_TRY(crm_config_remove(&config, params->rule, err));
-    crm_write_config(user, txn, &config);
+                        "rule '%s' is of type '%s', and the type cannot be changed", set->rule, rule->type);
     return ATL_OK;
 }
 
-void crm_rpc_rule_remove(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__RuleRequest *in)
+void crm_rpc_change_rule(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
-    crm_edit(crm, request, &in->base, remove_rule);
+    const struct atl_collection_server server = {
+        .collection = &crm_files[CRM_RULES], .before = prepare_rule, .after = check_rule};
+    crm_answer(user, server, request, input);
 }
 
 /* --- groups --- */
 
-enum atl_code crm_rpc_groups(struct crm *crm, struct atl_request *request,
-                             const Atoll__Ha__V1__ListGroupsRequest *in, struct atl_error *err)
+void crm_rpc_groups(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
-    (void)in;
-    crm_warn(request, crm);
-    struct atl_arena *arena = atl_request_arena(request);
-    struct crm_config config;
-    ATL_TRY(crm_read(crm, CRM_GROUPS, arena, &config, err));
-    Atoll__Ha__V1__ListGroupsReply reply = pb_ha_list_groups_reply();
-    reply.entry = crm_groups(&config, &reply.n_entry);
-    for (size_t i = 0; i < reply.n_entry; i++)
-        reply.entry[i]->digest = config.digest;
-    return atl_request_reply(request, &reply.base);
-}
-
-enum atl_code crm_rpc_group(struct crm *crm, struct atl_request *request,
-                            const Atoll__Ha__V1__GroupRequest *params, struct atl_error *err)
-{
-    crm_warn(request, crm);
-    struct crm_config config;
-    enum atl_code code = crm_read(crm, CRM_GROUPS, atl_request_arena(request), &config, err);
-    Atoll__Ha__V1__Group *group = code == ATL_OK ? (void *)crm_config_find(&config, params->group) : NULL;
-    if (code == ATL_OK && group == NULL)
-        (void)atl_fail(err, ATL_E_ABSENT, "group", "no such group '%s'", params->group);
-    if (group == NULL)
-        return err->code;
-    group->digest = config.digest;
-    return atl_request_reply(request, &group->base);
-}
-
-static enum atl_code add_group(struct atl_request *request, const ProtobufCMessage *input,
-                               struct atl_txn *txn, void *user, struct atl_errors *errors,
-                               struct atl_error *err)
-{
-    const Atoll__Ha__V1__AddGroupRequest *params = (const void *)input;
-    struct crm_config config;
-    (void)errors;
-    ATL_TRY(crm_read(user, CRM_GROUPS, atl_request_arena(request), &config, err));
-    ATL_TRY(crm_config_add(&config, "group", params->group, &atl_msg_ha_v1_AddGroupRequest, input, err));
-    crm_write_config(user, txn, &config);
-    return ATL_OK;
-}
-
-void crm_rpc_group_add(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__AddGroupRequest *in)
-{
-    crm_edit(crm, request, &in->base, add_group);
-}
-
-static enum atl_code set_group(struct atl_request *request, const ProtobufCMessage *input,
-                               struct atl_txn *txn, void *user, struct atl_errors *errors,
-                               struct atl_error *err)
-{
-    const Atoll__Ha__V1__SetGroupRequest *params = (const void *)input;
-    struct crm_config config;
-    ATL_TRY(crm_read(user, CRM_GROUPS, atl_request_arena(request), &config, err));
-    ATL_TRY(crm_config_set(&config, params->group, &atl_msg_ha_v1_SetGroupRequest, input, errors, err));
-    crm_write_config(user, txn, &config);
-    return ATL_OK;
-}
-
-void crm_rpc_group_set(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__SetGroupRequest *in)
-{
-    crm_edit(crm, request, &in->base, set_group);
-}
-
-static enum atl_code remove_group(struct atl_request *request, const ProtobufCMessage *input,
-                                  struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                  struct atl_error *err)
-{
-    const Atoll__Ha__V1__GroupRequest *params = (const void *)input;
-    struct atl_arena *arena = atl_request_arena(request);
-    struct crm_config config;
-    struct crm_config resources;
-    size_t count = 0;
-    (void)errors;
-    ATL_TRY(crm_read(user, CRM_GROUPS, arena, &config, err));
-    ATL_TRY(crm_read(user, CRM_RESOURCES, arena, &resources, err));
-    ATL_TRY(crm_config_remove(&config, params->group, err));
-    Atoll__Ha__V1__Resource **all = crm_resources(&resources, &count);
-    for (size_t i = 0; i < count; i++)
-        if (all[i]->group != NULL && strcmp(all[i]->group, params->group) == 0)
-            return atl_fail(err, ATL_E_STATE, "group", "group '%s' is used by resource %s", params->group,
-                            all[i]->sid);
-    crm_write_config(user, txn, &config);
-    return ATL_OK;
-}
-
-void crm_rpc_group_remove(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__GroupRequest *in)
-{
-    crm_edit(crm, request, &in->base, remove_group);
+    crm_answer(user, (struct atl_collection_server){.collection = &crm_files[CRM_GROUPS]}, request, input);
 }

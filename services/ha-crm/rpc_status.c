@@ -211,7 +211,7 @@ static void add_resource(struct show_op *show_op, const Atoll__Ha__V1__Resource 
 
 static void add_resources(struct show_op *show_op)
 {
-    struct crm_config config;
+    struct atl_objects config;
     struct atl_error err = {0};
     size_t count = 0;
     if (crm_read(show_op->crm, CRM_RESOURCES, show_op->arena, &config, &err) != ATL_OK)

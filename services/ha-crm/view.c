@@ -26,7 +26,7 @@ struct view_op {
     size_t orphan_capacity;
     size_t orphan_sid_capacity;
     size_t orphan_revision_capacity;
-    struct crm_config fences; /* ha/fence.cfg, if fence devices are in use */
+    struct atl_objects fences; /* ha/fence.cfg, if fence devices are in use */
     bool has_fences;
     struct crm_storages storages;
     const char **members; /* their names */
@@ -411,11 +411,9 @@ static void add_guests(struct view_op *view_op)
 /* --- settings --- */
 
 enum atl_code crm_read(const struct crm *crm, enum crm_file kind, struct atl_arena *arena,
-                       struct crm_config *ret_config, struct atl_error *err)
+                       struct atl_objects *ret_config, struct atl_error *err)
 {
-    const struct atl_file *file = atl_tree_cache_get(crm->tree_cache, crm_file_path(kind));
-    return crm_config_read(kind, file != NULL ? file->bytes : NULL, file != NULL ? file->size : 0, arena,
-                           ret_config, err);
+    return atl_collection_load(crm->tree_cache, &crm_files[kind], arena, ret_config, err);
 }
 
 Atoll__Ha__V1__Settings *crm_settings(const struct crm *crm, struct atl_arena *arena)
@@ -455,7 +453,7 @@ static void fill_guests(struct view_op *view_op)
     const struct crm *crm = view_op->crm;
     struct atl_arena *arena = view_op->arena;
     Atoll__Ha__V1__ManagerView *view = view_op->view;
-    struct crm_config config = {0};
+    struct atl_objects config = {0};
     struct atl_error err = {0};
     /* If the resources are unreadable, report no quorum so that the core changes nothing. */
     if (crm_read(crm, CRM_RESOURCES, arena, &config, &err) != ATL_OK) {

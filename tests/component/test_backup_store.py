@@ -111,7 +111,7 @@ class BackupStore(unittest.TestCase):
         self.refused(500, "already exists", rest.post, self.path(), store="main", path="/srv/other")
         self.refused(500, "overlaps", rest.post, self.path(), store="inner", path=self.folder("main") / "vm")
         self.refused(400, "gc-schedule", rest.put, self.path("main"), **{"gc-schedule": "25:61"})
-        self.refused(400, "unknown setting", rest.put, self.path("main"), delete="path")
+        self.refused(400, "unknown option", rest.put, self.path("main"), delete="path")
         self.assertRaisesRegex(TaskError, "already exists", self.task, "main", "connect", storage="vault")
         self.assertRaisesRegex(TaskError, "cannot lie in", self.task, store="system", path="/etc/backups")
         rest.put(self.path("main"), comment='a "comment"', **{"verify-new": 1})

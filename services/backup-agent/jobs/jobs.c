@@ -16,25 +16,20 @@
 enum { DEFAULTS_MAX = 64 << 10 };
 
 enum atl_code backup_jobs_read(const struct backup_agent *agent, struct atl_arena *arena,
-                               struct backup_jobs_file *ret_file, struct atl_error *err)
+                               struct atl_objects *ret_file, struct atl_error *err)
 {
     if (!atl_tree_cache_ready(agent->tree_cache))
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the configuration is not loaded yet, try again");
-    const struct atl_file *file = atl_tree_cache_get(agent->tree_cache, BACKUP_JOBS_FILE);
-    return backup_jobs_parse(file != NULL ? file->bytes : "", file != NULL ? file->size : 0, arena, ret_file,
-                             err);
+    return atl_collection_load(agent->tree_cache, backup_job_collection(BACKUP_JOB_VZDUMP), arena, ret_file,
+                               err);
 }
 
-enum atl_code backup_jobs_require(const struct backup_jobs_file *file, const char *type, const char *id,
+enum atl_code backup_jobs_require(const struct atl_objects *file, const char *type, const char *id,
                                   struct atl_section **ret_section, struct atl_error *err)
 {
-    struct atl_section *section = backup_jobs_find(file, id);
-    if (section == NULL || strcmp(((Atoll__Backup__V1__JobEntry *)section->message)->type, type) != 0) {
-        (void)atl_fail(err, ATL_E_ABSENT, "id", "No such job '%s'", id);
-        return ATL_E_ABSENT;
-    }
-    *ret_section = section;
-    return ATL_OK;
+    struct atl_objects jobs = *file;
+    jobs.collection = backup_job_collection(type);
+    return atl_objects_require(&jobs, id, ret_section, err);
 }
 
 const char *backup_jobs_type(const struct atl_request *request)

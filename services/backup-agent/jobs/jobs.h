@@ -18,6 +18,7 @@
 #include "backup.h"
 #include "core/jobs/file.h"
 #include "core/jobs/schedule.h"
+#include "tree/collection.h"
 
 struct backup_jobs {
     struct backup_agent *agent;
@@ -27,11 +28,11 @@ struct backup_jobs {
 
 extern const struct backup_module backup_jobs_module;
 
-/* Errors: ATL_E_UNAVAILABLE the tree cache is not complete; ATL_E_INVALID. */
+/* Errors: ATL_E_UNAVAILABLE the tree cache is not complete; ATL_E_STATE the file is not text. */
 ATL_MUST_CHECK enum atl_code backup_jobs_read(const struct backup_agent *agent, struct atl_arena *arena,
-                                              struct backup_jobs_file *ret_file, struct atl_error *err);
+                                              struct atl_objects *ret_file, struct atl_error *err);
 /* Finds a job of this type. Errors: ATL_E_ABSENT. */
-ATL_MUST_CHECK enum atl_code backup_jobs_require(const struct backup_jobs_file *file, const char *type,
+ATL_MUST_CHECK enum atl_code backup_jobs_require(const struct atl_objects *file, const char *type,
                                                  const char *id, struct atl_section **ret_section,
                                                  struct atl_error *err);
 /* Returns the type of job that the request's method handles. */

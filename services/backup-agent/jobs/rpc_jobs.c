@@ -8,147 +8,87 @@
 #include "bus/handlers.h"
 #include "jobs/jobs.h"
 #include "pure/fnv.h"
-#include "pure/job_state.h"
 #include "task/request.h"
 
-struct job_edit {
-    const struct backup_agent *agent;
-    struct atl_request *request;
-    struct atl_arena *arena;
-    const char *id;
-    struct backup_jobs_file file;
-};
-
-static enum atl_code load(struct job_edit *edit, struct atl_request *request, const ProtobufCMessage *input,
-                          const struct backup_jobs *jobs, struct atl_error *err)
+/* Checks the storages of a job. It runs as root@pam, so its author must be allowed to manage them. */
+static enum atl_code check_storages(const struct atl_objects *file, struct atl_change *change,
+                                    struct atl_txn *txn, struct atl_error *err)
 {
-    struct atl_arena *arena = atl_request_arena(request);
-    *edit = (struct job_edit){.agent = jobs->agent,
-                              .request = request,
-                              .arena = arena,
-                              .id = atl_message_text(atl_request_rpc(request)->input, input, "id", arena)};
-    return backup_jobs_read(edit->agent, arena, &edit->file, err);
-}
+    (void)txn;
+    const struct backup_agent *agent = change->user;
+    const Atoll__Backup__V1__JobEntry *job = change->after;
+    if (job == NULL)
+        return ATL_OK;
 
-static void store(const struct job_edit *edit, struct atl_txn *txn)
-{
-    ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    const struct atl_file *file = atl_tree_cache_get(edit->agent->tree_cache, BACKUP_JOBS_FILE);
-    if (file != NULL)
-        atl_txn_compare(txn, BACKUP_JOBS_FILE, file->revision);
-    else
-        atl_txn_absent(txn, BACKUP_JOBS_FILE);
-    backup_jobs_write(&edit->file, &text);
-    atl_txn_put(txn, BACKUP_JOBS_FILE, text.data, text.length);
-}
-
-/* A job runs as root@pam, so its author must be allowed to manage the storages. */
-static enum atl_code check_storages(const struct job_edit *edit, const Atoll__Backup__V1__JobEntry *job,
-                                    struct atl_error *err)
-{
     const Atoll__Backup__V1__VzdumpSettings *settings = job->settings;
     const struct atl_param storages[] = {
-        {"storage", backup_jobs_spec(edit->agent, settings, NULL, edit->arena)->settings->options->storage},
+        {"storage", backup_jobs_spec(agent, settings, NULL, file->arena)->settings->options->storage},
         {"target-storage", job->target_storage},
         {"fleecing", settings->fleecing != NULL ? settings->fleecing->storage : NULL}};
     for (size_t i = 0; i < ATL_COUNT(storages); i++) {
         const char *name = storages[i].value;
         if (name == NULL)
             continue;
-        ATL_TRY(backup_jobs_permit(edit->agent, edit->request, "/storage/", name, "Datastore.Allocate", err));
+        ATL_TRY(backup_jobs_permit(agent, change->request, "/storage/", name, "Datastore.Allocate", err));
         if (backup_job_is_enabled(job) &&
-            backup_jobs_storage_option(edit->agent, name, "content", edit->arena) == NULL)
+            backup_jobs_storage_option(agent, name, "content", file->arena) == NULL)
             return atl_fail(err, ATL_E_INVALID, storages[i].name, "storage '%s' does not exist", name);
     }
-    return backup_job_is_enabled(job) ? backup_jobs_check_names(edit->agent, settings->options, err) : ATL_OK;
+    return backup_job_is_enabled(job) ? backup_jobs_check_names(agent, settings->options, err) : ATL_OK;
 }
 
-static enum atl_code change(const struct job_edit *edit, struct atl_section *section,
-                            const ProtobufCMessage *input, struct atl_txn *txn, struct atl_error *err)
+/* Invents an id if the request has none. It stays the same when the edit is repeated. */
+static enum atl_code choose_id(const struct atl_objects *file, struct atl_change *change, struct atl_txn *txn,
+                               struct atl_error *err)
 {
-    ATL_TRY(backup_job_change(section, atl_request_rpc(edit->request)->input, input, edit->arena, err));
-    ATL_TRY(check_storages(edit, (const void *)section->message, err));
-    store(edit, txn);
+    (void)txn, (void)err;
+    if (!atl_message_given(change->table, change->input, "id"))
+        change->id =
+            atl_arena_format(file->arena, "%s-%016" PRIx64,
+                             strcmp(file->collection->type, BACKUP_JOB_TEST) == 0 ? "test" : "backup",
+                             atl_fnv64(ATL_FNV64_INIT, atl_request_id(change->request), ATL_REQUEST_ID_SIZE));
     return ATL_OK;
 }
 
-static enum atl_code create_job(struct atl_request *request, const ProtobufCMessage *input,
-                                struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                struct atl_error *err)
+static void handle_change(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
-    (void)errors;
-    struct job_edit edit;
-    const char *type = backup_jobs_type(request);
-    const uint8_t *random = atl_request_id(request);
-    ATL_TRY(load(&edit, request, input, user, err));
-    if (edit.id == NULL)
-        edit.id = atl_arena_format(edit.arena, "%s-%016" PRIx64,
-                                   strcmp(type, BACKUP_JOB_TEST) == 0 ? "test" : "backup",
-                                   atl_fnv64(ATL_FNV64_INIT, random, ATL_REQUEST_ID_SIZE));
-    if (backup_jobs_find(&edit.file, edit.id) != NULL)
-        return atl_fail(err, ATL_E_EXISTS, "id", "job '%s' already exists", edit.id);
-    return change(&edit, backup_jobs_add(&edit.file, type, edit.id, edit.arena), input, txn, err);
+    const struct backup_jobs *jobs = user;
+    const struct atl_collection_server server = {.collection =
+                                                     backup_job_collection(backup_jobs_type(request)),
+                                                 .cache = jobs->agent->tree_cache,
+                                                 .edits = jobs->agent->edits,
+                                                 .user = jobs->agent,
+                                                 .before = choose_id,
+                                                 .after = check_storages};
+    atl_collection_answer(&server, request, input);
 }
 
-static enum atl_code update_job(struct atl_request *request, const ProtobufCMessage *input,
-                                struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                struct atl_error *err)
-{
-    (void)errors;
-    struct job_edit edit;
-    struct atl_section *section = NULL;
-    ATL_TRY(load(&edit, request, input, user, err));
-    ATL_TRY(backup_jobs_require(&edit.file, backup_jobs_type(request), edit.id, &section, err));
-    return change(&edit, section, input, txn, err);
-}
-
-static void remove_job(struct job_edit *edit, struct atl_section *section, struct atl_txn *txn)
-{
-    const char *state = atl_arena_format(edit->arena, ATL_JOB_STATE_FOLDER "%s", edit->id);
-    if (atl_tree_cache_get(edit->agent->tree_cache, state) != NULL) {
-        atl_txn_exists(txn, state);
-        atl_txn_delete(txn, state);
-    }
-    backup_jobs_remove(&edit->file, section);
-}
-
-static enum atl_code delete_job(struct atl_request *request, const ProtobufCMessage *input,
-                                struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                struct atl_error *err)
-{
-    (void)errors;
-    struct job_edit edit;
-    struct atl_section *section = NULL;
-    ATL_TRY(load(&edit, request, input, user, err));
-    ATL_TRY(backup_jobs_require(&edit.file, backup_jobs_type(request), edit.id, &section, err));
-    remove_job(&edit, section, txn);
-    store(&edit, txn);
-    return ATL_OK;
-}
-
+/* Takes a deleted guest out of all jobs, and removes the jobs that then select nothing. */
 static enum atl_code forget_guest(struct atl_request *request, const ProtobufCMessage *input,
                                   struct atl_txn *txn, void *user, struct atl_errors *errors,
                                   struct atl_error *err)
 {
     (void)errors;
-    const struct backup_jobs *jobs = user;
+    const struct backup_agent *agent = ((const struct backup_jobs *)user)->agent;
     const uint32_t vmid = ((const Atoll__Backup__V1__ForgetGuestRequest *)input)->vmid;
-    struct job_edit edit = {.agent = jobs->agent, .request = request, .arena = atl_request_arena(request)};
+    struct atl_objects file;
+    ATL_TRY(backup_jobs_read(agent, atl_request_arena(request), &file, err));
+
     bool has_changed = false;
-    enum atl_code code = backup_jobs_read(edit.agent, edit.arena, &edit.file, err);
-    for (size_t i = code == ATL_OK ? edit.file.count : 0; i > 0; i--) {
-        struct atl_section *section = &edit.file.sections[i - 1];
-        Atoll__Backup__V1__JobEntry *job = (void *)section->message;
-        if (!backup_job_forget_guest(job, vmid, edit.arena))
+    for (size_t i = file.count; i > 0; i--) {
+        Atoll__Backup__V1__JobEntry *job = (void *)file.items[i - 1].message;
+        if (!backup_job_forget_guest(job, vmid, file.arena))
             continue;
         has_changed = true;
-        edit.id = job->id;
-        if (!backup_selection_given(job->settings->options))
-            remove_job(&edit, section, txn);
+        if (backup_selection_given(job->settings->options))
+            continue;
+        atl_objects_remove(&file, &file.items[i - 1]);
+        atl_txn_discard(txn, agent->tree_cache, backup_job_state_path(job->id, file.arena));
     }
+
     if (has_changed)
-        store(&edit, txn);
-    return code;
+        atl_collection_store(agent->tree_cache, &file, NULL, txn);
+    return ATL_OK;
 }
 
 static void handle_forget_guest(struct backup_jobs *jobs, struct atl_request *request,
@@ -166,53 +106,48 @@ static enum atl_code run_job(struct atl_request *request, const ProtobufCMessage
                              void *user, struct atl_errors *errors, struct atl_error *err)
 {
     (void)errors;
-    struct job_edit edit;
+    const struct backup_agent *agent = ((const struct backup_jobs *)user)->agent;
+    const char *id = ((const Atoll__Backup__V1__JobRequest *)input)->id;
+    struct atl_arena *arena = atl_request_arena(request);
+    struct atl_objects file;
     struct atl_section *section = NULL;
-    ATL_TRY(load(&edit, request, input, user, err));
-    ATL_TRY(backup_jobs_require(&edit.file, backup_jobs_type(request), edit.id, &section, err));
+    ATL_TRY(backup_jobs_read(agent, arena, &file, err));
+    ATL_TRY(backup_jobs_require(&file, backup_jobs_type(request), id, &section, err));
     ATL_TRY(backup_job_check(section, err));
-    struct backup_schedule schedule =
-        backup_scheduler_load(edit.agent, (const void *)section->message, edit.arena);
-    const struct backup_guests guests =
-        backup_jobs_select(edit.agent, schedule.job->settings->options, edit.arena);
+
+    struct backup_schedule schedule = backup_scheduler_load(agent, (const void *)section->message, arena);
+    const struct backup_guests guests = backup_jobs_select(agent, schedule.job->settings->options, arena);
     bool is_pending = false;
     (void)backup_schedule_due(&schedule); /* this run covers an event that is due */
     backup_schedule_plan(&schedule, &guests, schedule.now, true);
     for (size_t i = 0; i < schedule.state->n_run; i++) {
         is_pending = is_pending || schedule.state->run[i]->n_vmid > 0;
-        pb_backup_node_run_copy_user(schedule.state->run[i], edit.arena, atl_task_owner(request));
+        pb_backup_node_run_copy_user(schedule.state->run[i], arena, atl_task_owner(request));
     }
     if (!is_pending)
-        return atl_fail(err, ATL_E_STATE, "id", "job '%s' selects no guest", edit.id);
-    backup_scheduler_store(edit.agent, &schedule, txn);
+        return atl_fail(err, ATL_E_STATE, "id", "job '%s' selects no guest", id);
+    backup_scheduler_store(agent, &schedule, txn);
     return ATL_OK;
 }
 
-static void handle_change(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void handle_run(struct backup_jobs *jobs, struct atl_request *request,
+                       const Atoll__Backup__V1__JobRequest *in)
 {
-    const struct backup_jobs *jobs = user;
-    const struct atl_rpc *rpc = atl_request_rpc(request);
-    struct atl_edit edit = {.request = request,
-                            .input = input,
-                            .output = &pb_task_nothing_new(atl_request_arena(request))->base,
-                            .make = create_job,
-                            .user = user};
-    if (rpc->verb == ATL_PUT)
-        edit.make = update_job;
-    else if (rpc->verb == ATL_DELETE)
-        edit.make = delete_job;
-    else if (rpc->input == &atl_msg_backup_v1_JobRequest)
-        edit.make = run_job;
+    const struct atl_edit edit = {.request = request,
+                                  .input = &in->base,
+                                  .output = &pb_task_nothing_new(atl_request_arena(request))->base,
+                                  .make = run_job,
+                                  .user = jobs};
     atl_edit_begin(jobs->agent->edits, &edit);
 }
 
 ATL_HANDLERS(backup_v1_BackupJobs, struct backup_jobs, .ListBackupJobs = backup_rpc_list_jobs,
              .GetBackupJob = backup_rpc_get_job, .CreateBackupJob_any = handle_change,
              .UpdateBackupJob_any = handle_change, .DeleteBackupJob_any = handle_change,
-             .RunBackupJob_any = handle_change, .ListRestoreTests = backup_rpc_list_jobs,
+             .RunBackupJob = handle_run, .ListRestoreTests = backup_rpc_list_jobs,
              .GetRestoreTest = backup_rpc_get_job, .CreateRestoreTest_any = handle_change,
              .UpdateRestoreTest_any = handle_change, .DeleteRestoreTest_any = handle_change,
-             .RunRestoreTest_any = handle_change, .GetIncludedVolumes = backup_rpc_included_volumes,
+             .RunRestoreTest = handle_run, .GetIncludedVolumes = backup_rpc_included_volumes,
              .ListUncovered = backup_rpc_list_uncovered, .ListRuns = backup_rpc_list_runs,
              .AnalyzeSchedule_try = backup_rpc_analyze_schedule);
 

@@ -10,7 +10,7 @@
 
 /* On an error, fails the request and returns false. */
 static bool read_jobs(const struct backup_jobs *jobs, struct atl_request *request,
-                      struct backup_jobs_file *ret_file)
+                      struct atl_objects *ret_file)
 {
     struct atl_error error = {0};
     if (backup_jobs_read(jobs->agent, atl_request_arena(request), ret_file, &error) == ATL_OK)
@@ -24,7 +24,7 @@ static const struct atl_section *read_job(const struct backup_jobs *jobs, struct
                                           const ProtobufCMessage *input)
 {
     const char *id = ((const Atoll__Backup__V1__JobRequest *)input)->id;
-    struct backup_jobs_file file = {0};
+    struct atl_objects file = {0};
     struct atl_section *section = NULL;
     struct atl_error error = {0};
     if (read_jobs(jobs, request, &file) &&
@@ -85,14 +85,14 @@ void backup_rpc_list_jobs(struct backup_jobs *jobs, struct atl_request *request,
     bool lists_tests = strcmp(type, BACKUP_JOB_TEST) == 0;
     Atoll__Backup__V1__BackupJobList backups = pb_backup_backup_job_list();
     Atoll__Backup__V1__RestoreTestList tests = pb_backup_restore_test_list();
-    struct backup_jobs_file file = {0};
+    struct atl_objects file = {0};
     size_t capacity = 0;
     if (!read_jobs(jobs, request, &file))
         return;
     for (size_t i = 0; i < file.count; i++) {
-        if (strcmp(((const Atoll__Backup__V1__JobEntry *)file.sections[i].message)->type, type) != 0)
+        if (strcmp(((const Atoll__Backup__V1__JobEntry *)file.items[i].message)->type, type) != 0)
             continue;
-        void *row = describe_job(request, &file.sections[i]);
+        void *row = describe_job(request, &file.items[i]);
         if (lists_tests)
             pb_backup_restore_test_list_add_entry(&tests, arena, &capacity, row);
         else
@@ -158,7 +158,7 @@ void backup_rpc_list_uncovered(struct backup_jobs *jobs, struct atl_request *req
                                const Atoll__Backup__V1__JobsRequest *in)
 {
     (void)in;
-    struct backup_jobs_file file = {0};
+    struct atl_objects file = {0};
     if (!read_jobs(jobs, request, &file))
         return;
     struct atl_arena *arena = atl_request_arena(request);
@@ -167,9 +167,9 @@ void backup_rpc_list_uncovered(struct backup_jobs *jobs, struct atl_request *req
     Atoll__Backup__V1__UncoveredGuests reply = pb_backup_uncovered_guests();
     size_t capacity = 0;
     for (size_t i = 0; i < file.count; i++) {
-        const Atoll__Backup__V1__JobEntry *job = (const void *)file.sections[i].message;
+        const Atoll__Backup__V1__JobEntry *job = (const void *)file.items[i].message;
         if (strcmp(job->type, BACKUP_JOB_VZDUMP) == 0 && backup_job_is_enabled(job) &&
-            backup_job_check(&file.sections[i], NULL) == ATL_OK)
+            backup_job_check(&file.items[i], NULL) == ATL_OK)
             mark_covered(jobs, job, &all, covered);
     }
     for (size_t i = 0; i < all.count; i++) {
@@ -208,13 +208,13 @@ void backup_rpc_list_runs(struct backup_jobs *jobs, struct atl_request *request,
 {
     (void)in;
     struct atl_arena *arena = atl_request_arena(request);
-    struct backup_jobs_file file = {0};
+    struct atl_objects file = {0};
     Atoll__Backup__V1__JobRunList reply = pb_backup_job_run_list();
     size_t capacity = 0;
     if (!read_jobs(jobs, request, &file))
         return;
     for (size_t i = 0; i < file.count; i++) {
-        const Atoll__Backup__V1__JobEntry *job = (const void *)file.sections[i].message;
+        const Atoll__Backup__V1__JobEntry *job = (const void *)file.items[i].message;
         const Atoll__Backup__V1__JobState *state = backup_scheduler_load(jobs->agent, job, arena).state;
         for (size_t k = 0; k < state->n_run; k++)
             pb_backup_job_run_list_add_entry(&reply, arena, &capacity,

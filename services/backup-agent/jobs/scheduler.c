@@ -29,15 +29,11 @@ struct backup_scheduler {
     size_t first; /* jobs take turns, so that one that cannot be stored blocks no other */
 };
 
-static const char *state_path(const char *id, struct atl_arena *arena)
-{
-    return atl_arena_format(arena, ATL_JOB_STATE_FOLDER "%s", id);
-}
-
 struct backup_schedule backup_scheduler_load(const struct backup_agent *agent,
                                              const Atoll__Backup__V1__JobEntry *job, struct atl_arena *arena)
 {
-    const struct atl_file *file = atl_tree_cache_get(agent->tree_cache, state_path(job->id, arena));
+    const struct atl_file *file =
+        atl_tree_cache_get(agent->tree_cache, backup_job_state_path(job->id, arena));
     return (struct backup_schedule){
         .job = job,
         .state = backup_job_state_read(file != NULL ? file->bytes : "", file != NULL ? file->size : 0, arena),
@@ -50,15 +46,11 @@ struct backup_schedule backup_scheduler_load(const struct backup_agent *agent,
 void backup_scheduler_store(const struct backup_agent *agent, const struct backup_schedule *schedule,
                             struct atl_txn *txn)
 {
-    const char *path = state_path(schedule->job->id, schedule->arena);
-    const struct atl_file *file = atl_tree_cache_get(agent->tree_cache, path);
+    const char *path = backup_job_state_path(schedule->job->id, schedule->arena);
     const ProtobufCMessage *state = &schedule->state->base;
     uint8_t *packed = atl_arena_alloc(schedule->arena, protobuf_c_message_get_packed_size(state));
     atl_txn_compare(txn, BACKUP_JOBS_FILE, atl_tree_cache_get(agent->tree_cache, BACKUP_JOBS_FILE)->revision);
-    if (file != NULL)
-        atl_txn_compare(txn, path, file->revision);
-    else
-        atl_txn_absent(txn, path);
+    (void)atl_txn_depend(txn, agent->tree_cache, path);
     atl_txn_put(txn, path, packed, protobuf_c_message_pack(state, packed));
 }
 
@@ -201,28 +193,28 @@ static void send_txn(struct backup_scheduler *scheduler, const struct atl_txn *t
                                    &(const struct atl_call_options){0}, on_stored, scheduler);
 }
 
-static bool is_scheduled(const struct backup_jobs_file *file, const struct atl_section *section)
+static bool is_scheduled(const struct atl_objects *file, const struct atl_section *section)
 {
     const Atoll__Backup__V1__JobEntry *job = (const void *)section->message;
     return (strcmp(job->type, BACKUP_JOB_VZDUMP) == 0 || strcmp(job->type, BACKUP_JOB_TEST) == 0) &&
-           backup_jobs_find(file, job->id) == section;
+           atl_objects_find(file, job->id) == section;
 }
 
 struct orphan_search {
-    const struct backup_jobs_file *file;
+    const struct atl_objects *file;
     const struct atl_file *found;
 };
 
 static void find_orphan(const char *path, const struct atl_file *file, void *user)
 {
     struct orphan_search *search = user;
-    const struct atl_section *section = backup_jobs_find(search->file, path + strlen(ATL_JOB_STATE_FOLDER));
+    const struct atl_section *section = atl_objects_find(search->file, path + strlen(ATL_JOB_STATE_FOLDER));
     if (section == NULL || !is_scheduled(search->file, section))
         search->found = file;
 }
 
 /* Removes the state of a job that was taken out of jobs.cfg by hand. */
-static void remove_orphan(struct backup_scheduler *scheduler, const struct backup_jobs_file *file)
+static void remove_orphan(struct backup_scheduler *scheduler, const struct atl_objects *file)
 {
     ATL_TXN_AT_EXIT struct atl_txn txn;
     struct orphan_search search = {.file = file};
@@ -255,7 +247,7 @@ static int64_t visit_jobs(int64_t now, void *user)
 {
     struct backup_scheduler *scheduler = user;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct backup_jobs_file file = {0};
+    struct atl_objects file = {0};
     int64_t first = now + PERIOD_SECONDS;
     if (scheduler->call != NULL)
         return 0;
@@ -265,7 +257,7 @@ static int64_t visit_jobs(int64_t now, void *user)
         backup_jobs_read(scheduler->agent, &arena, &file, NULL) != ATL_OK)
         return 0;
     for (size_t i = 0; i < file.count && scheduler->call == NULL; i++) {
-        const struct atl_section *section = &file.sections[scheduler->first++ % file.count];
+        const struct atl_section *section = &file.items[scheduler->first++ % file.count];
         int64_t next = is_scheduled(&file, section) ? visit_job(scheduler, section) : 0;
         first = next != 0 && next < first ? next : first;
     }

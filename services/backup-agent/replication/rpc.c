@@ -88,7 +88,7 @@ static enum atl_code handle_get(struct backup_replication *replication, struct a
     if (job == NULL)
         return err->code;
     Atoll__Replication__V1__Job *reply = describe_job(job, view.arena);
-    reply->digest = view.config.digest;
+    reply->digest = view.config.file.digest;
     return atl_request_reply(request, &reply->base);
 }
 

@@ -7,6 +7,7 @@
 #include "pure/replica_record.h"
 #include "pure/text.h"
 #include "replication/replication.h"
+#include "tree/collection.h"
 
 /* "nodes/n1/qemu-server/100.conf" */
 static void add_guest(const char *path, const struct atl_file *file, void *user)
@@ -112,14 +113,7 @@ bool backup_replication_is_outdated(const struct backup_replication_view *view,
 
 void backup_replication_put_config(const struct backup_replication_view *view, struct atl_txn *txn)
 {
-    const struct atl_file *file = atl_tree_cache_get(view->agent->tree_cache, BACKUP_REPLICATION_CFG);
-    ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    if (file != NULL)
-        atl_txn_compare(txn, BACKUP_REPLICATION_CFG, file->revision);
-    else
-        atl_txn_absent(txn, BACKUP_REPLICATION_CFG);
-    backup_replication_write(&view->config, &text);
-    atl_txn_put(txn, BACKUP_REPLICATION_CFG, text.length > 0 ? text.data : "", text.length);
+    atl_collection_store(view->agent->tree_cache, &view->config.file, NULL, txn);
 }
 
 void backup_replication_put_state(const struct backup_replication_view *view, const char *id,

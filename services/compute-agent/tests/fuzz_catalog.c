@@ -20,7 +20,7 @@ static void use_catalog(enum compute_catalog_kind kind, const char *text, struct
     compute_catalog_write(&catalog, &out);
     atl_assert(compute_catalog_read(kind, out.data, arena).count <= catalog.count);
     const struct atl_param params[] = {{"id", "a"}, {"cputype", "a"}, {"map", text}};
-    (void)!compute_catalog_change(&catalog, COMPUTE_CATALOG_UPDATE, params, ATL_COUNT(params), NULL);
+    (void)!compute_catalog_change(&catalog, ATL_PUT, params, ATL_COUNT(params), NULL);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -16,15 +16,15 @@ static void a_change_keeps_the_other_entries_and_escapes_text(void **state)
     const struct atl_param params[] = {
         {"id", "nic"}, {"map", "node=n2,path=0000:02:00.0,id=8086:1521"}, {"description", "a\nb 5%"}};
     (void)state;
-    assert_atl_ok(compute_catalog_change(&catalog, COMPUTE_CATALOG_CREATE, params, 3, &error), &error);
+    assert_atl_ok(compute_catalog_change(&catalog, ATL_POST, params, 3, &error), &error);
     compute_catalog_write(&catalog, &text);
     assert_string_equal(text.data, GPU
                         "nic\n\tmap node=n2,path=0000:02:00.0,id=8086:1521\n\tdescription a%0Ab 5%25\n\n");
     catalog = compute_catalog_read(COMPUTE_PCI, text.data, &arena);
     assert_string_equal(catalog.entries[1].params[1].value, "a\nb 5%");
-    assert_int_equal(compute_catalog_change(&catalog, COMPUTE_CATALOG_CREATE, params, 3, NULL), ATL_E_EXISTS);
-    assert_int_equal(compute_catalog_change(&catalog, COMPUTE_CATALOG_DELETE, params, 1, NULL), ATL_OK);
-    assert_int_equal(compute_catalog_change(&catalog, COMPUTE_CATALOG_UPDATE, params, 3, NULL), ATL_E_ABSENT);
+    assert_int_equal(compute_catalog_change(&catalog, ATL_POST, params, 3, NULL), ATL_E_EXISTS);
+    assert_int_equal(compute_catalog_change(&catalog, ATL_DELETE, params, 1, NULL), ATL_OK);
+    assert_int_equal(compute_catalog_change(&catalog, ATL_PUT, params, 3, NULL), ATL_E_ABSENT);
     size_t count = 0;
     assert_int_equal(compute_catalog_places(&catalog, &catalog.entries[0], "n1", &count)->iommu_group, 7);
     assert_int_equal(count, 1);
@@ -45,8 +45,7 @@ static void invalid_changes_name_their_parameter(void **state)
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
         struct atl_error error = {0};
         struct compute_catalog catalog = compute_catalog_read(COMPUTE_DIR, "", &arena);
-        assert_int_equal(compute_catalog_change(&catalog, COMPUTE_CATALOG_CREATE, cases[i], 3, &error),
-                         ATL_E_INVALID);
+        assert_int_equal(compute_catalog_change(&catalog, ATL_POST, cases[i], 3, &error), ATL_E_INVALID);
         assert_string_equal(error.field, cases[i][2].name);
     }
 }

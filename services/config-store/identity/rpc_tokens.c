@@ -6,6 +6,7 @@
 #include "identity/identity.h"
 #include "identity/rpc_users.h"
 #include "io/random.h"
+#include "pure/collection.h"
 #include "pure/text.h"
 #include "tree/file_edit.h"
 
@@ -204,15 +205,18 @@ static bool delete_settings(struct atl_request *request, struct atl_token *token
 {
     struct atl_list list = atl_list_from_text(names, atl_request_arena(request));
     for (size_t i = 0; i < list.count; i++) {
-        if (strcmp(list.items[i], "comment") == 0) {
-            token->comment = "";
-        } else if (strcmp(list.items[i], "expire") == 0) {
-            token->expire = 0;
-        } else {
-            config_refuse(request, ATL_E_INVALID, "delete", "cannot delete '%s': expected comment or expire",
-                          list.items[i]);
+        const bool is_comment = strcmp(list.items[i], "comment") == 0;
+        const struct atl_deletion deletion = {.name = list.items[i],
+                                              .is_known = is_comment || strcmp(list.items[i], "expire") == 0};
+        struct atl_error error;
+        if (atl_deletion_check(deletion, &error) != ATL_OK) {
+            atl_request_fail(request, &error, NULL);
             return false;
         }
+        if (is_comment)
+            token->comment = "";
+        else
+            token->expire = 0;
     }
     return true;
 }

@@ -1,135 +1,105 @@
-/* Reads and edits the HA configuration files. */
+/* Describes the HA configuration files, and checks rules. */
 #include "core/config.h"
 
 #include <string.h>
 
 #include "atoll/ha/v1/ha.atl.h"
 #include "ha/paths.h"
-#include "pure/lines.h"
+#include "pure/text.h"
 
-static const struct {
-    const char *path;
-    const struct atl_message *table;
-    const char *id_field;
-    const char *noun;
-    const char *required; /* the setting that cannot be deleted, or NULL */
-} files[CRM_FILES] = {
-    [CRM_RESOURCES] = {ATL_HA_RESOURCES_CFG, &atl_msg_ha_v1_Resource, "sid", "resource", NULL},
-    [CRM_RULES] = {ATL_HA_RULES_CFG, &atl_msg_ha_v1_Rule, "rule", "rule", "resources"},
-    [CRM_GROUPS] = {ATL_HA_GROUPS_CFG, &atl_msg_ha_v1_Group, "group", "group", "nodes"},
-    [CRM_FENCE] = {ATL_HA_FENCE_CFG, &atl_msg_ha_v1_Fencing, "node", "fence device", "agent"},
-};
-
-const char *crm_file_path(enum crm_file file)
+char *crm_fence_password_path(const char *node, struct atl_arena *arena)
 {
-    return files[file].path;
+    return atl_arena_format(arena, ATL_HA_PRIVATE "%s.pw", node);
 }
 
-enum atl_code crm_config_read(enum crm_file file, const char *text, size_t length, struct atl_arena *arena,
-                              struct crm_config *ret_config, struct atl_error *err)
+static enum atl_code find_group_users(const struct atl_objects *groups, const struct atl_change *change,
+                                      struct atl_list *users, struct atl_error *err)
 {
-    struct crm_config config = {.file = file, .arena = arena};
-    struct atl_errors *errors = atl_arena_new(arena, struct atl_errors);
-    enum atl_code code = ATL_OK;
-    if (length > 0)
-        code = atl_sections_decode(files[file].table, "type", files[file].id_field, text, length, arena,
-                                   &config.sections, &config.count, errors);
-    if (code != ATL_OK)
-        return atl_fail(err, code, NULL, "cannot read %s: %s", files[file].path,
-                        errors->count > 0 ? errors->items[0].text : "not a section file");
-    if (config.count == 0 && length > 0)
-        config.stray_lines = atl_text_decode(text, length, arena, NULL);
-    atl_digest(text ?: "", length, config.digest);
-    *ret_config = config;
+    struct atl_objects resources;
+    ATL_TRY(atl_change_read(change, &crm_files[CRM_RESOURCES], groups->arena, &resources, err));
+    for (size_t i = 0; i < resources.count; i++)
+        if (atl_text_is(((const Atoll__Ha__V1__Resource *)resources.items[i].message)->group, change->id))
+            atl_list_add(users, atl_arena_format(groups->arena, "resource %s", resources.items[i].name),
+                         groups->arena);
     return ATL_OK;
 }
 
-void crm_config_write(const struct crm_config *config, struct atl_buf *out)
-{
-    if (config->stray_lines != NULL)
-        atl_buf_text(out, config->stray_lines);
-    atl_sections_encode(files[config->file].table, "type", files[config->file].id_field, config->sections,
-                        config->count, out);
-}
+const struct atl_collection crm_files[CRM_FILES] = {
+    [CRM_RESOURCES] = {.path = ATL_HA_RESOURCES_CFG,
+                       .table = &atl_msg_ha_v1_Resource,
+                       .noun = "resource",
+                       .id_field = "sid",
+                       .has_typed_ids = true,
+                       .absent = "no such resource",
+                       .exists = "already defined"},
+    [CRM_RULES] = {.path = ATL_HA_RULES_CFG,
+                   .table = &atl_msg_ha_v1_Rule,
+                   .noun = "rule",
+                   .id_field = "rule",
+                   .required = "resources",
+                   .absent = "no such ha rule",
+                   .exists = "already defined"},
+    [CRM_GROUPS] = {.path = ATL_HA_GROUPS_CFG,
+                    .table = &atl_msg_ha_v1_Group,
+                    .noun = "group",
+                    .id_field = "group",
+                    .required = "nodes",
+                    .absent = "no such group",
+                    .exists = "already defined",
+                    .find_users = find_group_users},
+    [CRM_FENCE] = {.path = ATL_HA_FENCE_CFG,
+                   .table = &atl_msg_ha_v1_Fencing,
+                   .noun = "fence device",
+                   .id_field = "node",
+                   .required = "agent",
+                   .absent = "no such fence device",
+                   .exists = "already defined",
+                   .secret = {.parameter = "password", .path = crm_fence_password_path}},
+};
 
 /* --- lookup --- */
 
-static const char *text_of(const struct crm_config *config, size_t at, const char *name)
+static Atoll__Ha__V1__Resource *copy_with_full_sid(const struct atl_objects *config,
+                                                   const struct atl_section *section)
 {
-    const char *text =
-        atl_message_text(files[config->file].table, config->sections[at].message, name, config->arena);
-    return text ?: "";
-}
-
-/* Returns the index of the section, or config->count if it does not exist. */
-static size_t find_section(const struct crm_config *config, const char *id)
-{
-    const char *colon = strchr(id, ':');
-    bool resource = config->file == CRM_RESOURCES;
-    size_t at = 0;
-    for (; at < config->count; at++) {
-        const char *type = text_of(config, at, "type");
-        const char *name = text_of(config, at, files[config->file].id_field);
-        if (!resource && strcmp(name, id) == 0)
-            break;
-        if (resource && colon != NULL && strlen(type) == (size_t)(colon - id) &&
-            strncmp(type, id, strlen(type)) == 0 && strcmp(name, colon + 1) == 0)
-            break;
-    }
-    return at;
-}
-
-ProtobufCMessage *crm_config_find(const struct crm_config *config, const char *id)
-{
-    size_t at = find_section(config, id);
-    return at < config->count ? config->sections[at].message : NULL;
-}
-
-static Atoll__Ha__V1__Resource *copy_with_full_sid(const struct crm_config *config, size_t at)
-{
-    Atoll__Ha__V1__Resource *copy = atl_arena_copy(config->arena, config->sections[at].message, sizeof *copy);
-    copy->sid = atl_arena_format(config->arena, "%s:%s", copy->type ?: "", copy->sid ?: "");
+    Atoll__Ha__V1__Resource *copy = atl_arena_copy(config->arena, section->message, sizeof *copy);
+    copy->sid = atl_arena_strdup(config->arena, section->name);
     return copy;
 }
 
-Atoll__Ha__V1__Resource *crm_resource(const struct crm_config *config, const char *sid)
+Atoll__Ha__V1__Resource *crm_resource(const struct atl_objects *config, const char *sid)
 {
-    size_t at = find_section(config, sid);
-    return at < config->count ? copy_with_full_sid(config, at) : NULL;
+    const struct atl_section *section = atl_objects_find(config, sid);
+    return section != NULL ? copy_with_full_sid(config, section) : NULL;
 }
 
-Atoll__Ha__V1__Resource **crm_resources(const struct crm_config *config, size_t *ret_count)
+Atoll__Ha__V1__Resource **crm_resources(const struct atl_objects *config, size_t *ret_count)
 {
     Atoll__Ha__V1__Resource **list =
         atl_arena_array(config->arena, Atoll__Ha__V1__Resource *, config->count + 1);
     for (size_t i = 0; i < config->count; i++)
-        list[i] = copy_with_full_sid(config, i);
+        list[i] = copy_with_full_sid(config, &config->items[i]);
     *ret_count = config->count;
     return list;
 }
 
-static void *copy_sections(const struct crm_config *config, size_t size, size_t *ret_count)
+static void *copy_sections(const struct atl_objects *config, size_t size, size_t *ret_count)
 {
     void **list = atl_arena_array(config->arena, void *, config->count + 1);
     for (size_t i = 0; i < config->count; i++)
-        list[i] = atl_arena_copy(config->arena, config->sections[i].message, size);
+        list[i] = atl_arena_copy(config->arena, config->items[i].message, size);
     *ret_count = config->count;
     return list;
 }
 
-Atoll__Ha__V1__Rule **crm_rules(const struct crm_config *config, size_t *ret_count)
+Atoll__Ha__V1__Rule **crm_rules(const struct atl_objects *config, size_t *ret_count)
 {
     return copy_sections(config, sizeof(Atoll__Ha__V1__Rule), ret_count);
 }
 
-Atoll__Ha__V1__Group **crm_groups(const struct crm_config *config, size_t *ret_count)
+Atoll__Ha__V1__Group **crm_groups(const struct atl_objects *config, size_t *ret_count)
 {
     return copy_sections(config, sizeof(Atoll__Ha__V1__Group), ret_count);
-}
-
-Atoll__Ha__V1__Fencing **crm_fencings(const struct crm_config *config, size_t *ret_count)
-{
-    return copy_sections(config, sizeof(Atoll__Ha__V1__Fencing), ret_count);
 }
 
 bool crm_list_has(const char *list, const char *word)
@@ -145,138 +115,7 @@ bool crm_list_has(const char *list, const char *word)
     return false;
 }
 
-/* --- changing --- */
-
-/*
- * Builds a section from `head` (type and id) and the request parameters that match settings of the file.
- * Returns NULL with ATL_E_INVALID in err if the file cannot hold a value.
- */
-static ProtobufCMessage *settings_from_request(const struct crm_config *config,
-                                               const struct atl_param head[2],
-                                               const struct atl_message *table,
-                                               const ProtobufCMessage *request, struct atl_error *err)
-{
-    static const char *const not_settings[] = {"digest", "delete", "password", "local-disks", NULL};
-    const struct atl_message *to = files[config->file].table;
-    struct atl_param *params = NULL;
-    size_t count = 0;
-    size_t kept = 2;
-    ProtobufCMessage *message = NULL;
-    struct atl_errors *errors = atl_arena_new(config->arena, struct atl_errors);
-    atl_params_encode(table, request, config->arena, &params, &count);
-    struct atl_param *all = atl_arena_array(config->arena, struct atl_param, count + kept);
-    memcpy(all, head, kept * sizeof *all);
-    for (size_t i = 0; i < count; i++) {
-        bool keep = strcmp(params[i].name, head[0].name) != 0 && strcmp(params[i].name, head[1].name) != 0;
-        for (const char *const *name = not_settings; *name != NULL; name++)
-            keep = keep && strcmp(params[i].name, *name) != 0;
-        if (keep)
-            all[kept++] = params[i];
-    }
-    if (atl_params_decode(to, all, kept, config->arena, &message, errors) == ATL_OK)
-        return message;
-    (void)!atl_fail(err, ATL_E_INVALID, errors->items[0].field, "%s", errors->items[0].text);
-    return NULL;
-}
-
-enum atl_code crm_config_add(struct crm_config *config, const char *type, const char *id,
-                             const struct atl_message *table, const ProtobufCMessage *request,
-                             struct atl_error *err)
-{
-    const char *name =
-        config->file == CRM_RESOURCES ? atl_arena_format(config->arena, "%s:%s", type, id) : id;
-    const struct atl_param head[] = {{"type", type}, {files[config->file].id_field, id}};
-    if (find_section(config, name) < config->count)
-        return atl_fail(err, ATL_E_EXISTS, files[config->file].id_field, "%s '%s' already defined",
-                        files[config->file].noun, name);
-    ProtobufCMessage *message = settings_from_request(config, head, table, request, err);
-    if (message == NULL)
-        return ATL_E_INVALID;
-    struct atl_section *sections = atl_arena_array(config->arena, struct atl_section, config->count + 1);
-    if (config->count > 0)
-        memcpy(sections, config->sections, config->count * sizeof *sections);
-    sections[config->count++] = (struct atl_section){.name = id, .message = message};
-    config->sections = sections;
-    return ATL_OK;
-}
-
-static void delete_settings(const struct crm_config *config, ProtobufCMessage *message, const char *list,
-                            struct atl_errors *errors)
-{
-    const struct atl_message *table = files[config->file].table;
-    for (const char *at = list; *at != '\0';) {
-        at += strspn(at, ",; ");
-        size_t length = strcspn(at, ",; ");
-        const char *name = atl_arena_strndup(config->arena, at, length);
-        at += length;
-        if (length == 0 ||
-            (config->file == CRM_FENCE && strcmp(name, "password") == 0)) /* stored in a separate file */
-            continue;
-        bool fixed =
-            strcmp(name, "type") == 0 || strcmp(name, files[config->file].id_field) == 0 ||
-            (files[config->file].required != NULL && strcmp(name, files[config->file].required) == 0);
-        if (atl_message_field(table, name) == NULL)
-            atl_errors_add(errors, "delete", "unknown option '%s'", name);
-        else if (fixed)
-            atl_errors_add(errors, "delete", "unable to delete required option '%s'", name);
-        else
-            (void)atl_message_clear(table, message, name);
-    }
-}
-
-enum atl_code crm_config_set(struct crm_config *config, const char *id, const struct atl_message *table,
-                             const ProtobufCMessage *request, struct atl_errors *errors,
-                             struct atl_error *err)
-{
-    ProtobufCMessage *message = crm_config_find(config, id);
-    const char *list = atl_message_text(table, request, "delete", config->arena);
-    if (message == NULL)
-        return atl_fail(err, ATL_E_ABSENT, files[config->file].id_field, "no such %s%s '%s'",
-                        config->file == CRM_RULES ? "ha " : "", files[config->file].noun, id);
-    ATL_TRY(atl_digest_check(config->digest, atl_message_text(table, request, "digest", config->arena), err));
-    size_t at = find_section(config, id);
-    const struct atl_param head[] = {
-        {"type", text_of(config, at, "type")},
-        {files[config->file].id_field, text_of(config, at, files[config->file].id_field)}};
-    const ProtobufCMessage *change = settings_from_request(config, head, table, request, err);
-    if (change == NULL)
-        return ATL_E_INVALID;
-    atl_message_merge(files[config->file].table, message, change, config->arena);
-    if (list != NULL)
-        delete_settings(config, message, list, errors);
-    if (errors->count > 0)
-        return atl_fail(err, ATL_E_INVALID, NULL, "%s", errors->items[0].text);
-    return ATL_OK;
-}
-
-/* A block with a faulty header is kept with the section before it, and must outlive that section. */
-static void save_stray_lines(struct crm_config *config, const struct atl_section *section)
-{
-    ATL_BUF_AT_EXIT struct atl_buf lines = {0};
-    for (size_t i = 0; i < section->unknown_count; i++)
-        if (section->unknown[i].key[0] == '\0')
-            atl_buf_printf(&lines, "%s\n", section->unknown[i].value);
-    if (lines.length > 0)
-        config->stray_lines = atl_arena_format(config->arena, "%s%s", config->stray_lines ?: "", lines.data);
-}
-
-static void remove_section(struct crm_config *config, size_t at)
-{
-    save_stray_lines(config, &config->sections[at]);
-    config->count--;
-    memmove(config->sections + at, config->sections + at + 1,
-            (config->count - at) * sizeof config->sections[0]);
-}
-
-enum atl_code crm_config_remove(struct crm_config *config, const char *id, struct atl_error *err)
-{
-    size_t at = find_section(config, id);
-    if (at == config->count)
-        return atl_fail(err, ATL_E_ABSENT, files[config->file].id_field, "no such %s%s '%s'",
-                        config->file == CRM_RULES ? "ha " : "", files[config->file].noun, id);
-    remove_section(config, at);
-    return ATL_OK;
-}
+/* --- rules --- */
 
 /* Returns the list without the word; the result may be "". */
 static char *list_without(const char *list, const char *word, struct atl_arena *arena)
@@ -298,11 +137,11 @@ static char *list_without(const char *list, const char *word, struct atl_arena *
     return out;
 }
 
-bool crm_rules_forget(struct crm_config *rules, const char *sid)
+bool crm_rules_forget(struct atl_objects *rules, const char *sid)
 {
     bool changed = false;
     for (size_t i = 0; i < rules->count;) {
-        Atoll__Ha__V1__Rule *rule = (Atoll__Ha__V1__Rule *)rules->sections[i].message;
+        Atoll__Ha__V1__Rule *rule = (Atoll__Ha__V1__Rule *)rules->items[i].message;
         if (!crm_list_has(rule->resources, sid)) {
             i++;
             continue;
@@ -310,14 +149,12 @@ bool crm_rules_forget(struct crm_config *rules, const char *sid)
         changed = true;
         rule->resources = list_without(rule->resources, sid, rules->arena);
         if (rule->resources[0] == '\0')
-            remove_section(rules, i);
+            atl_objects_remove(rules, &rules->items[i]);
         else
             i++;
     }
     return changed;
 }
-
-/* --- rules --- */
 
 enum atl_code crm_rule_complete(const Atoll__Ha__V1__Rule *rule, struct atl_errors *errors,
                                 struct atl_error *err)

@@ -101,6 +101,26 @@ static const struct change changes[] = {
      "device: n1\n\tagent fence_ipmilan\n\tdisable 1\n"},
 };
 
+static enum atl_code read_config(enum crm_file file, const char *text, size_t size, struct atl_arena *arena,
+                                 struct atl_objects *ret_config, struct atl_error *err)
+{
+    *ret_config = (struct atl_objects){.collection = &crm_files[file], .arena = arena};
+    return atl_objects_read(ret_config, text, size, err);
+}
+
+static enum atl_code apply(struct atl_objects *config, const struct change *row,
+                           const ProtobufCMessage *request, struct atl_error *err)
+{
+    struct atl_change change = {.verb = row->type != NULL ? ATL_POST : ATL_PUT,
+                                .table = row->table,
+                                .input = request,
+                                .id = row->id,
+                                .type = row->type};
+    if (row->file == CRM_RESOURCES && row->type != NULL)
+        change.id = atl_arena_format(config->arena, "%s:%s", row->type, row->id);
+    return atl_objects_change(config, &change, err);
+}
+
 static void sections_are_added_and_changed(void **state)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -109,25 +129,20 @@ static void sections_are_added_and_changed(void **state)
     for (size_t i = 0; i < ATL_COUNT(changes); i++) {
         const struct change *change = &changes[i];
         const char *before = text[change->file];
-        struct crm_config config;
-        struct atl_errors errors = {0};
+        struct atl_objects config;
         struct atl_error err = {0};
         struct atl_buf out ATL_BUF_AT_EXIT = {0};
         const ProtobufCMessage *request = request_of(change, &arena);
         assert_int_equal(
-            crm_config_read(change->file, before, before != NULL ? strlen(before) : 0, &arena, &config, &err),
+            read_config(change->file, before, before != NULL ? strlen(before) : 0, &arena, &config, &err),
             ATL_OK);
-        enum atl_code code =
-            change->type != NULL
-                ? crm_config_add(&config, change->type, change->id, change->table, request, &err)
-                : crm_config_set(&config, change->id, change->table, request, &errors, &err);
+        enum atl_code code = apply(&config, change, request, &err);
         if (code != ATL_OK)
             fail_msg("change %zu: %s", i, err.text);
-        crm_config_write(&config, &out);
+        atl_objects_write(&config, &out);
         assert_string_equal(out.data, change->text);
         if (change->type != NULL)
-            assert_int_equal(crm_config_add(&config, change->type, change->id, change->table, request, &err),
-                             ATL_E_EXISTS);
+            assert_int_equal(apply(&config, change, request, &err), ATL_E_EXISTS);
         text[change->file] = change->text;
     }
 }
@@ -179,13 +194,11 @@ static void invalid_changes_are_refused(void **state)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     (void)state;
     for (size_t i = 0; i < ATL_COUNT(rows); i++) {
-        struct crm_config config;
-        struct atl_errors errors = {0};
+        struct atl_objects config;
         struct atl_error err = {0};
         const ProtobufCMessage *request = request_of(&rows[i].change, &arena);
-        assert_int_equal(crm_config_read(CRM_FENCE, text, strlen(text), &arena, &config, &err), ATL_OK);
-        enum atl_code code =
-            crm_config_set(&config, rows[i].change.id, rows[i].change.table, request, &errors, &err);
+        assert_int_equal(read_config(CRM_FENCE, text, strlen(text), &arena, &config, &err), ATL_OK);
+        enum atl_code code = apply(&config, &rows[i].change, request, &err);
         if (code != rows[i].code || strstr(err.text, rows[i].message) == NULL)
             fail_msg("row %zu: %s", i, err.text);
     }
@@ -196,19 +209,16 @@ static void fence_devices_are_parsed(void **state)
     static const char text[] = "device: n1\n\tagent fence_ipmilan\n\toptions ip=10.0.0.5,lanplus=1\n\n"
                                "device: n2\n\tagent fence_dummy\n\tdisable 1\n";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct crm_config config;
+    struct atl_objects config;
     struct atl_error err = {0};
-    size_t count = 0;
     (void)state;
-    assert_int_equal(crm_config_read(CRM_FENCE, text, strlen(text), &arena, &config, &err), ATL_OK);
-    Atoll__Ha__V1__Fencing **devices = crm_fencings(&config, &count);
-    assert_int_equal(count, 2);
-    assert_string_equal(devices[0]->node, "n1");
-    assert_string_equal(devices[0]->options, "ip=10.0.0.5,lanplus=1");
-    assert_true(devices[1]->disable);
-    assert_int_equal(crm_config_remove(&config, "n1", &err), ATL_OK);
-    assert_null(crm_config_find(&config, "n1"));
-    assert_int_equal(crm_config_remove(&config, "n1", &err), ATL_E_ABSENT);
+    assert_int_equal(read_config(CRM_FENCE, text, strlen(text), &arena, &config, &err), ATL_OK);
+    const Atoll__Ha__V1__Fencing *first = atl_objects_get(&config, "n1");
+    assert_int_equal(config.count, 2);
+    assert_string_equal(first->options, "ip=10.0.0.5,lanplus=1");
+    assert_true(((const Atoll__Ha__V1__Fencing *)atl_objects_get(&config, "n2"))->disable);
+    atl_objects_remove(&config, atl_objects_find(&config, "n1"));
+    assert_null(atl_objects_get(&config, "n1"));
 }
 
 static void settings_are_read_from_datacenter_cfg(void **state)
@@ -316,14 +326,14 @@ static void a_block_with_a_faulty_header_outlives_the_section_before_it(void **s
     static const char text[] = "vm: 100\n\nvm: 101 102\n\tstate stopped\n";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
-    struct crm_config config;
+    struct atl_objects config;
     (void)state;
-    assert_int_equal(crm_config_read(CRM_RESOURCES, text, strlen(text), &arena, &config, NULL), ATL_OK);
-    assert_int_equal(crm_config_remove(&config, "vm:100", NULL), ATL_OK);
-    crm_config_write(&config, &out);
-    assert_int_equal(crm_config_read(CRM_RESOURCES, out.data, out.length, &arena, &config, NULL), ATL_OK);
+    assert_int_equal(read_config(CRM_RESOURCES, text, strlen(text), &arena, &config, NULL), ATL_OK);
+    atl_objects_remove(&config, atl_objects_find(&config, "vm:100"));
+    atl_objects_write(&config, &out);
+    assert_int_equal(read_config(CRM_RESOURCES, out.data, out.length, &arena, &config, NULL), ATL_OK);
     atl_buf_reset(&out);
-    crm_config_write(&config, &out);
+    atl_objects_write(&config, &out);
     assert_string_equal(out.data, "\nvm: 101 102\n\tstate stopped\n");
 }
 

@@ -10,7 +10,19 @@
 
 enum { RETRY_FIRST_S = 60, RETRY_MAX_S = 1800, CLOCK_STEP_S = 60, DIGITS_MAX = 9 };
 
-static const struct atl_message *const table = &atl_msg_replication_v1_JobSection;
+static bool has_target(const struct atl_section *section)
+{
+    return ((const Atoll__Replication__V1__JobSection *)section->message)->target != NULL;
+}
+
+static const struct atl_collection collection = {.path = BACKUP_REPLICATION_CFG,
+                                                 .table = &atl_msg_replication_v1_JobSection,
+                                                 .noun = "replication job",
+                                                 .type = "local",
+                                                 .required = "target",
+                                                 .ignored = "source", /* the scheduler would restore it */
+                                                 .absent = "no such replication job",
+                                                 .is_usable = has_target};
 
 static bool parse_number(const char *text, size_t length, uint32_t *ret_number)
 {
@@ -45,30 +57,19 @@ static int by_id(const void *left, const void *right)
 enum atl_code backup_replication_read(const char *text, size_t size, struct atl_arena *arena,
                                       struct backup_replication_config *ret_config, struct atl_error *err)
 {
-    struct backup_replication_config config = {.arena = arena};
-    if (size > 0 && atl_sections_decode(table, "type", "id", text, size, arena, &config.sections,
-                                        &config.section_count, NULL) != ATL_OK)
-        return atl_fail(err, ATL_E_INVALID, NULL, "cannot read " BACKUP_REPLICATION_CFG);
-    atl_digest(size > 0 ? text : "", size, config.digest);
-    config.jobs = atl_arena_array(arena, struct backup_replication_job, config.section_count + 1);
-    for (size_t i = 0; i < config.section_count; i++) {
-        struct backup_replication_job job = {.section = (void *)config.sections[i].message};
-        if (job.section->type == NULL || strcmp(job.section->type, "local") != 0 || job.section->id == NULL ||
-            job.section->target == NULL ||
-            !backup_replication_parse_id(job.section->id, &job.vmid, &job.number))
-            continue;
-        if (job.section->settings == NULL)
-            job.section->settings = pb_replication_settings_new(arena);
-        config.jobs[config.count++] = job;
+    struct backup_replication_config config = {.file = {.collection = &collection, .arena = arena}};
+    ATL_TRY(atl_objects_read(&config.file, text, size, err));
+
+    config.jobs = atl_arena_array(arena, struct backup_replication_job, config.file.count + 1);
+    for (size_t i = 0; i < config.file.count; i++) {
+        struct backup_replication_job job = {.section = (void *)config.file.items[i].message};
+        if (strcmp(job.section->type, collection.type) == 0 && has_target(&config.file.items[i]) &&
+            backup_replication_parse_id(job.section->id, &job.vmid, &job.number))
+            config.jobs[config.count++] = job;
     }
     qsort(config.jobs, config.count, sizeof *config.jobs, by_id);
     *ret_config = config;
     return ATL_OK;
-}
-
-void backup_replication_write(const struct backup_replication_config *config, struct atl_buf *out)
-{
-    atl_sections_encode(table, "type", "id", config->sections, config->section_count, out);
 }
 
 struct backup_replication_job *backup_replication_find(const struct backup_replication_config *config,
@@ -101,8 +102,11 @@ enum atl_code backup_replication_add(struct backup_replication_config *config,
     struct backup_replication_job job = {0};
     if (!backup_replication_parse_id(params->id, &job.vmid, &job.number))
         return atl_fail(err, ATL_E_INVALID, "id", "write the number of the job without leading zeros");
-    if (backup_replication_find(config, params->id) != NULL)
-        return atl_fail(err, ATL_E_EXISTS, "id", "replication job '%s' already exists", params->id);
+    struct atl_objects file = config->file;
+    struct atl_change change = {
+        .verb = ATL_POST, .table = &atl_msg_replication_v1_CreateJobRequest, .input = &params->base};
+    ATL_TRY(atl_objects_change(&file, &change, err));
+
     if (strcmp(params->target, guest_node) == 0)
         return atl_fail(err, ATL_E_INVALID, "target",
                         "guest %" PRIu32 " is on node '%s'; choose another target", job.vmid, guest_node);
@@ -111,17 +115,10 @@ enum atl_code backup_replication_add(struct backup_replication_config *config,
             return atl_fail(err, ATL_E_EXISTS, "target", "job '%s' already replicates the guest to node '%s'",
                             config->jobs[i].section->id, params->target);
     ATL_TRY(check_settings(params->settings, guest_node, err));
-    job.section = pb_replication_job_section_new(config->arena);
-    pb_replication_job_section_set_type(job.section, "local");
-    job.section->id = params->id;
-    job.section->target = params->target;
-    job.section->settings = pb_replication_settings_new(config->arena);
-    if (params->settings != NULL)
-        *job.section->settings = *params->settings;
-    pb_replication_settings_copy_source(job.section->settings, config->arena, guest_node);
-    size_t capacity = config->section_count;
-    ATL_APPEND(config->arena, config->sections, config->section_count, &capacity,
-               (struct atl_section){.name = params->id, .message = &job.section->base});
+
+    job.section = change.after;
+    pb_replication_settings_copy_source(job.section->settings, file.arena, guest_node);
+    config->file = file;
     return ATL_OK;
 }
 
@@ -130,33 +127,25 @@ enum atl_code backup_replication_change(struct backup_replication_config *config
                                         const Atoll__Replication__V1__UpdateJobRequest *params,
                                         struct atl_error *err)
 {
-    const struct atl_message *type = &atl_msg_replication_v1_Settings;
-    Atoll__Replication__V1__Settings *settings = job->section->settings;
-    ATL_TRY(atl_digest_check(config->digest, params->digest, err));
-    ATL_TRY(check_settings(params->settings, settings->source, err));
-    char *rest = atl_arena_copy_text(config->arena, params->remove);
-    for (const char *name; (name = strsep(&rest, ",; ")) != NULL;) {
-        if (name[0] == '\0' || strcmp(name, "source") == 0) /* the scheduler would restore it */
-            continue;
-        if (atl_message_field(type, name) == NULL)
-            return atl_fail(err, ATL_E_INVALID, "delete", "cannot delete option '%s'", name);
-        if (params->settings != NULL && atl_message_given(type, &params->settings->base, name))
-            return atl_fail(err, ATL_E_INVALID, "delete", "cannot set and delete option '%s' at once", name);
-        (void)atl_message_clear(type, &settings->base, name);
-    }
-    if (params->settings != NULL)
-        atl_message_merge(type, &settings->base, &params->settings->base, config->arena);
+    struct atl_objects file = config->file;
+    struct atl_change change = {.verb = ATL_PUT,
+                                .table = &atl_msg_replication_v1_UpdateJobRequest,
+                                .input = &params->base,
+                                .id = job->section->id};
+    ATL_TRY(atl_objects_change(&file, &change, err));
+    ATL_TRY(check_settings(params->settings, job->section->settings->source, err));
+
+    job->section = change.after;
+    config->file = file;
     return ATL_OK;
 }
 
 void backup_replication_remove(struct backup_replication_config *config,
                                const struct backup_replication_job *job)
 {
-    size_t kept = 0;
-    for (size_t i = 0; i < config->section_count; i++)
-        if (config->sections[i].message != &job->section->base)
-            config->sections[kept++] = config->sections[i];
-    config->section_count = kept;
+    for (size_t i = config->file.count; i > 0; i--)
+        if (config->file.items[i - 1].message == &job->section->base)
+            atl_objects_remove(&config->file, &config->file.items[i - 1]);
 }
 
 bool backup_replication_follow(struct backup_replication_job *job, const char *guest_node,

@@ -4,8 +4,7 @@
 
 #include "atoll/replication/v1/replication.pb-c.h"
 #include "pure/calendar.h"
-#include "pure/codec.h"
-#include "pure/digest.h"
+#include "pure/collection.h"
 
 #define BACKUP_REPLICATION_CFG      "replication.cfg"
 #define BACKUP_REPLICATION_SCHEDULE "*/15"
@@ -17,22 +16,18 @@ struct backup_replication_job {
 };
 
 struct backup_replication_config {
-    struct atl_arena *arena;
-    struct atl_section *sections; /* also those that are not valid jobs */
-    size_t section_count;
+    struct atl_objects file;             /* also has the sections that are not valid jobs */
     struct backup_replication_job *jobs; /* as read, sorted by guest and number */
     size_t count;
-    char digest[ATL_DIGEST_SIZE];
 };
 
 /* Splits "100-0". Returns false for other texts, and for a number with leading zeros. */
 bool backup_replication_parse_id(const char *id, uint32_t *ret_vmid, uint32_t *ret_number);
 
-/* Errors: ATL_E_INVALID the text is not a section file. */
+/* Errors: ATL_E_STATE the file is not text. */
 ATL_MUST_CHECK enum atl_code backup_replication_read(const char *text, size_t size, struct atl_arena *arena,
                                                      struct backup_replication_config *ret_config,
                                                      struct atl_error *err);
-void backup_replication_write(const struct backup_replication_config *config, struct atl_buf *out);
 /* Returns NULL if there is no such job. */
 struct backup_replication_job *backup_replication_find(const struct backup_replication_config *config,
                                                        const char *id);

@@ -7,6 +7,7 @@
 #include "core/store/rights.h"
 #include "pure/array.h"
 #include "pure/codec.h"
+#include "pure/collection.h"
 #include "pure/retention.h"
 
 enum { STORES_MAX = 64 };
@@ -88,10 +89,11 @@ enum atl_code backup_change_settings(const struct atl_message *table, ProtobufCM
 {
     struct atl_list names = atl_list_from_text(deleted, arena);
     for (size_t i = 0; i < names.count; i++) {
-        if (!is_setting(table, names.items[i]))
-            return atl_fail(err, ATL_E_INVALID, "delete", "unknown setting '%s'", names.items[i]);
-        if (given != NULL && atl_message_given(table, given, names.items[i]))
-            return atl_fail(err, ATL_E_INVALID, "delete", "cannot both set and delete '%s'", names.items[i]);
+        const struct atl_deletion deletion = {.name = names.items[i],
+                                              .is_known = is_setting(table, names.items[i]),
+                                              .is_set = given != NULL &&
+                                                        atl_message_given(table, given, names.items[i])};
+        ATL_TRY(atl_deletion_check(deletion, err));
         (void)atl_message_clear(table, settings, names.items[i]);
     }
     if (given != NULL)

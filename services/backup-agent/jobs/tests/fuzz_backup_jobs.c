@@ -24,21 +24,21 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const char *text = atl_arena_strndup(&arena, (const char *)data, size);
     const int64_t now = INT64_C(116) * 180 * 86400 - 600;
     struct atl_calendar calendar;
-    struct backup_jobs_file file;
+    struct atl_objects file = {.collection = backup_job_collection(BACKUP_JOB_VZDUMP), .arena = &arena};
     int64_t next = 0;
     if (atl_calendar_parse(text, &calendar, NULL) == ATL_OK &&
         atl_calendar_next(&calendar, now, summer_time, &next))
         atl_assert(next > now);
     use_settings(backup_settings_parse(data, size, &arena, NULL), &arena);
-    if (backup_jobs_parse((const char *)data, size, &arena, &file, NULL) != ATL_OK)
+    if (atl_objects_read(&file, (const char *)data, size, NULL) != ATL_OK)
         return 0;
     for (size_t i = 0; i < file.count; i++) {
-        const Atoll__Backup__V1__JobEntry *job = (const void *)file.sections[i].message;
-        if (backup_job_check(&file.sections[i], NULL) == ATL_OK)
+        const Atoll__Backup__V1__JobEntry *job = (const void *)file.items[i].message;
+        if (backup_job_check(&file.items[i], NULL) == ATL_OK)
             use_settings(job->settings, &arena);
         (void)backup_message_convert(&atl_msg_backup_v1_JobEntry, job, &atl_msg_backup_v1_RestoreTestOptions,
                                      &arena);
     }
-    backup_jobs_write(&file, &out);
+    atl_objects_write(&file, &out);
     return 0;
 }

@@ -21,10 +21,10 @@ static struct world {
 
 static void set_job(const char *lines)
 {
-    struct backup_jobs_file file;
+    struct atl_objects file = {.collection = backup_job_collection(BACKUP_JOB_VZDUMP), .arena = &world.arena};
     const char *text = atl_arena_format(&world.arena, "vzdump: job\n\tall 1\n%s", lines);
-    assert_int_equal(backup_jobs_parse(text, strlen(text), &world.arena, &file, NULL), ATL_OK);
-    world.job = (const void *)file.sections[0].message;
+    assert_int_equal(atl_objects_read(&file, text, strlen(text), NULL), ATL_OK);
+    world.job = (const void *)file.items[0].message;
 }
 
 /* The state is read from its bytes each time, as after a restart. */

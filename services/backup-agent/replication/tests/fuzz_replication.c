@@ -22,7 +22,7 @@ static void read_jobs(const uint8_t *data, size_t size, struct atl_arena *arena)
         (void)backup_replication_follow(job, "n2", arena);
         atl_assert(!backup_replication_follow(job, "n2", arena));
     }
-    backup_replication_write(&config, &text);
+    atl_objects_write(&config.file, &text);
 }
 
 static void read_record(const uint8_t *data, size_t size, struct atl_arena *arena)

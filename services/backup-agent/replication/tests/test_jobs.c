@@ -27,7 +27,7 @@ static void jobs_are_sorted_and_unknown_sections_survive(void **state)
     assert_string_equal(config.jobs[0].section->id, "101-2");
     assert_null(backup_replication_find(&config, "101-02"));
     backup_replication_remove(&config, backup_replication_find(&config, "101-10"));
-    backup_replication_write(&config, &out);
+    atl_objects_write(&config.file, &out);
     assert_null(strstr(out.data, "101-10"));
     assert_non_null(strstr(out.data, "other: 102-0"));
 }
@@ -44,7 +44,7 @@ static void a_change_checks_its_options(void **state)
     pb_replication_update_job_request_set_remove(&params, "rate");
     pb_replication_update_job_request_set_digest(&params, "0");
     assert_int_equal(backup_replication_change(&config, job, &params, NULL), ATL_E_CONFLICT);
-    params.digest = config.digest;
+    params.digest = config.file.digest;
     params.settings = pb_replication_settings_new(&arena);
     pb_replication_settings_set_schedule(params.settings, "sometimes");
     assert_int_equal(backup_replication_change(&config, job, &params, NULL), ATL_E_INVALID);

@@ -1,4 +1,4 @@
-/* Reads, changes and writes mappings and custom CPU models; see catalog.h. */
+/* Reads, changes and writes mappings and custom CPU models. */
 #include "core/hardware/catalog.h"
 
 #include <string.h>
@@ -8,6 +8,7 @@
 #include "core/vm/config.h"
 #include "core/vm/domxml.h"
 #include "pure/array.h"
+#include "pure/collection.h"
 #include "pure/lines.h"
 #include "pure/text.h"
 
@@ -194,15 +195,20 @@ static void remove_key(struct compute_catalog_entry *entry, const char *name)
 }
 
 static enum atl_code delete_keys(const struct compute_catalog *catalog, struct compute_catalog_entry *entry,
-                                 const char *list, struct atl_error *err)
+                                 const struct atl_param *params, size_t count, struct atl_error *err)
 {
     static const char *const optional[COMPUTE_CATALOGS] = {
         "description,mdev,live-migration-capable", "description", "description",
         "flags,hidden,hv-vendor-id,level,phys-bits,guest-phys-bits"};
-    char *at = atl_arena_strdup(catalog->arena, list ?: "");
+    char *at = atl_arena_strdup(catalog->arena, find_value(params, count, "delete") ?: "");
     for (const char *name = NULL; (name = atl_text_item(&at, ",;")) != NULL;) {
-        if (!compute_list_has(optional[catalog->kind], name))
-            return atl_fail(err, ATL_E_INVALID, "delete", "'%s' is not an optional setting", name);
+        const char *value = find_value(params, count, name);
+        const struct atl_deletion deletion = {.name = name,
+                                              .is_known = compute_list_has(optional[catalog->kind], name),
+                                              .is_required =
+                                                  compute_list_has("id,map,cputype,reported-model", name),
+                                              .is_set = value != NULL && value[0] != '\0'};
+        ATL_TRY(atl_deletion_check(deletion, err));
         remove_key(entry, name);
     }
     return ATL_OK;
@@ -225,7 +231,7 @@ static enum atl_code check_place(const struct compute_catalog *catalog,
 static enum atl_code set_keys(const struct compute_catalog *catalog, struct compute_catalog_entry *entry,
                               const struct atl_param *params, size_t count, struct atl_error *err)
 {
-    enum atl_code code = delete_keys(catalog, entry, find_value(params, count, "delete"), err);
+    enum atl_code code = delete_keys(catalog, entry, params, count, err);
     for (size_t i = 0; i < count; i++)
         remove_key(entry, params[i].name);
     for (size_t i = 0; code == ATL_OK && i < count; i++) {
@@ -237,14 +243,14 @@ static enum atl_code set_keys(const struct compute_catalog *catalog, struct comp
     return code;
 }
 
-enum atl_code compute_catalog_change(struct compute_catalog *catalog, enum compute_catalog_action action,
+enum atl_code compute_catalog_change(struct compute_catalog *catalog, enum atl_verb verb,
                                      const struct atl_param *params, size_t count, struct atl_error *err)
 {
     const char *field = catalog->kind == COMPUTE_CPU_MODELS ? "cputype" : "id";
     const char *name = find_value(params, count, field);
     if (name == NULL || compute_catalog_id(catalog->kind, name)[0] == '\0')
         return atl_fail(err, ATL_E_INVALID, field, "the name is empty");
-    bool creates = action == COMPUTE_CATALOG_CREATE;
+    bool creates = verb == ATL_POST;
     struct compute_catalog_entry *entry = compute_catalog_find(catalog, name, creates ? NULL : err);
     if (creates && entry != NULL)
         return atl_fail(err, ATL_E_EXISTS, field, "%s '%s' already exists",
@@ -255,7 +261,7 @@ enum atl_code compute_catalog_change(struct compute_catalog *catalog, enum compu
         entry = add_entry(catalog, compute_catalog_id(catalog->kind, name));
     if (entry == NULL)
         return ATL_E_ABSENT;
-    if (action != COMPUTE_CATALOG_DELETE)
+    if (verb != ATL_DELETE)
         return set_keys(catalog, entry, params, count, err);
     catalog->count--;
     memmove(entry, entry + 1, (size_t)(catalog->entries + catalog->count - entry) * sizeof *entry);

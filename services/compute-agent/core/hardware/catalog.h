@@ -45,14 +45,11 @@ struct compute_catalog_entry *compute_catalog_find(const struct compute_catalog 
 void compute_catalog_fill(const struct compute_catalog *catalog, const struct compute_catalog_entry *entry,
                           const struct atl_message *table, ProtobufCMessage *message);
 
-enum compute_catalog_action { COMPUTE_CATALOG_CREATE, COMPUTE_CATALOG_UPDATE, COMPUTE_CATALOG_DELETE };
-
 /*
  * Applies the parameters of a request: `id` or `cputype`, `delete`, and the settings. It ignores `digest`.
  * Errors: ATL_E_INVALID; ATL_E_EXISTS; ATL_E_ABSENT. The catalog must then be discarded.
  */
-ATL_MUST_CHECK enum atl_code compute_catalog_change(struct compute_catalog *catalog,
-                                                    enum compute_catalog_action action,
+ATL_MUST_CHECK enum atl_code compute_catalog_change(struct compute_catalog *catalog, enum atl_verb verb,
                                                     const struct atl_param *params, size_t count,
                                                     struct atl_error *err);
 

@@ -7,7 +7,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "bus/handlers.h"
 #include "pure/text.h"
-#include "tree/edit.h"
+#include "tree/collection.h"
 #include "vm/hardware/hardware.h"
 #include "vm/hardware/host.h"
 #include "vm/vm.h"
@@ -61,14 +61,6 @@ bool compute_catalog_may_see(const struct compute_agent *compute, struct atl_req
 
 /* --- changes --- */
 
-static enum compute_catalog_action action_of_request(const struct atl_request *request)
-{
-    const char *method = strrchr(atl_request_rpc(request)->name, '.') + 1;
-    if (atl_text_begins(method, "Create"))
-        return COMPUTE_CATALOG_CREATE;
-    return atl_text_begins(method, "Update") ? COMPUTE_CATALOG_UPDATE : COMPUTE_CATALOG_DELETE;
-}
-
 static enum atl_code build_change(struct atl_request *request, const ProtobufCMessage *input,
                                   struct atl_txn *txn, void *user, struct atl_errors *errors,
                                   struct atl_error *err)
@@ -85,19 +77,15 @@ static enum atl_code build_change(struct atl_request *request, const ProtobufCMe
         if (strcmp(params[i].name, "digest") == 0)
             code = atl_digest_check(digest_of(hardware->compute, kind, arena), params[i].value, err);
     if (code == ATL_OK)
-        code = compute_catalog_change(&catalog, action_of_request(request), params, count, err);
+        code = compute_catalog_change(&catalog, atl_request_rpc(request)->verb, params, count, err);
     if (code == ATL_E_INVALID)
         atl_errors_add(errors, err->field, "%s", err->text);
     if (code != ATL_OK)
         return code;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    const struct atl_file *file = find_file(hardware->compute, kind);
     const char *path = compute_catalog_type(kind)->path;
     compute_catalog_write(&catalog, &text);
-    if (file != NULL)
-        atl_txn_compare(txn, path, file->revision);
-    else
-        atl_txn_absent(txn, path);
+    (void)atl_txn_depend(txn, hardware->compute->tree_cache, path);
     atl_txn_put(txn, path, text.data, text.length);
     return ATL_OK;
 }
