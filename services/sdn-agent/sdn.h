@@ -27,6 +27,30 @@ struct sdn_options {
     const char *interfaces; /* the host's file; default /etc/network/interfaces */
 };
 
+/* What a folder needs from a later one. The later folder sets its hooks when it opens. */
+struct sdn_hooks {
+    /*
+     * Checks the IPAM and the DNS servers that a request gives to a zone, and makes the transaction depend on
+     * them. settings may be NULL. Errors: ATL_E_INVALID; ATL_E_DENIED.
+     */
+    enum atl_code (*check_zone)(struct sdn_addresses *addresses, struct atl_request *request,
+                                const char *zone, const Atoll__Sdn__V1__ZoneSettings *settings,
+                                struct atl_txn *txn, struct atl_error *err);
+    /*
+     * Refuses to delete a subnet in which guests have addresses, or to give its gateway (may be NULL) the
+     * address of a guest. Errors: ATL_E_STATE.
+     */
+    enum atl_code (*check_subnet)(struct sdn_addresses *addresses, const char *zone, const char *subnet,
+                                  bool deletes, const char *gateway, struct atl_error *err);
+
+    /* Returns the settings of a plugged port, borrowed until the next change of a port; or NULL. */
+    const struct sdn_port *(*find_port)(const struct sdn_port_keeper *keeper, const char *name);
+    /* True if a plugged port on the bridge has this MAC address. */
+    bool (*is_mac_plugged)(const struct sdn_port_keeper *keeper, const char *bridge, const char *mac);
+    /* Runs the jobs of ports that have waited for the firewall. */
+    void (*resume_ports)(struct sdn_port_keeper *keeper);
+};
+
 struct sdn {
     const struct sdn_options *options;
     struct atl_program *program;
@@ -52,6 +76,7 @@ struct sdn {
     struct sdn_port_keeper *ports;
     struct sdn_addresses *addresses;
     struct sdn_firewall *firewall;
+    struct sdn_hooks hooks;
     struct sdn_pusher pusher;
     size_t host_relays;          /* requests that wait for atoll-network-apply */
     uint64_t last_warnings_hash; /* suppresses repeated warnings in the log */

@@ -12,7 +12,7 @@ const struct sdn_servers *sdn_addresses_servers(struct sdn_addresses *addresses)
     atl_arena_done(&addresses->servers_arena);
     for (enum sdn_server_file kind = 0; kind < SDN_SERVER_FILES; kind++) {
         const struct atl_file *file =
-            atl_tree_cache_get(addresses->sdn->tree_cache, sdn_server_kinds[kind].path);
+            atl_tree_cache_get(addresses->sdn->tree_cache, sdn_server_kinds[kind].collection.path);
         sdn_servers_read(&addresses->servers, kind, file != NULL ? file->bytes : "",
                          file != NULL ? file->size : 0, &addresses->servers_arena);
     }

@@ -25,21 +25,4 @@ ATL_MUST_CHECK enum atl_code sdn_addresses_check_port(struct sdn_addresses *addr
                                                       const struct sdn_port *port, atl_ns since,
                                                       struct atl_error *err);
 
-/*
- * Checks the IPAM and the DNS servers that a request gives to a zone, and makes the transaction depend on
- * them. Errors: ATL_E_INVALID; ATL_E_DENIED.
- */
-ATL_MUST_CHECK enum atl_code sdn_addresses_check_zone(struct sdn_addresses *addresses,
-                                                      struct atl_request *request,
-                                                      const ProtobufCMessage *input, struct atl_txn *txn,
-                                                      struct atl_error *err);
-
-/*
- * Refuses to delete a subnet in which guests have addresses, or to give its gateway (may be NULL) the address
- * of a guest. Errors: ATL_E_STATE.
- */
-ATL_MUST_CHECK enum atl_code sdn_addresses_check_subnet(struct sdn_addresses *addresses, const char *zone,
-                                                        const char *subnet, bool deletes, const char *gateway,
-                                                        struct atl_error *err);
-
 #endif

@@ -59,14 +59,16 @@ static const char *header_of(const char *type, const char *secret)
 static uint32_t number_of(const struct atl_section *section, enum sdn_server_file file, const char *name,
                           uint32_t fallback, struct atl_arena *arena)
 {
-    const char *text = atl_message_text(sdn_server_kinds[file].table, section->message, name, arena);
+    const char *text =
+        atl_message_text(sdn_server_kinds[file].collection.table, section->message, name, arena);
     return text != NULL ? (uint32_t)strtoul(text, NULL, 10) : fallback;
 }
 
 static const char *copy_setting(const struct atl_section *section, enum sdn_server_file file,
                                 const char *name, struct atl_arena *arena)
 {
-    const char *text = atl_message_text(sdn_server_kinds[file].table, section->message, name, arena);
+    const char *text =
+        atl_message_text(sdn_server_kinds[file].collection.table, section->message, name, arena);
     return atl_arena_copy_text(arena, text);
 }
 
@@ -77,11 +79,13 @@ static void copy_server(struct sdn_addresses *addresses, enum sdn_server_file fi
     if (section == NULL)
         return;
     const char *type = copy_setting(section, file, "type", arena);
-    const struct atl_file *stored =
-        atl_tree_cache_get(addresses->sdn->tree_cache, sdn_server_secret_path(file, name, arena));
+    const struct atl_file *stored = atl_tree_cache_get(
+        addresses->sdn->tree_cache, sdn_server_kinds[file].collection.secret.path(name, arena));
     const char *secret =
-        stored != NULL ? stored->bytes : copy_setting(section, file, sdn_server_kinds[file].secret, arena);
-    server->label = atl_arena_format(arena, "%s '%s'", sdn_server_kinds[file].word, name);
+        stored != NULL
+            ? stored->bytes
+            : copy_setting(section, file, sdn_server_kinds[file].collection.secret.parameter, arena);
+    server->label = atl_arena_format(arena, "%s '%s'", sdn_server_kinds[file].collection.noun, name);
     server->url = copy_setting(section, file, "url", arena);
     server->fingerprint = copy_setting(section, file, "fingerprint", arena);
     if (secret != NULL && type != NULL)

@@ -67,7 +67,7 @@ static int by_vmid(const void *a, const void *b)
 static bool is_plugged(void *user, const struct sdn_reservation *reservation)
 {
     const struct sdn *sdn = user;
-    return sdn_ports_have_mac(sdn->ports, reservation->vnet, reservation->mac);
+    return sdn->hooks.is_mac_plugged(sdn->ports, reservation->vnet, reservation->mac);
 }
 
 static struct sdn_guest_nics read_all_nics(void *user, struct atl_arena *arena)
@@ -90,8 +90,8 @@ static struct sdn_address_plan make_plan(struct sdn_addresses *addresses, struct
                                       .node = sdn->node,
                                       .nodes = sdn_node_names(sdn, arena)};
     /* A faulty file must not release addresses. */
-    if (facts.config->fault != NULL || facts.servers->is_unreadable[SDN_IPAMS] ||
-        facts.servers->is_unreadable[SDN_NAME_SERVERS] ||
+    if (facts.config->fault != NULL || facts.servers->files[SDN_IPAMS].is_unreadable ||
+        facts.servers->files[SDN_NAME_SERVERS].is_unreadable ||
         (facts.config->files[SDN_SUBNETS].count == 0 && facts.reservations->count == 0))
         return (struct sdn_address_plan){0};
     atl_tree_cache_each(sdn->tree_cache, "nodes/", read_guest, &walk);

@@ -70,7 +70,7 @@ enum atl_code sdn_rpc_list_addresses(struct sdn_addresses *addresses, struct atl
     if (sdn_servers_find(sdn_addresses_servers(addresses), SDN_IPAMS, ipam) == NULL)
         return atl_fail(err, ATL_E_ABSENT, "ipam", "IPAM '%s' does not exist", ipam);
     for (size_t i = 0; i < config->files[SDN_VNETS].count; i++) {
-        const struct atl_section *vnet = config->files[SDN_VNETS].by_name[i];
+        const struct atl_section *vnet = config->by_name[SDN_VNETS][i];
         const char *path = sdn_section_acl_path(config, SDN_VNETS, vnet, listing.arena);
         struct sdn_subnet subnet;
         for (size_t at = 0; sdn_subnet_next(config, vnet->name, &at, &subnet);)
@@ -83,9 +83,8 @@ enum atl_code sdn_rpc_list_addresses(struct sdn_addresses *addresses, struct atl
 
 /* --- changes --- */
 
-enum atl_code sdn_addresses_check_subnet(struct sdn_addresses *addresses, const char *zone,
-                                         const char *subnet, bool deletes, const char *gateway,
-                                         struct atl_error *err)
+static enum atl_code check_subnet(struct sdn_addresses *addresses, const char *zone, const char *subnet,
+                                  bool deletes, const char *gateway, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct sdn_address network = sdn_address_of(gateway);
@@ -176,7 +175,7 @@ static void on_edit_done(const struct atl_error *error, const struct atl_errors 
     op->stored_at = atl_clock_monotonic();
     if (error != NULL)
         atl_request_fail(op->request, error, errors);
-    else if (op->edit.verb == SDN_DELETE)
+    else if (op->edit.verb == ATL_DELETE)
         atl_request_reply(op->request, &pb_task_nothing_new(atl_request_arena(op->request))->base);
     else
         await_confirmation(op->request, false, op);
@@ -189,12 +188,12 @@ static void rpc_change(struct atl_request *request, const ProtobufCMessage *inpu
     struct change_op *op = atl_arena_new(arena, struct change_op);
     *op = (struct change_op){.addresses = user,
                              .request = request,
-                             .edit = {.verb = sdn_verb_of(rpc),
+                             .edit = {.verb = rpc->verb,
                                       .zone = atl_message_text(rpc->input, input, "zone", arena),
                                       .vnet = atl_message_text(rpc->input, input, "vnet", arena),
                                       .ip = atl_message_text(rpc->input, input, "ip", arena),
                                       .mac = atl_message_text(rpc->input, input, "mac", arena)}};
-    if (op->edit.verb == SDN_UPDATE)
+    if (op->edit.verb == ATL_PUT)
         op->edit.vmid = ((const Atoll__Sdn__V1__UpdateAddressRequest *)input)->vmid;
     const struct atl_edit edit = {
         .request = request, .input = input, .make = make_change, .finish = on_edit_done, .user = op};
@@ -206,5 +205,6 @@ ATL_HANDLERS(sdn_v1_Addresses, struct sdn_addresses, .Create_any = rpc_change, .
 
 void sdn_serve_addresses(struct sdn_addresses *addresses)
 {
+    addresses->sdn->hooks.check_subnet = check_subnet;
     ATL_SERVE(addresses->sdn->bus, sdn_v1_Addresses, addresses);
 }

@@ -254,7 +254,7 @@ static void on_loader_end(const struct atl_process_end *end, void *user)
     end_load(firewall, &error);
     if (firewall->load.follows_load) { /* a stream of changes must not hold up requests and starts */
         sdn_fw_waiters_resume_due(firewall);
-        sdn_ports_resume(firewall->sdn->ports);
+        firewall->sdn->hooks.resume_ports(firewall->sdn->ports);
     }
     sdn_firewall_update(firewall);
     firewall->load.follows_load = sdn_firewall_is_loading(firewall);

@@ -312,16 +312,15 @@ static void answer_lines(struct atl_request *request, char *text, const char *st
     atl_request_reply(request, &reply.base);
 }
 
-void sdn_fw_rpc_read_log(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code sdn_fw_rpc_read_log(struct sdn_firewall *firewall, struct atl_request *request,
+                                  const struct sdn_fw_params *params, struct atl_error *err)
 {
-    const struct sdn_firewall *firewall = user;
+    (void)err;
     struct atl_arena *arena = atl_request_arena(request);
-    const char *vmid = atl_message_text(atl_request_rpc(request)->input, input, "vmid", arena);
-    const Atoll__Firewall__V1__LogFilter *filter =
-        vmid != NULL ? ((const Atoll__Firewall__V1__GuestLogRequest *)input)->filter
-                     : ((const Atoll__Firewall__V1__NodeLogRequest *)input)->filter;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     read_log(firewall->sdn, &text);
-    answer_lines(request, text.data, vmid != NULL ? atl_arena_format(arena, "%s ", vmid) : "",
-                 filter ?: pb_firewall_log_filter_new(arena));
+    answer_lines(request, text.data,
+                 params->scope == SDN_FW_GUEST ? atl_arena_format(arena, "%s ", params->owner) : "",
+                 params->filter ?: pb_firewall_log_filter_new(arena));
+    return ATL_OK;
 }

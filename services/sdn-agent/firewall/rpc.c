@@ -1,71 +1,49 @@
-/* Registers the methods, finds the file of a request, and answers the small ones. */
+/* Finds the file of a request, and binds the methods that report on the firewall or suspend it. */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "atoll/firewall/v1/firewall.msg.h"
-#include "atoll/firewall/v1/objects.atl.h"
-#include "atoll/firewall/v1/rules.atl.h"
 #include "atoll/task/v1/common.msg.h"
-#include "firewall/state.h"
+#include "firewall/handler.h"
 #include "io/fs.h"
 #include "io/log.h"
 #include "zones/state.h"
 
-/* In the order of enum sdn_fw_subject. */
-static const struct atl_service *const services[SDN_FW_SUBJECTS + 1] = {
-    &atl_svc_firewall_v1_Options, &atl_svc_firewall_v1_Rules,   &atl_svc_firewall_v1_Aliases,
-    &atl_svc_firewall_v1_Sets,    &atl_svc_firewall_v1_Entries, &atl_svc_firewall_v1_Groups,
-    &atl_svc_firewall_v1_Firewall};
-
-static enum sdn_fw_scope scope_of(const struct atl_rpc *rpc)
-{
-    if (strstr(rpc->path, "{vmid}") != NULL)
-        return SDN_FW_GUEST;
-    if (strstr(rpc->path, "{vnet}") != NULL)
-        return SDN_FW_VNET;
-    return strstr(rpc->path, "{node}") != NULL ? SDN_FW_NODE : SDN_FW_CLUSTER;
-}
-
-/* The file of a guest has no node, so the guest may have moved. */
-static enum atl_code check_guest(const struct sdn *sdn, const struct atl_rpc *rpc, const char *vmid,
+/* Checks that the guest exists and is of this kind. Its rules have no node, so it may have moved. */
+static enum atl_code check_guest(const struct sdn *sdn, const struct sdn_fw_params *params,
                                  struct atl_arena *arena, struct atl_error *err)
 {
-    const struct sdn_fw_guest guest = sdn_fw_guest_find(sdn, vmid, arena);
-    const bool is_container = strstr(rpc->path, "/lxc/") != NULL;
-    return guest.file != NULL && guest.is_container == is_container
-               ? ATL_OK
-               : atl_fail_for(err, ATL_REASON_NO_SUCH_GUEST, NULL,
-                              "Configuration file 'nodes/%s/%s/%s.conf' does not exist", sdn->node,
-                              is_container ? "lxc" : "qemu-server", vmid);
+    const struct sdn_fw_guest guest = sdn_fw_guest_find(sdn, params->owner, arena);
+    if (guest.file != NULL && guest.is_container == params->is_container)
+        return ATL_OK;
+    return atl_fail_for(err, ATL_REASON_NO_SUCH_GUEST, NULL,
+                        "Configuration file 'nodes/%s/%s/%s.conf' does not exist", sdn->node,
+                        params->is_container ? "lxc" : "qemu-server", params->owner);
 }
 
 enum atl_code sdn_fw_request_open(struct sdn_firewall *firewall, struct atl_request *request,
-                                  const ProtobufCMessage *input, struct sdn_fw_request *ret_opened,
+                                  const struct sdn_fw_params *params, struct sdn_fw_request *ret_opened,
                                   struct atl_error *err)
 {
-    static const char *const owners[SDN_FW_SCOPES] = {"node", "node", "vmid", "vnet"};
-    const struct atl_rpc *rpc = atl_request_rpc(request);
-    const enum sdn_fw_scope scope = scope_of(rpc);
+    const enum sdn_fw_scope scope = params->scope;
     struct atl_arena *arena = atl_request_arena(request);
     struct sdn *sdn = firewall->sdn;
-    struct sdn_fw_request opened = {.context.arena = arena, .table = rpc->input, .params = input};
-    const char *owner = sdn_fw_param(&opened, owners[scope]);
-    opened.is_command = strcmp(atl_request_principal(request)->service, "cli") == 0;
     if (!atl_tree_cache_ready(sdn->tree_cache))
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the agent has not read the configuration yet");
-    enum atl_code code = scope == SDN_FW_GUEST ? check_guest(sdn, rpc, owner, arena, err) : ATL_OK;
+    if (scope == SDN_FW_GUEST)
+        ATL_TRY(check_guest(sdn, params, arena, err));
     if (scope == SDN_FW_VNET)
-        code = sdn_require_on_vnet(sdn, request, owner, rpc->verb == ATL_GET ? sdn_may_read : sdn_may_change,
-                                   err);
-    if (code != ATL_OK)
-        return code;
-    while (services[opened.subject] != rpc->service)
-        opened.subject++;
+        ATL_TRY(sdn_require_on_vnet(sdn, request, params->owner,
+                                    atl_request_rpc(request)->verb == ATL_GET ? sdn_may_read : sdn_may_change,
+                                    err));
+
+    struct sdn_fw_request opened = {.context.arena = arena, .params = params};
+    opened.is_command = strcmp(atl_request_principal(request)->service, "cli") == 0;
     opened.context.world = scope == SDN_FW_GUEST ? sdn_fw_world_borrow(firewall, arena)
                                                  : sdn_fw_world_new(firewall, sdn->node, arena);
-    opened.file = sdn_fw_read(sdn, scope, owner, arena);
+    opened.file = sdn_fw_read(sdn, scope, params->owner, arena);
     opened.context.guest = scope == SDN_FW_GUEST ? opened.file : NULL;
     if (scope == SDN_FW_CLUSTER)
         opened.context.world->cluster = opened.file;
@@ -73,13 +51,13 @@ enum atl_code sdn_fw_request_open(struct sdn_firewall *firewall, struct atl_requ
     return ATL_OK;
 }
 
-static void rpc_list_macros(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static void list_macros(struct sdn_firewall *firewall, struct atl_request *request,
+                        const Atoll__Firewall__V1__ClusterRequest *in)
 {
+    (void)firewall, (void)in;
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Firewall__V1__MacroList reply = pb_firewall_macro_list();
     size_t capacity = 0;
-    (void)input;
-    (void)user;
     for (const struct sdn_fw_macro *macro = sdn_fw_macros; macro->name != NULL; macro++) {
         Atoll__Firewall__V1__MacroRow *row = pb_firewall_macro_row_new(arena);
         pb_firewall_macro_row_set_macro(row, macro->name);
@@ -89,19 +67,17 @@ static void rpc_list_macros(struct atl_request *request, const ProtobufCMessage 
     atl_request_reply(request, &reply.base);
 }
 
-static void rpc_compile(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code answer_ruleset(struct sdn_firewall *firewall, struct atl_request *request,
+                                    const struct sdn_fw_params *params, struct atl_error *err)
 {
+    struct sdn_fw_request opened;
+    ATL_TRY(sdn_fw_request_open(firewall, request, params, &opened, err));
+
     ATL_BUF_AT_EXIT struct atl_buf commands = {0};
     Atoll__Firewall__V1__Ruleset reply = pb_firewall_ruleset();
-    struct sdn_fw_request opened;
-    struct atl_error err = {0};
-    if (sdn_fw_request_open(user, request, input, &opened, &err) != ATL_OK) {
-        atl_request_fail(request, &err, NULL);
-        return;
-    }
-    sdn_fw_ruleset_write(user, &commands);
+    sdn_fw_ruleset_write(firewall, &commands);
     reply.text = commands.data;
-    atl_request_reply(request, &reply.base);
+    return atl_request_reply(request, &reply.base);
 }
 
 static enum atl_code set_suspension(struct sdn_firewall *firewall, bool is_suspended, struct atl_error *err)
@@ -121,103 +97,46 @@ static enum atl_code set_suspension(struct sdn_firewall *firewall, bool is_suspe
     return ATL_OK;
 }
 
-static void answer_suspension(struct atl_request *request, const ProtobufCMessage *input, void *user)
+static enum atl_code answer_suspension(struct sdn_firewall *firewall, struct atl_request *request,
+                                       const struct sdn_fw_params *params, struct atl_error *err)
 {
-    const struct sdn_firewall *firewall = user;
-    (void)input;
+    (void)params;
     if (firewall->error.code == ATL_OK)
-        atl_request_reply(request, &pb_task_nothing_new(atl_request_arena(request))->base);
-    else
-        atl_request_fail(request, &firewall->error, NULL);
+        return atl_request_reply(request, &pb_task_nothing_new(atl_request_arena(request))->base);
+    *err = firewall->error;
+    return err->code;
 }
 
-static void rpc_suspend(struct atl_request *request, const ProtobufCMessage *input, void *user)
+/* Does not wait for a running load first, so it takes effect even if its caller stops waiting. */
+static enum atl_code suspend(struct sdn_firewall *firewall, struct atl_request *request,
+                             const Atoll__Firewall__V1__SuspendRequest *in, struct atl_error *err)
 {
-    const Atoll__Firewall__V1__SuspendRequest *params = (const void *)input;
-    struct atl_error err = {0};
-    if (set_suspension(user, !params->has_suspended || params->suspended, &err) == ATL_OK)
-        sdn_fw_after_load(user, request, input, answer_suspension);
-    else
-        atl_request_fail(request, &err, NULL);
+    ATL_TRY(set_suspension(firewall, !in->has_suspended || in->suspended, err));
+    sdn_fw_after_load(firewall, request, &(const struct sdn_fw_params){SDN_FW_IN_NODE}, answer_suspension);
+    return ATL_OK;
 }
 
-/* The services share the names of their methods, and the handlers. */
-static const struct atl_handler all_handlers[] = {
-    {"Compile", rpc_compile},
-    {"ListMacros", rpc_list_macros},
-    {"Suspend", rpc_suspend},
-    {"Create", sdn_fw_rpc_change},
-    {"CreateCluster", sdn_fw_rpc_change},
-    {"CreateCt", sdn_fw_rpc_change},
-    {"CreateGroup", sdn_fw_rpc_change},
-    {"CreateNode", sdn_fw_rpc_change},
-    {"CreateVm", sdn_fw_rpc_change},
-    {"CreateVnet", sdn_fw_rpc_change},
-    {"Delete", sdn_fw_rpc_change},
-    {"DeleteCluster", sdn_fw_rpc_change},
-    {"DeleteCt", sdn_fw_rpc_change},
-    {"DeleteGroup", sdn_fw_rpc_change},
-    {"DeleteNode", sdn_fw_rpc_change},
-    {"DeleteVm", sdn_fw_rpc_change},
-    {"DeleteVnet", sdn_fw_rpc_change},
-    {"SetCluster", sdn_fw_rpc_change},
-    {"SetCt", sdn_fw_rpc_change},
-    {"SetNode", sdn_fw_rpc_change},
-    {"SetVm", sdn_fw_rpc_change},
-    {"SetVnet", sdn_fw_rpc_change},
-    {"UpdateCluster", sdn_fw_rpc_change},
-    {"UpdateCt", sdn_fw_rpc_change},
-    {"UpdateGroup", sdn_fw_rpc_change},
-    {"UpdateNode", sdn_fw_rpc_change},
-    {"UpdateVm", sdn_fw_rpc_change},
-    {"UpdateVnet", sdn_fw_rpc_change},
-    {"Explain", sdn_fw_rpc_explain},
-    {"ListRefsCluster", sdn_fw_rpc_list_refs},
-    {"ListRefsCt", sdn_fw_rpc_list_refs},
-    {"ListRefsVm", sdn_fw_rpc_list_refs},
-    {"GetCluster", sdn_fw_rpc_read},
-    {"GetCt", sdn_fw_rpc_read},
-    {"GetGroup", sdn_fw_rpc_read},
-    {"GetNode", sdn_fw_rpc_read},
-    {"GetVm", sdn_fw_rpc_read},
-    {"GetVnet", sdn_fw_rpc_read},
-    {"List", sdn_fw_rpc_read},
-    {"ListCluster", sdn_fw_rpc_read},
-    {"ListCt", sdn_fw_rpc_read},
-    {"ListGroup", sdn_fw_rpc_read},
-    {"ListNode", sdn_fw_rpc_read},
-    {"ListVm", sdn_fw_rpc_read},
-    {"ListVnet", sdn_fw_rpc_read},
-    {"ReadLogCt", sdn_fw_rpc_read_log},
-    {"ReadLogNode", sdn_fw_rpc_read_log},
-    {"ReadLogVm", sdn_fw_rpc_read_log},
-    {"GetStatusCt", sdn_fw_rpc_status},
-    {"GetStatusNode", sdn_fw_rpc_status},
-    {"GetStatusVm", sdn_fw_rpc_status},
-    {"GetStatusVnet", sdn_fw_rpc_status},
-};
+SDN_FW_HANDLER(list_refs_cluster, ClusterRefs, sdn_fw_rpc_list_refs, SDN_FW_IN_CLUSTER, .ref_type = in->type);
+SDN_FW_HANDLER(list_refs_vm, GuestRefs, sdn_fw_rpc_list_refs, SDN_FW_IN_VM, .ref_type = in->type);
+SDN_FW_HANDLER(list_refs_ct, GuestRefs, sdn_fw_rpc_list_refs, SDN_FW_IN_CT, .ref_type = in->type);
+SDN_FW_HANDLER(get_status_node, Node, sdn_fw_rpc_status, SDN_FW_IN_NODE);
+SDN_FW_HANDLER(get_status_vnet, VnetStatus, sdn_fw_rpc_status, SDN_FW_IN_VNET);
+SDN_FW_HANDLER(get_status_vm, Guest, sdn_fw_rpc_status, SDN_FW_IN_VM);
+SDN_FW_HANDLER(get_status_ct, Guest, sdn_fw_rpc_status, SDN_FW_IN_CT);
+SDN_FW_HANDLER(read_log_node, NodeLog, sdn_fw_rpc_read_log, SDN_FW_IN_NODE, .filter = in->filter);
+SDN_FW_HANDLER(read_log_vm, GuestLog, sdn_fw_rpc_read_log, SDN_FW_IN_VM, .filter = in->filter);
+SDN_FW_HANDLER(read_log_ct, GuestLog, sdn_fw_rpc_read_log, SDN_FW_IN_CT, .filter = in->filter);
+SDN_FW_HANDLER(explain, Explain, sdn_fw_rpc_explain, .question = in);
+SDN_FW_HANDLER(compile, Node, answer_ruleset, SDN_FW_IN_NODE);
 
-static void dispatch(struct atl_request *request, const ProtobufCMessage *input, void *user)
-{
-    const char *method = strrchr(atl_request_rpc(request)->name, '.') + 1;
-    const struct atl_handler *handler = all_handlers;
-    while (strcmp(handler->method, method) != 0)
-        handler++;
-    if (handler->fn == rpc_suspend) /* it takes effect even if its caller stops waiting */
-        rpc_suspend(request, input, user);
-    else
-        sdn_fw_after_load(user, request, input, handler->fn);
-}
+ATL_HANDLERS(firewall_v1_Firewall, struct sdn_firewall, .ListMacros = list_macros,
+             .ListRefsCluster = list_refs_cluster, .ListRefsVm = list_refs_vm, .ListRefsCt = list_refs_ct,
+             .GetStatusNode = get_status_node, .GetStatusVnet = get_status_vnet, .GetStatusVm = get_status_vm,
+             .GetStatusCt = get_status_ct, .ReadLogNode = read_log_node, .ReadLogVm = read_log_vm,
+             .ReadLogCt = read_log_ct, .Explain = explain, .Compile = compile, .Suspend_try = suspend);
 
 void sdn_fw_serve(struct sdn_firewall *firewall)
 {
-    for (size_t i = 0; i < ATL_COUNT(services); i++) {
-        struct atl_handler handlers[ATL_COUNT(all_handlers)];
-        size_t count = 0;
-        for (size_t k = 0; k < ATL_COUNT(all_handlers); k++)
-            if (protobuf_c_service_descriptor_get_method_by_name(services[i]->descriptor,
-                                                                 all_handlers[k].method) != NULL)
-                handlers[count++] = (struct atl_handler){all_handlers[k].method, dispatch};
-        atl_bus_serve(firewall->sdn->bus, services[i], handlers, count, firewall);
-    }
+    ATL_SERVE(firewall->sdn->bus, firewall_v1_Firewall, firewall);
+    sdn_fw_serve_objects(firewall);
 }

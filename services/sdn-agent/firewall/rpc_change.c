@@ -7,6 +7,7 @@
 #include "firewall/state.h"
 #include "io/random.h"
 #include "pure/text.h"
+#include "tree/collection.h"
 
 enum { FILE_MIB = 1, CLUSTER_FILE_MIB = 4, USERS_NAMED = 10, API_PORT = 8006, CLIENT_PORT = 49152 };
 
@@ -14,17 +15,8 @@ enum { FILE_MIB = 1, CLUSTER_FILE_MIB = 4, USERS_NAMED = 10, API_PORT = 8006, CL
 struct change_op {
     struct sdn_firewall *firewall;
     struct atl_request *request;
-    const ProtobufCMessage *input;
+    const struct sdn_fw_params *params;
 };
-
-static void compare_file(const struct sdn *sdn, const char *path, struct atl_txn *txn)
-{
-    const struct atl_file *file = atl_tree_cache_get(sdn->tree_cache, path);
-    if (file != NULL)
-        atl_txn_compare(txn, path, file->revision);
-    else
-        atl_txn_absent(txn, path);
-}
 
 static enum atl_code put_file(const struct sdn *sdn, const struct sdn_fw_file *file, struct atl_txn *txn,
                               struct atl_error *err)
@@ -37,7 +29,7 @@ static enum atl_code put_file(const struct sdn *sdn, const struct sdn_fw_file *f
         return atl_fail(err, ATL_E_LIMIT, NULL,
                         "%s would have more than %zu MiB, 2,000 sections, or 5,000 rules or aliases in one",
                         file->path, mib);
-    compare_file(sdn, file->path, txn);
+    (void)atl_txn_depend(txn, sdn->tree_cache, file->path);
     atl_txn_put(txn, file->path, text.data, text.length);
     return ATL_OK;
 }
@@ -110,14 +102,16 @@ static enum atl_code check_lockout(struct sdn_firewall *firewall, const struct s
 {
     const struct sdn *sdn = firewall->sdn;
     struct atl_arena *arena = opened->context.arena;
-    const char *client = sdn_fw_param(opened, "client-address");
-    const char *server = sdn_fw_param(opened, "server-address");
-    /* For a set, force is about its entries. */
-    const char *force = opened->subject != SDN_FW_OF_SET ? sdn_fw_param(opened, "force") : NULL;
+    const Atoll__Firewall__V1__Guard *guard = opened->params->guard;
+    if (guard == NULL ||
+        (guard->force && opened->params->subject != SDN_FW_OF_SET)) /* there it is about the entries */
+        return ATL_OK;
+
+    const char *client = sdn_fw_trim(opened, guard->client_address);
+    const char *server = sdn_fw_trim(opened, guard->server_address);
     struct sdn_fw_range source;
     struct sdn_fw_range dest;
-    if (client == NULL || server == NULL || (force != NULL && strcmp(force, "1") == 0) ||
-        strcmp(client, server) == 0 || atl_text_begins(client, "127."))
+    if (client == NULL || server == NULL || strcmp(client, server) == 0 || atl_text_begins(client, "127."))
         return ATL_OK;
     const struct sdn_address first =
         sdn_address_of(sdn_list_split(opened->context.world->local_networks, arena)[0]);
@@ -148,13 +142,13 @@ static enum atl_code check_lockout(struct sdn_firewall *firewall, const struct s
 }
 
 /* The rule is valid, because guests come and go. But the name may be mistyped. */
-static void warn_of_empty_set(struct atl_request *request, struct sdn_fw_request *opened, const char *field)
+static void warn_of_empty_set(struct atl_request *request, struct sdn_fw_request *opened, enum sdn_fw_key key)
 {
-    const char *text = opened->subject == SDN_FW_OF_RULE ? sdn_fw_param(opened, field) : NULL;
+    const char *text = sdn_fw_trim(opened, sdn_fw_given_part(opened->params, key));
     if (text != NULL && text[0] == '+' && sdn_fw_set_lacks_guests(opened->context.world, text + 1))
         atl_request_warn(request,
-                         "%s: no guest belongs to %s, so the rule matches nothing yet; check the name", field,
-                         text);
+                         "%s: no guest belongs to %s, so the rule matches nothing yet; check the name",
+                         sdn_fw_keys[key], text);
 }
 
 /* A rule may keep a set that another user has put there. */
@@ -163,13 +157,13 @@ static enum atl_code check_named_sets(const struct change_op *op, const struct s
 {
     struct sdn_fw_section *section = NULL;
     size_t at = 0;
-    if (opened->subject != SDN_FW_OF_RULE)
+    if (opened->params->subject != SDN_FW_OF_RULE)
         return ATL_OK;
     const bool exists = atl_request_rpc(op->request)->verb == ATL_PUT &&
                         sdn_fw_request_section(opened, &section, NULL) == ATL_OK &&
                         sdn_fw_request_entry(opened, section, &at, NULL) == ATL_OK;
     for (enum sdn_fw_key key = SDN_FW_SOURCE; key <= SDN_FW_DEST; key++) {
-        const char *text = sdn_fw_param(opened, sdn_fw_keys[key]);
+        const char *text = sdn_fw_trim(opened, sdn_fw_given_part(opened->params, key));
         const char *old = exists ? section->entries[at].rule[key] : NULL;
         if (text == NULL || text[0] != '+' || (old != NULL && strcmp(old, text) == 0))
             continue;
@@ -184,50 +178,46 @@ static enum atl_code make_change(struct atl_request *request, const ProtobufCMes
                                  struct atl_txn *txn, void *user, struct atl_errors *errors,
                                  struct atl_error *err)
 {
-    static const enum sdn_verb verbs[] = {
-        [ATL_POST] = SDN_CREATE, [ATL_PUT] = SDN_UPDATE, [ATL_DELETE] = SDN_DELETE};
-    struct sdn_firewall *firewall = ((struct change_op *)user)->firewall;
+    const struct change_op *op = user;
+    struct sdn_firewall *firewall = op->firewall;
     struct sdn_fw_request opened;
     struct sdn_fw_renaming renaming = {0};
     uint32_t random = 0;
+    (void)input;
     (void)errors;
     atl_random_bytes_or_abort(&random, sizeof random);
-    ATL_TRY(sdn_fw_request_open(firewall, request, input, &opened, err));
-    ATL_TRY(check_named_sets(user, &opened, err));
-    ATL_TRY(sdn_fw_edit(&opened, verbs[atl_request_rpc(request)->verb], random, &renaming, err));
+    ATL_TRY(sdn_fw_request_open(firewall, request, op->params, &opened, err));
+    ATL_TRY(check_named_sets(op, &opened, err));
+
+    ATL_TRY(sdn_fw_edit(&opened, atl_request_rpc(request)->verb, random, &renaming, err));
     if (renaming.old_name != NULL)
-        ATL_TRY(update_users(user, &opened, &renaming, txn, err));
+        ATL_TRY(update_users(op, &opened, &renaming, txn, err));
+
     /* An empty set has matched nobody, and a chain that loses it keeps its last good rules. */
     if (!renaming.may_be_in_use &&
         (opened.file->scope == SDN_FW_CLUSTER || opened.file->scope == SDN_FW_NODE))
         ATL_TRY(check_lockout(firewall, &opened, err));
-    warn_of_empty_set(request, &opened, "source");
-    warn_of_empty_set(request, &opened, "dest");
+    warn_of_empty_set(request, &opened, SDN_FW_SOURCE);
+    warn_of_empty_set(request, &opened, SDN_FW_DEST);
+
     if (opened.file->scope != SDN_FW_CLUSTER)
-        compare_file(firewall->sdn, SDN_FW_CLUSTER_PATH, txn);
+        (void)atl_txn_depend(txn, firewall->sdn->tree_cache, SDN_FW_CLUSTER_PATH);
     if (opened.file->scope == SDN_FW_GUEST)
-        atl_txn_exists(
-            txn, sdn_fw_guest_find(firewall->sdn, sdn_fw_param(&opened, "vmid"), &txn->arena).file->path);
+        atl_txn_exists(txn, sdn_fw_guest_find(firewall->sdn, op->params->owner, &txn->arena).file->path);
     return put_file(firewall->sdn, opened.file, txn, err);
 }
 
-/* A faulty rule keeps the last good rules of a port, and so also holds back the changes of other rules. */
-static void warn_of_kept_rules(const struct sdn_firewall *firewall, struct atl_request *request,
-                               const ProtobufCMessage *input)
+/* Answers, with a warning for each port whose faulty rule also holds back the changes of other rules. */
+static enum atl_code answer_change(struct sdn_firewall *firewall, struct atl_request *request,
+                                   const struct sdn_fw_params *params, struct atl_error *err)
 {
-    const char *text =
-        atl_message_text(atl_request_rpc(request)->input, input, "vmid", atl_request_arena(request));
-    const unsigned long vmid = text != NULL ? strtoul(text, NULL, 10) : 0;
+    (void)err;
+    const unsigned long vmid = params->scope == SDN_FW_GUEST ? strtoul(params->owner, NULL, 10) : 0;
     for (const struct sdn_fw_port *port = firewall->ports; port != NULL; port = port->next)
         if (port->port.vmid == vmid && port->fault != NULL)
             atl_request_warn(request, "net%" PRIu32 ": the change may not be in force, because of %s",
                              port->port.nic, port->fault);
-}
-
-static void answer_change(struct atl_request *request, const ProtobufCMessage *input, void *user)
-{
-    warn_of_kept_rules(user, request, input);
-    atl_request_reply(request, &pb_task_nothing_new(atl_request_arena(request))->base);
+    return atl_request_reply(request, &pb_task_nothing_new(atl_request_arena(request))->base);
 }
 
 static void on_stored(const struct atl_error *error, const struct atl_errors *errors, void *user)
@@ -236,17 +226,21 @@ static void on_stored(const struct atl_error *error, const struct atl_errors *er
     if (error != NULL)
         atl_request_fail(op->request, error, errors);
     else
-        sdn_fw_after_load(op->firewall, op->request, op->input, answer_change);
+        sdn_fw_after_load(op->firewall, op->request, op->params, answer_change);
 }
 
-void sdn_fw_rpc_change(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code sdn_fw_rpc_change(struct sdn_firewall *firewall, struct atl_request *request,
+                                const struct sdn_fw_params *params, struct atl_error *err)
 {
-    const struct atl_rpc *rpc = atl_request_rpc(request);
-    struct change_op *op = atl_arena_new(atl_request_arena(request), struct change_op);
-    *op = (struct change_op){.firewall = user, .request = request, .input = input};
-    const struct atl_edit edit = {
-        .request = request, .input = input, .make = make_change, .finish = on_stored, .user = op};
-    if (strstr(rpc->name, ".Rules.Create") != NULL && !atl_message_given(rpc->input, input, "enable"))
+    (void)err;
+    if (params->subject == SDN_FW_OF_RULE && atl_request_rpc(request)->verb == ATL_POST &&
+        (params->rule == NULL || !params->rule->has_enable))
         atl_request_warn(request, "a new rule is disabled unless you give enable=1");
-    atl_edit_begin(op->firewall->sdn->edits, &edit);
+
+    struct change_op *op = atl_arena_new(atl_request_arena(request), struct change_op);
+    *op = (struct change_op){.firewall = firewall, .request = request, .params = params};
+    atl_edit_begin(
+        firewall->sdn->edits,
+        &(const struct atl_edit){.request = request, .make = make_change, .finish = on_stored, .user = op});
+    return ATL_OK;
 }

@@ -132,35 +132,30 @@ static void hide_foreign_rules(const struct query *query, Atoll__Firewall__V1__E
     }
 }
 
-void sdn_fw_rpc_explain(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code sdn_fw_rpc_explain(struct sdn_firewall *firewall, struct atl_request *request,
+                                 const struct sdn_fw_params *params, struct atl_error *err)
 {
-    const Atoll__Firewall__V1__ExplainRequest *params = (const void *)input;
-    struct query query = {.firewall = user,
+    const Atoll__Firewall__V1__ExplainRequest *question = params->question;
+    struct query query = {.firewall = firewall,
                           .request = request,
                           .arena = atl_request_arena(request),
                           .field = "from",
-                          .address = params->source};
-    Atoll__Firewall__V1__Explanation answer = pb_firewall_explanation();
+                          .address = question->source};
     struct sdn_fw_end ends[2];
-    struct atl_error err = {0};
-    enum atl_code code = find_end(&query, params->from, &ends[0], &err);
+    ATL_TRY(find_end(&query, question->from, &ends[0], err));
     query.field = "to";
-    query.address = params->dest;
-    if (code == ATL_OK)
-        code = find_end(&query, params->to, &ends[1], &err);
-    if (code == ATL_OK && ends[0].node_name == NULL && ends[1].node_name == NULL)
-        code = atl_fail(&err, ATL_E_INVALID, "to", "name a guest or a node as the sender or the receiver");
-    if (code == ATL_OK && ends[0].guest != NULL && ends[1].node_name == NULL && params->dest == NULL)
-        resolve_receiver(&query, params->to, ends);
-    if (code == ATL_OK)
-        code = sdn_fw_explain(params, ends, &query.firewall->names, query.arena, &answer, &err);
-    if (code != ATL_OK) {
-        atl_request_fail(request, &err, NULL);
-        return;
-    }
+    query.address = question->dest;
+    ATL_TRY(find_end(&query, question->to, &ends[1], err));
+    if (ends[0].node_name == NULL && ends[1].node_name == NULL)
+        return atl_fail(err, ATL_E_INVALID, "to", "name a guest or a node as the sender or the receiver");
+    if (ends[0].guest != NULL && ends[1].node_name == NULL && question->dest == NULL)
+        resolve_receiver(&query, question->to, ends);
+
+    Atoll__Firewall__V1__Explanation answer = pb_firewall_explanation();
+    ATL_TRY(sdn_fw_explain(question, ends, &firewall->names, query.arena, &answer, err));
     hide_foreign_rules(&query, &answer);
     if (ends[1].node_name == NULL && strcmp(answer.verdict, "ACCEPT") == 0)
         answer.message = atl_arena_format(query.arena, "%s A firewall at %s may still refuse it.",
                                           answer.message, answer.dest);
-    atl_request_reply(request, &answer.base);
+    return atl_request_reply(request, &answer.base);
 }

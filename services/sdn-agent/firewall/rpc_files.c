@@ -36,7 +36,8 @@ static void use_context(const Atoll__Firewall__V1__CheckFilesRequest *in, struct
         if (strcmp(file->path, SDN_FW_CLUSTER_PATH) == 0)
             world->cluster = sdn_fw_file_read(file->path, content_of(file), file->content.len, world->arena);
         for (enum sdn_config_file kind = 0; kind < SDN_CONFIG_FILES; kind++)
-            if (strcmp(file->path, atl_arena_format(world->arena, "sdn/%s", sdn_file_kinds[kind].name)) == 0)
+            if (strcmp(file->path, atl_arena_format(world->arena, "sdn/%s",
+                                                    atl_path_name(sdn_file_kinds[kind].path))) == 0)
                 sdn_config_read(zones, kind, content_of(file), file->content.len, world->arena);
     }
 }

@@ -52,7 +52,7 @@ static void describe_address(const struct sdn_fw_request *opened, const struct s
     struct sdn_fw_range range;
     const bool is_plain = entry->value != NULL && sdn_fw_range_read(entry->value, &range);
     put(row, "cidr", entry->value ?: "");
-    if (opened->subject == SDN_FW_OF_ALIAS) {
+    if (opened->params->subject == SDN_FW_OF_ALIAS) {
         put(row, "name", entry->name);
         put(row, "fault", fault_to_text(entry->fault, arena));
         if (is_plain)
@@ -81,14 +81,14 @@ static ProtobufCMessage *make_entry(struct sdn_fw_request *opened, const struct 
 {
     struct row row = {0};
     put(&row, "comment", section->entries[at].comment);
-    if (opened->subject == SDN_FW_OF_RULE) {
+    if (opened->params->subject == SDN_FW_OF_RULE) {
         describe_rule(opened, section, at, &row);
         return make_message(opened, &atl_msg_firewall_v1_RuleRow, &row);
     }
     describe_address(opened, &section->entries[at], &row);
     return make_message(opened,
-                        opened->subject == SDN_FW_OF_ALIAS ? &atl_msg_firewall_v1_AliasRow
-                                                           : &atl_msg_firewall_v1_EntryRow,
+                        opened->params->subject == SDN_FW_OF_ALIAS ? &atl_msg_firewall_v1_AliasRow
+                                                                   : &atl_msg_firewall_v1_EntryRow,
                         &row);
 }
 
@@ -102,21 +102,9 @@ static ProtobufCMessage *make_options(const struct sdn_fw_request *opened,
     return make_message(opened, table, &row);
 }
 
-/* Each list has one repeated field. */
-static ProtobufCMessage *make_list(const struct atl_message *table, ProtobufCMessage **rows, size_t count,
-                                   struct atl_arena *arena)
-{
-    const ProtobufCMessageDescriptor *list = table->descriptor;
-    char *reply = atl_arena_alloc(arena, list->sizeof_message);
-    protobuf_c_message_init(list, reply);
-    memcpy(reply + list->fields[0].offset, &rows, sizeof rows);
-    memcpy(reply + list->fields[0].quantifier_offset, &count, sizeof count);
-    return (void *)reply;
-}
-
 static ProtobufCMessage *list_sections(const struct sdn_fw_request *opened, const struct atl_message *table)
 {
-    const bool is_set = opened->subject == SDN_FW_OF_SET;
+    const bool is_set = opened->params->subject == SDN_FW_OF_SET;
     ProtobufCMessage **rows =
         atl_arena_array(opened->context.arena, ProtobufCMessage *, opened->file->count + 1);
     size_t count = 0;
@@ -129,49 +117,51 @@ static ProtobufCMessage *list_sections(const struct sdn_fw_request *opened, cons
             rows[count++] = make_message(
                 opened, is_set ? &atl_msg_firewall_v1_SetRow : &atl_msg_firewall_v1_GroupRow, &row);
     }
-    return make_list(table, rows, count, opened->context.arena);
+    return sdn_make_list(table, rows, count, opened->context.arena);
 }
 
-static enum atl_code make_answer(struct sdn_fw_request *opened, const struct atl_rpc *rpc,
-                                 ProtobufCMessage **ret_answer, struct atl_error *err)
+/* Answers with the warnings about the file. Every user may list the groups, so that answer has none. */
+static enum atl_code reply(struct atl_request *request, const struct sdn_fw_request *opened,
+                           const ProtobufCMessage *answer)
 {
-    struct sdn_fw_section *section = NULL;
-    size_t at = 0;
-    if (opened->subject == SDN_FW_OF_SET || opened->subject == SDN_FW_OF_GROUP) {
-        *ret_answer = list_sections(opened, rpc->output);
-        return ATL_OK;
-    }
-    ATL_TRY(sdn_fw_request_section(opened, &section, err));
-    if (opened->subject == SDN_FW_OF_OPTIONS) {
-        *ret_answer = make_options(opened, section, rpc->output);
-    } else if (strstr(rpc->name, ".List") != NULL) {
-        const size_t count = section != NULL ? section->count : 0;
-        ProtobufCMessage **rows = atl_arena_array(opened->context.arena, ProtobufCMessage *, count + 1);
-        for (size_t i = 0; i < count; i++)
-            rows[i] = make_entry(opened, section, i);
-        *ret_answer = make_list(rpc->output, rows, count, opened->context.arena);
-    } else {
-        ATL_TRY(sdn_fw_request_entry(opened, section, &at, err));
-        *ret_answer = make_entry(opened, section, at);
-    }
-    return ATL_OK;
-}
-
-void sdn_fw_rpc_read(struct atl_request *request, const ProtobufCMessage *input, void *user)
-{
-    struct atl_warnings warnings = {.arena = atl_request_arena(request)};
-    struct sdn_fw_request opened;
-    ProtobufCMessage *answer = NULL;
-    struct atl_error err = {0};
-    if (sdn_fw_request_open(user, request, input, &opened, &err) != ATL_OK ||
-        make_answer(&opened, atl_request_rpc(request), &answer, &err) != ATL_OK) {
-        atl_request_fail(request, &err, NULL);
-        return;
-    }
-    if (opened.subject != SDN_FW_OF_GROUP) /* every user may list the groups */
-        sdn_fw_file_check(opened.context.world, opened.file, &warnings);
+    struct atl_warnings warnings = {.arena = opened->context.arena};
+    if (opened->params->subject != SDN_FW_OF_GROUP)
+        sdn_fw_file_check(opened->context.world, opened->file, &warnings);
     atl_request_warn_all(request, &warnings);
-    atl_request_reply(request, answer);
+    return atl_request_reply(request, answer);
+}
+
+enum atl_code sdn_fw_rpc_list(struct sdn_firewall *firewall, struct atl_request *request,
+                              const struct sdn_fw_params *params, struct atl_error *err)
+{
+    const struct atl_message *table = atl_request_rpc(request)->output;
+    struct sdn_fw_request opened;
+    ATL_TRY(sdn_fw_request_open(firewall, request, params, &opened, err));
+    if (params->subject == SDN_FW_OF_SET || params->subject == SDN_FW_OF_GROUP)
+        return reply(request, &opened, list_sections(&opened, table));
+
+    struct sdn_fw_section *section = NULL;
+    ATL_TRY(sdn_fw_request_section(&opened, &section, err));
+    const size_t count = section != NULL ? section->count : 0;
+    ProtobufCMessage **rows = atl_arena_array(opened.context.arena, ProtobufCMessage *, count + 1);
+    for (size_t i = 0; i < count; i++)
+        rows[i] = make_entry(&opened, section, i);
+    return reply(request, &opened, sdn_make_list(table, rows, count, opened.context.arena));
+}
+
+enum atl_code sdn_fw_rpc_get(struct sdn_firewall *firewall, struct atl_request *request,
+                             const struct sdn_fw_params *params, struct atl_error *err)
+{
+    struct sdn_fw_request opened;
+    struct sdn_fw_section *section = NULL;
+    ATL_TRY(sdn_fw_request_open(firewall, request, params, &opened, err));
+    ATL_TRY(sdn_fw_request_section(&opened, &section, err));
+    if (params->subject == SDN_FW_OF_OPTIONS)
+        return reply(request, &opened, make_options(&opened, section, atl_request_rpc(request)->output));
+
+    size_t at = 0;
+    ATL_TRY(sdn_fw_request_entry(&opened, section, &at, err));
+    return reply(request, &opened, make_entry(&opened, section, at));
 }
 
 /* --- references --- */
@@ -267,22 +257,19 @@ static void add_automatic_refs(struct refs *refs, const struct sdn_config *zones
         add_visible_ref(refs, "pool", acl->pools[i].id);
 }
 
-void sdn_fw_rpc_list_refs(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code sdn_fw_rpc_list_refs(struct sdn_firewall *firewall, struct atl_request *request,
+                                   const struct sdn_fw_params *params, struct atl_error *err)
 {
-    struct sdn_firewall *firewall = user;
     struct sdn_fw_request opened;
-    struct atl_error err = {0};
-    if (sdn_fw_request_open(firewall, request, input, &opened, &err) != ATL_OK) {
-        atl_request_fail(request, &err, NULL);
-        return;
-    }
+    ATL_TRY(sdn_fw_request_open(firewall, request, params, &opened, err));
+
     struct refs refs = {.sdn = firewall->sdn,
                         .request = request,
                         .arena = opened.context.arena,
-                        .type = sdn_fw_param(&opened, "type"),
+                        .type = params->ref_type,
                         .list = pb_firewall_ref_list()};
     add_file_refs(&refs, opened.context.guest, "guest");
     add_file_refs(&refs, opened.context.world->cluster, "dc");
     add_automatic_refs(&refs, opened.context.world->zones);
-    atl_request_reply(request, &refs.list.base);
+    return atl_request_reply(request, &refs.list.base);
 }

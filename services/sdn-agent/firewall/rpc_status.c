@@ -86,8 +86,8 @@ static void describe_node(struct report *report, const struct atl_request *reque
 
 static void describe_vnet(struct report *report)
 {
-    const struct sdn_fw_chain chain = sdn_fw_vnet_chain(&report->opened.context, report->opened.file,
-                                                        sdn_fw_param(&report->opened, "vnet"));
+    const struct sdn_fw_chain chain =
+        sdn_fw_vnet_chain(&report->opened.context, report->opened.file, report->opened.params->owner);
     if (read_chain(report, &chain))
         set_state(report, "protected", "The vnet is protected", NULL);
     else
@@ -98,14 +98,13 @@ static void describe_vnet(struct report *report)
 static void describe_guest(struct report *report)
 {
     struct sdn *sdn = report->firewall->sdn;
-    const struct sdn_fw_guest guest =
-        sdn_fw_guest_find(sdn, sdn_fw_param(&report->opened, "vmid"), report->arena);
+    const struct sdn_fw_guest guest = sdn_fw_guest_find(sdn, report->opened.params->owner, report->arena);
     const struct sdn_fw_file *node = sdn_fw_read(sdn, SDN_FW_NODE, sdn->node, report->arena);
     const struct sdn_ports ports = sdn_fw_guest_ports(&guest, report->arena);
     const char *open = NULL;
     size_t filtered = 0;
     for (size_t i = 0; i < ports.count; i++) {
-        const struct sdn_port *plugged = sdn_ports_find(sdn->ports, ports.ports[i].name);
+        const struct sdn_port *plugged = sdn->hooks.find_port(sdn->ports, ports.ports[i].name);
         const struct sdn_port *port = plugged ?: &ports.ports[i];
         Atoll__Firewall__V1__InterfaceStatus *row = pb_firewall_interface_status_new(report->arena);
         row->name = atl_arena_format(report->arena, "net%" PRIu32, port->nic);
@@ -133,17 +132,14 @@ static void describe_guest(struct report *report)
                   open != NULL ? "The guest is partly protected" : "The guest is protected", open);
 }
 
-void sdn_fw_rpc_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
+enum atl_code sdn_fw_rpc_status(struct sdn_firewall *firewall, struct atl_request *request,
+                                const struct sdn_fw_params *params, struct atl_error *err)
 {
     static const char *const words[SDN_FW_SCOPES] = {"cluster", "node", "guest", "vnet"};
     struct report report = {
-        .firewall = user, .arena = atl_request_arena(request), .status = pb_firewall_status()};
-    const struct sdn_firewall *firewall = user;
-    struct atl_error err = {0};
-    if (sdn_fw_request_open(user, request, input, &report.opened, &err) != ATL_OK) {
-        atl_request_fail(request, &err, NULL);
-        return;
-    }
+        .firewall = firewall, .arena = atl_request_arena(request), .status = pb_firewall_status()};
+    ATL_TRY(sdn_fw_request_open(firewall, request, params, &report.opened, err));
+
     const struct sdn_fw_file *cluster = report.opened.context.world->cluster;
     const struct sdn_fw_file *file = report.opened.file;
     const char *why_open = firewall->is_suspended ? "the firewall is suspended on the node"
@@ -158,6 +154,7 @@ void sdn_fw_rpc_status(struct atl_request *request, const ProtobufCMessage *inpu
         describe_vnet(&report);
     else
         describe_node(&report, request);
+
     if (why_open != NULL)
         set_state(&report, "off",
                   atl_arena_format(report.arena, "The %s is not protected", words[file->scope]), why_open);
@@ -169,5 +166,5 @@ void sdn_fw_rpc_status(struct atl_request *request, const ProtobufCMessage *inpu
     else if (firewall->kernel_error.code != ATL_OK)
         set_state(&report, "error", "The rules are in force, but a setting of the kernel failed",
                   firewall->kernel_error.text);
-    atl_request_reply(request, &report.status.base);
+    return atl_request_reply(request, &report.status.base);
 }

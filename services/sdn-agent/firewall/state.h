@@ -141,12 +141,16 @@ void sdn_fw_outdate(struct sdn_firewall *firewall);
 
 /* --- waiters.c --- */
 
+/* Answers a request, or returns a failure. */
+typedef enum atl_code sdn_fw_answer_fn(struct sdn_firewall *firewall, struct atl_request *request,
+                                       const struct sdn_fw_params *params, struct atl_error *err);
+
 /*
- * Calls the handler with the firewall as soon as no load runs, at the latest after the next load. Fails the
+ * Calls `answer` as soon as no load runs, at the latest after the next load. Copies the parameters. Fails the
  * request if too many wait.
  */
 void sdn_fw_after_load(struct sdn_firewall *firewall, struct atl_request *request,
-                       const ProtobufCMessage *input, atl_handler_fn *handler);
+                       const struct sdn_fw_params *params, sdn_fw_answer_fn *answer);
 /* Resumes the requests that came before the last load began. */
 void sdn_fw_waiters_resume_due(struct sdn_firewall *firewall);
 /* Resumes all requests, or makes them due if another load runs. */
@@ -171,18 +175,19 @@ void sdn_fw_log_close(struct sdn_fw_log **log);
 /* --- the handlers --- */
 
 /*
- * Reads the file that the request's path names, and checks the privileges that the contract cannot.
+ * Reads the file that the parameters name, and checks the privileges that the contract cannot.
  * Errors: ATL_E_ABSENT the guest or vnet; ATL_E_DENIED; ATL_E_UNAVAILABLE.
  */
 ATL_MUST_CHECK enum atl_code sdn_fw_request_open(struct sdn_firewall *firewall, struct atl_request *request,
-                                                 const ProtobufCMessage *input,
+                                                 const struct sdn_fw_params *params,
                                                  struct sdn_fw_request *ret_opened, struct atl_error *err);
 /* Names the privilege that the caller lacks to use a set such as "pool/NAME", or returns NULL. */
 const char *sdn_fw_set_lack(struct sdn *sdn, struct atl_request *request, const char *ref);
 void sdn_fw_serve(struct sdn_firewall *firewall);
+void sdn_fw_serve_objects(struct sdn_firewall *firewall);
 void sdn_fw_serve_connections(struct sdn_firewall *firewall);
 void sdn_fw_serve_files(struct sdn_firewall *firewall);
-atl_handler_fn sdn_fw_rpc_read, sdn_fw_rpc_change, sdn_fw_rpc_list_refs, sdn_fw_rpc_status,
+sdn_fw_answer_fn sdn_fw_rpc_list, sdn_fw_rpc_get, sdn_fw_rpc_change, sdn_fw_rpc_list_refs, sdn_fw_rpc_status,
     sdn_fw_rpc_explain, sdn_fw_rpc_read_log;
 
 #endif

@@ -8,8 +8,8 @@ struct sdn_fw_waiter {
     struct sdn_fw_waiter *next;
     struct sdn_firewall *firewall;
     struct atl_request *request;
-    const ProtobufCMessage *input;
-    atl_handler_fn *handler;
+    struct sdn_fw_params params;
+    sdn_fw_answer_fn *answer;
     bool is_due; /* the running load began after the request came */
 };
 
@@ -42,20 +42,29 @@ static void on_timeout(struct atl_request *request, bool cancelled, void *user)
     refuse(request);
 }
 
-void sdn_fw_after_load(struct sdn_firewall *firewall, struct atl_request *request,
-                       const ProtobufCMessage *input, atl_handler_fn *handler)
+static void run_waiter(const struct sdn_fw_waiter *waiter)
 {
+    struct atl_request *request = waiter->request;
+    struct atl_error error = {0};
+    if (waiter->answer(waiter->firewall, request, &waiter->params, &error) != ATL_OK)
+        atl_request_fail(request, &error, NULL);
+}
+
+void sdn_fw_after_load(struct sdn_firewall *firewall, struct atl_request *request,
+                       const struct sdn_fw_params *params, sdn_fw_answer_fn *answer)
+{
+    struct sdn_fw_waiter *waiter = atl_arena_new(atl_request_arena(request), struct sdn_fw_waiter);
+    *waiter =
+        (struct sdn_fw_waiter){.firewall = firewall, .request = request, .params = *params, .answer = answer};
     if (!sdn_firewall_is_loading(firewall)) {
-        handler(request, input, firewall);
+        run_waiter(waiter);
         return;
     }
     if (firewall->waiter_count == WAITERS_MAX) {
         refuse(request);
         return;
     }
-    struct sdn_fw_waiter *waiter = atl_arena_new(atl_request_arena(request), struct sdn_fw_waiter);
-    *waiter =
-        (struct sdn_fw_waiter){.firewall = firewall, .request = request, .input = input, .handler = handler};
+
     *find_link(firewall, NULL) = waiter;
     firewall->waiter_count++;
     atl_request_hold(request, atl_request_remaining(request), on_timeout, waiter);
@@ -67,7 +76,7 @@ void sdn_fw_waiters_resume_due(struct sdn_firewall *firewall)
         const struct sdn_fw_waiter *waiter = firewall->waiters;
         remove_waiter(waiter);
         atl_request_hold(waiter->request, 0, NULL, NULL);
-        waiter->handler(waiter->request, waiter->input, firewall);
+        run_waiter(waiter);
     }
 }
 

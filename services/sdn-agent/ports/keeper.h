@@ -59,6 +59,8 @@ enum sdn_port_job { SDN_JOB_CHECK, SDN_JOB_PLUG, SDN_JOB_UNPLUG, SDN_JOB_REPAIR 
 void sdn_port_op_begin(struct sdn_port_keeper *keeper, enum sdn_port_job job, const struct sdn_ports *ports,
                        struct atl_request *request);
 bool sdn_port_op_is_queued(const struct sdn_port_keeper *keeper, uint32_t vmid);
+/* Runs the jobs that have waited for the firewall. */
+void sdn_port_ops_resume(struct sdn_port_keeper *keeper);
 void sdn_port_ops_free(struct sdn_port_keeper *keeper);
 
 /* --- ports.c --- */

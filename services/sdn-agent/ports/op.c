@@ -363,7 +363,7 @@ static void run_ops(struct sdn_port_keeper *keeper)
     }
 }
 
-void sdn_ports_resume(struct sdn_port_keeper *keeper)
+void sdn_port_ops_resume(struct sdn_port_keeper *keeper)
 {
     run_ops(keeper);
 }

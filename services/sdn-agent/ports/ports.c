@@ -8,11 +8,30 @@
 #include "pure/fnv.h"
 #include "zones/zones.h"
 
+static const struct sdn_port *find_port(const struct sdn_port_keeper *keeper, const char *name)
+{
+    const struct sdn_plugged *plugged = sdn_port_records_find(keeper, name);
+    return plugged != NULL ? &plugged->record.port : NULL;
+}
+
+static bool is_mac_plugged(const struct sdn_port_keeper *keeper, const char *bridge, const char *mac)
+{
+    for (const struct sdn_plugged *plugged = keeper->plugged; plugged != NULL; plugged = plugged->next)
+        if (strcasecmp(plugged->record.port.mac, mac) == 0 &&
+            strcmp(plugged->record.port.bridge, bridge) == 0)
+            return true;
+    return false;
+}
+
 struct sdn_port_keeper *sdn_ports_open(struct sdn *sdn)
 {
     struct sdn_port_keeper *keeper = atl_new0(struct sdn_port_keeper);
     keeper->sdn = sdn;
     keeper->opened_at = atl_clock_monotonic();
+    sdn->hooks.find_port = find_port;
+    sdn->hooks.is_mac_plugged = is_mac_plugged;
+    sdn->hooks.resume_ports = sdn_port_ops_resume;
+
     sdn_port_records_load(keeper);
     for (const struct sdn_plugged *plugged = keeper->plugged; plugged != NULL; plugged = plugged->next)
         sdn_firewall_note_port(sdn->firewall, &plugged->record.port);
@@ -28,21 +47,6 @@ void sdn_ports_close(struct sdn_port_keeper **keeper)
     sdn_port_records_free(*keeper);
     sdn_port_rules_done(&(*keeper)->rules);
     free(ATL_STEAL(*keeper));
-}
-
-const struct sdn_port *sdn_ports_find(const struct sdn_port_keeper *keeper, const char *name)
-{
-    const struct sdn_plugged *plugged = sdn_port_records_find(keeper, name);
-    return plugged != NULL ? &plugged->record.port : NULL;
-}
-
-bool sdn_ports_have_mac(const struct sdn_port_keeper *keeper, const char *bridge, const char *mac)
-{
-    for (const struct sdn_plugged *plugged = keeper->plugged; plugged != NULL; plugged = plugged->next)
-        if (strcasecmp(plugged->record.port.mac, mac) == 0 &&
-            strcmp(plugged->record.port.bridge, bridge) == 0)
-            return true;
-    return false;
 }
 
 struct sdn_port_facts sdn_port_facts_read(const struct sdn_port_keeper *keeper, const struct sdn_port *port,

@@ -19,14 +19,6 @@ void sdn_ports_close(struct sdn_port_keeper **keeper);
 void sdn_ports_repair(struct sdn_port_keeper *keeper, const struct sdn_ports *configured,
                       struct sdn_links *links);
 
-/* Runs the jobs that have waited for the firewall. */
-void sdn_ports_resume(struct sdn_port_keeper *keeper);
-
-/* Returns the settings of a plugged port, borrowed until the next change of a port; or NULL. */
-const struct sdn_port *sdn_ports_find(const struct sdn_port_keeper *keeper, const char *name);
-/* True if a plugged port on the bridge has this MAC address. */
-bool sdn_ports_have_mac(const struct sdn_port_keeper *keeper, const char *bridge, const char *mac);
-
 /* Removes the base rule, the records and the unused helper links. It needs neither loop nor bus. */
 ATL_MUST_CHECK enum atl_code sdn_ports_tear_down(struct sdn *sdn, struct atl_error *err);
 

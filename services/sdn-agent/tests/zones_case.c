@@ -22,7 +22,7 @@ struct sdn_config zones_case_read(const char *text, struct atl_arena *arena)
 {
     struct sdn_config config = {0};
     for (enum sdn_config_file file = 0; file < SDN_CONFIG_FILES; file++) {
-        const char *bytes = zones_case_file(text, sdn_file_kinds[file].name, arena);
+        const char *bytes = zones_case_file(text, atl_path_name(sdn_file_kinds[file].path), arena);
         sdn_config_read(&config, file, bytes, strlen(bytes), arena);
     }
     return config;

@@ -5,13 +5,14 @@
 #include "bus/directory.h"
 #include "core/zones/check.h"
 #include "pure/text.h"
+#include "tree/collection.h"
 #include "zones/state.h"
 
 enum { FILE_MAX = 1 << 20 }; /* the codec reads no more */
 
 const char *sdn_file_path(const char *folder, enum sdn_config_file file, struct atl_arena *arena)
 {
-    return atl_arena_format(arena, "%s%s", folder, sdn_file_kinds[file].name);
+    return atl_arena_format(arena, "%s%s", folder, atl_path_name(sdn_file_kinds[file].path));
 }
 
 void sdn_snapshot_release(struct sdn_snapshot **snapshot)
@@ -70,7 +71,7 @@ static void on_file_change(const char *path, const struct atl_file *file, void *
     if (atl_text_begins(path, SDN_RUNNING_FOLDER) || strcmp(path, SDN_VERSION_PATH) == 0)
         sdn_snapshot_release(&zones->running);
     for (enum sdn_config_file kind = 0; kind < SDN_CONFIG_FILES; kind++)
-        if (strcmp(path + strlen(SDN_FILES_FOLDER), sdn_file_kinds[kind].name) == 0)
+        if (strcmp(path + strlen(SDN_FILES_FOLDER), atl_path_name(sdn_file_kinds[kind].path)) == 0)
             sdn_snapshot_release(&zones->pending);
 }
 
@@ -81,12 +82,7 @@ void sdn_files_follow(struct sdn_zones *zones)
 
 const struct atl_file *sdn_file_compare(const struct sdn_zones *zones, const char *path, struct atl_txn *txn)
 {
-    const struct atl_file *file = atl_tree_cache_get(zones->sdn->tree_cache, path);
-    if (file != NULL)
-        atl_txn_compare(txn, path, file->revision);
-    else
-        atl_txn_absent(txn, path);
-    return file;
+    return atl_txn_depend(txn, zones->sdn->tree_cache, path);
 }
 
 void sdn_files_compare(const struct sdn_zones *zones, const char *folder, struct atl_txn *txn)
@@ -100,6 +96,7 @@ enum atl_code sdn_file_put(const struct sdn_config *config, const char *folder, 
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     const char *path = sdn_file_path(folder, file, &txn->arena);
+    ATL_TRY(atl_objects_check_readable(&config->files[file], err));
     sdn_config_write(config, file, &text);
     if (text.length > FILE_MAX)
         return atl_fail(err, ATL_E_LIMIT, NULL, "%s would be longer than 1 MiB", path);

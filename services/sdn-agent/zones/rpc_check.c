@@ -51,7 +51,7 @@ static void finish(const struct check_op *op)
 {
     struct atl_arena *arena = atl_request_arena(op->request);
     const struct sdn_config *config = sdn_zones_running(op->sdn);
-    const struct sdn_sections *vnets = &config->files[SDN_VNETS];
+    const struct atl_objects *vnets = &config->files[SDN_VNETS];
     bool *has_fault = atl_arena_array(arena, bool, vnets->count + 1);
     Atoll__Sdn__V1__CheckReply reply = pb_sdn_check_reply();
     size_t capacity = 0;

@@ -1,346 +1,153 @@
-/* Lists, shows, creates, changes and removes the sections of all files. */
-#include <string.h>
-
-#include "atoll/sdn/v1/config.atl.h"
+/* Binds the methods for the sections of all files, and turns their parameters into an sdn_section_request. */
 #include "atoll/sdn/v1/routing.msg.h"
 #include "atoll/sdn/v1/zone.atl.h"
-#include "atoll/task/v1/common.msg.h"
-#include "core/zones/edit.h"
-#include "io/random.h"
-#include "pure/text.h"
-#include "tree/cache_text.h"
-#include "zones/state.h"
+#include "bus/handlers.h"
+#include "zones/sections.h"
 
-static const struct subject {
-    const struct atl_service *service;
-    const struct atl_message *row;
-    enum sdn_config_file file;
-} subjects[] = {
-    {&atl_svc_sdn_v1_Fabrics, &atl_msg_sdn_v1_FabricRow, SDN_FABRICS},
-    {&atl_svc_sdn_v1_Members, &atl_msg_sdn_v1_MemberRow, SDN_FABRICS},
-    {&atl_svc_sdn_v1_Zones, &atl_msg_sdn_v1_ZoneRow, SDN_ZONES},
-    {&atl_svc_sdn_v1_Vnets, &atl_msg_sdn_v1_VnetRow, SDN_VNETS},
-    {&atl_svc_sdn_v1_Subnets, &atl_msg_sdn_v1_SubnetRow, SDN_SUBNETS},
-    {&atl_svc_sdn_v1_Controllers, &atl_msg_sdn_v1_ControllerRow, SDN_CONTROLLERS},
-    {&atl_svc_sdn_v1_PrefixLists, &atl_msg_sdn_v1_PrefixListRow, SDN_PREFIX_LISTS},
-    {&atl_svc_sdn_v1_PrefixRules, &atl_msg_sdn_v1_PrefixListRow, SDN_PREFIX_LISTS},
-    {&atl_svc_sdn_v1_RouteRules, &atl_msg_sdn_v1_RouteRuleRow, SDN_ROUTE_RULES},
-};
-static const struct subject *const fabrics = &subjects[0];
-static const struct subject *const members = &subjects[1];
+/* Defines a handler that fills a request from `in` with these initialisers, and passes it to
+ * sdn_sections_ACTION(). */
+#define HANDLER(function, input_type, action, ...)                                                           \
+    static enum atl_code function(struct sdn *sdn, struct atl_request *request,                              \
+                                  const Atoll__Sdn__V1__##input_type##Request *in, struct atl_error *err)    \
+    {                                                                                                        \
+        struct atl_arena *arena = atl_request_arena(request);                                                \
+        const struct sdn_section_request query = {                                                           \
+            .sdn = sdn, .request = request, .arena = arena, .input = &in->base, __VA_ARGS__};                \
+        return sdn_sections_##action(&query, err);                                                           \
+    }                                                                                                        \
+    _Static_assert(true, "takes the semicolon")
 
-/* One request. */
-struct query {
-    struct sdn *sdn;
-    struct atl_request *request;
-    const ProtobufCMessage *input;
-    struct atl_arena *arena;
-    const struct subject *subject;
-};
+#define IN(kind, row_type) .file = (kind), .row = &atl_msg_sdn_v1_##row_type
+#define VIEW               .is_pending = in->pending, .is_running = in->running
+#define LOCKED             .lock_token = in->lock_token
 
-static struct query query_of(struct atl_request *request, const ProtobufCMessage *input, void *user)
+#define ZONES              IN(SDN_ZONES, ZoneRow)
+#define ZONE               ZONES, .name = in->zone
+HANDLER(list_zones, ListZones, list, ZONES, VIEW, .type = in->type);
+HANDLER(get_zone, GetZone, get, ZONE, VIEW);
+HANDLER(create_zone, CreateZone, change, ZONE, LOCKED, .type = in->type, .zone_settings = in->settings);
+HANDLER(update_zone, UpdateZone, change, ZONE, LOCKED, .zone_settings = in->settings);
+HANDLER(delete_zone, DeleteZone, change, ZONE, LOCKED);
+ATL_HANDLERS(sdn_v1_Zones, struct sdn, .List_try = list_zones, .Get_try = get_zone, .Create_try = create_zone,
+             .Update_try = update_zone, .Delete_try = delete_zone);
+
+#define VNETS IN(SDN_VNETS, VnetRow)
+#define VNET  VNETS, .name = in->vnet, .vnet = in->vnet
+HANDLER(list_vnets, ListVnets, list, VNETS, VIEW);
+HANDLER(get_vnet, GetVnet, get, VNET, VIEW);
+HANDLER(create_vnet, CreateVnet, change, VNET, LOCKED);
+HANDLER(update_vnet, UpdateVnet, change, VNET, LOCKED, .zone = in->zone);
+HANDLER(delete_vnet, DeleteVnet, change, VNET, LOCKED);
+ATL_HANDLERS(sdn_v1_Vnets, struct sdn, .List_try = list_vnets, .Get_try = get_vnet, .Create_try = create_vnet,
+             .Update_try = update_vnet, .Delete_try = delete_vnet);
+
+#define SUBNETS IN(SDN_SUBNETS, SubnetRow)
+#define SUBNET  SUBNETS, .name = in->subnet, .vnet = in->vnet
+HANDLER(list_subnets, ListSubnets, list, SUBNETS, VIEW, .vnet = in->vnet);
+HANDLER(list_all_subnets, ListVnets, list, SUBNETS, VIEW);
+HANDLER(get_subnet, GetSubnet, get, SUBNET, VIEW);
+HANDLER(create_subnet, CreateSubnet, change, SUBNET, LOCKED);
+HANDLER(update_subnet, UpdateSubnet, change, SUBNET, LOCKED, .subnet_settings = in->settings);
+HANDLER(delete_subnet, DeleteSubnet, change, SUBNET, LOCKED);
+ATL_HANDLERS(sdn_v1_Subnets, struct sdn, .List_try = list_subnets, .ListAll_try = list_all_subnets,
+             .Get_try = get_subnet, .Create_try = create_subnet, .Update_try = update_subnet,
+             .Delete_try = delete_subnet);
+
+#define CONTROLLERS IN(SDN_CONTROLLERS, ControllerRow)
+#define CONTROLLER  CONTROLLERS, .name = in->controller
+HANDLER(list_controllers, ListControllers, list, CONTROLLERS, VIEW, .type = in->type);
+HANDLER(get_controller, GetController, get, CONTROLLER, VIEW);
+HANDLER(create_controller, CreateController, change, CONTROLLER, LOCKED, .type = in->type);
+HANDLER(update_controller, UpdateController, change, CONTROLLER, LOCKED);
+HANDLER(delete_controller, DeleteController, change, CONTROLLER, LOCKED);
+ATL_HANDLERS(sdn_v1_Controllers, struct sdn, .List_try = list_controllers, .Get_try = get_controller,
+             .Create_try = create_controller, .Update_try = update_controller,
+             .Delete_try = delete_controller);
+
+#define FABRICS IN(SDN_FABRICS, FabricRow)
+#define FABRIC  FABRICS, .name = in->id
+HANDLER(list_fabrics, ListFabrics, list, FABRICS, VIEW);
+HANDLER(list_fabrics_and_nodes, ListAll, list_fabrics, FABRICS, VIEW);
+HANDLER(get_fabric, GetFabric, get, FABRIC);
+HANDLER(create_fabric, CreateFabric, change, FABRIC, LOCKED, .protocol = in->protocol);
+HANDLER(update_fabric, UpdateFabric, change, FABRIC, LOCKED, .protocol = in->protocol);
+HANDLER(delete_fabric, DeleteFabric, change, FABRIC, LOCKED);
+ATL_HANDLERS(sdn_v1_Fabrics, struct sdn, .List_try = list_fabrics, .ListAll_try = list_fabrics_and_nodes,
+             .Get_try = get_fabric, .Create_try = create_fabric, .Update_try = update_fabric,
+             .Delete_try = delete_fabric);
+
+#define MEMBERS IN(SDN_FABRICS, MemberRow), .is_member = true
+#define MEMBER                                                                                               \
+    MEMBERS, .owner = in->fabric_id, .name = atl_arena_format(arena, "%s_%s", in->fabric_id, in->node_id)
+HANDLER(list_members, ListMembers, list, MEMBERS, VIEW, .owner = in->fabric_id);
+HANDLER(list_all_members, ListAll, list, MEMBERS, VIEW);
+HANDLER(get_member, GetMember, get, MEMBER);
+HANDLER(create_member, CreateMember, change, MEMBER, LOCKED, .protocol = in->protocol);
+HANDLER(update_member, UpdateMember, change, MEMBER, LOCKED, .protocol = in->protocol);
+HANDLER(delete_member, DeleteMember, change, MEMBER, LOCKED);
+ATL_HANDLERS(sdn_v1_Members, struct sdn, .List_try = list_members, .ListAll_try = list_all_members,
+             .Get_try = get_member, .Create_try = create_member, .Update_try = update_member,
+             .Delete_try = delete_member);
+
+#define PREFIX_LISTS IN(SDN_PREFIX_LISTS, PrefixListRow)
+#define PREFIX_LIST  PREFIX_LISTS, .name = in->id
+HANDLER(list_prefix_lists, ListPrefixLists, list, PREFIX_LISTS, VIEW);
+HANDLER(get_prefix_list, GetPrefixList, get, PREFIX_LIST);
+HANDLER(create_prefix_list, CreatePrefixList, change, PREFIX_LIST, LOCKED);
+HANDLER(update_prefix_list, UpdatePrefixList, change, PREFIX_LIST, LOCKED);
+HANDLER(delete_prefix_list, DeletePrefixList, change, PREFIX_LIST, LOCKED);
+ATL_HANDLERS(sdn_v1_PrefixLists, struct sdn, .List_try = list_prefix_lists, .Get_try = get_prefix_list,
+             .Create_try = create_prefix_list, .Update_try = update_prefix_list,
+             .Delete_try = delete_prefix_list);
+
+static const Atoll__Sdn__V1__PrefixRuleSettings *settings_of(
+    const Atoll__Sdn__V1__CreatePrefixRuleRequest *in, struct atl_arena *arena)
 {
-    const struct sdn_zones *zones = user;
-    const struct subject *subject = subjects;
-    while (subject->service != atl_request_rpc(request)->service)
-        subject++;
-    return (struct query){.sdn = zones->sdn,
-                          .request = request,
-                          .input = input,
-                          .arena = atl_request_arena(request),
-                          .subject = subject};
+    return atl_message_convert(&atl_msg_sdn_v1_CreatePrefixRuleRequest, &in->base,
+                               &atl_msg_sdn_v1_PrefixRuleSettings, arena);
 }
 
-static const char *param_of(const struct query *query, const char *name)
-{
-    return atl_message_text(atl_request_rpc(query->request)->input, query->input, name, query->arena);
-}
+HANDLER(list_entries, ListPrefixRules, list_entries, PREFIX_LIST);
+HANDLER(get_entry, GetPrefixRule, get_entry, PREFIX_LIST, .entry.seq = in->url_seq);
+HANDLER(create_entry, CreatePrefixRule, change, PREFIX_LIST, LOCKED,
+        .entry = {.verb = ATL_POST, .list = in->id, .settings = settings_of(in, arena)});
+HANDLER(update_entry, UpdatePrefixRule, change, PREFIX_LIST, LOCKED,
+        .entry = {.verb = ATL_PUT,
+                  .list = in->id,
+                  .seq = in->url_seq,
+                  .settings = in->settings,
+                  .deleted = in->delete_,
+                  .digest = in->digest});
+HANDLER(delete_entry, DeletePrefixRule, change, PREFIX_LIST, LOCKED,
+        .entry = {.verb = ATL_DELETE, .list = in->id, .seq = in->url_seq});
+ATL_HANDLERS(sdn_v1_PrefixRules, struct sdn, .List_try = list_entries, .Get_try = get_entry,
+             .Create_try = create_entry, .Update_try = update_entry, .Delete_try = delete_entry);
 
-static bool is_set(const struct query *query, const char *name)
-{
-    const char *value = param_of(query, name);
-    return value != NULL && strcmp(value, "1") == 0;
-}
-
-static struct sdn_view view_of(const struct query *query)
-{
-    const bool is_pending = is_set(query, "pending");
-    const struct sdn_config *files = sdn_zones_pending(query->sdn);
-    return (struct sdn_view){.shown = is_pending || is_set(query, "running") ? sdn_zones_running(query->sdn)
-                                                                             : files,
-                             .waiting = is_pending ? files : NULL,
-                             .file = query->subject->file,
-                             .table = query->subject->row};
-}
-
-static bool has_owner(const char *name, const char *owner)
-{
-    return owner == NULL || (atl_text_begins(name, owner) && strrchr(name, '_') == name + strlen(owner));
-}
-
-/* True if the section belongs to the type, the vnet, the fabric and the route map that the request names. */
-static bool is_asked_for(const struct query *query, const struct atl_section *section)
-{
-    const enum sdn_config_file file = query->subject->file;
-    const char *key = file == SDN_SUBNETS ? "vnet" : "type";
-    const char *asked = param_of(query, key);
-    const char *own = atl_message_text(sdn_file_kinds[file].table, section->message, key, query->arena);
-    if (file == SDN_FABRICS &&
-        sdn_fabric_is_member((const void *)section->message) != (query->subject == members))
-        return false;
-    return (asked == NULL || (own != NULL && strcmp(own, asked) == 0)) &&
-           has_owner(section->name, param_of(query, "fabric_id")) &&
-           has_owner(section->name, param_of(query, "route-map-id"));
-}
-
-static bool may_see(const struct query *query, const struct sdn_view *view, const struct atl_section *section)
-{
-    static const char *const node_audit[] = {"Sys.Audit", "Sys.Modify", NULL};
-    const bool is_applied = section == sdn_config_find(view->shown, view->file, section->name);
-    const char *path =
-        sdn_section_acl_path(is_applied ? view->shown : view->waiting, view->file, section, query->arena);
-    return sdn_request_may(query->sdn, query->request, path, sdn_may_read) &&
-           (query->subject != members ||
-            sdn_request_may(query->sdn, query->request,
-                            atl_arena_format(query->arena, "/nodes/%s", strchr(section->name, '_') + 1),
-                            node_audit));
-}
-
-/* Returns an array of messages of the subject's row. */
-static void *collect_rows(const struct query *query, size_t *ret_count)
-{
-    const struct sdn_view view = view_of(query);
-    ProtobufCMessage **rows = NULL;
-    size_t count = 0;
-    size_t capacity = 0;
-    for (const char *const *name = sdn_view_names(&view, query->arena); *name != NULL; name++) {
-        const struct atl_section *section = sdn_view_section(&view, *name);
-        if (!is_asked_for(query, section) || !may_see(query, &view, section))
-            continue;
-        rows = atl_arena_grow(query->arena, rows, count, &capacity, sizeof(void *));
-        rows[count] = sdn_view_row(&view, *name, query->arena);
-        count += rows[count] != NULL;
-    }
-    if (sdn_request_may(query->sdn, query->request, "/sdn", sdn_may_read))
-        atl_tree_cache_warn(atl_tree_cache_get(query->sdn->tree_cache,
-                                               sdn_file_path(SDN_FILES_FOLDER, view.file, query->arena)),
-                            query->request);
-    *ret_count = count;
-    return rows;
-}
-
-/* The contract checks all permissions except those that depend on the zone of a vnet. */
-static enum atl_code require_on_vnet(const struct query *query, const char *const *any, struct atl_error *err)
-{
-    const char *vnet = param_of(query, "vnet");
-    return vnet != NULL ? sdn_require_on_vnet(query->sdn, query->request, vnet, any, err) : ATL_OK;
-}
-
-static void rpc_list(struct atl_request *request, const ProtobufCMessage *input, void *user)
-{
-    const struct query query = query_of(request, input, user);
-    const ProtobufCMessageDescriptor *list = atl_request_rpc(request)->output->descriptor;
-    struct atl_error err = {0};
-    if (require_on_vnet(&query, sdn_may_read, &err) != ATL_OK) {
-        atl_request_fail(request, &err, NULL);
-        return;
-    }
-    size_t count = 0;
-    void *rows = collect_rows(&query, &count);
-    char *reply = atl_arena_alloc(query.arena, list->sizeof_message);
-    protobuf_c_message_init(list, reply);
-    memcpy(reply + list->fields[0].offset, &rows, sizeof rows);
-    memcpy(reply + list->fields[0].quantifier_offset, &count, sizeof count);
-    atl_request_reply(request, (const void *)reply);
-}
-
-static const char *section_name(const struct query *query, const struct sdn_config *config)
-{
-    return sdn_request_section(config, query->subject->file, atl_request_rpc(query->request)->input,
-                               query->input, query->arena);
-}
-
-/* Returns NULL after it has answered with an error. */
-static const ProtobufCMessage *find_row(const struct query *query)
-{
-    const struct sdn_view view = view_of(query);
-    const char *name = section_name(query, view.waiting ?: view.shown);
-    const struct atl_section *section = sdn_view_section(&view, name);
-    const ProtobufCMessage *row =
-        section != NULL && is_asked_for(query, section) ? sdn_view_row(&view, name, query->arena) : NULL;
-    struct atl_error err = {0};
-    if (require_on_vnet(query, sdn_may_read, &err) == ATL_OK && row == NULL)
-        (void)atl_fail(&err, ATL_E_ABSENT, NULL, "%s '%s' does not exist", sdn_file_kinds[view.file].word,
-                       name);
-    if (err.code == ATL_OK)
-        return row;
-    atl_request_fail(query->request, &err, NULL);
-    return NULL;
-}
-
-static void rpc_get(struct atl_request *request, const ProtobufCMessage *input, void *user)
-{
-    const struct query query = query_of(request, input, user);
-    const ProtobufCMessage *row = find_row(&query);
-    if (row != NULL)
-        atl_request_reply(request, row);
-}
-
-static enum atl_code guard_vnet(const struct query *query, enum sdn_verb verb, struct atl_error *err)
-{
-    const char *name = param_of(query, "vnet");
-    const char *zone = param_of(query, "zone");
-    if (verb == SDN_CREATE)
-        return sdn_check_vnet_name(query->sdn, query->request, name, "vnet", err);
-    ATL_TRY(require_on_vnet(query, sdn_may_change, err));
-    const Atoll__Sdn__V1__Vnet *vnet = sdn_config_vnet(sdn_zones_pending(query->sdn), name);
-    if (zone != NULL && vnet != NULL && (vnet->zone == NULL || strcmp(zone, vnet->zone) != 0))
-        return atl_authorizer_require(query->sdn->authorizer, atl_request_principal(query->request),
-                                      atl_arena_format(query->arena, "/sdn/zones/%s", zone), sdn_may_change,
-                                      err);
-    if (verb != SDN_DELETE)
-        return ATL_OK;
-    const struct sdn_guest_nics nics = sdn_zones_all_nics(query->sdn, query->arena);
-    return sdn_check_vnet_unused(&nics, name, err);
-}
-
-static enum atl_code guard_subnet(const struct query *query, enum sdn_verb verb, struct atl_error *err)
-{
-    const struct sdn_config *config = sdn_zones_pending(query->sdn);
-    const struct atl_section *section = sdn_config_find(config, SDN_SUBNETS, section_name(query, config));
-    enum atl_code code = require_on_vnet(query, sdn_may_change, err);
-    if (code == ATL_OK && verb != SDN_CREATE && section != NULL && !is_asked_for(query, section))
-        return atl_fail(err, ATL_E_ABSENT, "subnet", "subnet '%s' does not exist", section->name);
-    const Atoll__Sdn__V1__Vnet *vnet = sdn_config_vnet(config, param_of(query, "vnet"));
-    if (code != ATL_OK || verb == SDN_CREATE || section == NULL || vnet == NULL || vnet->zone == NULL)
-        return code;
-    return sdn_addresses_check_subnet(query->sdn->addresses, vnet->zone, section->name, verb == SDN_DELETE,
-                                      param_of(query, "gateway"), err);
-}
-
-static enum atl_code make_change(struct atl_request *request, const ProtobufCMessage *input,
-                                 struct atl_txn *txn, void *user, struct atl_errors *errors,
-                                 struct atl_error *err)
-{
-    const struct query query = query_of(request, input, user);
-    const struct atl_rpc *rpc = atl_request_rpc(request);
-    struct sdn_config config = *sdn_zones_pending(query.sdn);
-    struct sdn_edit edit = {
-        .verb = sdn_verb_of(rpc), .file = query.subject->file, .table = rpc->input, .request = input};
-    (void)errors;
-    atl_random_bytes_or_abort(edit.random, sizeof edit.random);
-    enum atl_code code = edit.file == SDN_VNETS ? guard_vnet(&query, edit.verb, err) : ATL_OK;
-    if (edit.file == SDN_ZONES)
-        code = sdn_addresses_check_zone(query.sdn->addresses, request, input, txn, err);
-    if (edit.file == SDN_SUBNETS)
-        code = guard_subnet(&query, edit.verb, err);
-    if (code == ATL_OK)
-        code = sdn_files_check_lock(user, param_of(&query, "lock-token"), txn, err);
-    if (code == ATL_OK)
-        code = rpc->service == &atl_svc_sdn_v1_PrefixRules
-                   ? sdn_config_edit_prefix(&config, &edit, query.arena, err)
-                   : sdn_config_edit(&config, &edit, query.arena, err);
-    if (code == ATL_OK && edit.file == SDN_SUBNETS)
-        code = sdn_check_gateway(query.sdn, &config, section_name(&query, &config),
-                                 edit.verb == SDN_CREATE ? "subnet" : "gateway", err);
-    if (code != ATL_OK)
-        return code;
-    sdn_files_compare(user, SDN_FILES_FOLDER, txn);
-    return sdn_file_put(&config, SDN_FILES_FOLDER, edit.file, txn, err);
-}
-
-static void rpc_change(struct atl_request *request, const ProtobufCMessage *input, void *user)
-{
-    const struct sdn_zones *zones = user;
-    const struct atl_edit edit = {.request = request,
-                                  .input = input,
-                                  .output = &pb_task_nothing_new(atl_request_arena(request))->base,
-                                  .make = make_change,
-                                  .user = user};
-    atl_edit_begin(zones->sdn->edits, &edit);
-}
-
-static void rpc_list_fabrics_and_nodes(struct atl_request *request, const ProtobufCMessage *input, void *user)
-{
-    struct query query = query_of(request, input, user);
-    Atoll__Sdn__V1__FabricsAndNodes reply = pb_sdn_fabrics_and_nodes();
-    reply.fabrics = collect_rows(&query, &reply.n_fabrics);
-    query.subject = members;
-    reply.nodes = collect_rows(&query, &reply.n_nodes);
-    atl_request_reply(request, &reply.base);
-}
-
-static void rpc_list_route_maps(struct atl_request *request, const ProtobufCMessage *input, void *user)
-{
-    const struct query query = query_of(request, input, user);
-    Atoll__Sdn__V1__RouteMapList reply = pb_sdn_route_map_list();
-    size_t count = 0;
-    size_t capacity = 0;
-    Atoll__Sdn__V1__RouteRuleRow **rules = collect_rows(&query, &count);
-    for (size_t i = 0; i < count; i++) {
-        size_t k = reply.n_entry;
-        while (k > 0 && strcmp(reply.entry[k - 1]->id, rules[i]->route_map_id) != 0)
-            k--;
-        if (k > 0)
-            continue;
-        Atoll__Sdn__V1__RouteMapRow *row = pb_sdn_route_map_row_new(query.arena);
-        row->id = rules[i]->route_map_id;
-        pb_sdn_route_map_list_add_entry(&reply, query.arena, &capacity, row);
-    }
-    atl_request_reply(request, &reply.base);
-}
-
-/* Answers with all entries of a prefix list, or with the one that url_seq names. */
-static void rpc_read_prefix_rules(struct atl_request *request, const ProtobufCMessage *input, void *user)
-{
-    const struct query query = query_of(request, input, user);
-    const Atoll__Sdn__V1__PrefixListRow *list = (const void *)find_row(&query);
-    if (list == NULL)
-        return;
-    const bool wants_one = param_of(&query, "url_seq") != NULL;
-    Atoll__Sdn__V1__PrefixRuleList reply = pb_sdn_prefix_rule_list();
-    size_t capacity = 0;
-    for (size_t i = 0; i < list->settings->n_entries; i++) {
-        const Atoll__Sdn__V1__PrefixRule *rule = list->settings->entries[i];
-        if (!wants_one || rule->seq == ((const Atoll__Sdn__V1__GetPrefixRuleRequest *)input)->url_seq)
-            pb_sdn_prefix_rule_list_add_entry(
-                &reply, query.arena, &capacity,
-                (void *)sdn_message_convert(&atl_msg_sdn_v1_PrefixRule, &rule->base,
-                                            &atl_msg_sdn_v1_PrefixRuleRow, query.arena));
-    }
-    if (!wants_one || reply.n_entry > 0) {
-        atl_request_reply(request, wants_one ? &reply.entry[0]->base : &reply.base);
-        return;
-    }
-    struct atl_error err = {0};
-    (void)atl_fail(&err, ATL_E_ABSENT, "url_seq", "the prefix list has no entry %s",
-                   param_of(&query, "url_seq"));
-    atl_request_fail(request, &err, NULL);
-}
-
-static bool has_method(const struct atl_service *service, const char *method)
-{
-    return protobuf_c_service_descriptor_get_method_by_name(service->descriptor, method) != NULL;
-}
+#define ROUTE_RULES IN(SDN_ROUTE_RULES, RouteRuleRow)
+#define ROUTE_RULE                                                                                           \
+    ROUTE_RULES, .owner = in->route_map_id,                                                                  \
+                 .name = atl_arena_format(arena, "%s_%" PRIu32, in->route_map_id, in->order)
+HANDLER(list_route_rules, ListRouteRules, list, ROUTE_RULES, VIEW, .owner = in->route_map_id);
+HANDLER(list_all_route_rules, ListAll, list, ROUTE_RULES, VIEW);
+HANDLER(list_route_maps, ListRouteMaps, list_route_maps, ROUTE_RULES, .is_running = in->running);
+HANDLER(get_route_rule, GetRouteRule, get, ROUTE_RULE);
+HANDLER(create_route_rule, CreateRouteRule, change, ROUTE_RULE, LOCKED);
+HANDLER(update_route_rule, UpdateRouteRule, change, ROUTE_RULE, LOCKED);
+HANDLER(delete_route_rule, DeleteRouteRule, change, ROUTE_RULE, LOCKED);
+ATL_HANDLERS(sdn_v1_RouteRules, struct sdn, .List_try = list_route_rules, .ListAll_try = list_all_route_rules,
+             .ListMaps_try = list_route_maps, .Get_try = get_route_rule, .Create_try = create_route_rule,
+             .Update_try = update_route_rule, .Delete_try = delete_route_rule);
 
 void sdn_serve_sections(struct sdn_zones *zones)
 {
-    for (size_t i = 0; i < ATL_COUNT(subjects); i++) {
-        const struct atl_service *service = subjects[i].service;
-        const bool is_entry = service == &atl_svc_sdn_v1_PrefixRules;
-        const struct atl_handler all[] = {
-            {"List", is_entry ? rpc_read_prefix_rules : rpc_list},
-            {"Get", is_entry ? rpc_read_prefix_rules : rpc_get},
-            {"Create", rpc_change},
-            {"Update", rpc_change},
-            {"Delete", rpc_change},
-            {"ListAll", &subjects[i] == fabrics ? rpc_list_fabrics_and_nodes : rpc_list},
-            {"ListMaps", rpc_list_route_maps}};
-        struct atl_handler handlers[ATL_COUNT(all)];
-        size_t count = 0;
-        for (size_t k = 0; k < ATL_COUNT(all); k++)
-            if (has_method(service, all[k].method))
-                handlers[count++] = all[k];
-        atl_bus_serve(zones->sdn->bus, service, handlers, count, zones);
-    }
+    struct sdn *sdn = zones->sdn;
+    ATL_SERVE(sdn->bus, sdn_v1_Zones, sdn);
+    ATL_SERVE(sdn->bus, sdn_v1_Vnets, sdn);
+    ATL_SERVE(sdn->bus, sdn_v1_Subnets, sdn);
+    ATL_SERVE(sdn->bus, sdn_v1_Controllers, sdn);
+    ATL_SERVE(sdn->bus, sdn_v1_Fabrics, sdn);
+    ATL_SERVE(sdn->bus, sdn_v1_Members, sdn);
+    ATL_SERVE(sdn->bus, sdn_v1_PrefixLists, sdn);
+    ATL_SERVE(sdn->bus, sdn_v1_PrefixRules, sdn);
+    ATL_SERVE(sdn->bus, sdn_v1_RouteRules, sdn);
 }

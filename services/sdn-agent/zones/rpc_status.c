@@ -41,12 +41,13 @@ static void rpc_list_zones(struct sdn_zones *zones, struct atl_request *request,
 {
     (void)in;
     struct atl_arena *arena = atl_request_arena(request);
-    const struct sdn_sections *sections = &sdn_zones_running(zones->sdn)->files[SDN_ZONES];
+    const struct atl_objects *sections = &sdn_zones_running(zones->sdn)->files[SDN_ZONES];
     const struct sdn_problems problems = sdn_current_problems(zones, arena);
     Atoll__Sdn__V1__ZoneStatusList reply = pb_sdn_zone_status_list();
     size_t capacity = 0;
     for (size_t i = 0; i < sections->count; i++) {
-        const Atoll__Sdn__V1__Zone *zone = (const void *)sections->by_name[i]->message;
+        const Atoll__Sdn__V1__Zone *zone =
+            (const void *)sdn_zones_running(zones->sdn)->by_name[SDN_ZONES][i]->message;
         if (!sdn_zone_has_node(zone, zones->sdn->node) ||
             !sdn_request_may(zones->sdn, request, atl_arena_format(arena, "/sdn/zones/%s", zone->id),
                              sdn_may_read))
@@ -158,7 +159,7 @@ static enum atl_code rpc_list_content(struct sdn_zones *zones, struct atl_reques
         pb_sdn_vnet_status_list_add_entry(&reply, arena, &capacity, row);
     }
     for (size_t i = 0; i < config->files[SDN_VNETS].count; i++) {
-        const Atoll__Sdn__V1__Vnet *vnet = (const void *)config->files[SDN_VNETS].by_name[i]->message;
+        const Atoll__Sdn__V1__Vnet *vnet = (const void *)config->by_name[SDN_VNETS][i]->message;
         if (strcmp(vnet->zone, zone) != 0)
             continue;
         Atoll__Sdn__V1__VnetStatus *row = pb_sdn_vnet_status_new(arena);

@@ -178,6 +178,9 @@ ATL_MUST_CHECK enum atl_code sdn_find_zone_here(struct sdn *sdn, const char *nam
 /* Checks the pending files. Errors: ATL_E_STATE, whose text starts with `outcome`. */
 ATL_MUST_CHECK enum atl_code sdn_check_files(struct sdn *sdn, const char *outcome, struct atl_arena *arena,
                                              struct atl_error *err);
+/* Returns a message of this table, whose only field is a list with these rows. */
+ProtobufCMessage *sdn_make_list(const struct atl_message *table, void *rows, size_t count,
+                                struct atl_arena *arena);
 void sdn_serve_sections(struct sdn_zones *zones);
 void sdn_serve_apply(struct sdn_zones *zones);
 

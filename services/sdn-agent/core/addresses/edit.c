@@ -54,7 +54,7 @@ static enum atl_code release(const struct sdn_address_facts *facts, struct sdn_a
 static enum atl_code check_former(const struct sdn_address_edit *edit, const struct sdn_reservation *former,
                                   struct atl_error *err)
 {
-    if (edit->verb == SDN_CREATE)
+    if (edit->verb == ATL_POST)
         return former == NULL ? ATL_OK
                               : atl_fail(err, ATL_E_EXISTS, "mac", "%s already has the address %s",
                                          former->mac, former->address.text);
@@ -108,7 +108,7 @@ enum atl_code sdn_addresses_edit(const struct sdn_address_facts *facts, struct s
         return atl_fail(err, ATL_E_INVALID, "mac", "expected six pairs of hexadecimal digits with colons");
     *own = sdn_reservation_of(edit->zone, &address);
     own->mac = edit->mac != NULL ? sdn_mac_to_text(mac, arena) : "";
-    if (edit->verb == SDN_DELETE)
+    if (edit->verb == ATL_DELETE)
         return release(facts, edit, own, arena, err);
     const struct sdn_reservation *former = find_by_mac(facts, edit->vnet, own);
     const struct sdn_reservation *holder = sdn_reservations_find(facts->reservations, edit->zone, &address);

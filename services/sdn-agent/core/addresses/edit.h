@@ -5,7 +5,7 @@
 #include "core/addresses/plan.h"
 
 struct sdn_address_edit {
-    enum sdn_verb verb;
+    enum atl_verb verb;
     const char *zone;
     const char *vnet;
     const char *ip;

@@ -214,7 +214,7 @@ static struct sdn_fw_line line_with(const struct builder *builder, const char *n
 static void add_cluster_traffic(struct builder *builder)
 {
     const struct sdn_fw_world *world = builder->context->world;
-    const struct sdn_sections *zones = &world->zones->files[SDN_ZONES];
+    const struct atl_objects *zones = &world->zones->files[SDN_ZONES];
     add_rows(builder, CLUSTER_PORTS " " SERVICE_PORTS, line_with(builder, "cluster/peers", world->peers));
     if (zones->count + world->zones->files[SDN_CONTROLLERS].count + world->zones->files[SDN_FABRICS].count ==
         0)

@@ -1,31 +1,38 @@
-/* Changes options, rules, aliases, sets and groups; see edit.h. */
+/* Changes options, rules, aliases, sets and groups. */
 #include "core/firewall/edit.h"
 
 #include <string.h>
 #include <strings.h>
 
+#include "pure/collection.h"
 #include "pure/lines.h"
 #include "pure/number.h"
 #include "pure/text.h"
 
-const char *sdn_fw_param(const struct sdn_fw_request *request, const char *name)
+const char *sdn_fw_trim(const struct sdn_fw_request *request, const char *text)
 {
-    const char *text = atl_message_text(request->table, request->params, name, request->context.arena);
     text = text != NULL ? atl_text_trim(atl_arena_strdup(request->context.arena, text)) : NULL;
     return text != NULL && text[0] != '\0' ? text : NULL;
 }
 
-static bool is_set(const struct sdn_fw_request *request, const char *name)
+const char *sdn_fw_given_part(const struct sdn_fw_params *params, enum sdn_fw_key key)
 {
-    const char *text = sdn_fw_param(request, name);
-    return text != NULL && strcmp(text, "0") != 0;
+    const Atoll__Firewall__V1__Rule *rule = params->rule;
+    if (rule == NULL)
+        return NULL;
+    const char *const parts[SDN_FW_KEYS] = {
+        [SDN_FW_TYPE] = rule->type,           [SDN_FW_ACTION] = rule->action, [SDN_FW_MACRO] = rule->macro,
+        [SDN_FW_IFACE] = rule->iface,         [SDN_FW_SOURCE] = rule->source, [SDN_FW_DEST] = rule->dest,
+        [SDN_FW_PROTO] = rule->proto,         [SDN_FW_DPORT] = rule->dport,   [SDN_FW_SPORT] = rule->sport,
+        [SDN_FW_ICMP_TYPE] = rule->icmp_type, [SDN_FW_LOG] = rule->log};
+    return parts[key];
 }
 
 static enum sdn_fw_part part_of(const struct sdn_fw_request *request)
 {
     static const enum sdn_fw_part parts[] = {SDN_FW_OPTIONS, SDN_FW_RULES, SDN_FW_ALIASES,
                                              SDN_FW_SET,     SDN_FW_SET,   SDN_FW_GROUP};
-    return sdn_fw_param(request, "group") != NULL ? SDN_FW_GROUP : parts[request->subject];
+    return request->params->group != NULL ? SDN_FW_GROUP : parts[request->params->subject];
 }
 
 /* The parameter that names the section, or NULL. */
@@ -34,6 +41,13 @@ static const char *name_key(enum sdn_fw_part part)
     if (part == SDN_FW_SET)
         return "name";
     return part == SDN_FW_GROUP ? "group" : NULL;
+}
+
+/* Returns the name of the request's set or group, or NULL. */
+static const char *section_name(const struct sdn_fw_request *request)
+{
+    return sdn_fw_trim(request,
+                       part_of(request) == SDN_FW_SET ? request->params->name : request->params->group);
 }
 
 static const char *word_of(enum sdn_fw_part part)
@@ -45,7 +59,7 @@ enum atl_code sdn_fw_request_section(const struct sdn_fw_request *request,
                                      struct sdn_fw_section **ret_section, struct atl_error *err)
 {
     const enum sdn_fw_part part = part_of(request);
-    const char *name = name_key(part) != NULL ? sdn_fw_param(request, name_key(part)) : NULL;
+    const char *name = section_name(request);
     *ret_section = sdn_fw_section_find(request->file, part, name);
     return *ret_section != NULL || name == NULL
                ? ATL_OK
@@ -71,18 +85,21 @@ enum atl_code sdn_fw_request_entry(const struct sdn_fw_request *request, const s
     static const char *const texts[SDN_FW_SUBJECTS] = {[SDN_FW_OF_RULE] = "no rule at position",
                                                        [SDN_FW_OF_ALIAS] = "no such alias",
                                                        [SDN_FW_OF_ENTRY] = "no such IP/Network"};
-    const char *key = sdn_fw_param(request, keys[request->subject]);
+    const char *const values[SDN_FW_SUBJECTS] = {[SDN_FW_OF_RULE] = request->params->pos,
+                                                 [SDN_FW_OF_ALIAS] = request->params->name,
+                                                 [SDN_FW_OF_ENTRY] = request->params->cidr};
+    const char *key = sdn_fw_trim(request, values[request->params->subject]);
     const size_t count = section != NULL ? section->count : 0;
     uint64_t at = 0;
-    if (request->subject != SDN_FW_OF_RULE || !atl_uint_from_text(key, &at))
-        while (at < count &&
-               (request->subject == SDN_FW_OF_ENTRY ? !is_same_entry(section->entries[at].value, key)
-                                                    : strcasecmp(section->entries[at].name, key) != 0))
+    if (request->params->subject != SDN_FW_OF_RULE || !atl_uint_from_text(key, &at))
+        while (at < count && (request->params->subject == SDN_FW_OF_ENTRY
+                                  ? !is_same_entry(section->entries[at].value, key)
+                                  : strcasecmp(section->entries[at].name, key) != 0))
             at++;
     *ret_at = at;
-    return at < count
-               ? ATL_OK
-               : atl_fail(err, ATL_E_ABSENT, keys[request->subject], "%s %s", texts[request->subject], key);
+    return at < count ? ATL_OK
+                      : atl_fail(err, ATL_E_ABSENT, keys[request->params->subject], "%s %s",
+                                 texts[request->params->subject], key);
 }
 
 static enum atl_code edit_options(const struct sdn_fw_request *request, struct sdn_fw_section *section,
@@ -92,17 +109,19 @@ static enum atl_code edit_options(const struct sdn_fw_request *request, struct s
     struct atl_arena *arena = request->context.arena;
     struct atl_param *params = NULL;
     size_t count = 0;
-    for (const char *const *name = sdn_list_split(sdn_fw_param(request, "delete"), arena); *name != NULL;
-         name++) {
-        if (atl_message_field(table, *name) == NULL && sdn_fw_entry_find(section, *name) == NULL)
-            return atl_fail(err, ATL_E_INVALID, "delete", "no such option '%s'", *name);
+    for (const char *const *name = sdn_list_split(request->params->deleted, arena); *name != NULL; name++) {
+        const bool is_known =
+            atl_message_field(table, *name) != NULL || sdn_fw_entry_find(section, *name) != NULL;
+        ATL_TRY(atl_deletion_check((struct atl_deletion){.name = *name, .is_known = is_known}, err));
         for (const struct sdn_fw_entry *old; (old = sdn_fw_entry_find(section, *name)) != NULL;)
             sdn_fw_entry_remove(section, (size_t)(old - section->entries), arena);
     }
-    atl_params_encode(request->table, request->params, arena, &params, &count);
+
+    if (request->params->options != NULL) {
+        atl_assert(request->params->options->descriptor == table->descriptor);
+        atl_params_encode(table, request->params->options, arena, &params, &count);
+    }
     for (size_t i = 0; i < count; i++) {
-        if (atl_message_field(table, params[i].name) == NULL)
-            continue;
         struct sdn_fw_entry *entry = sdn_fw_entry_find(section, params[i].name);
         if (entry == NULL)
             entry = sdn_fw_entry_insert(section, section->count,
@@ -120,7 +139,7 @@ static enum atl_code edit_options(const struct sdn_fw_request *request, struct s
 static enum atl_code delete_parts(const struct sdn_fw_request *request, struct sdn_fw_entry *entry,
                                   struct atl_error *err)
 {
-    for (const char *const *name = sdn_list_split(sdn_fw_param(request, "delete"), request->context.arena);
+    for (const char *const *name = sdn_list_split(request->params->deleted, request->context.arena);
          *name != NULL; name++) {
         enum sdn_fw_key key = SDN_FW_MACRO;
         while (key < SDN_FW_KEYS && strcmp(sdn_fw_keys[key], *name) != 0)
@@ -132,7 +151,8 @@ static enum atl_code delete_parts(const struct sdn_fw_request *request, struct s
         else if (strcmp(*name, "enable") == 0)
             entry->is_off = true;
         else
-            return atl_fail(err, ATL_E_INVALID, "delete", "a rule has no optional part '%s'", *name);
+            return atl_deletion_check(
+                (struct atl_deletion){.name = *name, .is_required = sdn_list_has("type action", *name)}, err);
     }
     return ATL_OK;
 }
@@ -148,12 +168,14 @@ static bool is_word(const char *text)
 static enum atl_code set_parts(const struct sdn_fw_request *request, struct sdn_fw_entry *entry,
                                struct atl_error *err)
 {
+    const Atoll__Firewall__V1__Rule *rule = request->params->rule;
     for (enum sdn_fw_key key = 0; key < SDN_FW_KEYS; key++) {
-        const char *value = sdn_fw_param(request, sdn_fw_keys[key]);
+        const char *given = sdn_fw_given_part(request->params, key);
+        const char *value = sdn_fw_trim(request, given);
         if (value != NULL && !is_word(value))
             return atl_fail(err, ATL_E_INVALID, sdn_fw_keys[key],
                             "the value must be one word; separate the items of a list with commas");
-        if (atl_message_given(request->table, request->params, sdn_fw_keys[key]))
+        if (given != NULL)
             entry->rule[key] = value;
         if (key <= SDN_FW_ACTION && entry->rule[key] == NULL)
             return atl_fail(err, ATL_E_INVALID, sdn_fw_keys[key],
@@ -161,10 +183,10 @@ static enum atl_code set_parts(const struct sdn_fw_request *request, struct sdn_
     }
     if (entry->rule[SDN_FW_MACRO] != NULL && sdn_fw_macro_find(entry->rule[SDN_FW_MACRO]) != NULL)
         entry->rule[SDN_FW_MACRO] = sdn_fw_macro_find(entry->rule[SDN_FW_MACRO])->name;
-    if (atl_message_given(request->table, request->params, "comment"))
-        entry->comment = sdn_fw_param(request, "comment");
-    if (sdn_fw_param(request, "enable") != NULL)
-        entry->is_off = !is_set(request, "enable");
+    if (rule != NULL && rule->comment != NULL)
+        entry->comment = sdn_fw_trim(request, rule->comment);
+    if (rule != NULL && rule->has_enable)
+        entry->is_off = rule->enable == 0;
     entry->raw = NULL;
     return delete_parts(request, entry, err);
 }
@@ -187,7 +209,7 @@ static enum atl_code check_rule(struct sdn_fw_request *request, enum sdn_fw_part
 /* Proxmox VE ignores a number, and its clients move the rule from the top afterwards. */
 static size_t find_new_position(const struct sdn_fw_request *request, size_t count)
 {
-    const char *position = sdn_fw_param(request, "pos");
+    const char *position = sdn_fw_trim(request, request->params->pos);
     uint64_t at = 0;
     if (position == NULL || (!request->is_command && atl_uint_from_text(position, &at)))
         return 0;
@@ -211,11 +233,10 @@ static enum atl_code update_rule(struct sdn_fw_request *request, struct sdn_fw_s
                                  struct atl_error *err)
 {
     struct sdn_fw_entry *entry = &section->entries[at];
-    const char *target = sdn_fw_param(request, "moveto");
-    uint64_t to = 0;
-    if (target != NULL && atl_uint_from_text(target, &to)) {
+    if (request->params->moves) {
         const struct sdn_fw_entry moved = *entry;
-        to = to < section->count ? to : section->count;
+        const size_t to =
+            request->params->move_to < section->count ? request->params->move_to : section->count;
         entry->before = NULL;
         sdn_fw_entry_remove(section, at, request->context.arena);
         (void)sdn_fw_entry_insert(section, to > at ? to - 1 : to, &moved, request->context.arena);
@@ -237,10 +258,10 @@ static enum atl_code update_rule(struct sdn_fw_request *request, struct sdn_fw_s
 static enum atl_code put_alias(const struct sdn_fw_request *request, struct sdn_fw_section *section,
                                size_t at, struct sdn_fw_renaming *renaming, struct atl_error *err)
 {
-    const char *rename = sdn_fw_param(request, "rename");
-    struct sdn_fw_entry entry = {.name = rename ?: sdn_fw_param(request, "name"),
-                                 .value = sdn_fw_param(request, "cidr"),
-                                 .comment = sdn_fw_param(request, "comment")};
+    const char *rename = sdn_fw_trim(request, request->params->rename);
+    struct sdn_fw_entry entry = {.name = rename ?: sdn_fw_trim(request, request->params->name),
+                                 .value = sdn_fw_trim(request, request->params->cidr),
+                                 .comment = sdn_fw_trim(request, request->params->comment)};
     const struct sdn_fw_entry *other = sdn_fw_entry_find(section, entry.name);
     if (other != NULL && (at == section->count || strcasecmp(other->name, section->entries[at].name) != 0))
         return atl_fail(err, ATL_E_EXISTS, rename != NULL ? "rename" : "name", "alias '%s' already exists",
@@ -260,9 +281,9 @@ static enum atl_code put_alias(const struct sdn_fw_request *request, struct sdn_
 static enum atl_code put_address(const struct sdn_fw_request *request, struct sdn_fw_section *section,
                                  size_t at, struct atl_error *err)
 {
-    struct sdn_fw_entry entry = {.value = sdn_fw_param(request, "cidr"),
-                                 .comment = sdn_fw_param(request, "comment"),
-                                 .is_off = is_set(request, "nomatch")};
+    struct sdn_fw_entry entry = {.value = sdn_fw_trim(request, request->params->cidr),
+                                 .comment = sdn_fw_trim(request, request->params->comment),
+                                 .is_off = request->params->is_nomatch};
     size_t other = 0;
     if (!sdn_fw_address_find(&request->context, entry.value, sdn_fw_set_new(NULL, request->context.arena),
                              false))
@@ -282,8 +303,8 @@ static enum atl_code put_section(const struct sdn_fw_request *request, struct sd
                                  struct atl_error *err)
 {
     const enum sdn_fw_part part = part_of(request);
-    const char *name = sdn_fw_param(request, name_key(part));
-    const char *rename = sdn_fw_param(request, "rename");
+    const char *name = section_name(request);
+    const char *rename = sdn_fw_trim(request, request->params->rename);
     struct sdn_fw_section *other = sdn_fw_section_find(request->file, part, name);
     struct sdn_fw_section *section = rename != NULL ? sdn_fw_section_find(request->file, part, rename) : NULL;
     if (rename != NULL && section == NULL)
@@ -295,8 +316,8 @@ static enum atl_code put_section(const struct sdn_fw_request *request, struct sd
     else if (other == NULL)
         renaming->old_name = section->header.name;
     renaming->new_name = section->header.name = name;
-    if (atl_message_given(request->table, request->params, "comment"))
-        section->header.comment = sdn_fw_param(request, "comment");
+    if (request->params->comment != NULL)
+        section->header.comment = sdn_fw_trim(request, request->params->comment);
     section->header.raw = NULL;
     return ATL_OK;
 }
@@ -307,7 +328,7 @@ static enum atl_code delete_section(const struct sdn_fw_request *request,
 {
     struct sdn_fw_file *file = request->file;
     size_t at = 0;
-    if (section->count > 0 && !is_set(request, "force"))
+    if (section->count > 0 && !request->params->removes_entries)
         return atl_fail(err, ATL_E_STATE, NULL, "%s '%s' is not empty", word_of(section->part),
                         section->header.name);
     while (file->sections[at] != section)
@@ -318,44 +339,45 @@ static enum atl_code delete_section(const struct sdn_fw_request *request,
     return ATL_OK;
 }
 
-static enum atl_code edit_entry(struct sdn_fw_request *request, enum sdn_verb verb, uint32_t random,
+static enum atl_code edit_entry(struct sdn_fw_request *request, enum atl_verb verb, uint32_t random,
                                 struct sdn_fw_section *section, struct sdn_fw_renaming *renaming,
                                 struct atl_error *err)
 {
     size_t at = section->count;
-    if (verb != SDN_CREATE)
+    if (verb != ATL_POST)
         ATL_TRY(sdn_fw_request_entry(request, section, &at, err));
-    if (verb == SDN_DELETE) {
-        renaming->old_name = request->subject == SDN_FW_OF_ALIAS ? section->entries[at].name : NULL;
+    if (verb == ATL_DELETE) {
+        renaming->old_name = request->params->subject == SDN_FW_OF_ALIAS ? section->entries[at].name : NULL;
         sdn_fw_entry_remove(section, at, request->context.arena);
         return ATL_OK;
     }
-    if (request->subject == SDN_FW_OF_RULE)
-        return verb == SDN_CREATE ? create_rule(request, section, random, err)
-                                  : update_rule(request, section, at, err);
-    return request->subject == SDN_FW_OF_ALIAS ? put_alias(request, section, at, renaming, err)
-                                               : put_address(request, section, at, err);
+    if (request->params->subject == SDN_FW_OF_RULE)
+        return verb == ATL_POST ? create_rule(request, section, random, err)
+                                : update_rule(request, section, at, err);
+    return request->params->subject == SDN_FW_OF_ALIAS ? put_alias(request, section, at, renaming, err)
+                                                       : put_address(request, section, at, err);
 }
 
-enum atl_code sdn_fw_edit(struct sdn_fw_request *request, enum sdn_verb verb, uint32_t random,
+enum atl_code sdn_fw_edit(struct sdn_fw_request *request, enum atl_verb verb, uint32_t random,
                           struct sdn_fw_renaming *ret_renaming, struct atl_error *err)
 {
-    const bool is_of_section = request->subject == SDN_FW_OF_SET || request->subject == SDN_FW_OF_GROUP;
+    const bool is_of_section =
+        request->params->subject == SDN_FW_OF_SET || request->params->subject == SDN_FW_OF_GROUP;
     struct sdn_fw_section *section = NULL;
     *ret_renaming = (struct sdn_fw_renaming){.part = part_of(request), .scope = request->file->scope};
     if (request->file->is_unreadable)
         return atl_fail(err, ATL_E_STATE, NULL,
                         "%s is not text, or has too many lines; repair it with atoll store edit",
                         request->file->path);
-    ATL_TRY(atl_digest_check(request->file->digest, sdn_fw_param(request, "digest"), err));
-    if (is_of_section && verb == SDN_CREATE)
+    ATL_TRY(atl_digest_check(request->file->digest, sdn_fw_trim(request, request->params->digest), err));
+    if (is_of_section && verb == ATL_POST)
         return put_section(request, ret_renaming, err);
     ATL_TRY(sdn_fw_request_section(request, &section, err));
     if (section == NULL)
         section = sdn_fw_section_add(request->file, part_of(request), NULL, request->context.arena);
     if (is_of_section)
         return delete_section(request, section, ret_renaming, err);
-    return request->subject == SDN_FW_OF_OPTIONS
+    return request->params->subject == SDN_FW_OF_OPTIONS
                ? edit_options(request, section, err)
                : edit_entry(request, verb, random, section, ret_renaming, err);
 }

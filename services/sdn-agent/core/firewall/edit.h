@@ -2,8 +2,9 @@
 #ifndef SDN_CORE_FIREWALL_EDIT_H
 #define SDN_CORE_FIREWALL_EDIT_H
 
+#include "atoll/firewall/v1/firewall.pb-c.h"
+#include "atoll/firewall/v1/rules.pb-c.h"
 #include "core/firewall/chain.h"
-#include "core/zones/edit.h"
 
 enum sdn_fw_subject {
     SDN_FW_OF_OPTIONS,
@@ -15,18 +16,47 @@ enum sdn_fw_subject {
     SDN_FW_SUBJECTS
 };
 
+/* The parameters of a request. A member is NULL or false if the request lacks it. */
+struct sdn_fw_params {
+    enum sdn_fw_subject subject;
+    enum sdn_fw_scope scope;
+    const char *owner; /* of the file: a node, a guest's id or a vnet */
+    bool is_container;
+
+    const char *group;
+    const char *name; /* of an alias or a set */
+    const char *pos;
+    const char *cidr;
+
+    const char *rename;
+    const char *comment; /* "" removes it */
+    const char *deleted;
+    const char *digest;
+    bool is_nomatch;
+    bool removes_entries; /* a set may be deleted with its entries */
+    bool moves;
+    uint32_t move_to;
+    const Atoll__Firewall__V1__Rule *rule;
+    const ProtobufCMessage *options; /* of sdn_fw_options_table() */
+    const Atoll__Firewall__V1__Guard *guard;
+
+    const char *ref_type;
+    const Atoll__Firewall__V1__LogFilter *filter;
+    const Atoll__Firewall__V1__ExplainRequest *question;
+};
+
 /* A request and the file that it concerns. */
 struct sdn_fw_request {
     struct sdn_fw_context context;
     struct sdn_fw_file *file;
-    const struct atl_message *table;
-    const ProtobufCMessage *params;
-    enum sdn_fw_subject subject;
+    const struct sdn_fw_params *params;
     bool is_command; /* it comes from the program atoll, and not over REST */
 };
 
-/* Returns NULL if the parameter is missing or empty. */
-const char *sdn_fw_param(const struct sdn_fw_request *request, const char *name);
+/* Returns a parameter without its outer blanks, or NULL if it is missing or empty. */
+const char *sdn_fw_trim(const struct sdn_fw_request *request, const char *text);
+/* Returns a part of the request's rule as it was given, or NULL. */
+const char *sdn_fw_given_part(const struct sdn_fw_params *params, enum sdn_fw_key key);
 /* Finds the section with the request's rules, aliases or entries. Errors: ATL_E_ABSENT a set or group. */
 ATL_MUST_CHECK enum atl_code sdn_fw_request_section(const struct sdn_fw_request *request,
                                                     struct sdn_fw_section **ret_section,
@@ -49,7 +79,7 @@ struct sdn_fw_renaming {
  * Changes the request's file; discard the file after an error. `random` is for the id of a new rule.
  * Errors: ATL_E_INVALID; ATL_E_ABSENT; ATL_E_EXISTS; ATL_E_STATE not empty; ATL_E_CONFLICT digest.
  */
-ATL_MUST_CHECK enum atl_code sdn_fw_edit(struct sdn_fw_request *request, enum sdn_verb verb, uint32_t random,
+ATL_MUST_CHECK enum atl_code sdn_fw_edit(struct sdn_fw_request *request, enum atl_verb verb, uint32_t random,
                                          struct sdn_fw_renaming *ret_renaming, struct atl_error *err);
 
 /* Gives the file's references the new name, if there is one. Returns the line of the first, or 0 (users.c).

@@ -9,6 +9,7 @@
 #include "core/host/ovs_options.h"
 #include "pure/big_endian.h"
 #include "pure/codec.h"
+#include "pure/collection.h"
 #include "pure/text.h"
 
 enum { VLAN_MAX = 4094 };
@@ -101,10 +102,12 @@ static enum atl_code check_settings(const struct editor *editor, struct atl_erro
 {
     for (size_t i = 0; i < editor->deleted.count; i++) {
         const char *name = editor->deleted.items[i];
-        if (atl_message_field(&atl_msg_network_v1_Settings, name) == NULL || strcmp(name, "type") == 0)
-            return atl_fail(err, ATL_E_INVALID, "delete", "'%s' is not a setting that can be deleted", name);
-        if (get_value(editor, name) != NULL)
-            return atl_fail(err, ATL_E_INVALID, "delete", "cannot both set and delete '%s'", name);
+        const struct atl_deletion deletion = {
+            .name = name,
+            .is_known = atl_message_field(&atl_msg_network_v1_Settings, name) != NULL,
+            .is_required = strcmp(name, "type") == 0,
+            .is_set = get_value(editor, name) != NULL};
+        ATL_TRY(atl_deletion_check(deletion, err));
     }
     for (size_t i = 0; i < ATL_COUNT(typed_settings); i++) {
         const struct typed_setting *setting = &typed_settings[i];

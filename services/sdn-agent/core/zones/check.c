@@ -338,7 +338,7 @@ static enum atl_code check_section(const struct sdn_config *config, enum sdn_con
          to++)
         if (!sdn_reference_holds(config, to))
             return atl_fail(err, ATL_E_INVALID, to->setting, "%s '%s' does not exist",
-                            to->file == SDN_ROUTE_RULES ? "route map" : sdn_file_kinds[to->file].word,
+                            to->file == SDN_ROUTE_RULES ? "route map" : sdn_file_kinds[to->file].noun,
                             to->name);
     return check_meaning(config, file, section->message, arena, err);
 }
@@ -353,12 +353,13 @@ enum atl_code sdn_section_check(const struct sdn_config *config, enum sdn_config
 static enum atl_code name_section(enum atl_code code, const struct sdn_clash *fault, bool names_lines,
                                   struct atl_error *err)
 {
-    const struct sdn_file_kind *kind = &sdn_file_kinds[fault->file];
+    const struct atl_collection *kind = &sdn_file_kinds[fault->file];
     const char *setting = fault->setting != NULL && fault->setting[0] != '\0' ? fault->setting : "id";
     if (!names_lines)
-        return atl_fail(err, code, setting, "%s '%s': %s", kind->word, fault->section->name, fault->text);
-    return atl_fail(err, ATL_E_STATE, NULL, "sdn/%s:%" PRIu32 ": '%s' of %s '%s': %s", kind->name,
-                    fault->section->line, setting, kind->word, fault->section->name, fault->text);
+        return atl_fail(err, code, setting, "%s '%s': %s", kind->noun, fault->section->name, fault->text);
+    return atl_fail(err, ATL_E_STATE, NULL, "sdn/%s:%" PRIu32 ": '%s' of %s '%s': %s",
+                    atl_path_name(kind->path), fault->section->line, setting, kind->noun,
+                    fault->section->name, fault->text);
 }
 
 enum atl_code sdn_config_check(const struct sdn_config *config, bool names_lines, struct atl_error *err)

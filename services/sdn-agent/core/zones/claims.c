@@ -115,7 +115,7 @@ static void claim_for_section(struct claims *claims)
     const void *message = claims->section->message;
     (void)add_claim(claims, NULL,
                     atl_arena_format(claims->arena, "the name %s in sdn/%s", claims->section->name,
-                                     sdn_file_kinds[claims->file].name));
+                                     atl_path_name(sdn_file_kinds[claims->file].path)));
     if (claims->file == SDN_ZONES)
         claim_for_zone(claims, message);
     if (claims->file == SDN_VNETS)
@@ -168,7 +168,7 @@ bool sdn_config_find_clash(const struct sdn_config *config, struct atl_arena *ar
                                         .section = later->section,
                                         .setting = later->setting,
                                         .text = atl_arena_format(arena, "%s '%s' already uses %s",
-                                                                 sdn_file_kinds[earlier->file].word,
+                                                                 sdn_file_kinds[earlier->file].noun,
                                                                  earlier->section->name, later->what)};
         return true;
     }

@@ -79,7 +79,7 @@ static bool is_of_evpn(const struct sdn_config *config, enum sdn_config_file fil
 static void *select_messages(const struct sdn_compiler *compiler, enum sdn_config_file file,
                              size_t *ret_count)
 {
-    const struct sdn_sections *sections = &compiler->config->files[file];
+    const struct atl_objects *sections = &compiler->config->files[file];
     ProtobufCMessage **messages = atl_arena_array(compiler->arena, ProtobufCMessage *, sections->count + 1);
     *ret_count = 0;
     for (size_t i = 0; i < sections->count; i++)

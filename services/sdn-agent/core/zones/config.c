@@ -1,4 +1,4 @@
-/* Reads, writes and searches the files of the software-defined network; see config.h. */
+/* Reads, writes and searches the files of the software-defined network. */
 #include "core/zones/config.h"
 
 #include <stdio.h>
@@ -11,14 +11,17 @@
 
 enum { ID_MAX = 96 };
 
-const struct sdn_file_kind sdn_file_kinds[SDN_CONFIG_FILES] = {
-    [SDN_ZONES] = {"zones.cfg", "zone", &atl_msg_sdn_v1_Zone},
-    [SDN_VNETS] = {"vnets.cfg", "vnet", &atl_msg_sdn_v1_Vnet},
-    [SDN_SUBNETS] = {"subnets.cfg", "subnet", &atl_msg_sdn_v1_Subnet},
-    [SDN_CONTROLLERS] = {"controllers.cfg", "controller", &atl_msg_sdn_v1_Controller},
-    [SDN_FABRICS] = {"fabrics.cfg", "fabric", &atl_msg_sdn_v1_Fabric},
-    [SDN_PREFIX_LISTS] = {"prefix-lists.cfg", "prefix list", &atl_msg_sdn_v1_PrefixList},
-    [SDN_ROUTE_RULES] = {"route-maps.cfg", "route map entry", &atl_msg_sdn_v1_RouteRule},
+const struct atl_collection sdn_file_kinds[SDN_CONFIG_FILES] = {
+    [SDN_ZONES] = {"sdn/zones.cfg", &atl_msg_sdn_v1_Zone, "zone", .drops_empty = true},
+    [SDN_VNETS] = {"sdn/vnets.cfg", &atl_msg_sdn_v1_Vnet, "vnet", .drops_empty = true},
+    [SDN_SUBNETS] = {"sdn/subnets.cfg", &atl_msg_sdn_v1_Subnet, "subnet", .drops_empty = true},
+    [SDN_CONTROLLERS] = {"sdn/controllers.cfg", &atl_msg_sdn_v1_Controller, "controller",
+                         .drops_empty = true},
+    [SDN_FABRICS] = {"sdn/fabrics.cfg", &atl_msg_sdn_v1_Fabric, "fabric", .drops_empty = true},
+    [SDN_PREFIX_LISTS] = {"sdn/prefix-lists.cfg", &atl_msg_sdn_v1_PrefixList, "prefix list",
+                          .drops_empty = true},
+    [SDN_ROUTE_RULES] = {"sdn/route-maps.cfg", &atl_msg_sdn_v1_RouteRule, "route map entry",
+                         .drops_empty = true},
 };
 
 static int by_name(const void *a, const void *b)
@@ -29,70 +32,56 @@ static int by_name(const void *a, const void *b)
     return order != 0 ? order : (left > right) - (left < right);
 }
 
-static void index_sections(struct sdn_sections *sections, struct atl_arena *arena)
+struct atl_objects sdn_config_open(const struct sdn_config *config, enum sdn_config_file file,
+                                   struct atl_arena *arena)
 {
-    sections->by_name = atl_arena_array(arena, const struct atl_section *, sections->count + 1);
-    for (size_t i = 0; i < sections->count; i++)
-        sections->by_name[i] = &sections->items[i];
-    qsort(sections->by_name, sections->count, sizeof(void *), by_name);
+    struct atl_objects objects = config->files[file];
+    objects.collection = &sdn_file_kinds[file];
+    objects.arena = arena;
+    return objects;
+}
+
+void sdn_config_put(struct sdn_config *config, enum sdn_config_file file, const struct atl_objects *objects)
+{
+    const struct atl_section **sorted =
+        atl_arena_array(objects->arena, const struct atl_section *, objects->count + 1);
+    for (size_t i = 0; i < objects->count; i++)
+        sorted[i] = &objects->items[i];
+    qsort(sorted, objects->count, sizeof(void *), by_name);
+    config->files[file] = *objects;
+    config->by_name[file] = sorted;
 }
 
 void sdn_config_read(struct sdn_config *config, enum sdn_config_file file, const char *bytes, size_t size,
                      struct atl_arena *arena)
 {
-    struct sdn_sections *sections = &config->files[file];
-    *sections = (struct sdn_sections){0};
-    atl_digest(bytes, size, sections->digest);
-    if (atl_sections_decode(sdn_file_kinds[file].table, "type", "id", bytes, size, arena, &sections->items,
-                            &sections->count, NULL) != ATL_OK)
-        config->fault =
-            atl_arena_format(arena, "sdn/%s is not a text file, or is too long", sdn_file_kinds[file].name);
-    index_sections(sections, arena);
+    struct atl_objects objects = sdn_config_open(config, file, arena);
+    struct atl_error error;
+    if (atl_objects_read(&objects, bytes, size, &error) != ATL_OK)
+        config->fault = atl_arena_strdup(arena, error.text);
+    sdn_config_put(config, file, &objects);
 }
 
 void sdn_config_write(const struct sdn_config *config, enum sdn_config_file file, struct atl_buf *out)
 {
-    atl_sections_encode(sdn_file_kinds[file].table, "type", "id", config->files[file].items,
-                        config->files[file].count, out);
+    const struct atl_objects objects = sdn_config_open(config, file, NULL);
+    atl_objects_write(&objects, out);
 }
 
-void sdn_config_put(struct sdn_config *config, enum sdn_config_file file, const char *name,
-                    ProtobufCMessage *message, struct atl_arena *arena)
+/* Returns the position of the first name that is not less than this one. */
+static size_t lower_bound(const struct sdn_config *config, enum sdn_config_file file, const char *name)
 {
-    struct sdn_sections *sections = &config->files[file];
-    const struct atl_section *old = sdn_config_find(config, file, name);
-    struct atl_section *items = atl_arena_array(arena, struct atl_section, sections->count + 1);
-    size_t count = 0;
-    atl_assert(sections->count == 0 || sections->items != NULL);
-    for (size_t i = 0; i < sections->count; i++) {
-        if (&sections->items[i] == old && message == NULL)
-            continue;
-        items[count++] = sections->items[i];
-        if (&sections->items[i] == old)
-            items[count - 1].message = message;
-    }
-    if (old == NULL && message != NULL)
-        items[count++] = (struct atl_section){.name = name, .message = message};
-    sections->items = items;
-    sections->count = count;
-    index_sections(sections, arena);
-}
-
-/* The position of the first name that is not less than this one. */
-static size_t lower_bound(const struct sdn_sections *sections, const char *name)
-{
-    return ATL_SEEK(at, sections->count, strcmp(sections->by_name[at]->name, name) < 0);
+    return ATL_SEEK(at, config->files[file].count, strcmp(config->by_name[file][at]->name, name) < 0);
 }
 
 const struct atl_section *sdn_config_find(const struct sdn_config *config, enum sdn_config_file file,
                                           const char *name)
 {
-    const struct sdn_sections *sections = &config->files[file];
     if (name == NULL)
         return NULL;
-    size_t at = lower_bound(sections, name);
-    return at < sections->count && strcmp(sections->by_name[at]->name, name) == 0 ? sections->by_name[at]
-                                                                                  : NULL;
+    const size_t at = lower_bound(config, file, name);
+    const struct atl_section *section = at < config->files[file].count ? config->by_name[file][at] : NULL;
+    return section != NULL && strcmp(section->name, name) == 0 ? section : NULL;
 }
 
 static const void *find_message(const struct sdn_config *config, enum sdn_config_file file, const char *name)
@@ -129,32 +118,33 @@ const Atoll__Sdn__V1__Fabric *sdn_config_member(const struct sdn_config *config,
     return find_message(config, SDN_FABRICS, id);
 }
 
-static struct sdn_range find_range(const struct sdn_sections *sections, const char *owner, char separator)
+static struct sdn_range find_range(const struct sdn_config *config, enum sdn_config_file file,
+                                   const char *owner, char separator)
 {
     char prefix[ID_MAX];
     (void)snprintf(prefix, sizeof prefix, "%s%c", owner, separator);
-    size_t first = lower_bound(sections, prefix);
+    size_t first = lower_bound(config, file, prefix);
     size_t end = first;
-    while (end < sections->count && atl_text_begins(sections->by_name[end]->name, prefix))
+    while (end < config->files[file].count && atl_text_begins(config->by_name[file][end]->name, prefix))
         end++;
     if (end <= first)
         return (struct sdn_range){0};
-    return (struct sdn_range){.items = sections->by_name + first, .count = end - first};
+    return (struct sdn_range){.items = config->by_name[file] + first, .count = end - first};
 }
 
 struct sdn_range sdn_config_subnets(const struct sdn_config *config, const char *zone)
 {
-    return find_range(&config->files[SDN_SUBNETS], zone, '-');
+    return find_range(config, SDN_SUBNETS, zone, '-');
 }
 
 struct sdn_range sdn_config_members(const struct sdn_config *config, const char *fabric)
 {
-    return find_range(&config->files[SDN_FABRICS], fabric, '_');
+    return find_range(config, SDN_FABRICS, fabric, '_');
 }
 
 bool sdn_config_has_route_map(const struct sdn_config *config, const char *name)
 {
-    const struct sdn_range range = find_range(&config->files[SDN_ROUTE_RULES], name, '_');
+    const struct sdn_range range = find_range(config, SDN_ROUTE_RULES, name, '_');
     for (size_t i = 0; i < range.count; i++)
         if (strchr(range.items[i]->name + strlen(name) + 1, '_') == NULL)
             return true;

@@ -7,8 +7,8 @@
 
 #include "atoll/sdn/v1/config.pb-c.h"
 #include "core/zones/address.h"
-#include "pure/codec.h"
-#include "pure/digest.h"
+#include "pure/collection.h"
+#include "pure/text.h"
 
 enum sdn_config_file {
     SDN_ZONES,
@@ -21,24 +21,14 @@ enum sdn_config_file {
     SDN_CONFIG_FILES,
 };
 
-struct sdn_file_kind {
-    const char *name; /* "zones.cfg" */
-    const char *word; /* "zone" */
-    const struct atl_message *table;
-};
-extern const struct sdn_file_kind sdn_file_kinds[SDN_CONFIG_FILES];
-
-struct sdn_sections {
-    struct atl_section *items; /* in the order of the file */
-    size_t count;
-    const struct atl_section **by_name;
-    char digest[ATL_DIGEST_SIZE];
-};
+/* The paths are those of the files that users change. */
+extern const struct atl_collection sdn_file_kinds[SDN_CONFIG_FILES];
 
 /* All zero is an empty configuration. */
 struct sdn_config {
-    struct sdn_sections files[SDN_CONFIG_FILES];
-    const char *fault; /* why the configuration cannot be used, or NULL */
+    struct atl_objects files[SDN_CONFIG_FILES];
+    const struct atl_section **by_name[SDN_CONFIG_FILES]; /* the sections of each file, sorted */
+    const char *fault;                                    /* why the configuration cannot be used, or NULL */
 };
 
 /* Parses one file into the configuration. Sets config->fault if the bytes are not text. */
@@ -46,12 +36,11 @@ void sdn_config_read(struct sdn_config *config, enum sdn_config_file file, const
                      struct atl_arena *arena);
 void sdn_config_write(const struct sdn_config *config, enum sdn_config_file file, struct atl_buf *out);
 
-/*
- * Adds or replaces the section of this name, or removes it if message is NULL. It copies the arrays, so a
- * copy of the configuration that was made earlier keeps its content.
- */
-void sdn_config_put(struct sdn_config *config, enum sdn_config_file file, const char *name,
-                    ProtobufCMessage *message, struct atl_arena *arena);
+/* Returns a copy of one file, which can be changed in this arena. */
+struct atl_objects sdn_config_open(const struct sdn_config *config, enum sdn_config_file file,
+                                   struct atl_arena *arena);
+/* Replaces one file. A copy of the configuration that was made earlier keeps its content. */
+void sdn_config_put(struct sdn_config *config, enum sdn_config_file file, const struct atl_objects *objects);
 
 /* These return NULL if the name is NULL or unknown. */
 const struct atl_section *sdn_config_find(const struct sdn_config *config, enum sdn_config_file file,

@@ -1,45 +1,18 @@
-/* Creates, changes and removes sections; see edit.h. */
+/* Creates, changes and removes sections. */
 #include "core/zones/edit.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "atoll/sdn/v1/config.msg.h"
-#include "atoll/sdn/v1/routing.atl.h"
+#include "atoll/sdn/v1/routing.msg.h"
 #include "core/zones/check.h"
 #include "pure/array.h"
-#include "pure/number.h"
 
 enum { SEQ_STEP = 5, LIST_ITEMS_MAX = 512 };
 
-enum sdn_verb sdn_verb_of(const struct atl_rpc *rpc)
-{
-    if (rpc->verb == ATL_POST)
-        return SDN_CREATE;
-    return rpc->verb == ATL_PUT ? SDN_UPDATE : SDN_DELETE;
-}
-
-static const char *text_of(const struct sdn_edit *edit, const char *name, struct atl_arena *arena)
-{
-    return atl_message_text(edit->table, edit->request, name, arena);
-}
-
-ProtobufCMessage *sdn_message_convert(const struct atl_message *from_table, const ProtobufCMessage *from,
-                                      const struct atl_message *table, struct atl_arena *arena)
-{
-    struct atl_param *params = NULL;
-    size_t count = 0;
-    size_t kept = 0;
-    atl_params_encode(from_table, from, arena, &params, &count);
-    for (size_t i = 0; i < count; i++)
-        if (atl_message_field(table, params[i].name) != NULL && params[i].value[0] != '\0')
-            params[kept++] = params[i];
-    ProtobufCMessage *message = NULL;
-    return atl_params_decode(table, params, kept, arena, &message, NULL) == ATL_OK ? message : NULL;
-}
-
-static const char *subnet_name(const struct sdn_config *config, const char *vnet_name, const char *subnet,
-                               struct atl_arena *arena)
+const char *sdn_subnet_name(const struct sdn_config *config, const char *vnet_name, const char *subnet,
+                            struct atl_arena *arena)
 {
     const Atoll__Sdn__V1__Vnet *vnet = sdn_config_vnet(config, vnet_name);
     const struct sdn_address network = sdn_address_of(subnet);
@@ -48,65 +21,13 @@ static const char *subnet_name(const struct sdn_config *config, const char *vnet
                : subnet;
 }
 
-const char *sdn_request_section(const struct sdn_config *config, enum sdn_config_file file,
-                                const struct atl_message *table, const ProtobufCMessage *request,
-                                struct atl_arena *arena)
+/* Returns the type that the request asks for, or NULL. */
+static const char *type_of(const struct sdn_edit *edit, struct atl_arena *arena)
 {
-    const struct sdn_edit edit = {.table = table, .request = request};
-    if (file == SDN_SUBNETS)
-        return subnet_name(config, text_of(&edit, "vnet", arena), text_of(&edit, "subnet", arena), arena);
-    if (file == SDN_ROUTE_RULES)
-        return atl_arena_format(arena, "%s_%s", text_of(&edit, "route-map-id", arena),
-                                text_of(&edit, "order", arena));
-    if (file == SDN_FABRICS && atl_message_field(table, "node_id") != NULL)
-        return atl_arena_format(arena, "%s_%s", text_of(&edit, "fabric_id", arena),
-                                text_of(&edit, "node_id", arena));
-    return text_of(&edit, atl_message_field(table, "id") != NULL ? "id" : sdn_file_kinds[file].word, arena);
-}
-
-/* Returns NULL if the request does not tell the type. */
-static const char *type_of(const struct sdn_edit *edit, const char *name, struct atl_arena *arena)
-{
-    const char *const *types = atl_message_field(sdn_file_kinds[edit->file].table, "type")->values;
-    const char *protocol = text_of(edit, "protocol", arena);
-    if (protocol != NULL)
-        return atl_arena_format(arena, "%s_%s", protocol, strchr(name, '_') != NULL ? "node" : "fabric");
-    return types[1] == NULL ? types[0] : text_of(edit, "type", arena);
-}
-
-static ProtobufCMessage *new_section(const struct atl_message *table, const char *name, const char *type,
-                                     struct atl_arena *arena)
-{
-    const struct atl_param header[] = {{"id", name}, {"type", type}};
-    ProtobufCMessage *message = NULL;
-    enum atl_code code = atl_params_decode(table, header, ATL_COUNT(header), arena, &message, NULL);
-    atl_assert(code == ATL_OK);
-    return message;
-}
-
-enum atl_code sdn_edit_settings(const struct sdn_edit *edit, const struct atl_message *table,
-                                ProtobufCMessage *message, struct atl_arena *arena, struct atl_error *err)
-{
-    ProtobufCMessage *given = sdn_message_convert(edit->table, edit->request, table, arena);
-    if (given == NULL)
-        return atl_fail(err, ATL_E_LIMIT, NULL, "the request has too many values");
-    (void)atl_message_clear(table, given, "id");
-    for (const char *const *key = sdn_list_split(text_of(edit, "delete", arena), arena); *key != NULL;
-         key++) {
-        if (atl_message_field(table, *key) == NULL || sdn_list_has("id type", *key))
-            return atl_fail(err, ATL_E_INVALID, "delete", "'%s' is not a setting that can be deleted", *key);
-        if (atl_message_given(table, given, *key))
-            return atl_fail(err, ATL_E_INVALID, "delete", "cannot set and delete '%s' at once", *key);
-        (void)atl_message_clear(table, message, *key);
-    }
-    struct atl_param *params = NULL;
-    size_t count = 0;
-    atl_params_encode(edit->table, edit->request, arena, &params, &count);
-    for (size_t i = 0; i < count; i++)
-        if (params[i].value[0] == '\0')
-            (void)atl_message_clear(table, message, params[i].name);
-    atl_message_merge(table, message, given, arena);
-    return ATL_OK;
+    if (edit->protocol != NULL)
+        return atl_arena_format(arena, "%s_%s", edit->protocol,
+                                strchr(edit->name, '_') != NULL ? "node" : "fabric");
+    return edit->type;
 }
 
 static int by_seq(const void *a, const void *b)
@@ -157,111 +78,135 @@ static enum atl_code accept_change(struct sdn_config *config, const struct sdn_c
     return ATL_OK;
 }
 
-static enum atl_code remove_section(struct sdn_config *config, enum sdn_config_file file, const char *name,
-                                    struct atl_arena *arena, struct atl_error *err)
+/* Finds the sections that name a removed one. A route map is in use only once its last entry is gone. */
+static enum atl_code check_unused(const struct sdn_config *after, enum sdn_config_file file, const char *name,
+                                  struct atl_arena *arena, struct atl_error *err)
 {
-    struct sdn_config after = *config;
-    sdn_config_put(&after, file, name, NULL, arena);
     const bool is_rule = file == SDN_ROUTE_RULES;
     const struct sdn_reference gone = {
         .file = file,
         .name = is_rule ? atl_arena_strndup(arena, name, (size_t)(strrchr(name, '_') - name)) : name};
     const char *users =
-        sdn_reference_holds(&after, &gone) ? NULL : sdn_config_users(&after, file, gone.name, arena);
+        sdn_reference_holds(after, &gone) ? NULL : sdn_config_users(after, file, gone.name, arena);
     if (users != NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "%s '%s' is in use by %s",
-                        is_rule ? "route map" : sdn_file_kinds[file].word, gone.name, users);
-    *config = after;
+                        is_rule ? "route map" : sdn_file_kinds[file].noun, gone.name, users);
     return ATL_OK;
 }
 
-static enum atl_code find_target(const struct sdn_config *config, const struct sdn_edit *edit,
-                                 const char *name, struct atl_arena *arena, struct atl_error *err)
+/* Gives a changed prefix list entries of its own, which may be changed in place. */
+static enum atl_code copy_entries(struct atl_change *change, struct atl_arena *arena, struct atl_error *err)
 {
-    const struct sdn_file_kind *kind = &sdn_file_kinds[edit->file];
-    const struct atl_section *old = sdn_config_find(config, edit->file, name);
-    if (config->fault != NULL)
-        return atl_fail(err, ATL_E_STATE, NULL, "%s", config->fault);
-    if (old != NULL && edit->verb == SDN_CREATE)
-        return atl_fail(err, ATL_E_EXISTS, NULL, "%s '%s' already exists", kind->word, name);
-    if (old == NULL && edit->verb != SDN_CREATE)
-        return atl_fail(err, ATL_E_ABSENT, NULL, "%s '%s' does not exist", kind->word, name);
-    return atl_digest_check(config->files[edit->file].digest, text_of(edit, "digest", arena), err);
+    const struct atl_message *table = sdn_file_kinds[SDN_PREFIX_LISTS].table;
+    change->after = change->section->message = atl_message_convert(table, change->after, table, arena);
+    if (change->after == NULL)
+        return atl_fail(err, ATL_E_STATE, NULL, "'%s' has a faulty entry; delete the list", change->id);
+    return ATL_OK;
+}
+
+/* Applies the change to `after`, which is a copy of the configuration. */
+static enum atl_code change_file(struct sdn_config *after, enum sdn_config_file file,
+                                 struct atl_change *change, struct atl_arena *arena, struct atl_error *err)
+{
+    struct atl_objects objects = sdn_config_open(after, file, arena);
+    if (after->fault != NULL)
+        return atl_fail(err, ATL_E_STATE, NULL, "%s", after->fault);
+    ATL_TRY(atl_objects_change(&objects, change, err));
+    if (file == SDN_PREFIX_LISTS && change->after != NULL)
+        ATL_TRY(copy_entries(change, arena, err));
+    sdn_config_put(after, file, &objects);
+    return ATL_OK;
 }
 
 enum atl_code sdn_config_edit(struct sdn_config *config, const struct sdn_edit *edit, struct atl_arena *arena,
                               struct atl_error *err)
 {
-    const struct atl_message *table = sdn_file_kinds[edit->file].table;
-    const char *name = sdn_request_section(config, edit->file, edit->table, edit->request, arena);
-    ATL_TRY(find_target(config, edit, name, arena, err));
-    if (edit->verb == SDN_DELETE)
-        return remove_section(config, edit->file, name, arena, err);
-    const struct atl_section *old = sdn_config_find(config, edit->file, name);
-    const char *asked = type_of(edit, name, arena);
-    const char *type = old != NULL ? atl_message_text(table, old->message, "type", arena) : asked;
+    const char *name = edit->name;
+    const char *asked = type_of(edit, arena);
+    struct atl_change change = {
+        .verb = edit->verb, .table = edit->table, .input = edit->request, .id = name, .type = asked};
+    struct sdn_config after = *config;
+    ATL_TRY(change_file(&after, edit->file, &change, arena, err));
+    if (edit->verb == ATL_DELETE) {
+        ATL_TRY(check_unused(&after, edit->file, name, arena, err));
+        *config = after;
+        return ATL_OK;
+    }
+
+    const char *type = atl_message_text(sdn_file_kinds[edit->file].table, change.after, "type", arena);
     if (asked != NULL && strcmp(asked, type) != 0)
         return atl_fail(err, ATL_E_INVALID, "protocol", "the protocol of '%s' cannot change", name);
-    ProtobufCMessage *message = new_section(table, name, type, arena);
-    if (old != NULL)
-        atl_message_merge(table, message, old->message, arena);
-    if (edit->file == SDN_PREFIX_LISTS) /* number_entries() changes the entries */
-        message = sdn_message_convert(table, message, table, arena);
-    if (message == NULL)
-        return atl_fail(err, ATL_E_STATE, NULL, "'%s' has a faulty entry; delete the list", name);
-    ATL_TRY(sdn_edit_settings(edit, table, message, arena, err));
-    fill_defaults(edit, message, arena);
-    struct sdn_config after = *config;
-    sdn_config_put(&after, edit->file, name, message, arena);
+    fill_defaults(edit, change.after, arena);
     return accept_change(config, &after, edit->file, name, err);
 }
 
-static enum atl_code edit_entries(Atoll__Sdn__V1__PrefixListSettings *list, const struct sdn_edit *edit,
+/* --- the entries of a prefix list --- */
+
+/* Removes the deleted settings from an entry, and sets the given ones. */
+static enum atl_code change_entry(Atoll__Sdn__V1__PrefixRule **entry, const struct sdn_prefix_edit *edit,
                                   struct atl_arena *arena, struct atl_error *err)
 {
-    const struct atl_message *table = &atl_msg_sdn_v1_PrefixRule;
-    if (edit->verb == SDN_CREATE && list->n_entries >= LIST_ITEMS_MAX)
-        return atl_fail(err, ATL_E_LIMIT, NULL, "a prefix list has at most %d entries", LIST_ITEMS_MAX);
-    if (edit->verb == SDN_CREATE) {
-        pb_sdn_prefix_list_settings_add_entries(
-            list, arena, NULL, (void *)sdn_message_convert(edit->table, edit->request, table, arena));
-        return ATL_OK;
+    const struct atl_message *table = &atl_msg_sdn_v1_PrefixRuleSettings; /* it requires no field */
+    const Atoll__Sdn__V1__PrefixRuleSettings *given =
+        edit->settings ?: pb_sdn_prefix_rule_settings_new(arena);
+    ProtobufCMessage *rule =
+        *entry != NULL ? atl_message_convert(&atl_msg_sdn_v1_PrefixRule, &(*entry)->base, table, arena)
+                       : &pb_sdn_prefix_rule_settings_new(arena)->base;
+    atl_assert(rule != NULL);
+
+    for (const char *const *name = sdn_list_split(edit->deleted, arena); *name != NULL; name++) {
+        const struct atl_deletion deletion = {.name = *name,
+                                              .is_known = atl_message_field(table, *name) != NULL,
+                                              .is_required = sdn_list_has("action prefix", *name),
+                                              .is_set = atl_message_given(table, &given->base, *name)};
+        ATL_TRY(atl_deletion_check(deletion, err));
+        (void)atl_message_clear(table, rule, *name);
     }
-    uint64_t seq = 0;
-    size_t at = 0;
-    (void)atl_uint_from_text(text_of(edit, "url_seq", arena), &seq); /* the contract has checked it */
-    while (at < list->n_entries && list->entries[at]->seq != seq)
-        at++;
-    if (at == list->n_entries)
-        return atl_fail(err, ATL_E_ABSENT, "url_seq", "the prefix list has no entry %" PRIu64, seq);
-    if (edit->verb == SDN_DELETE) {
-        list->entries[at] = list->entries[--list->n_entries];
-        return ATL_OK;
-    }
-    const struct atl_message *open = &atl_msg_sdn_v1_PrefixRuleSettings; /* it requires no field */
-    ProtobufCMessage *rule = sdn_message_convert(table, &list->entries[at]->base, open, arena);
-    enum atl_code code = sdn_edit_settings(edit, open, rule, arena, err);
-    list->entries[at] = (void *)sdn_message_convert(open, rule, table, arena);
-    if (code == ATL_OK && list->entries[at] == NULL)
-        return atl_fail(err, ATL_E_INVALID, "delete", "an entry needs an action and a prefix");
-    return code;
+
+    atl_message_merge(table, rule, &given->base, arena);
+    *entry = atl_message_convert(table, rule, &atl_msg_sdn_v1_PrefixRule, arena);
+    return *entry != NULL ? ATL_OK
+                          : atl_fail(err, ATL_E_INVALID, "prefix", "an entry needs an action and a prefix");
 }
 
-enum atl_code sdn_config_edit_prefix(struct sdn_config *config, const struct sdn_edit *edit,
+static enum atl_code edit_entries(Atoll__Sdn__V1__PrefixListSettings *list,
+                                  const struct sdn_prefix_edit *edit, struct atl_arena *arena,
+                                  struct atl_error *err)
+{
+    if (edit->verb == ATL_POST && list->n_entries >= LIST_ITEMS_MAX)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "a prefix list has at most %d entries", LIST_ITEMS_MAX);
+    if (edit->verb == ATL_POST) {
+        Atoll__Sdn__V1__PrefixRule *entry = NULL;
+        ATL_TRY(change_entry(&entry, edit, arena, err));
+        pb_sdn_prefix_list_settings_add_entries(list, arena, NULL, entry);
+        return ATL_OK;
+    }
+
+    size_t at = 0;
+    while (at < list->n_entries && list->entries[at]->seq != edit->seq)
+        at++;
+    if (at == list->n_entries)
+        return atl_fail(err, ATL_E_ABSENT, "url_seq", "the prefix list has no entry %" PRIu32, edit->seq);
+    if (edit->verb == ATL_PUT)
+        return change_entry(&list->entries[at], edit, arena, err);
+    list->entries[at] = list->entries[--list->n_entries];
+    return ATL_OK;
+}
+
+enum atl_code sdn_config_edit_prefix(struct sdn_config *config, const struct sdn_prefix_edit *edit,
                                      struct atl_arena *arena, struct atl_error *err)
 {
-    const struct atl_message *table = &atl_msg_sdn_v1_PrefixList;
-    const char *name = text_of(edit, "id", arena);
-    struct sdn_edit of_list = *edit;
-    of_list.verb = SDN_UPDATE;
-    ATL_TRY(find_target(config, &of_list, name, arena, err));
-    Atoll__Sdn__V1__PrefixList *list = (void *)sdn_message_convert(
-        table, sdn_config_find(config, SDN_PREFIX_LISTS, name)->message, table, arena);
-    if (list == NULL)
-        return atl_fail(err, ATL_E_STATE, NULL, "'%s' has a faulty entry; delete the list", name);
+    /* The list itself gets an update without settings, which finds it and checks the digest. */
+    Atoll__Sdn__V1__UpdatePrefixListRequest update = pb_sdn_update_prefix_list_request();
+    pb_sdn_update_prefix_list_request_set_id(&update, edit->list);
+    pb_sdn_update_prefix_list_request_set_digest(&update, edit->digest);
+    struct atl_change change = {
+        .verb = ATL_PUT, .table = &atl_msg_sdn_v1_UpdatePrefixListRequest, .input = &update.base};
+    struct sdn_config after = *config;
+    ATL_TRY(change_file(&after, SDN_PREFIX_LISTS, &change, arena, err));
+
+    Atoll__Sdn__V1__PrefixList *list = change.after;
     ATL_TRY(edit_entries(list->settings, edit, arena, err));
     number_entries(list->settings);
-    struct sdn_config after = *config;
-    sdn_config_put(&after, SDN_PREFIX_LISTS, name, &list->base, arena);
-    return accept_change(config, &after, SDN_PREFIX_LISTS, name, err);
+    return accept_change(config, &after, SDN_PREFIX_LISTS, edit->list, err);
 }

@@ -2,27 +2,25 @@
 #ifndef SDN_CORE_ZONES_EDIT_H
 #define SDN_CORE_ZONES_EDIT_H
 
+#include "atoll/sdn/v1/routing.pb-c.h"
 #include "core/zones/config.h"
-
-enum sdn_verb { SDN_CREATE, SDN_UPDATE, SDN_DELETE };
-enum sdn_verb sdn_verb_of(const struct atl_rpc *rpc);
 
 /* The change of one section. The request's parameters that the file's table knows become its settings. */
 struct sdn_edit {
-    enum sdn_verb verb;
+    enum atl_verb verb;
     enum sdn_config_file file;
+    const char *name;                /* of the section */
+    const char *type;                /* of a new zone or controller */
+    const char *protocol;            /* of a fabric or its node; NULL: it stays */
     const struct atl_message *table; /* of the request */
     const ProtobufCMessage *request;
     uint8_t random[SDN_MAC_BYTES]; /* for the MAC address of a zone's gateways */
 };
 
-/*
- * Returns the name of the section that a request means. A subnet's name depends on the zone of its vnet, so
- * that vnet must exist.
- */
-const char *sdn_request_section(const struct sdn_config *config, enum sdn_config_file file,
-                                const struct atl_message *table, const ProtobufCMessage *request,
-                                struct atl_arena *arena);
+/* Returns the id of a subnet that is given by its id or as a network. The id begins with the zone of the
+ * vnet. */
+const char *sdn_subnet_name(const struct sdn_config *config, const char *vnet_name, const char *subnet,
+                            struct atl_arena *arena);
 
 /*
  * Changes the configuration, or leaves it as it was. A fault that other sections already have does not stop
@@ -32,21 +30,20 @@ const char *sdn_request_section(const struct sdn_config *config, enum sdn_config
 ATL_MUST_CHECK enum atl_code sdn_config_edit(struct sdn_config *config, const struct sdn_edit *edit,
                                              struct atl_arena *arena, struct atl_error *err);
 
-/* The same for one entry of a prefix list. The request names the list by `id` and the entry by `url_seq`. */
-ATL_MUST_CHECK enum atl_code sdn_config_edit_prefix(struct sdn_config *config, const struct sdn_edit *edit,
+/* The change of one entry of a prefix list. */
+struct sdn_prefix_edit {
+    enum atl_verb verb;
+    const char *list;
+    uint32_t seq;                                       /* of the entry to change or remove */
+    const Atoll__Sdn__V1__PrefixRuleSettings *settings; /* may be NULL */
+    const char *deleted;                                /* names of settings, or NULL */
+    const char *digest;
+};
+
+/* Like sdn_config_edit(). */
+ATL_MUST_CHECK enum atl_code sdn_config_edit_prefix(struct sdn_config *config,
+                                                    const struct sdn_prefix_edit *edit,
                                                     struct atl_arena *arena, struct atl_error *err);
-
-/*
- * Removes the settings in `delete`, and those that the request sets to an empty text. Then sets the others.
- * Errors: ATL_E_INVALID; ATL_E_LIMIT.
- */
-ATL_MUST_CHECK enum atl_code sdn_edit_settings(const struct sdn_edit *edit, const struct atl_message *table,
-                                               ProtobufCMessage *message, struct atl_arena *arena,
-                                               struct atl_error *err);
-
-/* Makes a message of `table` from the parameters that it shares with another message. */
-ProtobufCMessage *sdn_message_convert(const struct atl_message *from_table, const ProtobufCMessage *from,
-                                      const struct atl_message *table, struct atl_arena *arena);
 
 /* --- rows.c --- */
 

@@ -32,7 +32,7 @@ static enum atl_code add_file(struct sdn_frr_writer *writer, enum sdn_config_fil
     struct atl_section *sections = atl_arena_array(writer->arena, struct atl_section, count + 1);
     for (size_t i = 0; i < count; i++) {
         if (!atl_message_given(table, messages[i], "id") || !atl_message_given(table, messages[i], "type"))
-            return atl_fail(err, ATL_E_INVALID, NULL, "a %s has no id or type", sdn_file_kinds[file].word);
+            return atl_fail(err, ATL_E_INVALID, NULL, "a %s has no id or type", sdn_file_kinds[file].noun);
         sections[i] = (struct atl_section){.name = "", .message = messages[i]};
     }
     ATL_BUF_AT_EXIT struct atl_buf text = {0};

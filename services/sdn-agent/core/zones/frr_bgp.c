@@ -58,7 +58,7 @@ static uint32_t choose_asn(const struct router *router)
 static struct router make_router(struct sdn_frr_writer *writer)
 {
     const Atoll__Sdn__V1__Routing *routing = writer->routing;
-    const struct sdn_sections *zones = &writer->config.files[SDN_ZONES];
+    const struct atl_objects *zones = &writer->config.files[SDN_ZONES];
     struct router router = {.writer = writer, .node = routing->node};
     for (size_t i = 0; i < routing->n_sessions; i++) {
         const Atoll__Sdn__V1__Controller *controller = controller_of(&router, i);

@@ -55,17 +55,17 @@ static uint32_t find_vni(const struct sdn_private_edit *edit)
 }
 
 /* The parameters end with one that has no name. Those without a value are left out. */
-static enum atl_code create_section(const struct sdn_private_edit *edit, enum sdn_config_file file,
-                                    const struct atl_message *table, const struct atl_param *params,
-                                    struct atl_error *err)
+static enum atl_code create_section(const struct sdn_private_edit *edit, struct sdn_edit change,
+                                    const struct atl_param *params, struct atl_error *err)
 {
     size_t count = 0;
     while (params[count].name != NULL)
         count++;
     ProtobufCMessage *request = NULL;
-    enum atl_code code = atl_params_decode(table, params, count, edit->arena, &request, NULL);
+    enum atl_code code = atl_params_decode(change.table, params, count, edit->arena, &request, NULL);
     atl_assert(code == ATL_OK);
-    struct sdn_edit change = {.verb = SDN_CREATE, .file = file, .table = table, .request = request};
+    change.verb = ATL_POST;
+    change.request = request;
     memcpy(change.random, edit->random, sizeof change.random);
     for (size_t k = 0; k < ATL_COUNT(edit->configs) && code == ATL_OK; k++)
         code = sdn_config_edit(edit->configs[k], &change, edit->arena, err);
@@ -106,9 +106,29 @@ enum atl_code sdn_private_create(const struct sdn_private_edit *edit,
     if (sdn_config_zone(files, request->name) != NULL || sdn_config_vnet(files, request->name) != NULL)
         return atl_fail(err, ATL_E_EXISTS, "name", "a zone or vnet '%s' already exists", request->name);
     ATL_TRY(check_range(edit, &network, err));
-    ATL_TRY(create_section(edit, SDN_ZONES, &atl_msg_sdn_v1_CreateZoneRequest, zone, err));
-    ATL_TRY(create_section(edit, SDN_VNETS, &atl_msg_sdn_v1_CreateVnetRequest, vnet, err));
-    return create_section(edit, SDN_SUBNETS, &atl_msg_sdn_v1_CreateSubnetRequest, subnet, err);
+
+    const char *name = request->name;
+    const struct sdn_edit new_zone = {
+        .file = SDN_ZONES, .name = name, .type = "vxlan", .table = &atl_msg_sdn_v1_CreateZoneRequest};
+    const struct sdn_edit new_vnet = {
+        .file = SDN_VNETS, .name = name, .table = &atl_msg_sdn_v1_CreateVnetRequest};
+    const struct sdn_edit new_subnet = {.file = SDN_SUBNETS,
+                                        .name = sdn_subnet_id(name, &network, arena),
+                                        .table = &atl_msg_sdn_v1_CreateSubnetRequest};
+    ATL_TRY(create_section(edit, new_zone, zone, err));
+    ATL_TRY(create_section(edit, new_vnet, vnet, err));
+    return create_section(edit, new_subnet, subnet, err);
+}
+
+static void remove_section(struct sdn_config *config, enum sdn_config_file file, const char *name,
+                           struct atl_arena *arena)
+{
+    struct atl_objects objects = sdn_config_open(config, file, arena);
+    const struct atl_section *section = sdn_config_find(config, file, name);
+    if (section == NULL)
+        return;
+    atl_objects_remove(&objects, section);
+    sdn_config_put(config, file, &objects);
 }
 
 static enum atl_code remove_network(struct sdn_config *config, const char *name, struct atl_arena *arena,
@@ -116,14 +136,14 @@ static enum atl_code remove_network(struct sdn_config *config, const char *name,
 {
     const Atoll__Sdn__V1__Vnet *vnet = sdn_config_vnet(config, name);
     if (vnet != NULL && vnet->zone != NULL && strcmp(vnet->zone, name) == 0)
-        sdn_config_put(config, SDN_VNETS, name, NULL, arena);
+        remove_section(config, SDN_VNETS, name, arena);
     const char *users = sdn_config_users(config, SDN_ZONES, name, arena);
     if (users != NULL)
         return atl_fail(err, ATL_E_STATE, "name", "zone '%s' is in use by %s", name, users);
     const struct sdn_range subnets = sdn_config_subnets(config, name);
     for (size_t i = 0; i < subnets.count; i++)
-        sdn_config_put(config, SDN_SUBNETS, subnets.items[i]->name, NULL, arena);
-    sdn_config_put(config, SDN_ZONES, name, NULL, arena);
+        remove_section(config, SDN_SUBNETS, subnets.items[i]->name, arena);
+    remove_section(config, SDN_ZONES, name, arena);
     return ATL_OK;
 }
 

@@ -15,13 +15,13 @@ enum { SMALL = 1, LARGE = 2 };
 struct sdn_probe sdn_probe_begin(const struct sdn_config *config, const Atoll__Sdn__V1__ProbeRequest *request,
                                  const char *node, struct atl_arena *arena)
 {
-    const struct sdn_sections *vnets = &config->files[SDN_VNETS];
+    const struct atl_objects *vnets = &config->files[SDN_VNETS];
     struct sdn_probe probe = {.request = request,
                               .vnets = atl_arena_array(arena, struct sdn_probe_vnet, vnets->count + 1)};
     while (probe.own < request->n_nodes && strcmp(request->nodes[probe.own], node) != 0)
         probe.own++;
     for (size_t i = 0; i < vnets->count && probe.own < request->n_nodes; i++) {
-        const Atoll__Sdn__V1__Vnet *vnet = (const void *)vnets->by_name[i]->message;
+        const Atoll__Sdn__V1__Vnet *vnet = (const void *)config->by_name[SDN_VNETS][i]->message;
         const Atoll__Sdn__V1__Zone *zone = sdn_config_zone(config, vnet->zone);
         if (!sdn_zone_is(zone, "simple") && sdn_zone_has_node(zone, node) &&
             (request->vnet == NULL || strcmp(request->vnet, vnet->id) == 0))

@@ -92,7 +92,7 @@ static void add_user(struct atl_buf *users, enum sdn_config_file file, const cha
 {
     const char *node = file == SDN_FABRICS ? strchr(name, '_') : NULL;
     atl_buf_printf(users, "%s%s %s", users->length > 0 ? ", " : "",
-                   node != NULL ? "node" : sdn_file_kinds[file].word, node != NULL ? node + 1 : name);
+                   node != NULL ? "node" : sdn_file_kinds[file].noun, node != NULL ? node + 1 : name);
 }
 
 const char *sdn_config_users(const struct sdn_config *config, enum sdn_config_file file, const char *name,

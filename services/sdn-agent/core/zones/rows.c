@@ -106,7 +106,7 @@ static void add_identity(struct params *row, enum sdn_config_file file, const st
     else if (file == SDN_FABRICS && sdn_fabric_is_member((const void *)section->message))
         add_parts(row, section->name, "fabric_id", "node_id");
     else
-        add_param(row, file == SDN_FABRICS || file == SDN_PREFIX_LISTS ? "id" : sdn_file_kinds[file].word,
+        add_param(row, file == SDN_FABRICS || file == SDN_PREFIX_LISTS ? "id" : sdn_file_kinds[file].noun,
                   section->name);
 }
 
@@ -176,14 +176,16 @@ ProtobufCMessage *sdn_view_row(const struct sdn_view *view, const char *name, st
 
 const char *const *sdn_view_names(const struct sdn_view *view, struct atl_arena *arena)
 {
-    const struct sdn_sections *one = &view->shown->files[view->file];
-    const struct sdn_sections *other = view->waiting != NULL ? &view->waiting->files[view->file] : one;
+    const struct atl_objects *one = &view->shown->files[view->file];
+    const struct atl_objects *other = view->waiting != NULL ? &view->waiting->files[view->file] : one;
+    const struct atl_section *const *left = view->shown->by_name[view->file];
+    const struct atl_section *const *right = (view->waiting ?: view->shown)->by_name[view->file];
     const char **names = atl_arena_array(arena, const char *, one->count + other->count + 1);
     size_t count = 0;
     for (size_t i = 0, k = 0; i < one->count || k < other->count;) {
-        const bool takes_one = k == other->count || (i < one->count && strcmp(one->by_name[i]->name,
-                                                                              other->by_name[k]->name) <= 0);
-        const char *name = takes_one ? one->by_name[i++]->name : other->by_name[k++]->name;
+        const bool takes_one =
+            k == other->count || (i < one->count && strcmp(left[i]->name, right[k]->name) <= 0);
+        const char *name = takes_one ? left[i++]->name : right[k++]->name;
         if (count == 0 || strcmp(names[count - 1], name) != 0)
             names[count++] = name;
     }
@@ -197,8 +199,8 @@ bool sdn_config_differs(const struct sdn_config *one, const struct sdn_config *o
             return true;
         for (size_t i = 0; i < one->files[file].count; i++) {
             ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-            const struct atl_section *left = one->files[file].by_name[i];
-            const struct atl_section *right = other->files[file].by_name[i];
+            const struct atl_section *left = one->by_name[file][i];
+            const struct atl_section *right = other->by_name[file][i];
             const struct params old = settings_of(file, left, &arena);
             const struct params new = settings_of(file, right, &arena);
             if (strcmp(left->name, right->name) != 0 || describe_changes(file, &old, &new) != NULL)

@@ -147,7 +147,7 @@ static bool add_subnet(struct rules *rules, const Atoll__Sdn__V1__Subnet *subnet
 static struct rules collect_elements(const struct sdn_config *config, const char *node,
                                      struct atl_arena *arena)
 {
-    const struct sdn_sections *vnets = &config->files[SDN_VNETS];
+    const struct atl_objects *vnets = &config->files[SDN_VNETS];
     struct rules rules = {.config = config, .node = node, .arena = arena};
     bool *has_gateway = atl_arena_array(arena, bool, vnets->count + 1);
     for (size_t i = 0; i < config->files[SDN_ZONES].count; i++)
