@@ -10,6 +10,7 @@
 #include "backup/file_stream.h"
 #include "backup/format/posix_acl.h"
 #include "backup/format/tar.h"
+#include "pure/foreign.h"
 #include "pure/text.h"
 
 enum { BLOCK_BYTES = 1 << 18 };
@@ -186,7 +187,8 @@ static enum atl_code read_member(struct atl_tar_reader *reader, const struct atl
     }
     /* A name that is not ASCII causes a warning, but keeps its bytes. */
     const char *reason = archive_error_string(reader->in);
-    const bool is_harmless = is_template || (reason != NULL && strstr(reason, "convert") != NULL);
+    const bool is_harmless =
+        is_template || (reason != NULL && atl_foreign_says(reason, ATL_LIBARCHIVE_NAME_IS_UNCONVERTED));
     if (result != ARCHIVE_OK && (result != ARCHIVE_WARN || !is_harmless))
         return fail_damaged(reader, reason, err);
     if (!convert_entry(reader, from))

@@ -38,6 +38,11 @@ static const struct message ifupdown[] = {
     {0},
 };
 
+static const struct message libarchive[] = {
+    {"convert", .cause = ATL_LIBARCHIVE_NAME_IS_UNCONVERTED},
+    {0},
+};
+
 static const struct message libc[] = {
     {"No space left on device", .cause = ATL_LIBC_DISK_IS_FULL},
     {0},
@@ -59,6 +64,12 @@ static const struct message lvm[] = {
 
 static const struct message mount[] = {
     {"not supported", .cause = ATL_MOUNT_LACKS_KERNEL_DRIVER},
+    {0},
+};
+
+/* The API of a Proxmox VE host that the importer reads. */
+static const struct message pve[] = {
+    {"no content", .cause = ATL_PVE_LOG_IS_EMPTY, .match = EQUALS},
     {0},
 };
 
@@ -102,8 +113,8 @@ static bool matches(const struct message *message, const char *text)
 
 bool atl_foreign_says(const char *text, enum atl_foreign_cause cause)
 {
-    static const struct message *const tables[] = {apt, etcd,  ifupdown, libc,     libvirt,
-                                                   lvm, mount, qemu,     qemu_img, zfs};
+    static const struct message *const tables[] = {apt, etcd,  ifupdown, libarchive, libc,     libvirt,
+                                                   lvm, mount, pve,      qemu,       qemu_img, zfs};
     bool has_row = false;
     for (size_t i = 0; i < ATL_COUNT(tables); i++) {
         for (const struct message *message = tables[i]; message->words != NULL; message++) {

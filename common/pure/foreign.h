@@ -15,7 +15,8 @@ enum atl_foreign_cause {
     ATL_ETCD_IS_UNHEALTHY,
     ATL_ETCD_LACKS_MEMBER,
     ATL_IFUPDOWN_HAS_FAILED, /* this line of its output reports an error */
-    ATL_LIBC_DISK_IS_FULL,   /* from any program that prints strerror() */
+    ATL_LIBARCHIVE_NAME_IS_UNCONVERTED,
+    ATL_LIBC_DISK_IS_FULL, /* from any program that prints strerror() */
     ATL_LIBVIRT_JOB_IS_NOT_READY,
     ATL_LIBVIRT_UUID_IS_TAKEN,
     ATL_LVM_IS_FULL,
@@ -23,6 +24,7 @@ enum atl_foreign_cause {
     ATL_LVM_LACKS_GROUP,
     ATL_LVM_NAME_IS_TAKEN,
     ATL_MOUNT_LACKS_KERNEL_DRIVER,
+    ATL_PVE_LOG_IS_EMPTY, /* the only line of a task that has not written one yet */
     ATL_QEMU_IMG_LACKS_BITMAP,
     ATL_QEMU_IMG_LACKS_SNAPSHOT,
     ATL_QEMU_LACKS_KEY,

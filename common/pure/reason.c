@@ -30,6 +30,32 @@ static const struct {
     {"already exists", ATL_REASON_EXISTS},
 };
 
+static const struct {
+    const char *fragment;
+    enum atl_phrase phrase;
+    bool is_start;
+} phrases[] = {
+    {"type check", ATL_PHRASE_WRONG_TYPE, false},
+    {"name: property is missing", ATL_PHRASE_NAME_IS_MISSING, false},
+    {"storage '", ATL_PHRASE_NAMES_STORAGE, true},
+    {"successfully imported ", ATL_PHRASE_VOLUME_IMPORTED, true},
+    {"the server answers with status 400", ATL_PHRASE_MESSAGE_REJECTED, true},
+    {"the server answers with status 413", ATL_PHRASE_MESSAGE_REJECTED, true},
+    {"the server answers with status 414", ATL_PHRASE_MESSAGE_REJECTED, true},
+    {"the server answers with status 422", ATL_PHRASE_MESSAGE_REJECTED, true},
+    {"the server answers with status 431", ATL_PHRASE_MESSAGE_REJECTED, true},
+};
+
+bool atl_reason_has_phrase(const char *text, enum atl_phrase phrase)
+{
+    for (size_t i = 0; i < ATL_COUNT(phrases); i++) {
+        const char *found = phrases[i].phrase == phrase ? strstr(text, phrases[i].fragment) : NULL;
+        if (found != NULL && (found == text || !phrases[i].is_start))
+            return true;
+    }
+    return false;
+}
+
 enum atl_reason atl_reason_from_text(enum atl_code code, const char *text)
 {
     for (size_t i = 0; i < ATL_COUNT(released); i++)

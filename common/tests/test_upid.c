@@ -143,6 +143,18 @@ static void the_errors_of_older_nodes_get_reasons(void **state)
         assert_int_not_equal(atl_reason_code(reason), ATL_OK);
 }
 
+static void texts_without_a_code_have_phrases(void **state)
+{
+    (void)state;
+    assert_true(
+        atl_reason_has_phrase("invalid format - name: property is missing", ATL_PHRASE_NAME_IS_MISSING));
+    assert_true(atl_reason_has_phrase("storage 'a' is disabled", ATL_PHRASE_NAMES_STORAGE));
+    assert_false(atl_reason_has_phrase("cannot reach storage 'a'", ATL_PHRASE_NAMES_STORAGE));
+    assert_false(atl_reason_has_phrase("storage 'a' is disabled", ATL_PHRASE_WRONG_TYPE));
+    assert_true(atl_reason_has_phrase("the server answers with status 413", ATL_PHRASE_MESSAGE_REJECTED));
+    assert_false(atl_reason_has_phrase("the server answers with status 503", ATL_PHRASE_MESSAGE_REJECTED));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -150,6 +162,7 @@ int main(void)
         cmocka_unit_test(an_invalid_upid_is_refused),
         cmocka_unit_test(parts_that_do_not_fit_are_refused),
         cmocka_unit_test(filters_pass_matching_tasks),
+        cmocka_unit_test(texts_without_a_code_have_phrases),
         cmocka_unit_test(the_errors_of_older_nodes_get_reasons),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -11,6 +11,7 @@
 #include "io/fs.h"
 #include "io/handover.h"
 #include "io/wait.h"
+#include "pure/reason.h"
 #include "pure/text.h"
 #include "pure/upid.h"
 
@@ -24,7 +25,8 @@ static void print_line(const char *line, void *user)
 {
     (void)user;
     if (atl_log_line_read(line, NULL) != ATL_LINE_RESULT)
-        (void)fprintf(atl_text_begins(line, "successfully ") ? stdout : stderr, "%s\n", line);
+        (void)fprintf(atl_reason_has_phrase(line, ATL_PHRASE_VOLUME_IMPORTED) ? stdout : stderr, "%s\n",
+                      line);
 }
 
 /* An export keeps a file that exists, but writes to a pipe or a device. */

@@ -29,11 +29,11 @@ static const char *const hints[ATL_REASONS] = {
 /* The errors of single parameters have no reasons. */
 static const struct parameter_hint {
     const char *field; /* without its number */
-    const char *fragment;
+    enum atl_phrase phrase;
     const char *text;
 } parameter_hints[] = {
-    {"memory", "type check", "--memory is a number of MiB without a unit: write 2048 for 2 GiB"},
-    {"net", "name: property is missing",
+    {"memory", ATL_PHRASE_WRONG_TYPE, "--memory is a number of MiB without a unit: write 2048 for 2 GiB"},
+    {"net", ATL_PHRASE_NAME_IS_MISSING,
      "a container's interface needs a name, as in --net0 name=eth0,bridge=vmbr0"},
 };
 
@@ -43,7 +43,7 @@ static const char *find_parameter_hint(const char *field, const char *text)
     for (size_t i = 0; i < ATL_COUNT(parameter_hints); i++) {
         const struct parameter_hint *hint = &parameter_hints[i];
         if (strlen(hint->field) == length && strncmp(hint->field, field, length) == 0 &&
-            strstr(text, hint->fragment) != NULL)
+            atl_reason_has_phrase(text, hint->phrase))
             return hint->text;
     }
     return NULL;

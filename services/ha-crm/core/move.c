@@ -131,6 +131,7 @@ void crm_set_reason(struct crm_round *round, struct crm_guest *guest, const char
     if (crm_is(guest->record->why, why))
         return;
     guest->record->why = atl_arena_strdup(round->arena, why);
+    guest->record->has_why_is_failure = guest->record->why_is_failure = false;
     guest->changed = true;
 }
 

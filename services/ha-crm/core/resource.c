@@ -21,6 +21,7 @@ static void set_state(struct crm_round *round, struct crm_guest *guest, enum crm
     guest->changed = true;
     record->state = atl_arena_strdup(round->arena, crm_state_text(state));
     record->why = atl_arena_strdup(round->arena, why);
+    record->has_why_is_failure = record->why_is_failure = false;
     record->has_since = round->view->has_wall;
     record->since = round->view->wall;
     Atoll__Ha__V1__Decision *decision =
@@ -301,7 +302,7 @@ static void step_request_start(struct crm_round *round, struct crm_guest *guest)
         guest->record->ran_on = atl_arena_strdup(round->arena, round->node[guest->at].name);
         const char *why = guest->record->why ?: "start requested";
         crm_set_state(round, guest, CRM_STARTED, "%s%s", why,
-                      atl_text_begins(why, "move to ") ? "" : ": the guest is running");
+                      guest->record->why_is_failure ? "" : ": the guest is running");
     } else if (guest->record->has_next_try) {
         crm_try_again(round, guest);
     } else if (guest->outcome != CRM_NO_OUTCOME) {
@@ -357,6 +358,8 @@ static void step_move(struct crm_round *round, struct crm_guest *guest)
     crm_add_name(round, &guest->record->missed, &guest->record->n_missed, target);
     crm_order(round, guest, crm_desired_state(guest), "move to %s failed: %s", target,
               crm_failure_reason(guest));
+    if (guest->state == CRM_REQUEST_START)
+        pb_ha_resource_record_set_why_is_failure(guest->record, true);
 }
 
 static void step_freeze(struct crm_round *round, struct crm_guest *guest)

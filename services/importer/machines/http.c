@@ -5,6 +5,7 @@
 #include "io/random.h"
 #include "io/wait.h"
 #include "machines/reader.h"
+#include "pure/backoff.h"
 
 #define CONNECT_TIMEOUT (8 * ATL_SECOND)
 #define REQUEST_TIMEOUT (10 * ATL_MINUTE)
@@ -115,7 +116,7 @@ enum atl_code importer_reader_send(struct importer_reader *reader, struct import
     if (reader->client == NULL)
         reader->client = open_client(reader);
 
-    for (atl_ns pause = FIRST_PAUSE;; pause = 2 * pause < LONGEST_PAUSE ? 2 * pause : LONGEST_PAUSE) {
+    for (atl_ns pause = FIRST_PAUSE;; pause = atl_backoff_next(pause, FIRST_PAUSE, LONGEST_PAUSE)) {
         struct atl_error why = {0};
         const enum atl_code code = send_once(reader, request, &why);
         if (code == ATL_E_UNAUTHENTICATED)

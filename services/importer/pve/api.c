@@ -2,6 +2,7 @@
 #include "atoll/store/v1/identity.msg.h"
 #include "core/identity/encoding.h"
 #include "io/wait.h"
+#include "pure/foreign.h"
 #include "pure/text.h"
 #include "pure/url.h"
 #include "pve/worker.h"
@@ -177,7 +178,8 @@ static enum atl_code poll_task(struct followed_task *task, struct atl_error *err
                              &lines, NULL);
     for (size_t i = 0; i < atl_json_length(lines); i++) {
         const char *text = atl_json_text(atl_json_at(lines, i), "t");
-        if (atl_json_number(atl_json_at(lines, i), "n") <= task->lines || strcmp(text, "no content") == 0)
+        if (atl_json_number(atl_json_at(lines, i), "n") <= task->lines ||
+            atl_foreign_says(text, ATL_PVE_LOG_IS_EMPTY))
             continue;
         task->lines++;
         const enum atl_log_line kind = atl_log_line_read(text, &text);

@@ -12,6 +12,7 @@
 #include "core/template.h"
 #include "pure/backoff.h"
 #include "pure/lines.h"
+#include "pure/reason.h"
 #include "pure/text.h"
 
 enum {
@@ -191,14 +192,32 @@ void node_record_attempt(Atoll__Notification__V1__Delivery *delivery, char *erro
     delivery->next_try = now + pause_s;
 }
 
-bool node_was_rejected(const Atoll__Notification__V1__Delivery *delivery)
+bool node_is_rejection(long status)
 {
-    static const char *const statuses[] = {"400", "413", "414", "422", "431"};
-    const char *status = delivery->error != NULL ? atl_text_after(delivery->error, NODE_STATUS_ERROR) : NULL;
-    for (size_t i = 0; status != NULL && i < ATL_COUNT(statuses); i++)
-        if (strcmp(status, statuses[i]) == 0)
+    return status == 400 || status == 413 || status == 414 || status == 422 || status == 431;
+}
+
+void node_record_rejection(Atoll__Notification__V1__Queued *queued, const char *target, bool is_rejected,
+                           struct atl_arena *arena)
+{
+    char **targets = atl_arena_array(arena, char *, queued->n_rejected_by + 1);
+    size_t count = 0;
+    for (size_t i = 0; i < queued->n_rejected_by; i++)
+        if (strcmp(queued->rejected_by[i], target) != 0)
+            targets[count++] = queued->rejected_by[i];
+    if (is_rejected)
+        targets[count++] = atl_arena_strdup(arena, target);
+    queued->rejected_by = targets;
+    queued->n_rejected_by = count;
+}
+
+bool node_was_rejected(const Atoll__Notification__V1__Queued *queued,
+                       const Atoll__Notification__V1__Delivery *delivery)
+{
+    for (size_t i = 0; i < queued->n_rejected_by; i++)
+        if (atl_text_is(delivery->target, queued->rejected_by[i]))
             return true;
-    return false;
+    return delivery->error != NULL && atl_reason_has_phrase(delivery->error, ATL_PHRASE_MESSAGE_REJECTED);
 }
 
 bool node_is_delivery_due(const Atoll__Notification__V1__Delivery *delivery, int64_t now)

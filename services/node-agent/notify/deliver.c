@@ -118,15 +118,16 @@ static enum atl_code serve_target(struct atl_oneshot *call, const struct pass *p
             delivery->error = atl_arena_strdup(call->arena, "the target was removed or disabled");
             delivery->has_next_try = false;
         } else if (pass->ignores_pauses || node_is_delivery_due(delivery, atl_clock_wall_seconds())) {
-            bool is_sent = node_send_message(call, target, pass->all[i].content->message, &why) == ATL_OK;
-            node_record_attempt(delivery, is_sent ? NULL : atl_arena_strdup(call->arena, why.text),
+            const enum atl_code code = node_send_message(call, target, pass->all[i].content->message, &why);
+            node_record_rejection(pass->all[i].content, name, code == ATL_E_RANGE, call->arena);
+            node_record_attempt(delivery, code == ATL_OK ? NULL : atl_arena_strdup(call->arena, why.text),
                                 atl_clock_wall_seconds());
-        } else if (node_was_rejected(delivery))
+        } else if (node_was_rejected(pass->all[i].content, delivery))
             continue;
         else
             return ATL_OK;
         ATL_TRY(node_save_queued(call, &pass->all[i], err));
-        if (node_is_waiting(delivery) && !node_was_rejected(delivery))
+        if (node_is_waiting(delivery) && !node_was_rejected(pass->all[i].content, delivery))
             return ATL_OK;
     }
     return ATL_OK;

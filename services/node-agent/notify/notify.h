@@ -53,7 +53,8 @@ Atoll__Notification__V1__Delivery *node_new_delivery(struct atl_oneshot *call,
 
 /* --- send.c --- */
 
-/* Sends the message now. The error holds no secret. */
+/* Sends the message now. The error holds no secret.
+ * Errors: ATL_E_RANGE the target works, but rejects this message; others. */
 ATL_MUST_CHECK enum atl_code node_send_message(struct atl_oneshot *call,
                                                const Atoll__Notification__V1__Entry *target,
                                                const Atoll__Notification__V1__Message *message,

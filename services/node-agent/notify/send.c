@@ -144,9 +144,10 @@ static enum atl_code send_by_http(struct atl_oneshot *call, const Atoll__Notific
     if (node_send_http(call, &request, &response, &why) != ATL_OK)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s",
                         node_mask_secrets(why.text, &webhook->secrets, call->arena));
-    return response.status < HTTP_ERRORS
-               ? ATL_OK
-               : atl_fail(err, ATL_E_STATE, NULL, NODE_STATUS_ERROR "%ld", response.status);
+    if (response.status < HTTP_ERRORS)
+        return ATL_OK;
+    return atl_fail(err, node_is_rejection(response.status) ? ATL_E_RANGE : ATL_E_STATE, NULL,
+                    "the server answers with status %ld", response.status);
 }
 
 enum atl_code node_send_message(struct atl_oneshot *call, const Atoll__Notification__V1__Entry *target,

@@ -1,11 +1,10 @@
-/* The verb switch_port; see switch_port.h. */
+/* Adds a guest's link to a bridge of Open vSwitch, or removes it. */
 #include "apply/switch_port.h"
 
+#include "apply/vsctl.h"
 #include "atoll/network/v1/root.pb-c.h"
 #include "core/ports/port.h"
-#include "io/process.h"
 
-#define VSCTL_TIMEOUT (10 * ATL_SECOND)
 enum { WORDS_MAX = 32 };
 
 static const char *format_trunks(const struct sdn_vlans *vlans, struct atl_arena *arena)
@@ -46,19 +45,20 @@ enum atl_code sdn_verb_switch_port(struct sdn_call *call, const ProtobufCMessage
                                    struct atl_error *err)
 {
     const Atoll__Network__V1__SwitchPort *port = (const void *)input;
-    const char *argv[WORDS_MAX] = {"ovs-vsctl", "--timeout=5", "--", "--if-exists", "del-port", port->name};
-    const struct atl_process_options options = {.argv = argv, .capture = 4096, .timeout = VSCTL_TIMEOUT};
-    ATL_BUF_AT_EXIT struct atl_buf errors = {0};
+    const char *words[WORDS_MAX] = {"--", "--if-exists", "del-port", port->name};
     struct sdn_vlans vlans = {0};
     struct atl_error cause = {0};
     if (port->trunks != NULL && !sdn_vlans_read(port->trunks, &vlans))
         return atl_fail(err, ATL_E_INVALID, "trunks", "trunks must be VLANs from 1 to 4094");
     if (port->bridge != NULL)
-        add_port_words(port, &vlans, call->arena, argv + 6);
-    if (atl_process_run(&options, NULL, &errors, &cause) != ATL_OK)
+        add_port_words(port, &vlans, call->arena, words + 4);
+
+    char *warnings = NULL;
+    struct atl_tool tool = sdn_vsctl(words, 5, call->arena);
+    tool.ret_warnings = &warnings;
+    if (atl_tool_run(&tool, call->arena, NULL, &cause) != ATL_OK)
         return atl_fail(err, ATL_E_STATE, NULL, "Open vSwitch did not take the change: %s", cause.text);
-    if (port->bridge != NULL &&
-        errors.length > 0) /* ovs-vsctl succeeds even if the switch rejects the link */
-        return atl_fail(err, ATL_E_STATE, NULL, "Open vSwitch cannot use the port: %s", errors.data);
+    if (port->bridge != NULL && warnings[0] != '\0') /* it succeeds even if the switch rejects the link */
+        return atl_fail(err, ATL_E_STATE, NULL, "Open vSwitch cannot use the port: %s", warnings);
     return ATL_OK;
 }

@@ -2,20 +2,20 @@
 #include <string.h>
 
 #include "apply/routing.h"
+#include "apply/vsctl.h"
 #include "atoll/sdn/v1/root.pb-c.h"
-#include "io/process.h"
 #include "pure/lines.h"
 #include "pure/text.h"
 
-#define VSCTL_TIMEOUT (40 * ATL_SECOND)
-#define OUR_MARK      "external_ids:atoll=zone"
-enum { CAPTURE = 1 << 20, WORDS_PER_PORT = 24 };
+#define OUR_MARK "external_ids:atoll=zone"
+enum { WORDS_PER_PORT = 24 };
 
-static enum atl_code run_vsctl(const char *const *argv, struct atl_buf *output, struct atl_error *err)
+static enum atl_code run_vsctl(struct sdn_call *call, const char *const *words, char **ret_output,
+                               struct atl_error *err)
 {
-    const struct atl_process_options options = {.argv = argv, .capture = CAPTURE, .timeout = VSCTL_TIMEOUT};
+    const struct atl_tool tool = sdn_vsctl(words, 30, call->arena);
     struct atl_error cause = {0};
-    return atl_process_run(&options, output, NULL, &cause) == ATL_OK
+    return atl_tool_run(&tool, call->arena, ret_output, &cause) == ATL_OK
                ? ATL_OK
                : atl_fail(err, cause.code == ATL_E_ABSENT ? ATL_E_ABSENT : ATL_E_STATE, NULL,
                           "Open vSwitch did not take the uplinks: %s", cause.text);
@@ -56,23 +56,19 @@ enum atl_code sdn_verb_switch_uplinks(struct sdn_call *call, const ProtobufCMess
 {
     static const char key[] = "atoll-uplink=";
     const Atoll__Sdn__V1__SwitchUplinks *wanted = (const void *)input;
-    ATL_BUF_AT_EXIT struct atl_buf listing = {0};
-    (void)atl_buf_reserve(&listing, 0);
-    enum atl_code code =
-        run_vsctl((const char *const[]){"ovs-vsctl", "--timeout=30", "--bare", "--columns=external_ids",
-                                        "find", "port", OUR_MARK, NULL},
-                  &listing, err);
+    char *listing = NULL;
+    const enum atl_code code = run_vsctl(
+        call, ATL_ARGS("--bare", "--columns=external_ids", "find", "port", OUR_MARK), &listing, err);
     if (code != ATL_OK)
         return wanted->n_port == 0 ? ATL_OK : code; /* most nodes have no Open vSwitch */
     const char **argv =
-        atl_arena_array(call->arena, const char *, WORDS_PER_PORT *(wanted->n_port + 1) + listing.length);
-    const char **word = add_words(argv, (const char *const[]){"ovs-vsctl", "--timeout=30", NULL});
-    const char **first = word;
+        atl_arena_array(call->arena, const char *, WORDS_PER_PORT *(wanted->n_port + 1) + strlen(listing));
+    const char **word = argv;
     bool *exists = atl_arena_array(call->arena, bool, wanted->n_port + 1);
     const char **marks = atl_arena_array(call->arena, const char *, wanted->n_port + 1);
     for (size_t i = 0; i < wanted->n_port; i++)
         marks[i] = mark_of(wanted->port[i], call->arena);
-    char *at = listing.data;
+    char *at = listing;
     for (const char *item; (item = atl_text_item(&at, "\n")) != NULL;) {
         if (!atl_text_begins(item, key))
             continue;
@@ -88,5 +84,5 @@ enum atl_code sdn_verb_switch_uplinks(struct sdn_call *call, const ProtobufCMess
     }
     for (size_t i = 0; i < wanted->n_port; i++)
         word = exists[i] ? word : add_port(word, wanted->port[i], call->arena);
-    return word == first ? ATL_OK : run_vsctl(argv, NULL, err);
+    return word == argv ? ATL_OK : run_vsctl(call, argv, NULL, err);
 }

@@ -65,7 +65,7 @@ enum atl_code storage_ceph_send(Atoll__Ceph__V1__Job *job, struct atl_arena *are
                                               .type_name = is_one_of(job, "commands") ? "ceph" : "ceph-node",
                                               .entry = &entry};
     Atoll__Storage__V1__WorkerRequest *request =
-        storage_worker_request(&target, changes ? "change-ceph" : "read-ceph", arena);
+        storage_worker_request(&target, changes ? ATL_VERB_CHANGE_CEPH : ATL_VERB_READ_CEPH, arena);
     pb_storage_worker_request_set_volume(request, takes_disks ? "the-disks" : "the-daemons");
     request->ceph = job;
     const enum atl_code code =

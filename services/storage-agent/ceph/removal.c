@@ -16,7 +16,7 @@ static bool lies_on_cluster(struct storage_job *job, const struct storage_ceph *
     if (storage_settings(storage)->monhost == NULL)
         return true;
     const char *line =
-        storage_worker_encode(storage_worker_request(storage, "identify", &job->arena), &job->arena);
+        storage_worker_encode(storage_worker_request(storage, ATL_VERB_IDENTIFY, &job->arena), &job->arena);
     if (storage_worker_send(line, NULL, &job->arena, &reply, NULL) == ATL_OK && reply->n_findings == 1)
         return strcasecmp(reply->findings[0]->name, ceph->login.fsid) == 0;
     return storage_ceph_is_own(&ceph->facts, storage, storage->type_name);
@@ -33,7 +33,7 @@ static enum atl_code fail_unknown(struct storage_job *job, const struct atl_erro
 
 static enum atl_code check_no_volumes(struct storage_job *job, const struct storage_definition *storage)
 {
-    struct storage_worker_call call = {.verb = "list", .arena = &job->arena};
+    struct storage_worker_call call = {.verb = ATL_VERB_LIST, .arena = &job->arena};
     struct atl_error cause = {0};
     if (storage_worker_call(storage, &call, &cause) != ATL_OK)
         return fail_unknown(job, &cause);

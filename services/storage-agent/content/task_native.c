@@ -30,7 +30,7 @@ static enum atl_code export_snapshot(struct storage_stream *stream, const char *
                                 .call = {.volume = stream->volume.file,
                                          .snapshot = snapshot,
                                          .with_snapshots = stream->job->with_snapshots}};
-    ATL_TRY(storage_pump_start(&pump, "export", true, err));
+    ATL_TRY(storage_pump_start(&pump, ATL_VERB_EXPORT, true, err));
     return storage_pump_end(&pump, relay(stream, pump.fd, stream->fd, err), false, err);
 }
 
@@ -65,7 +65,7 @@ enum atl_code storage_import_native(struct storage_stream *stream, const struct 
                                 .call = {.volume = slot->temporary,
                                          .snapshot = stream->job->snapshot,
                                          .folder = slot->volume.format == STORAGE_SUBVOL}};
-    ATL_TRY(storage_pump_start(&pump, "import", false, err));
+    ATL_TRY(storage_pump_start(&pump, ATL_VERB_IMPORT, false, err));
     enum atl_code code = relay(stream, stream->fd, pump.fd, err);
     code = storage_pump_end(&pump, code, code == ATL_E_IO, err);
     return code == ATL_OK ? drop_snapshots(stream, slot->temporary, err) : code;

@@ -15,13 +15,10 @@ const char *storage_lock_path(const struct storage_definition *storage, struct a
     return atl_arena_format(arena, ".state/storage/lock/%s", storage_lock_name(storage, arena));
 }
 
-bool storage_verb_needs_lock(const char *verb)
+bool storage_verb_needs_lock(enum atl_worker_verb verb)
 {
-    static const char *const free_verbs[] = {"list", "inspect", "activate", "deactivate", "wipe"};
-    for (size_t i = 0; i < ATL_COUNT(free_verbs); i++)
-        if (strcmp(free_verbs[i], verb) == 0)
-            return false;
-    return true;
+    return verb != ATL_VERB_LIST && verb != ATL_VERB_INSPECT && verb != ATL_VERB_ACTIVATE &&
+           verb != ATL_VERB_DEACTIVATE && verb != ATL_VERB_WIPE;
 }
 
 bool storage_node_is_watched(const struct storage_fencing *fencing, const char *boot)

@@ -5,13 +5,14 @@
 #include "atoll/ha/v1/state.pb-c.h"
 #include "atoll/storage/v1/lock.pb-c.h"
 #include "core/config.h"
+#include "pure/worker_verb.h"
 
 /* Storages on one volume group have one lock. */
 const char *storage_lock_name(const struct storage_definition *storage, struct atl_arena *arena);
 const char *storage_lock_path(const struct storage_definition *storage, struct atl_arena *arena);
 
 /* False for the verbs of storage-worker that change nothing for other nodes. */
-bool storage_verb_needs_lock(const char *verb);
+bool storage_verb_needs_lock(enum atl_worker_verb verb);
 
 /* The files of high availability about one node. Each may be NULL. */
 struct storage_fencing {

@@ -18,7 +18,7 @@ enum atl_code storage_disks_send(Atoll__Disk__V1__Job *job, bool changes, struct
     entry.config = pb_storage_config_new(arena);
     const struct storage_definition node = {.id = "_disks", .type_name = "disks", .entry = &entry};
     Atoll__Storage__V1__WorkerRequest *request =
-        storage_worker_request(&node, changes ? "change-disks" : "read-disks", arena);
+        storage_worker_request(&node, changes ? ATL_VERB_CHANGE_DISKS : ATL_VERB_READ_DISKS, arena);
     pb_storage_worker_request_set_volume(request, "the-disks");
     request->disks = job;
     const enum atl_code code =

@@ -56,7 +56,7 @@ static enum atl_code find_files(struct chain *chain, const struct storage_volume
 static enum atl_code find_devices(struct chain *chain, const struct storage_volume *volume,
                                   struct atl_error *err)
 {
-    struct storage_worker_call call = {.verb = "list", .arena = &chain->arena};
+    struct storage_worker_call call = {.verb = ATL_VERB_LIST, .arena = &chain->arena};
     size_t capacity = 0;
     ATL_TRY(storage_worker_call(chain->storage, &call, err));
     for (size_t i = 0; i < call.reply->n_volumes; i++) {

@@ -63,7 +63,7 @@ static enum atl_code device_list(const struct storage_definition *storage, enum 
                                  uint32_t vmid, storage_list_fn *fn, void *user, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct storage_worker_call call = {.verb = "list", .vmid = vmid, .arena = &arena};
+    struct storage_worker_call call = {.verb = ATL_VERB_LIST, .vmid = vmid, .arena = &arena};
     if (content != STORAGE_CONTENTS && content != STORAGE_IMAGES && content != STORAGE_ROOTDIR)
         return ATL_OK;
     ATL_TRY(storage_worker_call(storage, &call, err));
@@ -83,7 +83,7 @@ enum atl_code device_describe(const struct storage_definition *storage, const ch
                               struct atl_arena *arena, const Atoll__Storage__V1__WorkerVolume **ret_volume,
                               struct atl_error *err)
 {
-    struct storage_worker_call call = {.verb = "inspect", .volume = name, .arena = arena};
+    struct storage_worker_call call = {.verb = ATL_VERB_INSPECT, .volume = name, .arena = arena};
     struct atl_error cause = {0};
     const enum atl_code code = storage_worker_call(storage, &call, &cause);
     if (code == ATL_E_ABSENT)
@@ -180,7 +180,7 @@ static enum atl_code device_remove(const struct storage_definition *storage,
 {
     struct atl_error cause = {0};
     const enum atl_code code =
-        change_inactive(storage, volume, &(struct storage_worker_call){.verb = "remove"}, &cause);
+        change_inactive(storage, volume, &(struct storage_worker_call){.verb = ATL_VERB_REMOVE}, &cause);
     *ret_existed = code == ATL_OK;
     if (code == ATL_OK)
         device_forget_replica(storage, volume);
@@ -192,7 +192,7 @@ static enum atl_code device_grow(const struct storage_definition *storage,
                                  struct atl_error *err)
 {
     struct storage_worker_call call = {
-        .verb = "resize", .volume = volume->file, .size_bytes = storage_size_round(size_bytes)};
+        .verb = ATL_VERB_RESIZE, .volume = volume->file, .size_bytes = storage_size_round(size_bytes)};
     struct storage_info info = {0};
     if (size_bytes > STORAGE_SIZE_MAX)
         return atl_fail(err, ATL_E_INVALID, "size", "%" PRIu64 " bytes exceed the maximum volume size",
@@ -232,8 +232,8 @@ static enum atl_code device_rename(const struct storage_definition *storage,
             return ATL_E_IO;
     if (device_describe(storage, to->file, &arena, &found, NULL) == ATL_E_ABSENT)
         device_forget_replica(storage, to);
-    return change_inactive(storage, volume, &(struct storage_worker_call){.verb = "rename", .to = to->file},
-                           err);
+    return change_inactive(storage, volume,
+                           &(struct storage_worker_call){.verb = ATL_VERB_RENAME, .to = to->file}, err);
 }
 
 static enum atl_code device_make_base(const struct storage_definition *storage,
@@ -241,13 +241,14 @@ static enum atl_code device_make_base(const struct storage_definition *storage,
                                       struct atl_error *err)
 {
     ATL_TRY(device_rename(storage, volume, base, err));
-    return storage_worker_call(storage,
-                               &(struct storage_worker_call){.verb = "protect", .volume = base->file}, err);
+    return storage_worker_call(
+        storage, &(struct storage_worker_call){.verb = ATL_VERB_PROTECT, .volume = base->file}, err);
 }
 
 /* --- snapshots --- */
 
-static struct storage_worker_call snapshot_call(const struct storage_snapshot *snapshot, const char *verb)
+static struct storage_worker_call snapshot_call(const struct storage_snapshot *snapshot,
+                                                enum atl_worker_verb verb)
 {
     return (struct storage_worker_call){
         .verb = verb,
@@ -259,7 +260,7 @@ static struct storage_worker_call snapshot_call(const struct storage_snapshot *s
 static enum atl_code device_snapshot(const struct storage_snapshot *snapshot, bool draft,
                                      struct atl_error *err)
 {
-    struct storage_worker_call call = snapshot_call(snapshot, "snapshot");
+    struct storage_worker_call call = snapshot_call(snapshot, ATL_VERB_SNAPSHOT);
     ATL_TRY(storage_holders_evict(snapshot->storage, snapshot->volume, snapshot->name, err));
     return draft ? ATL_OK : storage_worker_call(snapshot->storage, &call, err);
 }
@@ -289,14 +290,14 @@ static enum atl_code device_find_snapshot(const struct storage_snapshot *snapsho
 
 static enum atl_code device_roll_back(const struct storage_snapshot *snapshot, struct atl_error *err)
 {
-    struct storage_worker_call call = snapshot_call(snapshot, "rollback");
+    struct storage_worker_call call = snapshot_call(snapshot, ATL_VERB_ROLLBACK);
     call.size_bytes = snapshot->volume->format == STORAGE_SUBVOL ? snapshot->quota_bytes : 0;
     return change_inactive(snapshot->storage, snapshot->volume, &call, err);
 }
 
 static enum atl_code device_delete_snapshot(const struct storage_snapshot *snapshot, struct atl_error *err)
 {
-    struct storage_worker_call call = snapshot_call(snapshot, "delete-snapshot");
+    struct storage_worker_call call = snapshot_call(snapshot, ATL_VERB_DELETE_SNAPSHOT);
     struct atl_error cause = {0};
     enum atl_code code = storage_holders_evict(snapshot->storage, snapshot->volume, snapshot->name, &cause);
     if (code == ATL_OK)
@@ -308,7 +309,7 @@ static enum atl_code device_delete_snapshot(const struct storage_snapshot *snaps
 enum atl_code device_drop_snapshot(const struct storage_definition *storage, const char *volume,
                                    const char *name, struct atl_error *err)
 {
-    struct storage_worker_call call = {.verb = "delete-snapshot", .volume = volume, .snapshot = name};
+    struct storage_worker_call call = {.verb = ATL_VERB_DELETE_SNAPSHOT, .volume = volume, .snapshot = name};
     struct atl_error cause = {0};
     const enum atl_code code = storage_worker_call(storage, &call, &cause);
     return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", cause.text);

@@ -52,7 +52,7 @@ static enum atl_code read_names(const struct storage_definition *storage, const 
                                 struct storage_disks *disks, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct storage_worker_call call = {.verb = "list", .vmid = plan->volume.vmid, .arena = &arena};
+    struct storage_worker_call call = {.verb = ATL_VERB_LIST, .vmid = plan->volume.vmid, .arena = &arena};
     ATL_TRY(storage_worker_call(storage, &call, err));
     for (size_t i = 0; i < call.reply->n_volumes; i++) {
         const char *name = call.reply->volumes[i]->name ?: "";
@@ -127,7 +127,7 @@ static enum atl_code make_named(const struct storage_definition *storage, struct
 static enum atl_code create_as(const struct storage_definition *storage, const struct storage_plan *plan,
                                const char *name, struct atl_error *err)
 {
-    struct storage_worker_call call = {.verb = "create",
+    struct storage_worker_call call = {.verb = ATL_VERB_CREATE,
                                        .volume = name,
                                        .size_bytes = plan->size_bytes,
                                        .vmid = plan->volume.vmid,
@@ -139,8 +139,8 @@ static enum atl_code remove_draft(const struct storage_definition *storage, cons
                                   struct atl_error *err)
 {
     struct atl_error cause = {0};
-    const enum atl_code code =
-        storage_worker_call(storage, &(struct storage_worker_call){.verb = "remove", .volume = name}, &cause);
+    const enum atl_code code = storage_worker_call(
+        storage, &(struct storage_worker_call){.verb = ATL_VERB_REMOVE, .volume = name}, &cause);
     return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", cause.text);
 }
 
@@ -168,7 +168,7 @@ static enum atl_code open_draft(const struct storage_definition *storage, struct
                                 uint64_t size_bytes, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct storage_worker_call call = {.verb = "activate", .volume = slot->temporary, .arena = &arena};
+    struct storage_worker_call call = {.verb = ATL_VERB_ACTIVATE, .volume = slot->temporary, .arena = &arena};
     ATL_TRY(storage_worker_call(storage, &call, err));
     const char *path = call.reply->path ?: "";
     const bool is_folder = slot->volume.format == STORAGE_SUBVOL;
@@ -220,14 +220,14 @@ static enum atl_code close_draft(const struct storage_definition *storage, struc
 {
     storage_close_fd(&slot->fd);
     return storage_worker_call(
-        storage, &(struct storage_worker_call){.verb = "deactivate", .volume = slot->temporary}, err);
+        storage, &(struct storage_worker_call){.verb = ATL_VERB_DEACTIVATE, .volume = slot->temporary}, err);
 }
 
 enum atl_code device_fit(const struct storage_definition *storage, struct storage_slot *slot,
                          uint64_t size_bytes, struct atl_error *err)
 {
     struct storage_worker_call call = {
-        .verb = "resize", .volume = slot->temporary, .size_bytes = storage_size_round(size_bytes)};
+        .verb = ATL_VERB_RESIZE, .volume = slot->temporary, .size_bytes = storage_size_round(size_bytes)};
     ATL_TRY(close_draft(storage, slot, err));
     if (size_bytes > slot->device_bytes)
         ATL_TRY(storage_worker_call(storage, &call, err));
@@ -248,14 +248,15 @@ enum atl_code device_fill(const struct storage_definition *storage, const struct
 enum atl_code device_fit_quota(const struct storage_definition *storage, const char *name,
                                uint64_t quota_bytes, struct atl_error *err)
 {
-    struct storage_worker_call call = {.verb = "limit", .volume = name, .size_bytes = quota_bytes};
+    struct storage_worker_call call = {.verb = ATL_VERB_LIMIT, .volume = name, .size_bytes = quota_bytes};
     return storage_worker_call(storage, &call, err);
 }
 
 enum atl_code device_commit(const struct storage_definition *storage, struct storage_slot *slot,
                             struct atl_error *err)
 {
-    struct storage_worker_call call = {.verb = "rename", .volume = slot->temporary, .to = slot->volume.file};
+    struct storage_worker_call call = {
+        .verb = ATL_VERB_RENAME, .volume = slot->temporary, .to = slot->volume.file};
     if (slot->is_replica) {
         device_close_replica(storage, slot, true);
         return ATL_OK;
@@ -289,7 +290,7 @@ enum atl_code device_begin_move(const struct storage_definition *storage, const 
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct storage_worker_call call = {
-        .verb = "snapshot", .volume = volume->file, .snapshot = STORAGE_MOVE_SNAPSHOT};
+        .verb = ATL_VERB_SNAPSHOT, .volume = volume->file, .snapshot = STORAGE_MOVE_SNAPSHOT};
     (void)mkdir(claims_folder(&arena), 0700); /* the lock reports a failure */
     *ret_claim = atl_lock_removable(atl_arena_format(&arena, "%s@", claim_path(volume, &arena)), true);
     if (*ret_claim < 0 || !atl_write_all(*ret_claim, "move\n", 5) || fsync(*ret_claim) != 0)
@@ -396,7 +397,8 @@ static enum atl_code make_clone(const struct storage_definition *storage, const 
     const struct storage_volume *base = user;
     return storage_worker_call(
         storage,
-        &(struct storage_worker_call){.verb = "clone", .volume = base->file, .to = plan->volume.file}, err);
+        &(struct storage_worker_call){.verb = ATL_VERB_CLONE, .volume = base->file, .to = plan->volume.file},
+        err);
 }
 
 enum atl_code device_link(const struct storage_definition *storage, const struct storage_volume *base,

@@ -143,13 +143,13 @@ static enum atl_code remove_named(const struct storage_definition *storage, cons
     const bool wipes = storage_health_peek(storage, &usage) && usage.wipes;
     if (wipes && atl_text_begins(name, "base-"))
         code = storage_worker_call(
-            storage, &(struct storage_worker_call){.verb = "unprotect", .volume = name}, &cause);
+            storage, &(struct storage_worker_call){.verb = ATL_VERB_UNPROTECT, .volume = name}, &cause);
     if (wipes && code == ATL_OK)
-        code = storage_worker_call(storage, &(struct storage_worker_call){.verb = "wipe", .volume = name},
-                                   &cause);
+        code = storage_worker_call(
+            storage, &(struct storage_worker_call){.verb = ATL_VERB_WIPE, .volume = name}, &cause);
     if (code == ATL_OK)
-        code = storage_worker_call(storage, &(struct storage_worker_call){.verb = "remove", .volume = name},
-                                   &cause);
+        code = storage_worker_call(
+            storage, &(struct storage_worker_call){.verb = ATL_VERB_REMOVE, .volume = name}, &cause);
     return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", cause.text);
 }
 
@@ -157,7 +157,7 @@ static enum atl_code rename_to(const struct storage_definition *storage, const c
                                struct atl_error *err)
 {
     return storage_worker_call(
-        storage, &(struct storage_worker_call){.verb = "rename", .volume = name, .to = to}, err);
+        storage, &(struct storage_worker_call){.verb = ATL_VERB_RENAME, .volume = name, .to = to}, err);
 }
 
 /* A run removes the volume under this name after some days. */
@@ -177,7 +177,7 @@ static enum atl_code streams_stage(const struct storage_replica *replica, uint64
                                    struct atl_error *err)
 {
     const Atoll__Storage__V1__WorkerVolume *found = NULL;
-    struct storage_worker_call call = {.verb = "snapshot",
+    struct storage_worker_call call = {.verb = ATL_VERB_SNAPSHOT,
                                        .volume = replica->volume->file,
                                        .snapshot =
                                            storage_snapshot_of_generation(replica->generation, arena)};
@@ -278,7 +278,7 @@ static enum atl_code return_to(struct marked *marked, const Atoll__Storage__V1__
                                const char *snapshot, struct atl_error *err)
 {
     struct storage_worker_call call = {
-        .verb = "rollback", .volume = marked->volume->file, .snapshot = snapshot};
+        .verb = ATL_VERB_ROLLBACK, .volume = marked->volume->file, .snapshot = snapshot};
     for (size_t i = found->n_snapshots - 1; strcmp(found->snapshots[i], snapshot) != 0; i--)
         ATL_TRY(device_drop_snapshot(marked->storage, marked->volume->file, found->snapshots[i], err));
     return storage_worker_call(marked->storage, &call, err);
@@ -334,7 +334,7 @@ static enum atl_code streams_promote(const struct storage_replica *replica, cons
     MARKED_AT_EXIT struct marked marked = {.fd = -1};
     const Atoll__Storage__V1__WorkerVolume *found = NULL;
     const Atoll__Storage__V1__WorkerVolume *next = NULL;
-    struct storage_worker_call protect = {.verb = "protect", .volume = replica->volume->file};
+    struct storage_worker_call protect = {.verb = ATL_VERB_PROTECT, .volume = replica->volume->file};
     (void)bitmap;
     ATL_TRY(lock_mark(replica, true, &marked, err));
     if (marked.mark[0] == '\0')
@@ -427,7 +427,7 @@ static const char *file_of_waiting(const char *name)
 static enum atl_code remove_companions(struct marked *marked, bool are_layers, struct atl_error *err)
 {
     const struct storage_volume *volume = marked->volume;
-    struct storage_worker_call call = {.verb = "list", .vmid = volume->vmid, .arena = &marked->arena};
+    struct storage_worker_call call = {.verb = ATL_VERB_LIST, .vmid = volume->vmid, .arena = &marked->arena};
     ATL_TRY(storage_worker_call(marked->storage, &call, err));
     for (size_t i = 0; i < call.reply->n_volumes; i++) {
         const char *name = call.reply->volumes[i]->name ?: "";
@@ -610,7 +610,7 @@ static enum atl_code staged_promote(const struct storage_replica *replica, const
                                     struct atl_error *err)
 {
     MARKED_AT_EXIT struct marked marked = {.fd = -1};
-    struct storage_worker_call protect = {.verb = "protect", .volume = replica->volume->file};
+    struct storage_worker_call protect = {.verb = ATL_VERB_PROTECT, .volume = replica->volume->file};
     (void)bitmap;
     ATL_TRY(settle_staged(replica, &marked, true, NULL, err));
     if (marked.mark[0] == '\0')
@@ -668,7 +668,7 @@ static enum atl_code drop_replicas(const struct storage_definition *storage, uin
                                    size_t keep_count, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct storage_worker_call call = {.verb = "list", .vmid = vmid, .arena = &arena};
+    struct storage_worker_call call = {.verb = ATL_VERB_LIST, .vmid = vmid, .arena = &arena};
     ATL_TRY(storage_worker_call(storage, &call, err));
     for (size_t i = 0; i < call.reply->n_volumes; i++) {
         const char *name = call.reply->volumes[i]->name;

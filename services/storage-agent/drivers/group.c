@@ -16,10 +16,11 @@ enum atl_code storage_group_remove(const struct storage_definition *storage,
     enum atl_code code = storage_health_read(storage, STORAGE_LAST, &usage, &cause);
     if (code == ATL_OK && usage.wipes && volume->base)
         code = storage_worker_call(
-            storage, &(struct storage_worker_call){.verb = "unprotect", .volume = volume->file}, &cause);
+            storage, &(struct storage_worker_call){.verb = ATL_VERB_UNPROTECT, .volume = volume->file},
+            &cause);
     if (code == ATL_OK && usage.wipes)
         code = storage_worker_call(
-            storage, &(struct storage_worker_call){.verb = "wipe", .volume = volume->file}, &cause);
+            storage, &(struct storage_worker_call){.verb = ATL_VERB_WIPE, .volume = volume->file}, &cause);
     if (code != ATL_OK && code != ATL_E_ABSENT)
         return atl_fail(err, code, NULL, "%s", cause.text);
     return storage_driver_device.remove(storage, volume, ret_existed, err);

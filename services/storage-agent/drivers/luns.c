@@ -11,7 +11,7 @@ static enum atl_code luns_list(const struct storage_definition *storage, enum st
                                uint32_t vmid, storage_list_fn *fn, void *user, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct storage_worker_call call = {.verb = "list", .arena = &arena};
+    struct storage_worker_call call = {.verb = ATL_VERB_LIST, .arena = &arena};
     if (vmid != 0 || (content != STORAGE_CONTENTS && content != STORAGE_IMAGES))
         return ATL_OK;
     ATL_TRY(storage_worker_call(storage, &call, err));
@@ -92,7 +92,8 @@ static enum atl_code luns_grow(const struct storage_definition *storage, const s
                                uint64_t size_bytes, uint64_t *ret_size, struct atl_error *err)
 {
     struct storage_info info = {0};
-    enum atl_code code = storage_worker_call(storage, &(struct storage_worker_call){.verb = "list"}, err);
+    enum atl_code code =
+        storage_worker_call(storage, &(struct storage_worker_call){.verb = ATL_VERB_LIST}, err);
     if (code == ATL_OK)
         code = storage_driver_device.inspect(storage, volume, &info, err);
     *ret_size = info.size_bytes;

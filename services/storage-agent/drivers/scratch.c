@@ -73,7 +73,7 @@ enum atl_code storage_scratch_create(const struct storage_definition *storage,
                                      struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct storage_worker_call call = {.verb = "create",
+    struct storage_worker_call call = {.verb = ATL_VERB_CREATE,
                                        .volume = volume->file,
                                        .size_bytes = storage_size_round(size_bytes),
                                        .vmid = volume->vmid,

@@ -24,10 +24,12 @@ static void storages_on_one_group_have_one_lock(void **state)
 static void changes_and_unknown_verbs_need_the_lock(void **state)
 {
     (void)state;
-    static const char *const changes[] = {"create",   "remove",   "resize",         "rename",
-                                          "snapshot", "rollback", "protect",        "unprotect",
-                                          "clone",    "later",    "delete-snapshot"};
-    static const char *const others[] = {"list", "inspect", "activate", "deactivate", "wipe"};
+    static const enum atl_worker_verb changes[] = {
+        ATL_VERB_CREATE,   ATL_VERB_REMOVE,   ATL_VERB_RESIZE,         ATL_VERB_RENAME,
+        ATL_VERB_SNAPSHOT, ATL_VERB_ROLLBACK, ATL_VERB_PROTECT,        ATL_VERB_UNPROTECT,
+        ATL_VERB_CLONE,    ATL_VERB_LIMIT,    ATL_VERB_DELETE_SNAPSHOT};
+    static const enum atl_worker_verb others[] = {ATL_VERB_LIST, ATL_VERB_INSPECT, ATL_VERB_ACTIVATE,
+                                                  ATL_VERB_DEACTIVATE, ATL_VERB_WIPE};
     for (size_t i = 0; i < ATL_COUNT(changes); i++)
         assert_true(storage_verb_needs_lock(changes[i]));
     for (size_t i = 0; i < ATL_COUNT(others); i++)

@@ -16,7 +16,7 @@ static void *run_pump(void *user)
     return NULL;
 }
 
-enum atl_code storage_pump_start(struct storage_pump *pump, const char *verb, bool sends,
+enum atl_code storage_pump_start(struct storage_pump *pump, enum atl_worker_verb verb, bool sends,
                                  struct atl_error *err)
 {
     int fds[2];

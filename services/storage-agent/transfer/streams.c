@@ -38,7 +38,7 @@ static enum atl_code send_snapshot(struct storage_wire *wire, struct storage_pum
     uint64_t length = 0;
     atomic_store(&wire->copy->sent_snapshots[0], atl_fnv64_text(ATL_FNV64_INIT, pump->call.snapshot));
     atomic_store(&wire->copy->sent_snapshots[1], atl_fnv64_text(ATL_FNV64_INIT, since ?: ""));
-    ATL_TRY(storage_pump_start(pump, "send", true, err));
+    ATL_TRY(storage_pump_start(pump, ATL_VERB_SEND, true, err));
     enum atl_code code =
         storage_pump_end(pump, storage_wire_send_pipe(wire, pump->fd, &length, err), false, err);
     atomic_store(&wire->copy->sent_snapshots[0], 0);
@@ -113,7 +113,7 @@ static enum atl_code receive_snapshot(struct storage_wire *wire, struct storage_
     uint64_t length = 0;
     pump->call.folder = wire->copy->slot.volume.format == STORAGE_SUBVOL;
     pump->call.size_bytes = wire->copy->size_bytes;
-    ATL_TRY(storage_pump_start(pump, "receive", false, err));
+    ATL_TRY(storage_pump_start(pump, ATL_VERB_RECEIVE, false, err));
     wire->sink = pump->fd;
     enum atl_code code = storage_wire_receive(wire, STORAGE_WIRE_LENGTH_MAX, &length, err);
     return storage_pump_end(pump, code, code == ATL_E_IO, err);

@@ -124,7 +124,7 @@ static bool list_storage(struct storage_job *job, const struct storage_definitio
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct sweep_op *op = job->extra;
-    struct storage_worker_call call = {.verb = "list", .arena = &arena};
+    struct storage_worker_call call = {.verb = ATL_VERB_LIST, .arena = &arena};
     if (storage_worker_call(storage, &call, NULL) != ATL_OK)
         return false;
     for (size_t i = 0; i < call.reply->n_volumes; i++) {

@@ -18,11 +18,11 @@
 enum { SILENCE_MS = 10000, REPLY_MAX_BYTES = 32 << 20, READ_BYTES = 64 << 10 };
 
 Atoll__Storage__V1__WorkerRequest *storage_worker_request(const struct storage_definition *storage,
-                                                          const char *verb, struct atl_arena *arena)
+                                                          enum atl_worker_verb verb, struct atl_arena *arena)
 {
     Atoll__Storage__V1__WorkerRequest *request = pb_storage_worker_request_new(arena);
     pb_storage_worker_request_set_version(request, ATL_WORKER_VERSION);
-    pb_storage_worker_request_set_verb(request, verb);
+    pb_storage_worker_request_set_verb(request, atl_worker_verb_to_text(verb));
     pb_storage_worker_request_set_storage(request, storage->id);
     pb_storage_worker_request_set_type(request, storage->type_name);
     pb_storage_worker_request_set_credential(request, storage->secrets.credential);

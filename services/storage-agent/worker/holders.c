@@ -100,7 +100,7 @@ static enum atl_code fence_old_clients(const struct storage_definition *storage,
 {
     for (size_t i = 0; i < activation->reply->n_findings; i++) {
         struct storage_worker_call call = {
-            .verb = "fence", .volume = activation->volume, .to = activation->reply->findings[i]->name};
+            .verb = ATL_VERB_FENCE, .volume = activation->volume, .to = activation->reply->findings[i]->name};
         bool is_fenced = false;
         if (call.to != NULL)
             ATL_TRY(storage_read_fenced(call.to, &is_fenced, err));
@@ -123,7 +123,7 @@ static enum atl_code activate(const struct storage_definition *storage, const st
     *ret_record = atl_lock_removable(record_of(volume, call->snapshot, call->arena), true);
     if (*ret_record < 0)
         return fail_record(err);
-    call->verb = "activate";
+    call->verb = ATL_VERB_ACTIVATE;
     call->volume = volume->file;
     call->read_only = volume->base || call->snapshot != NULL;
     ATL_TRY(storage_worker_call(storage, call, err));
@@ -207,7 +207,7 @@ static enum atl_code deactivate(const struct storage_definition *storage, const 
 {
     ATL_FREE_AT_EXIT char *name = atl_format("%s", strrchr(path, '/') + 1);
     char *snapshot = name;
-    struct storage_worker_call call = {.verb = "deactivate", .volume = strsep(&snapshot, "@")};
+    struct storage_worker_call call = {.verb = ATL_VERB_DEACTIVATE, .volume = strsep(&snapshot, "@")};
     struct atl_error cause = {0};
     call.snapshot = snapshot;
     const enum atl_code code = storage_worker_call(storage, &call, &cause);

@@ -11,7 +11,7 @@
 /* A request that was under way during the first round may leave a new copy. */
 enum { ROUNDS = 2 };
 
-static enum atl_code call_worker(struct storage_job *job, const char *verb, const char *storage,
+static enum atl_code call_worker(struct storage_job *job, enum atl_worker_verb verb, const char *storage,
                                  Atoll__Storage__V1__WorkerReply **ret_reply)
 {
     Atoll__Storage__V1__Entry entry = pb_storage_entry();
@@ -30,7 +30,7 @@ static void list_copies(struct storage_job *job)
         atl_arena_format(&job->arena, "%s/storage-worker/secrets", storage_process_run_dir());
     Atoll__Storage__V1__WorkerReply *reply = pb_storage_worker_reply_new(&job->arena);
     if (access(folder, F_OK) == 0)
-        job->code = call_worker(job, "list", NULL, &reply);
+        job->code = call_worker(job, ATL_VERB_LIST, NULL, &reply);
     job->extra = reply;
 }
 
@@ -52,7 +52,7 @@ static void remove_copies(struct storage_job *job)
         const char *id = listed->volumes[i]->name;
         if (is_needed(&job->config, id))
             continue;
-        job->code = call_worker(job, "remove", id, &reply);
+        job->code = call_worker(job, ATL_VERB_REMOVE, id, &reply);
         storage_health_forget(id); /* a new storage with this id must send its secret again */
     }
 }

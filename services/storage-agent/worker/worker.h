@@ -10,12 +10,13 @@
 #include "files/files.h"
 #include "io/fs.h"
 #include "process/process.h"
+#include "pure/worker_verb.h"
 
 /* --- client.c --- */
 
 /* Returns a request with the storage's settings, in the arena. */
 Atoll__Storage__V1__WorkerRequest *storage_worker_request(const struct storage_definition *storage,
-                                                          const char *verb, struct atl_arena *arena);
+                                                          enum atl_worker_verb verb, struct atl_arena *arena);
 /* Returns the request as the line that is sent. */
 char *storage_worker_encode(const Atoll__Storage__V1__WorkerRequest *request, struct atl_arena *arena);
 
@@ -29,7 +30,7 @@ ATL_MUST_CHECK enum atl_code storage_worker_send(const char *line, atomic_uint *
                                                  struct atl_error *err);
 
 struct storage_worker_call {
-    const char *verb;
+    enum atl_worker_verb verb;
     const char *volume;
     const char *snapshot;
     const char *to;

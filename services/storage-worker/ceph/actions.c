@@ -98,9 +98,13 @@ static enum atl_code serve(struct worker_call *call, struct atl_error *err)
     const Atoll__Ceph__V1__Job *job = call->in->ceph;
     for (size_t i = 0; job != NULL && job->action != NULL && i < ATL_COUNT(actions); i++)
         if (strcmp(actions[i].name, job->action) == 0 && is_complete(&actions[i], job) &&
-            (worker_verb_changes(call->in->verb) || (actions[i].needs & CHANGES) == 0))
+            (worker_verb_changes(call->verb) || (actions[i].needs & CHANGES) == 0))
             return run(call, &actions[i], err);
     return atl_fail(err, ATL_E_INVALID, NULL, "storage-worker does not understand this request about Ceph");
 }
 
-const struct worker_verb worker_own_ceph[] = {{"read-ceph", serve}, {"change-ceph", serve}, {NULL, NULL}};
+const struct worker_verb worker_own_ceph[] = {
+    {ATL_VERB_READ_CEPH, serve},
+    {ATL_VERB_CHANGE_CEPH, serve},
+    {0},
+};

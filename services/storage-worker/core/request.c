@@ -1,4 +1,4 @@
-/* See request.h. */
+/* Reads and checks the requests of storage-worker. */
 #include "core/request.h"
 
 #include <string.h>
@@ -11,58 +11,46 @@
 enum { NAME_BYTES_MAX = 200 };
 enum { VOLUME = 1, SNAPSHOT = 2, TO = 4, SIZE = 8, CHANGES = 16, PIPE = 32 };
 
-static const struct verb {
-    const char *name;
-    unsigned int needs;
-} verbs[] = {
-    {"status", 0},
-    {"scan", 0},
-    {"list", 0},
-    {"identify", 0},
-    {"inspect", VOLUME},
-    {"create", VOLUME | SIZE | CHANGES},
-    {"remove", VOLUME | CHANGES},
-    {"resize", VOLUME | SIZE | CHANGES},
-    {"limit", VOLUME | SIZE | CHANGES},
-    {"rename", VOLUME | TO | CHANGES},
-    {"activate", VOLUME | CHANGES},
-    {"deactivate", VOLUME | CHANGES},
-    {"snapshot", VOLUME | SNAPSHOT | CHANGES},
-    {"rollback", VOLUME | SNAPSHOT | CHANGES},
-    {"delete-snapshot", VOLUME | SNAPSHOT | CHANGES},
-    {"fence", VOLUME | TO},
-    {"wipe", VOLUME | CHANGES},
-    {"unprotect", VOLUME | CHANGES},
-    {"protect", VOLUME | CHANGES},
-    {"clone", VOLUME | TO},
-    {"send", VOLUME | SNAPSHOT | PIPE},
-    {"receive", VOLUME | SNAPSHOT | PIPE | CHANGES},
-    {"export", VOLUME | SNAPSHOT | PIPE},
-    {"import", VOLUME | PIPE | CHANGES},
-    {"read-disks", 0},
-    {"change-disks", VOLUME | CHANGES},
-    {"read-ceph", 0},
-    {"change-ceph", VOLUME | CHANGES},
+/* The fields that each verb needs, and what it does. */
+static const unsigned int verb_needs[ATL_VERBS] = {
+    [ATL_VERB_STATUS] = 0,
+    [ATL_VERB_SCAN] = 0,
+    [ATL_VERB_LIST] = 0,
+    [ATL_VERB_IDENTIFY] = 0,
+    [ATL_VERB_INSPECT] = VOLUME,
+    [ATL_VERB_CREATE] = VOLUME | SIZE | CHANGES,
+    [ATL_VERB_REMOVE] = VOLUME | CHANGES,
+    [ATL_VERB_RESIZE] = VOLUME | SIZE | CHANGES,
+    [ATL_VERB_LIMIT] = VOLUME | SIZE | CHANGES,
+    [ATL_VERB_RENAME] = VOLUME | TO | CHANGES,
+    [ATL_VERB_ACTIVATE] = VOLUME | CHANGES,
+    [ATL_VERB_DEACTIVATE] = VOLUME | CHANGES,
+    [ATL_VERB_SNAPSHOT] = VOLUME | SNAPSHOT | CHANGES,
+    [ATL_VERB_ROLLBACK] = VOLUME | SNAPSHOT | CHANGES,
+    [ATL_VERB_DELETE_SNAPSHOT] = VOLUME | SNAPSHOT | CHANGES,
+    [ATL_VERB_FENCE] = VOLUME | TO,
+    [ATL_VERB_WIPE] = VOLUME | CHANGES,
+    [ATL_VERB_UNPROTECT] = VOLUME | CHANGES,
+    [ATL_VERB_PROTECT] = VOLUME | CHANGES,
+    [ATL_VERB_CLONE] = VOLUME | TO,
+    [ATL_VERB_SEND] = VOLUME | SNAPSHOT | PIPE,
+    [ATL_VERB_RECEIVE] = VOLUME | SNAPSHOT | PIPE | CHANGES,
+    [ATL_VERB_EXPORT] = VOLUME | SNAPSHOT | PIPE,
+    [ATL_VERB_IMPORT] = VOLUME | PIPE | CHANGES,
+    [ATL_VERB_READ_DISKS] = 0,
+    [ATL_VERB_CHANGE_DISKS] = VOLUME | CHANGES,
+    [ATL_VERB_READ_CEPH] = 0,
+    [ATL_VERB_CHANGE_CEPH] = VOLUME | CHANGES,
 };
 
-static const struct verb *find_verb(const char *name)
+bool worker_verb_changes(enum atl_worker_verb verb)
 {
-    for (size_t i = 0; name != NULL && i < ATL_COUNT(verbs); i++)
-        if (strcmp(verbs[i].name, name) == 0)
-            return &verbs[i];
-    return NULL;
+    return (verb_needs[verb] & CHANGES) != 0;
 }
 
-bool worker_verb_changes(const char *verb)
+bool worker_verb_has_pipe(enum atl_worker_verb verb)
 {
-    const struct verb *found = find_verb(verb);
-    return found != NULL && (found->needs & CHANGES) != 0;
-}
-
-bool worker_verb_has_pipe(const char *verb)
-{
-    const struct verb *found = find_verb(verb);
-    return found != NULL && (found->needs & PIPE) != 0;
+    return (verb_needs[verb] & PIPE) != 0;
 }
 
 bool worker_name_ok(const char *name)
@@ -105,10 +93,10 @@ enum atl_code worker_request_read(const char *text, size_t length, struct atl_ar
     if (atl_json_decode(&atl_msg_storage_v1_WorkerRequest, text, length, arena, &message, err) != ATL_OK)
         return ATL_E_INVALID;
     Atoll__Storage__V1__WorkerRequest *request = (void *)message;
-    const struct verb *verb = find_verb(request->verb);
-    if (request->version != ATL_WORKER_VERSION || verb == NULL)
+    const enum atl_worker_verb verb = atl_worker_verb_from_text(request->verb);
+    if (request->version != ATL_WORKER_VERSION || verb == ATL_VERB_NONE)
         return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL, "storage-worker does not know this verb or version");
-    if (((verb->needs & SIZE) != 0 && request->size_bytes == 0 && !request->folder) ||
+    if (((verb_needs[verb] & SIZE) != 0 && request->size_bytes == 0 && !request->folder) ||
         request->size_bytes > INT64_MAX / 2)
         return atl_fail(err, ATL_E_INVALID, "size_bytes", "the request has no valid size");
     if (request->settings == NULL)
@@ -117,5 +105,5 @@ enum atl_code worker_request_read(const char *text, size_t length, struct atl_ar
     if (atl_validate(&atl_msg_storage_v1_Config, &request->settings->base, errors) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, NULL, "%s: %s", errors->items[0].field, errors->items[0].text);
     *ret_request = request;
-    return check_names(request, verb->needs, err);
+    return check_names(request, verb_needs[verb], err);
 }

@@ -5,6 +5,7 @@
 #include "atoll/storage/v1/worker.pb-c.h"
 #include "pure/arena.h"
 #include "pure/error.h"
+#include "pure/worker_verb.h"
 
 /* True for 1 to 200 letters, digits and _.:+- that do not begin with a dot or a dash. */
 bool worker_name_ok(const char *name);
@@ -16,8 +17,8 @@ ATL_MUST_CHECK enum atl_code worker_request_read(const char *text, size_t length
                                                  struct atl_error *err);
 
 /* True if the verb changes or activates a volume. */
-bool worker_verb_changes(const char *verb);
+bool worker_verb_changes(enum atl_worker_verb verb);
 /* True if the descriptor that comes with the request carries a stream. */
-bool worker_verb_has_pipe(const char *verb);
+bool worker_verb_has_pipe(enum atl_worker_verb verb);
 
 #endif

@@ -66,7 +66,7 @@ static bool is_complete(const struct action *action, const Atoll__Disk__V1__Job 
 static enum atl_code serve(struct worker_call *call, struct atl_error *err)
 {
     struct worker_disks disks = {.call = call, .arena = call->arena, .job = call->in->disks};
-    const bool has_lock = worker_verb_changes(call->in->verb);
+    const bool has_lock = worker_verb_changes(call->verb);
     disks.report = call->out->disks = pb_disk_report_new(call->arena);
     for (size_t i = 0; disks.job != NULL && disks.job->action != NULL && i < ATL_COUNT(actions); i++)
         if (strcmp(actions[i].name, disks.job->action) == 0 && is_complete(&actions[i], disks.job) &&
@@ -75,4 +75,8 @@ static enum atl_code serve(struct worker_call *call, struct atl_error *err)
     return atl_fail(err, ATL_E_INVALID, NULL, "storage-worker does not understand this request about disks");
 }
 
-const struct worker_verb worker_node_disks[] = {{"read-disks", serve}, {"change-disks", serve}, {NULL, NULL}};
+const struct worker_verb worker_node_disks[] = {
+    {ATL_VERB_READ_DISKS, serve},
+    {ATL_VERB_CHANGE_DISKS, serve},
+    {0},
+};

@@ -589,7 +589,7 @@ static enum atl_code keep_imported(const struct place *place, int inbox, char **
 static enum atl_code receive_snapshots(const struct place *place, struct atl_error *err)
 {
     struct worker_call *call = place->call;
-    const bool imports = strcmp(call->in->verb, "import") == 0;
+    const bool imports = call->verb == ATL_VERB_IMPORT;
     const char *name = work_name(place, "inbox");
     const char *path = atl_arena_format(call->arena, "%s/%s", place->path, name);
     const struct atl_tool tool = {
@@ -623,23 +623,25 @@ static enum atl_code btrfs_receive(struct worker_call *call, struct atl_error *e
     return restore(&place, call->in->size_bytes, err);
 }
 
-const struct worker_verb worker_btrfs[] = {{"status", btrfs_status},
-                                           {"list", btrfs_list},
-                                           {"inspect", btrfs_inspect},
-                                           {"create", btrfs_create},
-                                           {"remove", btrfs_remove},
-                                           {"resize", btrfs_resize},
-                                           {"limit", btrfs_limit},
-                                           {"rename", btrfs_rename},
-                                           {"activate", btrfs_activate},
-                                           {"deactivate", btrfs_deactivate},
-                                           {"snapshot", btrfs_snapshot},
-                                           {"rollback", btrfs_rollback},
-                                           {"delete-snapshot", btrfs_delete_snapshot},
-                                           {"protect", btrfs_protect},
-                                           {"clone", btrfs_clone},
-                                           {"send", btrfs_send},
-                                           {"receive", btrfs_receive},
-                                           {"export", btrfs_send},
-                                           {"import", btrfs_receive},
-                                           {NULL, NULL}};
+const struct worker_verb worker_btrfs[] = {
+    {ATL_VERB_STATUS, btrfs_status},
+    {ATL_VERB_LIST, btrfs_list},
+    {ATL_VERB_INSPECT, btrfs_inspect},
+    {ATL_VERB_CREATE, btrfs_create},
+    {ATL_VERB_REMOVE, btrfs_remove},
+    {ATL_VERB_RESIZE, btrfs_resize},
+    {ATL_VERB_LIMIT, btrfs_limit},
+    {ATL_VERB_RENAME, btrfs_rename},
+    {ATL_VERB_ACTIVATE, btrfs_activate},
+    {ATL_VERB_DEACTIVATE, btrfs_deactivate},
+    {ATL_VERB_SNAPSHOT, btrfs_snapshot},
+    {ATL_VERB_ROLLBACK, btrfs_rollback},
+    {ATL_VERB_DELETE_SNAPSHOT, btrfs_delete_snapshot},
+    {ATL_VERB_PROTECT, btrfs_protect},
+    {ATL_VERB_CLONE, btrfs_clone},
+    {ATL_VERB_SEND, btrfs_send},
+    {ATL_VERB_RECEIVE, btrfs_receive},
+    {ATL_VERB_EXPORT, btrfs_send},
+    {ATL_VERB_IMPORT, btrfs_receive},
+    {0},
+};

@@ -9,10 +9,12 @@
 #include "core/findings.h"
 #include "pure/arena.h"
 #include "pure/error.h"
+#include "pure/worker_verb.h"
 #include "tool/tool.h"
 
 struct worker_call {
     Atoll__Storage__V1__WorkerRequest *in;
+    enum atl_worker_verb verb; /* of `in` */
     const Atoll__Storage__V1__Config *settings;
     Atoll__Storage__V1__WorkerReply *out;
     struct atl_arena *arena;
@@ -31,9 +33,9 @@ enum { WORKER_QUOTA_ROOM_BYTES = 1 << 20 };
 
 typedef enum atl_code worker_verb_fn(struct worker_call *call, struct atl_error *err);
 
-/* A driver is a list of these. A NULL name ends it. */
+/* A driver is a list of these. A row without a function ends it. */
 struct worker_verb {
-    const char *name;
+    enum atl_worker_verb verb;
     worker_verb_fn *fn;
 };
 

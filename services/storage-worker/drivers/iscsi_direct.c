@@ -31,7 +31,7 @@ enum atl_code worker_iscsi_read_portal(const struct worker_call *call, struct wo
     if (call->settings->portal == NULL ||
         !worker_portal_read(call->settings->portal, call->arena, ret_portal))
         return atl_fail(err, ATL_E_INVALID, "portal", "give the portal as HOST or HOST:PORT");
-    if (strcmp(call->in->verb, "scan") != 0 && (target == NULL || !worker_iscsi_name_ok(target)))
+    if (call->verb != ATL_VERB_SCAN && (target == NULL || !worker_iscsi_name_ok(target)))
         return atl_fail(err, ATL_E_INVALID, "target", "give a target such as iqn.2026-01.org.example:disks");
     return ATL_OK;
 }
@@ -283,10 +283,12 @@ static enum atl_code read_status(struct worker_call *call, struct atl_error *err
     return worker_iscsi_probe(call, err);
 }
 
-const struct worker_verb worker_iscsidirect[] = {{"status", read_status},
-                                                 {"scan", worker_iscsi_scan},
-                                                 {"list", list_luns},
-                                                 {"inspect", inspect_lun},
-                                                 {"activate", activate_lun},
-                                                 {"deactivate", worker_export_stop},
-                                                 {NULL, NULL}};
+const struct worker_verb worker_iscsidirect[] = {
+    {ATL_VERB_STATUS, read_status},
+    {ATL_VERB_SCAN, worker_iscsi_scan},
+    {ATL_VERB_LIST, list_luns},
+    {ATL_VERB_INSPECT, inspect_lun},
+    {ATL_VERB_ACTIVATE, activate_lun},
+    {ATL_VERB_DEACTIVATE, worker_export_stop},
+    {0},
+};

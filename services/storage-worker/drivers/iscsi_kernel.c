@@ -355,5 +355,11 @@ static enum atl_code read_status(struct worker_call *call, struct atl_error *err
 }
 
 const struct worker_verb worker_iscsi[] = {
-    {"status", read_status},    {"scan", worker_iscsi_scan},    {"list", list_luns}, {"inspect", inspect_lun},
-    {"activate", activate_lun}, {"deactivate", deactivate_lun}, {NULL, NULL}};
+    {ATL_VERB_STATUS, read_status},
+    {ATL_VERB_SCAN, worker_iscsi_scan},
+    {ATL_VERB_LIST, list_luns},
+    {ATL_VERB_INSPECT, inspect_lun},
+    {ATL_VERB_ACTIVATE, activate_lun},
+    {ATL_VERB_DEACTIVATE, deactivate_lun},
+    {0},
+};

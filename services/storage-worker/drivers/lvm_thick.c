@@ -143,17 +143,19 @@ static enum atl_code lvm_remove(struct worker_call *call, struct atl_error *err)
     return WORKER_LVM(call, err, "lvremove", "--yes", worker_lvm_full_name(call, lv->name));
 }
 
-const struct worker_verb worker_lvm[] = {{"status", lvm_status},
-                                         {"scan", lvm_scan},
-                                         {"list", worker_lvm_list},
-                                         {"inspect", worker_lvm_inspect},
-                                         {"create", lvm_create},
-                                         {"remove", lvm_remove},
-                                         {"wipe", lvm_wipe},
-                                         {"unprotect", lvm_unprotect},
-                                         {"resize", worker_lvm_resize},
-                                         {"rename", worker_lvm_rename},
-                                         {"activate", worker_lvm_activate},
-                                         {"deactivate", worker_lvm_deactivate},
-                                         {"protect", worker_lvm_protect},
-                                         {NULL, NULL}};
+const struct worker_verb worker_lvm[] = {
+    {ATL_VERB_STATUS, lvm_status},
+    {ATL_VERB_SCAN, lvm_scan},
+    {ATL_VERB_LIST, worker_lvm_list},
+    {ATL_VERB_INSPECT, worker_lvm_inspect},
+    {ATL_VERB_CREATE, lvm_create},
+    {ATL_VERB_REMOVE, lvm_remove},
+    {ATL_VERB_WIPE, lvm_wipe},
+    {ATL_VERB_UNPROTECT, lvm_unprotect},
+    {ATL_VERB_RESIZE, worker_lvm_resize},
+    {ATL_VERB_RENAME, worker_lvm_rename},
+    {ATL_VERB_ACTIVATE, worker_lvm_activate},
+    {ATL_VERB_DEACTIVATE, worker_lvm_deactivate},
+    {ATL_VERB_PROTECT, worker_lvm_protect},
+    {0},
+};

@@ -133,19 +133,21 @@ static enum atl_code thin_clone(struct worker_call *call, struct atl_error *err)
     return derive(call, lv->name, call->in->to, err);
 }
 
-const struct worker_verb worker_lvmthin[] = {{"status", thin_status},
-                                             {"scan", thin_scan},
-                                             {"list", worker_lvm_list},
-                                             {"inspect", worker_lvm_inspect},
-                                             {"create", thin_create},
-                                             {"remove", thin_remove},
-                                             {"resize", worker_lvm_resize},
-                                             {"rename", worker_lvm_rename},
-                                             {"activate", worker_lvm_activate},
-                                             {"deactivate", worker_lvm_deactivate},
-                                             {"snapshot", thin_snapshot},
-                                             {"rollback", thin_rollback},
-                                             {"delete-snapshot", thin_delete_snapshot},
-                                             {"protect", worker_lvm_protect},
-                                             {"clone", thin_clone},
-                                             {NULL, NULL}};
+const struct worker_verb worker_lvmthin[] = {
+    {ATL_VERB_STATUS, thin_status},
+    {ATL_VERB_SCAN, thin_scan},
+    {ATL_VERB_LIST, worker_lvm_list},
+    {ATL_VERB_INSPECT, worker_lvm_inspect},
+    {ATL_VERB_CREATE, thin_create},
+    {ATL_VERB_REMOVE, thin_remove},
+    {ATL_VERB_RESIZE, worker_lvm_resize},
+    {ATL_VERB_RENAME, worker_lvm_rename},
+    {ATL_VERB_ACTIVATE, worker_lvm_activate},
+    {ATL_VERB_DEACTIVATE, worker_lvm_deactivate},
+    {ATL_VERB_SNAPSHOT, thin_snapshot},
+    {ATL_VERB_ROLLBACK, thin_rollback},
+    {ATL_VERB_DELETE_SNAPSHOT, thin_delete_snapshot},
+    {ATL_VERB_PROTECT, worker_lvm_protect},
+    {ATL_VERB_CLONE, thin_clone},
+    {0},
+};

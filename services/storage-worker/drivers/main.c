@@ -33,13 +33,14 @@ static const struct {
                {"disks", worker_node_disks}, {"ceph", worker_own_ceph}, {"ceph-node", worker_own_ceph},
                {"secrets", worker_secrets}};
 
-static worker_verb_fn *find_verb(const Atoll__Storage__V1__WorkerRequest *request)
+static worker_verb_fn *find_verb(const struct worker_call *call)
 {
+    const Atoll__Storage__V1__WorkerRequest *request = call->in;
     if (strcmp(request->type, "plugin") == 0)
         return worker_call_plugin;
     for (size_t i = 0; i < ATL_COUNT(drivers); i++)
-        for (const struct worker_verb *verb = drivers[i].verbs; verb->name != NULL; verb++)
-            if (strcmp(drivers[i].type, request->type) == 0 && strcmp(verb->name, request->verb) == 0)
+        for (const struct worker_verb *verb = drivers[i].verbs; verb->fn != NULL; verb++)
+            if (strcmp(drivers[i].type, request->type) == 0 && verb->verb == call->verb)
                 return verb->fn;
     return NULL;
 }
@@ -56,7 +57,7 @@ static enum atl_code keep_credential(struct worker_call *call, struct atl_error 
     const char *old = kept.length > 0 ? kept.data : "";
     const char *now = sent ?: atl_arena_strdup(call->arena, old);
     call->credential = now[0] != '\0' ? now : NULL;
-    if (strcmp(now, old) == 0 || strcmp(call->in->verb, "scan") == 0)
+    if (strcmp(now, old) == 0 || call->verb == ATL_VERB_SCAN)
         return ATL_OK;
     return worker_write_secret(call, "sent", now, &path, err);
 }
@@ -108,18 +109,19 @@ static enum atl_code serve(struct worker_call *call, struct atl_error *err)
     (void)alarm(0);
     ATL_TRY(worker_request_read(text.data, text.length, call->arena, &call->in, err));
     call->settings = call->in->settings;
-    if (worker_verb_has_pipe(call->in->verb)) {
+    call->verb = atl_worker_verb_from_text(call->in->verb);
+    if (worker_verb_has_pipe(call->verb)) {
         call->pipe = call->lock;
         call->lock = 0;
         if (call->pipe == 0)
             return atl_fail(err, ATL_E_INVALID, NULL, "'%s' needs a pipe", call->in->verb);
     }
-    worker_verb_fn *fn = find_verb(call->in);
+    worker_verb_fn *fn = find_verb(call);
     if (fn == NULL)
         return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL, "a storage of type '%s' does not support '%s'",
                         call->in->type, call->in->verb);
     ATL_TRY(keep_credential(call, err));
-    const bool is_alone = worker_verb_changes(call->in->verb) || strcmp(call->in->verb, "status") == 0;
+    const bool is_alone = worker_verb_changes(call->verb) || call->verb == ATL_VERB_STATUS;
     return is_alone ? run_locked(call, fn, err) : fn(call, err);
 }
 

@@ -74,7 +74,11 @@ static enum atl_code nfs_scan(struct worker_call *call, struct atl_error *err)
     return worker_scan(call, &tool, WORKER_EXPORTS, err);
 }
 
-const struct worker_verb worker_nfs[] = {{"status", nfs_status}, {"scan", nfs_scan}, {NULL, NULL}};
+const struct worker_verb worker_nfs[] = {
+    {ATL_VERB_STATUS, nfs_status},
+    {ATL_VERB_SCAN, nfs_scan},
+    {0},
+};
 
 /* --- cifs --- */
 
@@ -153,7 +157,11 @@ static enum atl_code cifs_scan(struct worker_call *call, struct atl_error *err)
     return code;
 }
 
-const struct worker_verb worker_cifs[] = {{"status", cifs_status}, {"scan", cifs_scan}, {NULL, NULL}};
+const struct worker_verb worker_cifs[] = {
+    {ATL_VERB_STATUS, cifs_status},
+    {ATL_VERB_SCAN, cifs_scan},
+    {0},
+};
 
 /* --- glusterfs --- */
 
@@ -206,7 +214,10 @@ static enum atl_code glusterfs_scan(struct worker_call *call, struct atl_error *
 }
 
 const struct worker_verb worker_glusterfs[] = {
-    {"status", glusterfs_status}, {"scan", glusterfs_scan}, {NULL, NULL}};
+    {ATL_VERB_STATUS, glusterfs_status},
+    {ATL_VERB_SCAN, glusterfs_scan},
+    {0},
+};
 
 /* --- cephfs --- */
 
@@ -279,4 +290,7 @@ static enum atl_code cephfs_status(struct worker_call *call, struct atl_error *e
 }
 
 const struct worker_verb worker_cephfs[] = {
-    {"status", cephfs_status}, {"identify", worker_ceph_identify}, {NULL, NULL}};
+    {ATL_VERB_STATUS, cephfs_status},
+    {ATL_VERB_IDENTIFY, worker_ceph_identify},
+    {0},
+};

@@ -45,4 +45,7 @@ static enum atl_code remove_secrets(struct worker_call *call, struct atl_error *
 }
 
 const struct worker_verb worker_secrets[] = {
-    {"list", list_storages}, {"remove", remove_secrets}, {NULL, NULL}};
+    {ATL_VERB_LIST, list_storages},
+    {ATL_VERB_REMOVE, remove_secrets},
+    {0},
+};

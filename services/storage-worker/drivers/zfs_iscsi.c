@@ -68,7 +68,7 @@ enum atl_code worker_zfs_run_remote(struct worker_call *call, const struct atl_t
     const char *control =
         worker_private_path(call, "ssh", atl_arena_format(call->arena, "%016" PRIx64, hash));
     ATL_CLOSE_AT_EXIT int session = -1;
-    if (strcmp(call->in->verb, "status") != 0) /* a busy storage must not look dead */
+    if (call->verb != ATL_VERB_STATUS) /* a busy storage must not look dead */
         ATL_TRY(take_session(control, &session, err));
     struct atl_tool ssh = *tool;
     ssh.package = "openssh-client";
@@ -308,18 +308,20 @@ static enum atl_code remote_create(struct worker_call *call, struct atl_error *e
     return add_lun(call, call->in->volume, err);
 }
 
-const struct worker_verb worker_zfs[] = {{"status", remote_status},
-                                         {"list", remote_list},
-                                         {"inspect", remote_inspect},
-                                         {"create", remote_create},
-                                         {"remove", remote_remove},
-                                         {"resize", remote_resize},
-                                         {"rename", remote_rename},
-                                         {"activate", remote_activate},
-                                         {"deactivate", remote_deactivate},
-                                         {"snapshot", worker_zfs_snapshot},
-                                         {"rollback", remote_rollback},
-                                         {"delete-snapshot", remote_delete_snapshot},
-                                         {"protect", worker_zfs_protect},
-                                         {"clone", worker_zfs_clone},
-                                         {NULL, NULL}};
+const struct worker_verb worker_zfs[] = {
+    {ATL_VERB_STATUS, remote_status},
+    {ATL_VERB_LIST, remote_list},
+    {ATL_VERB_INSPECT, remote_inspect},
+    {ATL_VERB_CREATE, remote_create},
+    {ATL_VERB_REMOVE, remote_remove},
+    {ATL_VERB_RESIZE, remote_resize},
+    {ATL_VERB_RENAME, remote_rename},
+    {ATL_VERB_ACTIVATE, remote_activate},
+    {ATL_VERB_DEACTIVATE, remote_deactivate},
+    {ATL_VERB_SNAPSHOT, worker_zfs_snapshot},
+    {ATL_VERB_ROLLBACK, remote_rollback},
+    {ATL_VERB_DELETE_SNAPSHOT, remote_delete_snapshot},
+    {ATL_VERB_PROTECT, worker_zfs_protect},
+    {ATL_VERB_CLONE, worker_zfs_clone},
+    {0},
+};

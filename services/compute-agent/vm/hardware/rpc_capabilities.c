@@ -6,6 +6,7 @@
 #include "bus/handlers.h"
 #include "core/hardware/names.h"
 #include "io/process.h"
+#include "tool/qemu.h"
 #include "vm/hardware/hardware.h"
 #include "vm/vm.h"
 
@@ -27,9 +28,10 @@ struct help_op {
 static void run_qemu(struct compute_job *job, const struct compute_driver *driver, void *self)
 {
     struct help_op *op = (struct help_op *)job;
-    const char *const argv[] = {"/usr/bin/qemu-system-x86_64", op->topic == CPU_HELP ? "-cpu" : "-machine",
-                                "help", NULL};
-    const struct atl_process_options options = {.argv = argv, .capture = 1 << 20, .timeout = 20 * ATL_SECOND};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct atl_tool tool = ATL_QEMU(&arena, op->topic == CPU_HELP ? "-cpu" : "-machine", "help");
+    const struct atl_process_options options = {
+        .argv = tool.argv, .capture = 1 << 20, .timeout = 20 * ATL_SECOND};
     (void)driver;
     (void)self;
     job->code = atl_process_run(&options, &op->output, NULL, &job->error);
