@@ -2,8 +2,8 @@
 #include <stdio.h>
 
 #include "atoll/access/v1/audit.atl.h"
-#include "core/h1.h"
 #include "gateway.h"
+#include "http/core/h1.h"
 #include "io/log.h"
 #include "pure/audit.h"
 
@@ -36,7 +36,7 @@ static const char *outcome_text(int status, const char *reason)
     case 499:
         return "the client left before the answer";
     default:
-        return gateway_status_phrase(status);
+        return atl_http_status_phrase(status);
     }
 }
 

@@ -53,7 +53,7 @@ static void call_next(struct gateway_call *call)
 {
     const struct gateway_batch *batch = call->batch;
     if (batch->reply.n_entry == batch->commands.count) {
-        gateway_answer(call, call->match.rpc, &(const struct atl_reply){.output = &batch->reply.base});
+        atl_http_answer(call, call->match.rpc, &(const struct atl_reply){.output = &batch->reply.base});
         return;
     }
     const struct gateway_command *command = &batch->commands.items[batch->reply.n_entry];

@@ -34,13 +34,13 @@ static void detect_changes(struct gateway_cert_watch *watch)
 
 static bool write_pair(FILE *file, const void *http)
 {
-    return gateway_http_write_certificate(http, file);
+    return atl_http_server_write_certificate(http, file);
 }
 
 static enum atl_code load_certificate(struct gateway_cert_watch *watch, struct atl_error *err)
 {
     watch->tries_left--;
-    ATL_TRY(gateway_http_load_certificate(watch->http, watch->cert_file, watch->key_file, err));
+    ATL_TRY(atl_http_server_load_certificate(watch->http, watch->cert_file, watch->key_file, err));
     watch->tries_left = 0;
     atl_log(ATL_INFO, "certificate-loaded", "using the certificate '%s'", watch->cert_file);
     struct atl_error why;
@@ -74,8 +74,8 @@ enum atl_code gateway_cert_watch_init(struct gateway_cert_watch *watch, struct a
     struct atl_error why;
     detect_changes(watch);
     if (load_certificate(watch, &why) != ATL_OK) {
-        if (gateway_http_load_certificate(watch->http, watch->last_good_file, watch->last_good_file, NULL) !=
-            ATL_OK)
+        if (atl_http_server_load_certificate(watch->http, watch->last_good_file, watch->last_good_file,
+                                             NULL) != ATL_OK)
             return atl_fail(err, why.code, NULL, "%s", why.text);
         log_load_failure(watch, &why);
     }

@@ -3,12 +3,12 @@
 #ifndef GATEWAY_CERT_WATCH_H
 #define GATEWAY_CERT_WATCH_H
 
-#include "http/http.h"
+#include "http/server.h"
 
 /* The caller fills in the first five members, which are borrowed, and zeroes the rest. */
 struct gateway_cert_watch {
     struct atl_loop *loop;
-    struct gateway_http *http;
+    struct atl_http_server *http;
     const char *cert_file;
     const char *key_file;
     const char *last_good_file;

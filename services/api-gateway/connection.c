@@ -13,10 +13,10 @@ void gateway_connection_add_params(struct gateway_call *call)
     if (atl_message_field(call->match.rpc->input, "server-address") == NULL)
         return;
     struct atl_arena *arena = &call->request->arena;
-    struct gateway_endpoints *endpoints = atl_arena_new(arena, struct gateway_endpoints);
+    struct atl_http_endpoints *endpoints = atl_arena_new(arena, struct atl_http_endpoints);
     struct atl_param *items = atl_arena_array(arena, struct atl_param, call->params.count + 2);
     size_t count = 0;
-    gateway_request_endpoints(call->request, endpoints);
+    atl_http_request_endpoints(call->request, endpoints);
     for (size_t i = 0; i < call->params.count; i++) {
         const char *name = call->params.items[i].name;
         if (strcmp(name, "client-address") != 0 && strcmp(name, "server-address") != 0)

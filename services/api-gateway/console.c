@@ -45,10 +45,10 @@ static void send_frame(struct gateway_console *console, enum atl_ws_opcode opcod
                        size_t size)
 {
     ATL_BUF_AT_EXIT struct atl_buf frame = {0};
-    if (gateway_request_unsent(console->call->request) > CONTROL_QUEUE_MAX)
+    if (atl_http_request_unsent(console->call->request) > CONTROL_QUEUE_MAX)
         return;
     atl_ws_write(opcode, bytes, size, NULL, &frame);
-    (void)gateway_request_write(console->call->request, frame.data, frame.length);
+    (void)atl_http_request_write(console->call->request, frame.data, frame.length);
 }
 
 static void close_console(struct gateway_console *console, unsigned int status)
@@ -57,7 +57,7 @@ static void close_console(struct gateway_console *console, unsigned int status)
     const uint8_t payload[] = {(uint8_t)(status >> 8), (uint8_t)status};
     send_frame(console, ATL_WS_CLOSE, payload, sizeof payload);
     gateway_console_free(call);
-    gateway_request_end(call->request);
+    atl_http_request_end(call->request);
 }
 
 static void send_held(struct gateway_console *console)
@@ -77,7 +77,7 @@ static void on_session(void *user, unsigned int events);
 
 static void update_watch(struct gateway_console *console)
 {
-    unsigned int events = (gateway_request_unsent(console->call->request) == 0 ? ATL_READ : 0U) |
+    unsigned int events = (atl_http_request_unsent(console->call->request) == 0 ? ATL_READ : 0U) |
                           (console->held.length > 0 ? ATL_WRITE : 0U);
     if (events == 0) /* a watch would still report a hangup, in every round */
         atl_watch_free(ATL_STEAL(console->watch));
@@ -91,11 +91,11 @@ static void update_watch(struct gateway_console *console)
 static void on_session(void *user, unsigned int events)
 {
     struct gateway_console *console = user;
-    struct gateway_request *request = console->call->request;
+    struct atl_http_request *request = console->call->request;
     send_held(console);
     if (console->held.length == 0)
-        gateway_request_resume(request);
-    if ((events & (ATL_READ | ATL_HANGUP)) != 0 && gateway_request_unsent(request) == 0) {
+        atl_http_request_resume(request);
+    if ((events & (ATL_READ | ATL_HANGUP)) != 0 && atl_http_request_unsent(request) == 0) {
         char bytes[PIECE];
         ssize_t count = recv(console->session.fd, bytes, sizeof bytes, 0);
         if (count == 0 || (count < 0 && errno != EAGAIN && errno != EINTR)) {
@@ -108,12 +108,12 @@ static void on_session(void *user, unsigned int events)
     update_watch(console);
 }
 
-static struct gateway_console *console_of(const struct gateway_request *request)
+static struct gateway_console *console_of(const struct atl_http_request *request)
 {
     return ((const struct gateway_call *)request->user)->console;
 }
 
-static size_t on_input(struct gateway_request *request, const char *bytes, size_t size)
+static size_t on_input(struct atl_http_request *request, const char *bytes, size_t size)
 {
     struct gateway_console *console = console_of(request);
     size_t taken = 0;
@@ -135,7 +135,7 @@ static size_t on_input(struct gateway_request *request, const char *bytes, size_
     return taken;
 }
 
-static void on_drained(struct gateway_request *request)
+static void on_drained(struct atl_http_request *request)
 {
     update_watch(console_of(request));
 }
@@ -149,28 +149,28 @@ static void on_ping(void *user)
 
 static const char *header_of(const struct gateway_call *call, const char *name)
 {
-    const char *value = gateway_head_find(&call->request->head, name);
+    const char *value = atl_http_head_find(&call->request->head, name);
     return value ?: "";
 }
 
 static void accept_client(struct gateway_call *call, struct atl_console session)
 {
-    static const struct gateway_body_reader reader = {.data = on_input};
-    static const struct gateway_answer_writer writer = {.drained = on_drained, .input = &reader};
-    struct gateway_header headers[2];
-    struct gateway_answer answer = {.status = 200, .extra = headers};
+    static const struct atl_http_body_reader reader = {.data = on_input};
+    static const struct atl_http_answer_writer writer = {.drained = on_drained, .input = &reader};
+    struct atl_http_header headers[2];
+    struct atl_http_answer answer = {.status = 200, .extra = headers};
     char accept[ATL_WS_ACCEPT_SIZE + 1];
     if (!call->request->head.connect && atl_ws_accept(header_of(call, "sec-websocket-key"), accept)) {
         answer.status = 101;
         answer.reason = "Switching Protocols";
-        headers[answer.extra_count++] = (struct gateway_header){"Sec-WebSocket-Accept", accept};
+        headers[answer.extra_count++] = (struct atl_http_header){"Sec-WebSocket-Accept", accept};
     }
-    if (gateway_list_has(header_of(call, "sec-websocket-protocol"), "binary"))
-        headers[answer.extra_count++] = (struct gateway_header){"sec-websocket-protocol", "binary"};
+    if (atl_http_list_has(header_of(call, "sec-websocket-protocol"), "binary"))
+        headers[answer.extra_count++] = (struct atl_http_header){"sec-websocket-protocol", "binary"};
     struct gateway_console *console = atl_new0(struct gateway_console);
     *console = (struct gateway_console){.call = call, .session = session, .reader = {.from_client = true}};
     call->console = console;
-    if (!gateway_request_open(call->request, &answer, &writer))
+    if (!atl_http_request_open(call->request, &answer, &writer))
         return; /* the connection broke, and on_gone has freed the console */
     console->ping = atl_loop_timer(call->gateway->options.loop, PING_PERIOD, PING_PERIOD, on_ping, console);
     update_watch(console);
@@ -190,10 +190,10 @@ static void on_offer(struct gateway_call *call, const struct atl_reply *reply)
 
 bool gateway_console_upgrade(struct gateway_call *call)
 {
-    const struct gateway_head *head = &call->request->head;
+    const struct atl_http_head *head = &call->request->head;
     char accept[ATL_WS_ACCEPT_SIZE + 1];
     if (call->match.rpc->output != &atl_msg_console_v1_WebsocketReply || strcmp(head->method, "GET") != 0 ||
-        !(head->http2 ? head->connect : gateway_list_has(header_of(call, "upgrade"), "websocket")))
+        !(head->http2 ? head->connect : atl_http_list_has(header_of(call, "upgrade"), "websocket")))
         return false;
     gateway_lane_leave(call);
     if (strcmp(header_of(call, "sec-websocket-version"), "13") != 0 ||
@@ -214,7 +214,7 @@ bool gateway_console_upgrade(struct gateway_call *call)
 const ProtobufCMessage *gateway_console_name_proxy(struct gateway_call *call, const ProtobufCMessage *output)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-";
-    const struct gateway_head *head = &call->request->head;
+    const struct atl_http_head *head = &call->request->head;
     if (call->match.rpc->output != &atl_msg_console_v1_SpiceReply ||
         gateway_params_find(&call->params, "proxy") != NULL)
         return output;

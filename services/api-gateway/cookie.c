@@ -15,7 +15,7 @@ static bool wants_cookie(const struct gateway_call *call)
 {
     if (!gateway_issues_ticket(call))
         return false;
-    const char *value = gateway_head_find(&call->request->head, "atoll-session");
+    const char *value = atl_http_head_find(&call->request->head, "atoll-session");
     return value != NULL && strcmp(value, "cookie") == 0;
 }
 

@@ -41,18 +41,18 @@ static void on_source(void *user, ATL_UNUSED unsigned int events)
         return;
     if (count > 0) {
         atl_watch_free(ATL_STEAL(download->watch));
-        (void)gateway_request_write(call->request, bytes, (size_t)count); /* an empty queue never refuses */
+        (void)atl_http_request_write(call->request, bytes, (size_t)count); /* an empty queue never refuses */
         return;
     }
     bool is_complete = count == 0 && atl_console_complete(&download->source);
     gateway_download_free(call);
     if (is_complete)
-        gateway_request_end(call->request);
+        atl_http_request_end(call->request);
     else
-        gateway_request_drop(call->request);
+        atl_http_request_drop(call->request);
 }
 
-static void on_drained(struct gateway_request *request)
+static void on_drained(struct atl_http_request *request)
 {
     const struct gateway_call *call = request->user;
     struct gateway_download *download = call->download;
@@ -72,7 +72,7 @@ static const char *make_disposition(const char *name, struct atl_arena *arena)
 
 bool gateway_download_begin(struct gateway_call *call, const struct atl_reply *reply)
 {
-    static const struct gateway_answer_writer writer = {.drained = on_drained, .drops_on_stop = true};
+    static const struct atl_http_answer_writer writer = {.drained = on_drained, .drops_on_stop = true};
     if (call->match.rpc->output != &atl_msg_backup_v1_FileDownloadReply)
         return false;
     const Atoll__Backup__V1__FileDownloadReply *output = (const void *)reply->output;
@@ -83,22 +83,22 @@ bool gateway_download_begin(struct gateway_call *call, const struct atl_reply *r
         gateway_fail_text(call, 500, "cannot start the download: %s", error.text);
         return true;
     }
-    const struct gateway_header headers[] = {
+    const struct atl_http_header headers[] = {
         {"content-disposition", make_disposition(output->filename, &call->request->arena)},
         {"x-accel-buffering", "no"}, /* for nginx */
     };
-    const struct gateway_answer answer = {.status = 200,
-                                          .type = "application/octet-stream",
-                                          .extra = headers,
-                                          .extra_count = ATL_COUNT(headers)};
+    const struct atl_http_answer answer = {.status = 200,
+                                           .type = "application/octet-stream",
+                                           .extra = headers,
+                                           .extra_count = ATL_COUNT(headers)};
     if (strcmp(call->request->head.method, "HEAD") == 0) {
         atl_console_done(&source);
-        gateway_request_reply(call->request, &answer);
+        atl_http_request_reply(call->request, &answer);
         return true;
     }
     call->download = atl_new0(struct gateway_download);
     *call->download = (struct gateway_download){.call = call, .source = source};
-    if (gateway_request_open(call->request, &answer, &writer)) /* otherwise on_gone has freed the download */
+    if (atl_http_request_open(call->request, &answer, &writer)) /* otherwise on_gone has freed the download */
         on_drained(call->request);
     return true;
 }

@@ -47,10 +47,10 @@ static void release_stream(struct gateway_event_stream *stream)
 static void end_stream(struct gateway_event_stream *stream)
 {
     release_stream(stream);
-    gateway_request_end(stream->call->request);
+    atl_http_request_end(stream->call->request);
 }
 
-static void on_gone(struct gateway_request *request)
+static void on_gone(struct atl_http_request *request)
 {
     release_stream(request->user);
 }
@@ -62,7 +62,7 @@ static void on_pause_end(void *user)
     call_next(stream);
 }
 
-static void on_drained(struct gateway_request *request)
+static void on_drained(struct atl_http_request *request)
 {
     struct gateway_event_stream *stream = request->user;
     if (stream->should_pause)
@@ -76,7 +76,7 @@ static void on_drained(struct gateway_request *request)
 static void write_text(struct gateway_event_stream *stream, const char *text, bool should_pause)
 {
     stream->should_pause = should_pause;
-    (void)gateway_request_write(stream->call->request, text, strlen(text));
+    (void)atl_http_request_write(stream->call->request, text, strlen(text));
 }
 
 /* Without events, the new id keeps the position of a client with a narrow filter from becoming too old. */
@@ -193,13 +193,13 @@ static bool has_room(const struct gateway_call *call)
 
 static void open_stream(struct gateway_call *call, const struct atl_reply *reply)
 {
-    static const struct gateway_answer_writer writer = {.drained = on_drained};
-    static const struct gateway_header unbuffered = {.name = "x-accel-buffering",
-                                                     .value = "no"}; /* for nginx */
-    static const struct gateway_answer answer = {
+    static const struct atl_http_answer_writer writer = {.drained = on_drained};
+    static const struct atl_http_header unbuffered = {.name = "x-accel-buffering",
+                                                      .value = "no"}; /* for nginx */
+    static const struct atl_http_answer answer = {
         .status = 200, .type = "text/event-stream", .extra = &unbuffered, .extra_count = 1};
-    struct gateway_request *request = call->request;
-    if (!gateway_request_open(request, &answer, &writer))
+    struct atl_http_request *request = call->request;
+    if (!atl_http_request_open(request, &answer, &writer))
         return;
     struct gateway_event_stream *stream = atl_arena_new(&request->arena, struct gateway_event_stream);
     stream->call = call;
@@ -219,7 +219,7 @@ static void on_first_reply(struct gateway_call *call, const struct atl_reply *re
         if (!gateway_authenticate_again(call, reply, gateway_dispatch))
             gateway_fail_reply(call, reply);
     } else if (input->has_wait) {
-        gateway_answer(call, call->match.rpc, reply);
+        atl_http_answer(call, call->match.rpc, reply);
     } else if (!has_room(call)) {
         gateway_fail_text(call, 503, "too many event streams are open, try again later");
     } else {
@@ -232,7 +232,7 @@ bool gateway_events_begin(struct gateway_call *call)
     if (call->match.rpc != &atl_rpc_events_v1_Events_Read)
         return false;
     Atoll__Events__V1__ReadRequest input = *(const Atoll__Events__V1__ReadRequest *)call->input;
-    const char *last_id = gateway_head_find(&call->request->head, "last-event-id");
+    const char *last_id = atl_http_head_find(&call->request->head, "last-event-id");
     if (last_id != NULL && last_id[0] != '\0')
         pb_events_read_request_set_since(&input, last_id);
     if (!input.has_wait) /* the head of a stream tells the client that it is subscribed */

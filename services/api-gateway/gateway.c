@@ -44,23 +44,23 @@ static void release_call(struct gateway_call *call)
 /* Frees the call's resources and sends the answer, which returns the request to the server. */
 static void finish_call(struct gateway_call *call, int status, const char *reason, struct atl_buf *body)
 {
-    struct gateway_request *request = call->request;
+    struct atl_http_request *request = call->request;
     if (call->failure.status == 0) /* a delayed refusal is in the log already */
         gateway_audit(call, status, reason);
     bool is_upload = call->upload != NULL;
     bool is_viewer_file = call->form == GATEWAY_FORM_SPICE && status == 200;
-    const struct gateway_header cookie = {.name = "set-cookie", .value = call->set_cookie};
+    const struct atl_http_header cookie = {.name = "set-cookie", .value = call->set_cookie};
     const char *type = call->form == GATEWAY_FORM_TEXT && status == 200 ? text_type : json_type;
     release_call(call);
     request->user = NULL;
-    gateway_request_reply(
-        request, &(struct gateway_answer){.status = call->form == GATEWAY_FORM_EXTJS ? 200 : status,
-                                          .reason = call->form == GATEWAY_FORM_EXTJS ? NULL : reason,
-                                          .type = is_viewer_file ? "application/x-virt-viewer" : type,
-                                          .body = body,
-                                          .extra = &cookie,
-                                          .extra_count = cookie.value != NULL ? 1 : 0,
-                                          .close = is_upload});
+    atl_http_request_reply(
+        request, &(struct atl_http_answer){.status = call->form == GATEWAY_FORM_EXTJS ? 200 : status,
+                                           .reason = call->form == GATEWAY_FORM_EXTJS ? NULL : reason,
+                                           .type = is_viewer_file ? "application/x-virt-viewer" : type,
+                                           .body = body,
+                                           .extra = &cookie,
+                                           .extra_count = cookie.value != NULL ? 1 : 0,
+                                           .close = is_upload});
 }
 
 static void fail_now(struct gateway_call *call, const struct gateway_failure *failure)
@@ -84,11 +84,11 @@ static void fail_later(struct gateway_call *call, const struct gateway_failure *
     struct gateway *gateway = call->gateway;
     gateway_audit(call, failure->status, failure->sentence); /* now, because the client may not wait */
     gateway_lane_leave(call);
-    gateway_request_release(call->request, GATEWAY_POOL_WORKING);
-    if (!gateway_request_hold(call->request, GATEWAY_POOL_DELAYED,
-                              1)) { /* too many refusals: send no answer */
+    atl_http_request_release(call->request, ATL_HTTP_POOL_WORKING);
+    if (!atl_http_request_hold(call->request, ATL_HTTP_POOL_DELAYED,
+                               1)) { /* too many refusals: send no answer */
         release_call(call);
-        gateway_request_drop(call->request);
+        atl_http_request_drop(call->request);
         return;
     }
     call->failure = *failure;
@@ -133,7 +133,7 @@ void gateway_fail_reply(struct gateway_call *call, const struct atl_reply *reply
                                            .warnings = {reply->warnings, reply->warning_count}});
 }
 
-void gateway_answer(struct gateway_call *call, const struct atl_rpc *rpc, const struct atl_reply *reply)
+void atl_http_answer(struct gateway_call *call, const struct atl_rpc *rpc, const struct atl_reply *reply)
 {
     struct atl_buf body = {0};
     const ProtobufCMessage *output = gateway_console_name_proxy(call, reply->output);
@@ -211,7 +211,7 @@ void gateway_call(struct gateway_call *call, const struct atl_rpc *rpc, const Pr
 }
 
 /* The client disconnected. A read is cancelled; a change runs to completion. */
-static void on_gone(struct gateway_request *request)
+static void on_gone(struct atl_http_request *request)
 {
     struct gateway_call *call = request->user;
     if (call->pending != NULL)
@@ -245,7 +245,7 @@ static void on_done(struct gateway_call *call, const struct atl_reply *reply)
         gateway_propagate_revision(call, reply);
         if (!gateway_console_upgrade(call) && !gateway_download_begin(call, reply) &&
             !gateway_batch_begin(call))
-            gateway_answer(call, rpc, reply);
+            atl_http_answer(call, rpc, reply);
         return;
     }
     if (gateway_authenticate_again(call, reply, gateway_dispatch))
@@ -383,12 +383,12 @@ void gateway_dispatch(struct gateway_call *call)
 static enum atl_code body_params(const struct gateway_call *call, struct gateway_params *ret,
                                  struct atl_error *err)
 {
-    struct gateway_request *request = call->request;
-    const char *type = gateway_head_find(&request->head, "content-type");
+    struct atl_http_request *request = call->request;
+    const char *type = atl_http_head_find(&request->head, "content-type");
     *ret = (struct gateway_params){0};
     if (request->body.length == 0)
         return ATL_OK;
-    if (gateway_media_is(type, "application/json"))
+    if (atl_http_media_is(type, "application/json"))
         return atl_json_params(request->body.data, request->body.length, &request->arena, &ret->items,
                                &ret->count, err);
     return atl_form_params(request->body.data, request->body.length, &request->arena, &ret->items,
@@ -397,7 +397,7 @@ static enum atl_code body_params(const struct gateway_call *call, struct gateway
 
 bool gateway_collect_params(struct gateway_call *call, const struct gateway_params *body)
 {
-    struct gateway_request *request = call->request;
+    struct atl_http_request *request = call->request;
     struct gateway_params query = {0};
     struct gateway_params own = {0};
     struct atl_error err = {0};
@@ -424,7 +424,7 @@ bool gateway_collect_params(struct gateway_call *call, const struct gateway_para
 
 /* --- requests --- */
 
-static struct gateway_call *create_call(struct gateway *gateway, struct gateway_request *request)
+static struct gateway_call *create_call(struct gateway *gateway, struct atl_http_request *request)
 {
     struct gateway_call *call = atl_arena_new(&request->arena, struct gateway_call);
     call->gateway = gateway;
@@ -439,8 +439,8 @@ static struct gateway_call *create_call(struct gateway *gateway, struct gateway_
 /* Runs the checks that do not need to parse the body. Returns true if it refused the request. */
 static bool refuse_early(struct gateway_call *call)
 {
-    struct gateway_request *request = call->request;
-    const char *type = gateway_head_find(&request->head, "content-type");
+    struct atl_http_request *request = call->request;
+    const char *type = atl_http_head_find(&request->head, "content-type");
     bool has_body = request->head.content_length > 0 || request->body.length > 0;
     bool upload = call->match.rpc != NULL && (call->match.rpc->flags & ATL_R_UPLOAD) != 0;
     bool is_spice = call->match.rpc != NULL && call->match.rpc->output == &atl_msg_console_v1_SpiceReply;
@@ -450,13 +450,13 @@ static bool refuse_early(struct gateway_call *call)
         gateway_fail_text(call, 501, "Method '%s %s' not implemented", request->head.method, call->api_path);
     else if (has_body && call->verb != ATL_POST && call->verb != ATL_PUT)
         gateway_fail_text(call, 501, "Unexpected content for method '%s'", request->head.method);
-    else if (upload != gateway_media_is(type, "multipart/form-data") && (has_body || type != NULL))
+    else if (upload != atl_http_media_is(type, "multipart/form-data") && (has_body || type != NULL))
         gateway_fail_text(call, 506,
                           upload ? "an upload must be sent as multipart/form-data"
                                  : "unexpected multipart content");
     else if (!upload && has_body && type != NULL &&
-             !gateway_media_is(type, "application/x-www-form-urlencoded") &&
-             !gateway_media_is(type, "application/json"))
+             !atl_http_media_is(type, "application/x-www-form-urlencoded") &&
+             !atl_http_media_is(type, "application/json"))
         gateway_fail_text(call, 506, "unsupported content type '%s'", type);
     else
         return false;
@@ -466,13 +466,13 @@ static bool refuse_early(struct gateway_call *call)
 /* Counts the request as in progress. Answers and returns false if the client has used its share. */
 static bool reserve_share(struct gateway_call *call)
 {
-    if (gateway_request_hold(call->request, GATEWAY_POOL_WORKING, 1))
+    if (atl_http_request_hold(call->request, ATL_HTTP_POOL_WORKING, 1))
         return true;
     gateway_fail_text(call, 503, "too many requests are in progress, try again later");
     return false;
 }
 
-static void on_head(void *self, struct gateway_request *request)
+static void on_head(void *self, struct atl_http_request *request)
 {
     struct gateway *gateway = self;
     const char *rest = NULL;
@@ -490,7 +490,7 @@ static void on_head(void *self, struct gateway_request *request)
         gateway_upload_begin(call);
 }
 
-static void on_ready(void *self, struct gateway_request *request)
+static void on_ready(void *self, struct atl_http_request *request)
 {
     struct gateway *gateway = self;
     struct gateway_call *call = request->user;
@@ -504,9 +504,9 @@ static void on_ready(void *self, struct gateway_request *request)
         gateway_authenticate(call, gateway_dispatch);
 }
 
-struct gateway_http_handler gateway_handler(struct gateway *gateway)
+struct atl_http_server_handler gateway_handler(struct gateway *gateway)
 {
-    return (struct gateway_http_handler){
+    return (struct atl_http_server_handler){
         .self = gateway, .on_head = on_head, .on_ready = on_ready, .on_connected = gateway_connection_report};
 }
 

@@ -13,7 +13,7 @@
 #include "core/router.h"
 #include "core/sessions.h"
 #include "core/status.h"
-#include "http/http.h"
+#include "http/server.h"
 #include "pure/throttle.h"
 #include "site.h"
 
@@ -48,10 +48,10 @@ struct gateway {
 
 /* Texts of the options are borrowed until gateway_free(). contract: as atl_contract. */
 struct gateway *gateway_new(const struct gateway_options *options, const struct atl_service *const *contract);
-void gateway_free(struct gateway *gateway); /* after gateway_http_free() */
+void gateway_free(struct gateway *gateway); /* after atl_http_server_free() */
 
-/* The handler for gateway_http_new(). */
-struct gateway_http_handler gateway_handler(struct gateway *gateway);
+/* The handler for atl_http_server_new(). */
+struct atl_http_server_handler gateway_handler(struct gateway *gateway);
 
 /* --- shared by the gateway's own files --- */
 
@@ -71,7 +71,7 @@ struct gateway_turn {
 /* One API request. Lives in its request's arena. */
 struct gateway_call {
     struct gateway *gateway;
-    struct gateway_request *request;
+    struct atl_http_request *request;
     enum gateway_form form;
     enum atl_verb verb;
     struct gateway_match match;
@@ -163,7 +163,7 @@ bool gateway_resolve_node(struct gateway_call *call);
 void gateway_fail(struct gateway_call *call, const struct gateway_failure *failure);
 ATL_PRINTF(3, 4) void gateway_fail_text(struct gateway_call *call, int status, const char *format, ...);
 void gateway_fail_reply(struct gateway_call *call, const struct atl_reply *reply);
-void gateway_answer(struct gateway_call *call, const struct atl_rpc *rpc, const struct atl_reply *reply);
+void atl_http_answer(struct gateway_call *call, const struct atl_rpc *rpc, const struct atl_reply *reply);
 
 /* Serves GET /cluster/events, which waits too long for a lane. Returns false for other methods. */
 bool gateway_events_begin(struct gateway_call *call);

@@ -63,7 +63,7 @@ static struct gateway_lane *lane_of(const struct gateway_call *call)
 static bool may_start(const struct gateway_call *call)
 {
     return call->verb != ATL_GET || !gateway_pace_is_heavy(&call->turn.lane->pace) ||
-           !gateway_request_is_congested(call->request);
+           !atl_http_request_is_congested(call->request);
 }
 
 /*
@@ -77,7 +77,7 @@ static struct gateway_call *choose_next(const struct gateway_lane *lane)
     for (struct gateway_call *call = TAILQ_FIRST(&lane->waiting); call != NULL;
          call = TAILQ_NEXT(call, turn.link))
         if (may_start(call) &&
-            (best == NULL || gateway_request_rivals(call->request) < gateway_request_rivals(best->request)))
+            (best == NULL || atl_http_request_rivals(call->request) < atl_http_request_rivals(best->request)))
             best = call;
     return best;
 }

@@ -28,7 +28,7 @@ static bool associate;
 
 struct program {
     struct gateway *gateway;
-    struct gateway_http *http;
+    struct atl_http_server *http;
     struct gateway_spice *spice;
     struct gateway_cluster *cluster;
     char *cert_file;
@@ -43,10 +43,10 @@ static void stop(void *self)
     if (program == NULL)
         return;
     if (program->http != NULL)
-        gateway_http_drain(program->http, DRAIN_TIME);
+        atl_http_server_drain(program->http, DRAIN_TIME);
     gateway_cert_watch_done(&program->cert_watch);
     gateway_spice_close(&program->spice);
-    gateway_http_free(program->http);
+    atl_http_server_free(program->http);
     gateway_free(program->gateway);
     gateway_cluster_close(&program->cluster);
     free(program->cert_file);
@@ -89,13 +89,13 @@ static enum atl_code ensure_certificate(struct program *program, const struct at
     return ATL_OK;
 }
 
-static enum atl_code listen_all(struct gateway_http *http, struct atl_error *err)
+static enum atl_code listen_all(struct atl_http_server *http, struct atl_error *err)
 {
     ATL_FREE_AT_EXIT char *all = atl_strdup(listen_at);
     char *rest = all;
     for (const char *one = strsep(&rest, ","); one != NULL; one = strsep(&rest, ",")) {
         uint16_t port = 0;
-        ATL_TRY(gateway_http_listen(http, one, &port, err));
+        ATL_TRY(atl_http_server_listen(http, one, &port, err));
         atl_log(ATL_INFO, "listening", "listening at %s, port %u", one, port);
     }
     return ATL_OK;
@@ -126,10 +126,10 @@ static enum atl_code start(struct atl_program *base, void **ret_self, struct atl
 {
     struct program *program = atl_new0(struct program);
     *ret_self = program;
-    struct gateway_http_options options = {.loop = base->loop};
+    struct atl_http_server_options options = {.loop = base->loop};
     ATL_TRY(parse_number("connections", connections, &options.connections_max, err));
     ATL_TRY(parse_number("connections-per-address", per_address, &options.connections_per_address, err));
-    ATL_TRY(gateway_proxies_from_text(trusted_proxies, &options.proxies, err));
+    ATL_TRY(atl_http_proxies_from_text(trusted_proxies, &options.proxies, err));
     ATL_TRY(ensure_certificate(program, base, err));
     ATL_FREE_AT_EXIT char *dir = atl_format("%s/gateway", base->state_dir);
     program->cluster = gateway_cluster_open(&(const struct gateway_cluster_options){
@@ -145,7 +145,7 @@ static enum atl_code start(struct atl_program *base, void **ret_self, struct atl
                                                              .refusal_delay = 3 * ATL_SECOND},
                                    atl_contract);
     options.handler = gateway_handler(program->gateway);
-    program->http = gateway_http_new(&options);
+    program->http = atl_http_server_new(&options);
     program->cert_watch = (struct gateway_cert_watch){.loop = base->loop,
                                                       .http = program->http,
                                                       .cert_file = program->cert_file,

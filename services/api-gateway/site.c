@@ -95,7 +95,7 @@ static void refresh_files(const struct gateway_site *site, struct gateway_site_p
     read_folder(site, part, "/assets", 0);
 }
 
-static bool serve_file(struct gateway_site *site, struct gateway_request *request)
+static bool serve_file(struct gateway_site *site, struct atl_http_request *request)
 {
     struct gateway_site_part *part =
         gateway_static_is_manual(request->head.path) ? &site->manual : &site->page;
@@ -106,39 +106,39 @@ static bool serve_file(struct gateway_site *site, struct gateway_request *reques
     struct atl_buf body ATL_BUF_AT_EXIT = {0}; /* a copy, because the answer may outlive the files */
     if (chosen.size > 0)
         atl_buf_add(&body, chosen.bytes, chosen.size);
-    gateway_request_reply(request, &(struct gateway_answer){.status = chosen.status,
-                                                            .type = chosen.type,
-                                                            .cache_control = chosen.cache_control,
-                                                            .body = &body,
-                                                            .is_encoded = true,
-                                                            .extra = chosen.headers,
-                                                            .extra_count = chosen.header_count});
+    atl_http_request_reply(request, &(struct atl_http_answer){.status = chosen.status,
+                                                              .type = chosen.type,
+                                                              .cache_control = chosen.cache_control,
+                                                              .body = &body,
+                                                              .is_encoded = true,
+                                                              .extra = chosen.headers,
+                                                              .extra_count = chosen.header_count});
     return true;
 }
 
-static bool serve_openapi(struct gateway_site *site, struct gateway_request *request)
+static bool serve_openapi(struct gateway_site *site, struct atl_http_request *request)
 {
     struct atl_buf *text = &site->openapi.plain;
     if (text->length == 0 && (site->openapi_file == NULL ||
                               atl_fs_read(site->openapi_file, OPENAPI_MAX - 1, NULL, text, NULL) != ATL_OK))
         return false;
-    gateway_request_reply(request, &(struct gateway_answer){.status = 200,
-                                                            .type = "application/json;charset=UTF-8",
-                                                            .document = &site->openapi});
+    atl_http_request_reply(request, &(struct atl_http_answer){.status = 200,
+                                                              .type = "application/json;charset=UTF-8",
+                                                              .document = &site->openapi});
     return true;
 }
 
-static void reply_text(struct gateway_request *request, int status, const char *text)
+static void reply_text(struct atl_http_request *request, int status, const char *text)
 {
     struct atl_buf body ATL_BUF_AT_EXIT = {0};
     atl_buf_text(&body, text);
-    gateway_request_reply(request,
-                          &(struct gateway_answer){.status = status, .type = text_type, .body = &body});
+    atl_http_request_reply(request,
+                           &(struct atl_http_answer){.status = status, .type = text_type, .body = &body});
 }
 
-void gateway_site_serve(struct gateway_site *site, struct gateway_request *request)
+void gateway_site_serve(struct gateway_site *site, struct atl_http_request *request)
 {
-    const struct gateway_head *head = &request->head;
+    const struct atl_http_head *head = &request->head;
     if (strcmp(head->method, "GET") != 0 && strcmp(head->method, "HEAD") != 0) {
         reply_text(request, 501, "method not implemented\n");
         return;

@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 
 #include "core/static.h"
-#include "http/http.h"
+#include "http/server.h"
 
 /* The files of the web page or of the manual, in memory. */
 struct gateway_site_part {
@@ -22,12 +22,12 @@ struct gateway_site {
     const char *openapi_file; /* NULL or absent: 404 */
     const char *web_folder;   /* NULL or absent: no web page */
 
-    struct gateway_document openapi; /* read on the first request */
+    struct atl_http_document openapi; /* read on the first request */
     struct gateway_site_part page, manual;
 };
 
 /* Answers a complete request. Reads a part at its first request, and again after its index.html changes. */
-void gateway_site_serve(struct gateway_site *site, struct gateway_request *request);
-void gateway_site_done(struct gateway_site *site); /* after gateway_http_free() */
+void gateway_site_serve(struct gateway_site *site, struct atl_http_request *request);
+void gateway_site_done(struct gateway_site *site); /* after atl_http_server_free() */
 
 #endif

@@ -218,7 +218,7 @@ enum atl_code gateway_spice_open(struct gateway *gateway, const char *address,
                                  struct gateway_spice **ret_spice, struct atl_error *err)
 {
     int fd = -1;
-    ATL_TRY(gateway_socket_listen(address, &fd, &gateway->spice_port, err));
+    ATL_TRY(atl_http_socket_listen(address, &fd, &gateway->spice_port, err));
     struct gateway_spice *spice = atl_new0(struct gateway_spice);
     spice->gateway = gateway;
     spice->fd = fd;

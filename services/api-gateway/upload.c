@@ -53,7 +53,7 @@ struct gateway_upload {
     bool acked;
 };
 
-static struct gateway_upload *upload_of(const struct gateway_request *request)
+static struct gateway_upload *upload_of(const struct atl_http_request *request)
 {
     return ((const struct gateway_call *)request->user)->upload;
 }
@@ -219,7 +219,7 @@ static void on_socket(void *user, unsigned int events)
     }
     if (upload->held_at == upload->held.length && upload->state == UPLOAD_WAITING) {
         upload->state = UPLOAD_PARSING;
-        gateway_request_resume(upload->call->request);
+        atl_http_request_resume(upload->call->request);
     }
 }
 
@@ -301,7 +301,7 @@ static void on_offer(struct gateway_call *call, const struct atl_reply *reply)
     upload->watch = atl_loop_fd(call->gateway->options.loop, upload->fd, ATL_READ, on_socket, upload);
     upload->check = atl_loop_timer(call->gateway->options.loop, CHECK_TIME, CHECK_TIME, on_check, upload);
     upload->state = UPLOAD_PARSING;
-    gateway_request_resume(call->request);
+    atl_http_request_resume(call->request);
 }
 
 static const char *path_value(const struct gateway_call *call, const char *name)
@@ -371,7 +371,7 @@ static bool handle_part(struct gateway_upload *upload, const struct gateway_part
     return call->upload == upload;
 }
 
-static size_t on_data(struct gateway_request *request, const char *bytes, size_t size)
+static size_t on_data(struct atl_http_request *request, const char *bytes, size_t size)
 {
     struct gateway_call *call = request->user;
     struct gateway_upload *upload = call->upload;
@@ -402,7 +402,7 @@ static void finish_upload(struct gateway_upload *upload)
         gateway_authenticate(call, gateway_dispatch); /* a long upload outlasts its assertion */
 }
 
-static void on_end(struct gateway_request *request)
+static void on_end(struct atl_http_request *request)
 {
     struct gateway_upload *upload = upload_of(request);
     upload->body_ended = true;
@@ -422,20 +422,20 @@ static void on_admitted(struct gateway_call *call)
     if (!gateway_resolve_node(call))
         return;
     upload->state = UPLOAD_PARSING;
-    gateway_request_resume(call->request);
+    atl_http_request_resume(call->request);
 }
 
 void gateway_upload_begin(struct gateway_call *call)
 {
-    static const struct gateway_body_reader body_reader = {.data = on_data, .end = on_end};
-    struct gateway_request *request = call->request;
+    static const struct atl_http_body_reader body_reader = {.data = on_data, .end = on_end};
+    struct atl_http_request *request = call->request;
     struct gateway_upload *upload = atl_new0(struct gateway_upload);
     call->upload = upload;
     upload->call = call;
     upload->fd = -1;
     upload->state = UPLOAD_WAITING;
-    const struct gateway_fault *fault =
-        gateway_multipart_init(&upload->reader, gateway_head_find(&request->head, "content-type"));
+    const struct atl_http_fault *fault =
+        gateway_multipart_init(&upload->reader, atl_http_head_find(&request->head, "content-type"));
     if (request->head.content_length < 0 && request->body_ended) {
         gateway_fail_text(call, 411, "an upload needs a Content-Length or a chunked body");
         return;
@@ -444,6 +444,6 @@ void gateway_upload_begin(struct gateway_call *call)
         gateway_fail_text(call, fault->status, "%s", fault->reason);
         return;
     }
-    gateway_request_stream(request, &body_reader);
+    atl_http_request_stream(request, &body_reader);
     gateway_authenticate(call, on_admitted);
 }

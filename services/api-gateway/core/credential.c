@@ -61,11 +61,11 @@ static bool from_authorization(const char *value, struct atl_arena *arena,
     return true;
 }
 
-void gateway_credential_find(const struct gateway_head *head, struct atl_arena *arena,
+void gateway_credential_find(const struct atl_http_head *head, struct atl_arena *arena,
                              struct gateway_credential *ret)
 {
-    *ret = (struct gateway_credential){.csrf = gateway_head_find(head, "csrfpreventiontoken")};
-    const char *authorization = gateway_head_find(head, "authorization");
+    *ret = (struct gateway_credential){.csrf = atl_http_head_find(head, "csrfpreventiontoken")};
+    const char *authorization = atl_http_head_find(head, "authorization");
     if (authorization != NULL && from_authorization(authorization, arena, ret))
         return;
     for (size_t i = 0; i < head->header_count && ret->value == NULL; i++) { /* HTTP/2 may split cookies up */

@@ -2,7 +2,7 @@
 #ifndef GATEWAY_CORE_CREDENTIAL_H
 #define GATEWAY_CORE_CREDENTIAL_H
 
-#include "core/head.h"
+#include "http/core/head.h"
 
 enum { GATEWAY_CREDENTIAL_MAX = 4096 };
 
@@ -19,7 +19,7 @@ struct gateway_credential {
 };
 
 /* Never fails: a malformed credential counts as none. An API token takes precedence over a cookie. */
-void gateway_credential_find(const struct gateway_head *head, struct atl_arena *arena,
+void gateway_credential_find(const struct atl_http_head *head, struct atl_arena *arena,
                              struct gateway_credential *ret);
 
 /* Returns the value of a Set-Cookie header that stores the ticket. ticket NULL: one that removes the cookie.

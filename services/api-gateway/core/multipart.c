@@ -16,17 +16,18 @@ enum state {
     FINISHED,
 };
 
-static const struct gateway_fault no_boundary = {400, "multipart boundary is missing or wrong"};
-static const struct gateway_fault preamble = {400, "multipart body does not begin with its boundary"};
-static const struct gateway_fault bad_delimiter = {400, "unexpected data after a multipart boundary"};
-static const struct gateway_fault bad_head = {400, "bad multipart header"};
-static const struct gateway_fault no_name = {400, "multipart part without a name"};
-static const struct gateway_fault no_filename = {400, "multipart file without a name"};
-static const struct gateway_fault field_too_large = {400, "multipart field is too large"};
-static const struct gateway_fault two_files = {400, "more than one file in a multipart body"};
-static const struct gateway_fault too_many_parts = {400, "too many multipart parts"};
+static const struct atl_http_fault no_boundary = {400, "multipart boundary is missing or wrong"};
+static const struct atl_http_fault preamble = {400, "multipart body does not begin with its boundary"};
+static const struct atl_http_fault bad_delimiter = {400, "unexpected data after a multipart boundary"};
+static const struct atl_http_fault bad_head = {400, "bad multipart header"};
+static const struct atl_http_fault no_name = {400, "multipart part without a name"};
+static const struct atl_http_fault no_filename = {400, "multipart file without a name"};
+static const struct atl_http_fault field_too_large = {400, "multipart field is too large"};
+static const struct atl_http_fault two_files = {400, "more than one file in a multipart body"};
+static const struct atl_http_fault too_many_parts = {400, "too many multipart parts"};
 
-const struct gateway_fault *gateway_multipart_init(struct gateway_multipart *reader, const char *content_type)
+const struct atl_http_fault *gateway_multipart_init(struct gateway_multipart *reader,
+                                                    const char *content_type)
 {
     memset(reader, 0, offsetof(struct gateway_multipart, head));
     const char *at = content_type;
@@ -55,7 +56,7 @@ const struct gateway_fault *gateway_multipart_init(struct gateway_multipart *rea
     return NULL;
 }
 
-static struct gateway_part fail_reader(struct gateway_multipart *reader, const struct gateway_fault *why)
+static struct gateway_part fail_reader(struct gateway_multipart *reader, const struct atl_http_fault *why)
 {
     reader->state = FINISHED;
     return (struct gateway_part){.kind = GATEWAY_PART_FAULT, .fault = why};

@@ -5,7 +5,7 @@
 #ifndef GATEWAY_CORE_MULTIPART_H
 #define GATEWAY_CORE_MULTIPART_H
 
-#include "core/head.h"
+#include "http/core/head.h"
 
 enum {
     GATEWAY_BOUNDARY_MAX = 70, /* RFC 2046 */
@@ -32,7 +32,7 @@ struct gateway_part {
     const char *value;
     size_t size;      /* of value or data */
     const char *data; /* points into the input or the reader; valid until the next call */
-    const struct gateway_fault *fault;
+    const struct atl_http_fault *fault;
 };
 
 struct gateway_multipart {
@@ -51,8 +51,8 @@ struct gateway_multipart {
 };
 
 /* Initializes a reader with the boundary from a Content-Type. Returns NULL on success. */
-ATL_MUST_CHECK const struct gateway_fault *gateway_multipart_init(struct gateway_multipart *reader,
-                                                                  const char *content_type);
+ATL_MUST_CHECK const struct atl_http_fault *gateway_multipart_init(struct gateway_multipart *reader,
+                                                                   const char *content_type);
 
 /*
  * Consumes *ret_used bytes, up to the next event. Call it again with the rest until it returns

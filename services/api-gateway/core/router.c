@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "core/head.h"
+#include "http/core/head.h"
 #include "pure/text.h"
 #include "pure/url.h"
 

@@ -67,14 +67,14 @@ static const struct gateway_static_file *find_file(const struct gateway_static_f
 }
 
 static const struct gateway_static_file *choose_file(const struct gateway_static_files *files,
-                                                     const struct gateway_head *head)
+                                                     const struct atl_http_head *head)
 {
     const struct gateway_static_file *file = find_file(files, head->path, "");
     if (file != NULL || is_asset(head->path))
         return file;
     if (gateway_static_is_manual(head->path))
         return head->path[strlen(head->path) - 1] == '/' ? find_file(files, head->path, "index.html") : NULL;
-    return gateway_list_has(gateway_head_find(head, "accept"), "text/html")
+    return atl_http_list_has(atl_http_head_find(head, "accept"), "text/html")
                ? find_file(files, "/index.html", "")
                : NULL;
 }
@@ -82,25 +82,25 @@ static const struct gateway_static_file *choose_file(const struct gateway_static
 static enum gateway_encoding choose_encoding(const struct gateway_static_file *file, const char *accepted)
 {
     for (enum gateway_encoding encoding = GATEWAY_BROTLI; encoding < GATEWAY_PLAIN; encoding++)
-        if (file->variants[encoding].bytes != NULL && gateway_list_has(accepted, encoding_names[encoding]))
+        if (file->variants[encoding].bytes != NULL && atl_http_list_has(accepted, encoding_names[encoding]))
             return encoding;
     return GATEWAY_PLAIN;
 }
 
 /* The quotes delimit the tag, so a search also finds it in a list and behind "W/". */
-static bool is_cached(const struct gateway_head *head, const char *etag)
+static bool is_cached(const struct atl_http_head *head, const char *etag)
 {
-    const char *known = gateway_head_find(head, "if-none-match");
+    const char *known = atl_http_head_find(head, "if-none-match");
     return known != NULL && (strcmp(known, "*") == 0 || strstr(known, etag) != NULL);
 }
 
 static void add_header(struct gateway_static_answer *answer, const char *name, const char *value)
 {
     atl_assert(answer->header_count < GATEWAY_STATIC_HEADERS_MAX);
-    answer->headers[answer->header_count++] = (struct gateway_header){.name = name, .value = value};
+    answer->headers[answer->header_count++] = (struct atl_http_header){.name = name, .value = value};
 }
 
-bool gateway_static_choose(const struct gateway_static_files *files, const struct gateway_head *head,
+bool gateway_static_choose(const struct gateway_static_files *files, const struct atl_http_head *head,
                            struct gateway_static_answer *ret_answer)
 {
     if (strcmp(head->path, MANUAL) == 0) { /* the manual's links are relative to its folder */
@@ -111,7 +111,7 @@ bool gateway_static_choose(const struct gateway_static_files *files, const struc
     const struct gateway_static_file *file = choose_file(files, head);
     if (file == NULL)
         return false;
-    enum gateway_encoding encoding = choose_encoding(file, gateway_head_find(head, "accept-encoding"));
+    enum gateway_encoding encoding = choose_encoding(file, atl_http_head_find(head, "accept-encoding"));
     const struct gateway_static_variant *variant = &file->variants[encoding];
     struct gateway_static_answer answer = {
         .status = 304, .cache_control = is_asset(file->path) ? "max-age=31536000, immutable" : "no-cache"};

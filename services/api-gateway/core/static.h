@@ -2,7 +2,7 @@
 #ifndef GATEWAY_CORE_STATIC_H
 #define GATEWAY_CORE_STATIC_H
 
-#include "core/head.h"
+#include "http/core/head.h"
 
 enum { GATEWAY_STATIC_HEADERS_MAX = 8 };
 
@@ -33,7 +33,7 @@ struct gateway_static_answer {
     const char *cache_control;
     const char *bytes;
     size_t size;
-    struct gateway_header headers[GATEWAY_STATIC_HEADERS_MAX];
+    struct atl_http_header headers[GATEWAY_STATIC_HEADERS_MAX];
     size_t header_count;
 };
 
@@ -51,7 +51,7 @@ bool gateway_static_is_manual(const char *path);
  * /docs/ that is not a file. A folder of the manual stands for its index.html. Returns false if no file
  * answers.
  */
-bool gateway_static_choose(const struct gateway_static_files *files, const struct gateway_head *head,
+bool gateway_static_choose(const struct gateway_static_files *files, const struct atl_http_head *head,
                            struct gateway_static_answer *ret_answer);
 
 #endif

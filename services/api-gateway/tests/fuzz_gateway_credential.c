@@ -11,15 +11,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct atl_arena arena = {0};
     const char *text = atl_arena_strndup(&arena, (const char *)data, size);
-    struct gateway_header headers[] = {{"cookie", text}, {"authorization", text}};
+    struct atl_http_header headers[] = {{"cookie", text}, {"authorization", text}};
     for (size_t count = 1; count <= ATL_COUNT(headers); count++) {
-        struct gateway_head head = {.headers = headers + 2 - count, .header_count = count};
+        struct atl_http_head head = {.headers = headers + 2 - count, .header_count = count};
         struct gateway_credential credential;
         gateway_credential_find(&head, &arena, &credential);
         atl_assert((credential.value != NULL) == (credential.kind != GATEWAY_NO_CREDENTIAL));
         atl_assert(credential.value == NULL || strlen(credential.value) <= GATEWAY_CREDENTIAL_MAX);
     }
-    (void)gateway_list_has(text, "gzip");
+    (void)atl_http_list_has(text, "gzip");
     struct gateway_multipart reader;
     if (gateway_multipart_init(&reader, text) == NULL)
         atl_assert(reader.delimiter_size <= GATEWAY_BOUNDARY_MAX + 4);

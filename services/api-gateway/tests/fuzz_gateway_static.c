@@ -15,8 +15,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
     char *rest = atl_arena_strndup(&arena, (const char *)data, size);
-    struct gateway_header headers[] = {{"accept", ""}, {"accept-encoding", ""}, {"if-none-match", ""}};
-    struct gateway_head head = {.path = strsep(&rest, "\n"), .headers = headers};
+    struct atl_http_header headers[] = {{"accept", ""}, {"accept-encoding", ""}, {"if-none-match", ""}};
+    struct atl_http_head head = {.path = strsep(&rest, "\n"), .headers = headers};
     while (rest != NULL && head.header_count < ATL_COUNT(headers))
         headers[head.header_count++].value = strsep(&rest, "\n");
     (void)gateway_static_type(head.path);

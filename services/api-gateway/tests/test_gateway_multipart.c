@@ -7,7 +7,7 @@
 static void trace(const char *type, const char *text, size_t length, size_t step, struct atl_buf *out)
 {
     struct gateway_multipart reader;
-    const struct gateway_fault *fault = gateway_multipart_init(&reader, type);
+    const struct atl_http_fault *fault = gateway_multipart_init(&reader, type);
     if (fault != NULL) {
         atl_buf_printf(out, "fault %d\n", fault->status);
         return;

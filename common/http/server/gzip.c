@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <zlib.h>
 
-#include "http/internal.h"
+#include "http/server/internal.h"
 
 enum {
     SLICE = 128 << 10, /* bytes compressed in one go: about 1 ms */
@@ -12,11 +12,11 @@ enum {
 
 #define ROUND_TIME (5 * ATL_MS)
 
-struct gateway_gzip {
-    TAILQ_ENTRY(gateway_gzip) link;
-    struct gateway_request *request;
+struct atl_http_gzip {
+    TAILQ_ENTRY(atl_http_gzip) link;
+    struct atl_http_request *request;
     struct atl_buf packed;
-    struct gateway_answer answer;
+    struct atl_http_answer answer;
     z_stream stream; /* gets its memory with the first slice */
 };
 
@@ -51,18 +51,18 @@ static struct atl_buf pack_all(const struct atl_buf *plain)
     return packed;
 }
 
-static void send_packed(struct gateway_request *request, const struct gateway_answer *answer,
+static void send_packed(struct atl_http_request *request, const struct atl_http_answer *answer,
                         struct atl_buf packed)
 {
     request->http->freed_bytes += request->output.capacity;
     atl_buf_done(&request->output);
     request->output = packed;
-    gateway_request_send(request, answer, &request->output);
+    atl_http_request_send(request, answer, &request->output);
 }
 
-void gateway_gzip_cancel(struct gateway_request *request)
+void atl_http_gzip_cancel(struct atl_http_request *request)
 {
-    struct gateway_gzip *gzip = ATL_STEAL(request->gzip);
+    struct atl_http_gzip *gzip = ATL_STEAL(request->gzip);
     if (gzip == NULL)
         return;
     TAILQ_REMOVE(&request->http->gzips, gzip, link);
@@ -72,21 +72,21 @@ void gateway_gzip_cancel(struct gateway_request *request)
     free(gzip);
 }
 
-static void compress_next(struct gateway_gzip *gzip)
+static void compress_next(struct atl_http_gzip *gzip)
 {
-    struct gateway_request *request = gzip->request;
+    struct atl_http_request *request = gzip->request;
     if (!pack_slice(&gzip->stream, &request->output, &gzip->packed))
         return;
-    const struct gateway_answer answer = gzip->answer;
+    const struct atl_http_answer answer = gzip->answer;
     const struct atl_buf packed = gzip->packed;
     gzip->packed = (struct atl_buf){0};
-    gateway_gzip_cancel(request);
+    atl_http_gzip_cancel(request);
     send_packed(request, &answer, packed);
 }
 
 static void on_round(void *user)
 {
-    struct gateway_http *http = user;
+    struct atl_http_server *http = user;
     atl_ns end = atl_clock_monotonic() + ROUND_TIME;
     while (!TAILQ_EMPTY(&http->gzips) && atl_clock_monotonic() < end)
         compress_next(TAILQ_FIRST(&http->gzips));
@@ -94,45 +94,46 @@ static void on_round(void *user)
 }
 
 /* A copy of the answer in the arena, with Content-Encoding. */
-static struct gateway_answer copy_with_encoding(const struct gateway_answer *answer, struct atl_arena *arena)
+static struct atl_http_answer copy_with_encoding(const struct atl_http_answer *answer,
+                                                 struct atl_arena *arena)
 {
-    struct gateway_answer copy = *answer;
-    struct gateway_header *extra = atl_arena_array(arena, struct gateway_header, HEADERS_MAX);
+    struct atl_http_answer copy = *answer;
+    struct atl_http_header *extra = atl_arena_array(arena, struct atl_http_header, HEADERS_MAX);
     for (size_t i = 0; i < answer->extra_count; i++)
-        extra[i] = (struct gateway_header){.name = atl_arena_strdup(arena, answer->extra[i].name),
-                                           .value = atl_arena_strdup(arena, answer->extra[i].value)};
-    extra[copy.extra_count++] = (struct gateway_header){.name = "content-encoding", .value = "gzip"};
+        extra[i] = (struct atl_http_header){.name = atl_arena_strdup(arena, answer->extra[i].name),
+                                            .value = atl_arena_strdup(arena, answer->extra[i].value)};
+    extra[copy.extra_count++] = (struct atl_http_header){.name = "content-encoding", .value = "gzip"};
     copy.extra = extra;
     copy.reason = atl_arena_copy_text(arena, answer->reason);
     return copy;
 }
 
-void gateway_gzip_start(struct gateway_request *request, const struct gateway_answer *answer)
+void atl_http_gzip_start(struct atl_http_request *request, const struct atl_http_answer *answer)
 {
-    struct gateway_http *http = request->http;
-    const struct gateway_answer own = copy_with_encoding(answer, &request->arena);
+    struct atl_http_server *http = request->http;
+    const struct atl_http_answer own = copy_with_encoding(answer, &request->arena);
     if (own.document != NULL) {
         if (own.document->packed.length == 0)
             own.document->packed = pack_all(&own.document->plain);
-        gateway_request_send(request, &own, &own.document->packed);
+        atl_http_request_send(request, &own, &own.document->packed);
         return;
     }
     if (request->output.length <= SLICE) {
         send_packed(request, &own, pack_all(&request->output));
         return;
     }
-    request->gzip = atl_new0(struct gateway_gzip);
-    *request->gzip = (struct gateway_gzip){.request = request, .answer = own};
+    request->gzip = atl_new0(struct atl_http_gzip);
+    *request->gzip = (struct atl_http_gzip){.request = request, .answer = own};
     TAILQ_INSERT_TAIL(&http->gzips, request->gzip, link);
     http->gzip_bytes += request->output.length;
     if (http->gzip_timer == NULL)
         http->gzip_timer = atl_loop_timer(http->loop, 0, 0, on_round, http);
 }
 
-bool gateway_gzip_accepted(const struct gateway_request *request, const struct gateway_answer *answer,
-                           size_t size)
+bool atl_http_gzip_accepted(const struct atl_http_request *request, const struct atl_http_answer *answer,
+                            size_t size)
 {
-    return size >= GATEWAY_GZIP_FROM && answer->type != NULL && !answer->is_encoded &&
+    return size >= ATL_HTTP_GZIP_FROM && answer->type != NULL && !answer->is_encoded &&
            answer->extra_count < HEADERS_MAX &&
-           gateway_list_has(gateway_head_find(&request->head, "accept-encoding"), "gzip");
+           atl_http_list_has(atl_http_head_find(&request->head, "accept-encoding"), "gzip");
 }

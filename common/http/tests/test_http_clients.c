@@ -1,9 +1,8 @@
-/* Client addresses, shares and the pacing of calls. */
+/* Client addresses and shares. */
 #include "atl_test.h"
 
-#include "core/address.h"
-#include "core/pace.h"
-#include "core/shares.h"
+#include "http/core/address.h"
+#include "http/core/shares.h"
 
 static struct atl_ip address(const char *text)
 {
@@ -24,13 +23,13 @@ static void only_trusted_proxies_name_the_client(void **state)
         {"::ffff:10.0.0.1", "", "[2001:DB8::1]:443", "2001:db8::1"},
         {"10.0.0.1", "192.0.2.8", "192.0.2.9, unknown", "10.0.0.1"},
     };
-    struct gateway_proxies proxies;
-    assert_int_equal(gateway_proxies_from_text("10.0.0.0/25, fd00::1", &proxies, NULL), ATL_OK);
+    struct atl_http_proxies proxies;
+    assert_int_equal(atl_http_proxies_from_text("10.0.0.0/25, fd00::1", &proxies, NULL), ATL_OK);
     for (size_t i = 0; i < ATL_COUNT(rows); i++) {
-        struct gateway_header headers[] = {{"x-forwarded-for", rows[i][1]}, {"x-forwarded-for", rows[i][2]}};
-        const struct gateway_head head = {.headers = headers, .header_count = ATL_COUNT(headers)};
+        struct atl_http_header headers[] = {{"x-forwarded-for", rows[i][1]}, {"x-forwarded-for", rows[i][2]}};
+        const struct atl_http_head head = {.headers = headers, .header_count = ATL_COUNT(headers)};
         const struct atl_ip peer = address(rows[i][0]);
-        const struct atl_ip client = gateway_proxies_client(&proxies, &peer, &head);
+        const struct atl_ip client = atl_http_proxies_client(&proxies, &peer, &head);
         char text[ATL_IP_TEXT_MAX];
         atl_ip_to_text(&client, text);
         assert_string_equal(text, rows[i][3]);
@@ -38,13 +37,13 @@ static void only_trusted_proxies_name_the_client(void **state)
     static const char *const wrong[] = {"proxy.example", "10.0.0.0/33", "10.0.0.0/",
                                         "::/129",        "::/1x",       "10.0.0"};
     for (size_t i = 0; i < ATL_COUNT(wrong); i++)
-        assert_int_equal(gateway_proxies_from_text(wrong[i], &proxies, NULL), ATL_E_INVALID);
+        assert_int_equal(atl_http_proxies_from_text(wrong[i], &proxies, NULL), ATL_E_INVALID);
 }
 
 static uint64_t key(const char *text)
 {
     const struct atl_ip parsed = address(text);
-    return gateway_address_key(&parsed, 1);
+    return atl_http_address_key(&parsed, 1);
 }
 
 static void an_ipv6_network_is_one_client(void **state)
@@ -56,55 +55,31 @@ static void an_ipv6_network_is_one_client(void **state)
 }
 
 /* A new connection takes up to `steps` portions of the bodies' pool. Returns what it got. */
-static size_t reserve_bodies(struct gateway_usage *total, struct gateway_usage *client, size_t portion,
+static size_t reserve_bodies(struct atl_http_usage *total, struct atl_http_usage *client, size_t portion,
                              size_t steps)
 {
-    struct gateway_usage connection = {{0}};
-    struct gateway_usage own = {{0}};
-    const struct gateway_accounts accounts = {total, client, &connection};
-    for (size_t i = 1; i <= steps && gateway_shares_allow(&accounts, GATEWAY_POOL_BODIES, portion); i++)
-        gateway_shares_set(&accounts, &own, GATEWAY_POOL_BODIES, i * portion);
-    return own.held[GATEWAY_POOL_BODIES];
+    struct atl_http_usage connection = {{0}};
+    struct atl_http_usage own = {{0}};
+    const struct atl_http_accounts accounts = {total, client, &connection};
+    for (size_t i = 1; i <= steps && atl_http_shares_allow(&accounts, ATL_HTTP_POOL_BODIES, portion); i++)
+        atl_http_shares_set(&accounts, &own, ATL_HTTP_POOL_BODIES, i * portion);
+    return own.held[ATL_HTTP_POOL_BODIES];
 }
 
 static void a_flood_leaves_room_for_others(void **state)
 {
     (void)state;
-    struct gateway_usage total = {{0}};
-    struct gateway_usage clients[100] = {{{0}}};
-    size_t size = gateway_pool_size(GATEWAY_POOL_BODIES);
+    struct atl_http_usage total = {{0}};
+    struct atl_http_usage clients[100] = {{{0}}};
+    size_t size = atl_http_pool_size(ATL_HTTP_POOL_BODIES);
     for (int i = 0; i < 100; i++)
         (void)reserve_bodies(&total, &clients[0], 4096, 100000);
-    assert_in_range(total.held[GATEWAY_POOL_BODIES], size / 4, size / 2);
+    assert_in_range(total.held[ATL_HTTP_POOL_BODIES], size / 4, size / 2);
     assert_int_equal(reserve_bodies(&total, &clients[0], 4096, 1), 4096);
     assert_int_equal(reserve_bodies(&total, &clients[1], 1 << 20, 8), 8 << 20);
     for (size_t i = 0; i < 10000; i++)
         (void)reserve_bodies(&total, &clients[i % ATL_COUNT(clients)], 4096, 100);
-    assert_true(total.held[GATEWAY_POOL_BODIES] <= size);
-}
-
-static size_t start_calls(struct gateway_pace *pace, atl_ns now)
-{
-    size_t started = 0;
-    for (; started < 1000 && gateway_pace_has_capacity(pace, now); started++)
-        (void)gateway_pace_start(pace, now);
-    return started;
-}
-
-static void large_answers_are_fetched_a_few_at_a_time(void **state)
-{
-    (void)state;
-    struct gateway_pace pace = {0};
-    assert_int_equal(start_calls(&pace, 0), 8);
-    gateway_pace_learn(&pace, 100);
-    assert_int_equal(start_calls(&pace, 0), 256 - 8);
-    gateway_pace_learn(&pace, 3 << 20);
-    gateway_pace_learn(&pace, 100);
-    assert_int_equal(start_calls(&pace, ATL_SECOND), 3); /* the calls that hang no longer count */
-    gateway_pace_end(&pace, 0, ATL_SECOND);
-    assert_int_equal(start_calls(&pace, ATL_SECOND), 0);
-    gateway_pace_end(&pace, pace.generation, ATL_SECOND);
-    assert_int_equal(start_calls(&pace, ATL_SECOND), 1);
+    assert_true(total.held[ATL_HTTP_POOL_BODIES] <= size);
 }
 
 int main(void)
@@ -113,7 +88,6 @@ int main(void)
         cmocka_unit_test(only_trusted_proxies_name_the_client),
         cmocka_unit_test(an_ipv6_network_is_one_client),
         cmocka_unit_test(a_flood_leaves_room_for_others),
-        cmocka_unit_test(large_answers_are_fetched_a_few_at_a_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

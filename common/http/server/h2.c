@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/h1.h"
-#include "http/internal.h"
+#include "http/core/h1.h"
+#include "http/server/internal.h"
 #include "pure/number.h"
 
 enum {
@@ -17,8 +17,8 @@ enum {
 
 #define ANSWERED_TIME (1 * ATL_SECOND) /* for a client to stop sending once it has its answer */
 
-static const struct gateway_fault too_many = {431, "too many header lines (more than 64)"};
-static const struct gateway_fault too_large = {431, "header fields are larger than 8 KiB"};
+static const struct atl_http_fault too_many = {431, "too many header lines (more than 64)"};
+static const struct atl_http_fault too_large = {431, "header fields are larger than 8 KiB"};
 
 struct h2 {
     nghttp2_session *session;
@@ -26,12 +26,12 @@ struct h2 {
     bool sent_goaway;
 };
 
-static nghttp2_session *session_of(const struct gateway_conn *conn)
+static nghttp2_session *session_of(const struct atl_http_conn *conn)
 {
     return ((const struct h2 *)conn->session)->session;
 }
 
-static struct gateway_request *request_of(nghttp2_session *session, int32_t stream_id)
+static struct atl_http_request *request_of(nghttp2_session *session, int32_t stream_id)
 {
     return nghttp2_session_get_stream_user_data(session, stream_id);
 }
@@ -40,57 +40,58 @@ static struct gateway_request *request_of(nghttp2_session *session, int32_t stre
 
 static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame, void *user)
 {
-    struct gateway_conn *conn = user;
+    struct atl_http_conn *conn = user;
     if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST)
         return 0;
-    if (conn->state != GATEWAY_CONN_OPEN)
+    if (conn->state != ATL_HTTP_CONN_OPEN)
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
-    const struct gateway_accounts accounts = gateway_conn_accounts(conn);
-    if (conn->requests != NULL && !gateway_shares_allow(&accounts, GATEWAY_POOL_OPEN, 1)) {
+    const struct atl_http_accounts accounts = atl_http_conn_accounts(conn);
+    if (conn->requests != NULL && !atl_http_shares_allow(&accounts, ATL_HTTP_POOL_OPEN, 1)) {
         (void)nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id,
                                         NGHTTP2_REFUSED_STREAM);
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     }
-    struct gateway_request *request = gateway_request_new(conn);
+    struct atl_http_request *request = atl_http_request_new(conn);
     request->stream_id = frame->hd.stream_id;
     request->head.http2 = true;
     request->head.query = "";
-    request->head.headers = atl_arena_array(&request->arena, struct gateway_header, FEW_HEADERS);
+    request->head.headers = atl_arena_array(&request->arena, struct atl_http_header, FEW_HEADERS);
     (void)nghttp2_session_set_stream_user_data(session, frame->hd.stream_id,
                                                request); /* the stream was just made */
     return 0;
 }
 
-static const struct gateway_fault *add_header(struct gateway_request *request, const char *name, char *value)
+static const struct atl_http_fault *add_header(struct atl_http_request *request, const char *name,
+                                               char *value)
 {
-    struct gateway_head *head = &request->head;
+    struct atl_http_head *head = &request->head;
     if (strcmp(name, ":method") == 0)
         head->method = value;
     else if (strcmp(name, ":path") == 0)
-        return gateway_head_target(head, value);
+        return atl_http_head_target(head, value);
     else if (strcmp(name, ":authority") == 0)
         head->authority = value;
     else if (strcmp(name, ":protocol") == 0) /* nghttp2 allows it only with CONNECT */
         head->connect = strcmp(value, "websocket") == 0;
     if (name[0] == ':')
         return NULL;
-    if (head->header_count == GATEWAY_HEADERS_MAX)
+    if (head->header_count == ATL_HTTP_HEADERS_MAX)
         return &too_many;
     if (head->header_count == FEW_HEADERS) {
-        struct gateway_header *more =
-            atl_arena_array(&request->arena, struct gateway_header, GATEWAY_HEADERS_MAX);
+        struct atl_http_header *more =
+            atl_arena_array(&request->arena, struct atl_http_header, ATL_HTTP_HEADERS_MAX);
         memcpy(more, head->headers, FEW_HEADERS * sizeof *more);
         head->headers = more;
     }
-    head->headers[head->header_count++] = (struct gateway_header){.name = name, .value = value};
-    return strcmp(name, "content-length") == 0 ? gateway_head_length(head, value) : NULL;
+    head->headers[head->header_count++] = (struct atl_http_header){.name = name, .value = value};
+    return strcmp(name, "content-length") == 0 ? atl_http_head_length(head, value) : NULL;
 }
 
-static char *copy_text(struct gateway_request *request, nghttp2_rcbuf *buffer)
+static char *copy_text(struct atl_http_request *request, nghttp2_rcbuf *buffer)
 {
     nghttp2_vec vec = nghttp2_rcbuf_get_buf(buffer);
     request->head_bytes += vec.len + 2;
-    if (request->head_bytes > GATEWAY_HEAD_BYTES_MAX)
+    if (request->head_bytes > ATL_HTTP_HEAD_BYTES_MAX)
         return NULL;
     return atl_arena_strndup(&request->arena, (const char *)vec.base, vec.len);
 }
@@ -100,16 +101,16 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, nghtt
 {
     (void)flags;
     (void)user;
-    struct gateway_request *request = request_of(session, frame->hd.stream_id);
-    if (request == NULL || request->state != GATEWAY_READING_HEAD || request->replied)
+    struct atl_http_request *request = request_of(session, frame->hd.stream_id);
+    if (request == NULL || request->state != ATL_HTTP_READING_HEAD || request->replied)
         return 0; /* trailers are ignored */
     const char *name_text = copy_text(request, name);
     char *value_text = copy_text(request, value);
-    const struct gateway_fault *fault = &too_large;
+    const struct atl_http_fault *fault = &too_large;
     if (name_text != NULL && value_text != NULL)
         fault = add_header(request, name_text, value_text);
     if (fault != NULL)
-        gateway_request_refuse(request, fault);
+        atl_http_request_refuse(request, fault);
     return 0;
 }
 
@@ -120,14 +121,14 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, c
 {
     (void)flags;
     (void)user;
-    struct gateway_request *request = request_of(session, stream_id);
+    struct atl_http_request *request = request_of(session, stream_id);
     size_t taken = size;
     if (request != NULL && !request->replied) {
         bool waits = request->paused || request->pending.length > 0; /* earlier bytes go first */
-        taken = waits ? 0 : gateway_request_bytes(request, (const char *)data, size);
+        taken = waits ? 0 : atl_http_request_bytes(request, (const char *)data, size);
         if (taken < size) {
             atl_buf_add(&request->pending, data + taken, size - taken); /* bounded by the stream's window */
-            gateway_request_count_body(request);
+            atl_http_request_count_body(request);
         }
     }
     (void)nghttp2_session_consume_connection(session, size); /* both fail only when out of memory */
@@ -135,26 +136,26 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, c
     return 0;
 }
 
-static void end_body(struct gateway_request *request)
+static void end_body(struct atl_http_request *request)
 {
     request->body_ended = true;
-    if (request->state == GATEWAY_READING_BODY && request->pending.length == 0)
-        gateway_request_body_end(request);
+    if (request->state == ATL_HTTP_READING_BODY && request->pending.length == 0)
+        atl_http_request_body_end(request);
     if (request->head.connect && !request->replied) { /* the client has closed its WebSocket */
-        gateway_request_gone(request);
-        gateway_request_drop(request);
+        atl_http_request_gone(request);
+        atl_http_request_drop(request);
     }
 }
 
 /* An extended CONNECT has no body. Its DATA frames wait until the handler opens the answer. */
-static void begin_request(struct gateway_request *request, bool ends)
+static void begin_request(struct atl_http_request *request, bool ends)
 {
     request->body_ended = ends || request->head.connect;
     if (request->head.connect) {
         request->head.method = "GET";
         request->paused = true;
     }
-    gateway_request_begin(request);
+    atl_http_request_begin(request);
     if (ends && request->head.connect)
         end_body(request);
 }
@@ -162,11 +163,11 @@ static void begin_request(struct gateway_request *request, bool ends)
 static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *user)
 {
     (void)user;
-    struct gateway_request *request = request_of(session, frame->hd.stream_id);
+    struct atl_http_request *request = request_of(session, frame->hd.stream_id);
     if (request == NULL || (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA))
         return 0;
     bool ends = frame->hd.flags & NGHTTP2_FLAG_END_STREAM;
-    if (frame->hd.type == NGHTTP2_HEADERS && request->state == GATEWAY_READING_HEAD && !request->replied) {
+    if (frame->hd.type == NGHTTP2_HEADERS && request->state == ATL_HTTP_READING_HEAD && !request->replied) {
         begin_request(request, ends);
     } else if (ends) {
         end_body(request);
@@ -175,21 +176,21 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
 }
 
 /* Offers the buffered bytes to the body reader again. */
-static void offer_pending(struct gateway_conn *conn, struct gateway_request *request)
+static void offer_pending(struct atl_http_conn *conn, struct atl_http_request *request)
 {
     size_t size = request->pending.length;
-    size_t taken = gateway_request_bytes(request, request->pending.data, size);
+    size_t taken = atl_http_request_bytes(request, request->pending.data, size);
     request->pending.length -= taken;
     memmove(request->pending.data, request->pending.data + taken, request->pending.length);
     (void)nghttp2_session_consume_stream(session_of(conn), request->stream_id, taken); /* as in on_data */
-    if (request->body_ended && request->pending.length == 0 && request->state == GATEWAY_READING_BODY)
-        gateway_request_body_end(request);
+    if (request->body_ended && request->pending.length == 0 && request->state == ATL_HTTP_READING_BODY)
+        atl_http_request_body_end(request);
 }
 
-static void h2_proceed(struct gateway_conn *conn)
+static void h2_proceed(struct atl_http_conn *conn)
 {
-    struct gateway_request *next = NULL;
-    for (struct gateway_request *request = conn->requests; request != NULL; request = next) {
+    struct atl_http_request *next = NULL;
+    for (struct atl_http_request *request = conn->requests; request != NULL; request = next) {
         next = request->next;
         if (!request->paused && !request->replied && request->pending.length > 0)
             offer_pending(conn, request);
@@ -202,11 +203,11 @@ static ssize_t read_body(nghttp2_session *session, int32_t stream_id, uint8_t *t
                          uint32_t *flags, nghttp2_data_source *source, void *user)
 {
     (void)source;
-    const struct gateway_conn *conn = user;
-    struct gateway_request *request = request_of(session, stream_id);
+    const struct atl_http_conn *conn = user;
+    struct atl_http_request *request = request_of(session, stream_id);
     atl_assert(request != NULL);
     size_t left = request->unsent_size;
-    bool more_follows = request->state == GATEWAY_STREAMING;
+    bool more_follows = request->state == ATL_HTTP_STREAMING;
     if (left == 0 && more_follows)
         return NGHTTP2_ERR_DEFERRED;
     if (size > left)
@@ -231,9 +232,9 @@ static nghttp2_nv build_header(const char *name, const char *value)
         .name = n.bytes, .value = v.bytes, .namelen = strlen(name), .valuelen = strlen(value)};
 }
 
-static void h2_reply(struct gateway_request *request, const struct gateway_answer *answer)
+static void h2_reply(struct atl_http_request *request, const struct atl_http_answer *answer)
 {
-    struct gateway_conn *conn = request->conn;
+    struct atl_http_conn *conn = request->conn;
     nghttp2_nv headers[16];
     char status[ATL_NUMBER_MAX];
     char length[ATL_NUMBER_MAX];
@@ -244,7 +245,7 @@ static void h2_reply(struct gateway_request *request, const struct gateway_answe
     (void)atl_uint_to_text(request->answer_size, length);
     headers[count++] = build_header(":status", status);
     headers[count++] = build_header("cache-control", answer->cache_control ?: "max-age=0");
-    headers[count++] = build_header("date", gateway_http_date(conn->http));
+    headers[count++] = build_header("date", atl_http_server_date(conn->http));
     if (answer->cache_control == NULL)
         headers[count++] = build_header("pragma", "no-cache");
     headers[count++] = build_header("server", "pve-api-daemon/3.0");
@@ -261,7 +262,7 @@ static void h2_reply(struct gateway_request *request, const struct gateway_answe
     int rc = nghttp2_submit_response(session_of(conn), request->stream_id, headers, count,
                                      empty ? NULL : &provider);
     if (rc != 0)
-        gateway_conn_kill(conn);
+        atl_http_conn_kill(conn);
 }
 
 /*
@@ -271,10 +272,10 @@ static void h2_reply(struct gateway_request *request, const struct gateway_answe
  */
 static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *user)
 {
-    struct gateway_conn *conn = user;
+    struct atl_http_conn *conn = user;
     bool ends = (frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA) &&
                 (frame->hd.flags & NGHTTP2_FLAG_END_STREAM);
-    struct gateway_request *request = ends ? request_of(session, frame->hd.stream_id) : NULL;
+    struct atl_http_request *request = ends ? request_of(session, frame->hd.stream_id) : NULL;
     if (request != NULL && (!request->body_ended || request->head.connect))
         request->answered_at = atl_loop_now(conn->http->loop);
     return 0;
@@ -282,102 +283,102 @@ static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, v
 
 static int on_close(nghttp2_session *session, int32_t stream_id, uint32_t error_code, void *user)
 {
-    struct gateway_conn *conn = user;
+    struct atl_http_conn *conn = user;
     struct h2 *h2 = conn->session;
-    struct gateway_request *request = request_of(session, stream_id);
+    struct atl_http_request *request = request_of(session, stream_id);
     if (request == NULL)
         return 0;
     if (error_code == NGHTTP2_NO_ERROR)
         h2->resets -= h2->resets > 0 ? 1 : 0;
     else if (++h2->resets > RESETS_MAX)
-        gateway_conn_kill(conn); /* the session is still in use; it is freed at the end of the round */
-    gateway_request_gone(request);
+        atl_http_conn_kill(conn); /* the session is still in use; it is freed at the end of the round */
+    atl_http_request_gone(request);
     (void)nghttp2_session_set_stream_user_data(session, stream_id,
                                                NULL); /* the stream exists until this function returns */
-    gateway_request_free(request);
+    atl_http_request_free(request);
     conn->idle_since = atl_loop_now(conn->http->loop);
     return 0;
 }
 
-static void h2_output(struct gateway_conn *conn)
+static void h2_output(struct atl_http_conn *conn)
 {
     struct h2 *h2 = conn->session;
-    if (conn->state == GATEWAY_CONN_CLOSING && !h2->sent_goaway) {
+    if (conn->state == ATL_HTTP_CONN_CLOSING && !h2->sent_goaway) {
         h2->sent_goaway = true;
         (void)nghttp2_session_terminate_session(h2->session, NGHTTP2_NO_ERROR); /* out of memory only */
     }
-    while (conn->out.length < GATEWAY_OUT_TARGET) {
+    while (conn->out.length < ATL_HTTP_OUT_TARGET) {
         const uint8_t *bytes = NULL;
         ssize_t size = nghttp2_session_mem_send(h2->session, &bytes);
         if (size < 0) {
-            gateway_conn_kill(conn);
+            atl_http_conn_kill(conn);
             return;
         }
         if (size == 0)
             break;
         atl_buf_add(&conn->out, bytes, (size_t)size);
     }
-    if (conn->state == GATEWAY_CONN_OPEN && !nghttp2_session_want_read(h2->session) &&
+    if (conn->state == ATL_HTTP_CONN_OPEN && !nghttp2_session_want_read(h2->session) &&
         !nghttp2_session_want_write(h2->session))
-        gateway_conn_finish(conn);
+        atl_http_conn_finish(conn);
 }
 
 /* --- the session --- */
 
-static void h2_input(struct gateway_conn *conn, const char *bytes, size_t size)
+static void h2_input(struct atl_http_conn *conn, const char *bytes, size_t size)
 {
     ssize_t used = nghttp2_session_mem_recv(session_of(conn), (const uint8_t *)bytes, size);
     if (used != (ssize_t)size) /* invalid HTTP/2, or a flood */
-        gateway_conn_kill(conn);
+        atl_http_conn_kill(conn);
 }
 
-static bool h2_wants_input(const struct gateway_conn *conn)
+static bool h2_wants_input(const struct atl_http_conn *conn)
 {
     return !conn->blocked; /* stop reading from a client that does not read */
 }
 
-static void h2_wake(struct gateway_request *request)
+static void h2_wake(struct atl_http_request *request)
 {
     /* This fails if the stream does not wait, which is fine. */
     (void)nghttp2_session_resume_data(session_of(request->conn), request->stream_id);
 }
 
-static void h2_drop(struct gateway_request *request)
+static void h2_drop(struct atl_http_request *request)
 {
     (void)nghttp2_submit_rst_stream(session_of(request->conn), NGHTTP2_FLAG_NONE, request->stream_id,
                                     NGHTTP2_CANCEL); /* out of memory only */
-    gateway_conn_mark(request->conn);
+    atl_http_conn_mark(request->conn);
 }
 
-static atl_ns h2_deadline(struct gateway_conn *conn, atl_ns now)
+static atl_ns h2_deadline(struct atl_http_conn *conn, atl_ns now)
 {
-    const struct gateway_http_options *options = &conn->http->options;
+    const struct atl_http_server_options *options = &conn->http->options;
     if (conn->requests == NULL)
         return conn->idle_since + options->idle_h2;
-    for (struct gateway_request *request = conn->requests; request != NULL; request = request->next) {
+    for (struct atl_http_request *request = conn->requests; request != NULL; request = request->next) {
         if (request->answered_at != 0 && now >= request->answered_at + ANSWERED_TIME) {
             (void)nghttp2_submit_rst_stream(session_of(conn), NGHTTP2_FLAG_NONE, request->stream_id,
                                             NGHTTP2_NO_ERROR); /* out of memory only */
-            gateway_conn_mark(conn);
+            atl_http_conn_mark(conn);
             request->answered_at = 0;
         }
-        bool reading = request->state <= GATEWAY_READING_BODY && !request->replied && !request->paused;
-        bool writing = request->state == GATEWAY_REPLYING ||
-                       (request->state == GATEWAY_STREAMING && request->unsent_size > 0);
+        bool reading = request->state <= ATL_HTTP_READING_BODY && !request->replied && !request->paused;
+        bool writing = request->state == ATL_HTTP_REPLYING ||
+                       (request->state == ATL_HTTP_STREAMING && request->unsent_size > 0);
         bool late = (reading && now >= request->progress_at + options->head_time) ||
                     (writing && now >= request->progress_at + options->write_time);
-        if (late && reading && request->state == GATEWAY_READING_HEAD)
+        if (late && reading && request->state == ATL_HTTP_READING_HEAD)
             return now; /* an incomplete header block stalls all streams */
         if (late) {
-            gateway_request_gone(request);
-            gateway_request_drop(request);
+            atl_http_request_gone(request);
+            atl_http_request_drop(request);
             request->progress_at = now; /* until the stream is closed */
         }
     }
     return 0;
 }
 
-static nghttp2_session *session_new(struct gateway_conn *conn)
+static nghttp2_session *session_new(struct atl_http_conn *conn)
 {
     nghttp2_session_callbacks *callbacks = NULL;
     nghttp2_option *options = NULL;
@@ -401,12 +402,12 @@ static nghttp2_session *session_new(struct gateway_conn *conn)
     return session;
 }
 
-static void h2_start(struct gateway_conn *conn)
+static void h2_start(struct atl_http_conn *conn)
 {
     static const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, STREAMS_MAX},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, STREAM_WINDOW},
-        {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, GATEWAY_HEAD_BYTES_MAX},
+        {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, ATL_HTTP_HEAD_BYTES_MAX},
         {NGHTTP2_SETTINGS_ENABLE_CONNECT_PROTOCOL, 1},
     };
     struct h2 *h2 = atl_new0(struct h2);
@@ -418,7 +419,7 @@ static void h2_start(struct gateway_conn *conn)
     atl_assert(rc == 0);
 }
 
-static void h2_stop(struct gateway_conn *conn)
+static void h2_stop(struct atl_http_conn *conn)
 {
     struct h2 *h2 = conn->session;
     nghttp2_session_del(h2->session); /* runs no callbacks */
@@ -426,7 +427,7 @@ static void h2_stop(struct gateway_conn *conn)
     conn->session = NULL;
 }
 
-const struct gateway_protocol gateway_h2_protocol = {
+const struct atl_http_protocol atl_http_h2_protocol = {
     .start = h2_start,
     .input = h2_input,
     .proceed = h2_proceed,

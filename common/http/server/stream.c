@@ -2,17 +2,17 @@
  */
 #include <string.h>
 
-#include "http/internal.h"
+#include "http/server/internal.h"
 
 enum { KEPT_OUTPUT = 32 << 10 }; /* a drained stream keeps memory up to here */
 
-static void count_output(struct gateway_request *request)
+static void count_output(struct atl_http_request *request)
 {
-    gateway_shares_set(&request->accounts, &request->usage, GATEWAY_POOL_ANSWERS, request->output.capacity);
+    atl_http_shares_set(&request->accounts, &request->usage, ATL_HTTP_POOL_ANSWERS, request->output.capacity);
 }
 
 /* Moves the unsent bytes to the front, once that costs no more than sending the others did. */
-static void compact_output(struct gateway_request *request)
+static void compact_output(struct atl_http_request *request)
 {
     size_t sent = request->output.length - request->unsent_size;
     if (sent == 0 || sent < request->unsent_size)
@@ -22,7 +22,7 @@ static void compact_output(struct gateway_request *request)
 }
 
 /* Queues a piece. In chunked encoding, an empty piece ends the body. */
-static void queue_piece(struct gateway_request *request, const void *bytes, size_t size)
+static void queue_piece(struct atl_http_request *request, const void *bytes, size_t size)
 {
     struct atl_buf *output = &request->output;
     if (request->unsent_size == 0)
@@ -39,60 +39,60 @@ static void queue_piece(struct gateway_request *request, const void *bytes, size
     request->unsent_size = output->length - sent;
     count_output(request);
     request->conn->protocol->wake(request);
-    gateway_conn_mark(request->conn);
+    atl_http_conn_mark(request->conn);
 }
 
-bool gateway_request_open(struct gateway_request *request, const struct gateway_answer *answer,
-                          const struct gateway_answer_writer *writer)
+bool atl_http_request_open(struct atl_http_request *request, const struct atl_http_answer *answer,
+                           const struct atl_http_answer_writer *writer)
 {
-    atl_assert(!request->replied && request->state == GATEWAY_WORKING);
+    atl_assert(!request->replied && request->state == ATL_HTTP_WORKING);
     atl_assert(answer->body == NULL && answer->document == NULL);
     if (strcmp(request->head.method, "HEAD") == 0) {
-        gateway_request_reply(request, answer);
+        atl_http_request_reply(request, answer);
         return false;
     }
     request->writer = writer;
     request->reader = writer->input;
-    request->state = GATEWAY_STREAMING;
+    request->state = ATL_HTTP_STREAMING;
     request->unsent = "";
     request->answer_chunked = !request->head.http2 && !request->head.http10 && writer->input == NULL;
-    gateway_request_release(request, GATEWAY_POOL_WORKING);
+    atl_http_request_release(request, ATL_HTTP_POOL_WORKING);
     request->conn->protocol->reply(request, answer);
     if (writer->input != NULL)
         request->paused = false;
-    gateway_conn_read_again(request->conn);
-    return request->conn->state != GATEWAY_CONN_DEAD;
+    atl_http_conn_read_again(request->conn);
+    return request->conn->state != ATL_HTTP_CONN_DEAD;
 }
 
-bool gateway_request_write(struct gateway_request *request, const void *bytes, size_t size)
+bool atl_http_request_write(struct atl_http_request *request, const void *bytes, size_t size)
 {
-    atl_assert(!request->replied && request->state == GATEWAY_STREAMING);
+    atl_assert(!request->replied && request->state == ATL_HTTP_STREAMING);
     if (size == 0)
         return true;
-    if (request->unsent_size > 0 && !gateway_shares_allow(&request->accounts, GATEWAY_POOL_ANSWERS, size))
+    if (request->unsent_size > 0 && !atl_http_shares_allow(&request->accounts, ATL_HTTP_POOL_ANSWERS, size))
         return false;
     queue_piece(request, bytes, size);
     request->drain_due = true;
     return true;
 }
 
-size_t gateway_request_unsent(const struct gateway_request *request)
+size_t atl_http_request_unsent(const struct atl_http_request *request)
 {
     return request->unsent_size;
 }
 
-void gateway_request_end(struct gateway_request *request)
+void atl_http_request_end(struct atl_http_request *request)
 {
-    atl_assert(request->state == GATEWAY_STREAMING);
+    atl_assert(request->state == ATL_HTTP_STREAMING);
     request->replied = true;
     request->on_gone = NULL;
-    request->state = GATEWAY_REPLYING;
+    request->state = ATL_HTTP_REPLYING;
     queue_piece(request, NULL, 0);
 }
 
-void gateway_streams_report(struct gateway_conn *conn)
+void atl_http_streams_report(struct atl_http_conn *conn)
 {
-    for (struct gateway_request *request = conn->requests; request != NULL; request = request->next) {
+    for (struct atl_http_request *request = conn->requests; request != NULL; request = request->next) {
         if (!request->drain_due || request->unsent_size > 0 || request->replied)
             continue;
         request->drain_due = false;
@@ -107,15 +107,15 @@ void gateway_streams_report(struct gateway_conn *conn)
     }
 }
 
-void gateway_streams_stop(struct gateway_conn *conn)
+void atl_http_streams_stop(struct atl_http_conn *conn)
 {
-    for (struct gateway_request *request = conn->requests; request != NULL; request = request->next) {
-        if (request->state != GATEWAY_STREAMING || request->replied)
+    for (struct atl_http_request *request = conn->requests; request != NULL; request = request->next) {
+        if (request->state != ATL_HTTP_STREAMING || request->replied)
             continue;
-        gateway_request_gone(request);
+        atl_http_request_gone(request);
         if (request->writer->drops_on_stop || (conn->blocked && !request->head.http2))
-            gateway_request_drop(request); /* do not wait for a client that does not read */
+            atl_http_request_drop(request); /* do not wait for a client that does not read */
         else
-            gateway_request_end(request);
+            atl_http_request_end(request);
     }
 }

@@ -1,20 +1,19 @@
 /* HTTP/1.1 heads: valid ones, invalid ones, and heads that arrive in pieces. */
 #include "atl_test.h"
 
-#include "core/credential.h"
-#include "core/h1.h"
+#include "http/core/h1.h"
 
 /* Reads a whole head; the fault's status, or 0. */
-static int read_head(const char *text, struct atl_arena *arena, struct gateway_head *head)
+static int read_head(const char *text, struct atl_arena *arena, struct atl_http_head *head)
 {
-    struct gateway_h1_scan scan = {0};
+    struct atl_http_h1_scan scan = {0};
     size_t size = 0;
-    const struct gateway_fault *fault = gateway_h1_find_end(&scan, text, strlen(text), &size);
+    const struct atl_http_fault *fault = atl_http_h1_find_end(&scan, text, strlen(text), &size);
     if (fault != NULL)
         return fault->status;
     if (size == 0)
         return -1;
-    fault = gateway_h1_parse(text, size, arena, head);
+    fault = atl_http_h1_parse(text, size, arena, head);
     return fault != NULL ? fault->status : 0;
 }
 
@@ -22,7 +21,7 @@ static void a_request_is_read_into_its_parts(void **state)
 {
     (void)state;
     struct atl_arena arena = {0};
-    struct gateway_head head = {0};
+    struct atl_http_head head = {0};
     assert_int_equal(
         read_head("POST /api2/json/access/ticket?a=b%20c&_dc=1 HTTP/1.1\r\nHost: x\r\nContent-Length: 12\r\n"
                   "X-Two:   words here \t\r\nEmpty:\r\n\r\n",
@@ -33,9 +32,9 @@ static void a_request_is_read_into_its_parts(void **state)
     assert_string_equal(head.query, "a=b%20c&_dc=1");
     assert_int_equal(head.content_length, 12);
     assert_true(head.keep_alive);
-    assert_string_equal(gateway_head_find(&head, "x-two"), "words here");
-    assert_string_equal(gateway_head_find(&head, "empty"), "");
-    assert_null(gateway_head_find(&head, "absent"));
+    assert_string_equal(atl_http_head_find(&head, "x-two"), "words here");
+    assert_string_equal(atl_http_head_find(&head, "empty"), "");
+    assert_null(atl_http_head_find(&head, "absent"));
     atl_arena_done(&arena);
 }
 
@@ -92,7 +91,7 @@ static void every_refusal_has_its_status(void **state)
     };
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         struct atl_arena arena = {0};
-        struct gateway_head head = {0};
+        struct atl_http_head head = {0};
         int status = read_head(cases[i].text, &arena, &head);
         if (status != cases[i].status)
             fail_msg("case %zu: status %d instead of %d for\n%s", i, status, cases[i].status, cases[i].text);
@@ -105,12 +104,12 @@ static void a_nul_byte_is_refused(void **state)
     (void)state;
     static const char text[] = "GET / HTTP/1.1\r\nHost: x\0y\r\n\r\n";
     struct atl_arena arena = {0};
-    struct gateway_h1_scan scan = {0};
-    struct gateway_head head = {0};
+    struct atl_http_h1_scan scan = {0};
+    struct atl_http_head head = {0};
     size_t size = 0;
-    assert_null(gateway_h1_find_end(&scan, text, sizeof text - 1, &size));
+    assert_null(atl_http_h1_find_end(&scan, text, sizeof text - 1, &size));
     assert_int_equal(size, sizeof text - 1);
-    assert_int_equal(gateway_h1_parse(text, size, &arena, &head)->status, 400);
+    assert_int_equal(atl_http_h1_parse(text, size, &arena, &head)->status, 400);
     atl_arena_done(&arena);
 }
 
@@ -120,7 +119,7 @@ static void lines_and_bytes_of_a_head_are_bounded(void **state)
     for (int lines = 63; lines <= 65; lines++) {
         struct atl_arena arena = {0};
         struct atl_buf text = {0};
-        struct gateway_head head = {0};
+        struct atl_http_head head = {0};
         atl_buf_text(&text, "GET / HTTP/1.1\r\nHost: x\r\n");
         for (int i = 1; i < lines; i++)
             atl_buf_printf(&text, "h%d: v\r\n", i);
@@ -132,7 +131,7 @@ static void lines_and_bytes_of_a_head_are_bounded(void **state)
     for (size_t size = 8191; size <= 8193; size++) {
         struct atl_arena arena = {0};
         struct atl_buf text = {0};
-        struct gateway_head head = {0};
+        struct atl_http_head head = {0};
         atl_buf_text(&text, "GET / HTTP/1.1\r\nHost: x\r\nA: ");
         while (text.length < size - 4)
             atl_buf_char(&text, 'a');
@@ -148,13 +147,13 @@ static void a_head_may_come_byte_by_byte(void **state)
 {
     (void)state;
     static const char text[] = "GET /x HTTP/1.1\r\nHost: y\r\n\r\nGET /next";
-    struct gateway_h1_scan scan = {0};
+    struct atl_http_h1_scan scan = {0};
     size_t size = 0;
     size_t length = 0;
     while (size == 0) {
         length++;
         assert_true(length < sizeof text);
-        assert_null(gateway_h1_find_end(&scan, text, length, &size));
+        assert_null(atl_http_h1_find_end(&scan, text, length, &size));
     }
     assert_int_equal(size, 28);
     assert_int_equal(length, 28);
@@ -175,7 +174,7 @@ static void connection_headers_decide_about_the_next_request(void **state)
     };
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         struct atl_arena arena = {0};
-        struct gateway_head head = {0};
+        struct atl_http_head head = {0};
         assert_int_equal(read_head(cases[i].text, &arena, &head), 0);
         assert_int_equal(head.keep_alive, cases[i].keep);
         atl_arena_done(&arena);
@@ -186,16 +185,16 @@ static void a_reason_is_one_bounded_line(void **state)
 {
     (void)state;
     struct atl_buf out = {0};
-    gateway_h1_reason(&out, "two\r\nlines: injected\n\n");
+    atl_http_h1_reason(&out, "two\r\nlines: injected\n\n");
     assert_string_equal(out.data, "two  lines: injected");
     atl_buf_reset(&out);
     char many[2000];
     memset(many, 'x', sizeof many - 1);
     many[sizeof many - 1] = '\0';
-    gateway_h1_reason(&out, many);
+    atl_http_h1_reason(&out, many);
     assert_in_range(out.length, 1, 512);
     atl_buf_reset(&out);
-    gateway_h1_reason(&out, "\n");
+    atl_http_h1_reason(&out, "\n");
     assert_int_equal(out.length, 0);
     atl_buf_done(&out);
 }
@@ -203,55 +202,17 @@ static void a_reason_is_one_bounded_line(void **state)
 static void lists_and_media_types_are_read_without_case(void **state)
 {
     (void)state;
-    assert_true(gateway_list_has("gzip", "gzip"));
-    assert_true(gateway_list_has("deflate, GZip;q=0.5, br", "gzip"));
-    assert_false(gateway_list_has("deflate, gzip;q=0, br", "gzip"));
-    assert_false(gateway_list_has("gzip;q=0.000", "gzip"));
-    assert_true(gateway_list_has("gzip; q=0.001", "gzip"));
-    assert_false(gateway_list_has("xgzip", "gzip"));
-    assert_false(gateway_list_has(NULL, "gzip"));
-    assert_false(gateway_list_has("", "gzip"));
-    assert_true(gateway_media_is("Application/JSON; charset=utf-8", "application/json"));
-    assert_false(gateway_media_is("application/jsonp", "application/json"));
-    assert_false(gateway_media_is(NULL, "application/json"));
-}
-
-static void credentials_are_found_where_clients_put_them(void **state)
-{
-    (void)state;
-    static const struct {
-        const char *name;
-        const char *value;
-        int kind;
-        const char *found;
-    } cases[] = {
-        {"cookie", "PVEAuthCookie=PVE:root@pam:65A::abc", GATEWAY_TICKET, "PVE:root@pam:65A::abc"},
-        {"cookie", "PVEAuthCookie=PVE%3Aroot@pam%3A65A%3A%3Aab%2B%3D", GATEWAY_TICKET,
-         "PVE:root@pam:65A::ab+="},
-        {"cookie", "a=b; PVEAuthCookie=t; path=/; secure;", GATEWAY_TICKET, "t"},
-        {"cookie", "XPVEAuthCookie=t", GATEWAY_NO_CREDENTIAL, NULL},
-        {"cookie", "PVEAuthCookie=", GATEWAY_NO_CREDENTIAL, NULL},
-        {"cookie", "PVEAuthCookie=%zz", GATEWAY_NO_CREDENTIAL, NULL},
-        {"cookie", "PVEAuthCookie=a%00b", GATEWAY_NO_CREDENTIAL, NULL},
-        {"cookie", "PVEAuthCookie=a%0ab", GATEWAY_NO_CREDENTIAL, NULL},
-        {"authorization", "PVEAuthCookie=t+t", GATEWAY_TICKET, "t+t"},
-        {"authorization", "PVEAPIToken=u@pve!n=secret", GATEWAY_TOKEN, "u@pve!n=secret"},
-        {"authorization", "PVEAPIToken=", GATEWAY_NO_CREDENTIAL, NULL},
-        {"authorization", "Basic abc", GATEWAY_NO_CREDENTIAL, NULL},
-    };
-    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
-        struct atl_arena arena = {0};
-        struct gateway_header header = {.name = cases[i].name, .value = cases[i].value};
-        struct gateway_head head = {.headers = &header, .header_count = 1};
-        struct gateway_credential credential;
-        gateway_credential_find(&head, &arena, &credential);
-        assert_int_equal(credential.kind, cases[i].kind);
-        if (cases[i].found == NULL)
-            assert_null(credential.value);
-        else
-            assert_string_equal(credential.value, cases[i].found);
-        atl_arena_done(&arena);
-    }
+    assert_true(atl_http_list_has("gzip", "gzip"));
+    assert_true(atl_http_list_has("deflate, GZip;q=0.5, br", "gzip"));
+    assert_false(atl_http_list_has("deflate, gzip;q=0, br", "gzip"));
+    assert_false(atl_http_list_has("gzip;q=0.000", "gzip"));
+    assert_true(atl_http_list_has("gzip; q=0.001", "gzip"));
+    assert_false(atl_http_list_has("xgzip", "gzip"));
+    assert_false(atl_http_list_has(NULL, "gzip"));
+    assert_false(atl_http_list_has("", "gzip"));
+    assert_true(atl_http_media_is("Application/JSON; charset=utf-8", "application/json"));
+    assert_false(atl_http_media_is("application/jsonp", "application/json"));
+    assert_false(atl_http_media_is(NULL, "application/json"));
 }
 
 int main(void)
@@ -265,7 +226,6 @@ int main(void)
         cmocka_unit_test(connection_headers_decide_about_the_next_request),
         cmocka_unit_test(a_reason_is_one_bounded_line),
         cmocka_unit_test(lists_and_media_types_are_read_without_case),
-        cmocka_unit_test(credentials_are_found_where_clients_put_them),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
 /* HTTP/1.1 request heads. */
-#include "core/h1.h"
+#include "http/core/h1.h"
 
 #include <string.h>
 #include <strings.h>
@@ -8,22 +8,22 @@
 
 enum { METHOD_MAX = 24, REASON_MAX = 480 };
 
-static const struct gateway_fault bare_line = {400, "lines must end in CR LF"};
-static const struct gateway_fault bad_line = {400, "bad request line"};
-static const struct gateway_fault bad_version = {505, "HTTP version not supported"};
-static const struct gateway_fault bad_header = {400, "bad header line"};
-static const struct gateway_fault bad_host = {400, "exactly one Host header is needed"};
-static const struct gateway_fault too_many = {431, "too many header lines (more than 64)"};
-static const struct gateway_fault too_large = {431, "header fields are larger than 8 KiB"};
-static const struct gateway_fault both_lengths = {
+static const struct atl_http_fault bare_line = {400, "lines must end in CR LF"};
+static const struct atl_http_fault bad_line = {400, "bad request line"};
+static const struct atl_http_fault bad_version = {505, "HTTP version not supported"};
+static const struct atl_http_fault bad_header = {400, "bad header line"};
+static const struct atl_http_fault bad_host = {400, "exactly one Host header is needed"};
+static const struct atl_http_fault too_many = {431, "too many header lines (more than 64)"};
+static const struct atl_http_fault too_large = {431, "header fields are larger than 8 KiB"};
+static const struct atl_http_fault both_lengths = {
     400, "Content-Length and Transfer-Encoding contradict each other"};
-static const struct gateway_fault unknown_coding = {501, "the only supported transfer coding is chunked"};
-static const struct gateway_fault bad_coding = {400,
-                                                "Transfer-Encoding needs HTTP/1.1 and may be given once"};
-static const struct gateway_fault bad_expect = {417, "Expectation Failed"};
+static const struct atl_http_fault unknown_coding = {501, "the only supported transfer coding is chunked"};
+static const struct atl_http_fault bad_coding = {400,
+                                                 "Transfer-Encoding needs HTTP/1.1 and may be given once"};
+static const struct atl_http_fault bad_expect = {417, "Expectation Failed"};
 
-const struct gateway_fault *gateway_h1_find_end(struct gateway_h1_scan *scan, const char *bytes,
-                                                size_t length, size_t *ret_size)
+const struct atl_http_fault *atl_http_h1_find_end(struct atl_http_h1_scan *scan, const char *bytes,
+                                                  size_t length, size_t *ret_size)
 {
     *ret_size = 0;
     while (scan->at < length) {
@@ -39,17 +39,17 @@ const struct gateway_fault *gateway_h1_find_end(struct gateway_h1_scan *scan, co
         if (at - 1 == scan->line_start) { /* an empty line */
             if (scan->lines > 0) {
                 *ret_size = at + 1;
-                return at + 1 > GATEWAY_HEAD_BYTES_MAX ? &too_large : NULL;
+                return at + 1 > ATL_HTTP_HEAD_BYTES_MAX ? &too_large : NULL;
             }
             if (scan->skipped > 0)
                 return &bad_line;
             scan->skipped = 2;
-        } else if (++scan->lines > GATEWAY_HEADERS_MAX + 1) {
+        } else if (++scan->lines > ATL_HTTP_HEADERS_MAX + 1) {
             return &too_many;
         }
         scan->line_start = at + 1;
     }
-    return length > GATEWAY_HEAD_BYTES_MAX ? &too_large : NULL;
+    return length > ATL_HTTP_HEAD_BYTES_MAX ? &too_large : NULL;
 }
 
 static bool is_token(const char *text)
@@ -60,7 +60,7 @@ static bool is_token(const char *text)
     return length > 0 && text[length] == '\0';
 }
 
-static const struct gateway_fault *parse_request_line(char *line, struct gateway_head *head)
+static const struct atl_http_fault *parse_request_line(char *line, struct atl_http_head *head)
 {
     char *target = strchr(line, ' ');
     if (target == NULL)
@@ -79,7 +79,7 @@ static const struct gateway_fault *parse_request_line(char *line, struct gateway
     else if (strcmp(version, "HTTP/1.0") != 0)
         return &bad_version;
     head->method = line;
-    return gateway_head_target(head, target);
+    return atl_http_head_target(head, target);
 }
 
 static bool is_value(const char *text)
@@ -92,7 +92,7 @@ static bool is_value(const char *text)
     return true;
 }
 
-static const struct gateway_fault *parse_header_line(char *line, struct gateway_header *header)
+static const struct atl_http_fault *parse_header_line(char *line, struct atl_http_header *header)
 {
     char *colon = strchr(line, ':');
     if (colon == NULL)
@@ -108,30 +108,31 @@ static const struct gateway_fault *parse_header_line(char *line, struct gateway_
         value[--length] = '\0';
     if (!is_value(value))
         return &bad_header;
-    *header = (struct gateway_header){.name = line, .value = value};
+    *header = (struct atl_http_header){.name = line, .value = value};
     return NULL;
 }
 
-static const struct gateway_fault *transfer_coding(struct gateway_head *head, unsigned int lines, bool is_11)
+static const struct atl_http_fault *transfer_coding(struct atl_http_head *head, unsigned int lines,
+                                                    bool is_11)
 {
     if (head->content_length >= 0)
         return &both_lengths;
     if (lines > 1 || !is_11)
         return &bad_coding;
-    head->chunked = strcasecmp(gateway_head_find(head, "transfer-encoding"), "chunked") == 0;
+    head->chunked = strcasecmp(atl_http_head_find(head, "transfer-encoding"), "chunked") == 0;
     return head->chunked ? NULL : &unknown_coding;
 }
 
 /* Evaluates the headers that control the framing and the connection. */
-static const struct gateway_fault *parse_framing(struct gateway_head *head, bool is_11)
+static const struct atl_http_fault *parse_framing(struct atl_http_head *head, bool is_11)
 {
     unsigned int hosts = 0;
     unsigned int codings = 0;
     for (size_t i = 0; i < head->header_count; i++) {
-        const struct gateway_header *header = &head->headers[i];
-        const struct gateway_fault *fault = NULL;
+        const struct atl_http_header *header = &head->headers[i];
+        const struct atl_http_fault *fault = NULL;
         if (strcmp(header->name, "content-length") == 0)
-            fault = gateway_head_length(head, header->value);
+            fault = atl_http_head_length(head, header->value);
         else if (strcmp(header->name, "transfer-encoding") == 0)
             codings++;
         else if (strcmp(header->name, "host") == 0)
@@ -140,9 +141,9 @@ static const struct gateway_fault *parse_framing(struct gateway_head *head, bool
             fault = &bad_expect;
         else if (strcmp(header->name, "expect") == 0)
             head->expect_continue = is_11;
-        else if (strcmp(header->name, "connection") == 0 && gateway_list_has(header->value, "close"))
+        else if (strcmp(header->name, "connection") == 0 && atl_http_list_has(header->value, "close"))
             head->keep_alive = false;
-        else if (strcmp(header->name, "connection") == 0 && gateway_list_has(header->value, "keep-alive"))
+        else if (strcmp(header->name, "connection") == 0 && atl_http_list_has(header->value, "keep-alive"))
             head->keep_alive = true;
         if (fault != NULL)
             return fault;
@@ -164,15 +165,15 @@ static char *next_line(char **at)
     return line;
 }
 
-const struct gateway_fault *gateway_h1_parse(const char *bytes, size_t size, struct atl_arena *arena,
-                                             struct gateway_head *head)
+const struct atl_http_fault *atl_http_h1_parse(const char *bytes, size_t size, struct atl_arena *arena,
+                                               struct atl_http_head *head)
 {
-    *head = (struct gateway_head){.content_length = -1, .query = ""};
+    *head = (struct atl_http_head){.content_length = -1, .query = ""};
     if (size >= 2 && bytes[0] == '\r' && bytes[1] == '\n') {
         bytes += 2;
         size -= 2;
     }
-    if (size > GATEWAY_HEAD_BYTES_MAX)
+    if (size > ATL_HTTP_HEAD_BYTES_MAX)
         return &too_large;
     if (memchr(bytes, '\0', size) != NULL)
         return &bad_header;
@@ -182,14 +183,14 @@ const struct gateway_fault *gateway_h1_parse(const char *bytes, size_t size, str
     char *line = next_line(&at);
     if (line == NULL)
         return &bad_line;
-    const struct gateway_fault *fault = parse_request_line(line, head);
+    const struct atl_http_fault *fault = parse_request_line(line, head);
     if (fault != NULL)
         return fault;
     bool is_11 = head->keep_alive;
     head->http10 = !is_11;
-    head->headers = atl_arena_array(arena, struct gateway_header, GATEWAY_HEADERS_MAX);
+    head->headers = atl_arena_array(arena, struct atl_http_header, ATL_HTTP_HEADERS_MAX);
     while ((line = next_line(&at)) != NULL) {
-        if (head->header_count == GATEWAY_HEADERS_MAX)
+        if (head->header_count == ATL_HTTP_HEADERS_MAX)
             return &too_many;
         fault = parse_header_line(line, &head->headers[head->header_count++]);
         if (fault != NULL)
@@ -200,11 +201,11 @@ const struct gateway_fault *gateway_h1_parse(const char *bytes, size_t size, str
     return parse_framing(head, is_11);
 }
 
-void gateway_h1_redirect(const struct gateway_head *head, struct atl_buf *out)
+void atl_http_h1_redirect(const struct atl_http_head *head, struct atl_buf *out)
 {
     static const char host_bytes[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:[]";
     static const char text[] = "This port needs TLS. Use https:// instead of http://.\n";
-    const char *host = head != NULL ? gateway_head_find(head, "host") : NULL;
+    const char *host = head != NULL ? atl_http_head_find(head, "host") : NULL;
     bool is_head = head != NULL && strcmp(head->method, "HEAD") == 0;
     if (host == NULL || host[0] == '\0' || host[strspn(host, host_bytes)] != '\0' || head->path[0] != '/') {
         atl_buf_text(out, "HTTP/1.1 400 Bad Request\r\n");
@@ -218,7 +219,7 @@ void gateway_h1_redirect(const struct gateway_head *head, struct atl_buf *out)
                    strlen(text), is_head ? "" : text);
 }
 
-void gateway_h1_reason(struct atl_buf *out, const char *reason)
+void atl_http_h1_reason(struct atl_buf *out, const char *reason)
 {
     size_t length = strnlen(reason, REASON_MAX);
     char *to = atl_buf_reserve(out, length);
@@ -234,9 +235,9 @@ void gateway_h1_reason(struct atl_buf *out, const char *reason)
     }
 }
 
-const char *gateway_status_phrase(int status)
+const char *atl_http_status_phrase(int status)
 {
-    static const struct gateway_fault phrases[] = {
+    static const struct atl_http_fault phrases[] = {
         {100, "Continue"},
         {101, "Switching Protocols"},
         {200, "OK"},

@@ -1,5 +1,5 @@
 /* Client addresses and trusted proxies. */
-#include "core/address.h"
+#include "http/core/address.h"
 
 #include <string.h>
 
@@ -7,21 +7,21 @@
 
 enum { NETWORK_BYTES = 8 };
 
-uint64_t gateway_address_key(const struct atl_ip *address, uint64_t seed)
+uint64_t atl_http_address_key(const struct atl_ip *address, uint64_t seed)
 {
     return atl_fnv64(seed, address->bytes, atl_ip_is_v4(address) ? sizeof address->bytes : NETWORK_BYTES);
 }
 
-enum atl_code gateway_proxies_from_text(const char *text, struct gateway_proxies *ret_proxies,
-                                        struct atl_error *err)
+enum atl_code atl_http_proxies_from_text(const char *text, struct atl_http_proxies *ret_proxies,
+                                         struct atl_error *err)
 {
     static const char separators[] = ", \t";
-    struct gateway_proxies proxies = {0};
+    struct atl_http_proxies proxies = {0};
     for (text += strspn(text, separators); *text != '\0'; text += strspn(text, separators)) {
         size_t length = strcspn(text, separators);
-        if (proxies.count == GATEWAY_PROXIES_MAX)
+        if (proxies.count == ATL_HTTP_PROXIES_MAX)
             return atl_fail(err, ATL_E_LIMIT, "trusted-proxies", "--trusted-proxies takes at most %d entries",
-                            GATEWAY_PROXIES_MAX);
+                            ATL_HTTP_PROXIES_MAX);
         if (!atl_ip_network_from_text(text, length, &proxies.networks[proxies.count++]))
             return atl_fail(err, ATL_E_INVALID, "trusted-proxies",
                             "--trusted-proxies: '%.*s' is not an IP address or a network such as 10.0.0.0/24",
@@ -32,7 +32,7 @@ enum atl_code gateway_proxies_from_text(const char *text, struct gateway_proxies
     return ATL_OK;
 }
 
-bool gateway_proxies_trust(const struct gateway_proxies *proxies, const struct atl_ip *address)
+bool atl_http_proxies_trust(const struct atl_http_proxies *proxies, const struct atl_ip *address)
 {
     for (size_t i = 0; i < proxies->count; i++)
         if (atl_ip_network_covers(&proxies->networks[i], address))
@@ -51,19 +51,19 @@ static bool read_hop(const char *text, struct atl_ip *ret_address)
 }
 
 /* Scans one header line from right to left. Returns true if the search continues in the previous line. */
-static bool follow_hops(const struct gateway_proxies *proxies, const char *list, struct atl_ip *client)
+static bool follow_hops(const struct atl_http_proxies *proxies, const char *list, struct atl_ip *client)
 {
     for (size_t at = strlen(list) + 1; at-- > 0;) {
         if (at > 0 && list[at - 1] != ',')
             continue;
-        if (!gateway_proxies_trust(proxies, client) || !read_hop(list + at, client))
+        if (!atl_http_proxies_trust(proxies, client) || !read_hop(list + at, client))
             return false;
     }
     return true;
 }
 
-struct atl_ip gateway_proxies_client(const struct gateway_proxies *proxies, const struct atl_ip *peer,
-                                     const struct gateway_head *head)
+struct atl_ip atl_http_proxies_client(const struct atl_http_proxies *proxies, const struct atl_ip *peer,
+                                      const struct atl_http_head *head)
 {
     struct atl_ip client = *peer;
     for (size_t i = head->header_count; i-- > 0;)

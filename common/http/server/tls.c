@@ -3,7 +3,7 @@
 #include <openssl/err.h>
 #include <string.h>
 
-#include "http/internal.h"
+#include "http/server/internal.h"
 
 /* Chooses HTTP/2 if the client offers it, and HTTP/1.1 in all other cases. */
 static int choose_protocol(SSL *ssl, const unsigned char **out, unsigned char *out_length,
@@ -46,8 +46,8 @@ static enum atl_code fail_file(const char *what, const char *path, struct atl_er
                     text ?: "unreadable");
 }
 
-enum atl_code gateway_http_load_certificate(struct gateway_http *http, const char *cert_file,
-                                            const char *key_file, struct atl_error *err)
+enum atl_code atl_http_server_load_certificate(struct atl_http_server *http, const char *cert_file,
+                                               const char *key_file, struct atl_error *err)
 {
     static char no_passphrase[] = ""; /* or OpenSSL asks for one on the terminal */
     SSL_CTX *context = SSL_CTX_new(TLS_server_method());
@@ -81,7 +81,7 @@ enum atl_code gateway_http_load_certificate(struct gateway_http *http, const cha
     return ATL_OK;
 }
 
-bool gateway_http_write_certificate(const struct gateway_http *http, FILE *file)
+bool atl_http_server_write_certificate(const struct atl_http_server *http, FILE *file)
 {
     STACK_OF(X509) *chain = NULL;
     bool ok =

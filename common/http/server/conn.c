@@ -6,8 +6,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "core/h1.h"
-#include "http/internal.h"
+#include "http/core/h1.h"
+#include "http/server/internal.h"
 
 enum { READS_PER_ROUND = 8, SERVES_PER_ROUND = 4, WRITES_PER_ROUND = 64 };
 
@@ -16,14 +16,14 @@ enum { READS_PER_ROUND = 8, SERVES_PER_ROUND = 4, WRITES_PER_ROUND = 64 };
 
 static void on_ready(void *user, unsigned int events);
 
-struct gateway_conn *gateway_conn_new(struct gateway_http *http, int fd, const struct atl_ip *address)
+struct atl_http_conn *atl_http_conn_new(struct atl_http_server *http, int fd, const struct atl_ip *address)
 {
-    struct gateway_conn *conn = atl_new0(struct gateway_conn);
+    struct atl_http_conn *conn = atl_new0(struct atl_http_conn);
     conn->http = http;
     conn->fd = fd;
     conn->address = *address;
-    conn->address_hash = gateway_address_key(address, http->seed);
-    conn->is_proxy = gateway_proxies_trust(&http->options.proxies, address);
+    conn->address_hash = atl_http_address_key(address, http->seed);
+    conn->is_proxy = atl_http_proxies_trust(&http->options.proxies, address);
     conn->since = atl_loop_now(http->loop);
     atl_ip_to_text(address, conn->peer);
     conn->ssl = SSL_new(http->tls);
@@ -37,43 +37,43 @@ struct gateway_conn *gateway_conn_new(struct gateway_http *http, int fd, const s
         http->conns->previous = conn;
     http->conns = conn;
     http->conn_count++;
-    http->per_address[conn->address_hash % GATEWAY_ADDRESS_BUCKETS]++;
+    http->per_address[conn->address_hash % ATL_HTTP_ADDRESS_BUCKETS]++;
     return conn;
 }
 
-struct gateway_accounts gateway_conn_accounts(struct gateway_conn *conn)
+struct atl_http_accounts atl_http_conn_accounts(struct atl_http_conn *conn)
 {
-    return (struct gateway_accounts){.total = &conn->http->usage,
-                                     .client =
-                                         &conn->http->clients[conn->address_hash % GATEWAY_ADDRESS_BUCKETS],
-                                     .connection = &conn->usage};
+    return (struct atl_http_accounts){.total = &conn->http->usage,
+                                      .client =
+                                          &conn->http->clients[conn->address_hash % ATL_HTTP_ADDRESS_BUCKETS],
+                                      .connection = &conn->usage};
 }
 
-static void set_state(struct gateway_conn *conn, enum gateway_conn_state state)
+static void set_state(struct atl_http_conn *conn, enum atl_http_conn_state state)
 {
     static const uint32_t moves[] = {
-        [GATEWAY_CONN_HANDSHAKE] =
-            1U << GATEWAY_CONN_OPEN | 1U << GATEWAY_CONN_LINGER | 1U << GATEWAY_CONN_DEAD,
-        [GATEWAY_CONN_OPEN] = 1U << GATEWAY_CONN_CLOSING | 1U << GATEWAY_CONN_DEAD,
-        [GATEWAY_CONN_CLOSING] = 1U << GATEWAY_CONN_LINGER | 1U << GATEWAY_CONN_DEAD,
-        [GATEWAY_CONN_LINGER] = 1U << GATEWAY_CONN_DEAD,
-        [GATEWAY_CONN_DEAD] = 0,
+        [ATL_HTTP_CONN_HANDSHAKE] =
+            1U << ATL_HTTP_CONN_OPEN | 1U << ATL_HTTP_CONN_LINGER | 1U << ATL_HTTP_CONN_DEAD,
+        [ATL_HTTP_CONN_OPEN] = 1U << ATL_HTTP_CONN_CLOSING | 1U << ATL_HTTP_CONN_DEAD,
+        [ATL_HTTP_CONN_CLOSING] = 1U << ATL_HTTP_CONN_LINGER | 1U << ATL_HTTP_CONN_DEAD,
+        [ATL_HTTP_CONN_LINGER] = 1U << ATL_HTTP_CONN_DEAD,
+        [ATL_HTTP_CONN_DEAD] = 0,
     };
     atl_assert(moves[conn->state] & (1U << state));
     conn->state = (uint8_t)state;
     conn->since = atl_loop_now(conn->http->loop);
 }
 
-void gateway_conn_kill(struct gateway_conn *conn)
+void atl_http_conn_kill(struct atl_http_conn *conn)
 {
-    if (conn->state == GATEWAY_CONN_DEAD)
+    if (conn->state == ATL_HTTP_CONN_DEAD)
         return;
-    struct gateway_http *http = conn->http;
-    if (conn->state == GATEWAY_CONN_OPEN || conn->state == GATEWAY_CONN_CLOSING) {
+    struct atl_http_server *http = conn->http;
+    if (conn->state == ATL_HTTP_CONN_OPEN || conn->state == ATL_HTTP_CONN_CLOSING) {
         (void)SSL_shutdown(conn->ssl); /* best effort; do not wait for the peer's close_notify */
         ERR_clear_error();
     }
-    set_state(conn, GATEWAY_CONN_DEAD);
+    set_state(conn, ATL_HTTP_CONN_DEAD);
     atl_watch_free(conn->watch);
     conn->watch = NULL;
     if (conn->previous != NULL)
@@ -83,56 +83,56 @@ void gateway_conn_kill(struct gateway_conn *conn)
     if (conn->next != NULL)
         conn->next->previous = conn->previous;
     http->conn_count--;
-    http->per_address[conn->address_hash % GATEWAY_ADDRESS_BUCKETS]--;
-    for (struct gateway_request *request = conn->requests; request != NULL; request = request->next)
-        gateway_request_gone(request);
+    http->per_address[conn->address_hash % ATL_HTTP_ADDRESS_BUCKETS]--;
+    for (struct atl_http_request *request = conn->requests; request != NULL; request = request->next)
+        atl_http_request_gone(request);
     (void)close(conn->fd); /* no important data is buffered */
     conn->fd = -1;
     conn->next = http->dead;
     http->dead = conn;
-    gateway_conn_mark(conn);
+    atl_http_conn_mark(conn);
 }
 
-void gateway_conn_free(struct gateway_conn *conn)
+void atl_http_conn_free(struct atl_http_conn *conn)
 {
-    atl_assert(conn->state == GATEWAY_CONN_DEAD);
+    atl_assert(conn->state == ATL_HTTP_CONN_DEAD);
     if (conn->protocol != NULL)
         conn->protocol->stop(conn);
     while (conn->requests != NULL)
-        gateway_request_free(conn->requests);
+        atl_http_request_free(conn->requests);
     SSL_free(conn->ssl);
     atl_buf_done(&conn->out);
     free(conn);
 }
 
-void gateway_conn_finish(struct gateway_conn *conn)
+void atl_http_conn_finish(struct atl_http_conn *conn)
 {
-    if (conn->state == GATEWAY_CONN_OPEN)
-        set_state(conn, GATEWAY_CONN_CLOSING);
-    gateway_conn_mark(conn);
+    if (conn->state == ATL_HTTP_CONN_OPEN)
+        set_state(conn, ATL_HTTP_CONN_CLOSING);
+    atl_http_conn_mark(conn);
 }
 
-void gateway_conn_read_again(struct gateway_conn *conn)
+void atl_http_conn_read_again(struct atl_http_conn *conn)
 {
     conn->again = true;
-    gateway_conn_mark(conn);
+    atl_http_conn_mark(conn);
 }
 
 /*
  * Half-closes the connection after the last write. Otherwise unread input could cause a reset that loses the
  * answer.
  */
-static void begin_linger(struct gateway_conn *conn)
+static void begin_linger(struct atl_http_conn *conn)
 {
     if (conn->is_tls)
-        (void)SSL_shutdown(conn->ssl); /* as in gateway_conn_kill */
+        (void)SSL_shutdown(conn->ssl); /* as in atl_http_conn_kill */
     ERR_clear_error();
     (void)shutdown(conn->fd, SHUT_WR); /* fails only if the client is gone, which the next read shows */
-    set_state(conn, GATEWAY_CONN_LINGER);
+    set_state(conn, ATL_HTTP_CONN_LINGER);
     conn->read_at = conn->since;
 }
 
-static void linger_read(struct gateway_conn *conn)
+static void linger_read(struct atl_http_conn *conn)
 {
     for (int i = 0; i < READS_PER_ROUND; i++) {
         ssize_t got = recv(conn->fd, conn->http->scratch, sizeof conn->http->scratch, MSG_DONTWAIT);
@@ -141,25 +141,25 @@ static void linger_read(struct gateway_conn *conn)
             continue;
         }
         if (got == 0 || (errno != EAGAIN && errno != EINTR))
-            gateway_conn_kill(conn);
+            atl_http_conn_kill(conn);
         return;
     }
 }
 
 /* Answers a request without TLS as soon as conn->out holds its whole head. */
-static void redirect_to_https(struct gateway_conn *conn)
+static void redirect_to_https(struct atl_http_conn *conn)
 {
-    struct gateway_h1_scan scan = {0};
-    struct gateway_head head;
+    struct atl_http_h1_scan scan = {0};
+    struct atl_http_head head;
     size_t size = 0;
-    const struct gateway_fault *fault = gateway_h1_find_end(&scan, conn->out.data, conn->out.length, &size);
+    const struct atl_http_fault *fault = atl_http_h1_find_end(&scan, conn->out.data, conn->out.length, &size);
     if (fault == NULL && size == 0)
         return;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     if (fault == NULL)
-        fault = gateway_h1_parse(conn->out.data, size, &arena, &head);
+        fault = atl_http_h1_parse(conn->out.data, size, &arena, &head);
     atl_buf_reset(&conn->out);
-    gateway_h1_redirect(fault == NULL ? &head : NULL, &conn->out);
+    atl_http_h1_redirect(fault == NULL ? &head : NULL, &conn->out);
     /* A fresh socket takes this much at once. */
     (void)send(conn->fd, conn->out.data, conn->out.length, MSG_DONTWAIT | MSG_NOSIGNAL);
     atl_buf_done(&conn->out);
@@ -167,7 +167,7 @@ static void redirect_to_https(struct gateway_conn *conn)
 }
 
 /* Plain HTTP begins with a capital letter, and TLS never does. */
-static void detect_tls(struct gateway_conn *conn)
+static void detect_tls(struct atl_http_conn *conn)
 {
     char *bytes = conn->http->scratch;
     if (conn->out.length == 0) {
@@ -176,16 +176,16 @@ static void detect_tls(struct gateway_conn *conn)
         if (conn->is_tls || (seen < 0 && (errno == EAGAIN || errno == EINTR)))
             return;
     }
-    ssize_t got = recv(conn->fd, bytes, GATEWAY_HEAD_BYTES_MAX, MSG_DONTWAIT);
+    ssize_t got = recv(conn->fd, bytes, ATL_HTTP_HEAD_BYTES_MAX, MSG_DONTWAIT);
     if (got > 0) {
         atl_buf_add(&conn->out, bytes, (size_t)got);
         redirect_to_https(conn);
     } else if (got == 0 || (errno != EAGAIN && errno != EINTR)) {
-        gateway_conn_kill(conn);
+        atl_http_conn_kill(conn);
     }
 }
 
-static void continue_handshake(struct gateway_conn *conn)
+static void continue_handshake(struct atl_http_conn *conn)
 {
     if (!conn->is_tls)
         detect_tls(conn);
@@ -197,10 +197,10 @@ static void continue_handshake(struct gateway_conn *conn)
         unsigned int length = 0;
         SSL_get0_alpn_selected(conn->ssl, &name, &length);
         bool is_h2 = length == 2 && memcmp(name, "h2", 2) == 0;
-        conn->protocol = is_h2 ? &gateway_h2_protocol : &gateway_h1_protocol;
-        set_state(conn, GATEWAY_CONN_OPEN);
+        conn->protocol = is_h2 ? &atl_http_h2_protocol : &atl_http_h1_protocol;
+        set_state(conn, ATL_HTTP_CONN_OPEN);
         conn->idle_since = conn->since;
-        const struct gateway_http_handler *handler = &conn->http->options.handler;
+        const struct atl_http_server_handler *handler = &conn->http->options.handler;
         if (handler->on_connected != NULL)
             handler->on_connected(handler->self, conn->peer);
         conn->protocol->start(conn);
@@ -212,35 +212,35 @@ static void continue_handshake(struct gateway_conn *conn)
     if (error == SSL_ERROR_WANT_WRITE)
         conn->blocked = true;
     else if (error != SSL_ERROR_WANT_READ)
-        gateway_conn_kill(conn);
+        atl_http_conn_kill(conn);
 }
 
-static void conn_read(struct gateway_conn *conn)
+static void conn_read(struct atl_http_conn *conn)
 {
     for (int i = 0; i < READS_PER_ROUND; i++) {
-        if (conn->state != GATEWAY_CONN_OPEN || !conn->protocol->wants_input(conn))
+        if (conn->state != ATL_HTTP_CONN_OPEN || !conn->protocol->wants_input(conn))
             return;
-        int got = SSL_read(conn->ssl, conn->http->scratch, GATEWAY_RECORD);
+        int got = SSL_read(conn->ssl, conn->http->scratch, ATL_HTTP_RECORD);
         if (got > 0) {
             conn->read_at = atl_loop_now(conn->http->loop);
             conn->protocol->input(conn, conn->http->scratch, (size_t)got);
-            if (got < GATEWAY_RECORD && !SSL_has_pending(conn->ssl))
+            if (got < ATL_HTTP_RECORD && !SSL_has_pending(conn->ssl))
                 return; /* the loop reports when more data arrives */
-            if (gateway_http_is_late(conn->http))
+            if (atl_http_server_is_late(conn->http))
                 break;
             continue;
         }
         int error = SSL_get_error(conn->ssl, got);
         ERR_clear_error();
         if (error != SSL_ERROR_WANT_READ && error != SSL_ERROR_WANT_WRITE)
-            gateway_conn_kill(conn); /* closed or broken: the client expects no more answers */
+            atl_http_conn_kill(conn); /* closed or broken: the client expects no more answers */
         return;
     }
     conn->again = true; /* others are served first */
 }
 
 /* Lets the protocol add its output. Returns false if that killed the connection. */
-static bool fill_output(struct gateway_conn *conn)
+static bool fill_output(struct atl_http_conn *conn)
 {
     conn->out.length -= conn->out_at;
     if (conn->out.length == 0)
@@ -249,124 +249,124 @@ static bool fill_output(struct gateway_conn *conn)
         memmove(conn->out.data, conn->out.data + conn->out_at, conn->out.length);
     conn->out_at = 0;
     conn->protocol->output(conn);
-    gateway_streams_report(conn);
-    return conn->state != GATEWAY_CONN_DEAD;
+    atl_http_streams_report(conn);
+    return conn->state != ATL_HTTP_CONN_DEAD;
 }
 
 /* Writes until the output is empty or the socket is full, but only a few records per call. */
-static void write_output(struct gateway_conn *conn)
+static void write_output(struct atl_http_conn *conn)
 {
     for (int i = 0; i < WRITES_PER_ROUND; i++) {
-        if (conn->out.length - conn->out_at < GATEWAY_RECORD && !fill_output(conn))
+        if (conn->out.length - conn->out_at < ATL_HTTP_RECORD && !fill_output(conn))
             return;
         size_t left = conn->out.length - conn->out_at;
         if (left == 0)
             return;
         int put = SSL_write(conn->ssl, conn->out.data + conn->out_at,
-                            left < GATEWAY_RECORD ? (int)left : GATEWAY_RECORD);
+                            left < ATL_HTTP_RECORD ? (int)left : ATL_HTTP_RECORD);
         if (put <= 0) {
             int error = SSL_get_error(conn->ssl, put);
             ERR_clear_error();
             conn->blocked = error == SSL_ERROR_WANT_WRITE || error == SSL_ERROR_WANT_READ;
             if (!conn->blocked)
-                gateway_conn_kill(conn);
+                atl_http_conn_kill(conn);
             return;
         }
         conn->out_at += (size_t)put;
         conn->wrote_at = atl_loop_now(conn->http->loop);
-        if (put == GATEWAY_RECORD && gateway_http_is_late(conn->http))
+        if (put == ATL_HTTP_RECORD && atl_http_server_is_late(conn->http))
             break;
     }
     conn->again = true;
 }
 
-static void update_watch(struct gateway_conn *conn)
+static void update_watch(struct atl_http_conn *conn)
 {
-    bool reads = conn->state != GATEWAY_CONN_OPEN || conn->protocol->wants_input(conn);
-    if (conn->state == GATEWAY_CONN_CLOSING)
+    bool reads = conn->state != ATL_HTTP_CONN_OPEN || conn->protocol->wants_input(conn);
+    if (conn->state == ATL_HTTP_CONN_CLOSING)
         reads = false;
     atl_watch_set(conn->watch, (reads ? ATL_READ : 0U) | (conn->blocked ? ATL_WRITE : 0U));
-    if (conn->out.length == 0 && conn->out.capacity > GATEWAY_RECORD)
+    if (conn->out.length == 0 && conn->out.capacity > ATL_HTTP_RECORD)
         atl_buf_done(&conn->out); /* an idle connection holds little */
 }
 
 /* Reads the remaining input and writes the pending output. */
-static void read_and_write(struct gateway_conn *conn)
+static void read_and_write(struct atl_http_conn *conn)
 {
     bool again = conn->again;
     conn->again = false;
-    if (conn->state == GATEWAY_CONN_HANDSHAKE)
+    if (conn->state == ATL_HTTP_CONN_HANDSHAKE)
         continue_handshake(conn);
-    if (again && conn->state == GATEWAY_CONN_OPEN)
+    if (again && conn->state == ATL_HTTP_CONN_OPEN)
         conn->protocol->proceed(conn);
     if (again)
         conn_read(conn);
-    if ((conn->state == GATEWAY_CONN_OPEN || conn->state == GATEWAY_CONN_CLOSING) && !conn->blocked)
+    if ((conn->state == ATL_HTTP_CONN_OPEN || conn->state == ATL_HTTP_CONN_CLOSING) && !conn->blocked)
         write_output(conn);
 }
 
 /* Everything is written: the connection ends. */
-static void close_after_write(struct gateway_conn *conn)
+static void close_after_write(struct atl_http_conn *conn)
 {
     if (conn->linger)
         begin_linger(conn);
     else
-        gateway_conn_kill(conn);
+        atl_http_conn_kill(conn);
 }
 
-void gateway_conn_serve(struct gateway_conn *conn)
+void atl_http_conn_serve(struct atl_http_conn *conn)
 {
-    for (int i = 0; i < SERVES_PER_ROUND && conn->state < GATEWAY_CONN_LINGER; i++) {
+    for (int i = 0; i < SERVES_PER_ROUND && conn->state < ATL_HTTP_CONN_LINGER; i++) {
         read_and_write(conn);
-        if (!conn->again || conn->blocked || gateway_http_is_late(conn->http))
+        if (!conn->again || conn->blocked || atl_http_server_is_late(conn->http))
             break;
     }
-    if (conn->state == GATEWAY_CONN_CLOSING && conn->out_at == conn->out.length && !conn->again)
+    if (conn->state == ATL_HTTP_CONN_CLOSING && conn->out_at == conn->out.length && !conn->again)
         close_after_write(conn);
-    if (conn->state == GATEWAY_CONN_DEAD)
+    if (conn->state == ATL_HTTP_CONN_DEAD)
         return;
     if (conn->again && !conn->blocked)
-        gateway_conn_mark(conn);
+        atl_http_conn_mark(conn);
     update_watch(conn);
 }
 
 static void on_ready(void *user, unsigned int events)
 {
-    struct gateway_conn *conn = user;
-    if (conn->state == GATEWAY_CONN_LINGER) {
+    struct atl_http_conn *conn = user;
+    if (conn->state == ATL_HTTP_CONN_LINGER) {
         linger_read(conn);
         return;
     }
     if (events & (ATL_WRITE | ATL_HANGUP))
         conn->blocked = false;
-    if (events & ATL_HANGUP && conn->state == GATEWAY_CONN_CLOSING) {
-        gateway_conn_kill(conn);
+    if (events & ATL_HANGUP && conn->state == ATL_HTTP_CONN_CLOSING) {
+        atl_http_conn_kill(conn);
         return;
     }
     conn->again = true;
-    gateway_conn_serve(conn);
-    if (events & ATL_HANGUP && conn->state == GATEWAY_CONN_OPEN && !conn->protocol->wants_input(conn))
-        gateway_conn_kill(conn); /* broken, and no read is pending that would notice */
+    atl_http_conn_serve(conn);
+    if (events & ATL_HANGUP && conn->state == ATL_HTTP_CONN_OPEN && !conn->protocol->wants_input(conn))
+        atl_http_conn_kill(conn); /* broken, and no read is pending that would notice */
 }
 
-static bool has_unread_input(const struct gateway_conn *conn)
+static bool has_unread_input(const struct atl_http_conn *conn)
 {
     char byte = 0;
-    return conn->state <= GATEWAY_CONN_OPEN && recv(conn->fd, &byte, 1, MSG_DONTWAIT | MSG_PEEK) == 1;
+    return conn->state <= ATL_HTTP_CONN_OPEN && recv(conn->fd, &byte, 1, MSG_DONTWAIT | MSG_PEEK) == 1;
 }
 
-void gateway_conn_check(struct gateway_conn *conn, atl_ns now)
+void atl_http_conn_check(struct atl_http_conn *conn, atl_ns now)
 {
-    const struct gateway_http_options *options = &conn->http->options;
+    const struct atl_http_server_options *options = &conn->http->options;
     atl_ns deadline = 0;
-    if (conn->state == GATEWAY_CONN_HANDSHAKE) {
+    if (conn->state == ATL_HTTP_CONN_HANDSHAKE) {
         deadline = conn->since + options->head_time;
-    } else if (conn->state == GATEWAY_CONN_LINGER) {
+    } else if (conn->state == ATL_HTTP_CONN_LINGER) {
         atl_ns quiet = conn->read_at + LINGER_QUIET;
         deadline = conn->since + LINGER_TIME < quiet ? conn->since + LINGER_TIME : quiet;
     } else if (conn->out_at < conn->out.length) {
         deadline = conn->wrote_at + options->write_time;
-    } else if (conn->state == GATEWAY_CONN_OPEN) {
+    } else if (conn->state == ATL_HTTP_CONN_OPEN) {
         deadline = conn->protocol->deadline(conn, now);
     }
     if (deadline == 0 || now < deadline) {
@@ -374,11 +374,11 @@ void gateway_conn_check(struct gateway_conn *conn, atl_ns now)
         return;
     }
     if (conn->is_late || !has_unread_input(conn)) {
-        gateway_conn_kill(conn);
+        atl_http_conn_kill(conn);
         return;
     }
-    /* On a busy node, the input may have arrived in time. The gateway reads it before the next check. */
+    /* On a busy node, the input may have arrived in time. The server reads it before the next check. */
     conn->is_late = true;
     conn->again = true;
-    gateway_conn_mark(conn);
+    atl_http_conn_mark(conn);
 }

@@ -1,23 +1,23 @@
 /* The sizes of the pools and the rule for sharing them. */
-#include "core/shares.h"
+#include "http/core/shares.h"
 
 static const struct {
     size_t size;
     size_t little; /* a connection that holds no more than this may use the last quarter */
-} pools[GATEWAY_POOLS] = {
-    [GATEWAY_POOL_OPEN] = {16384, 8},
-    [GATEWAY_POOL_WORKING] = {8192, 8},
-    [GATEWAY_POOL_DELAYED] = {2048, 8},
-    [GATEWAY_POOL_BODIES] = {128 << 20, 32 << 10},
-    [GATEWAY_POOL_ANSWERS] = {256 << 20, 256 << 10},
+} pools[ATL_HTTP_POOLS] = {
+    [ATL_HTTP_POOL_OPEN] = {16384, 8},
+    [ATL_HTTP_POOL_WORKING] = {8192, 8},
+    [ATL_HTTP_POOL_DELAYED] = {2048, 8},
+    [ATL_HTTP_POOL_BODIES] = {128 << 20, 32 << 10},
+    [ATL_HTTP_POOL_ANSWERS] = {256 << 20, 256 << 10},
 };
 
-size_t gateway_pool_size(enum gateway_pool pool)
+size_t atl_http_pool_size(enum atl_http_pool pool)
 {
     return pools[pool].size;
 }
 
-bool gateway_shares_allow(const struct gateway_accounts *accounts, enum gateway_pool pool, size_t more)
+bool atl_http_shares_allow(const struct atl_http_accounts *accounts, enum atl_http_pool pool, size_t more)
 {
     size_t weight = accounts->total->held[pool] + accounts->client->held[pool] + more;
     size_t connection = accounts->connection->held[pool];
@@ -26,8 +26,8 @@ bool gateway_shares_allow(const struct gateway_accounts *accounts, enum gateway_
     return weight <= pools[pool].size;
 }
 
-void gateway_shares_set(const struct gateway_accounts *accounts, struct gateway_usage *own,
-                        enum gateway_pool pool, size_t amount)
+void atl_http_shares_set(const struct atl_http_accounts *accounts, struct atl_http_usage *own,
+                         enum atl_http_pool pool, size_t amount)
 {
     size_t before = own->held[pool];
     accounts->total->held[pool] = accounts->total->held[pool] - before + amount;

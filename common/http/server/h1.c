@@ -1,22 +1,22 @@
 /*
  * HTTP/1.1 on a connection. It handles one request at a time and buffers a limited amount of pipelined input.
  */
-#include "core/h1.h"
+#include "http/core/h1.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/chunked.h"
-#include "http/internal.h"
+#include "http/core/chunked.h"
+#include "http/server/internal.h"
 
 enum { AHEAD_MAX = 4096 }; /* bytes read during a request, to notice a disconnect */
 
 struct h1 {
     struct atl_buf in;
     size_t used; /* bytes of `in` already processed */
-    struct gateway_h1_scan scan;
-    struct gateway_request *request;
-    struct gateway_chunked chunks;
+    struct atl_http_h1_scan scan;
+    struct atl_http_request *request;
+    struct atl_http_chunked chunks;
     int64_t body_left; /* remaining bytes of the body or the current chunk */
     atl_ns head_since;
     bool keep;
@@ -24,14 +24,14 @@ struct h1 {
     bool proceeding;
 };
 
-static void h1_start(struct gateway_conn *conn)
+static void h1_start(struct atl_http_conn *conn)
 {
     struct h1 *h1 = atl_new0(struct h1);
     h1->first = true;
     conn->session = h1;
 }
 
-static void h1_stop(struct gateway_conn *conn)
+static void h1_stop(struct atl_http_conn *conn)
 {
     struct h1 *h1 = conn->session;
     atl_buf_done(&h1->in);
@@ -40,44 +40,44 @@ static void h1_stop(struct gateway_conn *conn)
 }
 
 /* True after the connection has switched to another protocol. */
-static bool is_upgraded(const struct gateway_request *request)
+static bool is_upgraded(const struct atl_http_request *request)
 {
     return request->writer != NULL && request->writer->input != NULL;
 }
 
-static bool h1_wants_input(const struct gateway_conn *conn)
+static bool h1_wants_input(const struct atl_http_conn *conn)
 {
     const struct h1 *h1 = conn->session;
     bool reading =
-        h1->request == NULL || h1->request->state <= GATEWAY_READING_BODY || is_upgraded(h1->request);
-    return h1->in.length - h1->used < (reading ? GATEWAY_IN_MAX : AHEAD_MAX);
+        h1->request == NULL || h1->request->state <= ATL_HTTP_READING_BODY || is_upgraded(h1->request);
+    return h1->in.length - h1->used < (reading ? ATL_HTTP_IN_MAX : AHEAD_MAX);
 }
 
-static void refuse_request(struct gateway_conn *conn, const struct gateway_fault *fault)
+static void refuse_request(struct atl_http_conn *conn, const struct atl_http_fault *fault)
 {
     struct h1 *h1 = conn->session;
     conn->linger = true;
     h1->keep = false;
-    gateway_request_refuse(h1->request, fault);
+    atl_http_request_refuse(h1->request, fault);
 }
 
 /* Reads the head of the next request; false when it is not complete. */
-static bool read_head(struct gateway_conn *conn)
+static bool read_head(struct atl_http_conn *conn)
 {
     struct h1 *h1 = conn->session;
     const char *bytes = h1->in.data + h1->used;
     size_t size = 0;
-    const struct gateway_fault *fault =
-        gateway_h1_find_end(&h1->scan, bytes, h1->in.length - h1->used, &size);
+    const struct atl_http_fault *fault =
+        atl_http_h1_find_end(&h1->scan, bytes, h1->in.length - h1->used, &size);
     if (fault == NULL && size == 0)
         return false;
-    struct gateway_request *request = gateway_request_new(conn);
+    struct atl_http_request *request = atl_http_request_new(conn);
     h1->request = request;
-    h1->scan = (struct gateway_h1_scan){0};
+    h1->scan = (struct atl_http_h1_scan){0};
     h1->first = false;
     request->head.method = "";
     if (fault == NULL)
-        fault = gateway_h1_parse(bytes, size, &request->arena, &request->head);
+        fault = atl_http_h1_parse(bytes, size, &request->arena, &request->head);
     h1->used += size;
     if (fault != NULL) {
         refuse_request(conn, fault);
@@ -86,8 +86,8 @@ static bool read_head(struct gateway_conn *conn)
     h1->keep = request->head.keep_alive;
     h1->body_left = request->head.content_length > 0 ? request->head.content_length : 0;
     request->body_ended = h1->body_left == 0 && !request->head.chunked;
-    h1->chunks = (struct gateway_chunked){0};
-    gateway_request_begin(request);
+    h1->chunks = (struct atl_http_chunked){0};
+    atl_http_request_begin(request);
     if (!request->replied && !request->body_ended && request->head.expect_continue)
         atl_buf_text(&conn->out, "HTTP/1.1 100 Continue\r\n\r\n");
     return true;
@@ -96,20 +96,20 @@ static bool read_head(struct gateway_conn *conn)
 /* Reads the framing between two chunks. */
 static void read_framing(struct h1 *h1)
 {
-    struct gateway_chunk chunk =
-        gateway_chunked_next(&h1->chunks, h1->in.data + h1->used, h1->in.length - h1->used);
+    struct atl_http_chunk chunk =
+        atl_http_chunked_next(&h1->chunks, h1->in.data + h1->used, h1->in.length - h1->used);
     h1->used += chunk.used;
     h1->body_left = (int64_t)chunk.size;
     if (chunk.fault != NULL)
         refuse_request(h1->request->conn, chunk.fault);
     else if (chunk.ended)
-        gateway_request_body_end(h1->request);
+        atl_http_request_body_end(h1->request);
 }
 
 /* Passes body bytes to the request. Returns false if it must wait. */
 static bool read_body(struct h1 *h1)
 {
-    struct gateway_request *request = h1->request;
+    struct atl_http_request *request = h1->request;
     size_t there = h1->in.length - h1->used;
     if (request->paused || request->replied || there == 0)
         return false;
@@ -119,11 +119,11 @@ static bool read_body(struct h1 *h1)
     }
     if ((int64_t)there > h1->body_left)
         there = (size_t)h1->body_left;
-    size_t taken = gateway_request_bytes(request, h1->in.data + h1->used, there);
+    size_t taken = atl_http_request_bytes(request, h1->in.data + h1->used, there);
     h1->used += taken;
     h1->body_left -= (int64_t)taken;
     if (h1->body_left == 0 && !request->head.chunked)
-        gateway_request_body_end(request);
+        atl_http_request_body_end(request);
     return taken > 0;
 }
 
@@ -132,11 +132,11 @@ static bool read_upgraded(struct h1 *h1)
 {
     if (h1->request->paused && !h1->request->replied)
         return false;
-    h1->used += gateway_request_bytes(h1->request, h1->in.data + h1->used, h1->in.length - h1->used);
+    h1->used += atl_http_request_bytes(h1->request, h1->in.data + h1->used, h1->in.length - h1->used);
     return true;
 }
 
-static void compact_input(struct gateway_conn *conn)
+static void compact_input(struct atl_http_conn *conn)
 {
     struct h1 *h1 = conn->session;
     if (h1->used == 0)
@@ -150,17 +150,17 @@ static void compact_input(struct gateway_conn *conn)
         atl_buf_done(&h1->in);
 }
 
-static void h1_proceed(struct gateway_conn *conn)
+static void h1_proceed(struct atl_http_conn *conn)
 {
     struct h1 *h1 = conn->session;
     if (h1->proceeding) /* a reader resumed itself */
         return;
     h1->proceeding = true;
     bool more = true;
-    while (more && conn->state == GATEWAY_CONN_OPEN && h1->used < h1->in.length) {
+    while (more && conn->state == ATL_HTTP_CONN_OPEN && h1->used < h1->in.length) {
         if (h1->request == NULL)
             more = read_head(conn);
-        else if (h1->request->state == GATEWAY_READING_BODY && !h1->request->body_ended)
+        else if (h1->request->state == ATL_HTTP_READING_BODY && !h1->request->body_ended)
             more = read_body(h1);
         else if (is_upgraded(h1->request))
             more = read_upgraded(h1);
@@ -171,7 +171,7 @@ static void h1_proceed(struct gateway_conn *conn)
     h1->proceeding = false;
 }
 
-static void h1_input(struct gateway_conn *conn, const char *bytes, size_t size)
+static void h1_input(struct atl_http_conn *conn, const char *bytes, size_t size)
 {
     struct h1 *h1 = conn->session;
     if (h1->in.length == 0)
@@ -180,9 +180,9 @@ static void h1_input(struct gateway_conn *conn, const char *bytes, size_t size)
     h1_proceed(conn);
 }
 
-static void h1_reply(struct gateway_request *request, const struct gateway_answer *answer)
+static void h1_reply(struct atl_http_request *request, const struct atl_http_answer *answer)
 {
-    struct gateway_conn *conn = request->conn;
+    struct atl_http_conn *conn = request->conn;
     struct h1 *h1 = conn->session;
     struct atl_buf *out = &conn->out;
     if (answer->close || !request->body_ended || (request->writer != NULL && !request->answer_chunked))
@@ -192,7 +192,7 @@ static void h1_reply(struct gateway_request *request, const struct gateway_answe
     atl_buf_text(out, "HTTP/1.1 ");
     atl_buf_uint(out, (uint64_t)answer->status);
     atl_buf_char(out, ' ');
-    gateway_h1_reason(out, answer->reason ?: gateway_status_phrase(answer->status));
+    atl_http_h1_reason(out, answer->reason ?: atl_http_status_phrase(answer->status));
     atl_buf_text(out, "\r\nCache-Control: ");
     atl_buf_text(out, answer->cache_control ?: "max-age=0\r\nPragma: no-cache");
     atl_buf_text(out, "\r\nConnection: ");
@@ -201,7 +201,7 @@ static void h1_reply(struct gateway_request *request, const struct gateway_answe
     else
         atl_buf_text(out, h1->keep ? "Keep-Alive" : "close");
     atl_buf_text(out, "\r\nDate: ");
-    atl_buf_text(out, gateway_http_date(conn->http));
+    atl_buf_text(out, atl_http_server_date(conn->http));
     atl_buf_text(out, "\r\nServer: pve-api-daemon/3.0\r\n");
     if (answer->type != NULL) {
         atl_buf_text(out, "Content-Type: ");
@@ -223,56 +223,56 @@ static void h1_reply(struct gateway_request *request, const struct gateway_answe
     atl_buf_text(out, "\r\n\r\n");
 }
 
-static void h1_output(struct gateway_conn *conn)
+static void h1_output(struct atl_http_conn *conn)
 {
     struct h1 *h1 = conn->session;
-    struct gateway_request *request = h1->request;
-    if (request == NULL || request->state < GATEWAY_STREAMING)
+    struct atl_http_request *request = h1->request;
+    if (request == NULL || request->state < ATL_HTTP_STREAMING)
         return;
     size_t left = request->unsent_size;
-    size_t capacity = conn->out.length < GATEWAY_OUT_TARGET ? GATEWAY_OUT_TARGET - conn->out.length : 0;
+    size_t capacity = conn->out.length < ATL_HTTP_OUT_TARGET ? ATL_HTTP_OUT_TARGET - conn->out.length : 0;
     size_t size = left < capacity ? left : capacity;
     atl_buf_add(&conn->out, request->unsent, size);
     request->unsent += size;
     request->unsent_size -= size;
-    if (size < left || request->state == GATEWAY_STREAMING)
+    if (size < left || request->state == ATL_HTTP_STREAMING)
         return;
     h1->request = NULL;
-    gateway_request_free(request);
+    atl_http_request_free(request);
     conn->idle_since = atl_loop_now(conn->http->loop);
     if (!h1->keep)
-        gateway_conn_finish(conn);
+        atl_http_conn_finish(conn);
     else if (h1->in.length > h1->used)
-        gateway_conn_read_again(conn); /* the next request is already buffered */
+        atl_http_conn_read_again(conn); /* the next request is already buffered */
 }
 
-static void h1_wake(struct gateway_request *request)
+static void h1_wake(struct atl_http_request *request)
 {
     (void)request; /* h1_output() finds the bytes */
 }
 
-static void h1_drop(struct gateway_request *request)
+static void h1_drop(struct atl_http_request *request)
 {
-    gateway_conn_kill(request->conn);
+    atl_http_conn_kill(request->conn);
 }
 
-static atl_ns h1_deadline(struct gateway_conn *conn, atl_ns now)
+static atl_ns h1_deadline(struct atl_http_conn *conn, atl_ns now)
 {
     (void)now;
     const struct h1 *h1 = conn->session;
-    const struct gateway_http_options *options = &conn->http->options;
-    const struct gateway_request *request = h1->request;
+    const struct atl_http_server_options *options = &conn->http->options;
+    const struct atl_http_request *request = h1->request;
     if (request == NULL) {
         if (h1->in.length > 0)
             return h1->head_since + options->head_time;
         return conn->idle_since + (h1->first ? options->head_time : options->idle_h1);
     }
-    if (request->state == GATEWAY_READING_BODY && !request->paused)
+    if (request->state == ATL_HTTP_READING_BODY && !request->paused)
         return request->progress_at + options->head_time;
     return 0;
 }
 
-const struct gateway_protocol gateway_h1_protocol = {
+const struct atl_http_protocol atl_http_h1_protocol = {
     .start = h1_start,
     .input = h1_input,
     .proceed = h1_proceed,

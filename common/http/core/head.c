@@ -1,5 +1,5 @@
 /* Request head functions that both protocols share. */
-#include "core/head.h"
+#include "http/core/head.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -7,10 +7,10 @@
 
 #include "pure/number.h"
 
-static const struct gateway_fault bad_target = {400, "bad request target"};
-static const struct gateway_fault bad_length = {400, "bad Content-Length"};
+static const struct atl_http_fault bad_target = {400, "bad request target"};
+static const struct atl_http_fault bad_length = {400, "bad Content-Length"};
 
-const struct gateway_fault *gateway_head_target(struct gateway_head *head, char *target)
+const struct atl_http_fault *atl_http_head_target(struct atl_http_head *head, char *target)
 {
     for (const char *at = target; *at != '\0'; at++) {
         if (*at <= ' ' || *at > '~' || *at == '#')
@@ -35,7 +35,7 @@ const struct gateway_fault *gateway_head_target(struct gateway_head *head, char 
     return NULL;
 }
 
-const struct gateway_fault *gateway_head_length(struct gateway_head *head, const char *value)
+const struct atl_http_fault *atl_http_head_length(struct atl_http_head *head, const char *value)
 {
     size_t digits = strspn(value, "0123456789");
     if (digits == 0 || digits > 18 || value[digits] != '\0')
@@ -49,7 +49,7 @@ const struct gateway_fault *gateway_head_length(struct gateway_head *head, const
     return NULL;
 }
 
-const char *gateway_head_find(const struct gateway_head *head, const char *name)
+const char *atl_http_head_find(const struct atl_http_head *head, const char *name)
 {
     for (size_t i = 0; i < head->header_count; i++) {
         if (head->headers[i].name[0] == name[0] && strcmp(head->headers[i].name, name) == 0)
@@ -73,7 +73,7 @@ static bool has_zero_quality(const char *parameters, size_t length)
     return true;
 }
 
-bool gateway_list_has(const char *list, const char *token)
+bool atl_http_list_has(const char *list, const char *token)
 {
     size_t expected_length = strlen(token);
     while (list != NULL && *list != '\0') {
@@ -87,7 +87,7 @@ bool gateway_list_has(const char *list, const char *token)
     return false;
 }
 
-bool gateway_media_is(const char *value, const char *type)
+bool atl_http_media_is(const char *value, const char *type)
 {
     if (value == NULL)
         return false;

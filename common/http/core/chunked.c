@@ -1,15 +1,15 @@
 /* Chunked bodies. */
-#include "core/chunked.h"
+#include "http/core/chunked.h"
 
 #include "pure/number.h"
 
 enum { DIGITS_MAX = 16 };
 enum state { SIZE, BEFORE_EXTENSION, EXTENSION, AFTER_DATA, TRAILER_START, TRAILER };
 
-static const struct gateway_fault malformed = {400, "malformed chunked body"};
-static const struct gateway_fault too_large = {431, "chunk extensions and trailers are larger than 8 KiB"};
+static const struct atl_http_fault malformed = {400, "malformed chunked body"};
+static const struct atl_http_fault too_large = {431, "chunk extensions and trailers are larger than 8 KiB"};
 
-static bool end_line(struct gateway_chunked *reader, struct gateway_chunk *chunk)
+static bool end_line(struct atl_http_chunked *reader, struct atl_http_chunk *chunk)
 {
     reader->after_cr = false;
     switch ((enum state)reader->state) {
@@ -21,7 +21,7 @@ static bool end_line(struct gateway_chunked *reader, struct gateway_chunk *chunk
     case BEFORE_EXTENSION:
         return false;
     case AFTER_DATA:
-        *reader = (struct gateway_chunked){.state = SIZE, .ignored = reader->ignored};
+        *reader = (struct atl_http_chunked){.state = SIZE, .ignored = reader->ignored};
         break;
     case TRAILER_START:
         chunk->ended = true;
@@ -33,7 +33,7 @@ static bool end_line(struct gateway_chunked *reader, struct gateway_chunk *chunk
     return true;
 }
 
-static bool line_byte(struct gateway_chunked *reader, char c)
+static bool line_byte(struct atl_http_chunked *reader, char c)
 {
     int digit = atl_hex_value(c);
     bool blank = c == ' ' || c == '\t';
@@ -53,9 +53,9 @@ static bool line_byte(struct gateway_chunked *reader, char c)
     return blank || ((unsigned char)c > ' ' && c != 0x7f);
 }
 
-struct gateway_chunk gateway_chunked_next(struct gateway_chunked *reader, const char *bytes, size_t size)
+struct atl_http_chunk atl_http_chunked_next(struct atl_http_chunked *reader, const char *bytes, size_t size)
 {
-    struct gateway_chunk chunk = {0};
+    struct atl_http_chunk chunk = {0};
     while (chunk.used < size && chunk.size == 0 && !chunk.ended && chunk.fault == NULL) {
         char c = bytes[chunk.used++];
         bool valid = true;
@@ -67,7 +67,7 @@ struct gateway_chunk gateway_chunked_next(struct gateway_chunked *reader, const 
             valid = line_byte(reader, c);
         if (!valid)
             chunk.fault = &malformed;
-        else if (reader->ignored > GATEWAY_HEAD_BYTES_MAX)
+        else if (reader->ignored > ATL_HTTP_HEAD_BYTES_MAX)
             chunk.fault = &too_large;
     }
     return chunk;

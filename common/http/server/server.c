@@ -13,7 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "http/internal.h"
+#include "http/server/internal.h"
 #include "io/random.h"
 
 enum { ACCEPTS_PER_ROUND = 64, BACKLOG = 4096, SPARE_DESCRIPTORS = 256, CROWD = 256 };
@@ -24,21 +24,21 @@ enum { TRIM_BYTES = 8 << 20, UNSENT_BYTES = 128 << 10 };
 #define TRIM_PERIOD  (2 * ATL_SECOND)
 
 /* Frees dead connections, except those still in the marked list. */
-static void free_dead_connections(struct gateway_http *http)
+static void free_dead_connections(struct atl_http_server *http)
 {
-    struct gateway_conn **link = &http->dead;
+    struct atl_http_conn **link = &http->dead;
     while (*link != NULL) {
-        struct gateway_conn *conn = *link;
+        struct atl_http_conn *conn = *link;
         if (conn->marked && !http->freeing) {
             link = &conn->next;
             continue;
         }
         *link = conn->next;
-        gateway_conn_free(conn);
+        atl_http_conn_free(conn);
     }
 }
 
-static void set_accepting(struct gateway_http *http, bool on)
+static void set_accepting(struct atl_http_server *http, bool on)
 {
     http->full = !on;
     for (size_t i = 0; i < http->listener_count; i++)
@@ -48,25 +48,25 @@ static void set_accepting(struct gateway_http *http, bool on)
 /* At the end of a round, serves the marked connections and frees the dead ones. */
 static void on_flush(void *user)
 {
-    struct gateway_http *http = user;
+    struct atl_http_server *http = user;
     http->flush = NULL;
-    struct gateway_conn *marked = http->marked;
+    struct atl_http_conn *marked = http->marked;
     http->marked = NULL;
     while (marked != NULL) {
-        struct gateway_conn *conn = marked;
+        struct atl_http_conn *conn = marked;
         marked = conn->next_marked;
         conn->next_marked = NULL;
         conn->marked = false;
-        gateway_conn_serve(conn);
+        atl_http_conn_serve(conn);
     }
     free_dead_connections(http);
     if (http->full && http->conn_count < http->options.connections_max)
         set_accepting(http, true);
 }
 
-void gateway_conn_mark(struct gateway_conn *conn)
+void atl_http_conn_mark(struct atl_http_conn *conn)
 {
-    struct gateway_http *http = conn->http;
+    struct atl_http_server *http = conn->http;
     if (!conn->marked) {
         conn->marked = true;
         conn->next_marked = http->marked;
@@ -76,13 +76,13 @@ void gateway_conn_mark(struct gateway_conn *conn)
         http->flush = atl_loop_timer(http->loop, 0, 0, on_flush, http);
 }
 
-bool gateway_http_is_late(const struct gateway_http *http)
+bool atl_http_server_is_late(const struct atl_http_server *http)
 {
     return atl_clock_monotonic() - atl_loop_now(http->loop) > ROUND_TIME;
 }
 
 /* Returns memory to the system after many connections have closed or many large buffers were freed. */
-static void trim_memory(struct gateway_http *http)
+static void trim_memory(struct atl_http_server *http)
 {
     atl_ns now = atl_loop_now(http->loop);
     if (http->conn_count > http->conn_peak)
@@ -99,12 +99,12 @@ static void trim_memory(struct gateway_http *http)
 
 static void on_sweep(void *user)
 {
-    struct gateway_http *http = user;
+    struct atl_http_server *http = user;
     atl_ns now = atl_loop_now(http->loop);
-    struct gateway_conn *next = NULL;
-    for (struct gateway_conn *conn = http->conns; conn != NULL; conn = next) {
+    struct atl_http_conn *next = NULL;
+    for (struct atl_http_conn *conn = http->conns; conn != NULL; conn = next) {
         next = conn->next;
-        gateway_conn_check(conn, now);
+        atl_http_conn_check(conn, now);
     }
     if (http->full && http->conn_count < http->options.connections_max)
         set_accepting(http, true); /* also after descriptors had run out */
@@ -116,17 +116,17 @@ static void on_sweep(void *user)
 }
 
 /* At the connection limit, closes the connection that has been idle longest. */
-static void evict_idle(struct gateway_http *http)
+static void evict_idle(struct atl_http_server *http)
 {
-    struct gateway_conn *oldest = NULL;
-    for (struct gateway_conn *conn = http->conns; conn != NULL; conn = conn->next) {
+    struct atl_http_conn *oldest = NULL;
+    for (struct atl_http_conn *conn = http->conns; conn != NULL; conn = conn->next) {
         bool idle =
-            conn->state == GATEWAY_CONN_OPEN && conn->requests == NULL && conn->out_at == conn->out.length;
+            conn->state == ATL_HTTP_CONN_OPEN && conn->requests == NULL && conn->out_at == conn->out.length;
         if (idle && (oldest == NULL || conn->idle_since < oldest->idle_since))
             oldest = conn;
     }
     if (oldest != NULL)
-        gateway_conn_kill(oldest);
+        atl_http_conn_kill(oldest);
 }
 
 static struct atl_ip address_of(const struct sockaddr_storage *from)
@@ -139,7 +139,8 @@ static struct atl_ip address_of(const struct sockaddr_storage *from)
     return address;
 }
 
-void gateway_request_endpoints(const struct gateway_request *request, struct gateway_endpoints *ret_endpoints)
+void atl_http_request_endpoints(const struct atl_http_request *request,
+                                struct atl_http_endpoints *ret_endpoints)
 {
     struct sockaddr_storage local = {0};
     socklen_t size = sizeof local;
@@ -149,7 +150,7 @@ void gateway_request_endpoints(const struct gateway_request *request, struct gat
     atl_ip_to_text(&server, ret_endpoints->server);
 }
 
-static bool accept_one(struct gateway_http *http, int listener)
+static bool accept_one(struct atl_http_server *http, int listener)
 {
     struct sockaddr_storage address = {0};
     socklen_t size = sizeof address;
@@ -160,9 +161,9 @@ static bool accept_one(struct gateway_http *http, int listener)
         return errno == ECONNABORTED || errno == EINTR;
     }
     const struct atl_ip peer = address_of(&address);
-    uint64_t hash = gateway_address_key(&peer, http->seed);
-    if (http->per_address[hash % GATEWAY_ADDRESS_BUCKETS] >= http->options.connections_per_address &&
-        !gateway_proxies_trust(&http->options.proxies, &peer)) {
+    uint64_t hash = atl_http_address_key(&peer, http->seed);
+    if (http->per_address[hash % ATL_HTTP_ADDRESS_BUCKETS] >= http->options.connections_per_address &&
+        !atl_http_proxies_trust(&http->options.proxies, &peer)) {
         (void)close(fd); /* refused: this address has had its share */
         return true;
     }
@@ -170,15 +171,15 @@ static bool accept_one(struct gateway_http *http, int listener)
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on); /* only slower without it */
     int unsent = UNSENT_BYTES; /* or the kernel keeps megabytes for each client that does not read */
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent);
-    (void)gateway_conn_new(http, fd, &peer);
+    (void)atl_http_conn_new(http, fd, &peer);
     return true;
 }
 
 static void on_accept(void *user, unsigned int events)
 {
     (void)events;
-    struct gateway_listener *listener = user;
-    struct gateway_http *http = listener->http;
+    struct atl_http_listener *listener = user;
+    struct atl_http_server *http = listener->http;
     for (int i = 0; i < ACCEPTS_PER_ROUND; i++) {
         if (http->conn_count >= http->options.connections_max)
             evict_idle(http);
@@ -219,9 +220,9 @@ static atl_ns or_default(atl_ns value, atl_ns fallback)
     return value == 0 ? fallback : value;
 }
 
-struct gateway_http *gateway_http_new(const struct gateway_http_options *options)
+struct atl_http_server *atl_http_server_new(const struct atl_http_server_options *options)
 {
-    struct gateway_http *http = atl_new0(struct gateway_http);
+    struct atl_http_server *http = atl_new0(struct atl_http_server);
     /* Fresh pages cost a quarter of a long list's time. So freed memory stays until trim_memory(). */
     (void)mallopt(M_MMAP_THRESHOLD, TRIM_BYTES);
     (void)mallopt(M_TRIM_THRESHOLD, 4 * TRIM_BYTES);
@@ -230,7 +231,7 @@ struct gateway_http *gateway_http_new(const struct gateway_http_options *options
     atl_random_bytes_or_abort(&http->seed, sizeof http->seed);
     TAILQ_INIT(&http->gzips);
     http->date_at = -1;
-    struct gateway_http_options *own = &http->options;
+    struct atl_http_server_options *own = &http->options;
     own->connections_max = raise_descriptors(own->connections_max == 0 ? 8192 : own->connections_max);
     if (own->connections_per_address == 0)
         own->connections_per_address = own->connections_max / 2;
@@ -275,8 +276,8 @@ static uint16_t port_of(int fd)
     return ntohs(address.any.sa_family == AF_INET6 ? address.six.sin6_port : address.four.sin_port);
 }
 
-enum atl_code gateway_socket_listen(const char *address, int *ret_fd, uint16_t *ret_port,
-                                    struct atl_error *err)
+enum atl_code atl_http_socket_listen(const char *address, int *ret_fd, uint16_t *ret_port,
+                                     struct atl_error *err)
 {
     const char *colon = strrchr(address, ':');
     if (colon == NULL || colon == address || colon[1] == '\0')
@@ -301,22 +302,22 @@ enum atl_code gateway_socket_listen(const char *address, int *ret_fd, uint16_t *
     return ATL_OK;
 }
 
-enum atl_code gateway_http_listen(struct gateway_http *http, const char *address, uint16_t *ret_port,
-                                  struct atl_error *err)
+enum atl_code atl_http_server_listen(struct atl_http_server *http, const char *address, uint16_t *ret_port,
+                                     struct atl_error *err)
 {
     atl_assert(http->tls != NULL);
-    if (http->listener_count == GATEWAY_LISTENERS_MAX)
+    if (http->listener_count == ATL_HTTP_LISTENERS_MAX)
         return atl_fail(err, ATL_E_LIMIT, "listen", "cannot listen on more than %d addresses",
-                        GATEWAY_LISTENERS_MAX);
+                        ATL_HTTP_LISTENERS_MAX);
     int fd = -1;
-    ATL_TRY(gateway_socket_listen(address, &fd, ret_port, err));
-    struct gateway_listener *listener = &http->listeners[http->listener_count++];
-    *listener = (struct gateway_listener){.http = http, .fd = fd};
+    ATL_TRY(atl_http_socket_listen(address, &fd, ret_port, err));
+    struct atl_http_listener *listener = &http->listeners[http->listener_count++];
+    *listener = (struct atl_http_listener){.http = http, .fd = fd};
     listener->watch = atl_loop_fd(http->loop, fd, ATL_READ, on_accept, listener);
     return ATL_OK;
 }
 
-static void close_listeners(struct gateway_http *http)
+static void close_listeners(struct atl_http_server *http)
 {
     for (size_t i = 0; i < http->listener_count; i++) {
         atl_watch_free(http->listeners[i].watch);
@@ -326,17 +327,17 @@ static void close_listeners(struct gateway_http *http)
 }
 
 /* Closes connections without pending requests or output. Returns true if busy connections remain. */
-static bool close_idle_connections(struct gateway_http *http)
+static bool close_idle_connections(struct atl_http_server *http)
 {
     bool owing = false;
-    struct gateway_conn *next = NULL;
-    for (struct gateway_conn *conn = http->conns; conn != NULL; conn = next) {
+    struct atl_http_conn *next = NULL;
+    for (struct atl_http_conn *conn = http->conns; conn != NULL; conn = next) {
         next = conn->next;
-        gateway_streams_stop(conn);
+        atl_http_streams_stop(conn);
         bool owes = conn->requests != NULL || conn->out_at < conn->out.length;
-        owing = owing || (owes && conn->state == GATEWAY_CONN_OPEN) || conn->state == GATEWAY_CONN_CLOSING;
+        owing = owing || (owes && conn->state == ATL_HTTP_CONN_OPEN) || conn->state == ATL_HTTP_CONN_CLOSING;
         if (!owes)
-            gateway_conn_finish(conn);
+            atl_http_conn_finish(conn);
     }
     return owing;
 }
@@ -346,28 +347,28 @@ static bool is_drained(void *http)
     return !close_idle_connections(http);
 }
 
-void gateway_http_drain(struct gateway_http *http, atl_ns grace)
+void atl_http_server_drain(struct atl_http_server *http, atl_ns grace)
 {
     close_listeners(http);
     (void)atl_loop_wait_for(http->loop, is_drained, http, grace);
 }
 
-void gateway_http_free(struct gateway_http *http)
+void atl_http_server_free(struct atl_http_server *http)
 {
     if (http == NULL)
         return;
     http->freeing = true;
     close_listeners(http);
     while (http->conns != NULL)
-        gateway_conn_kill(http->conns);
+        atl_http_conn_kill(http->conns);
     free_dead_connections(http);
-    for (enum gateway_pool pool = 0; pool < GATEWAY_POOLS; pool++)
+    for (enum atl_http_pool pool = 0; pool < ATL_HTTP_POOLS; pool++)
         atl_assert(http->usage.held[pool] == 0);
     atl_timer_free(http->gzip_timer);
     atl_timer_free(http->flush);
     atl_timer_free(http->sweep);
     while (http->spare != NULL) {
-        struct gateway_request *request = http->spare;
+        struct atl_http_request *request = http->spare;
         http->spare = request->next;
         atl_arena_done(&request->arena);
         atl_buf_done(&request->body);
@@ -378,7 +379,7 @@ void gateway_http_free(struct gateway_http *http)
     free(http);
 }
 
-const char *gateway_http_date(struct gateway_http *http)
+const char *atl_http_server_date(struct atl_http_server *http)
 {
     int64_t now = atl_clock_wall_seconds();
     if (now != http->date_at) {

@@ -2,14 +2,14 @@
  * A strict parser of HTTP/1.1 request heads. It rejects any input that two parsers could read differently.
  * Its only state is the scan offset.
  */
-#ifndef GATEWAY_CORE_H1_H
-#define GATEWAY_CORE_H1_H
+#ifndef ATL_HTTP_CORE_H1_H
+#define ATL_HTTP_CORE_H1_H
 
-#include "core/head.h"
+#include "http/core/head.h"
 #include "pure/buf.h"
 
 /* Progress of the search for the end of a head. All zero before the first byte of a request. */
-struct gateway_h1_scan {
+struct atl_http_h1_scan {
     size_t at;         /* bytes scanned */
     size_t line_start; /* offset of the current line */
     size_t skipped;    /* an empty line before the request line */
@@ -21,26 +21,26 @@ struct gateway_h1_scan {
  * size of the head including that line, or 0 while it is incomplete. Returns a fault for a line without CR
  * LF, too many lines or too many bytes.
  */
-ATL_MUST_CHECK const struct gateway_fault *gateway_h1_find_end(struct gateway_h1_scan *scan,
-                                                               const char *bytes, size_t length,
-                                                               size_t *ret_size);
+ATL_MUST_CHECK const struct atl_http_fault *atl_http_h1_find_end(struct atl_http_h1_scan *scan,
+                                                                 const char *bytes, size_t length,
+                                                                 size_t *ret_size);
 
 /*
- * Parses a complete head, as measured by gateway_h1_find_end(), and copies its texts to the arena. Returns
+ * Parses a complete head, as measured by atl_http_h1_find_end(), and copies its texts to the arena. Returns
  * NULL on success. After a fault the connection cannot be used further.
  */
-ATL_MUST_CHECK const struct gateway_fault *gateway_h1_parse(const char *bytes, size_t size,
-                                                            struct atl_arena *arena,
-                                                            struct gateway_head *head);
+ATL_MUST_CHECK const struct atl_http_fault *atl_http_h1_parse(const char *bytes, size_t size,
+                                                              struct atl_arena *arena,
+                                                              struct atl_http_head *head);
 
 /* Appends the whole answer to a request that came without TLS: a redirect to https, or 400 if it names no
  * usable host. head is NULL if the request could not be read. */
-void gateway_h1_redirect(const struct gateway_head *head, struct atl_buf *out);
+void atl_http_h1_redirect(const struct atl_http_head *head, struct atl_buf *out);
 
 /* Appends a reason phrase as one line of limited length, without control bytes. */
-void gateway_h1_reason(struct atl_buf *out, const char *reason);
+void atl_http_h1_reason(struct atl_buf *out, const char *reason);
 
 /* The standard reason phrase of a status, for answers without a specific message. */
-const char *gateway_status_phrase(int status);
+const char *atl_http_status_phrase(int status);
 
 #endif

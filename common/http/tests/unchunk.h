@@ -1,18 +1,18 @@
 /* Decodes a whole chunked body, for the unit test and the fuzzer. */
-#ifndef GATEWAY_TESTS_UNCHUNK_H
-#define GATEWAY_TESTS_UNCHUNK_H
+#ifndef ATL_HTTP_TESTS_UNCHUNK_H
+#define ATL_HTTP_TESTS_UNCHUNK_H
 
-#include "core/chunked.h"
+#include "http/core/chunked.h"
 #include "pure/buf.h"
 
 /* Offers `step` bytes at a time. Returns 200, the status of the fault, or 0 if the body is incomplete. */
 static inline int unchunk(const char *bytes, size_t size, size_t step, struct atl_buf *out)
 {
-    struct gateway_chunked reader = {0};
+    struct atl_http_chunked reader = {0};
     atl_buf_text(out, "");
     for (size_t at = 0; at < size;) {
         size_t offered = size - at < step ? size - at : step;
-        struct gateway_chunk chunk = gateway_chunked_next(&reader, bytes + at, offered);
+        struct atl_http_chunk chunk = atl_http_chunked_next(&reader, bytes + at, offered);
         atl_assert(chunk.used > 0 && chunk.used <= offered);
         atl_assert(chunk.size <= INT64_MAX);
         at += chunk.used;
