@@ -1,4 +1,6 @@
-/* Sends HTTP/1.1 requests to a backup server, with a token or a ticket. Each request has its own connection.
+/*
+ * Sends requests to a backup server, with a token or a ticket. Each request has its own connection, which a
+ * session can take over. So this client does not use http/client.h, and keeps libcurl out of storage-agent.
  */
 #include "backup/client.h"
 
@@ -10,6 +12,7 @@
 #include "backup/connection.h"
 #include "backup/format/http_reply.h"
 #include "backup/format/members.h"
+#include "http/core/exchange.h"
 #include "pure/url.h"
 
 enum { DEFAULT_PORT = 8007, DEFAULT_TIMEOUT_MS = 30000, REPLY_MAX_BYTES = 128 << 20 };
@@ -27,6 +30,7 @@ struct atl_pbs_client {
 
 struct exchange {
     struct atl_buf request, body;
+    const char *upgrade; /* the protocol of a session, or NULL */
     int status;
     atl_ns deadline;
     struct atl_pbs_connection *connection;
@@ -143,38 +147,45 @@ void atl_pbs_query_add_place(struct atl_buf *query, const struct atl_pbs_client 
     atl_pbs_query_add_int(query, "backup-time", snapshot->time);
 }
 
+char *atl_pbs_authority_dup(const struct atl_pbs_repository *repository)
+{
+    return strchr(repository->server, ':') ? atl_format("[%s]:%u", repository->server, repository->port)
+                                           : atl_format("%s:%u", repository->server, repository->port);
+}
+
 static atl_ns make_deadline(const struct atl_pbs_client *client)
 {
     int timeout_ms = client->repository.timeout_ms;
     return atl_clock_monotonic() + (timeout_ms > 0 ? timeout_ms : DEFAULT_TIMEOUT_MS) * ATL_MS;
 }
 
-/* `headers` are complete lines. */
+/* Writes the request of the exchange. `headers` are complete lines. */
 static void write_request(const struct atl_pbs_repository *repository, const struct atl_pbs_call *call,
-                          const char *headers, struct atl_buf *out)
+                          const char *headers, struct exchange *exchange)
 {
-    const char *query = call->query ? call->query : "";
-    bool form = !call->body && (strcmp(call->method, "POST") == 0 || strcmp(call->method, "PUT") == 0);
-    bool brackets = strchr(repository->server, ':') != NULL;
-    atl_buf_printf(out, "%s /api2/json/", call->method);
+    const char *query = call->query ?: "";
+    const bool is_form =
+        !call->body && (strcmp(call->method, "POST") == 0 || strcmp(call->method, "PUT") == 0);
+    ATL_BUF_AT_EXIT struct atl_buf target = {0};
+    atl_buf_text(&target, "/api2/json/");
     if (call->in_datastore)
-        atl_buf_printf(out, "admin/datastore/%s/", repository->datastore);
-    atl_buf_text(out, call->path);
-    if (*query && !form)
-        atl_buf_printf(out, "?%s", query);
-    atl_buf_printf(out, " HTTP/1.1\r\nHost: %s%s%s:%u\r\nUser-Agent: atoll\r\n%s", brackets ? "[" : "",
-                   repository->server, brackets ? "]" : "", repository->port, headers);
-    if (form) {
-        atl_buf_printf(out,
-                       "Content-Type: application/x-www-form-urlencoded\r\nContent-Length: %zu\r\n\r\n%s",
-                       strlen(query), query);
-    } else if (call->body) {
-        atl_buf_printf(out, "Content-Type: application/octet-stream\r\nContent-Length: %zu\r\n\r\n",
-                       call->body->length);
-        atl_buf_add(out, call->body->data, call->body->length);
-    } else {
-        atl_buf_text(out, "\r\n");
+        atl_buf_printf(&target, "admin/datastore/%s/", repository->datastore);
+    atl_buf_text(&target, call->path);
+    if (*query && !is_form)
+        atl_buf_printf(&target, "?%s", query);
+
+    ATL_FREE_AT_EXIT char *authority = atl_pbs_authority_dup(repository);
+    struct atl_http_outgoing request = {.method = call->method,
+                                        .authority = authority,
+                                        .target = target.data,
+                                        .headers = headers,
+                                        .upgrade = exchange->upgrade};
+    if (is_form || call->body) {
+        request.type = is_form ? "application/x-www-form-urlencoded" : "application/octet-stream";
+        request.body = is_form ? query : call->body->data;
+        request.body_size = is_form ? strlen(query) : call->body->length;
     }
+    atl_http_exchange_write(&request, &exchange->request);
 }
 
 static enum atl_code read_reply(const char *server, struct exchange *exchange, struct atl_error *err)
@@ -191,11 +202,11 @@ static enum atl_code read_reply(const char *server, struct exchange *exchange, s
             return atl_fail(err, ATL_E_LIMIT, NULL, "the answer of the backup server %s is too large",
                             server);
         bool ended = length < 0 || broken;
-        enum atl_pbs_http_state state =
-            atl_pbs_http_parse(&received, ended, &exchange->status, &exchange->body);
-        if (state == ATL_PBS_HTTP_COMPLETE)
+        enum atl_http_progress state =
+            atl_http_exchange_read(&received, ended, &exchange->status, &exchange->body);
+        if (state == ATL_HTTP_COMPLETE)
             return ATL_OK;
-        if (state == ATL_PBS_HTTP_BAD)
+        if (state == ATL_HTTP_MALFORMED)
             return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the backup server %s %s", server,
                             ended ? "closed the connection" : "did not answer with HTTP");
         if (!atl_pbs_connection_wait(exchange->connection, -1, exchange->deadline))
@@ -207,7 +218,7 @@ static enum atl_code run_exchange(struct atl_pbs_client *client, const struct at
                                   const char *headers, struct exchange *exchange, struct atl_error *err)
 {
     const struct atl_pbs_repository *repository = &client->repository;
-    write_request(repository, call, headers, &exchange->request);
+    write_request(repository, call, headers, exchange);
     ATL_TRY(atl_pbs_connect(client->tls, repository, exchange->deadline, &exchange->connection, err));
     if (!atl_pbs_connection_queue(exchange->connection, exchange->request.data, exchange->request.length))
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "cannot send to the backup server %s",
@@ -239,7 +250,7 @@ static enum atl_code log_in(struct atl_pbs_client *client, atl_ns deadline, stru
     atl_pbs_query_add(&query, "username", client->repository.username);
     atl_pbs_query_add(&query, "password", client->password);
     struct atl_pbs_call call = {.method = "POST", .path = "access/ticket", .query = query.data};
-    enum atl_code code = run_exchange(client, &call, "Connection: close\r\n", &exchange, err);
+    enum atl_code code = run_exchange(client, &call, "", &exchange, err);
     OPENSSL_cleanse(query.data, query.length);
     if (code == ATL_OK)
         code = read_data(&exchange, &data, err);
@@ -259,12 +270,11 @@ static enum atl_code log_in(struct atl_pbs_client *client, atl_ns deadline, stru
 }
 
 static enum atl_code run_authenticated(struct atl_pbs_client *client, const struct atl_pbs_call *call,
-                                       const char *more_headers, struct exchange *exchange,
-                                       struct atl_error *err)
+                                       struct exchange *exchange, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf headers = {0};
     enum atl_code code = ATL_OK;
-    atl_buf_text(&headers, more_headers);
+    atl_buf_text(&headers, "");
     if (strchr(client->repository.username, '!')) {
         atl_buf_printf(&headers, "Authorization: PBSAPIToken=%s:%s\r\n", client->repository.username,
                        client->password);
@@ -290,7 +300,7 @@ enum atl_code atl_pbs_client_call(struct atl_pbs_client *client, const struct at
                                   struct json_object **ret_data, struct atl_error *err)
 {
     ATL_CLEANUP(exchange_done) struct exchange exchange = {.deadline = make_deadline(client)};
-    ATL_TRY(run_authenticated(client, call, "Connection: close\r\n", &exchange, err));
+    ATL_TRY(run_authenticated(client, call, &exchange, err));
     return read_data(&exchange, ret_data, err);
 }
 
@@ -300,12 +310,12 @@ enum atl_code atl_pbs_client_upgrade(struct atl_pbs_client *client, const char *
                                      struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf query = {0};
-    ATL_CLEANUP(exchange_done) struct exchange exchange = {.deadline = make_deadline(client)};
-    ATL_FREE_AT_EXIT char *headers = atl_format("Connection: Upgrade\r\nUpgrade: %s\r\n", protocol);
+    ATL_CLEANUP(exchange_done)
+    struct exchange exchange = {.upgrade = protocol, .deadline = make_deadline(client)};
     atl_pbs_query_add(&query, "store", client->repository.datastore);
     atl_pbs_query_add_place(&query, client, snapshot);
     struct atl_pbs_call call = {.method = "GET", .path = kind, .query = query.data};
-    ATL_TRY(run_authenticated(client, &call, headers, &exchange, err));
+    ATL_TRY(run_authenticated(client, &call, &exchange, err));
     if (exchange.status != 101)
         return atl_pbs_http_fail(exchange.status, &exchange.body, err);
     atl_buf_add(early, exchange.body.data, exchange.body.length);

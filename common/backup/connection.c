@@ -14,9 +14,9 @@
 #include <unistd.h>
 
 #include "io/fs.h"
+#include "tls/context.h"
 
-/* OpenSSL moves the rest of its read buffer after each record, so that buffer holds only two. */
-enum { READ_BUFFER_BYTES = 34 << 10, KEEPALIVE_SECONDS = 60 };
+enum { KEEPALIVE_SECONDS = 60 };
 
 static BIO_METHOD *output_method;
 
@@ -45,14 +45,8 @@ SSL_CTX *atl_pbs_tls_new(bool use_authorities)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     pthread_once(&once, make_output_method);
-    SSL_CTX *tls = SSL_CTX_new(TLS_client_method());
-    atl_assert(tls);
-    SSL_CTX_set_min_proto_version(tls, TLS1_2_VERSION);
-    SSL_CTX_set_ciphersuites(tls,
-                             "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256");
-    SSL_CTX_set_options(tls, SSL_OP_NO_RENEGOTIATION);
-    SSL_CTX_set_read_ahead(tls, 1);
-    SSL_CTX_set_default_read_buffer_len(tls, READ_BUFFER_BYTES);
+    SSL_CTX *tls = atl_tls_context_new(
+        &(struct atl_tls_options){.bulk_read_bytes = ATL_TLS_TWO_RECORDS, .never_blocks = true});
     if (use_authorities)
         SSL_CTX_set_default_verify_paths(tls);
     return tls;
@@ -178,12 +172,8 @@ enum atl_code atl_pbs_connect(SSL_CTX *tls, const struct atl_pbs_repository *rep
     BIO_set_init(output, 1);
     SSL_set_bio(connection->tls, input, output);
     enum atl_code code = ATL_OK;
-    if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(connection->tls), repository->server) != 1) {
-        ATL_FREE_AT_EXIT char *name = atl_strdup(repository->server);
-        SSL_set_tlsext_host_name(connection->tls, name);
-        if (SSL_set1_host(connection->tls, name) != 1)
-            code = atl_fail(err, ATL_E_UNAVAILABLE, "server", "'%s' is not a host name", name);
-    }
+    if (!atl_tls_expect_server(connection->tls, repository->server))
+        code = atl_fail(err, ATL_E_UNAVAILABLE, "server", "'%s' is not a host name", repository->server);
     if (code == ATL_OK)
         code = shake_hands(connection, repository->server, deadline, err);
     if (code == ATL_OK)

@@ -42,6 +42,8 @@ ATL_MUST_CHECK enum atl_code atl_pbs_client_upgrade(struct atl_pbs_client *clien
                                                     struct atl_pbs_connection **ret_connection,
                                                     struct atl_buf *early, struct atl_error *err);
 const struct atl_pbs_repository *atl_pbs_client_repository(const struct atl_pbs_client *client);
+/* Returns HOST:PORT, which the caller frees. */
+char *atl_pbs_authority_dup(const struct atl_pbs_repository *repository);
 /* Appends the client's namespace and the snapshot, which may be NULL. */
 void atl_pbs_query_add_place(struct atl_buf *query, const struct atl_pbs_client *client,
                              const struct atl_pbs_snapshot *snapshot);

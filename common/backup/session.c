@@ -326,9 +326,7 @@ enum atl_code atl_pbs_session_open(struct atl_pbs_client *client, enum atl_pbs_s
     const struct atl_pbs_repository *repository = atl_pbs_client_repository(client);
     struct atl_pbs_session *session = atl_new0(struct atl_pbs_session);
     session->connection = connection;
-    session->authority = strchr(repository->server, ':')
-                             ? atl_format("[%s]:%u", repository->server, repository->port)
-                             : atl_format("%s:%u", repository->server, repository->port);
+    session->authority = atl_pbs_authority_dup(repository);
     session->silence_limit =
         (repository->timeout_ms > 0 ? repository->timeout_ms : DEFAULT_SILENCE_MS) * ATL_MS;
     session->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);

@@ -1,9 +1,10 @@
 /*
- * The HTTP server: TLS, HTTP/2 and HTTP/1.1 behind one request object. It is independent of the API.
+ * The HTTP server: TLS, HTTP/2 and HTTP/1.1 behind one request object. The gateway, the backup store
+ * and the responder for ACME use it.
  *
  * It runs on the loop's thread. Each client has time limits (handshake, head, body, reading answers, idling)
  * and memory limits (head 8 KiB, collected body 512 KiB, a window for streamed bodies). A slow client costs
- * only a descriptor and a few KiB. The pools of core/shares.h limit all clients together.
+ * only a descriptor and a few KiB. The pools of http/core/shares.h limit all clients together.
  */
 #ifndef ATL_HTTP_SERVER_H
 #define ATL_HTTP_SERVER_H
@@ -34,7 +35,7 @@ struct atl_http_answer {
     const char *reason;                  /* HTTP/1.1's reason phrase; NULL: the standard one */
     const char *type;                    /* Content-Type; NULL: no body */
     struct atl_buf *body;                /* taken; NULL: empty */
-    struct atl_http_document *document;  /* instead of body; borrowed until atl_http_server_free() */
+    struct atl_http_document *document;  /* instead of body; borrowed until the request is freed */
     const struct atl_http_header *extra; /* further headers, borrowed */
     size_t extra_count;
     const char *cache_control; /* NULL: clients must not cache the answer */
@@ -72,6 +73,8 @@ struct atl_http_request {
     void *user;             /* for the handler's use */
     /* Called if the client disconnects. The handler frees its state for the request and must not answer. */
     void (*on_gone)(struct atl_http_request *request);
+    /* Called at the very end, after the answer or after on_gone. May be NULL. */
+    void (*on_freed)(struct atl_http_request *request);
 
     /* The remaining fields are private to the server. */
     struct atl_http_server *http;
@@ -80,6 +83,7 @@ struct atl_http_request {
     struct atl_http_request *previous;
     const struct atl_http_body_reader *reader;
     const struct atl_http_answer_writer *writer; /* NULL: the answer is not streamed */
+    const char *upgrade;                         /* the protocol that an answer with status 101 names */
     struct atl_buf pending;                      /* HTTP/2: streamed bytes that were not taken yet */
     struct atl_buf output;                       /* body of the answer */
     const char *unsent;                          /* the rest of output, or of a document */
@@ -114,6 +118,11 @@ struct atl_http_server_handler {
 
 struct atl_http_server_options {
     struct atl_loop *loop;
+    const char *name; /* for the header Server; NULL: none */
+    bool is_plain;    /* no TLS, and so no HTTP/2 */
+    /* For few connections with much data: large buffers, and HTTP/2 only after atl_http_request_upgrade(). */
+    bool is_bulk;
+    bool needs_no_host; /* accepts HTTP/1.1 without the header Host */
     struct atl_http_proxies proxies;
     size_t connections_max;         /* 0: 8192, or what the limit of descriptors allows */
     size_t connections_per_address; /* 0: half of connections_max */
@@ -124,11 +133,11 @@ struct atl_http_server_options {
     struct atl_http_server_handler handler; /* self is borrowed until atl_http_server_free() */
 };
 
-/* The server needs a certificate before it can listen. */
+/* A server with TLS needs a certificate before it gets a socket. */
 struct atl_http_server *atl_http_server_new(const struct atl_http_server_options *options);
 
-/* New connections get this certificate chain and key, both PEM. Errors: ATL_E_IO a file cannot be read, or
- * they do not belong together; the former certificate then stays in use. */
+/* New connections get this certificate chain and key. After an error, the former certificate stays in use.
+ * Errors: those of atl_tls_load_certificate(). */
 ATL_MUST_CHECK enum atl_code atl_http_server_load_certificate(struct atl_http_server *http,
                                                               const char *cert_file, const char *key_file,
                                                               struct atl_error *err);
@@ -143,6 +152,19 @@ bool atl_http_server_write_certificate(const struct atl_http_server *http, FILE 
 ATL_MUST_CHECK enum atl_code atl_http_server_listen(struct atl_http_server *http, const char *address,
                                                     uint16_t *ret_port, struct atl_error *err);
 
+/* These two take a socket that another process has opened: one that listens, or one that is connected. */
+void atl_http_server_take_listener(struct atl_http_server *http, int fd);
+void atl_http_server_take_connection(struct atl_http_server *http, int fd);
+
+/* These four serve an owner that runs the loop only while it waits for a client. */
+bool atl_http_server_has_clients(const struct atl_http_server *http);
+/* True while bytes wait that a client has allowed the server to send. */
+bool atl_http_server_has_output(const struct atl_http_server *http);
+/* Queues a PING for each client that speaks HTTP/2. */
+void atl_http_server_ping(struct atl_http_server *http);
+/* Closes all connections at once, and calls on_gone for requests that a handler owns. */
+void atl_http_server_disconnect(struct atl_http_server *http);
+
 /* Like atl_http_server_listen(), for another protocol. Returns the non-blocking socket. */
 ATL_MUST_CHECK enum atl_code atl_http_socket_listen(const char *address, int *ret_fd, uint16_t *ret_port,
                                                     struct atl_error *err);
@@ -152,7 +174,7 @@ ATL_MUST_CHECK enum atl_code atl_http_socket_listen(const char *address, int *re
  * answered or the grace period ends. Streamed answers end at once, with a call of on_gone.
  */
 void atl_http_server_drain(struct atl_http_server *http, atl_ns grace);
-/* Closes all connections at once, and calls on_gone for requests that a handler owns. */
+/* Disconnects the clients, and frees the server. */
 void atl_http_server_free(struct atl_http_server *http);
 
 /* The two ends of a request's connection. Unlike `peer`, the client may be a proxy. */
@@ -207,6 +229,23 @@ bool atl_http_request_write(struct atl_http_request *request, const void *bytes,
 size_t atl_http_request_unsent(const struct atl_http_request *request);
 /* Ends a streamed answer after its queued bytes, and returns the request to the server. */
 void atl_http_request_end(struct atl_http_request *request);
+
+/* The sizes of HTTP/2 on a connection. */
+struct atl_http2_settings {
+    uint32_t streams_max;
+    uint32_t stream_window;
+    uint32_t connection_window; /* given back as bytes arrive, so that a stalled stream blocks no other */
+    uint32_t frame_bytes;       /* that the client may send; at least 16 KiB */
+};
+
+/*
+ * Answers a complete HTTP/1.1 request with status 101, and returns it to the server. The connection then
+ * speaks HTTP/2 under the name `protocol`, as backup sessions do. Its requests reach the same handler. They
+ * may omit :authority, :method and the first slash of the path. The connection is idle only while the client
+ * sends nothing at all. Both arguments are borrowed until the connection ends.
+ */
+void atl_http_request_upgrade(struct atl_http_request *request, const char *protocol,
+                              const struct atl_http2_settings *settings);
 
 /* The client is dropped without an answer, or without the rest of a streamed one. */
 void atl_http_request_drop(struct atl_http_request *request);

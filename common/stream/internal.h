@@ -59,7 +59,7 @@ struct atl_stream *atl_stream_new(SSL *ssl, int fd, int stop);
 /* Sets TCP_NODELAY, keepalive and the user timeout. */
 void atl_stream_set_socket(int fd);
 /* TLS 1.3 only, without session tickets. */
-SSL_CTX *atl_stream_context(const SSL_METHOD *method);
+SSL_CTX *atl_stream_context(bool is_server);
 /* Fills err with the reason for a failure or a cancellation. */
 enum atl_code atl_stream_broke(struct atl_stream *stream, struct atl_error *err);
 /* Waits until fd has one of events. */

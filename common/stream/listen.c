@@ -73,7 +73,7 @@ static void load_certificate(SSL_CTX *context, uint8_t fingerprint[ATL_STREAM_FI
 SSL_CTX *atl_stream_server_context(void)
 {
     uint8_t fingerprint[ATL_STREAM_FINGERPRINT];
-    SSL_CTX *context = atl_stream_context(TLS_server_method());
+    SSL_CTX *context = atl_stream_context(true);
     load_certificate(context, fingerprint);
     return context;
 }
@@ -149,7 +149,7 @@ enum atl_code atl_stream_listen(const char *address, struct atl_stream_server **
     ATL_TRY(open_listener(address, &fd, &offer.port, err));
     struct atl_stream_server *server = atl_new0(struct atl_stream_server);
     server->fd = fd;
-    server->context = atl_stream_context(TLS_server_method());
+    server->context = atl_stream_context(true);
     load_certificate(server->context, offer.fingerprint);
     atl_random_bytes_or_abort(offer.token, sizeof offer.token);
     memcpy(server->token, offer.token, sizeof server->token);

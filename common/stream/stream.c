@@ -13,6 +13,7 @@
 
 #include "io/loop.h"
 #include "stream/internal.h"
+#include "tls/context.h"
 
 /* PROBES is a count, the others are seconds. USER_TIMEOUT also applies to a peer that does not read. */
 enum { PROBE_AFTER = 5, PROBE_EACH = 5, PROBES = 5, USER_TIMEOUT = 30 };
@@ -37,23 +38,10 @@ void atl_stream_set_socket(int fd)
         (void)setsockopt(fd, options[i].level, options[i].name, &options[i].value, sizeof options[i].value);
 }
 
-SSL_CTX *atl_stream_context(const SSL_METHOD *method)
+SSL_CTX *atl_stream_context(bool is_server)
 {
-    char groups[] = "X25519:P-256:P-384"; /* a host may prefer a slow one */
-    SSL_CTX *context = SSL_CTX_new(method);
-    atl_assert(context != NULL);
-    int good =
-        SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) == 1 &&
-        SSL_CTX_set1_groups_list(context, groups) == 1 &&
-        SSL_CTX_set_ciphersuites(
-            context, "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256:TLS_AES_256_GCM_SHA384") == 1;
-    atl_assert(good);
-    (void)SSL_CTX_set_mode(context, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
-    (void)SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF); /* returns the previous mode */
-    (void)SSL_CTX_set_num_tickets(context, 0);                         /* cannot fail */
-    SSL_CTX_set_read_ahead(context, 1); /* reads many records with one system call */
-    SSL_CTX_set_default_read_buffer_len(context, READ_AHEAD);
-    return context;
+    return atl_tls_context_new(&(struct atl_tls_options){
+        .is_server = is_server, .is_internal = true, .bulk_read_bytes = READ_AHEAD});
 }
 
 struct atl_stream *atl_stream_new(SSL *ssl, int fd, int stop)
@@ -338,7 +326,7 @@ enum atl_code atl_stream_connect_until(const struct atl_stream_offer *offer, con
     struct atl_stream_offer pinned = *offer;
     int fd = -1;
     ATL_TRY(open_socket(offer, wait, &fd, err));
-    SSL_CTX *context = atl_stream_context(TLS_client_method());
+    SSL_CTX *context = atl_stream_context(false);
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
     SSL_CTX_set_cert_verify_callback(context, is_pinned, &pinned);
     SSL *ssl = SSL_new(context);

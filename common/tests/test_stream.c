@@ -263,7 +263,7 @@ static void refused_after(const struct fixture *fixture, const void *bytes, size
     char channel[ATL_STREAM_CHANNEL_MAX + 1];
     uint8_t answer = 0xff;
     size_t got = 0;
-    SSL_CTX *context = atl_stream_context(TLS_client_method());
+    SSL_CTX *context = atl_stream_context(false);
     SSL *ssl = SSL_new(context);
     SSL_CTX_free(context);
     int fd = connect_plain(&fixture->offer);

@@ -40,10 +40,20 @@ static bool write_pair(FILE *file, const void *http)
 static enum atl_code load_certificate(struct gateway_cert_watch *watch, struct atl_error *err)
 {
     watch->tries_left--;
-    ATL_TRY(atl_http_server_load_certificate(watch->http, watch->cert_file, watch->key_file, err));
+    struct atl_error why;
+    const enum atl_code code =
+        atl_http_server_load_certificate(watch->http, watch->cert_file, watch->key_file, &why);
+    if (code == ATL_E_DENIED)
+        return atl_fail(
+            err, ATL_E_IO, NULL,
+            "%s. Put a copy there that belongs to the gateway's user (chown atoll-gateway), not a "
+            "link into a folder of root",
+            why.text);
+    if (code != ATL_OK)
+        return atl_fail(err, code, why.field, "%s", why.text);
+
     watch->tries_left = 0;
     atl_log(ATL_INFO, "certificate-loaded", "using the certificate '%s'", watch->cert_file);
-    struct atl_error why;
     if (atl_cert_write(watch->last_good_file, 0600, write_pair, watch->http, &why) != ATL_OK)
         atl_log(ATL_WARNING, "certificate-not-saved", "cannot save a fallback copy of the certificate: %s",
                 why.text);

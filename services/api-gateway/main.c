@@ -144,6 +144,7 @@ static enum atl_code start(struct atl_program *base, void **ret_self, struct atl
                                                              .run_dir = base->run_dir,
                                                              .refusal_delay = 3 * ATL_SECOND},
                                    atl_contract);
+    options.name = "pve-api-daemon/3.0";
     options.handler = gateway_handler(program->gateway);
     program->http = atl_http_server_new(&options);
     program->cert_watch = (struct gateway_cert_watch){.loop = base->loop,

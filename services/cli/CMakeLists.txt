@@ -1,4 +1,3 @@
-pkg_check_modules(CURL REQUIRED libcurl) # only the headers; see rest/curl.h
 find_path(CZMQ_HEADERS czmq.h REQUIRED) # only the headers; see cli_certificate.c
 pkg_check_modules(JSONC REQUIRED IMPORTED_TARGET json-c)
 atl_core(cli_core core/cli_ceph.c core/cli_commands.c core/cli_args.c core/cli_complete.c core/cli_forms.c core/cli_help.c core/cli_man.c core/cli_confirm.c core/cli_table.c
@@ -12,7 +11,7 @@ add_executable(atoll main.c cli_backup.c cli_care.c
   cli_import.c cli_input.c cli_journal.c cli_live.c cli_local.c cli_nodes.c cli_pages.c cli_remote.c cli_run.c
   cli_keygen.c cli_steps.c cli_store.c cli_upload.c cli_container.c cli_copy.c cli_import_machine.c cli_launch.c cli_root.c cli_vm.c
   cli_pve.c cli_volume.c)
-target_link_libraries(atoll PRIVATE cli_core atl_import atl_console atl_stream atl_io atl_proto atl_pure PkgConfig::JSONC atl_flags)
+target_link_libraries(atoll PRIVATE cli_core atl_http_client atl_http_core atl_import atl_console atl_stream atl_io atl_proto atl_pure PkgConfig::JSONC atl_flags)
 target_compile_definitions(atoll PRIVATE ATL_VERSION="${PROJECT_VERSION}")
 target_include_directories(atoll PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
 atl_program(atoll)

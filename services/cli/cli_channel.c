@@ -7,8 +7,8 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "http/core/exchange.h"
 #include "io/random.h"
-#include "pure/text.h"
 #include "pure/websocket.h"
 #include "stream/console.h"
 
@@ -66,7 +66,7 @@ enum atl_code cli_channel_connect(const Atoll__Console__V1__Offer *offer, struct
 /* --- the WebSocket --- */
 
 struct websocket {
-    CURL *curl;
+    struct atl_http_client *client;
     struct atl_ws_reader reader;
     struct atl_buf unsent; /* frames */
 };
@@ -81,10 +81,11 @@ static void queue_frame(struct websocket *websocket, enum atl_ws_opcode opcode, 
 
 static void send_frames(struct websocket *websocket)
 {
-    size_t count = 0;
-    if (websocket->unsent.length > 0 &&
-        curl_easy_send(websocket->curl, websocket->unsent.data, websocket->unsent.length, &count) == CURLE_OK)
-        remove_bytes(&websocket->unsent, count); /* after an error, reading reports the end */
+    struct atl_buf *unsent = &websocket->unsent;
+    const ssize_t count =
+        unsent->length > 0 ? atl_http_write(websocket->client, unsent->data, unsent->length) : 0;
+    if (count > 0)
+        remove_bytes(unsent, (size_t)count); /* after an error, reading reports the end */
 }
 
 static enum atl_code exchange_frames(void *self, struct atl_buf *input, struct atl_buf *output,
@@ -93,16 +94,16 @@ static enum atl_code exchange_frames(void *self, struct atl_buf *input, struct a
     struct websocket *websocket = self;
     const struct atl_ws_reader *reader = &websocket->reader;
     char bytes[PIECE];
-    size_t count = 0;
     if (input->length > 0 && websocket->unsent.length == 0) {
         queue_frame(websocket, ATL_WS_BINARY, input->data, input->length);
         atl_buf_reset(input);
     }
     send_frames(websocket);
-    CURLcode result = curl_easy_recv(websocket->curl, bytes, sizeof bytes, &count);
-    if (result != CURLE_AGAIN && (result != CURLE_OK || count == 0))
+
+    const ssize_t received = atl_http_read(websocket->client, bytes, sizeof bytes);
+    if (received < 0)
         return report_end(false, err);
-    for (size_t at = 0, used = 0; result == CURLE_OK && at < count; at += used) {
+    for (size_t at = 0, used = 0, count = (size_t)received; at < count; at += used) {
         enum atl_ws_event event = atl_ws_read(&websocket->reader, bytes + at, count - at, output, &used);
         if (event == ATL_WS_GOT_PING && websocket->unsent.length == 0)
             queue_frame(websocket, ATL_WS_PONG, reader->control, reader->control_size);
@@ -116,57 +117,64 @@ static enum atl_code exchange_frames(void *self, struct atl_buf *input, struct a
 static void close_websocket(void *self)
 {
     struct websocket *websocket = self;
-    curl_easy_cleanup(websocket->curl);
+    atl_http_client_free(&websocket->client);
     atl_buf_done(&websocket->unsent);
     free(websocket);
 }
 
-/* Sends the request, and reads the head byte by byte, so that no frame is consumed. */
+/* Sends the queued request, and reads the reply byte by byte, so that no frame is consumed. */
 static enum atl_code shake_hands(struct websocket *websocket, int fd, struct atl_error *err)
 {
-    ATL_BUF_AT_EXIT struct atl_buf head = {0};
-    while (head.length < 4 || strcmp(head.data + head.length - 4, "\r\n\r\n") != 0) {
+    ATL_BUF_AT_EXIT struct atl_buf reply = {0};
+    ATL_BUF_AT_EXIT struct atl_buf body = {0};
+    int status = 0;
+    while (atl_http_exchange_read(&reply, false, &status, &body) == ATL_HTTP_INCOMPLETE) {
         char byte = 0;
-        size_t count = 0;
         send_frames(websocket);
-        CURLcode result = curl_easy_recv(websocket->curl, &byte, 1, &count);
+        const ssize_t count = atl_http_read(websocket->client, &byte, 1);
         struct pollfd wait = {.fd = fd, .events = websocket->unsent.length > 0 ? POLLIN | POLLOUT : POLLIN};
-        if (result == CURLE_OK && count == 1 && head.length < HEAD_MAX)
-            atl_buf_char(&head, byte);
-        else if (result != CURLE_AGAIN || poll(&wait, 1, HEAD_WAIT_MS) <= 0)
+        if (count == 1 && reply.length < HEAD_MAX)
+            atl_buf_char(&reply, byte);
+        else if (count != 0 || poll(&wait, 1, HEAD_WAIT_MS) <= 0)
             return atl_fail(err, ATL_E_UNAVAILABLE, NULL,
                             "the gateway did not answer the request for a WebSocket");
     }
-    if (!atl_text_begins(head.data, "HTTP/1.1 101 "))
+
+    if (status != 101)
         return atl_fail(err, ATL_E_UNKNOWN, NULL, "the gateway refused the WebSocket: %.*s",
-                        (int)strcspn(head.data, "\r"), head.data);
+                        (int)strcspn(reply.data, "\r"), reply.data);
     return ATL_OK;
 }
 
-enum atl_code cli_channel_upgrade(CURL *settings, const char *url, const char *authorization,
-                                  struct cli_channel *ret_channel, struct atl_error *err)
+static enum atl_code open_websocket(struct websocket *websocket, const char *url, const char *authorization,
+                                    int *ret_fd, struct atl_error *err)
 {
     const char *host = url + strlen("https://");
-    int host_length = (int)strcspn(host, "/");
-    struct websocket *websocket = atl_new0(struct websocket);
-    curl_socket_t fd = CURL_SOCKET_BAD;
-    websocket->curl = curl_easy_duphandle(settings);
-    atl_assert(websocket->curl != NULL);
-    (void)curl_easy_setopt(websocket->curl, CURLOPT_HTTPHEADER, NULL);
-    (void)curl_easy_setopt(websocket->curl, CURLOPT_URL, url);
-    (void)curl_easy_setopt(websocket->curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
-    (void)curl_easy_setopt(websocket->curl, CURLOPT_CONNECT_ONLY, 1L);
-    CURLcode result = curl_easy_perform(websocket->curl);
-    if (result == CURLE_OK)
-        result = curl_easy_getinfo(websocket->curl, CURLINFO_ACTIVESOCKET, &fd);
+    ATL_FREE_AT_EXIT char *authority = atl_strndup(host, strcspn(host, "/"));
+    struct atl_error why = {0};
+    if (atl_http_connect(websocket->client, url, ret_fd, &why) != ATL_OK)
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s: %s", authority, why.text);
+
     /* The key guards against caches, which cannot sit inside TLS. So it may be constant. */
-    atl_buf_printf(&websocket->unsent,
-                   "GET %s HTTP/1.1\r\nHost: %.*s\r\n%s\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
-                   "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: YXRvbGwgY29uc29sZSAwMQ==\r\n\r\n",
-                   host + host_length, host_length, host, authorization);
-    enum atl_code code = result == CURLE_OK ? shake_hands(websocket, fd, err)
-                                            : atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%.*s: %s", host_length,
-                                                       host, curl_easy_strerror(result));
+    ATL_FREE_AT_EXIT char *headers = atl_format(
+        "%s\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: YXRvbGwgY29uc29sZSAwMQ==\r\n", authorization);
+    const struct atl_http_outgoing request = {.method = "GET",
+                                              .authority = authority,
+                                              .target = host + strlen(authority),
+                                              .headers = headers,
+                                              .upgrade = "websocket"};
+    atl_http_exchange_write(&request, &websocket->unsent);
+    return shake_hands(websocket, *ret_fd, err);
+}
+
+enum atl_code cli_channel_upgrade(const struct atl_http_policy *policy, const char *url,
+                                  const char *authorization, struct cli_channel *ret_channel,
+                                  struct atl_error *err)
+{
+    struct websocket *websocket = atl_new0(struct websocket);
+    int fd = -1;
+    websocket->client = atl_http_client_new(policy);
+    const enum atl_code code = open_websocket(websocket, url, authorization, &fd, err);
     if (code != ATL_OK) {
         close_websocket(websocket);
         return code;

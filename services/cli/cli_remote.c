@@ -1,6 +1,5 @@
-/* The REST transport. It uses libcurl and an API token. */
+/* The REST transport. It uses an API token. */
 #include "cli.h"
-#include "rest/curl.h"
 
 #include <json-c/json.h>
 #include <stdlib.h>
@@ -11,22 +10,25 @@
 #include "io/fs.h"
 #include "pure/reason.h"
 #include "pure/text.h"
+#include "pure/url.h"
 
 enum { ANSWER_MAX = 64 << 20 };
+#define CONNECT_TIMEOUT (10 * ATL_SECOND)
 
 struct remote {
-    CURL *curl;
+    struct atl_http_policy policy;
+    struct atl_http_client *client;
     char *base;          /* "https://host:8006/api2/json" */
     char *authorization; /* header line with the token */
     struct atl_buf answer;
     bool is_download; /* a successful answer goes to standard output */
+    struct cli_file *upload;
 };
 
 static void remote_close(void *self)
 {
     struct remote *remote = self;
-    if (remote->curl != NULL)
-        curl_easy_cleanup(remote->curl);
+    atl_http_client_free(&remote->client);
     if (remote->authorization != NULL)
         explicit_bzero(remote->authorization, strlen(remote->authorization));
     free(remote->authorization);
@@ -35,17 +37,17 @@ static void remote_close(void *self)
     free(remote);
 }
 
-static size_t on_data(char *bytes, size_t size, size_t count, void *user)
+static enum atl_code on_data(const void *bytes, size_t size, void *user, struct atl_error *err)
 {
     struct remote *remote = user;
-    long status = 0;
-    (void)curl_easy_getinfo(remote->curl, CURLINFO_RESPONSE_CODE, &status);
-    if (remote->is_download && status == 200)
-        return atl_write_all(STDOUT_FILENO, bytes, size * count) ? size * count : 0;
-    if (remote->answer.length + size * count > ANSWER_MAX)
-        return 0;
-    atl_buf_add(&remote->answer, bytes, size * count);
-    return size * count;
+    if (remote->is_download && atl_http_client_reply(remote->client)->status == 200)
+        return atl_write_all(STDOUT_FILENO, bytes, size)
+                   ? ATL_OK
+                   : atl_fail(err, ATL_E_IO, NULL, "cannot write to standard output");
+    if (remote->answer.length + size > ANSWER_MAX)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "the answer is larger than 64 MiB");
+    atl_buf_add(&remote->answer, bytes, size);
+    return ATL_OK;
 }
 
 static bool in_path(const struct atl_rpc *rpc, const char *name)
@@ -54,12 +56,9 @@ static bool in_path(const struct atl_rpc *rpc, const char *name)
     return field != NULL && (field->flags & ATL_F_PATH);
 }
 
-static void add_escaped(struct remote *remote, struct atl_buf *out, const char *text)
+static void add_escaped(struct atl_buf *out, const char *text)
 {
-    char *escaped = curl_easy_escape(remote->curl, text, 0);
-    atl_assert(escaped != NULL);
-    atl_buf_text(out, escaped);
-    curl_free(escaped);
+    atl_url_add_escaped(out, text, ATL_URL_UNRESERVED);
 }
 
 /* Fills the parameters into the path. Returns false if one is missing. */
@@ -81,25 +80,25 @@ static bool build_url(struct remote *remote, const struct atl_rpc *rpc, const st
             (void)atl_fail(err, ATL_E_INVALID, NULL, "the parameter %.*s is missing", (int)length, at + 1);
             return false;
         }
-        add_escaped(remote, url, value);
+        add_escaped(url, value);
         at += length + 2;
     }
     return true;
 }
 
-static void build_form(struct remote *remote, const struct atl_rpc *rpc, const struct atl_param *params,
-                       size_t count, struct atl_buf *form)
+static void build_form(const struct atl_rpc *rpc, const struct atl_param *params, size_t count,
+                       struct atl_buf *form)
 {
     for (size_t i = 0; i < count; i++) {
         if (in_path(rpc, params[i].name))
             continue;
         if (form->length > 0)
             atl_buf_char(form, '&');
-        add_escaped(remote, form, params[i].name);
+        add_escaped(form, params[i].name);
         atl_buf_char(form, '=');
         if (cli_is_new_position(rpc, &params[i]))
             atl_buf_text(form, "at%3A");
-        add_escaped(remote, form, params[i].value);
+        add_escaped(form, params[i].value);
     }
 }
 
@@ -159,69 +158,57 @@ static enum atl_code read_answer(struct remote *remote, long status, struct atl_
     return code;
 }
 
-static enum atl_code perform_request(struct remote *remote, const char *url, struct atl_buf *ret_json,
-                                     struct atl_errors *errors, struct atl_error *err)
+/* Completes the call with the token, sends it, and reads the answer. */
+static enum atl_code send_call(struct remote *remote, struct atl_http_call call, struct atl_buf *ret_json,
+                               struct atl_errors *errors, struct atl_error *err)
 {
-    long status = 0;
+    const char *const headers[] = {remote->authorization, NULL};
+    struct atl_error why = {0};
+    call.headers = headers;
+    call.consume = on_data;
+    call.user = remote;
     atl_buf_reset(&remote->answer);
-    struct curl_slist *headers = curl_slist_append(NULL, remote->authorization);
-    (void)curl_easy_setopt(remote->curl, CURLOPT_URL, url);
-    (void)curl_easy_setopt(remote->curl, CURLOPT_HTTPHEADER, headers);
-    CURLcode done = curl_easy_perform(remote->curl);
-    curl_slist_free_all(headers);
-    if (done != CURLE_OK)
-        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s: %s", remote->base, curl_easy_strerror(done));
-    (void)curl_easy_getinfo(remote->curl, CURLINFO_RESPONSE_CODE, &status);
+    if (atl_http_send(remote->client, &call, &why) != ATL_OK)
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s: %s", remote->base, why.text);
+
+    const long status = atl_http_client_reply(remote->client)->status;
     return remote->is_download && status == 200 ? ATL_OK : read_answer(remote, status, ret_json, errors, err);
 }
 
-static int on_progress(void *user, curl_off_t down_total, curl_off_t down, curl_off_t up_total, curl_off_t up)
+static void on_progress(uint64_t sent_bytes, void *user)
 {
-    const struct cli_file *file = user;
-    (void)down_total;
-    (void)down;
-    (void)up_total;
-    if (up > 0 && (uint64_t)up < file->size)
-        cli_file_progress(file, (uint64_t)up);
-    return 0;
+    const struct cli_file *file = ((const struct remote *)user)->upload;
+    if (sent_bytes < file->size)
+        cli_file_progress(file, sent_bytes);
 }
 
-/* Builds a multipart body: the parameters that are not in the path, then the file. */
-static curl_mime *build_body(const struct remote *remote, const struct atl_rpc *rpc,
-                             const struct atl_param *params, size_t count, const struct cli_file *file)
+/* Returns the names and values of the parameters that go before the file of an upload. */
+static const char **list_fields(const struct atl_rpc *rpc, const struct atl_param *params, size_t count,
+                                struct atl_arena *arena)
 {
-    curl_mime *mime = curl_mime_init(remote->curl);
+    const char **fields = atl_arena_array(arena, const char *, 2 * count + 1);
+    const char **next = fields;
     for (size_t i = 0; i < count; i++) {
         if (in_path(rpc, params[i].name) || strcmp(params[i].name, "filename") == 0)
             continue;
-        curl_mimepart *field = curl_mime_addpart(mime);
-        (void)curl_mime_name(field, params[i].name);
-        (void)curl_mime_data(field, params[i].value, CURL_ZERO_TERMINATED);
+        *next++ = params[i].name;
+        *next++ = params[i].value;
     }
-    curl_mimepart *part = curl_mime_addpart(mime);
-    (void)curl_mime_name(part, "filename");
-    (void)curl_mime_filedata(part, file->path);
-    (void)curl_mime_filename(part, file->name); /* last, because curl_mime_filedata() sets a name too */
-    return mime;
+    return fields;
 }
 
-static enum atl_code upload_file(struct remote *remote, curl_mime *body, struct cli_file *file,
-                                 const char *url, struct atl_buf *ret_json, struct atl_errors *errors,
-                                 struct atl_error *err)
+static enum atl_code upload_file(struct remote *remote, const char *const *fields, const char *url,
+                                 struct atl_buf *ret_json, struct atl_errors *errors, struct atl_error *err)
 {
-    CURL *curl = remote->curl;
-    (void)curl_easy_setopt(curl, CURLOPT_MIMEPOST, body);
-    (void)curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, "POST");
-    (void)curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, 0L);
-    (void)curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, 1L); /* fail after a minute without progress */
-    (void)curl_easy_setopt(curl, CURLOPT_LOW_SPEED_TIME, 60L);
-    (void)curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
-    (void)curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, on_progress);
-    (void)curl_easy_setopt(curl, CURLOPT_XFERINFODATA, file);
-    enum atl_code code = perform_request(remote, url, ret_json, errors, err);
-    (void)curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 1L);
-    (void)curl_easy_setopt(curl, CURLOPT_LOW_SPEED_TIME, 0L);
-    (void)curl_easy_setopt(curl, CURLOPT_MIMEPOST, NULL);
+    static const struct atl_http_limits limits = {.connect = CONNECT_TIMEOUT, .silence = ATL_MINUTE};
+    struct cli_file *file = remote->upload;
+    const struct atl_http_upload upload = {.fields = fields,
+                                           .field = "filename",
+                                           .path = file->path,
+                                           .filename = file->name,
+                                           .progress = on_progress};
+    const struct atl_http_call call = {.url = url, .upload = &upload, .limits = &limits};
+    const enum atl_code code = send_call(remote, call, ret_json, errors, err);
     cli_file_progress(file, file->size);
     return code;
 }
@@ -230,6 +217,7 @@ static enum atl_code remote_call(void *self, const struct atl_rpc *rpc, const st
                                  size_t count, struct atl_buf *ret_json, struct atl_errors *errors,
                                  struct atl_error *err)
 {
+    static const char *const verbs[] = {"GET", "POST", "PUT", "DELETE"};
     struct remote *remote = self;
     if (rpc->path == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL,
@@ -237,31 +225,35 @@ static enum atl_code remote_call(void *self, const struct atl_rpc *rpc, const st
     ATL_BUF_AT_EXIT struct atl_buf url = {0};
     if (!build_url(remote, rpc, params, count, &url, err))
         return ATL_E_INVALID;
+    remote->is_download = cli_is_download(rpc);
+
     if ((rpc->flags & ATL_R_UPLOAD) != 0) {
+        ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
         struct cli_file file;
         ATL_TRY(cli_file_open(params, count, &file, err));
-        curl_mime *body = build_body(remote, rpc, params, count, &file);
-        enum atl_code code = upload_file(remote, body, &file, url.data, ret_json, errors, err);
-        curl_mime_free(body);
-        cli_file_close(&file);
+        remote->upload = &file;
+        const enum atl_code code =
+            upload_file(remote, list_fields(rpc, params, count, &arena), url.data, ret_json, errors, err);
+        cli_file_close(ATL_STEAL(remote->upload));
         return code;
     }
+
     ATL_BUF_AT_EXIT struct atl_buf form = {0};
-    build_form(remote, rpc, params, count, &form);
-    bool body = rpc->verb == ATL_POST || rpc->verb == ATL_PUT;
-    if (!body && form.length > 0)
+    build_form(rpc, params, count, &form);
+    const bool has_body = rpc->verb == ATL_POST || rpc->verb == ATL_PUT;
+    if (!has_body && form.length > 0)
         atl_buf_printf(&url, "?%s", form.data);
-    static const char *const verbs[] = {"GET", "POST", "PUT", "DELETE"};
-    (void)curl_easy_setopt(remote->curl, CURLOPT_POSTFIELDS, body ? (form.data ?: "") : NULL);
-    if (!body)
-        (void)curl_easy_setopt(remote->curl, CURLOPT_HTTPGET, 1L);
-    (void)curl_easy_setopt(remote->curl, CURLOPT_CUSTOMREQUEST, verbs[rpc->verb]);
-    remote->is_download = cli_is_download(rpc);
-    (void)curl_easy_setopt(remote->curl, CURLOPT_TIMEOUT_MS,
-                           remote->is_download ? 0L : (long)rpc->deadline_ms + 5000L);
-    (void)curl_easy_setopt(remote->curl, CURLOPT_LOW_SPEED_LIMIT, remote->is_download ? 1L : 0L);
-    (void)curl_easy_setopt(remote->curl, CURLOPT_LOW_SPEED_TIME, remote->is_download ? 3600L : 0L);
-    return perform_request(remote, url.data, ret_json, errors, err);
+
+    struct atl_http_limits limits = {.connect = CONNECT_TIMEOUT};
+    if (remote->is_download)
+        limits.silence = ATL_HOUR;
+    else
+        limits.total = rpc->deadline_ms * ATL_MS + 5 * ATL_SECOND;
+    const struct atl_http_call call = {.method = verbs[rpc->verb],
+                                       .url = url.data,
+                                       .body = has_body ? form.data ?: "" : NULL,
+                                       .limits = &limits};
+    return send_call(remote, call, ret_json, errors, err);
 }
 
 static enum atl_code remote_attach(void *self, const struct cli_session *session,
@@ -273,10 +265,10 @@ static enum atl_code remote_attach(void *self, const struct cli_session *session
         return ATL_E_INVALID;
     url.length -= strlen("termproxy");
     atl_buf_text(&url, "vncwebsocket?port=");
-    add_escaped(remote, &url, session->port);
+    add_escaped(&url, session->port);
     atl_buf_text(&url, "&vncticket=");
-    add_escaped(remote, &url, session->ticket);
-    return cli_channel_upgrade(remote->curl, url.data, remote->authorization, ret_channel, err);
+    add_escaped(&url, session->ticket);
+    return cli_channel_upgrade(&remote->policy, url.data, remote->authorization, ret_channel, err);
 }
 
 static char *base_of(const char *host)
@@ -301,16 +293,12 @@ enum atl_code cli_remote_open(const struct cli_args *args, struct cli_transport 
     remote->base = base_of(args->host);
     remote->authorization = atl_format("Authorization: PVEAPIToken=%s", token);
     explicit_bzero(token, strlen(token));
-    remote->curl = curl_easy_init();
-    atl_assert(remote->curl != NULL);
-    (void)curl_easy_setopt(remote->curl, CURLOPT_WRITEFUNCTION, on_data);
-    (void)curl_easy_setopt(remote->curl, CURLOPT_WRITEDATA, remote);
-    (void)curl_easy_setopt(remote->curl, CURLOPT_PROTOCOLS_STR, "https");
-    (void)curl_easy_setopt(remote->curl, CURLOPT_CONNECTTIMEOUT, 10L);
-    (void)curl_easy_setopt(remote->curl, CURLOPT_NOSIGNAL, 1L);
-    const char *cacert = args->cacert ?: getenv("ATOLL_CACERT");
-    if (cacert != NULL)
-        (void)curl_easy_setopt(remote->curl, CURLOPT_CAINFO, cacert);
+
+    remote->policy =
+        (struct atl_http_policy){.authorities = args->cacert ?: getenv("ATOLL_CACERT"),
+                                 .takes_proxy_from_shell = true,
+                                 .limits = {.connect = CONNECT_TIMEOUT, .total = CONNECT_TIMEOUT}};
+    remote->client = atl_http_client_new(&remote->policy);
     *ret_transport = (struct cli_transport){
         .self = remote, .call = remote_call, .close = remote_close, .attach = remote_attach};
     return ATL_OK;

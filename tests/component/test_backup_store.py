@@ -180,7 +180,7 @@ class BackupStore(unittest.TestCase):
         self.assertFalse((self.folder("shared") / "ns" / "team").exists())
         self.assertEqual(admin.ask("GET", "snapshots", ns="../..")[0], 400)
         self.assertIn(b" 401 ", self.send_raw(b"GET /api2/json/version HTTP/1.1\r\n\r\n"))
-        self.assertIn(b" 400 ", self.send_raw(b"GET / HTTP/1.1\r\nA: " + b"a" * 20000))
+        self.assertIn(b" 431 ", self.send_raw(b"GET / HTTP/1.1\r\nA: " + b"a" * 20000))
         self.assertIn(b" 400 ", self.send_raw(b"POST /api2/json/access/ticket HTTP/1.1\r\nContent-Length: 99999999\r\n\r\n"))
 
     def test_a_session_ends_when_its_account_loses_the_access(self) -> None:

@@ -2,7 +2,7 @@
 atl_unit_test(test_pxar test_pxar.c LIBS atl_extract)
 atl_fuzzer(fuzz_pxar fuzz_pxar.c LIBS atl_pxar)
 atl_unit_test(test_pbs_formats test_pbs_formats.c LIBS atl_pbs_format)
-atl_fuzzer(fuzz_pbs_formats fuzz_pbs_formats.c LIBS atl_pbs_format)
+atl_fuzzer(fuzz_pbs_formats fuzz_pbs_formats.c LIBS atl_http_core atl_pbs_format)
 
 # The client library as a command, for test_pbs_client.py and the benchmarks.
 add_executable(pbs_probe pbs_probe.c)

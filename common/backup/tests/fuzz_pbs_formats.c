@@ -7,6 +7,7 @@
 #include "backup/format/http_reply.h"
 #include "backup/format/index.h"
 #include "backup/format/manifest.h"
+#include "http/core/exchange.h"
 
 enum { INDEX_FIELDS_BYTES = 80 };
 
@@ -75,9 +76,9 @@ static void read_reply(const uint8_t *data, size_t size)
     struct atl_error err;
     int status = 0;
     atl_buf_add(&received, data, size);
-    enum atl_pbs_http_state state = atl_pbs_http_parse(&received, true, &status, &body);
-    atl_assert(state != ATL_PBS_HTTP_INCOMPLETE && body.length <= size);
-    if (state == ATL_PBS_HTTP_COMPLETE)
+    enum atl_http_progress state = atl_http_exchange_read(&received, true, &status, &body);
+    atl_assert(state != ATL_HTTP_INCOMPLETE && body.length <= size);
+    if (state == ATL_HTTP_COMPLETE)
         atl_assert(atl_pbs_http_fail(status, &body, &err) != ATL_OK);
 }
 

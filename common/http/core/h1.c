@@ -13,6 +13,7 @@ static const struct atl_http_fault bad_line = {400, "bad request line"};
 static const struct atl_http_fault bad_version = {505, "HTTP version not supported"};
 static const struct atl_http_fault bad_header = {400, "bad header line"};
 static const struct atl_http_fault bad_host = {400, "exactly one Host header is needed"};
+const struct atl_http_fault atl_http_no_host = {400, "exactly one Host header is needed"};
 static const struct atl_http_fault too_many = {431, "too many header lines (more than 64)"};
 static const struct atl_http_fault too_large = {431, "header fields are larger than 8 KiB"};
 static const struct atl_http_fault both_lengths = {
@@ -148,7 +149,7 @@ static const struct atl_http_fault *parse_framing(struct atl_http_head *head, bo
         if (fault != NULL)
             return fault;
     }
-    if (hosts > 1 || (hosts == 0 && is_11))
+    if (hosts > 1)
         return &bad_host;
     return codings > 0 ? transfer_coding(head, codings, is_11) : NULL;
 }
@@ -198,7 +199,10 @@ const struct atl_http_fault *atl_http_h1_parse(const char *bytes, size_t size, s
     }
     if (end - at != 2) /* a lone CR ended the lines early */
         return &bad_header;
-    return parse_framing(head, is_11);
+    fault = parse_framing(head, is_11);
+    if (fault == NULL && is_11 && atl_http_head_find(head, "host") == NULL)
+        return &atl_http_no_host;
+    return fault;
 }
 
 void atl_http_h1_redirect(const struct atl_http_head *head, struct atl_buf *out)

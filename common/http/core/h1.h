@@ -33,6 +33,9 @@ ATL_MUST_CHECK const struct atl_http_fault *atl_http_h1_parse(const char *bytes,
                                                               struct atl_arena *arena,
                                                               struct atl_http_head *head);
 
+/* The fault of a head that lacks only the header Host. Such a head is parsed completely. */
+extern const struct atl_http_fault atl_http_no_host;
+
 /* Appends the whole answer to a request that came without TLS: a redirect to https, or 400 if it names no
  * usable host. head is NULL if the request could not be read. */
 void atl_http_h1_redirect(const struct atl_http_head *head, struct atl_buf *out);

@@ -15,6 +15,16 @@ enum { READS_PER_ROUND = 8, SERVES_PER_ROUND = 4, WRITES_PER_ROUND = 64 };
 #define LINGER_QUIET (2 * ATL_SECOND)
 
 static void on_ready(void *user, unsigned int events);
+static void open_protocol(struct atl_http_conn *conn, const struct atl_http_protocol *protocol);
+
+static void attach_tls(struct atl_http_conn *conn)
+{
+    conn->ssl = SSL_new(conn->http->tls);
+    atl_assert(conn->ssl != NULL);
+    int set = SSL_set_fd(conn->ssl, conn->fd);
+    atl_assert(set == 1);
+    SSL_set_accept_state(conn->ssl);
+}
 
 struct atl_http_conn *atl_http_conn_new(struct atl_http_server *http, int fd, const struct atl_ip *address)
 {
@@ -26,11 +36,6 @@ struct atl_http_conn *atl_http_conn_new(struct atl_http_server *http, int fd, co
     conn->is_proxy = atl_http_proxies_trust(&http->options.proxies, address);
     conn->since = atl_loop_now(http->loop);
     atl_ip_to_text(address, conn->peer);
-    conn->ssl = SSL_new(http->tls);
-    atl_assert(conn->ssl != NULL);
-    int set = SSL_set_fd(conn->ssl, fd);
-    atl_assert(set == 1);
-    SSL_set_accept_state(conn->ssl);
     conn->watch = atl_loop_fd(http->loop, fd, ATL_READ, on_ready, conn);
     conn->next = http->conns;
     if (http->conns != NULL)
@@ -38,6 +43,11 @@ struct atl_http_conn *atl_http_conn_new(struct atl_http_server *http, int fd, co
     http->conns = conn;
     http->conn_count++;
     http->per_address[conn->address_hash % ATL_HTTP_ADDRESS_BUCKETS]++;
+
+    if (http->options.is_plain)
+        open_protocol(conn, &atl_http_h1_protocol);
+    else
+        attach_tls(conn);
     return conn;
 }
 
@@ -64,12 +74,34 @@ static void set_state(struct atl_http_conn *conn, enum atl_http_conn_state state
     conn->since = atl_loop_now(conn->http->loop);
 }
 
+static void open_protocol(struct atl_http_conn *conn, const struct atl_http_protocol *protocol)
+{
+    conn->protocol = protocol;
+    set_state(conn, ATL_HTTP_CONN_OPEN);
+    conn->idle_since = conn->since;
+    const struct atl_http_server_handler *handler = &conn->http->options.handler;
+    if (handler->on_connected != NULL)
+        handler->on_connected(handler->self, conn->peer);
+    protocol->start(conn);
+    conn->again = true;
+}
+
+static bool has_buffered_records(const struct atl_http_conn *conn)
+{
+    return conn->is_tls && conn->http->options.is_bulk && BIO_wpending(SSL_get_wbio(conn->ssl)) > 0;
+}
+
+bool atl_http_conn_has_unsent(const struct atl_http_conn *conn)
+{
+    return conn->out_at < conn->out.length || has_buffered_records(conn);
+}
+
 void atl_http_conn_kill(struct atl_http_conn *conn)
 {
     if (conn->state == ATL_HTTP_CONN_DEAD)
         return;
     struct atl_http_server *http = conn->http;
-    if (conn->state == ATL_HTTP_CONN_OPEN || conn->state == ATL_HTTP_CONN_CLOSING) {
+    if (conn->is_tls && (conn->state == ATL_HTTP_CONN_OPEN || conn->state == ATL_HTTP_CONN_CLOSING)) {
         (void)SSL_shutdown(conn->ssl); /* best effort; do not wait for the peer's close_notify */
         ERR_clear_error();
     }
@@ -185,6 +217,17 @@ static void detect_tls(struct atl_http_conn *conn)
     }
 }
 
+/* Puts a buffer behind TLS, so that one system call sends many records. */
+static void buffer_records(struct atl_http_conn *conn)
+{
+    BIO *buffer = BIO_new(BIO_f_buffer());
+    BIO *output = BIO_new_socket(conn->fd, BIO_NOCLOSE);
+    const bool has_memory = buffer != NULL && output != NULL &&
+                            BIO_set_write_buffer_size(buffer, ATL_HTTP_BULK_BYTES + ATL_HTTP_RECORD) == 1;
+    atl_assert(has_memory);
+    SSL_set0_wbio(conn->ssl, BIO_push(buffer, output));
+}
+
 static void continue_handshake(struct atl_http_conn *conn)
 {
     if (!conn->is_tls)
@@ -197,14 +240,9 @@ static void continue_handshake(struct atl_http_conn *conn)
         unsigned int length = 0;
         SSL_get0_alpn_selected(conn->ssl, &name, &length);
         bool is_h2 = length == 2 && memcmp(name, "h2", 2) == 0;
-        conn->protocol = is_h2 ? &atl_http_h2_protocol : &atl_http_h1_protocol;
-        set_state(conn, ATL_HTTP_CONN_OPEN);
-        conn->idle_since = conn->since;
-        const struct atl_http_server_handler *handler = &conn->http->options.handler;
-        if (handler->on_connected != NULL)
-            handler->on_connected(handler->self, conn->peer);
-        conn->protocol->start(conn);
-        conn->again = true;
+        if (conn->http->options.is_bulk)
+            buffer_records(conn);
+        open_protocol(conn, is_h2 ? &atl_http_h2_protocol : &atl_http_h1_protocol);
         return;
     }
     int error = SSL_get_error(conn->ssl, rc);
@@ -215,26 +253,52 @@ static void continue_handshake(struct atl_http_conn *conn)
         atl_http_conn_kill(conn);
 }
 
+/* Judges the result of a read or a write. Returns the bytes, 0 if the socket is not ready, or -1 at its end.
+ */
+static int judge_transfer(const struct atl_http_conn *conn, ssize_t result)
+{
+    if (result > 0)
+        return (int)result;
+    if (!conn->is_tls)
+        return result < 0 && (errno == EAGAIN || errno == EINTR) ? 0 : -1;
+    const int error = SSL_get_error(conn->ssl, (int)result);
+    ERR_clear_error();
+    return error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE ? 0 : -1;
+}
+
+static int receive_record(struct atl_http_conn *conn)
+{
+    char *bytes = conn->http->scratch;
+    return judge_transfer(conn, conn->is_tls ? SSL_read(conn->ssl, bytes, ATL_HTTP_RECORD)
+                                             : recv(conn->fd, bytes, ATL_HTTP_RECORD, 0));
+}
+
+static int send_record(struct atl_http_conn *conn)
+{
+    const char *bytes = conn->out.data + conn->out_at;
+    const size_t left = conn->out.length - conn->out_at;
+    const size_t size = left < ATL_HTTP_RECORD ? left : ATL_HTTP_RECORD;
+    return judge_transfer(conn, conn->is_tls ? SSL_write(conn->ssl, bytes, (int)size)
+                                             : send(conn->fd, bytes, size, MSG_NOSIGNAL));
+}
+
 static void conn_read(struct atl_http_conn *conn)
 {
     for (int i = 0; i < READS_PER_ROUND; i++) {
         if (conn->state != ATL_HTTP_CONN_OPEN || !conn->protocol->wants_input(conn))
             return;
-        int got = SSL_read(conn->ssl, conn->http->scratch, ATL_HTTP_RECORD);
-        if (got > 0) {
-            conn->read_at = atl_loop_now(conn->http->loop);
-            conn->protocol->input(conn, conn->http->scratch, (size_t)got);
-            if (got < ATL_HTTP_RECORD && !SSL_has_pending(conn->ssl))
-                return; /* the loop reports when more data arrives */
-            if (atl_http_server_is_late(conn->http))
-                break;
-            continue;
-        }
-        int error = SSL_get_error(conn->ssl, got);
-        ERR_clear_error();
-        if (error != SSL_ERROR_WANT_READ && error != SSL_ERROR_WANT_WRITE)
+        const int got = receive_record(conn);
+        if (got < 0)
             atl_http_conn_kill(conn); /* closed or broken: the client expects no more answers */
-        return;
+        if (got <= 0)
+            return;
+
+        conn->read_at = atl_loop_now(conn->http->loop);
+        conn->protocol->input(conn, conn->http->scratch, (size_t)got);
+        if (got < ATL_HTTP_RECORD && !(conn->is_tls && SSL_has_pending(conn->ssl)))
+            return; /* the loop reports when more data arrives */
+        if (atl_http_server_is_late(conn->http))
+            break;
     }
     conn->again = true; /* others are served first */
 }
@@ -253,25 +317,32 @@ static bool fill_output(struct atl_http_conn *conn)
     return conn->state != ATL_HTTP_CONN_DEAD;
 }
 
+static void flush_records(struct atl_http_conn *conn)
+{
+    if (!has_buffered_records(conn) || BIO_flush(SSL_get_wbio(conn->ssl)) == 1)
+        return;
+    conn->blocked = BIO_should_retry(SSL_get_wbio(conn->ssl));
+    if (!conn->blocked)
+        atl_http_conn_kill(conn);
+}
+
 /* Writes until the output is empty or the socket is full, but only a few records per call. */
 static void write_output(struct atl_http_conn *conn)
 {
     for (int i = 0; i < WRITES_PER_ROUND; i++) {
         if (conn->out.length - conn->out_at < ATL_HTTP_RECORD && !fill_output(conn))
             return;
-        size_t left = conn->out.length - conn->out_at;
-        if (left == 0)
-            return;
-        int put = SSL_write(conn->ssl, conn->out.data + conn->out_at,
-                            left < ATL_HTTP_RECORD ? (int)left : ATL_HTTP_RECORD);
-        if (put <= 0) {
-            int error = SSL_get_error(conn->ssl, put);
-            ERR_clear_error();
-            conn->blocked = error == SSL_ERROR_WANT_WRITE || error == SSL_ERROR_WANT_READ;
-            if (!conn->blocked)
-                atl_http_conn_kill(conn);
+        if (conn->out_at == conn->out.length) {
+            flush_records(conn);
             return;
         }
+
+        const int put = send_record(conn);
+        conn->blocked = put == 0;
+        if (put < 0)
+            atl_http_conn_kill(conn);
+        if (put <= 0)
+            return;
         conn->out_at += (size_t)put;
         conn->wrote_at = atl_loop_now(conn->http->loop);
         if (put == ATL_HTTP_RECORD && atl_http_server_is_late(conn->http))
@@ -286,7 +357,7 @@ static void update_watch(struct atl_http_conn *conn)
     if (conn->state == ATL_HTTP_CONN_CLOSING)
         reads = false;
     atl_watch_set(conn->watch, (reads ? ATL_READ : 0U) | (conn->blocked ? ATL_WRITE : 0U));
-    if (conn->out.length == 0 && conn->out.capacity > ATL_HTTP_RECORD)
+    if (conn->out.length == 0 && conn->out.capacity > ATL_HTTP_RECORD && !conn->http->options.is_bulk)
         atl_buf_done(&conn->out); /* an idle connection holds little */
 }
 
@@ -321,7 +392,7 @@ void atl_http_conn_serve(struct atl_http_conn *conn)
         if (!conn->again || conn->blocked || atl_http_server_is_late(conn->http))
             break;
     }
-    if (conn->state == ATL_HTTP_CONN_CLOSING && conn->out_at == conn->out.length && !conn->again)
+    if (conn->state == ATL_HTTP_CONN_CLOSING && !atl_http_conn_has_unsent(conn) && !conn->again)
         close_after_write(conn);
     if (conn->state == ATL_HTTP_CONN_DEAD)
         return;
@@ -364,7 +435,7 @@ void atl_http_conn_check(struct atl_http_conn *conn, atl_ns now)
     } else if (conn->state == ATL_HTTP_CONN_LINGER) {
         atl_ns quiet = conn->read_at + LINGER_QUIET;
         deadline = conn->since + LINGER_TIME < quiet ? conn->since + LINGER_TIME : quiet;
-    } else if (conn->out_at < conn->out.length) {
+    } else if (atl_http_conn_has_unsent(conn)) {
         deadline = conn->wrote_at + options->write_time;
     } else if (conn->state == ATL_HTTP_CONN_OPEN) {
         deadline = conn->protocol->deadline(conn, now);

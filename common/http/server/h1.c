@@ -39,8 +39,8 @@ static void h1_stop(struct atl_http_conn *conn)
     conn->session = NULL;
 }
 
-/* True after the connection has switched to another protocol. */
-static bool is_upgraded(const struct atl_http_request *request)
+/* True after the connection has switched to a WebSocket. */
+static bool is_websocket(const struct atl_http_request *request)
 {
     return request->writer != NULL && request->writer->input != NULL;
 }
@@ -49,7 +49,7 @@ static bool h1_wants_input(const struct atl_http_conn *conn)
 {
     const struct h1 *h1 = conn->session;
     bool reading =
-        h1->request == NULL || h1->request->state <= ATL_HTTP_READING_BODY || is_upgraded(h1->request);
+        h1->request == NULL || h1->request->state <= ATL_HTTP_READING_BODY || is_websocket(h1->request);
     return h1->in.length - h1->used < (reading ? ATL_HTTP_IN_MAX : AHEAD_MAX);
 }
 
@@ -78,6 +78,8 @@ static bool read_head(struct atl_http_conn *conn)
     request->head.method = "";
     if (fault == NULL)
         fault = atl_http_h1_parse(bytes, size, &request->arena, &request->head);
+    if (fault == &atl_http_no_host && conn->http->options.needs_no_host)
+        fault = NULL;
     h1->used += size;
     if (fault != NULL) {
         refuse_request(conn, fault);
@@ -127,8 +129,8 @@ static bool read_body(struct h1 *h1)
     return taken > 0;
 }
 
-/* Passes the bytes of an upgraded connection to the request. Returns false if it must wait. */
-static bool read_upgraded(struct h1 *h1)
+/* Passes the bytes of a WebSocket to the request. Returns false if it must wait. */
+static bool read_websocket(struct h1 *h1)
 {
     if (h1->request->paused && !h1->request->replied)
         return false;
@@ -162,8 +164,8 @@ static void h1_proceed(struct atl_http_conn *conn)
             more = read_head(conn);
         else if (h1->request->state == ATL_HTTP_READING_BODY && !h1->request->body_ended)
             more = read_body(h1);
-        else if (is_upgraded(h1->request))
-            more = read_upgraded(h1);
+        else if (is_websocket(h1->request))
+            more = read_websocket(h1);
         else
             more = false;
     }
@@ -187,7 +189,7 @@ static void h1_reply(struct atl_http_request *request, const struct atl_http_ans
     struct atl_buf *out = &conn->out;
     if (answer->close || !request->body_ended || (request->writer != NULL && !request->answer_chunked))
         h1->keep = false;
-    if (!request->body_ended || is_upgraded(request))
+    if (!request->body_ended || is_websocket(request))
         conn->linger = true;
     atl_buf_text(out, "HTTP/1.1 ");
     atl_buf_uint(out, (uint64_t)answer->status);
@@ -196,13 +198,17 @@ static void h1_reply(struct atl_http_request *request, const struct atl_http_ans
     atl_buf_text(out, "\r\nCache-Control: ");
     atl_buf_text(out, answer->cache_control ?: "max-age=0\r\nPragma: no-cache");
     atl_buf_text(out, "\r\nConnection: ");
-    if (is_upgraded(request))
-        atl_buf_text(out, "Upgrade\r\nUpgrade: websocket");
+    if (request->upgrade != NULL)
+        atl_buf_printf(out, "Upgrade\r\nUpgrade: %s", request->upgrade);
     else
         atl_buf_text(out, h1->keep ? "Keep-Alive" : "close");
     atl_buf_text(out, "\r\nDate: ");
     atl_buf_text(out, atl_http_server_date(conn->http));
-    atl_buf_text(out, "\r\nServer: pve-api-daemon/3.0\r\n");
+    if (conn->http->options.name != NULL) {
+        atl_buf_text(out, "\r\nServer: ");
+        atl_buf_text(out, conn->http->options.name);
+    }
+    atl_buf_text(out, "\r\n");
     if (answer->type != NULL) {
         atl_buf_text(out, "Content-Type: ");
         atl_buf_text(out, answer->type);
@@ -214,13 +220,35 @@ static void h1_reply(struct atl_http_request *request, const struct atl_http_ans
         atl_buf_text(out, answer->extra[i].value);
         atl_buf_text(out, "\r\n");
     }
-    if (request->writer != NULL || answer->status == 304) {
+    if (request->writer != NULL || answer->status == 304 || answer->status == 101) {
         atl_buf_text(out, request->answer_chunked ? "Transfer-Encoding: chunked\r\n\r\n" : "\r\n");
         return;
     }
     atl_buf_text(out, "Content-Length: ");
     atl_buf_uint(out, request->answer_size);
     atl_buf_text(out, "\r\n\r\n");
+}
+
+/* Hands the connection to HTTP/2, with the bytes that came behind the request. */
+static void switch_to_h2(struct atl_http_conn *conn)
+{
+    struct h1 *h1 = conn->session;
+    ATL_BUF_AT_EXIT struct atl_buf early = h1->in;
+    const size_t used = h1->used;
+    h1->in = (struct atl_buf){0};
+    h1_stop(conn);
+
+    conn->protocol = &atl_http_h2_protocol;
+    conn->protocol->start(conn);
+    if (early.length > used)
+        conn->protocol->input(conn, early.data + used, early.length - used);
+    atl_http_conn_read_again(conn);
+}
+
+static bool h1_has_output(const struct atl_http_conn *conn)
+{
+    const struct atl_http_request *request = ((const struct h1 *)conn->session)->request;
+    return request != NULL && (request->state == ATL_HTTP_REPLYING || request->unsent_size > 0);
 }
 
 static void h1_output(struct atl_http_conn *conn)
@@ -240,7 +268,9 @@ static void h1_output(struct atl_http_conn *conn)
     h1->request = NULL;
     atl_http_request_free(request);
     conn->idle_since = atl_loop_now(conn->http->loop);
-    if (!h1->keep)
+    if (conn->upgraded != NULL)
+        switch_to_h2(conn);
+    else if (!h1->keep)
         atl_http_conn_finish(conn);
     else if (h1->in.length > h1->used)
         atl_http_conn_read_again(conn); /* the next request is already buffered */
@@ -278,6 +308,7 @@ const struct atl_http_protocol atl_http_h1_protocol = {
     .proceed = h1_proceed,
     .wants_input = h1_wants_input,
     .output = h1_output,
+    .has_output = h1_has_output,
     .reply = h1_reply,
     .wake = h1_wake,
     .drop = h1_drop,

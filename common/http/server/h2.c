@@ -6,19 +6,21 @@
 #include "http/core/h1.h"
 #include "http/server/internal.h"
 #include "pure/number.h"
+#include "pure/text.h"
 
 enum {
-    STREAMS_MAX = 128,
-    STREAM_WINDOW = 256 << 10,
-    CONN_WINDOW = 1 << 20, /* given back as bytes arrive, so that a stalled stream blocks no other */
-    FEW_HEADERS = 16,      /* initial capacity */
-    RESETS_MAX = 1000,     /* limit of cancelled streams minus finished streams */
+    FRAME_HEADER_BYTES = 9,
+    FEW_HEADERS = 16,  /* initial capacity */
+    RESETS_MAX = 1000, /* limit of cancelled streams minus finished streams */
 };
 
 #define ANSWERED_TIME (1 * ATL_SECOND) /* for a client to stop sending once it has its answer */
 
 static const struct atl_http_fault too_many = {431, "too many header lines (more than 64)"};
 static const struct atl_http_fault too_large = {431, "header fields are larger than 8 KiB"};
+
+static const struct atl_http2_settings usual_settings = {
+    .streams_max = 128, .stream_window = 256 << 10, .connection_window = 1 << 20, .frame_bytes = 16 << 10};
 
 struct h2 {
     nghttp2_session *session;
@@ -61,6 +63,13 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
     return 0;
 }
 
+static const struct atl_http_fault *read_path(struct atl_http_request *request, char *path)
+{
+    if (request->conn->upgraded != NULL && path[0] != '/' && !atl_text_begins(path, "https://"))
+        path = atl_arena_format(&request->arena, "/%s", path);
+    return atl_http_head_target(&request->head, path);
+}
+
 static const struct atl_http_fault *add_header(struct atl_http_request *request, const char *name,
                                                char *value)
 {
@@ -68,11 +77,11 @@ static const struct atl_http_fault *add_header(struct atl_http_request *request,
     if (strcmp(name, ":method") == 0)
         head->method = value;
     else if (strcmp(name, ":path") == 0)
-        return atl_http_head_target(head, value);
+        return read_path(request, value);
     else if (strcmp(name, ":authority") == 0)
         head->authority = value;
     else if (strcmp(name, ":protocol") == 0) /* nghttp2 allows it only with CONNECT */
-        head->connect = strcmp(value, "websocket") == 0;
+        head->connect = request->conn->upgraded == NULL && strcmp(value, "websocket") == 0;
     if (name[0] == ':')
         return NULL;
     if (head->header_count == ATL_HTTP_HEADERS_MAX)
@@ -199,27 +208,42 @@ static void h2_proceed(struct atl_http_conn *conn)
 
 /* --- answers --- */
 
-static ssize_t read_body(nghttp2_session *session, int32_t stream_id, uint8_t *to, size_t size,
-                         uint32_t *flags, nghttp2_data_source *source, void *user)
+/* Tells nghttp2 the size of the next frame of an answer. on_send_data() then copies its bytes. */
+/* NOLINTNEXTLINE(readability-non-const-parameter): nghttp2 defines the type */
+static ssize_t measure_body(nghttp2_session *session, int32_t stream_id, ATL_UNUSED uint8_t *to, size_t size,
+                            uint32_t *flags, ATL_UNUSED nghttp2_data_source *source, ATL_UNUSED void *user)
 {
-    (void)source;
-    const struct atl_http_conn *conn = user;
-    struct atl_http_request *request = request_of(session, stream_id);
+    const struct atl_http_request *request = request_of(session, stream_id);
     atl_assert(request != NULL);
-    size_t left = request->unsent_size;
-    bool more_follows = request->state == ATL_HTTP_STREAMING;
+    const size_t left = request->unsent_size;
+    const bool more_follows = request->state == ATL_HTTP_STREAMING;
     if (left == 0 && more_follows)
         return NGHTTP2_ERR_DEFERRED;
-    if (size > left)
-        size = left;
-    if (size > 0)
-        memcpy(to, request->unsent, size);
+    *flags |= NGHTTP2_DATA_FLAG_NO_COPY | (left <= size && !more_follows ? NGHTTP2_DATA_FLAG_EOF : 0);
+    return (ssize_t)(left < size ? left : size);
+}
+
+static int on_send_data(nghttp2_session *session, nghttp2_frame *frame, const uint8_t *header, size_t size,
+                        ATL_UNUSED nghttp2_data_source *source, void *user)
+{
+    struct atl_http_conn *conn = user;
+    struct atl_http_request *request = request_of(session, frame->hd.stream_id);
+    atl_assert(request != NULL && size <= request->unsent_size);
+    atl_buf_add(&conn->out, header, FRAME_HEADER_BYTES);
+    atl_buf_add(&conn->out, request->unsent, size);
     request->unsent += size;
     request->unsent_size -= size;
     request->progress_at = atl_loop_now(conn->http->loop);
-    if (size == left && !more_follows)
-        *flags |= NGHTTP2_DATA_FLAG_EOF;
-    return (ssize_t)size;
+    return conn->out.length >= ATL_HTTP_OUT_TARGET ? NGHTTP2_ERR_PAUSE : 0;
+}
+
+static ssize_t on_choose_frame_size(ATL_UNUSED nghttp2_session *session, ATL_UNUSED uint8_t type,
+                                    ATL_UNUSED int32_t stream_id, ATL_UNUSED int32_t session_window,
+                                    ATL_UNUSED int32_t stream_window, uint32_t frame_max,
+                                    ATL_UNUSED void *user)
+{
+    return frame_max < ATL_HTTP_BULK_BYTES ? frame_max
+                                           : ATL_HTTP_BULK_BYTES; /* nghttp2 applies the windows */
 }
 
 static nghttp2_nv build_header(const char *name, const char *value)
@@ -248,7 +272,8 @@ static void h2_reply(struct atl_http_request *request, const struct atl_http_ans
     headers[count++] = build_header("date", atl_http_server_date(conn->http));
     if (answer->cache_control == NULL)
         headers[count++] = build_header("pragma", "no-cache");
-    headers[count++] = build_header("server", "pve-api-daemon/3.0");
+    if (conn->http->options.name != NULL)
+        headers[count++] = build_header("server", conn->http->options.name);
     if (request->writer == NULL && answer->status != 304)
         headers[count++] = build_header("content-length", length);
     if (answer->type != NULL)
@@ -257,7 +282,7 @@ static void h2_reply(struct atl_http_request *request, const struct atl_http_ans
         headers[i].flags = NGHTTP2_NV_FLAG_NO_COPY_NAME;
     for (size_t i = 0; i < answer->extra_count && count < ATL_COUNT(headers); i++)
         headers[count++] = build_header(answer->extra[i].name, answer->extra[i].value);
-    nghttp2_data_provider provider = {.read_callback = read_body};
+    nghttp2_data_provider provider = {.read_callback = measure_body};
     bool empty = request->unsent_size == 0 && request->writer == NULL;
     int rc = nghttp2_submit_response(session_of(conn), request->stream_id, headers, count,
                                      empty ? NULL : &provider);
@@ -337,6 +362,17 @@ static bool h2_wants_input(const struct atl_http_conn *conn)
     return !conn->blocked; /* stop reading from a client that does not read */
 }
 
+static bool h2_has_output(const struct atl_http_conn *conn)
+{
+    return nghttp2_session_want_write(session_of(conn)) != 0;
+}
+
+void atl_http_h2_ping(struct atl_http_conn *conn)
+{
+    (void)nghttp2_submit_ping(session_of(conn), NGHTTP2_FLAG_NONE, NULL); /* out of memory only */
+    atl_http_conn_mark(conn);
+}
+
 static void h2_wake(struct atl_http_request *request)
 {
     /* This fails if the stream does not wait, which is fine. */
@@ -354,7 +390,7 @@ static atl_ns h2_deadline(struct atl_http_conn *conn, atl_ns now)
 {
     const struct atl_http_server_options *options = &conn->http->options;
     if (conn->requests == NULL)
-        return conn->idle_since + options->idle_h2;
+        return (conn->upgraded != NULL ? conn->read_at : conn->idle_since) + options->idle_h2;
     for (struct atl_http_request *request = conn->requests; request != NULL; request = request->next) {
         if (request->answered_at != 0 && now >= request->answered_at + ANSWERED_TIME) {
             (void)nghttp2_submit_rst_stream(session_of(conn), NGHTTP2_FLAG_NONE, request->stream_id,
@@ -393,6 +429,10 @@ static nghttp2_session *session_new(struct atl_http_conn *conn)
     nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
     nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, on_frame_sent);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_close);
+    nghttp2_session_callbacks_set_send_data_callback(callbacks, on_send_data);
+    if (conn->http->options.is_bulk)
+        nghttp2_session_callbacks_set_data_source_read_length_callback(callbacks, on_choose_frame_size);
+    nghttp2_option_set_no_http_messaging(options, conn->upgraded != NULL);
     nghttp2_option_set_no_auto_window_update(options, 1);
     nghttp2_option_set_no_closed_streams(options, 1);
     rc = nghttp2_session_server_new2(&session, callbacks, conn, options);
@@ -404,18 +444,21 @@ static nghttp2_session *session_new(struct atl_http_conn *conn)
 
 static void h2_start(struct atl_http_conn *conn)
 {
-    static const nghttp2_settings_entry settings[] = {
-        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, STREAMS_MAX},
-        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, STREAM_WINDOW},
+    const struct atl_http2_settings *sizes = conn->upgraded ?: &usual_settings;
+    const nghttp2_settings_entry settings[] = {
+        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, sizes->streams_max},
+        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, sizes->stream_window},
+        {NGHTTP2_SETTINGS_MAX_FRAME_SIZE, sizes->frame_bytes},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, ATL_HTTP_HEAD_BYTES_MAX},
-        {NGHTTP2_SETTINGS_ENABLE_CONNECT_PROTOCOL, 1},
+        {NGHTTP2_SETTINGS_ENABLE_CONNECT_PROTOCOL, conn->upgraded == NULL},
     };
     struct h2 *h2 = atl_new0(struct h2);
     h2->session = session_new(conn);
     conn->session = h2;
     int rc = nghttp2_submit_settings(h2->session, NGHTTP2_FLAG_NONE, settings, ATL_COUNT(settings));
     atl_assert(rc == 0);
-    rc = nghttp2_session_set_local_window_size(h2->session, NGHTTP2_FLAG_NONE, 0, CONN_WINDOW);
+    rc = nghttp2_session_set_local_window_size(h2->session, NGHTTP2_FLAG_NONE, 0,
+                                               (int32_t)sizes->connection_window);
     atl_assert(rc == 0);
 }
 
@@ -433,6 +476,7 @@ const struct atl_http_protocol atl_http_h2_protocol = {
     .proceed = h2_proceed,
     .wants_input = h2_wants_input,
     .output = h2_output,
+    .has_output = h2_has_output,
     .reply = h2_reply,
     .wake = h2_wake,
     .drop = h2_drop,

@@ -11,6 +11,7 @@ enum {
     ATL_HTTP_RECORD = 16384,               /* bytes of one TLS record */
     ATL_HTTP_OUT_TARGET = ATL_HTTP_RECORD, /* a protocol buffers this much before each write */
     ATL_HTTP_IN_MAX = 16384,               /* HTTP/1: limit of unprocessed input */
+    ATL_HTTP_BULK_BYTES = 256 << 10,       /* of a frame or a write, for bulk data */
     ATL_HTTP_LISTENERS_MAX = 4,
     ATL_HTTP_SPARE_REQUESTS = 256,
     ATL_HTTP_ADDRESS_BUCKETS = 16381, /* a prime, so that all bits of a key count */
@@ -42,6 +43,7 @@ struct atl_http_protocol {
     bool (*wants_input)(const struct atl_http_conn *conn);
     /* Adds to conn->out until it is ATL_HTTP_OUT_TARGET long or there is nothing more. */
     void (*output)(struct atl_http_conn *conn);
+    bool (*has_output)(const struct atl_http_conn *conn); /* output() would add bytes */
     /* The request's answer is at request->unsent; head is composed from `answer` now. */
     void (*reply)(struct atl_http_request *request, const struct atl_http_answer *answer);
     void (*wake)(struct atl_http_request *request); /* a streamed answer has more bytes, or has ended */
@@ -59,7 +61,8 @@ struct atl_http_conn {
     struct atl_http_request *requests;
     const struct atl_http_protocol *protocol; /* NULL until the handshake is done */
     void *session;
-    SSL *ssl;
+    const struct atl_http2_settings *upgraded; /* NULL: no request has switched it to HTTP/2 */
+    SSL *ssl;                                  /* NULL: the server is plain */
     struct atl_watch *watch;
     struct atl_buf out;
     size_t out_at;
@@ -134,11 +137,15 @@ struct atl_http_conn *atl_http_conn_new(struct atl_http_server *http, int fd, co
 struct atl_http_accounts atl_http_conn_accounts(struct atl_http_conn *conn);
 void atl_http_conn_mark(struct atl_http_conn *conn); /* serves it at the end of the round */
 void atl_http_conn_read_again(struct atl_http_conn *conn);
-void atl_http_conn_serve(struct atl_http_conn *conn);  /* reads and writes pending data */
-void atl_http_conn_finish(struct atl_http_conn *conn); /* closes once all is written */
+void atl_http_conn_serve(struct atl_http_conn *conn);            /* reads and writes pending data */
+void atl_http_conn_finish(struct atl_http_conn *conn);           /* closes once all is written */
+bool atl_http_conn_has_unsent(const struct atl_http_conn *conn); /* in `out`, or in the buffer behind TLS */
 void atl_http_conn_kill(struct atl_http_conn *conn);
 void atl_http_conn_free(struct atl_http_conn *conn);
 void atl_http_conn_check(struct atl_http_conn *conn, atl_ns now); /* deadlines */
+
+/* h2.c */
+void atl_http_h2_ping(struct atl_http_conn *conn);
 
 /* request.c */
 struct atl_http_request *atl_http_request_new(struct atl_http_conn *conn);

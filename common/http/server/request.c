@@ -121,6 +121,8 @@ static void recycle_buffer(struct atl_buf *buf)
 void atl_http_request_free(struct atl_http_request *request)
 {
     struct atl_http_server *http = request->http;
+    if (request->on_freed != NULL)
+        request->on_freed(request);
     if (request->previous != NULL)
         request->previous->next = request->next;
     else
@@ -302,4 +304,13 @@ void atl_http_request_reply(struct atl_http_request *request, const struct atl_h
         atl_http_gzip_start(request, &own);
     else
         atl_http_request_send(request, &own, body);
+}
+
+void atl_http_request_upgrade(struct atl_http_request *request, const char *protocol,
+                              const struct atl_http2_settings *settings)
+{
+    atl_assert(!request->head.http2 && request->state == ATL_HTTP_WORKING);
+    request->upgrade = protocol;
+    request->conn->upgraded = settings;
+    atl_http_request_reply(request, &(struct atl_http_answer){.status = 101});
 }

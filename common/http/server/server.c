@@ -1,6 +1,7 @@
 /* The server: listeners, limits and the periodic sweep for slow clients. */
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <malloc.h>
 #include <netdb.h>
 #include <netinet/in.h>
@@ -121,7 +122,7 @@ static void evict_idle(struct atl_http_server *http)
     struct atl_http_conn *oldest = NULL;
     for (struct atl_http_conn *conn = http->conns; conn != NULL; conn = conn->next) {
         bool idle =
-            conn->state == ATL_HTTP_CONN_OPEN && conn->requests == NULL && conn->out_at == conn->out.length;
+            conn->state == ATL_HTTP_CONN_OPEN && conn->requests == NULL && !atl_http_conn_has_unsent(conn);
         if (idle && (oldest == NULL || conn->idle_since < oldest->idle_since))
             oldest = conn;
     }
@@ -175,6 +176,24 @@ static bool accept_one(struct atl_http_server *http, int listener)
     return true;
 }
 
+static void start_sweeping(struct atl_http_server *http)
+{
+    if (http->sweep == NULL && (http->conn_count > 0 || http->full))
+        http->sweep = atl_loop_timer(http->loop, SWEEP_PERIOD, SWEEP_PERIOD, on_sweep, http);
+}
+
+void atl_http_server_take_connection(struct atl_http_server *http, int fd)
+{
+    atl_assert(http->tls != NULL || http->options.is_plain);
+    struct sockaddr_storage address = {0};
+    socklen_t size = sizeof address;
+    (void)getpeername(fd, (struct sockaddr *)&address, &size); /* fails only if the client has left */
+    (void)fcntl(fd, F_SETFL, O_NONBLOCK);
+    const struct atl_ip peer = address_of(&address);
+    (void)atl_http_conn_new(http, fd, &peer);
+    start_sweeping(http);
+}
+
 static void on_accept(void *user, unsigned int events)
 {
     (void)events;
@@ -190,8 +209,7 @@ static void on_accept(void *user, unsigned int events)
         if (!accept_one(http, listener->fd))
             break;
     }
-    if (http->sweep == NULL && (http->conn_count > 0 || http->full))
-        http->sweep = atl_loop_timer(http->loop, SWEEP_PERIOD, SWEEP_PERIOD, on_sweep, http);
+    start_sweeping(http);
 }
 
 /* Raises the descriptor limit as far as allowed. Returns the number of connections that fit. */
@@ -302,18 +320,25 @@ enum atl_code atl_http_socket_listen(const char *address, int *ret_fd, uint16_t 
     return ATL_OK;
 }
 
+void atl_http_server_take_listener(struct atl_http_server *http, int fd)
+{
+    atl_assert(http->tls != NULL || http->options.is_plain);
+    atl_assert(http->listener_count < ATL_HTTP_LISTENERS_MAX);
+    (void)fcntl(fd, F_SETFL, O_NONBLOCK);
+    struct atl_http_listener *listener = &http->listeners[http->listener_count++];
+    *listener = (struct atl_http_listener){.http = http, .fd = fd};
+    listener->watch = atl_loop_fd(http->loop, fd, ATL_READ, on_accept, listener);
+}
+
 enum atl_code atl_http_server_listen(struct atl_http_server *http, const char *address, uint16_t *ret_port,
                                      struct atl_error *err)
 {
-    atl_assert(http->tls != NULL);
     if (http->listener_count == ATL_HTTP_LISTENERS_MAX)
         return atl_fail(err, ATL_E_LIMIT, "listen", "cannot listen on more than %d addresses",
                         ATL_HTTP_LISTENERS_MAX);
     int fd = -1;
     ATL_TRY(atl_http_socket_listen(address, &fd, ret_port, err));
-    struct atl_http_listener *listener = &http->listeners[http->listener_count++];
-    *listener = (struct atl_http_listener){.http = http, .fd = fd};
-    listener->watch = atl_loop_fd(http->loop, fd, ATL_READ, on_accept, listener);
+    atl_http_server_take_listener(http, fd);
     return ATL_OK;
 }
 
@@ -334,7 +359,7 @@ static bool close_idle_connections(struct atl_http_server *http)
     for (struct atl_http_conn *conn = http->conns; conn != NULL; conn = next) {
         next = conn->next;
         atl_http_streams_stop(conn);
-        bool owes = conn->requests != NULL || conn->out_at < conn->out.length;
+        bool owes = conn->requests != NULL || atl_http_conn_has_unsent(conn);
         owing = owing || (owes && conn->state == ATL_HTTP_CONN_OPEN) || conn->state == ATL_HTTP_CONN_CLOSING;
         if (!owes)
             atl_http_conn_finish(conn);
@@ -353,14 +378,41 @@ void atl_http_server_drain(struct atl_http_server *http, atl_ns grace)
     (void)atl_loop_wait_for(http->loop, is_drained, http, grace);
 }
 
+bool atl_http_server_has_clients(const struct atl_http_server *http)
+{
+    return http->conns != NULL;
+}
+
+bool atl_http_server_has_output(const struct atl_http_server *http)
+{
+    for (const struct atl_http_conn *conn = http->conns; conn != NULL; conn = conn->next) {
+        const bool is_writing = conn->state == ATL_HTTP_CONN_OPEN || conn->state == ATL_HTTP_CONN_CLOSING;
+        if (is_writing && (atl_http_conn_has_unsent(conn) || conn->protocol->has_output(conn)))
+            return true;
+    }
+    return false;
+}
+
+void atl_http_server_ping(struct atl_http_server *http)
+{
+    for (struct atl_http_conn *conn = http->conns; conn != NULL; conn = conn->next)
+        if (conn->state == ATL_HTTP_CONN_OPEN && conn->protocol == &atl_http_h2_protocol)
+            atl_http_h2_ping(conn);
+}
+
+void atl_http_server_disconnect(struct atl_http_server *http)
+{
+    while (http->conns != NULL)
+        atl_http_conn_kill(http->conns);
+}
+
 void atl_http_server_free(struct atl_http_server *http)
 {
     if (http == NULL)
         return;
     http->freeing = true;
     close_listeners(http);
-    while (http->conns != NULL)
-        atl_http_conn_kill(http->conns);
+    atl_http_server_disconnect(http);
     free_dead_connections(http);
     for (enum atl_http_pool pool = 0; pool < ATL_HTTP_POOLS; pool++)
         atl_assert(http->usage.held[pool] == 0);

@@ -53,6 +53,7 @@ bool atl_http_request_open(struct atl_http_request *request, const struct atl_ht
     }
     request->writer = writer;
     request->reader = writer->input;
+    request->upgrade = writer->input != NULL ? "websocket" : NULL;
     request->state = ATL_HTTP_STREAMING;
     request->unsent = "";
     request->answer_chunked = !request->head.http2 && !request->head.http10 && writer->input == NULL;

@@ -1,9 +1,8 @@
-pkg_check_modules(STORE_SERVER REQUIRED IMPORTED_TARGET openssl libnghttp2)
 find_package(Threads REQUIRED)
 
 atl_core(backup_store_core ../core/store/filter.c ../core/store/marks.c ../core/store/request.c
   ../core/store/rights.c ../core/store/settings.c ../core/store/sync_plan.c ../core/store/sync_request.c
-  ../core/store/upload.c LIBS atl_pbs_format atl_identity)
+  ../core/store/upload.c LIBS atl_pbs_format atl_http_core atl_identity)
 target_include_directories(backup_store_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}/..)
 
 # The module of the agent.
@@ -16,9 +15,9 @@ atl_library(backup_store_data data/chunks.c data/datastore.c data/files.c data/s
   work/collect.c work/move.c work/prune.c work/verify.c work/work.c LIBS backup_store_core atl_io Threads::Threads)
 
 atl_service(backup-store helper/main.c helper/query.c helper/task.c helper/task_create.c
-  server/access.c server/call.c server/connection.c server/guard.c server/h2.c server/rest.c server/rest_files.c
-  server/rest_groups.c server/rest_jobs.c server/rest_snapshots.c server/rest_status.c server/session.c
-  server/socket.c sync/copy.c sync/sync.c
-  LIBS backup_store_data backup_browse atl_pbs PkgConfig::STORE_SERVER)
+  server/access.c server/call.c server/connection.c server/dispatch.c server/exchange.c server/guard.c
+  server/rest.c server/rest_files.c server/rest_groups.c server/rest_jobs.c server/rest_snapshots.c server/rest_status.c
+  server/session.c sync/copy.c sync/sync.c
+  LIBS backup_store_data backup_browse atl_pbs atl_http_server)
 add_dependencies(atoll-backup-agent atoll-backup-store)
 add_subdirectory(tests)

@@ -1,4 +1,4 @@
-/* Requests to the backup server; see request.h. */
+/* Reads the credentials and the parameters of a request to the backup server. */
 #include "core/store/request.h"
 
 #include <json-c/json.h>
@@ -25,17 +25,6 @@ static char *decode_percent(struct atl_arena *arena, const char *text, size_t le
 {
     char *copy = atl_arena_strndup(arena, text, length);
     return atl_url_unescape_strictly(copy) ? copy : NULL;
-}
-
-static enum atl_code read_target(struct backup_request *request, const char *target, struct atl_error *err)
-{
-    if (strncasecmp(target, "https://", 8) == 0)
-        target += 8 + strcspn(target + 8, "/?");
-    target += strspn(target, "/");
-    size_t length = strcspn(target, "?");
-    request->path = decode_percent(&request->arena, target, length);
-    request->query = atl_arena_strdup(&request->arena, target + length + (target[length] == '?'));
-    return request->path != NULL ? ATL_OK : atl_fail(err, ATL_E_INVALID, NULL, "bad request target");
 }
 
 static void read_authorization(struct backup_request *request, const char *value)
@@ -67,92 +56,38 @@ static void read_cookies(struct backup_request *request, const char *value)
     }
 }
 
-static enum atl_code read_length(struct backup_request *request, const char *value, struct atl_error *err)
+static void read_header(struct backup_request *request, const struct atl_http_header *header)
 {
-    if (request->has_length || value[strspn(value, "0123456789")] != '\0' ||
-        !atl_uint_from_text(value, &request->content_length))
-        return atl_fail(err, ATL_E_INVALID, NULL, "bad Content-Length");
-    request->has_length = true;
-    return ATL_OK;
+    if (strcmp(header->name, "content-type") == 0)
+        request->content_type = atl_arena_strdup(&request->arena, header->value);
+    else if (strcmp(header->name, "upgrade") == 0)
+        request->upgrade = atl_arena_strdup(&request->arena, header->value);
+    else if (strcmp(header->name, "csrfpreventiontoken") == 0)
+        request->csrf = atl_arena_strdup(&request->arena, header->value);
+    else if (strcmp(header->name, "authorization") == 0)
+        read_authorization(request, header->value);
+    else if (strcmp(header->name, "cookie") == 0)
+        read_cookies(request, header->value);
 }
 
-enum atl_code backup_request_add_header(struct backup_request *request, const char *name, const char *value,
-                                        struct atl_error *err)
+enum atl_code backup_request_read_head(struct backup_request *request, const struct atl_http_head *head,
+                                       struct atl_error *err)
 {
-    const struct {
-        const char *name;
-        const char **text;
-    } plain[] = {{":method", &request->method},
-                 {"content-type", &request->content_type},
-                 {"upgrade", &request->upgrade},
-                 {"csrfpreventiontoken", &request->csrf}};
-    request->head_bytes += strlen(name) + strlen(value) + 1;
-    if (request->head_bytes > BACKUP_HEAD_BYTES_MAX)
-        return atl_fail(err, ATL_E_LIMIT, NULL, "the headers are larger than 16 KiB");
-    for (size_t i = 0; i < ATL_COUNT(plain); i++)
-        if (strcasecmp(name, plain[i].name) == 0)
-            *plain[i].text = atl_arena_strdup(&request->arena, value);
-    if (strcmp(name, ":path") == 0)
-        return read_target(request, value, err);
-    if (strcasecmp(name, "content-length") == 0)
-        return read_length(request, value, err);
-    if (strcasecmp(name, "transfer-encoding") == 0)
+    if (head->method == NULL || head->path[0] != '/')
+        return atl_fail(err, ATL_E_INVALID, NULL, "the request needs a method and a path");
+    if (atl_http_head_find(head, "transfer-encoding") != NULL)
         return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL, "send Content-Length instead of Transfer-Encoding");
-    if (strcasecmp(name, "authorization") == 0)
-        read_authorization(request, value);
-    else if (strcasecmp(name, "cookie") == 0)
-        read_cookies(request, value);
-    else if (strcasecmp(name, "expect") == 0)
-        request->expects_continue = strcasecmp(value, "100-continue") == 0;
-    else if (strcasecmp(name, "connection") == 0 && strcasecmp(value, "close") == 0)
-        request->closes = true;
-    return ATL_OK;
-}
 
-/* Terminates and returns the next line. Returns NULL unless it ends in CR LF. */
-static char *take_line(char **rest)
-{
-    char *line = *rest;
-    char *end = line + strcspn(line, "\r\n");
-    if (end[0] != '\r' || end[1] != '\n')
-        return NULL;
-    *end = '\0';
-    *rest = end + 2;
-    return line;
-}
+    const char *path = head->path + strspn(head->path, "/");
+    request->method = atl_arena_strdup(&request->arena, head->method);
+    request->path = decode_percent(&request->arena, path, strlen(path));
+    request->query = atl_arena_strdup(&request->arena, head->query);
+    if (request->path == NULL)
+        return atl_fail(err, ATL_E_INVALID, NULL, "bad request target");
 
-static enum atl_code read_request_line(struct backup_request *request, char *line, struct atl_error *err)
-{
-    request->method = strsep(&line, " ");
-    const char *target = strsep(&line, " ");
-    if (line == NULL || (strcmp(line, "HTTP/1.1") != 0 && strcmp(line, "HTTP/1.0") != 0))
-        return atl_fail(err, ATL_E_INVALID, NULL, "bad request line");
-    request->closes = strcmp(line, "HTTP/1.0") == 0;
-    return read_target(request, target, err);
-}
-
-static enum atl_code read_header_line(struct backup_request *request, char *line, struct atl_error *err)
-{
-    size_t length = line != NULL ? strcspn(line, ": \t") : 0;
-    if (length == 0 || line[length] != ':')
-        return atl_fail(err, ATL_E_INVALID, NULL, "bad header line");
-    line[length] = '\0';
-    char *value = line + length + 1 + strspn(line + length + 1, " \t");
-    for (size_t end = strlen(value); end > 0 && (value[end - 1] == ' ' || value[end - 1] == '\t'); end--)
-        value[end - 1] = '\0';
-    return backup_request_add_header(request, line, value, err);
-}
-
-enum atl_code backup_request_parse_head(struct backup_request *request, const char *bytes, size_t size,
-                                        struct atl_error *err)
-{
-    if (size > BACKUP_HEAD_BYTES_MAX)
-        return atl_fail(err, ATL_E_LIMIT, NULL, "the headers are larger than 16 KiB");
-    char *rest = atl_arena_alloc(&request->arena, size + 1);
-    memcpy(rest, bytes, size);
-    ATL_TRY(read_request_line(request, take_line(&rest), err));
-    while (strcmp(rest, "\r\n") != 0)
-        ATL_TRY(read_header_line(request, take_line(&rest), err));
+    request->content_length = head->content_length > 0 ? (uint64_t)head->content_length : 0;
+    for (size_t i = 0; i < head->header_count; i++)
+        read_header(request, &head->headers[i]);
     return ATL_OK;
 }
 

@@ -3,9 +3,10 @@
 #define BACKUP_CORE_STORE_REQUEST_H
 
 #include "backup/format/key.h"
+#include "http/core/head.h"
 #include "pure/arena.h"
 
-enum { BACKUP_HEAD_BYTES_MAX = 16384, BACKUP_PARAMS_BYTES_MAX = 2 << 20 };
+enum { BACKUP_PARAMS_BYTES_MAX = 2 << 20 };
 
 struct json_object;
 
@@ -21,22 +22,16 @@ struct backup_request {
     const char *ticket;
     const char *csrf;
     uint64_t content_length;
-    bool has_length;
-    bool expects_continue;
-    bool closes;
-    size_t head_bytes;
     struct json_object *params;
     struct atl_error fault; /* the first fault that a backup_param_ function found */
 };
 
 void backup_request_done(struct backup_request *request);
 
-/* Adds a header, including :method and :path. Errors: INVALID, LIMIT, UNIMPLEMENTED. */
-ATL_MUST_CHECK enum atl_code backup_request_add_header(struct backup_request *request, const char *name,
-                                                       const char *value, struct atl_error *err);
-/* Parses the head of an HTTP/1.1 request, including the empty line at its end. Errors: as above. */
-ATL_MUST_CHECK enum atl_code backup_request_parse_head(struct backup_request *request, const char *bytes,
-                                                       size_t size, struct atl_error *err);
+/* Copies the target and the credentials from a head. Errors: INVALID, UNIMPLEMENTED. */
+ATL_MUST_CHECK enum atl_code backup_request_read_head(struct backup_request *request,
+                                                      const struct atl_http_head *head,
+                                                      struct atl_error *err);
 /* Merges the query with a form or JSON body. `body` is NULL if it holds data. Errors: INVALID, LIMIT. */
 ATL_MUST_CHECK enum atl_code backup_request_read_params(struct backup_request *request,
                                                         const struct atl_buf *body, struct atl_error *err);

@@ -1,4 +1,4 @@
-/* Ends a session or a download when its account loses the access; see server.h. */
+/* Ends a session or a download when its account loses the access. */
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -50,7 +50,7 @@ static void *watch_access(void *user)
     while (has_access && poll(&stop, 1, CHECK_PERIOD_MS) <= 0)
         has_access = !is_revoked(guard);
     if (!has_access)
-        (void)shutdown(guard->access->connection->socket.fd, SHUT_RDWR); /* the client may have left */
+        (void)shutdown(guard->access->connection->fd, SHUT_RDWR); /* the client may have left */
     backup_connection_close_bus(&guard->own);
     return NULL;
 }

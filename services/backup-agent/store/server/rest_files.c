@@ -70,7 +70,7 @@ static enum atl_code content_init(struct content *content, struct backup_access 
 static enum atl_code send_bytes(void *user, const void *bytes, size_t size, struct atl_error *err)
 {
     const struct content *content = user;
-    if (backup_call_stream(content->access->connection, content->call, bytes, size))
+    if (backup_call_stream(content->access->connection, bytes, size))
         return ATL_OK;
     return atl_fail(err, ATL_E_CANCELLED, NULL, "the client has left");
 }

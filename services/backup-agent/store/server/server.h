@@ -7,17 +7,14 @@
 #include "core/store/rights.h"
 #include "pure/upid.h"
 #include "store/data/writer.h"
-#include "store/server/socket.h"
 
 struct backup_connection {
     const char *node, *run_dir, *state_dir;
-    struct backup_socket socket;
-    struct atl_buf input; /* read and not yet parsed */
-    struct atl_loop *loop;
+    int fd;
+    struct backup_link *link;
+    struct backup_exchange *exchange; /* the current request of HTTP/1.1 */
+    struct atl_loop *loop;            /* of the bus */
     struct atl_bus *bus;
-    /* Set during HTTP/2. A long request calls it often, so that the client does not give up. */
-    void (*keep_alive)(void *user);
-    void *keep_alive_user;
 };
 void backup_connection_close_bus(struct backup_connection *connection);
 
@@ -39,8 +36,7 @@ enum atl_code backup_call_reply(struct backup_call *call, struct json_object *da
 /* Puts the error or the default into `reply`. Returns the content type. */
 const char *backup_call_seal(struct backup_call *call);
 /* Sends the next bytes of a large answer, in HTTP/1.1. Returns false if the client has left. */
-ATL_MUST_CHECK bool backup_call_stream(struct backup_connection *connection, struct backup_call *call,
-                                       const void *bytes, size_t size);
+ATL_MUST_CHECK bool backup_call_stream(struct backup_connection *connection, const void *bytes, size_t size);
 
 /* The user of a call, and the store that it names. */
 struct backup_access {
@@ -154,7 +150,9 @@ void backup_session_end_chunk(struct backup_session *session, const struct backu
 /* Serves any other call. No chunk call may be running. */
 enum atl_code backup_session_serve(struct backup_session *session, struct backup_call *call);
 
-/* Speaks HTTP/2 on the connection until the client leaves. */
-void backup_h2_serve(struct backup_connection *connection, struct backup_session *session);
+/* Serves the requests of an upgraded connection until the client leaves. */
+void backup_link_serve_session(struct backup_link *link, struct backup_session *session);
+/* A long request of a session calls it often, so that the client does not give up. */
+void backup_link_keep_alive(struct backup_link *link);
 
 #endif

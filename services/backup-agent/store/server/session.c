@@ -27,8 +27,7 @@ struct backup_session {
 static void keep_alive(void *user)
 {
     const struct backup_connection *connection = user;
-    if (connection->keep_alive != NULL)
-        connection->keep_alive(connection->keep_alive_user);
+    backup_link_keep_alive(connection->link);
 }
 
 static enum atl_code begin_backup(struct backup_session *session, struct backup_call *call)

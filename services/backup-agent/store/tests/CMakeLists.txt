@@ -3,4 +3,5 @@ atl_unit_test(test_store_kill test_store_kill.c LIBS backup_store_data)
 target_link_options(test_store_kill PRIVATE
   LINKER:--wrap=fsync,--wrap=renameat,--wrap=unlinkat,--wrap=mkdirat,--wrap=sync_file_range)
 atl_fuzzer(fuzz_store_request fuzz_store_request.c LIBS backup_store_core)
-atl_fuzzer(fuzz_store_h2 fuzz_store_h2.c ../server/call.c ../server/h2.c LIBS backup_store_data PkgConfig::STORE_SERVER)
+atl_fuzzer(fuzz_store_h2 fuzz_store_h2.c ../server/call.c ../server/dispatch.c ../server/exchange.c
+  LIBS backup_store_data atl_http_server)

@@ -1,41 +1,40 @@
 /*
- * Fuzzes the HTTP/2 server of a session. The input is the frames after the client's preface. This file
- * replaces the socket and the session: the server answers each request with a reply of the requested size.
+ * Fuzzes the HTTP/2 of a session, through the shared server. The input is the frames after the client's
+ * preface. This file replaces the session: it answers each request with a reply of the requested size.
  */
 #include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
-#include "store/server/server.h"
+#include "store/server/exchange.h"
 
-enum { REPLY_BYTES_MAX = 100000, SLICE_BYTES = 100 };
+enum { REPLY_BYTES_MAX = 100000, SLICE_BYTES = 100, LAST_ROUNDS = 8 };
 
-static const uint8_t *unread;
-static size_t unread_size;
+struct client {
+    int fd;
+    const uint8_t *unsent;
+    size_t unsent_size;
+    int quiet_rounds;
+};
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-void backup_socket_set_timeout(struct backup_socket *socket, atl_ns timeout_ns)
+/* In each round, discards the answers and sends a slice. Leaves a few rounds after the last one. */
+static void on_round(void *user, ATL_UNUSED unsigned int events)
 {
-    socket->deadline = timeout_ns;
-}
+    struct client *client = user;
+    static char answers[1 << 16];
+    while (recv(client->fd, answers, sizeof answers, MSG_DONTWAIT) > 0)
+        continue;
 
-ssize_t backup_socket_read(struct backup_socket *socket, void *bytes, size_t size, int wake_fd)
-{
-    (void)socket, (void)wake_fd;
-    size_t count = unread_size < SLICE_BYTES ? unread_size : SLICE_BYTES;
-    atl_assert(count <= size);
-    if (count == 0)
-        return -1;
-    memcpy(bytes, unread, count);
-    unread += count;
-    unread_size -= count;
-    return (ssize_t)count;
-}
-
-bool backup_socket_write(struct backup_socket *socket, const void *bytes, size_t size)
-{
-    (void)socket;
-    atl_assert(bytes != NULL && size > 0);
-    return true;
+    const size_t size = client->unsent_size < SLICE_BYTES ? client->unsent_size : SLICE_BYTES;
+    const ssize_t sent = send(client->fd, client->unsent, size, MSG_DONTWAIT | MSG_NOSIGNAL);
+    if (sent > 0) {
+        client->unsent += sent;
+        client->unsent_size -= (size_t)sent;
+    } else if (++client->quiet_rounds == LAST_ROUNDS) {
+        (void)shutdown(client->fd, SHUT_RDWR);
+    }
 }
 
 bool backup_session_is_chunk_call(const struct backup_session *session, const struct backup_call *call)
@@ -92,13 +91,24 @@ enum atl_code backup_session_serve(struct backup_session *session, struct backup
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const char preface[] =
-        "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"; /* and empty settings */
-    struct backup_connection connection = {0};
-    atl_buf_add(&connection.input, preface, sizeof preface - 1);
-    unread = data;
-    unread_size = size;
-    backup_h2_serve(&connection, NULL);
-    atl_buf_done(&connection.input);
-    return 0;
+    static const char start[] = "GET /backup HTTP/1.1\r\nHost: x\r\n\r\n"
+                                "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"; /* and empty settings */
+    int fds[2];
+    atl_assert(socketpair(AF_UNIX, SOCK_STREAM, 0, fds) == 0);
+    atl_assert(write(fds[0], start, sizeof start - 1) == sizeof start - 1);
+    struct backup_link link;
+    backup_link_init(&link, true);
+    backup_link_set_timeout(&link, ATL_MINUTE);
+    atl_http_server_take_connection(link.server, fds[1]);
+
+    struct backup_exchange *exchange = backup_link_next(&link);
+    atl_assert(exchange != NULL);
+    backup_exchange_upgrade(exchange, "fuzz");
+    backup_exchange_drop(exchange);
+
+    struct client client = {.fd = fds[0], .unsent = data, .unsent_size = size};
+    (void)atl_loop_fd(link.loop, client.fd, ATL_READ | ATL_WRITE, on_round, &client);
+    backup_link_serve_session(&link, NULL);
+    backup_link_done(&link);
+    return close(client.fd);
 }

@@ -8,6 +8,7 @@
 #include "core/store/marks.h"
 #include "core/store/sync_request.h"
 #include "core/store/upload.h"
+#include "parse_head.h"
 
 enum { IMAGE_BYTES_MAX = 1 << 30 }; /* larger images only cost memory */
 
@@ -73,7 +74,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         const char *end = memmem(text, length, "\r\n\r\n", 4);
         size_t head = end != NULL ? (size_t)(end + 4 - text) : length;
         atl_buf_add(&body, text + head, length - head);
-        if (backup_request_parse_head(&request, text, head, NULL) == ATL_OK &&
+        if (parse_head(&request, text, head) == ATL_OK &&
             backup_request_read_params(&request, &body, NULL) == ATL_OK)
             serve(&upload, &request);
     }

@@ -10,12 +10,13 @@
 #include "core/store/sync_plan.h"
 #include "core/store/sync_request.h"
 #include "core/store/upload.h"
+#include "parse_head.h"
 
 #define REQUEST_AT_EXIT ATL_CLEANUP(backup_request_done)
 
 static enum atl_code parse(struct backup_request *request, const char *head)
 {
-    enum atl_code code = backup_request_parse_head(request, head, strlen(head), NULL);
+    enum atl_code code = parse_head(request, head, strlen(head));
     return code == ATL_OK ? backup_request_read_params(request, NULL, NULL) : code;
 }
 
