@@ -63,15 +63,6 @@ ATL_MUST_CHECK enum atl_code atl_pbs_list_namespaces(struct atl_pbs_client *clie
 ATL_MUST_CHECK enum atl_code atl_pbs_ensure_namespace(struct atl_pbs_client *client, struct atl_error *err);
 
 /* The functions below work in the client's namespace. Lists and their texts live in the arena. */
-struct atl_pbs_group_info {
-    struct atl_pbs_snapshot last; /* type, id, and the time of the newest snapshot */
-    uint64_t backup_count;
-    const char *owner, *comment; /* may be NULL */
-};
-ATL_MUST_CHECK enum atl_code atl_pbs_list_groups(struct atl_pbs_client *client, struct atl_arena *arena,
-                                                 struct atl_pbs_group_info **ret_groups, size_t *ret_count,
-                                                 struct atl_error *err);
-
 struct atl_pbs_snapshot_info {
     struct atl_pbs_snapshot snapshot;
     uint64_t size;
@@ -95,9 +86,6 @@ ATL_MUST_CHECK enum atl_code atl_pbs_get_notes(struct atl_pbs_client *client,
 ATL_MUST_CHECK enum atl_code atl_pbs_set_notes(struct atl_pbs_client *client,
                                                const struct atl_pbs_snapshot *snapshot, const char *notes,
                                                struct atl_error *err);
-ATL_MUST_CHECK enum atl_code atl_pbs_get_protected(struct atl_pbs_client *client,
-                                                   const struct atl_pbs_snapshot *snapshot,
-                                                   bool *ret_protected, struct atl_error *err);
 ATL_MUST_CHECK enum atl_code atl_pbs_set_protected(struct atl_pbs_client *client,
                                                    const struct atl_pbs_snapshot *snapshot, bool is_protected,
                                                    struct atl_error *err);
@@ -110,19 +98,5 @@ ATL_MUST_CHECK enum atl_code atl_pbs_upload_log(struct atl_pbs_client *client,
                                                 const struct atl_pbs_snapshot *snapshot,
                                                 const struct atl_pbs_key *key, const char *text,
                                                 struct atl_error *err);
-
-struct atl_pbs_prune {
-    const char *type, *id;
-    uint32_t keep_last, keep_hourly, keep_daily, keep_weekly, keep_monthly, keep_yearly; /* 0: not set */
-    bool dry_run;
-};
-struct atl_pbs_prune_mark {
-    struct atl_pbs_snapshot snapshot;
-    bool keep, is_protected;
-};
-ATL_MUST_CHECK enum atl_code atl_pbs_prune_group(struct atl_pbs_client *client,
-                                                 const struct atl_pbs_prune *prune, struct atl_arena *arena,
-                                                 struct atl_pbs_prune_mark **ret_marks, size_t *ret_count,
-                                                 struct atl_error *err);
 
 #endif

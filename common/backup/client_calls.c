@@ -1,4 +1,4 @@
-/* The calls of a datastore's REST API: status, namespaces, groups, snapshots and their attributes. */
+/* The calls of a datastore's REST API: status, namespaces, snapshots and their attributes. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -107,29 +107,6 @@ enum atl_code atl_pbs_ensure_namespace(struct atl_pbs_client *client, struct atl
     return ns ? create_namespace(client, ns, err) : ATL_OK;
 }
 
-enum atl_code atl_pbs_list_groups(struct atl_pbs_client *client, struct atl_arena *arena,
-                                  struct atl_pbs_group_info **ret_groups, size_t *ret_count,
-                                  struct atl_error *err)
-{
-    ATL_BUF_AT_EXIT struct atl_buf query = {0};
-    ATL_PBS_JSON_AT_EXIT struct json_object *list = NULL;
-    atl_pbs_query_add_place(&query, client, NULL);
-    ATL_TRY(call_for_list(client, "GET", "groups", &query, &list, err));
-    size_t length = json_object_array_length(list), count = 0;
-    struct atl_pbs_group_info *groups = atl_arena_array(arena, struct atl_pbs_group_info, length + 1);
-    for (size_t i = 0; i < length; i++) {
-        struct json_object *entry = json_object_array_get_idx(list, i);
-        if (!read_snapshot(entry, "last-backup", &groups[count].last))
-            continue;
-        groups[count].backup_count = get_size(entry, "backup-count");
-        groups[count].owner = copy_text(arena, entry, "owner");
-        groups[count++].comment = copy_text(arena, entry, "comment");
-    }
-    *ret_groups = groups;
-    *ret_count = count;
-    return ATL_OK;
-}
-
 static void read_files(struct json_object *list, struct atl_arena *arena, struct atl_pbs_snapshot_info *info)
 {
     size_t length = list ? json_object_array_length(list) : 0;
@@ -224,15 +201,6 @@ enum atl_code atl_pbs_set_notes(struct atl_pbs_client *client, const struct atl_
     return call_attribute(client, snapshot, "notes", notes ? notes : "", NULL, err);
 }
 
-enum atl_code atl_pbs_get_protected(struct atl_pbs_client *client, const struct atl_pbs_snapshot *snapshot,
-                                    bool *ret_protected, struct atl_error *err)
-{
-    ATL_PBS_JSON_AT_EXIT struct json_object *data = NULL;
-    ATL_TRY(call_attribute(client, snapshot, "protected", NULL, &data, err));
-    *ret_protected = json_object_get_boolean(data);
-    return ATL_OK;
-}
-
 enum atl_code atl_pbs_set_protected(struct atl_pbs_client *client, const struct atl_pbs_snapshot *snapshot,
                                     bool is_protected, struct atl_error *err)
 {
@@ -261,36 +229,4 @@ enum atl_code atl_pbs_upload_log(struct atl_pbs_client *client, const struct atl
     atl_pbs_query_add_place(&query, client, snapshot);
     struct atl_pbs_call call = {"POST", "upload-backup-log", true, query.data, &blob};
     return atl_pbs_client_call(client, &call, NULL, err);
-}
-
-enum atl_code atl_pbs_prune_group(struct atl_pbs_client *client, const struct atl_pbs_prune *prune,
-                                  struct atl_arena *arena, struct atl_pbs_prune_mark **ret_marks,
-                                  size_t *ret_count, struct atl_error *err)
-{
-    static const char *const names[] = {"keep-last",   "keep-hourly",  "keep-daily",
-                                        "keep-weekly", "keep-monthly", "keep-yearly"};
-    const uint32_t values[] = {prune->keep_last,   prune->keep_hourly,  prune->keep_daily,
-                               prune->keep_weekly, prune->keep_monthly, prune->keep_yearly};
-    ATL_BUF_AT_EXIT struct atl_buf query = {0};
-    ATL_PBS_JSON_AT_EXIT struct json_object *list = NULL;
-    atl_pbs_query_add_place(&query, client, NULL);
-    atl_pbs_query_add(&query, "backup-type", prune->type);
-    atl_pbs_query_add(&query, "backup-id", prune->id);
-    atl_pbs_query_add(&query, "dry-run", prune->dry_run ? "true" : NULL);
-    for (size_t i = 0; i < ATL_COUNT(names); i++)
-        if (values[i])
-            atl_pbs_query_add_int(&query, names[i], values[i]);
-    ATL_TRY(call_for_list(client, "POST", "prune", &query, &list, err));
-    size_t length = json_object_array_length(list), count = 0;
-    struct atl_pbs_prune_mark *marks = atl_arena_array(arena, struct atl_pbs_prune_mark, length + 1);
-    for (size_t i = 0; i < length; i++) {
-        struct json_object *entry = json_object_array_get_idx(list, i);
-        if (!read_snapshot(entry, "backup-time", &marks[count].snapshot))
-            continue;
-        marks[count].keep = atl_pbs_json_get_flag(entry, "keep");
-        marks[count++].is_protected = atl_pbs_json_get_flag(entry, "protected");
-    }
-    *ret_marks = marks;
-    *ret_count = count;
-    return ATL_OK;
 }

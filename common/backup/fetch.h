@@ -12,7 +12,6 @@ struct atl_pbs_reader {
     const struct atl_pbs_key *key; /* NULL, or the address of key_value */
     struct atl_pbs_key key_value;
     struct atl_pbs_manifest manifest;
-    atomic_bool cancelled;
 };
 
 /* An index of a snapshot. Constant after _init. */

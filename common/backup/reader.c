@@ -22,11 +22,6 @@ static bool locate_session_chunks(void *context, const struct atl_pbs_digest *di
     return atl_pbs_session_locate(context, digests, count, ret_places);
 }
 
-static void cancel_session(void *context)
-{
-    atl_pbs_session_cancel(context);
-}
-
 static void close_session(void *context)
 {
     atl_pbs_session_close(context);
@@ -38,8 +33,8 @@ enum atl_code atl_pbs_reader_open(struct atl_pbs_client *client, const struct at
 {
     struct atl_pbs_session *session = NULL;
     ATL_TRY(atl_pbs_session_open(client, ATL_PBS_SESSION_READER, snapshot, &session, err));
-    struct atl_pbs_source source = {get_session_file, get_session_chunk, cancel_session,
-                                    close_session,    session,           locate_session_chunks};
+    struct atl_pbs_source source = {get_session_file, get_session_chunk, close_session, session,
+                                    locate_session_chunks};
     return atl_pbs_reader_open_source(&source, snapshot, key, ret_reader, err);
 }
 
@@ -79,13 +74,6 @@ enum atl_code atl_pbs_reader_open_source(const struct atl_pbs_source *source,
     else
         atl_pbs_reader_free(reader);
     return code;
-}
-
-void atl_pbs_reader_cancel(struct atl_pbs_reader *reader)
-{
-    reader->cancelled = true;
-    if (reader->source.cancel)
-        reader->source.cancel(reader->source.context);
 }
 
 void atl_pbs_reader_free(struct atl_pbs_reader *reader)
@@ -191,8 +179,6 @@ enum atl_code atl_pbs_archive_fetch_unchecked(const struct atl_pbs_archive *arch
     const struct atl_pbs_reader *reader = archive->reader;
     const struct atl_pbs_digest *digest = &archive->index.digests[position];
     size_t size = atl_pbs_index_length(&archive->index, position);
-    if (reader->cancelled)
-        return atl_fail(err, ATL_E_CANCELLED, NULL, "the transfer was cancelled");
     if (!packer->codec)
         packer->codec = atl_pbs_codec_new(reader->key);
     struct atl_error cause = {0};

@@ -16,8 +16,7 @@ struct atl_pbs_source {
     enum atl_code (*get_file)(void *context, const char *name, struct atl_buf *bytes, struct atl_error *err);
     enum atl_code (*get_chunk)(void *context, const struct atl_pbs_digest *digest, struct atl_buf *bytes,
                                struct atl_error *err);
-    void (*cancel)(void *context); /* may be NULL */
-    void (*close)(void *context);  /* may be NULL */
+    void (*close)(void *context); /* may be NULL */
     void *context;
     /* Gives each chunk a number that follows the order of the store's disk. May be NULL, and may fail. */
     bool (*locate)(void *context, const struct atl_pbs_digest *digests, size_t count, uint64_t *ret_places);
@@ -41,7 +40,6 @@ ATL_MUST_CHECK enum atl_code atl_pbs_reader_open_source(const struct atl_pbs_sou
                                                         const struct atl_pbs_key *key,
                                                         struct atl_pbs_reader **ret_reader,
                                                         struct atl_error *err);
-void atl_pbs_reader_cancel(struct atl_pbs_reader *reader);
 void atl_pbs_reader_free(struct atl_pbs_reader *reader); /* accepts NULL */
 
 const struct atl_pbs_manifest *atl_pbs_reader_manifest(const struct atl_pbs_reader *reader);

@@ -83,6 +83,6 @@ enum atl_code atl_pbs_source_from_folder(const char *store, const char *ns,
         close_folder(folder);
         return ATL_E_ABSENT;
     }
-    *ret_source = (struct atl_pbs_source){get_file, get_chunk, NULL, close_folder, folder, locate_chunks};
+    *ret_source = (struct atl_pbs_source){get_file, get_chunk, close_folder, folder, locate_chunks};
     return ATL_OK;
 }

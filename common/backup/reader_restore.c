@@ -72,10 +72,8 @@ static enum atl_code write_chunk(struct restore_op *op, size_t position, const v
     if (restore->in_order)
         wait_for_turn(op, position);
     if (data)
-        atl_pbs_throttle_wait(&op->throttle, size, &op->archive.reader->cancelled, &op->transfer.failed);
+        atl_pbs_throttle_wait(&op->throttle, size, &op->transfer.failed, &op->transfer.failed);
     ATL_TRY(atl_pbs_transfer_check(&op->transfer, err));
-    if (op->archive.reader->cancelled)
-        return atl_fail(err, ATL_E_CANCELLED, NULL, "the transfer was cancelled");
     ATL_TRY(restore->write(restore->context, atl_pbs_index_start(index, position), data, size, err));
     atl_pbs_transfer_count(&op->transfer, size, !data, fetched_bytes);
     if (restore->in_order)

@@ -92,12 +92,11 @@ ATL_MUST_CHECK enum atl_code atl_pbs_stream_write(struct atl_pbs_stream *stream,
                                                   size_t size, struct atl_error *err);
 /*
  * Ends the current chunk, and appends the chunks `first` to `first + count - 1` of an index from
- * atl_pbs_backup_previous_index(). They begin at the offset that atl_pbs_stream_offset() had before the call.
+ * atl_pbs_backup_previous_index().
  */
 ATL_MUST_CHECK enum atl_code atl_pbs_stream_splice(struct atl_pbs_stream *stream,
                                                    const struct atl_pbs_index *previous, size_t first,
                                                    size_t count, struct atl_error *err);
-uint64_t atl_pbs_stream_offset(const struct atl_pbs_stream *stream); /* bytes written and spliced */
 /* Completes the stream and adds it to the manifest. `ret_written` may be NULL. */
 ATL_MUST_CHECK enum atl_code atl_pbs_stream_finish(struct atl_pbs_stream *stream,
                                                    struct atl_pbs_written *ret_written,

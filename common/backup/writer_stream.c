@@ -147,11 +147,6 @@ enum atl_code atl_pbs_stream_splice(struct atl_pbs_stream *stream, const struct 
     return code;
 }
 
-uint64_t atl_pbs_stream_offset(const struct atl_pbs_stream *stream)
-{
-    return stream->offset;
-}
-
 static enum atl_code end_threads(struct atl_pbs_stream *stream, struct atl_error *err)
 {
     pthread_mutex_lock(&stream->transfer.lock);

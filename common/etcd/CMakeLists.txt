@@ -10,7 +10,7 @@ target_include_directories(atl_etcd_proto PUBLIC ${GEN})
 target_compile_options(atl_etcd_proto PRIVATE -w)
 
 atl_core(atl_etcd_core core.c LIBS atl_etcd_proto)
-atl_library(atl_etcd call.c lease.c watch.c LIBS atl_etcd_core atl_grpc)
+atl_library(atl_etcd call.c watch.c LIBS atl_etcd_core atl_grpc)
 
 atl_unit_test(test_etcd_core tests/test_etcd_core.c LIBS atl_etcd_core)
 atl_fuzzer(fuzz_etcd tests/fuzz_etcd.c LIBS atl_etcd_core)

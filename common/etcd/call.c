@@ -1,4 +1,4 @@
-/* Unary calls, listing and snapshots. */
+/* Unary calls and listing. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -228,40 +228,4 @@ struct atl_etcd_list *atl_etcd_list_new(struct atl_grpc *channel, const struct a
     list->options.prefix = NULL;
     request_page(list);
     return list;
-}
-
-/* --- snapshots --- */
-
-static void on_piece(const uint8_t *bytes, size_t size, void *user)
-{
-    struct atl_etcd_snapshot *snapshot = user;
-    Etcd__SnapshotResponse *piece = etcd__snapshot_response__unpack(NULL, size, bytes);
-    if (piece == NULL)
-        return; /* `whole` decides at the end whether the snapshot is complete */
-    if (piece->blob.len > 0)
-        snapshot->piece(piece->blob.data, piece->blob.len, snapshot->user);
-    snapshot->whole = piece->remaining_bytes == 0;
-    etcd__snapshot_response__free_unpacked(piece, NULL);
-}
-
-static void on_snapshot_end(const struct atl_grpc_end *end, void *user)
-{
-    struct atl_etcd_snapshot *snapshot = user;
-    struct atl_error error = {0};
-    enum atl_code code = end->code;
-    snapshot->call = NULL;
-    if (code != ATL_OK)
-        (void)atl_fail(&error, code, NULL, "%s", end->text);
-    else if (!snapshot->whole)
-        code = atl_fail(&error, ATL_E_IO, NULL, "the snapshot ended before its last byte");
-    snapshot->end(code, &error, snapshot->user);
-}
-
-void atl_etcd_snapshot_start(struct atl_grpc *channel, struct atl_etcd_snapshot *snapshot)
-{
-    snapshot->whole = false;
-    snapshot->call = atl_grpc_call_new(
-        channel,
-        &(const struct atl_grpc_call_options){
-            .method = MAINTENANCE "Snapshot", .message = on_piece, .end = on_snapshot_end, .user = snapshot});
 }

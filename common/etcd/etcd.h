@@ -87,31 +87,4 @@ struct atl_etcd_watch *atl_etcd_watch_new(struct atl_grpc *channel, struct atl_l
                                           const struct atl_etcd_watch_options *options);
 void atl_etcd_watch_free(struct atl_etcd_watch **watch); /* NULL is fine; also within its callbacks */
 
-/* --- leases: for soft state only --- */
-
-struct atl_etcd_lease;
-struct atl_etcd_lease_options {
-    int64_t ttl_s;
-    void (*granted)(int64_t id, void *user); /* called for each new lease, also after a loss */
-    void (*lost)(void *user);                /* the lease expired; a new one is requested */
-    void *user;
-};
-/* Gets a lease, keeps it alive, and gets another when it is lost. */
-struct atl_etcd_lease *atl_etcd_lease_new(struct atl_grpc *channel, struct atl_loop *loop,
-                                          const struct atl_etcd_lease_options *options);
-void atl_etcd_lease_free(struct atl_etcd_lease **lease); /* lets the lease expire; accepts NULL */
-
-/* --- a snapshot of the member's database --- */
-
-/* `piece` receives borrowed bytes in order. `end` is called once, last. Cancel with atl_grpc_cancel(). */
-struct atl_etcd_snapshot {
-    void (*piece)(const uint8_t *bytes, size_t size, void *user);
-    void (*end)(enum atl_code code, const struct atl_error *error, void *user);
-    void *user;
-    struct atl_grpc_call *call;
-    bool whole; /* the last piece has arrived */
-};
-/* The caller sets piece, end and user, and keeps the struct alive until `end` is called. */
-void atl_etcd_snapshot_start(struct atl_grpc *channel, struct atl_etcd_snapshot *snapshot);
-
 #endif

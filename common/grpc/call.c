@@ -233,14 +233,6 @@ enum atl_code atl_grpc_send(struct atl_grpc_call *call, const void *request, siz
     return ATL_OK;
 }
 
-void atl_grpc_finish(struct atl_grpc_call *call)
-{
-    if (call->finished)
-        return;
-    call->finished = true;
-    resume_sending(call);
-}
-
 static void reset_stream(struct atl_grpc_call *call)
 {
     struct atl_grpc_conn *conn = call->conn;

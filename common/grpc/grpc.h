@@ -110,8 +110,6 @@ struct atl_grpc_call *atl_grpc_call_new(struct atl_grpc *channel,
 /* Sends another request on a stream. Errors: ATL_E_LIMIT the send buffer is full. */
 ATL_MUST_CHECK enum atl_code atl_grpc_send(struct atl_grpc_call *call, const void *request, size_t size,
                                            struct atl_error *err);
-/* Closes the sending side of a stream. */
-void atl_grpc_finish(struct atl_grpc_call *call);
 /* Ends the call without a callback and notifies the server. */
 void atl_grpc_cancel(struct atl_grpc_call *call);
 

@@ -20,8 +20,6 @@ static struct {
     int fd; /* journald's socket; 0: not open, so that a zeroed state is valid before atl_log_open() */
     enum atl_level level;
     unsigned long dropped;
-    atl_log_sink_fn *sink;
-    void *sink_user;
 } state;
 
 static const struct {
@@ -77,12 +75,6 @@ void atl_log_close(void)
     state.node = NULL;
     state.level = 0;
     state.dropped = 0;
-}
-
-void atl_log_set_sink(atl_log_sink_fn *fn, void *user)
-{
-    state.sink = fn;
-    state.sink_user = user;
 }
 
 bool atl_log_wants(enum atl_level level)
@@ -167,9 +159,7 @@ static void write_stderr(const struct record *record)
 
 static void write_record(const struct record *record)
 {
-    if (state.sink != NULL)
-        state.sink(record->level, record->event, record->message, state.sink_user);
-    else if (state.fd <= 0)
+    if (state.fd <= 0)
         write_stderr(record);
     else if (!send_journal(record))
         state.dropped++;
@@ -199,7 +189,7 @@ void atl_log_at(const struct atl_log_source *source, enum atl_level level, const
     (void)vsnprintf(message, sizeof message, format, args); /* truncates a long text */
     va_end(args);
     int saved = errno;
-    if (state.dropped > 0 && state.fd > 0 && state.sink == NULL)
+    if (state.dropped > 0 && state.fd > 0)
         report_dropped();
     write_record(&(struct record){.source = source,
                                   .level = level,

@@ -15,11 +15,6 @@ struct atl_arena_chunk {
     _Alignas(16) unsigned char bytes[];
 };
 
-void atl_arena_init(struct atl_arena *arena, size_t limit_bytes)
-{
-    *arena = (struct atl_arena){.limit_bytes = limit_bytes};
-}
-
 void atl_arena_done(struct atl_arena *arena)
 {
     for (struct atl_arena_chunk *chunk = arena->chunk; chunk != NULL;) {
@@ -63,7 +58,6 @@ void *atl_arena_alloc(struct atl_arena *arena, size_t size)
     atl_assert(size < SIZE_MAX / 2);
     size_t rounded = (size + ALIGNMENT - 1) & ~(size_t)(ALIGNMENT - 1);
     arena->used_bytes += rounded;
-    atl_assert(arena->limit_bytes == 0 || arena->used_bytes <= arena->limit_bytes);
     if (arena->chunk == NULL || arena->chunk->size - arena->chunk->used < rounded)
         add_chunk(arena, rounded);
     void *memory = arena->chunk->bytes + arena->chunk->used;

@@ -125,28 +125,6 @@ bool atl_volid_named(const char *text, size_t size, const char *volid)
     return false;
 }
 
-/* "nodes/NODE/lxc/100.conf" -> 100. 0: another file, or a file of another node than the given one. */
-static uint32_t guest_of_path(const char *path, const char *node)
-{
-    if (!atl_text_begins(path, "nodes/"))
-        return 0;
-    size_t length = strcspn(path + 6, "/");
-    const char *kind = path + 6 + length;
-    if (node != NULL && (strlen(node) != length || strncmp(path + 6, node, length) != 0))
-        return 0;
-    if (!atl_text_begins(kind, "/lxc/") && !atl_text_begins(kind, "/qemu-server/"))
-        return 0;
-    const char *file = strchr(kind + 1, '/') + 1;
-    return strcmp(file + strcspn(file, "."), ".conf") == 0 ? guest_id(file, '.') : 0;
-}
-
-void atl_volid_search_file(struct atl_volid_search *search, const char *path, const char *text, size_t size)
-{
-    uint32_t guest = search->found == 0 ? guest_of_path(path, search->node) : 0;
-    if (guest != 0 && guest != search->except && atl_volid_named(text, size, search->volid))
-        search->found = guest;
-}
-
 uint64_t atl_volid_image_bytes(uint64_t used_bytes)
 {
     const uint64_t gib = UINT64_C(1) << 30;

@@ -1,4 +1,4 @@
-/* Any bytes as a volume id (the first line), as a path, and as the configuration of a guest. */
+/* Any bytes as a volume id (the first line), and as the configuration of a guest. */
 #include <string.h>
 
 #include "pure/arena.h"
@@ -11,9 +11,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     char *volid = atl_arena_strndup(&arena, (const char *)data, size);
     volid[strcspn(volid, "\n")] = '\0';
-    struct atl_volid_search search = {.volid = volid, .node = "a"};
-    atl_volid_search_file(&search, volid, (const char *)data, size);
-    atl_volid_search_file(&search, "nodes/a/lxc/100.conf", (const char *)data, size);
+    (void)atl_volid_named((const char *)data, size, volid);
     atl_assert(atl_volid_owner(volid) == 0 || atl_volid_same(volid, volid));
     return 0;
 }

@@ -114,26 +114,6 @@ static void without_journald_it_is_one_clean_line_on_stderr(void **state)
     (void)close(fds[1]);
 }
 
-static void record_event(enum atl_level level, const char *event, const char *message, void *user)
-{
-    (void)level;
-    (void)message;
-    char *seen = user;
-    (void)snprintf(seen + strlen(seen), 16, "%s", event);
-}
-
-static void a_sink_receives_the_events(void **state)
-{
-    (void)state;
-    char seen[64] = "";
-    atl_log_set_sink(record_event, seen);
-    atl_log(ATL_ERROR, "one", "x");
-    atl_log(ATL_DEBUG, "no", "x");
-    atl_log(ATL_INFO, "two", "x");
-    atl_log_set_sink(NULL, NULL);
-    assert_string_equal(seen, "onetwo");
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -142,7 +122,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_full_journal_does_not_block_and_losses_are_reported, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(without_journald_it_is_one_clean_line_on_stderr, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_sink_receives_the_events, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

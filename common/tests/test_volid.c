@@ -41,24 +41,6 @@ static void every_spelling_in_a_file_is_found(void **state)
             fail_msg("wrong answer for %s", cases[i].text);
 }
 
-static uint32_t found_in(const char *path, const char *node)
-{
-    static const char text[] = "unused0: " DISK "\n";
-    struct atl_volid_search search = {.volid = DISK, .except = 100, .node = node};
-    atl_volid_search_file(&search, path, text, strlen(text));
-    return search.found;
-}
-
-static void only_other_guests_that_can_reach_the_volume_count(void **state)
-{
-    (void)state;
-    assert_int_equal(found_in("nodes/a/lxc/101.conf", "a"), 101);
-    assert_int_equal(found_in("nodes/b/qemu-server/102.conf", NULL), 102);
-    assert_int_equal(found_in("nodes/ab/qemu-server/102.conf", "a"), 0);
-    assert_int_equal(found_in("nodes/a/qemu-server/100.conf", NULL), 0);
-    assert_int_equal(found_in("nodes/a/lxc/101.conf.old", NULL), 0);
-}
-
 static void the_copy_of_a_full_folder_has_room(void **state)
 {
     (void)state;
@@ -79,7 +61,6 @@ int main(void)
         cmocka_unit_test(the_folder_decides_who_owns_a_volume),
         cmocka_unit_test(the_copy_of_a_full_folder_has_room),
         cmocka_unit_test(every_spelling_in_a_file_is_found),
-        cmocka_unit_test(only_other_guests_that_can_reach_the_volume_count),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -131,15 +131,3 @@ void backup_task_reply(struct backup_agent *agent, struct atl_request *request, 
 {
     atl_task_reply(agent->tasks, request, (struct atl_task_start){.type = type, .id = id, .spec = spec});
 }
-
-enum atl_code backup_task_begin(struct backup_agent *agent, const char *type, const char *id,
-                                const ProtobufCMessage *spec, char ret_upid[ATL_UPID_MAX],
-                                struct atl_error *err)
-{
-    uint8_t request_id[ATL_REQUEST_ID_SIZE];
-    if (!atl_random_bytes(request_id, sizeof request_id))
-        return atl_fail(err, ATL_E_IO, NULL, "the kernel gave no random bytes");
-    const struct atl_task_start start = {
-        .type = type, .id = id, .user = "root@pam", .spec = spec, .request_id = request_id};
-    return atl_task_start(agent->tasks, &start, ret_upid, err);
-}

@@ -58,9 +58,4 @@ const struct atl_task_type *backup_task_types(size_t *ret_count);
 void backup_task_reply(struct backup_agent *agent, struct atl_request *request, const char *type,
                        const char *id, const ProtobufCMessage *spec);
 
-/* Starts a task as root@pam without a request, for example on a schedule. */
-ATL_MUST_CHECK enum atl_code backup_task_begin(struct backup_agent *agent, const char *type, const char *id,
-                                               const ProtobufCMessage *spec, char ret_upid[ATL_UPID_MAX],
-                                               struct atl_error *err);
-
 #endif

@@ -15,14 +15,16 @@ static const char *fake_first = "10000";
 static const char *fake_containers = "0";
 
 static const struct atl_program_option program_options[] = {
-    {"driver", "NAME", "driver for virtual machines: libvirt or fake", &options.driver, NULL},
+    {"driver", "NAME", "driver for virtual machines: libvirt, or fake in a build for tests", &options.driver,
+     NULL},
     {"libvirt-uri", "URI", "libvirt connection URI", &options.libvirt_uri, NULL},
     {"accel", "MODE", "accelerator: auto (test KVM with a boot probe), kvm or tcg", &options.accel, NULL},
     {"qemu-user", "NAME", "user that QEMU runs as", &options.qemu_user, NULL},
     {"lxc-path", "DIR", "folder of liblxc's files; default: below the state folder", &options.lxc_path, NULL},
     {"fake-guests", "COUNT", "number of virtual machines that the fake driver simulates", &fake_guests, NULL},
     {"fake-first", "ID", "id of the first simulated virtual machine", &fake_first, NULL},
-    {"lxc-driver", "NAME", "driver for containers: lxc or fake", &options.lxc_driver, NULL},
+    {"lxc-driver", "NAME", "driver for containers: lxc, or fake in a build for tests", &options.lxc_driver,
+     NULL},
     {"fake-containers", "COUNT", "number of containers that the fake driver simulates", &fake_containers,
      NULL},
 };

@@ -10,8 +10,7 @@ static const char *certificate_life;
 static const char *history_step;
 
 static const struct atl_program_option program_options[] = {
-    {"engine", "KIND", "backend that stores the tree: sqlite, etcd, or memory for tests",
-     &options.backend.kind, NULL},
+    {"engine", "KIND", "backend that stores the tree: sqlite or etcd", &options.backend.kind, NULL},
     {"etcd", "LIST", "etcd: comma-separated ADDRESS:PORT of its members", &options.backend.endpoints, NULL},
     {"etcd-ca", "FILE", "etcd: CA certificate (PEM); without it TLS is off", &options.backend.ca_file, NULL},
     {"etcd-cert", "FILE", "etcd: client certificate (PEM)", &options.backend.cert_file, NULL},

@@ -13,7 +13,7 @@ import time
 import unittest
 
 import support_path  # noqa: F401
-from support.paths import TOP
+from support.crash_points import find_points
 from support.skips import FULL, require_root
 from support.testbed import Testbed
 from support.wait import wait_until
@@ -21,12 +21,21 @@ from support.witness import Witness
 
 NAME = f"crash{os.getpid()}"
 FILE = "crash-at"
+POINTS = [
+    "create-wiped", "create-files", "create-places", "create-decided", "move-started", "move-cleaned", "move-loading",
+    "move-loaded", "move-verified", "move-switched", "move-member", "join-wiped", "join-answered", "join-files",
+    "join-decided", "join-etcd", "join-vote", "bring-started", "bring-stored", "bring-member", "admit-learner",
+    "admit-recorded", "admit-promoted", "remove-member", "remove-stored", "rotate-made", "rotate-spread", "rotate-used",
+    "rotate-resealed", "rotate-dropped", "witness-learner", "witness-recorded", "witness-promoted", "witness-removed",
+    "witness-forgotten", "enter-asks", "enter-answered", "enter-files", "enter-complete", "take-emptied", "take-copied",
+    "take-decided", "take-done", "renew-ca", "renew-certificate", "quit-decided"]
 ON_WITNESS = ("enter", "take", "renew", "quit")
 
 
 def all_points():
-    with open(os.path.join(TOP, "services", "config-store", "cluster", "crash.c"), encoding="utf-8") as source:
-        return re.findall(r'\[CONFIG_CRASH_\w+\] = "([a-z-]+)"', source.read())
+    """Returns the points in the order of a cluster's life. A point in the sources that is missing here fails the test."""
+    assert sorted(POINTS) == find_points("services/config-store/cluster")
+    return POINTS
 
 
 def chosen_points():

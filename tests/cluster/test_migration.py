@@ -11,8 +11,8 @@ import unittest
 
 import support_path  # noqa: F401
 from support import spice
+from support.crash_points import find_points
 from support.deploy import NodeError, guests
-from support.paths import TOP
 from support.rest import ApiError, TaskError
 from support.skips import FULL, require_root
 from support.testbed import Testbed
@@ -24,8 +24,7 @@ LEFTOVER = f'<domain type="qemu"><name>atoll-{VM}</name><memory>16384</memory><o
 
 
 def all_points():
-    with open(os.path.join(TOP, "services", "compute-agent", "migration", "crash.c"), encoding="utf-8") as source:
-        return re.findall(r'\[COMPUTE_CRASH_VM_\w+\] = "vm-([a-z-]+)"', source.read())
+    return [point.removeprefix("vm-") for point in find_points("services/compute-agent/migration", "vm-")]
 
 
 def chosen(points, count):

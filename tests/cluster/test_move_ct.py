@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Container migration: offline and with a restart, with all data and a bandwidth limit. Invalid requests change nothing.
 
-A migration is also stopped, disconnected, and killed at each crash point (services/compute-agent/migration/crash.c). Afterwards
+A migration is also stopped, disconnected, and killed at each crash point (services/compute-agent/guest/crash.h). Afterwards
 the container is on exactly one node, runs if it ran before, and has no leftovers anywhere."""
 import os
 import random
@@ -13,6 +13,7 @@ import time
 import unittest
 
 import support_path  # noqa: F401
+from support.crash_points import find_points
 from support.deploy import NodeError, guests
 from support.paths import TOP
 from support.rest import ApiError, TaskError
@@ -26,8 +27,7 @@ ROLLBACK_POINTS = ("ct-taken-back", "ct-up-again")
 
 def crash_points():
     """Returns all points in a full run, otherwise two random ones. ATL_SEED repeats the choice."""
-    with open(os.path.join(TOP, "services", "compute-agent", "migration", "crash.c"), encoding="utf-8") as source:
-        points = re.findall(r'\[COMPUTE_CRASH_CT_\w+\] = "([a-z-]+)"', source.read())
+    points = find_points("services/compute-agent/migration", "ct-")
     assert len(points) > 7, points
     if FULL:
         return points

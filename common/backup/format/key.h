@@ -56,13 +56,4 @@ ATL_MUST_CHECK enum atl_code atl_pbs_key_texts_each(const char *text, atl_pbs_ke
 /* Appends the JSON text of a key file without a passphrase. */
 void atl_pbs_key_to_text(const struct atl_pbs_key *key, struct atl_buf *out);
 
-struct atl_pbs_key_lock {
-    const char *passphrase;
-    uint8_t salt[32]; /* random */
-    uint8_t iv[16];   /* random */
-};
-/* Appends the JSON text of a key file that needs a passphrase. Uses scrypt with 64 MiB of memory. */
-void atl_pbs_key_to_locked_text(const struct atl_pbs_key *key, const struct atl_pbs_key_lock *lock,
-                                struct atl_buf *out);
-
 #endif

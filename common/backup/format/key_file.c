@@ -11,8 +11,6 @@
 
 enum {
     BINARY_MAX = 96, /* the longest member in base64, decoded */
-    SCRYPT_N = 65536,
-    SCRYPT_R = 8,
     SCRYPT_MEMORY_MAX = 256 << 20,
     SCRYPT_P_MAX = 16,
     PBKDF2_ROUNDS_MAX = 10000000,
@@ -152,42 +150,16 @@ enum atl_code atl_pbs_key_texts_each(const char *text, atl_pbs_key_text_fn *fn, 
     return code;
 }
 
-/* Takes `kdf`, which may be NULL. */
-static void write_file(const struct atl_pbs_key *key, struct json_object *kdf, const void *data, size_t size,
-                       struct atl_buf *out)
+void atl_pbs_key_to_text(const struct atl_pbs_key *key, struct atl_buf *out)
 {
     char created[ATL_PBS_TIME_TEXT_SIZE], fingerprint[ATL_PBS_FINGERPRINT_TEXT_SIZE];
     atl_pbs_time_to_text(key->created, created);
     atl_pbs_fingerprint_to_text(&key->fingerprint, fingerprint);
     ATL_PBS_JSON_AT_EXIT struct json_object *file = json_object_new_object();
-    json_object_object_add(file, "kdf", kdf);
+    json_object_object_add(file, "kdf", NULL);
     atl_pbs_json_set_text(file, "created", created);
     atl_pbs_json_set_text(file, "modified", created);
-    set_binary(file, "data", data, size);
+    set_binary(file, "data", key->secret, sizeof key->secret);
     atl_pbs_json_set_text(file, "fingerprint", fingerprint);
     atl_buf_text(out, atl_pbs_json_to_text(file));
-}
-
-void atl_pbs_key_to_text(const struct atl_pbs_key *key, struct atl_buf *out)
-{
-    write_file(key, NULL, key->secret, sizeof key->secret, out);
-}
-
-void atl_pbs_key_to_locked_text(const struct atl_pbs_key *key, const struct atl_pbs_key_lock *lock,
-                                struct atl_buf *out)
-{
-    struct json_object *kdf = json_object_new_object(), *scrypt = json_object_new_object();
-    atl_pbs_json_set_int(scrypt, "n", SCRYPT_N);
-    atl_pbs_json_set_int(scrypt, "r", SCRYPT_R);
-    atl_pbs_json_set_int(scrypt, "p", 1);
-    set_binary(scrypt, "salt", lock->salt, sizeof lock->salt);
-    json_object_object_add(kdf, "Scrypt", scrypt);
-    uint8_t outer[ATL_PBS_KEY_BYTES];
-    bool derived = derive_secret(kdf, lock->passphrase, outer);
-    atl_assert(derived);
-    struct locked_secret locked = {0};
-    memcpy(locked.seal.iv, lock->iv, sizeof locked.seal.iv);
-    atl_pbs_encrypt(outer, &locked.seal, key->secret, sizeof key->secret, locked.secret);
-    OPENSSL_cleanse(outer, sizeof outer);
-    write_file(key, kdf, &locked, sizeof locked, out);
 }

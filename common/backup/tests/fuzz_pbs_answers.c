@@ -23,10 +23,7 @@ enum atl_code answer_call(struct atl_pbs_client *client, const struct atl_pbs_ca
 
 static void read_lists(struct atl_pbs_client *client, struct atl_arena *arena)
 {
-    const struct atl_pbs_prune prune = {.type = "vm", .id = "100"};
     struct atl_pbs_snapshot_info *snapshots = NULL;
-    struct atl_pbs_group_info *groups = NULL;
-    struct atl_pbs_prune_mark *marks = NULL;
     const char **names = NULL;
     size_t count = 0;
     if (atl_pbs_list_snapshots(client, NULL, NULL, arena, &snapshots, &count, NULL) == ATL_OK)
@@ -35,8 +32,6 @@ static void read_lists(struct atl_pbs_client *client, struct atl_arena *arena)
     if (atl_pbs_list_namespaces(client, arena, &names, &count, NULL) == ATL_OK)
         for (size_t i = 0; i < count; i++)
             atl_assert(atl_pbs_namespace_valid(names[i]));
-    (void)!atl_pbs_list_groups(client, arena, &groups, &count, NULL);
-    (void)!atl_pbs_prune_group(client, &prune, arena, &marks, &count, NULL);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -48,13 +43,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf notes = {0};
     struct atl_pbs_status status;
-    bool is_protected = false;
     enum atl_code code = client != NULL ? ATL_OK : atl_pbs_client_new(&repository, &client, NULL);
     atl_assert(code == ATL_OK);
     answer = atl_arena_strndup(&arena, (const char *)data, size);
     read_lists(client, &arena);
     (void)!atl_pbs_get_status(client, &status, NULL);
     (void)!atl_pbs_get_notes(client, &snapshot, &notes, NULL);
-    (void)!atl_pbs_get_protected(client, &snapshot, &is_protected, NULL);
     return 0;
 }

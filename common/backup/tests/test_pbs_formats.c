@@ -202,10 +202,6 @@ static void key_files_come_back_with_and_without_a_passphrase(void **state)
     assert_memory_equal(&read, &key, sizeof key);
     strstr(text.data, "AAEC")[0] = 'B';
     assert_int_equal(atl_pbs_key_from_text(text.data, NULL, &read, NULL), ATL_E_INVALID);
-    atl_buf_reset(&text);
-    atl_pbs_key_to_locked_text(&other_key, &(struct atl_pbs_key_lock){.passphrase = "open"}, &text);
-    assert_int_equal(atl_pbs_key_from_text(text.data, "open", &read, NULL), ATL_OK);
-    assert_memory_equal(&read, &other_key, sizeof key);
     assert_int_equal(atl_pbs_key_from_text(known_locked_key, NULL, &read, NULL), ATL_E_UNAUTHENTICATED);
     assert_int_equal(atl_pbs_key_from_text(known_locked_key, "shut", &read, NULL), ATL_E_UNAUTHENTICATED);
     assert_int_equal(atl_pbs_key_from_text(known_locked_key, "open", &read, NULL), ATL_OK);

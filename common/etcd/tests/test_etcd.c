@@ -97,8 +97,6 @@ static void on_answer(const struct atl_etcd_answer *answer, void *user)
         got->count = ((const Etcd__MemberListResponse *)answer->message)->n_members;
     } else if (type == &etcd__member_add_response__descriptor) {
         got->id = ((const Etcd__MemberAddResponse *)answer->message)->member->id;
-    } else if (type == &etcd__lease_grant_response__descriptor) {
-        got->id = (uint64_t)((const Etcd__LeaseGrantResponse *)answer->message)->id;
     } else if (type == &etcd__status_response__descriptor) {
         got->count = (size_t)((const Etcd__StatusResponse *)answer->message)->db_size;
     } else if (type == &etcd__alarm_response__descriptor) {
@@ -364,75 +362,7 @@ static void large_answers_come_in_parts(void **state)
     free(big);
 }
 
-/* --- leases, upkeep, members --- */
-
-struct leased {
-    int64_t id;
-    unsigned int grants;
-    bool granted;
-    bool lost;
-};
-
-static void on_grant(int64_t id, void *user)
-{
-    struct leased *leased = user;
-    leased->id = id;
-    leased->grants++;
-    leased->granted = true;
-}
-
-static void on_lost(void *user)
-{
-    struct leased *leased = user;
-    leased->lost = true;
-    leased->granted = false;
-}
-
-static void a_lease_is_kept_and_replaced_when_it_is_lost(void **state)
-{
-    struct fixture *f = *state;
-    struct leased leased = {.id = 0};
-    struct atl_etcd_lease *lease =
-        atl_etcd_lease_new(f->channel, f->loop,
-                           &(const struct atl_etcd_lease_options){
-                               .ttl_s = 1, .granted = on_grant, .lost = on_lost, .user = &leased});
-    assert_true(etcd_fixture_wait(f->etcd, &leased.granted));
-    Etcd__PutRequest request = ETCD__PUT_REQUEST__INIT;
-    request.key = data("leased");
-    request.value = data("soft");
-    request.lease = leased.id;
-    assert_int_equal(call_and_wait(f, ATL_ETCD_PUT, &request.base).code, ATL_OK);
-    for (atl_ns until = atl_clock_monotonic() + 3 * ATL_SECOND; atl_clock_monotonic() < until;)
-        atl_loop_step(f->loop, 50 * ATL_MS);
-    assert_int_equal(leased.grants, 1);
-    assert_int_equal(get(f, "leased", 0, false).count, 1); /* outlived its second */
-    Etcd__LeaseRevokeRequest revoke = ETCD__LEASE_REVOKE_REQUEST__INIT;
-    revoke.id = leased.id;
-    assert_int_equal(call_and_wait(f, ATL_ETCD_LEASE_REVOKE, &revoke.base).code, ATL_OK);
-    assert_true(etcd_fixture_wait(f->etcd, &leased.lost));
-    assert_true(etcd_fixture_wait(f->etcd, &leased.granted));
-    assert_int_equal(leased.grants, 2);
-    atl_etcd_lease_free(&lease);
-}
-
-struct snapped {
-    bool done;
-    enum atl_code code;
-    size_t bytes;
-};
-
-static void on_piece(const uint8_t *bytes, size_t size, void *user)
-{
-    (void)bytes;
-    ((struct snapped *)user)->bytes += size;
-}
-
-static void on_snapped(enum atl_code code, const struct atl_error *error, void *user)
-{
-    (void)error;
-    ((struct snapped *)user)->done = true;
-    ((struct snapped *)user)->code = code;
-}
+/* --- upkeep, members --- */
 
 static void a_member_is_kept_up(void **state)
 {
@@ -456,12 +386,6 @@ static void a_member_is_kept_up(void **state)
     assert_int_equal(call_and_wait(f, ATL_ETCD_ALARM, &alarms.base).code, ATL_OK);
     assert_int_equal(put(f, "k", "v").code, ATL_OK);
     assert_int_equal(call_and_wait(f, ATL_ETCD_MEMBER_LIST, &members.base).count, 1);
-    struct snapped snapped = {.done = false};
-    struct atl_etcd_snapshot snapshot = {.piece = on_piece, .end = on_snapped, .user = &snapped};
-    atl_etcd_snapshot_start(f->channel, &snapshot);
-    assert_true(etcd_fixture_wait(f->etcd, &snapped.done));
-    assert_int_equal(snapped.code, ATL_OK);
-    assert_true(snapped.bytes > 4096);
 }
 
 static void a_member_joins_as_learner_and_is_promoted(void **state)
@@ -586,7 +510,6 @@ int main(void)
         ONE(a_watch_survives_a_restart_of_etcd),
         ONE(a_watch_reports_a_compacted_revision),
         ONE(large_answers_come_in_parts),
-        ONE(a_lease_is_kept_and_replaced_when_it_is_lost),
         ONE(a_member_is_kept_up),
         ONE(a_member_joins_as_learner_and_is_promoted),
         THREE(the_death_of_a_member_is_survived),

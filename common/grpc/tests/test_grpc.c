@@ -252,9 +252,8 @@ static void a_stream_goes_both_ways(void **state)
             atl_loop_step(f->loop, 10 * ATL_MS);
         assert_int_equal(seen.messages, i);
     }
-    atl_grpc_finish(open);
-    wait_for(f, &seen.ended);
-    assert_int_equal(seen.end.code, ATL_OK);
+    assert_false(seen.ended);
+    atl_grpc_cancel(open);
     assert_string_equal(seen.bytes, "abcdabcdabcdabcdabcd");
 }
 

@@ -12,11 +12,6 @@ static const struct {
     [ATL_HTTP_POOL_ANSWERS] = {256 << 20, 256 << 10},
 };
 
-size_t atl_http_pool_size(enum atl_http_pool pool)
-{
-    return pools[pool].size;
-}
-
 bool atl_http_shares_allow(const struct atl_http_accounts *accounts, enum atl_http_pool pool, size_t more)
 {
     size_t weight = accounts->total->held[pool] + accounts->client->held[pool] + more;

@@ -30,8 +30,6 @@ struct atl_http_accounts {
     struct atl_http_usage *connection;
 };
 
-size_t atl_http_pool_size(enum atl_http_pool pool);
-
 bool atl_http_shares_allow(const struct atl_http_accounts *accounts, enum atl_http_pool pool, size_t more);
 
 /* Sets the amount of a pool that `own` holds, in all accounts. It does not check the limits. */

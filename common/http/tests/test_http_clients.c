@@ -71,7 +71,7 @@ static void a_flood_leaves_room_for_others(void **state)
     (void)state;
     struct atl_http_usage total = {{0}};
     struct atl_http_usage clients[100] = {{{0}}};
-    size_t size = atl_http_pool_size(ATL_HTTP_POOL_BODIES);
+    const size_t size = 128 << 20; /* of the pool, as the manual gives it */
     for (int i = 0; i < 100; i++)
         (void)reserve_bodies(&total, &clients[0], 4096, 100000);
     assert_in_range(total.held[ATL_HTTP_POOL_BODIES], size / 4, size / 2);

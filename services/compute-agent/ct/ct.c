@@ -552,7 +552,7 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
     char prefix[COMPUTE_GUEST_PATH_MAX];
     const struct compute_ct_driver *driver = compute_ct_driver_find(compute->options.lxc_driver);
     if (driver == NULL)
-        return atl_fail(err, ATL_E_INVALID, "lxc-driver", "unknown driver '%s'; use lxc or fake",
+        return atl_fail(err, ATL_E_INVALID, "lxc-driver", "unknown driver '%s'; use lxc",
                         compute->options.lxc_driver);
     struct compute_ct_module *module = atl_new0(struct compute_ct_module);
     module->compute = compute;

@@ -63,6 +63,7 @@ struct compute_volume_driver {
 
 struct compute_driver {
     const char *name;
+    bool is_fake;                                /* it runs no processes, and needs no bridges */
     const struct compute_volume_driver *volumes; /* NULL if unsupported */
     enum atl_code (*open)(const struct compute_driver_options *options, void **ret_self,
                           struct atl_error *err);
@@ -127,7 +128,6 @@ struct compute_driver {
 };
 
 extern const struct compute_driver compute_libvirt_driver;
-extern const struct compute_driver compute_fake_driver;
 
 /* Loads and initialises libvirt before its first use, if it is installed. */
 void compute_libvirt_preload(void);

@@ -63,9 +63,3 @@ const struct compute_ct_driver compute_ct_real_driver = {
     .use = compute_ct_usage,
     .interfaces = compute_ct_interfaces,
 };
-
-const struct compute_ct_driver *compute_ct_driver_find(const char *name)
-{
-    static const struct compute_ct_driver *const all[] = {&compute_ct_real_driver, &compute_ct_fake_driver};
-    return ATL_FIND_POINTER(all, ATL_COUNT(all), name, name);
-}

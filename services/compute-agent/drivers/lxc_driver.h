@@ -54,7 +54,6 @@ struct compute_ct_driver {
 };
 
 extern const struct compute_ct_driver compute_ct_real_driver; /* "lxc" */
-extern const struct compute_ct_driver compute_ct_fake_driver; /* "fake" */
 
 /* Returns the driver with this name, or NULL. */
 const struct compute_ct_driver *compute_ct_driver_find(const char *name);

@@ -1,10 +1,4 @@
-/*
- * Crash points, at which tests kill a worker.
- *
- * To arm points, root writes their names, one per line, to STATE/compute-agent/crash-at. When a worker
- * reaches the point on the first line, it removes the line and kills itself. With "hold" after the name, it
- * stops until it receives SIGCONT.
- */
+/* Crash points of workers. Root arms them in STATE/compute-agent/crash-at, as io/crash.h describes. */
 #ifndef COMPUTE_GUEST_CRASH_H
 #define COMPUTE_GUEST_CRASH_H
 

@@ -4,8 +4,8 @@
 #include <time.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "guest/crash.h"
 #include "guest/task_volumes.h"
-#include "migration/crash.h"
 #include "migration/task_ct.h"
 #include "pure/text.h"
 
@@ -155,7 +155,7 @@ static enum atl_code send_volume(struct compute_ct_move_op *move_op, struct comp
     if (snapshot != NULL && strcmp(receiver->volid, move->to_volid) != 0)
         return atl_fail(err, ATL_E_STATE, move->name,
                         "the target cannot receive snapshots; upgrade it first");
-    compute_crash_at(worker->task, COMPUTE_CRASH_CT_OFFERED);
+    compute_crash_at_step(worker->task, "ct-offered");
     ATL_TRY(compute_ct_move_save_notes(move_op, err));
     Atoll__Storage__V1__SendRequest request = pb_storage_send_request();
     request.volid = atl_arena_strdup(&worker->arena, move->volid);
@@ -169,7 +169,7 @@ static enum atl_code send_volume(struct compute_ct_move_op *move_op, struct comp
     ATL_TRY(atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Send, &request.base, 0, &worker->arena,
                           &output, err));
     char *job = ((const Atoll__Storage__V1__SendReply *)output)->job;
-    compute_crash_at(worker->task, COMPUTE_CRASH_CT_SENDING);
+    compute_crash_at_step(worker->task, "ct-sending");
     enum atl_code code = wait_sent(move_op, move, job, err);
     if (code != ATL_OK) {
         compute_guest_cancel_copy(&move_op->worker->guest, job);

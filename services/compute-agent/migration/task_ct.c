@@ -10,9 +10,9 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/ct/volume.h"
 #include "ct/hooks.h"
+#include "guest/crash.h"
 #include "io/loop.h"
 #include "io/wait.h"
-#include "migration/crash.h"
 #include "migration/hooks.h"
 #include "migration/module.h"
 #include "migration/task_ct.h"
@@ -245,13 +245,13 @@ static enum atl_code update_replica(struct compute_ct_move_op *move_op, struct a
 static enum atl_code transfer_guest(struct compute_ct_move_op *move_op, struct atl_error *err)
 {
     struct compute_ct_task *worker = move_op->worker;
-    compute_crash_at(worker->task, COMPUTE_CRASH_CT_LOCKED);
+    compute_crash_at_step(worker->task, "ct-locked");
     ATL_TRY(compute_move_hooks.suspend_runs(&worker->guest, err));
     enum atl_code code = ATL_OK;
     if (move_op->was_running) {
         atl_task_log(worker->task, "shutdown CT %" PRIu32, worker->vmid);
         code = compute_ct_halt_guest(worker, true, err);
-        compute_crash_at(worker->task, COMPUTE_CRASH_CT_STOPPED);
+        compute_crash_at_step(worker->task, "ct-stopped");
     }
     if (code == ATL_OK)
         code = update_replica(move_op, err);
@@ -261,7 +261,7 @@ static enum atl_code transfer_guest(struct compute_ct_move_op *move_op, struct a
         code = atl_fail(err, ATL_E_CANCELLED, NULL, "interrupted by signal");
     if (code != ATL_OK)
         return code;
-    compute_crash_at(worker->task, COMPUTE_CRASH_CT_SENT);
+    compute_crash_at_step(worker->task, "ct-sent");
     return hand_over(move_op, err);
 }
 
@@ -359,16 +359,16 @@ static void release_shared_volumes(struct compute_ct_move_op *move_op)
 static void finish_migration(struct compute_ct_move_op *move_op)
 {
     struct compute_ct_task *worker = move_op->worker;
-    compute_crash_at(worker->task, COMPUTE_CRASH_CT_HANDED_OVER);
+    compute_crash_at_step(worker->task, "ct-handed-over");
     atl_task_log(worker->task, "CT %" PRIu32 " belongs to node '%s' now", worker->vmid, move_op->target);
     if (move_op->was_running)
         start_on_target(move_op);
-    compute_crash_at(worker->task, COMPUTE_CRASH_CT_STARTED_ON_TARGET);
+    compute_crash_at_step(worker->task, "ct-awake");
     release_shared_volumes(move_op);
     free_source_volumes(move_op);
     compute_move_hooks.finish_ct_move(move_op);
     worker->driver->clean(&worker->host, worker->vmid);
-    compute_crash_at(worker->task, COMPUTE_CRASH_CT_FREED);
+    compute_crash_at_step(worker->task, "ct-freed");
 }
 
 static enum atl_code start_again(struct compute_ct_task *worker, struct atl_error *err)
@@ -389,11 +389,11 @@ static void roll_back(struct compute_ct_move_op *move_op)
     struct atl_error error = {0};
     worker->to_the_end = true;
     compute_ct_move_clean_target(move_op);
-    compute_crash_at(worker->task, COMPUTE_CRASH_CT_ROLLED_BACK);
+    compute_crash_at_step(worker->task, "ct-taken-back");
     if (move_op->was_running && start_again(worker, &error) != ATL_OK)
         atl_task_warn(worker->task, "CT %" PRIu32 " could not be started here again: %s", worker->vmid,
                       error.text);
-    compute_crash_at(worker->task, COMPUTE_CRASH_CT_RESTARTED);
+    compute_crash_at_step(worker->task, "ct-up-again");
     enum atl_code code = compute_ct_read_config(worker, &error);
     if (code == ATL_OK) {
         compute_ct_doc_set_lock(&worker->doc, NULL);
@@ -444,7 +444,7 @@ static enum atl_code check_and_lock(struct compute_ct_move_op *move_op, struct a
         code = compute_ct_move_save_notes(move_op, err);
     if (code != ATL_OK)
         return code;
-    compute_crash_at(worker->task, COMPUTE_CRASH_CT_CHECKED);
+    compute_crash_at_step(worker->task, "ct-checked");
     compute_ct_doc_set_lock(&worker->doc, "migrate");
     return compute_ct_write_config(worker, err);
 }

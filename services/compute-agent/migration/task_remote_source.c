@@ -10,7 +10,7 @@
 #include "atoll/remote/v1/remote.pb-c.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "ct/task.h"
-#include "migration/crash.h"
+#include "guest/crash.h"
 #include "migration/module.h"
 #include "migration/remote.h"
 #include "migration/task_vm_source.h"
@@ -316,7 +316,7 @@ static enum atl_code send_live(struct source *source, struct compute_move_source
     (void)atl_copy(move->offer.address, sizeof move->offer.address, atl_peer_address(source->peer));
     list_renames(source, move);
     ATL_TRY(compute_move_source_send(move, err));
-    compute_crash_at(task, COMPUTE_CRASH_VM_SENT);
+    compute_crash_at_step(task, "vm-source-sent");
     enum atl_code code = atl_task_write_note(task, "committing", "1\n", err);
     source->may_arrive = code == ATL_OK;
     return code == ATL_OK ? compute_move_source_hand_over(move, err) : code;

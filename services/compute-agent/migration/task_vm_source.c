@@ -7,7 +7,7 @@
 #include "core/migration/nodes.h"
 #include "core/vm/disks.h"
 #include "core/vm/layers.h"
-#include "migration/crash.h"
+#include "guest/crash.h"
 #include "migration/hooks.h"
 #include "migration/module.h"
 #include "migration/task_vm_source.h"
@@ -461,7 +461,7 @@ static void clean_up_source(struct compute_move_source *source)
     if (source->stopped_at != 0 && source->resumed_at != 0)
         atl_task_log(worker->task, "the guest was paused for %" PRId64 " ms",
                      (source->resumed_at - source->stopped_at) / ATL_MS);
-    compute_crash_at(worker->task, COMPUTE_CRASH_VM_ENDED);
+    compute_crash_at_step(worker->task, "vm-source-ended");
     for (size_t i = 0; i < source->input.volume_count; i++)
         if (is_left_behind(&source->input.volumes[i]))
             compute_guest_free_volumes(&worker->guest, &source->input.volumes[i].volid, 1);
@@ -482,7 +482,7 @@ enum atl_code compute_move_source_roll_back(struct compute_move_source *source, 
 {
     struct compute_vm_task *worker = &source->worker;
     struct atl_error error = {0};
-    compute_crash_at(worker->task, COMPUTE_CRASH_VM_ROLLED_BACK);
+    compute_crash_at_step(worker->task, "vm-source-taken-back");
     compute_move_action_fn *action =
         source->was_running ? compute_qmp_cancel_and_resume : compute_qmp_cancel_migration;
     if (source->input.running &&
@@ -492,7 +492,7 @@ enum atl_code compute_move_source_roll_back(struct compute_move_source *source, 
         compute_qmp_close_remotes(worker);
         compute_move_forget_changes(source);
     }
-    compute_crash_at(worker->task, COMPUTE_CRASH_VM_RESUMED);
+    compute_crash_at_step(worker->task, "vm-source-goes-on");
     if (compute_move_retry(worker, compute_move_unlock, COMPUTE_MOVE_RETRY_TIME, &error) != ATL_OK)
         atl_task_warn(worker->task, "cannot remove the lock 'migrate': %s", error.text);
     return why;
@@ -590,15 +590,15 @@ enum atl_code compute_move_source_send(struct compute_move_source *source, struc
 
 static const struct {
     enum atl_code (*fn)(struct compute_move_source *source, struct atl_error *err);
-    enum compute_crash_point after;
+    const char *after; /* its crash point */
 } steps[] = {
-    {connect_target, COMPUTE_CRASH_VM_CONNECTED},
-    {check_target, COMPUTE_CRASH_VM_CHECKED},
-    {lock_guest, COMPUTE_CRASH_VM_LOCKED},
-    {prepare_target, COMPUTE_CRASH_VM_PREPARED},
-    {copy_volumes_at_rest, COMPUTE_CRASH_VM_COPIED},
-    {transfer_live_state, COMPUTE_CRASH_VM_SENT},
-    {compute_move_source_hand_over, COMPUTE_CRASH_VM_HANDED_OVER},
+    {connect_target, "vm-source-reached"},
+    {check_target, "vm-source-checked"},
+    {lock_guest, "vm-source-locked"},
+    {prepare_target, "vm-source-prepared"},
+    {copy_volumes_at_rest, "vm-source-copied"},
+    {transfer_live_state, "vm-source-sent"},
+    {compute_move_source_hand_over, "vm-source-handed-over"},
 };
 
 /* Otherwise the target's task knows only that the connection has ended. */
@@ -619,7 +619,7 @@ static enum atl_code run_migration(struct compute_move_source *source, struct at
     for (size_t i = 0; code == ATL_OK && i < ATL_COUNT(steps); i++) {
         code = steps[i].fn(source, err);
         if (code == ATL_OK)
-            compute_crash_at(worker->task, steps[i].after);
+            compute_crash_at_step(worker->task, steps[i].after);
     }
     if (code != ATL_OK)
         report_failure(source, err);

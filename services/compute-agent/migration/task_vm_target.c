@@ -10,8 +10,8 @@
 #include "atoll/qemu/v1/migrate.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/vm/disk_source.h"
+#include "guest/crash.h"
 #include "guest/handover.h"
-#include "migration/crash.h"
 #include "migration/hooks.h"
 #include "migration/module.h"
 #include "migration/move.h"
@@ -147,7 +147,7 @@ static enum atl_code fill_info(struct target *target, const Atoll__Qemu__V1__Ask
     info->processor = atl_arena_copy_text(&worker->arena, processor);
     info->qemu_version = atl_arena_copy_text(&worker->arena, version);
     info->missing_bridge = atl_arena_array(&worker->arena, char *, ask->n_bridge + 1);
-    for (size_t i = 0; worker->driver != &compute_fake_driver && i < ask->n_bridge; i++)
+    for (size_t i = 0; !worker->driver->is_fake && i < ask->n_bridge; i++)
         if (if_nametoindex(ask->bridge[i]) == 0)
             info->missing_bridge[info->n_missing_bridge++] = ask->bridge[i];
     info->storage = atl_arena_array(&worker->arena, Atoll__Qemu__V1__HostStorage *, ask->n_storage + 1);
@@ -404,10 +404,10 @@ static enum atl_code handle_prepare(struct target *target, const Atoll__Qemu__V1
     ATL_TRY(compute_file_read(target->text.bytes, target->text.size, &worker->arena, &worker->file, err));
     for (size_t i = 0; i < prepare->n_moving; i++)
         ATL_TRY(create_volume(target, prepare->moving[i], err));
-    compute_crash_at(worker->task, COMPUTE_CRASH_VM_VOLUMES_CREATED);
+    compute_crash_at_step(worker->task, "vm-target-made");
     if (prepare->xml != NULL)
         ATL_TRY(prepare_running(target, err));
-    compute_crash_at(worker->task, COMPUTE_CRASH_VM_WAITING);
+    compute_crash_at_step(worker->task, "vm-target-waiting");
     message.moved = target->moved;
     message.n_moved = target->moved_count;
     pb_qemu_migration_message_set_takes_bitmaps(&message, target->takes_bitmaps);
@@ -505,7 +505,7 @@ static enum atl_code confirm_handover(struct target *target, bool resumes, struc
     const enum atl_code code =
         resumes ? compute_move_retry(worker, resume_guest, COMPUTE_MOVE_RETRY_TIME, err) : ATL_OK;
     target->resume_ms = (uint32_t)((atl_clock_monotonic() - began) / ATL_MS);
-    compute_crash_at(worker->task, COMPUTE_CRASH_VM_RUNNING);
+    compute_crash_at_step(worker->task, "vm-target-running");
     send_result(target, "committed", code != ATL_OK && err != NULL ? err->text : NULL);
     if (resumes && code == ATL_OK) /* the source cleans up meanwhile */
         compute_qmp_announce(worker);
@@ -526,14 +526,14 @@ static enum atl_code handle_commit(struct target *target, const Atoll__Qemu__V1_
         compute_move_accept_connections(worker, message->connections);
     if (target->takes_bitmaps)
         compute_move_accept_bitmaps(worker, target->prepare);
-    compute_crash_at(worker->task, COMPUTE_CRASH_VM_RECEIVED);
+    compute_crash_at_step(worker->task, "vm-target-whole");
     atl_task_log(worker->task, "taking over the guest");
     if (is_remote(target))
         ATL_TRY(replace_reservation(target, err));
     else
         ATL_TRY(hand_over(target, message, err));
     target->committed = true;
-    compute_crash_at(worker->task, COMPUTE_CRASH_VM_OWNED);
+    compute_crash_at_step(worker->task, "vm-target-owned");
     atl_task_log(worker->task, "this node owns the guest");
     if (message->wants_owned)
         send_result(target, "owned", NULL);
@@ -622,7 +622,7 @@ enum atl_code compute_vm_task_receive(struct atl_task *task, const uint8_t *spec
     if (code == ATL_OK)
         code = accept_source(&target, err);
     if (code == ATL_OK) {
-        compute_crash_at(worker->task, COMPUTE_CRASH_VM_LISTENING);
+        compute_crash_at_step(worker->task, "vm-target-listening");
         code = serve_source(&target, err);
     }
     if (code == ATL_OK || target.committed)

@@ -238,11 +238,6 @@ enum atl_code compute_move_tunnel_control(struct compute_move_tunnel *tunnel, at
 
 /* --- both --- */
 
-uint64_t compute_move_tunnel_sent(const struct compute_move_tunnel *tunnel)
-{
-    return tunnel != NULL ? atomic_load(&tunnel->count.sent) : 0;
-}
-
 void compute_move_tunnel_close(struct compute_move_tunnel **pointer)
 {
     struct compute_move_tunnel *tunnel = *pointer;

@@ -30,8 +30,6 @@ ATL_MUST_CHECK enum atl_code compute_move_tunnel_control(struct compute_move_tun
                                                          struct atl_stream **ret_stream,
                                                          struct atl_error *err);
 
-/* Returns the number of bytes sent to the target so far. */
-uint64_t compute_move_tunnel_sent(const struct compute_move_tunnel *tunnel);
 /*
  * Waits until QEMU closes its first connection, a signal arrives or the timeout passes. Before QEMU has
  * connected, and after a call has seen the close, it pauses for 20 ms.

@@ -4,8 +4,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "guest/crash.h"
 #include "guest/task_volumes.h"
-#include "migration/crash.h"
 #include "migration/task_vm_source.h"
 #include "task/wait.h"
 
@@ -312,7 +312,7 @@ enum atl_code compute_move_source_transfer(struct compute_move_source *source, s
     if (any_mirror(source))
         ATL_TRY(mirror_disks(source, err));
     ATL_TRY(start_memory(source, err));
-    compute_crash_at(source->worker.task, COMPUTE_CRASH_VM_SENDING);
+    compute_crash_at_step(source->worker.task, "vm-source-sending");
     for (bool done = false; !done;) {
         struct compute_qmp_migration state = {0};
         compute_move_tunnel_wait_close(source->ram, period);

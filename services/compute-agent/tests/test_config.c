@@ -179,22 +179,6 @@ static void other_prefixes_are_kept_and_never_multicast(void **state)
     assert_string_equal(f->file.main->config->net[0]->value->macaddr, "02:11:11:01:02:03");
 }
 
-static void volumes_of_a_guest_are_all_it_names(void **state)
-{
-    (void)state;
-    struct fixture *f =
-        load("scsi0: local:100/vm-100-disk-0.raw\nide2: local:iso/a.iso,media=cdrom\n"
-             "scsi1: local:32\nunused3: local:100/vm-100-disk-9.raw\n\n[PENDING]\n"
-             "scsi0: local:100/vm-100-disk-0.raw,ssd=1\nvirtio1: local:100/vm-100-disk-2.raw\n");
-    size_t count = 0;
-    const char **list = compute_volumes_of(&f->file, &f->arena, &count);
-    static const char *const expected[] = {"local:100/vm-100-disk-0.raw", "local:100/vm-100-disk-2.raw",
-                                           "local:100/vm-100-disk-9.raw", "local:iso/a.iso"};
-    assert_int_equal(count, ATL_COUNT(expected));
-    for (size_t i = 0; i < count; i++)
-        assert_string_equal(list[i], expected[i]);
-}
-
 static void requests_for_new_volumes_are_parsed(void **state)
 {
     (void)state;
@@ -254,7 +238,6 @@ int main(void)
         cmocka_unit_test(usual_configurations_have_no_fault),
         cmocka_unit_test(new_guest_gets_addresses_ids_and_boot_order),
         cmocka_unit_test(other_prefixes_are_kept_and_never_multicast),
-        cmocka_unit_test(volumes_of_a_guest_are_all_it_names),
         cmocka_unit_test(requests_for_new_volumes_are_parsed),
         cmocka_unit_test(only_backups_of_earlier_builds_keep_the_automatic_layout),
     };

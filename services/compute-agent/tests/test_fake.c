@@ -6,8 +6,8 @@
 #include <stdio.h>
 
 #include "drivers/driver.h"
-#include "drivers/fake_guests.h"
 #include "drivers/lxc_driver.h"
+#include "tests/fakes/fake_guests.h"
 
 enum { VM = 10007, CT = 200007, MANY = 5000 };
 
@@ -228,14 +228,6 @@ static void containers_report_injected_faults(void **state)
     assert_string_equal(report.data, "ostype unmanaged\n");
 }
 
-static void engines_are_found_by_name(void **state)
-{
-    (void)state;
-    assert_ptr_equal(compute_ct_driver_find("fake"), &compute_ct_fake_driver);
-    assert_ptr_equal(compute_ct_driver_find("lxc"), &compute_ct_real_driver);
-    assert_null(compute_ct_driver_find("docker"));
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -247,7 +239,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_agent_sees_container_changes_of_a_worker, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_container_takes_new_limits, set_up, tear_down),
         cmocka_unit_test_setup_teardown(containers_report_injected_faults, set_up, tear_down),
-        cmocka_unit_test(engines_are_found_by_name),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -170,7 +170,7 @@ static void warn_about_boot_order(const struct create_op *create_op)
 
 static void check_bridges(const struct create_op *create_op)
 {
-    if (create_op->qemu->driver == &compute_fake_driver)
+    if (create_op->qemu->driver->is_fake)
         return;
     for (size_t i = 0; i < create_op->config->n_net; i++) {
         const Atoll__Qemu__V1__Net *net = create_op->config->net[i]->value;

@@ -137,7 +137,7 @@ static void warn_about_change(const struct update *update, const struct compute_
     compute_file_write(after, &text);
     compute_warn_about_file(update->qemu->compute, update->request, update->vmid, &text);
     compute_vm_warn_ignored(update->request, set, compute_config_next(after, after->arena));
-    for (size_t i = 0; set != NULL && update->qemu->driver != &compute_fake_driver && i < set->n_net; i++) {
+    for (size_t i = 0; set != NULL && !update->qemu->driver->is_fake && i < set->n_net; i++) {
         const Atoll__Qemu__V1__Net *net = set->net[i]->value;
         if (net != NULL && net->bridge != NULL && if_nametoindex(net->bridge) == 0)
             atl_request_warn(update->request,

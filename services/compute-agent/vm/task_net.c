@@ -7,8 +7,7 @@ Atoll__Network__V1__PortsRequest *compute_vm_task_ports(struct compute_vm_task *
                                                         const Atoll__Qemu__V1__Config *config,
                                                         const char *only)
 {
-    return compute_vm_ports(config, worker->spec->vmid, worker->driver == &compute_fake_driver ? "" : only,
-                            &worker->arena);
+    return compute_vm_ports(config, worker->spec->vmid, worker->driver->is_fake ? "" : only, &worker->arena);
 }
 
 static enum atl_code send_device(struct compute_vm_task *worker, enum compute_device_action action,

@@ -431,7 +431,7 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
 {
     const struct compute_driver *driver = compute_driver_find(compute->options.driver);
     if (driver == NULL)
-        return atl_fail(err, ATL_E_INVALID, "driver", "unknown driver '%s'; use libvirt or fake",
+        return atl_fail(err, ATL_E_INVALID, "driver", "unknown driver '%s'; use libvirt",
                         compute->options.driver);
     struct compute_vm_module *qemu = atl_new0(struct compute_vm_module);
     *ret_self = qemu;

@@ -64,7 +64,7 @@ static enum atl_code check_removal(const struct removal *removal, struct config_
 static void on_stored(const struct config_store_result *result, void *user)
 {
     struct removal *removal = user;
-    config_crash_at(&removal->cluster->node_files, CONFIG_CRASH_REMOVE_STORED);
+    config_crash_at(&removal->cluster->node_files, "remove-stored");
     if (result->code != ATL_OK) {
         atl_request_fail(removal->request, &result->error, NULL);
         return;
@@ -129,7 +129,7 @@ static void fail_removal(struct removal *removal, const struct atl_etcd_answer *
 
 static void on_removed(const struct atl_etcd_answer *answer, void *user)
 {
-    config_crash_at(&((const struct removal *)user)->cluster->node_files, CONFIG_CRASH_REMOVE_MEMBER);
+    config_crash_at(&((const struct removal *)user)->cluster->node_files, "remove-member");
     if (answer->code != ATL_OK && !atl_foreign_says(answer->error.text, ATL_ETCD_LACKS_MEMBER))
         fail_removal(user, answer);
     else

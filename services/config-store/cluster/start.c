@@ -78,12 +78,14 @@ static enum atl_code start_daemons(const struct config_node_files *node_files, s
 
 /* --- create --- */
 
-static_assert(CONFIG_CRASH_MOVE_SWITCHED - CONFIG_CRASH_MOVE_CLEANED == CONFIG_MOVE_SWITCHED,
-              "a point for each step");
-
 static bool on_step(enum config_move_step step, void *user)
 {
-    config_crash_at(user, (enum config_crash_point)(CONFIG_CRASH_MOVE_CLEANED + (int)step));
+    static const char *const crash_points[CONFIG_MOVE_STEPS] = {
+        [CONFIG_MOVE_CLEANED] = "move-cleaned",   [CONFIG_MOVE_LOADING] = "move-loading",
+        [CONFIG_MOVE_LOADED] = "move-loaded",     [CONFIG_MOVE_VERIFIED] = "move-verified",
+        [CONFIG_MOVE_SWITCHED] = "move-switched",
+    };
+    config_crash_at(user, crash_points[step]);
     return true;
 }
 
@@ -112,7 +114,7 @@ static enum atl_code finish_create(struct config_cluster_start *start, struct at
 {
     struct atl_error why = {0};
     const struct config_backend_choice alone = *choice;
-    config_crash_at(&start->node_files, CONFIG_CRASH_MOVE_STARTED);
+    config_crash_at(&start->node_files, "move-started");
     select_etcd(start, choice);
     enum atl_code code = start_daemons(&start->node_files, &why);
     if (code == ATL_OK)
@@ -125,7 +127,7 @@ static enum atl_code finish_create(struct config_cluster_start *start, struct at
     }
     start->conf.state = CONFIG_MEMBER;
     code = config_node_files_set_conf(&start->node_files, &start->conf, err);
-    config_crash_at(&start->node_files, CONFIG_CRASH_MOVE_MEMBER);
+    config_crash_at(&start->node_files, "move-member");
     if (code == ATL_OK)
         archive_tree(&start->node_files, "before-cluster");
     return code;
@@ -402,9 +404,9 @@ enum atl_code config_cluster_finish(struct config_service *config, struct config
         .config = config, .folder = "before-join", .node_files = &start->node_files};
     struct atl_error why = {0};
     (void)snprintf(import_op.prefix, sizeof import_op.prefix, "nodes/%s/", config->program->node);
-    config_crash_at(&start->node_files, CONFIG_CRASH_IMPORT_STARTED);
+    config_crash_at(&start->node_files, "bring-started");
     enum atl_code code = import_standalone_tree(&import_op, &why);
-    config_crash_at(&start->node_files, CONFIG_CRASH_IMPORT_STORED);
+    config_crash_at(&start->node_files, "bring-stored");
     config_tree_done(&import_op.old);
     if (code == ATL_E_UNAVAILABLE) /* no quorum now: the next start tries again */
         return atl_fail(err, code, NULL, "%s", why.text);
@@ -415,7 +417,7 @@ enum atl_code config_cluster_finish(struct config_service *config, struct config
     }
     start->conf.state = CONFIG_MEMBER;
     code = config_node_files_set_conf(&start->node_files, &start->conf, err);
-    config_crash_at(&start->node_files, CONFIG_CRASH_IMPORT_MEMBER);
+    config_crash_at(&start->node_files, "bring-member");
     if (code == ATL_OK)
         archive_tree(&start->node_files, import_op.folder);
     return code;

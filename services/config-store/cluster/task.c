@@ -204,15 +204,15 @@ static enum atl_code create_steps(struct config_cluster_task *cluster_task, stru
     atl_task_log(cluster_task->task, "cluster '%s', node '%s' at %s", spec->cluster, spec->node,
                  cluster_task->address);
     enum atl_code code = create_files(cluster_task, &conf, err);
-    config_crash_at(&cluster_task->node_files, CONFIG_CRASH_CREATE_FILES);
+    config_crash_at(&cluster_task->node_files, "create-files");
     if (code == ATL_OK)
         code = start_daemons(cluster_task, err);
-    config_crash_at(&cluster_task->node_files, CONFIG_CRASH_CREATE_DAEMONS);
+    config_crash_at(&cluster_task->node_files, "create-places");
     if (code == ATL_OK)
         code = config_cluster_task_set_state(cluster_task, CONFIG_MOVING, &conf, err);
     if (code != ATL_OK)
         return code;
-    config_crash_at(&cluster_task->node_files, CONFIG_CRASH_CREATE_DECIDED);
+    config_crash_at(&cluster_task->node_files, "create-decided");
     atl_task_progress(cluster_task->task, 0.7, "moving the tree to etcd");
     return config_cluster_task_restart(cluster_task, err);
 }
@@ -231,7 +231,7 @@ static enum atl_code create_cluster(struct config_cluster_task *cluster_task, st
     ATL_TRY(require_non_member(cluster_task, err));
     ATL_TRY(config_cluster_task_address(cluster_task, NULL, err));
     ATL_TRY(config_node_files_leave(&cluster_task->node_files, "", err)); /* clean up earlier attempts */
-    config_crash_at(&cluster_task->node_files, CONFIG_CRASH_CREATE_WIPED);
+    config_crash_at(&cluster_task->node_files, "create-wiped");
     enum atl_code code = create_steps(cluster_task, err);
     struct config_cluster_conf conf;
     if (code == ATL_OK) {

@@ -4,6 +4,7 @@
 #include <openssl/sha.h>
 
 #include "cluster/internal.h"
+#include "memory_backend.h"
 
 static void on_stored(const struct config_store_result *result, void *user)
 {

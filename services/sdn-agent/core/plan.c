@@ -6,23 +6,6 @@
 
 #include "core/addresses/dnsmasq.h"
 
-const char *sdn_step_to_text(enum sdn_step_kind kind)
-{
-    static const char *const texts[SDN_STEP_KINDS] = {
-        [SDN_CREATE_BRIDGE] = "make-bridge",
-        [SDN_ADD_ADDRESS] = "add-address",
-        [SDN_LINK_UP] = "link-up",
-        [SDN_FORWARD] = "forward",
-        [SDN_LOAD_NAT] = "load-nat",
-        [SDN_REMOVE_NAT] = "drop-nat",
-        [SDN_STOP_DHCP] = "stop-dhcp",
-        [SDN_START_DHCP] = "start-dhcp",
-        [SDN_REMOVE_BRIDGE] = "remove-bridge",
-    };
-    atl_assert(kind < SDN_STEP_KINDS);
-    return texts[kind];
-}
-
 const char *sdn_step_describe(const struct sdn_step *step, struct atl_arena *arena)
 {
     static const char *const texts[SDN_STEP_KINDS] = {

@@ -103,8 +103,6 @@ struct sdn_dhcp_paths {
 void sdn_plan_build(const struct sdn_bridge_configs *bridge_configs, const struct sdn_state *state,
                     const struct sdn_dhcp_paths *paths, struct atl_arena *arena, struct sdn_plan *ret_plan);
 
-const char *sdn_step_to_text(enum sdn_step_kind kind);
-
 /* Describes the step for the log: "creating bridge vmbr0". */
 const char *sdn_step_describe(const struct sdn_step *step, struct atl_arena *arena);
 

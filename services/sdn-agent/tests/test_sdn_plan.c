@@ -75,6 +75,23 @@ static void all_is_right(struct bench *bench)
     };
 }
 
+static const char *step_to_text(enum sdn_step_kind kind)
+{
+    static const char *const texts[SDN_STEP_KINDS] = {
+        [SDN_CREATE_BRIDGE] = "make-bridge",
+        [SDN_ADD_ADDRESS] = "add-address",
+        [SDN_LINK_UP] = "link-up",
+        [SDN_FORWARD] = "forward",
+        [SDN_LOAD_NAT] = "load-nat",
+        [SDN_REMOVE_NAT] = "drop-nat",
+        [SDN_STOP_DHCP] = "stop-dhcp",
+        [SDN_START_DHCP] = "start-dhcp",
+        [SDN_REMOVE_BRIDGE] = "remove-bridge",
+    };
+    atl_assert(kind < SDN_STEP_KINDS);
+    return texts[kind];
+}
+
 static const char *plan_text(struct bench *bench)
 {
     sdn_links_index(&bench->state.links, &bench->arena);
@@ -82,7 +99,7 @@ static const char *plan_text(struct bench *bench)
     const char *text = "";
     for (size_t i = 0; i < bench->plan.count; i++) {
         const struct sdn_step *step = &bench->plan.steps[i];
-        text = atl_arena_format(&bench->arena, "%s%s%s%s", text, sdn_step_to_text(step->kind),
+        text = atl_arena_format(&bench->arena, "%s%s%s%s", text, step_to_text(step->kind),
                                 step->name != NULL ? " " : "", step->name != NULL ? step->name : "");
         text = atl_arena_format(&bench->arena, "%s\n", text);
     }

@@ -45,14 +45,6 @@ const char *compute_state_to_text(enum compute_state state)
     return names[state];
 }
 
-const char *compute_command_to_text(enum compute_command command)
-{
-    static const char *const names[COMPUTE_COMMANDS] = {"start", "stop",    "shutdown", "reboot",
-                                                        "reset", "suspend", "resume"};
-    atl_assert(command < COMPUTE_COMMANDS);
-    return names[command];
-}
-
 enum compute_action compute_guest_action(enum compute_state state, enum compute_command command)
 {
     atl_assert(state < COMPUTE_STATES);

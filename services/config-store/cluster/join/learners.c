@@ -96,8 +96,8 @@ static void on_promoted(const struct atl_etcd_answer *answer, void *user)
     struct config_cluster *cluster = join_op->cluster;
     cluster->call = NULL;
     if (answer->code == ATL_OK)
-        config_crash_at(&cluster->node_files, join_op->record->has_witness_key ? CONFIG_CRASH_WITNESS_PROMOTED
-                                                                               : CONFIG_CRASH_ADMIT_PROMOTED);
+        config_crash_at(&cluster->node_files,
+                        join_op->record->has_witness_key ? "witness-promoted" : "admit-promoted");
     if (answer->code == ATL_OK || ends_with(answer->error.text, "can only promote a learner member")) {
         finish_join(join_op, true);
     } else if (ends_with(answer->error.text, "member not found")) {

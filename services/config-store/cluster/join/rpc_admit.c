@@ -187,7 +187,7 @@ static void on_recorded(const struct config_store_result *result, void *user)
 {
     struct admission *admission = user;
     config_crash_at(&admission->cluster->node_files,
-                    admission->witness ? CONFIG_CRASH_WITNESS_RECORDED : CONFIG_CRASH_ADMIT_RECORDED);
+                    admission->witness ? "witness-recorded" : "admit-recorded");
     if (result->code != ATL_OK)
         refuse_admission(admission, &result->error);
     else
@@ -273,7 +273,7 @@ static void on_added(const struct atl_etcd_answer *answer, void *user)
         return;
     }
     config_crash_at(&admission->cluster->node_files,
-                    admission->witness ? CONFIG_CRASH_WITNESS_LEARNER : CONFIG_CRASH_ADMIT_LEARNER);
+                    admission->witness ? "witness-learner" : "admit-learner");
     const Etcd__MemberAddResponse *added = (const void *)answer->message;
     struct atl_buf members ATL_BUF_AT_EXIT = {0};
     config_members_text(added, admission->node, &members);

@@ -154,7 +154,7 @@ static enum atl_code obtain_cluster_files(struct config_cluster_task *cluster_ta
         code = atl_peer_login(peer, spec->username, spec->password, err);
     if (code == ATL_OK)
         code = request_admission(cluster_task, peer, csr.data, &data, err);
-    config_crash_at(&cluster_task->node_files, CONFIG_CRASH_JOIN_ANSWERED);
+    config_crash_at(&cluster_task->node_files, "join-answered");
     if (code == ATL_OK)
         code = save_files(cluster_task, data, conf, err);
     json_object_put(data);
@@ -185,20 +185,20 @@ static enum atl_code join_steps(struct config_cluster_task *cluster_task, struct
     atl_task_progress(cluster_task->task, 0.1, "contacting %s", cluster_task->spec->endpoint);
     ATL_TRY(obtain_cluster_files(cluster_task, &conf, err));
     atl_task_log(cluster_task->task, "admitted to cluster '%s' as %s", conf.cluster, cluster_task->address);
-    config_crash_at(&cluster_task->node_files, CONFIG_CRASH_JOIN_FILES);
+    config_crash_at(&cluster_task->node_files, "join-files");
     enum atl_code code = config_cluster_task_set_state(cluster_task, CONFIG_JOINING, &conf, err);
-    config_crash_at(&cluster_task->node_files, CONFIG_CRASH_JOIN_DECIDED);
+    config_crash_at(&cluster_task->node_files, "join-decided");
     bool votes = config_node_files_votes(&cluster_task->node_files);
     if (code == ATL_OK && votes)
         code = config_daemon_set(&cluster_task->node_files, "etcd", CONFIG_DAEMON_UP, err);
-    config_crash_at(&cluster_task->node_files, CONFIG_CRASH_JOIN_ETCD);
+    config_crash_at(&cluster_task->node_files, "join-etcd");
     if (code == ATL_OK) /* start corosync early: once etcd has a vote, the other nodes wait for it */
         code = config_daemon_set(&cluster_task->node_files, "corosync", CONFIG_DAEMON_UP, err);
     if (code == ATL_OK && votes)
         code = wait_for_vote(cluster_task, err);
     if (code != ATL_OK)
         return code;
-    config_crash_at(&cluster_task->node_files, CONFIG_CRASH_JOIN_VOTE);
+    config_crash_at(&cluster_task->node_files, "join-vote");
     atl_task_progress(cluster_task->task, 0.8, "adding this node's configuration to the tree");
     return config_cluster_task_restart(cluster_task, err);
 }
@@ -236,7 +236,7 @@ static enum atl_code start_join(struct config_cluster_task *cluster_task, struct
     enum atl_code code = config_cluster_task_address(cluster_task, cluster_task->spec->endpoint, err);
     if (code == ATL_OK)
         code = config_node_files_leave(&cluster_task->node_files, "", err); /* clean up earlier attempts */
-    config_crash_at(&cluster_task->node_files, CONFIG_CRASH_JOIN_WIPED);
+    config_crash_at(&cluster_task->node_files, "join-wiped");
     return code == ATL_OK ? join_steps(cluster_task, err) : code;
 }
 

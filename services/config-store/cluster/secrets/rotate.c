@@ -296,7 +296,7 @@ static void reseal_files(struct config_rotate *rotate)
     }
     struct atl_error error = {0};
     rotate->last_resealed[0] = '\0';
-    config_crash_at(&rotate->cluster->node_files, CONFIG_CRASH_ROTATE_RESEALED);
+    config_crash_at(&rotate->cluster->node_files, "rotate-resealed");
     if (config_identity_new_keys(&arena, ops, &count, &error) != ATL_OK) {
         log_delay(rotate, "cannot create new ticket keys", &error);
         schedule_step(rotate);
@@ -395,9 +395,9 @@ static enum atl_code restart_qdevice(const struct config_cluster *cluster, struc
                : ATL_OK;
 }
 
-static_assert(CONFIG_CRASH_ROTATE_DROPPED - CONFIG_CRASH_ROTATE_SPREAD ==
-                  CONFIG_ROTATION_DROP - CONFIG_ROTATION_SPREAD,
-              "a point for each phase");
+static const char *const crash_points[CONFIG_ROTATION_PHASES] = {[CONFIG_ROTATION_SPREAD] = "rotate-spread",
+                                                                 [CONFIG_ROTATION_USE] = "rotate-used",
+                                                                 [CONFIG_ROTATION_DROP] = "rotate-dropped"};
 
 static void apply_phase(struct config_rotate *rotate, const struct config_rotation *now,
                         const struct config_rotation_act *action, struct atl_arena *arena)
@@ -411,9 +411,7 @@ static void apply_phase(struct config_rotate *rotate, const struct config_rotati
     bool applied = action->kind == CONFIG_ROTATE_REPORT;
     bool needs_restart = action->needs_restart || (applied && now->phase != CONFIG_ROTATION_USE);
     enum atl_code code = applied ? ATL_OK : config_secrets_apply(&cluster->node_files, now->phase, &error);
-    config_crash_at(
-        &cluster->node_files,
-        (enum config_crash_point)(CONFIG_CRASH_ROTATE_SPREAD + (int)now->phase - CONFIG_ROTATION_SPREAD));
+    config_crash_at(&cluster->node_files, crash_points[now->phase]);
     if (code == ATL_OK)
         code = reload_seal_key(cluster, &error);
     if (code == ATL_OK && now->phase == CONFIG_ROTATION_DROP)
@@ -439,7 +437,7 @@ static void create_next_secrets(struct config_rotate *rotate, const struct confi
                                                                .cluster = cluster->conf.cluster}};
     if (config_secrets_create(&cluster->node_files, &options, &error) != ATL_OK)
         log_delay(rotate, "cannot create new secrets", &error);
-    config_crash_at(&cluster->node_files, CONFIG_CRASH_ROTATE_CREATED);
+    config_crash_at(&cluster->node_files, "rotate-made");
 }
 
 static void request_secrets(struct config_rotate *rotate, const struct config_secrets_query *query,

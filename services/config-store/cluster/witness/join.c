@@ -118,10 +118,10 @@ static enum atl_code save_files(struct join_op *join_op, struct json_object *dat
     ATL_TRY(write_text(join_op, data, "ca", "etcd/ca.pem", err));
     ATL_TRY(write_text(join_op, data, "certificate", "etcd/node.pem", err));
     ATL_TRY(write_yml(join_op, data, err));
-    config_crash_at(&join_op->current, CONFIG_CRASH_WITNESS_JOIN_FILES);
+    config_crash_at(&join_op->current, "enter-files");
     config_witness_conf_write(&join_op->conf, &text);
     enum atl_code code = config_node_files_write(&join_op->next, CONFIG_WITNESS_CONF, &text, err);
-    config_crash_at(&join_op->current, CONFIG_CRASH_WITNESS_JOIN_COMPLETE);
+    config_crash_at(&join_op->current, "enter-complete");
     return code;
 }
 
@@ -132,10 +132,10 @@ static enum atl_code obtain_cluster_files(struct join_op *join_op, struct atl_er
     enum atl_code code = create_folders(join_op, err);
     if (code == ATL_OK)
         code = config_pki_create_key(&join_op->next, &csr, err);
-    config_crash_at(&join_op->current, CONFIG_CRASH_WITNESS_JOIN_KEY);
+    config_crash_at(&join_op->current, "enter-asks");
     if (code == ATL_OK)
         code = request_admission(join_op, csr.data, &data, err);
-    config_crash_at(&join_op->current, CONFIG_CRASH_WITNESS_JOIN_ANSWERED);
+    config_crash_at(&join_op->current, "enter-answered");
     if (code == ATL_OK)
         code = save_files(join_op, data, err);
     json_object_put(data);

@@ -303,7 +303,7 @@ static void on_removal_stored(const struct config_store_result *result, void *us
 {
     struct removal *removal = user;
     removal->cluster->is_storing_removal = false;
-    config_crash_at(&removal->cluster->node_files, CONFIG_CRASH_WITNESS_FORGOTTEN);
+    config_crash_at(&removal->cluster->node_files, "witness-forgotten");
     if (result->code == ATL_OK)
         atl_log(ATL_NOTICE, "witness", "removed the witness from the cluster");
     finish_removal(removal, result->code, result->error.text);
@@ -361,7 +361,7 @@ static void on_removed(const struct atl_etcd_answer *answer, void *user)
 {
     struct removal *removal = user;
     removal->cluster->witness_call = NULL;
-    config_crash_at(&removal->cluster->node_files, CONFIG_CRASH_WITNESS_REMOVED);
+    config_crash_at(&removal->cluster->node_files, "witness-removed");
     if (answer->code != ATL_OK && !atl_foreign_says(answer->error.text, ATL_ETCD_LACKS_MEMBER))
         finish_removal(removal, ATL_E_STATE, answer->error.text);
     else

@@ -125,16 +125,16 @@ static enum atl_code install_next(struct serve_op *serve_op, const struct config
     serve_op->has_conf = false;
     serve_op->is_restarting = false;
     enum atl_code code = config_node_files_empty(&serve_op->node_files, "etcd", err);
-    config_crash_at(&serve_op->node_files, CONFIG_CRASH_WITNESS_INSTALL_EMPTIED);
+    config_crash_at(&serve_op->node_files, "take-emptied");
     for (size_t i = 0; i < ATL_COUNT(files) && code == ATL_OK; i++)
         code = copy_file(next, &serve_op->node_files, files[i], err);
     if (code != ATL_OK)
         return code;
-    config_crash_at(&serve_op->node_files, CONFIG_CRASH_WITNESS_INSTALL_COPIED);
+    config_crash_at(&serve_op->node_files, "take-copied");
     config_node_files_remove(next, CONFIG_WITNESS_CONF);
-    config_crash_at(&serve_op->node_files, CONFIG_CRASH_WITNESS_INSTALL_DECIDED);
+    config_crash_at(&serve_op->node_files, "take-decided");
     code = config_node_files_empty(&serve_op->node_files, "next", err);
-    config_crash_at(&serve_op->node_files, CONFIG_CRASH_WITNESS_INSTALL_DONE);
+    config_crash_at(&serve_op->node_files, "take-done");
     return code;
 }
 
@@ -202,7 +202,7 @@ static enum atl_code leave_cluster(struct serve_op *serve_op, struct atl_error *
     stop_program(&serve_op->etcd);
     stop_program(&serve_op->qnetd);
     config_node_files_remove(&serve_op->node_files, CONFIG_WITNESS_CONF);
-    config_crash_at(&serve_op->node_files, CONFIG_CRASH_WITNESS_LEAVE_DECIDED);
+    config_crash_at(&serve_op->node_files, "quit-decided");
     serve_op->has_conf = false;
     serve_op->is_restarting = false;
     return wipe_data(serve_op, err);
@@ -230,12 +230,12 @@ static enum atl_code install_certificates(struct serve_op *serve_op, struct json
     if (number <= CONFIG_ROTATION_DONE || number >= CONFIG_ROTATION_PHASES)
         return atl_fail(err, ATL_E_STATE, NULL, "the answer has an invalid phase");
     enum atl_code code = write_text(serve_op, "etcd/ca.pem", ca, err);
-    config_crash_at(&serve_op->node_files, CONFIG_CRASH_RENEW_CA);
+    config_crash_at(&serve_op->node_files, "renew-ca");
     if (code == ATL_OK)
         code = write_text(serve_op, "etcd/node.pem", certificate, err);
     if (code != ATL_OK)
         return code;
-    config_crash_at(&serve_op->node_files, CONFIG_CRASH_RENEW_CERTIFICATE);
+    config_crash_at(&serve_op->node_files, "renew-certificate");
     stop_program(&serve_op->etcd);
     stop_program(&serve_op->qnetd);
     serve_op->is_restarting = true;

@@ -343,10 +343,3 @@ void config_corosync_set_witness(struct config_corosync *conf, const char *addre
     conf->qdevice_host = address;
     conf->version++;
 }
-
-uint32_t config_corosync_detection_ms(const struct config_corosync *conf)
-{
-    uint32_t more = conf->count > 2 ? (uint32_t)(conf->count - 2) : 0;
-    uint32_t token = CONFIG_TOKEN_MS + more * conf->token_coefficient;
-    return token + token * 12 / 10;
-}

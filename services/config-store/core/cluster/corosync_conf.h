@@ -78,7 +78,4 @@ bool config_corosync_fits_witness(const struct config_corosync *conf);
 /* Sets the address of the witness (borrowed). NULL removes the witness. */
 void config_corosync_set_witness(struct config_corosync *conf, const char *address);
 
-/* Returns the time to detect the loss of a node: the token timeout plus consensus (1.2 x token). */
-uint32_t config_corosync_detection_ms(const struct config_corosync *conf);
-
 #endif

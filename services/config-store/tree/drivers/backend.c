@@ -5,8 +5,7 @@
 
 #include "pure/array.h"
 
-static const struct config_backend_driver *const backends[] = {&config_backend_sqlite,
-                                                               &config_backend_memory};
+static const struct config_backend_driver *const backends[] = {&config_backend_sqlite};
 
 const struct config_backend_driver *config_backend_find(const char *kind)
 {

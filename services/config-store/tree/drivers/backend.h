@@ -1,5 +1,5 @@
 /*
- * The driver table of local backends, which store the tree: sqlite for a standalone node, memory for tests.
+ * The driver table of local backends, which store the tree: sqlite for a standalone node.
  * Backends that several nodes write to use tree/drivers/shared.h.
  *
  * One commit holds many transactions (group commit) and is atomic. After ATL_OK, it survives kill -9 and
@@ -65,7 +65,6 @@ struct config_backend_driver {
 };
 
 extern const struct config_backend_driver config_backend_sqlite;
-extern const struct config_backend_driver config_backend_memory;
 
 /*
  * Moves all commits of an open SQLite backend from the write-ahead log into the file, so that the file is

@@ -61,7 +61,7 @@ enum atl_code config_backend_choose(const struct config_backend_choice *choice, 
         return choose_etcd(choice, ret_chosen, err);
     ret_chosen->driver = config_backend_find(choice->kind);
     if (ret_chosen->driver == NULL)
-        return atl_fail(err, ATL_E_INVALID, "engine", "unknown engine '%s': expected sqlite, etcd or memory",
+        return atl_fail(err, ATL_E_INVALID, "engine", "unknown engine '%s': expected sqlite or etcd",
                         choice->kind);
     return ATL_OK;
 }

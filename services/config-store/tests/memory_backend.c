@@ -1,7 +1,7 @@
 /* A backend for tests that stores nothing. */
 #include <stdlib.h>
 
-#include "tree/drivers/backend.h"
+#include "memory_backend.h"
 
 static enum atl_code memory_open(const struct config_backend_options *options, void **ret_self,
                                  struct atl_error *err)

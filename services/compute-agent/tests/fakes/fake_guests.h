@@ -8,12 +8,16 @@
  * The file `faults` in the folder injects faults, one per line: ACTION ID REASON, such as "start 10005 no
  * memory is left". "*" matches any id. Actions: start stop shutdown reset suspend resume change agent unpack.
  */
-#ifndef COMPUTE_DRIVERS_FAKE_GUESTS_H
-#define COMPUTE_DRIVERS_FAKE_GUESTS_H
+#ifndef COMPUTE_TESTS_FAKES_FAKE_GUESTS_H
+#define COMPUTE_TESTS_FAKES_FAKE_GUESTS_H
 
 #include "core/guest/guest_states.h"
 #include "pure/arena.h"
 #include "pure/error.h"
+
+/* drivers/driver.c looks these up by name. */
+extern const struct compute_driver compute_fake_driver;
+extern const struct compute_ct_driver compute_ct_fake_driver;
 
 struct compute_fakes {
     char *folder;

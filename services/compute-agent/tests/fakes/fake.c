@@ -1,6 +1,6 @@
 /*
- * A deterministic fake hypervisor (drivers/fake_guests.h). Its guests are files in STATE/fake-engine/, plus
- * the guests that --fake-guests generates.
+ * A deterministic fake hypervisor (tests/fakes/fake_guests.h). Its guests are files in STATE/fake-engine/,
+ * plus the guests that --fake-guests generates.
  */
 #include <poll.h>
 #include <stdio.h>
@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "drivers/driver.h"
-#include "drivers/fake_guests.h"
 #include "io/loop.h"
+#include "tests/fakes/fake_guests.h"
 
 struct fake {
     struct compute_fakes guests;
@@ -223,6 +223,7 @@ static void fake_wait(void *self, int timeout_ms)
 
 const struct compute_driver compute_fake_driver = {
     .name = "fake",
+    .is_fake = true,
     .open = fake_open,
     .close = fake_close,
     .state = fake_state,

@@ -1,6 +1,6 @@
 /*
- * A deterministic fake container driver (drivers/fake_guests.h). Its guests are files in RUN/lxc/fake/, plus
- * the guests that --fake-containers generates.
+ * A deterministic fake container driver (tests/fakes/fake_guests.h). Its guests are files in RUN/lxc/fake/,
+ * plus the guests that --fake-containers generates.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -8,9 +8,9 @@
 #include <sys/stat.h>
 
 #include "core/ct/volume.h"
-#include "drivers/fake_guests.h"
 #include "drivers/lxc_driver.h"
 #include "io/loop.h"
+#include "tests/fakes/fake_guests.h"
 
 enum { FAKE_FIRST = 200000 }; /* id of the first generated container */
 

@@ -1,5 +1,5 @@
 /* Simulated guests: state files in a folder, plus a range of generated guests. */
-#include "drivers/fake_guests.h"
+#include "tests/fakes/fake_guests.h"
 
 #include <dirent.h>
 #include <errno.h>
