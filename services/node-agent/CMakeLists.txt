@@ -3,7 +3,6 @@ pkg_check_modules(NODE_CRYPTO REQUIRED IMPORTED_TARGET libcrypto)
 pkg_check_modules(NODE_PCRE REQUIRED IMPORTED_TARGET libpcre2-8)
 pkg_check_modules(NODE_SYSTEMD REQUIRED IMPORTED_TARGET libsystemd)
 pkg_check_modules(NODE_JOSE REQUIRED IMPORTED_TARGET cjose jansson)
-pkg_check_modules(NODE_HTTPD REQUIRED libmicrohttpd) # only the headers; see certificate/http01.c
 
 file(GLOB core CONFIGURE_DEPENDS core/*.c)
 atl_core(node_agent_core ${core} LIBS atl_identity atl_proto PkgConfig::NODE_CRYPTO PkgConfig::NODE_JSON PkgConfig::NODE_PCRE)
@@ -14,4 +13,11 @@ file(GLOB sources CONFIGURE_DEPENDS *.c program/*.c system/*.c certificate/*.c n
 atl_service(node-agent ${sources}
   LIBS PkgConfig::NODE_JSON node_agent_core atl_http_client atl_store_client atl_unit_bus atl_proto
   PkgConfig::NODE_SYSTEMD PkgConfig::NODE_JOSE)
+
+add_executable(atoll-acme-responder certificate/responder/main.c)
+target_link_libraries(atoll-acme-responder PRIVATE atl_http_server atl_flags)
+atl_program(atoll-acme-responder)
+add_dependencies(atoll-node-agent atoll-acme-responder)
+install(TARGETS atoll-acme-responder RUNTIME DESTINATION libexec/atoll)
+
 add_subdirectory(tests)

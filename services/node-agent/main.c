@@ -47,11 +47,6 @@ static void run_exposed_part(int argc, char **argv)
         drop_privileges();
         _exit(node_transfer_main() ? 0 : 1);
     }
-    if (argc == 4 && strcmp(argv[1], "--respond") == 0) {
-        drop_privileges();
-        node_responder_main(argv[2], argv[3]);
-        _exit(1);
-    }
 }
 
 int main(int argc, char **argv)

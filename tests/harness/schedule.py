@@ -16,6 +16,8 @@ PART_S = 27 * 60  # leaves three of a part's 30 minutes for the build
 
 COMPUTE, CONFIG, GATEWAY = "services/compute-agent/", "services/config-store/", "services/api-gateway/"
 STORAGE, BACKUP, SDN = "services/storage-agent/", "services/backup-agent/", "services/sdn-agent/"
+HTTP_CLIENT = "common/http/client."
+HTTP_SERVER = ("common/http/server", "common/http/core/", "common/tls/")
 HA = ("services/ha-", "common/ha/")
 VM = (COMPUTE + "vm/", COMPUTE + "core/vm/", COMPUTE + "core/hardware/", COMPUTE + "guest/", COMPUTE + "drivers/")
 OPERATION = COMPUTE + "operation/"
@@ -54,12 +56,12 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "sim.mutations": (*HA, "tools/ha-mutations.txt", "tools/mutations/", "tools/mutate-ha"),
     "sim.random": (*HA, "tools/simulate/"),
     "docs.documents": ("README.md", "HACKING.md", "deploy/node/", "deploy/quickstart"),
-    "api.gateway": (GATEWAY + "http/", GATEWAY + "core/"),
-    "api.gateway_timed": (GATEWAY + "http/", GATEWAY + "core/"),
-    "api.gateway_load": (GATEWAY + "http/", GATEWAY + "core/"),
+    "api.gateway": (*HTTP_SERVER, GATEWAY + "core/"),
+    "api.gateway_timed": (*HTTP_SERVER, GATEWAY + "core/"),
+    "api.gateway_load": (*HTTP_SERVER, GATEWAY + "core/"),
     "api.gateway_site": (GATEWAY,),
     "api.manual_browser": ("tools/manual/", GATEWAY + "site.c", GATEWAY + "core/static.c"),
-    "clients.clients": (GATEWAY + "http/", "proto/"),
+    "clients.clients": (*HTTP_SERVER, "proto/"),
     "clients.day": ("tests/clients/", "proto/"),
     "web.ceph_setup": (GATEWAY + "web/places/ceph", STORAGE + "core/ceph/setup"),
     "web.firewall": (GATEWAY + "web/", "tests/web/test_firewall.py"),
@@ -73,13 +75,13 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "web.system": (GATEWAY + "web/places/node-", "tests/web/test_system.py"),
     "web.web": (GATEWAY + "web/", "tests/web/"),
     "component.backup_jobs": (BACKUP + "jobs/", BACKUP + "core/jobs/"),
-    "component.certificates": HOST,
-    "component.notifications": HOST,
+    "component.certificates": (*HOST, *HTTP_SERVER),
+    "component.notifications": (*HOST, HTTP_CLIENT),
     "component.warnings": HOST,
     "testbed.rolling_upgrade": HOST,
     "component.host": HOST,
     "component.backup_storages": (STORAGE + "backup/",),
-    "component.backup_store": (BACKUP + "store/", BACKUP + "core/store/", BACKUP + "recover/"),
+    "component.backup_store": (BACKUP + "store/", BACKUP + "core/store/", BACKUP + "recover/", *HTTP_SERVER),
     "component.bus_link": ("common/bus/",),
     "component.ceph_node": CEPH,
     "component.cli": ("services/cli/",),
@@ -92,7 +94,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.ct_lifecycle": (*CT, OPERATION, STORAGE),
     "component.cut_uploads": (GATEWAY + "upload.c", STORAGE),
     "component.device_backup": (COMPUTE + "backup/", STORAGE + "drivers/scratch.", STORAGE + "volumes/scratch."),
-    "component.downloads": DOWNLOAD,
+    "component.downloads": (*DOWNLOAD, HTTP_CLIENT),
     "component.import_pve": IMPORT,
     "component.import_vmware": (STORAGE + "import/", STORAGE + "core/import/", STORAGE + "drivers/esxi", "common/import/",
                                 "services/importer/machines/", "services/importer/core/machines/",

@@ -58,8 +58,6 @@ struct node_responder {
 /* Answers one path on port 80, in a process without privileges. */
 ATL_MUST_CHECK enum atl_code node_start_responder(struct node_responder *responder, struct atl_error *err);
 void node_stop_responder(struct node_responder *responder);
-/* The work of that process. It returns only after a failure. */
-void node_responder_main(const char *path, const char *text);
 
 #define NODE_DNS_SCRIPTS "/etc/atoll/acme-dns"
 ATL_MUST_CHECK enum atl_code node_change_record(struct atl_oneshot *call,

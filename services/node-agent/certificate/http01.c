@@ -1,53 +1,14 @@
-/* The web server for the challenge http-01. It runs only while the authority checks a name. */
+/* Starts the responder for the challenge http-01. It runs only while the authority checks a name. */
 #include <errno.h>
-#include <microhttpd.h>
 #include <netinet/in.h>
 #include <signal.h>
 #include <unistd.h>
 
 #include "certificate/acme.h"
 #include "io/fs.h"
-#include "io/lazy.h"
 #include "io/process.h"
 
-#define LIBRARY "libmicrohttpd.so.12"
-
-enum { PORT = 80, LISTEN_FD = 3, CONNECTIONS_MAX = 64, IDLE_MAX_S = 10 };
-
-/* NOLINTBEGIN(readability-non-const-parameter,readability-function-size): the library defines the signature
- */
-static enum MHD_Result on_request(void *user, struct MHD_Connection *connection, const char *path,
-                                  const char *method, const char *version, const char *upload,
-                                  size_t *upload_size, void **state)
-/* NOLINTEND(readability-non-const-parameter,readability-function-size) */
-{
-    (void)method;
-    (void)version;
-    (void)upload;
-    (void)upload_size;
-    (void)state;
-    const struct node_responder *responder = user;
-    bool is_found = strcmp(path, responder->path) == 0;
-    ATL_FREE_AT_EXIT char *text = atl_strdup(is_found ? responder->text : "");
-    struct MHD_Response *response =
-        ATL_LAZY(LIBRARY, MHD_create_response_from_buffer)(strlen(text), text, MHD_RESPMEM_MUST_COPY);
-    if (response == NULL)
-        return MHD_NO;
-    enum MHD_Result result = ATL_LAZY(LIBRARY, MHD_queue_response)(
-        connection, is_found ? MHD_HTTP_OK : MHD_HTTP_NOT_FOUND, response);
-    ATL_LAZY(LIBRARY, MHD_destroy_response)(response);
-    return result;
-}
-
-void node_responder_main(const char *path, const char *text)
-{
-    struct node_responder responder = {.path = path, .text = text};
-    if (ATL_LAZY(LIBRARY, MHD_start_daemon)(
-            MHD_USE_AUTO_INTERNAL_THREAD, 0, NULL, NULL, on_request, &responder, MHD_OPTION_LISTEN_SOCKET,
-            LISTEN_FD, MHD_OPTION_CONNECTION_LIMIT, (unsigned int)CONNECTIONS_MAX,
-            MHD_OPTION_CONNECTION_TIMEOUT, (unsigned int)IDLE_MAX_S, MHD_OPTION_END) != NULL)
-        (void)pause(); /* until the task kills it */
-}
+enum { PORT = 80, BACKLOG = 64 };
 
 /* Returns the socket, or -1. */
 static int listen_at(const void *address, socklen_t size)
@@ -57,7 +18,7 @@ static int listen_at(const void *address, socklen_t size)
         return -1;
     (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int)); /* fails for IPv4 */
     if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) == 0 &&
-        bind(fd, (const struct sockaddr *)address, size) == 0 && listen(fd, CONNECTIONS_MAX) == 0)
+        bind(fd, (const struct sockaddr *)address, size) == 0 && listen(fd, BACKLOG) == 0)
         return fd;
     (void)close(fd);
     return -1;
@@ -82,8 +43,10 @@ enum atl_code node_start_responder(struct node_responder *responder, struct atl_
         return atl_fail(err, ATL_E_STATE, NULL,
                         "cannot listen on port %d; stop the program that uses it, or choose a DNS plugin",
                         PORT);
+
+    ATL_FREE_AT_EXIT char *program = atl_process_sibling_dup("atoll-acme-responder");
     const struct atl_process_options options = {
-        .argv = (const char *const[]){"/proc/self/exe", "--respond", responder->path, responder->text, NULL},
+        .argv = (const char *const[]){program, responder->path, responder->text, NULL},
         .pass = &fd,
         .pass_count = 1};
     responder->loop = atl_loop_new();
