@@ -26,6 +26,8 @@ struct atl_http_client {
     struct atl_arena arena; /* the texts of the policy */
     struct atl_http_policy policy;
     CURL *curl;
+    const char *proxy; /* that the current call uses, or NULL */
+    bool needs_proxy;  /* a direct connection has failed */
     char fingerprint[ATL_CERT_FINGERPRINT_SIZE];
 
     /* The current call. */
@@ -33,6 +35,7 @@ struct atl_http_client {
     size_t answer_max_bytes;
     struct atl_http_reply reply;
     bool lacks_option;
+    bool is_unconnected;      /* the server could not be found or did not accept */
     struct atl_error refusal; /* of an address; another address of the server may still work */
     struct atl_error failure; /* a callback has ended the call */
 };
@@ -127,9 +130,10 @@ static bool is_allowed(struct atl_http_client *client, const struct sockaddr *ad
     return client->policy.check_address(&ip, client->policy.user, &client->refusal) == ATL_OK;
 }
 
-static bool is_checked_by_name(const struct atl_http_policy *policy)
+static bool is_checked_by_name(const struct atl_http_client *client)
 {
-    return policy->check_address != NULL && policy->checks_behind_proxy && policy->proxy != NULL;
+    return client->policy.check_address != NULL && client->policy.checks_behind_proxy &&
+           client->proxy != NULL;
 }
 
 static curl_socket_t on_open_socket(void *user, ATL_UNUSED curlsocktype purpose,
@@ -137,7 +141,7 @@ static curl_socket_t on_open_socket(void *user, ATL_UNUSED curlsocktype purpose,
 {
     struct atl_http_client *client = user;
     const struct atl_http_policy *policy = &client->policy;
-    if (policy->check_address != NULL && !is_checked_by_name(policy) && !is_allowed(client, &address->addr))
+    if (policy->check_address != NULL && !is_checked_by_name(client) && !is_allowed(client, &address->addr))
         return CURL_SOCKET_BAD;
     return socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
 }
@@ -306,13 +310,21 @@ static void forget_reply(struct atl_http_client *client)
     client->refusal = client->failure = (struct atl_error){0};
 }
 
+static const char *choose_proxy(const struct atl_http_client *client, const char *url)
+{
+    const bool is_direct =
+        client->policy.tries_direct_first && !(client->needs_proxy && atl_text_begins(url, "https://"));
+    return is_direct ? NULL : client->policy.proxy;
+}
+
 /* Forgets the options of the last call, and applies the policy. Connections and cookies stay. */
 static void begin_call(struct atl_http_client *client, const struct atl_http_call *call)
 {
     const struct atl_http_policy *policy = &client->policy;
     LIBCURL(easy_reset)(client->curl);
     client->call = call;
-    client->lacks_option = false;
+    client->proxy = choose_proxy(client, call->url);
+    client->lacks_option = client->is_unconnected = false;
     forget_reply(client);
 
     set_trust(client);
@@ -321,7 +333,7 @@ static void begin_call(struct atl_http_client *client, const struct atl_http_cal
     SET(client, URL, call->url);
     SET(client, PROTOCOLS_STR, policy->allows_plain_http ? "http,https" : "https");
     if (policy->proxy != NULL || !policy->takes_proxy_from_shell)
-        SET(client, PROXY, policy->proxy ?: "");
+        SET(client, PROXY, client->proxy ?: "");
 
     SET(client, USERAGENT, policy->agent);
     SET(client, NOSIGNAL, 1L);
@@ -364,11 +376,17 @@ static CURLcode run_transfer(struct atl_http_client *client)
 {
     if (client->lacks_option || client->failure.code != ATL_OK)
         return CURLE_URL_MALFORMAT; /* in practice, a text is too long for libcurl */
-    if (is_checked_by_name(&client->policy) && !is_host_allowed(client, client->call->url))
+    if (is_checked_by_name(client) && !is_host_allowed(client, client->call->url))
         return CURLE_COULDNT_CONNECT;
 
     const CURLcode result = LIBCURL(easy_perform)(client->curl);
     read_status(client);
+
+    /* After a timeout, the server may have acted on the request, unless none was sent. */
+    long sent_bytes = 0;
+    (void)LIBCURL(easy_getinfo)(client->curl, CURLINFO_REQUEST_SIZE, &sent_bytes);
+    client->is_unconnected = result == CURLE_COULDNT_RESOLVE_HOST || result == CURLE_COULDNT_CONNECT ||
+                             (result == CURLE_OPERATION_TIMEDOUT && sent_bytes == 0);
     return result;
 }
 
@@ -418,8 +436,8 @@ static curl_mime *make_form(struct atl_http_client *client, const struct atl_htt
     return form;
 }
 
-enum atl_code atl_http_send(struct atl_http_client *client, const struct atl_http_call *call,
-                            struct atl_error *err)
+static enum atl_code send_request(struct atl_http_client *client, const struct atl_http_call *call,
+                                  struct atl_error *err)
 {
     begin_call(client, call);
     ATL_CLEANUP(free_list) struct curl_slist *headers = make_list(client, call->headers);
@@ -439,6 +457,23 @@ enum atl_code atl_http_send(struct atl_http_client *client, const struct atl_htt
     const enum atl_code code = finish_call(client, err);
     LIBCURL(mime_free)(form);
     return code;
+}
+
+enum atl_code atl_http_send(struct atl_http_client *client, const struct atl_http_call *call,
+                            struct atl_error *err)
+{
+    const enum atl_code code = send_request(client, call, err);
+    if (!client->is_unconnected || client->proxy != NULL || client->refusal.code != ATL_OK)
+        return code;
+    client->needs_proxy = true;
+    if (choose_proxy(client, call->url) == NULL)
+        return code;
+
+    const struct atl_error direct = client->failure;
+    struct atl_error why = {0};
+    if (send_request(client, call, &why) == ATL_OK)
+        return ATL_OK;
+    return atl_fail(err, why.code, why.field, "%s; through the proxy: %s", direct.text, why.text);
 }
 
 /* --- a connection for another protocol --- */

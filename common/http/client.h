@@ -32,7 +32,8 @@ struct atl_http_policy {
     bool allows_plain_http;
 
     /* The proxy. */
-    const char *proxy;           /* a URL */
+    const char *proxy;       /* a URL */
+    bool tries_direct_first; /* use the proxy only for https, and only once a direct connection has failed */
     bool takes_proxy_from_shell; /* for commands: https_proxy and no_proxy of the environment */
 
     /*

@@ -75,6 +75,8 @@ Atoll__Bus__V1__Revision *config_new_revision(struct atl_arena *arena, uint64_t 
 
 /* Returns a file as text, including queued changes; "" if it is missing. Borrowed until the next change. */
 const char *config_text_ahead(const struct config_service *config, const char *path, size_t *ret_size);
+/* Returns "ATOLL_PROXY=URL", which tells a helper the cluster's proxy, or NULL if there is none. */
+const char *config_proxy_variable(const struct config_service *config, struct atl_arena *arena);
 
 /* A folder reaches the folders after it only through these functions; tools/check-tree has the order. */
 struct atl_tasks *config_task_runner(const struct config_service *config);

@@ -4,6 +4,7 @@
 
 #include "atoll/task/v1/common.msg.h"
 #include "config.h"
+#include "core/tree/datacenter.h"
 
 void config_refuse(struct atl_request *request, enum atl_code code, const char *field, const char *format,
                    ...)
@@ -29,6 +30,14 @@ const char *config_text_ahead(const struct config_service *config, const char *p
     const struct config_file *file = config_tree_get(config_store_ahead(config->store), path);
     *ret_size = file != NULL ? file->size : 0;
     return file != NULL ? (const char *)file->bytes : "";
+}
+
+const char *config_proxy_variable(const struct config_service *config, struct atl_arena *arena)
+{
+    size_t size = 0;
+    const char *text = config_text_ahead(config, "datacenter.cfg", &size);
+    const char *proxy = config_datacenter_read(text, size, arena)->http_proxy;
+    return proxy != NULL ? atl_arena_format(arena, "ATOLL_PROXY=%s", proxy) : NULL;
 }
 
 bool config_get_subject(struct config_service *config, struct atl_request *request,

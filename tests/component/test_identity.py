@@ -442,6 +442,13 @@ class Openid(Case):
         self.assertNotIn("client-key", env.rest.get(path))
         self.assert_hidden(CLIENT_KEY)
 
+    def test_the_proxy_is_the_second_way_to_a_provider(self) -> None:
+        env.rest.put("/cluster/options", http_proxy="http://127.0.0.1:2")  # in the node's own network, both ports are closed
+        self.addCleanup(env.rest.put, "/cluster/options", delete="http_proxy")
+        self.add_realm("near", **self.provider.settings(), **{"check-connection": 1})
+        with self.assertRaisesRegex(ApiError, "; through the proxy: "):
+            self.add_realm("far", **{**self.provider.settings(), "issuer-url": "https://127.0.0.1:1", "check-connection": 1})
+
     def test_a_code_works_only_with_its_own_state(self) -> None:
         path = self.add_realm("strict", **self.provider.settings(), autocreate=1)
         first, second = self.visit("strict"), self.visit("strict")

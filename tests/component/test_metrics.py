@@ -174,6 +174,33 @@ class Metrics(unittest.TestCase):
         self.wait_for_state("silent", lambda row: "got timeout" in row.get("error", ""))
         self.wait_for_state("tcp", lambda row: "last-sent" in row and "error" not in row)
 
+    def make_tls_context(self) -> ssl.SSLContext:
+        key, certificate = (os.path.join(self.env.folder, name) for name in ("sink.key", "sink.pem"))
+        run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=sink",
+            "-keyout", key, "-out", certificate)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(certificate, key)
+        return context
+
+    def test_https_uses_the_proxy_if_the_server_cannot_be_reached(self) -> None:
+        self.rows_with("cpu")
+        proxy = self.open_sink(socket.SOCK_STREAM)
+        closed = self.in_node_network(socket.socket)
+        self.addCleanup(closed.close)
+        closed.bind(("127.0.0.1", 0))
+        self.rest.put("/cluster/options", http_proxy=f"http://127.0.0.1:{proxy.getsockname()[1]}")
+        self.addCleanup(self.rest.put, "/cluster/options", delete="http_proxy")
+        context = self.make_tls_context()
+        self.add_server("far", closed.getsockname()[1], type="influxdb", influxdbproto="https", token="s3cret", timeout=30,
+                        **{"verify-certificate": 0})
+        with proxy.accept()[0] as link:
+            request = link.recv(4096).decode()
+            self.assertTrue(request.startswith(f"CONNECT 127.0.0.1:{closed.getsockname()[1]} "), request)
+            self.assertNotIn("s3cret", request)
+            link.sendall(b"HTTP/1.1 200 OK\r\n\r\n")
+            with context.wrap_socket(link, server_side=True) as tunnel:
+                self.assertIn(b"Authorization: Token s3cret", tunnel.recv(4096))
+
     def test_https_needs_a_trusted_certificate_and_carries_the_token(self) -> None:
         posts: queue.Queue[tuple[str, str, bytes]] = queue.Queue()
 
@@ -184,11 +211,7 @@ class Metrics(unittest.TestCase):
                 self.end_headers()
 
         self.rows_with("cpu")
-        key, certificate = (os.path.join(self.env.folder, name) for name in ("sink.key", "sink.pem"))
-        run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=sink",
-            "-keyout", key, "-out", certificate)
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(certificate, key)
+        context = self.make_tls_context()
         server = self.in_node_network(lambda: socketserver.TCPServer(("127.0.0.1", 0), Handler))
         server.socket = context.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, daemon=True).start()

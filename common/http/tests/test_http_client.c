@@ -153,6 +153,24 @@ static void the_check_of_addresses_sees_the_proxy_or_the_server(ATL_UNUSED void 
     assert_false(server_got("GET"));
 }
 
+static void the_proxy_can_be_the_second_way_for_https(ATL_UNUSED void **state)
+{
+    const struct atl_http_policy policy = {.trusts_anyone = true,
+                                           .allows_plain_http = true,
+                                           .proxy = server.plain_url,
+                                           .tries_direct_first = true};
+    assert_int_equal(get(policy, server.tls_url), ATL_OK);
+    assert_true(server_got("GET / "));
+
+    /* The server listens only on 127.0.0.1, and is no real proxy. */
+    ATL_FREE_AT_EXIT char *closed = atl_format("https://127.0.0.2%s", strrchr(server.tls_url, ':'));
+    assert_int_equal(get(policy, closed), ATL_E_UNAVAILABLE);
+    assert_true(server_got("CONNECT 127.0.0.2:"));
+    ATL_FREE_AT_EXIT char *plain = atl_format("http%s", strchr(closed, ':'));
+    assert_int_equal(get(policy, plain), ATL_E_UNAVAILABLE);
+    assert_false(server_got("127.0.0.2"));
+}
+
 static void an_answer_has_a_limit(ATL_UNUSED void **state)
 {
     assert_int_equal(
@@ -201,6 +219,7 @@ int main(void)
         cmocka_unit_test(the_default_policy_needs_tls_and_an_authority),
         cmocka_unit_test(a_fingerprint_overrules_all_other_trust),
         cmocka_unit_test(the_check_of_addresses_sees_the_proxy_or_the_server),
+        cmocka_unit_test(the_proxy_can_be_the_second_way_for_https),
         cmocka_unit_test(an_answer_has_a_limit),
         cmocka_unit_test(a_call_inherits_only_the_cookies),
         cmocka_unit_test(a_header_cannot_add_another_one),

@@ -47,9 +47,11 @@ void config_helpers_free(struct config_helpers **pointer)
 }
 
 static struct atl_process_options options_for(const Atoll__Access__V1__HelperRequest *input, atl_ns timeout,
-                                              struct atl_arena *arena)
+                                              const char *proxy_variable, struct atl_arena *arena)
 {
-    static const char *const env[] = {"LDAPNOINIT=1", NULL}; /* the node's ldap.conf does not apply */
+    const char **env = atl_arena_array(arena, const char *, 3);
+    env[0] = "LDAPNOINIT=1"; /* the node's ldap.conf does not apply */
+    env[1] = proxy_variable;
     char *program ATL_FREE_AT_EXIT = atl_process_sibling_dup("atoll-auth-helper");
     const char **argv = atl_arena_array(arena, const char *, 2);
     uint8_t *bytes = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(&input->base));
@@ -115,7 +117,8 @@ void config_helper_call(struct config_service *config, struct atl_request *reque
     (void)atl_copy(call->realm, sizeof call->realm, input->realm != NULL ? input->realm->realm : "");
     atl_ns left = atl_request_remaining(request) - ATL_SECOND;
     const struct atl_process_options options =
-        options_for(input, left > ATL_SECOND ? left : ATL_SECOND, call->arena);
+        options_for(input, left > ATL_SECOND ? left : ATL_SECOND, config_proxy_variable(config, call->arena),
+                    call->arena);
     struct atl_error error = {0};
     enum atl_code code = input->realm != NULL ? config_realm_check_complete(input->realm, &error) : ATL_OK;
     if (code == ATL_OK)
@@ -135,7 +138,7 @@ enum atl_code config_helper_wait(const Atoll__Access__V1__HelperRequest *input, 
                                  struct atl_error *err)
 {
     struct call call = {.arena = arena};
-    const struct atl_process_options options = options_for(input, timeout, arena);
+    const struct atl_process_options options = options_for(input, timeout, NULL, arena);
     ATL_TRY(config_realm_check_complete(input->realm, err));
     ATL_TRY(atl_process_wait(&options, read_reply, &call, err));
     if (call.reply == NULL)

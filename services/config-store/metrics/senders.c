@@ -98,7 +98,9 @@ static void send_to(struct config_senders *senders, const Atoll__Metrics__V1__Se
     const char **argv = config_server_arguments(server, arena);
     argv[0] = senders->program;
     write_input(senders->config, server, now_s, &input);
+    const char *const env[] = {config_proxy_variable(senders->config, arena), NULL};
     const struct atl_process_options options = {.argv = argv,
+                                                .env = env,
                                                 .input = input.data,
                                                 .input_size = input.length,
                                                 .capture = 4096,

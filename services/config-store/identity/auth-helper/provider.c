@@ -1,4 +1,5 @@
 /* The requests to an OpenID provider: discovery, token, keys and userinfo. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "core/identity/encoding.h"
@@ -32,25 +33,32 @@ static const char *make_authorization(const struct exchange *exchange, struct at
                                     : NULL;
 }
 
+/* Returns the client for all requests of a job. A provider with https cannot send the secrets to an address
+ * without it. */
+static struct atl_http_client *open_client(const struct config_auth_job *job)
+{
+    return atl_http_client_new(
+        &(struct atl_http_policy){.authorities = job->server->capath,
+                                  .allows_plain_http = atl_text_begins(job->server->issuer_url, "http://"),
+                                  .proxy = getenv("ATOLL_PROXY"),
+                                  .tries_direct_first = true,
+                                  .limits.total = REQUEST_TIMEOUT,
+                                  .agent = "Atoll"});
+}
+
 /*
- * Sends one request. A provider with https cannot send the secrets to an address without it.
+ * Sends one request.
  * Errors: ATL_E_UNAVAILABLE no answer, or the status 5xx; ATL_E_STATE any other status but 200.
  */
-static enum atl_code fetch(const struct config_auth_job *job, struct exchange *exchange,
-                           struct atl_error *err)
+static enum atl_code fetch(const struct config_auth_job *job, struct atl_http_client *http,
+                           struct exchange *exchange, struct atl_error *err)
 {
-    const struct atl_http_policy policy = {.authorities = job->server->capath,
-                                           .allows_plain_http =
-                                               atl_text_begins(job->server->issuer_url, "http://"),
-                                           .limits.total = REQUEST_TIMEOUT,
-                                           .agent = "Atoll"};
     const char *const headers[] = {make_authorization(exchange, job->arena), NULL};
     const struct atl_http_call call = {.url = exchange->url, .headers = headers, .body = exchange->form};
-    ATL_HTTP_CLIENT_AT_EXIT struct atl_http_client *client = atl_http_client_new(&policy);
     struct atl_error why = {0};
-    const enum atl_code code = atl_http_send(client, &call, &why);
-    exchange->status = atl_http_client_reply(client)->status;
-    exchange->answer = atl_arena_strdup(job->arena, atl_http_client_reply(client)->body.data);
+    const enum atl_code code = atl_http_send(http, &call, &why);
+    exchange->status = atl_http_client_reply(http)->status;
+    exchange->answer = atl_arena_strdup(job->arena, atl_http_client_reply(http)->body.data);
 
     if (code != ATL_OK)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "cannot get the %s of the OpenID provider: %s",
@@ -71,8 +79,8 @@ static bool is_web_address(const char *url, const char *issuer)
 }
 
 /* The caller frees the document, also after an error. */
-static enum atl_code discover(const struct config_auth_job *job, json_object **document,
-                              struct atl_error *err)
+static enum atl_code discover(const struct config_auth_job *job, struct atl_http_client *http,
+                              json_object **document, struct atl_error *err)
 {
     static const char *const endpoints[] = {"authorization_endpoint", "token_endpoint", "jwks_uri"};
     const char *issuer = job->server->issuer_url;
@@ -80,7 +88,7 @@ static enum atl_code discover(const struct config_auth_job *job, json_object **d
                                 .url =
                                     atl_arena_format(job->arena, "%s%s.well-known/openid-configuration",
                                                      issuer, issuer[strlen(issuer) - 1] == '/' ? "" : "/")};
-    enum atl_code code = fetch(job, &exchange, err);
+    enum atl_code code = fetch(job, http, &exchange, err);
     if (code == ATL_E_STATE)
         return atl_fail(err, ATL_E_INVALID, "issuer-url", "%s has the status %ld", exchange.url,
                         exchange.status);
@@ -99,8 +107,9 @@ static enum atl_code discover(const struct config_auth_job *job, json_object **d
 
 enum atl_code config_provider_discover(const struct config_auth_job *job, struct atl_error *err)
 {
+    ATL_HTTP_CLIENT_AT_EXIT struct atl_http_client *http = open_client(job);
     json_object *document ATL_JSON_AT_EXIT = NULL;
-    enum atl_code code = discover(job, &document, err);
+    enum atl_code code = discover(job, http, &document, err);
     job->reply->authorization_endpoint = atl_json_trimmed(document, "authorization_endpoint", job->arena);
     return code;
 }
@@ -112,8 +121,8 @@ static bool accepts_basic(json_object *document)
     return methods == NULL || strstr(json_object_to_json_string(methods), "\"client_secret_basic\"") != NULL;
 }
 
-static enum atl_code redeem_code(const struct config_auth_job *job, json_object *document,
-                                 json_object **tokens, struct atl_error *err)
+static enum atl_code redeem_code(const struct config_auth_job *job, struct atl_http_client *http,
+                                 json_object *document, json_object **tokens, struct atl_error *err)
 {
     const Atoll__Access__V1__HelperRequest *request = job->request;
     struct atl_arena *arena = job->arena;
@@ -128,21 +137,22 @@ static enum atl_code redeem_code(const struct config_auth_job *job, json_object 
     else if (request->secret != NULL)
         exchange.form = atl_arena_format(arena, "%s&client_secret=%s", exchange.form,
                                          atl_url_escape(request->secret, arena));
-    enum atl_code code = fetch(job, &exchange, err);
+    enum atl_code code = fetch(job, http, &exchange, err);
     *tokens = atl_json_parse(exchange.answer, strlen(exchange.answer));
     return code == ATL_E_STATE ? ATL_E_UNAUTHENTICATED : code;
 }
 
 enum atl_code config_provider_login(const struct config_auth_job *job, struct atl_error *err)
 {
+    ATL_HTTP_CLIENT_AT_EXIT struct atl_http_client *http = open_client(job);
     json_object *document ATL_JSON_AT_EXIT = NULL;
     json_object *tokens ATL_JSON_AT_EXIT = NULL;
-    enum atl_code code = discover(job, &document, err);
+    enum atl_code code = discover(job, http, &document, err);
     if (code == ATL_OK)
-        code = redeem_code(job, document, &tokens, err);
+        code = redeem_code(job, http, document, &tokens, err);
     struct exchange keys = {.what = "keys", .url = atl_json_text(document, "jwks_uri")};
     if (code == ATL_OK)
-        code = fetch(job, &keys, err);
+        code = fetch(job, http, &keys, err);
     if (code == ATL_OK)
         code = config_token_verify(atl_json_text(tokens, "id_token"), keys.answer, job->arena,
                                    &job->reply->claims, err);
@@ -154,7 +164,7 @@ enum atl_code config_provider_login(const struct config_auth_job *job, struct at
         return code;
     if (strpbrk(userinfo.bearer, "\r\n") != NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "the access token of the OpenID provider has a line break");
-    code = fetch(job, &userinfo, err);
+    code = fetch(job, http, &userinfo, err);
     job->reply->userinfo = atl_arena_strdup(job->arena, userinfo.answer);
     return code;
 }

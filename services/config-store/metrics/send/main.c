@@ -3,12 +3,14 @@
  *
  *   atoll-send-metrics udp|tcp|http|https HOST PORT TIMEOUT_S LIMIT_BYTES PATH verify|no-verify
  *
- * The first line of stdin is the token, or empty. On failure, stderr has the reason.
+ * The first line of stdin is the token, or empty. ATOLL_PROXY may name the cluster's proxy. On failure,
+ * stderr has the reason.
  */
 #include <errno.h>
 #include <netdb.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -115,6 +117,8 @@ static enum atl_code send_http(const struct job *job, struct atl_error *err)
                                    "Expect:", job->token[0] != '\0' ? authorization : NULL, NULL};
     const struct atl_http_policy policy = {.trusts_anyone = !job->verify,
                                            .allows_plain_http = true,
+                                           .proxy = getenv("ATOLL_PROXY"),
+                                           .tries_direct_first = true,
                                            .limits.total = job->timeout_s * ATL_SECOND};
     ATL_HTTP_CLIENT_AT_EXIT struct atl_http_client *client = atl_http_client_new(&policy);
 
