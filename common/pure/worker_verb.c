@@ -29,10 +29,6 @@ static const char *const verb_words[ATL_VERBS] = {
     [ATL_VERB_RECEIVE] = "receive",
     [ATL_VERB_EXPORT] = "export",
     [ATL_VERB_IMPORT] = "import",
-    [ATL_VERB_READ_DISKS] = "read-disks",
-    [ATL_VERB_CHANGE_DISKS] = "change-disks",
-    [ATL_VERB_READ_CEPH] = "read-ceph",
-    [ATL_VERB_CHANGE_CEPH] = "change-ceph",
 };
 
 const char *atl_worker_verb_to_text(enum atl_worker_verb verb)

@@ -64,11 +64,8 @@ static enum atl_code start_task(struct call *call, const Atoll__Bus__V1__Oneshot
     const struct atl_forwarder_options *options = &call->forwarder->options;
     struct atl_task_start start = {
         .type = answer->task_type, .id = answer->task_id ?: "", .spec = &call->message.base};
-    if (options->task_spec != NULL)
-        start.spec =
-            atl_unpack(options->task_spec, answer->task_spec.data, answer->task_spec.len, &call->arena);
-    if (start.spec == NULL)
-        return fail_invalid_answer(call, err);
+    call->message.has_task_data = answer->has_task_data;
+    call->message.task_data = answer->task_data;
 
     ATL_TRY(options->start_task(call->request, &start, options->user, err));
     if (call->request == NULL)

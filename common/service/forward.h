@@ -18,7 +18,6 @@ struct atl_forwarder_options {
     const char *run_dir;
     const char *state_dir;
     const struct atl_service *const *services; /* NULL-terminated */
-    const struct atl_message *task_spec;       /* the type of an answer's `task_spec`; may be NULL */
     /* Sets the rights of the caller. request NULL: the service itself calls. */
     void (*grant)(const struct atl_request *request, Atoll__Bus__V1__OneshotCall *call, void *user);
     /* Starts a task, and answers the request unless that is NULL. */

@@ -51,7 +51,9 @@ static enum atl_code run_task(struct atl_task *task, const uint8_t *spec, size_t
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_oneshot call = {.arena = &arena, .task = task};
-    return dispatch(&call, spec, size, err);
+    const enum atl_code code = dispatch(&call, spec, size, err);
+    atl_directory_free(&call.directory);
+    return code;
 }
 
 static enum atl_code answer_call(struct atl_oneshot *call, const struct atl_buf *bytes, struct atl_error *err)
@@ -74,9 +76,9 @@ static void add_results(const struct atl_oneshot *call, Atoll__Bus__V1__OneshotA
 
     pb_bus_oneshot_answer_set_task_type(answer, call->task_type);
     pb_bus_oneshot_answer_set_task_id(answer, call->task_id);
-    answer->has_task_spec = call->task_spec != NULL;
-    if (call->task_spec != NULL)
-        answer->task_spec = atl_pack(call->task_spec, call->arena);
+    answer->has_task_data = call->task_data != NULL;
+    if (call->task_data != NULL)
+        answer->task_data = atl_pack(call->task_data, call->arena);
 }
 
 static bool write_answer(struct atl_oneshot *call, enum atl_code code, const struct atl_error *error)
@@ -107,8 +109,7 @@ int atl_oneshot_main(const struct atl_oneshot_program *program, int argc, char *
 {
     this_program = program;
     if (atl_task_is_worker(argc, argv))
-        return atl_task_main(argc, argv, &(const struct atl_task_type){"*", program->run_task ?: run_task},
-                             1);
+        return atl_task_main(argc, argv, &(const struct atl_task_type){"*", run_task}, 1);
 
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};

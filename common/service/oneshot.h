@@ -28,11 +28,12 @@ struct atl_oneshot {
     const Atoll__Bus__V1__OneshotCall *request; /* has the rights of the caller */
     const struct atl_rpc *rpc;
     struct atl_task *task; /* NULL outside of a task */
+    struct atl_loop *loop; /* outside of a task: that of the bus, once it is open */
 
     /* Handlers set these. */
     const ProtobufCMessage *output;    /* NULL: an empty message */
     const char *task_id;               /* NULL: "" */
-    const ProtobufCMessage *task_spec; /* NULL: the task gets the call */
+    const ProtobufCMessage *task_data; /* the task finds it packed in its request; may be NULL */
     const struct atl_rpc *next_method; /* a periodic method that should run soon; may be NULL */
     bool skips_task;                   /* the method has a task, but there is no work */
 
@@ -40,9 +41,9 @@ struct atl_oneshot {
     const char *task_type;
     Atoll__Bus__V1__OneshotAnswer answer;
     bool lost_race; /* a transaction failed because a file had changed */
-    struct atl_loop *loop;
     struct atl_bus *bus;
     struct atl_directory *directory;
+    bool has_joined;
 };
 
 typedef enum atl_code atl_oneshot_fn(struct atl_oneshot *call, const void *input, struct atl_error *err);
@@ -57,7 +58,6 @@ struct atl_oneshot_program {
     const char *service; /* "compute-agent" */
     const struct atl_oneshot_service *services;
     size_t service_count;
-    atl_task_fn *run_task; /* for tasks with a `task_spec`; NULL: the method's `work` runs */
 };
 
 /* Runs the whole program and returns its exit code. */
@@ -71,10 +71,10 @@ void atl_oneshot_warn(struct atl_oneshot *call, const char *text);
 /* Returns the program's bus, and opens it at the first use. */
 ATL_MUST_CHECK enum atl_code atl_oneshot_bus(struct atl_oneshot *call, struct atl_bus **ret_bus,
                                              struct atl_error *err);
-/* Lets the bus reach other nodes, and returns their directory. Not for tasks, which can always reach them. */
-ATL_MUST_CHECK enum atl_code atl_oneshot_join_cluster(struct atl_oneshot *call,
-                                                      const struct atl_directory **ret_directory,
-                                                      struct atl_error *err);
+/* Returns the resident service's last copy of the directory of nodes. It is empty on a single node. */
+const struct atl_directory *atl_oneshot_directory(struct atl_oneshot *call);
+/* Lets the bus reach other nodes. Not for tasks, which can always reach them. */
+ATL_MUST_CHECK enum atl_code atl_oneshot_join_cluster(struct atl_oneshot *call, struct atl_error *err);
 /* Calls a service of this node. ret_output may be NULL. */
 ATL_MUST_CHECK enum atl_code atl_oneshot_call(struct atl_oneshot *call, const struct atl_rpc *rpc,
                                               const ProtobufCMessage *input, const void **ret_output,

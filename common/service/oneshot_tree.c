@@ -45,26 +45,28 @@ enum atl_code atl_oneshot_call(struct atl_oneshot *call, const struct atl_rpc *r
     return ATL_OK;
 }
 
-static enum atl_code join_cluster(struct atl_oneshot *call, struct atl_error *err)
+const struct atl_directory *atl_oneshot_directory(struct atl_oneshot *call)
 {
     if (call->directory != NULL)
-        return ATL_OK;
-    ATL_TRY(open_bus(call, err));
+        return call->directory;
     call->directory = atl_directory_new();
     atl_directory_persist(call->directory,
                           atl_arena_format(call->arena, "%s/%s/directory", call->state_dir, call->service));
+    return call->directory;
+}
+
+enum atl_code atl_oneshot_join_cluster(struct atl_oneshot *call, struct atl_error *err)
+{
+    if (call->has_joined)
+        return ATL_OK;
+    ATL_TRY(open_bus(call, err));
+    (void)atl_oneshot_directory(call);
+    call->has_joined = true;
+
     const struct atl_bus_cluster cluster = {
         .directory = call->directory,
         .key_file = atl_arena_format(call->arena, "%s/%s/bus.key", call->state_dir, call->service)};
     return atl_bus_join_cluster(call->bus, &cluster, err);
-}
-
-enum atl_code atl_oneshot_join_cluster(struct atl_oneshot *call, const struct atl_directory **ret_directory,
-                                       struct atl_error *err)
-{
-    ATL_TRY(join_cluster(call, err));
-    *ret_directory = call->directory;
-    return ATL_OK;
 }
 
 enum atl_code atl_oneshot_call_node(struct atl_oneshot *call, const char *node, const struct atl_rpc *rpc,
@@ -77,7 +79,7 @@ enum atl_code atl_oneshot_call_node(struct atl_oneshot *call, const char *node, 
     if (strcmp(node, call->node) == 0)
         return atl_oneshot_call(call, rpc, input, ret_output, err);
     if (call->task == NULL)
-        ATL_TRY(join_cluster(call, err));
+        ATL_TRY(atl_oneshot_join_cluster(call, err));
     if (call->task != NULL)
         ATL_TRY(atl_task_call_at(call->task, &remote, call->arena, &output, err));
     else

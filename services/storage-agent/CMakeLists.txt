@@ -31,7 +31,6 @@ add_dependencies(atoll-storage-agent atoll-storage-files atoll-storage-tar atoll
 target_sources(storage_agent_drivers PRIVATE drivers/scratch.c files/tree.c process/process.c tools/image.c)
 target_sources(atoll-storage-agent PRIVATE volumes/scratch.c volumes/send_staged.c)
 add_subdirectory(backup)
-add_subdirectory(core/ceph)
 add_subdirectory(ceph)
 add_subdirectory(core/download)
 add_subdirectory(disks)

@@ -131,6 +131,11 @@ static void on_task_change(const struct atl_task_info *info, void *user)
         storage_sweeper_wake(agent->sweeper);
 }
 
+static const char *choose_program(const char *type, void *user)
+{
+    return storage_ceph_task_program(user, type);
+}
+
 static void on_cache_batch(void *user)
 {
     struct storage_agent *agent = user;
@@ -191,6 +196,7 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
                                       .run_dir = program->run_dir,
                                       .state_dir = program->state_dir,
                                       .on_change = on_task_change,
+                                      .program = choose_program,
                                       .urgent_types = urgent_tasks,
                                       .lanes = lanes,
                                       .lane_count = ATL_COUNT(lanes),
@@ -212,7 +218,7 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     agent->snapshot_pool = open_pool(agent, SNAPSHOT_THREADS, QUEUE_MAX);
     agent->backup_pool = open_pool(agent, THREADS, QUEUE_MAX);
     agent->fetch_pool = open_pool(agent, FETCH_THREADS, QUEUE_MAX);
-    agent->ceph_pool = open_pool(agent, FETCH_THREADS, QUEUE_MAX);
+    agent->ceph = storage_ceph_forwarder_new(agent);
     agent->ceph_keeper = storage_ceph_keeper_new(agent);
     agent->edits = atl_edits_new(agent->bus, agent->tree_cache);
     agent->copies = storage_copies_new(agent);
@@ -232,7 +238,8 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     storage_serve_imports(agent);
     storage_serve_scans(agent);
     storage_serve_disks(agent);
-    storage_serve_ceph(agent);
+    storage_serve_ceph_node(agent);
+    storage_serve_ceph_storages(agent);
     storage_serve_storage(agent);
     storage_serve_volumes(agent);
     storage_serve_conversions(agent);
@@ -270,7 +277,7 @@ void storage_stop(void *self)
     (void)atl_pool_free(&agent->pool);
     (void)atl_pool_free(&agent->backup_pool);
     (void)atl_pool_free(&agent->fetch_pool);
-    (void)atl_pool_free(&agent->ceph_pool);
+    atl_forwarder_free(&agent->ceph);
     storage_lister_free(&agent->lister);
     storage_ceph_keeper_free(&agent->ceph_keeper);
     storage_copies_stop(agent->copies);

@@ -44,7 +44,7 @@ struct storage_agent {
     struct atl_pool *snapshot_pool; /* for snapshots while a guest stands still */
     struct atl_pool *backup_pool;   /* for requests that wait for a backup server, and for pruning */
     struct atl_pool *fetch_pool;    /* for requests that wait for a web server or a registry */
-    struct atl_pool *ceph_pool;     /* for commands to Ceph */
+    struct atl_forwarder *ceph;     /* runs ceph-agent */
     struct storage_ceph_keeper *ceph_keeper;
     struct storage_uploads *uploads;
     struct storage_copies *copies;

@@ -8,7 +8,6 @@
 #include "atoll/storage/v1/job.pb-c.h"
 #include "backup/listing.h"
 #include "backup/server.h"
-#include "ceph/ceph.h"
 #include "content/volume_tasks.h"
 #include "disks/disks.h"
 #include "download/download.h"
@@ -181,27 +180,5 @@ const struct atl_task_type storage_task_types[] = {{"imgdel", remove_volume},
                                                    {"zfsextend", storage_disks_task},
                                                    {"zfsreplace", storage_disks_task},
                                                    {"zfsattach", storage_disks_task},
-                                                   {"zfsscrub", storage_disks_task},
-                                                   {"cephpurge", storage_ceph_task},
-                                                   {"cephinstall", storage_ceph_task},
-                                                   {"cephsetflags", storage_ceph_task},
-                                                   {"cephsetup", storage_ceph_task},
-                                                   {"cephcreatemon", storage_ceph_task},
-                                                   {"cephdestroymon", storage_ceph_task},
-                                                   {"cephcreatemgr", storage_ceph_task},
-                                                   {"cephdestroymgr", storage_ceph_task},
-                                                   {"cephcreatemds", storage_ceph_task},
-                                                   {"cephdestroymds", storage_ceph_task},
-                                                   {"srvstart", storage_ceph_task},
-                                                   {"srvstop", storage_ceph_task},
-                                                   {"srvrestart", storage_ceph_task},
-                                                   {"cephbulkrestart", storage_ceph_task},
-                                                   {"cephcreateosd", storage_ceph_task},
-                                                   {"cephdestroyosd", storage_ceph_task},
-                                                   {"cephreplaceosd", storage_ceph_task},
-                                                   {"cephcreatepool", storage_ceph_task},
-                                                   {"cephsetpool", storage_ceph_task},
-                                                   {"cephdestroypool", storage_ceph_task},
-                                                   {"cephfscreate", storage_ceph_task},
-                                                   {"cephdestroyfs", storage_ceph_task}};
+                                                   {"zfsscrub", storage_disks_task}};
 const size_t storage_task_type_count = ATL_COUNT(storage_task_types);

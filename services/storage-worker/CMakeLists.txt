@@ -4,7 +4,7 @@ atl_core(storage_worker_core core/request.c core/mounts.c core/keyring.c core/lv
   LIBS atl_proto PkgConfig::JSONC)
 target_include_directories(storage_worker_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 atl_service(storage-worker main.c)
-atl_service(storage-driver drivers/main.c drivers/call.c drivers/plugin.c drivers/mount.c drivers/mount_types.c
+atl_service(storage-driver main_driver.c drivers/call.c drivers/table.c drivers/turn.c drivers/plugin.c drivers/mount.c drivers/mount_types.c
   drivers/lvm.c drivers/lvm_thick.c drivers/lvm_thin.c drivers/ceph.c drivers/rbd.c drivers/rbd_list.c
   drivers/rbd_activate.c drivers/rbd_kernel.c drivers/export.c drivers/iscsi_direct.c drivers/iscsi_kernel.c
   drivers/zfs.c drivers/zfs_pool.c drivers/zfs_import.c drivers/zfs_iscsi.c drivers/btrfs.c

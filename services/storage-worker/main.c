@@ -65,9 +65,10 @@ static void on_driver_ended(const struct atl_process_end *end, void *user)
         atl_log(ATL_WARNING, "driver-killed", "a storage driver was killed by signal %d", end->signal);
 }
 
-static bool is_reusable_type(const char *type)
+static bool is_reusable(const Atoll__Storage__V1__WorkerRequest *request)
 {
-    return atl_storage_type_of(type)->reuses_driver || strcmp(type, "ceph") == 0; /* the commands of Ceph */
+    return request->type != NULL ? atl_storage_type_of(request->type)->reuses_driver
+                                 : worker_request_is_ceph_command(request);
 }
 
 /* Returns the storage of the waiting request if its driver can be reused, and NULL otherwise. */
@@ -78,7 +79,7 @@ static char *peek_storage(int connection)
     char *text = atl_arena_alloc(&arena, PEEK_BYTES);
     const ssize_t size = recv(connection, text, PEEK_BYTES, MSG_PEEK | MSG_DONTWAIT);
     if (size <= 0 || worker_request_read(text, (size_t)size, &arena, &request, NULL) != ATL_OK ||
-        !is_reusable_type(request->type))
+        !is_reusable(request))
         return NULL;
     return atl_format("%s", request->storage);
 }

@@ -25,7 +25,7 @@ CT = (COMPUTE + "ct/", COMPUTE + "core/ct/", COMPUTE + "guest/", COMPUTE + "driv
 MOVE = (COMPUTE + "migration/", COMPUTE + "core/migration/", "common/stream/")
 MOUNT = ("services/config-fs/", CONFIG + "mount/", CONFIG + "core/mount/")
 DOWNLOAD = (STORAGE + "download/", STORAGE + "core/download/")
-CEPH = (STORAGE + "ceph/", STORAGE + "core/ceph/", "services/storage-worker/ceph/")
+CEPH = (STORAGE + "ceph/", "services/ceph-agent/", "services/storage-worker/ceph/")
 FIREWALL = ("services/sdn-agent/firewall/", "services/sdn-agent/core/firewall/", "services/sdn-agent/ports/")
 ZONES = ("services/sdn-agent/zones/", "services/sdn-agent/core/zones/")
 HOST = ("services/compute-agent/host/", "services/node-agent/")
@@ -35,7 +35,8 @@ IMPORT = (CONFIG + "import/", CONFIG + "core/import/", "services/importer/pve/",
 C_CODE = ("common/", "services/", "tools/simulate/")
 WORKER, PACKAGE = "services/storage-worker/", "deploy/package/"
 # Each kernel driver uses the frame of the worker, and storage-agent's driver for devices.
-DEVICES = (WORKER + "drivers/call.", WORKER + "drivers/driver.", WORKER + "drivers/main.", STORAGE + "drivers/device")
+DEVICES = (WORKER + "drivers/call.", WORKER + "drivers/driver.", WORKER + "main_driver.", WORKER + "drivers/turn.",
+          , STORAGE + "drivers/device")
 ZFS = (WORKER + "drivers/zfs", WORKER + "core/zfs")
 LVM = (WORKER + "drivers/lvm", WORKER + "core/lvs")
 ISCSI = (WORKER + "drivers/iscsi", WORKER + "core/iscsi", STORAGE + "drivers/luns")
@@ -63,7 +64,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "api.manual_browser": ("tools/manual/", GATEWAY + "site.c", GATEWAY + "core/static.c"),
     "clients.clients": (*HTTP_SERVER, "proto/"),
     "clients.day": ("tests/clients/", "proto/"),
-    "web.ceph_setup": (GATEWAY + "web/places/ceph", STORAGE + "core/ceph/setup"),
+    "web.ceph_setup": (GATEWAY + "web/places/ceph", "services/ceph-agent/core/setup"),
     "web.firewall": (GATEWAY + "web/", "tests/web/test_firewall.py"),
     "web.first_day": (GATEWAY + "web/",),
     "web.identity": (GATEWAY + "web/", *IDENTITY),

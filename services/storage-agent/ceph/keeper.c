@@ -1,8 +1,7 @@
 /*
- * Copies ceph.conf to the node, records its daemons, and sets noout for its OSDs while it is drained or in
- * maintenance. It runs after each change of these, and once a minute.
+ * Runs the upkeep of ceph-agent: after each change of ceph.conf, of the keyring and of the node's
+ * maintenance, after a drain, and once a minute.
  */
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -14,7 +13,7 @@
 #include "ha/paths.h"
 #include "io/fs.h"
 #include "io/log.h"
-#include "pure/text.h"
+#include "pure/codec.h"
 
 enum { DRAIN_LASTS_S = 6 * 3600 };
 #define PERIOD       ATL_MINUTE
@@ -25,64 +24,12 @@ struct storage_ceph_keeper {
     struct storage_agent *agent;
     struct atl_timer *timer;
     char *drained_path; /* in RUN, so a boot removes it */
-    char *noout_path;   /* exists while the flag is the keeper's */
     atl_ns started_at;
-    struct storage_job *job; /* the running one */
+    bool is_running;
     bool is_due;
     bool was_in_maintenance;
     char failure[ATL_TEXT_MAX]; /* the last one, which is logged only once */
-    /* While `job` runs, only its thread uses these. */
-    bool wants_noout;
-    bool is_pending;
-    const Atoll__Ceph__V1__Host *host;
 };
-
-static bool has_osds(const Atoll__Ceph__V1__Host *host)
-{
-    return host != NULL && host->n_daemons > 0 && atl_text_begins(host->daemons[host->n_daemons - 1], "osd.");
-}
-
-/* Ceph counts the time since an OSD went down, so the flag stays until the OSDs are back. */
-static enum atl_code keep_noout(struct storage_ceph_keeper *keeper, struct storage_ceph *ceph,
-                                struct atl_error *err)
-{
-    const bool is_ours = access(keeper->noout_path, F_OK) == 0;
-    const char *host = NULL;
-    bool are_up = true;
-    if (is_ours == keeper->wants_noout || (!is_ours && !has_osds(keeper->host)))
-        return ATL_OK;
-    enum atl_code code = storage_ceph_learn(ceph, CEPH_TOPIC(OSD_MAP) | CEPH_TOPIC(OSD_TREE), err);
-    const Atoll__Ceph__V1__OsdList *osds = storage_ceph_list_osds(&ceph->facts);
-    for (size_t i = 0; i < osds->n_entry; i++)
-        if (storage_ceph_has_text(keeper->host->daemons, keeper->host->n_daemons, osds->entry[i]->name)) {
-            host = osds->entry[i]->host ?: host;
-            are_up = are_up && strcmp(osds->entry[i]->status, "down") != 0;
-        }
-    keeper->is_pending = is_ours && !are_up && atl_clock_monotonic() < keeper->started_at + OSDS_TIMEOUT;
-    if (code != ATL_OK || keeper->is_pending)
-        return code;
-    if (host != NULL)
-        ATL_TRY(
-            storage_ceph_run(ceph, storage_ceph_noout(host, keeper->wants_noout, ceph->facts.arena), err));
-    if (keeper->wants_noout)
-        return atl_fs_replace(keeper->noout_path, "", 0,
-                              &(const struct atl_fs_replace_options){.sync = true, .sync_folder = true}, err);
-    (void)unlink(keeper->noout_path); /* or the next round clears the flag again */
-    return ATL_OK;
-}
-
-static void keep(struct storage_job *job)
-{
-    struct storage_ceph_keeper *keeper = job->agent->ceph_keeper;
-    struct storage_ceph *ceph = job->extra;
-    Atoll__Ceph__V1__Report *report = NULL;
-    job->code = storage_ceph_send(storage_ceph_new_job(ceph, "sync"), &job->arena, &report, &job->err);
-    keeper->host = report->host;
-    keeper->is_pending = false;
-    if (job->code == ATL_OK && keeper->host != NULL)
-        job->code = keep_noout(keeper, ceph, &job->err);
-    storage_ceph_facts_done(&ceph->facts);
-}
 
 static void on_timer(void *user);
 
@@ -92,19 +39,20 @@ static void schedule(struct storage_ceph_keeper *keeper, atl_ns delay)
     keeper->timer = atl_loop_timer(keeper->agent->loop, delay, PERIOD, on_timer, keeper);
 }
 
-static void on_kept(struct storage_job *job)
+static void on_kept(const ProtobufCMessage *output, const struct atl_error *error, void *user)
 {
-    struct storage_ceph_keeper *keeper = job->agent->ceph_keeper;
-    if (!job->pool_job.dropped)
-        storage_ceph_publish(job->agent, keeper->host);
-    if (job->code != ATL_OK && strcmp(job->err.text, keeper->failure) != 0)
-        atl_log(ATL_WARNING, "ceph-upkeep", "%s", job->err.text);
-    (void)atl_copy(keeper->failure, sizeof keeper->failure, job->err.text);
-    if (keeper->is_due || keeper->is_pending || job->code != ATL_OK)
+    struct storage_ceph_keeper *keeper = user;
+    const Atoll__Ceph__V1__UpkeepReply *reply = (const void *)output;
+    const char *failure = reply != NULL ? reply->failure ?: "" : error->text;
+    keeper->is_running = false;
+    if (reply != NULL)
+        storage_ceph_publish(keeper->agent, reply->host);
+
+    if (failure[0] != '\0' && strcmp(failure, keeper->failure) != 0)
+        atl_log(ATL_WARNING, "ceph-upkeep", "%s", failure);
+    (void)atl_copy(keeper->failure, sizeof keeper->failure, failure);
+    if (keeper->is_due || failure[0] != '\0' || (reply != NULL && reply->is_pending))
         schedule(keeper, keeper->is_due ? 0 : QUICK_PERIOD);
-    keeper->job = NULL;
-    keeper->host = NULL;
-    storage_job_free(job);
 }
 
 /* `file` is a node's record of high availability, or NULL. */
@@ -131,16 +79,17 @@ static bool is_away(const struct storage_ceph_keeper *keeper, struct atl_arena *
 static void on_timer(void *user)
 {
     struct storage_ceph_keeper *keeper = user;
-    keeper->is_due = keeper->job != NULL;
-    if (keeper->is_due || atl_tree_cache_get(keeper->agent->tree_cache, STORAGE_CEPH_CONF) == NULL)
+    keeper->is_due = keeper->is_running;
+    if (keeper->is_due || atl_tree_cache_get(keeper->agent->tree_cache, ATL_CEPH_CONF) == NULL)
         return;
-    struct storage_job *job = keeper->job = storage_ceph_job(keeper->agent, NULL, NULL, true);
-    if (job == NULL)
-        return;
-    keeper->wants_noout = is_away(keeper, &job->arena);
-    job->pool = keeper->agent->fetch_pool;
-    job->finish = on_kept;
-    storage_job_submit(job, keep);
+
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    Atoll__Ceph__V1__UpkeepRequest request = pb_ceph_upkeep_request();
+    pb_ceph_upkeep_request_set_wants_noout(&request, is_away(keeper, &arena));
+    pb_ceph_upkeep_request_set_waits_for_osds(&request,
+                                              atl_clock_monotonic() < keeper->started_at + OSDS_TIMEOUT);
+    keeper->is_running = true;
+    atl_forwarder_call(keeper->agent->ceph, &atl_rpc_ceph_v1_CephUpkeep_Keep, &request.base, on_kept, keeper);
 }
 
 static void on_change(const char *path, const struct atl_file *file, void *user)
@@ -167,7 +116,7 @@ static void on_node_change(const char *path, const struct atl_file *file, void *
 static void on_noout_due(struct atl_request *request, bool cancelled, void *user)
 {
     struct storage_ceph_keeper *keeper = user;
-    if (!cancelled && keeper->failure[0] == '\0' && (keeper->job != NULL || keeper->is_due)) {
+    if (!cancelled && keeper->failure[0] == '\0' && (keeper->is_running || keeper->is_due)) {
         atl_request_hold(request, 100 * ATL_MS, on_noout_due, keeper);
         return;
     }
@@ -183,7 +132,7 @@ enum atl_code storage_ceph_rpc_expect_restart(struct storage_agent *agent, struc
 {
     (void)in;
     struct storage_ceph_keeper *keeper = agent->ceph_keeper;
-    if (atl_tree_cache_get(keeper->agent->tree_cache, STORAGE_CEPH_CONF) != NULL &&
+    if (atl_tree_cache_get(keeper->agent->tree_cache, ATL_CEPH_CONF) != NULL &&
         atl_fs_replace(keeper->drained_path, "", 0, NULL, err) != ATL_OK)
         return err->code;
     keeper->failure[0] = '\0';
@@ -197,11 +146,10 @@ struct storage_ceph_keeper *storage_ceph_keeper_new(struct storage_agent *agent)
     struct storage_ceph_keeper *keeper = atl_new0(struct storage_ceph_keeper);
     keeper->agent = agent;
     keeper->drained_path = atl_format("%s/storage-agent/drained", agent->program->run_dir);
-    keeper->noout_path = atl_format("%s/storage-agent/ceph-noout", agent->program->state_dir);
     keeper->started_at = atl_clock_monotonic();
     schedule(keeper, PERIOD);
-    atl_tree_cache_on_change(agent->tree_cache, STORAGE_CEPH_CONF, on_change, keeper);
-    atl_tree_cache_on_change(agent->tree_cache, STORAGE_CEPH_KEYRING, on_change, keeper);
+    atl_tree_cache_on_change(agent->tree_cache, ATL_CEPH_CONF, on_change, keeper);
+    atl_tree_cache_on_change(agent->tree_cache, ATL_CEPH_KEYRING, on_change, keeper);
     atl_tree_cache_on_change(agent->tree_cache, ATL_HA_NODE, on_node_change, keeper);
     return keeper;
 }
@@ -212,6 +160,5 @@ void storage_ceph_keeper_free(struct storage_ceph_keeper **keeper)
         return;
     atl_timer_free((*keeper)->timer);
     free((*keeper)->drained_path);
-    free((*keeper)->noout_path);
     free(ATL_STEAL(*keeper));
 }

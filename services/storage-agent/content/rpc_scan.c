@@ -23,7 +23,7 @@ static void run_scan(struct storage_job *job)
     const struct storage_definition storage = {
         .id = "scan", .type_name = op->type, .entry = &entry, .secrets.credential = op->password ?: ""};
     const char *line =
-        storage_worker_encode(storage_worker_request(&storage, ATL_VERB_SCAN, &job->arena), &job->arena);
+        atl_worker_encode(storage_worker_request(&storage, ATL_VERB_SCAN, &job->arena), &job->arena);
     job->code = storage_worker_send(line, NULL, &job->arena, &reply, &job->err);
     if (job->code == ATL_OK)
         op->answer(job, reply->findings, reply->n_findings);

@@ -5,6 +5,8 @@
 
 #include "atoll/disk/v1/disk.atl.h"
 #include "core/disks.h"
+#include "process/process.h"
+#include "service/worker_client.h"
 #include "storage.h"
 
 /* rpc_read.c, rpc_change.c */
@@ -47,10 +49,6 @@ struct storage_job *storage_disks_job(struct storage_agent *agent, struct atl_re
 ATL_MUST_CHECK enum atl_code storage_disks_add_users(struct storage_job *job,
                                                      const struct storage_place *removed);
 
-/* task.c. Blocks. `changes` takes the node's lock for changes of disks. */
-ATL_MUST_CHECK enum atl_code storage_disks_send(Atoll__Disk__V1__Job *job, bool changes,
-                                                struct atl_arena *arena, Atoll__Disk__V1__Report **ret_report,
-                                                struct atl_error *err);
 /* The type of the task is the action of its job. */
 atl_task_fn storage_disks_task;
 

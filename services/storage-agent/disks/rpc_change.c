@@ -23,7 +23,7 @@ static void check_in_worker(struct storage_job *job)
     Atoll__Disk__V1__Work *work = job->extra;
     Atoll__Disk__V1__Report *report = NULL;
     pb_disk_job_set_only_checks(work->job, true);
-    job->code = storage_disks_send(work->job, false, &job->arena, &report, &job->err);
+    job->code = atl_worker_send_disks(storage_process_run_dir(), work->job, &job->arena, &report, &job->err);
     pb_disk_job_set_only_checks(work->job, false);
     work->disks = report->disks;
     work->n_disks = report->n_disks;

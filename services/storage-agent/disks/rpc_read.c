@@ -94,8 +94,8 @@ static void ask_worker(struct storage_job *job)
 {
     const struct atl_rpc *rpc = atl_request_rpc(job->request);
     Atoll__Disk__V1__Report *report = NULL;
-    job->code = storage_disks_send(((Atoll__Disk__V1__Work *)job->extra)->job,
-                                   rpc == &atl_rpc_disk_v1_Disks_SetArc, &job->arena, &report, &job->err);
+    job->code = atl_worker_send_disks(storage_process_run_dir(), ((Atoll__Disk__V1__Work *)job->extra)->job,
+                                      &job->arena, &report, &job->err);
     if (job->code == ATL_OK)
         job->output = answer_of(job, rpc, report);
 }

@@ -10,7 +10,7 @@ static void find_due_pools(struct storage_job *job)
     Atoll__Disk__V1__Job request = pb_disk_job();
     Atoll__Disk__V1__Report *report = NULL;
     pb_disk_job_set_action(&request, "scrub-due");
-    job->code = storage_disks_send(&request, false, &job->arena, &report, &job->err);
+    job->code = atl_worker_send_disks(storage_process_run_dir(), &request, &job->arena, &report, &job->err);
     job->extra = report;
 }
 

@@ -10,23 +10,6 @@
 
 #define POLL_PERIOD (2 * ATL_SECOND)
 
-enum atl_code storage_disks_send(Atoll__Disk__V1__Job *job, bool changes, struct atl_arena *arena,
-                                 Atoll__Disk__V1__Report **ret_report, struct atl_error *err)
-{
-    Atoll__Storage__V1__Entry entry = pb_storage_entry();
-    Atoll__Storage__V1__WorkerReply *reply = NULL;
-    entry.config = pb_storage_config_new(arena);
-    const struct storage_definition node = {.id = "_disks", .type_name = "disks", .entry = &entry};
-    Atoll__Storage__V1__WorkerRequest *request =
-        storage_worker_request(&node, changes ? ATL_VERB_CHANGE_DISKS : ATL_VERB_READ_DISKS, arena);
-    pb_storage_worker_request_set_volume(request, "the-disks");
-    request->disks = job;
-    const enum atl_code code =
-        storage_worker_send(storage_worker_encode(request, arena), NULL, arena, &reply, err);
-    *ret_report = code == ATL_OK && reply->disks != NULL ? reply->disks : pb_disk_report_new(arena);
-    return code;
-}
-
 static void log_disk(struct atl_task *task, const Atoll__Disk__V1__Disk *disk)
 {
     atl_task_log(task, "%s: %s, %" PRIu64 " MiB, %s", disk->devpath, disk->by_id_link ?: "no stable id",
@@ -42,7 +25,7 @@ static enum atl_code stop_following(struct atl_task *task, Atoll__Disk__V1__Job 
     if (strcmp(atl_task_parts(task)->type, "zfsscrub") != 0)
         return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped; ZFS completes its work");
     pb_disk_job_set_action(job, "stop-scrub");
-    ATL_TRY(storage_disks_send(job, false, arena, &report, err));
+    ATL_TRY(atl_worker_send_disks(storage_process_run_dir(), job, arena, &report, err));
     return atl_fail(err, ATL_E_CANCELLED, NULL, "the scrub was stopped");
 }
 
@@ -75,7 +58,7 @@ static enum atl_code follow_pool(struct atl_task *task, const char *name, struct
         (void)atl_wait_sleep(POLL_PERIOD, NULL);
         if (atl_task_stopped(task))
             return stop_following(task, &job, &arena, err);
-        ATL_TRY(storage_disks_send(&job, false, &arena, &report, err));
+        ATL_TRY(atl_worker_send_disks(storage_process_run_dir(), &job, &arena, &report, err));
         if (report->pool == NULL)
             return ATL_OK;
         idle = report->pool->has_progress ? 0 : idle + 1;
@@ -121,7 +104,7 @@ enum atl_code storage_disks_task(struct atl_task *task, const uint8_t *spec, siz
     storage_process_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
     for (size_t i = 0; i < work->n_disks; i++)
         log_disk(task, work->disks[i]);
-    ATL_TRY(storage_disks_send(work->job, !scrubs, &arena, &report, err));
+    ATL_TRY(atl_worker_send_disks(storage_process_run_dir(), work->job, &arena, &report, err));
     if (report->warning != NULL)
         atl_task_warn(task, "%s", report->warning);
     return scrubs || work->job->member != NULL ? follow_pool(task, work->job->name, err)

@@ -13,6 +13,7 @@
 #include "io/fs.h"
 #include "process/process.h"
 #include "pure/codec.h"
+#include "service/worker_client.h"
 
 enum { IDLE_MAX = 4, POLL_MS = 50 };
 #define REUSE_TIME (10 * ATL_SECOND) /* a helper waits much longer, so it never ends during a request */
@@ -156,7 +157,7 @@ bool files_ask(struct files_call *call)
     ATL_CLOSE_AT_EXIT int fd = take_idle();
     bool is_reusable = false;
     if (fd < 0)
-        fd = storage_worker_connect("files.sock", SOCK_SEQPACKET);
+        fd = atl_worker_connect(storage_process_run_dir(), "files.sock", SOCK_SEQPACKET);
     const bool is_sent = fd >= 0 && send_request(fd, call, &arena);
     for (size_t i = 0; i < ATL_COUNT(call->pipes); i++)
         if (call->pipes[i].write_fd > 0)

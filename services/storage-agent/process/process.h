@@ -13,8 +13,4 @@ const char *storage_process_run_dir(void);
 const char *storage_process_state_dir(void);
 void storage_close_fd(int *fd); /* sets it to -1; -1 is fine */
 
-/* Connects to one of the worker's sockets, and waits for a worker that restarts. Returns -1 after a failure.
- */
-int storage_worker_connect(const char *name, int type);
-
 #endif

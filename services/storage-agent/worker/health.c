@@ -165,8 +165,7 @@ enum atl_code storage_health_read(const struct storage_definition *storage, enum
     if (activate_base(storage, err) != ATL_OK)
         return ATL_E_STATE;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const char *line =
-        storage_worker_encode(storage_worker_request(storage, ATL_VERB_STATUS, &arena), &arena);
+    const char *line = atl_worker_encode(storage_worker_request(storage, ATL_VERB_STATUS, &arena), &arena);
     (void)pthread_mutex_lock(&lock);
     struct health *health = find_health(storage->id);
     const bool has_answer = !refresh(health, line, freshness) || wait_for_probe(health);
@@ -183,8 +182,7 @@ enum atl_code storage_health_read(const struct storage_definition *storage, enum
 bool storage_health_peek(const struct storage_definition *storage, struct storage_usage *ret_usage)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const char *line =
-        storage_worker_encode(storage_worker_request(storage, ATL_VERB_STATUS, &arena), &arena);
+    const char *line = atl_worker_encode(storage_worker_request(storage, ATL_VERB_STATUS, &arena), &arena);
     (void)pthread_mutex_lock(&lock);
     struct health *health = find_health(storage->id);
     (void)refresh(health, line, STORAGE_LAST);
@@ -198,8 +196,7 @@ bool storage_health_peek(const struct storage_definition *storage, struct storag
 void storage_health_assume(const struct storage_definition *storage)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const char *line =
-        storage_worker_encode(storage_worker_request(storage, ATL_VERB_STATUS, &arena), &arena);
+    const char *line = atl_worker_encode(storage_worker_request(storage, ATL_VERB_STATUS, &arena), &arena);
     (void)pthread_mutex_lock(&lock);
     struct health *health = find_health(storage->id);
     health->settings = atl_fnv64_text(ATL_FNV64_INIT, line);

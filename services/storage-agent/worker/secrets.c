@@ -19,7 +19,7 @@ static enum atl_code call_worker(struct storage_job *job, enum atl_worker_verb v
     const struct storage_definition target = {.id = "_secrets", .type_name = "secrets", .entry = &entry};
     Atoll__Storage__V1__WorkerRequest *request = storage_worker_request(&target, verb, &job->arena);
     pb_storage_worker_request_set_volume(request, storage);
-    return storage_worker_send(storage_worker_encode(request, &job->arena), NULL, &job->arena, ret_reply,
+    return storage_worker_send(atl_worker_encode(request, &job->arena), NULL, &job->arena, ret_reply,
                                &job->err);
 }
 

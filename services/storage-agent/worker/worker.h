@@ -11,14 +11,13 @@
 #include "io/fs.h"
 #include "process/process.h"
 #include "pure/worker_verb.h"
+#include "service/worker_client.h"
 
 /* --- client.c --- */
 
 /* Returns a request with the storage's settings, in the arena. */
 Atoll__Storage__V1__WorkerRequest *storage_worker_request(const struct storage_definition *storage,
                                                           enum atl_worker_verb verb, struct atl_arena *arena);
-/* Returns the request as the line that is sent. */
-char *storage_worker_encode(const Atoll__Storage__V1__WorkerRequest *request, struct atl_arena *arena);
 
 /*
  * Sends the line and blocks for the reply, while the worker reports progress. `progress` may be NULL.

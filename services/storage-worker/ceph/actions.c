@@ -1,53 +1,52 @@
-/* The types "ceph" and "ceph-node": find the function for the action of a job. */
+/* Finds the function for the action of a job about Ceph. */
 #include <string.h>
 
 #include "ceph/node.h"
 #include "core/request.h"
 #include "drivers/mount.h"
 
-enum { DAEMON = 1, LAYOUT = 2, CHANGES = 4, FILES = 8, HOST = 16 };
+enum { DAEMON = 1, LAYOUT = 2, CHANGES = 4, DISKS = 8, HOST = 16 };
 
-static enum atl_code unmount_storage(struct worker_node *node, struct atl_error *err)
+static enum atl_code unmount_storage(struct worker_ceph_job *node, struct atl_error *err)
 {
     ATL_TRY(worker_require(node->job->name, "name", err));
     return worker_mount_abandon(node->call, node->job->name, "ceph", err);
 }
 
 static const struct action {
-    const char *name;
-    worker_node_fn *fn;
+    worker_ceph_fn *fn;
     unsigned int needs;
-} actions[] = {
-    {"commands", worker_node_commands, 0},
-    {"crush", worker_node_crush, 0},
-    {"log", worker_node_log, 0},
-    {"find-image", worker_node_find_image, 0},
-    {"candidate", worker_node_candidate, 0},
-    {"new-key", worker_node_new_key, 0},
-    {"describe-osd", worker_node_describe_osd, DAEMON},
-    {"inspect", worker_node_inspect, 0},
-    {"survey", worker_node_survey, HOST},
-    {"check-osd", worker_node_check_osd, LAYOUT | HOST},
-    {"install", worker_node_install, CHANGES | HOST},
-    {"sync", worker_node_sync, CHANGES | FILES | HOST},
-    {"purge", worker_node_remove_files, CHANGES},
-    {"unmount", unmount_storage, CHANGES},
-    {"create", worker_node_create, DAEMON | CHANGES | FILES | HOST},
-    {"remove", worker_node_remove, DAEMON | CHANGES | HOST},
-    {"start", worker_node_switch, DAEMON | CHANGES},
-    {"stop", worker_node_switch, DAEMON | CHANGES},
-    {"restart", worker_node_switch, DAEMON | CHANGES},
-    {"create-osd", worker_node_create_osd, LAYOUT | CHANGES | FILES | HOST},
-    {"destroy-osd", worker_node_destroy_osd, DAEMON | CHANGES | HOST},
+} actions[ATL_CEPH_ACTIONS] = {
+    [ATL_CEPH_COMMANDS] = {worker_ceph_commands, 0},
+    [ATL_CEPH_CRUSH] = {worker_ceph_crush, 0},
+    [ATL_CEPH_LOG] = {worker_ceph_log, 0},
+    [ATL_CEPH_FIND_IMAGE] = {worker_ceph_find_image, 0},
+    [ATL_CEPH_CANDIDATE] = {worker_ceph_candidate, 0},
+    [ATL_CEPH_NEW_KEY] = {worker_ceph_new_key, 0},
+    [ATL_CEPH_DESCRIBE_OSD] = {worker_ceph_describe_osd, DAEMON},
+    [ATL_CEPH_INSPECT] = {worker_ceph_inspect, 0},
+    [ATL_CEPH_SURVEY] = {worker_ceph_survey, HOST},
+    [ATL_CEPH_CHECK_OSD] = {worker_ceph_check_osd, LAYOUT | HOST},
+    [ATL_CEPH_INSTALL] = {worker_ceph_install, CHANGES | HOST},
+    [ATL_CEPH_SYNC] = {worker_ceph_sync, CHANGES | HOST},
+    [ATL_CEPH_PURGE] = {worker_ceph_remove_files, CHANGES},
+    [ATL_CEPH_UNMOUNT] = {unmount_storage, CHANGES},
+    [ATL_CEPH_CREATE] = {worker_ceph_create_daemon, DAEMON | CHANGES | HOST},
+    [ATL_CEPH_REMOVE] = {worker_ceph_remove_daemon, DAEMON | CHANGES | HOST},
+    [ATL_CEPH_START] = {worker_ceph_switch_daemon, DAEMON | CHANGES},
+    [ATL_CEPH_STOP] = {worker_ceph_switch_daemon, DAEMON | CHANGES},
+    [ATL_CEPH_RESTART] = {worker_ceph_switch_daemon, DAEMON | CHANGES},
+    [ATL_CEPH_CREATE_OSD] = {worker_ceph_create_osd, LAYOUT | CHANGES | HOST | DISKS},
+    [ATL_CEPH_DESTROY_OSD] = {worker_ceph_destroy_osd, DAEMON | CHANGES | HOST | DISKS},
 };
 
-enum atl_code worker_node_run_tool(struct worker_node *node, struct atl_tool tool, struct atl_error *err)
+enum atl_code worker_ceph_run_tool(struct worker_ceph_job *node, struct atl_tool tool, struct atl_error *err)
 {
     tool.timeout = WORKER_CEPH_STEP_TIMEOUT;
     return worker_run(node->call, &tool, NULL, err);
 }
 
-enum atl_code worker_node_run(struct worker_node *node, const char *package, const char *const *argv,
+enum atl_code worker_ceph_run(struct worker_ceph_job *node, const char *package, const char *const *argv,
                               char **ret_output, struct atl_error *err)
 {
     const struct atl_tool tool = {.argv = argv, .package = package, .timeout = WORKER_CEPH_STEP_TIMEOUT};
@@ -69,42 +68,41 @@ static bool is_complete(const struct action *action, const Atoll__Ceph__V1__Job 
             return false;
     return ((action->needs & DAEMON) == 0 || (is_kind(job->kind) && job->name != NULL)) &&
            ((action->needs & LAYOUT) == 0 || (job->layout != NULL && job->layout->dev != NULL)) &&
-           ((action->needs & FILES) == 0 ||
+           (!atl_ceph_action_writes_files(atl_ceph_action_from_text(job->action)) ||
             (job->login != NULL && job->login->conf != NULL && job->login->fsid != NULL));
 }
 
-static enum atl_code run(struct worker_call *call, const struct action *action, struct atl_error *err)
+static enum atl_code run_ceph_action(struct worker_call *call, struct atl_error *err)
 {
     Atoll__Ceph__V1__Job *job = call->in->ceph;
-    struct worker_node node = {.call = call,
-                               .arena = call->arena,
-                               .job = job,
-                               .login = job->login ?: pb_ceph_login_new(call->arena),
-                               .report = pb_ceph_report_new(call->arena),
-                               .disks = {.call = call,
-                                         .arena = call->arena,
-                                         .job = job->disks ?: pb_disk_job_new(call->arena),
-                                         .report = pb_disk_report_new(call->arena)}};
+    const struct action *action = &actions[atl_ceph_action_from_text(job->action)];
+    struct worker_ceph_job node = {.call = call,
+                                   .arena = call->arena,
+                                   .job = job,
+                                   .action = atl_ceph_action_from_text(job->action),
+                                   .login = job->login ?: pb_ceph_login_new(call->arena),
+                                   .report = pb_ceph_report_new(call->arena),
+                                   .disks = {.call = call,
+                                             .arena = call->arena,
+                                             .job = job->disks ?: pb_disk_job_new(call->arena),
+                                             .report = pb_disk_report_new(call->arena)}};
     call->out->ceph = node.report;
     node.report->host = pb_ceph_host_new(call->arena);
-    if ((action->needs & FILES) != 0)
-        ATL_TRY(worker_node_write_files(&node, err));
+    if (atl_ceph_action_writes_files(node.action))
+        ATL_TRY(worker_ceph_write_files(&node, err));
     ATL_TRY(action->fn(&node, err));
-    return (action->needs & HOST) != 0 ? worker_node_inspect(&node, err) : ATL_OK;
+    return (action->needs & HOST) != 0 ? worker_ceph_inspect(&node, err) : ATL_OK;
 }
 
-static enum atl_code serve(struct worker_call *call, struct atl_error *err)
+enum atl_code worker_serve_ceph(struct worker_call *call, struct atl_error *err)
 {
-    const Atoll__Ceph__V1__Job *job = call->in->ceph;
-    for (size_t i = 0; job != NULL && job->action != NULL && i < ATL_COUNT(actions); i++)
-        if (strcmp(actions[i].name, job->action) == 0 && is_complete(&actions[i], job) &&
-            (worker_verb_changes(call->verb) || (actions[i].needs & CHANGES) == 0))
-            return run(call, &actions[i], err);
-    return atl_fail(err, ATL_E_INVALID, NULL, "storage-worker does not understand this request about Ceph");
+    const struct action *action = &actions[atl_ceph_action_from_text(call->in->ceph->action)];
+    if (action->fn == NULL || !is_complete(action, call->in->ceph))
+        return atl_fail(err, ATL_E_INVALID, NULL,
+                        "storage-worker does not understand this request about Ceph");
+    if ((action->needs & DISKS) != 0)
+        return worker_disks_run_locked(call, run_ceph_action, err);
+    if ((action->needs & CHANGES) != 0)
+        return worker_run_locked(call, "_ceph", "the-daemons", run_ceph_action, err);
+    return run_ceph_action(call, err);
 }
-
-const struct worker_verb worker_own_ceph[] = {
-    {ATL_VERB_READ_CEPH, serve},
-    {ATL_VERB_CHANGE_CEPH, serve},
-    {0},
-};

@@ -21,8 +21,8 @@ struct reply {
     char *message;
 };
 
-enum atl_code worker_node_log_in(struct worker_node *node, struct worker_ceph *ret_ceph,
-                                 struct atl_error *err)
+enum atl_code worker_ceph_log_in_as_admin(struct worker_ceph_job *node, struct worker_ceph *ret_ceph,
+                                          struct atl_error *err)
 {
     const Atoll__Ceph__V1__Login *login = node->login;
     if (login->monitors == NULL)
@@ -44,7 +44,7 @@ static char *take_buffer(char *buffer, size_t size, struct atl_arena *arena)
     return copy;
 }
 
-static struct reply send_command(const struct worker_node *node, const struct worker_ceph *ceph,
+static struct reply send_command(const struct worker_ceph_job *node, const struct worker_ceph *ceph,
                                  const char *json)
 {
     struct reply reply = {0};
@@ -60,18 +60,18 @@ static struct reply send_command(const struct worker_node *node, const struct wo
 }
 
 /* The monitors hold a command for the manager until there is one. */
-static bool has_manager(const struct worker_node *node, const struct worker_ceph *ceph)
+static bool has_manager(const struct worker_ceph_job *node, const struct worker_ceph *ceph)
 {
     const struct reply reply = send_command(node, ceph, "{\"prefix\":\"mgr stat\",\"format\":\"json\"}");
     ATL_JSON_AT_EXIT json_object *status = atl_json_parse(reply.output, reply.size);
     return atl_json_number(status, "available") != 0;
 }
 
-enum atl_code worker_node_commands(struct worker_node *node, struct atl_error *err)
+enum atl_code worker_ceph_commands(struct worker_ceph_job *node, struct atl_error *err)
 {
     struct worker_ceph ceph = {0};
     enum { UNKNOWN, PRESENT, MISSING } manager = UNKNOWN;
-    ATL_TRY(worker_node_log_in(node, &ceph, err));
+    ATL_TRY(worker_ceph_log_in_as_admin(node, &ceph, err));
     for (size_t i = 0; i < node->job->n_commands; i++) {
         const Atoll__Ceph__V1__Command *command = node->job->commands[i];
         struct reply reply = {-EHOSTDOWN, .message = atl_arena_strdup(node->arena, "no manager answers")};
@@ -91,11 +91,11 @@ enum atl_code worker_node_commands(struct worker_node *node, struct atl_error *e
     return ATL_OK;
 }
 
-static enum atl_code require(struct worker_node *node, const char *json, struct reply *ret_reply,
+static enum atl_code require(struct worker_ceph_job *node, const char *json, struct reply *ret_reply,
                              struct atl_error *err)
 {
     struct worker_ceph ceph = {0};
-    ATL_TRY(worker_node_log_in(node, &ceph, err));
+    ATL_TRY(worker_ceph_log_in_as_admin(node, &ceph, err));
     *ret_reply = send_command(node, &ceph, json);
     if (ret_reply->result == -ETIMEDOUT)
         return worker_ceph_fail(&ceph, ret_reply->result, err);
@@ -103,7 +103,7 @@ static enum atl_code require(struct worker_node *node, const char *json, struct 
                                   : atl_fail(err, ATL_E_IO, NULL, "Ceph refuses: %s", ret_reply->message);
 }
 
-enum atl_code worker_node_command(struct worker_node *node, const char *json, char **ret_output,
+enum atl_code worker_ceph_command(struct worker_ceph_job *node, const char *json, char **ret_output,
                                   struct atl_error *err)
 {
     struct reply reply = {0};
@@ -113,7 +113,7 @@ enum atl_code worker_node_command(struct worker_node *node, const char *json, ch
     return ATL_OK;
 }
 
-enum atl_code worker_node_fetch_key(struct worker_node *node, const char *entity, const char *caps,
+enum atl_code worker_ceph_fetch_key(struct worker_ceph_job *node, const char *entity, const char *caps,
                                     const char *path, struct atl_error *err)
 {
     struct reply reply = {0};
@@ -124,7 +124,7 @@ enum atl_code worker_node_fetch_key(struct worker_node *node, const char *entity
                           &(const struct atl_fs_replace_options){.sync = true}, err);
 }
 
-enum atl_code worker_node_crush(struct worker_node *node, struct atl_error *err)
+enum atl_code worker_ceph_crush(struct worker_ceph_job *node, struct atl_error *err)
 {
     struct reply reply = {0};
     const char *path =
@@ -133,19 +133,19 @@ enum atl_code worker_node_crush(struct worker_node *node, struct atl_error *err)
     if (code == ATL_OK)
         code = atl_fs_replace(path, reply.output, reply.size, NULL, err);
     if (code == ATL_OK)
-        code = worker_node_run(node, "ceph-base", (const char *const[]){"crushtool", "-d", path, NULL},
+        code = worker_ceph_run(node, "ceph-base", (const char *const[]){"crushtool", "-d", path, NULL},
                                &node->report->text, err);
     (void)unlink(path);
     return code;
 }
 
 /* Only the node of a monitor has the file. The monitors remember fewer lines. */
-enum atl_code worker_node_log(struct worker_node *node, struct atl_error *err)
+enum atl_code worker_ceph_log(struct worker_ceph_job *node, struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int fd = open(CLUSTER_LOG, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     const off_t size = fd >= 0 ? lseek(fd, 0, SEEK_END) : 0;
     if (size <= 0)
-        return worker_node_command(node, "{\"prefix\":\"log last\",\"num\":10000}", &node->report->text, err);
+        return worker_ceph_command(node, "{\"prefix\":\"log last\",\"num\":10000}", &node->report->text, err);
     const size_t length = size < LOG_MAX_BYTES ? (size_t)size : LOG_MAX_BYTES;
     char *text = atl_arena_alloc(node->arena, length + 1);
     if (pread(fd, text, length, size - (off_t)length) < 0)

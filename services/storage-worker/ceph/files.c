@@ -13,7 +13,7 @@
 #define HEADER  "# Atoll overwrites this copy. To change it on all nodes, run: atoll store edit ceph.conf\n"
 enum { FILE_MAX_BYTES = 1 << 20 };
 
-static const char *read_file(const struct worker_node *node, const char *path)
+static const char *read_file(const struct worker_ceph_job *node, const char *path)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     return atl_fs_read(path, FILE_MAX_BYTES, NULL, &text, NULL) == ATL_OK
@@ -21,8 +21,8 @@ static const char *read_file(const struct worker_node *node, const char *path)
                : "";
 }
 
-static enum atl_code update(const struct worker_node *node, const char *path, const char *text, mode_t mode,
-                            struct atl_error *err)
+static enum atl_code update(const struct worker_ceph_job *node, const char *path, const char *text,
+                            mode_t mode, struct atl_error *err)
 {
     const struct atl_fs_replace_options options = {.temporary =
                                                        atl_arena_format(node->arena, "%s.%d", path, getpid()),
@@ -34,7 +34,7 @@ static enum atl_code update(const struct worker_node *node, const char *path, co
 }
 
 /* A configuration that was taken over may name the keyrings in the tree. */
-static const char *make_copy(const struct worker_node *node)
+static const char *make_copy(const struct worker_ceph_job *node)
 {
     static const char tree[] = "/etc/pve/priv/";
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
@@ -45,7 +45,7 @@ static const char *make_copy(const struct worker_node *node)
     return atl_arena_format(node->arena, HEADER "%s", text.data);
 }
 
-enum atl_code worker_node_write_files(struct worker_node *node, struct atl_error *err)
+enum atl_code worker_ceph_write_files(struct worker_ceph_job *node, struct atl_error *err)
 {
     const char *old = read_file(node, CONF);
     if (old[0] != '\0' && strstr(old, HEADER) != old && strstr(old, node->login->fsid) == NULL)
@@ -58,10 +58,10 @@ enum atl_code worker_node_write_files(struct worker_node *node, struct atl_error
     return node->login->keyring == NULL ? ATL_OK : update(node, KEYRING, node->login->keyring, 0600, err);
 }
 
-enum atl_code worker_node_remove_files(struct worker_node *node, struct atl_error *err)
+enum atl_code worker_ceph_remove_files(struct worker_ceph_job *node, struct atl_error *err)
 {
     if (!atl_text_begins(read_file(node, CONF), HEADER))
         return ATL_OK;
-    return WORKER_NODE_RUN(node, err, "coreutils", "rm", "-f", KEYRING,
+    return WORKER_CEPH_RUN(node, err, "coreutils", "rm", "-f", KEYRING,
                            WORKER_CEPH_DATA "/bootstrap-osd/ceph.keyring", CONF);
 }

@@ -25,11 +25,11 @@ static bool is_complete(void)
 }
 
 /* The folder of an OSD that has failed to activate is empty. */
-static void list_daemons(struct worker_node *node, Atoll__Ceph__V1__Host *host)
+static void list_daemons(struct worker_ceph_job *node, Atoll__Ceph__V1__Host *host)
 {
     static const char *const kinds[] = {"mon", "mgr", "mds", "osd"};
     for (size_t i = 0; i < ATL_COUNT(kinds); i++) {
-        const char *prefix = worker_node_folder(node, kinds[i], "");
+        const char *prefix = worker_ceph_daemon_folder(node, kinds[i], "");
         glob_t found = {0};
         (void)glob(atl_arena_format(node->arena, "%s*", prefix), 0, NULL, &found);
         for (size_t k = 0; k < found.gl_pathc; k++) {
@@ -38,7 +38,7 @@ static void list_daemons(struct worker_node *node, Atoll__Ceph__V1__Host *host)
             if (!worker_name_ok(name))
                 continue;
             pb_ceph_host_add_daemons(host, node->arena, NULL, daemon);
-            if (worker_node_is_enabled(node, kinds[i], name))
+            if (worker_ceph_is_enabled(node, kinds[i], name))
                 pb_ceph_host_add_services(host, node->arena, NULL, daemon);
         }
         globfree(&found);
@@ -67,7 +67,7 @@ static const char *describe_network(const struct ifaddrs *entry, struct atl_aren
     return atl_arena_format(arena, "%s/%d", text, bits);
 }
 
-static void list_networks(struct worker_node *node, Atoll__Ceph__V1__Host *host)
+static void list_networks(struct worker_ceph_job *node, Atoll__Ceph__V1__Host *host)
 {
     struct ifaddrs *all = NULL;
     size_t capacity = 0;
@@ -81,14 +81,14 @@ static void list_networks(struct worker_node *node, Atoll__Ceph__V1__Host *host)
     freeifaddrs(all);
 }
 
-enum atl_code worker_node_inspect(struct worker_node *node, struct atl_error *err)
+enum atl_code worker_ceph_inspect(struct worker_ceph_job *node, struct atl_error *err)
 {
     Atoll__Ceph__V1__Host *host = node->report->host;
     char *version = NULL;
     (void)err;
     pb_ceph_host_set_node(host, node->call->node);
     pb_ceph_host_set_is_complete(host, is_complete());
-    if (worker_node_run(node, "ceph-common", (const char *const[]){"ceph-conf", "--version", NULL}, &version,
+    if (worker_ceph_run(node, "ceph-common", (const char *const[]){"ceph-conf", "--version", NULL}, &version,
                         NULL) == ATL_OK)
         worker_ceph_read_version(version, host);
     host->n_daemons = host->n_services = host->n_networks = 0;
@@ -97,7 +97,7 @@ enum atl_code worker_node_inspect(struct worker_node *node, struct atl_error *er
     return ATL_OK;
 }
 
-enum atl_code worker_node_survey(struct worker_node *node, struct atl_error *err)
+enum atl_code worker_ceph_survey(struct worker_ceph_job *node, struct atl_error *err)
 {
     const enum atl_code code = worker_disks_survey(&node->disks, err);
     node->report->host->disks = node->disks.all.entry;
@@ -107,7 +107,7 @@ enum atl_code worker_node_survey(struct worker_node *node, struct atl_error *err
 
 /* --- packages --- */
 
-enum atl_code worker_node_candidate(struct worker_node *node, struct atl_error *err)
+enum atl_code worker_ceph_candidate(struct worker_ceph_job *node, struct atl_error *err)
 {
     (void)err;
     worker_expect(WORKER_CEPH_STEP_TIMEOUT);
@@ -115,7 +115,7 @@ enum atl_code worker_node_candidate(struct worker_node *node, struct atl_error *
     return ATL_OK;
 }
 
-enum atl_code worker_node_install(struct worker_node *node, struct atl_error *err)
+enum atl_code worker_ceph_install(struct worker_ceph_job *node, struct atl_error *err)
 {
     const struct atl_apt apt = {.timeout = INSTALL_TIMEOUT, .stdin_fd = node->call->lock};
     struct atl_error cause = {0};

@@ -30,7 +30,7 @@ static int check_exists(rados_ioctx_t io, const char *space, const char *name)
     return result;
 }
 
-static int search_objects(struct worker_node *node, rados_ioctx_t io, rados_list_ctx_t list)
+static int search_objects(struct worker_ceph_job *node, rados_ioctx_t io, rados_list_ctx_t list)
 {
     for (unsigned int i = 0; i < OBJECTS_MAX; i++) {
         const char *name = NULL;
@@ -49,7 +49,7 @@ static int search_objects(struct worker_node *node, rados_ioctx_t io, rados_list
     return 0;
 }
 
-static int search_pool(struct worker_node *node, rados_ioctx_t io)
+static int search_pool(struct worker_ceph_job *node, rados_ioctx_t io)
 {
     rados_list_ctx_t list = NULL;
     RADOS(ioctx_set_namespace)(io, LIBRADOS_ALL_NSPACES);
@@ -61,11 +61,11 @@ static int search_pool(struct worker_node *node, rados_ioctx_t io)
     return result;
 }
 
-enum atl_code worker_node_find_image(struct worker_node *node, struct atl_error *err)
+enum atl_code worker_ceph_find_image(struct worker_ceph_job *node, struct atl_error *err)
 {
     struct worker_ceph ceph = {0};
     ATL_TRY(worker_require(node->job->pool, "pool", err));
-    ATL_TRY(worker_node_log_in(node, &ceph, err));
+    ATL_TRY(worker_ceph_log_in_as_admin(node, &ceph, err));
     int result = RADOS(ioctx_create)(ceph.cluster, node->job->pool, &ceph.io);
     if (result == 0) {
         result = search_pool(node, ceph.io);

@@ -15,7 +15,8 @@
 enum { WORDS_MAX = 24 };
 
 /* It has no time limit, because discarding a disk can take long. */
-static enum atl_code run_ceph_volume(struct worker_node *node, const char *const *argv, struct atl_error *err)
+static enum atl_code run_ceph_volume(struct worker_ceph_job *node, const char *const *argv,
+                                     struct atl_error *err)
 {
     struct atl_error cause = {0};
     const struct atl_tool tool = {.argv = argv, .package = "ceph-osd or ceph-volume"};
@@ -26,7 +27,7 @@ static enum atl_code run_ceph_volume(struct worker_node *node, const char *const
 }
 
 /* Lists the volumes of this cluster; with `id`, only those of that OSD. */
-static enum atl_code list_volumes(struct worker_node *node, const char *id, struct atl_error *err)
+static enum atl_code list_volumes(struct worker_ceph_job *node, const char *id, struct atl_error *err)
 {
     Atoll__Ceph__V1__Report all = pb_ceph_report();
     const enum atl_code code = worker_disks_ceph_volumes(&node->disks, &all, err);
@@ -55,18 +56,18 @@ static const Atoll__Disk__V1__Group *find_group(const struct worker_disks *disks
 /* --- new OSDs --- */
 
 /* True if the disk already has a volume group of ceph-volume, in which the OSD can get a volume. */
-static bool is_shared(const struct worker_node *node, const char *path)
+static bool is_shared(const struct worker_ceph_job *node, const char *path)
 {
     const Atoll__Disk__V1__Group *group = find_group(&node->disks, worker_disks_at(&node->disks, path));
     return group != NULL && atl_text_begins(group->name, "ceph-");
 }
 
-enum atl_code worker_node_check_osd(struct worker_node *node, struct atl_error *err)
+enum atl_code worker_ceph_check_osd(struct worker_ceph_job *node, struct atl_error *err)
 {
     Atoll__Ceph__V1__Layout *layout = node->job->layout;
     Atoll__Disk__V1__Job *claim = node->disks.job;
     const bool has_volumes = layout->db_dev != NULL || layout->wal_dev != NULL;
-    if (!worker_node_has_systemd() && (has_volumes || layout->encrypted || node->job->count > 1))
+    if (!worker_ceph_has_systemd() && (has_volumes || layout->encrypted || node->job->count > 1))
         return atl_fail(err, ATL_E_STATE, NULL,
                         "db_dev, wal_dev, encrypted and osds-per-device need a node with systemd");
     if (has_volumes && node->job->count > 1)
@@ -101,18 +102,18 @@ static void add_option(struct words *words, const char *option, const char *valu
 }
 
 /* ceph-volume does not recognise every disk behind a link. */
-static const char *device_of(const struct worker_node *node, const char *path)
+static const char *device_of(const struct worker_ceph_job *node, const char *path)
 {
     const Atoll__Disk__V1__Disk *disk = path != NULL ? worker_disks_at(&node->disks, path) : NULL;
     return disk != NULL ? disk->devpath : NULL;
 }
 
-static const char *size_of(const struct worker_node *node, bool is_given, double gib)
+static const char *size_of(const struct worker_ceph_job *node, bool is_given, double gib)
 {
     return is_given ? atl_arena_format(node->arena, "%.0fM", gib * 1024) : NULL;
 }
 
-static enum atl_code create_volumes(struct worker_node *node, struct atl_error *err)
+static enum atl_code create_volumes(struct worker_ceph_job *node, struct atl_error *err)
 {
     const Atoll__Ceph__V1__Layout *layout = node->job->layout;
     const bool is_batch = node->job->count > 1;
@@ -128,16 +129,16 @@ static enum atl_code create_volumes(struct worker_node *node, struct atl_error *
     add_option(&words, "--block.wal", device_of(node, layout->wal_dev));
     add_option(&words, "--block.wal-size", size_of(node, layout->has_wal_dev_size, layout->wal_dev_size));
     add_option(&words, is_batch ? "--yes" : "--data", device_of(node, layout->dev));
-    ATL_TRY(WORKER_NODE_RUN(node, err, "coreutils", "install", "-d", "-o", "ceph", "-g", "ceph", BOOTSTRAP));
-    ATL_TRY(worker_node_fetch_key(node, "client.bootstrap-osd", "\"mon\",\"allow profile bootstrap-osd\"",
+    ATL_TRY(WORKER_CEPH_RUN(node, err, "coreutils", "install", "-d", "-o", "ceph", "-g", "ceph", BOOTSTRAP));
+    ATL_TRY(worker_ceph_fetch_key(node, "client.bootstrap-osd", "\"mon\",\"allow profile bootstrap-osd\"",
                                   BOOTSTRAP "/ceph.keyring", err));
-    ATL_TRY(worker_node_run_tool(
+    ATL_TRY(worker_ceph_run_tool(
         node, ATL_UNIT_CONTROL(node->arena, ATL_UNIT_ENABLE_AND_START, "ceph.target", "ceph-osd.target"),
         err));
     return run_ceph_volume(node, words.items, err);
 }
 
-static enum atl_code name_new_osds(struct worker_node *node, struct atl_error *err)
+static enum atl_code name_new_osds(struct worker_ceph_job *node, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf ids = {0};
     const enum atl_code code = list_volumes(node, NULL, err);
@@ -152,15 +153,15 @@ static enum atl_code name_new_osds(struct worker_node *node, struct atl_error *e
     return code;
 }
 
-enum atl_code worker_node_create_osd(struct worker_node *node, struct atl_error *err)
+enum atl_code worker_ceph_create_osd(struct worker_ceph_job *node, struct atl_error *err)
 {
-    ATL_TRY(worker_node_check_osd(node, err));
+    ATL_TRY(worker_ceph_check_osd(node, err));
     for (size_t i = 0; i < node->disks.job->n_devices; i++) /* they may have an empty GPT */
-        ATL_TRY(worker_node_run_tool(
+        ATL_TRY(worker_ceph_run_tool(
             node, atl_disk_wipe_signatures(node->disks.job->devices[i], false, node->arena), err));
     worker_disks_settle(&node->disks);
-    if (!worker_node_has_systemd())
-        return worker_node_create_direct_osd(node, err);
+    if (!worker_ceph_has_systemd())
+        return worker_ceph_create_direct_osd(node, err);
     ATL_TRY(create_volumes(node, err));
     return name_new_osds(node, err);
 }
@@ -168,7 +169,7 @@ enum atl_code worker_node_create_osd(struct worker_node *node, struct atl_error 
 /* --- existing OSDs --- */
 
 /* ceph-volume can leave the label of LVM on a disk after it has removed the last volume. */
-static enum atl_code wipe_emptied_disks(struct worker_node *node, struct atl_error *err)
+static enum atl_code wipe_emptied_disks(struct worker_ceph_job *node, struct atl_error *err)
 {
     struct worker_disks *disks = &node->disks;
     const enum atl_code code = worker_disks_survey(disks, err);
@@ -184,7 +185,7 @@ static enum atl_code wipe_emptied_disks(struct worker_node *node, struct atl_err
 }
 
 /* A disk that has failed cannot be wiped. Another cluster's OSD on this node may have the same id. */
-static void release_volumes(struct worker_node *node)
+static void release_volumes(struct worker_ceph_job *node)
 {
     const Atoll__Ceph__V1__Volume *volume = node->report->volumes[0];
     const char *const zap[] = {
@@ -199,7 +200,7 @@ static void release_volumes(struct worker_node *node)
         node->report->warning = atl_arena_strdup(node->arena, cause.text);
 }
 
-static void disable_activation(struct worker_node *node)
+static void disable_activation(struct worker_ceph_job *node)
 {
     glob_t found = {0};
     (void)glob(atl_arena_format(node->arena,
@@ -213,20 +214,20 @@ static void disable_activation(struct worker_node *node)
     globfree(&found);
 }
 
-enum atl_code worker_node_destroy_osd(struct worker_node *node, struct atl_error *err)
+enum atl_code worker_ceph_destroy_osd(struct worker_ceph_job *node, struct atl_error *err)
 {
-    const char *folder = worker_node_folder(node, "osd", node->job->name);
+    const char *folder = worker_ceph_daemon_folder(node, "osd", node->job->name);
     ATL_FREE_AT_EXIT char *disk = realpath(atl_arena_format(node->arena, "%s/block", folder), NULL);
     struct atl_error cause = {0};
     ATL_TRY(list_volumes(node, node->job->name, err));
-    ATL_TRY(worker_node_control(node, "disable", "osd", node->job->name, err));
-    if (worker_node_has_systemd())
+    ATL_TRY(worker_ceph_control_daemon(node, ATL_CEPH_REMOVE, "osd", node->job->name, err));
+    if (worker_ceph_has_systemd())
         disable_activation(node);
     if (node->report->n_volumes > 0)
         release_volumes(node);
     (void)umount2(folder, UMOUNT_NOFOLLOW); /* removing the folder fails if it stays mounted */
-    ATL_TRY(worker_node_remove(node, err));
-    if (worker_node_has_systemd() || disk == NULL)
+    ATL_TRY(worker_ceph_remove_daemon(node, err));
+    if (worker_ceph_has_systemd() || disk == NULL)
         return ATL_OK;
     (void)!chown(disk, 0, (gid_t)-1); /* the next boot does it otherwise */
     pb_disk_job_add_devices(node->disks.job, node->arena, NULL, atl_arena_strdup(node->arena, disk));
@@ -235,11 +236,11 @@ enum atl_code worker_node_destroy_osd(struct worker_node *node, struct atl_error
     return ATL_OK;
 }
 
-static void find_process(struct worker_node *node)
+static void find_process(struct worker_ceph_job *node)
 {
     const char *option = atl_arena_format(node->arena, "^[^ ]*ceph-osd .*--id %s( |$)", node->job->name);
     char *output = NULL;
-    if (worker_node_run(node, "procps", (const char *const[]){"pgrep", "--oldest", "--full", option, NULL},
+    if (worker_ceph_run(node, "procps", (const char *const[]){"pgrep", "--oldest", "--full", option, NULL},
                         &output, NULL) != ATL_OK)
         return;
     pb_ceph_report_set_pid(node->report, strtol(output, NULL, 10));
@@ -251,7 +252,7 @@ static void find_process(struct worker_node *node)
         pb_ceph_report_set_memory_bytes(node->report, strtoull(pages, NULL, 10) * (uint64_t)getpagesize());
 }
 
-enum atl_code worker_node_describe_osd(struct worker_node *node, struct atl_error *err)
+enum atl_code worker_ceph_describe_osd(struct worker_ceph_job *node, struct atl_error *err)
 {
     find_process(node);
     return list_volumes(node, node->job->name, err);

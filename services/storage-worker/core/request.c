@@ -5,6 +5,8 @@
 
 #include "atoll/storage/v1/storage.msg.h"
 #include "atoll/storage/v1/worker.atl.h"
+#include "atoll/storage/v1/worker.msg.h"
+#include "pure/ceph.h"
 #include "pure/codec.h"
 #include "pure/worker_error.h"
 
@@ -37,10 +39,6 @@ static const unsigned int verb_needs[ATL_VERBS] = {
     [ATL_VERB_RECEIVE] = VOLUME | SNAPSHOT | PIPE | CHANGES,
     [ATL_VERB_EXPORT] = VOLUME | SNAPSHOT | PIPE,
     [ATL_VERB_IMPORT] = VOLUME | PIPE | CHANGES,
-    [ATL_VERB_READ_DISKS] = 0,
-    [ATL_VERB_CHANGE_DISKS] = VOLUME | CHANGES,
-    [ATL_VERB_READ_CEPH] = 0,
-    [ATL_VERB_CHANGE_CEPH] = VOLUME | CHANGES,
 };
 
 bool worker_verb_changes(enum atl_worker_verb verb)
@@ -86,6 +84,24 @@ static enum atl_code check_names(const Atoll__Storage__V1__WorkerRequest *reques
     return ATL_OK;
 }
 
+/* Drops the further fields that tasks of an earlier release send. `storage` names the job's files in the
+ * worker. */
+static Atoll__Storage__V1__WorkerRequest *keep_only_job(const Atoll__Storage__V1__WorkerRequest *request,
+                                                        struct atl_arena *arena)
+{
+    Atoll__Storage__V1__WorkerRequest *job = pb_storage_worker_request_new(arena);
+    job->ceph = request->ceph;
+    job->disks = request->disks;
+    job->settings = pb_storage_config_new(arena);
+    pb_storage_worker_request_set_storage(job, job->ceph != NULL ? "_ceph" : "_disks");
+    return job;
+}
+
+bool worker_request_is_ceph_command(const Atoll__Storage__V1__WorkerRequest *request)
+{
+    return request->ceph != NULL && atl_ceph_action_from_text(request->ceph->action) == ATL_CEPH_COMMANDS;
+}
+
 enum atl_code worker_request_read(const char *text, size_t length, struct atl_arena *arena,
                                   Atoll__Storage__V1__WorkerRequest **ret_request, struct atl_error *err)
 {
@@ -93,6 +109,11 @@ enum atl_code worker_request_read(const char *text, size_t length, struct atl_ar
     if (atl_json_decode(&atl_msg_storage_v1_WorkerRequest, text, length, arena, &message, err) != ATL_OK)
         return ATL_E_INVALID;
     Atoll__Storage__V1__WorkerRequest *request = (void *)message;
+    if (request->version == ATL_WORKER_VERSION && (request->ceph != NULL || request->disks != NULL)) {
+        *ret_request = keep_only_job(request, arena);
+        return ATL_OK;
+    }
+
     const enum atl_worker_verb verb = atl_worker_verb_from_text(request->verb);
     if (request->version != ATL_WORKER_VERSION || verb == ATL_VERB_NONE)
         return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL, "storage-worker does not know this verb or version");

@@ -10,11 +10,16 @@
 /* True for 1 to 200 letters, digits and _.:+- that do not begin with a dot or a dash. */
 bool worker_name_ok(const char *name);
 
-/* The request has the fields that its verb needs, and `settings`. Errors: ATL_E_INVALID; ATL_E_UNIMPLEMENTED.
+/*
+ * The request has `settings`, and either a job in `ceph` or `disks`, or a type, a verb and the fields that
+ * the verb needs. Errors: ATL_E_INVALID; ATL_E_UNIMPLEMENTED.
  */
 ATL_MUST_CHECK enum atl_code worker_request_read(const char *text, size_t length, struct atl_arena *arena,
                                                  Atoll__Storage__V1__WorkerRequest **ret_request,
                                                  struct atl_error *err);
+
+/* True if the job only sends commands to Ceph. Its driver keeps the connection for the next one. */
+bool worker_request_is_ceph_command(const Atoll__Storage__V1__WorkerRequest *request);
 
 /* True if the verb changes or activates a volume. */
 bool worker_verb_changes(enum atl_worker_verb verb);

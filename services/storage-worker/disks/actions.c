@@ -1,8 +1,9 @@
-/* The type "disks": finds the function for the action of a job. */
+/* Finds the function for the action of a job about the node's disks. */
 #include <string.h>
 
 #include "core/request.h"
 #include "disks/disks.h"
+#include "pure/array.h"
 
 enum { NAME = 1, DEVICE = 2, DEVICES = 4, CHANGES = 8 };
 
@@ -62,21 +63,31 @@ static bool is_complete(const struct action *action, const Atoll__Disk__V1__Job 
            (job->member == NULL || job->member[0] != '-');
 }
 
-/* The verb `change-disks` holds a lock, so that nothing takes a disk between its check and its use. */
-static enum atl_code serve(struct worker_call *call, struct atl_error *err)
+static const struct action *find_action(const Atoll__Disk__V1__Job *job)
 {
-    struct worker_disks disks = {.call = call, .arena = call->arena, .job = call->in->disks};
-    const bool has_lock = worker_verb_changes(call->verb);
-    disks.report = call->out->disks = pb_disk_report_new(call->arena);
-    for (size_t i = 0; disks.job != NULL && disks.job->action != NULL && i < ATL_COUNT(actions); i++)
-        if (strcmp(actions[i].name, disks.job->action) == 0 && is_complete(&actions[i], disks.job) &&
-            (has_lock || disks.job->only_checks || (actions[i].needs & CHANGES) == 0))
-            return actions[i].fn(&disks, err);
-    return atl_fail(err, ATL_E_INVALID, NULL, "storage-worker does not understand this request about disks");
+    return job->action != NULL ? ATL_FIND(actions, ATL_COUNT(actions), name, job->action) : NULL;
 }
 
-const struct worker_verb worker_node_disks[] = {
-    {ATL_VERB_READ_DISKS, serve},
-    {ATL_VERB_CHANGE_DISKS, serve},
-    {0},
-};
+static enum atl_code run_disk_action(struct worker_call *call, struct atl_error *err)
+{
+    struct worker_disks disks = {.call = call, .arena = call->arena, .job = call->in->disks};
+    disks.report = call->out->disks = pb_disk_report_new(call->arena);
+    return find_action(disks.job)->fn(&disks, err);
+}
+
+enum atl_code worker_disks_run_locked(struct worker_call *call, worker_verb_fn *fn, struct atl_error *err)
+{
+    return worker_run_locked(call, "_disks", "the-disks", fn, err);
+}
+
+enum atl_code worker_serve_disks(struct worker_call *call, struct atl_error *err)
+{
+    const Atoll__Disk__V1__Job *job = call->in->disks;
+    const struct action *action = find_action(job);
+    if (action == NULL || !is_complete(action, job))
+        return atl_fail(err, ATL_E_INVALID, NULL,
+                        "storage-worker does not understand this request about disks");
+    if (job->only_checks || (action->needs & CHANGES) == 0)
+        return run_disk_action(call, err);
+    return worker_disks_run_locked(call, run_disk_action, err);
+}

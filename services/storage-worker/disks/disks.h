@@ -68,4 +68,10 @@ ATL_MUST_CHECK enum atl_code worker_disks_pool_users(struct worker_disks *disks,
 ATL_MUST_CHECK enum atl_code worker_disks_ask_zfs(struct worker_disks *disks, struct atl_tool tool,
                                                   char **ret_output, struct atl_error *err);
 
+/* Serves the job in call->in->disks. */
+worker_verb_fn worker_serve_disks;
+/* Holds the lock of the disks, so that nothing takes a disk between its check and its use. */
+ATL_MUST_CHECK enum atl_code worker_disks_run_locked(struct worker_call *call, worker_verb_fn *fn,
+                                                     struct atl_error *err);
+
 #endif

@@ -42,7 +42,9 @@ struct worker_verb {
 extern const struct worker_verb worker_nfs[], worker_cifs[], worker_glusterfs[], worker_cephfs[],
     worker_lvm[], worker_lvmthin[], worker_rbd[];
 extern const struct worker_verb worker_iscsi[], worker_iscsidirect[], worker_zfspool[], worker_zfs[],
-    worker_btrfs[], worker_node_disks[], worker_own_ceph[], worker_secrets[];
+    worker_btrfs[], worker_secrets[];
+/* Returns NULL if the type of the storage lacks the verb. */
+worker_verb_fn *worker_find_verb(const struct worker_call *call);
 
 /* Passes the request to the storage's plugin, which answers it. */
 worker_verb_fn worker_call_plugin;
@@ -69,6 +71,13 @@ ATL_MUST_CHECK enum atl_code worker_scan(struct worker_call *call, const struct 
 
 /* Returns the path of a file in a folder of RUN that only root can read, and creates that folder. */
 char *worker_private_path(const struct worker_call *call, const char *folder, const char *name);
+/*
+ * Runs the function while no other driver works on the volume, or on the status of the storage if `volume` is
+ * NULL. An earlier driver may still work, although the agent has given up on it. Errors:
+ * ATL_REASON_CHANGE_IN_PROGRESS; ATL_E_IO for the status.
+ */
+ATL_MUST_CHECK enum atl_code worker_run_locked(struct worker_call *call, const char *storage,
+                                               const char *volume, worker_verb_fn *fn, struct atl_error *err);
 /* Writes a secret of the storage to such a file, because the arguments of a program are public. */
 ATL_MUST_CHECK enum atl_code worker_write_secret(const struct worker_call *call, const char *ending,
                                                  const char *text, const char **ret_path,

@@ -1,0 +1,158 @@
+/* The methods that start a task, with the checks that need the storages or the caller. */
+#include <string.h>
+
+#include "atoll/disk/v1/job.msg.h"
+#include "pure/array.h"
+#include "pure/format.h"
+#include "pure/pack.h"
+#include "rpc/checks.h"
+#include "tasks/task.h"
+
+/* Only storage-agent knows which disks the guests and the storages use, so the check goes through it. */
+static enum atl_code check_new_osd(struct ceph_client *ceph, const void *input, Atoll__Ceph__V1__Work *work,
+                                   struct atl_error *err)
+{
+    const Atoll__Ceph__V1__CreateOsdRequest *in = input;
+    Atoll__Ceph__V1__Job *job = ceph_new_job(ceph, ATL_CEPH_CHECK_OSD);
+    const void *report = NULL;
+    (void)work;
+    job->layout = in->layout;
+    pb_ceph_job_set_count(job, in->osds_per_device);
+    return ceph_call_storage_agent(ceph, &atl_rpc_ceph_v1_CephNode_Act, &job->base, &report, err);
+}
+
+static enum atl_code check_new_storage(const struct ceph_client *ceph, const char *name,
+                                       struct atl_error *err)
+{
+    const char *expected = NULL;
+    struct ceph_storages storages;
+    ATL_TRY(ceph_may_edit_storages(ceph, err));
+    if (!atl_format_matches("pve-storage-id", name, strlen(name), &expected))
+        return atl_fail(err, ATL_E_INVALID, "name", "a storage needs %s", expected);
+
+    ATL_TRY(ceph_read_storages(ceph, &storages, err));
+    if (ATL_FIND_POINTER(storages.items, storages.count, storage, name) != NULL)
+        return atl_fail(err, ATL_E_EXISTS, "name", "storage '%s' already exists", name);
+    return ATL_OK;
+}
+
+static enum atl_code check_new_pool(struct ceph_client *ceph, const void *input, Atoll__Ceph__V1__Work *work,
+                                    struct atl_error *err)
+{
+    const Atoll__Ceph__V1__CreatePoolRequest *in = input;
+    const char *application = in->settings != NULL ? in->settings->application : NULL;
+    (void)work;
+    if (in->has_add_storages ? !in->add_storages : in->erasure_coding == NULL)
+        return ATL_OK;
+    if (application != NULL && strcmp(application, "rbd") != 0)
+        return atl_fail(err, ATL_E_INVALID, "add_storages", "only a pool for rbd can be a storage");
+    return check_new_storage(ceph, in->name, err);
+}
+
+static enum atl_code check_new_file_system(struct ceph_client *ceph, const void *input,
+                                           Atoll__Ceph__V1__Work *work, struct atl_error *err)
+{
+    const Atoll__Ceph__V1__AddFileSystemRequest *in = input;
+    (void)work;
+    return in->add_storage ? check_new_storage(ceph, in->name ?: "cephfs", err) : ATL_OK;
+}
+
+static enum atl_code check_purge(struct ceph_client *ceph, const void *input, Atoll__Ceph__V1__Work *work,
+                                 struct atl_error *err)
+{
+    struct ceph_storages storages;
+    (void)input, (void)work;
+    ATL_TRY(ceph_read_storages(ceph, &storages, err));
+    for (size_t i = 0; i < storages.count; i++)
+        if (ceph_is_own(&ceph->state, storages.items[i]))
+            return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' still uses Ceph",
+                            storages.items[i]->storage);
+    return ATL_OK;
+}
+
+struct task_method {
+    const struct atl_message *input; /* the check and the task read the request as this message */
+    ceph_op_fn *work;
+    const char *id;       /* the parameter that is the task's id; may be NULL */
+    ceph_check_fn *check; /* may be NULL */
+    bool precedes_setup;  /* Ceph need not be set up */
+};
+
+/* Returns the start of the parameter's last part, because the id of a task has no room for every name. */
+static const char *make_task_id(const struct atl_oneshot *call, const void *input, const char *parameter)
+{
+    enum { ID_MAX = 60 };
+    const char *text =
+        parameter != NULL ? atl_message_text(call->rpc->input, input, parameter, call->arena) : NULL;
+    if (text == NULL)
+        return "";
+
+    text = strrchr(text, '/') != NULL ? strrchr(text, '/') + 1 : text;
+    const size_t length = strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-");
+    return atl_arena_strndup(call->arena, text, length < ID_MAX ? length : ID_MAX);
+}
+
+/* Checks the request, or does the work if this process is its task. */
+static enum atl_code serve_task(struct atl_oneshot *call, const void *input, const struct task_method *method,
+                                struct atl_error *err)
+{
+    const void *in = atl_repack(input, method->input, call->arena);
+    if (call->task != NULL)
+        return ceph_run_task(call, method->work, in, err);
+
+    CEPH_CLIENT_AT_EXIT struct ceph_client ceph = {0};
+    Atoll__Ceph__V1__Work *work = pb_ceph_work_new(call->arena);
+    ATL_TRY(method->precedes_setup ? ceph_open_any(&ceph, call, err) : ceph_open(&ceph, call, err));
+    if (method->check != NULL)
+        ATL_TRY(method->check(&ceph, in, work, err));
+
+    work->hosts = ceph.state.hosts;
+    work->n_hosts = ceph.state.host_count;
+    call->task_id = make_task_id(call, input, method->id);
+    call->task_data = &work->base;
+    return ATL_OK;
+}
+
+/* Defines a method with a task. The further arguments are the members of its struct task_method. */
+#define TASK(method, type, message, ...)                                                                     \
+    static enum atl_code serve_##method(struct atl_oneshot *call, const void *input, struct atl_error *err)  \
+    {                                                                                                        \
+        return serve_task(                                                                                   \
+            call, input,                                                                                     \
+            &(const struct task_method){.input = &atl_msg_ceph_v1_##message, .work = __VA_ARGS__}, err);     \
+    }                                                                                                        \
+    ATL_ONESHOT(ceph_v1_##method) = {                                                                        \
+        .answer_any = serve_##method, .task_type = (type), .work_any = serve_##method}
+
+TASK(Cluster_Purge, "cephpurge", ClusterRequest, ceph_purge, .check = check_purge);
+TASK(Cluster_Install, "cephinstall", NodeRequest, ceph_install, .precedes_setup = true);
+TASK(Cluster_SetFlags, "cephsetflags", SetFlagsRequest, ceph_set_flags);
+TASK(Cluster_Setup, "cephsetup", SetupRequest, ceph_setup, .check = ceph_check_setup, .precedes_setup = true);
+TASK(Daemons_AddMonitor, "cephcreatemon", AddMonitorRequest, ceph_create_monitor, .id = "monid");
+TASK(Daemons_CreateMonitor, "cephcreatemon", AddMonitorRequest, ceph_create_monitor, .id = "monid");
+TASK(Daemons_DestroyMonitor, "cephdestroymon", MonitorRequest, ceph_destroy_monitor, .id = "monid");
+TASK(Daemons_AddManager, "cephcreatemgr", AddManagerRequest, ceph_create_manager, .id = "id");
+TASK(Daemons_CreateManager, "cephcreatemgr", AddManagerRequest, ceph_create_manager, .id = "id");
+TASK(Daemons_DestroyManager, "cephdestroymgr", ManagerRequest, ceph_destroy_manager, .id = "id");
+TASK(Daemons_AddServer, "cephcreatemds", AddServerRequest, ceph_create_server, .id = "name");
+TASK(Daemons_CreateServer, "cephcreatemds", AddServerRequest, ceph_create_server, .id = "name");
+TASK(Daemons_DestroyServer, "cephdestroymds", DestroyServerRequest, ceph_destroy_server, .id = "name");
+TASK(Daemons_Start, "srvstart", StopRequest, ceph_start_daemons, .id = "service");
+TASK(Daemons_Stop, "srvstop", StopRequest, ceph_stop_daemons, .id = "service");
+TASK(Daemons_Restart, "srvrestart", StopRequest, ceph_restart_daemons, .id = "service");
+TASK(Daemons_RestartAll, "cephbulkrestart", RestartAllRequest, ceph_restart_all, .id = "service-type");
+TASK(Daemons_RestartOsds, "cephbulkrestart", RestartOsdsRequest, ceph_restart_osds, .id = "service-type");
+TASK(Osds_Create, "cephcreateosd", CreateOsdRequest, ceph_create_osd, .id = "dev", .check = check_new_osd);
+TASK(Osds_Destroy, "cephdestroyosd", DestroyOsdRequest, ceph_destroy_osd, .id = "osdid");
+TASK(Osds_Replace, "cephreplaceosd", ReplaceOsdRequest, ceph_replace_osd, .id = "osdid");
+TASK(Pools_Create, "cephcreatepool", CreatePoolRequest, ceph_create_pool, .id = "name",
+     .check = check_new_pool);
+TASK(Pools_Update, "cephsetpool", UpdatePoolRequest, ceph_update_pool, .id = "name");
+TASK(Pools_Destroy, "cephdestroypool", DestroyPoolRequest, ceph_destroy_pool, .id = "name",
+     .check = ceph_check_pool_removal);
+TASK(Pools_AddFileSystem, "cephfscreate", AddFileSystemRequest, ceph_create_file_system, .id = "name",
+     .check = check_new_file_system);
+TASK(Pools_CreateFileSystem, "cephfscreate", AddFileSystemRequest, ceph_create_file_system, .id = "name",
+     .check = check_new_file_system);
+TASK(Pools_DestroyFileSystem, "cephdestroyfs", DestroyFileSystemRequest, ceph_destroy_file_system,
+     .id = "name", .check = ceph_check_file_system_removal);
