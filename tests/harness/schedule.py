@@ -36,7 +36,7 @@ C_CODE = ("common/", "services/", "tools/simulate/")
 WORKER, PACKAGE = "services/storage-worker/", "deploy/package/"
 # Each kernel driver uses the frame of the worker, and storage-agent's driver for devices.
 DEVICES = (WORKER + "drivers/call.", WORKER + "drivers/driver.", WORKER + "main_driver.", WORKER + "drivers/turn.",
-          , STORAGE + "drivers/device")
+           STORAGE + "drivers/device")
 ZFS = (WORKER + "drivers/zfs", WORKER + "core/zfs")
 LVM = (WORKER + "drivers/lvm", WORKER + "core/lvs")
 ISCSI = (WORKER + "drivers/iscsi", WORKER + "core/iscsi", STORAGE + "drivers/luns")
@@ -189,7 +189,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "lab.lab": (PACKAGE, "docs/guides/installation.md"),
     "lab.lab_empty": ("deploy/packages.txt", "deploy/CMakeLists.txt", "docs/guides/installation.md"),
     "lab.lab_quickstart": ("deploy/quickstart", "deploy/node/quickstart.py", "deploy/node/systemd.py"),
-    "lab.lab_upgrade": (COMPUTE + "host/care/upgrade", COMPUTE + "host/system/"),
+    "lab.lab_upgrade": ("services/node-agent/upgrade/", "services/node-agent/system/"),
     "lab.lab_debian13": (COMPUTE + "drivers/libvirt", PACKAGE + "node/apparmor"),
     "lab.lab_cluster": (CONFIG + "cluster/", PACKAGE + "witness/", PACKAGE + "associate/"),
     "lab.lab_ha": ("services/ha-lrm/", "services/watchdog/", PACKAGE + "guests-down"),
