@@ -18,6 +18,7 @@
 #include "guest/ha.h"
 #include "pure/array.h"
 #include "pure/codec.h"
+#include "pure/reason.h"
 #include "pure/text.h"
 #include "vm/hooks.h"
 #include "vm/vm.h"
@@ -99,7 +100,7 @@ static void on_storage_reply(const struct atl_reply *reply, void *user)
     const Atoll__Storage__V1__CheckReply *check = (const Atoll__Storage__V1__CheckReply *)reply->output;
     if (!check->exists)
         (void)atl_fail(&error, ATL_E_ABSENT, call->field, "storage '%s' does not exist", call->storage);
-    else if (check->reason != NULL && atl_text_begins(check->reason, "storage '"))
+    else if (check->reason != NULL && atl_reason_has_phrase(check->reason, ATL_PHRASE_NAMES_STORAGE))
         (void)atl_fail(&error, ATL_E_STATE, call->field, "%s", check->reason);
     else if (check->reason != NULL)
         (void)atl_fail(&error, ATL_E_STATE, call->field, "storage '%s': %s", call->storage, check->reason);
