@@ -211,28 +211,6 @@ void atl_grpc_call_start(struct atl_grpc_call *call, struct atl_grpc_conn *conn)
     atl_grpc_conn_flush_soon(conn);
 }
 
-static void resume_sending(struct atl_grpc_call *call)
-{
-    if (call->conn == NULL || call->conn->lost)
-        return;
-    (void)nghttp2_session_resume_data(call->conn->session,
-                                      call->stream_id); /* it may not have been deferred */
-    atl_grpc_conn_flush_soon(call->conn);
-}
-
-enum atl_code atl_grpc_send(struct atl_grpc_call *call, const void *request, size_t size,
-                            struct atl_error *err)
-{
-    atl_assert(!call->finished);
-    size_t max = call->channel->options.send_max;
-    if (size > max || call->out.length - call->out_sent > max - size)
-        return atl_fail(err, ATL_E_LIMIT, NULL, "the send buffer is full: %zu bytes are waiting",
-                        call->out.length - call->out_sent);
-    atl_grpc_frame(&call->out, request, size);
-    resume_sending(call);
-    return ATL_OK;
-}
-
 static void reset_stream(struct atl_grpc_call *call)
 {
     struct atl_grpc_conn *conn = call->conn;

@@ -352,8 +352,6 @@ static void set_options(struct atl_grpc *channel, const struct atl_grpc_options 
     options->preferred = NULL;
     if (options->message_max == 0)
         options->message_max = 32 << 20;
-    if (options->send_max == 0)
-        options->send_max = 32 << 20;
     if (options->calls_max == 0)
         options->calls_max = 1024;
     set_default(&options->connect_timeout, 3 * ATL_SECOND);

@@ -46,7 +46,6 @@ struct atl_grpc_options {
     atl_ns preferred_again;
     const struct atl_grpc_tls *tls; /* copied; NULL: none */
     size_t message_max;             /* size limit of a received message; 0: 32 MiB */
-    size_t send_max;                /* bytes that may wait to be sent in one call; 0: 32 MiB */
     size_t calls_max;               /* calls at a time; 0: 1024 */
     atl_ns connect_timeout;         /* with the handshakes; up to 4 times that if all servers fail; 0: 3 s */
     atl_ns keepalive;               /* idle time before a PING; 0: 10 s. etcd accepts at most one in 5 s. */
@@ -95,9 +94,9 @@ struct atl_grpc_call_options {
     const char *method;                       /* "/package.Service/Method"; borrowed until the call ends */
     const struct atl_grpc_metadata *metadata; /* names and values: borrowed until the call ends */
     size_t metadata_count;
-    const void *request; /* copied; NULL: none yet */
+    const void *request; /* copied; NULL: none */
     size_t request_size;
-    bool stream;    /* more requests may follow; false: the request is the only one */
+    bool stream;    /* our side stays open after the request, as etcd's watch needs it */
     atl_ns timeout; /* for the whole call; 0: none */
     atl_grpc_message_fn *message;
     atl_grpc_end_fn *end;
@@ -107,9 +106,6 @@ struct atl_grpc_call_options {
 /* Never returns NULL. Errors are reported through `end`, from the loop. */
 struct atl_grpc_call *atl_grpc_call_new(struct atl_grpc *channel,
                                         const struct atl_grpc_call_options *options);
-/* Sends another request on a stream. Errors: ATL_E_LIMIT the send buffer is full. */
-ATL_MUST_CHECK enum atl_code atl_grpc_send(struct atl_grpc_call *call, const void *request, size_t size,
-                                           struct atl_error *err);
 /* Ends the call without a callback and notifies the server. */
 void atl_grpc_cancel(struct atl_grpc_call *call);
 

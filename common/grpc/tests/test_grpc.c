@@ -237,24 +237,24 @@ static void a_cancelled_call_is_not_heard_of(void **state)
     assert_false(seen.ended);
 }
 
-static void a_stream_goes_both_ways(void **state)
+static void a_stream_stays_open_after_its_answer(void **state)
 {
     struct fixture *f = *state;
     struct seen seen = {.size = 0};
-    struct atl_grpc_call *open = atl_grpc_call_new(
-        f->channel,
-        &(const struct atl_grpc_call_options){
-            .method = "/t/Stream", .stream = true, .message = on_message, .end = on_end, .user = &seen});
-    for (size_t i = 1; i <= 5; i++) {
-        assert_atl_ok(atl_grpc_send(open, "abcd", 4, &err), &err);
-        atl_ns until = atl_clock_monotonic() + LIMIT;
-        while (seen.messages < i && atl_clock_monotonic() < until)
-            atl_loop_step(f->loop, 10 * ATL_MS);
-        assert_int_equal(seen.messages, i);
-    }
+    const struct atl_grpc_call_options options = {.method = "/t/Stream",
+                                                  .request = "abcd",
+                                                  .request_size = 4,
+                                                  .stream = true,
+                                                  .message = on_message,
+                                                  .end = on_end,
+                                                  .user = &seen};
+    struct atl_grpc_call *open = atl_grpc_call_new(f->channel, &options);
+    for (atl_ns until = atl_clock_monotonic() + LIMIT; seen.messages == 0 && atl_clock_monotonic() < until;)
+        atl_loop_step(f->loop, 10 * ATL_MS);
+    assert_string_equal(seen.bytes, "abcd");
+    assert_int_equal(call(f, "/t/Echo", "later").end.code, ATL_OK);
     assert_false(seen.ended);
     atl_grpc_cancel(open);
-    assert_string_equal(seen.bytes, "abcdabcdabcdabcdabcd");
 }
 
 static void sixteen_mebibytes_are_sent_and_received(void **state)
@@ -271,11 +271,6 @@ static void sixteen_mebibytes_are_sent_and_received(void **state)
     struct seen seen = call(f, "/t/Echo", big);
     assert_int_equal(seen.end.code, ATL_OK);
     assert_int_equal(seen.size, size);
-    struct atl_grpc_call *open = atl_grpc_call_new(
-        f->channel, &(const struct atl_grpc_call_options){.method = "/t/Stream", .stream = true});
-    assert_atl_ok(atl_grpc_send(open, big, size, &err), &err);
-    assert_int_equal(atl_grpc_send(open, big, size, &err), ATL_E_LIMIT); /* the queue has a bound */
-    atl_grpc_cancel(open);
     free(big);
 }
 
@@ -544,7 +539,7 @@ int main(void)
         TEST(headers_without_end_are_refused),
         TEST(a_deadline_ends_a_call_and_nothing_else),
         TEST(a_cancelled_call_is_not_heard_of),
-        TEST(a_stream_goes_both_ways),
+        TEST(a_stream_stays_open_after_its_answer),
         TEST(sixteen_mebibytes_are_sent_and_received),
         TEST(a_stall_of_our_own_loop_is_not_blamed_on_the_server),
         TEST(a_silent_server_is_left_after_a_ping),

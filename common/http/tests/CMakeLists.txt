@@ -1,6 +1,7 @@
 atl_unit_test(test_http_client test_http_client.c LIBS atl_http_client ssl)
 atl_unit_test(test_http_h1 test_http_h1.c LIBS atl_http_core)
 atl_unit_test(test_http_chunked test_http_chunked.c LIBS atl_http_core)
+atl_unit_test(test_http_exchange test_http_exchange.c LIBS atl_http_core)
 atl_unit_test(test_http_clients test_http_clients.c LIBS atl_http_core)
 atl_fuzzer(fuzz_http_h1 fuzz_http_h1.c LIBS atl_http_core)
 atl_fuzzer(fuzz_http_chunked fuzz_http_chunked.c LIBS atl_http_core)

@@ -23,6 +23,7 @@
 #include "pure/digest.h"
 #include "pure/resolver.h"
 #include "service/service.h"
+#include "tls/cert.h"
 
 /* The Proxmox VE API version that clients see. It is not Atoll's version. */
 #define API_VERSION "9.0.0"
@@ -246,20 +247,14 @@ static void get_subscription(struct node_module *module, struct atl_request *req
 /* SHA-256 of the certificate that the node's gateway shows, as AA:BB:...; NULL: there is none yet. */
 static char *gateway_fingerprint(const char *state_dir, struct atl_arena *arena)
 {
-    uint8_t digest[EVP_MAX_MD_SIZE];
-    unsigned int size = 0;
+    char *text = atl_arena_alloc(arena, ATL_CERT_FINGERPRINT_SIZE);
     FILE *file = fopen(atl_arena_format(arena, "%s/gateway/cert.pem", state_dir), "re");
     X509 *leaf = file != NULL ? PEM_read_X509(file, NULL, NULL, NULL) : NULL;
-    bool known = leaf != NULL && X509_digest(leaf, EVP_sha256(), digest, &size) == 1;
+    bool known = atl_cert_fingerprint(leaf, text);
     X509_free(leaf);
     if (file != NULL)
         (void)fclose(file);
-    if (!known)
-        return NULL;
-    char *text = atl_arena_alloc(arena, (size_t)size * 3);
-    for (unsigned int i = 0; i < size; i++)
-        (void)snprintf(text + (size_t)i * 3, 4, i + 1 < size ? "%02X:" : "%02X", digest[i]);
-    return text;
+    return known ? text : NULL;
 }
 
 /* --- module --- */

@@ -9,6 +9,7 @@
 #include "atoll/certificate/v1/certificate.msg.h"
 #include "io/random.h"
 #include "pure/base64.h"
+#include "tls/cert.h"
 
 enum { DAY_S = 86400, AUTHORITY_DAYS = 3650, CERTIFICATE_DAYS = 730, SECURITY_BITS_MIN = 112 };
 
@@ -103,14 +104,11 @@ Atoll__Certificate__V1__Certificate *node_describe_certificate(const char *chain
 {
     X509_AT_EXIT X509 *certificate = read_certificate(chain);
     const EVP_PKEY *key = certificate != NULL ? X509_get0_pubkey(certificate) : NULL;
-    uint8_t digest[EVP_MAX_MD_SIZE];
-    unsigned int size = 0;
-    if (key == NULL || X509_digest(certificate, EVP_sha256(), digest, &size) != 1)
+    char *fingerprint = atl_arena_alloc(arena, ATL_CERT_FINGERPRINT_SIZE);
+    if (key == NULL || !atl_cert_fingerprint(certificate, fingerprint))
         return NULL;
     Atoll__Certificate__V1__Certificate *row = pb_certificate_certificate_new(arena);
-    size_t room = (size_t)size * 3;
-    row->fingerprint = atl_arena_alloc(arena, room);
-    (void)OPENSSL_buf2hexstr_ex(row->fingerprint, room, NULL, digest, size, ':');
+    row->fingerprint = fingerprint;
     row->subject = write_name(X509_get_subject_name(certificate), arena);
     row->issuer = write_name(X509_get_issuer_name(certificate), arena);
     row->public_key_type = atl_arena_strdup(arena, OBJ_nid2ln(EVP_PKEY_get_base_id(key)));
