@@ -99,7 +99,7 @@ class Certificates(unittest.TestCase):
         self.rest.post("/cluster/acme/plugins", id="mine", type="dns", api="mine", data=encode('TOKEN="sword$(fish)"'))
         with self.assertRaisesRegex(TaskError, r": _acme-challenge.other.test with \*\*\*\n"):
             self.order(acmedomain0="a.example.test,plugin=mine,alias=other.test")
-        with self.assertRaisesRegex(ApiError, "uses the plugin"):
+        with self.assertRaisesRegex(ApiError, "is in use by node"):
             self.rest.delete("/cluster/acme/plugins/mine")
         self.assertEqual(self.active(), before)
 

@@ -71,7 +71,7 @@ class Host(unittest.TestCase):
         config = self.rest.get(path)
         self.assertEqual(config["description"].strip(), "rack 4\nswordfish")
         self.assertEqual(set(self.rest.get(path, property="acmedomain1")), {"acmedomain1", "digest"})
-        self.refused("no setting 'odd'", self.rest.put, "config", delete="odd")
+        self.refused("unknown option 'odd'", self.rest.put, "config", delete="odd")
         self.rest.put(path, delete="acmedomain1", digest=config["digest"])
         self.refused("modified", self.rest.put, "config", description="x", digest=config["digest"])
         pvenode = (binary("pvenode"), "config")

@@ -125,10 +125,10 @@ class Notifications(unittest.TestCase):
                 ("no target 'odd'", "PUT", "matchers/to-hook", {"target": "odd"}),
                 ("secrets.odd", "PUT", "endpoints/webhook/hook", {"body": encode("{{ secrets.odd }}")}),
                 ("needs url", "PUT", "endpoints/webhook/hook", {"delete": "url"}),
-                ("not an optional setting", "PUT", "endpoints/webhook/hook", {"delete": "restricted"}),
+                ("unknown option", "PUT", "endpoints/webhook/hook", {"delete": "restricted"}),
                 ("modified", "PUT", "endpoints/webhook/hook", {"comment": "x", "digest": "0" * 40}),
                 ("no gotify 'hook'", "DELETE", "endpoints/gotify/hook", {}),
-                ("uses the", "DELETE", "endpoints/webhook/hook", {}),
+                ("is in use by matcher", "DELETE", "endpoints/webhook/hook", {}),
                 ("already exists", "POST", "endpoints/sendmail", {"name": "hook", "mailto": "root"})):
             with self.assertRaisesRegex(ApiError, text):
                 self.rest.call(verb, f"{TOP}/{path}", params)

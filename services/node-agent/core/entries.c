@@ -7,6 +7,7 @@
 #include "core/letter.h"
 #include "core/matcher.h"
 #include "pure/base64.h"
+#include "pure/text.h"
 #include "pure/url.h"
 
 static const char built_in_text[] =
@@ -15,9 +16,11 @@ static const char built_in_text[] =
     "notice,warning,error,unknown\n"
     "\tmatch-field exact:type=package-updates\n\tcomment Everything except reports of success\n";
 
-static struct node_sections no_entries(void)
+static enum atl_code read_entries(const char *text, struct atl_arena *arena, struct atl_objects *ret_entries,
+                                  struct atl_error *err)
 {
-    return (struct node_sections){.table = &atl_msg_notification_v1_Entry, .id_field = "name"};
+    *ret_entries = (struct atl_objects){.collection = &node_entry_collection, .arena = arena};
+    return atl_objects_read(ret_entries, text, strlen(text), err);
 }
 
 static void copy_secrets(Atoll__Notification__V1__Entry *to, const Atoll__Notification__V1__Entry *from)
@@ -29,37 +32,41 @@ static void copy_secrets(Atoll__Notification__V1__Entry *to, const Atoll__Notifi
 }
 
 enum atl_code node_parse_entries(const char *text, const char *private_text, struct atl_arena *arena,
-                                 struct node_sections *ret_entries, struct atl_error *err)
+                                 struct atl_objects *ret_entries, struct atl_error *err)
 {
-    struct node_sections entries = no_entries();
-    struct node_sections secrets = no_entries();
-    struct node_sections built_in = no_entries();
-    ATL_TRY(node_parse_sections(&entries, text, arena, err));
-    ATL_TRY(node_parse_sections(&secrets, private_text, arena, err));
-    ATL_TRY(node_parse_sections(&built_in, built_in_text, arena, err));
+    struct atl_objects entries;
+    struct atl_objects secrets;
+    struct atl_objects built_in;
+    ATL_TRY(read_entries(text, arena, &entries, err));
+    ATL_TRY(read_entries(built_in_text, arena, &built_in, err));
+    struct atl_error cause;
+    if (read_entries(private_text, arena, &secrets, &cause) != ATL_OK)
+        return atl_fail_from(err, &cause, "priv/%s", cause.text);
+
     for (size_t i = 0; i < entries.count; i++) {
         Atoll__Notification__V1__Entry *entry = (void *)entries.items[i].message;
-        const Atoll__Notification__V1__Entry *secret = node_find_section(&secrets, entry->name);
+        const Atoll__Notification__V1__Entry *secret = atl_objects_get(&secrets, entry->name);
         if (secret != NULL)
             copy_secrets(entry, secret);
         entry->origin = atl_arena_strdup(
-            arena, node_find_section(&built_in, entry->name) != NULL ? "modified-builtin" : "user-created");
+            arena, atl_objects_get(&built_in, entry->name) != NULL ? "modified-builtin" : "user-created");
     }
+
     for (size_t i = 0; i < built_in.count; i++) {
         Atoll__Notification__V1__Entry *entry = (void *)built_in.items[i].message;
         entry->origin = atl_arena_strdup(arena, "builtin");
-        if (node_find_section(&entries, entry->name) == NULL)
-            node_add_section(&entries, entry->name, &entry->base, arena);
+        if (atl_objects_get(&entries, entry->name) == NULL)
+            atl_objects_add(&entries, entry->type, entry->name)->message = &entry->base;
     }
     *ret_entries = entries;
     return ATL_OK;
 }
 
-void node_format_entries(struct node_sections *entries, struct atl_arena *arena, char **ret_text,
+void node_format_entries(struct atl_objects *entries, struct atl_arena *arena, char **ret_text,
                          char **ret_private_text)
 {
     const Atoll__Notification__V1__Entry empty = pb_notification_entry();
-    struct node_sections secrets = no_entries();
+    struct atl_objects secrets = {.collection = &node_entry_collection, .arena = arena};
     size_t kept = 0;
     for (size_t i = 0; i < entries->count; i++) {
         Atoll__Notification__V1__Entry *entry = (void *)entries->items[i].message;
@@ -69,16 +76,12 @@ void node_format_entries(struct node_sections *entries, struct atl_arena *arena,
         entries->items[kept++] = entries->items[i];
         if (entry->password == NULL && entry->token == NULL && entry->n_secret == 0)
             continue;
-        Atoll__Notification__V1__Entry *secret = pb_notification_entry_new(arena);
-        secret->name = entry->name;
-        secret->type = entry->type;
-        copy_secrets(secret, entry);
+        copy_secrets((void *)atl_objects_add(&secrets, entry->type, entry->name)->message, entry);
         copy_secrets(entry, &empty);
-        node_add_section(&secrets, secret->name, &secret->base, arena);
     }
     entries->count = kept;
-    *ret_text = node_format_sections(entries, arena);
-    *ret_private_text = node_format_sections(&secrets, arena);
+    *ret_text = atl_arena_strdup(arena, atl_objects_list_writes(entries, NULL).items[0].bytes);
+    *ret_private_text = atl_arena_strdup(arena, atl_objects_list_writes(&secrets, NULL).items[0].bytes);
 }
 
 static enum atl_code check_required(const Atoll__Notification__V1__Entry *entry, struct atl_error *err)
@@ -99,9 +102,8 @@ static enum atl_code check_required(const Atoll__Notification__V1__Entry *entry,
     return ATL_OK;
 }
 
-enum atl_code node_check_entry(const struct node_sections *entries,
-                               const Atoll__Notification__V1__Entry *entry, struct atl_arena *arena,
-                               struct atl_error *err)
+enum atl_code node_check_entry(const struct atl_objects *entries, const Atoll__Notification__V1__Entry *entry,
+                               struct atl_arena *arena, struct atl_error *err)
 {
     Atoll__Notification__V1__Message sample = pb_notification_message();
     struct node_webhook webhook;
@@ -109,7 +111,7 @@ enum atl_code node_check_entry(const struct node_sections *entries,
     sample.title = sample.severity = atl_arena_strdup(arena, "info");
     ATL_TRY(check_required(entry, err));
     for (size_t i = 0; i < entry->n_target; i++) {
-        const Atoll__Notification__V1__Entry *target = node_find_section(entries, entry->target[i]);
+        const Atoll__Notification__V1__Entry *target = atl_objects_get(entries, entry->target[i]);
         if (target == NULL || strcmp(target->type, "matcher") == 0)
             return atl_fail(err, ATL_E_INVALID, "target", "there is no target '%s'", entry->target[i]);
     }
@@ -124,44 +126,74 @@ static bool differs(const char *given, const char *stored)
 
 /* Gives each secret without a value the stored one. Sets *keeps if it does. */
 static enum atl_code fill_secrets(const Atoll__Notification__V1__Entry *entry,
-                                  Atoll__Notification__V1__Entry *change, struct atl_arena *arena,
+                                  Atoll__Notification__V1__Entry *changed, struct atl_arena *arena,
                                   bool *keeps, struct atl_error *err)
 {
     struct node_pairs given;
     struct node_pairs stored = {0};
-    ATL_TRY(node_parse_pairs(change->secret, change->n_secret, "secret", arena, &given, err));
+    ATL_TRY(node_parse_pairs(changed->secret, changed->n_secret, "secret", arena, &given, err));
     if (node_parse_pairs(entry->secret, entry->n_secret, "secret", arena, &stored, NULL) != ATL_OK)
         return ATL_OK;
     for (size_t i = 0; i < given.count; i++)
         for (size_t k = 0; k < stored.count; k++) {
             if (given.items[i].value != NULL || strcmp(given.items[i].name, stored.items[k].name) != 0)
                 continue;
-            change->secret[i] = entry->secret[k];
+            changed->secret[i] = entry->secret[k];
             *keeps = true;
         }
     return ATL_OK;
 }
 
-enum atl_code node_merge_entry(Atoll__Notification__V1__Entry *entry, Atoll__Notification__V1__Entry *change,
-                               bool is_privileged, struct atl_arena *arena, struct atl_error *err)
+/* Checks a new or changed entry, and marks a target whose address a delegate has given. */
+static enum atl_code check_change(struct atl_objects *entries, struct atl_change *change,
+                                  struct atl_error *err)
 {
-    bool keeps_secret = (entry->password != NULL && change->password == NULL) ||
-                        (entry->token != NULL && change->token == NULL) ||
-                        (entry->n_secret > 0 && change->n_secret == 0);
-    ATL_TRY(fill_secrets(entry, change, arena, &keeps_secret, err));
-    bool moves = differs(change->server, entry->server) || differs(change->url, entry->url) ||
-                 differs(change->mode, entry->mode) || (change->has_port && change->port != entry->port);
-    const bool gives_address = change->server != NULL || change->url != NULL;
+    const bool is_privileged = *(const bool *)change->user;
+    const Atoll__Notification__V1__Entry *before =
+        change->before ?: pb_notification_entry_new(entries->arena);
+    const Atoll__Notification__V1__Entry *given = change->given;
+    Atoll__Notification__V1__Entry *entry = change->after;
+    bool keeps_secret = (entry->password != NULL && given->password == NULL) ||
+                        (entry->token != NULL && given->token == NULL) ||
+                        (entry->n_secret > 0 && given->n_secret == 0);
+    if (given->n_secret > 0)
+        ATL_TRY(fill_secrets(before, entry, entries->arena, &keeps_secret, err));
+
+    const bool moves = differs(given->server, before->server) || differs(given->url, before->url) ||
+                       differs(given->mode, before->mode) || (given->has_port && given->port != before->port);
     if (moves && keeps_secret && !is_privileged)
-        return atl_fail(err, ATL_E_INVALID, change->url != NULL ? "url" : "server",
+        return atl_fail(err, ATL_E_INVALID, given->url != NULL ? "url" : "server",
                         "a new address needs the password, token or secrets again");
-    atl_message_merge(&atl_msg_notification_v1_Entry, &entry->base, &change->base, arena);
+
+    const bool gives_address = given->server != NULL || given->url != NULL;
     entry->origin = NULL;
     if (!is_privileged || gives_address) /* another change does not approve the address of a delegate */
         entry->has_restricted = entry->restricted =
             !is_privileged && (entry->server != NULL || entry->url != NULL);
+    return node_check_entry(entries, entry, entries->arena, err);
+}
+
+/* Finds the matchers that name a target. A built-in target returns after its removal, so it has no users. */
+static enum atl_code find_matchers(const struct atl_objects *entries, const struct atl_change *change,
+                                   struct atl_list *users, struct atl_error *err)
+{
+    (void)err;
+    const Atoll__Notification__V1__Entry *target = change->before;
+    for (size_t i = 0; i < entries->count && strcmp(target->origin, "user-created") == 0; i++) {
+        const Atoll__Notification__V1__Entry *matcher = (const void *)entries->items[i].message;
+        if (ATL_TEXTS_HAVE(matcher->target, matcher->n_target, change->id))
+            atl_list_add(users, atl_arena_format(entries->arena, "matcher %s", matcher->name),
+                         entries->arena);
+    }
     return ATL_OK;
 }
+
+const struct atl_collection node_entry_collection = {.path = "notifications.cfg",
+                                                     .table = &atl_msg_notification_v1_Entry,
+                                                     .noun = "target or matcher",
+                                                     .id_field = "name",
+                                                     .check = check_change,
+                                                     .find_users = find_matchers};
 
 void node_hide_secrets(Atoll__Notification__V1__Entry *entry, struct atl_arena *arena)
 {
@@ -197,7 +229,7 @@ void node_mask_passwords(Atoll__Notification__V1__Entry *entry, struct atl_arena
             entry->header[i] = atl_arena_format(arena, "name=%s,value=%s", headers.items[i].name, mask);
 }
 
-struct atl_list node_choose_targets(const struct node_sections *entries,
+struct atl_list node_choose_targets(const struct atl_objects *entries,
                                     const Atoll__Notification__V1__Message *message, int64_t local_time,
                                     struct atl_arena *arena)
 {
@@ -209,7 +241,7 @@ struct atl_list node_choose_targets(const struct node_sections *entries,
             (node_match(matcher, message, local_time, &matches, NULL) == ATL_OK && !matches))
             continue;
         for (size_t k = 0; k < matcher->n_target; k++) {
-            const Atoll__Notification__V1__Entry *target = node_find_section(entries, matcher->target[k]);
+            const Atoll__Notification__V1__Entry *target = atl_objects_get(entries, matcher->target[k]);
             if (target != NULL && !target->disable)
                 atl_list_add(&targets, target->name, arena);
         }

@@ -107,7 +107,7 @@ static Atoll__Notification__V1__Delivery *find_waiting(const struct node_queued 
 static enum atl_code serve_target(struct atl_oneshot *call, const struct pass *pass, const char *name,
                                   struct atl_error *err)
 {
-    const Atoll__Notification__V1__Entry *target = node_find_section(&pass->entries.sections, name);
+    const Atoll__Notification__V1__Entry *target = atl_objects_get(&pass->entries.sections, name);
     for (size_t i = 0; i < pass->count && !atl_wait_is_over(&pass->wait); i++) {
         struct atl_error why = {0};
         Atoll__Notification__V1__Delivery *delivery = find_waiting(&pass->all[i], name);

@@ -37,22 +37,6 @@ static char *find_type(struct atl_oneshot *call)
                : atl_arena_strdup(call->arena, "matcher");
 }
 
-static const char *read_parameter(struct atl_oneshot *call, const void *input, const char *name)
-{
-    return atl_message_text(call->rpc->input, input, name, call->arena);
-}
-
-static enum atl_code find_entry(struct atl_oneshot *call, const void *input, struct node_entries *ret_entries,
-                                Atoll__Notification__V1__Entry **ret_entry, struct atl_error *err)
-{
-    const char *name = read_parameter(call, input, "name");
-    ATL_TRY(node_read_entries(call, ret_entries, err));
-    *ret_entry = node_find_section(&ret_entries->sections, name);
-    if (*ret_entry == NULL || strcmp((*ret_entry)->type, find_type(call)) != 0)
-        return atl_fail(err, ATL_E_ABSENT, "name", "there is no %s '%s'", find_type(call), name);
-    return ATL_OK;
-}
-
 static void hide_secrets(const struct atl_oneshot *call, Atoll__Notification__V1__Entry *entry)
 {
     node_hide_secrets(entry, call->arena);
@@ -85,7 +69,7 @@ static enum atl_code list_targets(struct atl_oneshot *call, const Atoll__Notific
     ATL_TRY(node_read_entries(call, &entries, err));
     Atoll__Notification__V1__TargetList *list = pb_notification_target_list_new(call->arena);
     for (size_t i = 0; i < entries.sections.count; i++) {
-        Atoll__Notification__V1__Target *row = node_convert_message(
+        Atoll__Notification__V1__Target *row = atl_message_convert(
             table, entries.sections.items[i].message, &atl_msg_notification_v1_Target, call->arena);
         if (row != NULL && strcmp(row->type, "matcher") != 0)
             pb_notification_target_list_add_entry(list, call->arena, NULL, row);
@@ -94,67 +78,44 @@ static enum atl_code list_targets(struct atl_oneshot *call, const Atoll__Notific
     return ATL_OK;
 }
 
+/* Reads the entries, for a request that concerns those of its method's type. */
+static enum atl_code read_own_type(struct atl_oneshot *call, struct node_entries *ret_entries,
+                                   struct atl_error *err)
+{
+    struct atl_collection *collection =
+        atl_arena_copy(call->arena, &node_entry_collection, sizeof *collection);
+    collection->type = find_type(call);
+    if (call->rpc->verb != ATL_POST) /* a new name may be taken by any type */
+        collection->noun = collection->type;
+    collection->absent = atl_arena_format(call->arena, "there is no %s", collection->type);
+    ATL_TRY(node_read_entries(call, ret_entries, err));
+    ret_entries->sections.collection = collection;
+    return ATL_OK;
+}
+
 static enum atl_code get_entry(struct atl_oneshot *call, const Atoll__Notification__V1__NameRequest *in,
                                struct atl_error *err)
 {
     struct node_entries entries;
-    Atoll__Notification__V1__Entry *entry = NULL;
-    ATL_TRY(find_entry(call, in, &entries, &entry, err));
+    struct atl_section *section = NULL;
+    ATL_TRY(read_own_type(call, &entries, err));
+    ATL_TRY(atl_objects_require(&entries.sections, in->name, &section, err));
+
+    Atoll__Notification__V1__Entry *entry = (void *)section->message;
     hide_secrets(call, entry);
-    entry->digest = node_digest(call, entries.file.bytes);
+    entry->digest = atl_arena_strdup(call->arena, entries.sections.digest);
     call->output = &entry->base;
     return ATL_OK;
 }
 
-static enum atl_code apply(struct atl_oneshot *call, const void *input, struct node_entries *entries,
-                           Atoll__Notification__V1__Entry *entry, struct atl_error *err)
+static enum atl_code change_entry(struct atl_oneshot *call, const void *input, struct atl_error *err)
 {
-    Atoll__Notification__V1__Entry *change =
-        node_convert_message(call->rpc->input, input, table, call->arena);
-    if (change == NULL)
-        return atl_fail(err, ATL_E_INVALID, NULL, "the settings do not fit into notifications.cfg");
-    ATL_TRY(node_merge_entry(entry, change, call->request->privileged, call->arena, err));
-    ATL_TRY(node_check_entry(&entries->sections, entry, call->arena, err));
-    return save(call, entries, err);
-}
-
-static enum atl_code add_entry(struct atl_oneshot *call, const void *input, struct atl_error *err)
-{
+    bool is_privileged = call->request->privileged;
+    struct atl_change change = {
+        .verb = call->rpc->verb, .table = call->rpc->input, .input = input, .user = &is_privileged};
     struct node_entries entries;
-    const char *name = read_parameter(call, input, "name");
-    ATL_TRY(node_read_entries(call, &entries, err));
-    if (node_find_section(&entries.sections, name) != NULL)
-        return atl_fail(err, ATL_E_EXISTS, "name", "a target or matcher '%s' already exists", name);
-    Atoll__Notification__V1__Entry *entry = pb_notification_entry_new(call->arena);
-    entry->type = find_type(call);
-    node_add_section(&entries.sections, name, &entry->base, call->arena);
-    return apply(call, input, &entries, entry, err);
-}
-
-static enum atl_code set_entry(struct atl_oneshot *call, const void *input, struct atl_error *err)
-{
-    struct node_entries entries;
-    Atoll__Notification__V1__Entry *entry = NULL;
-    const struct atl_message *settings = call->rpc->input->fields[1].sub;
-    ATL_TRY(find_entry(call, input, &entries, &entry, err));
-    ATL_TRY(node_check_digest(entries.file.bytes, read_parameter(call, input, "digest"), err));
-    ATL_TRY(node_delete_settings(table, &entry->base, settings, read_parameter(call, input, "delete"), err));
-    return apply(call, input, &entries, entry, err);
-}
-
-static enum atl_code remove_entry(struct atl_oneshot *call, const Atoll__Notification__V1__NameRequest *in,
-                                  struct atl_error *err)
-{
-    struct node_entries entries;
-    Atoll__Notification__V1__Entry *entry = NULL;
-    ATL_TRY(find_entry(call, in, &entries, &entry, err));
-    for (size_t i = 0; i < entries.sections.count && strcmp(entry->origin, "user-created") == 0; i++) {
-        const Atoll__Notification__V1__Entry *matcher = (const void *)entries.sections.items[i].message;
-        for (size_t k = 0; k < matcher->n_target; k++)
-            if (strcmp(matcher->target[k], entry->name) == 0)
-                return atl_fail(err, ATL_E_STATE, "name", "the matcher '%s' uses the target", matcher->name);
-    }
-    node_remove_section(&entries.sections, entry->name);
+    ATL_TRY(read_own_type(call, &entries, err));
+    ATL_TRY(atl_objects_change(&entries.sections, &change, err));
     return save(call, &entries, err);
 }
 
@@ -164,7 +125,7 @@ static enum atl_code test_target(struct atl_oneshot *call, const Atoll__Notifica
     struct node_entries entries;
     struct atl_error why = {0};
     ATL_TRY(node_read_entries(call, &entries, err));
-    const Atoll__Notification__V1__Entry *target = node_find_section(&entries.sections, in->name);
+    const Atoll__Notification__V1__Entry *target = atl_objects_get(&entries.sections, in->name);
     if (target == NULL || strcmp(target->type, "matcher") == 0)
         return atl_fail(err, ATL_E_ABSENT, "name", "there is no target '%s'", in->name);
     const char *body = atl_arena_format(call->arena, "Node %s has sent this test to the target '%s'.\n",
@@ -210,9 +171,10 @@ static enum atl_code add_jobs(struct atl_oneshot *call, Atoll__Notification__V1_
                               const char *path, const struct atl_message *job_table, struct atl_error *err)
 {
     struct atl_file file;
-    struct node_sections jobs = {.table = job_table, .id_field = "id"};
+    const struct atl_collection collection = {.path = path, .table = job_table, .noun = "job"};
+    struct atl_objects jobs = {.collection = &collection, .arena = call->arena};
     ATL_TRY(atl_oneshot_read(call, path, &file, err));
-    ATL_TRY(node_parse_sections(&jobs, file.bytes, call->arena, err));
+    ATL_TRY(atl_objects_read(&jobs, file.bytes, file.size, err));
     for (size_t i = 0; i < jobs.count; i++)
         add_value(call, list, "job-id", jobs.items[i].name);
     return ATL_OK;
@@ -244,27 +206,27 @@ ATL_ONESHOT(notification_v1_Notifications_TestTarget) = {.answer = test_target};
 ATL_ONESHOT(notification_v1_Notifications_ListFields) = {.answer = list_fields};
 ATL_ONESHOT(notification_v1_Notifications_ListFieldValues) = {.answer = list_field_values};
 ATL_ONESHOT(notification_v1_Notifications_ListSendmail) = {.answer = list_entries};
-ATL_ONESHOT(notification_v1_Notifications_AddSendmail) = {.answer_any = add_entry};
+ATL_ONESHOT(notification_v1_Notifications_AddSendmail) = {.answer_any = change_entry};
 ATL_ONESHOT(notification_v1_Notifications_GetSendmail) = {.answer = get_entry};
-ATL_ONESHOT(notification_v1_Notifications_SetSendmail) = {.answer_any = set_entry};
-ATL_ONESHOT(notification_v1_Notifications_RemoveSendmail) = {.answer = remove_entry};
+ATL_ONESHOT(notification_v1_Notifications_SetSendmail) = {.answer_any = change_entry};
+ATL_ONESHOT(notification_v1_Notifications_RemoveSendmail) = {.answer_any = change_entry};
 ATL_ONESHOT(notification_v1_Notifications_ListSmtp) = {.answer = list_entries};
-ATL_ONESHOT(notification_v1_Notifications_AddSmtp) = {.answer_any = add_entry};
+ATL_ONESHOT(notification_v1_Notifications_AddSmtp) = {.answer_any = change_entry};
 ATL_ONESHOT(notification_v1_Notifications_GetSmtp) = {.answer = get_entry};
-ATL_ONESHOT(notification_v1_Notifications_SetSmtp) = {.answer_any = set_entry};
-ATL_ONESHOT(notification_v1_Notifications_RemoveSmtp) = {.answer = remove_entry};
+ATL_ONESHOT(notification_v1_Notifications_SetSmtp) = {.answer_any = change_entry};
+ATL_ONESHOT(notification_v1_Notifications_RemoveSmtp) = {.answer_any = change_entry};
 ATL_ONESHOT(notification_v1_Notifications_ListGotify) = {.answer = list_entries};
-ATL_ONESHOT(notification_v1_Notifications_AddGotify) = {.answer_any = add_entry};
+ATL_ONESHOT(notification_v1_Notifications_AddGotify) = {.answer_any = change_entry};
 ATL_ONESHOT(notification_v1_Notifications_GetGotify) = {.answer = get_entry};
-ATL_ONESHOT(notification_v1_Notifications_SetGotify) = {.answer_any = set_entry};
-ATL_ONESHOT(notification_v1_Notifications_RemoveGotify) = {.answer = remove_entry};
+ATL_ONESHOT(notification_v1_Notifications_SetGotify) = {.answer_any = change_entry};
+ATL_ONESHOT(notification_v1_Notifications_RemoveGotify) = {.answer_any = change_entry};
 ATL_ONESHOT(notification_v1_Notifications_ListWebhook) = {.answer = list_entries};
-ATL_ONESHOT(notification_v1_Notifications_AddWebhook) = {.answer_any = add_entry};
+ATL_ONESHOT(notification_v1_Notifications_AddWebhook) = {.answer_any = change_entry};
 ATL_ONESHOT(notification_v1_Notifications_GetWebhook) = {.answer = get_entry};
-ATL_ONESHOT(notification_v1_Notifications_SetWebhook) = {.answer_any = set_entry};
-ATL_ONESHOT(notification_v1_Notifications_RemoveWebhook) = {.answer = remove_entry};
+ATL_ONESHOT(notification_v1_Notifications_SetWebhook) = {.answer_any = change_entry};
+ATL_ONESHOT(notification_v1_Notifications_RemoveWebhook) = {.answer_any = change_entry};
 ATL_ONESHOT(notification_v1_Notifications_ListMatcher) = {.answer = list_entries};
-ATL_ONESHOT(notification_v1_Notifications_AddMatcher) = {.answer_any = add_entry};
+ATL_ONESHOT(notification_v1_Notifications_AddMatcher) = {.answer_any = change_entry};
 ATL_ONESHOT(notification_v1_Notifications_GetMatcher) = {.answer = get_entry};
-ATL_ONESHOT(notification_v1_Notifications_SetMatcher) = {.answer_any = set_entry};
-ATL_ONESHOT(notification_v1_Notifications_RemoveMatcher) = {.answer = remove_entry};
+ATL_ONESHOT(notification_v1_Notifications_SetMatcher) = {.answer_any = change_entry};
+ATL_ONESHOT(notification_v1_Notifications_RemoveMatcher) = {.answer_any = change_entry};

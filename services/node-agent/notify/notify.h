@@ -11,7 +11,7 @@
 struct node_entries {
     struct atl_file file;
     struct atl_file private_file;
-    struct node_sections sections;
+    struct atl_objects sections;
 };
 ATL_MUST_CHECK enum atl_code node_read_entries(struct atl_oneshot *call, struct node_entries *ret_entries,
                                                struct atl_error *err);

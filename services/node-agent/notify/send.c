@@ -155,7 +155,7 @@ enum atl_code node_send_message(struct atl_oneshot *call, const Atoll__Notificat
 {
     struct node_webhook webhook;
     struct node_mail mail;
-    ATL_TRY(node_check_entry(&(const struct node_sections){0}, target, call->arena, err));
+    ATL_TRY(node_check_entry(&(const struct atl_objects){0}, target, call->arena, err));
     if (strcmp(target->type, "gotify") == 0) {
         webhook = write_gotify(call, target, message);
         return send_by_http(call, target, &webhook, err);

@@ -6,6 +6,7 @@
 #include "atoll/node/v1/host.msg.h"
 #include "core/etc.h"
 #include "io/fs.h"
+#include "pure/collection.h"
 #include "pure/lines.h"
 #include "pure/text.h"
 #include "system/system.h"
@@ -70,12 +71,14 @@ static enum atl_code set_config(struct atl_oneshot *call, const Atoll__Node__V1_
     ATL_TRY(node_check_digest(config.file.bytes, in->digest, err));
     char *rest = atl_arena_strdup(call->arena, in->delete_ ?: "");
     for (const char *name; (name = atl_text_item(&rest, ",;")) != NULL;) {
-        if (in->config != NULL && atl_message_given(table, &in->config->base, name))
-            return atl_fail(err, ATL_E_INVALID, "delete", "cannot set and delete '%s' at once", name);
-        bool was_set = atl_message_clear(table, config.sections[0].message, name);
-        if (atl_section_remove(config.sections, name) == NULL && !was_set &&
-            atl_message_field(table, name) == NULL && !atl_text_begins(name, "acmedomain"))
-            return atl_fail(err, ATL_E_INVALID, "delete", "a node has no setting '%s'", name);
+        const bool was_set = atl_message_clear(table, config.sections[0].message, name);
+        const bool was_unread = atl_section_remove(config.sections, name) != NULL;
+        const struct atl_deletion deletion = {
+            .name = name,
+            .is_known = was_set || was_unread || atl_message_field(table, name) != NULL ||
+                        atl_text_begins(name, "acmedomain"),
+            .is_set = in->config != NULL && atl_message_given(table, &in->config->base, name)};
+        ATL_TRY(atl_deletion_check(deletion, err));
     }
     if (in->config != NULL)
         atl_message_merge(table, config.sections[0].message, &in->config->base, call->arena);
