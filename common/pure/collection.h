@@ -31,7 +31,7 @@ struct atl_collection {
     bool drops_empty;         /* an empty value removes its setting */
     bool refuses_line_breaks; /* otherwise the file gets them as %0A */
 
-    /* Released wordings that clients match. */
+    /* Released wordings, which clients may match. */
     const char *absent; /* before the id: "no such group" */
     const char *exists; /* after the id: "already defined" */
 
