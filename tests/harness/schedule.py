@@ -68,6 +68,8 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "web.firewall": (GATEWAY + "web/", "tests/web/test_firewall.py"),
     "web.first_day": (GATEWAY + "web/",),
     "web.identity": (GATEWAY + "web/", *IDENTITY),
+    "component.objects": ("common/pure/collection", "common/tree/collection", "services/config-store/tree/objects",
+                          "services/config-store/core/tree/removed", SDN + "zones/", SDN + "firewall/rpc"),
     "component.pool_limits": IDENTITY,
     "component.identity": IDENTITY,
     "web.import_pve": (GATEWAY + "web/places/pve", "proto/atoll/import/", "tests/web/test_import_pve.py"),
