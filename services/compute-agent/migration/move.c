@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "atoll/qemu/v1/migrate.atl.h"
+#include "atoll/qemu/v1/migrate.msg.h"
 #include "guest/handover.h"
 #include "guest/task_volumes.h"
 #include "pure/text.h"
@@ -23,12 +24,10 @@ void compute_move_link_done(struct compute_move_link *link)
     *link = (struct compute_move_link){0};
 }
 
-enum atl_code compute_move_send_message(struct compute_move_link *link, const char *kind,
+enum atl_code compute_move_send_message(struct compute_move_link *link, enum compute_move_step step,
                                         Atoll__Qemu__V1__MigrationMessage *message, struct atl_error *err)
 {
-    char name[16];
-    (void)atl_copy(name, sizeof name, kind);
-    message->kind = name;
+    pb_qemu_migration_message_set_kind(message, compute_move_step_to_text(step));
     size_t size = protobuf_c_message_get_packed_size(&message->base);
     if (size > MESSAGE_MAX)
         return atl_fail(err, ATL_E_LIMIT, NULL, "the guest's description is too large");

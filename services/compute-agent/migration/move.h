@@ -7,6 +7,7 @@
 #define COMPUTE_MIGRATION_MOVE_H
 
 #include "atoll/qemu/v1/migrate.pb-c.h"
+#include "core/migration/step.h"
 #include "core/migration/vm.h"
 #include "guest/handover.h"
 #include "stream/stream.h"
@@ -22,8 +23,9 @@ struct compute_move_link {
 };
 void compute_move_link_done(struct compute_move_link *link);
 
-/* kind: "ask", "prepare", ... (migrate.proto). message holds the other fields. */
-ATL_MUST_CHECK enum atl_code compute_move_send_message(struct compute_move_link *link, const char *kind,
+/* Sends the message as this step. It sets `kind`; the caller has set the other fields. */
+ATL_MUST_CHECK enum atl_code compute_move_send_message(struct compute_move_link *link,
+                                                       enum compute_move_step step,
                                                        Atoll__Qemu__V1__MigrationMessage *message,
                                                        struct atl_error *err);
 /*

@@ -30,13 +30,13 @@ static bool is_remote(const struct compute_move_source *source)
 
 /* --- messages --- */
 
-enum atl_code compute_move_source_receive_message(struct compute_move_source *source, const char *kind,
-                                                  bool to_the_end,
+enum atl_code compute_move_source_receive_message(struct compute_move_source *source,
+                                                  enum compute_move_step step, bool to_the_end,
                                                   const Atoll__Qemu__V1__MigrationMessage **ret_message,
                                                   struct atl_error *err)
 {
     /* The target may preallocate volumes of any size before it is ready. */
-    const atl_ns end = strcmp(kind, "ready") == 0 ? INT64_MAX : atl_clock_monotonic() + answer_within;
+    const atl_ns end = step == COMPUTE_STEP_READY ? INT64_MAX : atl_clock_monotonic() + answer_within;
     for (;;) {
         const Atoll__Qemu__V1__MigrationMessage *message = NULL;
         enum atl_code code = compute_move_receive_message(&source->link, atl_clock_monotonic() + poll_period,
@@ -47,10 +47,12 @@ enum atl_code compute_move_source_receive_message(struct compute_move_source *so
             continue;
         if (code != ATL_OK)
             return code;
-        if (strcmp(message->kind, "refused") == 0)
+
+        const enum compute_move_step received = compute_move_step_from_text(message->kind);
+        if (received == COMPUTE_STEP_REFUSED)
             return atl_fail(err, ATL_E_STATE, NULL, "target node: %s", message->error ?: "unknown error");
-        const bool is_early = strcmp(kind, "committed") == 0 && strcmp(message->kind, "owned") == 0;
-        if (strcmp(message->kind, kind) != 0 && !is_early)
+        const bool is_early = step == COMPUTE_STEP_COMMITTED && received == COMPUTE_STEP_OWNED;
+        if (received != step && !is_early)
             return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "unexpected message from the target node");
         *ret_message = message;
         return ATL_OK;
@@ -248,9 +250,9 @@ static enum atl_code check_target(struct compute_move_source *source, struct atl
     for (size_t i = 0; i < source->input.volume_count; i++)
         if (!source->input.volumes[i].is_path)
             add_storage(source, &ask, &source->input.volumes[i]);
-    enum atl_code code = compute_move_send_message(&source->link, "ask", &message, err);
+    enum atl_code code = compute_move_send_message(&source->link, COMPUTE_STEP_ASK, &message, err);
     if (code == ATL_OK)
-        code = compute_move_source_receive_message(source, "facts", false, &answer, err);
+        code = compute_move_source_receive_message(source, COMPUTE_STEP_FACTS, false, &answer, err);
     atl_assert(code != ATL_OK || answer != NULL);
     if (code == ATL_OK && answer->facts == NULL)
         code = atl_fail(err, ATL_E_UNAVAILABLE, NULL, "unexpected message from the target node");
@@ -331,8 +333,8 @@ static enum atl_code send_streams(struct compute_move_source *source, struct atl
         return ATL_OK;
     const uint64_t limit = (compute_move_source_limit(source) / 1024 + offer->n_moving - 1) / offer->n_moving;
     ATL_TRY(compute_move_track_changes(source, err));
-    ATL_TRY(compute_move_send_message(&source->link, "offer", &message, err));
-    ATL_TRY(compute_move_source_receive_message(source, "ready", false, &ready, err));
+    ATL_TRY(compute_move_send_message(&source->link, COMPUTE_STEP_OFFER, &message, err));
+    ATL_TRY(compute_move_source_receive_message(source, COMPUTE_STEP_READY, false, &ready, err));
     for (size_t i = 0, at = 0; i < source->input.volume_count; i++) {
         if (!volumes[i].by_stream)
             continue;
@@ -396,11 +398,12 @@ static enum atl_code prepare_target(struct compute_move_source *source, struct a
     prepare->run_dir = atl_arena_format(&worker->arena, "%s/qemu/%" PRIu32, atl_task_run_dir(worker->task),
                                         worker->spec->vmid);
     if (code == ATL_OK)
-        code = compute_move_send_message(&source->link, "prepare", &message, err);
+        code = compute_move_send_message(&source->link, COMPUTE_STEP_PREPARE, &message, err);
     if (code == ATL_OK && source->input.running) /* while the target starts its QEMU */
         code = compute_move_source_configure(source, err);
-    return code == ATL_OK ? compute_move_source_receive_message(source, "ready", false, &source->ready, err)
-                          : code;
+    return code == ATL_OK
+               ? compute_move_source_receive_message(source, COMPUTE_STEP_READY, false, &source->ready, err)
+               : code;
 }
 
 /* --- handover --- */
@@ -424,11 +427,11 @@ enum atl_code compute_move_source_hand_over(struct compute_move_source *source, 
         message.connections = compute_move_read_connections(&source->worker);
         pb_qemu_migration_message_set_wants_owned(&message, true); /* an older target ignores it */
     }
-    ATL_TRY(compute_move_send_message(&source->link, "commit", &message, err));
-    ATL_TRY(compute_move_source_receive_message(source, "committed", true, &answer, err));
+    ATL_TRY(compute_move_send_message(&source->link, COMPUTE_STEP_COMMIT, &message, err));
+    ATL_TRY(compute_move_source_receive_message(source, COMPUTE_STEP_COMMITTED, true, &answer, err));
     atl_assert(answer != NULL);
     source->committed = true;
-    source->is_resuming = strcmp(answer->kind, "owned") == 0;
+    source->is_resuming = compute_move_step_from_text(answer->kind) == COMPUTE_STEP_OWNED;
     source->resumed_at = atl_clock_monotonic();
     report_resume_error(source, answer);
     return ATL_OK;
@@ -438,7 +441,8 @@ static void wait_for_resume(struct compute_move_source *source)
 {
     const Atoll__Qemu__V1__MigrationMessage *answer = NULL;
     struct atl_error error = {0};
-    if (compute_move_source_receive_message(source, "committed", true, &answer, &error) != ATL_OK) {
+    if (compute_move_source_receive_message(source, COMPUTE_STEP_COMMITTED, true, &answer, &error) !=
+        ATL_OK) {
         atl_task_warn(source->worker.task,
                       "the target node owns the guest, but did not confirm the handover: %s", error.text);
         source->resumed_at = 0;
@@ -608,7 +612,7 @@ static void report_failure(struct compute_move_source *source, const struct atl_
     if (source->link.stream == NULL || cause == NULL)
         return;
     pb_qemu_migration_message_copy_error(&message, &source->worker.arena, cause->text);
-    (void)!compute_move_send_message(&source->link, "refused", &message, NULL);
+    (void)!compute_move_send_message(&source->link, COMPUTE_STEP_REFUSED, &message, NULL);
 }
 
 static enum atl_code run_migration(struct compute_move_source *source, struct atl_error *err)

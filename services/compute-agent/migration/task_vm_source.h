@@ -46,11 +46,11 @@ ATL_MUST_CHECK enum atl_code compute_move_source_roll_back(struct compute_move_s
                                                            enum atl_code why, struct atl_error *err);
 
 /*
- * Waits for a message of this kind. Errors: those of compute_move_receive_message(); ATL_E_STATE the target
+ * Waits for a message of this step. Errors: those of compute_move_receive_message(); ATL_E_STATE the target
  * refused; ATL_E_CANCELLED the task was stopped, unless to_the_end is set.
  */
 ATL_MUST_CHECK enum atl_code compute_move_source_receive_message(
-    struct compute_move_source *source, const char *kind, bool to_the_end,
+    struct compute_move_source *source, enum compute_move_step step, bool to_the_end,
     const Atoll__Qemu__V1__MigrationMessage **ret_message, struct atl_error *err);
 
 /* Bytes/s; 0: no limit. */

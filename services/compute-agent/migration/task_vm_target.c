@@ -168,7 +168,7 @@ static enum atl_code handle_ask(struct target *target, const Atoll__Qemu__V1__As
     Atoll__Qemu__V1__HostInfo info = pb_qemu_host_info();
     message.facts = &info;
     ATL_TRY(fill_info(target, ask, &info, err));
-    return compute_move_send_message(&target->link, "facts", &message, err);
+    return compute_move_send_message(&target->link, COMPUTE_STEP_FACTS, &message, err);
 }
 
 /* --- preparation --- */
@@ -187,7 +187,7 @@ static enum atl_code handle_offer(struct target *target, const Atoll__Qemu__V1__
     }
     message.moved = target->streamed;
     message.n_moved = target->streamed_count;
-    return compute_move_send_message(&target->link, "ready", &message, err);
+    return compute_move_send_message(&target->link, COMPUTE_STEP_READY, &message, err);
 }
 
 /* They come in the order of `offer`. The source has seen their jobs succeed. */
@@ -411,7 +411,7 @@ static enum atl_code handle_prepare(struct target *target, const Atoll__Qemu__V1
     message.moved = target->moved;
     message.n_moved = target->moved_count;
     pb_qemu_migration_message_set_takes_bitmaps(&message, target->takes_bitmaps);
-    return compute_move_send_message(&target->link, "ready", &message, err);
+    return compute_move_send_message(&target->link, COMPUTE_STEP_READY, &message, err);
 }
 
 /* --- handover --- */
@@ -483,13 +483,13 @@ static enum atl_code replace_reservation(struct target *target, struct atl_error
     return code;
 }
 
-static void send_result(struct target *target, const char *kind, const char *error)
+static void send_result(struct target *target, enum compute_move_step step, const char *error)
 {
     Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
     struct atl_error failure = {0};
     message.error = atl_arena_copy_text(&target->worker.arena, error);
     pb_qemu_migration_message_set_resume_ms(&message, target->resume_ms);
-    if (compute_move_send_message(&target->link, kind, &message, &failure) != ATL_OK)
+    if (compute_move_send_message(&target->link, step, &message, &failure) != ATL_OK)
         atl_task_log(target->worker.task, "cannot notify the source node: %s", failure.text);
 }
 
@@ -506,7 +506,7 @@ static enum atl_code confirm_handover(struct target *target, bool resumes, struc
         resumes ? compute_move_retry(worker, resume_guest, COMPUTE_MOVE_RETRY_TIME, err) : ATL_OK;
     target->resume_ms = (uint32_t)((atl_clock_monotonic() - began) / ATL_MS);
     compute_crash_at_step(worker->task, "vm-target-running");
-    send_result(target, "committed", code != ATL_OK && err != NULL ? err->text : NULL);
+    send_result(target, COMPUTE_STEP_COMMITTED, code != ATL_OK && err != NULL ? err->text : NULL);
     if (resumes && code == ATL_OK) /* the source cleans up meanwhile */
         compute_qmp_announce(worker);
     return code;
@@ -536,7 +536,7 @@ static enum atl_code handle_commit(struct target *target, const Atoll__Qemu__V1_
     compute_crash_at_step(worker->task, "vm-target-owned");
     atl_task_log(worker->task, "this node owns the guest");
     if (message->wants_owned)
-        send_result(target, "owned", NULL);
+        send_result(target, COMPUTE_STEP_OWNED, NULL);
     enum atl_code code =
         confirm_handover(target, running && !(message->has_stay_paused && message->stay_paused), err);
     struct atl_error error = {0};
@@ -562,15 +562,17 @@ static enum atl_code serve_source(struct target *target, struct atl_error *err)
         }
         if (code != ATL_OK)
             return code;
-        if (strcmp(message->kind, "ask") == 0 && message->ask != NULL)
+
+        const enum compute_move_step received = compute_move_step_from_text(message->kind);
+        if (received == COMPUTE_STEP_ASK && message->ask != NULL)
             ATL_TRY(handle_ask(target, message->ask, err));
-        else if (strcmp(message->kind, "offer") == 0 && message->prepare != NULL && !is_remote(target))
+        else if (received == COMPUTE_STEP_OFFER && message->prepare != NULL && !is_remote(target))
             ATL_TRY(handle_offer(target, message->prepare, err));
-        else if (strcmp(message->kind, "prepare") == 0 && message->prepare != NULL)
+        else if (received == COMPUTE_STEP_PREPARE && message->prepare != NULL)
             ATL_TRY(handle_prepare(target, message->prepare, err));
-        else if (strcmp(message->kind, "commit") == 0 && target->prepare != NULL)
+        else if (received == COMPUTE_STEP_COMMIT && target->prepare != NULL)
             ATL_TRY(handle_commit(target, message, err));
-        else if (strcmp(message->kind, "refused") == 0 && message->error != NULL)
+        else if (received == COMPUTE_STEP_REFUSED && message->error != NULL)
             return atl_fail(err, ATL_E_STATE, NULL, "source node: %s", message->error);
         else
             return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "unexpected message from the source node");
@@ -630,6 +632,6 @@ enum atl_code compute_vm_task_receive(struct atl_task *task, const uint8_t *spec
     if (target.may_own) /* the agent's clean-up removes the guest if its file is still the reservation */
         return code;
     roll_back(&target);
-    send_result(&target, "refused", err != NULL ? err->text : NULL);
+    send_result(&target, COMPUTE_STEP_REFUSED, err != NULL ? err->text : NULL);
     return code;
 }
