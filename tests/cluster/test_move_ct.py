@@ -5,7 +5,6 @@ A migration is also stopped, disconnected, and killed at each crash point (servi
 the container is on exactly one node, runs if it ran before, and has no leftovers anywhere."""
 import os
 import random
-import re
 import signal
 import sys
 import threading
