@@ -33,7 +33,6 @@ struct atl_log_source {
 };
 
 /* For tests: receives each event that passes the level filter, instead of journald and stderr. */
-typedef void atl_log_sink_fn(enum atl_level level, const char *event, const char *message, void *user);
 
 struct atl_log_options {
     const char *identifier;   /* "atoll-compute-agent"; copied */
@@ -43,7 +42,6 @@ struct atl_log_options {
 };
 void atl_log_open(const struct atl_log_options *options);
 void atl_log_close(void);
-void atl_log_set_sink(atl_log_sink_fn *fn, void *user); /* NULL: back to normal */
 bool atl_log_wants(enum atl_level level);
 /* "error" ... "debug"; false: no such level. */
 bool atl_level_from_text(const char *text, enum atl_level *ret_level);

@@ -6,14 +6,11 @@
 
 struct atl_arena_chunk;
 
-/* An embedded value; all zero is a valid empty arena without a limit. Belongs to one thread. */
+/* An embedded value; all zero is a valid empty arena. Belongs to one thread. */
 struct atl_arena {
     struct atl_arena_chunk *chunk; /* newest chunk, linked to the older ones */
-    size_t used_bytes;             /* allocated since init or the last reset */
-    size_t limit_bytes;            /* 0: none; reaching it is a bug of the caller and asserts */
+    size_t used_bytes;             /* allocated since the last reset */
 };
-
-void atl_arena_init(struct atl_arena *arena, size_t limit_bytes);
 
 /* Frees everything; the arena may be used again. */
 void atl_arena_done(struct atl_arena *arena);

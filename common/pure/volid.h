@@ -40,14 +40,4 @@ bool atl_volid_same(const char *left, const char *right);
  */
 bool atl_volid_named(const char *text, size_t size, const char *volid);
 
-/* A search for a guest that names a volume. */
-struct atl_volid_search {
-    const char *volid;
-    uint32_t except;  /* this guest does not count; 0: all count */
-    const char *node; /* only guests of this node count (the storage is local); NULL: all count */
-    uint32_t found;   /* the first guest that names it; 0: none */
-};
-/* Looks at one file of the tree. Files that are not guest configurations are skipped. */
-void atl_volid_search_file(struct atl_volid_search *search, const char *path, const char *text, size_t size);
-
 #endif

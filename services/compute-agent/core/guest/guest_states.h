@@ -19,8 +19,7 @@ enum compute_command {
 /* COMPUTE_DONE: the guest already has the desired state; the task logs that and succeeds. */
 enum compute_action { COMPUTE_DO, COMPUTE_DONE, COMPUTE_REFUSE, COMPUTE_RESUME_FIRST };
 
-const char *compute_state_to_text(enum compute_state state);       /* "stopped", "running", "paused" */
-const char *compute_command_to_text(enum compute_command command); /* "start" ... */
+const char *compute_state_to_text(enum compute_state state); /* "stopped", "running", "paused" */
 
 enum compute_action compute_guest_action(enum compute_state state, enum compute_command command);
 

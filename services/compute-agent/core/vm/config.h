@@ -92,7 +92,4 @@ void compute_uuid(const uint8_t random[16], char uuid[COMPUTE_UUID_SIZE]);
 const Atoll__Qemu__V1__Drive *compute_main_disk(const Atoll__Qemu__V1__Config *config,
                                                 struct atl_arena *arena);
 
-/* Lists the attached, unused and pending volumes, sorted and without duplicates. */
-const char **compute_volumes_of(const struct compute_file *file, struct atl_arena *arena, size_t *ret_count);
-
 #endif
