@@ -8,6 +8,8 @@ import openapi
 import web
 
 Json = dict[str, Any]
+# By the numbers of Applies in options.proto.
+APPLIES = [None, "at once", "at once", "at once if the running guest allows it, and otherwise at the next start"]
 
 
 def describe_field(field: Any, parts: Json) -> Json:
@@ -17,7 +19,7 @@ def describe_field(field: Any, parts: Json) -> Json:
         parts[value.sub.full_name] = [describe_field(part, parts) for part in value.sub.fields]
     more = {"name": field.name, "message": field.message.full_name, "minLength": value.text("min_length"),
             "pattern": value.text("pattern"), "requires": field.text("requires"), "privileges": field.list("privilege"),
-            "separator": field.text("separator")}
+            "separator": field.text("separator"), "applies": APPLIES[field.text("applies") or 0]}
     return {**web.form_field(field, {}), **{key: item for key, item in more.items() if item}}
 
 

@@ -17,6 +17,7 @@ NOTATION = """## Notation
 | `net[n]` | numbered keys: `net0`, `net1` and so on |
 | property string | parts in the form `KEY=VALUE,KEY=VALUE`, such as `virtio,bridge=vmbr0`; a table lists the parts |
 | matches | the whole value must match this Perl regular expression |
+| a change applies | a setting of a guest without this line reaches a running guest at its next start |
 | not implemented | Atoll knows the key, but accepts at most its default |"""
 
 
@@ -32,7 +33,7 @@ def parts_of(page: str, field: Json, facts: Facts) -> str:
 def setting(page: str, field: Json, facts: Facts) -> str:
     privileges = facts.link_privileges(page, markup.codes(field.get("privileges", []), " or "))
     items = {"Type": fields.type_of(field), "Values": fields.limits_of(field, facts), "Default": fields.default_of(field),
-             "A change needs": privileges}
+             "A change needs": privileges, "A change applies": field.get("applies")}
     return markup.blocks(f"{'###' if fields.is_unbuilt(field) else '##'} {markup.code(key_of(field))}", fields.help_of(field),
                          markup.bullets(f"{name}: {value}" for name, value in items.items() if value),
                          parts_of(page, field, facts))
