@@ -76,7 +76,7 @@ enum atl_code node_plan_upgrade(const Atoll__Node__V1__UpgradeRequest *request,
         return atl_fail(err, ATL_E_INVALID, "nodes", "give either the names of nodes or --all");
     if (node_find_turn(last) != NULL)
         return atl_fail(err, ATL_E_CONFLICT, NULL,
-                        "node %s is being upgraded; wait, or run 'atoll node cancel-upgrade'",
+                        "node %s is being upgraded; wait, or run 'atoll node rolling-upgrade cancel'",
                         node_find_turn(last)->node);
     ATL_TRY(node_require_all_nodes(status, err));
     for (size_t i = 0; i < status->n_entry; i++)

@@ -95,7 +95,7 @@ static enum atl_code get_service(struct atl_oneshot *call, const Atoll__Node__V1
     const struct node_service *service = node_find_service(in->service);
     if (service == NULL)
         return atl_fail(err, ATL_E_INVALID, "service",
-                        "there is no service '%s'; 'atoll node services' lists them", in->service);
+                        "there is no service '%s'; 'atoll node service list' lists them", in->service);
     call->output = &describe(call, service)->base;
     return ATL_OK;
 }

@@ -49,7 +49,7 @@ enum atl_code node_note_guests(struct atl_oneshot *call, Atoll__Node__V1__Upgrad
         if (runs_here(call, guest) && nodes->n_entry < 2)
             return atl_fail(err, ATL_E_STATE, NULL,
                             "guest %" PRIu32
-                            " has no other node; shut it down first, or use 'atoll node install-updates'",
+                            " has no other node; shut it down first, or use 'atoll node update install'",
                             guest->vmid);
         if (runs_here(call, guest) && !is_managed(guest) && !is_noted(record, guest->vmid))
             pb_node_upgrade_node_add_guests(record, call->arena, NULL, guest->vmid);
