@@ -9,6 +9,7 @@
 #include "atoll/access/v1/access.pb-c.h"
 #include "atoll/console/v1/console.atl.h"
 #include "bus/packed.h"
+#include "pure/reason.h"
 #include "pure/text.h"
 
 static const char json_type[] = "application/json;charset=UTF-8";
@@ -49,7 +50,13 @@ static void finish_call(struct gateway_call *call, int status, const char *reaso
         gateway_audit(call, status, reason);
     bool is_upload = call->upload != NULL;
     bool is_viewer_file = call->form == GATEWAY_FORM_SPICE && status == 200;
-    const struct atl_http_header cookie = {.name = "set-cookie", .value = call->set_cookie};
+    struct atl_http_header headers[2];
+    size_t count = 0;
+    if (call->set_cookie != NULL)
+        headers[count++] = (struct atl_http_header){.name = "set-cookie", .value = call->set_cookie};
+    if (call->error_codes != NULL)
+        headers[count++] = (struct atl_http_header){.name = "atoll-error", .value = call->error_codes};
+
     const char *type = call->form == GATEWAY_FORM_TEXT && status == 200 ? text_type : json_type;
     release_call(call);
     request->user = NULL;
@@ -58,8 +65,8 @@ static void finish_call(struct gateway_call *call, int status, const char *reaso
                                            .reason = call->form == GATEWAY_FORM_EXTJS ? NULL : reason,
                                            .type = is_viewer_file ? "application/x-virt-viewer" : type,
                                            .body = body,
-                                           .extra = &cookie,
-                                           .extra_count = cookie.value != NULL ? 1 : 0,
+                                           .extra = headers,
+                                           .extra_count = count,
                                            .close = is_upload});
 }
 
@@ -123,6 +130,10 @@ void gateway_fail_reply(struct gateway_call *call, const struct atl_reply *reply
     bool answered = !atl_revision_is_zero(reply->revision); /* every reply of a service has a revision */
     if (reply->code == ATL_E_UNAVAILABLE && !answered)
         origin = reply->sent ? GATEWAY_CONNECTION_BROKE : GATEWAY_NOT_REACHED;
+
+    const char *reason = atl_reason_to_text(reply->error.reason);
+    call->error_codes = atl_arena_format(&call->request->arena, "%s%s%s", atl_code_to_text(reply->code),
+                                         reason != NULL ? " " : "", reason ?: "");
     bool has_errors = reply->errors != NULL && reply->errors->count > 0;
     gateway_fail(call,
                  &(struct gateway_failure){.status = gateway_status_of(reply->code, origin),

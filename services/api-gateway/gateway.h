@@ -95,6 +95,7 @@ struct gateway_call {
     struct gateway_batch *batch;
     const ProtobufCMessage *input; /* decoded from params */
     const char *set_cookie;        /* header of the answer, or NULL */
+    const char *error_codes;       /* for the header Atoll-Error, or NULL */
     struct gateway_turn turn;
     struct gateway_failure failure; /* a delayed refusal */
 };

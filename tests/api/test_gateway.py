@@ -122,6 +122,8 @@ class Requests(GatewayCase):
             self.assertEqual((code, status), (code, wanted))
             self.assertEqual(reason, text)
             self.assertEqual(json.loads(body), {"data": None, "message": text})
+        headers = self.call("GET", "/nodes/n/qemu/105/status/current", TOKEN)[2]
+        self.assertEqual(headers["atoll-error"], "NOT_FOUND")
         last, body = self.curl("--http2", "-H", TOKEN, path="/api2/extjs/nodes/n/qemu/105/status/current")
         self.assertEqual(last, "200 2")
         self.assertEqual(json.loads(body)["success"], 0)

@@ -23,8 +23,11 @@ static void log_failure(const struct config_login *login, const char *why)
 
 void config_login_refuse(const struct config_login *login, const char *why)
 {
+    struct atl_error error;
     log_failure(login, why);
-    config_refuse(login->request, ATL_E_UNAUTHENTICATED, NULL, "authentication failure");
+    /* One reason for all causes, so that the answer tells nothing about the account. */
+    (void)atl_fail_for(&error, ATL_REASON_WRONG_PASSWORD, NULL, "authentication failure");
+    atl_request_fail(login->request, &error, NULL);
 }
 
 void config_login_explain(const struct config_login *login, const char *why)

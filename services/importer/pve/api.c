@@ -102,7 +102,7 @@ static void on_reply(const struct atl_reply *reply, void *user)
     if (reply->code != ATL_OK) {
         answer->code = reply->errors != NULL && reply->errors->count > 0
                            ? fail_parameter(reply->errors, answer->err)
-                           : atl_fail(answer->err, reply->code, NULL, "%s", reply->error.text);
+                           : atl_fail_from(answer->err, &reply->error, "%s", reply->error.text);
         return;
     }
     if (reply->revision.number > answer->worker->revision.number)

@@ -14,7 +14,7 @@ static enum atl_code enable_network(struct importer_worker *worker, const Atoll_
         {"client-address", guard.client_address}, {"server-address", guard.server_address});
     struct atl_error error = {0};
     if (status->firewall && importer_side_call(&worker->here, enable, NULL, &error) != ATL_OK)
-        return atl_fail(err, error.code, NULL, "cannot enable the firewall: %s", error.text);
+        return atl_fail_from(err, &error, "cannot enable the firewall: %s", error.text);
     if (status->firewall)
         atl_task_log(worker->task, "enabled the firewall");
     if (status->sdn &&

@@ -136,9 +136,10 @@ static enum atl_code check_lockout(struct sdn_firewall *firewall, const struct s
         find_refusal(&after, opened->file->scope == SDN_FW_NODE ? opened->file : node, &packet);
     if (refusal == NULL || find_refusal(sdn_fw_world_borrow(firewall, arena), node, &packet) != NULL)
         return ATL_OK;
-    return atl_fail(err, ATL_E_STATE, NULL,
-                    "the change would cut %s off from node %s: %s. Allow that address first, or give force=1",
-                    client, sdn->node, refusal);
+    return atl_fail_for(
+        err, ATL_REASON_LOCKS_OUT, NULL,
+        "the change would cut %s off from node %s: %s. Allow that address first, or give force=1", client,
+        sdn->node, refusal);
 }
 
 /* The rule is valid, because guests come and go. But the name may be mistyped. */

@@ -19,6 +19,7 @@ CONVENTIONS = f"""## Requests and answers
 | parameters of POST and PUT | a form or a JSON object in the body |
 | answer | a JSON object; its member `data` holds the answer that these pages describe |
 | error | an HTTP status of 400 or more; the member `message` names the cause |
+| code of an error | if a service has failed, the header `Atoll-Error` has a code such as `NOT_FOUND`, and at times a reason |
 
 {markup.link("Settings", REST, SETTINGS, "Notation")} explains the notation of parameters."""
 

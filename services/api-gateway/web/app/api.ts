@@ -21,12 +21,33 @@ export class ApiError extends Error {
     readonly status: number;
     /** The reasons by parameter name. */
     readonly fields: Record<string, string>;
+    /** The words of the header Atoll-Error: a code such as NOT_FOUND, and for some errors a reason. */
+    readonly codes: string[];
 
-    constructor(status: number, message: string, fields: Record<string, string> = {}) {
+    constructor(status: number, message: string, fields: Record<string, string> = {}, codes = '') {
         super(message);
         this.status = status;
         this.fields = fields;
+        this.codes = codes.split(' ');
     }
+}
+
+/** A task has ended with this error. */
+export class TaskError extends Error {
+    readonly codes: string[];
+
+    constructor(message: string, reason = '') {
+        super(message);
+        this.codes = [reason];
+    }
+}
+
+/** Tells the cause of a failed request or task. The wording of its message may change. */
+export function failedFor(
+    error: unknown,
+    code: 'NOT_FOUND' | 'locks-out' | 'wrong-password',
+): error is Error {
+    return (error instanceof ApiError || error instanceof TaskError) && error.codes.includes(code);
 }
 
 export interface RequestOptions {
@@ -60,7 +81,7 @@ export async function requestAnswer<T>(method: string, params: Params = {}, opti
     if (response.ok) return answer;
     if (response.status === 401 && session.peek() === used) session.value = null;
     const message = answer.message?.trim() || response.statusText || `HTTP ${response.status}`;
-    throw new ApiError(response.status, message, answer.errors);
+    throw new ApiError(response.status, message, answer.errors, response.headers.get('atoll-error') ?? '');
 }
 
 /** Calls a method and returns its data: request<Status>('GET /nodes/{node}/status', { node }). Throws ApiError. */

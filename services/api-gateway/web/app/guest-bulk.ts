@@ -3,6 +3,7 @@ import { resultsOfBulkLog } from '../core/progress';
 import type { Params } from '../core/request';
 import type { Guest } from '../core/resource';
 import { outcomeOf, parseUpid, placeOfTask, type Task } from '../core/task';
+import { bulkRanToEnd, bulkStoppedGuest } from '../core/wording';
 import { request, requestAnswer } from './api';
 import { beginRun, endRun, type Run } from './guest-calls';
 import { lacks } from './rights';
@@ -11,7 +12,6 @@ import { followTask } from './tasks';
 /** A request takes at most 1,024 parameters. */
 const GUESTS_PER_TASK = 1000;
 const LINES_PER_READ = 5000;
-const STOPPED = 'interrupted by signal';
 
 export interface BulkAction {
     label: string;
@@ -34,15 +34,15 @@ async function runPart(run: Run, guests: Guest[], { verb, params }: BulkAction):
     const vms = guests.map(({ vmid }) => vmid);
     const task = parseUpid(await request(`POST /cluster/bulk-action/guest/${verb}`, { ...params, vms }))!;
     run.link = placeOfTask(task.upid);
-    const status = await followTask(task);
+    const { status } = await followTask(task);
     if (outcomeOf(status) === 'warning') run.warned = true;
     if (outcomeOf(status) !== 'failed') return;
     const results = resultsOfBulkLog(await readLog(task));
     // A task that has run to its end leaves out only the guests that already have the state.
-    const isComplete = /^\d+ of \d+ guests failed/.test(status);
+    const isComplete = bulkRanToEnd(status);
     for (const item of guests) {
         const error = results.get(item.vmid) ?? (isComplete ? 'OK' : status);
-        if (status === STOPPED && /interrupted|stopped/.test(error)) run.skipped.push(item);
+        if (bulkStoppedGuest(status, error)) run.skipped.push(item);
         else if (error !== 'OK') run.failures.push({ item, error });
     }
 }

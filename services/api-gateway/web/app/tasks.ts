@@ -3,7 +3,7 @@ import { signal } from '@preact/signals';
 import { mergeTasks, outcomeOf, parseUpid, placeOfTask, type Task } from '../core/task';
 import { notify, notifyError, type NoticeOptions } from '../ui/notices';
 import { t } from '../words/common';
-import { ApiError, request } from './api';
+import { ApiError, request, TaskError } from './api';
 import { refresh } from './live';
 
 const KEPT_TASKS = 200;
@@ -20,21 +20,32 @@ export async function readTasks(): Promise<void> {
     noteTasks(await request<Task[]>('GET /cluster/tasks'));
 }
 
-/** Returns the exit status, or undefined while the task runs. */
-export async function readExitStatus({ node, upid }: Task): Promise<string | undefined> {
-    const answer = await request<{ status: string; exitstatus?: string }>(
-        'GET /nodes/{node}/tasks/{upid}/status',
-        { node, upid },
-    );
-    return answer.status === 'running' ? undefined : (answer.exitstatus ?? 'unknown');
+interface TaskEnd {
+    status: string;
+    reason?: string;
 }
 
-async function waitForExit(task: Task): Promise<string> {
+/** Returns undefined while the task runs. */
+async function readEnd({ node, upid }: Task): Promise<TaskEnd | undefined> {
+    const { status, exitstatus, reason } = await request<{
+        status: string;
+        exitstatus?: string;
+        reason?: string;
+    }>('GET /nodes/{node}/tasks/{upid}/status', { node, upid });
+    return status === 'running' ? undefined : { status: exitstatus ?? 'unknown', reason };
+}
+
+/** Returns the exit status, or undefined while the task runs. */
+export async function readExitStatus(task: Task): Promise<string | undefined> {
+    return (await readEnd(task))?.status;
+}
+
+async function waitForExit(task: Task): Promise<TaskEnd> {
     for (let delayMs = 200, failures = 0; ; delayMs = Math.min(2000, delayMs * 1.5)) {
         await new Promise((resolve) => setTimeout(resolve, delayMs));
         try {
-            const status = await readExitStatus(task);
-            if (status) return status;
+            const end = await readEnd(task);
+            if (end?.status) return end;
             failures = 0;
         } catch (error) {
             const mayPass = error instanceof ApiError && (error.status === 0 || error.status >= 500);
@@ -43,12 +54,12 @@ async function waitForExit(task: Task): Promise<string> {
     }
 }
 
-/** Lists a task, and resolves to its exit status. */
-export async function followTask(task: Task): Promise<string> {
+/** Lists a task, and resolves to its end. */
+export async function followTask(task: Task): Promise<TaskEnd> {
     noteTasks([task]);
-    const status = await waitForExit(task);
-    noteTasks([{ ...task, status }]);
-    return status;
+    const end = await waitForExit(task);
+    noteTasks([{ ...task, status: end.status }]);
+    return end;
 }
 
 /**
@@ -57,8 +68,8 @@ export async function followTask(task: Task): Promise<string> {
  */
 export async function waitForTask(answer: unknown): Promise<string> {
     const task = parseUpid(answer);
-    const status = task ? await followTask(task) : 'OK';
-    if (outcomeOf(status) === 'failed') throw new Error(status);
+    const { status, reason }: TaskEnd = task ? await followTask(task) : { status: 'OK' };
+    if (outcomeOf(status) === 'failed') throw new TaskError(status, reason);
     return status;
 }
 

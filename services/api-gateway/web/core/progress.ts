@@ -1,4 +1,5 @@
 // Reads progress and results from the logs of tasks.
+import { bulkLineBegins } from './wording';
 
 export interface Progress {
     /** From 0 to 1. */
@@ -17,8 +18,7 @@ export function resultsOfBulkLog(lines: string[]): Map<number, string> {
     const results = new Map<number, string>();
     for (const line of lines) {
         const [, warning, vmid, text] = /^(WARN: )?(?:VM|CT) (\d+): (.*)/.exec(line) ?? [];
-        const isBegin = /^(start|stop|suspend|migrate to \S+)$/.test(text);
-        if (vmid && !isBegin) results.set(Number(vmid), warning ? 'OK' : text);
+        if (vmid && !bulkLineBegins(text)) results.set(Number(vmid), warning ? 'OK' : text);
     }
     return results;
 }

@@ -1,4 +1,5 @@
 // Tasks as the API lists them.
+import { endsWithWarnings } from './wording';
 
 export interface Task {
     upid: string;
@@ -17,7 +18,7 @@ export type Outcome = 'running' | 'ok' | 'warning' | 'failed';
 export function outcomeOf(status: string | undefined): Outcome {
     if (!status || status.toLowerCase() === 'running') return 'running';
     if (status === 'OK') return 'ok';
-    return status.startsWith('WARNINGS') ? 'warning' : 'failed';
+    return endsWithWarnings(status) ? 'warning' : 'failed';
 }
 
 /** Returns what the id of a task tells about it, or null if the value is no such id. */

@@ -1,6 +1,6 @@
 // The login form.
 import { useEffect, useState } from 'preact/hooks';
-import { ApiError, describeError, request } from '../app/api';
+import { describeError, failedFor, request } from '../app/api';
 import { consentText, readLoginOptions } from '../app/cluster-options';
 import { query } from '../app/router';
 import { logIn, OPENID_VISIT, type Challenge } from '../app/session';
@@ -83,8 +83,7 @@ function Credentials({ previousUser }: { previousUser?: string }) {
 
 /** The server names a cause only after a right password. */
 function describeFailure(failure: unknown): string {
-    const isPlain = failure instanceof ApiError && failure.status === 401 && !failure.message.includes(': ');
-    return isPlain ? t('loginFailed') : describeError(failure);
+    return failedFor(failure, 'wrong-password') ? t('loginFailed') : describeError(failure);
 }
 
 /** `previousUser` is the user whose session has ended while the page was open. */

@@ -1,12 +1,12 @@
 // Sends changes of the firewall. If one would cut the user off, shows the server's reason and offers to force it.
-import { ApiError, request } from '../app/api';
+import { ApiError, failedFor, request } from '../app/api';
 import type { Params } from '../core/request';
 import type { Values } from '../core/schema';
+import { lockOutCause } from '../core/wording';
 import type { FormSpec } from '../forms/use-form';
 import { confirm } from '../ui/dialog';
 import { t } from '../words/firewall';
 
-const LOCK_OUT = /(the change would cut .*)\. Allow that address first, or give force=1/s;
 const NEVER_TYPED = ['force', 'client-address', 'server-address'];
 
 /** `send` replaces the plain request, for a method that reports the lock-out in its task. */
@@ -18,8 +18,8 @@ export async function change(
     try {
         return await send(method, params);
     } catch (error) {
-        const reason = error instanceof Error && LOCK_OUT.exec(error.message)?.[1];
-        if (!reason) throw error;
+        if (!failedFor(error, 'locks-out')) throw error;
+        const reason = lockOutCause(error.message);
         const question = { title: t('lockOutQuestion'), text: t('lockOut', { reason }), verb: t('force') };
         if (!(await confirm(question)))
             throw new ApiError(error instanceof ApiError ? error.status : 400, t('notChanged', { reason }));

@@ -9,6 +9,7 @@ import { ownDisks } from '../core/guest-config';
 import { stateOf, type Guest } from '../core/resource';
 import { isOn, type Values } from '../core/schema';
 import { share } from '../core/units';
+import { readPause } from '../core/wording';
 import { Form } from '../forms/form';
 import { closePanel, openPanel } from '../forms/panel';
 import { labelOf, wordFor } from '../forms/schema';
@@ -138,9 +139,8 @@ function Notes({ guest, values }: GuestProps & { values: Values }) {
 
 function DiskError({ guest }: GuestProps) {
     if (guest.qmpstatus !== 'io-error') return null;
-    const reason = guest['pause-reason'] ?? '';
-    const disk = /\w+\d$/.exec(reason)?.[0] ?? '?';
-    return <Note text={t(reason.startsWith('no space') ? 'pausedNoSpace' : 'pausedDiskError', { disk })} />;
+    const { disk, lacksSpace } = readPause(guest['pause-reason']);
+    return <Note text={t(lacksSpace ? 'pausedNoSpace' : 'pausedDiskError', { disk })} />;
 }
 
 export default function GuestSummary({ guest }: GuestProps) {

@@ -3,6 +3,7 @@ import { findGuest, resourcesOf } from '../app/resources';
 import { lacks } from '../app/rights';
 import { query } from '../app/router';
 import { isInMaintenance, type ClusterFacts } from '../core/risks';
+import { managerIsSilent } from '../core/wording';
 import { Answer } from '../forms/answer';
 import { nodeNames } from '../forms/choices';
 import { useFreshApi } from '../forms/data';
@@ -109,7 +110,7 @@ function Manager({ rows }: { rows: Rows }) {
             refusal: OPERATIONS[action][1].startsWith('GET') ? undefined : refusal(),
             run: () => openPanel({ action }),
         }));
-    const isSilent = master?.status?.includes('dead?');
+    const isSilent = managerIsSilent(master?.status);
     return (
         <Card
             title={sections('ha')}

@@ -2,6 +2,7 @@
 import { lacks } from '../app/rights';
 import { query } from '../app/router';
 import { toText, toValues } from '../core/schema';
+import { endsWithWarnings } from '../core/wording';
 import { Answer } from '../forms/answer';
 import { useFreshApi, type Row } from '../forms/data';
 import { FormPanel } from '../forms/form';
@@ -28,7 +29,7 @@ function LastRun({ row, job }: { row: Row; job: string }) {
     const status = toText(row[`${job}-status`]);
     if (!status) return <span class="muted">{t('never')}</span>;
     if (status === 'running') return <span>{t('running')}</span>;
-    const tone = status === 'OK' ? 'ok' : status.startsWith('WARNINGS') ? 'warn' : 'bad';
+    const tone = status === 'OK' ? 'ok' : endsWithWarnings(status) ? 'warn' : 'bad';
     return <span class={tone}>{`${formatTime(Number(row[`${job}-time`]))} · ${status}`}</span>;
 }
 

@@ -1,6 +1,6 @@
 // The state and the tasks of an import from Proxmox VE. The state outlives the place; the token stays in memory.
 import { batch, signal } from '@preact/signals';
-import { ApiError, call, request } from '../app/api';
+import { call, failedFor, request } from '../app/api';
 import { refresh } from '../app/live';
 import { markSeen, waitForTask } from '../app/tasks';
 import { filled } from '../core/form-request';
@@ -33,7 +33,7 @@ export async function readTotals(): Promise<Report | null> {
     try {
         return await call('GET /cluster/import/pve/report', { limit: 0 });
     } catch (error) {
-        if (error instanceof ApiError && error.message.includes('has no report')) return null;
+        if (failedFor(error, 'NOT_FOUND')) return null;
         throw error;
     }
 }
