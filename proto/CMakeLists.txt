@@ -28,12 +28,12 @@ set(STAGE ${CMAKE_BINARY_DIR}/gen-stage)
 file(MAKE_DIRECTORY ${STAGE})
 add_custom_command(OUTPUT ${tables} ${GEN}/contract.atl.c ${GEN}/openapi.json ${GEN}/contract.json
   ${GEN}/reference.json ${GEN}/web/api.ts ${GEN}/web/methods.json ${GEN}/web/forms.api.json
-  ${GEN}/web/storage-types.json
+  ${GEN}/web/storage-types.json ${GEN}/web/thresholds.json
   COMMAND ${PROTOC} -I${CMAKE_CURRENT_SOURCE_DIR} -I/usr/include --plugin=protoc-gen-atoll=${plugin}
           --atoll_out=${STAGE} ${protos}
   COMMAND ${CMAKE_COMMAND} -DFROM=${STAGE} -DTO=${GEN} -P ${CMAKE_SOURCE_DIR}/tools/cmake/CopyChanged.cmake
   WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR} DEPENDS ${protos} ${plugin} ${plugin_modules}
-  ${CMAKE_SOURCE_DIR}/common/pure/storage_types.c
+  ${CMAKE_SOURCE_DIR}/common/pure/storage_types.c ${CMAKE_SOURCE_DIR}/services/node-agent/core/check_table.h
   COMMENT "Generating the contract" VERBATIM)
 
 add_custom_target(atl_contract DEPENDS ${GEN}/openapi.json)

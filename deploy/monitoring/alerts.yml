@@ -1,4 +1,5 @@
 # Alert rules of Prometheus for Atoll. docs/guides/monitoring.md explains them.
+# The marked thresholds are those with which the nodes warn. They are generated from the table of checks.
 groups:
   - name: atoll
     rules:
@@ -63,10 +64,10 @@ groups:
         annotations:
           summary: 'The last run of {{ $labels.id }} on {{ $labels.node }} failed or was missed.'
       - alert: AtollBackupOld
-        expr: min without (node) (atoll_backup_job_age_seconds{type="vzdump"}) > 8 * 86400
+        expr: min without (node) (atoll_backup_job_age_seconds{type="vzdump"}) > 8 * 86400  # threshold: backup_old
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.id }} has not run for eight days.'
+          summary: '{{ $labels.id }} has not run for too long.'
       - alert: AtollGuestWithoutBackupJob
         expr: atoll_guest_backup_covered == 0
         for: 1d
@@ -80,10 +81,10 @@ groups:
         annotations:
           summary: '{{ $labels.id }} to {{ $labels.target }} fails.'
       - alert: AtollReplicationLag
-        expr: atoll_replication_lag_seconds > 2 * 3600
+        expr: atoll_replication_lag_seconds > 2 * 3600  # threshold: replica_old
         labels: {severity: warning}
         annotations:
-          summary: 'The replica of {{ $labels.guest }} on {{ $labels.target }} is older than two hours.'
+          summary: 'The replica of {{ $labels.guest }} on {{ $labels.target }} is too old.'
       - alert: AtollStorageDown
         expr: atoll_storage_up == 0
         for: 5m
@@ -91,17 +92,22 @@ groups:
         annotations:
           summary: '{{ $labels.id }} is not available.'
       - alert: AtollStorageFull
-        expr: atoll_storage_used_bytes / atoll_storage_size_bytes > 0.9
+        expr: 100 * atoll_storage_used_bytes / atoll_storage_size_bytes >= 90  # threshold: storage_full
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.id }} is almost full.'
       - alert: AtollMemoryFull
-        expr: atoll_node_memory_used_bytes / atoll_node_memory_size_bytes > 0.9
+        expr: 100 * atoll_node_memory_used_bytes / atoll_node_memory_size_bytes >= 90  # threshold: memory_full
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: 'The memory of {{ $labels.id }} is almost full.'
+      - alert: AtollWarning  # the kinds that have no rule above
+        expr: atoll_warning{kind!~"backup|memory|quorum|service|storage"}
+        labels: {severity: '{{ if eq $labels.severity "error" }}critical{{ else }}warning{{ end }}'}
+        annotations:
+          summary: 'A node warns of {{ $labels.id }}. {{ $labels.remedy }}'
       - alert: AtollNotScraped
         expr: up{job="atoll"} == 0
         for: 2m

@@ -47,3 +47,18 @@ tests:
           - {labels: '{alertname="AtollBackupOld",id="job/old"}', value: 1}
           - {labels: '{alertname="AtollBackupFailed",id="job/failed"}', value: 1}
           - {labels: '{alertname="AtollReplicationLag",id="replication/100-0"}', value: 1}
+  - name: the rules agree with the warnings of the nodes, and repeat none
+    interval: 1m
+    input_series:
+      - {series: 'atoll_storage_used_bytes{id="storage/a/full"}', values: 90x15}
+      - {series: 'atoll_storage_size_bytes{id="storage/a/full"}', values: 100x15}
+      - {series: 'atoll_storage_used_bytes{id="storage/a/fine"}', values: 89x15}
+      - {series: 'atoll_storage_size_bytes{id="storage/a/fine"}', values: 100x15}
+      - {series: 'atoll_warning{id="storage/a/full",kind="storage",severity="warning"}', values: 1x15}
+      - {series: 'atoll_warning{id="disk/a/sda",kind="disk",severity="error"}', values: 1x15}
+    promql_expr_test:
+      - expr: count by (alertname, id, severity) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="AtollStorageFull",id="storage/a/full",severity="warning"}', value: 1}
+          - {labels: '{alertname="AtollWarning",id="disk/a/sda",severity="critical"}', value: 1}

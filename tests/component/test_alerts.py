@@ -68,6 +68,7 @@ class Alerts(unittest.TestCase):
         text = self.scrape()
         run("promtool", "check", "metrics", text_in=text)
         used = set(re.findall(r"atoll_\w+", RULES.read_text("utf-8") + DASHBOARD.read_text("utf-8")))
+        used.remove("atoll_warning")  # test_warnings.py causes one
         self.assertEqual(used - set(re.findall(r"^atoll_\w+", text, re.M)), OF_CLUSTERS)
         rest.post(f"/cluster/ha/nodes/{env.name}/maintenance")
         self.wait_for_line("atoll_node_maintenance{.*} 1")

@@ -1,4 +1,7 @@
-"""Reads tables of the C code, so that the page, the forms and the alert rules need no copy of them."""
+"""Reads tables of the C code, so that the page, the forms and the alert rules need no copy of them.
+
+As a program, it writes the thresholds of the checks into the alert rules.
+"""
 import re
 from pathlib import Path
 from typing import Any
@@ -7,6 +10,8 @@ from errors import ContractError
 
 TOP = Path(__file__).resolve().parents[2]
 STORAGE_TYPES = "common/pure/storage_types.c"
+CHECKS = "services/node-agent/core/check_table.h"
+ALERTS = "deploy/monitoring/alerts.yml"
 STRING = r'"(?:[^"\\]|\\.)*"'
 
 Row = dict[str, Any]
@@ -47,3 +52,21 @@ def storage_types() -> list[Row]:
     if table is None:
         raise ContractError(f"{STORAGE_TYPES}: cannot find the table of types")
     return [read_row(row.strip().removeprefix("{")) for row in re.split(r"\},\n(?=\s*\{)", table[1])]
+
+
+def thresholds() -> dict[str, int]:
+    """Returns the value at which each check warns, by the name of the check."""
+    source = expand_macros((TOP / CHECKS).read_text("utf-8"))
+    rows = {name: read_row(row) for name, row in re.findall(r" node_(\w+) = \{(.*?)\};", source, flags=re.S)}
+    return {name: row["warn_at"] for name, row in rows.items() if "warn_at" in row}
+
+
+def update_alerts(rules: str) -> str:
+    """Replaces the number after the last comparison of each line that ends with `# threshold: CHECK`."""
+    limits = thresholds()
+    return re.sub(r"^(.*[<>]=? )[\d.]+(.*# threshold: (\w+))$", lambda line: f"{line[1]}{limits[line[3]]}{line[2]}", rules,
+                  flags=re.M)
+
+
+if __name__ == "__main__":
+    (TOP / ALERTS).write_text(update_alerts((TOP / ALERTS).read_text("utf-8")), "utf-8")

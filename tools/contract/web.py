@@ -107,5 +107,6 @@ def files(contract: Any) -> Iterator[tuple[str, str]]:
     methods = rest_methods(contract)
     yield "web/api.ts", typescript(methods)
     yield "web/storage-types.json", json.dumps(storage_types(), separators=(",", ":")) + "\n"
+    yield "web/thresholds.json", json.dumps(tables.thresholds(), separators=(",", ":")) + "\n"
     yield "web/methods.json", json.dumps(list(methods), indent=0) + "\n"
     yield "web/forms.api.json", json.dumps(forms(methods), separators=(",", ":")) + "\n"

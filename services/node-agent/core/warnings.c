@@ -10,18 +10,9 @@
 #include "pure/fnv.h"
 #include "pure/lines.h"
 #include "pure/number.h"
+#include "pure/text.h"
 
-enum {
-    HOUR_S = 3600,
-    DAY_S = 86400,
-    WEEK_S = 7 * DAY_S,
-    TREND_MIN_S = 3 * DAY_S,
-    CERTIFICATE_WARNING_S = 30 * DAY_S,
-    CERTIFICATE_ERROR_S = 3 * DAY_S,
-    HOLD_S = 600,
-    DRIFT_MAX_MS = 500,
-    FULL_PERCENT = 95
-};
+enum { HOUR_S = 3600, DAY_S = 86400, WEEK_S = 7 * DAY_S, TREND_MIN_S = 3 * DAY_S, HOLD_S = 600 };
 
 char *node_warning_id(const struct node_findings *findings, const char *kind, const char *subject)
 {
@@ -31,24 +22,51 @@ char *node_warning_id(const struct node_findings *findings, const char *kind, co
     return subject != NULL ? atl_arena_format(findings->arena, "%s/%s", id, subject) : id;
 }
 
-Atoll__Cluster__V1__Warning *node_add_finding(struct node_findings *findings, const char *kind,
-                                              const char *subject, const char *text, const char *remedy)
+/* Returns the value of the placeholder at the start of a text, or NULL if none is there. */
+static const char *find_value(const struct node_findings *findings, const struct node_finding *finding,
+                              const char *text)
 {
-    Atoll__Cluster__V1__Warning *warning = pb_cluster_warning_new(findings->arena);
-    warning->id = node_warning_id(findings, kind, subject);
-    pb_cluster_warning_set_kind(warning, kind);
-    pb_cluster_warning_set_severity(warning, "warning");
-    pb_cluster_warning_set_node(warning, findings->node);
-    pb_cluster_warning_set_text(warning, text);
-    pb_cluster_warning_set_remedy(warning, remedy);
-    ATL_PUSH(findings->arena, findings, warning);
-    return warning;
+    if (atl_text_begins(text, "{node}"))
+        return findings->node;
+    if (atl_text_begins(text, "{limit}"))
+        return atl_arena_format(findings->arena, "%" PRId64, finding->check->warn_at);
+    if (text[0] == '{' && text[1] >= '1' && text[1] < '1' + (int)ATL_COUNT(finding->words) && text[2] == '}')
+        return finding->words[text[1] - '1'];
+    return NULL;
 }
 
-static void set_error_if(Atoll__Cluster__V1__Warning *warning, bool is_error)
+static char *fill_text(const struct node_findings *findings, const struct node_finding *finding,
+                       const char *text)
 {
-    if (is_error)
-        pb_cluster_warning_set_severity(warning, "error");
+    ATL_BUF_AT_EXIT struct atl_buf out = {0};
+    for (; *text != '\0'; text++) {
+        const char *value = find_value(findings, finding, text);
+        if (value == NULL) {
+            atl_buf_char(&out, *text);
+            continue;
+        }
+        atl_buf_text(&out, value);
+        text += strcspn(text, "}");
+    }
+    return atl_arena_strdup(findings->arena, out.data ?: "");
+}
+
+void node_add_finding(struct node_findings *findings, const struct node_finding *finding)
+{
+    const struct node_check *check = finding->check;
+    const char *remedy = finding->has_other_cause ? check->other_remedy : check->remedy;
+    atl_assert(check->text != NULL && remedy != NULL);
+
+    Atoll__Cluster__V1__Warning *warning = pb_cluster_warning_new(findings->arena);
+    warning->id = node_warning_id(findings, check->kind, finding->subject);
+    warning->text = fill_text(findings, finding, check->text);
+    warning->remedy = fill_text(findings, finding, remedy);
+    pb_cluster_warning_set_kind(warning, check->kind);
+    pb_cluster_warning_set_severity(warning, finding->is_error ? "error" : "warning");
+    pb_cluster_warning_set_node(warning, findings->node);
+    if (check->must_last)
+        pb_cluster_warning_set_held(warning, true);
+    ATL_PUSH(findings->arena, findings, warning);
 }
 
 void node_judge_disk(struct node_findings *findings, const char *device, const Atoll__Disk__V1__Smart *smart)
@@ -60,33 +78,40 @@ void node_judge_disk(struct node_findings *findings, const char *device, const A
     for (size_t i = 0; i < smart->n_warnings; i++)
         signs =
             signs != NULL ? atl_arena_format(arena, "%s; %s", signs, smart->warnings[i]) : smart->warnings[i];
+
     if (signs != NULL)
-        set_error_if(node_add_finding(findings, "disk", subject,
-                                      atl_arena_format(arena, "Disk %s of node %s may fail: %s.", device,
-                                                       findings->node, signs),
-                                      "Check that its data has a backup, and replace the disk."),
-                     has_failed);
+        node_add_finding(findings, &(struct node_finding){.check = &node_disk_failing,
+                                                          .subject = subject,
+                                                          .words = {device, signs},
+                                                          .is_error = has_failed});
     else if (strcmp(smart->health, "UNKNOWN") == 0) /* it may be asleep */
-        atl_list_add(&findings->unknown, node_warning_id(findings, "disk", subject), arena);
+        atl_list_add(&findings->unknown, node_warning_id(findings, node_disk_failing.kind, subject), arena);
 }
 
 void node_judge_certificate(struct node_findings *findings, int64_t not_before, int64_t not_after,
                             const char *origin)
 {
-    struct atl_arena *arena = findings->arena;
+    const struct node_check *check = &node_certificate_expiring;
     int64_t left_s = not_after - findings->now;
-    if (left_s >= CERTIFICATE_WARNING_S || left_s >= (not_after - not_before) / 4)
+    if (left_s >= check->warn_at * DAY_S || left_s >= (not_after - not_before) / 4)
         return;
-    const char *when = left_s <= 0
-                           ? "has expired"
-                           : atl_arena_format(arena, "expires within %" PRId64 " days", left_s / DAY_S + 1);
-    const char *remedy = strcmp(origin, "acme") == 0
-                             ? "Its renewal fails. Run 'atoll certificate renew' to see why."
-                             : "Upload a new certificate, or run 'atoll certificate issue'.";
-    set_error_if(node_add_finding(
-                     findings, "certificate", NULL,
-                     atl_arena_format(arena, "The certificate of node %s %s.", findings->node, when), remedy),
-                 left_s < CERTIFICATE_ERROR_S);
+
+    const char *when = left_s <= 0 ? "has expired"
+                                   : atl_arena_format(findings->arena, "expires within %" PRId64 " days",
+                                                      left_s / DAY_S + 1);
+    node_add_finding(findings, &(struct node_finding){.check = check,
+                                                      .words = {when},
+                                                      .is_error = left_s < check->error_at * DAY_S,
+                                                      .has_other_cause = strcmp(origin, "acme") == 0});
+}
+
+void node_judge_memory(struct node_findings *findings, int64_t used, int64_t total)
+{
+    double percent = total > 0 ? 100 * (double)used / (double)total : 0;
+    if (percent >= (double)node_memory_full.warn_at)
+        node_add_finding(
+            findings, &(struct node_finding){.check = &node_memory_full,
+                                             .words = {atl_arena_format(findings->arena, "%.0f", percent)}});
 }
 
 void node_judge_quorum(struct node_findings *findings, const Atoll__Cluster__V1__GetStatusReply *status)
@@ -101,32 +126,29 @@ void node_judge_quorum(struct node_findings *findings, const Atoll__Cluster__V1_
     }
     if (votes < 2 || present - 1 > votes / 2)
         return;
+
     bool is_lost = present <= votes / 2;
-    const char *text =
-        atl_arena_format(findings->arena, "The cluster %s: %" PRId64 " of %" PRId64 " votes are present.",
-                         is_lost ? "has no quorum" : "cannot lose another node", present, votes);
-    set_error_if(
-        node_add_finding(findings, "quorum", NULL, text,
-                         present < votes
-                             ? "Bring the missing nodes or the witness back before you restart another node."
-                             : "Add a witness or a third node."),
-        is_lost);
+    const struct node_finding finding = {.check = &node_quorum_at_risk,
+                                         .words = {is_lost ? "has no quorum" : "cannot lose another node",
+                                                   atl_arena_format(findings->arena, "%" PRId64, present),
+                                                   atl_arena_format(findings->arena, "%" PRId64, votes)},
+                                         .is_error = is_lost,
+                                         .has_other_cause = present < votes};
+    node_add_finding(findings, &finding);
 }
 
 void node_judge_repositories(struct node_findings *findings,
                              const Atoll__Node__V1__Repositories *repositories)
 {
-    struct atl_arena *arena = findings->arena;
     for (size_t i = 0; i < repositories->n_infos;) {
         const char *path = repositories->infos[i]->path;
-        const char *text =
-            atl_arena_format(arena, "%s of node %s is not safe for updates.", path, findings->node);
+        const char *faults = "";
         for (; i < repositories->n_infos && strcmp(repositories->infos[i]->path, path) == 0; i++)
-            if (strstr(text, repositories->infos[i]->message) == NULL)
-                text = atl_arena_format(arena, "%s %s", text, repositories->infos[i]->message);
-        (void)node_add_finding(
-            findings, "repository", strrchr(path, '/') + 1, text,
-            "Disable or correct these entries before the next update, unless you are upgrading Debian.");
+            if (strstr(faults, repositories->infos[i]->message) == NULL)
+                faults = atl_arena_format(findings->arena, "%s %s", faults, repositories->infos[i]->message);
+        node_add_finding(findings, &(struct node_finding){.check = &node_repository_unsafe,
+                                                          .subject = strrchr(path, '/') + 1,
+                                                          .words = {path, faults}});
     }
 }
 
@@ -182,24 +204,26 @@ static double find_growth(const char *history, int64_t since, int64_t span_s, st
 
 void node_judge_space(struct node_findings *findings, const struct node_space *space)
 {
-    static const char remedy[] = "Prune backups, delete snapshots or move disks away, or add space.";
     struct atl_arena *arena = findings->arena;
     double total = (double)space->used + (double)space->free;
     if (total <= 0)
         return;
+
     double percent = 100 * (double)space->used / total;
-    double growth = find_growth(space->history, findings->now - WEEK_S, TREND_MIN_S, arena);
-    if (percent >= FULL_PERCENT)
-        set_error_if(node_add_finding(findings, "storage", space->subject,
-                                      atl_arena_format(arena, "%s is %.0f%% full.", space->label, percent),
-                                      remedy),
-                     true);
-    else if (growth * WEEK_S > (double)space->free && space->free >= 0)
-        (void)node_add_finding(
-            findings, "storage", space->subject,
-            atl_arena_format(arena, "%s will be full within %d days at its present growth.", space->label,
-                             (int)((double)space->free / growth / DAY_S) + 1),
-            remedy);
+    double daily_growth = DAY_S * find_growth(space->history, findings->now - WEEK_S, TREND_MIN_S, arena);
+    struct node_finding finding = {.subject = space->subject,
+                                   .words = {space->label},
+                                   .is_error = percent >= (double)node_storage_full.error_at};
+    if (!finding.is_error && space->free >= 0 &&
+        daily_growth * (double)node_storage_filling.warn_at > (double)space->free) {
+        finding.check = &node_storage_filling;
+        finding.words[1] = atl_arena_format(arena, "%d", (int)((double)space->free / daily_growth) + 1);
+    } else if (percent >= (double)node_storage_full.warn_at) {
+        finding.check = &node_storage_full;
+        finding.words[1] = atl_arena_format(arena, "%.0f", percent);
+    }
+    if (finding.check != NULL)
+        node_add_finding(findings, &finding);
 }
 
 void node_add_storage_risk(struct node_findings *findings, const char *storage, const char *text)
@@ -208,10 +232,11 @@ void node_add_storage_risk(struct node_findings *findings, const char *storage, 
     for (const char *at = text; *at != '\0'; at++)
         if (*at < '0' || *at > '9')
             hash = atl_fnv32(hash, at, 1);
-    (void)node_add_finding(
-        findings, "storage", atl_arena_format(findings->arena, "%s/%08" PRIx32, storage, hash),
-        atl_arena_format(findings->arena, "Storage %s of node %s: %s.", storage, findings->node, text),
-        "If it lacks space, add some or move disks away. Otherwise repair its disks or paths.");
+
+    const char *subject = atl_arena_format(findings->arena, "%s/%08" PRIx32, storage, hash);
+    node_add_finding(
+        findings,
+        &(struct node_finding){.check = &node_storage_risky, .subject = subject, .words = {storage, text}});
 }
 
 static int64_t distance(int64_t difference)
@@ -226,7 +251,7 @@ void node_judge_clocks(struct node_findings *findings, const struct node_clock *
     for (size_t i = 0; i < count; i++) {
         size_t support = 0;
         for (size_t k = 0; k < count; k++)
-            support += distance(clocks[i].offset_ms - clocks[k].offset_ms) <= DRIFT_MAX_MS;
+            support += distance(clocks[i].offset_ms - clocks[k].offset_ms) <= node_clock_drifting.warn_at;
         if (support > best_support) {
             best = i;
             best_support = support;
@@ -234,14 +259,15 @@ void node_judge_clocks(struct node_findings *findings, const struct node_clock *
     }
     for (size_t i = 0; i < count; i++) {
         int64_t drift_ms = clocks[i].offset_ms - clocks[best].offset_ms;
-        if (distance(drift_ms) <= DRIFT_MAX_MS)
+        if (distance(drift_ms) <= node_clock_drifting.warn_at)
             continue;
-        const char *text = atl_arena_format(
-            findings->arena, "The clock of node %s is %.1f s %s that of node %s.", clocks[i].node,
-            (double)distance(drift_ms) / 1000, drift_ms > 0 ? "ahead of" : "behind", clocks[best].node);
-        (void)node_add_finding(findings, "clock",
-                               atl_arena_format(findings->arena, "%s/drift", clocks[i].node), text,
-                               "Let all nodes use the same time servers, for example with chrony.");
+        const struct node_finding finding = {
+            .check = &node_clock_drifting,
+            .subject = atl_arena_format(findings->arena, "%s/drift", clocks[i].node),
+            .words = {clocks[i].node,
+                      atl_arena_format(findings->arena, "%.1f", (double)distance(drift_ms) / 1000),
+                      drift_ms > 0 ? "ahead of" : "behind", clocks[best].node}};
+        node_add_finding(findings, &finding);
     }
 }
 
@@ -254,14 +280,13 @@ static Atoll__Cluster__V1__Warning *find_warning(Atoll__Cluster__V1__Warning *co
     return NULL;
 }
 
-/* Clocks and services settle by themselves after a boot, so their warnings must last for a while. */
+/* Carries the age of a warning over. A finding that must last arrives as held, and stays so for HOLD_S. */
 static void continue_warning(Atoll__Cluster__V1__Warning *found, const Atoll__Cluster__V1__Warning *old,
                              int64_t now)
 {
     bool goes_on = old != NULL && !old->ended && old->severity != NULL;
     pb_cluster_warning_set_since(found, goes_on ? old->since : now);
-    bool is_slow = strcmp(found->kind, "clock") == 0 || strcmp(found->kind, "service") == 0;
-    pb_cluster_warning_set_held(found, is_slow && (!goes_on || old->held) && found->since > now - HOLD_S);
+    pb_cluster_warning_set_held(found, found->held && (!goes_on || old->held) && found->since > now - HOLD_S);
     bool is_news = !goes_on || old->held || old->unannounced ||
                    (strcmp(found->severity, "error") == 0 && strcmp(old->severity, "error") != 0);
     pb_cluster_warning_set_unannounced(found, is_news && !found->held);

@@ -6,6 +6,7 @@
 #include "atoll/cluster/v1/warnings.pb-c.h"
 #include "atoll/disk/v1/disk.pb-c.h"
 #include "atoll/node/v1/apt.pb-c.h"
+#include "core/check_table.h"
 #include "pure/acl.h"
 
 /* The result of one round of checks. Start with the first three members. Everything lives in the arena. */
@@ -22,13 +23,21 @@ struct node_findings {
 
 /* Returns "KIND/NODE/SUBJECT", without the parts that are NULL. */
 char *node_warning_id(const struct node_findings *findings, const char *kind, const char *subject);
-/* Adds a finding. The caller may raise its severity. */
-Atoll__Cluster__V1__Warning *node_add_finding(struct node_findings *findings, const char *kind,
-                                              const char *subject, const char *text, const char *remedy);
+
+/* A risk that one of the checks has found. The texts are borrowed. */
+struct node_finding {
+    const struct node_check *check;
+    const char *subject; /* the last part of its id, or NULL */
+    const char *words[4];
+    bool is_error;
+    bool has_other_cause;
+};
+void node_add_finding(struct node_findings *findings, const struct node_finding *finding);
 
 void node_judge_disk(struct node_findings *findings, const char *device, const Atoll__Disk__V1__Smart *smart);
 void node_judge_certificate(struct node_findings *findings, int64_t not_before, int64_t not_after,
                             const char *origin);
+void node_judge_memory(struct node_findings *findings, int64_t used, int64_t total);
 void node_judge_quorum(struct node_findings *findings, const Atoll__Cluster__V1__GetStatusReply *status);
 /* Adds one finding for each file of APT that has warnings. */
 void node_judge_repositories(struct node_findings *findings,

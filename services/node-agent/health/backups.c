@@ -6,7 +6,7 @@
 
 #define ARRIVALS "guest-arrivals" /* lines "ID TIME": when this node first saw the guest */
 
-enum { RECENT_DAYS = 8, RECENT_S = RECENT_DAYS * 86400, NAMED_MAX = 10 };
+enum { DAY_S = 86400, NAMED_MAX = 10 };
 
 static enum atl_code list_protected(struct atl_oneshot *call, int64_t since, struct atl_list *ids,
                                     struct atl_list *unread, struct atl_error *err)
@@ -55,7 +55,8 @@ static enum atl_code list_settled(struct atl_oneshot *call, int64_t now, struct 
         const char *line = strstr(known, key);
         int64_t arrival = line != NULL ? strtoll(line + strlen(key), NULL, 10) : now;
         atl_buf_printf(&arrivals, "%" PRIu32 " %" PRId64 "\n", row->vmid, arrival);
-        if (arrival < now - RECENT_S && !row->template_ && !atl_list_has(&tags, "no-backup"))
+        if (arrival < now - node_backup_old.warn_at * DAY_S && !row->template_ &&
+            !atl_list_has(&tags, "no-backup"))
             atl_list_add(ids, atl_arena_format(call->arena, "%" PRIu32, row->vmid), call->arena);
     }
     return node_write_file(node_state_path(call, ARRIVALS), arrivals.length > 0 ? arrivals.data : "", 0600,
@@ -70,7 +71,8 @@ enum atl_code node_check_backups(struct atl_oneshot *call, struct node_checks *c
     ATL_TRY(list_settled(call, checks->own.now, &lacking, err));
     if (lacking.count == 0)
         return ATL_OK;
-    ATL_TRY(list_protected(call, checks->own.now - RECENT_S, &protected, &unread, err));
+    ATL_TRY(
+        list_protected(call, checks->own.now - node_backup_old.warn_at * DAY_S, &protected, &unread, err));
     for (size_t i = 0; i < protected.count; i++)
         atl_list_remove(&lacking, protected.items[i]);
     if (lacking.count == 0)
@@ -79,13 +81,11 @@ enum atl_code node_check_backups(struct atl_oneshot *call, struct node_checks *c
                            ? atl_arena_format(call->arena, " and %zu more", lacking.count - NAMED_MAX)
                            : "";
     lacking.count = lacking.count > NAMED_MAX ? NAMED_MAX : lacking.count;
-    (void)node_add_finding(
-        &checks->own, "backup", NULL,
-        atl_arena_format(call->arena, "Guests of node %s have no backup from the last %d days: %s%s.",
-                         call->node, RECENT_DAYS, atl_list_to_text(&lacking, call->arena), more),
-        unread.count > 0
-            ? atl_arena_format(call->arena, "Repair the backup storages that cannot be read: %s.",
-                               atl_list_to_text(&unread, call->arena))
-            : "Add them to a backup job, or give them the tag no-backup.");
+    const struct node_finding finding = {
+        .check = &node_backup_old,
+        .words = {atl_arena_format(call->arena, "%s%s", atl_list_to_text(&lacking, call->arena), more),
+                  atl_list_to_text(&unread, call->arena)},
+        .has_other_cause = unread.count > 0};
+    node_add_finding(&checks->own, &finding);
     return ATL_OK;
 }

@@ -1,4 +1,4 @@
-/* Gathers the facts about disks, space, the certificate, clocks, services, notifications and the quorum. */
+/* Runs the checks: gathers the facts about the node and its cluster, and lets the core judge them. */
 #include "health/checks.h"
 
 #include <sys/statvfs.h>
@@ -16,7 +16,7 @@
 #include "system/system.h"
 #include "tool/disk.h"
 
-enum { NODES_MAX = 256, ROUND_TRIP_MAX_MS = 200, CLOCK_TRIES = 3, STUCK_TRIES = 3 };
+enum { NODES_MAX = 256, ROUND_TRIP_MAX_MS = 200, CLOCK_TRIES = 3 };
 
 static enum atl_code run_smartctl(struct atl_oneshot *call, struct atl_tool tool, char **ret_report,
                                   struct atl_error *err)
@@ -129,6 +129,16 @@ static enum atl_code check_storages(struct atl_oneshot *call, struct node_checks
     return code;
 }
 
+static enum atl_code check_memory(struct atl_oneshot *call, struct node_checks *checks, struct atl_error *err)
+{
+    const Atoll__Cluster__V1__ListResourcesReply *nodes = NULL;
+    ATL_TRY(node_read_resources(call, "node", &nodes, err));
+    for (size_t i = 0; i < nodes->n_entry; i++)
+        if (atl_text_is(nodes->entry[i]->node, call->node))
+            node_judge_memory(&checks->own, nodes->entry[i]->mem, nodes->entry[i]->maxmem);
+    return ATL_OK;
+}
+
 static enum atl_code check_certificate(struct atl_oneshot *call, struct node_checks *checks,
                                        struct atl_error *err)
 {
@@ -193,10 +203,7 @@ static enum atl_code check_clock(struct atl_oneshot *call, struct node_checks *c
             10 * ATL_SECOND, &answer, err));
     }
     if (atl_text_begins(answer, "no"))
-        (void)node_add_finding(
-            &checks->own, "clock", NULL,
-            atl_arena_format(call->arena, "The clock of node %s follows no time server.", call->node),
-            "Install chrony, and check that it reaches its servers.");
+        node_add_finding(&checks->own, &(struct node_finding){.check = &node_clock_unsynchronized});
     return ATL_OK;
 }
 
@@ -231,10 +238,9 @@ static enum atl_code check_services(struct atl_oneshot *call, struct node_checks
         bool is_off = node_is_own_service(row->service) && strcmp(row->active_state, "active") != 0 &&
                       strcmp(row->active_state, "unknown") != 0 && strcmp(row->unit_state, "not-found") != 0;
         if (row->alias_of == NULL && (is_off || strcmp(row->active_state, "failed") == 0))
-            (void)node_add_finding(&checks->own, "service", row->service,
-                                   atl_arena_format(call->arena, "Service %s of node %s does not run.",
-                                                    row->service, call->node),
-                                   "Look for the cause in the journal, and start the service.");
+            node_add_finding(&checks->own, &(struct node_finding){.check = &node_service_down,
+                                                                  .subject = row->service,
+                                                                  .words = {row->service}});
     }
     return ATL_OK;
 }
@@ -249,15 +255,14 @@ static enum atl_code check_notifications(struct atl_oneshot *call, struct node_c
     for (size_t i = 0; i < count; i++)
         for (size_t k = 0; k < all[i].content->n_delivery; k++) {
             const Atoll__Notification__V1__Delivery *delivery = all[i].content->delivery[k];
-            if (!node_is_waiting(delivery) || delivery->tries < STUCK_TRIES ||
+            if (!node_is_waiting(delivery) || delivery->tries < node_notification_stuck.warn_at ||
                 atl_list_has(&targets, delivery->target))
                 continue;
             atl_list_add(&targets, delivery->target, call->arena);
-            (void)node_add_finding(&checks->own, "notification", delivery->target,
-                                   atl_arena_format(call->arena,
-                                                    "Node %s cannot send notifications to %s: %s.",
-                                                    call->node, delivery->target, delivery->error),
-                                   "Correct the target and send a test, or disable it.");
+            node_add_finding(&checks->own,
+                             &(struct node_finding){.check = &node_notification_stuck,
+                                                    .subject = delivery->target,
+                                                    .words = {delivery->target, delivery->error}});
         }
     return ATL_OK;
 }
@@ -280,6 +285,7 @@ struct node_checks node_run_checks(struct atl_oneshot *call, bool is_thorough)
         {"service", false, check_services},
         {"quorum", false, check_cluster},
         {"storage", false, check_storages},
+        {"memory", false, check_memory},
         {"certificate", false, check_certificate},
         {"notification", false, check_notifications},
         {"repository", false, check_repositories},

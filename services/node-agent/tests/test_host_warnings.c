@@ -16,12 +16,13 @@ static struct atl_arena arena;
 
 /* One round with at most one finding. Returns the first stored warning as letters: held, ended, unannounced.
  */
-static const char *run_round(Atoll__Cluster__V1__WarningList **stored, int64_t now, const char *kind,
-                             const char *severity, const char *unknown)
+static const char *run_round(Atoll__Cluster__V1__WarningList **stored, int64_t now,
+                             const struct node_check *check, const char *severity, const char *unknown)
 {
     struct node_findings findings = {.arena = &arena, .node = "n1", .now = now};
-    if (kind != NULL)
-        pb_cluster_warning_set_severity(node_add_finding(&findings, kind, NULL, "text", "remedy"), severity);
+    if (check != NULL)
+        node_add_finding(&findings,
+                         &(struct node_finding){.check = check, .is_error = strcmp(severity, "error") == 0});
     if (unknown != NULL)
         atl_list_add(&findings.unknown, unknown, &arena);
     *stored = node_merge_warnings(*stored, &findings);
@@ -38,10 +39,10 @@ static void a_warning_is_announced_when_it_begins_gets_worse_and_ends(void **sta
 {
     (void)state;
     Atoll__Cluster__V1__WarningList *stored = pb_cluster_warning_list_new(&arena);
-    assert_string_equal(run_round(&stored, NOW, "disk", "warning", NULL), "u");
-    assert_string_equal(run_round(&stored, NOW + 1, "disk", "warning", NULL), "");
+    assert_string_equal(run_round(&stored, NOW, &node_disk_failing, "warning", NULL), "u");
+    assert_string_equal(run_round(&stored, NOW + 1, &node_disk_failing, "warning", NULL), "");
     assert_string_equal(run_round(&stored, NOW + 2, NULL, NULL, "disk/n1"), "");
-    assert_string_equal(run_round(&stored, NOW + 3, "disk", "error", NULL), "u");
+    assert_string_equal(run_round(&stored, NOW + 3, &node_disk_failing, "error", NULL), "u");
     assert_string_equal(run_round(&stored, NOW + 4, NULL, NULL, "backup"), "eu");
     assert_string_equal(run_round(&stored, NOW + 5, NULL, NULL, NULL), "none");
 }
@@ -50,10 +51,10 @@ static void a_clock_gets_ten_minutes_to_settle(void **state)
 {
     (void)state;
     Atoll__Cluster__V1__WarningList *stored = pb_cluster_warning_list_new(&arena);
-    assert_string_equal(run_round(&stored, NOW, "clock", "warning", NULL), "h");
+    assert_string_equal(run_round(&stored, NOW, &node_clock_unsynchronized, "warning", NULL), "h");
     assert_string_equal(run_round(&stored, NOW + 300, NULL, NULL, NULL), "none");
-    assert_string_equal(run_round(&stored, NOW + 600, "clock", "warning", NULL), "h");
-    assert_string_equal(run_round(&stored, NOW + 1200, "clock", "warning", NULL), "u");
+    assert_string_equal(run_round(&stored, NOW + 600, &node_clock_unsynchronized, "warning", NULL), "h");
+    assert_string_equal(run_round(&stored, NOW + 1200, &node_clock_unsynchronized, "warning", NULL), "u");
 }
 
 static const char *forecast(int days, int64_t daily_growth, int64_t free)
@@ -74,8 +75,41 @@ static void a_forecast_needs_three_days_of_growth(void **state)
     assert_string_equal(forecast(3, 100, 450), "S will be full within 5 days at its present growth.");
     assert_string_equal(forecast(2, 100, 450), "");
     assert_string_equal(forecast(9, 100, 750), "");
-    assert_string_equal(forecast(5, -100, 100), "");
+    assert_string_equal(forecast(5, -100, 200), "");
     assert_string_equal(forecast(0, 0, 10), "S is 99% full.");
+}
+
+static void storages_and_memory_are_full_from_their_thresholds(void **state)
+{
+    (void)state;
+    struct node_findings findings = {.arena = &arena, .node = "n1", .now = NOW};
+    for (int64_t used = 89; used <= 95; used += used == 90 ? 5 : 1)
+        node_judge_space(&findings, &(struct node_space){"s", "{node}", used, 100 - used, ""});
+    node_judge_memory(&findings, 89, 100);
+    node_judge_memory(&findings, 0, 0);
+    node_judge_memory(&findings, 90, 100);
+
+    assert_int_equal(findings.count, 3);
+    assert_string_equal(findings.items[0]->text, "{node} is 90% full."); /* a word is not a placeholder */
+    assert_string_equal(findings.items[0]->severity, "warning");
+    assert_string_equal(findings.items[1]->severity, "error");
+    assert_string_equal(findings.items[2]->id, "memory/n1");
+    assert_string_equal(findings.items[2]->text, "The memory of node n1 is 90% full.");
+}
+
+static void a_certificate_gets_the_remedy_of_its_origin(void **state)
+{
+    (void)state;
+    struct node_findings findings = {.arena = &arena, .node = "n1", .now = NOW};
+    node_judge_certificate(&findings, 0, NOW + 30 * DAY_S, "acme");
+    node_judge_certificate(&findings, 0, NOW + 3 * DAY_S, "acme");
+    node_judge_certificate(&findings, 0, NOW + DAY_S, "custom");
+
+    assert_int_equal(findings.count, 2);
+    assert_string_equal(findings.items[0]->severity, "warning");
+    assert_non_null(strstr(findings.items[0]->remedy, "renew"));
+    assert_string_equal(findings.items[1]->severity, "error");
+    assert_non_null(strstr(findings.items[1]->remedy, "Upload"));
 }
 
 static void the_clock_that_differs_from_most_is_named(void **state)
@@ -118,6 +152,8 @@ int main(void)
         cmocka_unit_test(a_warning_is_announced_when_it_begins_gets_worse_and_ends),
         cmocka_unit_test(a_clock_gets_ten_minutes_to_settle),
         cmocka_unit_test(a_forecast_needs_three_days_of_growth),
+        cmocka_unit_test(storages_and_memory_are_full_from_their_thresholds),
+        cmocka_unit_test(a_certificate_gets_the_remedy_of_its_origin),
         cmocka_unit_test(the_clock_that_differs_from_most_is_named),
         cmocka_unit_test(a_repository_of_proxmox_is_known_on_a_mirror_too),
         cmocka_unit_test(only_a_newer_kernel_of_the_same_flavour_needs_a_restart),

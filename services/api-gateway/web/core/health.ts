@@ -1,8 +1,8 @@
 // Sums up the load of a cluster, and finds what needs attention.
 import { isGuest, type Resource } from './resource';
 import { share } from './units';
+import thresholds from '../gen/thresholds.json';
 
-const FULL = 0.9;
 const SAME_USAGE = 0.001;
 
 export interface Usage {
@@ -51,10 +51,15 @@ export function totalUsage(resources: Resource[]): Record<'cpu' | 'memory' | 'st
 export type Trouble =
     'nodeDown' | 'memoryFull' | 'storageFull' | 'storageDown' | 'haError' | 'ioError' | 'hung';
 
+/** Uses the thresholds of the nodes' checks, but needs no privilege for their warnings, and does not wait for them. */
+export function isFull(kind: 'memory' | 'storage', used: number): boolean {
+    return used >= thresholds[`${kind}_full`] / 100;
+}
+
 function troubleOf(resource: Resource, online: Set<string>): Trouble | undefined {
     if (resource.type === 'node') {
         if (!online.has(resource.node)) return 'nodeDown';
-        return share(resource.mem, resource.maxmem) > FULL ? 'memoryFull' : undefined;
+        return isFull('memory', share(resource.mem, resource.maxmem)) ? 'memoryFull' : undefined;
     }
     if (isGuest(resource)) {
         if (resource.qmpstatus === 'io-error') return 'ioError';
@@ -63,7 +68,7 @@ function troubleOf(resource: Resource, online: Set<string>): Trouble | undefined
     }
     if (resource.type !== 'storage' || !online.has(resource.node)) return undefined;
     if (resource.status !== 'available') return 'storageDown';
-    return share(resource.disk, resource.maxdisk) > FULL ? 'storageFull' : undefined;
+    return isFull('storage', share(resource.disk, resource.maxdisk)) ? 'storageFull' : undefined;
 }
 
 /** A node that is down is one finding; its storages add none. */

@@ -3,6 +3,7 @@ import { findTrouble, holdsBackups, type Trouble } from './health';
 import { isGuest, placeOf, type Resource } from './resource';
 import { placeOfTask } from './task';
 import type { Api } from '../gen/api';
+import { agentInMaintenance, failedReplications } from './wording';
 
 export type RiskKind =
     | Trouble
@@ -46,13 +47,15 @@ export function sidOf(guest: Resource): string {
 }
 
 export function isInMaintenance(row: ClusterFacts['ha'][number]): boolean {
-    return (
-        row.type === 'lrm' && (row['node-state'] === 'maintenance' || /\(maintenance/.test(row.status ?? ''))
-    );
+    return row.type === 'lrm' && (row['node-state'] === 'maintenance' || agentInMaintenance(row.status));
+}
+
+function placeOfLargestGuests(node: string): string {
+    return `/guests?q=node:${node}&sort=-mem`;
 }
 
 function cureOf(trouble: Trouble, resource: Resource): string {
-    if (trouble === 'memoryFull') return `/guests?q=node:${resource.node}&sort=-mem`;
+    if (trouble === 'memoryFull') return placeOfLargestGuests(resource.node);
     if (trouble === 'storageDown') return `/storage?edit=${encodeURIComponent(resource.name)}`;
     if (trouble === 'haError') return `/ha/resources?action=why&for=${sidOf(resource)}`;
     return trouble === 'hung' ? `${placeOf(resource)}/console` : placeOf(resource);
@@ -118,7 +121,7 @@ function jobRisks({ status, runs }: ClusterFacts): Risk[] {
         ];
     });
     const replications = status.flatMap(({ name: node = '', backup = '' }) =>
-        [...backup.matchAll(/replication (\S+) failed/g)].map(([, id]): Risk => ({
+        failedReplications(backup).map((id): Risk => ({
             kind: 'replicationFailed',
             values: { id, node },
             cure: `/replication?action=log&for=${id}`,
@@ -146,6 +149,7 @@ function coverageRisk(resources: Resource[], { uncovered }: ClusterFacts): Risk 
 /** Tells whether a warning of the nodes already says the same. */
 export function isWarnedOf({ kind, values }: Risk, warnings: Api['GET /cluster/warnings']['out']): boolean {
     const ids = warnings.map(({ id }) => id);
+    if (kind === 'memoryFull') return ids.includes(`memory/${values.node}`);
     if (kind === 'storageFull')
         return (
             ids.includes(`storage/${values.name}`) || ids.includes(`storage/${values.node}/${values.name}`)
@@ -155,6 +159,7 @@ export function isWarnedOf({ kind, values }: Risk, warnings: Api['GET /cluster/w
 
 /** The place where the user can act on a warning. */
 export function placeOfWarning({ kind = '', node }: Api['GET /cluster/warnings']['out'][number]): string {
+    if (kind === 'memory' && node) return placeOfLargestGuests(node);
     const tab = {
         certificate: 'certificates',
         clock: 'system',

@@ -4,7 +4,7 @@ import { bootOrder, moveItem } from '../core/boot-order';
 import { cardOf, formatOfDisk, withMedium } from '../core/guest-config';
 import { totalUsage } from '../core/health';
 import { completeRow } from '../core/resource';
-import { findRisks, type ClusterFacts } from '../core/risks';
+import { findRisks, isWarnedOf, type ClusterFacts } from '../core/risks';
 import { firstRow } from '../core/tabs';
 import { layOutTimeline } from '../core/timeline';
 import { equal, test } from './check';
@@ -107,6 +107,18 @@ test('two nodes with HA need a witness', () => {
     equal(risks({ status: [{ ...cluster, witness: 'w', 'witness-votes': 1 }] }), []);
     equal(risks({ status: [{ ...cluster, nodes: 3 }] }), []);
     equal(risks({ status: [cluster] }, RESOURCES.slice(0, 1)), []);
+});
+
+test('full memory is one risk, also when its node warns of it', () => {
+    const facts = { status: [], ha: [], runs: [], uncovered: [] };
+    const at = (mem: number) =>
+        findRisks([completeRow({ id: 'node/n1', node: 'n1', status: 'online', mem, maxmem: 100 })], facts);
+    const warning = { id: 'memory/n1', kind: 'memory', severity: 'warning', text: '', remedy: '' };
+    equal(at(89), []);
+    equal(
+        at(90).map((risk) => [risk.kind, isWarnedOf(risk, []), isWarnedOf(risk, [warning])]),
+        [['memoryFull', false, true]],
+    );
 });
 
 test('failed jobs come before guests without a job, and a template needs none', () => {

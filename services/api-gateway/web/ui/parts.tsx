@@ -3,6 +3,7 @@ import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { describeError } from '../app/api';
 import type { Loading } from '../app/use-api';
+import { isFull } from '../core/health';
 import { t } from '../words/common';
 import { Button } from './button';
 import { HelpLink } from './help';
@@ -74,7 +75,7 @@ export function Facts({ facts }: { facts: [string, ComponentChildren][] }) {
 /** A bar for a share from 0 to 1. The children give the figure as text. */
 export function Meter({ share, children }: { share: number } & Children) {
     return (
-        <span class={share > 0.9 ? 'meter hot' : 'meter'}>
+        <span class={isFull('memory', share) || isFull('storage', share) ? 'meter hot' : 'meter'}>
             <i style={{ backgroundSize: `${Math.round(share * 100)}% 100%` }} />
             {children}
         </span>

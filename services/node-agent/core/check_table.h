@@ -1,0 +1,120 @@
+/*
+ * The table of checks: each risk with its thresholds, its text and its remedy. tools/contract/tables.py gives
+ * the thresholds to the web page and to the alert rules, so write them as plain numbers.
+ */
+#ifndef NODE_CORE_CHECK_TABLE_H
+#define NODE_CORE_CHECK_TABLE_H
+
+#include "pure/base.h"
+
+/* In the texts, {node} is this node, {limit} is `warn_at`, and {1} to {4} are the words of a finding. */
+struct node_check {
+    const char *kind; /* the id of its warnings begins with it */
+    int64_t warn_at;
+    int64_t error_at;
+    bool must_last; /* it often passes by itself, so it counts only after ten minutes */
+    const char *text;
+    const char *remedy;
+    const char *other_remedy; /* for a second cause */
+};
+
+static const struct node_check node_backup_old = {
+    .kind = "backup",
+    .warn_at = 8, /* days */
+    .text = "Guests of node {node} have no backup from the last {limit} days: {1}.",
+    .remedy = "Add them to a backup job, or give them the tag no-backup.",
+    .other_remedy = "Repair the backup storages that cannot be read: {2}.",
+};
+
+static const struct node_check node_certificate_expiring = {
+    .kind = "certificate",
+    .warn_at = 30, /* days left */
+    .error_at = 3,
+    .text = "The certificate of node {node} {1}.",
+    .remedy = "Upload a new certificate, or run 'atoll certificate issue'.",
+    .other_remedy = "Its renewal fails. Run 'atoll certificate renew' to see why.",
+};
+
+static const struct node_check node_clock_drifting = {
+    .kind = "clock",
+    .warn_at = 500, /* milliseconds */
+    .must_last = true,
+    .text = "The clock of node {1} is {2} s {3} that of node {4}.",
+    .remedy = "Let all nodes use the same time servers, for example with chrony.",
+};
+
+static const struct node_check node_clock_unsynchronized = {
+    .kind = "clock",
+    .must_last = true,
+    .text = "The clock of node {node} follows no time server.",
+    .remedy = "Install chrony, and check that it reaches its servers.",
+};
+
+static const struct node_check node_disk_failing = {
+    .kind = "disk",
+    .text = "Disk {1} of node {node} may fail: {2}.",
+    .remedy = "Check that its data has a backup, and replace the disk.",
+};
+
+static const struct node_check node_memory_full = {
+    .kind = "memory",
+    .warn_at = 90, /* percent */
+    .must_last = true,
+    .text = "The memory of node {node} is {1}% full.",
+    .remedy = "Migrate or stop some guests, or give them less memory.",
+};
+
+static const struct node_check node_notification_stuck = {
+    .kind = "notification",
+    .warn_at = 3, /* failed tries */
+    .text = "Node {node} cannot send notifications to {1}: {2}.",
+    .remedy = "Correct the target and send a test, or disable it.",
+};
+
+static const struct node_check node_quorum_at_risk = {
+    .kind = "quorum",
+    .text = "The cluster {1}: {2} of {3} votes are present.",
+    .remedy = "Add a witness or a third node.",
+    .other_remedy = "Bring the missing nodes or the witness back before you restart another node.",
+};
+
+/* Only the alert rules use it. The nodes do not, because a job may have a slower schedule. */
+static const struct node_check node_replica_old = {
+    .kind = "replication", .warn_at = 2, /* hours */
+};
+
+static const struct node_check node_repository_unsafe = {
+    .kind = "repository",
+    .text = "{1} of node {node} is not safe for updates.{2}",
+    .remedy = "Disable or correct these entries before the next update, unless you are upgrading Debian.",
+};
+
+static const struct node_check node_service_down = {
+    .kind = "service",
+    .must_last = true,
+    .text = "Service {1} of node {node} does not run.",
+    .remedy = "Look for the cause in the journal, and start the service.",
+};
+
+static const struct node_check node_storage_filling = {
+    .kind = "storage",
+    .warn_at = 7, /* days left */
+    .text = "{1} will be full within {2} days at its present growth.",
+    .remedy = "Prune backups, delete snapshots or move disks away, or add space.",
+};
+
+static const struct node_check node_storage_full = {
+    .kind = "storage",
+    .warn_at = 90, /* percent */
+    .error_at = 95,
+    .text = "{1} is {2}% full.",
+    .remedy = "Prune backups, delete snapshots or move disks away, or add space.",
+};
+
+static const struct node_check node_storage_risky = {
+    .kind = "storage",
+    .text = "Storage {1} of node {node}: {2}.",
+    .remedy = "If it lacks space, add some or move disks away. Otherwise repair its disks or paths.",
+};
+
+#endif
