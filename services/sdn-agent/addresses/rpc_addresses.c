@@ -30,7 +30,7 @@ static Atoll__Sdn__V1__AddressRow *add_row(struct listing *listing, const struct
     pb_sdn_address_row_set_ip(row, address);
     pb_sdn_address_row_set_zone(row, subnet->zone->id);
     pb_sdn_address_row_set_vnet(row, subnet->vnet);
-    pb_sdn_address_row_set_subnet(row, sdn_address_cidr(&subnet->network, listing->arena));
+    pb_sdn_address_row_set_subnet(row, atl_cidr_to_text(&subnet->network, listing->arena));
     pb_sdn_address_list_add_entry(&listing->reply, listing->arena, &listing->capacity, row);
     return row;
 }
@@ -87,7 +87,7 @@ static enum atl_code check_subnet(struct sdn_addresses *addresses, const char *z
                                   bool deletes, const char *gateway, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct sdn_address network = sdn_address_of(gateway);
+    struct atl_cidr network = atl_cidr_of(gateway);
     if (deletes ? !sdn_subnet_network(subnet, &network) : network.text[0] == '\0')
         return ATL_OK;
     const char *users = sdn_network_users(sdn_addresses_reservations(addresses), zone, &network, &arena);
@@ -103,7 +103,7 @@ struct change_op {
     struct atl_request *request;
     struct sdn_address_edit edit;
     atl_ns stored_at;
-    struct sdn_address former; /* of the MAC address; the text is empty if there is none */
+    struct atl_cidr former; /* of the MAC address; the text is empty if there is none */
 };
 
 static enum atl_code make_change(struct atl_request *request, const ProtobufCMessage *input,
@@ -123,7 +123,7 @@ static enum atl_code make_change(struct atl_request *request, const ProtobufCMes
     const enum atl_code code = sdn_addresses_edit(&facts, &op->edit, atl_request_arena(request), err);
     for (size_t i = 0; code == ATL_OK && i < op->edit.change_count; i++)
         sdn_addresses_put_change(&op->edit.changes[i], txn);
-    op->former = op->edit.change_count == 2 ? op->edit.changes[1].before->address : (struct sdn_address){0};
+    op->former = op->edit.change_count == 2 ? op->edit.changes[1].before->address : (struct atl_cidr){0};
     return code;
 }
 
@@ -132,7 +132,7 @@ static void await_confirmation(struct atl_request *request, bool cancelled, void
 {
     struct change_op *op = user;
     struct atl_arena *arena = atl_request_arena(request);
-    const struct sdn_address address = sdn_address_of(op->edit.ip);
+    const struct atl_cidr address = atl_cidr_of(op->edit.ip);
     struct atl_error err = {0};
     if (cancelled) {
         (void)atl_fail(&err, ATL_E_CANCELLED, NULL,

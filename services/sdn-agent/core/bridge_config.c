@@ -1,5 +1,4 @@
 /* Parses bridge settings, guest ports and leases, and generates nftables and dnsmasq texts; see plan.h. */
-#include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,14 +6,14 @@
 #include "core/plan.h"
 #include "core/zones/network.h"
 #include "pure/array.h"
+#include "pure/big_endian.h"
 
-static uint32_t ipv4_number(const struct sdn_address *address)
+static uint32_t ipv4_number(const struct atl_cidr *address)
 {
-    return (uint32_t)address->bytes[0] << 24 | (uint32_t)address->bytes[1] << 16 |
-           (uint32_t)address->bytes[2] << 8 | address->bytes[3];
+    return (uint32_t)atl_big_endian_get(atl_cidr_bytes(address), 4);
 }
 
-static uint32_t mask_of(const struct sdn_address *address)
+static uint32_t mask_of(const struct atl_cidr *address)
 {
     return address->prefix == 0 ? 0 : UINT32_MAX << (32 - address->prefix);
 }
@@ -25,10 +24,10 @@ static const char *format_ipv4(uint32_t address, struct atl_arena *arena)
                             address & 255);
 }
 
-static const struct sdn_address *first_ipv4(const struct sdn_bridge_config *bridge_config)
+static const struct atl_cidr *first_ipv4(const struct sdn_bridge_config *bridge_config)
 {
     for (size_t i = 0; i < bridge_config->address_count; i++) {
-        if (bridge_config->addresses[i].family == SDN_INET)
+        if (bridge_config->addresses[i].family == ATL_IPV4)
             return &bridge_config->addresses[i];
     }
     return NULL;
@@ -46,7 +45,7 @@ static void warn_about_option(struct sdn_bridge_configs *bridge_configs, const s
 static void read_address(const struct sdn_option *option, const char *netmask,
                          struct sdn_bridge_config *bridge_config, struct sdn_bridge_configs *bridge_configs)
 {
-    struct sdn_address address;
+    struct atl_cidr address;
     if (sdn_address_parse(option->value, netmask, &address, NULL) != ATL_OK) {
         warn_about_option(bridge_configs, option, "is not used, because its netmask is invalid");
         return;
@@ -76,7 +75,7 @@ static void read_addresses(const struct sdn_iface *iface, struct sdn_bridge_conf
     }
 }
 
-static bool range_ok(const struct sdn_bridge_config *bridge_config, const struct sdn_address *own)
+static bool range_ok(const struct sdn_bridge_config *bridge_config, const struct atl_cidr *own)
 {
     uint32_t net = ipv4_number(own) & mask_of(own);
     uint32_t last = net | ~mask_of(own);
@@ -91,7 +90,7 @@ static void read_dhcp(const struct sdn_iface *iface, struct atl_arena *arena,
 {
     const char *range = sdn_iface_get(iface, "atoll-dhcp-range");
     const char *lease = sdn_iface_get(iface, "atoll-dhcp-lease");
-    const struct sdn_address *own = first_ipv4(bridge_config);
+    const struct atl_cidr *own = first_ipv4(bridge_config);
     if (range == NULL)
         return;
     size_t length = strcspn(range, " -");
@@ -100,7 +99,7 @@ static void read_dhcp(const struct sdn_iface *iface, struct atl_arena *arena,
     bool good = own != NULL && strpbrk(last, " \t,/") == NULL && strchr(first, '/') == NULL &&
                 sdn_address_parse(first, NULL, &bridge_config->dhcp_first, NULL) == ATL_OK &&
                 sdn_address_parse(last, NULL, &bridge_config->dhcp_last, NULL) == ATL_OK &&
-                bridge_config->dhcp_first.family == SDN_INET && bridge_config->dhcp_last.family == SDN_INET &&
+                bridge_config->dhcp_first.family == ATL_IPV4 && bridge_config->dhcp_last.family == ATL_IPV4 &&
                 range_ok(bridge_config, own);
     if (!good) {
         warn_about_option(
@@ -189,7 +188,7 @@ const char *sdn_private_bridges(const struct sdn_bridge_configs *bridge_configs,
     return list;
 }
 
-const struct sdn_address *sdn_nat_network(const struct sdn_bridge_config *bridge_config)
+const struct atl_cidr *sdn_nat_network(const struct sdn_bridge_config *bridge_config)
 {
     return bridge_config->nat ? first_ipv4(bridge_config) : NULL;
 }
@@ -199,7 +198,7 @@ const char *sdn_nat_text(const struct sdn_bridge_configs *bridge_configs, struct
     const char *rules = "";
     for (size_t i = 0; i < bridge_configs->count; i++) {
         const struct sdn_bridge_config *bridge_config = &bridge_configs->items[i];
-        const struct sdn_address *own = sdn_nat_network(bridge_config);
+        const struct atl_cidr *own = sdn_nat_network(bridge_config);
         if (own == NULL)
             continue;
         const char *net = format_ipv4(ipv4_number(own) & mask_of(own), arena);
@@ -222,7 +221,7 @@ const char *sdn_nat_text(const struct sdn_bridge_configs *bridge_configs, struct
 const char *sdn_dhcp_text(const struct sdn_bridge_config *bridge_config, int link,
                           const struct sdn_dhcp_paths *paths, struct atl_arena *arena)
 {
-    const struct sdn_address *own = first_ipv4(bridge_config);
+    const struct atl_cidr *own = first_ipv4(bridge_config);
     atl_assert(own != NULL);
     return atl_arena_format(arena,
                             "# made by atoll-sdn-agent for bridge %s, link %d, version 2\n"
@@ -250,9 +249,9 @@ static bool parse_lease(const char *line, struct sdn_lease *ret_lease)
 {
     struct sdn_lease lease = {0};
     long long expires = 0;
-    uint8_t bytes[4];
     if (sscanf(line, "%18lld %17s %15s %63s", &expires, lease.mac, lease.address, lease.hostname) != 4 ||
-        strlen(lease.mac) != 17 || inet_pton(AF_INET, lease.address, bytes) != 1 || expires < 0)
+        strlen(lease.mac) != 17 || strchr(lease.address, ':') != NULL || !atl_ip_is_valid(lease.address) ||
+        expires < 0)
         return false;
     for (char *at = lease.mac; *at != '\0'; at++) {
         bool upper = *at >= 'A' && *at <= 'F';
@@ -274,11 +273,9 @@ static bool parse_lease(const char *line, struct sdn_lease *ret_lease)
 
 static int by_address(const void *a, const void *b)
 {
-    uint8_t left[4] = {0};
-    uint8_t right[4] = {0};
-    (void)inet_pton(AF_INET, ((const struct sdn_lease *)a)->address, left); /* checked by parse_lease() */
-    (void)inet_pton(AF_INET, ((const struct sdn_lease *)b)->address, right);
-    return memcmp(left, right, sizeof left);
+    const struct atl_cidr left = atl_cidr_of(((const struct sdn_lease *)a)->address);
+    const struct atl_cidr right = atl_cidr_of(((const struct sdn_lease *)b)->address);
+    return atl_cidr_order(&left, &right);
 }
 
 void sdn_leases_read(const char *text, size_t length, int64_t now, struct atl_arena *arena,

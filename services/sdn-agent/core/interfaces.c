@@ -1,7 +1,6 @@
 /* Reading /etc/network/interfaces; see interfaces.h. */
 #include "core/interfaces.h"
 
-#include <arpa/inet.h>
 #include <string.h>
 
 #include "core/option.h"
@@ -182,7 +181,7 @@ static void read_iface(struct reader *reader, char *rest, const char *line)
     reader->stanza = &grown[iface->stanza_count++];
     reader->option_capacity = 0;
     *reader->stanza = (struct sdn_stanza){
-        .family = strcmp(family, "inet6") == 0 ? SDN_INET6 : SDN_INET,
+        .family = strcmp(family, "inet6") == 0 ? ATL_IPV6 : ATL_IPV4,
         .file = reader->file->warnings.file,
         .method = bare ? "manual" : read_method(reader, rest),
         .comments = "",
@@ -386,7 +385,7 @@ const char *sdn_iface_get(const struct sdn_iface *iface, const char *key)
     return option != NULL ? option->value : NULL;
 }
 
-const struct sdn_stanza *sdn_iface_stanza(const struct sdn_iface *iface, enum sdn_family family)
+const struct sdn_stanza *sdn_iface_stanza(const struct sdn_iface *iface, enum atl_ip_family family)
 {
     for (size_t i = 0; i < iface->stanza_count; i++) {
         if (iface->stanzas[i].family == family)
@@ -395,47 +394,11 @@ const struct sdn_stanza *sdn_iface_stanza(const struct sdn_iface *iface, enum sd
     return NULL;
 }
 
-/* "24" or "255.255.255.0"; -1: neither. */
-static int prefix_of(const char *text, enum sdn_family family)
-{
-    uint8_t mask[4];
-    int bits = 0;
-    if (strchr(text, '.') != NULL && family == SDN_INET && inet_pton(AF_INET, text, mask) == 1) {
-        uint32_t value = (uint32_t)mask[0] << 24 | (uint32_t)mask[1] << 16 | (uint32_t)mask[2] << 8 | mask[3];
-        while (bits < 32 && (value & 0x80000000U >> bits) != 0)
-            bits++;
-        return bits == 32 || value << bits == 0 ? bits : -1;
-    }
-    for (const char *at = text; *at != '\0'; at++) {
-        if (*at < '0' || *at > '9' || bits > 128)
-            return -1;
-        bits = bits * 10 + (*at - '0');
-    }
-    return *text != '\0' && bits <= (family == SDN_INET ? 32 : 128) ? bits : -1;
-}
-
-enum atl_code sdn_address_parse(const char *address, const char *netmask, struct sdn_address *ret_address,
+enum atl_code sdn_address_parse(const char *address, const char *netmask, struct atl_cidr *ret_address,
                                 struct atl_error *err)
 {
-    struct sdn_address out = {.family = strchr(address, ':') != NULL ? SDN_INET6 : SDN_INET};
-    char host[64];
-    size_t length = strcspn(address, "/");
-    const char *mask = address[length] == '/' ? address + length + 1 : netmask;
-    int prefix = out.family == SDN_INET ? 32 : 128;
-    if (mask != NULL)
-        prefix = prefix_of(mask, out.family);
-    bool fits = length < sizeof host;
-    if (fits) {
-        memcpy(host, address, length);
-        host[length] = '\0';
-    }
-    int domain = out.family == SDN_INET ? AF_INET : AF_INET6;
-    if (!fits || prefix < 0 || inet_pton(domain, host, out.bytes) != 1)
+    if (!atl_cidr_from_text(address, netmask, ret_address))
         return atl_fail(err, ATL_E_INVALID, "address",
                         "'%s' is not an address with a prefix, such as 10.0.0.1/24", address);
-    out.prefix = (uint8_t)prefix;
-    const char *text = inet_ntop(domain, out.bytes, out.text, sizeof out.text);
-    atl_assert(text != NULL);
-    *ret_address = out;
     return ATL_OK;
 }

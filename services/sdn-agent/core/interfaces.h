@@ -10,6 +10,7 @@
 
 #include "pure/arena.h"
 #include "pure/error.h"
+#include "pure/ip.h"
 #include "pure/warnings.h"
 
 enum {
@@ -18,8 +19,6 @@ enum {
     SDN_IFACES_MAX = 1024,
     SDN_OPTIONS_MAX = 512, /* per stanza */
 };
-
-enum sdn_family { SDN_INET, SDN_INET6, SDN_FAMILIES };
 
 struct sdn_option {
     const char *key;   /* lower case; "bridge-ports" and "bridge_ports" are the same to sdn_stanza_get() */
@@ -32,7 +31,7 @@ struct sdn_option {
 
 /* One `iface NAME FAMILY METHOD` with its lines. An interface may have several of one family. */
 struct sdn_stanza {
-    enum sdn_family family;
+    enum atl_ip_family family;
     const char *file;
     const char *method; /* "static", "dhcp", "manual", "auto", "loopback" */
     struct sdn_option *options;
@@ -83,7 +82,7 @@ const struct sdn_option *sdn_iface_option(const struct sdn_iface *iface, const c
 const char *sdn_iface_get(const struct sdn_iface *iface, const char *key);
 
 /* First stanza of that family, or NULL. */
-const struct sdn_stanza *sdn_iface_stanza(const struct sdn_iface *iface, enum sdn_family family);
+const struct sdn_stanza *sdn_iface_stanza(const struct sdn_iface *iface, enum atl_ip_family family);
 
 /* True for 1..15 printable ASCII characters without spaces, '/', shell characters or a leading '.'. */
 bool sdn_name_ok(const char *name, size_t length);
@@ -98,13 +97,8 @@ bool sdn_word_is_yes(const char *word);
  * "10.0.0.1/24", or an address and a netmask ("255.255.255.0" or "24"; NULL: /32 or /128).
  * Errors: ATL_E_INVALID.
  */
-struct sdn_address {
-    enum sdn_family family;
-    uint8_t bytes[16]; /* network order; IPv4 uses the first 4 */
-    uint8_t prefix;    /* bits */
-    char text[46];     /* without the prefix */
-};
+/* Like atl_cidr_from_text(). Fails with ATL_E_INVALID, and names the parameter "address". */
 ATL_MUST_CHECK enum atl_code sdn_address_parse(const char *address, const char *netmask,
-                                               struct sdn_address *ret_address, struct atl_error *err);
+                                               struct atl_cidr *ret_address, struct atl_error *err);
 
 #endif

@@ -215,15 +215,15 @@ static bool is_flag(const char *value)
            strcmp(value, "false") == 0 || strcmp(value, "0") == 0;
 }
 
-static bool is_valid(const char *value, enum kind kind, enum sdn_family family)
+static bool is_valid(const char *value, enum kind kind, enum atl_ip_family family)
 {
-    struct sdn_address address;
+    struct atl_cidr address;
     size_t digits = strspn(value, "0123456789");
     if (kind == ADDRESS || kind == GATEWAY)
         return sdn_address_parse(value, NULL, &address, NULL) == ATL_OK &&
                (kind == ADDRESS || strchr(value, '/') == NULL);
     if (kind == NETMASK)
-        return sdn_address_parse(family == SDN_INET ? "0.0.0.0" : "::", value, &address, NULL) == ATL_OK;
+        return sdn_address_parse(family == ATL_IPV4 ? "0.0.0.0" : "::", value, &address, NULL) == ATL_OK;
     if (kind == NUMBER)
         return digits > 0 && digits < 10 && value[digits] == '\0';
     return kind == FLAG ? is_flag(value) : kind == LIST || value[0] != '\0';

@@ -52,13 +52,12 @@ static bool is_own_bridge(const struct sdn_state *state, const char *name)
     return false;
 }
 
-static bool has_address(const struct sdn_state *state, int link, const struct sdn_address *desired)
+static bool has_address(const struct sdn_state *state, int link, const struct atl_cidr *desired)
 {
-    size_t size = desired->family == SDN_INET ? 4 : 16;
     for (size_t i = 0; i < state->address_count; i++) {
-        const struct sdn_address *address = &state->addresses[i];
-        if (state->address_links[i] == link && address->family == desired->family &&
-            address->prefix == desired->prefix && memcmp(address->bytes, desired->bytes, size) == 0)
+        const struct atl_cidr *address = &state->addresses[i];
+        if (state->address_links[i] == link && address->prefix == desired->prefix &&
+            atl_cidr_order(address, desired) == 0)
             return true;
     }
     return false;

@@ -21,15 +21,15 @@ enum { SDN_BRIDGE_CONFIGS_MAX = 64, SDN_ADDRESSES_MAX = 8, SDN_STEPS_MAX = 1024 
 /* A bridge that the file describes. */
 struct sdn_bridge_config {
     char name[SDN_NAME_MAX];
-    struct sdn_address addresses[SDN_ADDRESSES_MAX];
+    struct atl_cidr addresses[SDN_ADDRESSES_MAX];
     size_t address_count;
     uint32_t mtu;    /* 0: the kernel's default */
     bool may_create; /* Atoll creates the bridge if it is missing */
     bool is_private; /* it leads only to guests: it has neither a port nor a router */
     bool nat;
     bool dhcp;
-    struct sdn_address dhcp_first;
-    struct sdn_address dhcp_last;
+    struct atl_cidr dhcp_first;
+    struct atl_cidr dhcp_last;
     uint32_t lease_seconds;
 };
 
@@ -52,8 +52,8 @@ struct sdn_dhcp_state {
 /* The current network state. */
 struct sdn_state {
     struct sdn_links links;
-    struct sdn_address *addresses; /* addresses of all links */
-    int *address_links;            /* link index of each address */
+    struct atl_cidr *addresses; /* addresses of all links */
+    int *address_links;         /* link index of each address */
     size_t address_count;
     bool forwarding;  /* net.ipv4.ip_forward */
     const char *nat;  /* text of the loaded table; NULL: missing, or modified by another program */
@@ -78,10 +78,10 @@ enum sdn_step_kind {
 
 struct sdn_step {
     enum sdn_step_kind kind;
-    const char *name;                  /* link or bridge */
-    const struct sdn_address *address; /* SDN_ADD_ADDRESS */
-    uint32_t mtu;                      /* SDN_CREATE_BRIDGE */
-    const char *text;                  /* SDN_LOAD_NAT: table; SDN_START_DHCP: configuration */
+    const char *name;               /* link or bridge */
+    const struct atl_cidr *address; /* SDN_ADD_ADDRESS */
+    uint32_t mtu;                   /* SDN_CREATE_BRIDGE */
+    const char *text;               /* SDN_LOAD_NAT: table; SDN_START_DHCP: configuration */
 };
 
 struct sdn_plan {
@@ -109,7 +109,7 @@ const char *sdn_step_describe(const struct sdn_step *step, struct atl_arena *are
 /* Returns the nftables text of the NAT table, or NULL if no bridge uses NAT. */
 const char *sdn_nat_text(const struct sdn_bridge_configs *bridge_configs, struct atl_arena *arena);
 /* Returns the address of the bridge whose network the node translates, or NULL. */
-const struct sdn_address *sdn_nat_network(const struct sdn_bridge_config *bridge_config);
+const struct atl_cidr *sdn_nat_network(const struct sdn_bridge_config *bridge_config);
 /* Lists the private bridges as the elements of a set of nftables. No NAT applies on the way to them. */
 const char *sdn_private_bridges(const struct sdn_bridge_configs *bridge_configs, struct atl_arena *arena);
 

@@ -91,9 +91,9 @@ const char *sdn_show_type(const char *name, const struct sdn_iface *iface, const
 static void show_addresses(Atoll__Network__V1__Interface *out, const struct sdn_stanza *stanza,
                            struct atl_arena *arena)
 {
-    struct sdn_address address;
+    struct atl_cidr address;
     const char *text = sdn_stanza_get(stanza, "address");
-    bool six = stanza->family == SDN_INET6;
+    bool six = stanza->family == ATL_IPV6;
     char *gateway = atl_arena_copy_text(arena, sdn_stanza_get(stanza, "gateway"));
     if (six)
         out->gateway6 = gateway;
@@ -124,7 +124,7 @@ static void show_options(Atoll__Network__V1__Interface *out, const struct sdn_st
             lines[count++] = atl_arena_format(arena, "%s%s%s", option->key,
                                               option->value[0] != '\0' ? " " : "", option->value);
     }
-    if (stanza->family == SDN_INET6) {
+    if (stanza->family == ATL_IPV6) {
         out->options6 = lines;
         out->n_options6 = count;
     } else {
@@ -134,10 +134,10 @@ static void show_options(Atoll__Network__V1__Interface *out, const struct sdn_st
 }
 
 static void show_family(Atoll__Network__V1__Interface *out, const struct sdn_iface *iface,
-                        enum sdn_family family, struct atl_arena *arena)
+                        enum atl_ip_family family, struct atl_arena *arena)
 {
     const struct sdn_stanza *stanza = sdn_iface_stanza(iface, family);
-    bool six = family == SDN_INET6;
+    bool six = family == ATL_IPV6;
     char *method = atl_arena_copy_text(arena, stanza != NULL ? stanza->method : "manual");
     if (six)
         out->method6 = method;
@@ -255,8 +255,8 @@ static Atoll__Network__V1__Interface *show_interface(const char *name, const str
     out->has_active = out->active = link != NULL && link->up;
     if (iface != NULL && iface->described) {
         out->has_autostart = out->autostart = iface->autostart;
-        show_family(out, iface, SDN_INET, arena);
-        show_family(out, iface, SDN_INET6, arena);
+        show_family(out, iface, ATL_IPV4, arena);
+        show_family(out, iface, ATL_IPV6, arena);
         show_others(out, iface, arena);
         show_port(out, iface, arena);
     } else {

@@ -210,7 +210,7 @@ static bool has_end(const struct nf_conntrack *entry, const struct sdn_conntrack
 {
     static const enum nf_conntrack_attr senders[2][2] = {{ATTR_ORIG_IPV4_SRC, ATTR_REPL_IPV4_SRC},
                                                          {ATTR_ORIG_IPV6_SRC, ATTR_REPL_IPV6_SRC}};
-    const bool is_ipv6 = end->address.family == SDN_INET6;
+    const bool is_ipv6 = end->address.family == ATL_IPV6;
     if (end->address.text[0] == '\0') {
         const struct nfct_bitmask *label = nfct_get_attr(entry, ATTR_CONNLABELS);
         return label != NULL && has_owner(label, &end->owner);
@@ -219,7 +219,7 @@ static bool has_end(const struct nf_conntrack *entry, const struct sdn_conntrack
         return false;
     for (size_t i = 0; i < 2; i++) {
         const void *bytes = nfct_get_attr(entry, senders[is_ipv6][i]);
-        if (bytes != NULL && memcmp(bytes, end->address.bytes,
+        if (bytes != NULL && memcmp(bytes, is_ipv6 ? end->address.ip.bytes : atl_cidr_bytes(&end->address),
                                     is_ipv6 ? sizeof(struct in6_addr) : sizeof(struct in_addr)) == 0)
             return true;
     }

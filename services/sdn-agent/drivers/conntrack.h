@@ -28,7 +28,7 @@ ATL_MUST_CHECK enum atl_code sdn_conntrack_add(const struct sdn_conntrack_guest 
                                                uint32_t *ret_refused, struct atl_error *err);
 /* One end of connections. */
 struct sdn_conntrack_end {
-    struct sdn_address address; /* an empty text: `owner` names the end */
+    struct atl_cidr address; /* an empty text: `owner` names the end */
     struct sdn_fw_owner owner;
     uint16_t zone; /* of the address */
 };

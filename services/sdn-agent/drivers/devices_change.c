@@ -25,9 +25,9 @@ static struct ifinfomsg *begin_link(struct sdn_devices *devices, uint16_t flags,
     return info;
 }
 
-static void put_address(struct nlmsghdr *header, uint16_t type, const struct sdn_address *address)
+static void put_address(struct nlmsghdr *header, uint16_t type, const struct atl_cidr *address)
 {
-    mnl_attr_put(header, type, address->family == SDN_INET ? 4 : 16, address->bytes);
+    mnl_attr_put(header, type, atl_cidr_size(address), atl_cidr_bytes(address));
 }
 
 static int put_link_index(struct nlmsghdr *header, uint16_t type, const char *name)
@@ -55,7 +55,7 @@ static void put_kind_data(struct nlmsghdr *header, const struct sdn_device *devi
         mnl_attr_put_u16(header, IFLA_VXLAN_PORT, htons(device->port));
         mnl_attr_put_u8(header, IFLA_VXLAN_LEARNING, device->learns_remotes);
         if (device->local.text[0] != '\0')
-            put_address(header, device->local.family == SDN_INET ? IFLA_VXLAN_LOCAL : IFLA_VXLAN_LOCAL6,
+            put_address(header, device->local.family == ATL_IPV4 ? IFLA_VXLAN_LOCAL : IFLA_VXLAN_LOCAL6,
                         &device->local);
     } else if (device->kind == SDN_KIND_VLAN) {
         mnl_attr_put_u16(header, IFLA_VLAN_ID, (uint16_t)device->id);
@@ -205,19 +205,19 @@ static int set_vrf_default(struct sdn_devices *devices, const struct sdn_device 
 static int change_address(struct sdn_devices *devices, const struct sdn_device_address *own, bool adds)
 {
     struct nlmsghdr *header = sdn_devices_header(devices);
-    const struct sdn_address *address = &own->address;
+    const struct atl_cidr *address = &own->address;
     struct ifaddrmsg *info =
         sdn_devices_begin(devices, adds ? RTM_NEWADDR : RTM_DELADDR,
                           adds ? NLM_F_ACK | NLM_F_CREATE | NLM_F_EXCL : NLM_F_ACK, sizeof *info);
-    *info = (struct ifaddrmsg){.ifa_family = address->family == SDN_INET ? AF_INET : AF_INET6,
+    *info = (struct ifaddrmsg){.ifa_family = address->family == ATL_IPV4 ? AF_INET : AF_INET6,
                                .ifa_prefixlen = address->prefix,
-                               .ifa_flags = address->family == SDN_INET ? 0 : IFA_F_NODAD,
+                               .ifa_flags = address->family == ATL_IPV4 ? 0 : IFA_F_NODAD,
                                .ifa_index = if_nametoindex(own->link)};
     put_address(header, IFA_LOCAL, address);
     put_address(header, IFA_ADDRESS, address);
     mnl_attr_put_u8(header, IFA_PROTO, SDN_ADDRESS_PROTOCOL);
-    if (adds && address->family == SDN_INET && address->prefix < 31) {
-        const struct sdn_address broadcast = sdn_network_last(address, 0);
+    if (adds && address->family == ATL_IPV4 && address->prefix < 31) {
+        const struct atl_cidr broadcast = atl_cidr_last(address, 0);
         put_address(header, IFA_BROADCAST, &broadcast);
     }
     const int error = sdn_devices_send(devices, NULL, NULL);

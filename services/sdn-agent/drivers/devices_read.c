@@ -61,15 +61,10 @@ static uint32_t number_of(const struct nlattr *attr)
     return mnl_attr_get_payload_len(attr) == 2 ? mnl_attr_get_u16(attr) : mnl_attr_get_u32(attr);
 }
 
-static struct sdn_address address_of(const struct nlattr *attr)
+static struct atl_cidr address_of(const struct nlattr *attr)
 {
-    const size_t size = attr != NULL ? mnl_attr_get_payload_len(attr) : 0;
-    struct sdn_address address = {.family = size == 16 ? SDN_INET6 : SDN_INET, .prefix = (uint8_t)(8 * size)};
-    if (size != 4 && size != 16)
-        return (struct sdn_address){0};
-    memcpy(address.bytes, mnl_attr_get_payload(attr), size);
-    (void)inet_ntop(size == 16 ? AF_INET6 : AF_INET, address.bytes, address.text, sizeof address.text);
-    return address;
+    return attr != NULL ? atl_cidr_from_bytes(mnl_attr_get_payload(attr), mnl_attr_get_payload_len(attr))
+                        : (struct atl_cidr){0};
 }
 
 static enum sdn_device_kind kind_of(const struct nlattr *attr)

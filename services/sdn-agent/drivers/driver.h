@@ -17,7 +17,7 @@ struct sdn_driver {
     enum atl_code (*create_bridge)(void *self, const char *name, uint32_t mtu, const uint8_t *mac,
                                    int *ret_index, struct atl_error *err);
     enum atl_code (*remove_link)(void *self, const char *name, struct atl_error *err);
-    enum atl_code (*add_address)(void *self, const char *name, const struct sdn_address *address,
+    enum atl_code (*add_address)(void *self, const char *name, const struct atl_cidr *address,
                                  struct atl_error *err);
     enum atl_code (*set_up)(void *self, const char *name, bool up, struct atl_error *err);
     enum atl_code (*attach)(void *self, const char *name, const char *bridge, struct atl_error *err);

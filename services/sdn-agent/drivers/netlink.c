@@ -143,16 +143,16 @@ static int parse_address(const struct nlmsghdr *header, void *user)
     struct sdn_state *state = collect->state;
     const struct ifaddrmsg *info = mnl_nlmsg_get_payload(header);
     const struct nlattr *found = NULL;
-    struct sdn_address address = {.prefix = info->ifa_prefixlen};
     bool four = info->ifa_family == AF_INET;
     if (header->nlmsg_type != RTM_NEWADDR || (!four && info->ifa_family != AF_INET6))
         return MNL_CB_OK;
-    address.family = four ? SDN_INET : SDN_INET6;
     (void)mnl_attr_parse(header, sizeof *info, address_attr, &found); /* `found` is checked below */
     size_t size = four ? 4 : 16;
     if (found == NULL || mnl_attr_get_payload_len(found) != size)
         return MNL_CB_OK;
-    memcpy(address.bytes, mnl_attr_get_payload(found), size);
+
+    struct atl_cidr address = atl_cidr_from_bytes(mnl_attr_get_payload(found), size);
+    address.prefix = info->ifa_prefixlen;
     state->addresses = atl_arena_grow(collect->arena, state->addresses, state->address_count,
                                       &collect->address_capacity, sizeof address);
     state->address_links = atl_arena_grow(collect->arena, state->address_links, state->address_count,
@@ -311,11 +311,11 @@ static enum atl_code remove_link(void *self, const char *name, struct atl_error 
     return ATL_OK;
 }
 
-static enum atl_code add_address(void *self, const char *name, const struct sdn_address *address,
+static enum atl_code add_address(void *self, const char *name, const struct atl_cidr *address,
                                  struct atl_error *err)
 {
     char buffer[SDN_REQUEST_MAX];
-    bool four = address->family == SDN_INET;
+    bool four = address->family == ATL_IPV4;
     struct nlmsghdr *header = mnl_nlmsg_put_header(buffer);
     header->nlmsg_type = RTM_NEWADDR;
     header->nlmsg_flags = NLM_F_REQUEST | NLM_F_ACK | NLM_F_CREATE | NLM_F_EXCL;
@@ -323,12 +323,12 @@ static enum atl_code add_address(void *self, const char *name, const struct sdn_
     info->ifa_family = four ? AF_INET : AF_INET6;
     info->ifa_prefixlen = address->prefix;
     info->ifa_index = if_nametoindex(name);
-    mnl_attr_put(header, IFA_LOCAL, four ? 4 : 16, address->bytes);
-    mnl_attr_put(header, IFA_ADDRESS, four ? 4 : 16, address->bytes);
+    mnl_attr_put(header, IFA_LOCAL, atl_cidr_size(address), atl_cidr_bytes(address));
+    mnl_attr_put(header, IFA_ADDRESS, atl_cidr_size(address), atl_cidr_bytes(address));
     if (four && address->prefix < 31) {
         uint32_t mask = address->prefix == 0 ? 0 : UINT32_MAX << (32 - address->prefix);
         uint32_t own = 0;
-        memcpy(&own, address->bytes, sizeof own);
+        memcpy(&own, atl_cidr_bytes(address), sizeof own);
         uint32_t broadcast = own | htonl(~mask);
         mnl_attr_put(header, IFA_BROADCAST, sizeof broadcast, &broadcast);
     }

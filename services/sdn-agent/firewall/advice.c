@@ -13,7 +13,7 @@ const char *sdn_fw_dhcp_advice(struct sdn *sdn, const struct sdn_fw_guest *guest
     if (!port->has_firewall || sdn_fw_is_on(rules, "dhcp") ||
         strcmp(sdn_fw_option(rules, "policy_in"), "ACCEPT") == 0)
         return NULL;
-    const bool asks = port->address[SDN_INET] != NULL && strcmp(port->address[SDN_INET], "dhcp") == 0;
+    const bool asks = port->address[ATL_IPV4] != NULL && strcmp(port->address[ATL_IPV4], "dhcp") == 0;
     const bool is_offered =
         sdn_fw_member_read(atl_tree_cache_plain(guest->file), (int)port->nic, arena).addresses == NULL &&
         sdn_fw_assigned(sdn, port, arena) != NULL;

@@ -10,14 +10,14 @@
 /* On a plain bridge, only the node's own network there tells the address of a guest from that of any host. */
 static bool is_neighbour(const char *site, const struct sdn_fw_holding *holding, struct atl_arena *arena)
 {
-    const struct sdn_address address = sdn_address_of(holding->address);
+    const struct atl_cidr address = atl_cidr_of(holding->address);
     const struct atl_list cidrs = sdn_fw_site_values(site, "address", holding->bridge, arena);
     bool is_inside = false;
     for (size_t i = 0; i < cidrs.count; i++) {
-        const struct sdn_address own = sdn_address_of(cidrs.items[i]);
-        if (sdn_address_order(&own, &address) == 0)
+        const struct atl_cidr own = atl_cidr_of(cidrs.items[i]);
+        if (atl_cidr_order(&own, &address) == 0)
             return false;
-        is_inside |= sdn_network_contains(&own, &address);
+        is_inside |= atl_cidr_contains(&own, &address);
     }
     return is_inside;
 }
@@ -36,7 +36,7 @@ static void end_connections(const struct sdn_firewall *firewall, const struct sd
         struct sdn_port port = {.has_firewall = true};
         (void)atl_copy(port.mac, sizeof port.mac, holding->mac);
         ends[count] = (struct sdn_conntrack_end){
-            .address = sdn_address_of(holding->address),
+            .address = atl_cidr_of(holding->address),
             .zone = vnet != NULL && !sdn_fw_has_gateway(zones, vnet) ? sdn_fw_zone_number(vnet->id) : 0};
         if (holding->address[0] == '\0')
             count += sdn_fw_owner_of(&port, &ends[count].owner);

@@ -1,5 +1,4 @@
 /* The node's addresses, and the settings of the kernel that the rules depend on. */
-#include <arpa/inet.h>
 #include <net/if.h>
 #include <string.h>
 #include <unistd.h>
@@ -26,9 +25,7 @@ static struct sdn_state read_addresses(const struct sdn *sdn, struct atl_arena *
     if (sdn_linux_read_addresses(sdn->host, arena, &state, NULL) != ATL_OK)
         return (struct sdn_state){0};
     for (size_t i = 0; i < state.address_count; i++) {
-        struct sdn_address *address = &state.addresses[i];
-        (void)inet_ntop(address->family == SDN_INET ? AF_INET : AF_INET6, address->bytes, address->text,
-                        sizeof address->text);
+        const struct atl_cidr *address = &state.addresses[i];
         if (atl_text_begins(address->text, "fe80:") || atl_text_begins(address->text, "127.") ||
             strcmp(address->text, "::1") == 0)
             continue;
@@ -41,10 +38,10 @@ static struct sdn_state read_addresses(const struct sdn *sdn, struct atl_arena *
 
 static const char *find_link(const struct sdn_state *state, const char *text, struct atl_arena *arena)
 {
-    const struct sdn_address wanted = sdn_address_of(text);
+    const struct atl_cidr wanted = atl_cidr_of(text);
     char name[IF_NAMESIZE];
     for (size_t i = 0; i < state->address_count && wanted.text[0] != '\0'; i++)
-        if (sdn_address_order(&state->addresses[i], &wanted) == 0 &&
+        if (atl_cidr_order(&state->addresses[i], &wanted) == 0 &&
             if_indextoname((unsigned int)state->address_links[i], name) != NULL)
             return atl_arena_strdup(arena, name);
     return NULL;
@@ -98,7 +95,7 @@ const char *sdn_fw_local_networks(const struct sdn *sdn, struct atl_arena *arena
         char name[IF_NAMESIZE];
         if (links.length == 0 || (if_indextoname((unsigned int)state.address_links[i], name) != NULL &&
                                   sdn_list_has(links.data, name)))
-            atl_buf_printf(&networks, " %s", sdn_address_cidr(&state.addresses[i], &scratch));
+            atl_buf_printf(&networks, " %s", atl_cidr_to_text(&state.addresses[i], &scratch));
     }
     return atl_arena_strdup(arena, networks.length > 0 ? networks.data : "");
 }
@@ -119,7 +116,7 @@ const char *sdn_fw_site(const struct sdn_firewall *firewall, struct atl_arena *a
         char name[IF_NAMESIZE];
         if (if_indextoname((unsigned int)state.address_links[i], name) != NULL &&
             sdn_config_vnet(zones, name) == NULL)
-            atl_buf_printf(&words, " address=%s=%s", name, sdn_address_cidr(&state.addresses[i], &scratch));
+            atl_buf_printf(&words, " address=%s=%s", name, atl_cidr_to_text(&state.addresses[i], &scratch));
     }
     list_default_links(&links);
     for (const char *const *link = sdn_list_split(links.data, &scratch); *link != NULL; link++)

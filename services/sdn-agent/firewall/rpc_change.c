@@ -109,18 +109,18 @@ static enum atl_code check_lockout(struct sdn_firewall *firewall, const struct s
 
     const char *client = sdn_fw_trim(opened, guard->client_address);
     const char *server = sdn_fw_trim(opened, guard->server_address);
-    struct sdn_fw_range source;
-    struct sdn_fw_range dest;
+    struct atl_ip_range source;
+    struct atl_ip_range dest;
     if (client == NULL || server == NULL || strcmp(client, server) == 0 || atl_text_begins(client, "127."))
         return ATL_OK;
-    const struct sdn_address first =
-        sdn_address_of(sdn_list_split(opened->context.world->local_networks, arena)[0]);
+    const struct atl_cidr first =
+        atl_cidr_of(sdn_list_split(opened->context.world->local_networks, arena)[0]);
     const char *link = sdn_fw_link_of(sdn, server, arena);
     if (link == NULL) {
         server = first.text;
         link = sdn_fw_link_of(sdn, server, arena);
     }
-    if (!sdn_fw_range_read(client, &source) || !sdn_fw_range_read(server, &dest))
+    if (!atl_ip_range_from_text(client, &source) || !atl_ip_range_from_text(server, &dest))
         return ATL_OK;
     const struct sdn_fw_packet packet = {.iface = link,
                                          .source = source.first,

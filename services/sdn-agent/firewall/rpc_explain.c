@@ -84,10 +84,10 @@ static const char *translate_end(const struct query *query, const char *text)
 static enum atl_code find_end(const struct query *query, const char *text, struct sdn_fw_end *end,
                               struct atl_error *err)
 {
-    struct sdn_fw_range range;
+    struct atl_ip_range range;
     text = is_node(query, text) ? text : translate_end(query, text);
     *end = (struct sdn_fw_end){.label = text, .addresses = text};
-    if (strchr(text, '/') == NULL && sdn_fw_range_read(text, &range))
+    if (strchr(text, '/') == NULL && atl_ip_range_from_text(text, &range))
         return ATL_OK;
     if (is_node(query, text)) {
         place_on_node(query, text, end);

@@ -49,14 +49,14 @@ static void describe_address(const struct sdn_fw_request *opened, const struct s
                              struct row *row)
 {
     struct atl_arena *arena = opened->context.arena;
-    struct sdn_fw_range range;
-    const bool is_plain = entry->value != NULL && sdn_fw_range_read(entry->value, &range);
+    struct atl_ip_range range;
+    const bool is_plain = entry->value != NULL && atl_ip_range_from_text(entry->value, &range);
     put(row, "cidr", entry->value ?: "");
     if (opened->params->subject == SDN_FW_OF_ALIAS) {
         put(row, "name", entry->name);
         put(row, "fault", fault_to_text(entry->fault, arena));
         if (is_plain)
-            put(row, "ipversion", range.family == SDN_INET ? "4" : "6");
+            put(row, "ipversion", range.family == ATL_IPV4 ? "4" : "6");
         return;
     }
     put(row, "nomatch", entry->is_off ? "1" : NULL);

@@ -181,7 +181,7 @@ static enum atl_code check_networks(struct sdn *sdn, const Atoll__Network__V1__S
         return ATL_OK;
     const char *const values[] = {settings->cidr, settings->cidr6, settings->address, settings->address6};
     for (size_t i = 0; i < ATL_COUNT(values); i++) {
-        const struct sdn_address network = sdn_address_of(values[i]);
+        const struct atl_cidr network = atl_cidr_of(values[i]);
         const char *subnet = network.text[0] != '\0'
                                  ? sdn_network_routed_twin(sdn_zones_running(sdn), sdn->node, &network)
                                  : NULL;

@@ -19,9 +19,9 @@ static const char *find_taken_address(struct sdn *sdn, const struct sdn_port *po
         sdn_fw_guest_find(sdn, atl_arena_format(arena, "%" PRIu32, port->vmid), arena);
     if (guest.file != NULL)
         sdn_guest_nics_read(guest.file->path, atl_tree_cache_plain(guest.file), arena, &nics);
-    for (size_t i = 0; i < nics.count * SDN_FAMILIES; i++) {
-        const struct sdn_guest_nic *nic = &nics.items[i / SDN_FAMILIES];
-        const struct sdn_address address = sdn_address_of(nic->ip[i % SDN_FAMILIES]);
+    for (size_t i = 0; i < nics.count * ATL_IP_FAMILIES; i++) {
+        const struct sdn_guest_nic *nic = &nics.items[i / ATL_IP_FAMILIES];
+        const struct atl_cidr address = atl_cidr_of(nic->ip[i % ATL_IP_FAMILIES]);
         if (nic->index == port->nic && !nic->is_pending && address.text[0] != '\0' &&
             sdn_static_standing_of(config, sdn_addresses_reservations(sdn->addresses), nic, &address) ==
                 SDN_STATIC_TAKEN)

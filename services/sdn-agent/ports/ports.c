@@ -69,8 +69,7 @@ struct sdn_port_facts sdn_port_facts_read(const struct sdn_port_keeper *keeper, 
 
 static void begin_own_job(struct sdn_port_keeper *keeper, enum sdn_port_job job, struct sdn_port port)
 {
-    port.trunks = port.address[SDN_INET] = port.address[SDN_INET6] =
-        NULL; /* the job may outlive the record */
+    port.trunks = port.address[ATL_IPV4] = port.address[ATL_IPV6] = NULL; /* the job may outlive the record */
     sdn_port_op_begin(keeper, job, &(const struct sdn_ports){.ports = &port, .count = 1}, NULL);
 }
 

@@ -106,7 +106,7 @@ static void test_the_innermost_entry_of_a_set_decides(void **state)
             random = random * 1103515245U + 12345U;
             const uint32_t bits = (random >> 8) % 6;
             const uint32_t first = (random >> 16) % 32 >> bits << bits;
-            const struct sdn_fw_range range = {
+            const struct atl_ip_range range = {
                 .first = first, .last = first + (1U << bits) - 1, .is_excluded = random >> 31};
             const int rank = 2 * (5 - (int)bits) + 1 + range.is_excluded;
             sdn_fw_ranges_add(&ranges, &range, &arena);
@@ -122,9 +122,9 @@ static void test_the_innermost_entry_of_a_set_decides(void **state)
 static enum sdn_fw_verdict decide(const struct sdn_fw_chain *chain, const char *iface, const char *source,
                                   uint16_t port)
 {
-    struct sdn_fw_range from;
-    struct sdn_fw_range to;
-    assert_true(sdn_fw_range_read(source, &from) && sdn_fw_range_read("10.0.0.2", &to));
+    struct atl_ip_range from;
+    struct atl_ip_range to;
+    assert_true(atl_ip_range_from_text(source, &from) && atl_ip_range_from_text("10.0.0.2", &to));
     const struct sdn_fw_packet packet = {
         .iface = iface, .source = from.first, .dest = to.first, .protocol = SDN_FW_TCP, .dport = port};
     return sdn_fw_chain_decide(chain, &packet)->verdict;

@@ -127,7 +127,7 @@ static void addresses_take_a_prefix_or_a_netmask(void **state)
         {"host", NULL, NULL, 0},
     };
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
-        struct sdn_address address;
+        struct atl_cidr address;
         enum atl_code code = sdn_address_parse(cases[i].address, cases[i].netmask, &address, NULL);
         if (cases[i].text == NULL) {
             assert_int_equal(code, ATL_E_INVALID);

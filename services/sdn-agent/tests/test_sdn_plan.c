@@ -19,7 +19,7 @@ struct bench {
     struct sdn_file file;
     struct sdn_bridge_configs bridge_configs;
     struct sdn_link links[8];
-    struct sdn_address address;
+    struct atl_cidr address;
     int address_link;
     struct sdn_dhcp_state dhcp;
     const char *own_bridges[2];

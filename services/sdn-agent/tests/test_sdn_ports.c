@@ -202,7 +202,7 @@ static void ports_are_read_from_the_current_settings_and_from_records(void **sta
     assert_int_equal(ports.count, 2);
     assert_string_equal(ports.ports[0].mac, "BC:24:11:00:00:0A");
     assert_string_equal(ports.ports[0].hostname, "web");
-    assert_string_equal(ports.ports[0].address[SDN_INET], "10.0.0.5/24");
+    assert_string_equal(ports.ports[0].address[ATL_IPV4], "10.0.0.5/24");
     const struct sdn_port_record record = {.port = ports.ports[1], .index = 8, .attachment = SDN_ON_FILTER};
     const char *written = sdn_port_record_to_text(&record, &bench->arena);
     assert_string_equal(written,

@@ -56,16 +56,15 @@ static struct sdn_network make_kernel(struct atl_arena *arena)
         device->is_up = true;
     }
     sdn_network_add_address(
-        &kernel, &(const struct sdn_device_address){.link = "eth0", .address = sdn_address_of("10.0.0.1/24")},
+        &kernel, &(const struct sdn_device_address){.link = "eth0", .address = atl_cidr_of("10.0.0.1/24")},
         arena);
     sdn_network_add_address(
-        &kernel,
-        &(const struct sdn_device_address){.link = "vmbr1.9", .address = sdn_address_of("10.9.0.1/24")},
+        &kernel, &(const struct sdn_device_address){.link = "vmbr1.9", .address = atl_cidr_of("10.9.0.1/24")},
         arena);
     kernel.route_count = 2;
     kernel.routes = atl_arena_array(arena, struct sdn_route, kernel.route_count);
-    kernel.routes[0].router = sdn_address_of("192.0.2.1");
-    kernel.routes[1].network = sdn_address_of("172.30.0.0/16");
+    kernel.routes[0].router = atl_cidr_of("192.0.2.1");
+    kernel.routes[1].network = atl_cidr_of("172.30.0.0/16");
     sdn_network_index(&kernel, arena);
     return kernel;
 }

@@ -1,6 +1,6 @@
 /* Applies, discards and locks the pending changes; creates and removes private networks. */
-#include <arpa/inet.h>
 #include <ifaddrs.h>
+#include <netinet/in.h>
 #include <string.h>
 
 #include "atoll/sdn/v1/sdn.msg.h"
@@ -153,10 +153,10 @@ static enum atl_code make_unlock(struct atl_request *request, const ProtobufCMes
     return params->force ? ATL_OK : sdn_files_check_lock(op->zones, params->lock_token, txn, err);
 }
 
-static void add_taken(struct sdn_private_edit *edit, size_t *capacity, struct sdn_address address)
+static void add_taken(struct sdn_private_edit *edit, size_t *capacity, struct atl_cidr address)
 {
-    struct sdn_address *taken = atl_arena_grow(edit->arena, (void *)(uintptr_t)edit->taken, edit->taken_count,
-                                               capacity, sizeof address);
+    struct atl_cidr *taken = atl_arena_grow(edit->arena, (void *)(uintptr_t)edit->taken, edit->taken_count,
+                                            capacity, sizeof address);
     taken[edit->taken_count++] = address;
     edit->taken = taken;
 }
@@ -168,8 +168,8 @@ static void read_taken(const struct sdn *sdn, struct sdn_private_edit *edit)
     struct ifaddrs *list = NULL;
     size_t capacity = 0;
     for (size_t i = 0; i < atl_directory_count(directory); i++)
-        if (sdn_address_of(atl_directory_at(directory, i)->address).text[0] != '\0')
-            add_taken(edit, &capacity, sdn_address_of(atl_directory_at(directory, i)->address));
+        if (atl_cidr_of(atl_directory_at(directory, i)->address).text[0] != '\0')
+            add_taken(edit, &capacity, atl_cidr_of(atl_directory_at(directory, i)->address));
     if (getifaddrs(&list) < 0)
         return;
     for (const struct ifaddrs *at = list; at != NULL; at = at->ifa_next) {
@@ -177,8 +177,7 @@ static void read_taken(const struct sdn *sdn, struct sdn_private_edit *edit)
             continue;
         const struct sockaddr_in *own = (const void *)at->ifa_addr;
         const struct sockaddr_in *mask = (const void *)at->ifa_netmask;
-        char text[INET_ADDRSTRLEN];
-        struct sdn_address address = sdn_address_of(inet_ntop(AF_INET, &own->sin_addr, text, sizeof text));
+        struct atl_cidr address = atl_cidr_from_bytes(&own->sin_addr, sizeof own->sin_addr);
         address.prefix = (uint8_t)__builtin_popcount(mask->sin_addr.s_addr);
         add_taken(edit, &capacity, address);
     }
@@ -199,7 +198,7 @@ static enum atl_code edit_network(struct atl_request *request, const ProtobufCMe
     read_taken(sdn, edit);
     ATL_TRY(sdn_check_vnet_name(sdn, request, params->name, "name", err));
     ATL_TRY(sdn_private_create(edit, params, err));
-    const struct sdn_address network = sdn_address_of(params->cidr);
+    const struct atl_cidr network = atl_cidr_of(params->cidr);
     return sdn_check_gateway(sdn, edit->configs[0], sdn_subnet_id(params->name, &network, edit->arena),
                              "cidr", err);
 }

@@ -56,7 +56,7 @@ struct sdn_route sdn_probe_default_route(struct atl_arena *arena)
 static bool is_own_address(const char *text, struct atl_arena *arena)
 {
     struct sdn_state *state = NULL;
-    struct sdn_address address;
+    struct atl_cidr address;
     return sdn_address_parse(text, NULL, &address, NULL) == ATL_OK &&
            sdn_probe_state(arena, &state, NULL) == ATL_OK && sdn_state_has_address(state, 0, &address);
 }
@@ -72,15 +72,15 @@ static struct sdn_route find_route(const struct sdn_baseline *baseline, struct a
 /* An empty datagram makes the kernel look for the neighbour. */
 static void provoke_lookup(const char *hop, const char *device)
 {
-    struct sdn_address address;
+    struct atl_cidr address;
     if (sdn_address_parse(hop, NULL, &address, NULL) != ATL_OK)
         return;
     struct sockaddr_in four = {.sin_family = AF_INET, .sin_port = htons(DISCARD_PORT)};
     struct sockaddr_in6 six = {
         .sin6_family = AF_INET6, .sin6_port = htons(DISCARD_PORT), .sin6_scope_id = if_nametoindex(device)};
-    memcpy(&four.sin_addr, address.bytes, sizeof four.sin_addr);
-    memcpy(&six.sin6_addr, address.bytes, sizeof six.sin6_addr);
-    const bool is_six = address.family == SDN_INET6;
+    memcpy(&four.sin_addr, atl_cidr_bytes(&address), sizeof four.sin_addr);
+    memcpy(&six.sin6_addr, address.ip.bytes, sizeof six.sin6_addr);
+    const bool is_six = address.family == ATL_IPV6;
     ATL_CLOSE_AT_EXIT int fd =
         socket(is_six ? AF_INET6 : AF_INET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, device, (socklen_t)strlen(device)) == 0)

@@ -16,23 +16,23 @@ bool sdn_dnsmasq_is_of_vnet(const char *conf)
 
 static void write_ipv4(const struct sdn_subnet *subnet, size_t tag, struct atl_buf *out)
 {
-    struct sdn_address ones = sdn_address_of("255.255.255.255");
+    struct atl_cidr ones = atl_cidr_of("255.255.255.255");
     ones.prefix = subnet->network.prefix;
-    const struct sdn_address mask = sdn_network_first(&ones, 0);
-    const struct sdn_address name_server = sdn_address_of(subnet->settings->dhcp_dns_server);
+    const struct atl_cidr mask = atl_cidr_first(&ones, 0);
+    const struct atl_cidr name_server = atl_cidr_of(subnet->settings->dhcp_dns_server);
     atl_buf_printf(out, "dhcp-range=set:s%zu,%s,static,%s,%d\ndhcp-option=tag:s%zu,option:router,%s\n", tag,
                    subnet->network.text, mask.text, SDN_LEASE_SECONDS, tag, subnet->settings->gateway);
-    if (name_server.text[0] != '\0' && name_server.family == SDN_INET)
+    if (name_server.text[0] != '\0' && name_server.family == ATL_IPV4)
         atl_buf_printf(out, "dhcp-option=tag:s%zu,option:dns-server,%s\n", tag, name_server.text);
 }
 
 static void write_ipv6(const struct sdn_subnet *subnet, size_t tag, struct atl_buf *out)
 {
-    const struct sdn_address name_server = sdn_address_of(subnet->settings->dhcp_dns_server);
+    const struct atl_cidr name_server = atl_cidr_of(subnet->settings->dhcp_dns_server);
     const bool is_stateless = subnet->settings->n_dhcp_range == 0 && subnet->network.prefix == SLAAC_PREFIX;
     atl_buf_printf(out, "enable-ra\ndhcp-range=set:s%zu,%s,%s,%u,%d\n", tag, subnet->network.text,
                    is_stateless ? "ra-stateless" : "static", subnet->network.prefix, SDN_LEASE_SECONDS);
-    if (name_server.text[0] != '\0' && name_server.family == SDN_INET6)
+    if (name_server.text[0] != '\0' && name_server.family == ATL_IPV6)
         atl_buf_printf(out, "dhcp-option=tag:s%zu,option6:dns-server,[%s]\n", tag, name_server.text);
 }
 
@@ -47,11 +47,11 @@ const char *sdn_dnsmasq_conf(const struct sdn_dnsmasq *dnsmasq, struct atl_arena
             continue;
         const char *domain = sdn_subnet_domain(&subnet, arena);
         is_needed =
-            is_needed || subnet.network.family == SDN_INET6 ||
+            is_needed || subnet.network.family == ATL_IPV6 ||
             sdn_reservations_within(dnsmasq->reservations, subnet.zone->id, &subnet.network).count > 0;
-        (subnet.network.family == SDN_INET ? write_ipv4 : write_ipv6)(&subnet, ranges.length, &ranges);
+        (subnet.network.family == ATL_IPV4 ? write_ipv4 : write_ipv6)(&subnet, ranges.length, &ranges);
         if (domain != NULL)
-            atl_buf_printf(&ranges, "domain=%s,%s\n", domain, sdn_address_cidr(&subnet.network, arena));
+            atl_buf_printf(&ranges, "domain=%s,%s\n", domain, atl_cidr_to_text(&subnet.network, arena));
     }
     if (!is_needed)
         return NULL;
@@ -70,7 +70,7 @@ const char *sdn_dnsmasq_conf(const struct sdn_dnsmasq *dnsmasq, struct atl_arena
 static void write_host(const struct sdn_reservation *own, struct atl_buf *ethers, struct atl_buf *names)
 {
     if (own->mac[0] != '\0')
-        atl_buf_printf(ethers, own->address.family == SDN_INET ? "%s,%s\n" : "%s,[%s]\n", own->mac,
+        atl_buf_printf(ethers, own->address.family == ATL_IPV4 ? "%s,%s\n" : "%s,[%s]\n", own->mac,
                        own->address.text);
     if (own->hostname[0] != '\0')
         atl_buf_printf(names, "%s %s %s\n", own->address.text, own->name, own->hostname);

@@ -4,7 +4,7 @@
 #include <string.h>
 
 static enum atl_code find_subnet(const struct sdn_config *config, const struct sdn_address_edit *edit,
-                                 const struct sdn_address *address, struct sdn_subnet *ret_subnet,
+                                 const struct atl_cidr *address, struct sdn_subnet *ret_subnet,
                                  struct atl_error *err)
 {
     const Atoll__Sdn__V1__Vnet *vnet = sdn_config_vnet(config, edit->vnet);
@@ -98,7 +98,7 @@ static struct sdn_address_change leave_address(const struct sdn_address_facts *f
 enum atl_code sdn_addresses_edit(const struct sdn_address_facts *facts, struct sdn_address_edit *edit,
                                  struct atl_arena *arena, struct atl_error *err)
 {
-    const struct sdn_address address = sdn_address_of(edit->ip);
+    const struct atl_cidr address = atl_cidr_of(edit->ip);
     struct sdn_reservation *own = atl_arena_new(arena, struct sdn_reservation);
     struct sdn_subnet subnet = {0};
     uint8_t mac[SDN_MAC_BYTES];

@@ -6,9 +6,9 @@
 void sdn_ipam_add_used(const struct sdn_ipam_subnet *subnet, const char *address,
                        struct sdn_reservations *used)
 {
-    const struct sdn_address parsed = sdn_address_of(address);
+    const struct atl_cidr parsed = atl_cidr_of(address);
     const struct sdn_reservation entry = sdn_reservation_of(subnet->zone, &parsed);
-    if (parsed.text[0] != '\0' && sdn_network_contains(&subnet->network, &parsed))
+    if (parsed.text[0] != '\0' && atl_cidr_contains(&subnet->network, &parsed))
         sdn_reservations_add(used, &entry, subnet->api->arena);
 }
 
@@ -20,7 +20,7 @@ static const struct sdn_ipam_driver *driver_of(const struct sdn_api *api)
 static struct sdn_ipam_subnet subnet_of(const struct sdn_api *api, const struct sdn_reservation *reservation)
 {
     return (struct sdn_ipam_subnet){
-        .api = api, .zone = reservation->zone, .network = sdn_network_first(&reservation->address, 0)};
+        .api = api, .zone = reservation->zone, .network = atl_cidr_first(&reservation->address, 0)};
 }
 
 static const char *description_of(const struct sdn_reservation *reservation, struct atl_arena *arena)
@@ -34,7 +34,7 @@ static enum atl_code provide_subnet(struct sdn_ipam_subnet *subnet, const char *
 {
     const struct sdn_ipam_driver *driver = driver_of(subnet->api);
     struct sdn_ipam_entry entry = {
-        .address = sdn_address_of(gateway), .hostname = "", .mac = "", .is_gateway = true};
+        .address = atl_cidr_of(gateway), .hostname = "", .mac = "", .is_gateway = true};
     ATL_TRY(driver->find_subnet(subnet, err));
     if (subnet->id == 0)
         ATL_TRY(driver->add_subnet(subnet, err));

@@ -7,13 +7,13 @@
 struct sdn_ipam_subnet {
     const struct sdn_api *api;
     const char *zone;
-    struct sdn_address network;
+    struct atl_cidr network;
     int64_t id; /* 0: the server lacks it */
 };
 
 struct sdn_ipam_entry {
     int64_t id; /* 0: the server lacks it */
-    struct sdn_address address;
+    struct atl_cidr address;
     const char *description;
     const char *hostname;
     const char *mac;

@@ -22,7 +22,7 @@ static enum atl_code find_subnet(struct sdn_ipam_subnet *subnet, struct atl_erro
     json_object *results = NULL;
     const enum atl_code code =
         search(subnet->api,
-               atl_arena_format(arena, "prefixes/?prefix=%s", sdn_address_cidr(&subnet->network, arena)),
+               atl_arena_format(arena, "prefixes/?prefix=%s", atl_cidr_to_text(&subnet->network, arena)),
                &answer, &results, err);
     subnet->id = atl_json_number(atl_json_at(results, 0), "id");
     return code;
@@ -33,7 +33,7 @@ static enum atl_code add_subnet(struct sdn_ipam_subnet *subnet, struct atl_error
     ATL_JSON_AT_EXIT json_object *answer = NULL;
     struct atl_arena *arena = subnet->api->arena;
     const char *body =
-        atl_arena_format(arena, "{\"prefix\":\"%s\"}", sdn_address_cidr(&subnet->network, arena));
+        atl_arena_format(arena, "{\"prefix\":\"%s\"}", atl_cidr_to_text(&subnet->network, arena));
     const enum atl_code code =
         sdn_api_call(subnet->api, (struct sdn_api_request){"POST", "ipam/prefixes/", body}, &answer, err);
     subnet->id = atl_json_number(atl_json_get(answer, "body"), "id");
@@ -87,7 +87,7 @@ static enum atl_code list_entries(const struct sdn_ipam_subnet *subnet, struct s
         ATL_JSON_AT_EXIT json_object *answer = NULL;
         json_object *results = NULL;
         const char *query = atl_arena_format(arena, "ip-addresses/?parent=%s&limit=%d&offset=%zu",
-                                             sdn_address_cidr(&subnet->network, arena), PAGE_SIZE, offset);
+                                             atl_cidr_to_text(&subnet->network, arena), PAGE_SIZE, offset);
         const enum atl_code code = search(subnet->api, query, &answer, &results, err);
         for (size_t i = 0; i < atl_json_length(results) && i < PAGE_SIZE; i++, offset++)
             sdn_ipam_add_used(subnet, atl_json_text(atl_json_at(results, i), "address"), used);

@@ -28,7 +28,7 @@ static enum atl_code find_subnet(struct sdn_ipam_subnet *subnet, struct atl_erro
 {
     ATL_JSON_AT_EXIT json_object *answer = NULL;
     struct atl_arena *arena = subnet->api->arena;
-    const char *path = atl_arena_format(arena, "subnets/cidr/%s/", sdn_address_cidr(&subnet->network, arena));
+    const char *path = atl_arena_format(arena, "subnets/cidr/%s/", atl_cidr_to_text(&subnet->network, arena));
     const enum atl_code code = call(subnet->api, (struct sdn_api_request){"GET", path, NULL}, &answer, err);
     subnet->id = atl_json_number(atl_json_find(data_of(answer), "sectionId",
                                                atl_arena_format(arena, "%" PRIu32, subnet->api->section)),

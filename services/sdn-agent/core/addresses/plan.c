@@ -125,17 +125,17 @@ static bool is_of_other_guest(const struct planner *planner, const struct sdn_re
     return own->vmid != vmid && find_guest(planner->facts, own->vmid) != NULL;
 }
 
-static bool is_claimed(const struct planner *planner, const char *zone, const struct sdn_address *address)
+static bool is_claimed(const struct planner *planner, const char *zone, const struct atl_cidr *address)
 {
     for (size_t i = 0; i < planner->claim_count; i++)
-        if (sdn_address_order(&planner->claims[i]->address, address) == 0 &&
+        if (atl_cidr_order(&planner->claims[i]->address, address) == 0 &&
             !differs(planner->claims[i]->zone, zone))
             return true;
     return false;
 }
 
 static void claim_address(struct planner *planner, const struct sdn_guest_nic *nic,
-                          const struct sdn_subnet *subnet, const struct sdn_address *address)
+                          const struct sdn_subnet *subnet, const struct atl_cidr *address)
 {
     struct sdn_reservation *own = atl_arena_new(planner->arena, struct sdn_reservation);
     *own = sdn_reservation_of(subnet->zone->id, address);
@@ -158,7 +158,7 @@ static const char *find_ipam_fault(const struct planner *planner, const struct s
 
 /* Returns why the address cannot be reserved, or NULL. */
 static const char *plan_static(struct planner *planner, const struct sdn_guest_nic *nic,
-                               const struct sdn_address *address)
+                               const struct atl_cidr *address)
 {
     const struct sdn_address_facts *facts = planner->facts;
     struct sdn_subnet subnet;
@@ -185,48 +185,45 @@ static const char *plan_static(struct planner *planner, const struct sdn_guest_n
     return NULL;
 }
 
-/* Returns false after the last address of its family. It leaves the text alone. */
-static bool increase_address(struct sdn_address *address)
+/* Moves to the following address. Returns false after the last one of its family. */
+static bool increase_address(struct atl_cidr *address)
 {
-    for (size_t i = address->family == SDN_INET ? 4 : 16; i > 0; i--)
-        if (++address->bytes[i - 1] != 0)
-            return true;
-    return false;
+    const struct atl_cidr before = *address;
+    *address = atl_cidr_next(&before);
+    return atl_cidr_order(&before, address) < 0;
 }
 
 static bool is_free(const struct planner *planner, const struct sdn_subnet *subnet,
-                    const struct sdn_address *address)
+                    const struct atl_cidr *address)
 {
     const char *zone = subnet->zone->id;
     if (sdn_reservations_find(planner->facts->reservations, zone, address) != NULL ||
         sdn_reservations_find(planner->facts->foreign, zone, address) != NULL ||
         is_claimed(planner, zone, address))
         return false;
-    const struct sdn_address name_server = sdn_address_of(subnet->settings->dhcp_dns_server);
+    const struct atl_cidr name_server = atl_cidr_of(subnet->settings->dhcp_dns_server);
     return sdn_subnet_address_fault(subnet, address) == NULL &&
-           (name_server.text[0] == '\0' || sdn_address_order(&name_server, address) != 0);
+           (name_server.text[0] == '\0' || atl_cidr_order(&name_server, address) != 0);
 }
 
 static bool claim_first_free(struct planner *planner, const struct sdn_guest_nic *nic,
                              const struct sdn_subnet *subnet)
 {
     for (size_t i = 0; i < subnet->settings->n_dhcp_range; i++) {
-        struct sdn_address address = sdn_address_of(subnet->settings->dhcp_range[i]->start_address);
-        const struct sdn_address last = sdn_address_of(subnet->settings->dhcp_range[i]->end_address);
+        struct atl_cidr address = atl_cidr_of(subnet->settings->dhcp_range[i]->start_address);
+        const struct atl_cidr last = atl_cidr_of(subnet->settings->dhcp_range[i]->end_address);
         do {
             if (is_free(planner, subnet, &address)) {
-                address =
-                    sdn_network_first(&address, 0); /* its prefix is complete, so this only sets the text */
                 claim_address(planner, nic, subnet, &address);
                 return true;
             }
-        } while (increase_address(&address) && sdn_address_order(&address, &last) <= 0);
+        } while (increase_address(&address) && atl_cidr_order(&address, &last) <= 0);
     }
     return false;
 }
 
 static bool has_claim(const struct planner *planner, const char *vnet, const char *mac,
-                      enum sdn_family family)
+                      enum atl_ip_family family)
 {
     for (size_t i = 0; i < planner->claim_count; i++) {
         const struct sdn_reservation *claim = planner->claims[i];
@@ -237,7 +234,7 @@ static bool has_claim(const struct planner *planner, const char *vnet, const cha
 }
 
 static void plan_new_address(struct planner *planner, const struct sdn_guest_nic *nic, const char *mac,
-                             enum sdn_family family)
+                             enum atl_ip_family family)
 {
     struct sdn_address_lack lack = {.nic = nic};
     struct sdn_subnet subnet;
@@ -253,14 +250,14 @@ static void plan_new_address(struct planner *planner, const struct sdn_guest_nic
             break;
         lack.fault =
             atl_arena_format(planner->arena, "vnet '%s' has no free IPv%d address; extend dhcp-range",
-                             nic->bridge, family == SDN_INET ? 4 : 6);
+                             nic->bridge, family == ATL_IPV4 ? 4 : 6);
     }
     if (is_needed)
         add_lack(planner, lack);
 }
 
 /* A guest with the MAC address of another guest shares its address, as DHCP cannot tell them apart. */
-static void plan_dynamic(struct planner *planner, const struct sdn_guest_nic *nic, enum sdn_family family)
+static void plan_dynamic(struct planner *planner, const struct sdn_guest_nic *nic, enum atl_ip_family family)
 {
     const char *mac = sdn_mac_to_text(nic->mac, planner->arena);
     const struct sdn_reservation *best = NULL;
@@ -284,10 +281,10 @@ static void plan_dynamic(struct planner *planner, const struct sdn_guest_nic *ni
 static void plan_nics(struct planner *planner, bool wants_static)
 {
     const struct sdn_guest_nics *nics = &planner->facts->nics;
-    for (size_t i = 0; i < nics->count * SDN_FAMILIES; i++) {
-        const struct sdn_guest_nic *nic = &nics->items[i / SDN_FAMILIES];
-        const enum sdn_family family = (enum sdn_family)(i % SDN_FAMILIES);
-        const struct sdn_address address = sdn_address_of(nic->ip[family]);
+    for (size_t i = 0; i < nics->count * ATL_IP_FAMILIES; i++) {
+        const struct sdn_guest_nic *nic = &nics->items[i / ATL_IP_FAMILIES];
+        const enum atl_ip_family family = (enum atl_ip_family)(i % ATL_IP_FAMILIES);
+        const struct atl_cidr address = atl_cidr_of(nic->ip[family]);
         if (!nic->has_mac || nic->is_template || (address.text[0] != '\0') != wants_static ||
             sdn_config_vnet(planner->facts->config, nic->bridge) == NULL)
             continue;
@@ -412,9 +409,9 @@ static bool shares_address(const struct planner *planner, const struct sdn_guest
 {
     if (!nic->has_mac || nic->is_template || nic->vmid == own->vmid || differs(nic->bridge, own->vnet))
         return false;
-    const struct sdn_address address = sdn_address_of(nic->ip[own->address.family]);
+    const struct atl_cidr address = atl_cidr_of(nic->ip[own->address.family]);
     if (address.text[0] != '\0')
-        return sdn_address_order(&address, &own->address) == 0;
+        return atl_cidr_order(&address, &own->address) == 0;
     return !differs(sdn_mac_to_text(nic->mac, planner->arena), own->mac) && is_only_address(planner, own);
 }
 

@@ -135,19 +135,19 @@ enum atl_code sdn_dns_put_name(const struct sdn_api *api, const struct sdn_reser
 {
     struct rrset own = {.api = api,
                         .name = atl_arena_format(api->arena, "%s.", reservation->name),
-                        .type = reservation->address.family == SDN_INET ? "A" : "AAAA",
+                        .type = reservation->address.family == ATL_IPV4 ? "A" : "AAAA",
                         .content = reservation->address.text,
                         .owner = owner_of(reservation, api->arena)};
     return put_into_zone(&own, atl_arena_format(api->arena, "%s.", reservation->domain), is_present, err);
 }
 
-static const char *reverse_name(const struct sdn_address *address, struct atl_arena *arena)
+static const char *reverse_name(const struct atl_cidr *address, struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf name = {0};
-    const uint8_t *bytes = address->bytes;
-    if (address->family == SDN_INET)
+    const uint8_t *bytes = atl_cidr_bytes(address);
+    if (address->family == ATL_IPV4)
         return atl_arena_format(arena, "%u.%u.%u.%u.in-addr.arpa.", bytes[3], bytes[2], bytes[1], bytes[0]);
-    for (size_t i = sizeof address->bytes; i > 0; i--)
+    for (size_t i = atl_cidr_size(address); i > 0; i--)
         atl_buf_printf(&name, "%x.%x.", bytes[i - 1] & 0xfU, (unsigned int)bytes[i - 1] >> 4);
     return atl_arena_format(arena, "%sip6.arpa.", name.data);
 }
@@ -161,7 +161,7 @@ enum atl_code sdn_dns_put_pointer(const struct sdn_api *api, const struct sdn_re
                         .content = atl_arena_format(api->arena, "%s.", reservation->name),
                         .owner = owner_of(reservation, api->arena)};
     const bool is_fixed =
-        reservation->address.family == SDN_INET6 && api->reverse_prefix != 0 && api->reverse_prefix < 128;
+        reservation->address.family == ATL_IPV6 && api->reverse_prefix != 0 && api->reverse_prefix < 128;
     return put_into_zone(&own, is_fixed ? own.name + (size_t)2 * (32 - api->reverse_prefix / 4) : NULL,
                          is_present, err);
 }

@@ -18,7 +18,7 @@ const char *sdn_reservation_state_to_text(enum sdn_reservation_state state)
     return state_texts[state];
 }
 
-struct sdn_reservation sdn_reservation_of(const char *zone, const struct sdn_address *address)
+struct sdn_reservation sdn_reservation_of(const char *zone, const struct atl_cidr *address)
 {
     return (struct sdn_reservation){.zone = zone,
                                     .vnet = "",
@@ -50,7 +50,7 @@ static bool read_details(const char *text, struct atl_arena *arena, struct sdn_r
         return false;
     const Atoll__Sdn__V1__Reservation *file = (const void *)message;
     if (file->vnet == NULL || file->ipam == NULL || file->node == NULL || file->state == NULL ||
-        file->prefix > (own->address.family == SDN_INET ? 32 : 128) ||
+        file->prefix > (own->address.family == ATL_IPV4 ? 32 : 128) ||
         (file->mac != NULL && !sdn_mac_from_text(file->mac, mac)))
         return false;
     while (own->state < SDN_RESERVATION_STATES && strcmp(state_texts[own->state], file->state) != 0)
@@ -75,7 +75,7 @@ bool sdn_reservation_read(const char *path, const char *text, struct atl_arena *
         return false;
     const char *zone = path + strlen(SDN_ADDRESSES_FOLDER);
     const char *slash = strchr(zone, '/');
-    const struct sdn_address address = sdn_address_of(slash != NULL ? slash + 1 : NULL);
+    const struct atl_cidr address = atl_cidr_of(slash != NULL ? slash + 1 : NULL);
     if (slash == NULL || address.text[0] == '\0' || strcmp(address.text, slash + 1) != 0)
         return false;
     struct sdn_reservation own =
@@ -144,10 +144,10 @@ void sdn_reservations_add(struct sdn_reservations *all, const struct sdn_reserva
 }
 
 static int compare_place(const struct sdn_reservation *reservation, const char *zone,
-                         const struct sdn_address *address)
+                         const struct atl_cidr *address)
 {
     const int order = strcmp(reservation->zone, zone);
-    return order != 0 ? order : sdn_address_order(&reservation->address, address);
+    return order != 0 ? order : atl_cidr_order(&reservation->address, address);
 }
 
 static int by_place(const void *a, const void *b)
@@ -177,7 +177,7 @@ void sdn_reservations_index(struct sdn_reservations *all, struct atl_arena *aren
 
 /* The position of the first reservation that is not smaller. */
 static size_t find_position(const struct sdn_reservations *all, const char *zone,
-                            const struct sdn_address *address)
+                            const struct atl_cidr *address)
 {
     size_t low = 0;
     for (size_t high = all->count; low < high;) {
@@ -191,16 +191,16 @@ static size_t find_position(const struct sdn_reservations *all, const char *zone
 }
 
 const struct sdn_reservation *sdn_reservations_find(const struct sdn_reservations *all, const char *zone,
-                                                    const struct sdn_address *address)
+                                                    const struct atl_cidr *address)
 {
     const size_t at = find_position(all, zone, address);
     return at < all->count && compare_place(&all->items[at], zone, address) == 0 ? &all->items[at] : NULL;
 }
 
 struct sdn_reservation_range sdn_reservations_within(const struct sdn_reservations *all, const char *zone,
-                                                     const struct sdn_address *network)
+                                                     const struct atl_cidr *network)
 {
-    const struct sdn_address last = sdn_network_last(network, 0);
+    const struct atl_cidr last = atl_cidr_last(network, 0);
     const size_t begin = find_position(all, zone, network);
     const size_t end = find_position(all, zone, &last) + (sdn_reservations_find(all, zone, &last) != NULL);
     return (struct sdn_reservation_range){.items = end > begin ? &all->items[begin] : NULL,

@@ -33,7 +33,7 @@ struct sdn_reservation {
     const char *name; /* with the domain */
     const char *dns;
     const char *reversedns;
-    struct sdn_address address;   /* with the prefix of its subnet */
+    struct atl_cidr address;      /* with the prefix of its subnet */
     struct atl_revision revision; /* of the file */
     int64_t held_until;           /* it is released, but a running guest may have a lease until then; or 0 */
     uint32_t vmid;
@@ -43,7 +43,7 @@ struct sdn_reservation {
 };
 
 /* Returns a reservation without details. */
-struct sdn_reservation sdn_reservation_of(const char *zone, const struct sdn_address *address);
+struct sdn_reservation sdn_reservation_of(const char *zone, const struct atl_cidr *address);
 /* Returns false if the path is not that of a reservation. */
 bool sdn_reservation_read(const char *path, const char *text, struct atl_arena *arena,
                           struct sdn_reservation *ret_reservation);
@@ -66,14 +66,14 @@ void sdn_reservations_add(struct sdn_reservations *all, const struct sdn_reserva
 /* Sorts by zone and address. The searches below need it. */
 void sdn_reservations_index(struct sdn_reservations *all, struct atl_arena *arena);
 const struct sdn_reservation *sdn_reservations_find(const struct sdn_reservations *all, const char *zone,
-                                                    const struct sdn_address *address);
+                                                    const struct atl_cidr *address);
 
 struct sdn_reservation_range {
     const struct sdn_reservation *items;
     size_t count;
 };
 struct sdn_reservation_range sdn_reservations_within(const struct sdn_reservations *all, const char *zone,
-                                                     const struct sdn_address *network);
+                                                     const struct atl_cidr *network);
 
 /* Walks the unreleased addresses of an interface. Start with *at = 0. Returns NULL at the end. */
 const struct sdn_reservation *sdn_reservations_next_of(const struct sdn_reservations *all, const char *vnet,

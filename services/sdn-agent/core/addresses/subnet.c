@@ -24,11 +24,11 @@ bool sdn_subnet_next(const struct sdn_config *config, const char *vnet, size_t *
     return false;
 }
 
-bool sdn_subnet_find(const struct sdn_config *config, const char *vnet, const struct sdn_address *address,
+bool sdn_subnet_find(const struct sdn_config *config, const char *vnet, const struct atl_cidr *address,
                      struct sdn_subnet *ret_subnet)
 {
     for (size_t at = 0; sdn_subnet_next(config, vnet, &at, ret_subnet);)
-        if (sdn_network_contains(&ret_subnet->network, address))
+        if (atl_cidr_contains(&ret_subnet->network, address))
             return true;
     return false;
 }
@@ -44,26 +44,26 @@ bool sdn_subnet_of(const struct sdn_config *config, const struct sdn_reservation
 bool sdn_subnet_has_dhcp(const struct sdn_subnet *subnet)
 {
     const bool is_too_wide =
-        subnet->network.family == SDN_INET6 && subnet->network.prefix < 64; /* for dnsmasq */
+        subnet->network.family == ATL_IPV6 && subnet->network.prefix < 64; /* for dnsmasq */
     return subnet->zone->settings->dhcp != NULL && subnet->settings->gateway != NULL && !is_too_wide;
 }
 
-static bool is_address(struct sdn_address one, const struct sdn_address *other)
+static bool is_address(struct atl_cidr one, const struct atl_cidr *other)
 {
-    return one.text[0] != '\0' && sdn_address_order(&one, other) == 0;
+    return one.text[0] != '\0' && atl_cidr_order(&one, other) == 0;
 }
 
-const char *sdn_subnet_address_fault(const struct sdn_subnet *subnet, const struct sdn_address *address)
+const char *sdn_subnet_address_fault(const struct sdn_subnet *subnet, const struct atl_cidr *address)
 {
-    const bool is_ipv4 = address->family == SDN_INET;
-    if (is_address(sdn_address_of(subnet->settings->gateway), address))
+    const bool is_ipv4 = address->family == ATL_IPV4;
+    if (is_address(atl_cidr_of(subnet->settings->gateway), address))
         return "is the gateway of its subnet";
     if (subnet->network.prefix >= (is_ipv4 ? 31 : 127))
         return NULL;
     if (is_address(subnet->network, address))
         return "is the address of the network";
-    return is_ipv4 && is_address(sdn_network_last(&subnet->network, 0), address) ? "is the broadcast address"
-                                                                                 : NULL;
+    return is_ipv4 && is_address(atl_cidr_last(&subnet->network, 0), address) ? "is the broadcast address"
+                                                                              : NULL;
 }
 
 static char *copy_lower(const char *text, size_t length, struct atl_arena *arena)

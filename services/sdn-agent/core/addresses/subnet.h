@@ -10,14 +10,14 @@ struct sdn_subnet {
     const Atoll__Sdn__V1__Zone *zone;
     const Atoll__Sdn__V1__SubnetSettings *settings;
     const char *vnet;
-    struct sdn_address network;
+    struct atl_cidr network;
 };
 
 /* Walks the subnets of a vnet. Start with *at = 0. Returns false at the end. */
 bool sdn_subnet_next(const struct sdn_config *config, const char *vnet, size_t *at,
                      struct sdn_subnet *ret_subnet);
 /* Finds the subnet of a vnet that contains the address. */
-bool sdn_subnet_find(const struct sdn_config *config, const char *vnet, const struct sdn_address *address,
+bool sdn_subnet_find(const struct sdn_config *config, const char *vnet, const struct atl_cidr *address,
                      struct sdn_subnet *ret_subnet);
 /* Finds the subnet for which the reservation was made. */
 bool sdn_subnet_of(const struct sdn_config *config, const struct sdn_reservation *reservation,
@@ -26,7 +26,7 @@ bool sdn_subnet_of(const struct sdn_config *config, const struct sdn_reservation
 /* True if the nodes answer DHCP in the subnet. */
 bool sdn_subnet_has_dhcp(const struct sdn_subnet *subnet);
 /* Returns why no guest can have the address, or NULL. */
-const char *sdn_subnet_address_fault(const struct sdn_subnet *subnet, const struct sdn_address *address);
+const char *sdn_subnet_address_fault(const struct sdn_subnet *subnet, const struct atl_cidr *address);
 /* Returns the domain of the subnet's guests, or NULL. */
 const char *sdn_subnet_domain(const struct sdn_subnet *subnet, struct atl_arena *arena);
 

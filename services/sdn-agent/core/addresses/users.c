@@ -19,21 +19,21 @@ static bool is_for_others(const struct sdn_reservation *own, const struct sdn_gu
 
 static enum sdn_static_standing standing_on_vnet(const struct sdn_config *config,
                                                  const Atoll__Sdn__V1__Vnet *vnet,
-                                                 const struct sdn_address *address)
+                                                 const struct atl_cidr *address)
 {
     const struct sdn_range subnets = sdn_config_subnets(config, vnet->zone);
     enum sdn_static_standing standing = SDN_STATIC_OWN;
     for (size_t i = 0; i < subnets.count; i++) {
         const Atoll__Sdn__V1__Subnet *subnet = (const void *)subnets.items[i]->message;
-        struct sdn_address network;
+        struct atl_cidr network;
         if (strcmp(subnet->vnet, vnet->id) != 0 || !sdn_subnet_network(subnet->id, &network))
             continue;
         standing = SDN_STATIC_OUTSIDE;
-        if (!sdn_network_contains(&network, address))
+        if (!atl_cidr_contains(&network, address))
             continue;
-        const struct sdn_address gateway = sdn_address_of(subnet->settings->gateway);
+        const struct atl_cidr gateway = atl_cidr_of(subnet->settings->gateway);
         /* In other zones, a guest may be the router. */
-        return gateway.text[0] != '\0' && sdn_address_order(&gateway, address) == 0 &&
+        return gateway.text[0] != '\0' && atl_cidr_order(&gateway, address) == 0 &&
                        sdn_zone_holds_gateways(sdn_config_zone(config, vnet->zone))
                    ? SDN_STATIC_TAKEN
                    : SDN_STATIC_OWN;
@@ -44,7 +44,7 @@ static enum sdn_static_standing standing_on_vnet(const struct sdn_config *config
 enum sdn_static_standing sdn_static_standing_of(const struct sdn_config *config,
                                                 const struct sdn_reservations *all,
                                                 const struct sdn_guest_nic *nic,
-                                                const struct sdn_address *address)
+                                                const struct atl_cidr *address)
 {
     const Atoll__Sdn__V1__Vnet *vnet = sdn_config_vnet(config, nic->bridge);
     if (vnet != NULL)
@@ -61,9 +61,9 @@ const char *sdn_static_own_addresses(const struct sdn_config *config, const stru
                                      const struct sdn_guest_nics *nics, struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf list = {0};
-    for (size_t i = 0; i < nics->count * SDN_FAMILIES; i++) {
-        const struct sdn_guest_nic *nic = &nics->items[i / SDN_FAMILIES];
-        const struct sdn_address address = sdn_address_of(nic->ip[i % SDN_FAMILIES]);
+    for (size_t i = 0; i < nics->count * ATL_IP_FAMILIES; i++) {
+        const struct sdn_guest_nic *nic = &nics->items[i / ATL_IP_FAMILIES];
+        const struct atl_cidr address = atl_cidr_of(nic->ip[i % ATL_IP_FAMILIES]);
         if (address.text[0] != '\0' && !nic->is_pending &&
             sdn_static_standing_of(config, all, nic, &address) == SDN_STATIC_OWN)
             atl_buf_printf(&list, "%s ", address.text);
@@ -72,7 +72,7 @@ const char *sdn_static_own_addresses(const struct sdn_config *config, const stru
 }
 
 const char *sdn_network_users(const struct sdn_reservations *all, const char *zone,
-                              const struct sdn_address *network, struct atl_arena *arena)
+                              const struct atl_cidr *network, struct atl_arena *arena)
 {
     const struct sdn_reservation_range range = sdn_reservations_within(all, zone, network);
     ATL_BUF_AT_EXIT struct atl_buf list = {0};
@@ -88,16 +88,16 @@ const char *sdn_network_users(const struct sdn_reservations *all, const char *zo
 }
 
 const char *sdn_network_routed_twin(const struct sdn_config *config, const char *node,
-                                    const struct sdn_address *network)
+                                    const struct atl_cidr *network)
 {
     for (size_t i = 0; i < config->files[SDN_SUBNETS].count; i++) {
         const Atoll__Sdn__V1__Subnet *subnet = sdn_config_at(config, SDN_SUBNETS, i);
         const Atoll__Sdn__V1__Vnet *vnet = sdn_config_vnet(config, subnet->vnet);
         const Atoll__Sdn__V1__Zone *zone = vnet != NULL ? sdn_config_zone(config, vnet->zone) : NULL;
-        struct sdn_address other;
+        struct atl_cidr other;
         if (zone != NULL && sdn_zone_has_node(zone, node) && sdn_zone_holds_gateways(zone) &&
             !sdn_zone_has_vrf(config, zone) && subnet->settings->gateway != NULL &&
-            sdn_subnet_network(subnet->id, &other) && sdn_networks_overlap(network, &other))
+            sdn_subnet_network(subnet->id, &other) && atl_cidr_overlaps(network, &other))
             return subnet->id;
     }
     return NULL;

@@ -15,17 +15,17 @@ enum sdn_static_standing {
 enum sdn_static_standing sdn_static_standing_of(const struct sdn_config *config,
                                                 const struct sdn_reservations *all,
                                                 const struct sdn_guest_nic *nic,
-                                                const struct sdn_address *address);
+                                                const struct atl_cidr *address);
 /* Lists the static addresses that are the interfaces' own. Returns NULL if there are none. */
 const char *sdn_static_own_addresses(const struct sdn_config *config, const struct sdn_reservations *all,
                                      const struct sdn_guest_nics *nics, struct atl_arena *arena);
 
 /* Returns "guest 100 (10.0.0.5), guest 101 (10.0.0.6)", or NULL if no guest has an address there. */
 const char *sdn_network_users(const struct sdn_reservations *all, const char *zone,
-                              const struct sdn_address *network, struct atl_arena *arena);
+                              const struct atl_cidr *network, struct atl_arena *arena);
 
 /* Returns the subnet that the node routes and that overlaps this network of the host, or NULL. */
 const char *sdn_network_routed_twin(const struct sdn_config *config, const char *node,
-                                    const struct sdn_address *network);
+                                    const struct atl_cidr *network);
 
 #endif

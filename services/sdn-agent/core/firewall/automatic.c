@@ -9,7 +9,7 @@
 
 static void add_addresses(const char *value, struct atl_buf *list)
 {
-    struct sdn_fw_range range;
+    struct atl_ip_range range;
     for (const char *part = value; *part != '\0' && *part != '\n';
          part += strcspn(part, ",\n"), part += *part == ',') {
         const char *start =
@@ -17,7 +17,7 @@ static void add_addresses(const char *value, struct atl_buf *list)
         char address[64] = "";
         if (start != NULL && strcspn(start, "/,\n") < sizeof address)
             memcpy(address, start, strcspn(start, "/,\n"));
-        if (sdn_fw_range_read(address, &range))
+        if (atl_ip_range_from_text(address, &range))
             atl_buf_printf(list, "%s ", address);
     }
 }
@@ -106,9 +106,9 @@ static void add_subnet(const struct sdn_fw_context *context, const Atoll__Sdn__V
                        const char *kind, struct sdn_fw_set *set)
 {
     const Atoll__Sdn__V1__SubnetSettings *settings = subnet->settings;
-    struct sdn_address network;
+    struct atl_cidr network;
     if (sdn_list_has("all no-gateway", kind) && sdn_subnet_network(subnet->id, &network))
-        (void)sdn_fw_address_find(context, sdn_address_cidr(&network, set->arena), set, false);
+        (void)sdn_fw_address_find(context, atl_cidr_to_text(&network, set->arena), set, false);
     if (sdn_list_has("gateway no-gateway", kind) && settings->gateway != NULL)
         (void)sdn_fw_address_find(context, settings->gateway, set, kind[0] == 'n');
     for (size_t i = 0; i < settings->n_dhcp_range && strcmp(kind, "dhcp") == 0; i++)

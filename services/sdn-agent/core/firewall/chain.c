@@ -109,7 +109,7 @@ static struct sdn_fw_set *make_own_addresses(struct builder *builder, const stru
         atl_arena_format(arena, "%s/own%s", port->name, given != NULL && given->exceeds ? "/partial" : ""),
         arena);
     uint8_t mac[SDN_MAC_BYTES];
-    for (enum sdn_family family = 0; family < SDN_FAMILIES; family++) {
+    for (enum atl_ip_family family = 0; family < ATL_IP_FAMILIES; family++) {
         for (size_t i = 0; given != NULL && !given->exceeds && i < given->of[family].count; i++)
             sdn_fw_ranges_add(&set->of[family], &given->of[family].items[i], arena);
         sdn_fw_set_add_list(set, port->address[family], true);
@@ -140,7 +140,7 @@ static void add_ip_filter(struct builder *builder, const struct sdn_port *port)
     line.negates_source = true;
     add_line(builder, line);
     line.is_arp = true;
-    line.family = SDN_INET;
+    line.family = ATL_IPV4;
     line.special = "arp saddr ip != 0.0.0.0";
     add_line(builder, line);
 }

@@ -69,9 +69,9 @@ enum atl_code sdn_fw_request_section(const struct sdn_fw_request *request,
 
 static bool is_same_entry(const char *one, const char *other)
 {
-    struct sdn_fw_range left;
-    struct sdn_fw_range right;
-    if (!sdn_fw_range_read(one, &left) || !sdn_fw_range_read(other, &right))
+    struct atl_ip_range left;
+    struct atl_ip_range right;
+    if (!atl_ip_range_from_text(one, &left) || !atl_ip_range_from_text(other, &right))
         return strcasecmp(one, other) == 0;
     return left.family == right.family && left.first == right.first && left.last == right.last;
 }

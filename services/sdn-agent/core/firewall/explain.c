@@ -66,11 +66,11 @@ const char *sdn_fw_why_open(const struct sdn_fw_file *cluster, const struct sdn_
 /* --- the packet --- */
 
 static bool find_address(const char *list, int family, struct atl_arena *arena,
-                         struct sdn_fw_range *ret_range, char **ret_text)
+                         struct atl_ip_range *ret_range, char **ret_text)
 {
     for (const char *const *item = sdn_list_split(list, arena); *item != NULL; item++) {
         *ret_text = atl_arena_strndup(arena, *item, strcspn(*item, "/"));
-        if (sdn_fw_range_read(*ret_text, ret_range) && is_any_or(family, (int)ret_range->family))
+        if (atl_ip_range_from_text(*ret_text, ret_range) && is_any_or(family, (int)ret_range->family))
             return true;
     }
     return false;
@@ -82,22 +82,22 @@ static enum atl_code choose_addresses(const Atoll__Firewall__V1__ExplainRequest 
                                       struct atl_error *err)
 {
     const char *lists[] = {request->source ?: ends[0].addresses, request->dest ?: ends[1].addresses};
-    struct sdn_fw_range source;
-    struct sdn_fw_range dest;
+    struct atl_ip_range source;
+    struct atl_ip_range dest;
     for (int i = 0; i < 2; i++)
         if (!find_address(lists[i], SDN_FW_ANY, arena, &source, &answer->source))
             return atl_fail(err, ATL_E_INVALID, i == 0 ? "source" : "dest",
                             "the configuration has no address of %s; give it as '%s'", ends[i].label,
                             i == 0 ? "source" : "dest");
-    for (enum sdn_family family = packet->protocol == SDN_FW_ICMP6 ? SDN_INET6 : SDN_INET;
-         family < SDN_FAMILIES; family++) {
+    for (enum atl_ip_family family = packet->protocol == SDN_FW_ICMP6 ? ATL_IPV6 : ATL_IPV4;
+         family < ATL_IP_FAMILIES; family++) {
         if (!find_address(lists[0], (int)family, arena, &source, &answer->source) ||
             !find_address(lists[1], (int)family, arena, &dest, &answer->dest))
             continue;
         packet->family = family;
         packet->source = source.first;
         packet->dest = dest.first;
-        if (family == SDN_INET6 && packet->protocol == SDN_FW_ICMP)
+        if (family == ATL_IPV6 && packet->protocol == SDN_FW_ICMP)
             packet->protocol = SDN_FW_ICMP6;
         return ATL_OK;
     }
@@ -273,7 +273,7 @@ static void pass_rules_of_peer(struct way *way)
     if (from->is_suspended || sources == NULL ||
         !sdn_fw_ranges_have(&sources->of[way->packet.family], way->packet.source))
         return;
-    const struct sdn_address dest = sdn_address_of(way->answer->dest);
+    const struct atl_cidr dest = atl_cidr_of(way->answer->dest);
     for (const struct sdn_fw_peer *peer = world->read_peers(world->user, world->node, way->arena);
          peer->name != NULL; peer++) {
         const struct atl_list targets = sdn_fw_nat_targets(world, peer, way->arena);
@@ -290,7 +290,7 @@ static void pass_nat(struct way *way)
 {
     const struct sdn_fw_end *from = &way->ends[0];
     const struct sdn_fw_end *to = &way->ends[1];
-    struct sdn_fw_range range;
+    struct atl_ip_range range;
     const bool is_for_own_node = from->guest != NULL && to->guest == NULL && to->node_name != NULL &&
                                  strcmp(from->node_name, to->node_name) == 0;
     if (from->guest == NULL || is_for_own_node)
@@ -298,7 +298,7 @@ static void pass_nat(struct way *way)
     pass_rules_of_peer(way);
     const char *address =
         sdn_fw_nat_translate(from->world, way->answer->source, way->answer->dest, way->arena);
-    if (address == NULL || !sdn_fw_range_read(address, &range))
+    if (address == NULL || !atl_ip_range_from_text(address, &range))
         return;
     add_step(way, atl_arena_format(way->arena, "node %s, NAT", from->node_name),
              atl_arena_format(way->arena, "the source becomes %s", address), NULL, &way->packet);

@@ -7,10 +7,10 @@
 
 struct sdn_fw_packet {
     const char *iface; /* of the node, or NULL */
-    sdn_fw_number source;
-    sdn_fw_number dest;
+    atl_ip_number source;
+    atl_ip_number dest;
     struct sdn_fw_icmp icmp;
-    enum sdn_family family;
+    enum atl_ip_family family;
     int protocol;
     uint16_t sport;
     uint16_t dport;

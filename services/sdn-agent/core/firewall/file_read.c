@@ -113,13 +113,13 @@ static void read_option(const struct reader *reader, char *text, struct sdn_fw_e
 
 static void read_alias(const struct reader *reader, char *text, struct sdn_fw_entry *entry)
 {
-    struct sdn_fw_range range;
+    struct atl_ip_range range;
     entry->name = atl_text_item(&text, "");
     entry->value = atl_text_item(&text, "");
     const char *more = atl_text_item(&text, "");
     if (!is_name(entry->name))
         set_fault(entry, entry->name, "expected a name and an address");
-    else if (entry->value == NULL || more != NULL || !sdn_fw_range_read(entry->value, &range))
+    else if (entry->value == NULL || more != NULL || !atl_ip_range_from_text(entry->value, &range))
         set_fault(entry, entry->value == NULL ? entry->name : (more ?: entry->value),
                   "expected one address or network");
     else if (sdn_fw_entry_find(reader->section, entry->name) != NULL)

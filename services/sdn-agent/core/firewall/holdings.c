@@ -47,8 +47,8 @@ struct sdn_fw_holdings sdn_fw_holdings_list(const struct sdn_config *config,
         const char *mac = sdn_mac_to_text(nic->mac, arena);
         const bool is_near = sdn_config_vnet(config, nic->bridge) != NULL || strcmp(nic->node, node) == 0;
         add_holding(&holdings, (struct sdn_fw_holding){"", "", mac, true, true}, arena);
-        for (enum sdn_family family = 0; family < SDN_FAMILIES; family++) {
-            const struct sdn_address address = sdn_address_of(nic->ip[family]);
+        for (enum atl_ip_family family = 0; family < ATL_IP_FAMILIES; family++) {
+            const struct atl_cidr address = atl_cidr_of(nic->ip[family]);
             if (address.text[0] == '\0')
                 continue;
             /* The owner of a guest may enter any address, and must not end the connections of its holder. */

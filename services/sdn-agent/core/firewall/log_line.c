@@ -1,12 +1,12 @@
 /* Describes a logged packet, and reads counters; see log_line.h. */
 #include "core/firewall/log_line.h"
 
-#include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "core/firewall/words.h"
 #include "pure/big_endian.h"
+#include "pure/ip.h"
 
 enum { IPV4 = 0x0800, IPV6 = 0x86dd, IPV4_BYTES = 20, IPV6_BYTES = 40 };
 
@@ -33,15 +33,15 @@ static void write_packet(const struct sdn_fw_logged *logged, struct atl_buf *out
 {
     const uint8_t *bytes = logged->packet;
     const bool is_old = logged->ether_type == IPV4;
-    char source[INET6_ADDRSTRLEN];
-    char dest[INET6_ADDRSTRLEN];
     if (is_old ? logged->size < IPV4_BYTES : logged->ether_type != IPV6 || logged->size < IPV6_BYTES) {
         atl_buf_printf(out, " ETHERTYPE=0x%04x", logged->ether_type);
         return;
     }
-    (void)inet_ntop(is_old ? AF_INET : AF_INET6, bytes + (is_old ? 12 : 8), source, sizeof source);
-    (void)inet_ntop(is_old ? AF_INET : AF_INET6, bytes + (is_old ? 16 : 24), dest, sizeof dest);
-    atl_buf_printf(out, " SRC=%s DST=%s LEN=%" PRIu64 " TTL=%u", source, dest,
+
+    const size_t size = is_old ? 4 : 16;
+    const struct atl_cidr source = atl_cidr_from_bytes(bytes + (is_old ? 12 : 8), size);
+    const struct atl_cidr dest = atl_cidr_from_bytes(bytes + (is_old ? 16 : 24), size);
+    atl_buf_printf(out, " SRC=%s DST=%s LEN=%" PRIu64 " TTL=%u", source.text, dest.text,
                    is_old ? atl_big_endian_get(bytes + 2, 2) : atl_big_endian_get(bytes + 4, 2) + IPV6_BYTES,
                    bytes[is_old ? 8 : 7]);
     size_t header = is_old ? 4U * (bytes[0] & 0x0fU) : IPV6_BYTES;

@@ -14,11 +14,11 @@ static void add_all(struct atl_list *list, struct atl_list more, struct atl_aren
 }
 
 /* Returns the first network of the list that contains the address, or NULL. */
-static const char *find_network(struct atl_list networks, const struct sdn_address *address)
+static const char *find_network(struct atl_list networks, const struct atl_cidr *address)
 {
     for (size_t i = 0; i < networks.count; i++) {
-        const struct sdn_address network = sdn_address_of(networks.items[i]);
-        if (network.text[0] != '\0' && sdn_network_contains(&network, address))
+        const struct atl_cidr network = atl_cidr_of(networks.items[i]);
+        if (network.text[0] != '\0' && atl_cidr_contains(&network, address))
             return networks.items[i];
     }
     return NULL;
@@ -50,7 +50,7 @@ struct atl_list sdn_fw_nat_targets(const struct sdn_fw_world *world, const struc
     for (const char *const *word = sdn_list_split(peer->site, arena); *word != NULL; word++)
         atl_list_append(&words, *word, arena);
     for (size_t i = 0; i < words.count; i++) {
-        const struct sdn_address address = sdn_address_of(words.items[i]);
+        const struct atl_cidr address = atl_cidr_of(words.items[i]);
         if (address.text[0] != '\0' && find_network(hidden, &address) == NULL &&
             !atl_list_has(&targets, address.text))
             atl_list_add(&targets, atl_arena_strdup(arena, address.text), arena);
@@ -65,8 +65,8 @@ static struct sdn_fw_set *addresses_on_link(const struct sdn_fw_peer *peer, cons
     const struct atl_list cidrs = sdn_fw_site_values(peer->site, "address", line->iface, arena);
     struct sdn_fw_set *set = sdn_fw_set_new(NULL, arena);
     for (size_t i = 0; i < cidrs.count; i++) {
-        struct sdn_fw_range range;
-        if (sdn_fw_range_read(sdn_address_of(cidrs.items[i]).text, &range) &&
+        struct atl_ip_range range;
+        if (atl_ip_range_from_text(atl_cidr_of(cidrs.items[i]).text, &range) &&
             (line->dest == NULL || sdn_fw_ranges_have(&line->dest->of[range.family], range.first)))
             sdn_fw_ranges_add(&set->of[range.family], &range, arena);
     }
@@ -100,25 +100,24 @@ struct sdn_fw_chain sdn_fw_nat_chain(struct sdn_fw_context *context, const struc
 }
 
 /* The node takes its address in the network of the destination, or else that of its default route. */
-static struct sdn_address choose_address(const char *site, const struct sdn_address *dest,
-                                         struct atl_arena *arena)
+static struct atl_cidr choose_address(const char *site, const struct atl_cidr *dest, struct atl_arena *arena)
 {
     const char *neighbour = find_network(sdn_fw_site_values(site, "address", NULL, arena), dest);
     const struct atl_list links = sdn_fw_site_values(site, "default", NULL, arena);
     for (size_t i = 0; i < links.count && neighbour == NULL; i++) {
         const struct atl_list cidrs = sdn_fw_site_values(site, "address", links.items[i], arena);
         for (size_t k = 0; k < cidrs.count; k++)
-            if (sdn_address_of(cidrs.items[k]).family == dest->family)
-                return sdn_address_of(cidrs.items[k]);
+            if (atl_cidr_of(cidrs.items[k]).family == dest->family)
+                return atl_cidr_of(cidrs.items[k]);
     }
-    return sdn_address_of(neighbour);
+    return atl_cidr_of(neighbour);
 }
 
 const char *sdn_fw_nat_translate(const struct sdn_fw_world *world, const char *source, const char *dest,
                                  struct atl_arena *arena)
 {
-    const struct sdn_address from = sdn_address_of(source);
-    const struct sdn_address to = sdn_address_of(dest);
+    const struct atl_cidr from = atl_cidr_of(source);
+    const struct atl_cidr to = atl_cidr_of(dest);
     struct sdn_zone_networks networks = sdn_zone_rules_networks(world->zones, world->node, arena);
     add_all(&networks.translated, sdn_fw_site_values(world->site, "nat", NULL, arena), arena);
     add_all(&networks.routed, sdn_fw_site_values(world->site, "private", NULL, arena), arena);
@@ -126,9 +125,8 @@ const char *sdn_fw_nat_translate(const struct sdn_fw_world *world, const char *s
     if (home == NULL)
         return NULL;
     atl_list_append(&networks.routed, home, arena);
-    const struct sdn_address own = choose_address(world->site, &to, arena);
-    if (find_network(networks.routed, &to) != NULL || own.text[0] == '\0' ||
-        sdn_address_order(&own, &to) == 0)
+    const struct atl_cidr own = choose_address(world->site, &to, arena);
+    if (find_network(networks.routed, &to) != NULL || own.text[0] == '\0' || atl_cidr_order(&own, &to) == 0)
         return NULL;
     return atl_arena_strdup(arena, own.text);
 }

@@ -1,56 +1,11 @@
-/* Reads, merges and searches ranges; see ranges.h. */
+/* Merges and searches lists of ranges. */
 #include "core/firewall/ranges.h"
 
-#include <arpa/inet.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "pure/array.h"
-#include "pure/number.h"
 
-static size_t bytes_of(enum sdn_family family)
-{
-    return family == SDN_INET ? 4 : 16;
-}
-
-static bool read_address(const char *text, size_t length, enum sdn_family family, sdn_fw_number *ret_number)
-{
-    char copy[INET6_ADDRSTRLEN] = "";
-    uint8_t bytes[16];
-    if (length >= sizeof copy)
-        return false;
-    memcpy(copy, text, length);
-    if (inet_pton(family == SDN_INET ? AF_INET : AF_INET6, copy, bytes) != 1)
-        return false;
-    *ret_number = 0;
-    for (size_t i = 0; i < bytes_of(family); i++)
-        *ret_number = *ret_number << 8 | bytes[i];
-    return true;
-}
-
-bool sdn_fw_range_read(const char *text, struct sdn_fw_range *ret_range)
-{
-    struct sdn_fw_range range = {.family = strchr(text, ':') != NULL ? SDN_INET6 : SDN_INET};
-    const size_t length = strcspn(text, "/-");
-    const char *rest = text + length;
-    const uint64_t bits = 8 * bytes_of(range.family);
-    uint64_t prefix = bits;
-    if (!read_address(text, length, range.family, &range.first))
-        return false;
-    if (*rest == '/' && (!atl_uint_from_text(rest + 1, &prefix) || prefix > bits))
-        return false;
-    const sdn_fw_number hosts =
-        bits - prefix == 128 ? ~(sdn_fw_number)0 : ((sdn_fw_number)1 << (bits - prefix)) - 1;
-    range.first &= ~hosts;
-    range.last = range.first | hosts;
-    if (*rest == '-' &&
-        (!read_address(rest + 1, strlen(rest + 1), range.family, &range.last) || range.last < range.first))
-        return false;
-    *ret_range = range;
-    return true;
-}
-
-void sdn_fw_ranges_add(struct sdn_fw_ranges *ranges, const struct sdn_fw_range *range,
+void sdn_fw_ranges_add(struct sdn_fw_ranges *ranges, const struct atl_ip_range *range,
                        struct atl_arena *arena)
 {
     ATL_PUSH(arena, ranges, *range);
@@ -59,8 +14,8 @@ void sdn_fw_ranges_add(struct sdn_fw_ranges *ranges, const struct sdn_fw_range *
 /* An outer range comes before those inside it. Of two equal ranges, the excluded one is the inner. */
 static int by_start(const void *a, const void *b)
 {
-    const struct sdn_fw_range *left = a;
-    const struct sdn_fw_range *right = b;
+    const struct atl_ip_range *left = a;
+    const struct atl_ip_range *right = b;
     if (left->first != right->first)
         return left->first < right->first ? -1 : 1;
     if (left->last != right->last)
@@ -70,11 +25,11 @@ static int by_start(const void *a, const void *b)
 
 struct sweep {
     struct sdn_fw_ranges result;
-    sdn_fw_number next; /* the first number that is not decided */
+    atl_ip_number next; /* the first number that is not decided */
     bool is_complete;   /* `next` has overflowed */
 };
 
-static void decide_up_to(struct sweep *sweep, const struct sdn_fw_range *range, sdn_fw_number last)
+static void decide_up_to(struct sweep *sweep, const struct atl_ip_range *range, atl_ip_number last)
 {
     struct sdn_fw_ranges *result = &sweep->result;
     if (sweep->is_complete || last < sweep->next)
@@ -83,7 +38,7 @@ static void decide_up_to(struct sweep *sweep, const struct sdn_fw_range *range, 
         result->items[result->count - 1].last = last;
     else if (!range->is_excluded)
         result->items[result->count++] =
-            (struct sdn_fw_range){.first = sweep->next, .last = last, .family = range->family};
+            (struct atl_ip_range){.first = sweep->next, .last = last, .family = range->family};
     sweep->next = last + 1;
     sweep->is_complete = sweep->next == 0;
 }
@@ -93,12 +48,12 @@ void sdn_fw_ranges_settle(struct sdn_fw_ranges *ranges, struct atl_arena *arena)
     if (ranges->count == 0 || (ranges->count == 1 && !ranges->items[0].is_excluded))
         return;
     qsort(ranges->items, ranges->count, sizeof *ranges->items, by_start);
-    struct sweep sweep = {.result = {.items = atl_arena_array(arena, struct sdn_fw_range, ranges->count),
+    struct sweep sweep = {.result = {.items = atl_arena_array(arena, struct atl_ip_range, ranges->count),
                                      .capacity = ranges->count}};
-    const struct sdn_fw_range **open = atl_arena_array(arena, const struct sdn_fw_range *, ranges->count);
+    const struct atl_ip_range **open = atl_arena_array(arena, const struct atl_ip_range *, ranges->count);
     size_t depth = 0;
     for (size_t i = 0; i < ranges->count; i++) {
-        const struct sdn_fw_range *range = &ranges->items[i];
+        const struct atl_ip_range *range = &ranges->items[i];
         for (; depth > 0 && open[depth - 1]->last < range->first; depth--)
             decide_up_to(&sweep, open[depth - 1], open[depth - 1]->last);
         if (depth > 0 && range->first > 0)
@@ -111,7 +66,7 @@ void sdn_fw_ranges_settle(struct sdn_fw_ranges *ranges, struct atl_arena *arena)
     *ranges = sweep.result;
 }
 
-bool sdn_fw_ranges_have(const struct sdn_fw_ranges *ranges, sdn_fw_number number)
+bool sdn_fw_ranges_have(const struct sdn_fw_ranges *ranges, atl_ip_number number)
 {
     size_t low = 0;
     for (size_t high = ranges->count; low < high;) {
@@ -124,15 +79,15 @@ bool sdn_fw_ranges_have(const struct sdn_fw_ranges *ranges, sdn_fw_number number
     return low < ranges->count && ranges->items[low].first <= number;
 }
 
-void sdn_fw_address_write(enum sdn_family family, sdn_fw_number address, struct atl_buf *out)
+void sdn_fw_address_write(enum atl_ip_family family, atl_ip_number address, struct atl_buf *out)
 {
-    const size_t groups = family == SDN_INET ? 4 : 8;
+    const size_t groups = family == ATL_IPV4 ? 4 : 8;
     for (size_t i = groups; i > 0; i--) {
-        if (family == SDN_INET)
+        if (family == ATL_IPV4)
             atl_buf_uint(out, (uint8_t)(address >> 8 * (i - 1)));
         else /* nft does not read all the short forms of inet_ntop() */
             atl_buf_printf(out, "%x", (uint16_t)(address >> 16 * (i - 1)));
         if (i > 1)
-            atl_buf_char(out, family == SDN_INET ? '.' : ':');
+            atl_buf_char(out, family == ATL_IPV4 ? '.' : ':');
     }
 }

@@ -6,13 +6,13 @@
 #include "core/firewall/holdings.h"
 #include "core/firewall/site.h"
 
-static bool is_same_address(const char *text, const struct sdn_address *address)
+static bool is_same_address(const char *text, const struct atl_cidr *address)
 {
-    const struct sdn_address other = sdn_address_of(text);
+    const struct atl_cidr other = atl_cidr_of(text);
     return strcmp(other.text, address->text) == 0;
 }
 
-static bool is_address_of_node(const struct sdn_fw_end *sender, const struct sdn_address *address,
+static bool is_address_of_node(const struct sdn_fw_end *sender, const struct atl_cidr *address,
                                struct atl_arena *arena)
 {
     const struct sdn_config *zones = sender->world->zones;
@@ -55,7 +55,7 @@ const char *sdn_fw_find_receiver(const struct sdn_fw_end *sender, const char *te
                                  const struct sdn_reservations *reservations,
                                  const struct sdn_guest_nics *nics, struct atl_arena *arena)
 {
-    const struct sdn_address address = sdn_address_of(text);
+    const struct atl_cidr address = atl_cidr_of(text);
     if (address.text[0] == '\0')
         return NULL;
     if (is_address_of_node(sender, &address, arena))

@@ -24,7 +24,7 @@ struct writer {
 };
 
 /* `family` is SDN_FW_ANY for ports. */
-static void write_range(int family, const struct sdn_fw_range *range, struct atl_buf *out)
+static void write_range(int family, const struct atl_ip_range *range, struct atl_buf *out)
 {
     for (int end = 0; end < (range->first == range->last ? 1 : 2); end++) {
         if (end == 1)
@@ -47,7 +47,7 @@ static void write_ranges(int family, const struct sdn_fw_ranges *ranges, struct 
 
 static void use_set(struct writer *writer, struct sdn_fw_set *set, int family)
 {
-    const char *name = atl_arena_format(writer->arena, "%s/v%d", set->name, family == SDN_INET ? 4 : 6);
+    const char *name = atl_arena_format(writer->arena, "%s/v%d", set->name, family == ATL_IPV4 ? 4 : 6);
     if (set->elements[family] == NULL) {
         ATL_BUF_AT_EXIT struct atl_buf text = {0};
         write_ranges(family, &set->of[family], &text);
@@ -99,8 +99,8 @@ static size_t write_choice(const struct list *list, size_t choice, struct atl_bu
 static void write_conditions(struct writer *writer, const struct sdn_fw_line *line, int family,
                              const struct list *lists, size_t choice)
 {
-    static const char *const families[][SDN_FAMILIES] = {{"meta nfproto ipv4 ", "meta nfproto ipv6 "},
-                                                         {"meta protocol ip ", "meta protocol ip6 "}};
+    static const char *const families[][ATL_IP_FAMILIES] = {{"meta nfproto ipv4 ", "meta nfproto ipv6 "},
+                                                            {"meta protocol ip ", "meta protocol ip6 "}};
     struct atl_buf *out = &writer->text;
     writer->rule_count++;
     if (line->iface != NULL)
@@ -149,10 +149,10 @@ static void write_rule(struct writer *writer, const struct sdn_fw_line *line, in
 
 static void write_family(struct writer *writer, const struct sdn_fw_line *line, int family)
 {
-    const char *source = family == SDN_INET ? "ip saddr" : "ip6 saddr";
+    const char *source = family == ATL_IPV4 ? "ip saddr" : "ip6 saddr";
     const struct list lists[LISTS] = {
         list_of(line->source, line->is_arp ? "arp saddr ip" : source, family),
-        list_of(line->dest, family == SDN_INET ? "ip daddr" : "ip6 daddr", family),
+        list_of(line->dest, family == ATL_IPV4 ? "ip daddr" : "ip6 daddr", family),
         {.field = line->sports.count > 0 ? "th sport" : NULL, .ranges = &line->sports, .family = SDN_FW_ANY},
         {.field = line->dports.count > 0 ? "th dport" : NULL, .ranges = &line->dports, .family = SDN_FW_ANY}};
     uint64_t rules = 1;
@@ -193,7 +193,7 @@ static void add_chain(struct sdn_fw_objects *objects, const struct sdn_fw_contex
         const bool is_neutral = line->family == SDN_FW_ANY && line->source == NULL && line->dest == NULL;
         if (is_neutral)
             write_family(&writer, line, SDN_FW_ANY);
-        for (int family = 0; family < SDN_FAMILIES && !is_neutral; family++)
+        for (int family = 0; family < ATL_IP_FAMILIES && !is_neutral; family++)
             if (line->family == SDN_FW_ANY || line->family == family)
                 write_family(&writer, line, family);
     }

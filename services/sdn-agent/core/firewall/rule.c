@@ -47,7 +47,7 @@ static struct sdn_fw_fault read_service(const struct sdn_fw_context *context, co
         (line->protocol = sdn_fw_protocol_read(names, rule[SDN_FW_PROTO])) == SDN_FW_ANY)
         return fault_at(rule[SDN_FW_PROTO], "unknown protocol");
     if (line->protocol == SDN_FW_ICMP || line->protocol == SDN_FW_ICMP6) {
-        line->family = line->protocol == SDN_FW_ICMP ? SDN_INET : SDN_INET6;
+        line->family = line->protocol == SDN_FW_ICMP ? ATL_IPV4 : ATL_IPV6;
         type = type == NULL ? ATL_STEAL(dport) : type;
         if (type != NULL && !sdn_fw_icmp_read(line->protocol, type, &line->icmp))
             return fault_at(type, "unknown ICMP type");
@@ -118,7 +118,7 @@ static struct sdn_fw_fault read_line(struct sdn_fw_context *context, const char 
         fault = read_addresses(context, rule[SDN_FW_SOURCE], line->verdict, &line->source);
     if (fault.text == NULL)
         fault = read_addresses(context, rule[SDN_FW_DEST], line->verdict, &line->dest);
-    if (fault.text == NULL && !may_match(line, SDN_INET) && !may_match(line, SDN_INET6))
+    if (fault.text == NULL && !may_match(line, ATL_IPV4) && !may_match(line, ATL_IPV6))
         return fault_at(rule[line->dest != NULL ? SDN_FW_DEST : SDN_FW_SOURCE],
                         "the rule mixes IPv4 and IPv6, so it matches nothing");
     return fault;
@@ -181,9 +181,9 @@ uint32_t sdn_fw_rule_version(struct sdn_fw_context *context, const struct sdn_fw
 {
     struct sdn_fw_line line = SDN_FW_LINE;
     if (is_group(entry) || read_line(context, entry->rule, &line).text != NULL ||
-        may_match(&line, SDN_INET) == may_match(&line, SDN_INET6))
+        may_match(&line, ATL_IPV4) == may_match(&line, ATL_IPV6))
         return 0;
-    return may_match(&line, SDN_INET) ? 4 : 6;
+    return may_match(&line, ATL_IPV4) ? 4 : 6;
 }
 
 static void break_chain(struct sdn_fw_chain *chain, const char *path, uint32_t line,
@@ -317,7 +317,7 @@ static struct sdn_fw_fault check_entry(struct sdn_fw_context *context, const str
                                        enum sdn_fw_part part, const struct sdn_fw_entry *entry,
                                        struct sdn_fw_set *scratch)
 {
-    scratch->of[SDN_INET].count = scratch->of[SDN_INET6].count = 0;
+    scratch->of[ATL_IPV4].count = scratch->of[ATL_IPV6].count = 0;
     if (part == SDN_FW_SET && !sdn_fw_address_find(context, entry->value, scratch, false))
         return fault_at(entry->value, "expected an address, a network, a range or a valid alias");
     return entry->rule != NULL ? sdn_fw_rule_check(context, file, part, entry) : entry->fault;

@@ -16,9 +16,9 @@ const char *sdn_fw_site_of_file(const struct sdn_file *file, const struct sdn_br
         const struct sdn_bridge_config *bridge = &bridge_configs->items[i];
         for (size_t k = 0; k < bridge->address_count && bridge->is_private; k++)
             atl_buf_printf(&words, " private=%s=%s", bridge->name,
-                           sdn_address_cidr(&bridge->addresses[k], arena));
+                           atl_cidr_to_text(&bridge->addresses[k], arena));
         if (sdn_nat_network(bridge) != NULL)
-            atl_buf_printf(&words, " nat=%s", sdn_address_cidr(sdn_nat_network(bridge), arena));
+            atl_buf_printf(&words, " nat=%s", atl_cidr_to_text(sdn_nat_network(bridge), arena));
     }
     for (size_t i = 0; i < file->count; i++) {
         const char *card = sdn_iface_get(&file->ifaces[i], "atoll-replaces");

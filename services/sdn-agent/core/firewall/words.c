@@ -87,7 +87,7 @@ bool sdn_fw_ports_read(const struct sdn_fw_names *names, const char *list, struc
         const int to = last != NULL ? read_number(names->services, last, UINT16_MAX) : from;
         if (from == SDN_FW_ANY || to < from)
             return false;
-        sdn_fw_ranges_add(ports, &(const struct sdn_fw_range){.first = (uint16_t)from, .last = (uint16_t)to},
+        sdn_fw_ranges_add(ports, &(const struct atl_ip_range){.first = (uint16_t)from, .last = (uint16_t)to},
                           arena);
     }
     sdn_fw_ranges_settle(ports, arena);

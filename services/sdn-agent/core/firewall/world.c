@@ -18,8 +18,8 @@ struct sdn_fw_set *sdn_fw_set_new(const char *name, struct atl_arena *arena)
 
 static bool add_text(struct sdn_fw_set *set, const char *text, bool is_excluded)
 {
-    struct sdn_fw_range range;
-    if (!sdn_fw_range_read(text, &range))
+    struct atl_ip_range range;
+    if (!atl_ip_range_from_text(text, &range))
         return false;
     range.is_excluded = is_excluded;
     sdn_fw_ranges_add(&set->of[range.family], &range, set->arena);
@@ -35,7 +35,7 @@ void sdn_fw_set_add_list(struct sdn_fw_set *set, const char *list, bool as_hosts
 
 void sdn_fw_set_settle(struct sdn_fw_set *set)
 {
-    for (enum sdn_family family = 0; family < SDN_FAMILIES; family++)
+    for (enum atl_ip_family family = 0; family < ATL_IP_FAMILIES; family++)
         sdn_fw_ranges_settle(&set->of[family], set->arena);
 }
 

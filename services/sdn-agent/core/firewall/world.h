@@ -27,12 +27,12 @@ struct sdn_fw_member sdn_fw_member_read(const char *text, int nic, struct atl_ar
 
 struct sdn_fw_set {
     const char *name; /* in nftables; NULL: the rule has the addresses itself */
-    struct sdn_fw_ranges of[SDN_FAMILIES];
-    struct sdn_fw_fault fault;          /* of its first faulty entry */
-    bool exceeds;                       /* an exclusion is faulty, so the set has too much */
-    struct atl_arena *arena;            /* that it lives in */
-    const char *elements[SDN_FAMILIES]; /* objects.c keeps their text here */
-    uint64_t hashes[SDN_FAMILIES];
+    struct sdn_fw_ranges of[ATL_IP_FAMILIES];
+    struct sdn_fw_fault fault;             /* of its first faulty entry */
+    bool exceeds;                          /* an exclusion is faulty, so the set has too much */
+    struct atl_arena *arena;               /* that it lives in */
+    const char *elements[ATL_IP_FAMILIES]; /* objects.c keeps their text here */
+    uint64_t hashes[ATL_IP_FAMILIES];
     const char *ref; /* "dc/admins" */
     struct sdn_fw_set *next;
 };

@@ -173,7 +173,7 @@ static void check_lowers(struct checker *checker)
 static void check_stanza(struct checker *checker, const struct sdn_stanza *stanza)
 {
     const struct sdn_iface *iface = checker->iface;
-    const bool is_six = stanza->family == SDN_INET6;
+    const bool is_six = stanza->family == ATL_IPV6;
     const char *gateway = sdn_stanza_get(stanza, "gateway");
     const bool has_address = sdn_stanza_get(stanza, "address") != NULL;
     if (!has_address && strcmp(stanza->method, "static") == 0)
@@ -200,13 +200,13 @@ static void check_stanza(struct checker *checker, const struct sdn_stanza *stanz
 static void check_addresses(struct checker *checker)
 {
     size_t count = 0;
-    const struct sdn_address *addresses = sdn_host_addresses(checker->iface, checker->arena, &count);
+    const struct atl_cidr *addresses = sdn_host_addresses(checker->iface, checker->arena, &count);
     for (size_t i = 0; i < count; i++) {
         const bool is_link_local = atl_text_begins(addresses[i].text, "fe80:");
         const char *other = is_link_local ? NULL : make_claim(checker, "address", addresses[i].text);
         if (other != NULL)
             add_conflict(checker, sdn_iface_option(checker->iface, "address"),
-                         addresses[i].family == SDN_INET6 ? "cidr6" : "cidr", addresses[i].text,
+                         addresses[i].family == ATL_IPV6 ? "cidr6" : "cidr", addresses[i].text,
                          atl_arena_format(checker->arena, "%s and %s cannot both have the address %s", other,
                                           checker->iface->name, addresses[i].text));
     }

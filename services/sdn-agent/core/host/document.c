@@ -113,17 +113,17 @@ static const char *skip_word(const char *text, const char *word)
     return text + length + (text[length] == ' ');
 }
 
-static bool is_header(const struct sdn_line *line, const char *name, enum sdn_family family)
+static bool is_header(const struct sdn_line *line, const char *name, enum atl_ip_family family)
 {
     const char *rest = strcmp(line->key, "iface") == 0 ? skip_word(line->value, name) : NULL;
     if (rest == NULL)
         return false;
     if (skip_word(rest, "inet6") != NULL)
-        return family != SDN_INET;
-    return family != SDN_INET6 && (*rest == '\0' || skip_word(rest, "inet") != NULL);
+        return family != ATL_IPV4;
+    return family != ATL_IPV6 && (*rest == '\0' || skip_word(rest, "inet") != NULL);
 }
 
-size_t sdn_document_find(const struct sdn_document *document, const char *name, enum sdn_family family,
+size_t sdn_document_find(const struct sdn_document *document, const char *name, enum atl_ip_family family,
                          size_t from)
 {
     for (size_t i = from; i < document->count; i++) {
@@ -151,18 +151,18 @@ size_t sdn_document_stanza_end(const struct sdn_document *document, size_t heade
     return end;
 }
 
-size_t sdn_document_provide(struct sdn_document *document, const char *name, enum sdn_family family)
+size_t sdn_document_provide(struct sdn_document *document, const char *name, enum atl_ip_family family)
 {
     const size_t found = sdn_document_find(document, name, family, 0);
     if (found != SDN_NO_LINE)
         return found;
-    const size_t other = sdn_document_find(document, name, SDN_FAMILIES, 0);
+    const size_t other = sdn_document_find(document, name, ATL_IP_FAMILIES, 0);
     size_t at = other != SDN_NO_LINE ? sdn_document_stanza_end(document, other) : document->count;
     if (at > 0 && document->lines[at - 1].kind != SDN_LINE_EMPTY)
         sdn_document_insert(document, at++, "");
-    sdn_document_insert(document, at,
-                        atl_arena_format(document->arena, "iface %s %s manual", name,
-                                         family == SDN_INET6 ? "inet6" : "inet"));
+    sdn_document_insert(
+        document, at,
+        atl_arena_format(document->arena, "iface %s %s manual", name, family == ATL_IPV6 ? "inet6" : "inet"));
     return at;
 }
 
@@ -204,9 +204,9 @@ void sdn_document_set_option(struct sdn_document *document, size_t header, const
 
 void sdn_document_set(struct sdn_document *document, const char *name, const char *key, const char *value)
 {
-    const size_t first = sdn_document_find(document, name, SDN_FAMILIES, 0);
+    const size_t first = sdn_document_find(document, name, ATL_IP_FAMILIES, 0);
     for (size_t header = first; header != SDN_NO_LINE;
-         header = sdn_document_find(document, name, SDN_FAMILIES, header + 1)) {
+         header = sdn_document_find(document, name, ATL_IP_FAMILIES, header + 1)) {
         size_t at = header;
         while ((at = sdn_document_find_option(document, at, key)) != SDN_NO_LINE) {
             if (value == NULL)
@@ -289,7 +289,7 @@ static void leave_classes(struct sdn_document *document, const char *name, const
 void sdn_document_set_class(struct sdn_document *document, const char *name, const char *keyword,
                             bool is_member)
 {
-    const size_t header = sdn_document_find(document, name, SDN_FAMILIES, 0);
+    const size_t header = sdn_document_find(document, name, ATL_IP_FAMILIES, 0);
     if (!is_member)
         leave_classes(document, name, keyword);
     else if (header != SDN_NO_LINE && find_class(document, name, keyword) == SDN_NO_LINE)
@@ -299,7 +299,7 @@ void sdn_document_set_class(struct sdn_document *document, const char *name, con
 /* Appends the removed lines to `taken`. */
 static void take_stanzas(struct sdn_document *document, const char *name, struct sdn_document *taken)
 {
-    for (size_t at; (at = sdn_document_find(document, name, SDN_FAMILIES, 0)) != SDN_NO_LINE;) {
+    for (size_t at; (at = sdn_document_find(document, name, ATL_IP_FAMILIES, 0)) != SDN_NO_LINE;) {
         for (size_t left = sdn_document_stanza_end(document, at) - at; left > 0; left--) {
             sdn_document_insert(taken, taken->count, document->lines[at].text);
             sdn_document_remove(document, at);

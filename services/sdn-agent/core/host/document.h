@@ -36,15 +36,15 @@ void sdn_document_remove(struct sdn_document *document, size_t at);
 
 /*
  * Returns the first `iface` line of the interface at or after `from`, or SDN_NO_LINE.
- * SDN_FAMILIES means any family, here and below.
+ * ATL_IP_FAMILIES means any family, here and below.
  */
-size_t sdn_document_find(const struct sdn_document *document, const char *name, enum sdn_family family,
+size_t sdn_document_find(const struct sdn_document *document, const char *name, enum atl_ip_family family,
                          size_t from);
 /* Returns the line after the last option of a stanza and the comments that follow it directly. */
 size_t sdn_document_stanza_end(const struct sdn_document *document, size_t header);
 
 /* Like sdn_document_find(), but adds a missing stanza with the method `manual`. */
-size_t sdn_document_provide(struct sdn_document *document, const char *name, enum sdn_family family);
+size_t sdn_document_provide(struct sdn_document *document, const char *name, enum atl_ip_family family);
 void sdn_document_set_method(struct sdn_document *document, size_t header, const char *method);
 
 /* The first line with this key in one stanza, or SDN_NO_LINE. */

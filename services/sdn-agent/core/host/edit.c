@@ -51,7 +51,7 @@ static const struct typed_setting {
 /* The names of the settings of one family. */
 static const struct family_names {
     const char *method, *cidr, *address, *netmask, *gateway, *comments;
-} family_names[SDN_FAMILIES] = {
+} family_names[ATL_IP_FAMILIES] = {
     {"method", "cidr", "address", "netmask", "gateway", "comments"},
     {"method6", "cidr6", "address6", "netmask6", "gateway6", "comments6"},
 };
@@ -135,7 +135,7 @@ static bool is_plain_comment(const char *text)
     return strstr(text, "${") == NULL && strstr(text, "<%") == NULL && strstr(text, "</%") == NULL;
 }
 
-static enum atl_code edit_comments(struct editor *editor, enum sdn_family family, struct atl_error *err)
+static enum atl_code edit_comments(struct editor *editor, enum atl_ip_family family, struct atl_error *err)
 {
     const char *name = family_names[family].comments;
     const char *text = get_value(editor, name);
@@ -158,7 +158,7 @@ static enum atl_code read_address(const struct editor *editor, const struct fami
     const char *cidr = get_value(editor, names->cidr);
     const char *plain = get_value(editor, names->address);
     const char *field = cidr != NULL ? names->cidr : names->address;
-    struct sdn_address address;
+    struct atl_cidr address;
     *ret_cidr = NULL;
     if (cidr == NULL && plain == NULL)
         return ATL_OK;
@@ -168,9 +168,9 @@ static enum atl_code read_address(const struct editor *editor, const struct fami
     if (sdn_address_parse(cidr ?: plain, get_value(editor, names->netmask), &address, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, field,
                         "expected an address and its network, such as 10.0.0.1/24");
-    if (address.family == SDN_INET && address.prefix < 31) {
+    if (address.family == ATL_IPV4 && address.prefix < 31) {
         const uint32_t hosts = UINT32_MAX >> address.prefix;
-        const uint32_t host = (uint32_t)atl_big_endian_get(address.bytes, 4) & hosts;
+        const uint32_t host = (uint32_t)atl_big_endian_get(atl_cidr_bytes(&address), 4) & hosts;
         if (host == 0 || host == hosts)
             return atl_fail(err, ATL_E_INVALID, field,
                             "%s is the first or last address of its network, which no host can have",
@@ -181,11 +181,11 @@ static enum atl_code read_address(const struct editor *editor, const struct fami
 }
 
 /* Leaves `address` and `netmask` lines alone that already say the same. */
-static void write_address(struct editor *editor, enum sdn_family family, size_t header, const char *cidr)
+static void write_address(struct editor *editor, enum atl_ip_family family, size_t header, const char *cidr)
 {
     const struct sdn_stanza *old = editor->iface != NULL ? sdn_iface_stanza(editor->iface, family) : NULL;
     const char *text = old != NULL ? sdn_stanza_get(old, "address") : NULL;
-    struct sdn_address address;
+    struct atl_cidr address;
     if (cidr != NULL && text != NULL &&
         sdn_address_parse(text, sdn_stanza_get(old, "netmask"), &address, NULL) == ATL_OK &&
         strcmp(cidr, atl_arena_format(editor->arena, "%s/%u", address.text, address.prefix)) == 0)
@@ -201,7 +201,7 @@ static void drop_empty_stanza(struct editor *editor, size_t header)
 {
     struct sdn_document *document = &editor->document;
     if (sdn_document_stanza_end(document, header) != header + 1 ||
-        sdn_document_find(document, editor->name, SDN_INET, 0) == SDN_NO_LINE)
+        sdn_document_find(document, editor->name, ATL_IPV4, 0) == SDN_NO_LINE)
         return;
     sdn_document_remove(document, header);
     if (header > 0 && document->lines[header - 1].kind == SDN_LINE_EMPTY &&
@@ -209,7 +209,7 @@ static void drop_empty_stanza(struct editor *editor, size_t header)
         sdn_document_remove(document, header - 1);
 }
 
-static void write_method(struct editor *editor, enum sdn_family family, size_t header, const char *method)
+static void write_method(struct editor *editor, enum atl_ip_family family, size_t header, const char *method)
 {
     struct sdn_document *document = &editor->document;
     const struct sdn_stanza *old = editor->iface != NULL ? sdn_iface_stanza(editor->iface, family) : NULL;
@@ -220,11 +220,11 @@ static void write_method(struct editor *editor, enum sdn_family family, size_t h
     if (method != NULL || has_address || !(was_static || is_changed(editor, family_names[family].method)))
         return;
     sdn_document_set_method(document, header, "manual");
-    if (family == SDN_INET6)
+    if (family == ATL_IPV6)
         drop_empty_stanza(editor, header);
 }
 
-static enum atl_code edit_family(struct editor *editor, enum sdn_family family, struct atl_error *err)
+static enum atl_code edit_family(struct editor *editor, enum atl_ip_family family, struct atl_error *err)
 {
     const struct family_names *names = &family_names[family];
     const char *method = get_value(editor, names->method);
@@ -376,7 +376,7 @@ static enum atl_code join_ovs_bridge(struct editor *editor, const char *name, st
     if (port == NULL && sdn_links_find(editor->links, name) == NULL)
         return atl_fail(err, ATL_E_INVALID, "ovs_ports", "port %s of %s does not exist", name, editor->name);
     ATL_TRY(sdn_host_require_main_file(editor->config, port, editor->arena, err));
-    (void)sdn_document_provide(&editor->document, name, SDN_FAMILIES);
+    (void)sdn_document_provide(&editor->document, name, ATL_IP_FAMILIES);
     if (port == NULL || sdn_iface_get(port, "ovs-type") == NULL)
         sdn_document_set(&editor->document, name, "ovs_type", "OVSPort");
     sdn_document_set(&editor->document, name, "ovs_bridge", editor->name);
@@ -529,7 +529,7 @@ static void start_bond_cards(struct editor *editor, const struct sdn_iface *bond
     for (size_t i = 0; i < cards.count; i++) {
         const char *name = cards.items[i];
         if (sdn_host_find(&editor->config->file, name) == NULL && sdn_links_find(editor->links, name) != NULL)
-            (void)sdn_document_provide(&editor->document, name, SDN_FAMILIES);
+            (void)sdn_document_provide(&editor->document, name, ATL_IP_FAMILIES);
         sdn_document_set_class(&editor->document, name, "auto", true);
     }
 }
@@ -585,8 +585,8 @@ static void start_lowers_first(struct editor *editor)
 static enum atl_code edit_settings(struct editor *editor, struct atl_error *err)
 {
     enum atl_code code = check_settings(editor, err);
-    (void)sdn_document_provide(&editor->document, editor->name, SDN_FAMILIES);
-    for (enum sdn_family family = 0; family < SDN_FAMILIES && code == ATL_OK; family++) {
+    (void)sdn_document_provide(&editor->document, editor->name, ATL_IP_FAMILIES);
+    for (enum atl_ip_family family = 0; family < ATL_IP_FAMILIES && code == ATL_OK; family++) {
         code = edit_comments(editor, family, err);
         if (code == ATL_OK)
             code = edit_family(editor, family, err);
@@ -676,7 +676,7 @@ enum atl_code sdn_host_require_main_file(const struct sdn_host_config *config, c
         return ATL_OK;
     const struct sdn_document document = sdn_document_read(config->text, arena);
     size_t count = 0;
-    for (size_t at = 0; (at = sdn_document_find(&document, iface->name, SDN_FAMILIES, at)) != SDN_NO_LINE;
+    for (size_t at = 0; (at = sdn_document_find(&document, iface->name, ATL_IP_FAMILIES, at)) != SDN_NO_LINE;
          at++)
         count++;
     if (count == iface->stanza_count)

@@ -129,10 +129,10 @@ bool sdn_host_is_command(const char *key)
     return false;
 }
 
-const struct sdn_address *sdn_host_addresses(const struct sdn_iface *iface, struct atl_arena *arena,
-                                             size_t *ret_count)
+const struct atl_cidr *sdn_host_addresses(const struct sdn_iface *iface, struct atl_arena *arena,
+                                          size_t *ret_count)
 {
-    struct sdn_address *addresses = NULL;
+    struct atl_cidr *addresses = NULL;
     size_t count = 0;
     size_t capacity = 0;
     for (size_t i = 0; i < iface->stanza_count; i++) {

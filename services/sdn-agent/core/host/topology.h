@@ -48,7 +48,7 @@ bool sdn_host_has_address(const struct sdn_iface *iface);
 bool sdn_host_is_command(const char *key);
 
 /* The valid static addresses of an interface, in the arena. */
-const struct sdn_address *sdn_host_addresses(const struct sdn_iface *iface, struct atl_arena *arena,
-                                             size_t *ret_count);
+const struct atl_cidr *sdn_host_addresses(const struct sdn_iface *iface, struct atl_arena *arena,
+                                          size_t *ret_count);
 
 #endif

@@ -348,12 +348,11 @@ void sdn_transition_plan(struct sdn_transition *transition, struct atl_arena *ar
 
 /* --- checks before and after --- */
 
-bool sdn_state_has_address(const struct sdn_state *state, int index, const struct sdn_address *address)
+bool sdn_state_has_address(const struct sdn_state *state, int index, const struct atl_cidr *address)
 {
     for (size_t i = 0; i < state->address_count; i++) {
         if ((index == 0 || state->address_links[i] == index) &&
-            state->addresses[i].family == address->family &&
-            memcmp(state->addresses[i].bytes, address->bytes, address->family == SDN_INET ? 4 : 16) == 0)
+            atl_cidr_order(&state->addresses[i], address) == 0)
             return true;
     }
     return false;
@@ -385,7 +384,7 @@ static enum atl_code check_address_is_ours(const struct sdn_transition *transiti
     if (sdn_host_find(&transition->before->file, link->name) != NULL)
         return ATL_OK;
     for (size_t i = 0; i < state->address_count; i++) {
-        if (state->address_links[i] == link->index && state->addresses[i].family == SDN_INET)
+        if (state->address_links[i] == link->index && state->addresses[i].family == ATL_IPV4)
             return atl_fail(
                 err, ATL_E_STATE, NULL,
                 "%s has an IPv4 address that is not in %s, so a rollback could not restore it; add the "
@@ -436,7 +435,7 @@ static enum atl_code verify_iface(const struct sdn_iface *iface, const struct sd
     if (link == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "%s does not exist after ifup", name);
     size_t count = 0;
-    const struct sdn_address *addresses = sdn_host_addresses(iface, arena, &count);
+    const struct atl_cidr *addresses = sdn_host_addresses(iface, arena, &count);
     for (size_t i = 0; i < count; i++) {
         if (!sdn_state_has_address(state, link->index, &addresses[i]))
             return atl_fail(err, ATL_E_STATE, NULL, "%s lacks the address %s after ifup", name,

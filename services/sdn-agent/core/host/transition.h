@@ -46,6 +46,6 @@ ATL_MUST_CHECK enum atl_code sdn_transition_verify(const struct sdn_transition *
                                                    struct atl_error *err);
 
 /* With index 0, searches all links. Ignores the prefix. */
-bool sdn_state_has_address(const struct sdn_state *state, int index, const struct sdn_address *address);
+bool sdn_state_has_address(const struct sdn_state *state, int index, const struct atl_cidr *address);
 
 #endif

@@ -181,7 +181,7 @@ enum atl_code sdn_uplink_edit(const struct sdn_host_config *config, const struct
     struct sdn_document bridge = {.arena = arena};
     size_t end = 0;
     for (size_t header;
-         (header = sdn_document_find(&document, move->uplink, SDN_FAMILIES, end)) != SDN_NO_LINE;) {
+         (header = sdn_document_find(&document, move->uplink, ATL_IP_FAMILIES, end)) != SDN_NO_LINE;) {
         move_stanza(&document, header, move, &bridge);
         end = sdn_document_stanza_end(&document, header);
     }

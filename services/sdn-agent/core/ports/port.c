@@ -175,7 +175,7 @@ enum atl_code sdn_port_from_request(const Atoll__Network__V1__PortsRequest *requ
 struct sdn_port sdn_port_copy(const struct sdn_port *port, struct atl_arena *arena)
 {
     struct sdn_port copy = *port;
-    const char **texts[] = {&copy.trunks, &copy.address[SDN_INET], &copy.address[SDN_INET6]};
+    const char **texts[] = {&copy.trunks, &copy.address[ATL_IPV4], &copy.address[ATL_IPV6]};
     for (size_t i = 0; i < ATL_COUNT(texts); i++)
         *texts[i] = atl_arena_copy_text(arena, *texts[i]);
     copy.hostname = NULL;
@@ -205,7 +205,7 @@ static bool read_setting(const char *key, const char *value, struct sdn_port *po
     else if (strcmp(key, "firewall") == 0)
         port->has_firewall = strcmp(value, "0") != 0;
     else if (strcmp(key, "ip") == 0 || strcmp(key, "ip6") == 0)
-        port->address[key[2] == '6' ? SDN_INET6 : SDN_INET] = value;
+        port->address[key[2] == '6' ? ATL_IPV6 : ATL_IPV4] = value;
     else
         set_mac(port, value); /* its key is hwaddr, macaddr or the model */
     return true;
@@ -265,9 +265,9 @@ const char *sdn_port_record_to_text(const struct sdn_port_record *record, struct
 {
     const struct sdn_port *port = &record->port;
     const char *filter = port->has_firewall ? ",firewall=1" : "";
-    for (enum sdn_family family = 0; family < SDN_FAMILIES && port->has_firewall; family++)
+    for (enum atl_ip_family family = 0; family < ATL_IP_FAMILIES && port->has_firewall; family++)
         if (port->address[family] != NULL)
-            filter = atl_arena_format(arena, "%s,%s=%.*s", filter, family == SDN_INET ? "ip" : "ip6",
+            filter = atl_arena_format(arena, "%s,%s=%.*s", filter, family == ATL_IPV4 ? "ip" : "ip6",
                                       (int)strcspn(port->address[family], ",\n"), port->address[family]);
     return atl_arena_format(
         arena, "%d %d %u %d %" PRIu64 " mac=%s,tag=%" PRIu32 ",mtu=%" PRIu32 ",link_down=%d%s%s%s%s%s\n",

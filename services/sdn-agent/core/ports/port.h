@@ -17,9 +17,9 @@ struct sdn_port {
     uint32_t tag; /* 0: none */
     uint32_t mtu; /* 0: that of the bridge */
     uint64_t rate_bytes_s;
-    const char *trunks;                /* "10;20-29", or NULL */
-    const char *address[SDN_FAMILIES]; /* `ip` and `ip6` of a container, or NULL */
-    const char *hostname;              /* of the guest, or NULL */
+    const char *trunks;                   /* "10;20-29", or NULL */
+    const char *address[ATL_IP_FAMILIES]; /* `ip` and `ip6` of a container, or NULL */
+    const char *hostname;                 /* of the guest, or NULL */
     bool link_down;
     bool has_firewall;
 };

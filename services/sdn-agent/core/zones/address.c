@@ -1,82 +1,11 @@
-/* Arithmetic on addresses, and the lists that settings hold; see address.h. */
+/* Reads and derives MAC addresses, and splits the lists that settings hold. */
 #include "core/zones/address.h"
 
-#include <arpa/inet.h>
 #include <string.h>
 
 #include "pure/fnv.h"
 #include "pure/lines.h"
 #include "pure/number.h"
-
-struct sdn_address sdn_address_of(const char *text)
-{
-    struct sdn_address address = {0};
-    if (text == NULL || sdn_address_parse(text, NULL, &address, NULL) != ATL_OK)
-        return (struct sdn_address){0};
-    return address;
-}
-
-static size_t size_of(const struct sdn_address *address)
-{
-    return address->family == SDN_INET ? 4 : 16;
-}
-
-int sdn_address_order(const struct sdn_address *left, const struct sdn_address *right)
-{
-    if (left->family != right->family)
-        return left->family < right->family ? -1 : 1;
-    return memcmp(left->bytes, right->bytes, size_of(left));
-}
-
-/* The bits of byte i that belong to the prefix. */
-static uint8_t mask_of(const struct sdn_address *network, size_t i)
-{
-    size_t bits = network->prefix > 8 * i ? network->prefix - 8 * i : 0;
-    return bits >= 8 ? 0xff : (uint8_t)(0xff00U >> bits);
-}
-
-bool sdn_networks_overlap(const struct sdn_address *one, const struct sdn_address *other)
-{
-    return sdn_network_contains(one, other) || sdn_network_contains(other, one);
-}
-
-bool sdn_network_contains(const struct sdn_address *network, const struct sdn_address *address)
-{
-    if (network->family != address->family)
-        return false;
-    for (size_t i = 0; i < size_of(network); i++)
-        if (((network->bytes[i] ^ address->bytes[i]) & mask_of(network, i)) != 0)
-            return false;
-    return true;
-}
-
-static struct sdn_address end_of(const struct sdn_address *network, bool is_last, uint8_t offset)
-{
-    struct sdn_address address = *network;
-    for (size_t i = 0; i < size_of(network); i++)
-        address.bytes[i] = is_last ? (uint8_t)(address.bytes[i] | ~mask_of(network, i))
-                                   : (uint8_t)(address.bytes[i] & mask_of(network, i));
-    address.bytes[size_of(network) - 1] ^= offset;
-    const char *text = inet_ntop(network->family == SDN_INET ? AF_INET : AF_INET6, address.bytes,
-                                 address.text, sizeof address.text);
-    atl_assert(text != NULL);
-    return address;
-}
-
-struct sdn_address sdn_network_first(const struct sdn_address *network, uint8_t offset)
-{
-    return end_of(network, false, offset);
-}
-
-struct sdn_address sdn_network_last(const struct sdn_address *network, uint8_t offset)
-{
-    return end_of(network, true, offset);
-}
-
-const char *sdn_address_cidr(const struct sdn_address *address, struct atl_arena *arena)
-{
-    return atl_arena_format(arena, "%s/%u", address->text, address->prefix);
-}
 
 bool sdn_mac_from_text(const char *text, uint8_t ret_mac[SDN_MAC_BYTES])
 {

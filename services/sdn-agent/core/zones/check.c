@@ -79,7 +79,7 @@ static enum atl_code check_peers(const char *peers, const char *fabric, struct a
         return atl_fail(err, ATL_E_INVALID, "peers", "give either peers or a fabric, not both");
     const char *const *items = sdn_list_split(peers, arena);
     for (size_t i = 0; items[i] != NULL; i++)
-        if (sdn_address_of(items[i]).family != sdn_address_of(items[0]).family)
+        if (atl_cidr_of(items[i]).family != atl_cidr_of(items[0]).family)
             return atl_fail(err, ATL_E_INVALID, "peers", "the peers must be all IPv4 or all IPv6");
     return ATL_OK;
 }
@@ -137,37 +137,37 @@ static enum atl_code check_vnet(const struct sdn_config *config, const Atoll__Sd
     return ATL_OK;
 }
 
-static enum atl_code check_host_address(const struct sdn_address *network, const char *setting,
-                                        const char *text, struct atl_error *err)
+static enum atl_code check_host_address(const struct atl_cidr *network, const char *setting, const char *text,
+                                        struct atl_error *err)
 {
-    const struct sdn_address address = sdn_address_of(text);
-    const struct sdn_address last = sdn_network_last(network, 0);
-    if (!sdn_network_contains(network, &address))
+    const struct atl_cidr address = atl_cidr_of(text);
+    const struct atl_cidr last = atl_cidr_last(network, 0);
+    if (!atl_cidr_contains(network, &address))
         return atl_fail(err, ATL_E_INVALID, setting, "%s lies outside %s/%u", text, network->text,
                         network->prefix);
-    if (network->family == SDN_INET && network->prefix < 31 &&
-        (sdn_address_order(&address, network) == 0 || sdn_address_order(&address, &last) == 0))
+    if (network->family == ATL_IPV4 && network->prefix < 31 &&
+        (atl_cidr_order(&address, network) == 0 || atl_cidr_order(&address, &last) == 0))
         return atl_fail(err, ATL_E_INVALID, setting, "%s is the network or broadcast address of %s/%u", text,
                         network->text, network->prefix);
     return ATL_OK;
 }
 
-static enum atl_code check_range(const struct sdn_address *network,
+static enum atl_code check_range(const struct atl_cidr *network,
                                  const Atoll__Sdn__V1__SubnetSettings *settings, size_t i,
                                  struct atl_error *err)
 {
-    const struct sdn_address first = sdn_address_of(settings->dhcp_range[i]->start_address);
-    const struct sdn_address last = sdn_address_of(settings->dhcp_range[i]->end_address);
-    if (!sdn_network_contains(network, &first) || !sdn_network_contains(network, &last))
+    const struct atl_cidr first = atl_cidr_of(settings->dhcp_range[i]->start_address);
+    const struct atl_cidr last = atl_cidr_of(settings->dhcp_range[i]->end_address);
+    if (!atl_cidr_contains(network, &first) || !atl_cidr_contains(network, &last))
         return atl_fail(err, ATL_E_INVALID, "dhcp-range", "%s to %s lies outside %s/%u", first.text,
                         last.text, network->text, network->prefix);
-    if (sdn_address_order(&first, &last) > 0)
+    if (atl_cidr_order(&first, &last) > 0)
         return atl_fail(err, ATL_E_INVALID, "dhcp-range", "the start %s lies after the end %s", first.text,
                         last.text);
     for (size_t k = 0; k < i; k++) {
-        const struct sdn_address start = sdn_address_of(settings->dhcp_range[k]->start_address);
-        const struct sdn_address end = sdn_address_of(settings->dhcp_range[k]->end_address);
-        if (sdn_address_order(&first, &end) <= 0 && sdn_address_order(&start, &last) <= 0)
+        const struct atl_cidr start = atl_cidr_of(settings->dhcp_range[k]->start_address);
+        const struct atl_cidr end = atl_cidr_of(settings->dhcp_range[k]->end_address);
+        if (atl_cidr_order(&first, &end) <= 0 && atl_cidr_order(&start, &last) <= 0)
             return atl_fail(err, ATL_E_INVALID, "dhcp-range", "the ranges from %s and from %s overlap",
                             start.text, first.text);
     }
@@ -179,13 +179,13 @@ static enum atl_code check_subnet(const struct sdn_config *config, const Atoll__
 {
     const Atoll__Sdn__V1__Vnet *vnet = sdn_config_vnet(config, subnet->vnet);
     const Atoll__Sdn__V1__SubnetSettings *settings = subnet->settings;
-    struct sdn_address network;
+    struct atl_cidr network;
     if (vnet->zone == NULL || !sdn_subnet_network(subnet->id, &network))
         return atl_fail(err, ATL_E_INVALID, "subnet", "expected an id such as ZONE-10.0.0.0-24");
-    const struct sdn_address first = sdn_network_first(&network, 0);
-    if (sdn_address_order(&first, &network) != 0)
+    const struct atl_cidr first = atl_cidr_first(&network, 0);
+    if (atl_cidr_order(&first, &network) != 0)
         return atl_fail(err, ATL_E_INVALID, "subnet", "%s is the address of a host; the network is %s",
-                        sdn_address_cidr(&network, arena), sdn_address_cidr(&first, arena));
+                        atl_cidr_to_text(&network, arena), atl_cidr_to_text(&first, arena));
     if (strcmp(subnet->id, sdn_subnet_id(vnet->zone, &network, arena)) != 0)
         return atl_fail(err, ATL_E_INVALID, "subnet",
                         "a subnet of vnet '%s' in zone '%s' must have the id %s", vnet->id, vnet->zone,
@@ -223,9 +223,9 @@ static enum atl_code check_member_address(const char *setting, const char *addre
         return atl_fail(err, ATL_E_INVALID, setting, "the fabric has no %s_prefix", setting);
     if (address == NULL)
         return atl_fail(err, ATL_E_INVALID, setting, "the node needs an address in %s", prefix);
-    const struct sdn_address network = sdn_address_of(prefix);
-    const struct sdn_address own = sdn_address_of(address);
-    return sdn_network_contains(&network, &own)
+    const struct atl_cidr network = atl_cidr_of(prefix);
+    const struct atl_cidr own = atl_cidr_of(address);
+    return atl_cidr_contains(&network, &own)
                ? ATL_OK
                : atl_fail(err, ATL_E_INVALID, setting, "%s lies outside %s", address, prefix);
 }
@@ -237,7 +237,7 @@ static enum atl_code check_fabric(const struct sdn_config *config, const Atoll__
     if (is_member != (strstr(section->type, "_node") != NULL))
         return atl_fail(err, ATL_E_INVALID, "id", "expected FABRIC for a fabric, and FABRIC_NODE for a node");
     const char *area = section->settings->area;
-    if (area != NULL && strchr(area, '.') != NULL && sdn_address_of(area).text[0] == '\0')
+    if (area != NULL && strchr(area, '.') != NULL && atl_cidr_of(area).text[0] == '\0')
         return atl_fail(err, ATL_E_INVALID, "area", "expected a number, or an address such as 0.0.0.1");
     if (!is_member && section->settings->ip_prefix == NULL && section->settings->ip6_prefix == NULL)
         return atl_fail(err, ATL_E_INVALID, "ip_prefix", "a fabric needs ip_prefix or ip6_prefix");
@@ -259,8 +259,8 @@ static enum atl_code check_prefix_list(const Atoll__Sdn__V1__PrefixList *list, s
     uint32_t last = 0;
     for (size_t i = 0; i < list->settings->n_entries; i++) {
         const Atoll__Sdn__V1__PrefixRule *rule = list->settings->entries[i];
-        const struct sdn_address prefix = sdn_address_of(rule->prefix);
-        const uint32_t longest = prefix.family == SDN_INET ? 32 : 128;
+        const struct atl_cidr prefix = atl_cidr_of(rule->prefix);
+        const uint32_t longest = prefix.family == ATL_IPV4 ? 32 : 128;
         const uint32_t from = rule->has_ge ? rule->ge : prefix.prefix;
         const uint32_t to = rule->has_le ? rule->le : longest;
         if (from < prefix.prefix || from > to || to > longest)

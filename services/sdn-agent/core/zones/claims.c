@@ -8,7 +8,7 @@
 /* Claims with equal texts clash, unless both have networks that do not overlap. */
 struct claim {
     const char *what;
-    struct sdn_address network;
+    struct atl_cidr network;
     enum sdn_config_file file;
     const struct atl_section *section;
     const char *setting;
@@ -103,7 +103,7 @@ static void claim_for_fabric(struct claims *claims, const Atoll__Sdn__V1__Fabric
     for (size_t i = 0; i < ATL_COUNT(addresses); i++)
         if (addresses[i].value != NULL)
             add_claim(claims, addresses[i].setting, addresses[i].what)->network =
-                sdn_address_of(addresses[i].value);
+                atl_cidr_of(addresses[i].value);
     for (size_t i = 0; i < member->n_interfaces; i++)
         (void)add_claim(claims, "interfaces",
                         atl_arena_format(claims->arena, "interface %s of node %s",
@@ -141,7 +141,7 @@ static int by_claim(const void *a, const void *b)
     const struct claim *right = b;
     int order = strcmp(left->what, right->what);
     if (order == 0)
-        order = sdn_address_order(&left->network, &right->network);
+        order = atl_cidr_order(&left->network, &right->network);
     return order != 0 ? order : by_position(left, right);
 }
 
@@ -160,7 +160,7 @@ bool sdn_config_find_clash(const struct sdn_config *config, struct atl_arena *ar
     for (size_t i = 1; i < claims.count; i++) {
         const struct claim *one = &claims.items[i - 1];
         const struct claim *other = &claims.items[i];
-        if (strcmp(one->what, other->what) != 0 || !sdn_networks_overlap(&one->network, &other->network))
+        if (strcmp(one->what, other->what) != 0 || !atl_cidr_overlaps(&one->network, &other->network))
             continue;
         const struct claim *later = by_position(one, other) > 0 ? one : other;
         const struct claim *earlier = later == one ? other : one;

@@ -58,12 +58,12 @@ void sdn_compiler_add_pair(struct sdn_compiler *compiler, struct sdn_device firs
     (void)sdn_compiler_add(compiler, second);
 }
 
-void sdn_compiler_add_address(struct sdn_compiler *compiler, const char *link, struct sdn_address address)
+void sdn_compiler_add_address(struct sdn_compiler *compiler, const char *link, struct atl_cidr address)
 {
     const struct sdn_device_address own = {
         .link = link, .address = address, .purpose = compiler->purpose, .is_own = true};
     sdn_network_add_address(&compiler->wanted.network, &own, compiler->arena);
-    *(address.family == SDN_INET ? &compiler->wanted.forwards_ipv4 : &compiler->wanted.forwards_ipv6) = true;
+    *(address.family == ATL_IPV4 ? &compiler->wanted.forwards_ipv4 : &compiler->wanted.forwards_ipv6) = true;
 }
 
 void sdn_compiler_carry_vlans(struct sdn_compiler *compiler, struct sdn_device *port)
@@ -157,11 +157,11 @@ static void compile_gateway(struct sdn_compiler *compiler, const struct sdn_used
                             const Atoll__Sdn__V1__Subnet *subnet)
 {
     const struct sdn_zone_state *state = sdn_compiler_zone_of(compiler, subnet->vnet);
-    struct sdn_address network;
+    struct atl_cidr network;
     if (state == NULL || subnet->settings->gateway == NULL || !sdn_zone_holds_gateways(state->zone) ||
         !sdn_subnet_network(subnet->id, &network))
         return;
-    struct sdn_address gateway = sdn_address_of(subnet->settings->gateway);
+    struct atl_cidr gateway = atl_cidr_of(subnet->settings->gateway);
     gateway.prefix = network.prefix;
     compiler->purpose = (struct sdn_purpose){.zone = state->zone->id, .vnet = subnet->vnet};
     const struct sdn_gateway_conflict conflict =
@@ -181,7 +181,7 @@ static void allow_link_local(struct sdn_network *network)
 {
     for (size_t i = 0; i < network->address_count; i++) {
         const struct sdn_device *device = sdn_network_device(network, network->addresses[i].link);
-        if (device != NULL && network->addresses[i].address.family == SDN_INET6)
+        if (device != NULL && network->addresses[i].address.family == ATL_IPV6)
             network->devices[device - network->devices].has_link_local = true;
     }
 }

@@ -7,7 +7,7 @@
 static void add_if_given(struct sdn_compiler *compiler, const char *link, const char *address)
 {
     if (address != NULL)
-        sdn_compiler_add_address(compiler, link, sdn_address_of(address));
+        sdn_compiler_add_address(compiler, link, atl_cidr_of(address));
 }
 
 static void compile_member(struct sdn_compiler *compiler, const char *fabric,

@@ -11,16 +11,16 @@ static bool is_host_address(const struct sdn_compiler *compiler, const struct sd
     return !address->is_own && sdn_network_device(compiler->site->kernel, address->link) != NULL;
 }
 
-static const char *link_with(const struct sdn_compiler *compiler, const struct sdn_address *address)
+static const char *link_with(const struct sdn_compiler *compiler, const struct atl_cidr *address)
 {
     const struct sdn_network *kernel = compiler->site->kernel;
     for (size_t i = 0; i < kernel->address_count; i++)
-        if (sdn_address_order(&kernel->addresses[i].address, address) == 0)
+        if (atl_cidr_order(&kernel->addresses[i].address, address) == 0)
             return kernel->addresses[i].link;
     return NULL;
 }
 
-static void add_end(struct sdn_tunnel *tunnel, struct sdn_address address, bool is_own)
+static void add_end(struct sdn_tunnel *tunnel, struct atl_cidr address, bool is_own)
 {
     if (address.text[0] != '\0' && is_own)
         tunnel->local = address;
@@ -28,9 +28,9 @@ static void add_end(struct sdn_tunnel *tunnel, struct sdn_address address, bool 
         tunnel->peers[tunnel->peer_count++] = address;
 }
 
-static struct sdn_address member_address(const Atoll__Sdn__V1__Fabric *member)
+static struct atl_cidr member_address(const Atoll__Sdn__V1__Fabric *member)
 {
-    return sdn_address_of(member->member->ip ?: member->member->ip6);
+    return atl_cidr_of(member->member->ip ?: member->member->ip6);
 }
 
 static struct sdn_tunnel fabric_tunnel(struct sdn_compiler *compiler, const char *fabric)
@@ -38,7 +38,7 @@ static struct sdn_tunnel fabric_tunnel(struct sdn_compiler *compiler, const char
     const struct sdn_range members = sdn_config_members(compiler->config, fabric);
     const Atoll__Sdn__V1__Fabric *own = sdn_config_member(compiler->config, fabric, compiler->site->node);
     struct sdn_tunnel tunnel = {.peers =
-                                    atl_arena_array(compiler->arena, struct sdn_address, members.count + 1)};
+                                    atl_arena_array(compiler->arena, struct atl_cidr, members.count + 1)};
     if (own == NULL) {
         tunnel.fault = atl_arena_format(compiler->arena, "the node is not in fabric %s", fabric);
         return tunnel;
@@ -71,7 +71,7 @@ static void choose_local(const struct sdn_compiler *compiler, const char *link, 
         bool fits = link != NULL && strcmp(own->link, link) == 0 &&
                     (tunnel->peer_count == 0 || own->address.family == tunnel->peers[0].family);
         for (size_t k = 0; k < tunnel->peer_count && link == NULL && is_host_address(compiler, own); k++)
-            fits = fits || sdn_network_contains(&own->address, &tunnel->peers[k]);
+            fits = fits || atl_cidr_contains(&own->address, &tunnel->peers[k]);
         if (fits) {
             tunnel->local = own->address;
             return;
@@ -88,14 +88,13 @@ struct sdn_tunnel sdn_compile_tunnel(struct sdn_compiler *compiler, const char *
     const char *const *items = sdn_list_split(peers, compiler->arena);
     const size_t most = peers != NULL ? strlen(peers) : site->node_count;
     struct sdn_tunnel tunnel = {
-        .peers = atl_arena_array(compiler->arena, struct sdn_address, most / (peers != NULL ? 2 : 1) + 1)};
+        .peers = atl_arena_array(compiler->arena, struct atl_cidr, most / (peers != NULL ? 2 : 1) + 1)};
     for (; *items != NULL; items++) {
-        const struct sdn_address address = sdn_address_of(*items);
+        const struct atl_cidr address = atl_cidr_of(*items);
         add_end(&tunnel, address, link_with(compiler, &address) != NULL);
     }
     for (size_t i = 0; i < site->node_count && peers == NULL; i++)
-        add_end(&tunnel, sdn_address_of(site->nodes[i].address),
-                strcmp(site->nodes[i].name, site->node) == 0);
+        add_end(&tunnel, atl_cidr_of(site->nodes[i].address), strcmp(site->nodes[i].name, site->node) == 0);
     const char *loopback = prefers_loopback ? loopback_of(compiler) : NULL;
     if (loopback != NULL || tunnel.local.text[0] == '\0')
         choose_local(compiler, loopback, &tunnel);
@@ -108,7 +107,7 @@ struct sdn_tunnel sdn_compile_tunnel(struct sdn_compiler *compiler, const char *
 
 static uint32_t overhead_of(const struct sdn_tunnel *tunnel)
 {
-    return tunnel->local.family == SDN_INET6 ? 70 : 50;
+    return tunnel->local.family == ATL_IPV6 ? 70 : 50;
 }
 
 static struct sdn_device tunnel_link(const struct sdn_zone_state *state, uint32_t vni)
@@ -141,8 +140,8 @@ static void add_exit_link(struct sdn_compiler *compiler, const struct sdn_zone_s
                           (struct sdn_device){.name = names[1], .master = state->vrf});
     for (unsigned int i = 0; i < ATL_COUNT(names); i++)
         sdn_compiler_add_address(compiler, names[i],
-                                 sdn_address_of(atl_arena_format(compiler->arena, "10.255.255.%u/30",
-                                                                 4 * compiler->exit_links + 1 + i)));
+                                 atl_cidr_of(atl_arena_format(compiler->arena, "10.255.255.%u/30",
+                                                              4 * compiler->exit_links + 1 + i)));
     compiler->exit_links++;
 }
 
@@ -226,18 +225,18 @@ static const struct sdn_cluster_node *find_node(const struct sdn_site *site, con
 }
 
 /* The address of a node in the zone, as that node has published it, or else its cluster address. */
-static struct sdn_address end_of(const struct sdn_cluster_node *node, const char *zone)
+static struct atl_cidr end_of(const struct sdn_cluster_node *node, const char *zone)
 {
     const size_t length = strlen(zone);
     for (const char *line = node->ends; *line != '\0'; line += strcspn(line, "\n"), line += *line == '\n') {
-        char text[sizeof((struct sdn_address *)NULL)->text] = "";
+        char text[sizeof((struct atl_cidr *)NULL)->text] = "";
         if (strncmp(line, zone, length) != 0 || line[length] != ' ')
             continue;
         (void)atl_copy(text, sizeof text, line + length + 1);
         text[strcspn(text, "\n")] = '\0';
-        return sdn_address_of(text);
+        return atl_cidr_of(text);
     }
-    return sdn_address_of(node->address);
+    return atl_cidr_of(node->address);
 }
 
 static bool has_static_peers(const struct sdn_zone_state *state)
@@ -260,7 +259,7 @@ static void add_remote_guest(struct sdn_compiler *compiler, const struct sdn_gue
     memcpy(entry.mac, nic->mac, sizeof entry.mac);
     bool is_peer = false;
     for (size_t i = 0; i < state->tunnel.peer_count && !is_peer; i++)
-        is_peer = sdn_address_order(&state->tunnel.peers[i], &entry.remote) == 0;
+        is_peer = atl_cidr_order(&state->tunnel.peers[i], &entry.remote) == 0;
     if (is_peer)
         sdn_network_add_entry(&compiler->wanted.network, &entry, compiler->arena);
 }
@@ -274,8 +273,7 @@ void sdn_compile_remote_guests(struct sdn_compiler *compiler)
     for (size_t i = 0; i < compiler->config->files[SDN_ZONES].count && own != NULL; i++) {
         const struct sdn_zone_state *state = &compiler->zones[i];
         const char *local = state->tunnel.local.text;
-        if (has_static_peers(state) && local[0] != '\0' &&
-            strcmp(local, sdn_address_of(own->address).text) != 0)
+        if (has_static_peers(state) && local[0] != '\0' && strcmp(local, atl_cidr_of(own->address).text) != 0)
             atl_buf_printf(&ends, "%s %s\n", state->zone->id, local);
     }
     compiler->wanted.ends = atl_arena_strdup(compiler->arena, ends.data ?: "");

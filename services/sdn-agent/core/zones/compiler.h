@@ -6,8 +6,8 @@
 
 /* The ends of a zone's tunnels, or of a controller's sessions. */
 struct sdn_tunnel {
-    struct sdn_address local; /* an empty text: the node has no peers */
-    struct sdn_address *peers;
+    struct atl_cidr local; /* an empty text: the node has no peers */
+    struct atl_cidr *peers;
     size_t peer_count;
     const char *underlay; /* the link that has the local address, or NULL */
     const char *fault;    /* why the node cannot take part, or NULL */
@@ -42,7 +42,7 @@ void sdn_compiler_report(struct sdn_compiler *compiler, bool is_error, const cha
 struct sdn_device *sdn_compiler_add(struct sdn_compiler *compiler, struct sdn_device device);
 /* Adds a veth pair. The second end gets the MTU and the owner of the first. */
 void sdn_compiler_add_pair(struct sdn_compiler *compiler, struct sdn_device first, struct sdn_device second);
-void sdn_compiler_add_address(struct sdn_compiler *compiler, const char *link, struct sdn_address address);
+void sdn_compiler_add_address(struct sdn_compiler *compiler, const char *link, struct atl_cidr address);
 /* Makes a port carry the VLANs of guests. */
 void sdn_compiler_carry_vlans(struct sdn_compiler *compiler, struct sdn_device *port);
 const char *sdn_compiler_name(struct sdn_compiler *compiler, const char *prefix, const char *id);

@@ -151,7 +151,7 @@ bool sdn_config_has_route_map(const struct sdn_config *config, const char *name)
     return false;
 }
 
-bool sdn_subnet_network(const char *id, struct sdn_address *ret_network)
+bool sdn_subnet_network(const char *id, struct atl_cidr *ret_network)
 {
     char text[ID_MAX];
     const char *first = strchr(id, '-');
@@ -164,7 +164,7 @@ bool sdn_subnet_network(const char *id, struct sdn_address *ret_network)
     return sdn_address_parse(text, NULL, ret_network, NULL) == ATL_OK;
 }
 
-const char *sdn_subnet_id(const char *zone, const struct sdn_address *network, struct atl_arena *arena)
+const char *sdn_subnet_id(const char *zone, const struct atl_cidr *network, struct atl_arena *arena)
 {
     return atl_arena_format(arena, "%s-%s-%u", zone, network->text, network->prefix);
 }

@@ -68,8 +68,8 @@ struct sdn_range sdn_config_members(const struct sdn_config *config, const char 
 bool sdn_config_has_route_map(const struct sdn_config *config, const char *name);
 
 /* Reads the network from the id ZONE-NETWORK-BITS. Returns false if the id has another form. */
-bool sdn_subnet_network(const char *id, struct sdn_address *ret_network);
-const char *sdn_subnet_id(const char *zone, const struct sdn_address *network, struct atl_arena *arena);
+bool sdn_subnet_network(const char *id, struct atl_cidr *ret_network);
+const char *sdn_subnet_id(const char *zone, const struct atl_cidr *network, struct atl_arena *arena);
 
 bool sdn_zone_is(const Atoll__Sdn__V1__Zone *zone, const char *type);
 bool sdn_zone_has_node(const Atoll__Sdn__V1__Zone *zone, const char *node);

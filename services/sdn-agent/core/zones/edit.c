@@ -15,7 +15,7 @@ const char *sdn_subnet_name(const struct sdn_config *config, const char *vnet_na
                             struct atl_arena *arena)
 {
     const Atoll__Sdn__V1__Vnet *vnet = sdn_config_vnet(config, vnet_name);
-    const struct sdn_address network = sdn_address_of(subnet);
+    const struct atl_cidr network = atl_cidr_of(subnet);
     return vnet != NULL && vnet->zone != NULL && network.text[0] != '\0'
                ? sdn_subnet_id(vnet->zone, &network, arena)
                : subnet;

@@ -66,11 +66,11 @@ static void write_prefix_list(struct sdn_frr_writer *writer, const Atoll__Sdn__V
 {
     for (size_t i = 0; i < list->settings->n_entries; i++) {
         const Atoll__Sdn__V1__PrefixRule *rule = list->settings->entries[i];
-        const struct sdn_address given = sdn_address_of(rule->prefix);
-        const struct sdn_address prefix = sdn_network_first(&given, 0);
+        const struct atl_cidr given = atl_cidr_of(rule->prefix);
+        const struct atl_cidr prefix = atl_cidr_first(&given, 0);
         sdn_frr_line(writer, "%s prefix-list %s seq %" PRIu32 " %s %s%s%s",
-                     prefix.family == SDN_INET ? "ip" : "ipv6", list->id, rule->seq, rule->action,
-                     sdn_address_cidr(&prefix, writer->arena),
+                     prefix.family == ATL_IPV4 ? "ip" : "ipv6", list->id, rule->seq, rule->action,
+                     atl_cidr_to_text(&prefix, writer->arena),
                      rule->has_ge ? atl_arena_format(writer->arena, " ge %" PRIu32, rule->ge) : "",
                      rule->has_le ? atl_arena_format(writer->arena, " le %" PRIu32, rule->le) : "");
     }

@@ -89,15 +89,15 @@ static void write_routes(const struct router *router, const Atoll__Sdn__V1__Zone
     struct sdn_frr_writer *writer = router->writer;
     const struct sdn_range subnets = sdn_config_subnets(&writer->config, zone->id);
     for (size_t i = 0; i < subnets.count; i++) {
-        struct sdn_address network;
+        struct atl_cidr network;
         if (!sdn_subnet_network(subnets.items[i]->name, &network) ||
-            (except == NULL && network.family != SDN_INET))
+            (except == NULL && network.family != ATL_IPV4))
             continue;
         if (except == NULL || sdn_config_find(&writer->config, SDN_SUBNETS,
                                               sdn_subnet_id(except->id, &network, writer->arena)) == NULL)
             sdn_frr_line(writer, "%s%s route %s %s", except != NULL ? " " : "",
-                         network.family == SDN_INET ? "ip" : "ipv6",
-                         sdn_address_cidr(&network, writer->arena), target);
+                         network.family == ATL_IPV4 ? "ip" : "ipv6",
+                         atl_cidr_to_text(&network, writer->arena), target);
     }
 }
 
@@ -151,16 +151,16 @@ static void write_group(const struct router *router, size_t at)
         sdn_frr_line(writer, " neighbor %s peer-group %s", sessions->peer[i], group);
 }
 
-static void write_underlay_family(const struct router *router, size_t at, enum sdn_family family)
+static void write_underlay_family(const struct router *router, size_t at, enum atl_ip_family family)
 {
     struct sdn_frr_writer *writer = router->writer;
     const Atoll__Sdn__V1__Sessions *sessions = writer->routing->sessions[at];
-    const struct sdn_address local = sdn_address_of(sessions->local);
+    const struct atl_cidr local = atl_cidr_of(sessions->local);
     bool has_peer = false;
     for (size_t i = 0; i < sessions->n_peer; i++)
-        has_peer = has_peer || sdn_address_of(sessions->peer[i]).family == family;
+        has_peer = has_peer || atl_cidr_of(sessions->peer[i]).family == family;
     if (router->bgp->loopback != NULL && sessions->local != NULL && local.family == family)
-        sdn_frr_line(writer, "  network %s", sdn_address_cidr(&local, writer->arena));
+        sdn_frr_line(writer, "  network %s", atl_cidr_to_text(&local, writer->arena));
     if (!has_peer)
         return;
     sdn_frr_line(writer, "  neighbor BGP activate\n  neighbor BGP soft-reconfiguration inbound");
@@ -170,18 +170,18 @@ static void write_underlay_family(const struct router *router, size_t at, enum s
         sdn_frr_line(writer, "  neighbor BGP route-map %s out", router->bgp->route_map_out);
 }
 
-static void write_unicast_family(const struct router *router, enum sdn_family family)
+static void write_unicast_family(const struct router *router, enum atl_ip_family family)
 {
     struct sdn_frr_writer *writer = router->writer;
     const size_t start = writer->out.length;
-    sdn_frr_line(writer, " address-family %s unicast", family == SDN_INET ? "ipv4" : "ipv6");
+    sdn_frr_line(writer, " address-family %s unicast", family == ATL_IPV4 ? "ipv4" : "ipv6");
     const size_t empty = writer->out.length;
     for (size_t i = 0; i < writer->routing->n_sessions; i++)
         if (!is_evpn(controller_of(router, i)))
             write_underlay_family(router, i, family);
     for (const Atoll__Sdn__V1__Zone **zone = router->zones; *zone != NULL; zone++)
         if (sdn_zone_exits_at(*zone, router->node) &&
-            (family == SDN_INET6 || !(*zone)->settings->exitnodes_local_routing))
+            (family == ATL_IPV6 || !(*zone)->settings->exitnodes_local_routing))
             sdn_frr_line(writer, "  import vrf vrf_%s", (*zone)->id);
     if (writer->out.length == empty)
         writer->out.length = start;
@@ -201,8 +201,8 @@ static void write_main_router(const struct router *router)
         sdn_frr_line(writer, " bgp bestpath as-path multipath-relax");
     for (size_t i = 0; i < writer->routing->n_sessions; i++)
         write_group(router, i);
-    write_unicast_family(router, SDN_INET);
-    write_unicast_family(router, SDN_INET6);
+    write_unicast_family(router, ATL_IPV4);
+    write_unicast_family(router, ATL_IPV6);
     for (size_t i = 0; i < writer->routing->n_sessions; i++) {
         const char *group = group_of(controller_of(router, i));
         if (!is_evpn(controller_of(router, i)))

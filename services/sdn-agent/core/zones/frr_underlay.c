@@ -29,34 +29,34 @@ static const struct place *find_places(const struct sdn_frr_writer *writer, cons
 }
 
 /* The routes of a fabric get the node's address in that fabric as their source. */
-static void write_source(struct sdn_frr_writer *writer, const struct place *place, enum sdn_family family)
+static void write_source(struct sdn_frr_writer *writer, const struct place *place, enum atl_ip_family family)
 {
     const Atoll__Sdn__V1__FabricSettings *settings = place->fabric->settings;
     const char *protocol = sdn_fabric_protocol(place->fabric);
-    const char *ip = family == SDN_INET ? "ip" : "ipv6";
-    const struct sdn_address given =
-        sdn_address_of(family == SDN_INET ? settings->ip_prefix : settings->ip6_prefix);
+    const char *ip = family == ATL_IPV4 ? "ip" : "ipv6";
+    const struct atl_cidr given =
+        atl_cidr_of(family == ATL_IPV4 ? settings->ip_prefix : settings->ip6_prefix);
     if (given.text[0] == '\0')
         return;
-    const struct sdn_address prefix = sdn_network_first(&given, 0);
+    const struct atl_cidr prefix = atl_cidr_first(&given, 0);
     const char *list = settings->route_filter;
     if (list == NULL) {
         list = atl_arena_format(writer->arena, "atoll_fabric_%s", place->fabric->id);
         sdn_frr_line(writer, "%s prefix-list %s seq 1 permit %s le %d", ip, list,
-                     sdn_address_cidr(&prefix, writer->arena), family == SDN_INET ? 32 : 128);
+                     atl_cidr_to_text(&prefix, writer->arena), family == ATL_IPV4 ? 32 : 128);
     }
     sdn_frr_line(writer, "route-map atoll_%s_%s permit %u", protocol, ip, place->order);
     sdn_frr_line(writer, " match %s address prefix-list %s", ip, list);
     sdn_frr_line(writer, " set src %s\nexit",
-                 sdn_address_of(family == SDN_INET ? place->member->ip : place->member->ip6).text);
+                 atl_cidr_of(family == ATL_IPV4 ? place->member->ip : place->member->ip6).text);
     sdn_frr_line(writer, "%s protocol %s route-map atoll_%s_%s", ip, protocol, protocol, ip);
 }
 
 /* The system id has the digits of the IPv4 address, or the last six bytes of the IPv6 address. */
 static const char *network_title(const Atoll__Sdn__V1__MemberSettings *member, struct atl_arena *arena)
 {
-    const struct sdn_address address = sdn_address_of(member->ip ?: member->ip6);
-    const uint8_t *bytes = address.bytes;
+    const struct atl_cidr address = atl_cidr_of(member->ip ?: member->ip6);
+    const uint8_t *bytes = member->ip != NULL ? atl_cidr_bytes(&address) : address.ip.bytes;
     const char *id = member->ip != NULL
                          ? atl_arena_format(arena, "%03u%03u%03u%03u", bytes[0], bytes[1], bytes[2], bytes[3])
                          : atl_arena_format(arena, "%02x%02x%02x%02x%02x%02x", bytes[10], bytes[11],
@@ -91,8 +91,8 @@ static void write_openfabric(struct sdn_frr_writer *writer, const struct place *
             sdn_frr_line(writer, " openfabric hello-multiplier %" PRIu32, interface->hello_multiplier);
         sdn_frr_line(writer, "exit");
     }
-    write_source(writer, place, SDN_INET);
-    write_source(writer, place, SDN_INET6);
+    write_source(writer, place, ATL_IPV4);
+    write_source(writer, place, ATL_IPV6);
 }
 
 static void write_ospf_links(struct sdn_frr_writer *writer, const struct place *place)
@@ -106,7 +106,7 @@ static void write_ospf_links(struct sdn_frr_writer *writer, const struct place *
         sdn_frr_line(writer, " ip ospf bfd\n ip ospf bfd profile " SDN_BFD_PROFILE);
         sdn_frr_line(writer, "%sexit", interface->ip == NULL ? " ip ospf network point-to-point\n" : "");
     }
-    write_source(writer, place, SDN_INET);
+    write_source(writer, place, ATL_IPV4);
 }
 
 static void write_ospf(struct sdn_frr_writer *writer, const struct place *places)

@@ -32,7 +32,7 @@ static void add_kernel(struct sdn_used_networks *used, const struct sdn_network 
         if (!is_of_host(kernel, own))
             continue;
         const char *loss = atl_arena_format(arena, "the network of %s (%s)", own->link,
-                                            sdn_address_cidr(&own->address, arena));
+                                            atl_cidr_to_text(&own->address, arena));
         add_used(used, (struct sdn_used_network){.network = own->address, .loss = loss}, arena);
     }
     for (size_t i = 0; i < kernel->route_count; i++) {
@@ -41,7 +41,7 @@ static void add_kernel(struct sdn_used_networks *used, const struct sdn_network 
         add_used(used, (struct sdn_used_network){.network = route->router, .loss = loss}, arena);
         if (route->network.prefix <= DEFAULT_PREFIX_MAX)
             continue;
-        loss = atl_arena_format(arena, "its route to %s", sdn_address_cidr(&route->network, arena));
+        loss = atl_arena_format(arena, "its route to %s", atl_cidr_to_text(&route->network, arena));
         add_used(used, (struct sdn_used_network){.network = route->network, .loss = loss, .is_route = true},
                  arena);
     }
@@ -54,7 +54,7 @@ static void add_name_servers(struct sdn_used_networks *used, const char *resolve
         const char *key = atl_text_item(&line, "");
         if (key == NULL || strcmp(key, "nameserver") != 0)
             continue;
-        const struct sdn_address address = sdn_address_of(atl_text_item(&line, ""));
+        const struct atl_cidr address = atl_cidr_of(atl_text_item(&line, ""));
         const char *loss = atl_arena_format(arena, "its name server %s", address.text);
         add_used(used, (struct sdn_used_network){.network = address, .loss = loss, .may_be_meant = true},
                  arena);
@@ -79,7 +79,7 @@ struct sdn_used_networks sdn_used_networks_list(const struct sdn_config *config,
     for (size_t i = 0; i < site->node_count; i++) {
         const struct sdn_cluster_node *node = &site->nodes[i];
         const char *loss = atl_arena_format(arena, "node %s at %s", node->name, node->address);
-        add_used(&used, (struct sdn_used_network){.network = sdn_address_of(node->address), .loss = loss},
+        add_used(&used, (struct sdn_used_network){.network = atl_cidr_of(node->address), .loss = loss},
                  arena);
     }
     add_kernel(&used, site->kernel, arena);
@@ -113,7 +113,7 @@ struct sdn_gateway_conflict sdn_gateway_find_conflict(const struct sdn_used_netw
     const struct sdn_used_network *end = yields_to_all ? used->items + used->count : own;
     for (const struct sdn_used_network *other = used->items; other < end && !conflict.is_certain; other++) {
         /* The check of the configuration covers the subnets of one zone. */
-        if (other->zone == own->zone || !sdn_networks_overlap(&own->network, &other->network))
+        if (other->zone == own->zone || !atl_cidr_overlaps(&own->network, &other->network))
             continue;
         conflict.is_certain =
             !other->may_be_meant && (!other->is_route || other->network.prefix >= own->network.prefix);

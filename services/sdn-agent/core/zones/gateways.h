@@ -5,7 +5,7 @@
 #include "core/zones/compile.h"
 
 struct sdn_used_network {
-    struct sdn_address network;
+    struct atl_cidr network;
     const char *loss;                     /* "node n2 at 10.0.0.2" */
     const Atoll__Sdn__V1__Subnet *subnet; /* NULL: the node uses the network apart from the zones */
     const Atoll__Sdn__V1__Zone *zone;     /* of the subnet */

@@ -44,7 +44,7 @@ static int by_address(const void *a, const void *b)
     const struct sdn_device_address *right = b;
     int order = strcmp(left->link, right->link);
     if (order == 0)
-        order = sdn_address_order(&left->address, &right->address);
+        order = atl_cidr_order(&left->address, &right->address);
     return order != 0 ? order : left->address.prefix - right->address.prefix;
 }
 
@@ -55,16 +55,15 @@ static int by_entry_key(const void *a, const void *b)
     int order = strcmp(left->link, right->link);
     if (order == 0)
         order = memcmp(left->mac, right->mac, SDN_MAC_BYTES);
-    return order != 0 || !sdn_mac_is_zero(left->mac) ? order
-                                                     : sdn_address_order(&left->remote, &right->remote);
+    return order != 0 || !sdn_mac_is_zero(left->mac) ? order : atl_cidr_order(&left->remote, &right->remote);
 }
 
 static int by_entry(const void *a, const void *b)
 {
     int order = by_entry_key(a, b);
     return order != 0 ? order
-                      : sdn_address_order(&((const struct sdn_entry *)a)->remote,
-                                          &((const struct sdn_entry *)b)->remote);
+                      : atl_cidr_order(&((const struct sdn_entry *)a)->remote,
+                                       &((const struct sdn_entry *)b)->remote);
 }
 
 void sdn_network_index(struct sdn_network *network, struct atl_arena *arena)
@@ -156,7 +155,7 @@ const char *sdn_network_to_text(const struct sdn_network *network, struct atl_ar
     for (size_t i = 0; i < network->device_count; i++)
         atl_buf_printf(&text, "%s\n", sdn_device_to_text(&network->devices[i], arena));
     for (size_t i = 0; i < network->address_count; i++)
-        atl_buf_printf(&text, "address %s on %s\n", sdn_address_cidr(&network->addresses[i].address, arena),
+        atl_buf_printf(&text, "address %s on %s\n", atl_cidr_to_text(&network->addresses[i].address, arena),
                        network->addresses[i].link);
     for (size_t i = 0; i < network->entry_count; i++) {
         const struct sdn_entry *entry = &network->entries[i];

@@ -46,7 +46,7 @@ struct sdn_device {
     struct sdn_purpose purpose;
     struct sdn_vlan_range *vlans; /* of a port, or of a VLAN-aware bridge itself */
     size_t vlan_count;
-    struct sdn_address local; /* of a VXLAN link; an empty text means none */
+    struct atl_cidr local; /* of a VXLAN link; an empty text means none */
     enum sdn_device_kind kind;
     enum sdn_owner owner;
     int index;    /* only from the kernel */
@@ -70,7 +70,7 @@ struct sdn_device {
 
 struct sdn_device_address {
     const char *link;
-    struct sdn_address address;
+    struct atl_cidr address;
     struct sdn_purpose purpose;
     bool is_own;
 };
@@ -79,15 +79,15 @@ struct sdn_device_address {
 struct sdn_entry {
     const char *link;
     uint8_t mac[SDN_MAC_BYTES];
-    struct sdn_address remote;
+    struct atl_cidr remote;
     bool is_learned;  /* from traffic; it expires */
     bool is_floating; /* wanted, but any remote is right */
 };
 
 /* A route of the main table that neither the kernel nor a routing protocol has made. */
 struct sdn_route {
-    struct sdn_address network;
-    struct sdn_address router; /* an empty text: none */
+    struct atl_cidr network;
+    struct atl_cidr router; /* an empty text: none */
 };
 
 /* Starts zeroed. Everything lives in one arena. */

@@ -19,7 +19,7 @@ static void read_parts(const char *at, struct atl_arena *arena, struct sdn_guest
         if (atl_text_begins(at, "bridge=") && value != NULL)
             nic->bridge = atl_arena_strndup(arena, value + 1, (size_t)(at + length - value - 1));
         else if ((atl_text_begins(at, "ip=") || atl_text_begins(at, "ip6=")) && value != NULL)
-            nic->ip[at[2] == '6' ? SDN_INET6 : SDN_INET] =
+            nic->ip[at[2] == '6' ? ATL_IPV6 : ATL_IPV4] =
                 atl_arena_strndup(arena, value + 1, (size_t)(at + length - value - 1));
         else if (atl_text_begins(at, "mtu=") && value != NULL)
             nic->mtu = (uint32_t)strtoul(value + 1, NULL, 10);

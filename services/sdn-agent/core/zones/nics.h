@@ -7,9 +7,9 @@
 struct sdn_guest_nic {
     const char *node;
     const char *bridge;
-    const char *snapshot;         /* NULL: it is in the current or the pending settings */
-    const char *hostname;         /* of the guest, or NULL */
-    const char *ip[SDN_FAMILIES]; /* `ip` and `ip6` of a container or of cloud-init, or NULL */
+    const char *snapshot;            /* NULL: it is in the current or the pending settings */
+    const char *hostname;            /* of the guest, or NULL */
+    const char *ip[ATL_IP_FAMILIES]; /* `ip` and `ip6` of a container or of cloud-init, or NULL */
     uint32_t vmid;
     uint32_t index; /* 0 for net0 */
     uint32_t mtu;   /* 0: not set; 1: that of the bridge */

@@ -169,7 +169,7 @@ static void plan_entries(struct planner *planner)
         const struct sdn_entry *wanted = &planner->wanted->entries[i];
         const struct sdn_entry *found = sdn_network_entry(planner->kernel, wanted);
         if (!wanted->is_floating &&
-            (found == NULL || found->is_learned || sdn_address_order(&found->remote, &wanted->remote) != 0))
+            (found == NULL || found->is_learned || atl_cidr_order(&found->remote, &wanted->remote) != 0))
             add_change(planner, (struct sdn_change){.kind = SDN_PUT_ENTRY, .entry = wanted});
     }
 }
@@ -209,7 +209,7 @@ const char *sdn_change_to_text(const struct sdn_change *change, struct atl_arena
     const char *word = words[change->kind];
     if (change->address != NULL)
         return atl_arena_format(arena, "%s address %s of %s", word,
-                                sdn_address_cidr(&change->address->address, arena), change->address->link);
+                                atl_cidr_to_text(&change->address->address, arena), change->address->link);
     if (change->entry != NULL)
         return atl_arena_format(arena, "%s the entry of %s for %s at %s", word, change->entry->link,
                                 sdn_mac_to_text(change->entry->mac, arena), change->entry->remote.text);

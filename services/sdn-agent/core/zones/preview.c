@@ -23,7 +23,7 @@ static const char *describe(const struct sdn_network *network, const struct sdn_
     }
     for (size_t i = 0; i < network->address_count && of_gateways; i++)
         if (strcmp(network->addresses[i].link, bridge->name) == 0)
-            atl_buf_text(&text, sdn_address_cidr(&network->addresses[i].address, arena));
+            atl_buf_text(&text, atl_cidr_to_text(&network->addresses[i].address, arena));
     return atl_arena_strdup(arena, text.data);
 }
 

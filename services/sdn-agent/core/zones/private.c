@@ -9,27 +9,27 @@
 
 enum { FIRST_VNI = 100000, STATIC_ADDRESSES = 10 };
 
-static enum atl_code check_range(const struct sdn_private_edit *edit, const struct sdn_address *network,
+static enum atl_code check_range(const struct sdn_private_edit *edit, const struct atl_cidr *network,
                                  struct atl_error *err)
 {
-    const struct sdn_address first = sdn_network_first(network, 0);
-    if (network->prefix > (network->family == SDN_INET ? 29 : 120))
+    const struct atl_cidr first = atl_cidr_first(network, 0);
+    if (network->prefix > (network->family == ATL_IPV4 ? 29 : 120))
         return atl_fail(err, ATL_E_INVALID, "cidr", "the network is too small; use /29 or /120 at least");
-    if (sdn_address_order(&first, network) != 0)
+    if (atl_cidr_order(&first, network) != 0)
         return atl_fail(err, ATL_E_INVALID, "cidr", "%s is the address of a host; the network is %s",
-                        sdn_address_cidr(network, edit->arena), sdn_address_cidr(&first, edit->arena));
+                        atl_cidr_to_text(network, edit->arena), atl_cidr_to_text(&first, edit->arena));
     for (size_t k = 0; k < ATL_COUNT(edit->configs); k++) {
         for (size_t i = 0; i < edit->configs[k]->files[SDN_SUBNETS].count; i++) {
             const Atoll__Sdn__V1__Subnet *subnet = sdn_config_at(edit->configs[k], SDN_SUBNETS, i);
-            struct sdn_address other;
-            if (sdn_subnet_network(subnet->id, &other) && sdn_networks_overlap(network, &other))
+            struct atl_cidr other;
+            if (sdn_subnet_network(subnet->id, &other) && atl_cidr_overlaps(network, &other))
                 return atl_fail(err, ATL_E_INVALID, "cidr", "the network overlaps subnet %s", subnet->id);
         }
     }
     for (size_t i = 0; i < edit->taken_count; i++)
-        if (sdn_networks_overlap(network, &edit->taken[i]))
+        if (atl_cidr_overlaps(network, &edit->taken[i]))
             return atl_fail(err, ATL_E_INVALID, "cidr", "the network overlaps %s, an address of a node",
-                            sdn_address_cidr(&edit->taken[i], edit->arena));
+                            atl_cidr_to_text(&edit->taken[i], edit->arena));
     return ATL_OK;
 }
 
@@ -76,12 +76,12 @@ enum atl_code sdn_private_create(const struct sdn_private_edit *edit,
                                  const Atoll__Sdn__V1__CreateNetworkRequest *request, struct atl_error *err)
 {
     struct atl_arena *arena = edit->arena;
-    const struct sdn_address network = sdn_address_of(request->cidr);
+    const struct atl_cidr network = atl_cidr_of(request->cidr);
     const bool has_dhcp = !request->has_dhcp || request->dhcp;
-    const bool is_small = network.family == SDN_INET && network.prefix > 26;
-    const struct sdn_address gateway = sdn_network_first(&network, 1);
-    const struct sdn_address start = sdn_network_first(&network, is_small ? 2 : STATIC_ADDRESSES);
-    const struct sdn_address end = sdn_network_last(&network, 1);
+    const bool is_small = network.family == ATL_IPV4 && network.prefix > 26;
+    const struct atl_cidr gateway = atl_cidr_first(&network, 1);
+    const struct atl_cidr start = atl_cidr_first(&network, is_small ? 2 : STATIC_ADDRESSES);
+    const struct atl_cidr end = atl_cidr_last(&network, 1);
     const struct atl_param zone[] = {
         {"zone", request->name},
         {"type", "vxlan"},

@@ -9,7 +9,7 @@
 struct sdn_private_edit {
     struct sdn_config *configs[2];
     struct atl_arena *arena;
-    const struct sdn_address *taken; /* addresses of the nodes, with their prefixes */
+    const struct atl_cidr *taken; /* addresses of the nodes, with their prefixes */
     size_t taken_count;
     uint8_t random[SDN_MAC_BYTES];
 };

@@ -75,12 +75,12 @@ static const char *describe_changes(enum sdn_config_file file, const struct para
 
 static void add_subnet_identity(struct params *row, const char *id)
 {
-    struct sdn_address network = {0};
+    struct atl_cidr network = {0};
     const bool is_valid = sdn_subnet_network(id, &network);
     add_param(row, "subnet", id);
     add_param(row, "id", id);
     add_param(row, "zone", atl_arena_strndup(row->arena, id, strcspn(id, "-")));
-    add_param(row, "cidr", is_valid ? sdn_address_cidr(&network, row->arena) : id);
+    add_param(row, "cidr", is_valid ? atl_cidr_to_text(&network, row->arena) : id);
     add_param(row, "network", atl_arena_strdup(row->arena, network.text));
     add_param(row, "mask", atl_arena_format(row->arena, "%u", network.prefix));
 }

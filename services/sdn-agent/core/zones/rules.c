@@ -131,15 +131,15 @@ static bool add_subnet(struct rules *rules, const Atoll__Sdn__V1__Subnet *subnet
 {
     const Atoll__Sdn__V1__Zone *zone =
         sdn_config_zone(rules->config, sdn_config_vnet(rules->config, subnet->vnet)->zone);
-    struct sdn_address network;
+    struct atl_cidr network;
     if (!sdn_zone_has_node(zone, rules->node) || !sdn_zone_holds_gateways(zone) ||
         subnet->settings->gateway == NULL || !sdn_subnet_network(subnet->id, &network))
         return false;
-    const char *cidr = sdn_address_cidr(&network, rules->arena);
+    const char *cidr = atl_cidr_to_text(&network, rules->arena);
     atl_list_append(&rules->networks.routed, cidr, rules->arena);
     if (!subnet->settings->snat || (sdn_zone_is(zone, "evpn") && !sdn_zone_exits_at(zone, rules->node)))
         return true;
-    add_element(rules, network.family == SDN_INET ? SNAT4 : SNAT6, cidr);
+    add_element(rules, network.family == ATL_IPV4 ? SNAT4 : SNAT6, cidr);
     atl_list_append(&rules->networks.translated, cidr, rules->arena);
     return true;
 }
