@@ -6,6 +6,7 @@
 #include "atoll/replication/v1/replica.msg.h"
 #include "pure/calendar.h"
 #include "pure/codec.h"
+#include "pure/pack.h"
 #include "pure/text.h"
 #include "pure/volid.h"
 
@@ -22,9 +23,9 @@ Atoll__Replication__V1__Record *atl_replica_read(const void *bytes, size_t size,
 const uint8_t *atl_replica_pack(const Atoll__Replication__V1__Record *record, struct atl_arena *arena,
                                 size_t *ret_size)
 {
-    uint8_t *bytes = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(&record->base) + 1);
-    *ret_size = protobuf_c_message_pack(&record->base, bytes);
-    return bytes;
+    const ProtobufCBinaryData bytes = atl_pack(&record->base, arena);
+    *ret_size = bytes.len;
+    return bytes.data;
 }
 
 Atoll__Replication__V1__Replica *atl_replica_find(const Atoll__Replication__V1__Record *record,

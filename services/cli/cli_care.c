@@ -14,6 +14,7 @@
 #include "io/process.h"
 #include "io/wait.h"
 #include "pure/codec.h"
+#include "pure/pack.h"
 
 static void print_warnings(Atoll__Cluster__V1__Warning *const *warnings, size_t count)
 {
@@ -122,10 +123,10 @@ static enum atl_code ask_host(struct cli_args *args, struct atl_arena *arena,
     pb_bus_oneshot_call_set_run_dir(&call, args->run_dir);
     pb_bus_oneshot_call_set_state_dir(&call, cli_state_dir(args, arena));
     pb_bus_oneshot_call_set_node(&call, find_node_name(call.state_dir, arena));
-    uint8_t *input = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(&call.base));
+    const ProtobufCBinaryData input = atl_pack(&call.base, arena);
     const struct atl_process_options options = {.argv = (const char *const[]){find_host_program(arena), NULL},
-                                                .input = (const char *)input,
-                                                .input_size = protobuf_c_message_pack(&call.base, input),
+                                                .input = (const char *)input.data,
+                                                .input_size = input.len,
                                                 .capture = ATL_PROCESS_CAPTURE_MAX,
                                                 .timeout = rpc->deadline_ms * ATL_MS};
     ATL_TRY(atl_process_run(&options, &output, NULL, err));

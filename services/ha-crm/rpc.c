@@ -10,6 +10,7 @@
 #include "crm.h"
 #include "ha/paths.h"
 #include "io/random.h"
+#include "pure/pack.h"
 #include "pure/text.h"
 #include "tree/cache_text.h"
 #include "tree/txn.h"
@@ -81,10 +82,8 @@ enum atl_code crm_need_node(const struct crm *crm, const char *node, struct atl_
 static void write_message(struct atl_txn *txn, const char *path, const ProtobufCMessage *message,
                           struct atl_arena *arena)
 {
-    size_t size = protobuf_c_message_get_packed_size(message);
-    uint8_t *bytes = atl_arena_alloc(arena, size + 1);
-    (void)protobuf_c_message_pack(message, bytes);
-    atl_txn_put(txn, path, bytes, size);
+    const ProtobufCBinaryData bytes = atl_pack(message, arena);
+    atl_txn_put(txn, path, bytes.data, bytes.len);
 }
 
 enum atl_code crm_queue_request(struct atl_request *request, struct atl_txn *txn,

@@ -12,6 +12,7 @@
 #include "jobs/jobs.h"
 #include "pure/fnv.h"
 #include "pure/job_state.h"
+#include "pure/pack.h"
 #include "service/notify.h"
 
 /* The scheduler looks at least this often, because the wall clock and the time zone can change. */
@@ -48,10 +49,10 @@ void backup_scheduler_store(const struct backup_agent *agent, const struct backu
 {
     const char *path = backup_job_state_path(schedule->job->id, schedule->arena);
     const ProtobufCMessage *state = &schedule->state->base;
-    uint8_t *packed = atl_arena_alloc(schedule->arena, protobuf_c_message_get_packed_size(state));
+    const ProtobufCBinaryData packed = atl_pack(state, schedule->arena);
     atl_txn_compare(txn, BACKUP_JOBS_FILE, atl_tree_cache_get(agent->tree_cache, BACKUP_JOBS_FILE)->revision);
     (void)atl_txn_depend(txn, agent->tree_cache, path);
-    atl_txn_put(txn, path, packed, protobuf_c_message_pack(state, packed));
+    atl_txn_put(txn, path, packed.data, packed.len);
 }
 
 static void on_mail_started(const struct atl_reply *reply, void *user)

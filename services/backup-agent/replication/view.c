@@ -4,6 +4,7 @@
 
 #include "atoll/replication/v1/replication.msg.h"
 #include "pure/array.h"
+#include "pure/pack.h"
 #include "pure/replica_record.h"
 #include "pure/text.h"
 #include "replication/replication.h"
@@ -119,8 +120,8 @@ void backup_replication_put_config(const struct backup_replication_view *view, s
 void backup_replication_put_state(const struct backup_replication_view *view, const char *id,
                                   const Atoll__Replication__V1__JobState *state, struct atl_txn *txn)
 {
-    uint8_t *bytes = atl_arena_alloc(view->arena, protobuf_c_message_get_packed_size(&state->base));
-    atl_txn_put(txn, state_path(view, id), bytes, protobuf_c_message_pack(&state->base, bytes));
+    const ProtobufCBinaryData bytes = atl_pack(&state->base, view->arena);
+    atl_txn_put(txn, state_path(view, id), bytes.data, bytes.len);
 }
 
 static void forget_replica(const struct backup_replication_view *view,

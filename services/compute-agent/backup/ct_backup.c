@@ -11,6 +11,7 @@
 #include "guest/ha.h"
 #include "io/fs.h"
 #include "io/process.h"
+#include "pure/pack.h"
 
 enum { CONTENTS_BYTES_MAX = 2 << 20, DESCRIBE_LIMIT_S = 25, READERS_MAX = 32 };
 
@@ -87,7 +88,7 @@ void compute_ct_backup_describe(struct compute_agent *compute, struct atl_reques
     Atoll__Backup__V1__FilesJob job = pb_backup_files_job();
     pb_backup_files_job_set_action(&job, "describe");
     job.place = &copy;
-    uint8_t *packed = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(&job.base));
+    const ProtobufCBinaryData packed = atl_pack(&job.base, arena);
     ATL_CLOSE_AT_EXIT int fd =
         place->path != NULL ? open(place->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
     struct atl_error error = {0};
@@ -100,8 +101,8 @@ void compute_ct_backup_describe(struct compute_agent *compute, struct atl_reques
     const char *const argv[] = {atl_arena_format(arena, "%s/atoll-backup-files", module->host.helper_dir),
                                 NULL};
     const struct atl_process_options options = {.argv = argv,
-                                                .input = (const char *)packed,
-                                                .input_size = protobuf_c_message_pack(&job.base, packed),
+                                                .input = (const char *)packed.data,
+                                                .input_size = packed.len,
                                                 .capture = CONTENTS_BYTES_MAX,
                                                 .pass = &fd,
                                                 .pass_count = fd >= 0 ? 1 : 0,

@@ -8,6 +8,7 @@
 #include "backup/vm_backup.h"
 #include "guest/create.h"
 #include "pure/archive_name.h"
+#include "pure/pack.h"
 
 enum { READERS_MAX = 32, OUTPUT_MAX = 2 << 20 };
 
@@ -120,10 +121,7 @@ static void on_located(const struct atl_reply *reply, void *user)
         fail_request(op);
         return;
     }
-    uint8_t *bytes = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(reply->output));
-    op->place = (const void *)atl_unpack(&atl_msg_backup_v1_BackupPlace, bytes,
-                                         protobuf_c_message_pack(reply->output, bytes), arena);
-    atl_assert(op->place != NULL);
+    op->place = atl_repack(reply->output, &atl_msg_backup_v1_BackupPlace, arena);
     if (check_owner(op, &op->error) != ATL_OK || start_reader(op, &op->error) != ATL_OK)
         fail_request(op);
 }

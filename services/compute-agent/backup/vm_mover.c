@@ -11,6 +11,7 @@
 #include "backup/vm_backup.h"
 #include "io/confine.h"
 #include "io/fs.h"
+#include "pure/pack.h"
 #include "pure/text.h"
 #include "tool/qemu.h"
 
@@ -33,11 +34,9 @@ struct atl_process_options compute_vm_helper_options(const char *program, const 
 {
     const char **argv = atl_arena_array(arena, const char *, 2);
     argv[0] = atl_process_sibling(program, arena);
-    uint8_t *input = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(job));
-    return (struct atl_process_options){.argv = argv,
-                                        .input = (const char *)input,
-                                        .input_size = protobuf_c_message_pack(job, input),
-                                        .capture = ERRORS_MAX};
+    const ProtobufCBinaryData input = atl_pack(job, arena);
+    return (struct atl_process_options){
+        .argv = argv, .input = (const char *)input.data, .input_size = input.len, .capture = ERRORS_MAX};
 }
 
 struct atl_process_options compute_vm_mover_options(const Atoll__Backup__V1__ImageJob *job,

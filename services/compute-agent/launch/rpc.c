@@ -16,6 +16,7 @@
 #include "core/vm/domxml.h"
 #include "ct/ct.h"
 #include "launch/launch.h"
+#include "pure/pack.h"
 #include "task/request.h"
 #include "vm/vm.h"
 
@@ -126,9 +127,7 @@ static void on_resolved(const struct atl_reply *reply, void *user)
     struct launch_op *op = user;
     struct atl_arena *arena = atl_request_arena(op->request);
     if (reply->code == ATL_OK) {
-        uint8_t *packed = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(reply->output));
-        const size_t size = protobuf_c_message_pack(reply->output, packed);
-        op->resolved = (const void *)atl_unpack(&atl_msg_image_v1_Resolved, packed, size, arena);
+        op->resolved = atl_repack(reply->output, &atl_msg_image_v1_Resolved, arena);
     } else {
         op->error = reply->error;
     }

@@ -8,6 +8,7 @@
 #include "io/fs.h"
 #include "local/module.h"
 #include "local/task.h"
+#include "pure/pack.h"
 #include "vm/vm.h"
 
 /* Fails the request unless the guest is on this node. */
@@ -110,8 +111,7 @@ static ProtobufCBinaryData pack_guest(struct compute_agent *compute, struct atl_
             : &compute_vm_task_spec_new(compute_module_state(compute, &compute_vm_module), request, vmid,
                                         arena)
                    ->base;
-    uint8_t *bytes = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(spec));
-    return (ProtobufCBinaryData){.len = protobuf_c_message_pack(spec, bytes), .data = bytes};
+    return atl_pack(spec, arena);
 }
 
 static void start_task(struct compute_agent *compute, struct atl_request *request,

@@ -8,6 +8,7 @@
 #include "io/log.h"
 #include "pure/array.h"
 #include "pure/fnv.h"
+#include "pure/pack.h"
 
 enum { TASKS_MAX = 64, UPTIME_STEP_S = 30, REST_PER_WORK = 300 };
 
@@ -60,11 +61,9 @@ static uint64_t guest_hash(Atoll__Store__V1__GuestStatus *guest, struct atl_aren
 {
     uint64_t uptime = guest->uptime;
     guest->uptime = uptime / UPTIME_STEP_S;
-    size_t size = protobuf_c_message_get_packed_size(&guest->base);
-    uint8_t *bytes = atl_arena_alloc(arena, size + 1);
-    (void)protobuf_c_message_pack(&guest->base, bytes);
+    const ProtobufCBinaryData bytes = atl_pack(&guest->base, arena);
     guest->uptime = uptime;
-    return atl_fnv64(ATL_FNV64_INIT, bytes, size);
+    return atl_fnv64(ATL_FNV64_INIT, bytes.data, bytes.len);
 }
 
 static int compare_guests(const void *a, const void *b)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "pure/codec.h"
+#include "pure/pack.h"
 
 #define ANSWER_WITHIN (28 * ATL_SECOND)
 
@@ -121,9 +122,7 @@ void compute_query_begin(struct compute_vm_module *qemu, struct atl_request *req
     query->request = request;
     query->name = strrchr(rpc->path, '/') + 1;
     /* The thread may outlive the request. */
-    uint8_t *packed = atl_arena_alloc(&query->arena, protobuf_c_message_get_packed_size(input));
-    query->input = atl_unpack(rpc->input, packed, protobuf_c_message_pack(input, packed), &query->arena);
-    atl_assert(query->input != NULL);
+    query->input = atl_repack(input, rpc->input, &query->arena);
     if (compute_hypervisor_call(qemu->hypervisor, &query->job, &error) != ATL_OK) {
         free_query(&query->job);
         atl_request_fail(request, &error, NULL);

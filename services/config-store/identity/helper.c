@@ -8,6 +8,7 @@
 #include "atoll/access/v1/realms.msg.h"
 #include "identity/identity.h"
 #include "io/process.h"
+#include "pure/pack.h"
 
 enum { CALLS_PER_REALM = 8 };
 
@@ -54,12 +55,12 @@ static struct atl_process_options options_for(const Atoll__Access__V1__HelperReq
     env[1] = proxy_variable;
     char *program ATL_FREE_AT_EXIT = atl_process_sibling_dup("atoll-auth-helper");
     const char **argv = atl_arena_array(arena, const char *, 2);
-    uint8_t *bytes = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(&input->base));
+    const ProtobufCBinaryData bytes = atl_pack(&input->base, arena);
     argv[0] = atl_arena_strdup(arena, program);
     return (struct atl_process_options){.argv = argv,
                                         .env = env,
-                                        .input = (const char *)bytes,
-                                        .input_size = protobuf_c_message_pack(&input->base, bytes),
+                                        .input = (const char *)bytes.data,
+                                        .input_size = bytes.len,
                                         .capture = ATL_PROCESS_CAPTURE_MAX - (1 << 20),
                                         .timeout = timeout};
 }

@@ -10,6 +10,7 @@
 #include "identity/pool_guard.h"
 #include "pure/array.h"
 #include "pure/codec.h"
+#include "pure/pack.h"
 #include "tree/file_edit.h"
 #include "view/view.h"
 
@@ -30,11 +31,7 @@ static bool matches_type(const char *type, const char *row_type)
 static Atoll__Pool__V1__MemberState *state_of(const Atoll__Cluster__V1__ResourcesRow *row,
                                               struct atl_arena *arena)
 {
-    uint8_t *bytes = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(&row->base));
-    size_t size = protobuf_c_message_pack(&row->base, bytes);
-    Atoll__Pool__V1__MemberState *state =
-        (void *)atl_unpack(&atl_msg_pool_v1_MemberState, bytes, size, arena);
-    atl_assert(state != NULL);
+    Atoll__Pool__V1__MemberState *state = atl_repack(&row->base, &atl_msg_pool_v1_MemberState, arena);
     state->base.n_unknown_fields = 0;
     return state;
 }

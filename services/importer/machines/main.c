@@ -16,6 +16,7 @@
 #include "io/nobody.h"
 #include "machines/reader.h"
 #include "pure/codec.h"
+#include "pure/pack.h"
 
 enum { JOB_MAX_BYTES = 1 << 20 };
 
@@ -29,10 +30,10 @@ void importer_reader_exit(struct importer_reader *reader, const struct atl_error
         pb_storage_reader_result_set_error(result, error->text);
         pb_storage_reader_result_set_field(result, error->field);
     }
-    uint8_t *packed = atl_arena_alloc(&reader->arena, protobuf_c_message_get_packed_size(&result->base));
-    const size_t size = protobuf_c_message_pack(&result->base, packed);
-    _exit(atl_write_all(STDOUT_FILENO, packed, size) ? 0
-                                                     : 1); /* a leak check would have to trace this process */
+    const ProtobufCBinaryData packed = atl_pack(&result->base, &reader->arena);
+    _exit(atl_write_all(STDOUT_FILENO, packed.data, packed.len)
+              ? 0
+              : 1); /* a leak check would have to trace this process */
 }
 
 static enum atl_code run_job(struct importer_reader *reader, struct atl_error *err)

@@ -32,7 +32,7 @@ static enum atl_code add_row(sqlite3_stmt *row, struct importer_source *source, 
     if (path == NULL)
         return atl_fail(err, ATL_E_INVALID, "source", "config.db is damaged: the file '%s' is in no folder",
                         name ?: "");
-    if (config_map_get(&source->files, path) != NULL)
+    if (atl_map_get(&source->files, path) != NULL)
         return atl_fail(err, ATL_E_INVALID, "source", "config.db is damaged: it has the file '%s' twice",
                         path);
     return importer_source_add(source, path, bytes ?: "",

@@ -5,6 +5,7 @@
 #include "atoll/import/v1/pve.msg.h"
 #include "core/import/document.h"
 #include "core/pve/remote.h"
+#include "pure/pack.h"
 #include "pve/worker.h"
 #include "task/wait.h"
 
@@ -64,10 +65,10 @@ static enum atl_code store_note(struct move_op *op, bool keeps, struct atl_error
     ATL_TXN_AT_EXIT struct atl_txn txn;
     atl_txn_init(&txn);
     const char *path = atl_arena_format(&txn.arena, IMPORTER_MOVE_NOTES "%s", op->move->vmid);
-    uint8_t *bytes = atl_arena_alloc(&txn.arena, protobuf_c_message_get_packed_size(&op->note.base));
+    const ProtobufCBinaryData bytes = atl_pack(&op->note.base, &txn.arena);
     txn.patient = true;
     if (keeps)
-        atl_txn_put(&txn, path, bytes, protobuf_c_message_pack(&op->note.base, bytes));
+        atl_txn_put(&txn, path, bytes.data, bytes.len);
     else
         atl_txn_delete(&txn, path);
     return importer_worker_send(op->worker, &txn, err);

@@ -27,7 +27,7 @@ static bool add_member(struct archive *archive, const struct importer_source_fil
     return is_added;
 }
 
-static enum atl_code pack_files(const struct config_map *files, struct atl_buf *out, struct atl_error *err)
+static enum atl_code pack_files(const struct atl_map *files, struct atl_buf *out, struct atl_error *err)
 {
     struct archive *archive = archive_write_new();
     atl_assert(archive != NULL);

@@ -8,6 +8,7 @@
 #include "io/fs.h"
 #include "io/random.h"
 #include "pure/format.h"
+#include "pure/pack.h"
 #include "pure/text.h"
 #include "pve/readers.h"
 #include "pve/worker.h"
@@ -175,7 +176,7 @@ static enum atl_code check_firewall(struct importer_worker *worker, struct impor
     for (size_t at = 0; at < paths->count; request.n_file = 0) {
         const ProtobufCMessage *output = NULL;
         for (size_t bytes = 0; at < paths->count && bytes < CHECKED_BYTES; at++) {
-            const struct importer_source_file *file = config_map_get(&source->files, paths->items[at]);
+            const struct importer_source_file *file = atl_map_get(&source->files, paths->items[at]);
             pb_firewall_check_files_request_add_file(
                 &request, &worker->arena, &capacity,
                 new_file(file->path, file->bytes, file->size, &worker->arena));
@@ -194,9 +195,9 @@ static enum atl_code write_report(struct importer_worker *worker, const struct i
                                   struct atl_error *err)
 {
     const Atoll__Import__V1__Report *report = importer_report(import, atl_task_upid(worker->task));
-    uint8_t *bytes = atl_arena_alloc(&worker->arena, protobuf_c_message_get_packed_size(&report->base));
+    const ProtobufCBinaryData bytes = atl_pack(&report->base, &worker->arena);
     return atl_fs_replace(atl_arena_format(&worker->arena, "%s/" CONFIG_IMPORT_REPORT, worker->work->folder),
-                          bytes, protobuf_c_message_pack(&report->base, bytes), NULL, err);
+                          bytes.data, bytes.len, NULL, err);
 }
 
 /* --- the work --- */

@@ -23,7 +23,7 @@ static enum atl_code read_member(struct archive *archive, struct archive_entry *
     if (archive_entry_filetype(entry) == AE_IFDIR)
         return ATL_OK;
     const struct importer_source_file *twin =
-        link != NULL ? config_map_get(&source->files, importer_source_plain_path(link)) : NULL;
+        link != NULL ? atl_map_get(&source->files, importer_source_plain_path(link)) : NULL;
     if (twin != NULL)
         return importer_source_add(source, path, twin->bytes, twin->size, err);
     if (link != NULL || archive_entry_filetype(entry) != AE_IFREG)
@@ -95,7 +95,7 @@ enum atl_code importer_source_unpack(const void *bytes, size_t size, const char 
     if (database == NULL)
         return code;
     const struct importer_source_file *log =
-        config_map_get(&source->files, atl_arena_format(source->arena, "%s-wal", database->path));
+        atl_map_get(&source->files, atl_arena_format(source->arena, "%s-wal", database->path));
     *source = (struct importer_source){.arena = source->arena};
     code = importer_source_read_database(database, log != NULL && log->bytes != NULL ? log : NULL, folder,
                                          source, err);

@@ -7,6 +7,7 @@
 #include "atoll/notification/v1/notification.msg.h"
 #include "io/fs.h"
 #include "notify/notify.h"
+#include "pure/pack.h"
 
 enum {
     QUEUE_MAX = 1000,
@@ -60,10 +61,9 @@ static enum atl_code write_queued(struct atl_oneshot *call, const char *folder, 
                                   const struct node_queued *queued, struct atl_error *err)
 {
     const struct atl_fs_replace_options options = {.sync = true, .sync_folder = true};
-    uint8_t *bytes = atl_arena_alloc(call->arena, protobuf_c_message_get_packed_size(&queued->content->base));
+    const ProtobufCBinaryData bytes = atl_pack(&queued->content->base, call->arena);
     (void)mkdir(node_state_path(call, folder), 0700); /* it may exist */
-    ATL_TRY(atl_fs_replace(path_of(call, folder, queued->name), bytes,
-                           protobuf_c_message_pack(&queued->content->base, bytes), &options, err));
+    ATL_TRY(atl_fs_replace(path_of(call, folder, queued->name), bytes.data, bytes.len, &options, err));
     const struct atl_list names = limit > 0 ? list_names(call, folder) : (struct atl_list){0};
     for (size_t i = 0; i + limit < names.count; i++)
         (void)unlink(path_of(call, folder, names.items[i]));

@@ -6,6 +6,7 @@
 #include "atoll/node/v1/chores.msg.h"
 #include "io/process.h"
 #include "pure/lines.h"
+#include "pure/pack.h"
 
 enum { RESULT_MAX_BYTES = 3 << 20 };
 
@@ -19,11 +20,11 @@ enum atl_code node_run_transfer(struct atl_oneshot *call, const Atoll__Node__V1_
 {
     ATL_BUF_AT_EXIT struct atl_buf output = {0};
     struct atl_error why = {0};
-    uint8_t *bytes = atl_arena_alloc(call->arena, protobuf_c_message_get_packed_size(&transfer->base));
+    const ProtobufCBinaryData bytes = atl_pack(&transfer->base, call->arena);
     const struct atl_process_options options = {
         .argv = (const char *const[]){"/proc/self/exe", "--transfer", NULL},
-        .input = (const char *)bytes,
-        .input_size = protobuf_c_message_pack(&transfer->base, bytes),
+        .input = (const char *)bytes.data,
+        .input_size = bytes.len,
         .capture = RESULT_MAX_BYTES,
         .timeout = 30 * ATL_SECOND};
     if (atl_process_run(&options, &output, NULL, &why) != ATL_OK)

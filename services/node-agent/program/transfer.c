@@ -6,6 +6,7 @@
 #include "http/client.h"
 #include "io/fs.h"
 #include "program/http.h"
+#include "pure/pack.h"
 
 static enum atl_code check_address(const struct atl_ip *address, ATL_UNUSED void *user, struct atl_error *err)
 {
@@ -72,6 +73,6 @@ bool node_transfer_main(void)
     pb_node_transfer_result_set_status(&result, reply->status);
     pb_node_transfer_result_set_headers(&result, reply->head.data, reply->head.length);
     pb_node_transfer_result_set_body(&result, reply->body.data, reply->body.length);
-    uint8_t *bytes = atl_arena_alloc(&arena, protobuf_c_message_get_packed_size(&result.base));
-    return atl_write_all(STDOUT_FILENO, bytes, protobuf_c_message_pack(&result.base, bytes));
+    const ProtobufCBinaryData bytes = atl_pack(&result.base, &arena);
+    return atl_write_all(STDOUT_FILENO, bytes.data, bytes.len);
 }

@@ -14,6 +14,7 @@
 #include "io/fs.h"
 #include "io/lock.h"
 #include "io/wait.h"
+#include "pure/pack.h"
 
 enum { SOCKET_TIMEOUT_S = 5, LINE_MAX_BYTES = 2048 };
 #define LOCK_TIMEOUT (30 * ATL_SECOND)
@@ -111,8 +112,8 @@ void sdn_call_serve(struct sdn_call *call)
         reply.field = err.field;
         reply.error = err.text;
     } else if (call->result != NULL) {
-        uint8_t *bytes = atl_arena_alloc(call->arena, protobuf_c_message_get_packed_size(call->result) + 1);
-        pb_network_root_reply_set_result(&reply, bytes, protobuf_c_message_pack(call->result, bytes));
+        const ProtobufCBinaryData bytes = atl_pack(call->result, call->arena);
+        pb_network_root_reply_set_result(&reply, bytes.data, bytes.len);
     }
     send_reply(call, &reply);
 }

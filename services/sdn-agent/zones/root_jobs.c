@@ -4,6 +4,7 @@
 #include "core/zones/frr.h"
 #include "io/log.h"
 #include "pure/fnv.h"
+#include "pure/pack.h"
 #include "zones/state.h"
 
 #define JOB_TIMEOUT (150 * ATL_SECOND)
@@ -23,8 +24,8 @@ static void on_done(const struct atl_error *error, const ProtobufCMessage *resul
 static uint64_t hash_of(const ProtobufCMessage *message)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    uint8_t *bytes = atl_arena_alloc(&arena, protobuf_c_message_get_packed_size(message) + 1);
-    return atl_fnv64(ATL_FNV64_INIT, bytes, protobuf_c_message_pack(message, bytes));
+    const ProtobufCBinaryData bytes = atl_pack(message, &arena);
+    return atl_fnv64(ATL_FNV64_INIT, bytes.data, bytes.len);
 }
 
 static void update_job(struct sdn_zones *zones, struct sdn_root_job *job,

@@ -28,12 +28,11 @@ void storage_ceph_publish(struct storage_agent *agent, const Atoll__Ceph__V1__Ho
     record.n_networks = record.n_disks = 0;
     const char *path = atl_arena_format(&txn.arena, ATL_CEPH_HOSTS "%s", agent->node);
     const struct atl_file *old = atl_tree_cache_get(agent->tree_cache, path);
-    uint8_t *bytes = atl_arena_alloc(&txn.arena, protobuf_c_message_get_packed_size(&record.base) + 1);
-    const size_t size = protobuf_c_message_pack(&record.base, bytes);
-    if (old != NULL && old->size == size && memcmp(old->bytes, bytes, size) == 0)
+    const ProtobufCBinaryData bytes = atl_pack(&record.base, &txn.arena);
+    if (old != NULL && old->size == bytes.len && memcmp(old->bytes, bytes.data, bytes.len) == 0)
         return;
     atl_txn_exists(&txn, ATL_CEPH_CONF);
-    atl_txn_put(&txn, path, bytes, size);
+    atl_txn_put(&txn, path, bytes.data, bytes.len);
     atl_txn_send(agent->bus, &txn, 0, on_published, NULL);
 }
 

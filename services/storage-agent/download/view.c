@@ -6,6 +6,7 @@
 #include "atoll/image/v1/work.msg.h"
 #include "download/download.h"
 #include "pure/array.h"
+#include "pure/pack.h"
 #include "tools/source.h"
 
 enum { INDEX_MAX_BYTES = 12 << 20, INDEX_LIFE_S = 12 * 3600 };
@@ -108,12 +109,11 @@ enum atl_code storage_index_update(struct storage_fetcher fetcher, const char *s
     Atoll__Image__V1__Index *index = result->index ?: pb_image_index_new(arena);
     index->url = job.url;
     pb_image_index_set_time(index, atl_clock_wall_seconds());
-    uint8_t *packed = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(&index->base));
-    const size_t size = protobuf_c_message_pack(&index->base, packed);
+    const ProtobufCBinaryData packed = atl_pack(&index->base, arena);
     const char *path = index_path(state_dir, source, arena);
     const struct atl_fs_replace_options options = {.temporary =
                                                        atl_arena_format(arena, "%s.%d", path, gettid())};
-    ATL_TRY(atl_fs_replace(path, packed, size, &options, err));
+    ATL_TRY(atl_fs_replace(path, packed.data, packed.len, &options, err));
     *ret_index = index;
     return ATL_OK;
 }

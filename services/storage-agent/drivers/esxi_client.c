@@ -9,6 +9,7 @@
 #include "io/thread.h"
 #include "pure/codec.h"
 #include "pure/fnv.h"
+#include "pure/pack.h"
 #include "tools/run_reader.h"
 
 #define PROBE_PERIOD ATL_MINUTE
@@ -168,11 +169,9 @@ static void *run_probe(void *user)
 static void start_probe(const char *id, const Atoll__Storage__V1__ReaderJob *job)
 {
     struct probe *probe = atl_new0(struct probe);
-    uint8_t *packed = atl_arena_alloc(&probe->arena, protobuf_c_message_get_packed_size(&job->base));
-    const size_t size = protobuf_c_message_pack(&job->base, packed);
     pthread_t thread;
     probe->id = atl_arena_strdup(&probe->arena, id);
-    probe->job = (const void *)atl_unpack(&atl_msg_storage_v1_ReaderJob, packed, size, &probe->arena);
+    probe->job = atl_repack(&job->base, &atl_msg_storage_v1_ReaderJob, &probe->arena);
     if (probe->job != NULL && atl_thread_start(&thread, run_probe, probe) == 0) {
         (void)pthread_detach(thread);
         return;

@@ -13,6 +13,7 @@
 #include "io/fs.h"
 #include "process/process.h"
 #include "pure/codec.h"
+#include "pure/pack.h"
 #include "service/worker_client.h"
 
 enum { IDLE_MAX = 4, POLL_MS = 50 };
@@ -87,9 +88,8 @@ struct files_call files_call_of(enum files_operation operation, const int *fds, 
 
 static bool send_request(int fd, const struct files_call *call, struct atl_arena *arena)
 {
-    uint8_t *packed = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(&call->request.base));
-    const size_t size = protobuf_c_message_pack(&call->request.base, packed);
-    return atl_descriptors_send(fd, packed, size, call->fds, call->fd_count);
+    const ProtobufCBinaryData packed = atl_pack(&call->request.base, arena);
+    return atl_descriptors_send(fd, packed.data, packed.len, call->fds, call->fd_count);
 }
 
 /* Returns false at the end of the connection. */

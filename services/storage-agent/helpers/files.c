@@ -20,6 +20,7 @@
 #include "io/thread.h"
 #include "process/process.h"
 #include "pure/codec.h"
+#include "pure/pack.h"
 #include "tool/ext4.h"
 #include "tool/qemu_img.h"
 #include "tools/folder_copy.h"
@@ -50,9 +51,8 @@ static void operation_done(struct operation *operation)
 static bool send_reply(const Atoll__Storage__V1__FilesReply *reply, int fd)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    uint8_t *packed = atl_arena_alloc(&arena, protobuf_c_message_get_packed_size(&reply->base));
-    const size_t size = protobuf_c_message_pack(&reply->base, packed);
-    return atl_descriptors_send(STDIN_FILENO, packed, size, &fd, fd >= 0);
+    const ProtobufCBinaryData packed = atl_pack(&reply->base, &arena);
+    return atl_descriptors_send(STDIN_FILENO, packed.data, packed.len, &fd, fd >= 0);
 }
 
 /* The kernel takes the capabilities for files away from a thread that leaves the file system user 0. */

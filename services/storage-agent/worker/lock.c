@@ -10,6 +10,7 @@
 #include "ha/paths.h"
 #include "io/lock.h"
 #include "io/wait.h"
+#include "pure/pack.h"
 #include "tree/txn.h"
 #include "worker/worker.h"
 
@@ -164,8 +165,8 @@ static enum atl_code try_acquire(struct storage_lock *lock, struct atl_error *er
     Atoll__Storage__V1__StorageLock own = pb_storage_storage_lock();
     pb_storage_storage_lock_set_node(&own, storage_process_node());
     pb_storage_storage_lock_set_is_watched(&own, is_watched(&attempt));
-    uint8_t *bytes = atl_arena_alloc(&attempt.txn.arena, protobuf_c_message_get_packed_size(&own.base));
-    atl_txn_put(&attempt.txn, path, bytes, protobuf_c_message_pack(&own.base, bytes));
+    const ProtobufCBinaryData bytes = atl_pack(&own.base, &attempt.txn.arena);
+    atl_txn_put(&attempt.txn, path, bytes.data, bytes.len);
     return commit(&attempt, err);
 }
 

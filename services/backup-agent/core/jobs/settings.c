@@ -7,6 +7,7 @@
 #include "atoll/backup/v1/vzdump.msg.h"
 #include "core/jobs/selection.h"
 #include "pure/lines.h"
+#include "pure/pack.h"
 #include "pure/retention.h"
 #include "pure/text.h"
 
@@ -36,9 +37,7 @@ Atoll__Backup__V1__VzdumpSettings *backup_settings_copy(const Atoll__Backup__V1_
 {
     Atoll__Backup__V1__VzdumpSettings *copy = pb_backup_vzdump_settings_new(arena);
     if (settings != NULL) {
-        uint8_t *packed = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(&settings->base) + 1);
-        copy = (void *)atl_unpack(table, packed, protobuf_c_message_pack(&settings->base, packed), arena);
-        atl_assert(copy != NULL);
+        copy = atl_repack(&settings->base, table, arena);
     }
     if (copy->options == NULL)
         copy->options = pb_backup_vzdump_options_new(arena);

@@ -18,6 +18,7 @@
 #include "io/fs.h"
 #include "io/thread.h"
 #include "pure/codec.h"
+#include "pure/pack.h"
 
 enum { JOB_MAX = 4 << 20, NEW_ARCHIVE_FD = 3 };
 
@@ -109,8 +110,8 @@ static enum atl_code describe(struct backup_image_job *job, struct atl_error *er
         ATL_TRY(backup_image_store_describe(job, &contents, err));
     if (contents.config == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "the backup has no configuration of a virtual machine");
-    uint8_t *bytes = atl_arena_alloc(&job->arena, protobuf_c_message_get_packed_size(&contents.base));
-    if (!atl_write_all(STDOUT_FILENO, bytes, protobuf_c_message_pack(&contents.base, bytes)))
+    const ProtobufCBinaryData bytes = atl_pack(&contents.base, &job->arena);
+    if (!atl_write_all(STDOUT_FILENO, bytes.data, bytes.len))
         return atl_fail(err, ATL_E_IO, NULL, "cannot print the contents: %s", strerror(errno));
     return ATL_OK;
 }

@@ -7,6 +7,7 @@
 
 #include "atoll/guest/v1/snapshot.msg.h"
 #include "core/guest/traits.h"
+#include "pure/pack.h"
 
 bool compute_snapshots_is_snapshot(const struct atl_section *section)
 {
@@ -68,11 +69,7 @@ struct atl_section compute_snapshots_copy_settings(const struct compute_snapshot
                                                    const struct atl_section *section, unsigned int dropped)
 {
     struct atl_section copy = {.name = "", .unknown_count = section->unknown_count};
-    size_t size = protobuf_c_message_get_packed_size(section->message);
-    uint8_t *bytes = atl_arena_alloc(file->arena, size + 1);
-    (void)protobuf_c_message_pack(section->message, bytes);
-    copy.message = atl_unpack(file->table, bytes, size, file->arena);
-    atl_assert(copy.message != NULL);
+    copy.message = atl_repack(section->message, file->table, file->arena);
     if (copy.unknown_count > 0)
         copy.unknown =
             atl_arena_copy(file->arena, section->unknown, copy.unknown_count * sizeof *copy.unknown);

@@ -6,6 +6,7 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "core/vm/update.h"
 #include "core/vm/xml.h"
+#include "pure/pack.h"
 #include "pure/text.h"
 #include "pure/volid.h"
 
@@ -121,8 +122,8 @@ bool compute_domain_names_path(const char *xml, const char *path)
 char *compute_config_digest(const Atoll__Qemu__V1__Config *config, struct atl_arena *arena)
 {
     char *digest = atl_arena_alloc(arena, ATL_DIGEST_SIZE);
-    uint8_t *bytes = atl_arena_alloc(arena, protobuf_c_message_get_packed_size(&config->base) + 1);
-    atl_digest((const char *)bytes, protobuf_c_message_pack(&config->base, bytes), digest);
+    const ProtobufCBinaryData bytes = atl_pack(&config->base, arena);
+    atl_digest((const char *)bytes.data, bytes.len, digest);
     return digest;
 }
 

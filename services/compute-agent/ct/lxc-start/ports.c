@@ -18,6 +18,7 @@
 #include "io/fs.h"
 #include "io/lock.h"
 #include "io/process.h"
+#include "pure/pack.h"
 
 enum { DEFAULT_MTU = 1500 };
 
@@ -58,9 +59,8 @@ enum atl_code compute_ct_ports_begin(const Atoll__Lxc__V1__StartSpec *spec, pid_
     (void)unlink(atl_arena_format(&arena, "%s/" COMPUTE_CT_PORTS_WARNINGS, spec->folder));
     if (!has_ports(spec))
         return ATL_OK;
-    uint8_t *bytes = atl_arena_alloc(&arena, protobuf_c_message_get_packed_size(&spec->ports->base));
-    const enum atl_code code =
-        atl_fs_write(path, bytes, protobuf_c_message_pack(&spec->ports->base, bytes), &options, err);
+    const ProtobufCBinaryData bytes = atl_pack(&spec->ports->base, &arena);
+    const enum atl_code code = atl_fs_write(path, bytes.data, bytes.len, &options, err);
     ATL_CLOSE_AT_EXIT int lock_fd = open(path, O_RDONLY | O_CLOEXEC);
     if (code != ATL_OK || !atl_lock_try(lock_fd, ATL_LOCK_EXCLUSIVE))
         return code;

@@ -15,6 +15,7 @@
 #include "pure/codec.h"
 #include "pure/foreign.h"
 #include "pure/number.h"
+#include "pure/pack.h"
 #include "view/view.h"
 
 #define CALL_TIMEOUT (5 * ATL_SECOND)
@@ -45,10 +46,8 @@ static void refuse_admission(struct admission *admission, const struct atl_error
 struct config_op config_put_message(struct atl_arena *arena, const char *path,
                                     const ProtobufCMessage *message)
 {
-    size_t size = protobuf_c_message_get_packed_size(message);
-    uint8_t *bytes = atl_arena_alloc(arena, size + 1);
-    (void)protobuf_c_message_pack(message, bytes);
-    return (struct config_op){.kind = CONFIG_PUT, .path = path, .bytes = bytes, .size = size};
+    const ProtobufCBinaryData bytes = atl_pack(message, arena);
+    return (struct config_op){.kind = CONFIG_PUT, .path = path, .bytes = bytes.data, .size = bytes.len};
 }
 
 /* --- checks --- */

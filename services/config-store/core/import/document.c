@@ -183,14 +183,14 @@ bool config_entry_same(const struct config_entry *one, const struct config_entry
 
 struct config_entry *config_doc_find(const struct config_doc *doc, const char *id)
 {
-    return config_map_get(&doc->by_id, id);
+    return atl_map_get(&doc->by_id, id);
 }
 
 void config_doc_add(struct config_doc *doc, struct config_entry *entry)
 {
     ATL_APPEND(doc->arena, doc->entries, doc->count, &doc->capacity, entry);
     if (config_doc_find(doc, entry->id) == NULL)
-        config_map_put(&doc->by_id, entry->id, entry, doc->arena);
+        atl_map_put(&doc->by_id, entry->id, entry, doc->arena);
 }
 
 static struct config_entry *begin_entry(struct config_doc *doc, const char *header, const char *id,

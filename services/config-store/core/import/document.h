@@ -5,8 +5,8 @@
 #ifndef CONFIG_CORE_IMPORT_DOCUMENT_H
 #define CONFIG_CORE_IMPORT_DOCUMENT_H
 
-#include "core/import/map.h"
 #include "core/tree/tree.h"
+#include "pure/map.h"
 #include "pure/text.h"
 #include "pure/warnings.h"
 
@@ -40,8 +40,8 @@ struct config_doc {
     struct config_entry **entries; /* a guest's file has at least one; a removed entry is NULL */
     size_t count;
     size_t capacity;
-    struct config_map by_id; /* the first entry of each id */
-    char **original;         /* the lines as they were read, from index 1 */
+    struct atl_map by_id; /* the first entry of each id */
+    char **original;      /* the lines as they were read, from index 1 */
     uint32_t original_count;
     bool is_unreadable;
     bool is_changed; /* for the caller */

@@ -25,15 +25,15 @@ const struct config_switch *config_switch_of(const char *path)
 
 void config_holds_add(struct config_holds *holds, const char *path, const char *id, const char *value)
 {
-    config_map_put(&holds->values, atl_arena_format(holds->arena, "%s %s", path, id),
-                   atl_arena_strdup(holds->arena, value != NULL && value[0] != '\0' ? value : "-"),
-                   holds->arena);
+    atl_map_put(&holds->values, atl_arena_format(holds->arena, "%s %s", path, id),
+                atl_arena_strdup(holds->arena, value != NULL && value[0] != '\0' ? value : "-"),
+                holds->arena);
 }
 
 bool config_holds_find(const struct config_holds *holds, const char *path, const char *id,
                        const char **ret_value)
 {
-    const char *value = config_map_get(&holds->values, atl_arena_format(holds->arena, "%s %s", path, id));
+    const char *value = atl_map_get(&holds->values, atl_arena_format(holds->arena, "%s %s", path, id));
     if (value != NULL && ret_value != NULL)
         *ret_value = strcmp(value, "-") != 0 ? value : NULL;
     return value != NULL;

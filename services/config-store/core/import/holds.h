@@ -11,8 +11,8 @@
 #define CONFIG_CORE_IMPORT_HOLDS_H
 
 #include "atoll/import/v1/pve.pb-c.h"
-#include "core/import/map.h"
 #include "core/tree/tree.h"
+#include "pure/map.h"
 
 #define CONFIG_HOLDS_PATH       "import/waiting"
 #define CONFIG_CLUSTER_FIREWALL "firewall/cluster.fw"
@@ -29,7 +29,7 @@ extern const struct config_switch config_switches[];
 const struct config_switch *config_switch_of(const char *path);
 
 struct config_holds {
-    struct config_map values; /* by "PATH ID" */
+    struct atl_map values; /* by "PATH ID" */
     struct atl_arena *arena;
 };
 

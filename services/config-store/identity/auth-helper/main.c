@@ -11,6 +11,7 @@
 #include "identity/auth-helper/helper.h"
 #include "io/fs.h"
 #include "pure/codec.h"
+#include "pure/pack.h"
 
 enum { REQUEST_BYTES_MAX = 1 << 18 };
 
@@ -55,6 +56,6 @@ int main(void)
         job.reply->error = error.text;
     }
     pb_access_helper_reply_set_status(job.reply, code);
-    uint8_t *bytes = atl_arena_alloc(&arena, protobuf_c_message_get_packed_size(&job.reply->base));
-    return atl_write_all(STDOUT_FILENO, bytes, protobuf_c_message_pack(&job.reply->base, bytes)) ? 0 : 1;
+    const ProtobufCBinaryData bytes = atl_pack(&job.reply->base, &arena);
+    return atl_write_all(STDOUT_FILENO, bytes.data, bytes.len) ? 0 : 1;
 }

@@ -16,17 +16,17 @@
 struct secrets {
     const char *path;
     const char *separators;
-    struct config_map theirs; /* the secret of each name */
-    struct config_map added;  /* the new line of each name, or "" */
+    struct atl_map theirs; /* the secret of each name */
+    struct atl_map added;  /* the new line of each name, or "" */
 };
 
 struct merger {
     struct importer_import *import;
     struct atl_acl *ours;
     const struct atl_acl *theirs;
-    struct config_map numbers; /* the line of "user:ID" and so on */
-    struct config_map factors;
-    struct config_map pool_of; /* the guests that are in a pool here */
+    struct atl_map numbers; /* the line of "user:ID" and so on */
+    struct atl_map factors;
+    struct atl_map pool_of; /* the guests that are in a pool here */
     const struct config_doc *realms;
     struct secrets passwords;
     struct secrets tokens;
@@ -46,19 +46,18 @@ static void index_lines(struct merger *merger, char *rest)
             continue;
         const char *id = atl_text_trim(strsep(&line, ":"));
         uint32_t *copy = atl_arena_copy(arena, &number, sizeof number);
-        config_map_put(&merger->numbers, atl_arena_format(arena, "%s:%s", kind, id), copy, arena);
+        atl_map_put(&merger->numbers, atl_arena_format(arena, "%s:%s", kind, id), copy, arena);
         char *subjects = strcmp(kind, "acl") == 0 ? strsep(&line, ":") : NULL;
         for (const char *name; subjects != NULL && (name = atl_text_item(&subjects, ",;")) != NULL;)
-            config_map_put(&merger->numbers,
-                           atl_arena_format(arena, "acl:%.300s %s", id, name + (name[0] == '@')), copy,
-                           arena);
+            atl_map_put(&merger->numbers,
+                        atl_arena_format(arena, "acl:%.300s %s", id, name + (name[0] == '@')), copy, arena);
     }
 }
 
 static uint32_t line_of(const struct merger *merger, const char *kind, const char *id)
 {
     const uint32_t *number =
-        config_map_get(&merger->numbers, atl_arena_format(merger->import->arena, "%s:%s", kind, id));
+        atl_map_get(&merger->numbers, atl_arena_format(merger->import->arena, "%s:%s", kind, id));
     return number != NULL ? *number : 0;
 }
 
@@ -86,7 +85,7 @@ static void read_secrets(struct merger *merger, struct secrets *secrets)
             name = atl_arena_format(import->arena, "%s@pve", name);
         if (secret != NULL &&
             (atl_acl_user(merger->theirs, name) != NULL || atl_acl_token(merger->theirs, name) != NULL))
-            config_map_put(&secrets->theirs, name, secret, import->arena);
+            atl_map_put(&secrets->theirs, name, secret, import->arena);
         else
             importer_note(import, IMPORTER_WARNING, number,
                           "the line is left out: it is not the secret of an entry in " USERS);
@@ -101,8 +100,7 @@ static void write_secrets(struct importer_import *import, const struct secrets *
     char *rest = file != NULL ? atl_arena_strdup(import->arena, (const char *)file->bytes) : NULL;
     while (rest != NULL && *rest != '\0') {
         const char *line = strsep(&rest, "\n");
-        if (config_map_get(&secrets->added, atl_arena_strndup(import->arena, line, strcspn(line, ": "))) ==
-            NULL)
+        if (atl_map_get(&secrets->added, atl_arena_strndup(import->arena, line, strcspn(line, ": "))) == NULL)
             atl_buf_printf(&out, "%s\n", line);
     }
     for (size_t i = 0; i < secrets->added.count; i++)
@@ -116,13 +114,13 @@ static void write_secrets(struct importer_import *import, const struct secrets *
 static void add_password(struct merger *merger, const char *id)
 {
     struct atl_arena *arena = merger->import->arena;
-    const char *hash = config_map_get(&merger->passwords.theirs, id);
+    const char *hash = atl_map_get(&merger->passwords.theirs, id);
     const char *name = atl_arena_strndup(arena, id, strlen(id) - strlen("@pve"));
     if (hash == NULL || hash[0] != '$')
         note(merger, IMPORTER_WARNING, "user", id, " has no usable password in priv/shadow.cfg");
-    config_map_put(
-        &merger->passwords.added, name,
-        hash != NULL ? atl_arena_format(arena, "%s:%s:\n", name, hash) : atl_arena_strdup(arena, ""), arena);
+    atl_map_put(&merger->passwords.added, name,
+                hash != NULL ? atl_arena_format(arena, "%s:%s:\n", name, hash) : atl_arena_strdup(arena, ""),
+                arena);
 }
 
 /* Returns the field `keys`. It stays set without a usable factor, so that the password alone never suffices.
@@ -136,7 +134,7 @@ static const char *add_factors(struct merger *merger, const struct atl_user *use
         importer_put(import, path, own->bytes, own->size);
         return user->keys;
     }
-    Atoll__Access__V1__StoredFactors *factors = config_map_get(&merger->factors, user->id);
+    Atoll__Access__V1__StoredFactors *factors = atl_map_get(&merger->factors, user->id);
     if (factors == NULL && user->keys[0] == '\0')
         return "";
     if (factors == NULL)
@@ -218,7 +216,7 @@ static const char *hash_token(const struct importer_import *import, const char *
 static void merge_token(struct merger *merger, const struct atl_token *token)
 {
     struct atl_arena *arena = merger->import->arena;
-    const char *secret = config_map_get(&merger->tokens.theirs, token->id);
+    const char *secret = atl_map_get(&merger->tokens.theirs, token->id);
     const struct atl_token *old = atl_acl_token(merger->ours, token->id);
     if (old != NULL) {
         note(merger, old->stamp == token->stamp ? IMPORTER_KEEP : IMPORTER_WARNING, "token", token->id,
@@ -226,11 +224,11 @@ static void merge_token(struct merger *merger, const struct atl_token *token)
         return;
     }
     *atl_acl_add_token(merger->ours, token->id) = *token;
-    config_map_put(&merger->tokens.added, token->id,
-                   secret != NULL ? atl_arena_format(arena, "%s %s\n", token->id,
-                                                     hash_token(merger->import, token->id, secret))
-                                  : atl_arena_strdup(arena, ""),
-                   arena);
+    atl_map_put(&merger->tokens.added, token->id,
+                secret != NULL ? atl_arena_format(arena, "%s %s\n", token->id,
+                                                  hash_token(merger->import, token->id, secret))
+                               : atl_arena_strdup(arena, ""),
+                arena);
     note(merger, IMPORTER_ADD, "token", token->id, "");
     if (secret == NULL)
         note(merger, IMPORTER_WARNING, "token", token->id,
@@ -346,10 +344,10 @@ static void merge_pool(struct merger *merger, const struct atl_pool *pool)
         ours->comment = pool->comment;
     for (size_t i = 0; i < pool->guests.count; i++) {
         const char *vmid = pool->guests.items[i];
-        struct importer_guest *guest = config_map_get(&import->guests, vmid);
-        if (config_map_get(&merger->pool_of, vmid) != NULL)
+        struct importer_guest *guest = atl_map_get(&import->guests, vmid);
+        if (atl_map_get(&merger->pool_of, vmid) != NULL)
             continue;
-        config_map_put(&merger->pool_of, vmid, merger, import->arena);
+        atl_map_put(&merger->pool_of, vmid, merger, import->arena);
         if (importer_has_guest(import, vmid))
             atl_list_add(&ours->guests, vmid, import->arena);
         else if (guest != NULL && guest->fate == IMPORTER_GUEST_NEW)
@@ -434,8 +432,8 @@ static void merge_entries(struct merger *merger)
     const struct atl_acl *theirs = merger->theirs;
     for (size_t i = 0; i < merger->ours->pool_count; i++)
         for (size_t k = 0; k < merger->ours->pools[i].guests.count; k++)
-            config_map_put(&merger->pool_of, merger->ours->pools[i].guests.items[k], merger,
-                           merger->import->arena);
+            atl_map_put(&merger->pool_of, merger->ours->pools[i].guests.items[k], merger,
+                        merger->import->arena);
     for (size_t i = 0; i < theirs->user_count; i++)
         merge_user(merger, &theirs->users[i]);
     for (size_t i = 0; i < theirs->token_count; i++)

@@ -116,7 +116,7 @@ static void copy_guest_file(struct importer_import *import, const struct importe
 {
     const char *name = file->path + strlen("firewall/");
     struct importer_guest *guest =
-        config_map_get(&import->guests, atl_arena_strndup(import->arena, name, strlen(name) - strlen(".fw")));
+        atl_map_get(&import->guests, atl_arena_strndup(import->arena, name, strlen(name) - strlen(".fw")));
     if (guest == NULL || (guest->fate != IMPORTER_GUEST_NEW && guest->fate != IMPORTER_GUEST_HERE)) {
         importer_note(import, IMPORTER_SKIP, 0, "its guest is not imported");
         return;

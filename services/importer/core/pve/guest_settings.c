@@ -50,8 +50,7 @@ static void adapt_volume(const struct setting *at, const char *keys)
         .section = at->section,
         .key = at->line->key,
         .volid = importer_volid(import, old),
-        .storage =
-            config_map_get(&import->storages, atl_arena_strndup(import->arena, old, strcspn(old, ":"))),
+        .storage = atl_map_get(&import->storages, atl_arena_strndup(import->arena, old, strcspn(old, ":"))),
         .is_disk = strstr(old, ":iso/") == NULL && strstr(old, ":snippets/") == NULL};
     set_part(at, keys, volume.volid);
     ATL_APPEND(import->arena, guest->volumes, guest->volume_count, &guest->volume_capacity, volume);
@@ -70,7 +69,7 @@ static void adapt_bridge(const struct setting *at)
     char *bridge =
         atl_arena_strdup(import->arena, atl_storage_map(import->in.request->bridge_map, old, import->arena));
     set_part(at, "bridge", bridge);
-    config_map_put(&import->bridges, old, bridge, import->arena);
+    atl_map_put(&import->bridges, old, bridge, import->arena);
     const struct atl_list *known = at->is_current && config_doc_find(import->vnets, bridge) == NULL
                                        ? list_fact(at, IMPORTER_BRIDGES)
                                        : NULL;

@@ -94,7 +94,7 @@ static void warn_about_retired_id(struct importer_import *import, const struct i
 
 static void add_guest(struct importer_import *import, struct importer_guest *guest, bool is_wanted)
 {
-    const struct importer_guest *first = config_map_get(&import->guests, guest->vmid);
+    const struct importer_guest *first = atl_map_get(&import->guests, guest->vmid);
     importer_focus(import, guest->file->path);
     if (first != NULL) {
         importer_note(import, is_wanted ? IMPORTER_ERROR : IMPORTER_SKIP, 0,
@@ -105,7 +105,7 @@ static void add_guest(struct importer_import *import, struct importer_guest *gue
     guest->label = describe(guest);
     guest->fate = choose_fate(import, guest, is_wanted);
     choose_node(import, guest);
-    config_map_put(&import->guests, guest->vmid, guest, import->arena);
+    atl_map_put(&import->guests, guest->vmid, guest, import->arena);
     if (guest->fate == IMPORTER_GUEST_HERE)
         importer_note(import, IMPORTER_KEEP, 0, "%s, with the settings that it has here", guest->label);
     else if (!is_wanted)
@@ -125,7 +125,7 @@ void importer_find_guests(struct importer_import *import)
 {
     const struct atl_list wanted = atl_list_from_text(import->in.request->guests, import->arena);
     const struct atl_list excluded = atl_list_from_text(import->in.request->exclude, import->arena);
-    const struct config_map *files = &import->in.source->files;
+    const struct atl_map *files = &import->in.source->files;
     for (size_t i = 0; i < files->count; i++) {
         struct importer_source_file *file = files->items[i].value;
         const struct config_guest_path old = config_guest_path(file->path);
@@ -141,7 +141,7 @@ void importer_find_guests(struct importer_import *import)
     }
     importer_focus(import, NULL);
     for (size_t i = 0; i < wanted.count; i++)
-        if (config_map_get(&import->guests, wanted.items[i]) == NULL &&
+        if (atl_map_get(&import->guests, wanted.items[i]) == NULL &&
             !atl_list_has(&excluded, wanted.items[i]))
             importer_note(import, IMPORTER_ERROR, 0, "guests: the source has no guest %s", wanted.items[i]);
 }
@@ -180,7 +180,7 @@ void importer_end_claims(struct importer_import *import)
 
 bool importer_has_guest(const struct importer_import *import, const char *vmid)
 {
-    const struct importer_guest *guest = config_map_get(&import->guests, vmid);
+    const struct importer_guest *guest = atl_map_get(&import->guests, vmid);
     return guest != NULL &&
            (guest->fate == IMPORTER_GUEST_HERE || (guest->fate == IMPORTER_GUEST_NEW && !import->is_remote));
 }

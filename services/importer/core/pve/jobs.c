@@ -55,7 +55,7 @@ static const char *adapt_job(struct importer_import *import, struct config_entry
 static const char *adapt_replication(struct importer_import *import, struct config_entry *entry)
 {
     const char *vmid = atl_arena_strndup(import->arena, entry->id, strcspn(entry->id, "-"));
-    const struct importer_guest *guest = config_map_get(&import->guests, vmid);
+    const struct importer_guest *guest = atl_map_get(&import->guests, vmid);
     if (!importer_has_guest(import, vmid))
         return NO_GUEST;
     if (config_entry_get(entry, "remove_job") != NULL)

@@ -161,15 +161,15 @@ bool importer_merge_keys(struct importer_import *import, struct config_entry *ou
                          const struct config_entry *theirs)
 {
     const struct config_entry *before = config_entry_copy(ours);
-    struct config_map known = {0};
+    struct atl_map known = {0};
     for (size_t i = before->count; i > 0; i--) {
         struct config_doc_line *line = &before->lines[i - 1];
-        config_map_put(&known, line->key[0] != '\0' ? line->key : line->text, line, import->arena);
+        atl_map_put(&known, line->key[0] != '\0' ? line->key : line->text, line, import->arena);
     }
     for (size_t i = 0; i < theirs->count; i++) {
         const struct config_doc_line *line = &theirs->lines[i];
         const struct config_doc_line *old =
-            config_map_get(&known, line->key[0] != '\0' ? line->key : line->text);
+            atl_map_get(&known, line->key[0] != '\0' ? line->key : line->text);
         if (old == NULL)
             config_entry_add(ours, line->text);
         if (line->key[0] == '\0')

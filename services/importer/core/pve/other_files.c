@@ -91,7 +91,7 @@ static bool is_lost_guest(const struct importer_import *import, const char *path
     const struct config_guest_path guest = config_guest_path(atl_arena_format(
         import->arena, "nodes/%s%s", atl_text_after(path, "local/") != NULL ? "" : "local/", path));
     return guest.type != CONFIG_NO_GUEST &&
-           config_map_get(&import->guests, atl_arena_format(import->arena, "%" PRIu32, guest.vmid)) == NULL;
+           atl_map_get(&import->guests, atl_arena_format(import->arena, "%" PRIu32, guest.vmid)) == NULL;
 }
 
 static void copy_file(struct importer_import *import, const struct importer_source_file *file)

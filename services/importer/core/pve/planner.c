@@ -49,7 +49,7 @@ bool importer_skips(const struct importer_import *import, const char *part)
 
 const struct importer_source_file *importer_take(struct importer_import *import, const char *path)
 {
-    struct importer_source_file *file = config_map_get(&import->in.source->files, path);
+    struct importer_source_file *file = atl_map_get(&import->in.source->files, path);
     if (file == NULL || file->is_taken || file->bytes == NULL ||
         importer_skips(import, importer_part_of(path)))
         return NULL;
@@ -61,7 +61,7 @@ const struct importer_source_file *importer_take(struct importer_import *import,
 const struct importer_source_file *importer_take_next(struct importer_import *import, const char *pattern,
                                                       size_t *at)
 {
-    const struct config_map *files = &import->in.source->files;
+    const struct atl_map *files = &import->in.source->files;
     const struct importer_source_file *file = NULL;
     for (; file == NULL && *at < files->count; ++*at)
         if (fnmatch(pattern, files->items[*at].key, FNM_PATHNAME) == 0)
@@ -77,19 +77,19 @@ static char *drop_repeated_keys(struct importer_import *import, const struct con
 {
     ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    struct config_map seen = {0};
+    struct atl_map seen = {0};
     bool has_repeats = false;
     for (uint32_t number = doc->original_count; number > 0; number--) {
         char *line = atl_text_trim(atl_arena_strdup(&scratch, doc->original[number]));
         char *key = NULL;
         char *value = NULL;
         if (line[0] == '[')
-            seen = (struct config_map){0};
+            seen = (struct atl_map){0};
         if (line[0] < 'a' || line[0] > 'z' || atl_text_pair(line, &key, &value) != ':' ||
             strchr(key, '.') != NULL)
             continue;
-        if (config_map_get(&seen, key) == NULL) {
-            config_map_put(&seen, key, key, &scratch);
+        if (atl_map_get(&seen, key) == NULL) {
+            atl_map_put(&seen, key, key, &scratch);
             continue;
         }
         importer_note(import, IMPORTER_CHANGE, number, "'%s' is left out, because a later line sets it again",
@@ -124,7 +124,7 @@ struct config_doc *importer_read(struct importer_import *import, const struct im
 
 struct config_doc *importer_peek(const struct importer_import *import, const char *path)
 {
-    const struct importer_source_file *file = config_map_get(&import->in.source->files, path);
+    const struct importer_source_file *file = atl_map_get(&import->in.source->files, path);
     const bool exists = file != NULL && file->bytes != NULL;
     return config_doc_read(path, exists ? file->bytes : "", exists ? file->size : 0, import->arena);
 }
@@ -178,13 +178,13 @@ void importer_put_doc(struct importer_import *import, const struct config_doc *d
 
 const char *importer_node(struct importer_import *import, const char *old)
 {
-    const char *node = config_map_get(&import->nodes, old);
+    const char *node = atl_map_get(&import->nodes, old);
     if (node != NULL)
         return node;
     node = atl_storage_map(import->in.request->node_map, old, import->arena);
     char *copy =
         atl_arena_strdup(import->arena, atl_list_has(&import->in.nodes, node) ? node : import->in.node);
-    config_map_put(&import->nodes, atl_arena_strdup(import->arena, old), copy, import->arena);
+    atl_map_put(&import->nodes, atl_arena_strdup(import->arena, old), copy, import->arena);
     return copy;
 }
 
@@ -197,12 +197,12 @@ static void report_nodes(struct importer_import *import)
         const char *old = strsep(&node, ":");
         if (node != NULL && !atl_list_has(&import->in.nodes, node))
             importer_note(import, IMPORTER_ERROR, 0, "node-map: this cluster has no node '%s'", node);
-        if (config_map_get(&import->nodes, old) == NULL)
+        if (atl_map_get(&import->nodes, old) == NULL)
             importer_note(import, IMPORTER_WARNING, 0,
                           "node-map: nothing that is imported names the node '%s'", old);
     }
     for (size_t i = 0; i < import->nodes.count; i++) {
-        const struct config_map_item *pair = &import->nodes.items[i];
+        const struct atl_map_item *pair = &import->nodes.items[i];
         if (strcmp(pair->key, pair->value) != 0)
             importer_note(import, IMPORTER_CHANGE, 0, "node '%s' becomes '%s'", pair->key,
                           (const char *)pair->value);
@@ -219,12 +219,12 @@ const struct atl_list *importer_pve_fact(struct importer_import *import, struct 
     };
     const char *key =
         atl_arena_format(import->arena, "%s%s of node '%s'", words[query.fact], query.of ?: "", query.node);
-    struct fact *fact = config_map_get(&import->facts, key);
+    struct fact *fact = atl_map_get(&import->facts, key);
     if (fact != NULL)
         return fact->is_known ? &fact->names : NULL;
     struct atl_error error = {0};
     fact = atl_arena_new(import->arena, struct fact);
-    config_map_put(&import->facts, key, fact, import->arena);
+    atl_map_put(&import->facts, key, fact, import->arena);
     fact->is_known = import->in.list(import->in.user, &query, &fact->names, &error) == ATL_OK;
     if (!fact->is_known) {
         importer_note(import, query.fact == IMPORTER_VOLUMES ? IMPORTER_WARNING : IMPORTER_ERROR, 0,
@@ -243,7 +243,7 @@ const struct atl_list *importer_pve_fact(struct importer_import *import, struct 
 static bool check_line_count(struct importer_import *import)
 {
     enum { LINES_MAX = 5000000 };
-    const struct config_map *files = &import->in.source->files;
+    const struct atl_map *files = &import->in.source->files;
     size_t count = 0;
     for (size_t i = 0; i < files->count; i++) {
         const struct importer_source_file *file = files->items[i].value;

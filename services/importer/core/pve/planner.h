@@ -61,11 +61,11 @@ struct importer_import {
     struct atl_arena *arena;
     bool is_remote;
     struct config_holds holds;
-    struct config_map nodes;    /* the new name of each old one */
-    struct config_map bridges;  /* the same */
-    struct config_map storages; /* by old id */
-    struct config_map guests;   /* by id */
-    struct config_map facts;
+    struct atl_map nodes;    /* the new name of each old one */
+    struct atl_map bridges;  /* the same */
+    struct atl_map storages; /* by old id */
+    struct atl_map guests;   /* by id */
+    struct atl_map facts;
     struct config_doc *our_storages;
     struct config_doc *vnets;
     struct config_doc *cpu_models;
@@ -178,7 +178,7 @@ const char *importer_nearest_machine(const char *type, const struct atl_list *kn
 const char *importer_nearest_cpu(const char *model, const struct atl_list *known, struct atl_arena *arena);
 
 /* second_factors.c: returns the factors in priv/tfa.cfg, by user. */
-struct config_map importer_read_factors(struct importer_import *import);
+struct atl_map importer_read_factors(struct importer_import *import);
 /* Adds the TOTP secrets of an old list of keys. `options` is the realm's setting tfa, or NULL. */
 void importer_add_old_keys(struct importer_import *import, Atoll__Access__V1__StoredFactors *factors,
                            const char *keys, const char *options);

@@ -93,7 +93,7 @@ static void count_entry(Atoll__Import__V1__Report *report, const Atoll__Import__
     pb_import_report_add_counts(report, arena, NULL, count);
 }
 
-static Atoll__Import__V1__Pair **list_pairs(const struct config_map *names, struct atl_arena *arena)
+static Atoll__Import__V1__Pair **list_pairs(const struct atl_map *names, struct atl_arena *arena)
 {
     Atoll__Import__V1__Pair **pairs = atl_arena_array(arena, Atoll__Import__V1__Pair *, names->count + 1);
     for (size_t i = 0; i < names->count; i++) {

@@ -43,7 +43,7 @@ struct subnet {
 static void add_address(struct importer_import *import, const char *path, const char *details,
                         const char *vmid)
 {
-    const struct importer_guest *guest = config_map_get(&import->guests, vmid);
+    const struct importer_guest *guest = atl_map_get(&import->guests, vmid);
     const char *address = strrchr(path, '/') + 1;
     if (config_tree_get(import->in.tree, path) != NULL) {
         importer_note(import, IMPORTER_KEEP, 0, "address %s, with the owner that it has here", address);

@@ -74,16 +74,16 @@ void importer_add_old_keys(struct importer_import *import, Atoll__Access__V1__St
     }
 }
 
-static Atoll__Access__V1__StoredFactors *factors_of(struct config_map *users, const char *user,
+static Atoll__Access__V1__StoredFactors *factors_of(struct atl_map *users, const char *user,
                                                     struct atl_arena *arena)
 {
-    if (config_map_get(users, user) == NULL)
-        config_map_put(users, atl_arena_strdup(arena, user), pb_access_stored_factors_new(arena), arena);
-    return config_map_get(users, user);
+    if (atl_map_get(users, user) == NULL)
+        atl_map_put(users, atl_arena_strdup(arena, user), pb_access_stored_factors_new(arena), arena);
+    return atl_map_get(users, user);
 }
 
 /* Until version 7.0, a line is USER:TYPE:JSON, with the JSON in base64. */
-static bool read_old_line(struct importer_import *import, char *line, struct config_map *users)
+static bool read_old_line(struct importer_import *import, char *line, struct atl_map *users)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     Atoll__Access__V1__StoredFactors *factors = factors_of(users, strsep(&line, ":"), import->arena);
@@ -188,7 +188,7 @@ static const char *read_factor(const char *type, json_object *item, Atoll__Acces
 }
 
 static void read_user(struct importer_import *import, const char *user, json_object *data,
-                      struct config_map *users)
+                      struct atl_map *users)
 {
     json_object_object_foreach(data, type, list)
     {
@@ -201,7 +201,7 @@ static void read_user(struct importer_import *import, const char *user, json_obj
                               user, fault);
         }
     }
-    Atoll__Access__V1__StoredFactors *factors = config_map_get(users, user);
+    Atoll__Access__V1__StoredFactors *factors = atl_map_get(users, user);
     if (factors != NULL && atl_json_number(data, "totp-locked") != 0)
         pb_access_stored_factors_set_totp_failures(factors, CONFIG_TOTP_FAILURES_MAX);
     if (factors != NULL && config_factors_usable(factors, "webauthn"))
@@ -210,7 +210,7 @@ static void read_user(struct importer_import *import, const char *user, json_obj
                       user);
 }
 
-static void read_json(struct importer_import *import, const char *text, struct config_map *users)
+static void read_json(struct importer_import *import, const char *text, struct atl_map *users)
 {
     ATL_JSON_AT_EXIT json_object *top = atl_json_parse(text, strlen(text));
     json_object *list = atl_json_member(top, "users", json_type_object);
@@ -227,9 +227,9 @@ static void read_json(struct importer_import *import, const char *text, struct c
     }
 }
 
-struct config_map importer_read_factors(struct importer_import *import)
+struct atl_map importer_read_factors(struct importer_import *import)
 {
-    struct config_map users = {0};
+    struct atl_map users = {0};
     char *rest = importer_text(import, importer_take(import, "priv/tfa.cfg"));
     if (rest[strspn(rest, " \t\n")] == '{') {
         read_json(import, rest, &users);

@@ -23,7 +23,7 @@ enum atl_code importer_source_add(struct importer_source *source, const char *pa
     file->size = size;
     if (bytes != NULL)
         file->bytes = memcpy(atl_arena_alloc(source->arena, size + 1), bytes, size);
-    config_map_put(&source->files, file->path, file, source->arena);
+    atl_map_put(&source->files, file->path, file, source->arena);
     return ATL_OK;
 }
 
@@ -65,18 +65,18 @@ enum atl_code importer_source_find_top(struct importer_source *source, struct at
 {
     const char *top = "";
     ATL_TRY(choose_top(source, &top, err));
-    const struct config_map all = source->files;
+    const struct atl_map all = source->files;
     struct atl_list paths = {0};
     for (size_t i = 0; i < all.count; i++)
         if (atl_text_after(all.items[i].key, top) != NULL)
             atl_list_append(&paths, all.items[i].key, source->arena);
     atl_list_sort(&paths);
     source->outside_count += all.count - paths.count;
-    source->files = (struct config_map){0};
+    source->files = (struct atl_map){0};
     for (size_t i = 0; i < paths.count; i++) {
-        struct importer_source_file *file = config_map_get(&all, paths.items[i]);
+        struct importer_source_file *file = atl_map_get(&all, paths.items[i]);
         file->path += strlen(top);
-        config_map_put(&source->files, file->path, file, source->arena);
+        atl_map_put(&source->files, file->path, file, source->arena);
     }
     return ATL_OK;
 }

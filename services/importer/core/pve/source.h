@@ -3,8 +3,8 @@
 #define IMPORTER_CORE_PVE_SOURCE_H
 
 #include "core/import/files.h"
-#include "core/import/map.h"
 #include "pure/error.h"
+#include "pure/map.h"
 
 enum { IMPORTER_SOURCE_FILES_MAX = 200000 };
 
@@ -18,7 +18,7 @@ struct importer_source_file {
 /* Start with {.arena = arena}. */
 struct importer_source {
     struct atl_arena *arena;
-    struct config_map files; /* by path */
+    struct atl_map files; /* by path */
     size_t bytes;
     size_t outside_count; /* files of the archive that are not in the copy of /etc/pve */
     bool may_be_stale;    /* it is a database without its log */

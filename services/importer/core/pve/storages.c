@@ -159,13 +159,13 @@ void importer_name_storages(struct importer_import *import)
             storage->ours = config_doc_find(import->our_storages, storage->id);
             storage->location = NULL;
         }
-        config_map_put(&import->storages, storage->entry->id, storage, import->arena);
+        atl_map_put(&import->storages, storage->entry->id, storage, import->arena);
     }
 }
 
 const char *importer_storage_id(const struct importer_import *import, const char *old)
 {
-    const struct importer_storage *storage = config_map_get(&import->storages, old);
+    const struct importer_storage *storage = atl_map_get(&import->storages, old);
     return storage != NULL ? storage->id : old;
 }
 

@@ -10,6 +10,7 @@
 #include "atoll/network/v1/network.msg.h"
 #include "io/fs.h"
 #include "io/log.h"
+#include "pure/pack.h"
 
 #define STATUS_FILE "status"
 enum { MARK_MAX = 128, STATUS_MAX = 4096 };
@@ -89,9 +90,8 @@ void sdn_status_write(const struct sdn_call *call, const char *state, const char
     pb_network_change_status_set_time(&status, atl_clock_wall_seconds());
     if (deadline != 0)
         pb_network_change_status_set_remaining(&status, deadline);
-    uint8_t *bytes = atl_arena_alloc(call->arena, protobuf_c_message_get_packed_size(&status.base));
-    const size_t size = protobuf_c_message_pack(&status.base, bytes);
-    if (atl_fs_replace(sdn_state_path(call, STATUS_FILE), bytes, size, NULL, &err) != ATL_OK)
+    const ProtobufCBinaryData bytes = atl_pack(&status.base, call->arena);
+    if (atl_fs_replace(sdn_state_path(call, STATUS_FILE), bytes.data, bytes.len, NULL, &err) != ATL_OK)
         atl_log(ATL_WARNING, "status-not-written", "%s", err.text);
 }
 

@@ -1,17 +1,17 @@
 /* A hash table from texts to pointers, in an arena. It keeps the order of insertion. */
-#ifndef CONFIG_CORE_IMPORT_MAP_H
-#define CONFIG_CORE_IMPORT_MAP_H
+#ifndef ATL_PURE_MAP_H
+#define ATL_PURE_MAP_H
 
 #include "pure/arena.h"
 
-struct config_map_item {
+struct atl_map_item {
     const char *key;
     void *value;
 };
 
 /* Starts zeroed. */
-struct config_map {
-    struct config_map_item *items;
+struct atl_map {
+    struct atl_map_item *items;
     size_t count;
     size_t capacity;
     uint32_t *slots; /* index of an item plus one */
@@ -19,8 +19,8 @@ struct config_map {
 };
 
 /* Returns NULL if the key is NULL or missing. */
-void *config_map_get(const struct config_map *map, const char *key);
+void *atl_map_get(const struct atl_map *map, const char *key);
 /* Adds or replaces an item. Borrows the key. */
-void config_map_put(struct config_map *map, const char *key, void *value, struct atl_arena *arena);
+void atl_map_put(struct atl_map *map, const char *key, void *value, struct atl_arena *arena);
 
 #endif

@@ -1,11 +1,11 @@
-/* A hash table with open addressing; see map.h. */
-#include "core/import/map.h"
+/* A hash table with open addressing. */
+#include "pure/map.h"
 
 #include <string.h>
 
 #include "pure/fnv.h"
 
-static uint32_t *find_slot(const struct config_map *map, const char *key)
+static uint32_t *find_slot(const struct atl_map *map, const char *key)
 {
     size_t at = atl_fnv32_text(ATL_FNV32_INIT, key) % map->slot_count;
     while (map->slots[at] != 0 && strcmp(map->items[map->slots[at] - 1].key, key) != 0)
@@ -13,13 +13,13 @@ static uint32_t *find_slot(const struct config_map *map, const char *key)
     return &map->slots[at];
 }
 
-void *config_map_get(const struct config_map *map, const char *key)
+void *atl_map_get(const struct atl_map *map, const char *key)
 {
     const uint32_t slot = key != NULL && map->count > 0 ? *find_slot(map, key) : 0;
     return slot != 0 ? map->items[slot - 1].value : NULL;
 }
 
-void config_map_put(struct config_map *map, const char *key, void *value, struct atl_arena *arena)
+void atl_map_put(struct atl_map *map, const char *key, void *value, struct atl_arena *arena)
 {
     if (2 * map->count >= map->slot_count) {
         map->slot_count = 4 * map->count + 7;
@@ -32,5 +32,5 @@ void config_map_put(struct config_map *map, const char *key, void *value, struct
         map->items = atl_arena_grow(arena, map->items, map->count, &map->capacity, sizeof *map->items);
         *slot = (uint32_t)++map->count;
     }
-    map->items[*slot - 1] = (struct config_map_item){.key = key, .value = value};
+    map->items[*slot - 1] = (struct atl_map_item){.key = key, .value = value};
 }
