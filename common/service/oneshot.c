@@ -47,11 +47,12 @@ static enum atl_code dispatch(struct atl_oneshot *call, const void *bytes, size_
     return fn(call, input, err);
 }
 
-static enum atl_code run_task(struct atl_task *task, const uint8_t *spec, size_t size, struct atl_error *err)
+static enum atl_code run_task(struct atl_task *task, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_oneshot call = {.arena = &arena, .task = task};
-    const enum atl_code code = dispatch(&call, spec, size, err);
+    const enum atl_code code =
+        dispatch(&call, atl_task_packed_spec(task).data, atl_task_packed_spec(task).len, err);
     atl_directory_free(&call.directory);
     return code;
 }

@@ -128,21 +128,37 @@ bool atl_task_alive(const struct atl_tasks *tasks, const char *upid);
 struct atl_task;
 
 /*
- * Runs the task; spec is the packed message. ATL_OK gives the status "OK", or "WARNINGS: n" after
+ * Runs the task. ATL_OK gives the status "OK", or "WARNINGS: n" after
  * atl_task_warn(). Otherwise err->text becomes the status. The function may block, spawn (io/process.h) and
  * use any library. SIGTERM only sets a flag, but the process is terminated ten seconds later.
  */
-typedef enum atl_code atl_task_fn(struct atl_task *task, const uint8_t *spec, size_t size,
-                                  struct atl_error *err);
+typedef enum atl_code atl_task_fn(struct atl_task *task, struct atl_error *err);
 
 struct atl_task_type {
-    const char *type;
+    const char *type; /* "*": all other types */
     atl_task_fn *fn;
 };
 
 /* True if this process is a worker. main() must then return atl_task_main() before doing anything else. */
 bool atl_task_is_worker(int argc, char **argv);
 int atl_task_main(int argc, char **argv, const struct atl_task_type *types, size_t count);
+
+/*
+ * Unpacks the task's specification, which then lives as long as the task. `message` is the prefix of the
+ * type's functions, so the compiler checks the pointer. Errors: ATL_E_INTERNAL.
+ *
+ *     ATL_TRY(ATL_TASK_SPEC(task, atoll__qemu__v1__work, &worker->spec, err));
+ */
+#define ATL_TASK_SPEC(task, message, ret_spec, err)                                                          \
+    ((*(ret_spec) = message##__unpack(atl_task_allocator(task), atl_task_packed_spec(task).len,              \
+                                      atl_task_packed_spec(task).data)) != NULL                              \
+         ? ATL_OK                                                                                            \
+         : ((void)atl_fail(err, ATL_E_INTERNAL, NULL, "cannot read the task specification"),                 \
+            ATL_E_INTERNAL))
+/* Replaces the specification with one that is nested in it. The bytes are borrowed. Returns the task. */
+struct atl_task *atl_task_with_spec(struct atl_task *task, ProtobufCBinaryData spec);
+ProtobufCBinaryData atl_task_packed_spec(const struct atl_task *task);
+ProtobufCAllocator *atl_task_allocator(struct atl_task *task);
 
 const char *atl_task_upid(const struct atl_task *task);
 const struct atl_upid *atl_task_parts(const struct atl_task *task);

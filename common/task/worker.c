@@ -13,6 +13,7 @@
 #include "io/log.h"
 #include "io/process.h"
 #include "pure/array.h"
+#include "pure/codec.h"
 #include "task/spool.h"
 #include "task/wait.h"
 
@@ -22,6 +23,8 @@ enum { LOCK_FD = 3, STOP_SECONDS = 10, SPEC_MAX = ATL_BUS_MESSAGE_MAX };
 #define NODE_RETRY_TIME  (3 * ATL_SECOND) /* how long calls to a silent node are retried */
 
 struct atl_task {
+    ProtobufCBinaryData spec; /* these two while its function runs */
+    ProtobufCAllocator allocator;
     const char *dir;
     const char *service;
     const char *node;
@@ -44,6 +47,22 @@ struct atl_task {
 };
 
 static atomic_bool stop_requested; /* global, because the SIGTERM handler sets it */
+
+struct atl_task *atl_task_with_spec(struct atl_task *task, ProtobufCBinaryData spec)
+{
+    task->spec = spec;
+    return task;
+}
+
+ProtobufCBinaryData atl_task_packed_spec(const struct atl_task *task)
+{
+    return task->spec;
+}
+
+ProtobufCAllocator *atl_task_allocator(struct atl_task *task)
+{
+    return &task->allocator;
+}
 
 const char *atl_task_upid(const struct atl_task *task)
 {
@@ -355,7 +374,11 @@ static enum atl_code run_task(struct atl_task *task, const struct atl_task_type 
                         task->info.parts.type);
     if (!atl_spool_read(task->dir, "spec", SPEC_MAX, &spec))
         return atl_fail(err, ATL_E_IO, NULL, "cannot read the task's parameters: %s", strerror(errno));
-    return type->fn(task, (const uint8_t *)spec.data, spec.length, err);
+
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    task->spec = (ProtobufCBinaryData){.len = spec.length, .data = (uint8_t *)spec.data};
+    task->allocator = atl_arena_allocator(&arena);
+    return type->fn(task, err);
 }
 
 static void record_result(struct atl_task *task, enum atl_code code, const struct atl_error *err)

@@ -16,51 +16,48 @@
 
 /* --- the worker's side --- */
 
-static enum atl_code do_ok(struct atl_task *task, const uint8_t *spec, size_t size, struct atl_error *err)
+static enum atl_code do_ok(struct atl_task *task, struct atl_error *err)
 {
-    Atoll__Bus__V1__PingReply *message = atoll__bus__v1__ping_reply__unpack(NULL, size, spec);
-    if (message == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "no specification");
+    const Atoll__Bus__V1__PingReply *message = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__bus__v1__ping_reply, &message, err));
     atl_task_log(task, "one");
     atl_task_log(task, "two\nthree");
     atl_task_log(task, "node %s guest %s spec %s", atl_task_node(task), atl_task_parts(task)->id,
                  message->node);
-    atoll__bus__v1__ping_reply__free_unpacked(message, NULL);
     return ATL_OK;
 }
 
-static enum atl_code do_warn(struct atl_task *task, const uint8_t *spec, size_t size, struct atl_error *err)
+static enum atl_code do_warn(struct atl_task *task, struct atl_error *err)
 {
-    (void)spec, (void)size, (void)err;
+    (void)err;
     atl_task_warn(task, "careful");
     atl_task_warn(task, "twice");
     return ATL_OK;
 }
 
-static enum atl_code do_fail(struct atl_task *task, const uint8_t *spec, size_t size, struct atl_error *err)
+static enum atl_code do_fail(struct atl_task *task, struct atl_error *err)
 {
-    (void)task, (void)spec, (void)size;
+    (void)task;
     return atl_fail_for(err, ATL_REASON_POSTPONED, NULL, "no space left on store 'local'");
 }
 
-static enum atl_code do_die(struct atl_task *task, const uint8_t *spec, size_t size, struct atl_error *err)
+static enum atl_code do_die(struct atl_task *task, struct atl_error *err)
 {
-    (void)spec, (void)size, (void)err;
+    (void)err;
     atl_task_log(task, "about to die");
     (void)raise(SIGKILL);
     return ATL_OK;
 }
 
-static enum atl_code do_exit(struct atl_task *task, const uint8_t *spec, size_t size, struct atl_error *err)
+static enum atl_code do_exit(struct atl_task *task, struct atl_error *err)
 {
-    (void)task, (void)spec, (void)size, (void)err;
+    (void)task, (void)err;
     _exit(3);
 }
 
 /* Runs until the file "go" exists or the task is stopped. */
-static enum atl_code do_wait(struct atl_task *task, const uint8_t *spec, size_t size, struct atl_error *err)
+static enum atl_code do_wait(struct atl_task *task, struct atl_error *err)
 {
-    (void)spec, (void)size;
     ATL_FREE_AT_EXIT char *go = atl_format("%s/go", atl_task_state_dir(task));
     atl_task_progress(task, 0.25, "waiting");
     while (!atl_task_stopped(task) && access(go, F_OK) != 0)
@@ -68,9 +65,8 @@ static enum atl_code do_wait(struct atl_task *task, const uint8_t *spec, size_t 
     return atl_task_stopped(task) ? atl_fail(err, ATL_E_CANCELLED, NULL, "stopped by request") : ATL_OK;
 }
 
-static enum atl_code do_call(struct atl_task *task, const uint8_t *spec, size_t size, struct atl_error *err)
+static enum atl_code do_call(struct atl_task *task, struct atl_error *err)
 {
-    (void)spec, (void)size;
     Atoll__Bus__V1__PingRequest input = ATOLL__BUS__V1__PING_REQUEST__INIT;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const ProtobufCMessage *output = NULL;

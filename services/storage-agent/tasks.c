@@ -31,14 +31,11 @@ enum atl_code storage_task_target(struct atl_task *task, const char *storage_cfg
 
 /* --- imgdel --- */
 
-static enum atl_code remove_volume(struct atl_task *task, const uint8_t *spec, size_t size,
-                                   struct atl_error *err)
+static enum atl_code remove_volume(struct atl_task *task, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    ProtobufCAllocator allocator = atl_arena_allocator(&arena);
-    const Atoll__Storage__V1__RemoveJob *job = atoll__storage__v1__remove_job__unpack(&allocator, size, spec);
-    if (job == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot decode the task specification");
+    const Atoll__Storage__V1__RemoveJob *job = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__storage__v1__remove_job, &job, err));
     struct storage_volume volume;
     struct storage_target target;
     bool was_there = false;
@@ -127,13 +124,11 @@ enum atl_code storage_check_received(int fd, const struct storage_volume *volume
     return storage_source_probe(fd, volume->file, &format, &size_bytes, err);
 }
 
-static enum atl_code copy_file(struct atl_task *task, const uint8_t *spec, size_t size, struct atl_error *err)
+static enum atl_code copy_file(struct atl_task *task, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    ProtobufCAllocator allocator = atl_arena_allocator(&arena);
-    const Atoll__Storage__V1__CopyJob *job = atoll__storage__v1__copy_job__unpack(&allocator, size, spec);
-    if (job == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot decode the task specification");
+    const Atoll__Storage__V1__CopyJob *job = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__storage__v1__copy_job, &job, err));
     struct storage_target target;
     struct storage_slot slot = {.fd = -1};
     (void)atl_copy(slot.folder, sizeof slot.folder, job->folder);

@@ -26,13 +26,10 @@ enum { LOG_MAX = 4 << 20, DETAILS_MAX = 256 << 10, LOG_TAIL = 16 << 10, WAIT_MIN
 #define SHUTDOWN_GRACE (15 * ATL_SECOND)
 #define YIELD_MAX      (24 * ATL_HOUR) /* a task that has begun waits so long for each further turn */
 
-enum atl_code backup_run_init(struct backup_run *run, struct atl_task *task, const uint8_t *spec, size_t size,
-                              struct atl_error *err)
+enum atl_code backup_run_init(struct backup_run *run, struct atl_task *task, struct atl_error *err)
 {
     *run = (struct backup_run){.task = task};
-    run->spec = (const void *)atl_unpack(&atl_msg_backup_v1_RunSpec, spec, size, &run->arena);
-    if (run->spec == NULL)
-        return atl_fail(err, ATL_E_INVALID, NULL, "the task's specification is damaged");
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__backup__v1__run_spec, &run->spec, err));
     run->options = backup_settings_complete(run->spec->settings, &run->arena)->options;
     for (size_t i = 0; i < run->spec->n_warning; i++)
         backup_run_log(run, "WARN", "%s", run->spec->warning[i]);

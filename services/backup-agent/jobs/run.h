@@ -28,7 +28,7 @@ struct backup_run {
 
 /* Errors: ATL_E_INVALID. Call backup_run_done() in any case. */
 ATL_MUST_CHECK enum atl_code backup_run_init(struct backup_run *run, struct atl_task *task,
-                                             const uint8_t *spec, size_t size, struct atl_error *err);
+                                             struct atl_error *err);
 void backup_run_done(struct backup_run *run);
 
 /* Writes a line to the logs of the task and of the guest. level: "INFO", "WARN" or "ERROR". */

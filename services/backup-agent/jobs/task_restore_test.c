@@ -42,11 +42,10 @@ static enum atl_code test_guest(struct backup_run *run, struct atl_buf *result, 
     return code;
 }
 
-enum atl_code backup_task_restore_test(struct atl_task *task, const uint8_t *spec, size_t size,
-                                       struct atl_error *err)
+enum atl_code backup_task_restore_test(struct atl_task *task, struct atl_error *err)
 {
     ATL_CLEANUP(backup_run_done) struct backup_run run;
-    ATL_TRY(backup_run_init(&run, task, spec, size, err));
+    ATL_TRY(backup_run_init(&run, task, err));
     run.title = "Test restore";
     run.queue_name = "restoretest";
     enum atl_code code = backup_run_lock(&run, err);

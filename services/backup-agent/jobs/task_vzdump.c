@@ -279,11 +279,10 @@ static enum atl_code run_job(struct backup_run *run, struct atl_error *err)
     return code;
 }
 
-enum atl_code backup_task_vzdump(struct atl_task *task, const uint8_t *spec, size_t size,
-                                 struct atl_error *err)
+enum atl_code backup_task_vzdump(struct atl_task *task, struct atl_error *err)
 {
     ATL_CLEANUP(backup_run_done) struct backup_run run;
-    ATL_TRY(backup_run_init(&run, task, spec, size, err));
+    ATL_TRY(backup_run_init(&run, task, err));
     run.title = "Backup";
     run.queue_name = "vzdump";
     backup_run_log(&run, "INFO", "starting new backup job%s%s: %zu selected, mode %s, to %s",

@@ -57,13 +57,12 @@ static enum atl_code handle_follow(struct compute_agent *compute, struct atl_req
     return atl_request_reply(request, &reply.base);
 }
 
-static enum atl_code send_mail(struct atl_task *task, const uint8_t *spec, size_t size, struct atl_error *err)
+static enum atl_code send_mail(struct atl_task *task, struct atl_error *err)
 {
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    const Atoll__Backup__V1__Mail *mail =
-        (const void *)atl_unpack(&atl_msg_backup_v1_Mail, spec, size, &arena);
-    if (mail == NULL || mail->n_recipient == 0)
+    const Atoll__Backup__V1__Mail *mail = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__backup__v1__mail, &mail, err));
+    if (mail->n_recipient == 0)
         return atl_fail(err, ATL_E_INVALID, NULL, "the task's specification is damaged");
 
     for (size_t i = 0; i < mail->n_recipient; i++)
@@ -162,13 +161,11 @@ static enum atl_code write_log(int folder_fd, const Atoll__Backup__V1__FinishFol
                         request->log.data, request->log.len, &options, err);
 }
 
-static enum atl_code finish_folder(struct atl_task *task, const uint8_t *spec, size_t size,
-                                   struct atl_error *err)
+static enum atl_code finish_folder(struct atl_task *task, struct atl_error *err)
 {
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const Atoll__Backup__V1__FinishFolderRequest *request =
-        (const void *)atl_unpack(&atl_msg_backup_v1_FinishFolderRequest, spec, size, &arena);
-    if (request == NULL || request->backup->dumpdir == NULL)
+    const Atoll__Backup__V1__FinishFolderRequest *request = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__backup__v1__finish_folder_request, &request, err));
+    if (request->backup->dumpdir == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "the task's specification is damaged");
     DIR *folder = opendir(request->backup->dumpdir);
     if (folder == NULL)

@@ -433,11 +433,10 @@ static void run_restart_hook(const struct backup_op *op, const char *phase)
         atl_task_warn(op->worker->task, "%s", error.text);
 }
 
-enum atl_code compute_ct_task_backup(struct atl_task *task, const uint8_t *spec, size_t size,
-                                     struct atl_error *err)
+enum atl_code compute_ct_task_backup(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    ATL_TRY(compute_ct_task_open(&worker, task, spec, size, err));
+    ATL_TRY(compute_ct_task_open(&worker, task, err));
     struct backup_op op = {.worker = &worker,
                            .backup = worker.spec->backup,
                            .transfer.scratch_fd = -1,

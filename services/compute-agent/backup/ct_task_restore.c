@@ -221,11 +221,10 @@ static char *build_last_journal(struct compute_ct_task *worker, const struct com
     return atl_arena_format(&worker->arena, "end-restore %zu%s%s", count, snapshots, foreign);
 }
 
-enum atl_code compute_ct_task_restore(struct atl_task *task, const uint8_t *spec, size_t size,
-                                      struct atl_error *err)
+enum atl_code compute_ct_task_restore(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    ATL_TRY(compute_ct_task_open(&worker, task, spec, size, err));
+    ATL_TRY(compute_ct_task_open(&worker, task, err));
     ATL_TRY(compute_ct_check_replace(&worker.doc, worker.vmid,
                                      compute_ct_task_is_running(&worker, worker.vmid), err));
     const char *foreign = list_foreign_volumes(&worker);

@@ -109,12 +109,9 @@ enum atl_code compute_backup_run_hook(struct atl_task *task, const Atoll__Backup
     return run_phase(task, &request, err);
 }
 
-enum atl_code compute_backup_hook_task(struct atl_task *task, const uint8_t *spec, size_t size,
-                                       struct atl_error *err)
+enum atl_code compute_backup_hook_task(struct atl_task *task, struct atl_error *err)
 {
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const void *request = atl_unpack(&atl_msg_backup_v1_HookRequest, spec, size, &arena);
-    if (request == NULL)
-        return atl_fail(err, ATL_E_INVALID, NULL, "the task's specification is damaged");
+    const Atoll__Backup__V1__HookRequest *request = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__backup__v1__hook_request, &request, err));
     return run_phase(task, request, err);
 }

@@ -264,11 +264,8 @@ bool compute_restore_test_has_leftovers(struct atl_task_reader *reader, const ch
     return found;
 }
 
-enum atl_code compute_restore_test_cleanup(struct atl_task *task, const uint8_t *spec, size_t size,
-                                           struct atl_error *err)
+enum atl_code compute_restore_test_cleanup(struct atl_task *task, struct atl_error *err)
 {
-    (void)spec;
-    (void)size;
     ATL_CLEANUP(test_done)
     struct test test = {.task = task, .reader = atl_task_reader_new(atl_task_state_dir(task))};
     DIR *folder = opendir(atl_arena_format(&test.arena, RECORDS, atl_task_state_dir(task)));
@@ -381,17 +378,14 @@ static enum atl_code boot_guest(struct test *test, uint32_t timeout_seconds, str
     return watch_guest(test, has_guest_agent(test, &guest), timeout_seconds, err);
 }
 
-enum atl_code compute_restore_test_task(struct atl_task *task, const uint8_t *spec, size_t size,
-                                        struct atl_error *err)
+enum atl_code compute_restore_test_task(struct atl_task *task, struct atl_error *err)
 {
     ATL_CLEANUP(test_done)
     struct test test = {
         .task = task, .reader = atl_task_reader_new(atl_task_state_dir(task)), .owner = atl_task_upid(task)};
     struct atl_error cause = {0};
-    const Atoll__Backup__V1__TestRestoreRequest *request =
-        (const void *)atl_unpack(&atl_msg_backup_v1_TestRestoreRequest, spec, size, &test.arena);
-    if (request == NULL)
-        return atl_fail(err, ATL_E_INVALID, NULL, "the task's specification is damaged");
+    const Atoll__Backup__V1__TestRestoreRequest *request = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__backup__v1__test_restore_request, &request, err));
     test.methods = methods_of(request->kind[0]);
     enum atl_code code = restore_guest(&test, request, err);
     /* A request without an answer may still create the guest, so the record stays for the agent. */

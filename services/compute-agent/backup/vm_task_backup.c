@@ -325,11 +325,10 @@ static enum atl_code check_backup(struct compute_op *op, struct atl_error *err)
     return ATL_OK;
 }
 
-enum atl_code compute_vm_task_backup(struct atl_task *task, const uint8_t *spec, size_t size,
-                                     struct atl_error *err)
+enum atl_code compute_vm_task_backup(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    ATL_TRY(compute_vm_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_vm_task_init(&worker, task, err));
     const struct compute_operation operation = {
         .name = "backup", .lock = "backup", .check = check_backup, .work = back_up, .settle = settle_backup};
     return compute_vm_operate(&worker, &operation, err);

@@ -360,8 +360,7 @@ static enum atl_code start_restored(struct compute_vm_task *worker, struct atl_e
     return compute_vm_start_guest(worker, err);
 }
 
-enum atl_code compute_vm_task_restore(struct atl_task *task, const uint8_t *spec, size_t size,
-                                      struct atl_error *err)
+enum atl_code compute_vm_task_restore(struct atl_task *task, struct atl_error *err)
 {
     static const struct compute_operation operation = {.name = "restore",
                                                        .lock = "restore",
@@ -370,7 +369,7 @@ enum atl_code compute_vm_task_restore(struct atl_task *task, const uint8_t *spec
                                                        .settle = settle_restore,
                                                        .creates_volumes = true};
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    ATL_TRY(compute_vm_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_vm_task_init(&worker, task, err));
     enum atl_code code = compute_vm_operate(&worker, &operation, err);
     if (code == ATL_OK && worker.spec->upid == NULL)
         return start_restored(&worker, err);

@@ -169,13 +169,9 @@ static enum atl_code run_session(struct atl_task *task, const Atoll__Console__V1
     return code;
 }
 
-enum atl_code compute_console_task(struct atl_task *task, const uint8_t *spec, size_t size,
-                                   struct atl_error *err)
+enum atl_code compute_console_task(struct atl_task *task, struct atl_error *err)
 {
-    Atoll__Console__V1__Work *work = atoll__console__v1__work__unpack(NULL, size, spec);
-    if (work == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot read the task specification");
-    enum atl_code code = run_session(task, work, err);
-    atoll__console__v1__work__free_unpacked(work, NULL);
-    return code;
+    Atoll__Console__V1__Work *work = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__console__v1__work, &work, err));
+    return run_session(task, work, err);
 }

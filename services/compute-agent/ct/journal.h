@@ -15,7 +15,7 @@
 
 /* Initializes the worker and reads the container's file. */
 ATL_MUST_CHECK enum atl_code compute_ct_task_open(struct compute_ct_task *worker, struct atl_task *task,
-                                                  const uint8_t *spec, size_t size, struct atl_error *err);
+                                                  struct atl_error *err);
 
 /* Writes the file with a lock and a journal line, or, with two NULLs, without them. */
 ATL_MUST_CHECK enum atl_code compute_ct_journal_write(struct compute_ct_task *worker, const char *lock,
@@ -58,17 +58,11 @@ compute_ct_step_fn compute_ct_step_free;            /* free VOLUME */
 compute_ct_step_fn compute_ct_step_resize;          /* resize SLOT BYTES */
 compute_ct_step_fn compute_ct_step_give;            /* give SLOT TARGET_VMID TARGET_SLOT NEW_VOLUME */
 
-enum atl_code compute_ct_task_snapshot(struct atl_task *task, const uint8_t *spec, size_t size,
-                                       struct atl_error *err);
-enum atl_code compute_ct_task_delete_snapshot(struct atl_task *task, const uint8_t *spec, size_t size,
-                                              struct atl_error *err);
-enum atl_code compute_ct_task_roll_back(struct atl_task *task, const uint8_t *spec, size_t size,
-                                        struct atl_error *err);
-enum atl_code compute_ct_task_template(struct atl_task *task, const uint8_t *spec, size_t size,
-                                       struct atl_error *err);
-enum atl_code compute_ct_task_move_volume(struct atl_task *task, const uint8_t *spec, size_t size,
-                                          struct atl_error *err);
-enum atl_code compute_ct_task_repair(struct atl_task *task, const uint8_t *spec, size_t size,
-                                     struct atl_error *err);
+enum atl_code compute_ct_task_snapshot(struct atl_task *task, struct atl_error *err);
+enum atl_code compute_ct_task_delete_snapshot(struct atl_task *task, struct atl_error *err);
+enum atl_code compute_ct_task_roll_back(struct atl_task *task, struct atl_error *err);
+enum atl_code compute_ct_task_template(struct atl_task *task, struct atl_error *err);
+enum atl_code compute_ct_task_move_volume(struct atl_task *task, struct atl_error *err);
+enum atl_code compute_ct_task_repair(struct atl_task *task, struct atl_error *err);
 
 #endif

@@ -27,13 +27,10 @@ static bool is_task_stopped(void *user)
 }
 
 enum atl_code compute_ct_task_init_unlocked(struct compute_ct_task *worker, struct atl_task *task,
-                                            const uint8_t *spec, size_t size, struct atl_error *err)
+                                            struct atl_error *err)
 {
     *worker = (struct compute_ct_task){.task = task, .lock_fd = -1};
-    ProtobufCAllocator allocator = atl_arena_allocator(&worker->arena);
-    worker->spec = atoll__lxc__v1__task_spec__unpack(&allocator, size, spec);
-    if (worker->spec == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot read the task specification");
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__lxc__v1__task_spec, &worker->spec, err));
     worker->vmid = worker->spec->vmid;
     worker->guest = (struct compute_guest_task){.task = task,
                                                 .arena = &worker->arena,
@@ -54,10 +51,10 @@ enum atl_code compute_ct_task_lock(struct compute_ct_task *worker, struct atl_er
     return compute_ct_lock(&worker->host, worker->vmid, is_task_stopped, worker, &worker->lock_fd, err);
 }
 
-enum atl_code compute_ct_task_init(struct compute_ct_task *worker, struct atl_task *task, const uint8_t *spec,
-                                   size_t size, struct atl_error *err)
+enum atl_code compute_ct_task_init(struct compute_ct_task *worker, struct atl_task *task,
+                                   struct atl_error *err)
 {
-    ATL_TRY(compute_ct_task_init_unlocked(worker, task, spec, size, err));
+    ATL_TRY(compute_ct_task_init_unlocked(worker, task, err));
     return compute_ct_task_lock(worker, err);
 }
 

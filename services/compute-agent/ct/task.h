@@ -35,11 +35,10 @@ struct compute_ct_task {
 #define COMPUTE_CT_TASK_AT_EXIT ATL_CLEANUP(compute_ct_task_done)
 /* Parses the spec and acquires the container's local lock (waits up to 10 s). */
 ATL_MUST_CHECK enum atl_code compute_ct_task_init(struct compute_ct_task *worker, struct atl_task *task,
-                                                  const uint8_t *spec, size_t size, struct atl_error *err);
+                                                  struct atl_error *err);
 /* The two halves of compute_ct_task_init(). Closing worker->lock_fd releases the lock. */
 ATL_MUST_CHECK enum atl_code compute_ct_task_init_unlocked(struct compute_ct_task *worker,
-                                                           struct atl_task *task, const uint8_t *spec,
-                                                           size_t size, struct atl_error *err);
+                                                           struct atl_task *task, struct atl_error *err);
 ATL_MUST_CHECK enum atl_code compute_ct_task_lock(struct compute_ct_task *worker, struct atl_error *err);
 void compute_ct_task_done(struct compute_ct_task *worker);
 
@@ -113,12 +112,9 @@ ATL_MUST_CHECK enum atl_code compute_ct_finish_create(struct compute_ct_task *wo
 
 /* In task_create.c, task_hotplug.c, task_remove.c and task_resize.c. */
 atl_task_fn compute_ct_task_hotplug;
-enum atl_code compute_ct_task_create(struct atl_task *task, const uint8_t *spec, size_t size,
-                                     struct atl_error *err);
-enum atl_code compute_ct_task_destroy(struct atl_task *task, const uint8_t *spec, size_t size,
-                                      struct atl_error *err);
-enum atl_code compute_ct_task_resize(struct atl_task *task, const uint8_t *spec, size_t size,
-                                     struct atl_error *err);
+enum atl_code compute_ct_task_create(struct atl_task *task, struct atl_error *err);
+enum atl_code compute_ct_task_destroy(struct atl_task *task, struct atl_error *err);
+enum atl_code compute_ct_task_resize(struct atl_task *task, struct atl_error *err);
 
 /* Tells the user that a copy is larger than its original. An original of 0 bytes had no limit. */
 void compute_ct_warn_of_growth(struct compute_ct_task *worker, const char *slot, uint64_t old_bytes,

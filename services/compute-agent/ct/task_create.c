@@ -315,11 +315,10 @@ enum atl_code compute_ct_finish_create(struct compute_ct_task *worker, struct at
     return ATL_OK;
 }
 
-enum atl_code compute_ct_task_create(struct atl_task *task, const uint8_t *spec, size_t size,
-                                     struct atl_error *err)
+enum atl_code compute_ct_task_create(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    ATL_TRY(compute_ct_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_ct_task_init(&worker, task, err));
     ATL_TRY(compute_ct_read_config(&worker, err));
     ATL_TRY(compute_guest_check_reserved(&worker.guest, compute_ct_doc_lock(&worker.doc), err));
     if (worker.spec->clone != NULL)

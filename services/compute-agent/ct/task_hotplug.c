@@ -94,12 +94,11 @@ static enum atl_code record_change(struct compute_ct_task *worker, const char *n
     return code;
 }
 
-enum atl_code compute_ct_task_hotplug(struct atl_task *task, const uint8_t *spec, size_t size,
-                                      struct atl_error *err)
+enum atl_code compute_ct_task_hotplug(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
     struct atl_error first = {0};
-    ATL_TRY(compute_ct_task_open(&worker, task, spec, size, err));
+    ATL_TRY(compute_ct_task_open(&worker, task, err));
     ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&worker.doc), err));
     if (!compute_ct_task_is_running(&worker, worker.vmid))
         return ATL_OK;

@@ -27,10 +27,10 @@ static const struct compute_ct_step *find_step(const char *name, size_t words)
     return NULL;
 }
 
-enum atl_code compute_ct_task_open(struct compute_ct_task *worker, struct atl_task *task, const uint8_t *spec,
-                                   size_t size, struct atl_error *err)
+enum atl_code compute_ct_task_open(struct compute_ct_task *worker, struct atl_task *task,
+                                   struct atl_error *err)
 {
-    ATL_TRY(compute_ct_task_init(worker, task, spec, size, err));
+    ATL_TRY(compute_ct_task_init(worker, task, err));
     return compute_ct_read_config(worker, err);
 }
 
@@ -66,11 +66,10 @@ void compute_ct_journal_undo(struct compute_ct_task *worker)
                       error.text, worker->vmid);
 }
 
-enum atl_code compute_ct_task_repair(struct atl_task *task, const uint8_t *spec, size_t size,
-                                     struct atl_error *err)
+enum atl_code compute_ct_task_repair(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    ATL_TRY(compute_ct_task_open(&worker, task, spec, size, err));
+    ATL_TRY(compute_ct_task_open(&worker, task, err));
     ATL_TRY(compute_ct_hooks.adopt_replica(&worker, err));
     const char *journal = worker.doc.now->journal;
     atl_task_log(task, "interrupted step: %s", journal ?: "none");

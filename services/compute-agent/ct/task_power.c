@@ -9,10 +9,10 @@
 enum { SHUTDOWN_S = 60 };
 
 /* Initializes the worker, reads the configuration and checks its lock. */
-static enum atl_code init_unlocked(struct compute_ct_task *worker, struct atl_task *task, const uint8_t *spec,
-                                   size_t size, struct atl_error *err)
+static enum atl_code init_unlocked(struct compute_ct_task *worker, struct atl_task *task,
+                                   struct atl_error *err)
 {
-    ATL_TRY(compute_ct_task_init(worker, task, spec, size, err));
+    ATL_TRY(compute_ct_task_init(worker, task, err));
     ATL_TRY(compute_ct_read_config(worker, err));
     if (!(worker->spec->has_skiplock && worker->spec->skiplock))
         ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&worker->doc), err));
@@ -21,12 +21,11 @@ static enum atl_code init_unlocked(struct compute_ct_task *worker, struct atl_ta
 
 /* Only for hook scripts, replicas and drivers without a start program. Otherwise atoll-lxc-start is the
  * worker. */
-static enum atl_code task_start(struct atl_task *task, const uint8_t *spec, size_t size,
-                                struct atl_error *err)
+static enum atl_code task_start(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
     struct compute_ct_run run;
-    ATL_TRY(compute_ct_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_ct_task_init(&worker, task, err));
     if (worker.driver->running(&worker.host, worker.vmid, &run)) {
         atl_task_log(task, "CT %" PRIu32 " already running", worker.vmid);
         return ATL_OK;
@@ -39,11 +38,11 @@ static enum atl_code task_start(struct atl_task *task, const uint8_t *spec, size
     return compute_ct_start_guest(&worker, err);
 }
 
-static enum atl_code task_stop(struct atl_task *task, const uint8_t *spec, size_t size, struct atl_error *err)
+static enum atl_code task_stop(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
     struct compute_ct_run run;
-    ATL_TRY(compute_ct_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_ct_task_init(&worker, task, err));
     if (!worker.driver->running(&worker.host, worker.vmid, &run)) {
         atl_task_log(task, "CT %" PRIu32 " not running", worker.vmid);
         return ATL_OK;
@@ -52,11 +51,10 @@ static enum atl_code task_stop(struct atl_task *task, const uint8_t *spec, size_
 }
 
 /* Follows a stop that no task has caused. */
-static enum atl_code task_stopped(struct atl_task *task, const uint8_t *spec, size_t size,
-                                  struct atl_error *err)
+static enum atl_code task_stopped(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    ATL_TRY(compute_ct_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_ct_task_init(&worker, task, err));
     if (compute_ct_task_is_running(&worker, worker.vmid))
         return ATL_OK;
     ATL_TRY(compute_guest_run_hook(&worker.guest, worker.spec->hookscript, COMPUTE_POST_STOP, err));
@@ -114,44 +112,39 @@ enum atl_code compute_ct_halt_guest(struct compute_ct_task *worker, bool force, 
     return compute_guest_run_hook(&worker->guest, hookscript, COMPUTE_POST_STOP, err);
 }
 
-static enum atl_code task_shutdown(struct atl_task *task, const uint8_t *spec, size_t size,
-                                   struct atl_error *err)
+static enum atl_code task_shutdown(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    ATL_TRY(init_unlocked(&worker, task, spec, size, err));
+    ATL_TRY(init_unlocked(&worker, task, err));
     return compute_ct_halt_guest(&worker, worker.spec->has_force && worker.spec->force, err);
 }
 
-static enum atl_code task_reboot(struct atl_task *task, const uint8_t *spec, size_t size,
-                                 struct atl_error *err)
+static enum atl_code task_reboot(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    ATL_TRY(init_unlocked(&worker, task, spec, size, err));
+    ATL_TRY(init_unlocked(&worker, task, err));
     ATL_TRY(compute_ct_halt_guest(&worker, false, err));
     return compute_ct_start_guest(&worker, err);
 }
 
-static enum atl_code set_frozen(struct atl_task *task, const uint8_t *spec, size_t size, bool frozen,
-                                struct atl_error *err)
+static enum atl_code set_frozen(struct atl_task *task, bool frozen, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
     struct compute_ct_run run;
-    ATL_TRY(compute_ct_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_ct_task_init(&worker, task, err));
     if (!worker.driver->running(&worker.host, worker.vmid, &run))
         return atl_fail(err, ATL_E_STATE, NULL, "CT %" PRIu32 " not running", worker.vmid);
     return worker.driver->freeze(&worker.host, worker.vmid, frozen, err);
 }
 
-static enum atl_code task_suspend(struct atl_task *task, const uint8_t *spec, size_t size,
-                                  struct atl_error *err)
+static enum atl_code task_suspend(struct atl_task *task, struct atl_error *err)
 {
-    return set_frozen(task, spec, size, true, err);
+    return set_frozen(task, true, err);
 }
 
-static enum atl_code task_resume(struct atl_task *task, const uint8_t *spec, size_t size,
-                                 struct atl_error *err)
+static enum atl_code task_resume(struct atl_task *task, struct atl_error *err)
 {
-    return set_frozen(task, spec, size, false, err);
+    return set_frozen(task, false, err);
 }
 
 const struct atl_task_type compute_ct_tasks[COMPUTE_CT_TASKS] = {

@@ -89,11 +89,10 @@ static enum atl_code check_and_stop(struct compute_ct_task *worker, bool force, 
     return compute_ct_stop_guest(worker, config->hookscript, err);
 }
 
-enum atl_code compute_ct_task_destroy(struct atl_task *task, const uint8_t *spec, size_t size,
-                                      struct atl_error *err)
+enum atl_code compute_ct_task_destroy(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    ATL_TRY(compute_ct_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_ct_task_init(&worker, task, err));
     if (worker.spec->abandoned)
         return clean_up(&worker, err);
     ATL_TRY(compute_ct_read_config(&worker, err));

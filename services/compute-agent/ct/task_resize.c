@@ -152,11 +152,10 @@ enum atl_code compute_ct_step_resize(struct compute_ct_task *worker, char *const
     return compute_resize_complete(&op.resize, strtoull(words[1], NULL, 10), err);
 }
 
-enum atl_code compute_ct_task_resize(struct atl_task *task, const uint8_t *spec, size_t size,
-                                     struct atl_error *err)
+enum atl_code compute_ct_task_resize(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    ATL_TRY(compute_ct_task_open(&worker, task, spec, size, err));
+    ATL_TRY(compute_ct_task_open(&worker, task, err));
     ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&worker.doc), err));
     struct resize_op op = resize_op_of(&worker, worker.spec->resize->disk);
     return compute_resize_run(&op.resize, err);

@@ -148,11 +148,10 @@ const struct compute_snapshot_hooks compute_ct_snapshot_hooks = {.check = check_
 
 /* --- the tasks, each with the step that repairs it --- */
 
-enum atl_code compute_ct_task_snapshot(struct atl_task *task, const uint8_t *spec, size_t size,
-                                       struct atl_error *err)
+enum atl_code compute_ct_task_snapshot(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    ATL_TRY(compute_ct_task_open(&worker, task, spec, size, err));
+    ATL_TRY(compute_ct_task_open(&worker, task, err));
     const char *name = worker.spec->snapname;
     const bool thaws = !compute_ct_is_frozen(&worker.host, worker.vmid);
     struct compute_ct_op ct =
@@ -174,11 +173,10 @@ enum atl_code compute_ct_step_undo_snapshot(struct compute_ct_task *worker, char
     return compute_op_settle(&ct.op, err);
 }
 
-enum atl_code compute_ct_task_delete_snapshot(struct atl_task *task, const uint8_t *spec, size_t size,
-                                              struct atl_error *err)
+enum atl_code compute_ct_task_delete_snapshot(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    ATL_TRY(compute_ct_task_open(&worker, task, spec, size, err));
+    ATL_TRY(compute_ct_task_open(&worker, task, err));
     const char *name = worker.spec->snapname;
     struct compute_ct_op ct = compute_ct_op(&worker, &compute_delete_snapshot_operation,
                                             atl_arena_format(&worker.arena, "delete-snapshot %s %s", name,
@@ -197,11 +195,10 @@ enum atl_code compute_ct_step_delete_snapshot(struct compute_ct_task *worker, ch
     return compute_op_settle(&ct.op, err);
 }
 
-enum atl_code compute_ct_task_roll_back(struct atl_task *task, const uint8_t *spec, size_t size,
-                                        struct atl_error *err)
+enum atl_code compute_ct_task_roll_back(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    ATL_TRY(compute_ct_task_open(&worker, task, spec, size, err));
+    ATL_TRY(compute_ct_task_open(&worker, task, err));
     struct compute_ct_op ct =
         compute_ct_op(&worker, &compute_rollback_operation,
                       atl_arena_format(&worker.arena, "rollback %s", worker.spec->snapname));

@@ -35,11 +35,10 @@ static void set_template(struct compute_op *op)
     worker->doc.now->config->has_template_ = worker->doc.now->config->template_ = true;
 }
 
-enum atl_code compute_ct_task_template(struct atl_task *task, const uint8_t *spec, size_t size,
-                                       struct atl_error *err)
+enum atl_code compute_ct_task_template(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    const enum atl_code code = compute_ct_task_open(&worker, task, spec, size, err);
+    const enum atl_code code = compute_ct_task_open(&worker, task, err);
     struct compute_ct_op ct = compute_ct_op(&worker, &compute_template_operation, "template");
     return code == ATL_OK ? compute_op_run(&ct.op, err) : code;
 }
@@ -271,11 +270,10 @@ static enum atl_code lock_for_giving(struct compute_ct_task *worker, struct atl_
                       err);
 }
 
-enum atl_code compute_ct_task_move_volume(struct atl_task *task, const uint8_t *spec, size_t size,
-                                          struct atl_error *err)
+enum atl_code compute_ct_task_move_volume(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    ATL_TRY(compute_ct_task_open(&worker, task, spec, size, err));
+    ATL_TRY(compute_ct_task_open(&worker, task, err));
     if (!worker.spec->move_volume->has_target_vmid)
         return move_to_storage(&worker, err);
     ATL_TRY(lock_for_giving(&worker, err));

@@ -287,14 +287,11 @@ static const char *last_forced_shutdown(const struct atl_task *task, const Atoll
     return count > 0 ? found->upid : "";
 }
 
-static enum atl_code run_ha_task(struct atl_task *task, const uint8_t *bytes, size_t size,
-                                 struct atl_error *err)
+static enum atl_code run_ha_task(struct atl_task *task, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const Atoll__Ha__V1__HaTask *params =
-        (const void *)atl_unpack(&atl_msg_ha_v1_HaTask, bytes, size, &arena);
-    if (params == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot read the task specification");
+    const Atoll__Ha__V1__HaTask *params = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__ha__v1__ha_task, &params, err));
     atl_task_log(task, "Requesting HA %s for %s", params->verb, params->sid);
     const char *earlier = last_forced_shutdown(task, params, &arena);
     enum atl_code code = send_request(task, params, &arena, err);

@@ -7,25 +7,21 @@
 #include "ct/hooks.h"
 #include "drivers/lxc_mounted.h"
 
-const Atoll__Local__V1__Work *compute_local_read_work(const uint8_t *spec, size_t size, size_t guests_min,
-                                                      struct atl_arena *arena, struct atl_error *err)
+enum atl_code compute_local_read_work(struct atl_task *task, size_t guests_min,
+                                      const Atoll__Local__V1__Work **ret_work, struct atl_error *err)
 {
-    const Atoll__Local__V1__Work *work = (const void *)atl_unpack(&atl_msg_local_v1_Work, spec, size, arena);
-    if (work != NULL && work->n_guest >= guests_min)
-        return work;
-    (void)atl_fail(err, ATL_E_INTERNAL, NULL, "cannot read the task specification");
-    return NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__local__v1__work, ret_work, err));
+    if ((*ret_work)->n_guest < guests_min)
+        return atl_fail(err, ATL_E_INTERNAL, NULL, "the task specification names no guest");
+    return ATL_OK;
 }
 
-enum atl_code compute_local_run_ct(struct atl_task *task, const uint8_t *spec, size_t size,
-                                   compute_local_ct_fn *fn, struct atl_error *err)
+enum atl_code compute_local_run_ct(struct atl_task *task, compute_local_ct_fn *fn, struct atl_error *err)
 {
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    const Atoll__Local__V1__Work *work = compute_local_read_work(spec, size, 1, &arena, err);
-    if (work == NULL)
-        return ATL_E_INTERNAL;
-    ATL_TRY(compute_ct_task_open(&worker, task, work->guest[0].data, work->guest[0].len, err));
+    const Atoll__Local__V1__Work *work = NULL;
+    ATL_TRY(compute_local_read_work(task, 1, &work, err));
+    ATL_TRY(compute_ct_task_open(&worker, atl_task_with_spec(task, work->guest[0]), err));
     if (worker.driver != &compute_ct_real_driver)
         return atl_fail(err, ATL_E_STATE, NULL, "a simulated container has no file systems");
     return fn(&worker, work, err);

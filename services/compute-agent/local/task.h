@@ -10,11 +10,12 @@
 typedef enum atl_code compute_local_ct_fn(struct compute_ct_task *worker, const Atoll__Local__V1__Work *work,
                                           struct atl_error *err);
 /* Takes the container's local lock, reads its file and calls fn. */
-ATL_MUST_CHECK enum atl_code compute_local_run_ct(struct atl_task *task, const uint8_t *spec, size_t size,
-                                                  compute_local_ct_fn *fn, struct atl_error *err);
-/* Returns NULL after an error. */
-const Atoll__Local__V1__Work *compute_local_read_work(const uint8_t *spec, size_t size, size_t guests_min,
-                                                      struct atl_arena *arena, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_local_run_ct(struct atl_task *task, compute_local_ct_fn *fn,
+                                                  struct atl_error *err);
+/* Reads the specification of the task. Errors: ATL_E_INTERNAL it has fewer guests. */
+ATL_MUST_CHECK enum atl_code compute_local_read_work(struct atl_task *task, size_t guests_min,
+                                                     const Atoll__Local__V1__Work **ret_work,
+                                                     struct atl_error *err);
 /*
  * Checks that no other operation and no `pct mount` has the volumes, and completes them if they are still a
  * replica. Errors: ATL_E_STATE.

@@ -249,14 +249,12 @@ static enum atl_code mount_container(struct compute_ct_task *worker, const Atoll
     return code;
 }
 
-enum atl_code compute_local_task_mount(struct atl_task *task, const uint8_t *spec, size_t size,
-                                       struct atl_error *err)
+enum atl_code compute_local_task_mount(struct atl_task *task, struct atl_error *err)
 {
-    return compute_local_run_ct(task, spec, size, mount_container, err);
+    return compute_local_run_ct(task, mount_container, err);
 }
 
-enum atl_code compute_local_task_unmount(struct atl_task *task, const uint8_t *spec, size_t size,
-                                         struct atl_error *err)
+enum atl_code compute_local_task_unmount(struct atl_task *task, struct atl_error *err)
 {
-    return compute_local_run_ct(task, spec, size, unmount_container, err);
+    return compute_local_run_ct(task, unmount_container, err);
 }

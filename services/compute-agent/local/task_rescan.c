@@ -34,7 +34,7 @@ static enum atl_code rescan_vm(struct rescan_op *op, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker = {0};
     struct compute_rescan rescan;
-    enum atl_code code = compute_vm_task_init_offline(&worker, op->task, op->spec->data, op->spec->len, err);
+    enum atl_code code = compute_vm_task_init_offline(&worker, atl_task_with_spec(op->task, *op->spec), err);
     op->vmid = worker.guest.vmid;
     if (code == ATL_OK)
         code = compute_guest_acquire_lock(&worker.guest, false, err);
@@ -52,7 +52,7 @@ static enum atl_code rescan_ct(struct rescan_op *op, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
     struct compute_rescan rescan;
-    enum atl_code code = compute_ct_task_open(&worker, op->task, op->spec->data, op->spec->len, err);
+    enum atl_code code = compute_ct_task_open(&worker, atl_task_with_spec(op->task, *op->spec), err);
     op->vmid = worker.vmid;
     if (code == ATL_OK)
         code = list_volumes(&worker.guest, compute_ct_doc_lock(&worker.doc), &rescan, err);
@@ -63,13 +63,10 @@ static enum atl_code rescan_ct(struct rescan_op *op, struct atl_error *err)
 }
 
 /* Among all guests, one that is locked or gone is only a warning. */
-static enum atl_code rescan_all(struct atl_task *task, const uint8_t *spec, size_t size, rescan_fn *fn,
-                                struct atl_error *err)
+static enum atl_code rescan_all(struct atl_task *task, rescan_fn *fn, struct atl_error *err)
 {
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const Atoll__Local__V1__Work *work = compute_local_read_work(spec, size, 0, &arena, err);
-    if (work == NULL)
-        return ATL_E_INTERNAL;
+    const Atoll__Local__V1__Work *work = NULL;
+    ATL_TRY(compute_local_read_work(task, 0, &work, err));
     for (size_t i = 0; i < work->n_guest; i++) {
         struct rescan_op op = {.task = task, .spec = &work->guest[i], .writes = !work->rescan->dryrun};
         struct atl_error error = {0};
@@ -86,14 +83,12 @@ static enum atl_code rescan_all(struct atl_task *task, const uint8_t *spec, size
     return ATL_OK;
 }
 
-enum atl_code compute_local_task_rescan_vm(struct atl_task *task, const uint8_t *spec, size_t size,
-                                           struct atl_error *err)
+enum atl_code compute_local_task_rescan_vm(struct atl_task *task, struct atl_error *err)
 {
-    return rescan_all(task, spec, size, rescan_vm, err);
+    return rescan_all(task, rescan_vm, err);
 }
 
-enum atl_code compute_local_task_rescan_ct(struct atl_task *task, const uint8_t *spec, size_t size,
-                                           struct atl_error *err)
+enum atl_code compute_local_task_rescan_ct(struct atl_task *task, struct atl_error *err)
 {
-    return rescan_all(task, spec, size, rescan_ct, err);
+    return rescan_all(task, rescan_ct, err);
 }

@@ -26,15 +26,12 @@ static enum atl_code log_command(struct compute_vm_task *worker, const Atoll__Qe
     return ATL_OK;
 }
 
-enum atl_code compute_local_task_showcmd(struct atl_task *task, const uint8_t *spec, size_t size,
-                                         struct atl_error *err)
+enum atl_code compute_local_task_showcmd(struct atl_task *task, struct atl_error *err)
 {
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker = {0};
-    const Atoll__Local__V1__Work *work = compute_local_read_work(spec, size, 1, &arena, err);
-    if (work == NULL)
-        return ATL_E_INTERNAL;
-    ATL_TRY(compute_vm_task_init_offline(&worker, task, work->guest[0].data, work->guest[0].len, err));
+    const Atoll__Local__V1__Work *work = NULL;
+    ATL_TRY(compute_local_read_work(task, 1, &work, err));
+    ATL_TRY(compute_vm_task_init_offline(&worker, atl_task_with_spec(task, work->guest[0]), err));
     ATL_TRY(compute_vm_read_config(&worker, err));
     if (worker.driver != &compute_libvirt_driver)
         return atl_fail(err, ATL_E_STATE, NULL, "a simulated VM has no QEMU command");

@@ -140,20 +140,17 @@ static enum atl_code check_volume(struct compute_ct_task *worker, const Atoll__L
     return run_fsck(worker, info->path, work->fsck->force, err);
 }
 
-enum atl_code compute_local_task_df(struct atl_task *task, const uint8_t *spec, size_t size,
-                                    struct atl_error *err)
+enum atl_code compute_local_task_df(struct atl_task *task, struct atl_error *err)
 {
-    return compute_local_run_ct(task, spec, size, show_space, err);
+    return compute_local_run_ct(task, show_space, err);
 }
 
-enum atl_code compute_local_task_fstrim(struct atl_task *task, const uint8_t *spec, size_t size,
-                                        struct atl_error *err)
+enum atl_code compute_local_task_fstrim(struct atl_task *task, struct atl_error *err)
 {
-    return compute_local_run_ct(task, spec, size, trim_volumes, err);
+    return compute_local_run_ct(task, trim_volumes, err);
 }
 
-enum atl_code compute_local_task_fsck(struct atl_task *task, const uint8_t *spec, size_t size,
-                                      struct atl_error *err)
+enum atl_code compute_local_task_fsck(struct atl_task *task, struct atl_error *err)
 {
-    return compute_local_run_ct(task, spec, size, check_volume, err);
+    return compute_local_run_ct(task, check_volume, err);
 }

@@ -449,12 +449,11 @@ static enum atl_code check_and_lock(struct compute_ct_move_op *move_op, struct a
     return compute_ct_write_config(worker, err);
 }
 
-enum atl_code compute_ct_task_migrate(struct atl_task *task, const uint8_t *spec, size_t size,
-                                      struct atl_error *err)
+enum atl_code compute_ct_task_migrate(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
     struct compute_ct_move_op move_op = {.worker = &worker};
-    ATL_TRY(compute_ct_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_ct_task_init(&worker, task, err));
     if (worker.spec->move == NULL)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot read the task specification");
     move_op.spec = worker.spec->move;

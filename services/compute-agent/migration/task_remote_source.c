@@ -368,12 +368,11 @@ static enum atl_code recover_live(struct compute_vm_task *worker, struct atl_err
 
 /* --- the tasks --- */
 
-enum atl_code compute_vm_task_remote(struct atl_task *task, const uint8_t *spec, size_t size,
-                                     struct atl_error *err)
+enum atl_code compute_vm_task_remote(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_MOVE_SOURCE_AT_EXIT struct compute_move_source move = {0};
     struct compute_vm_task *worker = &move.worker;
-    enum atl_code code = compute_vm_task_init(worker, task, spec, size, err);
+    enum atl_code code = compute_vm_task_init(worker, task, err);
     if (worker->spec != NULL && worker->spec->upid != NULL)
         return compute_move_retry(worker, recover_live, COMPUTE_MOVE_FOREVER, err);
     if (code != ATL_OK)
@@ -407,11 +406,10 @@ static void restart_container(struct compute_ct_task *worker)
         atl_task_warn(worker->task, "cannot start the container again: %s", error.text);
 }
 
-enum atl_code compute_ct_task_remote(struct atl_task *task, const uint8_t *spec, size_t size,
-                                     struct atl_error *err)
+enum atl_code compute_ct_task_remote(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    ATL_TRY(compute_ct_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_ct_task_init(&worker, task, err));
     SOURCE_AT_EXIT struct source source = {.task = &worker.guest, .spec = worker.spec->outgoing};
     struct compute_ct_run run;
     bool was_running = worker.driver->running(&worker.host, worker.vmid, &run);

@@ -635,11 +635,10 @@ static enum atl_code run_migration(struct compute_move_source *source, struct at
     return ATL_OK;
 }
 
-enum atl_code compute_vm_task_migrate(struct atl_task *task, const uint8_t *spec, size_t size,
-                                      struct atl_error *err)
+enum atl_code compute_vm_task_migrate(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_MOVE_SOURCE_AT_EXIT struct compute_move_source source = {0};
-    enum atl_code code = compute_vm_task_init(&source.worker, task, spec, size, err);
+    enum atl_code code = compute_vm_task_init(&source.worker, task, err);
     atl_assert(code != ATL_OK || source.worker.spec != NULL);
     if (source.worker.spec != NULL && source.worker.spec->upid != NULL)
         return compute_move_retry(&source.worker, compute_move_recover_source, COMPUTE_MOVE_FOREVER, err);

@@ -604,12 +604,11 @@ static void roll_back(struct target *target)
         compute_vm_remove_run_dir(worker);
 }
 
-enum atl_code compute_vm_task_receive(struct atl_task *task, const uint8_t *spec, size_t size,
-                                      struct atl_error *err)
+enum atl_code compute_vm_task_receive(struct atl_task *task, struct atl_error *err)
 {
     TARGET_AT_EXIT struct target target = {0};
     struct compute_vm_task *worker = &target.worker;
-    enum atl_code code = compute_vm_task_init_offline(worker, task, spec, size, err);
+    enum atl_code code = compute_vm_task_init_offline(worker, task, err);
     atl_assert(code != ATL_OK || worker->spec != NULL);
     if (worker->spec != NULL && worker->spec->upid != NULL)
         return compute_move_retry(worker, compute_move_recover_target, COMPUTE_MOVE_FOREVER, err);

@@ -331,18 +331,16 @@ static void announce_restart(struct bulk *bulk)
         atl_task_warn(bulk->task, "cannot set noout for the node's Ceph OSDs: %s", error.text);
 }
 
-static enum atl_code run_bulk_task(struct atl_task *task, const uint8_t *bytes, size_t size,
-                                   struct atl_error *err)
+static enum atl_code run_bulk_task(struct atl_task *task, struct atl_error *err)
 {
+    Atoll__Node__V1__AllSpec *spec = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__node__v1__all_spec, &spec, err));
+
     struct bulk *bulk = atl_new0(struct bulk);
     enum atl_code code = ATL_OK;
-    ProtobufCAllocator allocator = atl_arena_allocator(&bulk->arena);
     bulk->task = task;
-    Atoll__Node__V1__AllSpec *spec = atoll__node__v1__all_spec__unpack(&allocator, size, bytes);
     bulk->spec = spec;
-    if (spec == NULL)
-        code = atl_fail(err, ATL_E_INTERNAL, NULL, "cannot read the task specification");
-    else if (spec->unsorted)
+    if (spec->unsorted)
         code = compute_node_sort_items(task, spec, &bulk->arena, err);
     if (spec != NULL && code == ATL_OK) {
         bulk->reader = atl_task_reader_new(atl_task_state_dir(task));

@@ -30,18 +30,15 @@ static void worker_done(struct worker *worker)
 #define WORKER_AT_EXIT ATL_CLEANUP(worker_done)
 
 /* Initializes the worker in any case. */
-static enum atl_code init_worker(struct worker *worker, struct atl_task *task, const uint8_t *spec,
-                                 size_t size, struct atl_error *err)
+static enum atl_code init_worker(struct worker *worker, struct atl_task *task, struct atl_error *err)
 {
     *worker = (struct worker){.ct.lock_fd = -1, .sync = {.guest = &worker->vm.guest, .vm = &worker->vm}};
-    worker->spec = (const void *)atl_unpack(&atl_msg_replication_v1_ReplicaWork, spec, size, &worker->arena);
-    if (worker->spec == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot read the task specification");
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__replication__v1__replica_work, &worker->spec, err));
     const ProtobufCBinaryData work = worker->spec->work;
     if (!worker->spec->container)
-        return compute_vm_task_init(&worker->vm, task, work.data, work.len, err);
+        return compute_vm_task_init(&worker->vm, atl_task_with_spec(task, work), err);
     worker->sync = (struct compute_replica_sync){.guest = &worker->ct.guest, .ct = &worker->ct};
-    return compute_ct_task_init_unlocked(&worker->ct, task, work.data, work.len, err);
+    return compute_ct_task_init_unlocked(&worker->ct, atl_task_with_spec(task, work), err);
 }
 
 static enum atl_code adopt_replica(struct compute_replica_sync *sync, struct atl_error *err)
@@ -94,13 +91,12 @@ static void wait_for_former_owner(const struct compute_replica_sync *sync)
     }
 }
 
-enum atl_code compute_replica_task_run(struct atl_task *task, const uint8_t *spec, size_t size,
-                                       struct atl_error *err)
+enum atl_code compute_replica_task_run(struct atl_task *task, struct atl_error *err)
 {
     WORKER_AT_EXIT struct worker worker;
     ATL_CLOSE_AT_EXIT int lock = -1;
     struct atl_error error = {0};
-    ATL_TRY(init_worker(&worker, task, spec, size, err));
+    ATL_TRY(init_worker(&worker, task, err));
     atl_assert(worker.spec != NULL && worker.spec->run != NULL);
     const Atoll__Replication__V1__Run *run = worker.spec->run;
     struct compute_replica_sync sync = worker.sync;
@@ -141,12 +137,11 @@ static enum atl_code clean_capture(struct compute_replica_sync *sync, struct atl
     return compute_replica_clean_ct_capture(sync, err);
 }
 
-enum atl_code compute_replica_task_clean(struct atl_task *task, const uint8_t *spec, size_t size,
-                                         struct atl_error *err)
+enum atl_code compute_replica_task_clean(struct atl_task *task, struct atl_error *err)
 {
     WORKER_AT_EXIT struct worker worker;
     ATL_CLOSE_AT_EXIT int lock = -1;
-    ATL_TRY(init_worker(&worker, task, spec, size, err));
+    ATL_TRY(init_worker(&worker, task, err));
     ATL_TRY(compute_replica_lock(worker.sync.guest, COMPUTE_REPLICA_RUN_LOCK, clean_within, &lock, err));
     ATL_TRY(clean_capture(&worker.sync, err));
     for (size_t i = 0; i < worker.sync.disk_count; i++)
@@ -154,11 +149,10 @@ enum atl_code compute_replica_task_clean(struct atl_task *task, const uint8_t *s
     return ATL_OK;
 }
 
-enum atl_code compute_replica_task_adopt(struct atl_task *task, const uint8_t *spec, size_t size,
-                                         struct atl_error *err)
+enum atl_code compute_replica_task_adopt(struct atl_task *task, struct atl_error *err)
 {
     WORKER_AT_EXIT struct worker worker;
-    ATL_TRY(init_worker(&worker, task, spec, size, err));
+    ATL_TRY(init_worker(&worker, task, err));
     return adopt_replica(&worker.sync, err);
 }
 
@@ -212,11 +206,10 @@ static enum atl_code start_ct(struct compute_ct_task *ct, struct atl_error *err)
     return compute_ct_start_guest(ct, err);
 }
 
-enum atl_code compute_replica_task_recover(struct atl_task *task, const uint8_t *spec, size_t size,
-                                           struct atl_error *err)
+enum atl_code compute_replica_task_recover(struct atl_task *task, struct atl_error *err)
 {
     WORKER_AT_EXIT struct worker worker;
-    ATL_TRY(init_worker(&worker, task, spec, size, err));
+    ATL_TRY(init_worker(&worker, task, err));
     ATL_TRY(take_guest(worker.sync.guest, worker.spec->node_is_off, err));
     ATL_TRY(adopt_replica(&worker.sync, err));
     if (!worker.spec->start)

@@ -5,13 +5,10 @@
 #include "vm/hooks.h"
 
 enum atl_code compute_vm_task_init_offline(struct compute_vm_task *worker, struct atl_task *task,
-                                           const uint8_t *spec, size_t size, struct atl_error *err)
+                                           struct atl_error *err)
 {
     *worker = (struct compute_vm_task){.task = task};
-    worker->spec =
-        (const Atoll__Qemu__V1__Work *)atl_unpack(&atl_msg_qemu_v1_Work, spec, size, &worker->arena);
-    if (worker->spec == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot read the task specification");
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__qemu__v1__work, &worker->spec, err));
     worker->guest = (struct compute_guest_task){.task = task,
                                                 .arena = &worker->arena,
                                                 .kind = &compute_vm_kind,
@@ -34,10 +31,10 @@ enum atl_code compute_vm_task_connect(struct compute_vm_task *worker, struct atl
     return worker->hypervisor == NULL ? worker->driver->open(&options, &worker->hypervisor, err) : ATL_OK;
 }
 
-enum atl_code compute_vm_task_init(struct compute_vm_task *worker, struct atl_task *task, const uint8_t *spec,
-                                   size_t size, struct atl_error *err)
+enum atl_code compute_vm_task_init(struct compute_vm_task *worker, struct atl_task *task,
+                                   struct atl_error *err)
 {
-    ATL_TRY(compute_vm_task_init_offline(worker, task, spec, size, err));
+    ATL_TRY(compute_vm_task_init_offline(worker, task, err));
     return compute_vm_task_connect(worker, err);
 }
 

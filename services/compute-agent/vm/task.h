@@ -38,11 +38,10 @@ struct compute_vm_task {
 #define COMPUTE_VM_TASK_AT_EXIT ATL_CLEANUP(compute_vm_task_done)
 /* Parses the spec and connects to the bus and the hypervisor. */
 ATL_MUST_CHECK enum atl_code compute_vm_task_init(struct compute_vm_task *worker, struct atl_task *task,
-                                                  const uint8_t *spec, size_t size, struct atl_error *err);
+                                                  struct atl_error *err);
 /* The two halves of it, for a task that may not need the hypervisor. A second connect does nothing. */
 ATL_MUST_CHECK enum atl_code compute_vm_task_init_offline(struct compute_vm_task *worker,
-                                                          struct atl_task *task, const uint8_t *spec,
-                                                          size_t size, struct atl_error *err);
+                                                          struct atl_task *task, struct atl_error *err);
 ATL_MUST_CHECK enum atl_code compute_vm_task_connect(struct compute_vm_task *worker, struct atl_error *err);
 void compute_vm_task_done(struct compute_vm_task *worker);
 

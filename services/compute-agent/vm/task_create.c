@@ -129,17 +129,16 @@ static enum atl_code build_guest(struct compute_vm_task *worker, struct compute_
     return code;
 }
 
-enum atl_code compute_vm_task_create(struct atl_task *task, const uint8_t *spec, size_t size,
-                                     struct atl_error *err)
+enum atl_code compute_vm_task_create(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     struct compute_vm_created_volumes created = {0};
     struct compute_vm_live_import import = {0};
-    ATL_TRY(compute_vm_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_vm_task_init(&worker, task, err));
     ATL_TRY(compute_vm_read_config(&worker, err));
     ATL_TRY(compute_guest_check_reserved(&worker.guest, worker.file.main->state->lock, err));
     if (worker.spec->incoming != NULL && worker.spec->incoming->online)
-        return compute_vm_hooks.receive_live(task, spec, size, err);
+        return compute_vm_hooks.receive_live(task, err);
     if (worker.spec->incoming != NULL)
         return compute_vm_hooks.receive(&worker.guest, worker.spec->incoming, err);
     enum atl_code code = build_guest(&worker, &created, &import, err);
@@ -228,11 +227,10 @@ void compute_vm_remove_run_dir(const struct compute_vm_task *worker)
             compute_vm_note_path(atl_task_run_dir(worker->task), worker->spec->vmid, notes[i], &arena));
 }
 
-enum atl_code compute_vm_task_destroy(struct atl_task *task, const uint8_t *spec, size_t size,
-                                      struct atl_error *err)
+enum atl_code compute_vm_task_destroy(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    ATL_TRY(compute_vm_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_vm_task_init(&worker, task, err));
     if (worker.spec->upid != NULL)
         return clean_up(&worker, err);
     ATL_TRY(compute_vm_lock_guest(&worker, err));

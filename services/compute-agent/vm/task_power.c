@@ -325,11 +325,10 @@ static enum atl_code choose_action(struct compute_vm_task *worker, enum compute_
 }
 
 /* Initializes the worker, locks the guest and checks its state. */
-static enum atl_code begin_command(struct compute_vm_task *worker, struct atl_task *task, const uint8_t *spec,
-                                   size_t size, enum compute_command command, bool *ret_do,
-                                   struct atl_error *err)
+static enum atl_code begin_command(struct compute_vm_task *worker, struct atl_task *task,
+                                   enum compute_command command, bool *ret_do, struct atl_error *err)
 {
-    enum atl_code code = compute_vm_task_init(worker, task, spec, size, err);
+    enum atl_code code = compute_vm_task_init(worker, task, err);
     if (code == ATL_OK && worker->spec->migrated_from != NULL) /* this node has no file of the guest */
         return ATL_OK;
     bool may_wake = command == COMPUTE_START || command == COMPUTE_RESUME;
@@ -343,12 +342,11 @@ static enum atl_code begin_command(struct compute_vm_task *worker, struct atl_ta
     return code;
 }
 
-enum atl_code compute_vm_task_start(struct atl_task *task, const uint8_t *spec, size_t size,
-                                    struct atl_error *err)
+enum atl_code compute_vm_task_start(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     bool todo = false;
-    ATL_TRY(begin_command(&worker, task, spec, size, COMPUTE_START, &todo, err));
+    ATL_TRY(begin_command(&worker, task, COMPUTE_START, &todo, err));
     if (!todo)
         return ATL_OK;
     struct compute_vm_timeout limit;
@@ -398,12 +396,11 @@ static enum atl_code stop_leftover(struct compute_vm_task *worker, struct atl_er
     return code;
 }
 
-enum atl_code compute_vm_task_stop(struct atl_task *task, const uint8_t *spec, size_t size,
-                                   struct atl_error *err)
+enum atl_code compute_vm_task_stop(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     bool todo = false;
-    ATL_TRY(begin_command(&worker, task, spec, size, COMPUTE_STOP, &todo, err));
+    ATL_TRY(begin_command(&worker, task, COMPUTE_STOP, &todo, err));
     if (worker.spec->migrated_from != NULL)
         return stop_leftover(&worker, err);
     if (!todo)
@@ -419,12 +416,11 @@ enum atl_code compute_vm_task_stop(struct atl_task *task, const uint8_t *spec, s
     return code;
 }
 
-enum atl_code compute_vm_task_stopped(struct atl_task *task, const uint8_t *spec, size_t size,
-                                      struct atl_error *err)
+enum atl_code compute_vm_task_stopped(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     enum compute_state state = COMPUTE_RUNNING;
-    ATL_TRY(compute_vm_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_vm_task_init(&worker, task, err));
     ATL_TRY(compute_vm_lock_guest(&worker, err));
     ATL_TRY(worker.driver->state(worker.hypervisor, worker.spec->vmid, &state, err));
     if (state == COMPUTE_STOPPED)
@@ -499,48 +495,43 @@ static enum atl_code shutdown_guest(struct compute_vm_task *worker, struct atl_e
     return compute_vm_shut_down(worker, seconds, err);
 }
 
-enum atl_code compute_vm_task_shutdown(struct atl_task *task, const uint8_t *spec, size_t size,
-                                       struct atl_error *err)
+enum atl_code compute_vm_task_shutdown(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     bool todo = false;
-    ATL_TRY(begin_command(&worker, task, spec, size, COMPUTE_SHUTDOWN, &todo, err));
+    ATL_TRY(begin_command(&worker, task, COMPUTE_SHUTDOWN, &todo, err));
     return todo ? shutdown_guest(&worker, err) : ATL_OK;
 }
 
-enum atl_code compute_vm_task_reboot(struct atl_task *task, const uint8_t *spec, size_t size,
-                                     struct atl_error *err)
+enum atl_code compute_vm_task_reboot(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     bool todo = false;
-    ATL_TRY(begin_command(&worker, task, spec, size, COMPUTE_REBOOT, &todo, err));
+    ATL_TRY(begin_command(&worker, task, COMPUTE_REBOOT, &todo, err));
     ATL_TRY(shutdown_guest(&worker, err));
     return compute_vm_start_guest(&worker, err);
 }
 
-enum atl_code compute_vm_task_reset(struct atl_task *task, const uint8_t *spec, size_t size,
-                                    struct atl_error *err)
+enum atl_code compute_vm_task_reset(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     bool todo = false;
-    ATL_TRY(begin_command(&worker, task, spec, size, COMPUTE_RESET, &todo, err));
+    ATL_TRY(begin_command(&worker, task, COMPUTE_RESET, &todo, err));
     return worker.driver->reset(worker.hypervisor, worker.spec->vmid, err);
 }
 
-enum atl_code compute_vm_task_suspend(struct atl_task *task, const uint8_t *spec, size_t size,
-                                      struct atl_error *err)
+enum atl_code compute_vm_task_suspend(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     bool todo = false;
-    ATL_TRY(begin_command(&worker, task, spec, size, COMPUTE_SUSPEND, &todo, err));
+    ATL_TRY(begin_command(&worker, task, COMPUTE_SUSPEND, &todo, err));
     return todo ? worker.driver->suspend(worker.hypervisor, worker.spec->vmid, err) : ATL_OK;
 }
 
-enum atl_code compute_vm_task_resume(struct atl_task *task, const uint8_t *spec, size_t size,
-                                     struct atl_error *err)
+enum atl_code compute_vm_task_resume(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     bool todo = false;
-    ATL_TRY(begin_command(&worker, task, spec, size, COMPUTE_RESUME, &todo, err));
+    ATL_TRY(begin_command(&worker, task, COMPUTE_RESUME, &todo, err));
     return todo ? resume_guest(&worker, err) : ATL_OK;
 }

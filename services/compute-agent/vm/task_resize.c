@@ -128,11 +128,10 @@ static enum atl_code complete_resize(struct resize_op *op, struct atl_error *err
     return ATL_OK;
 }
 
-enum atl_code compute_vm_task_resize(struct atl_task *task, const uint8_t *spec, size_t size,
-                                     struct atl_error *err)
+enum atl_code compute_vm_task_resize(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    ATL_TRY(compute_vm_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_vm_task_init(&worker, task, err));
     ATL_TRY(compute_vm_lock_for_change(&worker, err));
     static const struct compute_resize_hooks hooks = {
         .find = find_disk, .choose_size = choose_size, .record = write_note, .grow = set_size};

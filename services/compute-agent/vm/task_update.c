@@ -584,13 +584,12 @@ static enum atl_code settle_volumes(struct compute_vm_task *worker, struct atl_e
     return is_changed ? compute_vm_write_config(worker, err) : code;
 }
 
-enum atl_code compute_vm_task_config(struct atl_task *task, const uint8_t *spec, size_t size,
-                                     struct atl_error *err)
+enum atl_code compute_vm_task_config(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     struct compute_vm_created_volumes created = {.is_noted = true};
     enum compute_state state = COMPUTE_STOPPED;
-    enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
+    enum atl_code code = compute_vm_task_init(&worker, task, err);
     if (code == ATL_OK)
         code = compute_vm_lock_for_change(&worker, err);
     if (code == ATL_OK && worker.spec->upid != NULL)

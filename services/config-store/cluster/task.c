@@ -249,12 +249,9 @@ static enum atl_code create_cluster(struct config_cluster_task *cluster_task, st
 
 /* --- task table --- */
 
-static enum atl_code read_spec(struct config_cluster_task *cluster_task, const uint8_t *spec, size_t size,
-                               struct atl_error *err)
+static enum atl_code read_spec(struct config_cluster_task *cluster_task, struct atl_error *err)
 {
-    cluster_task->spec = atoll__cluster__v1__cluster_work__unpack(NULL, size, spec);
-    if (cluster_task->spec == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot read the task's specification");
+    ATL_TRY(ATL_TASK_SPEC(cluster_task->task, atoll__cluster__v1__cluster_work, &cluster_task->spec, err));
     cluster_task->node_files = (struct config_node_files){.dir = cluster_task->spec->state_dir,
                                                           .supervisor = cluster_task->spec->supervisor,
                                                           .node = cluster_task->spec->node,
@@ -266,16 +263,14 @@ static enum atl_code read_spec(struct config_cluster_task *cluster_task, const u
     return ATL_OK;
 }
 
-static enum atl_code run_task(struct atl_task *task, const uint8_t *spec, size_t size,
+static enum atl_code run_task(struct atl_task *task,
                               enum atl_code (*fn)(struct config_cluster_task *, struct atl_error *),
                               struct atl_error *err)
 {
     struct config_cluster_task cluster_task = {.task = task};
-    enum atl_code code = read_spec(&cluster_task, spec, size, err);
+    enum atl_code code = read_spec(&cluster_task, err);
     if (code == ATL_OK)
         code = fn(&cluster_task, err);
-    if (cluster_task.spec != NULL)
-        atoll__cluster__v1__cluster_work__free_unpacked(cluster_task.spec, NULL);
     atl_arena_done(&cluster_task.arena);
     return code;
 }
@@ -286,27 +281,24 @@ static enum atl_code join_cluster(struct config_cluster_task *cluster_task, stru
     return config_cluster_task_join(cluster_task, err);
 }
 
-static enum atl_code task_create(struct atl_task *task, const uint8_t *spec, size_t size,
-                                 struct atl_error *err)
+static enum atl_code task_create(struct atl_task *task, struct atl_error *err)
 {
-    return run_task(task, spec, size, create_cluster, err);
+    return run_task(task, create_cluster, err);
 }
 
-static enum atl_code task_join(struct atl_task *task, const uint8_t *spec, size_t size, struct atl_error *err)
+static enum atl_code task_join(struct atl_task *task, struct atl_error *err)
 {
-    return run_task(task, spec, size, join_cluster, err);
+    return run_task(task, join_cluster, err);
 }
 
-static enum atl_code task_backup(struct atl_task *task, const uint8_t *spec, size_t size,
-                                 struct atl_error *err)
+static enum atl_code task_backup(struct atl_task *task, struct atl_error *err)
 {
-    return run_task(task, spec, size, config_cluster_task_backup, err);
+    return run_task(task, config_cluster_task_backup, err);
 }
 
-static enum atl_code task_restore(struct atl_task *task, const uint8_t *spec, size_t size,
-                                  struct atl_error *err)
+static enum atl_code task_restore(struct atl_task *task, struct atl_error *err)
 {
-    return run_task(task, spec, size, config_cluster_task_restore, err);
+    return run_task(task, config_cluster_task_restore, err);
 }
 
 const struct atl_task_type config_cluster_tasks[] = {{"clustercreate", task_create},

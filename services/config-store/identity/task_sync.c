@@ -25,14 +25,12 @@ static void log_report(struct atl_task *task, const Atoll__Access__V1__SyncRepor
         atl_task_log(task, "dry run: nothing was changed");
 }
 
-enum atl_code config_task_sync(struct atl_task *task, const uint8_t *spec, size_t size, struct atl_error *err)
+enum atl_code config_task_sync(struct atl_task *task, struct atl_error *err)
 {
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
-    const Atoll__Access__V1__SyncWork *work =
-        (const void *)atl_unpack(&atl_msg_access_v1_SyncWork, spec, size, &arena);
+    const Atoll__Access__V1__SyncWork *work = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__access__v1__sync_work, &work, err));
     const Atoll__Access__V1__HelperReply *listed = NULL;
-    if (work == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot read the specification of the task");
     enum atl_code code = config_helper_wait(work->helper, LIST_TIMEOUT, &arena, &listed, err);
     if (code != ATL_OK) {
         atl_task_log(task, "nothing was changed");

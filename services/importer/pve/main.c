@@ -14,14 +14,12 @@ static const struct {
             {"pvecancel", importer_worker_cancel},
             {"pveexport", importer_worker_export}};
 
-static enum atl_code run_task(struct atl_task *task, const uint8_t *spec, size_t size, struct atl_error *err)
+static enum atl_code run_task(struct atl_task *task, struct atl_error *err)
 {
     struct importer_worker worker = {
         .task = task, .here = {.worker = &worker}, .source = {.worker = &worker}};
-    worker.work = (const void *)atl_unpack(&atl_msg_import_v1_Work, spec, size, &worker.arena);
-    enum atl_code code =
-        worker.work != NULL ? atl_task_bus(task, &worker.bus, err)
-                            : atl_fail(err, ATL_E_INTERNAL, NULL, "the specification of the task is damaged");
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__import__v1__work, &worker.work, err));
+    enum atl_code code = atl_task_bus(task, &worker.bus, err);
     for (size_t i = 0; i < ATL_COUNT(jobs) && code == ATL_OK; i++)
         if (strcmp(jobs[i].type, atl_task_parts(task)->type) == 0)
             code = jobs[i].fn(&worker, err);

@@ -46,19 +46,16 @@ static enum atl_code ask_for_rollback(struct atl_task *task, struct atl_error *e
                     "the task was stopped, but not the change; see `atoll network status`");
 }
 
-enum atl_code sdn_host_task_apply(struct atl_task *task, const uint8_t *spec, size_t size,
-                                  struct atl_error *err)
+enum atl_code sdn_host_task_apply(struct atl_task *task, struct atl_error *err)
 {
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const Atoll__Network__V1__RootRequest *request = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__network__v1__root_request, &request, err));
     struct follower follower = {.task = task};
-    const struct sdn_apply_options options = {
-        .run_dir = atl_task_run_dir(task),
-        .request = (const void *)atl_unpack(&atl_msg_network_v1_RootRequest, spec, size, &arena),
-        .timeout = APPLY_TIMEOUT,
-        .on_log = on_log,
-        .user = &follower};
-    if (options.request == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot read the specification of the task");
+    const struct sdn_apply_options options = {.run_dir = atl_task_run_dir(task),
+                                              .request = request,
+                                              .timeout = APPLY_TIMEOUT,
+                                              .on_log = on_log,
+                                              .user = &follower};
     const Atoll__Network__V1__ApplyChange *change = options.request->apply_change;
     for (size_t i = 0; change != NULL && i < change->n_note; i++)
         atl_task_log(task, "%s", change->note[i]);

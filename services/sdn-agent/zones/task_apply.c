@@ -30,15 +30,11 @@ static void wait_for_node(struct atl_task *task, const char *node, uint64_t vers
         (void)atl_fail(err, ATL_E_STATE, NULL, "node %s: %s", node, reply->error[0]);
 }
 
-enum atl_code sdn_zones_task_apply(struct atl_task *task, const uint8_t *spec, size_t size,
-                                   struct atl_error *err)
+enum atl_code sdn_zones_task_apply(struct atl_task *task, struct atl_error *err)
 {
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const Atoll__Sdn__V1__ApplyWork *work =
-        (const void *)atl_unpack(&atl_msg_sdn_v1_ApplyWork, spec, size, &arena);
+    const Atoll__Sdn__V1__ApplyWork *work = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__sdn__v1__apply_work, &work, err));
     struct atl_error first = {0};
-    if (work == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot read the specification of the task");
     for (size_t i = 0; i < work->n_nodes; i++) {
         if (atl_task_stopped(task))
             return atl_fail(err, ATL_E_CANCELLED, NULL,

@@ -145,15 +145,12 @@ static enum atl_code remove_marked(struct atl_task *task, const struct storage_b
     return failed == 0 ? ATL_OK : atl_fail(err, ATL_E_IO, NULL, "%zu backups could not be removed", failed);
 }
 
-enum atl_code storage_prune_task(struct atl_task *task, const uint8_t *spec, size_t size,
-                                 struct atl_error *err)
+enum atl_code storage_prune_task(struct atl_task *task, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const Atoll__Storage__V1__PruneJob *job =
-        (const void *)atl_unpack(&atl_msg_storage_v1_PruneJob, spec, size, &arena);
+    const Atoll__Storage__V1__PruneJob *job = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__storage__v1__prune_job, &job, err));
     struct storage_target target;
-    if (job == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot decode the task specification");
     ATL_TRY(storage_task_target(task, job->storage_cfg, job->storage, &arena, &target, err));
     struct storage_backups backups = {.storage = target.storage,
                                       .driver = target.driver,

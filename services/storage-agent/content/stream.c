@@ -17,19 +17,15 @@ bool storage_stream_is_native(const char *text)
     return strchr(text, '+') == NULL;
 }
 
-enum atl_code storage_stream_run(struct atl_task *task, const uint8_t *spec, size_t size,
-                                 storage_stream_fn *fn, struct atl_error *err)
+enum atl_code storage_stream_run(struct atl_task *task, storage_stream_fn *fn, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    ProtobufCAllocator allocator = atl_arena_allocator(&arena);
     struct storage_stream stream = {.arena = &arena,
-                                    .job = atoll__storage__v1__stream_job__unpack(&allocator, size, spec),
                                     .meter.task = task,
                                     .fd = -1,
                                     .command = -1,
                                     .block = atl_arena_alloc(&arena, STORAGE_STREAM_BLOCK_BYTES)};
-    if (stream.job == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot decode the task specification");
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__storage__v1__stream_job, &stream.job, err));
     stream.format = storage_stream_format(stream.job->format);
     enum atl_code code = atl_handover_accept(
         atl_handover_path(atl_task_run_dir(task), "storage-agent", atl_task_upid(task), &arena),

@@ -177,16 +177,11 @@ static enum atl_code find_ends(struct copy_op *op, struct atl_error *err)
     return op->from.driver->inspect(op->from.storage, &op->source, &op->info, err);
 }
 
-enum atl_code storage_copy_task(struct atl_task *task, const uint8_t *spec, size_t size,
-                                struct atl_error *err)
+enum atl_code storage_copy_task(struct atl_task *task, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    ProtobufCAllocator allocator = atl_arena_allocator(&arena);
-    struct copy_op op = {.arena = &arena,
-                         .job = atoll__storage__v1__copy_volume_job__unpack(&allocator, size, spec),
-                         .meter.task = task};
-    if (op.job == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot decode the task specification");
+    struct copy_op op = {.arena = &arena, .meter.task = task};
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__storage__v1__copy_volume_job, &op.job, err));
     const char *volid = op.job->target;
     ATL_TRY(find_ends(&op, err));
     op.meter.total_bytes = op.info.size_bytes > 0 ? op.info.size_bytes : op.info.used_bytes;

@@ -189,8 +189,7 @@ static enum atl_code import_volume(struct storage_stream *stream, struct atl_err
     return code;
 }
 
-enum atl_code storage_import_task(struct atl_task *task, const uint8_t *spec, size_t size,
-                                  struct atl_error *err)
+enum atl_code storage_import_task(struct atl_task *task, struct atl_error *err)
 {
-    return storage_stream_run(task, spec, size, import_volume, err);
+    return storage_stream_run(task, import_volume, err);
 }

@@ -57,8 +57,8 @@ bool storage_stream_is_native(const char *text);
 
 typedef enum atl_code storage_stream_fn(struct storage_stream *stream, struct atl_error *err);
 /* Waits for the command to pass its descriptor, finds the storage, and calls fn. */
-ATL_MUST_CHECK enum atl_code storage_stream_run(struct atl_task *task, const uint8_t *spec, size_t size,
-                                                storage_stream_fn *fn, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code storage_stream_run(struct atl_task *task, storage_stream_fn *fn,
+                                                struct atl_error *err);
 /* Like storage_meter_report(). It also fails if the command has ended. */
 ATL_MUST_CHECK enum atl_code storage_stream_report(struct storage_stream *stream, uint64_t done_bytes,
                                                    struct atl_error *err);

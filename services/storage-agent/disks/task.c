@@ -91,15 +91,12 @@ static enum atl_code change_storage(struct atl_task *task, const Atoll__Disk__V1
                     work->job->name, cause.text);
 }
 
-enum atl_code storage_disks_task(struct atl_task *task, const uint8_t *spec, size_t size,
-                                 struct atl_error *err)
+enum atl_code storage_disks_task(struct atl_task *task, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    ProtobufCAllocator allocator = atl_arena_allocator(&arena);
-    const Atoll__Disk__V1__Work *work = atoll__disk__v1__work__unpack(&allocator, size, spec);
+    const Atoll__Disk__V1__Work *work = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__disk__v1__work, &work, err));
     Atoll__Disk__V1__Report *report = NULL;
-    if (work == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot decode the task specification");
     const bool scrubs = strcmp(work->job->action, "zfsscrub") == 0;
     storage_process_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
     for (size_t i = 0; i < work->n_disks; i++)

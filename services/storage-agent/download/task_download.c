@@ -176,29 +176,25 @@ static enum atl_code run_download(struct download_op *op, struct atl_error *err)
     return is_needed ? download_volume(op, err) : ATL_OK;
 }
 
-enum atl_code storage_download_task(struct atl_task *task, const uint8_t *spec, size_t size,
-                                    struct atl_error *err)
+enum atl_code storage_download_task(struct atl_task *task, struct atl_error *err)
 {
     storage_process_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
     struct download_op op = {.task = task, .slot = {.fd = -1}};
-    op.job = (const void *)atl_unpack(&atl_msg_image_v1_DownloadJob, spec, size, &op.arena);
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__image__v1__download_job, &op.job, err));
     enum atl_code code = run_download(&op, err);
     atl_arena_done(&op.arena);
     return code;
 }
 
 /* One source that fails does not keep the others from being read. */
-enum atl_code storage_update_task(struct atl_task *task, const uint8_t *spec, size_t size,
-                                  struct atl_error *err)
+enum atl_code storage_update_task(struct atl_task *task, struct atl_error *err)
 {
     storage_process_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const Atoll__Image__V1__UpdateJob *job =
-        (const void *)atl_unpack(&atl_msg_image_v1_UpdateJob, spec, size, &arena);
+    const Atoll__Image__V1__UpdateJob *job = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__image__v1__update_job, &job, err));
     struct atl_error cause = {0};
     size_t failed = 0;
-    if (job == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot decode the task specification");
     for (size_t i = 0; i < job->n_source; i++) {
         Atoll__Image__V1__Fetch fetch = pb_image_fetch();
         Atoll__Image__V1__Index *index = NULL;

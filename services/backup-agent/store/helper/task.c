@@ -101,15 +101,14 @@ static enum atl_code run_sync(const struct backup_work *work, const Atoll__Datas
     return backup_sync(work, sync, &repository, err);
 }
 
-enum atl_code backup_run_task(struct atl_task *task, const uint8_t *spec, size_t size, struct atl_error *err)
+enum atl_code backup_run_task(struct atl_task *task, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     BACKUP_STORE_AT_EXIT struct backup_store store = {0};
     const struct backup_work work = {.store = &store, .task = task};
     const char *type = atl_task_parts(task)->type;
-    Atoll__Datastore__V1__Job *job = (void *)atl_unpack(&atl_msg_datastore_v1_Job, spec, size, &arena);
-    if (job == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "the input of the task is damaged");
+    Atoll__Datastore__V1__Job *job = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__datastore__v1__job, &job, err));
     if (strcmp(type, BACKUP_TASK_CREATE) == 0)
         return backup_task_create(task, job, &arena, err);
     if (strcmp(type, BACKUP_TASK_CONNECT) == 0)

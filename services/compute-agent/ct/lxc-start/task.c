@@ -122,15 +122,11 @@ static enum atl_code lock_and_start(struct atl_task *task, const Atoll__Lxc__V1_
     return code;
 }
 
-static enum atl_code task_start(struct atl_task *task, const uint8_t *bytes, size_t size,
-                                struct atl_error *err)
+static enum atl_code task_start(struct atl_task *task, struct atl_error *err)
 {
-    Atoll__Lxc__V1__TaskSpec *spec = atoll__lxc__v1__task_spec__unpack(NULL, size, bytes);
-    if (spec == NULL)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot read the task specification");
-    enum atl_code code = lock_and_start(task, spec, err);
-    atoll__lxc__v1__task_spec__free_unpacked(spec, NULL);
-    return code;
+    Atoll__Lxc__V1__TaskSpec *spec = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__lxc__v1__task_spec, &spec, err));
+    return lock_and_start(task, spec, err);
 }
 
 const struct atl_task_type compute_ct_helper_task_types[COMPUTE_CT_HELPER_TASK_TYPES] = {

@@ -94,11 +94,10 @@ static struct compute_operation find_operation(const Atoll__Qemu__V1__Journal *j
                                       .creates_volumes = true};
 }
 
-enum atl_code compute_vm_task_repair(struct atl_task *task, const uint8_t *spec, size_t size,
-                                     struct atl_error *err)
+enum atl_code compute_vm_task_repair(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    enum atl_code code = compute_vm_task_init(&worker, task, spec, size, err);
+    enum atl_code code = compute_vm_task_init(&worker, task, err);
     if (code == ATL_OK)
         code = compute_vm_hooks.adopt_replica(&worker, false, err);
     if (code == ATL_OK)

@@ -261,10 +261,10 @@ enum atl_code compute_vm_operate(struct compute_vm_task *worker, const struct co
     return compute_vm_read_note(worker, "locked")[0] != '\0' ? compute_op_settle(&op, err) : ATL_OK;
 }
 
-enum atl_code compute_vm_run_operation(struct atl_task *task, const uint8_t *spec, size_t size,
-                                       const struct compute_operation *operation, struct atl_error *err)
+enum atl_code compute_vm_run_operation(struct atl_task *task, const struct compute_operation *operation,
+                                       struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    ATL_TRY(compute_vm_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_vm_task_init(&worker, task, err));
     return compute_vm_operate(&worker, operation, err);
 }

@@ -23,7 +23,7 @@ ATL_MUST_CHECK enum atl_code compute_vm_operate(struct compute_vm_task *worker,
                                                 const struct compute_operation *operation,
                                                 struct atl_error *err);
 /* A whole task: initializes a worker and calls compute_vm_operate(). */
-ATL_MUST_CHECK enum atl_code compute_vm_run_operation(struct atl_task *task, const uint8_t *spec, size_t size,
+ATL_MUST_CHECK enum atl_code compute_vm_run_operation(struct atl_task *task,
                                                       const struct compute_operation *operation,
                                                       struct atl_error *err);
 

@@ -373,11 +373,10 @@ static const struct compute_clone_hooks hooks = {.hold_source = hold_source,
                                                  .add_volume = add_disk,
                                                  .complete = complete_clone};
 
-enum atl_code compute_vm_task_clone(struct atl_task *task, const uint8_t *spec, size_t size,
-                                    struct atl_error *err)
+enum atl_code compute_vm_task_clone(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    ATL_TRY(compute_vm_task_init_offline(&worker, task, spec, size, err));
+    ATL_TRY(compute_vm_task_init_offline(&worker, task, err));
     const Atoll__Qemu__V1__Operation *request = worker.spec->operation;
     struct compute_vm_task clone = as_clone(&worker);
     struct clone_op op = {.clone = {.hooks = &hooks,

@@ -246,10 +246,9 @@ const struct compute_operation compute_vm_hibernate_operation = {.name = "hibern
                                                                  .settle = settle_hibernation,
                                                                  .creates_volumes = true};
 
-enum atl_code compute_vm_task_hibernate(struct atl_task *task, const uint8_t *spec, size_t size,
-                                        struct atl_error *err)
+enum atl_code compute_vm_task_hibernate(struct atl_task *task, struct atl_error *err)
 {
-    return compute_vm_run_operation(task, spec, size, &compute_vm_hibernate_operation, err);
+    return compute_vm_run_operation(task, &compute_vm_hibernate_operation, err);
 }
 
 enum atl_code compute_vm_discard_memory(struct compute_vm_task *worker, struct atl_error *err)

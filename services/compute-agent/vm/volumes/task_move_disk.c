@@ -268,11 +268,10 @@ const struct compute_operation compute_vm_handover_operation = {.name = "handove
                                                                 .work = hand_over,
                                                                 .settle = settle_handover};
 
-enum atl_code compute_vm_task_move_disk(struct atl_task *task, const uint8_t *spec, size_t size,
-                                        struct atl_error *err)
+enum atl_code compute_vm_task_move_disk(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    ATL_TRY(compute_vm_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_vm_task_init(&worker, task, err));
     return compute_vm_operate(
         &worker,
         worker.spec->operation->newid != 0 ? &compute_vm_handover_operation : &compute_move_operation, err);

@@ -277,28 +277,25 @@ const struct compute_snapshot_hooks compute_vm_snapshot_hooks = {.check = check_
                                                                  .plan_deletion = plan_deletion,
                                                                  .plan_rollback = plan_rollback};
 
-enum atl_code compute_vm_task_snapshot(struct atl_task *task, const uint8_t *spec, size_t size,
-                                       struct atl_error *err)
+enum atl_code compute_vm_task_snapshot(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     struct compute_operation operation = compute_snapshot_operation;
-    ATL_TRY(compute_vm_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_vm_task_init(&worker, task, err));
     /* Only the memory needs a volume. The search for new volumes lists all storages twice. */
     operation.creates_volumes = worker.spec->operation->vmstate;
     return compute_vm_operate(&worker, &operation, err);
 }
 
-enum atl_code compute_vm_task_delete_snapshot(struct atl_task *task, const uint8_t *spec, size_t size,
-                                              struct atl_error *err)
+enum atl_code compute_vm_task_delete_snapshot(struct atl_task *task, struct atl_error *err)
 {
-    return compute_vm_run_operation(task, spec, size, &compute_delete_snapshot_operation, err);
+    return compute_vm_run_operation(task, &compute_delete_snapshot_operation, err);
 }
 
-enum atl_code compute_vm_task_rollback(struct atl_task *task, const uint8_t *spec, size_t size,
-                                       struct atl_error *err)
+enum atl_code compute_vm_task_rollback(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    ATL_TRY(compute_vm_task_init(&worker, task, spec, size, err));
+    ATL_TRY(compute_vm_task_init(&worker, task, err));
     ATL_TRY(compute_vm_operate(&worker, &compute_rollback_operation, err));
     return worker.spec->upid == NULL ? start_after_rollback(&worker, err) : ATL_OK;
 }

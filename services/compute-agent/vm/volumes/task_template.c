@@ -16,8 +16,7 @@ enum atl_code compute_vm_check_template(struct compute_op *op, struct atl_error 
     return ATL_OK;
 }
 
-enum atl_code compute_vm_task_template(struct atl_task *task, const uint8_t *spec, size_t size,
-                                       struct atl_error *err)
+enum atl_code compute_vm_task_template(struct atl_task *task, struct atl_error *err)
 {
-    return compute_vm_run_operation(task, spec, size, &compute_template_operation, err);
+    return compute_vm_run_operation(task, &compute_template_operation, err);
 }
