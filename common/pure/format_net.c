@@ -1,28 +1,26 @@
 /* Checks of addresses and names of the network. */
 #include "pure/format.h"
 
-#include <arpa/inet.h>
 #include <string.h>
 
-static bool is_address(int family, const char *value, size_t length)
+#include "pure/big_endian.h"
+#include "pure/ip.h"
+
+static bool is_address(bool is_v6, const char *value, size_t length)
 {
-    char text[INET6_ADDRSTRLEN + 8];
-    unsigned char bytes[16];
-    if (length == 0 || length >= sizeof text || memchr(value, '\0', length) != NULL)
-        return false;
-    memcpy(text, value, length);
-    text[length] = '\0';
-    return inet_pton(family, text, bytes) == 1;
+    struct atl_ip address;
+    return length > 0 && memchr(value, '\0', length) == NULL &&
+           (memchr(value, ':', length) != NULL) == is_v6 && atl_ip_from_text(value, length, &address);
 }
 
 bool atl_format_ipv4(const char *value, size_t length)
 {
-    return is_address(AF_INET, value, length);
+    return is_address(false, value, length);
 }
 
 bool atl_format_ipv6(const char *value, size_t length)
 {
-    return is_address(AF_INET6, value, length);
+    return is_address(true, value, length);
 }
 
 bool atl_format_ip(const char *value, size_t length)
@@ -32,15 +30,10 @@ bool atl_format_ip(const char *value, size_t length)
 
 bool atl_format_ipv4_mask(const char *value, size_t length)
 {
-    char text[INET_ADDRSTRLEN];
-    struct in_addr address;
-    if (length == 0 || length >= sizeof text)
+    struct atl_ip address;
+    if (!atl_format_ipv4(value, length) || !atl_ip_from_text(value, length, &address))
         return false;
-    memcpy(text, value, length);
-    text[length] = '\0';
-    if (inet_pton(AF_INET, text, &address) != 1)
-        return false;
-    uint32_t host_bits = ~ntohl(address.s_addr);
+    const uint32_t host_bits = ~(uint32_t)atl_big_endian_get(address.bytes + 12, 4);
     return (host_bits & (host_bits + 1)) == 0;
 }
 
@@ -58,25 +51,25 @@ static int prefix_length(const char *value, size_t length)
     return bits;
 }
 
-static bool is_network(int family, const char *value, size_t length, int shortest)
+static bool is_network(bool is_v6, const char *value, size_t length, int shortest)
 {
     const char *slash = memchr(value, '/', length);
-    if (slash == NULL || !is_address(family, value, (size_t)(slash - value)))
+    if (slash == NULL || !is_address(is_v6, value, (size_t)(slash - value)))
         return false;
     int bits = prefix_length(slash + 1, (size_t)(value + length - slash - 1));
-    return bits >= shortest && bits <= (family == AF_INET ? 32 : 128);
+    return bits >= shortest && bits <= (is_v6 ? 128 : 32);
 }
 
 enum { SHORTEST_PREFIX = 8 }; /* shorter prefixes are accepted only by FullRangeCIDR */
 
 bool atl_format_cidr4(const char *value, size_t length)
 {
-    return is_network(AF_INET, value, length, SHORTEST_PREFIX);
+    return is_network(false, value, length, SHORTEST_PREFIX);
 }
 
 bool atl_format_cidr6(const char *value, size_t length)
 {
-    return is_network(AF_INET6, value, length, SHORTEST_PREFIX);
+    return is_network(true, value, length, SHORTEST_PREFIX);
 }
 
 bool atl_format_cidr(const char *value, size_t length)
@@ -86,7 +79,7 @@ bool atl_format_cidr(const char *value, size_t length)
 
 bool atl_format_cidr_any(const char *value, size_t length)
 {
-    return is_network(AF_INET, value, length, 0) || is_network(AF_INET6, value, length, 0);
+    return is_network(false, value, length, 0) || is_network(true, value, length, 0);
 }
 
 bool atl_format_ip_or_cidr(const char *value, size_t length)

@@ -13,6 +13,7 @@
 
 #include "io/loop.h"
 #include "io/random.h"
+#include "io/socket_address.h"
 #include "stream/internal.h"
 #include "stream/tls.h"
 
@@ -113,24 +114,13 @@ static enum atl_code bind_any(int fd, struct sockaddr *address, socklen_t size, 
 static enum atl_code open_listener(const char *address, int *ret_fd, uint16_t *ret_port,
                                    struct atl_error *err)
 {
-    union {
-        struct sockaddr any;
-        struct sockaddr_in v4;
-        struct sockaddr_in6 v6;
-    } at = {0};
-    socklen_t size = sizeof at.v4;
-    if (inet_pton(AF_INET, address, &at.v4.sin_addr) == 1) {
-        at.v4.sin_family = AF_INET;
-    } else if (inet_pton(AF_INET6, address, &at.v6.sin6_addr) == 1) {
-        at.v6.sin6_family = AF_INET6;
-        size = sizeof at.v6;
-    } else {
+    struct atl_socket_address at;
+    if (!atl_socket_address_from_text(address, 0, &at))
         return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is not a valid address to listen on", address);
-    }
     int fd = socket(at.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
         return atl_fail(err, ATL_E_LIMIT, NULL, "cannot create a socket: %s", strerror(errno));
-    enum atl_code code = bind_any(fd, &at.any, size, ret_port, err);
+    enum atl_code code = bind_any(fd, &at.any, at.size, ret_port, err);
     if (code != ATL_OK) {
         (void)close(fd);
         return code;

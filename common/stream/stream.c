@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "io/loop.h"
+#include "io/socket_address.h"
 #include "stream/internal.h"
 #include "tls/context.h"
 
@@ -233,28 +234,15 @@ void atl_stream_close(struct atl_stream **pointer)
 static enum atl_code open_socket(const struct atl_stream_offer *offer, const struct atl_stream_wait *wait,
                                  int *ret_fd, struct atl_error *err)
 {
-    union {
-        struct sockaddr any;
-        struct sockaddr_in v4;
-        struct sockaddr_in6 v6;
-    } to = {0};
-    socklen_t size = sizeof to.v4;
-    if (inet_pton(AF_INET, offer->address, &to.v4.sin_addr) == 1) {
-        to.v4.sin_family = AF_INET;
-        to.v4.sin_port = htons(offer->port);
-    } else if (inet_pton(AF_INET6, offer->address, &to.v6.sin6_addr) == 1) {
-        to.v6.sin6_family = AF_INET6;
-        to.v6.sin6_port = htons(offer->port);
-        size = sizeof to.v6;
-    } else {
+    struct atl_socket_address to;
+    if (!atl_socket_address_from_text(offer->address, offer->port, &to))
         return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is not a valid stream address", offer->address);
-    }
     int fd = socket(to.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
         return atl_fail(err, ATL_E_LIMIT, NULL, "cannot create a socket: %s", strerror(errno));
     atl_stream_set_socket(fd);
     enum atl_code code = ATL_OK;
-    int error = connect(fd, &to.any, size) == 0 ? 0 : errno;
+    int error = connect(fd, &to.any, to.size) == 0 ? 0 : errno;
     if (error == EINPROGRESS) {
         socklen_t error_size = sizeof error;
         code = atl_stream_poll(fd, POLLOUT, wait, err);

@@ -1,7 +1,6 @@
 /* Fingerprints, and self-signed certificates. */
 #include "tls/cert.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <openssl/evp.h>
 #include <openssl/pem.h>
@@ -13,6 +12,7 @@
 #include "io/fs.h"
 #include "pure/base.h"
 #include "pure/buf.h"
+#include "pure/ip.h"
 
 enum { DAYS = 3650, NAME_MAX_BYTES = 64, SERIAL_BITS = 127 };
 
@@ -41,13 +41,12 @@ static bool alternative_names(const char *names, struct atl_buf *out)
     while (*names != '\0') {
         size_t length = strcspn(names, ",");
         char name[NAME_MAX_BYTES];
-        unsigned char address[16];
         if (length == 0 || length >= sizeof name ||
             strspn(names, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:*") < length)
             return false;
         memcpy(name, names, length);
         name[length] = '\0';
-        bool is_address = inet_pton(AF_INET, name, address) == 1 || inet_pton(AF_INET6, name, address) == 1;
+        bool is_address = atl_ip_is_valid(name);
         atl_buf_printf(out, "%s%s:%s", out->length > 0 ? "," : "", is_address ? "IP" : "DNS", name);
         names += length;
         names += *names == ',' ? 1 : 0;

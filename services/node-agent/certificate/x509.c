@@ -1,7 +1,6 @@
 /* Reads and makes certificates with OpenSSL. */
 #include "certificate/x509.h"
 
-#include <arpa/inet.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <string.h>
@@ -9,6 +8,7 @@
 #include "atoll/certificate/v1/certificate.msg.h"
 #include "io/random.h"
 #include "pure/base64.h"
+#include "pure/ip.h"
 #include "tls/cert.h"
 
 enum { DAY_S = 86400, AUTHORITY_DAYS = 3650, CERTIFICATE_DAYS = 730, SECURITY_BITS_MIN = 112 };
@@ -169,9 +169,7 @@ static X509_EXTENSION *make_names(const struct atl_list *names)
 {
     GENERAL_NAMES *list = GENERAL_NAMES_new();
     for (size_t i = 0; i < names->count; i++) {
-        uint8_t bytes[16];
-        bool is_address = inet_pton(AF_INET, names->items[i], bytes) == 1 ||
-                          inet_pton(AF_INET6, names->items[i], bytes) == 1;
+        const bool is_address = atl_ip_is_valid(names->items[i]);
         GENERAL_NAME *name =
             a2i_GENERAL_NAME(NULL, NULL, NULL, is_address ? GEN_IPADD : GEN_DNS, names->items[i], 0);
         atl_assert(name != NULL && sk_GENERAL_NAME_push(list, name) > 0);

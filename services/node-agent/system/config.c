@@ -6,6 +6,7 @@
 #include "atoll/node/v1/host.msg.h"
 #include "core/etc.h"
 #include "io/fs.h"
+#include "io/socket_address.h"
 #include "pure/collection.h"
 #include "pure/lines.h"
 #include "pure/text.h"
@@ -100,16 +101,16 @@ static enum atl_code send_wake(struct atl_oneshot *call, const Atoll__Node__V1__
                         "node %s has no MAC address for wake on LAN; set it with 'atoll node set "
                         "--wakeonlan' while the node runs",
                         in->node);
-    struct sockaddr_in to = {
-        .sin_family = AF_INET, .sin_port = htons(WAKE_PORT), .sin_addr.s_addr = htonl(INADDR_BROADCAST)};
-    if (wake->broadcast_address != NULL && inet_pton(AF_INET, wake->broadcast_address, &to.sin_addr) != 1)
+    struct atl_socket_address to;
+    if (!atl_socket_address_from_text(wake->broadcast_address ?: "255.255.255.255", WAKE_PORT, &to) ||
+        to.any.sa_family != AF_INET)
         return atl_fail(err, ATL_E_STATE, "node", "the broadcast address of node %s is invalid", in->node);
     const int on = 1;
     const char *link = wake->bind_interface ?: "";
     ATL_CLOSE_AT_EXIT int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_BROADCAST, &on, sizeof on) != 0 ||
         setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, link, (socklen_t)strlen(link)) != 0 ||
-        sendto(fd, packet, sizeof packet, 0, (const void *)&to, sizeof to) < 0)
+        sendto(fd, packet, sizeof packet, 0, &to.any, to.size) < 0)
         return atl_fail(err, ATL_E_IO, NULL,
                         "node %s cannot send the packet: %s; check bind-interface and broadcast-address",
                         call->node, strerror(errno));

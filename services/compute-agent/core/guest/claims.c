@@ -1,13 +1,13 @@
 /* Finds the addresses and names that a change claims; see claims.h. */
 #include "core/guest/claims.h"
 
-#include <arpa/inet.h>
 #include <string.h>
 #include <strings.h>
 
 #include "atoll/sdn/v1/address.atl.h"
 #include "core/guest/ports.h"
 #include "pure/array.h"
+#include "pure/ip.h"
 
 static void add_claim(struct compute_claims *claims, struct compute_claim claim, struct atl_arena *arena)
 {
@@ -19,13 +19,12 @@ static void add_claim(struct compute_claims *claims, struct compute_claim claim,
 /* Returns NULL for "dhcp" and the like. */
 static const char *plain_address(const char *cidr, struct atl_arena *arena)
 {
-    uint8_t bytes[sizeof(struct in6_addr)];
-    if (cidr == NULL)
+    struct atl_ip address;
+    if (cidr == NULL || !atl_ip_from_text(cidr, strcspn(cidr, "/"), &address))
         return NULL;
-    const int family = strchr(cidr, ':') != NULL ? AF_INET6 : AF_INET;
-    if (inet_pton(family, atl_arena_strndup(arena, cidr, strcspn(cidr, "/")), bytes) != 1)
-        return NULL;
-    return inet_ntop(family, bytes, atl_arena_alloc(arena, INET6_ADDRSTRLEN), INET6_ADDRSTRLEN);
+    char *text = atl_arena_alloc(arena, ATL_IP_TEXT_MAX);
+    atl_ip_to_text(&address, text);
+    return text;
 }
 
 /* A VM has its addresses in the settings of cloud-init. */

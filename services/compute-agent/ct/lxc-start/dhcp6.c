@@ -34,11 +34,12 @@ static bool bind_to_interface(struct client *client)
         ioctl(client->fd, SIOCGIFHWADDR, &link) != 0)
         return false;
     memcpy(client->exchange.mac, link.ifr_hwaddr.sa_data, sizeof client->exchange.mac);
-    client->servers = (struct sockaddr_in6){.sin6_family = AF_INET6,
-                                            .sin6_port = htons(SERVER_PORT),
-                                            .sin6_scope_id = if_nametoindex(client->interface)};
-    return inet_pton(AF_INET6, "ff02::1:2", &client->servers.sin6_addr) == 1 &&
-           setsockopt(client->fd, SOL_SOCKET, SO_BINDTODEVICE, link.ifr_name, sizeof link.ifr_name) == 0 &&
+    client->servers =
+        (struct sockaddr_in6){.sin6_family = AF_INET6,
+                              .sin6_port = htons(SERVER_PORT),
+                              .sin6_addr.s6_addr = {0xff, 2, [13] = 1, [15] = 2}, /* ff02::1:2 */
+                              .sin6_scope_id = if_nametoindex(client->interface)};
+    return setsockopt(client->fd, SOL_SOCKET, SO_BINDTODEVICE, link.ifr_name, sizeof link.ifr_name) == 0 &&
            bind(client->fd, (const struct sockaddr *)&own, sizeof own) == 0;
 }
 

@@ -1,8 +1,8 @@
 /* Imports the SDN configuration as pending changes. Its gateways and DHCP would collide with the source's. */
-#include <arpa/inet.h>
 
 #include "core/pve/planner.h"
 #include "pure/format.h"
+#include "pure/ip.h"
 #include "pure/json_read.h"
 
 /* Atoll keeps the secret of a server below priv/. */
@@ -59,25 +59,23 @@ static void read_address(struct importer_import *import, const struct subnet *su
                          json_object *data)
 {
     struct atl_arena *arena = import->arena;
-    const int family = strchr(text, ':') != NULL ? AF_INET6 : AF_INET;
     const char *mac = atl_json_text(data, "mac");
     const char *expected = NULL;
-    char address[INET6_ADDRSTRLEN];
-    uint8_t bytes[16];
+    char address[ATL_IP_TEXT_MAX];
+    struct atl_ip ip;
     if (atl_json_number(data, "gateway") != 0)
         return; /* the subnet reserves it */
-    if (subnet->vnet == NULL || inet_pton(family, text, bytes) != 1 ||
+    if (subnet->vnet == NULL || !atl_ip_from_text(text, strlen(text), &ip) ||
         (mac[0] != '\0' && !atl_format_matches("mac-addr", mac, strlen(mac), &expected))) {
         importer_note(import, IMPORTER_WARNING, 0,
                       "address %s is left out: it is malformed, or sdn/subnets.cfg lacks its subnet", text);
         return;
     }
+    atl_ip_to_text(&ip, address);
     const char *vmid = atl_json_number(data, "vmid") > 0
                            ? atl_arena_format(arena, "%" PRId64, atl_json_number(data, "vmid"))
                            : NULL;
-    add_address(import,
-                atl_arena_format(arena, "sdn/addresses/%s/%s", subnet->zone,
-                                 inet_ntop(family, bytes, address, sizeof address)),
+    add_address(import, atl_arena_format(arena, "sdn/addresses/%s/%s", subnet->zone, address),
                 atl_arena_format(arena, "vnet=%s,prefix=%s,ipam=pve,node=%s,state=imported%s%s,%s%s\n",
                                  subnet->vnet, subnet->prefix, import->in.node, mac[0] != '\0' ? ",mac=" : "",
                                  mac, vmid != NULL ? "vmid=" : "manual=1", vmid ?: ""),
