@@ -5,6 +5,7 @@
 #include "backup/format/blob.h"
 #include "backup/format/members.h"
 #include "backup/session.h"
+#include "pure/json_write.h"
 
 enum { APPEND_BATCH = 128 };
 
@@ -142,7 +143,7 @@ static enum atl_code append_entries(const struct atl_pbs_upload *upload, const s
                                     const size_t *positions, size_t count, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf body = {0};
-    atl_buf_printf(&body, "{\"wid\":%" PRId64 ",\"digest-list\":[", upload->wid);
+    atl_json_add(&body, "{'wid':%" PRId64 ",'digest-list':[", upload->wid);
     for (size_t i = 0; i < count; i++) {
         char text[ATL_PBS_DIGEST_TEXT_SIZE];
         atl_pbs_digest_to_text(&index->digests[positions[i]], text);

@@ -13,6 +13,7 @@
 #include "cli.h"
 #include "io/random.h"
 #include "io/wait.h"
+#include "pure/json_write.h"
 #include "pure/number.h"
 
 enum { ID_TRIES = 64, PASSWORD_LENGTH = 16 };
@@ -199,12 +200,11 @@ static enum atl_code print_data(const struct launch *launch, const char *upid, s
     const struct atl_param fields[] = {
         {"upid", upid}, {"ip", launch->address}, {"user", launch->user}, {"password", launch->password}};
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
-    atl_buf_printf(&json, "{\"vmid\":%lld", strtoll(launch->vmid, NULL, 10));
+    atl_json_add(&json, "{'vmid':%lld", strtoll(launch->vmid, NULL, 10));
     for (size_t i = 0; i < ATL_COUNT(fields); i++) {
         if (fields[i].value == NULL)
             continue;
-        atl_buf_printf(&json, ",\"%s\":", fields[i].name);
-        atl_json_string(&json, fields[i].value, strlen(fields[i].value));
+        atl_json_add(&json, ",'%s':'%s'", fields[i].name, fields[i].value);
     }
     atl_buf_char(&json, '}');
     return cli_print_answer(launch->args, json.data, err);

@@ -10,6 +10,7 @@
 #include "ha/paths.h"
 #include "ha/shown.h"
 #include "ha/times.h"
+#include "pure/json_write.h"
 #include "tree/cache_ties.h"
 #include "tree/txn.h"
 
@@ -286,8 +287,8 @@ static void dump_message(const struct dump_op *dump_op, const ProtobufCMessage *
     if (dump_op->table != &atl_msg_ha_v1_LrmReport)
         return;
     json->length--; /* the closing bracket */
-    atl_buf_printf(json, ",\"timestamp\":%" PRId64 "}",
-                   ((const Atoll__Ha__V1__LrmReport *)(const void *)message)->time);
+    atl_json_add(json, ",'timestamp':%" PRId64 "}",
+                 ((const Atoll__Ha__V1__LrmReport *)(const void *)message)->time);
 }
 
 static void dump_one(const char *path, const struct atl_file *file, void *user)
@@ -336,16 +337,14 @@ void crm_rpc_manager_status(struct crm *crm, struct atl_request *request,
     reply.node_status = finish_json(&show_op);
     dump_folder(&show_op, ATL_HA_RESOURCE_RECORD, &atl_msg_ha_v1_ResourceRecord);
     reply.service_status = finish_json(&show_op);
-    atl_buf_text(&show_op.json, "{\"master_node\":");
-    atl_json_string(&show_op.json, node, strlen(node));
-    atl_buf_printf(&show_op.json, ",\"timestamp\":%" PRId64 ",\"node_status\":%s,\"service_status\":%s}",
-                   heartbeat != NULL ? heartbeat->time : 0, reply.node_status, reply.service_status);
+    atl_json_add(&show_op.json,
+                 "{'master_node':'%s','timestamp':%" PRId64 ",'node_status':%s,'service_status':%s}", node,
+                 heartbeat != NULL ? heartbeat->time : 0, reply.node_status, reply.service_status);
     reply.manager_status = finish_json(&show_op);
     dump_folder(&show_op, ATL_HA_LRM, &atl_msg_ha_v1_LrmReport);
     reply.lrm_status = finish_json(&show_op);
-    atl_buf_text(&show_op.json, "{\"node\":");
-    atl_json_string(&show_op.json, show_op.crm->node, strlen(show_op.crm->node));
-    atl_buf_printf(&show_op.json, ",\"quorate\":%d}", crm_quorate(show_op.crm) ? 1 : 0);
+    atl_json_add(&show_op.json, "{'node':'%s','quorate':%d}", show_op.crm->node,
+                 crm_quorate(show_op.crm) ? 1 : 0);
     reply.quorum = finish_json(&show_op);
     atl_buf_done(&show_op.json);
     atl_request_reply(request, &reply.base);

@@ -4,6 +4,7 @@
 
 #include "http/core/h1.h"
 #include "http/server/internal.h"
+#include "pure/json_write.h"
 
 enum {
     KEPT_ARENA = 32 << 10, /* a spare request keeps memory up to here */
@@ -277,7 +278,7 @@ void atl_http_request_refuse(struct atl_http_request *request, const struct atl_
     }
     atl_buf_done(&request->output);
     /* The reasons are our own constants and need no escaping. */
-    atl_buf_printf(&request->output, "{\"data\":null,\"message\":\"%s\"}", fault->reason);
+    atl_json_add(&request->output, "{'data':null,'message':'%s'}", fault->reason);
     atl_http_request_send(request, &answer, &request->output);
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "pure/codec_rows.h"
+#include "pure/json_write.h"
 
 static void add_warnings(struct gateway_warnings warnings, struct atl_buf *out)
 {
@@ -95,6 +96,6 @@ void gateway_answer_failure(enum gateway_form form, const struct gateway_failure
     field_errors(failure, out);
     add_warnings(failure->warnings, out);
     if (form == GATEWAY_FORM_EXTJS)
-        atl_buf_printf(out, ",\"status\":%d,\"success\":0", failure->status);
+        atl_json_add(out, ",'status':%d,'success':0", failure->status);
     atl_buf_char(out, '}');
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "pure/codec.h"
+#include "pure/json_write.h"
 
 static bool needs_manager(const char *prefix)
 {
@@ -37,11 +38,11 @@ Atoll__Ceph__V1__Command *ceph_command(struct atl_arena *arena, const char *pref
 {
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     Atoll__Ceph__V1__Command *command = pb_ceph_command_new(arena);
-    atl_buf_printf(&out, "{\"prefix\":\"%s\"", prefix);
+    atl_json_add(&out, "{'prefix':'%s'", prefix);
     for (const struct ceph_argument *at = arguments; at->key != NULL; at++) {
         if (at->text == NULL && at->json == NULL && at->words == NULL)
             continue;
-        atl_buf_printf(&out, ",\"%s\":", at->key);
+        atl_json_add(&out, ",'%s':", at->key);
         if (at->text != NULL)
             atl_json_string(&out, at->text, strlen(at->text));
         else if (at->json != NULL)

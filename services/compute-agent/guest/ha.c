@@ -15,6 +15,7 @@
 #include "core/migration/nodes.h"
 #include "ha/paths.h"
 #include "pure/codec.h"
+#include "pure/json_write.h"
 #include "pure/text.h"
 #include "task/wait.h"
 #include "tree/cache_text.h"
@@ -65,11 +66,9 @@ const char *compute_ha_json(const struct compute_agent *compute, const struct co
     if (!find_resource(compute, kind, vmid, &entry))
         return "{\"managed\":0}";
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    atl_buf_text(&text, "{\"managed\":1,\"state\":");
-    atl_json_string(&text, entry.state, strlen(entry.state));
+    atl_json_add(&text, "{'managed':1,'state':'%s'", entry.state);
     if (entry.group[0] != '\0') {
-        atl_buf_text(&text, ",\"group\":");
-        atl_json_string(&text, entry.group, strlen(entry.group));
+        atl_json_add(&text, ",'group':'%s'", entry.group);
     }
     atl_buf_char(&text, '}');
     return atl_arena_strndup(arena, text.data, text.length);

@@ -19,6 +19,7 @@
 #include "io/log.h"
 #include "migration/affinity.h"
 #include "migration/module.h"
+#include "pure/json_write.h"
 #include "pure/replica_record.h"
 #include "pure/storage_map.h"
 #include "pure/text.h"
@@ -222,9 +223,7 @@ static void add_mapping(struct atl_buf *out, const char *kind, uint32_t index, c
 {
     if (mapping == NULL)
         return;
-    atl_buf_printf(out, "%s\"%s%" PRIu32 "\":{\"name\":", out->length > 1 ? "," : "", kind, index);
-    atl_json_string(out, mapping, strlen(mapping));
-    atl_buf_char(out, '}');
+    atl_json_add(out, "%s'%s%" PRIu32 "':{'name':'%s'}", out->length > 1 ? "," : "", kind, index, mapping);
 }
 
 static char *mapped_info(const Atoll__Qemu__V1__Config *config, struct atl_arena *arena)

@@ -5,28 +5,25 @@
 #include <string.h>
 
 #include "pure/codec.h"
+#include "pure/json_write.h"
 #include "pure/pack.h"
 
 #define ANSWER_WITHIN (28 * ATL_SECOND)
-
-char *compute_json_quote(const char *text, struct atl_arena *arena)
-{
-    ATL_BUF_AT_EXIT struct atl_buf out = {0};
-    atl_json_string(&out, text, strlen(text));
-    return atl_arena_strdup(arena, out.data);
-}
 
 enum atl_code compute_query_call(struct compute_query *query, const char *name, const char *arguments,
                                  int timeout_s, struct atl_error *err)
 {
     ATL_FREE_AT_EXIT char *answer = NULL;
-    ATL_FREE_AT_EXIT char *command =
-        arguments != NULL ? atl_format("{\"execute\":\"guest-%s\",\"arguments\":%s}", name, arguments)
-                          : atl_format("{\"execute\":\"guest-%s\"}", name);
+    ATL_BUF_AT_EXIT struct atl_buf command = {0};
+    if (arguments != NULL)
+        atl_json_add(&command, "{'execute':'guest-%s','arguments':%s}", name, arguments);
+    else
+        atl_json_add(&command, "{'execute':'guest-%s'}", name);
+
     json_object_put(query->result);
     query->result = NULL;
     enum atl_code code =
-        query->driver->agent(query->handle, query->job.guest, command, timeout_s, &answer, err);
+        query->driver->agent(query->handle, query->job.guest, command.data, timeout_s, &answer, err);
     if (code == ATL_E_UNAVAILABLE || code == ATL_E_DEADLINE) /* clients match the first six words */
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL,
                         "QEMU guest agent is not running, or it did not answer in time");

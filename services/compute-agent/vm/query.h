@@ -52,7 +52,4 @@ void compute_query_begin(struct compute_vm_module *qemu, struct atl_request *req
 enum atl_code compute_query_call(struct compute_query *query, const char *name, const char *arguments,
                                  int timeout_s, struct atl_error *err);
 
-/* The result lives in the arena. */
-char *compute_json_quote(const char *text, struct atl_arena *arena);
-
 #endif

@@ -6,6 +6,7 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "bus/handlers.h"
 #include "pure/codec.h"
+#include "pure/json_write.h"
 #include "pure/text.h"
 #include "vm/exits.h"
 #include "vm/query.h"
@@ -78,10 +79,9 @@ static enum atl_code run_set_password(struct compute_query *query, struct atl_er
 {
     const Atoll__Qemu__V1__AgentSetUserPasswordRequest *in = (const void *)query->input;
     struct atl_arena *arena = &query->arena;
-    const char *arguments = atl_arena_format(arena, "{\"username\":%s,\"password\":\"%s\",\"crypted\":%s}",
-                                             compute_json_quote(in->username, arena),
-                                             atl_base64_encode(in->password, strlen(in->password), arena),
-                                             in->crypted ? "true" : "false");
+    const char *arguments = atl_json_format(
+        arena, "{'username':'%s','password':'%s','crypted':%s}", in->username,
+        atl_base64_encode(in->password, strlen(in->password), arena), atl_json_bool(in->crypted));
     return compute_query_call(query, "set-user-password", arguments, COMPUTE_AGENT_LONG_TIMEOUT_S, err);
 }
 
@@ -110,14 +110,13 @@ static enum atl_code run_exec(struct compute_query *query, struct atl_error *err
     int64_t pid = 0;
     if (in->n_command == 0)
         return atl_fail(err, ATL_E_INVALID, "command", "no program given");
-    atl_buf_printf(&arguments, "{\"path\":%s,\"arg\":[", compute_json_quote(in->command[0], &query->arena));
+    atl_json_add(&arguments, "{'path':'%s','arg':[", in->command[0]);
     for (size_t i = 1; i < in->n_command; i++)
-        atl_buf_printf(&arguments, "%s%s", i > 1 ? "," : "",
-                       compute_json_quote(in->command[i], &query->arena));
+        atl_json_add(&arguments, "%s'%s'", i > 1 ? "," : "", in->command[i]);
     atl_buf_text(&arguments, "],\"capture-output\":true");
     if (in->input_data != NULL)
-        atl_buf_printf(&arguments, ",\"input-data\":\"%s\"",
-                       atl_base64_encode(in->input_data, strlen(in->input_data), &query->arena));
+        atl_json_add(&arguments, ",'input-data':'%s'",
+                     atl_base64_encode(in->input_data, strlen(in->input_data), &query->arena));
     atl_buf_char(&arguments, '}');
     ATL_TRY(compute_query_call(query, "exec", arguments.data, COMPUTE_AGENT_TIMEOUT_S, err));
     if (!get_number(query->result, "pid", &pid))
@@ -154,7 +153,7 @@ static bool get_boolean(struct json_object *from, const char *name)
 static enum atl_code run_exec_status(struct compute_query *query, struct atl_error *err)
 {
     const Atoll__Qemu__V1__AgentExecStatusRequest *in = (const void *)query->input;
-    const char *arguments = atl_arena_format(&query->arena, "{\"pid\":%" PRId64 "}", in->pid);
+    const char *arguments = atl_json_format(&query->arena, "{'pid':%" PRId64 "}", in->pid);
     enum atl_code code =
         compute_query_call(query, "exec-status", arguments, COMPUTE_AGENT_TIMEOUT_S, &query->refusal);
     if (code == ATL_OK || code == ATL_E_IO) /* the agent may have reported this pid already */

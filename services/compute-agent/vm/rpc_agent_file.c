@@ -3,6 +3,7 @@
 
 #include "atoll/qemu/v1/guest.msg.h"
 #include "atoll/task/v1/common.msg.h"
+#include "pure/json_write.h"
 #include "vm/query.h"
 
 /* libvirt limits one answer of the agent to 4 MiB. READ_MAX keeps the base64 form within one bus message. */
@@ -12,7 +13,7 @@ enum { CHUNK_BYTES = 512 << 10, READ_MAX = 8 << 20 };
 static enum atl_code call_on_file(struct compute_query *query, const char *name, int64_t handle,
                                   const char *more, struct atl_error *err)
 {
-    const char *arguments = atl_arena_format(&query->arena, "{\"handle\":%" PRId64 "%s}", handle, more);
+    const char *arguments = atl_json_format(&query->arena, "{'handle':%" PRId64 "%s}", handle, more);
     return compute_query_call(query, atl_arena_format(&query->arena, "file-%s", name), arguments,
                               COMPUTE_AGENT_LONG_TIMEOUT_S, err);
 }
@@ -20,8 +21,7 @@ static enum atl_code call_on_file(struct compute_query *query, const char *name,
 static enum atl_code open_file(struct compute_query *query, const char *path, const char *mode,
                                int64_t *ret_handle, struct atl_error *err)
 {
-    const char *arguments = atl_arena_format(&query->arena, "{\"path\":%s,\"mode\":\"%s\"}",
-                                             compute_json_quote(path, &query->arena), mode);
+    const char *arguments = atl_json_format(&query->arena, "{'path':'%s','mode':'%s'}", path, mode);
     ATL_TRY(compute_query_call(query, "file-open", arguments, COMPUTE_AGENT_TIMEOUT_S, err));
     *ret_handle = json_object_get_int64(query->result);
     return ATL_OK;
@@ -34,8 +34,8 @@ static enum atl_code read_chunks(struct compute_query *query, int64_t handle, si
     while (data->length < limit && !atomic_load(&query->abandoned)) {
         size_t before = data->length;
         size_t count = limit - before < CHUNK_BYTES ? limit - before : CHUNK_BYTES;
-        ATL_TRY(call_on_file(query, "read", handle, atl_arena_format(&query->arena, ",\"count\":%zu", count),
-                             err));
+        ATL_TRY(
+            call_on_file(query, "read", handle, atl_json_format(&query->arena, ",'count':%zu", count), err));
         const char *text = json_object_get_string(json_object_object_get(query->result, "buf-b64"));
         if ((text != NULL && !atl_base64_decode(text, data)) || data->length > limit)
             return atl_fail(err, ATL_E_IO, NULL, "the guest agent's answer cannot be read");
@@ -55,7 +55,7 @@ static enum atl_code run_read(struct compute_query *query, struct atl_error *err
     if (in->offset > 0)
         code = call_on_file(
             query, "seek", handle,
-            atl_arena_format(&query->arena, ",\"offset\":%" PRId64 ",\"whence\":\"set\"", in->offset), err);
+            atl_json_format(&query->arena, ",'offset':%" PRId64 ",'whence':'set'", in->offset), err);
     atl_buf_text(&query->data, "");
     if (code == ATL_OK)
         code = read_chunks(query, handle,
@@ -98,7 +98,7 @@ static enum atl_code run_write(struct compute_query *query, struct atl_error *er
     enum atl_code code = ATL_OK;
     if (content[0] != '\0')
         code = call_on_file(query, "write", handle,
-                            atl_arena_format(&query->arena, ",\"buf-b64\":\"%s\"", content), err);
+                            atl_json_format(&query->arena, ",'buf-b64':'%s'", content), err);
     enum atl_code closed = call_on_file(query, "close", handle, "", code == ATL_OK ? err : NULL);
     return code == ATL_OK ? closed : code;
 }

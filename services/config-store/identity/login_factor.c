@@ -9,6 +9,7 @@
 #include "identity/identity.h"
 #include "identity/login.h"
 #include "pure/json_read.h"
+#include "pure/json_write.h"
 #include "pure/text.h"
 #include "pure/url.h"
 
@@ -58,7 +59,7 @@ static const char *list_offers(const struct config_login *login,
     struct atl_arena *arena = atl_request_arena(login->request);
     struct atl_buf out ATL_BUF_AT_EXIT = {0};
     struct config_ceremony ceremony;
-    atl_buf_printf(&out, "{\"totp\":%s", config_factors_usable(factors, "totp") ? "true" : "false");
+    atl_json_add(&out, "{'totp':%s", atl_json_bool(config_factors_usable(factors, "totp")));
     if (config_factors_usable(factors, "recovery")) {
         atl_buf_text(&out, ",\"recovery\":[0");
         for (size_t i = 1; i < config_factors_find(factors, "recovery")->n_recovery; i++)
@@ -68,7 +69,7 @@ static const char *list_offers(const struct config_login *login,
     if (config_factors_usable(factors, "webauthn") &&
         config_ceremony_load(login->config, &ceremony, arena, NULL) == ATL_OK) {
         ceremony.challenge = config_new_nonce(arena);
-        atl_buf_printf(&out, ",\"webauthn\":%s", config_webauthn_get_options(&ceremony, factors));
+        atl_json_add(&out, ",'webauthn':%s", config_webauthn_get_options(&ceremony, factors));
     }
     return atl_arena_format(arena, "%s}", out.data);
 }

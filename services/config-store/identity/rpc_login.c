@@ -10,6 +10,7 @@
 #include "identity/rpc_users.h"
 #include "io/log.h"
 #include "member/member.h"
+#include "pure/json_write.h"
 #include "tree/file_edit.h"
 
 static void log_failure(const struct config_login *login, const char *why)
@@ -70,12 +71,12 @@ static char *build_capabilities(struct atl_subject *subject, struct atl_arena *a
     atl_buf_char(&text, '{');
     for (size_t i = 0; i < ATL_COUNT(parts); i++) {
         atl_privs privs = atl_subject_granted(subject, parts[i].path).privs;
-        atl_buf_printf(&text, "%s\"%s\":{", i > 0 ? "," : "", parts[i].name);
+        atl_json_add(&text, "%s'%s':{", i > 0 ? "," : "", parts[i].name);
         bool first = true;
         for (size_t bit = 0; bit < atl_priv_count; bit++) {
             if ((privs >> bit & 1) == 0 || !has_any_prefix(atl_priv_names[bit], parts[i].prefixes))
                 continue;
-            atl_buf_printf(&text, "%s\"%s\":1", first ? "" : ",", atl_priv_names[bit]);
+            atl_json_add(&text, "%s'%s':1", first ? "" : ",", atl_priv_names[bit]);
             first = false;
         }
         atl_buf_char(&text, '}');

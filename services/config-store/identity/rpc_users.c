@@ -10,6 +10,7 @@
 #include "identity/identity.h"
 #include "identity/password.h"
 #include "pure/codec.h"
+#include "pure/json_write.h"
 #include "pure/warnings.h"
 #include "tree/file_edit.h"
 
@@ -154,10 +155,9 @@ static void append_json_token(struct atl_buf *text, const struct atl_token *toke
     if (!first)
         atl_buf_char(text, ',');
     atl_json_string(text, name, strlen(name));
-    atl_buf_printf(text, ":{\"expire\":%" PRId64 ",\"privsep\":%d", token->expire, token->separate);
+    atl_json_add(text, ":{'expire':%" PRId64 ",'privsep':%d", token->expire, token->separate);
     if (token->comment[0] != '\0') {
-        atl_buf_text(text, ",\"comment\":");
-        atl_json_string(text, token->comment, strlen(token->comment));
+        atl_json_add(text, ",'comment':'%s'", token->comment);
     }
     atl_buf_char(text, '}');
 }

@@ -3,6 +3,7 @@
 #include "certificate/acme.h"
 #include "certificate/jws.h"
 #include "pure/json_read.h"
+#include "pure/json_write.h"
 
 #define FOLDER "priv/acme/"
 
@@ -130,9 +131,8 @@ static char *format_contact(struct atl_oneshot *call, const char *addresses)
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     const struct atl_list list = atl_list_from_text(addresses, call->arena);
     for (size_t i = 0; i < list.count; i++)
-        atl_buf_printf(&out, "%s%s", i > 0 ? "," : "",
-                       node_json_quote(call, atl_arena_format(call->arena, "mailto:%s", list.items[i])));
-    return atl_arena_format(call->arena, "\"contact\":[%s]", out.length > 0 ? out.data : "");
+        atl_json_add(&out, "%s'mailto:%s'", i > 0 ? "," : "", list.items[i]);
+    return atl_json_format(call->arena, "'contact':[%s]", out.length > 0 ? out.data : "");
 }
 
 static enum atl_code read_free_place(struct atl_oneshot *call,
@@ -160,9 +160,9 @@ static char *bind_account(struct atl_oneshot *call, const Atoll__Certificate__V1
     secret[strcspn(secret, "=")] = '\0';
     for (char *at = secret; (at = strpbrk(at, "+/")) != NULL;)
         *at = *at == '+' ? '-' : '_';
-    const char *header = atl_arena_format(call->arena, "{\"alg\":\"HS256\",\"kid\":%s,\"url\":%s}",
-                                          node_json_quote(call, in->eab_kid), node_json_quote(call, url));
-    return node_sign(atl_arena_format(call->arena, "{\"kty\":\"oct\",\"k\":\"%s\"}", secret), header,
+    const char *header =
+        atl_json_format(call->arena, "{'alg':'HS256','kid':'%s','url':'%s'}", in->eab_kid, url);
+    return node_sign(atl_json_format(call->arena, "{'kty':'oct','k':'%s'}", secret), header,
                      node_public_jwk(jwk, call->arena), call->arena);
 }
 
@@ -190,9 +190,9 @@ static enum atl_code register_account(struct atl_oneshot *call,
     if (binding == NULL)
         return atl_fail(err, ATL_E_INVALID, "eab-hmac-key", "the key must be at least 32 bytes in base64");
     const char *payload =
-        atl_arena_format(call->arena, "{%s,\"termsOfServiceAgreed\":%s%s%s}",
-                         format_contact(call, in->contact), in->tos_url != NULL ? "true" : "false",
-                         binding[0] != '\0' ? ",\"externalAccountBinding\":" : "", binding);
+        atl_json_format(call->arena, "{%s,'termsOfServiceAgreed':%s%s%s}", format_contact(call, in->contact),
+                        atl_json_bool(in->tos_url != NULL),
+                        binding[0] != '\0' ? ",\"externalAccountBinding\":" : "", binding);
     ATL_TRY(node_acme_post(&acme, url, payload, &response, err));
     acme.account->location = node_find_header(call, &response, "Location");
     return save_account(call, &file, acme.account, response.body, err);

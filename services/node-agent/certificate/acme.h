@@ -32,7 +32,6 @@ ATL_MUST_CHECK enum atl_code node_acme_wait(struct node_acme *acme, const char *
                                             char **ret_body, struct atl_error *err);
 /* Returns a string member of a JSON object, or NULL. */
 char *node_json_text(struct atl_oneshot *call, const char *json, const char *key);
-char *node_json_quote(struct atl_oneshot *call, const char *text);
 
 /* --- accounts.c, plugins.c --- */
 

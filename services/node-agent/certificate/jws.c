@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/json_write.h"
+
 /* Takes the key, which may be NULL. */
 static char *export_key(cjose_jwk_t *key, bool with_secret, struct atl_arena *arena)
 {
@@ -55,8 +57,8 @@ static char *flatten(cjose_jws_t *jws, struct atl_arena *arena)
     char *rest = atl_arena_strdup(arena, compact);
     const char *header = strsep(&rest, ".");
     const char *payload = strsep(&rest, ".");
-    return atl_arena_format(arena, "{\"protected\":\"%s\",\"payload\":\"%s\",\"signature\":\"%s\"}", header,
-                            payload, rest);
+    return atl_json_format(arena, "{'protected':'%s','payload':'%s','signature':'%s'}", header, payload,
+                           rest);
 }
 
 char *node_sign(const char *jwk, const char *header, const char *payload, struct atl_arena *arena)

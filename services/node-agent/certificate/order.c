@@ -8,6 +8,7 @@
 #include "certificate/jws.h"
 #include "io/fs.h"
 #include "pure/json_read.h"
+#include "pure/json_write.h"
 #include "system/system.h"
 #include "task/wait.h"
 
@@ -116,11 +117,9 @@ static enum atl_code place_order(struct order *order, const char **ret_url, stru
     struct node_response response;
     ATL_BUF_AT_EXIT struct atl_buf names = {0};
     for (size_t i = 0; i < order->count; i++)
-        atl_buf_printf(&names, "%s{\"type\":\"dns\",\"value\":%s}", i > 0 ? "," : "",
-                       node_json_quote(call, order->domains[i].name));
+        atl_json_add(&names, "%s{'type':'dns','value':'%s'}", i > 0 ? "," : "", order->domains[i].name);
     ATL_TRY(node_acme_post(&order->acme, node_json_text(call, order->acme.directory, "newOrder"),
-                           atl_arena_format(call->arena, "{\"identifiers\":[%s]}", names.data), &response,
-                           err));
+                           atl_json_format(call->arena, "{'identifiers':[%s]}", names.data), &response, err));
     *ret_url = node_find_header(call, &response, "Location");
     ATL_JSON_AT_EXIT json_object *answer = atl_json_parse(response.body, strlen(response.body));
     json_object *item = NULL;
@@ -145,8 +144,8 @@ static enum atl_code fetch_certificate(struct order *order, const char *url, str
     ATL_TRY(node_acme_wait(&order->acme, url, "ready", &body, err));
     atl_task_progress(call->task, (double)order->count / (double)(order->count + 1),
                       "waiting for the certificate");
-    const char *payload = atl_arena_format(call->arena, "{\"csr\":\"%s\"}",
-                                           node_create_request(&names, call->arena, &ret_pair->key));
+    const char *payload = atl_json_format(call->arena, "{'csr':'%s'}",
+                                          node_create_request(&names, call->arena, &ret_pair->key));
     ATL_TRY(node_acme_post(&order->acme, node_json_text(call, body, "finalize"), payload, &response, err));
     ATL_TRY(node_acme_wait(&order->acme, url, "valid", &body, err));
     ATL_TRY(node_acme_post(&order->acme, node_json_text(call, body, "certificate"), "", &response, err));
@@ -228,8 +227,8 @@ static enum atl_code revoke_certificate(struct atl_oneshot *call,
     ATL_TRY(read_own_account(call, &config, &account, err));
     ATL_TRY(node_acme_open(call, account, &acme, err));
     enum atl_code code = node_acme_post(&acme, node_json_text(call, acme.directory, "revokeCert"),
-                                        atl_arena_format(call->arena, "{\"certificate\":\"%s\"}",
-                                                         node_encode_certificate(active->pem, call->arena)),
+                                        atl_json_format(call->arena, "{'certificate':'%s'}",
+                                                        node_encode_certificate(active->pem, call->arena)),
                                         &response, err);
     return code == ATL_OK || strstr(response.body, "acme:error:alreadyRevoked") != NULL
                ? node_restore_own(call, err)

@@ -4,6 +4,7 @@
 #include "certificate/acme.h"
 #include "certificate/jws.h"
 #include "pure/json_read.h"
+#include "pure/json_write.h"
 #include "task/wait.h"
 
 enum { NONCE_TRIES = 10, HTTP_ERRORS = 300, RETRY_MAX_S = 30 };
@@ -12,13 +13,6 @@ char *node_json_text(struct atl_oneshot *call, const char *json, const char *key
 {
     ATL_JSON_AT_EXIT json_object *object = atl_json_parse(json, strlen(json));
     return atl_json_trimmed(object, key, call->arena);
-}
-
-char *node_json_quote(struct atl_oneshot *call, const char *text)
-{
-    ATL_BUF_AT_EXIT struct atl_buf out = {0};
-    atl_json_string(&out, text, strlen(text));
-    return atl_arena_strdup(call->arena, out.data);
 }
 
 static enum atl_code send_request(struct node_acme *acme, const char *url, const char *body,
@@ -68,11 +62,10 @@ static enum atl_code post_once(struct node_acme *acme, const char *url, const ch
                         "the ACME server gave no nonce or no address for the next step");
     const char *signer =
         account->location != NULL
-            ? atl_arena_format(call->arena, "\"kid\":%s", node_json_quote(call, account->location))
-            : atl_arena_format(call->arena, "\"jwk\":%s", node_public_jwk(account->jwk, call->arena));
+            ? atl_json_format(call->arena, "'kid':'%s'", account->location)
+            : atl_json_format(call->arena, "'jwk':%s", node_public_jwk(account->jwk, call->arena));
     const char *header =
-        atl_arena_format(call->arena, "{\"alg\":\"ES256\",\"nonce\":%s,\"url\":%s,%s}",
-                         node_json_quote(call, acme->nonce), node_json_quote(call, url), signer);
+        atl_json_format(call->arena, "{'alg':'ES256','nonce':'%s','url':'%s',%s}", acme->nonce, url, signer);
     const char *body = node_sign(account->jwk, header, payload, call->arena);
     if (body == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "the key of the ACME account is damaged");

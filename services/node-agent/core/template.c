@@ -6,6 +6,7 @@
 
 #include "core/text.h"
 #include "pure/codec.h"
+#include "pure/json_write.h"
 #include "pure/lines.h"
 #include "pure/number.h"
 #include "pure/text.h"
@@ -91,8 +92,7 @@ static char *format_fields(const Atoll__Notification__V1__Message *message, stru
         const char *value = node_find_field(message, *name);
         if (value == NULL)
             continue;
-        atl_buf_printf(&out, "%s\"%s\":", out.length > 0 ? "," : "", *name);
-        atl_json_string(&out, value, strlen(value));
+        atl_json_add(&out, "%s'%s':'%s'", out.length > 0 ? "," : "", *name, value);
     }
     return atl_arena_format(arena, "{%s}", out.length > 0 ? out.data : "");
 }

@@ -7,6 +7,7 @@
 #include "core/text.h"
 #include "notify/notify.h"
 #include "program/http.h"
+#include "pure/json_write.h"
 #include "tool/mail.h"
 
 enum { HTTP_ERRORS = 300, PORT_PLAIN = 25, PORT_STARTTLS = 587, PORT_TLS = 465 };
@@ -109,9 +110,7 @@ static struct node_webhook write_gotify(struct atl_oneshot *call,
     for (size_t i = 0; i < ATL_COUNT(levels); i++)
         if (strcmp(levels[i].severity, message->severity) == 0)
             priority = levels[i].priority;
-    atl_buf_printf(&json, "{\"priority\":%d,\"title\":", priority);
-    atl_json_string(&json, message->title, strlen(message->title));
-    atl_buf_text(&json, ",\"message\":");
+    atl_json_add(&json, "{'priority':%d,'title':'%s','message':", priority, message->title);
     if (body[0] == '\0')
         body = message->title; /* Gotify refuses an empty one */
     atl_json_string(&json, body, strlen(body));

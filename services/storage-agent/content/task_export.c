@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "content/volume_tasks.h"
+#include "pure/json_write.h"
 #include "tools/folder_tar.h"
 #include "tools/run.h"
 
@@ -62,12 +63,12 @@ static enum atl_code convert_to_raw(const struct storage_stream *stream, const s
     const char *backing =
         source->base_fd < 0
             ? ""
-            : atl_arena_format(stream->arena,
-                               ",\"backing\":{\"driver\":\"%s\",\"file\":{\"filename\":\"/proc/self/fd/5\"}}",
-                               storage_format_to_text(source->base_format));
-    const char *image = atl_arena_format(
-        stream->arena, "json:{\"driver\":\"%s\",\"file\":{\"filename\":\"/proc/self/fd/3\"}%s}",
-        storage_format_to_text(stream->volume.format), backing);
+            : atl_json_format(stream->arena,
+                              ",'backing':{'driver':'%s','file':{'filename':'/proc/self/fd/5'}}",
+                              storage_format_to_text(source->base_format));
+    const char *image =
+        atl_json_format(stream->arena, "json:{'driver':'%s','file':{'filename':'/proc/self/fd/3'}%s}",
+                        storage_format_to_text(stream->volume.format), backing);
     const struct atl_qemu_img job = {.command = ATL_IMG_CONVERT,
                                      .image = image,
                                      .name = source->snapshot,

@@ -10,6 +10,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "drivers/dir.h"
 #include "pure/array.h"
+#include "pure/json_write.h"
 #include "tools/run.h"
 #include "tools/zeros.h"
 
@@ -280,10 +281,9 @@ enum atl_code chain_run(struct chain *chain, size_t top, struct atl_qemu_img job
     for (size_t i = 0; i <= top; i++) {
         if (!chain->links[i].is_used)
             continue;
-        image = atl_arena_format(
-            &chain->arena,
-            "{\"driver\":\"qcow2\",\"file\":{\"filename\":\"/proc/self/fd/%u\"},\"backing\":%s}", 3 + count,
-            image);
+        image = atl_json_format(&chain->arena,
+                                "{'driver':'qcow2','file':{'filename':'/proc/self/fd/%u'},'backing':%s}",
+                                3 + count, image);
         fds[count++] = chain->links[i].fd;
     }
 

@@ -25,6 +25,7 @@
 #include "drivers/replica.h"
 #include "drivers/scratch.h"
 #include "io/lock.h"
+#include "pure/json_write.h"
 #include "pure/text.h"
 #include "tools/run.h"
 
@@ -498,11 +499,11 @@ static enum atl_code apply_difference(struct marked *marked, int image, const at
 {
     ATL_CLOSE_AT_EXIT int fd = -1;
     ATL_TRY(open_writable(marked, marked->volume->file, &fd, err));
-    const char *chain = atl_arena_format(
-        &marked->arena,
-        "json:{\"driver\":\"qcow2\",\"file\":{\"driver\":\"%s\",\"filename\":\"/proc/self/fd/3\"},"
-        "\"backing\":{\"driver\":\"raw\",\"file\":{\"driver\":\"%s\",\"filename\":\"/proc/self/fd/4\"}}}",
-        protocol_of(image), protocol_of(fd));
+    const char *chain =
+        atl_json_format(&marked->arena,
+                        "json:{'driver':'qcow2','file':{'driver':'%s','filename':'/proc/self/fd/3'},"
+                        "'backing':{'driver':'raw','file':{'driver':'%s','filename':'/proc/self/fd/4'}}}",
+                        protocol_of(image), protocol_of(fd));
     const struct atl_qemu_img job = {.command = ATL_IMG_COMMIT, .image = chain};
     const int fds[] = {image, fd};
     ATL_TRY(storage_run(

@@ -8,6 +8,7 @@
 
 #include <unistd.h>
 
+#include "pure/json_write.h"
 #include "tools/run.h"
 
 struct flatten_op {
@@ -32,11 +33,11 @@ static void flatten_done(struct flatten_op *op)
 /* snapshot: NULL for the current state. */
 static enum atl_code convert_state(struct flatten_op *op, const char *snapshot, int to, struct atl_error *err)
 {
-    const char *image = atl_arena_format(
-        &op->arena,
-        "json:{\"driver\":\"qcow2\",\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/fd/3\"},"
-        "\"backing\":{\"driver\":\"%s\",\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/fd/5\"}}}",
-        storage_format_to_text(op->source.base_format));
+    const char *image =
+        atl_json_format(&op->arena,
+                        "json:{'driver':'qcow2','file':{'driver':'file','filename':'/proc/self/fd/3'},"
+                        "'backing':{'driver':'%s','file':{'driver':'file','filename':'/proc/self/fd/5'}}}",
+                        storage_format_to_text(op->source.base_format));
     const struct atl_qemu_img job = {.command = ATL_IMG_CONVERT,
                                      .image = image,
                                      .name = snapshot,

@@ -13,6 +13,7 @@
 #include "drivers/luns.h"
 #include "drivers/mounted.h"
 #include "drivers/pbs.h"
+#include "pure/json_write.h"
 #include "tool/ext4.h"
 #include "tools/run.h"
 
@@ -84,8 +85,8 @@ void storage_source_close(struct storage_source *source)
 const char *storage_image_options(enum storage_format format, int fd, const char *backing,
                                   struct atl_arena *arena)
 {
-    return atl_arena_format(arena, "{\"driver\":\"%s\",\"file\":{\"filename\":\"/proc/self/fd/%d\"}%s}",
-                            storage_format_to_text(format), fd, backing);
+    return atl_json_format(arena, "{'driver':'%s','file':{'filename':'/proc/self/fd/%d'}%s}",
+                           storage_format_to_text(format), fd, backing);
 }
 
 const char *storage_source_add_backing(const struct storage_source *source, int *fds, unsigned int *fd_count,
@@ -93,13 +94,13 @@ const char *storage_source_add_backing(const struct storage_source *source, int 
 {
     const char *backing = "";
     if (source->base_fd >= 0) {
-        backing = atl_arena_format(arena, ",\"backing\":%s",
-                                   storage_image_options(source->base_format, 3 + (int)*fd_count, "", arena));
+        backing = atl_json_format(arena, ",'backing':%s",
+                                  storage_image_options(source->base_format, 3 + (int)*fd_count, "", arena));
         fds[(*fd_count)++] = source->base_fd;
     }
     for (size_t i = 0; i < source->lower_count; i++) {
-        backing = atl_arena_format(arena, ",\"backing\":%s",
-                                   storage_image_options(STORAGE_QCOW2, 3 + (int)*fd_count, backing, arena));
+        backing = atl_json_format(arena, ",'backing':%s",
+                                  storage_image_options(STORAGE_QCOW2, 3 + (int)*fd_count, backing, arena));
         fds[(*fd_count)++] = source->lower_fds[i];
     }
     return backing;

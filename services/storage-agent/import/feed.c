@@ -11,6 +11,7 @@
 #include "io/thread.h"
 #include "io/wait.h"
 #include "pure/fnv.h"
+#include "pure/json_write.h"
 #include "tools/run_reader.h"
 
 enum { SERVER_COPIES_MAX = 3, SERVER_SLOTS = 64 }; /* a host refuses more than about four requests at once */
@@ -66,11 +67,10 @@ enum atl_code storage_feed_start(struct storage_feed *feed, int *source, const c
     int ends[2] = {-1, -1};
     feed->fd = feed->control[0] = feed->control[1] = -1;
     if (disk->file == NULL) {
-        *ret_name =
-            atl_arena_format(disk->arena,
-                             "json:{\"file\":{\"driver\":\"raw\",\"offset\":%" PRIu64 ",\"size\":%" PRIu64
-                             ",\"file\":{\"driver\":\"file\",\"filename\":\"/proc/self/fd/3\"}}}",
-                             disk->offset, storage_size_round(disk->length));
+        *ret_name = atl_json_format(disk->arena,
+                                    "json:{'file':{'driver':'raw','offset':%" PRIu64 ",'size':%" PRIu64
+                                    ",'file':{'driver':'file','filename':'/proc/self/fd/3'}}}",
+                                    disk->offset, storage_size_round(disk->length));
         feed->fd = fcntl(*source, F_DUPFD_CLOEXEC, 0);
         return disk->checksum.algorithm != NULL ? start_thread(feed, verify_disk, err) : ATL_OK;
     }

@@ -8,6 +8,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/chain.h"
 #include "files/mount.h"
+#include "pure/json_write.h"
 #include "pure/volid.h"
 #include "tools/run.h"
 #include "transfer/copy_job.h"
@@ -30,9 +31,9 @@ struct clone_op {                             /* in the arena of the copy */
 static const char *view_options(int view_fd, const char *backing, struct atl_arena *arena)
 {
     const char *bytes =
-        atl_arena_format(arena, ",\"backing\":%s", storage_image_options(STORAGE_RAW, 3, "", arena));
-    return atl_arena_format(arena, "{\"driver\":\"qcow2\",\"file\":%s%s}",
-                            storage_image_options(STORAGE_QCOW2, view_fd, bytes, arena), backing);
+        atl_json_format(arena, ",'backing':%s", storage_image_options(STORAGE_RAW, 3, "", arena));
+    return atl_json_format(arena, "{'driver':'qcow2','file':%s%s}",
+                           storage_image_options(STORAGE_QCOW2, view_fd, bytes, arena), backing);
 }
 
 static enum atl_code run_convert(struct storage_copy *copy, const struct storage_source *source, int view)

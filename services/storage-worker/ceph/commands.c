@@ -9,6 +9,7 @@
 #include "drivers/ceph.h"
 #include "io/fs.h"
 #include "pure/json_read.h"
+#include "pure/json_write.h"
 #include "pure/lines.h"
 
 #define CLUSTER_LOG "/var/log/ceph/ceph.log"
@@ -117,8 +118,8 @@ enum atl_code worker_ceph_fetch_key(struct worker_ceph_job *node, const char *en
                                     const char *path, struct atl_error *err)
 {
     struct reply reply = {0};
-    const char *json = atl_arena_format(
-        node->arena, "{\"prefix\":\"auth get-or-create\",\"entity\":\"%s\",\"caps\":[%s]}", entity, caps);
+    const char *json = atl_json_format(
+        node->arena, "{'prefix':'auth get-or-create','entity':'%s','caps':[%s]}", entity, caps);
     ATL_TRY(require(node, json, &reply, err));
     return atl_fs_replace(path, reply.output, reply.size,
                           &(const struct atl_fs_replace_options){.sync = true}, err);

@@ -7,13 +7,13 @@
 #include "io/fs.h"
 #include "io/random.h"
 #include "pure/json_read.h"
+#include "pure/json_write.h"
 
 static enum atl_code register_osd(struct worker_ceph_job *node, const char *uuid, struct atl_error *err)
 {
     const char *old = node->job->name;
-    const char *json =
-        atl_arena_format(node->arena, "{\"prefix\":\"osd new\",\"format\":\"json\",\"uuid\":\"%s\"%s%s}",
-                         uuid, old != NULL ? ",\"id\":" : "", old ?: "");
+    const char *json = atl_json_format(node->arena, "{'prefix':'osd new','format':'json','uuid':'%s'%s%s}",
+                                       uuid, old != NULL ? ",\"id\":" : "", old ?: "");
     char *output = NULL;
     ATL_TRY(worker_ceph_command(node, json, &output, err));
     ATL_JSON_AT_EXIT json_object *answer = atl_json_parse(output, strlen(output));
@@ -45,9 +45,9 @@ static enum atl_code format_disk(struct worker_ceph_job *node, const char *draft
 /* An OSD that replaces another one keeps its place in the CRUSH map for the next attempt. */
 static void unregister_osd(struct worker_ceph_job *node)
 {
-    const char *json = atl_arena_format(
-        node->arena, "{\"prefix\":\"osd %s-actual\",\"id\":%s,\"yes_i_really_mean_it\":true}",
-        node->job->name != NULL ? "destroy" : "purge", node->report->text);
+    const char *json =
+        atl_json_format(node->arena, "{'prefix':'osd %s-actual','id':%s,'yes_i_really_mean_it':true}",
+                        node->job->name != NULL ? "destroy" : "purge", node->report->text);
     (void)!worker_ceph_command(node, json, NULL, NULL); /* the caller reports the first failure */
 }
 

@@ -2,6 +2,7 @@
 #include <json-c/json.h>
 #include <string.h>
 
+#include "pure/json_write.h"
 #include "pure/text.h"
 #include "service/service.h"
 #include "store/server/server.h"
@@ -88,8 +89,8 @@ static enum atl_code reply_task_log(struct atl_task_reader *reader, const struct
     }
     backup_call_reply(call, list);
     call->reply.length--; /* the closing brace */
-    atl_buf_printf(&call->reply, ",\"total\":%zu,\"active\":%s}", part.total,
-                   info->state == ATL_TASK_STOPPED ? "false" : "true");
+    atl_json_add(&call->reply, ",'total':%zu,'active':%s}", part.total,
+                 info->state == ATL_TASK_STOPPED ? "false" : "true");
     return ATL_OK;
 }
 

@@ -5,6 +5,7 @@
 #include "atoll/node/v1/node.msg.h"
 #include "backup/format/members.h"
 #include "pure/codec.h"
+#include "pure/json_write.h"
 #include "pure/text.h"
 #include "store/server/server.h"
 #include "task/task.h"
@@ -319,6 +320,6 @@ enum atl_code backup_rest_list_tasks(struct backup_access *access, struct backup
     }
     backup_call_reply(call, list);
     call->reply.length--; /* the closing brace */
-    atl_buf_printf(&call->reply, ",\"total\":%zu}", total);
+    atl_json_add(&call->reply, ",'total':%zu}", total);
     return ATL_OK;
 }

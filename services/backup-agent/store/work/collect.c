@@ -8,6 +8,7 @@
 #include "backup/format/digest_map.h"
 #include "io/loop.h"
 #include "pure/codec.h"
+#include "pure/json_write.h"
 #include "store/work/work.h"
 #include "task/task.h"
 
@@ -237,19 +238,17 @@ static void report(const struct collection *collection)
     if (still_bad > 0)
         backup_work_warn(collection->work, "snapshots need %" PRIu64 " chunks that are marked bad",
                          still_bad);
-    atl_buf_printf(&status,
-                   "{\"index-file-count\":%" PRIu64 ",\"index-data-bytes\":%" PRIu64
-                   ",\"disk-chunks\":%" PRIu64 ",\"removed-chunks\":%" PRIu64 ",\"removed-bytes\":%" PRIu64
-                   ",\"removed-bad\":%" PRIu64 ",\"still-bad\":%" PRIu64
-                   ",\"pending-chunks\":0,\"pending-bytes\":0"
-                   ",\"last-run-endtime\":%" PRId64,
-                   collection->index_count, collection->index_bytes, kept, collection->removed_chunks,
-                   collection->removed_bytes, collection->removed_bad, still_bad, atl_clock_wall_seconds());
-    atl_buf_printf(&status, ",\"disk-bytes\":%" PRIu64, collection->kept_bytes);
+    atl_json_add(&status,
+                 "{'index-file-count':%" PRIu64 ",'index-data-bytes':%" PRIu64 ",'disk-chunks':%" PRIu64
+                 ",'removed-chunks':%" PRIu64 ",'removed-bytes':%" PRIu64 ",'removed-bad':%" PRIu64
+                 ",'still-bad':%" PRIu64 ",'pending-chunks':0,'pending-bytes':0"
+                 ",'last-run-endtime':%" PRId64,
+                 collection->index_count, collection->index_bytes, kept, collection->removed_chunks,
+                 collection->removed_bytes, collection->removed_bad, still_bad, atl_clock_wall_seconds());
+    atl_json_add(&status, ",'disk-bytes':%" PRIu64, collection->kept_bytes);
     if (collection->work->task != NULL) {
         const char *upid = atl_task_upid(collection->work->task);
-        atl_buf_text(&status, ",\"upid\":");
-        atl_json_string(&status, upid, strlen(upid));
+        atl_json_add(&status, ",'upid':'%s'", upid);
     }
     atl_buf_char(&status, '}');
     if (backup_file_replace(collection->store->fd, ".atoll", BACKUP_GC_STATUS, &status, &error) != ATL_OK)

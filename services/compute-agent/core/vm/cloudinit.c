@@ -11,6 +11,7 @@
 #include "core/vm/config.h"
 #include "core/vm/domxml.h"
 #include "pure/buf.h"
+#include "pure/json_write.h"
 #include "pure/text.h"
 
 enum { SLOTS = 32 };
@@ -445,13 +446,12 @@ struct network {
 static void json_network(struct atl_buf *out, const char *link, struct network network)
 {
     json_next(out);
-    atl_buf_printf(out, "{\"id\": \"%s-%s\", \"link\": \"%s\", \"type\": \"%s\"", link, network.type, link,
-                   network.type);
+    atl_json_add(out, "{'id': '%s-%s', 'link': '%s', 'type': '%s'", link, network.type, link, network.type);
     json_text(out, ", \"ip_address\": ", network.address);
     json_text(out, ", \"netmask\": ", network.mask);
     if (network.gateway != NULL) {
         const char *any = atl_text_is(network.type, "ipv6") ? "::" : "0.0.0.0";
-        atl_buf_printf(out, ",\n     \"routes\": [{\"network\": \"%s\", \"netmask\": \"%s\"", any, any);
+        atl_json_add(out, ",\n     'routes': [{'network': '%s', 'netmask': '%s'", any, any);
         json_text(out, ", \"gateway\": ", network.gateway);
         atl_buf_text(out, "}]");
     }
@@ -505,8 +505,7 @@ static const char *network_json(const Atoll__Qemu__V1__Config *config,
     atl_buf_text(&out, "{\n  \"links\": [");
     for (size_t i = 0; i < count; i++) {
         json_next(&out);
-        atl_buf_printf(&out, "{\"id\": \"%s\", \"name\": \"%s\", \"type\": \"phy\"", list[i].name,
-                       list[i].name);
+        atl_json_add(&out, "{'id': '%s', 'name': '%s', 'type': 'phy'", list[i].name, list[i].name);
         json_text(&out, ", \"ethernet_mac_address\": ", list[i].mac);
         atl_buf_char(&out, '}');
     }
@@ -530,7 +529,7 @@ static void windows_meta(const Atoll__Qemu__V1__Config *config, struct atl_arena
     atl_buf_text(out, "},\n  \"public_keys\": {");
     for (const char *key = next_key(&at, arena); key != NULL; key = next_key(&at, arena)) {
         json_next(out);
-        json_text(out, atl_arena_format(arena, "\"key-%zu\": ", index++), key);
+        json_text(out, atl_json_format(arena, "'key-%zu': ", index++), key);
     }
     atl_buf_text(out, "},\n  \"network_config\": {\"content_path\": \"/content/0000\"}");
 }

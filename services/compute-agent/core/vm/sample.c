@@ -7,6 +7,7 @@
 #include "core/vm/domxml.h"
 #include "pure/buf.h"
 #include "pure/codec.h"
+#include "pure/json_write.h"
 #include "pure/text.h"
 
 enum { KIB = 1024, BYTES_IN = 0, BYTES_OUT = 1, BALLOON_TOTAL = 0 };
@@ -171,7 +172,7 @@ char *compute_pause_reason(const struct compute_pause *pause, struct atl_arena *
 static void counters_json(const struct counter *table, const uint64_t *values, struct atl_buf *out)
 {
     for (size_t i = 0; i < COMPUTE_COUNTERS && table[i].key != NULL; i++)
-        atl_buf_printf(out, "%s\"%s\":%" PRIu64, i > 0 ? "," : "", table[i].key, values[i]);
+        atl_json_add(out, "%s'%s':%" PRIu64, i > 0 ? "," : "", table[i].key, values[i]);
 }
 
 static char *devices_json(const struct compute_sample *sample, bool nets, struct atl_arena *arena)
@@ -207,7 +208,7 @@ char *compute_sample_blockstat(const struct compute_sample *sample, struct atl_a
 char *compute_sample_ballooninfo(const struct compute_sample *sample, struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
-    atl_buf_printf(&out, "{\"actual\":%" PRIu64 ",\"max_mem\":%" PRIu64, sample->balloon, sample->maxmem);
+    atl_json_add(&out, "{'actual':%" PRIu64 ",'max_mem':%" PRIu64, sample->balloon, sample->maxmem);
     if (sample->balloon_report[BALLOON_TOTAL] > 0) { /* the guest has loaded its driver */
         atl_buf_char(&out, ',');
         counters_json(balloon_counters, sample->balloon_report, &out);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "io/wait.h"
+#include "pure/json_write.h"
 #include "vm/qmp.h"
 #include "vm/volumes/operation.h"
 
@@ -12,7 +13,7 @@ static enum atl_code ask_agent(struct compute_vm_task *worker, const char *comma
                                struct atl_error *err)
 {
     ATL_FREE_AT_EXIT char *answer = NULL;
-    const char *text = atl_arena_format(&worker->arena, "{\"execute\":\"%s\"}", command);
+    const char *text = atl_json_format(&worker->arena, "{'execute':'%s'}", command);
     return worker->driver->agent(worker->hypervisor, worker->spec->vmid, text, timeout_s, &answer, err);
 }
 

@@ -8,6 +8,7 @@
 #include "atoll/events/v1/events.atl.h"
 #include "pure/array.h"
 #include "pure/fnv.h"
+#include "pure/json_write.h"
 #include "pure/upid.h"
 
 enum { EVENT_OVERHEAD_BYTES = 64 }; /* id and name */
@@ -269,7 +270,7 @@ struct config_event_list config_journal_read(const struct config_journal *journa
     struct config_event_list list = {0};
     const char *reason = check_cursor(journal, reader->subject, cursor);
     if (reason != NULL) {
-        const char *text = atl_arena_format(arena, "[{\"reason\":\"%s\"}]", reason);
+        const char *text = atl_json_format(arena, "[{'reason':'%s'}]", reason);
         add_event(&list, &(struct config_event){.cursor = *cursor, .name = "reset", .data = text}, arena);
     }
     ATL_BUF_AT_EXIT struct atl_buf data = {0};

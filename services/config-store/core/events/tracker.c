@@ -14,6 +14,7 @@
 #include "pure/array.h"
 #include "pure/codec.h"
 #include "pure/fnv.h"
+#include "pure/json_write.h"
 #include "pure/number.h"
 
 /* A row as the subscribers know it. It owns its texts. */
@@ -166,9 +167,7 @@ static void publish_removal(const struct config_tracker *tracker, enum config_to
     if (topic == CONFIG_TOPIC_TASK || tracker->journal == NULL)
         return;
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
-    atl_buf_text(&json, "{\"id\":");
-    atl_json_string(&json, known->id, strlen(known->id));
-    atl_buf_text(&json, ",\"gone\":1}");
+    atl_json_add(&json, "{'id':'%s','gone':1}", known->id);
     const struct config_entry_scope scope = scope_of(tracker, topic, known);
     config_journal_add(tracker->journal, &scope, json.data, topic == CONFIG_TOPIC_NODE ? json.data : NULL);
 }

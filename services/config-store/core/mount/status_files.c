@@ -7,6 +7,7 @@
 #include "core/metrics/cluster_log.h"
 #include "pure/codec.h"
 #include "pure/fnv.h"
+#include "pure/json_write.h"
 
 enum { LOG_ENTRIES = 50 };
 
@@ -19,18 +20,18 @@ static void add_quoted(struct atl_buf *out, const char *before, const char *text
 static void write_members(const struct config_mount_state *state, struct atl_buf *out)
 {
     add_quoted(out, "{\n\"nodename\": ", state->node);
-    atl_buf_printf(out, ",\n\"version\": %" PRIu64, state->members_version);
+    atl_json_add(out, ",\n'version': %" PRIu64, state->members_version);
     if (state->cluster == NULL) {
         atl_buf_text(out, "\n}\n");
         return;
     }
     add_quoted(out, ",\n\"cluster\": { \"name\": ", state->cluster);
-    atl_buf_printf(out, ", \"version\": %" PRIu64 ", \"nodes\": %zu, \"quorate\": %d },\n\"nodelist\": {",
-                   state->config_version, state->member_count, state->quorate);
+    atl_json_add(out, ", 'version': %" PRIu64 ", 'nodes': %zu, 'quorate': %d },\n'nodelist': {",
+                 state->config_version, state->member_count, state->quorate);
     for (size_t i = 0; i < state->member_count; i++) {
         const struct config_mount_member *member = &state->members[i];
         add_quoted(out, i > 0 ? ",\n  " : "\n  ", member->name);
-        atl_buf_printf(out, ": { \"id\": %" PRIu32 ", \"online\": %d", member->id, member->online);
+        atl_json_add(out, ": { 'id': %" PRIu32 ", 'online': %d", member->id, member->online);
         add_quoted(out, ", \"ip\": ", member->address);
         atl_buf_char(out, '}');
     }
@@ -48,14 +49,14 @@ static uint32_t guests_version(const struct config_tree *tree)
 
 static void write_guests(const struct config_tree *tree, struct atl_buf *out)
 {
-    atl_buf_printf(out, "{\n\"version\": %" PRIu32 ",\n\"ids\": {", guests_version(tree));
+    atl_json_add(out, "{\n'version': %" PRIu32 ",\n'ids': {", guests_version(tree));
     for (size_t i = 0; i < tree->guest_count; i++) {
         const struct config_file *file = tree->guests[i].file;
         const struct config_guest_path guest = config_guest_path(file->path);
-        atl_buf_printf(out, "%s\n\"%" PRIu32 "\": ", i > 0 ? "," : "", guest.vmid);
+        atl_json_add(out, "%s\n'%" PRIu32 "': ", i > 0 ? "," : "", guest.vmid);
         add_quoted(out, "{ \"node\": ", guest.node);
-        atl_buf_printf(out, ", \"type\": \"%s\", \"version\": %" PRIu64 " }",
-                       guest.type == CONFIG_QEMU ? "qemu" : "lxc", file->number);
+        atl_json_add(out, ", 'type': '%s', 'version': %" PRIu64 " }",
+                     guest.type == CONFIG_QEMU ? "qemu" : "lxc", file->number);
     }
     atl_buf_text(out, "}\n\n}\n");
 }
@@ -92,12 +93,11 @@ static void write_versions(const struct config_mount_state *state, struct atl_bu
                                         "mapping/directory.cfg",
                                         "mapping/pci.cfg",
                                         "mapping/usb.cfg"};
-    atl_buf_printf(out,
-                   "{\n\"starttime\": %" PRId64 ",\n\"clinfo\": %" PRIu64 ",\n\"vmlist\": %" PRIu32 ",\n",
-                   state->started_s, state->members_version, guests_version(state->tree));
+    atl_json_add(out, "{\n'starttime': %" PRId64 ",\n'clinfo': %" PRIu64 ",\n'vmlist': %" PRIu32 ",\n",
+                 state->started_s, state->members_version, guests_version(state->tree));
     for (size_t i = 0; i < ATL_COUNT(paths); i++) {
         const struct config_file *file = config_tree_get(state->tree, paths[i]);
-        atl_buf_printf(out, "\"%s\": %" PRIu64 ",\n", paths[i], file != NULL ? file->number : 0);
+        atl_json_add(out, "'%s': %" PRIu64 ",\n", paths[i], file != NULL ? file->number : 0);
     }
     atl_buf_text(out, "\"kvstore\": {}\n}\n");
 }

@@ -3,6 +3,7 @@
 #include "core/identity/factors.h"
 #include "core/import/document.h"
 #include "core/pve/import.h"
+#include "pure/json_write.h"
 #include "pure/mount_paths.h"
 #include "pure/text.h"
 
@@ -64,7 +65,7 @@ static enum atl_code export_file(const struct config_tree *tree, const struct co
 
 static void add_member(struct atl_buf *out, const char *key, const char *text)
 {
-    atl_buf_printf(out, ",\"%s\":", key);
+    atl_json_add(out, ",'%s':", key);
     atl_json_string(out, text ?: "", text != NULL ? strlen(text) : 0);
 }
 
@@ -77,7 +78,7 @@ static void add_totp(const char *user, const Atoll__Access__V1__StoredFactors *f
         const Atoll__Access__V1__StoredFactor *factor = factors->factor[i];
         if (!config_factor_usable(factor, "totp"))
             continue;
-        atl_buf_printf(out, "%s{\"created\":%" PRId64, separator, factor->info->created);
+        atl_json_add(out, "%s{'created':%" PRId64, separator, factor->info->created);
         add_member(out, "id", factor->info->id);
         add_member(out, "description", factor->info->description);
         add_member(out, "entry", factor->totp);

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "pure/json_write.h"
+
 enum { HTTP_OK = 200, HTTP_REDIRECT = 300, HTTP_NOT_FOUND = 404 };
 
 static const char *find_reason(json_object *body, const struct atl_buf *answer)
@@ -21,7 +23,7 @@ enum atl_code sdn_api_call(const struct sdn_api *api, struct sdn_api_request req
     ATL_BUF_AT_EXIT struct atl_buf wrapped = {0};
     long status = 0;
     ATL_TRY(api->send(api, &request, &status, &answer, err));
-    atl_buf_printf(&wrapped, "{\"body\":%s}", answer.length > 0 ? answer.data : "null");
+    atl_json_add(&wrapped, "{'body':%s}", answer.length > 0 ? answer.data : "null");
     ATL_JSON_AT_EXIT json_object *whole = atl_json_parse(wrapped.data, wrapped.length);
     json_object *body = atl_json_get(whole, "body");
     if (status < HTTP_OK || status >= HTTP_REDIRECT)

@@ -1,6 +1,8 @@
 /* The REST API of NetBox. Atoll uses the global table, outside all VRFs. */
 #include "core/addresses/ipam_driver.h"
 
+#include "pure/json_write.h"
+
 enum { PAGE_SIZE = 250, PAGES_MAX = 64 };
 
 /* *ret_results is borrowed from *ret_answer. */
@@ -32,8 +34,7 @@ static enum atl_code add_subnet(struct sdn_ipam_subnet *subnet, struct atl_error
 {
     ATL_JSON_AT_EXIT json_object *answer = NULL;
     struct atl_arena *arena = subnet->api->arena;
-    const char *body =
-        atl_arena_format(arena, "{\"prefix\":\"%s\"}", atl_cidr_to_text(&subnet->network, arena));
+    const char *body = atl_json_format(arena, "{'prefix':'%s'}", atl_cidr_to_text(&subnet->network, arena));
     const enum atl_code code =
         sdn_api_call(subnet->api, (struct sdn_api_request){"POST", "ipam/prefixes/", body}, &answer, err);
     subnet->id = atl_json_number(atl_json_get(answer, "body"), "id");
@@ -64,9 +65,8 @@ static enum atl_code put_entry(const struct sdn_ipam_subnet *subnet, const struc
 {
     struct sdn_api_request request = {
         "POST", "ipam/ip-addresses/",
-        atl_arena_format(subnet->api->arena,
-                         "{\"address\":\"%s/%u\",\"dns_name\":\"%s\",\"description\":\"%s\"}",
-                         entry->address.text, subnet->network.prefix, entry->hostname, entry->description)};
+        atl_json_format(subnet->api->arena, "{'address':'%s/%u','dns_name':'%s','description':'%s'}",
+                        entry->address.text, subnet->network.prefix, entry->hostname, entry->description)};
     if (entry->id != 0)
         request = (struct sdn_api_request){"PATCH", path_of(subnet, entry->id), request.body};
     return sdn_api_call(subnet->api, request, NULL, err);

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "core/addresses/ipam_driver.h"
+#include "pure/json_write.h"
 
 /* A search without a result has status 404, or status 200 without success. *ret_answer may stay NULL. */
 static enum atl_code call(const struct sdn_api *api, struct sdn_api_request request, json_object **ret_answer,
@@ -40,8 +41,8 @@ static enum atl_code add_subnet(struct sdn_ipam_subnet *subnet, struct atl_error
 {
     ATL_JSON_AT_EXIT json_object *answer = NULL;
     const char *body =
-        atl_arena_format(subnet->api->arena, "{\"subnet\":\"%s\",\"mask\":%u,\"sectionId\":%" PRIu32 "}",
-                         subnet->network.text, subnet->network.prefix, subnet->api->section);
+        atl_json_format(subnet->api->arena, "{'subnet':'%s','mask':%u,'sectionId':%" PRIu32 "}",
+                        subnet->network.text, subnet->network.prefix, subnet->api->section);
     const enum atl_code code =
         call(subnet->api, (struct sdn_api_request){"POST", "subnets/", body}, &answer, err);
     subnet->id = atl_json_number(atl_json_get(answer, "body"), "id");
@@ -73,13 +74,13 @@ static enum atl_code put_entry(const struct sdn_ipam_subnet *subnet, const struc
 {
     ATL_JSON_AT_EXIT json_object *answer = NULL;
     struct atl_arena *arena = subnet->api->arena;
-    const char *details = atl_arena_format(arena, "\"hostname\":\"%s\",\"description\":\"%s\"",
-                                           entry->hostname, entry->description);
-    const char *mac = entry->mac[0] != '\0' ? atl_arena_format(arena, ",\"mac\":\"%s\"", entry->mac) : "";
+    const char *details =
+        atl_json_format(arena, "'hostname':'%s','description':'%s'", entry->hostname, entry->description);
+    const char *mac = entry->mac[0] != '\0' ? atl_json_format(arena, ",'mac':'%s'", entry->mac) : "";
     struct sdn_api_request request = {
         "POST", "addresses/",
-        atl_arena_format(arena, "{\"ip\":\"%s\",\"subnetId\":%" PRId64 ",\"is_gateway\":%d,%s%s}",
-                         entry->address.text, subnet->id, entry->is_gateway, details, mac)};
+        atl_json_format(arena, "{'ip':'%s','subnetId':%" PRId64 ",'is_gateway':%d,%s%s}", entry->address.text,
+                        subnet->id, entry->is_gateway, details, mac)};
     if (entry->id != 0)
         request = (struct sdn_api_request){"PATCH", path_of(subnet, entry->id),
                                            atl_arena_format(arena, "{%s}", details)};

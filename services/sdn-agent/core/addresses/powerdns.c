@@ -6,6 +6,7 @@
 
 #include "core/addresses/api.h"
 #include "pure/codec.h"
+#include "pure/json_write.h"
 
 #define ACCOUNT "atoll"
 
@@ -54,15 +55,14 @@ static enum atl_code write_rrset(const struct rrset *own, const struct atl_buf *
     const char *change =
         records->length == 0
             ? "\"DELETE\""
-            : atl_arena_format(arena,
-                               "\"REPLACE\",\"ttl\":%" PRIu32
-                               ",\"records\":[%s],\"comments\":[{\"content\":\"%s\",\"account\":\"" ACCOUNT
-                               "\"}]",
-                               own->api->ttl, records->data, own->owner);
+            : atl_json_format(arena,
+                              "'REPLACE','ttl':%" PRIu32
+                              ",'records':[%s],'comments':[{'content':'%s','account':'" ACCOUNT "'}]",
+                              own->api->ttl, records->data, own->owner);
     const struct sdn_api_request request = {
         "PATCH", atl_arena_format(arena, "zones/%s", own->zone),
-        atl_arena_format(arena, "{\"rrsets\":[{\"name\":\"%s\",\"type\":\"%s\",\"changetype\":%s}]}",
-                         own->name, own->type, change)};
+        atl_json_format(arena, "{'rrsets':[{'name':'%s','type':'%s','changetype':%s}]}", own->name, own->type,
+                        change)};
     return sdn_api_call(own->api, request, NULL, err);
 }
 
@@ -78,8 +78,8 @@ static enum atl_code put_record(const struct rrset *own, bool is_present, struct
     for (size_t i = 0; i < atl_json_length(rrsets); i++)
         read_rrset(own, atl_json_at(rrsets, i), &found);
     if (is_present)
-        atl_buf_printf(&found.others, "%s{\"content\":\"%s\",\"disabled\":false}",
-                       found.others.length > 0 ? "," : "", own->content);
+        atl_json_add(&found.others, "%s{'content':'%s','disabled':false}", found.others.length > 0 ? "," : "",
+                     own->content);
     enum atl_code code = ATL_OK;
     if (is_present && found.is_foreign && !found.has_content)
         code = atl_fail(err, ATL_E_STATE, NULL, "another guest or host has the name %s", own->name);

@@ -5,6 +5,7 @@
 #include "atoll/sdn/v1/zone.msg.h"
 #include "core/zones/edit.h"
 #include "pure/array.h"
+#include "pure/json_write.h"
 
 struct params {
     struct atl_arena *arena;
@@ -69,7 +70,7 @@ static const char *describe_changes(enum sdn_config_file file, const struct para
     json.length--; /* the closing brace */
     for (size_t i = 0; i < old->count; i++)
         if (!is_repeat(old, i) && values_of(new, old->items[i].name) == NULL)
-            atl_buf_printf(&json, "%s\"%s\":\"deleted\"", json.length > 1 ? "," : "", old->items[i].name);
+            atl_json_add(&json, "%s'%s':'deleted'", json.length > 1 ? "," : "", old->items[i].name);
     return json.length > 1 ? atl_arena_format(new->arena, "%.*s}", (int)json.length, json.data) : NULL;
 }
 

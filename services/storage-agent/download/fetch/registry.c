@@ -11,6 +11,7 @@
 #include "download/fetch/fetch.h"
 #include "pure/codec.h"
 #include "pure/json_read.h"
+#include "pure/json_write.h"
 #include "pure/text.h"
 #include "pure/utf8.h"
 
@@ -265,11 +266,11 @@ static enum atl_code write_index(struct registry *registry, const struct storage
     struct storage_fetch *fetch = registry->fetch;
     const char *digest = digest_of(fetch, text);
     /* A reference that was parsed has no character that JSON must escape. */
-    const char *index = atl_arena_format(
-        &fetch->arena,
-        "{\"schemaVersion\":2,\"manifests\":[{\"mediaType\":\"%s\",\"digest\":\"%s\",\"size\":%zu,"
-        "\"annotations\":{\"org.opencontainers.image.ref.name\":\"%s\"}}]}",
-        manifest->media_type, digest, text->length, fetch->job->reference);
+    const char *index =
+        atl_json_format(&fetch->arena,
+                        "{'schemaVersion':2,'manifests':[{'mediaType':'%s','digest':'%s','size':%zu,"
+                        "'annotations':{'org.opencontainers.image.ref.name':'%s'}}]}",
+                        manifest->media_type, digest, text->length, fetch->job->reference);
     ATL_TRY(write_member(registry, "oci-layout", layout, strlen(layout), err));
     ATL_TRY(write_member(registry, "index.json", index, strlen(index), err));
     return write_member(registry, blob_path(registry, digest), text->data, text->length, err);
