@@ -1,4 +1,4 @@
-/* See confine.h. */
+/* The first words of a command that reads a user's image. */
 #include "io/confine.h"
 
 #include <string.h>

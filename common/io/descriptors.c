@@ -1,4 +1,4 @@
-/* See descriptors.h. */
+/* Passes open files with a message over a Unix socket. */
 #include "io/descriptors.h"
 
 #include <errno.h>

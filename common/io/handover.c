@@ -1,4 +1,4 @@
-/* See handover.h. */
+/* A command of root passes an open file to its task, which may not be able to open that file. */
 #include "io/handover.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* See loop_device.h. */
+/* Shows a file as a block device. */
 #include "io/loop_device.h"
 
 #include <errno.h>

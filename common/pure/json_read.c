@@ -1,4 +1,4 @@
-/* See json_read.h. */
+/* Typed access to the JSON of other programs. */
 #include "pure/json_read.h"
 
 #include <limits.h>

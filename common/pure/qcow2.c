@@ -1,4 +1,4 @@
-/* See qcow2.h. */
+/* Finds the backing file in the header of a qcow2 image. */
 #include "pure/qcow2.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* See smart.h. */
+/* Reads the report of `smartctl --json`. */
 #include "pure/smart.h"
 
 #include <stdlib.h>

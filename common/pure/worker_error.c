@@ -1,4 +1,4 @@
-/* See worker_error.h. */
+/* The words for errors in the protocol of storage-worker (proto/atoll/storage/v1/worker.proto). */
 #include "pure/worker_error.h"
 
 #include <string.h>

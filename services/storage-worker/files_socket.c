@@ -1,4 +1,4 @@
-/* See files_socket.h. */
+/* Starts atoll-storage-files for each connection of storage-agent. */
 #include "files_socket.h"
 
 #include <errno.h>

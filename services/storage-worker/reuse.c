@@ -1,4 +1,4 @@
-/* See reuse.h. */
+/* Passes further connections to a driver that has answered a request of the same storage. */
 #include "reuse.h"
 
 #include <poll.h>

@@ -1,4 +1,4 @@
-/* See command.h. */
+/* Writes the commands that librados sends to Ceph. */
 #include "core/command.h"
 
 #include <string.h>

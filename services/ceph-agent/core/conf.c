@@ -1,4 +1,4 @@
-/* See conf.h. */
+/* Reads and changes ceph.conf. */
 #include "core/conf.h"
 
 #include <ctype.h>

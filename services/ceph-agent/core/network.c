@@ -1,4 +1,4 @@
-/* See network.h. */
+/* Chooses the addresses of Ceph's daemons. */
 #include "core/network.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* See pool_commands.h. */
+/* Plans the commands that create, change and destroy pools. */
 #include "core/pool_commands.h"
 
 #include <string.h>

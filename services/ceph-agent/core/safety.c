@@ -1,4 +1,4 @@
-/* See safety.h. */
+/* Decides whether a step leaves enough copies and space, where Ceph has no command that tells. */
 #include "core/safety.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* See setup.h. */
+/* Plans the setup of Ceph on all nodes. */
 #include "core/setup.h"
 
 #include <string.h>

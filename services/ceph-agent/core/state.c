@@ -1,4 +1,4 @@
-/* See facts.h. */
+/* What is known about the Ceph cluster: its reports, ceph.conf and the records of the nodes. */
 #include "core/state.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* See cli_ceph.h. */
+/* Writes the answers of `atoll ceph plan`, `status` and `health` for people. */
 #include "core/cli_ceph.h"
 
 #include <string.h>

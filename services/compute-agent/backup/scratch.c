@@ -1,4 +1,4 @@
-/* See scratch.h. */
+/* Scratch space of backups and restores (docs/guides/backup-guests.md). */
 #include "backup/scratch.h"
 
 #include <dirent.h>

@@ -1,4 +1,4 @@
-/* See twins.h. */
+/* Finds the guests of this node that have an identifier which a restored guest brings along. */
 #include "backup/twins.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* See clone.h. */
+/* Clones a VM or a container. */
 #include "operation/clone.h"
 
 #include <string.h>

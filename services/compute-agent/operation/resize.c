@@ -1,4 +1,4 @@
-/* See resize.h. */
+/* Grows a volume of a VM or a container. */
 #include "operation/resize.h"
 
 static enum atl_code check_and_grow(struct compute_resize *resize, struct atl_error *err)

@@ -1,4 +1,4 @@
-/* See sockets.h. */
+/* Unix sockets between a worker, QEMU and the servers of disks. */
 #include "vm/sockets.h"
 
 #include <errno.h>

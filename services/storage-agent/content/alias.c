@@ -1,4 +1,4 @@
-/* See alias.h. */
+/* Finds volumes that two storages show, for example through a symbolic link. */
 #include "content/alias.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* See chain.h. */
+/* Names and sizes of the layers of a qcow2 chain. */
 #include "core/chain.h"
 
 #include <stdio.h>

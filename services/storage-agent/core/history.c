@@ -1,4 +1,4 @@
-/* See history.h. */
+/* The snapshots of a transfer by the storage's own streams, the oldest first. */
 #include "core/history.h"
 
 #include <string.h>

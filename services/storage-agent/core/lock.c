@@ -1,4 +1,4 @@
-/* See lock.h. */
+/* Decides who may take the lock of a shared storage; see worker/lock.h. */
 #include "core/lock.h"
 
 #include <string.h>

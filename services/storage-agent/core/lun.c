@@ -1,4 +1,4 @@
-/* See lun.h. */
+/* The volumes of iSCSI storages. */
 #include "core/lun.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* See btrfs.h. */
+/* The driver for btrfs. */
 #include "drivers/btrfs.h"
 
 #include <pthread.h>

@@ -1,4 +1,4 @@
-/* See group.h. */
+/* The driver for volume groups and plugins: the device driver, with shared groups and chains. */
 #include "drivers/group.h"
 
 #include <pthread.h>

@@ -1,4 +1,4 @@
-/* See luns.h. */
+/* The driver for iSCSI storages: devices that exist on the target. */
 #include "drivers/luns.h"
 
 #include <pthread.h>

@@ -1,4 +1,4 @@
-/* See mounted.h. */
+/* Storages that storage-worker mounts. */
 #include "drivers/mounted.h"
 
 #include <pthread.h>

@@ -1,4 +1,4 @@
-/* See scratch.h. A record holds NEW or "process PID START". An empty one has expired. */
+/* Keeps a record of each scratch volume: NEW or "process PID START". An empty record has expired. */
 #include "drivers/scratch.h"
 
 #include <dirent.h>

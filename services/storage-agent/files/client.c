@@ -1,4 +1,4 @@
-/* See client.h. */
+/* The agent's side of files.proto. */
 #include "files/client.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* See files.h. */
+/* Access to the files of storages. */
 #include "files/files.h"
 
 #include <errno.h>

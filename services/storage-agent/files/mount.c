@@ -1,4 +1,4 @@
-/* See mount.h. */
+/* Reaches the files in the image of a container. */
 #include "files/mount.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* See zeros.h. */
+/* Zeros on devices, which have no holes. */
 #include "tools/zeros.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* See pump.h. */
+/* A request to storage-worker, which runs while the caller uses the other end of its pipe. */
 #include "transfer/pump.h"
 
 #include <errno.h>

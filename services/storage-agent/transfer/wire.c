@@ -1,4 +1,4 @@
-/* See wire.h. */
+/* Both ends of a transfer between nodes. */
 #include "transfer/wire.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* See scratch.h. */
+/* Scratch space for the tasks of compute-agent: the purpose `scratch` of Alloc, and the sweep. */
 #include "volumes/scratch.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* See snapshot_view.h. */
+/* Reads an internal snapshot of a qcow2 image with its own size. */
 #include "volumes/snapshot_view.h"
 
 #include <errno.h>

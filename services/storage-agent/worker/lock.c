@@ -1,4 +1,4 @@
-/* See lock.h. */
+/* Lets one node at a time change a shared volume group. */
 #include "worker/lock.h"
 
 #include <errno.h>

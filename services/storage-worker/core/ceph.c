@@ -1,4 +1,4 @@
-/* See ceph.h. */
+/* Reads the reports of LVM, apt and Ceph's programs about Ceph on this node. */
 #include "core/ceph.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* See findings.h. */
+/* Reads the output of the programs that scan a server or a node. */
 #include "core/findings.h"
 
 #include <string.h>

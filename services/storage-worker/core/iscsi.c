@@ -1,4 +1,4 @@
-/* See iscsi.h. */
+/* iSCSI: addresses, names of LUNs, and the answers of targets, the kernel and iscsiadm. */
 #include "core/iscsi.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* See keyring.h. */
+/* Reads the key of a Ceph client. */
 #include "core/keyring.h"
 
 #include <string.h>

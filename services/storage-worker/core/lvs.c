@@ -1,4 +1,4 @@
-/* See lvs.h. */
+/* Reads the report of `lvs` about a volume group, and judges a thin pool. */
 #include "core/lvs.h"
 
 #include <string.h>

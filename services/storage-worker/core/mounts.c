@@ -1,4 +1,4 @@
-/* See mounts.h. */
+/* Reads the mount table. */
 #include "core/mounts.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* See rbd.h. */
+/* Reads what a Ceph cluster says about its images and its monitors. */
 #include "core/rbd.h"
 
 #include <json-c/json.h>

@@ -1,4 +1,4 @@
-/* See subvolume.h. */
+/* The names of volumes on btrfs. */
 #include "core/subvolume.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* See zfs.h. */
+/* Reads the reports of `zfs list`, `zpool list` and the LUNs of LIO, and judges a pool. */
 #include "core/zfs.h"
 
 #include <ctype.h>

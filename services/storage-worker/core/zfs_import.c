@@ -1,4 +1,4 @@
-/* See zfs_import.h. */
+/* Decides from which devices a node imports a pool, and which pool is its own. */
 #include "core/zfs_import.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* See btrfs.h. */
+/* The subvolumes of btrfs, through its ioctls. */
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/btrfs.h>

@@ -1,4 +1,4 @@
-/* See ceph.h. */
+/* The connection to a Ceph cluster. */
 #include "drivers/ceph.h"
 
 #include <dlfcn.h>

@@ -1,4 +1,4 @@
-/* See lvm.h. */
+/* What the types lvm and lvmthin share. */
 #include "drivers/lvm.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* See mount.h. */
+/* Keeps the file system of a server mounted at the storage's path. */
 #include "drivers/mount.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* See zfs.h. */
+/* What the types zfspool and zfs share. */
 #include "drivers/zfs.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* See disk_source.h. */
+/* Tells libvirt where the data of a disk is. */
 #include "core/vm/disk_source.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* See efi_store.h. */
+/* Places the variable store of the firmware on an EFI disk. */
 #include "core/vm/efi_store.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* See layers.h. */
+/* Finds the layers of qcow2 chains in the XML of a domain. */
 #include "core/vm/layers.h"
 
 #include <string.h>

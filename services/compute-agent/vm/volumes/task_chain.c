@@ -1,4 +1,4 @@
-/* See chain.h. */
+/* Snapshots as layers (VolumeLayer in volume.proto) while QEMU has the disk open. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* See inventory.h. */
+/* Decides which disks a node has, what is on them, and who uses them. */
 #include "core/disks/inventory.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* See layout.h. */
+/* How disks are arranged: the groups of a ZFS pool, and the mount of a folder. */
 #include "core/disks/layout.h"
 
 #include <string.h>

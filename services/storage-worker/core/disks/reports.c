@@ -1,4 +1,4 @@
-/* See reports.h. */
+/* Reads the reports of LVM and ZFS about whole groups and pools. */
 #include "core/disks/reports.h"
 
 #include <stdlib.h>
