@@ -1,6 +1,7 @@
 /* Reads and makes certificates with OpenSSL. */
 #include "certificate/x509.h"
 
+#include <arpa/inet.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <string.h>

@@ -5,7 +5,7 @@
 #include "core/template.h"
 #include "notify/notify.h"
 
-static const struct atl_message *const table = &atl_msg_notification_v1_Entry;
+static const struct atl_message *const entry_table = &atl_msg_notification_v1_Entry;
 
 enum atl_code node_read_entries(struct atl_oneshot *call, struct node_entries *ret_entries,
                                 struct atl_error *err)
@@ -70,7 +70,7 @@ static enum atl_code list_targets(struct atl_oneshot *call, const Atoll__Notific
     Atoll__Notification__V1__TargetList *list = pb_notification_target_list_new(call->arena);
     for (size_t i = 0; i < entries.sections.count; i++) {
         Atoll__Notification__V1__Target *row = atl_message_convert(
-            table, entries.sections.items[i].message, &atl_msg_notification_v1_Target, call->arena);
+            entry_table, entries.sections.items[i].message, &atl_msg_notification_v1_Target, call->arena);
         if (row != NULL && strcmp(row->type, "matcher") != 0)
             pb_notification_target_list_add_entry(list, call->arena, NULL, row);
     }
