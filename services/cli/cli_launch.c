@@ -91,7 +91,6 @@ static enum atl_code start_task(struct launch *launch, struct atl_buf *json, str
     const bool picks_id = cli_args_value(args, "vmid") == NULL;
     if (picks_id)
         ATL_TRY(cli_args_add(args, "vmid", "", err));
-    enum atl_code code = ATL_OK;
     for (int tries = 1;; tries++) {
         ATL_BUF_AT_EXIT struct atl_buf id = {0};
         if (picks_id && call(launch, &atl_rpc_cluster_v1_Cluster_GetNextId, NULL, 0, &id, err) != ATL_OK)
@@ -103,13 +102,11 @@ static enum atl_code start_task(struct launch *launch, struct atl_buf *json, str
         launch->vmid = cli_args_value(args, "vmid");
         atl_buf_reset(json);
         *errors = (struct atl_errors){0};
-        code = launch->transport->call(launch->transport->self, args->command->rpc, args->params, args->count,
-                                       json, errors, err);
+        const enum atl_code code = launch->transport->call(launch->transport->self, args->command->rpc,
+                                                           args->params, args->count, json, errors, err);
         if (code == ATL_OK || !picks_id || tries == ID_TRIES || cli_error_reason(err) != ATL_REASON_EXISTS)
             return code;
-        code = ATL_OK;
     }
-    return ATL_OK;
 }
 
 /* --- the address --- */

@@ -556,12 +556,9 @@ static enum atl_code serve_source(struct target *target, struct atl_error *err)
             return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
         code = compute_move_receive_message(&target->link, atl_clock_monotonic() + poll_period,
                                             &target->worker.arena, &message, err);
-        if (code == ATL_E_DEADLINE) {
-            code = ATL_OK;
+        if (code == ATL_E_DEADLINE)
             continue;
-        }
-        if (code != ATL_OK)
-            return code;
+        ATL_TRY(code);
 
         const enum compute_move_step received = compute_move_step_from_text(message->kind);
         if (received == COMPUTE_STEP_ASK && message->ask != NULL)

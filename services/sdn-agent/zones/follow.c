@@ -42,6 +42,7 @@ static bool has_vxlan_zone(const struct sdn_config *config)
 /* The rules come before the links, so that no packet passes between zones in the meantime. */
 static enum atl_code load_rules(struct sdn_zones *zones, struct sdn_snapshot *snapshot, struct atl_error *err)
 {
+    atl_assert(snapshot != NULL);
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct sdn *sdn = zones->sdn;
     const bool exists = sdn_nft_has_table(sdn->host, "atoll_sdn");

@@ -160,6 +160,8 @@ static void add_step(struct way *way, const char *place, const char *why_open,
     pb_firewall_step_set_reason(step, why_open);
     if (why_open != NULL)
         return;
+
+    atl_assert(chain != NULL);
     const struct sdn_fw_line *line = sdn_fw_chain_decide(chain, packet);
     way->deciding = step;
     if (chain->fault != NULL && line->origin.id != NULL) {
