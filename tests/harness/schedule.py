@@ -184,6 +184,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "testbed.config_fs": MOUNT,
     "testbed.stranded": (CONFIG + "cluster/",),
     "testbed.testbed": ("tests/support/", "deploy/node/"),
+    "testbed.released": ("proto/", "common/bus/", "common/service/", COMPUTE + "migration/"),
     "testbed.upgrade": ("proto/", "tools/contract/"),
     "testbed.witness": (CONFIG + "cluster/witness/",),
     "debian13.debian13": ("deploy/", "tests/debian13/", COMPUTE + "drivers/libvirt"),
