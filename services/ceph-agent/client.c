@@ -140,6 +140,7 @@ enum atl_code ceph_read_state(struct ceph_client *ceph, unsigned int topics, str
     if (topics == 0 || (atl_worker_send_ceph(ceph->call->run_dir, job, &scratch, &report, &cause) == ATL_OK &&
                         ceph_state_read(&ceph->state, topics, report, &cause) == ATL_OK))
         return ATL_OK;
+
     ceph_state_done(&ceph->state);
     ceph->state.failure = atl_arena_format(
         ceph->state.arena, "%s%s",

@@ -18,7 +18,7 @@ ATL_ONESHOT_DECLARE(ceph_v1_Osds);
 ATL_ONESHOT_DECLARE(ceph_v1_Pools);
 ATL_ONESHOT_DECLARE(ceph_v1_CephUpkeep);
 
-/* Starts zeroed. All functions that take `err` block. */
+/* A client starts zeroed. All functions that take `err` block. */
 struct ceph_client {
     struct atl_oneshot *call;
     struct atl_file conf; /* ceph.conf as it was read */
@@ -31,25 +31,25 @@ void ceph_client_done(struct ceph_client *ceph);
 /* Reads ceph.conf and the admin's keyring, and keeps the rest of the state. Ceph need not be set up. */
 ATL_MUST_CHECK enum atl_code ceph_load(struct ceph_client *ceph, struct atl_oneshot *call,
                                        struct atl_error *err);
-/* Also reads the records of the nodes. */
+/* Calls ceph_load(), and also reads the records of the nodes. Ceph need not be set up. */
 ATL_MUST_CHECK enum atl_code ceph_open_any(struct ceph_client *ceph, struct atl_oneshot *call,
                                            struct atl_error *err);
-/* Errors: ATL_E_STATE Ceph is not set up. */
+/* Checks that Ceph is set up. Errors: ATL_E_STATE. */
 ATL_MUST_CHECK enum atl_code ceph_require(const struct ceph_client *ceph, struct atl_error *err);
-/* Calls both. */
+/* Calls ceph_open_any(), and then ceph_require(). */
 ATL_MUST_CHECK enum atl_code ceph_open(struct ceph_client *ceph, struct atl_oneshot *call,
                                        struct atl_error *err);
 ATL_MUST_CHECK enum atl_code ceph_read_storages(const struct ceph_client *ceph,
                                                 struct ceph_storages *ret_storages, struct atl_error *err);
-/* Errors: ATL_E_DENIED the caller may not add or remove storages. */
+/* Checks that the caller may add and remove storages. Errors: ATL_E_DENIED. */
 ATL_MUST_CHECK enum atl_code ceph_may_edit_storages(const struct ceph_client *ceph, struct atl_error *err);
 
-/* Returns a job with the login. */
+/* Returns a new job for storage-worker, with the data to log in to Ceph. */
 Atoll__Ceph__V1__Job *ceph_new_job(const struct ceph_client *ceph, enum atl_ceph_action action);
 /* Passes the job to this node's worker. The report is empty after a failure. */
 ATL_MUST_CHECK enum atl_code ceph_send(const struct ceph_client *ceph, Atoll__Ceph__V1__Job *job,
                                        Atoll__Ceph__V1__Report **ret_report, struct atl_error *err);
-/* Calls this node's storage-agent, for as long as its storages may take. */
+/* Calls this node's storage-agent. The deadline is long enough for slow storages. */
 ATL_MUST_CHECK enum atl_code ceph_call_storage_agent(const struct ceph_client *ceph,
                                                      const struct atl_rpc *rpc, const ProtobufCMessage *input,
                                                      const void **ret_output, struct atl_error *err);

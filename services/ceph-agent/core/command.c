@@ -50,6 +50,7 @@ Atoll__Ceph__V1__Command *ceph_command(struct atl_arena *arena, const char *pref
         else
             write_words(at->words, &out);
     }
+
     command->json = atl_arena_format(arena, "%s}", out.data);
     pb_ceph_command_set_needs_manager(command, needs_manager(prefix));
     return command;

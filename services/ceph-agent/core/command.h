@@ -13,7 +13,7 @@ struct ceph_argument {
     const char *words; /* a list, separated by commas */
 };
 
-/* `arguments` ends with a NULL key. Only the manager can answer some commands; the result says so. */
+/* Builds a command, and marks it if only a manager can answer it. `arguments` ends with a NULL key. */
 Atoll__Ceph__V1__Command *ceph_command(struct atl_arena *arena, const char *prefix,
                                        const struct ceph_argument *arguments);
 #define CEPH_COMMAND(arena, prefix, ...)                                                                     \
@@ -22,7 +22,7 @@ Atoll__Ceph__V1__Command *ceph_command(struct atl_arena *arena, const char *pref
 #define CEPH_SURE {"yes_i_really_mean_it", .json = "true"}
 /* clang-format on */
 
-/* Commands in their order. Begin with {.arena}. */
+/* A list of commands that run in order. Initialize it with {.arena}. */
 struct ceph_script {
     struct atl_arena *arena;
     Atoll__Ceph__V1__Command **commands;

@@ -10,7 +10,7 @@
 
 struct reader {
     const char *rest;
-    const char *line; /* as it was written, without its end */
+    const char *line; /* as written, without the newline */
     size_t length;
     const char *section;
     bool is_header;
@@ -26,7 +26,7 @@ static char *normalize(char *key)
     return key;
 }
 
-/* A quoted value may have # and ; in it. */
+/* Removes the comment from a line, and trims it. Inside quotes, # and ; begin no comment. */
 static char *cut_comment(char *text)
 {
     bool is_quoted = false;
@@ -44,6 +44,7 @@ static bool read_line(struct reader *reader, struct atl_arena *arena)
 {
     if (reader->rest == NULL || reader->rest[0] == '\0')
         return false;
+
     reader->line = reader->rest;
     reader->length = strcspn(reader->line, "\n");
     reader->rest += reader->length + (reader->line[reader->length] == '\n');
@@ -76,7 +77,7 @@ char *ceph_conf_set(const char *conf, const char *section, const char *key, cons
                     struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
-    size_t end = 0; /* of the section's last setting */
+    size_t end = 0; /* where the section's last setting ends */
     atl_buf_text(&out, "");
     for (struct reader reader = {.rest = conf, .section = "global"}; read_line(&reader, arena);) {
         const bool is_inside = strcmp(reader.section, section) == 0;
@@ -90,6 +91,7 @@ char *ceph_conf_set(const char *conf, const char *section, const char *key, cons
         return atl_arena_strdup(arena, out.data);
     if (end > 0)
         return atl_arena_format(arena, "%.*s\t%s = %s\n%s", (int)end, out.data, key, value, out.data + end);
+
     const bool has_gap = out.length < 2 || out.data[out.length - 2] == '\n';
     return atl_arena_format(arena, "%s%s[%s]\n\t%s = %s\n", out.data, has_gap ? "" : "\n", section, key,
                             value);
@@ -125,6 +127,7 @@ char *ceph_conf_init(const char *conf, const Atoll__Ceph__V1__InitRequest *reque
             text = ceph_conf_set(text, "global", defaults[i][0], defaults[i][1], arena);
     if (request->network == NULL)
         return text;
+
     const char *inner = request->cluster_network ?: request->network;
     const char *old_inner = ceph_conf_get(text, "global", "cluster_network", arena);
     const char *old = ceph_conf_get(text, "global", "public_network", arena);
@@ -146,6 +149,7 @@ bool ceph_is_secret(const char *name, const char *value, struct atl_arena *arena
     for (size_t i = 0; i < ATL_COUNT(parts); i++)
         if (strstr(key, parts[i]) != NULL)
             return true;
+
     for (size_t i = 0; i < ATL_COUNT(endings); i++)
         if (atl_text_ends(key, endings[i]))
             return true;

@@ -1,4 +1,6 @@
-/* Lists monitors, managers and metadata servers from three sources, so that leftovers show too; see views.h.
+/*
+ * Lists monitors, managers and metadata servers. It merges Ceph's maps, the nodes' folders and ceph.conf, so
+ * that half-removed daemons show too.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -58,6 +60,7 @@ static void add_managers(struct lister *lister)
         pb_ceph_daemon_set_state(row, atl_json_number(map, "available") != 0 ? "active" : "starting");
         pb_ceph_daemon_set_gid(row, atl_json_number(map, "active_gid"));
     }
+
     for (size_t i = 0; (standby = atl_json_item(map, "standbys", i)) != NULL; i++) {
         Atoll__Ceph__V1__Daemon *row = row_of(lister, atl_json_text(standby, "name"));
         pb_ceph_daemon_set_state(row, "standby");
@@ -144,6 +147,7 @@ Atoll__Ceph__V1__DaemonList *ceph_list_daemons(const struct ceph_state *state, c
         Atoll__Ceph__V1__Daemon *row = lister.list->entry[i];
         add_metadata(state, atl_json_find(state->reports[kinds[at].metadata], "name", row->name), row);
     }
+
     if (lister.list->n_entry > 1)
         qsort((void *)lister.list->entry, lister.list->n_entry, sizeof(void *), by_name);
     return lister.list;

@@ -1,4 +1,4 @@
-/* Explains the checks of Ceph, and adds those that it lacks; see views.h. */
+/* Explains Ceph's health checks, and adds checks that Ceph lacks. */
 #include <string.h>
 
 #include "core/safety.h"
@@ -107,9 +107,11 @@ static void add_check(struct examiner *examiner, const char *code, json_object *
     json_object *detail = NULL;
     if (atl_json_number(check, "muted") != 0 || strcmp(atl_json_text(check, "severity"), severity) != 0)
         return;
+
     for (size_t i = 0; i < ATL_COUNT(advices); i++)
         if (ceph_has_word(advices[i].codes, code))
             advice = (struct advice){code, advices[i].meaning, advices[i].remedy};
+
     Atoll__Ceph__V1__Finding *finding =
         add(examiner, atl_json_text(atl_json_get(check, "summary"), "message"), &advice);
     if (strcmp(severity, "HEALTH_ERR") == 0)
@@ -156,11 +158,13 @@ static void check_space(struct examiner *examiner)
     for (size_t i = 0; i < osds->n_entry; i++)
         if (osds->entry[i]->percent_used >= (fullest != NULL ? fullest->percent_used : FULLEST_PERCENT))
             fullest = osds->entry[i];
+
     if (fullest != NULL)
         (void)add(
             examiner,
             atl_arena_format(examiner->arena, "%s is %.0f %% full", fullest->name, fullest->percent_used),
             &full);
+
     const double share = ceph_share_without_host(examiner->state, osds, &host);
     if (share > CEPH_NEAR_FULL)
         (void)add(examiner,
@@ -183,6 +187,7 @@ void *ceph_view_health(const struct ceph_state *state, const void *input, struct
         pb_ceph_finding_set_severity(add(&examiner, state->failure, &silent), "error");
         return examiner.findings;
     }
+
     add_checks(&examiner, "HEALTH_ERR");
     add_checks(&examiner, "HEALTH_WARN");
     check_space(&examiner);

@@ -30,6 +30,7 @@ enum atl_code ceph_choose_address(const Atoll__Ceph__V1__Host *host, const char 
                         wanted, networks);
     if (wanted == NULL && networks == NULL && own == NULL)
         return atl_fail(err, ATL_E_INVALID, "mon-address", "Ceph has no public network; give mon-address");
+
     const char *filter = wanted ?: networks;
     const char *found = filter == NULL ? own : NULL;
     for (size_t i = 0; filter != NULL && i < host->n_networks; i++) {

@@ -1,4 +1,4 @@
-/* The OSDs as a list, as a tree, and one by one; see views.h. */
+/* Shows the OSDs as a list, as a tree, and one by one. */
 #include <string.h>
 
 #include "atoll/ceph/v1/osd.atl.h"
@@ -133,7 +133,10 @@ static json_object *new_bucket(const struct ceph_state *state, json_object *node
     return bucket;
 }
 
-/* A parent must be of a higher type, so that no report can make a cycle. */
+/*
+ * Adds an item to its parent in the tree. If the parent's type is not higher, the item goes to the root, so
+ * that no report can make a cycle.
+ */
 static void attach(const struct indexes *indexes, json_object *items, json_object *root, const char *id)
 {
     json_object *above = atl_json_get(indexes->hosts, id);
@@ -160,12 +163,15 @@ void *ceph_view_tree(const struct ceph_state *state, const void *input, struct a
         if (atl_json_number(node, "id") < 0)
             (void)json_object_object_add(items, id_of(atl_json_get(node, "id")), new_bucket(state, node));
     }
+
     for (size_t i = 0; i < osds->n_entry; i++)
         (void)json_object_object_add(items, ceph_number(osds->entry[i]->id, state->arena),
                                      new_leaf(osds->entry[i]));
+
     for (struct lh_entry *at = lh_table_head(json_object_get_object(items)); at != NULL;
          at = lh_entry_next(at))
         attach(&indexes, items, root, lh_entry_k(at));
+
     put_text(answer, "flags", atl_json_text(state->reports[CEPH_OSD_MAP], "flags"));
     (void)json_object_object_add(answer, "root", root);
     return ceph_answer_json(state, answer);
@@ -199,6 +205,7 @@ void *ceph_view_osd(const struct ceph_state *state, const void *input, struct at
         (void)atl_fail(err, ATL_E_ABSENT, NULL, "osd.%" PRIu32 " does not exist", id);
         return NULL;
     }
+
     Atoll__Ceph__V1__OsdDetails *details = pb_ceph_osd_details_new(state->arena);
     Atoll__Ceph__V1__OsdProcess *osd = details->osd = pb_ceph_osd_process_new(state->arena);
     pb_ceph_osd_process_set_id(osd, id);

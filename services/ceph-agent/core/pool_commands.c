@@ -20,7 +20,10 @@ static void set_number(struct ceph_script *script, const char *pool, const char 
     set(script, pool, name, is_given ? ceph_number(value, script->arena) : NULL);
 }
 
-/* The order matters: Ceph resets min_size when the size changes, and refuses a pg_num below pg_num_min. */
+/*
+ * Adds the commands that apply a pool's settings. The order matters: Ceph resets min_size when the size
+ * changes, and refuses a pg_num below pg_num_min.
+ */
 static void add_settings(struct ceph_script *script, const char *pool,
                          const Atoll__Ceph__V1__PoolSettings *settings, bool lowers_minimum)
 {
@@ -115,7 +118,10 @@ static Atoll__Ceph__V1__PoolSettings with_defaults(const struct ceph_state *stat
     return settings;
 }
 
-/* The command has the mode, because the autoscaler would otherwise shrink the empty pool at once. */
+/*
+ * Adds the commands that create a pool. The first one already sets the autoscale mode, because the autoscaler
+ * would otherwise shrink the empty pool at once.
+ */
 static void add_pool(struct ceph_script *script, const char *name, Atoll__Ceph__V1__PoolSettings settings,
                      const char *profile)
 {
@@ -156,6 +162,7 @@ enum atl_code ceph_plan_pool(const struct ceph_state *state,
     for (size_t i = 0; !resumes && i < ATL_COUNT(pools); i++)
         if (ceph_find_pool(state, pools[i]) != NULL)
             return atl_fail(err, ATL_E_EXISTS, "name", "pool '%s' already exists", pools[i]);
+
     ATL_TRY(check_settings(state, &settings, settings.size, err));
     allow_size(script, &settings);
     if (coding != NULL) {
@@ -194,7 +201,10 @@ static enum atl_code fail_absent(const struct ceph_state *state, const char *nam
                     coded.data, coded.metadata);
 }
 
-/* Forms send all settings. A new size keeps min_size where it can. */
+/*
+ * Drops size and pg_num if they are unchanged, because forms send all settings. With a new size, the pool
+ * keeps its min_size where it can.
+ */
 static void drop_unchanged(json_object *pool, Atoll__Ceph__V1__PoolSettings *settings)
 {
     const uint32_t old_min_size = (uint32_t)atl_json_number(pool, "min_size");
@@ -214,10 +224,12 @@ enum atl_code ceph_plan_pool_update(const struct ceph_state *state,
     json_object *pool = ceph_find_pool(state, request->name);
     if (pool == NULL)
         return fail_absent(state, request->name, err);
+
     const uint32_t old_size = (uint32_t)atl_json_number(pool, "size");
     drop_unchanged(pool, &settings);
     if (settings.has_size && atl_json_number(pool, "type") == ERASURE)
         return atl_fail(err, ATL_E_INVALID, "size", "size: that of an erasure-coded pool cannot change");
+
     ATL_TRY(check_settings(state, &settings, settings.has_size ? settings.size : old_size, err));
     const uint32_t lacking = ceph_count_pgs(state, CEPH_PGS_DEGRADED);
     if (settings.has_size && settings.size < old_size && lacking > 0 && !request->force)
@@ -225,13 +237,14 @@ enum atl_code ceph_plan_pool_update(const struct ceph_state *state,
                         "%" PRIu32
                         " placement groups lack copies; lower the size after the recovery, or give force",
                         lacking);
+
     allow_size(script, &settings);
     add_settings(script, request->name, &settings,
                  settings.pg_num_min <= atl_json_number(pool, "pg_num_target"));
     return ATL_OK;
 }
 
-/* Ceph removes the rule of an erasure-coded pool with it. */
+/* Plans no command for the rule of an erasure-coded pool: Ceph removes the rule with the pool. */
 enum atl_code ceph_plan_pool_removal(const struct ceph_state *state, const char *name, bool with_profile,
                                      struct ceph_script *script, struct atl_error *err)
 {
@@ -241,17 +254,22 @@ enum atl_code ceph_plan_pool_removal(const struct ceph_state *state, const char 
         return fail_absent(state, name, err);
     if (ceph_has_word(".mgr,device_health_metrics", name))
         return atl_fail(err, ATL_E_INVALID, "name", "pool '%s' belongs to Ceph's managers", name);
+
     const char *profile = atl_json_text(pool, "erasure_code_profile");
     for (size_t i = 0; (other = atl_json_item(state->reports[CEPH_OSD_MAP], "pools", i)) != NULL; i++)
         with_profile = with_profile &&
                        (other == pool || strcmp(atl_json_text(other, "erasure_code_profile"), profile) != 0);
+
     delete_pool(script, name);
     if (with_profile && atl_json_number(pool, "type") == ERASURE && strcmp(profile, "default") != 0)
         CEPH_ADD(script, "osd erasure-code-profile rm", {"name", .text = profile});
     return ATL_OK;
 }
 
-/* A group whose OSDs are down may also report no objects. One that has peered knows its content. */
+/*
+ * Trusts "no objects" only from a placement group that is being created or has peered. A group whose OSDs are
+ * down may also report no objects.
+ */
 bool ceph_is_pool_unusable(const struct ceph_state *state, const char *groups)
 {
     ATL_JSON_AT_EXIT json_object *report = atl_json_parse(groups, strlen(groups));
@@ -259,6 +277,7 @@ bool ceph_is_pool_unusable(const struct ceph_state *state, const char *groups)
     size_t count = 0;
     if (atl_json_length(ceph_state_get(state, CEPH_OSD_MAP, "osds")) == 0)
         return true;
+
     for (; (group = atl_json_item(report, "pg_stats", count)) != NULL; count++) {
         const char *pg_state = atl_json_text(group, "state");
         if (atl_json_number(atl_json_get(group, "stat_sum"), "num_objects") != 0 ||

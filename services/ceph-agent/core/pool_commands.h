@@ -15,7 +15,10 @@ struct ceph_pool_names {
 
 struct ceph_pool_names ceph_name_pools(const Atoll__Ceph__V1__CreatePoolRequest *request,
                                        struct atl_arena *arena);
-/* The commands may be repeated. Errors: ATL_E_INVALID; ATL_E_EXISTS, unless `resumes` is set. */
+/*
+ * Plans the creation of a pool. The commands are safe to repeat.
+ * Errors: ATL_E_INVALID; ATL_E_EXISTS, unless `resumes` is set.
+ */
 ATL_MUST_CHECK enum atl_code ceph_plan_pool(const struct ceph_state *state,
                                             const Atoll__Ceph__V1__CreatePoolRequest *request, bool resumes,
                                             struct ceph_script *script, struct atl_error *err);
@@ -25,16 +28,21 @@ ATL_MUST_CHECK enum atl_code ceph_plan_pool(const struct ceph_state *state,
  */
 void ceph_plan_pool_undo(const struct ceph_state *state, const Atoll__Ceph__V1__CreatePoolRequest *request,
                          struct ceph_script *script);
-/* Errors: ATL_E_INVALID; ATL_E_ABSENT; ATL_E_STATE it would lower the size while Ceph lacks copies. */
+/*
+ * Plans a change of a pool's settings.
+ * Errors: ATL_E_INVALID; ATL_E_ABSENT; ATL_E_STATE it would lower the size while Ceph lacks copies.
+ */
 ATL_MUST_CHECK enum atl_code ceph_plan_pool_update(const struct ceph_state *state,
                                                    const Atoll__Ceph__V1__UpdatePoolRequest *request,
                                                    struct ceph_script *script, struct atl_error *err);
-/* Errors: ATL_E_ABSENT; ATL_E_INVALID the pool is Ceph's own. */
+/* Plans the removal of a pool. Errors: ATL_E_ABSENT; ATL_E_INVALID the pool belongs to Ceph's managers. */
 ATL_MUST_CHECK enum atl_code ceph_plan_pool_removal(const struct ceph_state *state, const char *name,
                                                     bool with_profile, struct ceph_script *script,
                                                     struct atl_error *err);
-/* `groups` is the answer to "pg ls-by-pool". True if the pool is empty, and Ceph cannot store anything in it.
- * Such a pool answers no request for its objects. Needs CEPH_OSD_MAP. */
+/*
+ * True if the pool is empty and Ceph cannot store anything in it. Such a pool answers no request for its
+ * objects. `groups` is the answer to "pg ls-by-pool". Needs CEPH_OSD_MAP.
+ */
 bool ceph_is_pool_unusable(const struct ceph_state *state, const char *groups);
 
 #endif

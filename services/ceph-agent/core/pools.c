@@ -1,4 +1,4 @@
-/* Lists pools, rules and file systems; see views.h. */
+/* Lists pools, rules and file systems. */
 #include <string.h>
 
 #include "core/views.h"
@@ -99,6 +99,7 @@ void *ceph_view_pool(const struct ceph_state *state, const void *input, struct a
         (void)atl_fail(err, ATL_E_ABSENT, NULL, "pool '%s' does not exist", request->name);
         return NULL;
     }
+
     const Atoll__Ceph__V1__Pool *row = describe(state, pool);
     Atoll__Ceph__V1__PoolStatus *status = pb_ceph_pool_status_new(arena);
     json_object *uses = atl_json_member(pool, "application_metadata", json_type_object);
@@ -111,6 +112,7 @@ void *ceph_view_pool(const struct ceph_state *state, const void *input, struct a
          at = lh_entry_next(at))
         pb_ceph_pool_status_add_application_list(status, arena, NULL,
                                                  atl_arena_strdup(arena, lh_entry_k(at)));
+
     status->settings->application = status->n_application_list > 0 ? status->application_list[0] : NULL;
     status->statistics = request->verbose ? ceph_json(state, usage_of(state, pool)) : NULL;
     status->autoscale_status = request->verbose ? row->autoscale_status : NULL;
@@ -133,7 +135,7 @@ static Atoll__Ceph__V1__Rule *describe_rule(const struct ceph_state *state, json
     return row;
 }
 
-/* A NULL device_class matches each OSD. */
+/* True if the item is or contains an OSD of this class. A NULL device_class matches every OSD. */
 static bool has_osd(json_object *tree, json_object *item, const char *device_class, unsigned int depth)
 {
     enum { DEPTH_MAX = 16 };
@@ -171,6 +173,7 @@ const char *ceph_pool_shortage(const struct ceph_state *state, const char *name)
                  has_osd(tree, atl_json_at(tree, i), rule->device_class, 0);
     if (rule->failure_domain == NULL || count >= size || (count == 0 && rule->device_class == NULL))
         return NULL;
+
     return atl_arena_format(
         state->arena, "pool '%s' needs %" PRId64 " %s, and Ceph has %" PRId64 "; until you add more, it %s",
         name, size, name_places(rule, state->arena), count,

@@ -1,4 +1,4 @@
-/* Decides whether a step leaves enough copies and space, where Ceph has no command that tells. */
+/* Decides whether a step leaves enough copies and space, in the cases that Ceph has no command for. */
 #include "core/safety.h"
 
 #include <string.h>
@@ -6,7 +6,7 @@
 #include "core/views.h"
 #include "pure/text.h"
 
-/* The OSDs that are in. */
+/* The hosts, size and usage of the OSDs that are marked "in". */
 struct space {
     struct atl_list hosts;
     double total;
@@ -57,7 +57,7 @@ double ceph_share_without_host(const struct ceph_state *state, const Atoll__Ceph
     return worst;
 }
 
-/* Without a spare host, the copies must stay on their host. */
+/* Without a spare host, the copies must stay on the OSD's host, so only the space of that host counts. */
 enum atl_code ceph_check_out(const struct ceph_state *state, uint32_t id, struct atl_error *err)
 {
     const Atoll__Ceph__V1__OsdList *osds = ceph_list_osds(state);
@@ -66,12 +66,15 @@ enum atl_code ceph_check_out(const struct ceph_state *state, uint32_t id, struct
         osd = osds->entry[i]->id == id ? osds->entry[i] : osd;
     if (osd == NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL, "osd.%" PRIu32 " does not exist", id);
+
     struct space space = measure(osds, NULL, state->arena);
     if (!has_spare_host(state, &space))
         space = measure(osds, osd->host, state->arena);
+
     const double rest = space.total - (double)osd->total_space;
     if (!osd->in || rest <= 0 || space.used / rest <= CEPH_NEAR_FULL)
         return ATL_OK;
+
     return atl_fail(
         err, ATL_E_STATE, NULL,
         "without %s, the OSDs that take its data would be %.0f %% full; add an OSD first, or give force",
@@ -103,7 +106,10 @@ enum atl_code ceph_check_sound(const struct ceph_state *state, struct atl_error 
     return ATL_OK;
 }
 
-/* Ceph answers from the reports of its placement groups, which count a failed OSD for some more seconds. */
+/*
+ * Adds the OSDs that are down but still "in" to the ids. Ceph answers "ok-to-stop" from the reports of its
+ * placement groups, and these still count a failed OSD for some seconds.
+ */
 static const char *with_down_osds(const struct ceph_state *state, const char *ids)
 {
     struct atl_list all = atl_list_from_text(ids, state->arena);

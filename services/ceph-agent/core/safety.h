@@ -1,4 +1,4 @@
-/* Decides whether a step leaves enough copies and space, where Ceph has no command that tells. */
+/* Decides whether a step leaves enough copies and space, in the cases that Ceph has no command for. */
 #ifndef CEPH_CORE_SAFETY_H
 #define CEPH_CORE_SAFETY_H
 
@@ -8,24 +8,31 @@
 #define CEPH_NEAR_FULL 0.85 /* Ceph's default for its warning */
 
 /*
- * Returns how full the OSDs would be after the recovery from the worst loss of a host. Returns 0 if the
- * others are too few to take the copies of any pool, because then no data moves.
+ * Returns how full the OSDs would be after Ceph has recovered from the loss of a host, in the worst case.
+ * Returns 0 if the other hosts are too few to take the copies of any pool, because then no data moves.
  */
 double ceph_share_without_host(const struct ceph_state *state, const Atoll__Ceph__V1__OsdList *osds,
                                const char **ret_host);
 
-/* Needs CEPH_FOR_OSDS. Errors: ATL_E_ABSENT; ATL_E_STATE the others would become too full. */
+/*
+ * Checks that the OSD can be marked "out". Needs CEPH_FOR_OSDS.
+ * Errors: ATL_E_ABSENT; ATL_E_STATE the other OSDs would become too full.
+ */
 ATL_MUST_CHECK enum atl_code ceph_check_out(const struct ceph_state *state, uint32_t id,
                                             struct atl_error *err);
 /* Says why the copies on an OSD that is out cannot leave it, or returns NULL. Needs CEPH_FOR_OSDS. */
 const char *ceph_why_stuck(const struct ceph_state *state);
 
-/* Needs CEPH_HEALTH. Errors: ATL_E_STATE Ceph has an error, or lacks a daemon or copies. */
+/*
+ * Checks that Ceph is healthy enough for restarts. Needs CEPH_HEALTH.
+ * Errors: ATL_E_STATE Ceph has an error, or lacks a daemon or copies.
+ */
 ATL_MUST_CHECK enum atl_code ceph_check_sound(const struct ceph_state *state, struct atl_error *err);
 
 /*
- * Returns the question for comma-separated ids of one kind, or NULL if the step is always safe. A stop of
- * OSDs needs CEPH_OSD_MAP, because its question includes those that are down.
+ * Returns the command that asks Ceph whether daemons may be stopped or destroyed, or NULL if that is always
+ * safe. `ids` is a comma-separated list of one kind. To stop OSDs it needs CEPH_OSD_MAP, because the command
+ * also names the OSDs that are down.
  */
 Atoll__Ceph__V1__Command *ceph_ask_safety(const struct ceph_state *state, const char *kind, const char *ids,
                                           bool destroys);

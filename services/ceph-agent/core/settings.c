@@ -1,4 +1,4 @@
-/* The flags of the OSDs, and the settings in Ceph's database; see views.h. */
+/* Shows the flags of the OSDs, and the settings in Ceph's database. */
 #include <string.h>
 
 #include "atoll/ceph/v1/cluster.atl.h"

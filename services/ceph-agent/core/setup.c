@@ -21,7 +21,7 @@ struct planner {
     Atoll__Ceph__V1__Plan *plan;
     size_t capacity;
     struct atl_list nodes; /* empty: all */
-    struct atl_list disks; /* those of the request that were not found yet */
+    struct atl_list disks; /* the requested disks that were not found yet */
     const char *network;
     uint32_t size;
 };
@@ -88,6 +88,7 @@ static void plan_network(struct planner *planner)
         PROBLEM(planner, "The nodes have several networks. Name the network for Ceph.");
         return;
     }
+
     if (is_fixed && request->network != NULL && !ceph_network_has(planner->network, request->network))
         PROBLEM(planner, "Ceph already uses the network %s.", planner->network);
     check_network(planner, planner->network, true);
@@ -134,7 +135,10 @@ static void plan_monitor(struct planner *planner, const Atoll__Ceph__V1__Host *h
                    atl_arena_format(planner->arena, "Create a manager on %s.", host->node));
 }
 
-/* A monitor that was begun may be the first one, so it comes before the new ones. */
+/*
+ * Plans the monitors: finished ones, then half-created ones, then new ones. A half-created monitor may be the
+ * cluster's first, so it must come before the new ones.
+ */
 static void plan_monitors(struct planner *planner)
 {
     size_t count = 0;
@@ -168,6 +172,7 @@ static bool is_wanted(struct planner *planner, const char *node, const Atoll__Di
         take_name(planner, node, disk->devpath) || take_name(planner, node, disk->by_id_link);
     if (disk->osdid >= 0)
         return true;
+
     if (is_named && !is_free)
         PROBLEM(planner, "Disk %s of %s is not empty.", disk->devpath, node);
     if (planner->request->disks != NULL)
@@ -176,7 +181,7 @@ static bool is_wanted(struct planner *planner, const char *node, const Atoll__Di
            (disk->type == NULL || strcmp(disk->type, "usb") != 0);
 }
 
-/* Returns the size of the host's OSDs. */
+/* Plans the host's OSDs, and returns their total size in bytes. */
 static uint64_t plan_osds(struct planner *planner, const Atoll__Ceph__V1__Host *host)
 {
     uint64_t bytes = 0;
@@ -196,7 +201,10 @@ static uint64_t plan_osds(struct planner *planner, const Atoll__Ceph__V1__Host *
     return bytes;
 }
 
-/* A host holds at most one copy, so the others limit what a large one can use. */
+/*
+ * Returns how much data fits before Ceph is nearly full. A host holds at most one copy, so the other hosts
+ * limit how much of a large host is usable.
+ */
 static uint64_t usable_bytes(const uint64_t *sizes, size_t count, uint32_t copies)
 {
     uint64_t low = 0;
@@ -222,6 +230,7 @@ static void plan_disks(struct planner *planner)
         sizes[i] = plan_osds(planner, planner->state->hosts[i]);
         hosts += sizes[i] > 0;
     }
+
     for (size_t i = 0; i < planner->disks.count; i++)
         PROBLEM(planner, "There is no disk %s. Give each disk as NODE:DEVICE.", planner->disks.items[i]);
     if (hosts < planner->size)
@@ -243,11 +252,13 @@ static void plan_pool(struct planner *planner, const struct ceph_storages *stora
         if (planner->state->conf != NULL && ceph_use_of(storages->items[i]) == CEPH_USES_POOL &&
             ceph_is_own(planner->state, storages->items[i]))
             return; /* a later run only adds disks */
+
     name = name ?: CEPH_DEFAULT_POOL;
     const Atoll__Storage__V1__Entry *storage =
         ATL_FIND_POINTER(storages->items, storages->count, storage, name);
     if (storage != NULL && !(ceph_is_own(planner->state, storage) && ceph_names_pool(storage, name)))
         PROBLEM(planner, "Another storage is named '%s'. Give the pool another name.", name);
+
     const char *text =
         atl_arena_format(planner->arena, "Create the pool and the storage '%s', with %" PRIu32 " copies.",
                          name, planner->size);
@@ -263,6 +274,7 @@ static void plan_packages(struct planner *planner, const struct atl_list *silent
         (void)add_step(planner, "install", host->node, host->is_complete,
                        atl_arena_format(planner->arena, "Install Ceph on %s.", host->node));
     }
+
     for (size_t i = 0; i < silent->count; i++) {
         atl_list_remove(&unknown, silent->items[i]);
         PROBLEM(planner, "Node %s does not answer.", silent->items[i]);

@@ -7,7 +7,10 @@
 
 #define CEPH_DEFAULT_POOL "ceph"
 
-/* Each host has its address, networks and disks. `silent` lists the nodes that have not answered. */
+/*
+ * Returns the plan. Each host in `state` must have its address, networks and disks. `silent` lists the nodes
+ * that have not answered.
+ */
 Atoll__Ceph__V1__Plan *ceph_plan_setup(const struct ceph_state *state,
                                        const Atoll__Ceph__V1__PlanRequest *request,
                                        const struct ceph_storages *storages, const struct atl_list *silent);

@@ -37,7 +37,7 @@ void ceph_state_ask(unsigned int topics, struct ceph_script *script)
                      {"detail", .text = i == CEPH_HEALTH ? "detail" : NULL});
 }
 
-/* Ceph prints the results of a division by zero as C does. */
+/* Parses a report. Ceph prints a division by zero as nan or inf, which is not JSON, so these become 0. */
 static json_object *parse(char *text)
 {
     static const char *const words[] = {"\":-nan", "\":nan", "\":-inf", "\":inf"};

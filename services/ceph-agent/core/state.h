@@ -28,7 +28,7 @@ enum ceph_topic {
 };
 #define CEPH_TOPIC(name) (1U << CEPH_##name)
 
-/* Begin with {.arena}. The results of all functions that take it live in that arena. */
+/* The Ceph state. Initialize it with {.arena}. All functions that take it allocate their results there. */
 struct ceph_state {
     struct atl_arena *arena;
     const char *conf; /* NULL: Ceph is not set up */
@@ -63,7 +63,10 @@ uint32_t ceph_count_pgs(const struct ceph_state *state, const char *words);
 /* True if the comma-separated list has the word. */
 bool ceph_has_word(const char *list, const char *word);
 bool ceph_has_text(char *const *texts, size_t count, const char *text);
-/* These two return copies. The first gives "" for a missing text, and the second NULL for NULL. */
+/*
+ * ceph_copy() returns a copy of a text member, or "" if it is missing. ceph_json() returns the object as JSON
+ * text, or NULL for NULL.
+ */
 char *ceph_copy(const struct ceph_state *state, json_object *object, const char *key);
 char *ceph_json(const struct ceph_state *state, json_object *object);
 

@@ -1,4 +1,4 @@
-/* The status and the metadata of the whole cluster; see views.h. */
+/* Shows the status and the metadata of the whole cluster. */
 #include <string.h>
 
 #include "core/views.h"
@@ -31,7 +31,7 @@ static json_object *merged(json_object *first, json_object *second)
     return object;
 }
 
-/* The modules of the managers would be 98 % of the answer. */
+/* Removes a manager's list of modules. These lists would be 98 % of the answer. */
 static void drop_modules(json_object *manager)
 {
     if (json_object_is_type(manager, json_type_object))
@@ -55,7 +55,7 @@ void *ceph_view_status(const struct ceph_state *state, const void *input, struct
 
 /* --- metadata --- */
 
-/* Ceph writes all numbers as strings. */
+/* Copies a daemon's metadata, with the memory sizes as numbers. Ceph writes all numbers as strings. */
 static json_object *describe_daemon(json_object *metadata)
 {
     json_object *daemon = merged(metadata, NULL);
@@ -100,9 +100,11 @@ void *ceph_view_metadata(const struct ceph_state *state, const void *input, stru
     for (size_t i = 0; i < state->host_count; i++)
         if (state->hosts[i]->version != NULL)
             put(nodes, state->hosts[i]->node, describe_node(state, state->hosts[i]));
+
     put(answer, "node", nodes);
     if (request->scope != NULL && strcmp(request->scope, "versions") == 0)
         return ceph_answer_json(state, answer);
+
     json_object *osds = json_object_new_array();
     for (size_t i = 0; i < atl_json_length(state->reports[CEPH_OSD_METADATA]); i++)
         (void)json_object_array_add(osds, describe_daemon(atl_json_at(state->reports[CEPH_OSD_METADATA], i)));
@@ -157,6 +159,7 @@ void *ceph_view_overview(const struct ceph_state *state, const void *input, stru
         pb_ceph_overview_set_health(view, has_monitor ? "unreachable" : "absent");
         return view;
     }
+
     view->health = ceph_copy(state, state->reports[CEPH_HEALTH], "status");
     view->manager = atl_json_trimmed(state->reports[CEPH_MGR_MAP], "active_name", state->arena);
     add_figures(state, view);

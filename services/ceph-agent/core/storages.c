@@ -41,7 +41,10 @@ enum ceph_use ceph_use_of(const Atoll__Storage__V1__Entry *storage)
     return atl_storage_kind_has_devices(type->kind) ? CEPH_USES_POOL : CEPH_USES_FILE_SYSTEM;
 }
 
-/* `host` may have a port. Another port than Ceph's usual ones belongs to another cluster on that machine. */
+/*
+ * True if ceph.conf lists this monitor. `host` may have a port. A port other than Ceph's usual ones must be
+ * listed too, because it may belong to another cluster on that machine.
+ */
 static bool is_own_monitor(const struct ceph_state *state, char *host)
 {
     char *colon = strrchr(host, ':');

@@ -11,16 +11,16 @@ struct ceph_storages {
     size_t count;
 };
 
-/* Errors: ATL_E_INVALID; ATL_E_LIMIT. */
+/* Parses storage.cfg. Errors: ATL_E_INVALID; ATL_E_LIMIT. */
 ATL_MUST_CHECK enum atl_code ceph_storages_from_text(const char *text, size_t length, struct atl_arena *arena,
                                                      struct ceph_storages *ret_storages,
                                                      struct atl_error *err);
 
 enum ceph_use { CEPH_USES_NOTHING, CEPH_USES_POOL, CEPH_USES_FILE_SYSTEM };
-/* Tells what the storage uses of some Ceph cluster. */
+/* Tells whether the storage uses a pool or a file system of any Ceph cluster. */
 enum ceph_use ceph_use_of(const Atoll__Storage__V1__Entry *storage);
 
-/* True if the storage lies on Ceph, and has no monhost or one with an address from ceph.conf. */
+/* True if the storage is on the nodes' own Ceph: it has no monhost, or one with an address from ceph.conf. */
 bool ceph_is_own(const struct ceph_state *state, const Atoll__Storage__V1__Entry *storage);
 /* True if the storage has its images or their data in a pool of this name, on any cluster. */
 bool ceph_names_pool(const Atoll__Storage__V1__Entry *storage, const char *pool);

@@ -10,8 +10,10 @@
 #include "atoll/ceph/v1/pool.msg.h"
 #include "core/state.h"
 
-/* `input` is the request of the method. Returns NULL, with ATL_E_ABSENT in *err, if its subject does not
- * exist. */
+/*
+ * Builds the answer of a method from the Ceph state. `input` is the request. Returns NULL, with ATL_E_ABSENT
+ * in *err, if the requested object does not exist.
+ */
 typedef void *ceph_view_fn(const struct ceph_state *state, const void *input, struct atl_error *err);
 
 /* status.c */
@@ -23,7 +25,7 @@ ceph_view_fn ceph_view_status;
 ceph_view_fn ceph_view_metadata;
 #define CEPH_FOR_HEALTH (CEPH_FOR_STATUS | CEPH_TOPIC(OSD_MAP) | CEPH_TOPIC(OSD_TREE) | CEPH_TOPIC(OSD_USAGE))
 ceph_view_fn ceph_view_overview, ceph_view_health; /* the second in health.c */
-/* Takes the object. */
+/* Wraps the object as an answer, and frees it. */
 Atoll__Ceph__V1__Json *ceph_answer_json(const struct ceph_state *state, json_object *object);
 
 /* daemons.c. Without reports, it lists what the nodes and ceph.conf have. */
@@ -31,15 +33,18 @@ Atoll__Ceph__V1__Json *ceph_answer_json(const struct ceph_state *state, json_obj
     (CEPH_TOPIC(MON_MAP) | CEPH_TOPIC(MGR_MAP) | CEPH_TOPIC(FS_MAP) | CEPH_TOPIC(MON_METADATA) |             \
      CEPH_TOPIC(MGR_METADATA) | CEPH_TOPIC(MDS_METADATA))
 ceph_view_fn ceph_view_monitors, ceph_view_managers, ceph_view_servers;
-/* `kind` is mon, mgr or mds. */
+/* Lists the daemons of one kind: mon, mgr or mds. */
 Atoll__Ceph__V1__DaemonList *ceph_list_daemons(const struct ceph_state *state, const char *kind);
-/* Returns NULL if nothing knows the daemon. */
+/* Finds a daemon. Returns NULL if neither Ceph, a node nor ceph.conf has it. */
 const Atoll__Ceph__V1__Daemon *ceph_find_daemon(const struct ceph_state *state, const char *kind,
                                                 const char *name);
 #define CEPH_FOR_INCARNATION                                                                                 \
     (CEPH_TOPIC(STATUS) | CEPH_TOPIC(MON_MAP) | CEPH_TOPIC(MGR_MAP) | CEPH_TOPIC(FS_MAP) |                   \
      CEPH_TOPIC(OSD_MAP))
-/* Returns 0 unless Ceph sees the daemon at work, and another number after each restart. Also for OSDs. */
+/*
+ * Returns a number that changes with each restart of the daemon, or 0 if Ceph does not see it running. `kind`
+ * may also be osd.
+ */
 int64_t ceph_incarnation(const struct ceph_state *state, const char *kind, const char *name);
 
 /* osds.c */
@@ -47,7 +52,7 @@ int64_t ceph_incarnation(const struct ceph_state *state, const char *kind, const
     (CEPH_TOPIC(OSD_MAP) | CEPH_TOPIC(OSD_TREE) | CEPH_TOPIC(OSD_USAGE) | CEPH_TOPIC(OSD_LATENCY) |          \
      CEPH_TOPIC(OSD_METADATA))
 ceph_view_fn ceph_view_tree, ceph_view_osds, ceph_view_osd;
-/* Needs only CEPH_OSD_MAP; the other topics add to the rows. */
+/* Lists the OSDs. Needs only CEPH_OSD_MAP; the other topics fill more fields. */
 Atoll__Ceph__V1__OsdList *ceph_list_osds(const struct ceph_state *state);
 
 /* pools.c */
@@ -55,7 +60,7 @@ Atoll__Ceph__V1__OsdList *ceph_list_osds(const struct ceph_state *state);
     (CEPH_TOPIC(OSD_MAP) | CEPH_TOPIC(POOL_USAGE) | CEPH_TOPIC(RULES) | CEPH_TOPIC(AUTOSCALER))
 ceph_view_fn ceph_view_pools, ceph_view_pool, ceph_view_rules;
 #define CEPH_FOR_SHORTAGE (CEPH_TOPIC(OSD_MAP) | CEPH_TOPIC(OSD_TREE) | CEPH_TOPIC(RULES))
-/* Returns a warning if Ceph has OSDs, but too few places for the parts of the pool's data. Otherwise NULL. */
+/* Returns a warning if Ceph has OSDs, but fewer failure domains than the pool's size. Otherwise NULL. */
 const char *ceph_pool_shortage(const struct ceph_state *state, const char *name);
 #define CEPH_FOR_FILE_SYSTEMS (CEPH_TOPIC(OSD_MAP) | CEPH_TOPIC(FS_MAP))
 ceph_view_fn ceph_view_file_systems;
@@ -64,7 +69,7 @@ ceph_view_fn ceph_view_file_systems;
 ceph_view_fn ceph_view_flags, ceph_view_flag, ceph_view_settings, ceph_view_values, ceph_view_file;
 /* Adds a command for each flag that the request names. */
 void ceph_plan_flags(const Atoll__Ceph__V1__SetFlagsRequest *request, struct ceph_script *script);
-/* Returns the setting for the OSDs from the database, or else from ceph.conf, or 0. */
+/* Returns a size setting of the OSDs in bytes: from Ceph's database, else from ceph.conf, else 0. */
 uint64_t ceph_osd_size(const struct ceph_state *state, const char *name);
 
 #endif

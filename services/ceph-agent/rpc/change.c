@@ -62,7 +62,7 @@ static enum atl_code set_setting(struct atl_oneshot *call, const Atoll__Ceph__V1
                      err);
 }
 
-/* Runs a command if its OSD exists. checks_space: only if the other OSDs can take its data. */
+/* Runs a command if its OSD exists. With checks_space, the other OSDs must also have room for its data. */
 static enum atl_code run_on_osd(struct atl_oneshot *call, uint32_t id, bool checks_space,
                                 Atoll__Ceph__V1__Command *command, struct atl_error *err)
 {

@@ -5,7 +5,9 @@
 #include "core/pool_commands.h"
 #include "rpc/checks.h"
 
-/* The fsid decides, because monhost may have host names. The addresses do only if the storage cannot log in.
+/*
+ * True if the storage is on the nodes' own Ceph. It compares the fsid, because monhost may have host names.
+ * It compares the addresses only if the storage cannot log in.
  */
 static bool lies_on_cluster(const struct ceph_client *ceph, const Atoll__Storage__V1__Entry *storage)
 {
@@ -21,7 +23,7 @@ static bool lies_on_cluster(const struct ceph_client *ceph, const Atoll__Storage
     return ceph_is_own(&ceph->state, storage);
 }
 
-/* Asks storage-agent whether the storage's data may go, and adds the storage to the work. */
+/* Asks storage-agent whether the storage's data may be destroyed, and adds the storage to `work`. */
 static enum atl_code check_storage(const struct ceph_client *ceph, const Atoll__Storage__V1__Entry *storage,
                                    bool is_forced, Atoll__Ceph__V1__Work *work, struct atl_error *err)
 {
@@ -61,7 +63,10 @@ static enum atl_code find_image(struct ceph_client *ceph, const char *pool, cons
     return ATL_OK;
 }
 
-/* Images may belong to a storage that was removed, to another namespace, or to another cluster's guests. */
+/*
+ * Refuses a pool that still has images. They may belong to a removed storage, to another namespace, or to
+ * another cluster's guests.
+ */
 static enum atl_code check_no_images(struct ceph_client *ceph, const char *pool, struct atl_error *err)
 {
     struct atl_error cause = {0};

@@ -8,7 +8,10 @@
 #include "rpc/checks.h"
 #include "tasks/task.h"
 
-/* Only storage-agent knows which disks the guests and the storages use, so the check goes through it. */
+/*
+ * Checks the disks of a new OSD. It asks storage-agent, which alone knows the disks that are in use by guests
+ * and storages.
+ */
 static enum atl_code check_new_osd(struct ceph_client *ceph, const void *input, Atoll__Ceph__V1__Work *work,
                                    struct atl_error *err)
 {
@@ -78,7 +81,10 @@ struct task_method {
     bool precedes_setup;  /* Ceph need not be set up */
 };
 
-/* Returns the start of the parameter's last part, because the id of a task has no room for every name. */
+/*
+ * Makes a task id from a parameter: the part after the last '/', cut at ID_MAX or at the first character that
+ * an id cannot have.
+ */
 static const char *make_task_id(const struct atl_oneshot *call, const void *input, const char *parameter)
 {
     enum { ID_MAX = 60 };

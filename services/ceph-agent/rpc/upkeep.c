@@ -11,8 +11,10 @@ static bool has_osds(const Atoll__Ceph__V1__Host *host)
     return host->n_daemons > 0 && atl_text_begins(host->daemons[host->n_daemons - 1], "osd.");
 }
 
-/* Sets or clears the flag. Ceph counts the time since an OSD went down, so the flag stays until the OSDs are
- * back. */
+/*
+ * Sets or clears noout for this node's OSDs. The flag stays until the OSDs are up again, because Ceph counts
+ * the time since an OSD went down.
+ */
 static enum atl_code keep_noout(struct ceph_client *ceph, const Atoll__Ceph__V1__UpkeepRequest *in,
                                 Atoll__Ceph__V1__UpkeepReply *reply, struct atl_error *err)
 {

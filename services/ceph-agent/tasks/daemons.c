@@ -36,6 +36,7 @@ static enum atl_code provide_keyrings(struct ceph_op *op, const char *node, char
     ATL_TRY(ceph_read_file(op, CEPH_MON_KEYRING, ret_mon_keyring, err));
     if (*ret_mon_keyring != NULL || op->ceph.login.monitors != NULL)
         return ATL_OK;
+
     if (op->ceph.login.keyring == NULL)
         ATL_TRY(make_keyring(op, node, "client.admin", all, &keyring, err));
     if (keyring != NULL)
@@ -70,9 +71,11 @@ static enum atl_code claim_address(struct ceph_op *op, const char *node, const c
     if (report->host == NULL || report->host->version == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "ceph binary not installed on %s; run 'atoll ceph install'",
                         node);
+
     ATL_TRY(ceph_choose_address(report->host, network, claimed ?: *address, op->arena, address, err));
     if (ceph_conf_lists(op->state->conf, *address, op->arena))
         return atl_fail(err, ATL_E_EXISTS, NULL, "another monitor has the address %s", *address);
+
     const bool is_ipv6 = strchr(*address, ':') != NULL;
     const char *conf = ceph_conf_set(op->state->conf, section, "public_addr", *address, op->arena);
     if (op->ceph.login.monitors == NULL) {
@@ -89,6 +92,7 @@ static enum atl_code start_monitor(struct ceph_op *op, const char *node, const c
     const char *host = strchr(address, ':') != NULL ? atl_arena_format(op->arena, "[%s]", address) : address;
     char *keyring = NULL;
     ATL_TRY(provide_keyrings(op, node, &keyring, err));
+
     Atoll__Ceph__V1__Job *job = ceph_new_daemon_job(op, ATL_CEPH_CREATE, "mon", name);
     job->login->mon_keyring = keyring;
     if (is_first)
@@ -99,6 +103,7 @@ static enum atl_code start_monitor(struct ceph_op *op, const char *node, const c
     ATL_TRY(ceph_await_daemon(op, "mon", name, 0, CEPH_START_TIMEOUT, err));
     if (!is_first)
         return ATL_OK;
+
     return CEPH_RUN_COMMAND(op, err, "config set", {"who", .text = "mon"},
                             {"name", .text = "auth_allow_insecure_global_id_reclaim"},
                             {"value", .text = "false"});
@@ -134,7 +139,10 @@ enum atl_code ceph_add_daemon(struct ceph_op *op, const char *node, const char *
     return ceph_await_daemon(op, kind, name, 0, CEPH_START_TIMEOUT, err);
 }
 
-/* One that this node has, but that does not run, may be left from an interrupted task. */
+/*
+ * Refuses a daemon that runs, or that another node has. A stopped one on this node passes, because an
+ * interrupted task may have left it.
+ */
 static enum atl_code check_new(struct ceph_op *op, const char *kind, const char *name, struct atl_error *err)
 {
     const Atoll__Ceph__V1__Host *host = ceph_host_of(op->state, section_of(op, kind, name));
@@ -152,8 +160,10 @@ enum atl_code ceph_create_manager(struct ceph_op *op, struct atl_error *err)
     return ceph_add_daemon(op, op->node, "mgr", name, err);
 }
 
-/* Today's Ceph has the setting for each file system. The line in ceph.conf serves those that are created
- * later. */
+/*
+ * Turns standby replay on. Ceph has this setting for each file system, so all existing ones get it. The line
+ * in ceph.conf applies it to those that are created later.
+ */
 static enum atl_code allow_replay(struct ceph_op *op, const char *name, struct atl_error *err)
 {
     ATL_TRY(set_conf(op, section_of(op, "mds", name), "mds_standby_replay", "true", err));
@@ -172,6 +182,7 @@ enum atl_code ceph_create_server(struct ceph_op *op, struct atl_error *err)
     if (name[0] >= '0' && name[0] <= '9')
         return atl_fail(err, ATL_E_INVALID, "name",
                         "the name of a metadata server cannot begin with a digit");
+
     ATL_TRY(check_new(op, "mds", name, err));
     ATL_TRY(ceph_add_daemon(op, op->node, "mds", name, err));
     if (in->hotstandby)
@@ -179,7 +190,7 @@ enum atl_code ceph_create_server(struct ceph_op *op, struct atl_error *err)
     return in->hotstandby ? allow_replay(op, name, err) : ATL_OK;
 }
 
-/* --- removals. Any node can remove a daemon, because its own may be gone. --- */
+/* --- removals. Any node can remove a daemon, because the daemon's node may be gone. --- */
 
 static enum atl_code find_daemon(struct ceph_op *op, const char *kind, const char *name,
                                  const Atoll__Ceph__V1__Daemon **ret_daemon, struct atl_error *err)
@@ -224,12 +235,14 @@ enum atl_code ceph_destroy_monitor(struct ceph_op *op, struct atl_error *err)
     if (monitor->has_rank && atl_json_length(ceph_state_get(op->state, CEPH_MON_MAP, "mons")) == 1)
         return atl_fail(err, ATL_E_STATE, NULL,
                         "'%s' is the last monitor; 'atoll ceph purge' removes the cluster", name);
+
     const char *address = address_of(op, monitor);
     const char *conf =
         address != NULL ? ceph_conf_list(op->state->conf, address, false, op->arena) : op->state->conf;
     if (op->ceph.login.monitors != NULL && ceph_conf_get(conf, "global", "mon_host", op->arena) == NULL)
         return atl_fail(err, ATL_E_STATE, NULL,
                         "mon_host in ceph.conf lists no other monitor; finish their creation first");
+
     if (monitor->has_rank)
         ATL_TRY(ceph_check_safe(op, "mon", name, true, err));
     ATL_TRY(ceph_write_file(op, ATL_CEPH_CONF, conf, err));
@@ -245,6 +258,7 @@ static enum atl_code destroy_keyed(struct ceph_op *op, const char *kind, const c
     ATL_TRY(find_daemon(op, kind, name, &daemon, err));
     if (daemon == NULL)
         return ATL_OK;
+
     enum atl_code code = ATL_OK;
     if (asks && daemon->fs_name != NULL)
         code = ceph_check_safe(op, kind, name, true, err);

@@ -26,6 +26,7 @@ static enum atl_code check_disks(struct ceph_op *op, const char *node, Atoll__Ce
     ATL_TRY(ceph_run_on_node(op, node, &check, &report, err));
     if (report->host == NULL || report->host->n_disks == 0)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "%s has not described the disk", node);
+
     const Atoll__Disk__V1__Disk *disk = report->host->disks[0];
     const double gib = (double)disk->size / GIB;
     layout->dev = disk->by_id_link ?: disk->devpath;
@@ -71,7 +72,7 @@ enum atl_code ceph_create_osd(struct ceph_op *op, struct atl_error *err)
 enum atl_code ceph_stop_osd(struct ceph_op *op, const char *node, const char *id, struct atl_error *err)
 {
     ATL_TRY(ceph_run_on_node(op, node, ceph_new_daemon_job(op, ATL_CEPH_STOP, "osd", id), NULL, err));
-    /* a cluster without quorum cannot be told */
+    /* Ignore a failure: a cluster without quorum takes no commands. */
     (void)!ceph_run(&op->ceph, CEPH_COMMAND(op->arena, "osd down", {"ids", .words = id}), NULL);
     return ATL_OK;
 }
@@ -88,7 +89,10 @@ static const Atoll__Ceph__V1__Osd *find_osd(const struct ceph_op *op, uint32_t i
     return NULL;
 }
 
-/* Another node may have the folder of an earlier OSD with the same id. Returns NULL if no node has it. */
+/*
+ * Returns the OSD's node, or NULL if no node has it. The host in Ceph's tree comes first, because another
+ * node may have the folder of an earlier OSD with the same id.
+ */
 static const char *node_of(const struct ceph_op *op, const Atoll__Ceph__V1__Osd *osd, const char *id)
 {
     const Atoll__Ceph__V1__Host *host = ceph_host_of(op->state, atl_arena_format(op->arena, "osd.%s", id));
@@ -112,6 +116,7 @@ static enum atl_code check_destroyable(struct ceph_op *op, const Atoll__Ceph__V1
     if (is_forced || strcmp(osd->status, "destroyed") == 0 ||
         ceph_check_safe(op, "osd", id, true, &cause) == ATL_OK)
         return ATL_OK;
+
     const char *stuck = ceph_why_stuck(op->state);
     if (stuck != NULL)
         return atl_fail(err, ATL_E_STATE, NULL,
@@ -121,7 +126,7 @@ static enum atl_code check_destroyable(struct ceph_op *op, const Atoll__Ceph__V1
     return atl_fail(err, cause.code, NULL, "%s", cause.text);
 }
 
-/* The removal reports a node that does not answer. */
+/* Logs the disks that will be wiped. If the node does not answer, the removal itself reports that. */
 static void name_wiped_disks(struct ceph_op *op, const char *node, uint32_t id)
 {
     Atoll__Ceph__V1__Report *report = NULL;
@@ -129,6 +134,7 @@ static void name_wiped_disks(struct ceph_op *op, const char *node, uint32_t id)
             ATL_OK ||
         report->host == NULL)
         return;
+
     for (size_t i = 0; i < report->host->n_disks; i++) {
         const Atoll__Disk__V1__Disk *disk = report->host->disks[i];
         for (size_t k = 0; k < disk->n_osdid_list; k++)
@@ -144,16 +150,19 @@ enum atl_code ceph_destroy_osd(struct ceph_op *op, struct atl_error *err)
     const char *id = ceph_number(in->osdid, op->arena);
     ATL_TRY(ceph_lock(op, err));
     ATL_TRY(ceph_read_state(&op->ceph, CEPH_FOR_OSDS, err));
+
     const Atoll__Ceph__V1__Osd *osd = find_osd(op, in->osdid);
     const char *node = node_of(op, osd, id);
     if (osd == NULL && node == NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL, "osd.%s does not exist", id);
+
     if (osd != NULL)
         ATL_TRY(check_destroyable(op, osd, id, in->force, err));
     if (osd != NULL)
         ATL_TRY(CEPH_RUN_COMMAND(op, err, "osd purge-actual", {"id", .json = id}, CEPH_SURE));
     if (node == NULL)
         return ATL_OK;
+
     Atoll__Ceph__V1__Job *job = ceph_new_daemon_job(op, ATL_CEPH_DESTROY_OSD, "osd", id);
     pb_ceph_job_set_wipes(job, in->cleanup);
     atl_task_log(op->task, "removing osd.%s from %s", id, node);
@@ -162,9 +171,12 @@ enum atl_code ceph_destroy_osd(struct ceph_op *op, struct atl_error *err)
     return ceph_clean_up_node(op, node, job, err);
 }
 
-/* --- replacements. The OSD keeps its id and its place, so only its own data moves. --- */
+/* --- replacements. The OSD keeps its id and its CRUSH position, so only its own data moves. --- */
 
-/* Without its volumes, only the keys in the monitors hint at an OSD's encryption. */
+/*
+ * Fails if the old OSD may have been encrypted, so that the user must decide. Its volumes are gone, and the
+ * only hint is whether the monitors have dm-crypt keys.
+ */
 static enum atl_code require_known_encryption(struct ceph_op *op, const char *id, struct atl_error *err)
 {
     const Atoll__Ceph__V1__Answer *keys = NULL;
@@ -182,6 +194,7 @@ static enum atl_code inherit_layout(struct ceph_op *op, const char *node, const 
     Atoll__Ceph__V1__Report *report = NULL;
     ATL_TRY(
         ceph_run_on_node(op, node, ceph_new_daemon_job(op, ATL_CEPH_DESCRIBE_OSD, "osd", id), &report, err));
+
     for (size_t i = 0; i < report->n_volumes; i++) {
         const Atoll__Ceph__V1__Volume *volume = report->volumes[i];
         if (!layout->has_encrypted)
@@ -212,6 +225,7 @@ static bool is_available(struct ceph_op *op, const struct ceph_goal *goal, struc
                        "without a manager, Ceph cannot tell whether other OSDs have all data");
         return false;
     }
+
     (void)atl_fail(err, ATL_E_STATE, NULL,
                    "%" PRIu32 " placement groups are not available, so the disk of osd.%s may have "
                    "their only copy; start the other OSDs first",
@@ -219,7 +233,7 @@ static bool is_available(struct ceph_op *op, const struct ceph_goal *goal, struc
     return blocked == 0;
 }
 
-/* The old disk is given up only when all data is available without it. */
+/* Stops the old OSD and marks it as destroyed, but only when all data is available without it. */
 static enum atl_code retire(struct ceph_op *op, const char *node, const Atoll__Ceph__V1__Osd *osd,
                             const char *id, struct atl_error *err)
 {
@@ -257,6 +271,7 @@ static enum atl_code refill(struct ceph_op *op, const char *id, uint64_t bytes, 
     ceph_unlock(op);
     if (code != ATL_OK)
         return code;
+
     atl_task_log(op->task, "Ceph copies the data to the new disk; it goes on if this task is stopped");
     atl_task_pause(op->task, 2 * CEPH_REPORT_DELAY);
     ATL_TRY(ceph_await(
@@ -273,6 +288,7 @@ enum atl_code ceph_replace_osd(struct ceph_op *op, struct atl_error *err)
     uint64_t bytes = 0;
     ATL_TRY(ceph_lock(op, err));
     ATL_TRY(ceph_read_state(&op->ceph, CEPH_FOR_OSDS, err));
+
     const Atoll__Ceph__V1__Osd *osd = find_osd(op, in->osdid);
     const char *node = node_of(op, osd, id);
     if (osd == NULL)
@@ -280,6 +296,7 @@ enum atl_code ceph_replace_osd(struct ceph_op *op, struct atl_error *err)
     if (node != NULL && strcmp(node, op->node) != 0)
         return atl_fail(err, ATL_E_INVALID, "node", "osd.%s is on node %s; its new disk must be there too",
                         id, node);
+
     Atoll__Ceph__V1__Job *job = ceph_new_daemon_job(op, ATL_CEPH_CREATE_OSD, NULL, id);
     Atoll__Ceph__V1__Job *removal = ceph_new_daemon_job(op, ATL_CEPH_DESTROY_OSD, "osd", id);
     job->layout = in->layout;

@@ -20,6 +20,7 @@ static enum atl_code add_storage(struct ceph_op *op, const char *name, const cha
     pb_storage_create_request_set_storage(&request, name);
     pb_storage_create_request_set_type(&request, type);
     request.config = settings;
+
     const enum atl_code code =
         ceph_run_on_node(op, op->node, ceph_new_daemon_job(op, ATL_CEPH_SYNC, NULL, NULL), NULL, &cause);
     if (code != ATL_OK || atl_task_call_at(op->task, &call, op->arena, &output, &cause) != ATL_OK)
@@ -68,6 +69,7 @@ static enum atl_code add_pool_storage(struct ceph_op *op, const Atoll__Ceph__V1_
     ATL_TRY(ceph_run_command(op, command, err));
     ATL_TRY(ceph_ask(&op->ceph, command, &answer, err));
     settings.keyring = answer->output;
+
     const struct ceph_pool_names names = ceph_name_pools(in, op->arena);
     settings.pool = names.metadata;
     settings.data_pool = in->erasure_coding != NULL ? names.data : NULL;
@@ -113,7 +115,10 @@ enum atl_code ceph_add_pool(struct ceph_op *op, const Atoll__Ceph__V1__CreatePoo
     return add_pool_storage(op, in, err);
 }
 
-/* Without the lock, the clean-up after a failure could delete the pool that another task has just created. */
+/*
+ * Holds the lock. Otherwise the clean-up after a failure could delete a pool that another task has just
+ * created.
+ */
 enum atl_code ceph_create_pool(struct ceph_op *op, struct atl_error *err)
 {
     const Atoll__Ceph__V1__CreatePoolRequest *in = op->input;
@@ -147,6 +152,7 @@ enum atl_code ceph_destroy_pool(struct ceph_op *op, struct atl_error *err)
     ATL_TRY(ceph_run_commands(op, &script, err));
     if (in->remove_storages)
         return remove_storages(op, err);
+
     for (size_t i = 0; i < op->work->n_storages; i++)
         atl_task_log(op->task, "storage '%s' has no pool now; remove it with 'atoll storage delete %s'",
                      op->work->storages[i], op->work->storages[i]);
@@ -168,7 +174,9 @@ static const Atoll__Ceph__V1__FileSystem *find_file_system(const struct ceph_op 
     return ATL_FIND_POINTER(all->entry, all->n_entry, name, name);
 }
 
-/* A NULL fs_name matches each server. */
+/*
+ * True if a metadata server of the file system is in one of the states. A NULL fs_name matches every server.
+ */
 static bool has_server(const struct ceph_op *op, const char *states, const char *fs_name)
 {
     const Atoll__Ceph__V1__DaemonList *servers = ceph_list_daemons(op->state, "mds");
@@ -200,6 +208,7 @@ static enum atl_code plan_file_system(struct ceph_op *op, const char *name, uint
     if (!has_server(op, "up:standby", NULL))
         return atl_fail(err, ATL_E_STATE, NULL,
                         "no metadata server is free for a file system; run 'atoll ceph mds create'");
+
     for (size_t i = 0; i < ATL_COUNT(pools); i++) {
         Atoll__Ceph__V1__CreatePoolRequest pool = pb_ceph_create_pool_request();
         pool.name = pools[i];
@@ -211,6 +220,7 @@ static enum atl_code plan_file_system(struct ceph_op *op, const char *name, uint
         ATL_TRY(ceph_plan_pool(op->state, &pool, false, script, err));
         ceph_plan_pool_undo(op->state, &pool, undo);
     }
+
     CEPH_ADD(script, "fs new", {"fs_name", .text = name}, {"metadata", .text = pools[1]},
              {"data", .text = pools[0]});
     for (size_t i = 0; i < sections.count; i++)
@@ -238,17 +248,19 @@ enum atl_code ceph_create_file_system(struct ceph_op *op, struct atl_error *err)
         op, &(const struct ceph_goal){CEPH_TOPIC(FS_MAP), is_served, CEPH_START_TIMEOUT, .name = name}, err));
     if (!in->add_storage)
         return ATL_OK;
+
     pb_storage_config_set_fs_name(&settings, name);
     pb_storage_config_set_content(&settings, "backup,iso,vztmpl");
     enum atl_code code = add_storage(op, name, "cephfs", &settings, err);
     if (code == ATL_OK)
         return code;
+
     atl_task_log(op->task, "the kernel cannot mount it, so the storage uses FUSE");
     pb_storage_config_set_fuse(&settings, true);
     return add_storage(op, name, "cephfs", &settings, err);
 }
 
-/* A mount of a file system that is gone would block even df. */
+/* Unmounts the storages on all nodes. A mount of a removed file system would block even df. */
 static void unmount_storages(struct ceph_op *op)
 {
     for (size_t i = 0; i < op->work->n_storages; i++)
@@ -278,12 +290,14 @@ enum atl_code ceph_destroy_file_system(struct ceph_op *op, struct atl_error *err
                         "a metadata server is active for '%s', so clients may still use its files; give "
                         "force to remove it",
                         in->name);
+
     CEPH_ADD(&script, "fs fail", {"fs_name", .text = in->name}, CEPH_SURE);
     CEPH_ADD(&script, "fs rm", {"fs_name", .text = in->name}, CEPH_SURE);
     for (size_t i = 0; in->remove_pools && i <= found->n_data_pools; i++)
         ATL_TRY(ceph_plan_pool_removal(op->state,
                                        i < found->n_data_pools ? found->data_pools[i] : found->metadata_pool,
                                        true, &script, err));
+
     ATL_TRY(remove_storages(op, err));
     code = ceph_run_commands(op, &script, err);
     unmount_storages(op);

@@ -26,7 +26,7 @@ struct daemons {
     size_t capacity;
 };
 
-/* `service` is "ceph", "ceph.target", a kind, "osd.target" or one daemon. */
+/* True if `service` selects the daemon. It is "ceph", "ceph.target", a kind, "osd.target" or one daemon. */
 static bool matches(const char *service, const char *id)
 {
     if (service == NULL || atl_text_begins(service, "ceph"))
@@ -60,7 +60,10 @@ static enum atl_code list_local(struct ceph_op *op, const char *service, struct 
 
 /* --- the daemons of one node --- */
 
-/* Nothing can get worse in a cluster without quorum, and a restart may be the cure. */
+/*
+ * Asks Ceph whether the daemons may stop. If Ceph does not answer, it only warns: nothing can get worse in a
+ * cluster without quorum, and a restart may be the cure.
+ */
 static enum atl_code check_stoppable(struct ceph_op *op, const struct daemons *daemons, struct atl_error *err)
 {
     struct atl_error cause = {0};
@@ -68,6 +71,7 @@ static enum atl_code check_stoppable(struct ceph_op *op, const struct daemons *d
         atl_task_warn(op->task, "cannot ask Ceph whether this is safe: %s", cause.text);
         return ATL_OK;
     }
+
     for (size_t k = 0; k < ATL_COUNT(kinds); k++) {
         struct atl_list names = {0};
         for (size_t i = 0; i < daemons->count; i++)
@@ -91,6 +95,7 @@ static enum atl_code switch_daemons(struct ceph_op *op, enum atl_ceph_action act
         ATL_TRY(ceph_lock(op, err));
     if (asks)
         ATL_TRY(check_stoppable(op, &daemons, err));
+
     for (size_t i = 0; i < daemons.count; i++) {
         const struct daemon *daemon = &daemons.items[action == ATL_CEPH_STOP ? daemons.count - 1 - i : i];
         atl_task_log(op->task, "%s %s", atl_ceph_action_to_text(action), daemon->id);
@@ -100,6 +105,7 @@ static enum atl_code switch_daemons(struct ceph_op *op, enum atl_ceph_action act
             ATL_TRY(ceph_run_on_node(op, op->node,
                                      ceph_new_daemon_job(op, action, daemon->kind, daemon->name), NULL, err));
     }
+
     if (asks) /* the next task must not get an answer from old reports */
         atl_task_pause(op->task, CEPH_REPORT_DELAY);
     return ATL_OK;
@@ -186,6 +192,7 @@ static enum atl_code restart_one(struct ceph_op *op, const struct roll *roll, co
         code = set_noout(op, daemon, true, err);
     if (code != ATL_OK)
         return code;
+
     code = ceph_run_on_node(op, daemon->host->node,
                             ceph_new_daemon_job(op, ATL_CEPH_RESTART, daemon->kind, daemon->name), NULL, err);
     if (code == ATL_OK)
@@ -195,6 +202,7 @@ static enum atl_code restart_one(struct ceph_op *op, const struct roll *roll, co
                       daemon->id, daemon->id);
     if (code != ATL_OK || !is_osd)
         return code;
+
     atl_task_pause(op->task, CEPH_REPORT_DELAY);
     goal.is_reached = has_caught_up;
     return ceph_await(op, &goal, err);
@@ -225,6 +233,7 @@ static enum atl_code run_roll(struct ceph_op *op, struct roll *roll, struct atl_
     if (!roll->is_forced)
         ATL_TRY(ceph_check_sound(op->state, err));
     choose_daemons(op, roll);
+
     enum atl_code code = ATL_OK;
     for (size_t i = 0; i < roll->daemons.count; i++) {
         const struct daemon *daemon = &roll->daemons.items[i];
@@ -248,7 +257,7 @@ enum atl_code ceph_restart_all(struct ceph_op *op, struct atl_error *err)
                         .is_forced = in->force,
                         .only_outdated = in->only_outdated,
                         .sets_noout = true};
-    for (size_t i = 0; i < op->state->host_count; i++) { /* a record may be a minute older than an update */
+    for (size_t i = 0; i < op->state->host_count; i++) { /* a record can lag an update by a minute */
         Atoll__Ceph__V1__Report *report = NULL;
         if (ceph_run_on_node(op, op->state->hosts[i]->node,
                              ceph_new_daemon_job(op, ATL_CEPH_INSPECT, NULL, NULL), &report,
@@ -256,6 +265,7 @@ enum atl_code ceph_restart_all(struct ceph_op *op, struct atl_error *err)
             report->host != NULL && report->host->node != NULL)
             op->state->hosts[i] = report->host;
     }
+
     for (size_t k = 0; k < ATL_COUNT(kinds); k++)
         for (size_t i = 0; i < op->state->host_count; i++)
             add_daemons(op, op->state->hosts[i], kinds[k], in->service_type, &roll.daemons);

@@ -61,7 +61,10 @@ static enum atl_code await_osds(struct setup_op *setup, struct atl_error *err)
     return ceph_await_osds(setup->op, ids, err);
 }
 
-/* An interrupted run may have left an OSD that looks complete on its disk, but has never started. */
+/*
+ * Waits for the OSDs that have never started. An interrupted run may have left one that looks complete on its
+ * disk.
+ */
 static enum atl_code await_left_osds(struct ceph_op *op, struct atl_error *err)
 {
     struct atl_list ids = {0};
@@ -71,6 +74,7 @@ static enum atl_code await_left_osds(struct ceph_op *op, struct atl_error *err)
     for (size_t i = 0; (osd = atl_json_at(ceph_state_get(op->state, CEPH_OSD_MAP, "osds"), i)) != NULL; i++)
         if (atl_json_number(osd, "up_from") == 0)
             atl_list_add(&ids, ceph_number((uint32_t)atl_json_number(osd, "osd"), op->arena), op->arena);
+
     for (size_t i = 0; i < ids.count; i++) {
         const char *id = ids.items[i];
         const char *remedy = atl_arena_format(op->arena,
@@ -85,13 +89,17 @@ static enum atl_code await_left_osds(struct ceph_op *op, struct atl_error *err)
     return ATL_OK;
 }
 
-/* With pg_num_min, the autoscaler does not shrink the empty pool only to grow it again. */
+/*
+ * Creates the pool and its storage. It sets pg_num_min, so that the autoscaler does not shrink the empty pool
+ * only to grow it again.
+ */
 static enum atl_code add_pool(struct setup_op *setup, char *name, struct atl_error *err)
 {
     struct ceph_op *op = setup->op;
     Atoll__Ceph__V1__CreatePoolRequest request = pb_ceph_create_pool_request();
     ATL_TRY(await_osds(setup, err));
     ATL_TRY(ceph_read_state(&op->ceph, CEPH_TOPIC(OSD_MAP), err));
+
     const uint32_t pgs =
         ceph_choose_pgs(atl_json_length(ceph_state_get(op->state, CEPH_OSD_MAP, "osds")), setup->size);
     request.name = name;
@@ -104,7 +112,10 @@ static enum atl_code add_pool(struct setup_op *setup, char *name, struct atl_err
     return ceph_add_pool(op, &request, true, err);
 }
 
-/* The worker of an interrupted run may have finished this step since the plan was made. */
+/*
+ * Runs one step of the plan. A monitor or OSD that already exists is no error: the worker of an interrupted
+ * run may have finished it since the plan was made.
+ */
 static enum atl_code take_step(struct setup_op *setup, const Atoll__Ceph__V1__Step *step,
                                struct atl_error *err)
 {
@@ -145,11 +156,13 @@ enum atl_code ceph_setup(struct ceph_op *op, struct atl_error *err)
         atl_task_log(op->task, "%s: %s", plan->steps[i]->done ? "done" : "plan", plan->steps[i]->text);
     for (size_t i = 0; i < plan->n_warnings; i++)
         atl_task_log(op->task, "note: %s", plan->warnings[i]);
+
     enum atl_code code = ceph_lock(op, err);
     for (size_t i = 0; code == ATL_OK && i < plan->n_steps; i++) {
         atl_task_progress(op->task, (double)i / (double)plan->n_steps, "%s", plan->steps[i]->text);
         code = plan->steps[i]->done ? ATL_OK : take_step(&setup, plan->steps[i], err);
     }
+
     if (code == ATL_OK)
         code = await_osds(&setup, err);
     if (code == ATL_OK)
@@ -157,6 +170,7 @@ enum atl_code ceph_setup(struct ceph_op *op, struct atl_error *err)
     for (size_t i = 0; code == ATL_OK && i < op->state->host_count; i++)
         code = ceph_run_on_node(op, op->state->hosts[i]->node,
                                 ceph_new_daemon_job(op, ATL_CEPH_SYNC, NULL, NULL), NULL, err);
+
     const struct ceph_goal goal = {CEPH_TOPIC(STATUS) | CEPH_TOPIC(OSD_MAP), is_ready,
                                    .timeout = CEPH_START_TIMEOUT};
     return code != ATL_OK ? code : ceph_await(op, &goal, err);
@@ -171,6 +185,7 @@ static enum atl_code inspect_empty(struct ceph_op *op, Atoll__Ceph__V1__Host **h
                              &report, err));
     if (report->host == NULL || report->host->node == NULL)
         return ATL_OK;
+
     *host = report->host;
     for (size_t i = 0; i < (*host)->n_daemons; i++)
         if (atl_text_begins((*host)->daemons[i], "osd."))
@@ -202,6 +217,7 @@ enum atl_code ceph_purge(struct ceph_op *op, struct atl_error *err)
     if (ceph_read_state(&op->ceph, CEPH_TOPIC(OSD_MAP), NULL) == ATL_OK &&
         atl_json_length(ceph_state_get(state, CEPH_OSD_MAP, "osds")) > 0)
         return atl_fail(err, ATL_E_STATE, NULL, "Ceph still has OSDs; destroy them first");
+
     for (size_t i = 0; i < state->host_count; i++)
         ATL_TRY(remove_daemons(op, state->hosts[i], err));
     for (size_t i = 0; i < ATL_COUNT(files); i++)

@@ -10,7 +10,7 @@
 
 enum { LOCK_TTL_MS = 60000, COMMAND_TRIES = 4 };
 #define LOCK_TIMEOUT (30 * ATL_MINUTE)
-#define ACT_TIMEOUT  (2 * ATL_HOUR) /* an installation may take one */
+#define ACT_TIMEOUT  (2 * ATL_HOUR) /* an installation may take an hour */
 #define POLL_PERIOD  (500 * ATL_MS)
 
 static enum atl_code fail_stopped(struct atl_error *err)
@@ -110,7 +110,7 @@ static void on_acted(const struct atl_reply *reply, void *user)
         act->report = atl_repack(reply->output, &atl_msg_ceph_v1_Report, act->op->arena);
 }
 
-/* The lock must be renewed while the node works. */
+/* Sends the job to a node and waits for the answer. It renews the lock while the node works. */
 static enum atl_code call_node(struct act_op *act, const char *node, const Atoll__Ceph__V1__Job *job)
 {
     struct ceph_op *op = act->op;
@@ -118,6 +118,7 @@ static enum atl_code call_node(struct act_op *act, const char *node, const Atoll
                                              .node = strcmp(node, op->node) != 0 ? node : NULL,
                                              .task = atl_task_upid(op->task)};
     *act = (struct act_op){.op = op};
+
     struct atl_call *call =
         atl_bus_call(op->bus, &atl_rpc_ceph_v1_CephNode_Act, &job->base, &options, on_acted, act);
     while (!act->is_done) {
@@ -134,7 +135,10 @@ static enum atl_code call_node(struct act_op *act, const char *node, const Atoll
     return act->error.code;
 }
 
-/* The connection of a new task takes a moment, and the worker makes one change at a time. */
+/*
+ * True if the job can be sent again: a new task may not be connected yet, or the worker, which makes one
+ * change at a time, was busy.
+ */
 static bool may_retry(const struct act_op *act, const struct atl_wait *connection)
 {
     if (act->error.code == ATL_E_UNAVAILABLE)
@@ -152,6 +156,7 @@ enum atl_code ceph_run_on_node(struct ceph_op *op, const char *node, Atoll__Ceph
     while (call_node(&act, node, job) != ATL_OK)
         if (!may_retry(&act, &connection) || !atl_wait_pause(&wait))
             return atl_fail_from(err, &act.error, "%s: %s", node, act.error.text);
+
     if (act.report->warning != NULL)
         atl_task_warn(op->task, "%s: %s", node, act.report->warning);
     if (ret_report != NULL)
