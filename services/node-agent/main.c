@@ -30,7 +30,10 @@ static const struct atl_oneshot_service services[] = {
     ATL_ONESHOT_SERVICE(notification_v1_Outbox),
 };
 
-/* A change of the user clears the signal, so it is set afterwards. */
+/*
+ * Becomes nobody, or exits. It sets the parent-death signal afterwards, because a change of the user clears
+ * it.
+ */
 static void drop_privileges(void)
 {
     const pid_t parent = getppid();
@@ -40,7 +43,10 @@ static void drop_privileges(void)
     _exit(1);
 }
 
-/* Runs the parts that talk to other machines. LeakSanitizer cannot check such a process at its exit. */
+/*
+ * Runs a transfer to another machine and exits, if the arguments ask for that. It uses _exit(), because
+ * LeakSanitizer cannot check a process that has changed its user.
+ */
 static void run_exposed_part(int argc, char **argv)
 {
     if (argc == 2 && strcmp(argv[1], "--transfer") == 0) {

@@ -16,6 +16,7 @@ enum atl_code node_read_account(struct atl_oneshot *call, const char *name, stru
         return atl_fail(err, ATL_E_ABSENT, "name",
                         "there is no ACME account '%s'; 'atoll certificate account create' creates one",
                         name);
+
     enum atl_code code = atl_json_decode(&atl_msg_certificate_v1_Account, ret_file->bytes, ret_file->size,
                                          call->arena, &message, NULL);
     Atoll__Certificate__V1__Account *account = (void *)message;
@@ -49,6 +50,7 @@ static enum atl_code list_accounts(struct atl_oneshot *call, const Atoll__Certif
     struct atl_file *files = NULL;
     size_t count = 0;
     ATL_TRY(atl_oneshot_list(call, FOLDER, &files, &count, err));
+
     Atoll__Certificate__V1__AccountList *list = pb_certificate_account_list_new(call->arena);
     for (size_t i = 0; i < count; i++) {
         Atoll__Certificate__V1__AccountRow *row = pb_certificate_account_row_new(call->arena);
@@ -77,6 +79,7 @@ static enum atl_code open_directory(struct atl_oneshot *call, const char *url, s
     Atoll__Certificate__V1__Account *account = pb_certificate_account_new(call->arena);
     account->directory = atl_arena_strdup(call->arena, url ?: NODE_LETS_ENCRYPT);
     ATL_TRY(node_acme_open(call, account, ret_acme, err));
+
     ATL_JSON_AT_EXIT json_object *directory =
         atl_json_parse(ret_acme->directory, strlen(ret_acme->directory));
     json_object *object = atl_json_get(directory, "meta");
@@ -182,6 +185,7 @@ static enum atl_code register_account(struct atl_oneshot *call,
                         meta->terms_of_service);
     if (meta->external_account_required && in->eab_kid == NULL)
         return atl_fail(err, ATL_E_INVALID, "eab-kid", "the authority requires eab-kid and eab-hmac-key");
+
     const char *url = node_json_text(call, acme.directory, "newAccount");
     acme.account->jwk = node_create_jwk(call->arena);
     acme.account->tos = in->tos_url;
@@ -189,6 +193,7 @@ static enum atl_code register_account(struct atl_oneshot *call,
         in->eab_kid != NULL && url != NULL ? bind_account(call, in, url, acme.account->jwk) : "";
     if (binding == NULL)
         return atl_fail(err, ATL_E_INVALID, "eab-hmac-key", "the key must be at least 32 bytes in base64");
+
     const char *payload =
         atl_json_format(call->arena, "{%s,'termsOfServiceAgreed':%s%s%s}", format_contact(call, in->contact),
                         atl_json_bool(in->tos_url != NULL),
@@ -254,6 +259,7 @@ static enum atl_code deactivate(struct atl_oneshot *call, const Atoll__Certifica
         code = post_to_account(call, account, "{\"status\":\"deactivated\"}", &response, err);
     if (code != ATL_OK && (!in->force || file.size == 0))
         return code;
+
     if (code != ATL_OK)
         atl_oneshot_warn(call, err->text);
     return atl_oneshot_write(call, &file, NULL, err);

@@ -13,7 +13,7 @@
 struct node_acme {
     struct atl_oneshot *call;
     Atoll__Certificate__V1__Account *account; /* without a location, requests carry the public key */
-    const char *directory;                    /* its JSON */
+    const char *directory;                    /* the JSON of the server's directory */
     const char *proxy;
     const char *nonce;
 };
@@ -22,12 +22,16 @@ struct node_acme {
 ATL_MUST_CHECK enum atl_code node_acme_open(struct atl_oneshot *call,
                                             Atoll__Certificate__V1__Account *account,
                                             struct node_acme *ret_acme, struct atl_error *err);
-/* Sends a signed request; the payload "" only reads. url may be NULL. Errors: ATL_E_UNAVAILABLE; ATL_E_STATE
- * with the server's words. */
+/*
+ * Sends a signed request. The payload "" only reads the resource, and a NULL url fails.
+ * Errors: ATL_E_UNAVAILABLE; ATL_E_STATE, with the server's message.
+ */
 ATL_MUST_CHECK enum atl_code node_acme_post(struct node_acme *acme, const char *url, const char *payload,
                                             struct node_response *ret_response, struct atl_error *err);
-/* Reads an order or authorization until it has the wanted status. Errors: ATL_E_STATE it is invalid;
- * ATL_E_DEADLINE. */
+/*
+ * Polls an ACME order or authorization until it has the wanted status.
+ * Errors: ATL_E_STATE it has become invalid; ATL_E_DEADLINE.
+ */
 ATL_MUST_CHECK enum atl_code node_acme_wait(struct node_acme *acme, const char *url, const char *status,
                                             char **ret_body, struct atl_error *err);
 /* Returns a string member of a JSON object, or NULL. */
@@ -35,12 +39,12 @@ char *node_json_text(struct atl_oneshot *call, const char *json, const char *key
 
 /* --- accounts.c, plugins.c --- */
 
-/* Errors: ATL_E_ABSENT. */
+/* Reads an ACME account from the tree. Errors: ATL_E_ABSENT; ATL_E_STATE its file is damaged. */
 ATL_MUST_CHECK enum atl_code node_read_account(struct atl_oneshot *call, const char *name,
                                                struct atl_file *ret_file,
                                                Atoll__Certificate__V1__Account **ret_account,
                                                struct atl_error *err);
-/* Errors: ATL_E_STATE this node cannot use it. */
+/* Reads and checks an ACME plugin. Errors: ATL_E_STATE this node cannot use it. */
 ATL_MUST_CHECK enum atl_code node_read_plugin(struct atl_oneshot *call, const char *id,
                                               const Atoll__Certificate__V1__Plugin **ret_plugin,
                                               struct atl_error *err);

@@ -21,6 +21,7 @@ static enum atl_code open_authority(struct atl_oneshot *call, struct node_pair *
                                         atl_arena_strdup(call->arena, key.bytes)};
     if (certificate.size > 0)
         return ATL_OK;
+
     *ret_authority = node_create_authority(call->arena);
     atl_oneshot_put(&txn, &certificate, ret_authority->chain);
     atl_oneshot_put(&txn, &key, ret_authority->key);
@@ -32,6 +33,7 @@ static void add_addresses(struct atl_oneshot *call, struct atl_list *names)
     struct ifaddrs *all = NULL;
     if (getifaddrs(&all) != 0)
         return;
+
     for (const struct ifaddrs *one = all; one != NULL; one = one->ifa_next) {
         char text[NI_MAXHOST];
         if (one->ifa_addr != NULL &&
@@ -66,16 +68,19 @@ enum atl_code node_renew_own(struct atl_oneshot *call, struct atl_error *err)
     struct node_pair pair;
     struct atl_list names = {0};
     ATL_TRY(atl_oneshot_read(call, NODE_AUTHORITY, &authority, err));
+
     const Atoll__Certificate__V1__Certificate *own = node_read_spare(call, authority.bytes);
     if (own == NULL)
         own = node_read_active(call, authority.bytes);
     if (own == NULL || strcmp(own->origin, "own-ca") != 0 ||
         !node_is_renewal_due(own->notbefore, own->notafter, atl_clock_wall_seconds()))
         return ATL_OK;
+
     const Atoll__Certificate__V1__Certificate *issuer =
         node_describe_certificate(authority.bytes, call->arena);
     if (issuer == NULL || issuer->notafter <= own->notafter)
         return ATL_OK; /* a new one would not last longer */
+
     for (size_t i = 0; i < own->n_san; i++)
         atl_list_add(&names, own->san[i], call->arena);
     return node_issue_own(call, names, &pair, err);

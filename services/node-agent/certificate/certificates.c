@@ -10,12 +10,14 @@ static enum atl_code list_certificates(struct atl_oneshot *call,
     (void)in;
     struct atl_file file;
     ATL_TRY(atl_oneshot_read(call, NODE_AUTHORITY, &file, err));
+
     Atoll__Certificate__V1__Certificate *authority = node_describe_certificate(file.bytes, call->arena);
     if (authority != NULL) {
         authority->filename = atl_arena_strdup(call->arena, NODE_AUTHORITY);
         authority->origin = atl_arena_strdup(call->arena, "self-signed");
         pb_certificate_certificate_set_active(authority, false);
     }
+
     Atoll__Certificate__V1__Certificate *const rows[] = {authority, node_read_spare(call, file.bytes),
                                                          node_read_active(call, file.bytes)};
     Atoll__Certificate__V1__CertificateList *list = pb_certificate_certificate_list_new(call->arena);
@@ -45,12 +47,14 @@ static enum atl_code upload(struct atl_oneshot *call, const Atoll__Certificate__
     else if (strstr(pair.chain, "PRIVATE KEY-----") != NULL)
         pair.key = pair.chain;
     ATL_TRY(node_check_pair(&pair, call->arena, err));
+
     Atoll__Certificate__V1__Certificate *row = node_describe_certificate(pair.chain, call->arena);
     if (row == NULL || row->notafter <= atl_clock_wall_seconds())
         return atl_fail(err, ATL_E_INVALID, "certificates", "the certificate has expired");
     if (!in->force && node_read_spare(call, "") != NULL)
         return atl_fail(err, ATL_E_EXISTS, "force",
                         "the node already has an uploaded or ordered certificate; set force to replace it");
+
     ATL_TRY(node_install_custom(call, &pair, "uploaded", err));
     row = node_read_active(call, "");
     call->output = row != NULL ? &row->base : NULL;
@@ -73,6 +77,7 @@ static enum atl_code issue(struct atl_oneshot *call, const Atoll__Certificate__V
     struct node_pair pair;
     ATL_TRY(node_lock_certificates(call, &lock, err));
     ATL_TRY(node_issue_own(call, atl_list_from_text(in->names, call->arena), &pair, err));
+
     Atoll__Certificate__V1__Certificate *row = node_describe_certificate(pair.chain, call->arena);
     row->filename = atl_arena_strdup(call->arena, "pve-ssl.pem");
     row->origin = atl_arena_strdup(call->arena, "own-ca");

@@ -23,6 +23,7 @@ enum atl_code node_change_record(struct atl_oneshot *call,
     struct atl_list secrets = {0};
     char *update = NULL;
     ATL_TRY(node_parse_variables(plugin->data, call->arena, &variables, err));
+
     const char **env = atl_arena_array(call->arena, const char *, variables.count + 1);
     for (size_t i = 0; i < variables.count; i++) {
         env[i] = variables.items[i];
@@ -30,6 +31,7 @@ enum atl_code node_change_record(struct atl_oneshot *call,
         if (strlen(secret) >= SECRET_MIN_LENGTH)
             atl_list_add(&secrets, secret, call->arena);
     }
+
     const char *const script[] = {
         "bash",
         "-c",
@@ -57,6 +59,7 @@ enum atl_code node_change_record(struct atl_oneshot *call,
         options.input = update;
         options.input_size = strlen(update);
     }
+
     ATL_BUF_AT_EXIT struct atl_buf errors = {0};
     enum atl_code code = atl_process_run(&options, NULL, &errors, &why);
     if (code == ATL_OK)
@@ -64,6 +67,7 @@ enum atl_code node_change_record(struct atl_oneshot *call,
     if (options.argv == nsupdate && !atl_search_path_has("nsupdate"))
         return atl_fail(err, ATL_E_STATE, NULL,
                         "this node has no nsupdate; install the package bind9-dnsutils");
+
     const char *cause = node_mask_secrets(errors.length > 0 ? errors.data : why.text, &secrets, call->arena);
     return atl_fail(err, ATL_E_STATE, NULL, "the DNS API %s cannot %s %s: %.*s", plugin->api,
                     adds ? "add" : "delete", record, (int)strcspn(cause, "\n"), cause);

@@ -21,7 +21,10 @@ enum atl_code node_lock_certificates(struct atl_oneshot *call, int *ret_fd, stru
     return node_lock(call, "certificate", 5 * ATL_SECOND, ret_fd, err);
 }
 
-/* The gateway owns the folder, so a file there may be anything. */
+/*
+ * Reads a file in the gateway's folder, or returns "". The gateway owns the folder, so the file may be
+ * anything, even a FIFO. The read therefore has a size limit and does not block.
+ */
 static char *read_served(struct atl_oneshot *call, const char *name, int flags)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
@@ -53,6 +56,7 @@ Atoll__Certificate__V1__Certificate *node_read_active(struct atl_oneshot *call, 
         describe_own(call, read_served(call, "cert.pem", 0), authority);
     if (row == NULL)
         return NULL;
+
     row->active = true;
     const char *line = strstr(node_read_optional(call, node_state_path(call, ORIGINS)), row->fingerprint);
     if (line != NULL) {
@@ -138,7 +142,11 @@ enum atl_code node_install_custom(struct atl_oneshot *call, const struct node_pa
     ATL_TRY(node_read_pair(call, &old, err));
     if (!serves_custom(call))
         ATL_TRY(write_joined(call, SPARE, &old, err));
-    /* The old line stays, so that the origin is known whichever certificate an interruption leaves. */
+
+    /*
+     * Record the new origin and keep the old lines. After an interruption, either certificate may be active,
+     * and its origin must be known.
+     */
     const char *path = node_state_path(call, ORIGINS);
     const char *fingerprint = node_describe_certificate(pair->chain, call->arena)->fingerprint;
     ATL_TRY(node_write_file(path,

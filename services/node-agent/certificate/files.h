@@ -1,7 +1,7 @@
 /*
- * The certificates of this node. The gateway serves cert.pem and key.pem in its folder. While those are
- * uploaded or ordered, the node's own pair waits in the state of atoll-node-agent. Hold the lock for every
- * change.
+ * The certificates of this node. The gateway serves cert.pem and key.pem in its folder. While it serves an
+ * uploaded or ACME certificate, the node's own pair is kept in the state folder of atoll-node-agent. Hold the
+ * lock for every change.
  */
 #ifndef NODE_CERTIFICATE_FILES_H
 #define NODE_CERTIFICATE_FILES_H
@@ -17,10 +17,10 @@ ATL_MUST_CHECK enum atl_code node_lock_certificates(struct atl_oneshot *call, in
 Atoll__Certificate__V1__Certificate *node_read_active(struct atl_oneshot *call, const char *authority);
 /* Describes the node's own certificate while another is in use, or returns NULL. */
 Atoll__Certificate__V1__Certificate *node_read_spare(struct atl_oneshot *call, const char *authority);
-/* Errors: ATL_E_STATE another program manages the gateway's files. */
+/* Reads the certificate and key that the gateway serves. Errors: ATL_E_STATE another program manages them. */
 ATL_MUST_CHECK enum atl_code node_read_pair(struct atl_oneshot *call, struct node_pair *ret_pair,
                                             struct atl_error *err);
-/* origin: "uploaded" or "acme". */
+/* Lets the gateway serve this pair, and keeps the node's own as a spare. origin: "uploaded" or "acme". */
 ATL_MUST_CHECK enum atl_code node_install_custom(struct atl_oneshot *call, const struct node_pair *pair,
                                                  const char *origin, struct atl_error *err);
 /* Replaces the node's own pair, whether or not it is in use. */
@@ -30,9 +30,9 @@ ATL_MUST_CHECK enum atl_code node_restore_own(struct atl_oneshot *call, struct a
 /* Completes an installation that was interrupted between the two files. */
 ATL_MUST_CHECK enum atl_code node_finish_installation(struct atl_oneshot *call, struct atl_error *err);
 
-/* authority.c: issues the node's own certificate again if the cluster's authority signed it and it is due. */
+/* authority.c: renews the node's own certificate if it is due and the cluster's authority has signed it. */
 ATL_MUST_CHECK enum atl_code node_renew_own(struct atl_oneshot *call, struct atl_error *err);
-/* Signs and installs the node's own certificate. names: further ones. */
+/* Signs and installs the node's own certificate. `names` are added to the node's names and addresses. */
 ATL_MUST_CHECK enum atl_code node_issue_own(struct atl_oneshot *call, struct atl_list names,
                                             struct node_pair *ret_pair, struct atl_error *err);
 

@@ -53,7 +53,7 @@ enum atl_code node_start_responder(struct node_responder *responder, struct atl_
     return atl_process_start(responder->loop, &options, on_end, responder, &responder->process, err);
 }
 
-/* It waits, because the next name needs the port. */
+/* Kills the responder and waits for its end, because the next domain needs the port. */
 void node_stop_responder(struct node_responder *responder)
 {
     if (responder->process != NULL) {

@@ -1,4 +1,7 @@
-/* Keys and signatures with cjose. It brings jansson, so this file must not include json-c. */
+/*
+ * Keys and signatures with cjose. cjose includes jansson, which clashes with json-c, so this file must not
+ * include json-c.
+ */
 #include "certificate/jws.h"
 
 #include <cjose/cjose.h>
@@ -9,7 +12,7 @@
 
 #include "pure/json_write.h"
 
-/* Takes the key, which may be NULL. */
+/* Returns the key as JSON, and releases it. A NULL key gives NULL. */
 static char *export_key(cjose_jwk_t *key, bool with_secret, struct atl_arena *arena)
 {
     if (key == NULL)
@@ -31,13 +34,14 @@ char *node_public_jwk(const char *jwk, struct atl_arena *arena)
     return export_key(cjose_jwk_import(jwk, strlen(jwk), NULL), false, arena);
 }
 
-/* RFC 7638: the hash covers the sorted members of the public key. */
+/* Hashes the sorted members of the public key, as RFC 7638 requires. */
 char *node_thumbprint(const char *jwk, struct atl_arena *arena)
 {
     const char *public_jwk = node_public_jwk(jwk, arena);
     json_auto_t *key = public_jwk != NULL ? json_loads(public_jwk, 0, NULL) : NULL;
     if (key == NULL)
         return NULL;
+
     (void)json_object_del(key, "kid");
     ATL_FREE_AT_EXIT char *text = json_dumps(key, JSON_COMPACT | JSON_SORT_KEYS);
     ATL_FREE_AT_EXIT char *encoded = NULL;

@@ -39,6 +39,7 @@ static enum atl_code plan_order(struct atl_oneshot *call, struct order *order, s
     ATL_TRY(node_read_pair(call, &served, err));
     ATL_TRY(read_own_account(call, &config, &order->account, err));
     ATL_TRY(node_list_domains(config, call->arena, order->domains, &order->count, err));
+
     for (size_t i = 0; i < order->count; i++) {
         ATL_TRY(node_read_plugin(call, order->domains[i].plugin, &order->plugins[i], err));
         if (order->domains[i].name[0] == '*' && strcmp(order->plugins[i]->type, "dns") != 0)
@@ -70,6 +71,7 @@ static enum atl_code prove_by_dns(struct order *order, size_t index, const char 
     ATL_TRY(node_change_record(call, plugin, true, record, value, err));
     atl_task_log(call->task, "added the record %s; waiting %" PRId64 " s for the name servers", record,
                  delay_s);
+
     enum atl_code code = atl_wait_sleep(delay_s * ATL_SECOND, atl_task_cancel(call->task))
                              ? ask_for_check(order, url, challenge, err)
                              : atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
@@ -84,6 +86,7 @@ static enum atl_code authorize(struct order *order, const char *url, struct atl_
     struct atl_oneshot *call = order->acme.call;
     struct node_response response;
     ATL_TRY(node_acme_post(&order->acme, url, "", &response, err));
+
     const struct node_authorization found = node_parse_authorization(response.body, call->arena);
     size_t index = 0;
     while (index < order->count && strcmp(order->domains[index].name, found.name) != 0)
@@ -93,16 +96,19 @@ static enum atl_code authorize(struct order *order, const char *url, struct atl_
                         found.name);
     if (strcmp(found.status, "valid") == 0)
         return ATL_OK;
+
     bool uses_dns = strcmp(order->plugins[index]->type, "dns") == 0;
     const struct node_challenge *challenge = uses_dns ? &found.dns : &found.http;
     if (challenge->url == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "the ACME server does not offer %s for %s",
                         uses_dns ? "dns-01" : "http-01", found.name);
+
     atl_task_log(call->task, "proving %s with %s", found.name, uses_dns ? "dns-01" : "http-01");
     const char *proof = atl_arena_format(call->arena, "%s.%s", challenge->token,
                                          node_thumbprint(order->account->jwk, call->arena));
     if (uses_dns)
         return prove_by_dns(order, index, url, challenge->url, proof, err);
+
     ATL_CLEANUP(node_stop_responder)
     struct node_responder responder = {
         .path = atl_arena_format(call->arena, "/.well-known/acme-challenge/%s", challenge->token),
@@ -121,6 +127,7 @@ static enum atl_code place_order(struct order *order, const char **ret_url, stru
     ATL_TRY(node_acme_post(&order->acme, node_json_text(call, order->acme.directory, "newOrder"),
                            atl_json_format(call->arena, "{'identifiers':[%s]}", names.data), &response, err));
     *ret_url = node_find_header(call, &response, "Location");
+
     ATL_JSON_AT_EXIT json_object *answer = atl_json_parse(response.body, strlen(response.body));
     json_object *item = NULL;
     for (size_t i = 0; i < order->count && (item = atl_json_item(answer, "authorizations", i)) != NULL; i++) {
@@ -144,6 +151,7 @@ static enum atl_code fetch_certificate(struct order *order, const char *url, str
     ATL_TRY(node_acme_wait(&order->acme, url, "ready", &body, err));
     atl_task_progress(call->task, (double)order->count / (double)(order->count + 1),
                       "waiting for the certificate");
+
     const char *payload = atl_json_format(call->arena, "{'csr':'%s'}",
                                           node_create_request(&names, call->arena, &ret_pair->key));
     ATL_TRY(node_acme_post(&order->acme, node_json_text(call, body, "finalize"), payload, &response, err));
@@ -226,6 +234,7 @@ static enum atl_code revoke_certificate(struct atl_oneshot *call,
     ATL_TRY(read_ordered(call, &active, err));
     ATL_TRY(read_own_account(call, &config, &account, err));
     ATL_TRY(node_acme_open(call, account, &acme, err));
+
     enum atl_code code = node_acme_post(&acme, node_json_text(call, acme.directory, "revokeCert"),
                                         atl_json_format(call->arena, "{'certificate':'%s'}",
                                                         node_encode_certificate(active->pem, call->arena)),
@@ -244,6 +253,7 @@ static enum atl_code check_certificates(struct atl_oneshot *call, const Atoll__N
     call->skips_task = true;
     if (node_lock_certificates(call, &lock, NULL) != ATL_OK)
         return ATL_OK; /* an order is running */
+
     ATL_TRY(node_finish_installation(call, err));
     call->skips_task = read_ordered(call, &active, NULL) != ATL_OK ||
                        !node_is_renewal_due(active->notbefore, active->notafter, atl_clock_wall_seconds()) ||

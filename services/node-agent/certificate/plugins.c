@@ -28,9 +28,11 @@ static enum atl_code check_plugin(struct atl_oneshot *call, const Atoll__Certifi
                    : atl_fail(err, ATL_E_INVALID, "api", "only a plugin of the type dns has api and data");
     if (settings->api == NULL)
         return atl_fail(err, ATL_E_INVALID, "api", "a plugin of the type dns needs an api");
+
     ATL_TRY(node_parse_variables(settings->data, call->arena, &variables, err));
     if (strcmp(settings->api, "nsupdate") == 0)
         return node_write_update(&variables, true, "", "", call->arena, &update, err);
+
     const char *script = atl_arena_format(call->arena, NODE_DNS_SCRIPTS "/dns_%s.sh", settings->api);
     if (access(script, F_OK) != 0)
         atl_oneshot_warn(call,

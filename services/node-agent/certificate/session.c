@@ -22,6 +22,7 @@ static enum atl_code send_request(struct node_acme *acme, const char *url, const
     if (url == NULL)
         return atl_fail(err, ATL_E_STATE, NULL,
                         "the ACME server does not name the address for the next step");
+
     const struct node_request request = {
         .method = body != NULL ? "POST" : "GET",
         .url = url,
@@ -44,6 +45,7 @@ enum atl_code node_acme_open(struct atl_oneshot *call, Atoll__Certificate__V1__A
     if (response.status >= HTTP_ERRORS || node_json_text(call, response.body, "newNonce") == NULL)
         return atl_fail(err, ATL_E_UNAVAILABLE, "directory",
                         "the address is not an ACME directory (status %ld)", response.status);
+
     acme.directory = response.body;
     *ret_acme = acme;
     return ATL_OK;
@@ -60,6 +62,7 @@ static enum atl_code post_once(struct node_acme *acme, const char *url, const ch
     if (acme->nonce == NULL || url == NULL)
         return atl_fail(err, ATL_E_STATE, NULL,
                         "the ACME server gave no nonce or no address for the next step");
+
     const char *signer =
         account->location != NULL
             ? atl_json_format(call->arena, "'kid':'%s'", account->location)

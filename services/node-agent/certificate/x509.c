@@ -31,7 +31,7 @@ static void free_key(EVP_PKEY **key)
 #define X509_AT_EXIT ATL_CLEANUP(free_certificate)
 #define KEY_AT_EXIT  ATL_CLEANUP(free_key)
 
-static char no_passphrase[] = ""; /* or OpenSSL asks for one */
+static char no_passphrase[] = ""; /* without it, OpenSSL prompts for one */
 
 static X509 *read_certificate(const char *text)
 {
@@ -108,6 +108,7 @@ Atoll__Certificate__V1__Certificate *node_describe_certificate(const char *chain
     char *fingerprint = atl_arena_alloc(arena, ATL_CERT_FINGERPRINT_SIZE);
     if (key == NULL || !atl_cert_fingerprint(certificate, fingerprint))
         return NULL;
+
     Atoll__Certificate__V1__Certificate *row = pb_certificate_certificate_new(arena);
     row->fingerprint = fingerprint;
     row->subject = write_name(X509_get_subject_name(certificate), arena);
@@ -128,7 +129,9 @@ bool node_is_signed_by(const char *chain, const char *issuer)
     return certificate != NULL && signer != NULL && X509_verify(certificate, X509_get0_pubkey(signer)) == 1;
 }
 
-/* TLS refuses a weak signature on any certificate but a root. */
+/*
+ * True if TLS would refuse the certificate's key or signature as too weak. A root's signature does not count.
+ */
 static bool is_weak(X509 *certificate)
 {
     int bits = 0;
@@ -151,6 +154,7 @@ enum atl_code node_check_pair(struct node_pair *pair, struct atl_arena *arena, s
         return atl_fail(
             err, ATL_E_INVALID, "key",
             "the key does not belong to the first certificate; the chain must begin with the node's");
+
     size_t number = 0;
     for (const char *at = pair->chain; (at = strstr(at, "-----BEGIN CERTIFICATE-----")) != NULL; at++) {
         X509_AT_EXIT X509 *one = read_certificate(at);
@@ -175,6 +179,7 @@ static X509_EXTENSION *make_names(const struct atl_list *names)
             a2i_GENERAL_NAME(NULL, NULL, NULL, is_address ? GEN_IPADD : GEN_DNS, names->items[i], 0);
         atl_assert(name != NULL && sk_GENERAL_NAME_push(list, name) > 0);
     }
+
     X509_EXTENSION *extension = X509V3_EXT_i2d(NID_subject_alt_name, 0, list);
     GENERAL_NAMES_free(list);
     return extension;
@@ -186,7 +191,7 @@ static void take_extension(X509 *certificate, X509_EXTENSION *extension)
     X509_EXTENSION_free(extension);
 }
 
-/* issuer NULL: an authority that signs itself. */
+/* Returns a new certificate that is not signed yet. With a NULL issuer, it is for a self-signed authority. */
 static X509 *begin_certificate(const char *name, EVP_PKEY *key, X509 *issuer)
 {
     X509 *certificate = X509_new();
@@ -212,6 +217,7 @@ static X509 *begin_certificate(const char *name, EVP_PKEY *key, X509 *issuer)
     take_extension(certificate, X509V3_EXT_conf_nid(NULL, &context, NID_subject_key_identifier, "hash"));
     if (issuer == NULL)
         return certificate;
+
     take_extension(certificate,
                    X509V3_EXT_conf_nid(NULL, &context, NID_authority_key_identifier, "keyid,issuer"));
     take_extension(certificate, X509V3_EXT_conf_nid(NULL, &context, NID_ext_key_usage, "serverAuth"));
@@ -239,6 +245,7 @@ enum atl_code node_issue_certificate(const struct node_pair *authority, const ch
         return atl_fail(err, ATL_E_STATE, NULL,
                         "pve-root-ca.pem and priv/pve-root-ca.key in the tree do not fit together; delete "
                         "both for a new authority");
+
     KEY_AT_EXIT EVP_PKEY *key = EVP_EC_gen("P-256");
     X509_AT_EXIT X509 *certificate = begin_certificate(name, key, issuer);
     take_extension(certificate, make_names(names));
@@ -276,6 +283,7 @@ char *node_create_request(const struct atl_list *names, struct atl_arena *arena,
     atl_assert(key != NULL && request != NULL && sk_X509_EXTENSION_push(extensions, make_names(names)) > 0);
     atl_assert(X509_REQ_add_extensions(request, extensions) == 1 && X509_REQ_set_pubkey(request, key) == 1 &&
                X509_REQ_sign(request, key, EVP_sha256()) > 0);
+
     int size = i2d_X509_REQ(request, &der);
     sk_X509_EXTENSION_pop_free(extensions, X509_EXTENSION_free);
     X509_REQ_free(request);

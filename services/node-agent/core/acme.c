@@ -26,16 +26,19 @@ enum atl_code node_list_domains(const Atoll__Node__V1__NodeConfig *config, struc
     size_t count = 0;
     if (plain.count + config->n_acmedomain > NODE_DOMAINS_MAX)
         return atl_fail(err, ATL_E_STATE, NULL, "a certificate can have at most %d names", NODE_DOMAINS_MAX);
+
     for (size_t i = 0; i < config->n_acmedomain; i++) {
         const Atoll__Node__V1__AcmeDomain *one = config->acmedomain[i]->value;
         if (one != NULL && one->domain != NULL)
             domains[count++] = (struct node_domain){one->domain, one->plugin ?: "standalone", one->alias};
     }
+
     for (size_t i = 0; i < plain.count; i++)
         domains[count++] = (struct node_domain){plain.items[i], "standalone", NULL};
     if (count == 0)
         return atl_fail(err, ATL_E_STATE, NULL,
                         "the node has no names for ACME; set acmedomain0 with 'atoll node set'");
+
     for (size_t i = 0; i < count; i++) {
         domains[i].name = atl_text_lower(atl_arena_strdup(arena, domains[i].name));
         for (size_t k = 0; k < i; k++)
@@ -60,6 +63,7 @@ enum atl_code node_parse_variables(const char *data, struct atl_arena *arena, st
     const char *text = node_decode_text(data ?: "", arena);
     if (text == NULL || atl_lines_init(&lines, text, strlen(text), arena, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, "data", "the value is not text in base64");
+
     for (char *line; (line = atl_lines_next(&lines)) != NULL;) {
         line = atl_text_trim(line);
         if (line[0] == '\0' || line[0] == '#')
@@ -99,6 +103,7 @@ enum atl_code node_write_update(const struct atl_list *variables, bool adds, con
     if (find_variable(variables, "NSUPDATE_KEY")[0] != '\0' || (key[0] == '\0') != (secret[0] == '\0'))
         return atl_fail(err, ATL_E_INVALID, "data",
                         "give the key of nsupdate as NSUPDATE_KEY_NAME and NSUPDATE_KEY_SECRET");
+
     atl_buf_printf(&text, "server %s %s\n", server, find_variable(variables, "NSUPDATE_SERVER_PORT"));
     if (zone[0] != '\0')
         atl_buf_printf(&text, "zone %s\n", zone);

@@ -7,7 +7,10 @@
 #include "pure/acl.h"
 #include "pure/error.h"
 
-/* Renews after two thirds of the lifetime, because authorities shorten it. */
+/*
+ * True after two thirds of the lifetime. A fixed number of days would not do, because authorities keep
+ * shortening lifetimes.
+ */
 bool node_is_renewal_due(int64_t not_before, int64_t not_after, int64_t now);
 
 struct node_domain {
@@ -25,7 +28,10 @@ ATL_MUST_CHECK enum atl_code node_list_domains(const Atoll__Node__V1__NodeConfig
 /* Returns the name of the TXT record for dns-01. */
 char *node_name_record(const struct node_domain *domain, struct atl_arena *arena);
 
-/* Reads the `data` of a plugin as KEY=value. data may be NULL. Errors: ATL_E_INVALID, without the values. */
+/*
+ * Parses the `data` of a plugin into KEY=value items. `data` may be NULL.
+ * Errors: ATL_E_INVALID; the message shows no values.
+ */
 ATL_MUST_CHECK enum atl_code node_parse_variables(const char *data, struct atl_arena *arena,
                                                   struct atl_list *ret_variables, struct atl_error *err);
 /* Returns the input of nsupdate(1) that adds or deletes the record. Errors: ATL_E_INVALID. */
@@ -33,8 +39,10 @@ ATL_MUST_CHECK enum atl_code node_write_update(const struct atl_list *variables,
                                                const char *record, const char *value, struct atl_arena *arena,
                                                char **ret_text, struct atl_error *err);
 
-/* Returns the detail of a problem document with those of its subproblems, or NULL. The document may be inside
- * an order. */
+/*
+ * Returns the details of an ACME problem document and its subproblems, or NULL. `body` may also be an ACME
+ * order that contains the document.
+ */
 char *node_describe_problem(const char *body, struct atl_arena *arena);
 
 struct node_challenge {
@@ -47,7 +55,7 @@ struct node_authorization {
     struct node_challenge http;
     struct node_challenge dns;
 };
-/* Leaves out a challenge whose token is not base64url. */
+/* Parses an ACME authorization. It leaves out a challenge whose token is not base64url. */
 struct node_authorization node_parse_authorization(const char *body, struct atl_arena *arena);
 
 #endif

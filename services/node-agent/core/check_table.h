@@ -7,12 +7,12 @@
 
 #include "pure/base.h"
 
-/* In the texts, {node} is this node, {limit} is `warn_at`, and {1} to {4} are the words of a finding. */
+/* In the texts, {node} is this node, {limit} is `warn_at`, and {1} to {4} are the `words` of a finding. */
 struct node_check {
     const char *kind; /* the id of its warnings begins with it */
     int64_t warn_at;
     int64_t error_at;
-    bool must_last; /* it often passes by itself, so it counts only after ten minutes */
+    bool must_last; /* it often clears by itself, so it counts only after ten minutes */
     const char *text;
     const char *remedy;
     const char *other_remedy; /* for a second cause */
@@ -78,7 +78,10 @@ static const struct node_check node_quorum_at_risk = {
     .other_remedy = "Bring the missing nodes or the witness back before you restart another node.",
 };
 
-/* Only the alert rules use it. The nodes do not, because a job may have a slower schedule. */
+/*
+ * Only the alert rules use this check. The nodes do not, because a replication job may have a slower
+ * schedule.
+ */
 static const struct node_check node_replica_old = {
     .kind = "replication", .warn_at = 2, /* hours */
 };

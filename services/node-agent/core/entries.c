@@ -79,6 +79,7 @@ void node_format_entries(struct atl_objects *entries, struct atl_arena *arena, c
         copy_secrets((void *)atl_objects_add(&secrets, entry->type, entry->name)->message, entry);
         copy_secrets(entry, &empty);
     }
+
     entries->count = kept;
     *ret_text = atl_arena_strdup(arena, atl_objects_list_writes(entries, NULL).items[0].bytes);
     *ret_private_text = atl_arena_strdup(arena, atl_objects_list_writes(&secrets, NULL).items[0].bytes);
@@ -110,6 +111,7 @@ enum atl_code node_check_entry(const struct atl_objects *entries, const Atoll__N
     bool matches = false;
     sample.title = sample.severity = atl_arena_strdup(arena, "info");
     ATL_TRY(check_required(entry, err));
+
     for (size_t i = 0; i < entry->n_target; i++) {
         const Atoll__Notification__V1__Entry *target = atl_objects_get(entries, entry->target[i]);
         if (target == NULL || strcmp(target->type, "matcher") == 0)
@@ -124,7 +126,10 @@ static bool differs(const char *given, const char *stored)
     return given != NULL && (stored == NULL || strcmp(given, stored) != 0);
 }
 
-/* Gives each secret without a value the stored one. Sets *keeps if it does. */
+/*
+ * Fills in the stored value for each secret that the request names without a value. Sets *keeps if it fills
+ * one.
+ */
 static enum atl_code fill_secrets(const Atoll__Notification__V1__Entry *entry,
                                   Atoll__Notification__V1__Entry *changed, struct atl_arena *arena,
                                   bool *keeps, struct atl_error *err)
@@ -134,6 +139,7 @@ static enum atl_code fill_secrets(const Atoll__Notification__V1__Entry *entry,
     ATL_TRY(node_parse_pairs(changed->secret, changed->n_secret, "secret", arena, &given, err));
     if (node_parse_pairs(entry->secret, entry->n_secret, "secret", arena, &stored, NULL) != ATL_OK)
         return ATL_OK;
+
     for (size_t i = 0; i < given.count; i++)
         for (size_t k = 0; k < stored.count; k++) {
             if (given.items[i].value != NULL || strcmp(given.items[i].name, stored.items[k].name) != 0)
@@ -144,7 +150,7 @@ static enum atl_code fill_secrets(const Atoll__Notification__V1__Entry *entry,
     return ATL_OK;
 }
 
-/* Checks a new or changed entry, and marks a target whose address a delegate has given. */
+/* Checks a new or changed entry. Marks a target as restricted if an unprivileged user has set its address. */
 static enum atl_code check_change(struct atl_objects *entries, struct atl_change *change,
                                   struct atl_error *err)
 {
@@ -167,7 +173,7 @@ static enum atl_code check_change(struct atl_objects *entries, struct atl_change
 
     const bool gives_address = given->server != NULL || given->url != NULL;
     entry->origin = NULL;
-    if (!is_privileged || gives_address) /* another change does not approve the address of a delegate */
+    if (!is_privileged || gives_address) /* only a new address can lift the restriction */
         entry->has_restricted = entry->restricted =
             !is_privileged && (entry->server != NULL || entry->url != NULL);
     return node_check_entry(entries, entry, entries->arena, err);
@@ -224,6 +230,7 @@ void node_mask_passwords(Atoll__Notification__V1__Entry *entry, struct atl_arena
         entry->n_header = 0;
         return;
     }
+
     for (size_t i = 0; i < headers.count; i++)
         if (is_login_header(headers.items[i].name))
             entry->header[i] = atl_arena_format(arena, "name=%s,value=%s", headers.items[i].name, mask);

@@ -24,14 +24,17 @@ static enum atl_code check_line(char *line, uint32_t number, const char *node, e
     for (const char *at = line; *at != '\0'; at++)
         if (iscntrl((unsigned char)*at) && *at != '\t')
             return atl_fail(err, ATL_E_INVALID, "data", "line %u has a control character", number);
+
     line[strcspn(line, "#")] = '\0';
     char *rest = NULL;
     char *address = strtok_r(line, " \t", &rest); /* the resolver knows no other blanks */
     if (address == NULL)
         return ATL_OK;
+
     address[strcspn(address, "%")] = '\0';
     if (!atl_ip_is_valid(address))
         return atl_fail(err, ATL_E_INVALID, "data", "line %u: '%.60s' is not an IP address", number, address);
+
     enum reach own =
         atl_text_begins(address, "127.") || strcmp(address, "::1") == 0 ? REACH_LOOPBACK : REACH_NETWORK;
     size_t count = 0;
@@ -64,6 +67,7 @@ enum atl_code node_check_hosts(const char *text, const char *old_text, const cha
     enum reach reach = REACH_NONE;
     if (atl_lines_init(&lines, text, strlen(text), arena, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, "data", "the value is not text");
+
     for (char *line; (line = atl_lines_next(&lines)) != NULL;) {
         atl_buf_printf(&out, "%s\n", line);
         ATL_TRY(check_line(line, lines.number, node, &reach, err));
@@ -83,9 +87,11 @@ char *node_edit_resolver(const char *old_text, const char *search, const char *s
     char *rest = atl_arena_strdup(arena, servers);
     for (const char *server; (server = atl_text_item(&rest, "")) != NULL;)
         atl_buf_printf(&out, "nameserver %s\n", server);
+
     struct atl_lines lines;
     if (atl_lines_init(&lines, old_text, strlen(old_text), arena, NULL) != ATL_OK)
         return atl_arena_strdup(arena, out.data);
+
     for (const char *line; (line = atl_lines_next(&lines)) != NULL;) {
         rest = atl_arena_strdup(arena, line);
         const char *key = atl_text_item(&rest, "");
@@ -100,6 +106,7 @@ static bool parse_mac(const char *text, uint8_t ret_bytes[MAC_BYTES])
 {
     if (strlen(text) != MAC_LENGTH)
         return false;
+
     for (size_t i = 0; i < MAC_BYTES; i++) {
         int high = atl_hex_value(text[3 * i]);
         int low = atl_hex_value(text[3 * i + 1]);
@@ -133,6 +140,7 @@ static size_t measure_public_part(const char *line)
         size_t end = found != NULL ? (size_t)(found - line) + strcspn(found, " \t:=") : length;
         length = end < length ? end : length;
     }
+
     const char *scheme = strstr(line, "://");
     if (scheme != NULL && strchr(scheme, '@') != NULL && (size_t)(scheme - line) < length)
         return (size_t)(scheme - line);
@@ -145,6 +153,7 @@ char *node_remove_secrets(const char *text, struct atl_arena *arena)
     struct atl_lines lines;
     if (atl_lines_init(&lines, text, strlen(text), arena, NULL) != ATL_OK)
         return atl_arena_strdup(arena, "");
+
     for (const char *line; (line = atl_lines_next(&lines)) != NULL;) {
         size_t length = measure_public_part(line);
         if (line[atl_text_blanks(line)] != '#')

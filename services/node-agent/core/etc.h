@@ -6,8 +6,9 @@
 #include "pure/error.h"
 
 /*
- * Checks a new /etc/hosts, and returns it with plain line ends. The node must keep its name, and an address
- * other than loopback if the old text had one. Errors: ATL_E_INVALID for "data", with the line.
+ * Checks a new /etc/hosts, and returns it with Unix line ends. If the old text resolves the node's name, the
+ * new one must too, and not only to loopback if the old text had another address.
+ * Errors: ATL_E_INVALID for "data", with the line number.
  */
 ATL_MUST_CHECK enum atl_code node_check_hosts(const char *text, const char *old_text, const char *node,
                                               struct atl_arena *arena, char **ret_text,
@@ -19,7 +20,7 @@ char *node_edit_resolver(const char *old_text, const char *search, const char *s
                          struct atl_arena *arena);
 
 enum { NODE_WAKE_BYTES = 102 };
-/* Returns false if the text is no MAC address. */
+/* Builds a wake-on-LAN packet. Returns false if `mac` is not a MAC address. */
 bool node_build_wake_packet(const char *mac, uint8_t ret_packet[NODE_WAKE_BYTES]);
 
 /* Removes comments, credentials in URLs, and the rest of each line after a word such as "password". */

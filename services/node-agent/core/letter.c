@@ -18,8 +18,10 @@ bool node_is_mail_address(const char *text)
            text[strspn(text, allowed)] == '\0';
 }
 
-/* Any text that is not plain becomes encoded words (RFC 2047). specials: further characters that are not
- * plain. */
+/*
+ * Appends text to a mail header. It uses encoded words (RFC 2047) unless the text is short, plain ASCII.
+ * `specials` lists more characters that need the encoding.
+ */
 static void add_words(struct atl_buf *out, const char *text, const char *specials, const char *line_end,
                       struct atl_arena *arena)
 {
@@ -36,6 +38,7 @@ static void add_words(struct atl_buf *out, const char *text, const char *special
         atl_buf_text(out, clean);
         return;
     }
+
     for (size_t at = 0, length = 0; at < size; at += length) {
         for (length = 0; length < WORD_MAX_BYTES && at + length < size;) {
             size_t step = atl_utf8_step(clean + at + length, size - at - length);
@@ -75,6 +78,7 @@ char *node_write_mail(const struct node_mail *mail, struct atl_arena *arena)
         atl_buf_printf(&out, " %s%s%s", mail->to.items[i], i + 1 < mail->to.count ? "," : "", end);
     atl_buf_text(&out, "Subject: ");
     add_words(&out, mail->message->title, "", end, arena);
+
     const char *const headers[] = {"",
                                    atl_arena_format(arena, "Date: %s", mail->date),
                                    atl_arena_format(arena, "Message-ID: <%s@atoll.invalid>", mail->id),
@@ -115,6 +119,7 @@ static enum atl_code write_body(const Atoll__Notification__V1__Entry *target,
         type = headers->items[i].value;
         has_type = true;
     }
+
     if (!has_type)
         webhook->headers[headers->count] = atl_arena_format(arena, "Content-Type: %s", type);
     enum node_context context = strcasestr(type, "urlencoded") != NULL ? NODE_URL : NODE_TEXT;
@@ -131,6 +136,7 @@ enum atl_code node_write_webhook(const Atoll__Notification__V1__Entry *target,
     const struct node_values values = {message, &secrets};
     ATL_TRY(node_parse_pairs(target->secret, target->n_secret, "secret", arena, &secrets, err));
     ATL_TRY(node_parse_pairs(target->header, target->n_header, "header", arena, &headers, err));
+
     struct node_webhook webhook = {.headers = atl_arena_array(arena, const char *, headers.count + 2)};
     for (size_t i = 0; i < secrets.count; i++) {
         if (secrets.items[i].value == NULL)
@@ -138,6 +144,7 @@ enum atl_code node_write_webhook(const Atoll__Notification__V1__Entry *target,
                             secrets.items[i].name);
         atl_list_add(&webhook.secrets, secrets.items[i].value, arena);
     }
+
     ATL_TRY(render_setting("url", target->url, &values, NODE_URL, arena, &webhook.url, err));
     for (size_t i = 0; i < headers.count; i++) {
         char *value = NULL;
@@ -147,6 +154,7 @@ enum atl_code node_write_webhook(const Atoll__Notification__V1__Entry *target,
                             headers.items[i].name);
         webhook.headers[i] = atl_arena_format(arena, "%s: %s", headers.items[i].name, value);
     }
+
     if (target->method == NULL || strcmp(target->method, "get") != 0)
         ATL_TRY(write_body(target, &headers, &values, arena, &webhook, err));
     *ret_webhook = webhook;

@@ -15,9 +15,11 @@ struct node_mail {
     const char *line_end;
 };
 
-/* Can it stand in a header and among sendmail's arguments as it is? */
+/* True if the text can be used unquoted as an address in a mail header and in sendmail's arguments. */
 bool node_is_mail_address(const char *text);
-/* The addresses must pass that test. The title and the author may be any text. */
+/*
+ * Returns the mail. Its addresses must pass node_is_mail_address(); the title and the author may be any text.
+ */
 char *node_write_mail(const struct node_mail *mail, struct atl_arena *arena);
 
 struct node_webhook {
@@ -27,7 +29,10 @@ struct node_webhook {
     struct atl_list secrets;
 };
 
-/* Errors: ATL_E_INVALID for the setting, with any message. */
+/*
+ * Builds the HTTP request of a webhook. Fails with ATL_E_INVALID if a setting is malformed, whatever the
+ * message.
+ */
 ATL_MUST_CHECK enum atl_code node_write_webhook(const Atoll__Notification__V1__Entry *target,
                                                 const Atoll__Notification__V1__Message *message,
                                                 struct atl_arena *arena, struct node_webhook *ret_webhook,

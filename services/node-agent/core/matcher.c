@@ -51,10 +51,12 @@ static enum outcome match_regex(const char *pattern, const char *value)
     pcre2_code *code = pcre2_compile((PCRE2_SPTR)pattern, PCRE2_ZERO_TERMINATED, 0, &error, &offset, NULL);
     if (code == NULL)
         return INVALID;
+
     pcre2_match_data *data = pcre2_match_data_create(1, NULL);
     pcre2_match_context *context = pcre2_match_context_create(NULL);
     atl_assert(data != NULL && context != NULL);
     (void)pcre2_set_match_limit(context, MATCH_STEPS_MAX);
+
     bool matches =
         value != NULL && pcre2_match(code, (PCRE2_SPTR)value, strlen(value), 0, 0, data, context) >= 0;
     pcre2_match_context_free(context);
@@ -69,18 +71,20 @@ static enum outcome match_field(char *rule, const struct event *event)
     char *name = strsep(&rule, "=");
     if (rule == NULL || name[0] == '\0')
         return INVALID;
+
     const char *value = node_find_field(event->message, atl_text_trim(name));
     if (strcmp(kind, "regex") == 0)
         return match_regex(rule, value);
     if (strcmp(kind, "exact") != 0)
         return INVALID;
+
     for (char *item; value != NULL && (item = strsep(&rule, ",")) != NULL;)
         if (strcmp(atl_text_trim(item), value) == 0)
             return YES;
     return NO;
 }
 
-/* Returns 0 for Monday, or -1. Moves *at behind the word. */
+/* Reads a weekday, and moves *at past it. Returns 0 for Monday, or -1 for an unknown word. */
 static int read_weekday(char **at)
 {
     static const char *const names[] = {"monday", "tuesday",  "wednesday", "thursday",
@@ -131,9 +135,11 @@ static enum outcome match_calendar(char *rule, const struct event *event)
         if (word == NULL || days == INVALID)
             return days;
     }
+
     long first = word != NULL ? read_minutes(&word) : -1;
     if (first < 0 || *word++ != '-')
         return INVALID;
+
     long end = read_minutes(&word);
     long now = (long)(time % DAY_S / 60);
     if (end < 0 || end == first || word[0] != '\0' || atl_text_item(&rule, "") != NULL)
@@ -173,6 +179,7 @@ enum atl_code node_match(const Atoll__Notification__V1__Entry *matcher,
             rules++;
             matching += outcome == YES;
         }
+
     bool matches =
         matching == rules || (matching > 0 && matcher->mode != NULL && strcmp(matcher->mode, "any") == 0);
     *ret_matches = matches != (matcher->invert_match != 0);

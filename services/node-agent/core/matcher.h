@@ -1,4 +1,4 @@
-/* Decides which notifications a matcher takes, and when a delivery is tried again. */
+/* Decides which notifications a matcher matches, and when to retry a delivery. */
 #ifndef NODE_CORE_MATCHER_H
 #define NODE_CORE_MATCHER_H
 
@@ -6,24 +6,28 @@
 #include "pure/arena.h"
 #include "pure/error.h"
 
-/* local_time: the message's time plus the offset of the node's zone. Errors: ATL_E_INVALID a rule, for any
- * message. */
+/*
+ * Tells whether the matcher matches the message. local_time is the message's time plus the offset of the
+ * node's time zone. Fails with ATL_E_INVALID if a rule is malformed, whatever the message.
+ */
 ATL_MUST_CHECK enum atl_code node_match(const Atoll__Notification__V1__Entry *matcher,
                                         const Atoll__Notification__V1__Message *message, int64_t local_time,
                                         bool *ret_matches, struct atl_error *err);
 
-/* Counts an attempt. error NULL: it has succeeded. Pauses grow from a minute to an hour; after five days it
- * is dropped. */
+/*
+ * Records an attempt to deliver; a NULL error means success. The pause before the next attempt grows from a
+ * minute to an hour. After five days, the delivery is dropped.
+ */
 void node_record_attempt(Atoll__Notification__V1__Delivery *delivery, char *error, int64_t now);
 
-/* Does this HTTP status say that the target works, but rejects the message for its size or content? */
+/* True if the HTTP status says that the target works, but rejects the message for its size or content. */
 bool node_is_rejection(long status);
-/* Notes whether the target has rejected the last attempt in this way. */
+/* Records whether the target has answered the last attempt with such a rejection. */
 void node_record_rejection(Atoll__Notification__V1__Queued *queued, const char *target, bool is_rejected,
                            struct atl_arena *arena);
 bool node_was_rejected(const Atoll__Notification__V1__Queued *queued,
                        const Atoll__Notification__V1__Delivery *delivery);
-/* A next try that is far away comes from a clock that was set back. */
+/* True if the next attempt is due. One that is more than an hour away is due too: the clock was set back. */
 bool node_is_delivery_due(const Atoll__Notification__V1__Delivery *delivery, int64_t now);
 
 #endif

@@ -20,23 +20,26 @@ static Atoll__Node__V1__Package *new_package(const char *name, struct atl_arena 
     return package;
 }
 
-/* "NAME [OLD] (NEW ORIGIN:RELEASE/SUITE, ... [ARCH])" */
+/* Parses a line of apt-get's simulation: "NAME [OLD] (NEW ORIGIN:RELEASE/SUITE, ... [ARCH])". */
 static Atoll__Node__V1__Package *parse_installation(char *line, struct atl_arena *arena)
 {
     char *inner = strchr(line, '(');
     if (inner == NULL)
         return NULL;
+
     *inner++ = '\0';
     inner[strcspn(inner, ")")] = '\0';
     const char *name = atl_text_item(&line, "[]");
     char *version = atl_text_item(&inner, "");
     if (name == NULL || version == NULL)
         return NULL;
+
     Atoll__Node__V1__Package *package = new_package(name, arena);
     package->old_version = atl_text_item(&line, "[]");
     package->version = version;
     package->origin = atl_text_trim(atl_arena_strndup(arena, inner, strcspn(inner, ":[")));
     pb_node_package_set_security(package, strcasestr(inner, "-security") != NULL);
+
     const char *arch = strrchr(inner, '[');
     if (arch != NULL)
         package->arch = atl_arena_strndup(arena, arch + 1, strcspn(arch + 1, "]"));
@@ -67,7 +70,7 @@ static Atoll__Node__V1__Package *find_package(const Atoll__Node__V1__PackageList
     return NULL;
 }
 
-/* Returns true if the field begins the description. */
+/* Stores one field of `apt-cache show` in the package. Returns true if the field begins the description. */
 static bool set_field(Atoll__Node__V1__Package *package, const char *key, char *value)
 {
     if (strcmp(key, "Section") == 0)
@@ -167,7 +170,7 @@ Atoll__Node__V1__PackageList *node_parse_installed(const char *text, struct atl_
     return list;
 }
 
-/* "6.1.0-28-cloud-amd64" -> "-cloud-amd64" */
+/* Returns the flavour of a kernel release: "-cloud-amd64" for "6.1.0-28-cloud-amd64". */
 static const char *find_flavour(const char *release)
 {
     while (*release != '\0' && !(release[0] == '-' && isalpha((unsigned char)release[1])))

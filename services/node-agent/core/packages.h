@@ -13,7 +13,7 @@ void node_add_descriptions(Atoll__Node__V1__PackageList *list, const char *text,
 #define NODE_DPKG_FORMAT                                                                                     \
     "${Package}\t${Version}\t${Architecture}\t${db:Status-Status}\t${Section}\t${Priority}\t${binary:"       \
     "Summary}\n"
-/* Lists the platform's packages in the output of dpkg-query with that format. */
+/* Lists the platform's packages in the output of dpkg-query with NODE_DPKG_FORMAT. */
 Atoll__Node__V1__PackageList *node_parse_installed(const char *text, struct atl_arena *arena);
 /* Returns the release of an installed kernel that is newer than the running one and of the same flavour, or
  * NULL. */

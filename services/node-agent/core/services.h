@@ -7,8 +7,8 @@
 struct node_service {
     const char *name;
     const char *unit;        /* without ".service" */
-    const char *description; /* NULL: the name stands for the other service with this unit */
-    bool is_essential;       /* without it, the API could not start it again, or the node would be reset */
+    const char *description; /* NULL: an alias of the first service with this unit */
+    bool is_essential;       /* a stop would cut off the API, or reset the node */
 };
 
 /* Ends with an empty entry. */

@@ -40,6 +40,7 @@ static bool is_complete(const Atoll__Node__V1__Repository *repository)
     for (size_t i = 0; i < repository->n_types; i++)
         if (!is_type(repository->types[i]))
             return false;
+
     for (size_t i = 0; i < repository->n_uris; i++)
         if (strchr(repository->uris[i], ':') == NULL)
             return false;
@@ -83,6 +84,7 @@ static Atoll__Node__V1__Repository *parse_one_line(char *line, struct atl_arena 
         *comment = '\0';
         repository->comment = atl_text_trim(comment + 1);
     }
+
     pb_node_repository_add_types(repository, arena, NULL, cut_word(&line));
     char *word = cut_word(&line);
     if (word[0] == '[') {
@@ -93,6 +95,7 @@ static Atoll__Node__V1__Repository *parse_one_line(char *line, struct atl_arena 
         }
         word = cut_word(&line);
     }
+
     pb_node_repository_add_uris(repository, arena, NULL, word);
     add_words(&repository->suites, &repository->n_suites, cut_word(&line), "", arena);
     add_words(&repository->components, &repository->n_components, line, "", arena);
@@ -189,9 +192,11 @@ enum atl_code node_parse_sources(const char *text, bool is_deb822, struct atl_ar
     size_t capacity = 0;
     if (atl_lines_init(&lines, text, strlen(text), arena, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, NULL, "the file is not text");
+
     for (char *line; (line = atl_lines_next(&lines)) != NULL;) {
         ATL_APPEND(arena, sources.lines, sources.line_count, &capacity, line);
     }
+
     sources.entries = atl_arena_array(arena, struct node_source, sources.line_count + 1);
     ATL_TRY((is_deb822 ? parse_paragraphs : parse_list)(&sources, arena, err));
     *ret_sources = sources;
@@ -256,6 +261,7 @@ bool node_is_proxmox_source(const Atoll__Node__V1__Repository *repository)
         if (strstr(repository->uris[i], ".proxmox.com/") != NULL ||
             strstr(repository->uris[i], "/proxmox/debian") != NULL)
             return true;
+
     for (size_t i = 0; i < repository->n_components; i++)
         for (size_t k = 0; k < ATL_COUNT(products) * ATL_COUNT(channels); k++)
             if (atl_text_is(atl_text_after(repository->components[i], products[k / ATL_COUNT(channels)]),

@@ -10,7 +10,7 @@
 struct node_source {
     Atoll__Node__V1__Repository *repository;
     size_t line;        /* its only or first line, from 0 */
-    size_t switch_line; /* of the field Enabled; SIZE_MAX: none */
+    size_t switch_line; /* the line of the field Enabled; SIZE_MAX: none */
 };
 
 struct node_sources {
@@ -21,13 +21,16 @@ struct node_sources {
     size_t count;
 };
 
-/* The entries show no passwords. Errors: ATL_E_INVALID, with the line. */
+/*
+ * Parses a list of repositories, and masks the logins in its URIs. Errors: ATL_E_INVALID, with the line
+ * number.
+ */
 ATL_MUST_CHECK enum atl_code node_parse_sources(const char *text, bool is_deb822, struct atl_arena *arena,
                                                 struct node_sources *ret_sources, struct atl_error *err);
 /* Returns the file with one entry enabled or disabled. All other lines stay. */
 char *node_switch_source(const struct node_sources *sources, size_t index, bool is_enabled,
                          struct atl_arena *arena);
-/* Does the entry offer binary packages of this suite? */
+/* True if the entry offers Debian's binary packages of this suite. */
 bool node_offers_suite(const Atoll__Node__V1__Repository *repository, const char *suite);
 /* Returns a suite of the entry that belongs to another release of Debian, or NULL. */
 const char *node_find_foreign_suite(const Atoll__Node__V1__Repository *repository, const char *codename);

@@ -31,6 +31,7 @@ char *node_read_body(const Atoll__Notification__V1__Message *message, struct atl
     char *text = atl_arena_alloc(arena, message->body.len + 1);
     if (message->body.len > 0)
         memcpy(text, message->body.data, message->body.len);
+
     for (size_t at = 0; at < message->body.len;) {
         size_t step = text[at] != '\0' ? atl_utf8_step(text + at, message->body.len - at) : 0;
         if (step == 0)
@@ -52,6 +53,7 @@ enum atl_code node_parse_pairs(char *const *items, size_t count, const char *fie
     struct node_pairs pairs = {.count = count};
     if (count > ATL_COUNT(pairs.items))
         return atl_fail(err, ATL_E_INVALID, field, "at most %zu values are possible", ATL_COUNT(pairs.items));
+
     for (size_t i = 0; i < count; i++) {
         char *rest = atl_arena_strdup(arena, items[i]);
         bool is_valid = true;
@@ -97,7 +99,10 @@ static char *format_fields(const Atoll__Notification__V1__Message *message, stru
     return atl_arena_format(arena, "{%s}", out.length > 0 ? out.data : "");
 }
 
-/* Returns NULL for an unknown name, and "" for a field that the message lacks. */
+/*
+ * Returns the value of a template variable: NULL for an unknown name, and "" for a field that the message
+ * lacks.
+ */
 static const char *find_value(const struct node_values *values, char *name, struct atl_arena *arena)
 {
     const Atoll__Notification__V1__Message *message = values->message;
@@ -112,11 +117,13 @@ static const char *find_value(const struct node_values *values, char *name, stru
         return atl_arena_format(arena, "%" PRId64, message->time);
     if (strcmp(name, "fields") == 0)
         return format_fields(message, arena);
+
     char *rest = name;
     const char *group = strsep(&rest, ".");
     const char *key = rest != NULL ? atl_text_item(&rest, "[]") : NULL;
     if (key != NULL && strcmp(group, "fields") == 0)
         return node_find_field(message, key) != NULL ? node_find_field(message, key) : "";
+
     for (size_t i = 0; key != NULL && values->secrets != NULL && i < values->secrets->count; i++)
         if (strcmp(group, "secrets") == 0 && strcmp(values->secrets->items[i].name, key) == 0)
             return values->secrets->items[i].value;
@@ -171,10 +178,12 @@ static enum atl_code add_expression(struct atl_buf *out, const char *text, size_
                         "the template's '%.*s' is not title, message, severity, timestamp, fields.NAME or a "
                         "stored secrets.NAME",
                         (int)(length < 60 ? length : 60), text);
+
     value = shorten(value, characters, &arena);
     if (second != NULL)
         return add_with_helper(out, first, name, value, context, err);
-    /* The administrator's secret may be a whole path. */
+
+    /* Do not escape a secret in a URL: the administrator may have stored a whole path in it. */
     add_value(out, value, context == NODE_URL && atl_text_begins(name, "secrets.") ? NODE_LINE : context);
     return ATL_OK;
 }
@@ -196,6 +205,7 @@ enum atl_code node_render(const char *template, const struct node_values *values
     }
     if (out.length >= OUTPUT_MAX_BYTES)
         return atl_fail(err, ATL_E_INVALID, NULL, "the template gives more than 1 MiB");
+
     atl_buf_text(&out, template);
     *ret_text = atl_arena_strdup(arena, out.length > 0 ? out.data : "");
     return ATL_OK;

@@ -9,7 +9,7 @@
 #include "pure/arena.h"
 #include "pure/error.h"
 
-/* How {{ NAME }} writes a value, so that it stays text at its place. */
+/* Where a template's output goes. {{ NAME }} escapes its value for that place. */
 enum node_context { NODE_TEXT, NODE_LINE, NODE_JSON, NODE_URL };
 
 struct node_pairs {
@@ -27,7 +27,7 @@ struct node_values {
 
 /* The fields that matchers and templates know; NULL-terminated. */
 extern const char *const node_field_names[];
-/* Returns NULL if the message lacks the field. */
+/* Returns the value of a field, or NULL if the message lacks it. */
 const char *node_find_field(const Atoll__Notification__V1__Message *message, const char *name);
 /* Returns the body as valid UTF-8. */
 char *node_read_body(const Atoll__Notification__V1__Message *message, struct atl_arena *arena);
@@ -37,7 +37,9 @@ ATL_MUST_CHECK enum atl_code node_parse_pairs(char *const *items, size_t count, 
                                               struct atl_arena *arena, struct node_pairs *ret_pairs,
                                               struct atl_error *err);
 
-/* Errors: ATL_E_INVALID; they depend only on the template and the names of the secrets. */
+/*
+ * Fills in a template. Errors: ATL_E_INVALID; they depend only on the template and the names of the secrets.
+ */
 ATL_MUST_CHECK enum atl_code node_render(const char *template, const struct node_values *values,
                                          enum node_context context, struct atl_arena *arena, char **ret_text,
                                          struct atl_error *err);

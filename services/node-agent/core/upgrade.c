@@ -78,10 +78,12 @@ enum atl_code node_plan_upgrade(const Atoll__Node__V1__UpgradeRequest *request,
         return atl_fail(err, ATL_E_CONFLICT, NULL,
                         "node %s is being upgraded; wait, or run 'atoll node rolling-upgrade cancel'",
                         node_find_turn(last)->node);
+
     ATL_TRY(node_require_all_nodes(status, err));
     for (size_t i = 0; i < status->n_entry; i++)
         if (strcmp(status->entry[i]->type, "node") == 0)
             atl_list_add(&members, status->entry[i]->name, arena);
+
     Atoll__Node__V1__UpgradeRun *run = pb_node_upgrade_run_new(arena);
     char *rest = request->all ? atl_list_to_text(&members, arena) : atl_arena_strdup(arena, request->nodes);
     for (const char *name; (name = atl_text_item(&rest, ",;")) != NULL;) {
@@ -91,6 +93,7 @@ enum atl_code node_plan_upgrade(const Atoll__Node__V1__UpgradeRequest *request,
         atl_list_remove(&members, name);
         pb_node_upgrade_run_add_entry(run, arena, NULL, plan_node(name, request->restart, last, arena));
     }
+
     for (size_t i = 0; i < last->n_entry; i++) {
         const Atoll__Node__V1__UpgradeNode *old = last->entry[i];
         if (is_left_empty(old) && atl_list_has(&members, old->node))

@@ -1,4 +1,4 @@
-/* Judges the facts about a node and its cluster. */
+/* Judges the state of a node and its cluster. */
 #include "core/warnings.h"
 
 #include <stdlib.h>
@@ -171,6 +171,7 @@ char *node_add_sample(const char *history, int64_t now, int64_t used, struct atl
         atl_buf_printf(&out, "%" PRId64 " %" PRId64 "\n", time, bytes);
         newest = time;
     }
+
     if (out.length == 0 || now - newest >= HOUR_S)
         atl_buf_printf(&out, "%" PRId64 " %" PRId64 "\n", now, used);
     return atl_arena_strdup(arena, out.data);
@@ -257,6 +258,7 @@ void node_judge_clocks(struct node_findings *findings, const struct node_clock *
             best_support = support;
         }
     }
+
     for (size_t i = 0; i < count; i++) {
         int64_t drift_ms = clocks[i].offset_ms - clocks[best].offset_ms;
         if (distance(drift_ms) <= node_clock_drifting.warn_at)
@@ -280,7 +282,10 @@ static Atoll__Cluster__V1__Warning *find_warning(Atoll__Cluster__V1__Warning *co
     return NULL;
 }
 
-/* Carries the age of a warning over. A finding that must last arrives as held, and stays so for HOLD_S. */
+/*
+ * Carries the age of a warning over from the last round, and decides whether to announce it. A finding with
+ * `must_last` arrives as held, and stays held for HOLD_S.
+ */
 static void continue_warning(Atoll__Cluster__V1__Warning *found, const Atoll__Cluster__V1__Warning *old,
                              int64_t now)
 {
@@ -311,6 +316,7 @@ Atoll__Cluster__V1__WarningList *node_merge_warnings(const Atoll__Cluster__V1__W
                          find_warning(stored->entry, stored->n_entry, findings->items[i]->id), findings->now);
         pb_cluster_warning_list_add_entry(merged, findings->arena, &capacity, findings->items[i]);
     }
+
     for (size_t i = 0; i < stored->n_entry; i++) {
         Atoll__Cluster__V1__Warning *old = stored->entry[i];
         if (old->id == NULL || old->kind == NULL ||

@@ -1,4 +1,4 @@
-/* Judges the facts about a node and its cluster, and compares the findings with the stored warnings. */
+/* Judges the state of a node and its cluster, and compares the findings with the stored warnings. */
 #ifndef NODE_CORE_WARNINGS_H
 #define NODE_CORE_WARNINGS_H
 
@@ -9,7 +9,7 @@
 #include "core/check_table.h"
 #include "pure/acl.h"
 
-/* The result of one round of checks. Start with the first three members. Everything lives in the arena. */
+/* The result of one round of checks. Initialize the first three members. Everything lives in the arena. */
 struct node_findings {
     struct atl_arena *arena;
     const char *node; /* NULL: the findings are about the cluster */
@@ -54,18 +54,22 @@ struct node_space {
 };
 void node_judge_space(struct node_findings *findings, const struct node_space *space);
 
-/* Adds a risk that a storage reports. Its id lies below that of the storage, and ignores the numbers. */
+/*
+ * Adds a risk that a storage reports. Its id is the storage's id plus a hash of the text without its digits.
+ */
 void node_add_storage_risk(struct node_findings *findings, const char *storage, const char *text);
 
 struct node_clock {
     const char *node;
     int64_t offset_ms;
 };
-/* Names the nodes whose clock differs from that of most others. */
+/* Adds a finding for each node whose clock differs from that of most others. */
 void node_judge_clocks(struct node_findings *findings, const struct node_clock *clocks, size_t count);
 
-/* Returns the list to store. Warnings that begin, get worse or end are marked `unannounced`. Takes both
- * inputs. */
+/*
+ * Merges the findings with the stored warnings, and returns the list to store. It marks warnings that begin,
+ * get worse or end as `unannounced`. It changes and reuses both inputs.
+ */
 Atoll__Cluster__V1__WarningList *node_merge_warnings(const Atoll__Cluster__V1__WarningList *stored,
                                                      const struct node_findings *findings);
 

@@ -36,8 +36,10 @@ static enum atl_code list_protected(struct atl_oneshot *call, int64_t since, str
     return ATL_OK;
 }
 
-/* Lists the guests that have been here for long enough to expect a backup. Others may have theirs on another
- * node. */
+/*
+ * Lists the guests that have been on this node long enough to expect a backup. A newer guest may have its
+ * backup on another node.
+ */
 static enum atl_code list_settled(struct atl_oneshot *call, int64_t now, struct atl_list *ids,
                                   struct atl_error *err)
 {
@@ -46,6 +48,7 @@ static enum atl_code list_settled(struct atl_oneshot *call, int64_t now, struct 
     const char *known =
         atl_arena_format(call->arena, "\n%s", node_read_optional(call, node_state_path(call, ARRIVALS)));
     ATL_TRY(node_read_resources(call, "vm", &guests, err));
+
     for (size_t i = 0; i < guests->n_entry; i++) {
         const Atoll__Cluster__V1__ResourcesRow *row = guests->entry[i];
         if (row->node == NULL || strcmp(row->node, call->node) != 0)
@@ -71,16 +74,19 @@ enum atl_code node_check_backups(struct atl_oneshot *call, struct node_checks *c
     ATL_TRY(list_settled(call, checks->own.now, &lacking, err));
     if (lacking.count == 0)
         return ATL_OK;
+
     ATL_TRY(
         list_protected(call, checks->own.now - node_backup_old.warn_at * DAY_S, &protected, &unread, err));
     for (size_t i = 0; i < protected.count; i++)
         atl_list_remove(&lacking, protected.items[i]);
     if (lacking.count == 0)
         return ATL_OK;
+
     const char *more = lacking.count > NAMED_MAX
                            ? atl_arena_format(call->arena, " and %zu more", lacking.count - NAMED_MAX)
                            : "";
     lacking.count = lacking.count > NAMED_MAX ? NAMED_MAX : lacking.count;
+
     const struct node_finding finding = {
         .check = &node_backup_old,
         .words = {atl_arena_format(call->arena, "%s%s", atl_list_to_text(&lacking, call->arena), more),

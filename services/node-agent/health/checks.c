@@ -1,4 +1,4 @@
-/* Runs the checks: gathers the facts about the node and its cluster, and lets the core judge them. */
+/* Runs the health checks: reads the state of the node and its cluster, and lets the core judge it. */
 #include "health/checks.h"
 
 #include <sys/statvfs.h>
@@ -45,7 +45,10 @@ static enum atl_code check_disks(struct atl_oneshot *call, struct node_checks *c
     return ATL_OK;
 }
 
-/* A full disk must still get its warning, so a history that cannot be saved is no error. */
+/*
+ * Records the usage of a storage or disk, and judges it. It ignores a failure to save the history, because a
+ * full disk must still get its warning.
+ */
 static void check_space(struct atl_oneshot *call, struct node_findings *findings, struct node_space space)
 {
     const char *path = node_state_path(call, atl_arena_format(call->arena, "usage-%s", space.subject));
@@ -56,7 +59,10 @@ static void check_space(struct atl_oneshot *call, struct node_findings *findings
     node_judge_space(findings, &space);
 }
 
-/* The leader reports a shared storage if it has it. Otherwise the first node that has it does. */
+/*
+ * True if this node must report a shared storage in place of the leader. The leader reports it if it has the
+ * storage; otherwise the first node that has it does.
+ */
 static bool stands_in(struct atl_oneshot *call, const struct node_checks *checks, const char *storage)
 {
     struct atl_file file;
@@ -86,7 +92,10 @@ static bool stands_in(struct atl_oneshot *call, const struct node_checks *checks
     return true;
 }
 
-/* Each node reports these also for a shared storage, because each has its own paths to it. */
+/*
+ * Adds the risks that a storage reports. Each node does so even for a shared storage, because each has its
+ * own paths to it.
+ */
 static void check_risks(struct node_findings *findings, const Atoll__Storage__V1__OnNodeRow *row)
 {
     if (!row->active)
@@ -124,6 +133,7 @@ static enum atl_code check_storages(struct atl_oneshot *call, struct node_checks
         is_own_disk_covered = is_own_disk_covered || (row->active && !row->shared &&
                                                       (uint64_t)row->total == disk.f_blocks * disk.f_frsize);
     }
+
     if (!is_own_disk_covered && (code == ATL_OK || call->rpc == &atl_rpc_node_v1_Doctor_Check))
         check_space(call, &checks->own, own);
     return code;
@@ -149,7 +159,10 @@ static enum atl_code check_certificate(struct atl_oneshot *call, struct node_che
     return ATL_OK;
 }
 
-/* Returns false unless the node answers quickly enough for a comparison. The first call also connects. */
+/*
+ * Measures the offset of another node's clock. Returns false unless the node answers quickly enough for a
+ * comparison. It tries several times, because the first call also has to connect.
+ */
 static bool measure_clock(struct atl_oneshot *call, const char *node, int64_t *ret_offset_ms)
 {
     Atoll__Node__V1__GetTimeRequest request = pb_node_get_time_request();
@@ -190,7 +203,7 @@ static void compare_clocks(struct atl_oneshot *call, struct node_checks *checks,
     node_judge_clocks(&checks->cluster, clocks, count);
 }
 
-/* The agent's sandbox forbids adjtimex(), so systemd answers for it. */
+/* Checks that the clock follows a time server. It asks systemd if the agent's sandbox forbids adjtimex(). */
 static enum atl_code check_clock(struct atl_oneshot *call, struct node_checks *checks, struct atl_error *err)
 {
     struct timex state = {0};
@@ -202,6 +215,7 @@ static enum atl_code check_clock(struct atl_oneshot *call, struct node_checks *c
             call, (const char *const[]){"timedatectl", "show", "--value", "--property=NTPSynchronized", NULL},
             10 * ATL_SECOND, &answer, err));
     }
+
     if (atl_text_begins(answer, "no"))
         node_add_finding(&checks->own, &(struct node_finding){.check = &node_clock_unsynchronized});
     return ATL_OK;
@@ -216,6 +230,7 @@ static enum atl_code check_cluster(struct atl_oneshot *call, struct node_checks 
         if (strcmp(status->entry[i]->type, "node") == 0 && status->entry[i]->online &&
             strcmp(status->entry[i]->name, call->node) < 0)
             atl_list_add(&checks->earlier, status->entry[i]->name, call->arena);
+
     checks->leads = checks->earlier.count == 0;
     node_judge_quorum(&checks->cluster, status);
     if (checks->leads || checks->is_thorough)

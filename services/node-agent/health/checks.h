@@ -1,4 +1,4 @@
-/* Gathers the facts for warnings. A check that cannot run says why, and its old warnings stay. */
+/* The health checks, which find the warnings. A check that cannot run says why, and its old warnings stay. */
 #ifndef NODE_HEALTH_CHECKS_H
 #define NODE_HEALTH_CHECKS_H
 
@@ -9,10 +9,10 @@
 struct node_checks {
     struct node_findings own;
     struct node_findings cluster;
-    bool is_thorough;          /* also runs the checks that cost more, which is due once an hour */
+    bool is_thorough;          /* also run the costly checks; they are due once an hour */
     bool leads;                /* this node keeps the warnings of the cluster */
     struct atl_list earlier;   /* the online nodes whose names come before this one's */
-    struct atl_list unchecked; /* sentences */
+    struct atl_list unchecked; /* "KIND: REASON" for each check that could not run */
 };
 
 struct node_checks node_run_checks(struct atl_oneshot *call, bool is_thorough);
@@ -27,7 +27,7 @@ ATL_MUST_CHECK enum atl_code node_check_backups(struct atl_oneshot *call, struct
 ATL_MUST_CHECK enum atl_code node_read_status(struct atl_oneshot *call,
                                               const Atoll__Cluster__V1__GetStatusReply **ret_status,
                                               struct atl_error *err);
-/* type: "vm" or "node". */
+/* Lists the cluster's resources of one type: "vm" or "node". */
 ATL_MUST_CHECK enum atl_code node_read_resources(struct atl_oneshot *call, const char *type,
                                                  const Atoll__Cluster__V1__ListResourcesReply **ret_rows,
                                                  struct atl_error *err);

@@ -27,18 +27,23 @@ static enum atl_code announce(struct atl_oneshot *call, const Atoll__Cluster__V1
                        err);
 }
 
-/* A change is stored before it is announced, so that two nodes cannot both announce it. */
+/*
+ * Stores the warnings, and announces their changes. It stores them first, so that two nodes cannot both
+ * announce a change.
+ */
 static enum atl_code store(struct atl_oneshot *call, const char *name, const struct node_findings *findings,
                            struct atl_error *err)
 {
     struct atl_file file;
     ATL_TRY(
         atl_oneshot_read(call, atl_arena_format(call->arena, ATL_WARNINGS_FOLDER "%s", name), &file, err));
+
     const Atoll__Cluster__V1__WarningList *stored =
         (const void *)atl_unpack(&atl_msg_cluster_v1_WarningList, file.bytes, file.size, call->arena);
     Atoll__Cluster__V1__WarningList *list =
         node_merge_warnings(stored ?: pb_cluster_warning_list_new(call->arena), findings);
     ATL_TRY(atl_oneshot_write_message(call, &file, &list->base, err));
+
     size_t kept = 0;
     for (size_t i = 0; i < list->n_entry; i++) {
         if (list->entry[i]->unannounced)

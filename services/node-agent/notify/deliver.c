@@ -32,7 +32,10 @@ Atoll__Notification__V1__Delivery *node_new_delivery(struct atl_oneshot *call,
     return delivery;
 }
 
-/* Returns NULL if the user has no such template, or one with a mistake. */
+/*
+ * Renders the user's template for the subject or the body. Returns NULL if there is none. If the template has
+ * a mistake, it returns the original text with the error.
+ */
 static char *render_own(struct atl_oneshot *call, const Atoll__Notification__V1__Message *message,
                         const char *part, enum node_context context)
 {
@@ -45,11 +48,13 @@ static char *render_own(struct atl_oneshot *call, const Atoll__Notification__V1_
                          &file, &error) != ATL_OK ||
         file.size == 0)
         return NULL;
+
     const char *template = atl_arena_strndup(call->arena, file.bytes,
                                              context == NODE_LINE ? strcspn(file.bytes, "\r\n") : file.size);
     if (node_render(template, &(const struct node_values){.message = message}, context, call->arena, &text,
                     &error) == ATL_OK)
         return text;
+
     return context == NODE_LINE
                ? atl_arena_format(call->arena, "%s (%s: %s)", message->title, file.path, error.text)
                : atl_arena_format(call->arena, "%s\n%s: %s\n", node_read_body(message, call->arena),
@@ -61,6 +66,7 @@ static bool is_switched_off(struct atl_oneshot *call, const char *type)
     const Atoll__Cluster__V1__NotifyOptions *options = node_read_datacenter(call)->notify;
     if (options == NULL)
         return false;
+
     const char *const choices[][2] = {{"fencing", options->fencing},
                                       {"replication", options->replication},
                                       {"package-updates", options->package_updates}};
@@ -102,8 +108,10 @@ static Atoll__Notification__V1__Delivery *find_waiting(const struct node_queued 
     return NULL;
 }
 
-/* Keeps the order of a target's messages: the first that must wait holds back the others, unless it was
- * rejected. */
+/*
+ * Sends a target's messages in order. The first message that must wait holds back the later ones, unless the
+ * target has rejected it.
+ */
 static enum atl_code serve_target(struct atl_oneshot *call, const struct pass *pass, const char *name,
                                   struct atl_error *err)
 {
@@ -133,7 +141,10 @@ static enum atl_code serve_target(struct atl_oneshot *call, const struct pass *p
     return ATL_OK;
 }
 
-/* Targets that have failed come last, so that their timeouts delay no other. */
+/*
+ * Sends to all targets. Those that have failed before come last, so that their timeouts delay no other
+ * target.
+ */
 static enum atl_code serve_targets(struct atl_oneshot *call, const struct pass *pass, struct atl_error *err)
 {
     struct atl_list fresh = {0};
@@ -144,6 +155,7 @@ static enum atl_code serve_targets(struct atl_oneshot *call, const struct pass *
             if (node_is_waiting(delivery) && delivery->target != NULL)
                 atl_list_add(delivery->tries > 0 ? &failing : &fresh, delivery->target, call->arena);
         }
+
     for (size_t i = 0; i < failing.count; i++)
         atl_list_remove(&fresh, failing.items[i]);
     for (size_t i = 0; i < fresh.count + failing.count; i++)
@@ -163,6 +175,7 @@ static enum atl_code deliver(struct atl_oneshot *call, const Atoll__Node__V1__Ho
     pass.all = node_read_queue(call, NODE_QUEUE, &pass.count);
     if (pass.count == 0)
         return ATL_OK;
+
     ATL_TRY(node_read_entries(call, &pass.entries, err));
     for (size_t i = 0; i < pass.count; i++) {
         if (pass.all[i].content->matched)

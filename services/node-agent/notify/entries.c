@@ -50,6 +50,7 @@ static enum atl_code list_entries(struct atl_oneshot *call, const Atoll__Notific
     (void)in;
     struct node_entries entries;
     ATL_TRY(node_read_entries(call, &entries, err));
+
     Atoll__Notification__V1__EntryList *list = pb_notification_entry_list_new(call->arena);
     for (size_t i = 0; i < entries.sections.count; i++) {
         Atoll__Notification__V1__Entry *entry = (void *)entries.sections.items[i].message;
@@ -67,6 +68,7 @@ static enum atl_code list_targets(struct atl_oneshot *call, const Atoll__Notific
     (void)in;
     struct node_entries entries;
     ATL_TRY(node_read_entries(call, &entries, err));
+
     Atoll__Notification__V1__TargetList *list = pb_notification_target_list_new(call->arena);
     for (size_t i = 0; i < entries.sections.count; i++) {
         Atoll__Notification__V1__Target *row = atl_message_convert(
@@ -85,7 +87,7 @@ static enum atl_code read_own_type(struct atl_oneshot *call, struct node_entries
     struct atl_collection *collection =
         atl_arena_copy(call->arena, &node_entry_collection, sizeof *collection);
     collection->type = find_type(call);
-    if (call->rpc->verb != ATL_POST) /* a new name may be taken by any type */
+    if (call->rpc->verb != ATL_POST) /* a new name can clash with any type */
         collection->noun = collection->type;
     collection->absent = atl_arena_format(call->arena, "there is no %s", collection->type);
     ATL_TRY(node_read_entries(call, ret_entries, err));
@@ -125,9 +127,11 @@ static enum atl_code test_target(struct atl_oneshot *call, const Atoll__Notifica
     struct node_entries entries;
     struct atl_error why = {0};
     ATL_TRY(node_read_entries(call, &entries, err));
+
     const Atoll__Notification__V1__Entry *target = atl_objects_get(&entries.sections, in->name);
     if (target == NULL || strcmp(target->type, "matcher") == 0)
         return atl_fail(err, ATL_E_ABSENT, "name", "there is no target '%s'", in->name);
+
     const char *body = atl_arena_format(call->arena, "Node %s has sent this test to the target '%s'.\n",
                                         call->node, in->name);
     Atoll__Notification__V1__Message message = pb_notification_message();

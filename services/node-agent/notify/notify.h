@@ -32,7 +32,7 @@ struct node_queued *node_read_queue(struct atl_oneshot *call, const char *folder
 ATL_MUST_CHECK enum atl_code node_enqueue(struct atl_oneshot *call,
                                           const Atoll__Notification__V1__Message *message,
                                           struct atl_error *err);
-/* Saves the state. A message without a waiting delivery moves to the history. */
+/* Saves a queued message. It moves to the history once none of its deliveries is waiting. */
 ATL_MUST_CHECK enum atl_code node_save_queued(struct atl_oneshot *call, const struct node_queued *queued,
                                               struct atl_error *err);
 bool node_is_waiting(const Atoll__Notification__V1__Delivery *delivery);
@@ -53,8 +53,10 @@ Atoll__Notification__V1__Delivery *node_new_delivery(struct atl_oneshot *call,
 
 /* --- send.c --- */
 
-/* Sends the message now. The error holds no secret.
- * Errors: ATL_E_RANGE the target works, but rejects this message; others. */
+/*
+ * Sends the message now. The error text holds no secret.
+ * Errors: ATL_E_RANGE the target works, but rejects this message; other codes for other failures.
+ */
 ATL_MUST_CHECK enum atl_code node_send_message(struct atl_oneshot *call,
                                                const Atoll__Notification__V1__Entry *target,
                                                const Atoll__Notification__V1__Message *message,

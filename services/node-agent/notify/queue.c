@@ -27,7 +27,7 @@ static char *path_of(struct atl_oneshot *call, const char *folder, const char *n
     return node_state_path(call, atl_arena_format(call->arena, "%s/%s", folder, name));
 }
 
-/* Leaves out the temporary files of writers. */
+/* Lists the messages in a folder, without the temporary files of writers. */
 static struct atl_list list_names(struct atl_oneshot *call, const char *folder)
 {
     struct atl_list names = node_list_folder(call, node_state_path(call, folder));
@@ -56,7 +56,7 @@ struct node_queued *node_read_queue(struct atl_oneshot *call, const char *folder
     return all;
 }
 
-/* A full folder loses its oldest files. */
+/* Writes a message to a folder, and deletes the oldest files beyond `limit`. 0 means no limit. */
 static enum atl_code write_queued(struct atl_oneshot *call, const char *folder, size_t limit,
                                   const struct node_queued *queued, struct atl_error *err)
 {
@@ -87,6 +87,7 @@ enum atl_code node_enqueue(struct atl_oneshot *call, const Atoll__Notification__
     ATL_TRY(node_lock(call, "queue", 10 * ATL_SECOND, &lock, err));
     if (has_message(call, NODE_QUEUE, digest) || has_message(call, NODE_HISTORY, digest))
         return ATL_OK;
+
     struct timespec now = {0};
     (void)clock_gettime(CLOCK_REALTIME, &now);
     Atoll__Notification__V1__Message copy = *message;
@@ -97,6 +98,7 @@ enum atl_code node_enqueue(struct atl_oneshot *call, const Atoll__Notification__
     if (copy.hostname == NULL)
         copy.hostname = atl_arena_strdup(call->arena, call->node);
     pb_notification_message_set_time(&copy, now.tv_sec);
+
     const struct node_queued queued = {
         atl_arena_format(call->arena, "%012" PRId64 "%09ld-%s", copy.time, now.tv_nsec, digest), &content};
     return write_queued(call, NODE_QUEUE, QUEUE_MAX, &queued, err);

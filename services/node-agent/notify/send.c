@@ -12,7 +12,10 @@
 
 enum { HTTP_ERRORS = 300, PORT_PLAIN = 25, PORT_STARTTLS = 587, PORT_TLS = 465 };
 
-/* root@pam without an address means the local user root, which only sendmail can reach. */
+/*
+ * Lists the mail addresses of a target. root@pam without an address means the local user root, which only
+ * sendmail can reach.
+ */
 static enum atl_code list_recipients(struct atl_oneshot *call, const Atoll__Notification__V1__Entry *target,
                                      struct atl_list *recipients, struct atl_error *err)
 {
@@ -22,6 +25,7 @@ static enum atl_code list_recipients(struct atl_oneshot *call, const Atoll__Noti
     for (size_t i = 0; i < target->n_mailto; i++)
         if (node_is_mail_address(target->mailto[i]))
             atl_list_add(recipients, target->mailto[i], call->arena);
+
     for (size_t i = 0; i < target->n_mailto_user; i++) {
         const struct atl_user *user = atl_acl_user(acl, target->mailto_user[i]);
         if (user != NULL && node_is_mail_address(user->email))
@@ -43,6 +47,7 @@ static enum atl_code prepare_mail(struct atl_oneshot *call, const Atoll__Notific
     char *date = atl_arena_alloc(call->arena, DATE_MAX);
     if (gmtime_r(&(const time_t){message->time}, &parts) != NULL)
         (void)strftime(date, DATE_MAX, "%a, %d %b %Y %H:%M:%S +0000", &parts);
+
     const char *from = target->from_address ?: node_read_datacenter(call)->email_from;
     *mail = (struct node_mail){.message = message,
                                .author = target->author ?: "Atoll",
@@ -77,6 +82,7 @@ static enum atl_code send_by_smtp(struct atl_oneshot *call, const Atoll__Notific
     int64_t usual_port = is_plain ? PORT_PLAIN : PORT_STARTTLS;
     if (is_tls)
         usual_port = PORT_TLS;
+
     const char *server = strchr(target->server, ':') != NULL
                              ? atl_arena_format(call->arena, "[%s]", target->server)
                              : target->server;
@@ -110,10 +116,12 @@ static struct node_webhook write_gotify(struct atl_oneshot *call,
     for (size_t i = 0; i < ATL_COUNT(levels); i++)
         if (strcmp(levels[i].severity, message->severity) == 0)
             priority = levels[i].priority;
+
     atl_json_add(&json, "{'priority':%d,'title':'%s','message':", priority, message->title);
     if (body[0] == '\0')
         body = message->title; /* Gotify refuses an empty one */
     atl_json_string(&json, body, strlen(body));
+
     bool has_slash = target->server[0] != '\0' && target->server[strlen(target->server) - 1] == '/';
     struct node_webhook request = {
         .url = atl_arena_format(call->arena, "%s%smessage", target->server, has_slash ? "" : "/"),
@@ -125,7 +133,10 @@ static struct node_webhook write_gotify(struct atl_oneshot *call,
     return request;
 }
 
-/* The server's answer stays out of the error, because it may repeat a secret in any encoding. */
+/*
+ * Sends the request of a webhook or of Gotify. The error omits the server's answer, because that may repeat a
+ * secret in any encoding.
+ */
 static enum atl_code send_by_http(struct atl_oneshot *call, const Atoll__Notification__V1__Entry *target,
                                   const struct node_webhook *webhook, struct atl_error *err)
 {
@@ -163,6 +174,7 @@ enum atl_code node_send_message(struct atl_oneshot *call, const Atoll__Notificat
         ATL_TRY(node_write_webhook(target, message, call->arena, &webhook, err));
         return send_by_http(call, target, &webhook, err);
     }
+
     ATL_TRY(prepare_mail(call, target, message, &mail, err));
     return strcmp(target->type, "smtp") == 0 ? send_by_smtp(call, target, &mail, err)
                                              : send_by_sendmail(call, &mail, err);

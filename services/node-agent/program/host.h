@@ -28,9 +28,9 @@ ATL_ONESHOT_DECLARE(certificate_v1_Acme);
 ATL_ONESHOT_DECLARE(notification_v1_Notifications);
 ATL_ONESHOT_DECLARE(notification_v1_Outbox);
 
-/* Returns "" if the file cannot be read. */
+/* Returns the content of a file, or "" if it cannot be read. */
 char *node_read_optional(struct atl_oneshot *call, const char *path);
-/* A missing file gives "". Errors: ATL_E_IO, ATL_E_LIMIT. */
+/* Reads a file. A missing file gives "". Errors: ATL_E_IO, ATL_E_LIMIT. */
 ATL_MUST_CHECK enum atl_code node_read_file(struct atl_oneshot *call, const char *path, char **ret_text,
                                             struct atl_error *err);
 /* Replaces the file atomically and durably. A new file gets the mode; an old one keeps its own. */
@@ -47,13 +47,13 @@ ATL_MUST_CHECK enum atl_code node_lock(struct atl_oneshot *call, const char *nam
 /* Runs a program and returns its output. Errors: as atl_process_run(). */
 ATL_MUST_CHECK enum atl_code node_run(struct atl_oneshot *call, const char *const *argv, atl_ns timeout,
                                       char **ret_output, struct atl_error *err);
-/* Returns true at most once in a period, also across restarts. name: of the file that keeps the time. */
+/* Returns true at most once in a period, also across restarts. The state file `name` keeps the last time. */
 bool node_take_turn(struct atl_oneshot *call, const char *name, int64_t period_s);
-/* Does systemd run this node from the package? Other nodes never change their host without a request. */
+/* True if systemd runs this node from the package. Other nodes never change their host without a request. */
 bool node_is_installed(struct atl_oneshot *call);
 void node_answer_text(struct atl_oneshot *call, const char *text);
 
-/* Errors: ATL_E_CONFLICT the text has another digest. `expected` may be NULL. */
+/* Compares the text's digest with `expected`, which may be NULL. Errors: ATL_E_CONFLICT they differ. */
 ATL_MUST_CHECK enum atl_code node_check_digest(const char *text, const char *expected, struct atl_error *err);
 /* Returns datacenter.cfg, or no options if it cannot be read. */
 const Atoll__Cluster__V1__Datacenter *node_read_datacenter(struct atl_oneshot *call);

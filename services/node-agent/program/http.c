@@ -29,11 +29,13 @@ enum atl_code node_run_transfer(struct atl_oneshot *call, const Atoll__Node__V1_
         .timeout = 30 * ATL_SECOND};
     if (atl_process_run(&options, &output, NULL, &why) != ATL_OK)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the process for the connection failed: %s", why.text);
+
     const Atoll__Node__V1__TransferResult *result =
         (const void *)atl_unpack(&atl_msg_node_v1_TransferResult, output.data, output.length, call->arena);
     if (result == NULL || result->error != NULL)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s",
                         result != NULL ? result->error : "the process for the connection gave no result");
+
     *ret_response = (struct node_response){result->status, text_of(result->body, call->arena),
                                            text_of(result->headers, call->arena)};
     return ATL_OK;

@@ -20,7 +20,9 @@ struct node_response {
     char *headers;
 };
 
-/* Follows no redirect. Any status is a success. Errors: ATL_E_UNAVAILABLE; the text never has the URL's path.
+/*
+ * Sends the request. It follows no redirect, and every HTTP status counts as success.
+ * Errors: ATL_E_UNAVAILABLE; the text never has the URL's path.
  */
 ATL_MUST_CHECK enum atl_code node_send_http(struct atl_oneshot *call, const struct node_request *request,
                                             struct node_response *ret_response, struct atl_error *err);
@@ -30,7 +32,7 @@ char *node_find_header(struct atl_oneshot *call, const struct node_response *res
 ATL_MUST_CHECK enum atl_code node_run_transfer(struct atl_oneshot *call,
                                                const Atoll__Node__V1__Transfer *transfer,
                                                struct node_response *ret_response, struct atl_error *err);
-/* The work of that process. Returns false if it has written no result. */
+/* The main function of the unprivileged process. Returns false if it has written no result. */
 bool node_transfer_main(void);
 
 #endif

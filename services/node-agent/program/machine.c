@@ -60,7 +60,7 @@ struct atl_list node_list_folder(struct atl_oneshot *call, const char *path)
 char *node_state_path(struct atl_oneshot *call, const char *name)
 {
     const char *folder = atl_arena_format(call->arena, "%s/compute-agent/host", call->state_dir);
-    (void)mkdir(folder, 0700); /* the caller's access reports a failure */
+    (void)mkdir(folder, 0700); /* a failure shows when the caller uses the path */
     return atl_arena_format(call->arena, "%s/%s", folder, name);
 }
 

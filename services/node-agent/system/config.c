@@ -32,6 +32,7 @@ static enum atl_code read_file(struct atl_oneshot *call, const char *node, struc
                          &config->count, &errors) != ATL_OK)
         return atl_fail(err, ATL_E_STATE, NULL, "%s is not text; repair it with 'atoll store edit'",
                         config->file.path);
+
     for (size_t i = 0; i < errors.count; i++)
         atl_oneshot_warn(call, atl_arena_format(call->arena, "%s: %s: %s", config->file.path,
                                                 errors.items[i].field, errors.items[i].text));
@@ -55,6 +56,7 @@ static enum atl_code get_config(struct atl_oneshot *call, const Atoll__Node__V1_
     Atoll__Node__V1__GetConfigReply *reply = pb_node_get_config_reply_new(call->arena);
     reply->config = (void *)config.sections[0].message;
     reply->digest = node_digest(call, config.file.bytes);
+
     const char *const *names = atl_message_field(call->rpc->input, "property")->values;
     for (size_t i = 0; in->property != NULL && names[i] != NULL; i++)
         if (strcmp(names[i], in->property) != 0)
@@ -70,6 +72,7 @@ static enum atl_code set_config(struct atl_oneshot *call, const Atoll__Node__V1_
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     ATL_TRY(read_file(call, in->node, &config, err));
     ATL_TRY(node_check_digest(config.file.bytes, in->digest, err));
+
     char *rest = atl_arena_strdup(call->arena, in->delete_ ?: "");
     for (const char *name; (name = atl_text_item(&rest, ",;")) != NULL;) {
         const bool was_set = atl_message_clear(table, config.sections[0].message, name);
@@ -81,6 +84,7 @@ static enum atl_code set_config(struct atl_oneshot *call, const Atoll__Node__V1_
             .is_set = in->config != NULL && atl_message_given(table, &in->config->base, name)};
         ATL_TRY(atl_deletion_check(deletion, err));
     }
+
     if (in->config != NULL)
         atl_message_merge(table, config.sections[0].message, &in->config->base, call->arena);
     atl_guest_encode(table, config.sections, config.count, &text);
@@ -93,6 +97,7 @@ static enum atl_code send_wake(struct atl_oneshot *call, const Atoll__Node__V1__
     Atoll__Node__V1__NodeConfig *config = NULL;
     if (strcmp(in->node, call->node) == 0)
         return atl_fail(err, ATL_E_INVALID, "node", "node %s is running; it cannot wake itself", in->node);
+
     ATL_TRY(node_read_config(call, in->node, &config, err));
     const Atoll__Node__V1__WakeSetting *wake = config->wakeonlan;
     uint8_t packet[NODE_WAKE_BYTES];
@@ -101,10 +106,12 @@ static enum atl_code send_wake(struct atl_oneshot *call, const Atoll__Node__V1__
                         "node %s has no MAC address for wake on LAN; set it with 'atoll node set "
                         "--wakeonlan' while the node runs",
                         in->node);
+
     struct atl_socket_address to;
     if (!atl_socket_address_from_text(wake->broadcast_address ?: "255.255.255.255", WAKE_PORT, &to) ||
         to.any.sa_family != AF_INET)
         return atl_fail(err, ATL_E_STATE, "node", "the broadcast address of node %s is invalid", in->node);
+
     const int on = 1;
     const char *link = wake->bind_interface ?: "";
     ATL_CLOSE_AT_EXIT int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);

@@ -60,6 +60,7 @@ static enum atl_code set_dns(struct atl_oneshot *call, const Atoll__Node__V1__Se
     const char *servers =
         atl_arena_format(call->arena, "%s %s %s", in->dns1 ?: "", in->dns2 ?: "", in->dns3 ?: "");
     ATL_TRY(node_lock(call, "settings", LOCK_TIMEOUT, &lock, err));
+
     bool is_link = readlink(RESOLVER, target, sizeof target - 1) > 0;
     if (is_link && strstr(target, "/systemd/") != NULL)
         return set_resolved(call, in->search, servers, err);
@@ -69,6 +70,7 @@ static enum atl_code set_dns(struct atl_oneshot *call, const Atoll__Node__V1__Se
             "another program manages " RESOLVER
             ", which is a link to '%s'; change the settings there, or replace the link with a file",
             target);
+
     ATL_TRY(node_read_file(call, RESOLVER, &old_text, err));
     return node_write_file(RESOLVER, node_edit_resolver(old_text, in->search, servers, call->arena), 0644,
                            err);
@@ -83,6 +85,7 @@ static enum atl_code set_time(struct atl_oneshot *call, const Atoll__Node__V1__S
     if (strcmp(in->timezone, "localtime") == 0 || !atl_text_begins(node_read_optional(call, zone), "TZif"))
         return atl_fail(err, ATL_E_INVALID, "timezone",
                         "there is no time zone '%s'; use a name such as Europe/Vienna or UTC", in->timezone);
+
     ATL_TRY(node_lock(call, "settings", LOCK_TIMEOUT, &lock, err));
     (void)unlink(temporary);
     enum atl_code code = ATL_OK;
@@ -91,6 +94,7 @@ static enum atl_code set_time(struct atl_oneshot *call, const Atoll__Node__V1__S
         (void)unlink(temporary);
         return code;
     }
+
     return access("/etc/timezone", F_OK) == 0
                ? node_write_file("/etc/timezone", atl_arena_format(call->arena, "%s\n", in->timezone), 0644,
                                  err)

@@ -20,7 +20,7 @@ static int add_match(sd_journal *journal, const char *field, const char *value)
     return sd_journal_add_match(journal, match, 0);
 }
 
-/* Takes the entries of the unit, systemd's entries about it, and those of a program with its name. */
+/* Selects the entries of the unit, systemd's entries about it, and those of a program with its name. */
 static bool match_unit(struct atl_oneshot *call, sd_journal *journal, const char *name)
 {
     const struct node_service *service = node_find_service(name);
@@ -47,6 +47,7 @@ static enum atl_code open_journal(struct atl_oneshot *call, const Atoll__Node__V
     int result = sd_journal_open(ret_journal, SD_JOURNAL_LOCAL_ONLY);
     if (result < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot open the journal: %s", strerror(-result));
+
     if (!sd_journal_has_runtime_files(*ret_journal) && !sd_journal_has_persistent_files(*ret_journal))
         atl_oneshot_warn(call,
                          atl_arena_format(call->arena,
@@ -60,13 +61,17 @@ static enum atl_code open_journal(struct atl_oneshot *call, const Atoll__Node__V
     return ATL_OK;
 }
 
-/* Control characters become blanks, so that an entry cannot forge another line or command a terminal. */
+/*
+ * Returns a field of the current entry. Control characters become blanks, so that an entry cannot forge
+ * another line or send commands to a terminal.
+ */
 static char *read_field(sd_journal *journal, const char *name, struct atl_arena *arena)
 {
     const void *data = NULL;
     size_t size = 0;
     if (sd_journal_get_data(journal, name, &data, &size) < 0)
         return atl_arena_strdup(arena, "");
+
     size -= strlen(name) + 1;
     size = size < LINE_MAX_BYTES ? size : LINE_MAX_BYTES;
     char *text = atl_arena_alloc(arena, size + 1);
@@ -83,7 +88,7 @@ static int64_t read_time(sd_journal *journal)
     return sd_journal_get_realtime_usec(journal, &time_us) >= 0 ? (int64_t)(time_us / MICROSECONDS) : 0;
 }
 
-/* Returns NULL for an entry that the filters on text leave out. */
+/* Formats the current entry as a line. Returns NULL if the filter `service` or `search` excludes it. */
 static char *format_entry(struct atl_oneshot *call, sd_journal *journal,
                           const Atoll__Node__V1__JournalRequest *in)
 {
@@ -95,6 +100,7 @@ static char *format_entry(struct atl_oneshot *call, sd_journal *journal,
     if ((in->service != NULL && fnmatch(in->service, program, 0) != 0) ||
         (in->search != NULL && strcasestr(message, in->search) == NULL))
         return NULL;
+
     const char *pid = read_field(journal, "_PID", &scratch);
     char stamp[32] = "";
     struct tm local;
@@ -121,6 +127,7 @@ static enum atl_code seek_start(sd_journal *journal, const Atoll__Node__V1__Jour
                         "the value is not a cursor of the journal");
     if (cursor != NULL)
         return ATL_OK;
+
     int result = 0;
     if (is_forward)
         result = sd_journal_seek_realtime_usec(journal, (uint64_t)in->since * MICROSECONDS);
@@ -174,6 +181,7 @@ static void read_lines(struct atl_oneshot *call, sd_journal *journal,
         pb_node_journal_reply_add_line(reply, call->arena, &capacity, line);
         left--;
     }
+
     if (reply->n_line > 0)
         pb_node_journal_reply_add_line(reply, call->arena, &capacity, atl_arena_strdup(call->arena, last));
     if (atl_wait_is_over(&wait))
@@ -188,6 +196,7 @@ static enum atl_code get_journal(struct atl_oneshot *call, const Atoll__Node__V1
         in->startcursor != NULL || (in->has_since && in->lastentries == 0 && in->endcursor == NULL);
     ATL_TRY(open_journal(call, in, &journal, err));
     ATL_TRY(seek_start(journal, in, is_forward, err));
+
     Atoll__Node__V1__JournalReply *reply = pb_node_journal_reply_new(call->arena);
     read_lines(call, journal, in, is_forward, reply);
     for (size_t i = 0; !is_forward && i < reply->n_line / 2; i++) {
@@ -195,6 +204,7 @@ static enum atl_code get_journal(struct atl_oneshot *call, const Atoll__Node__V1
         reply->line[i] = reply->line[reply->n_line - 1 - i];
         reply->line[reply->n_line - 1 - i] = line;
     }
+
     const char *cursor = is_forward ? in->startcursor : in->endcursor;
     while (cursor != NULL && reply->n_line < 2)
         pb_node_journal_reply_add_line(reply, call->arena, NULL, cursor);
@@ -211,6 +221,7 @@ static enum atl_code parse_local_time(const char *text, const char *field, int64
         return ATL_OK;
     if (!atl_text_date(text, &seconds) || gmtime_r(&(const time_t){seconds}, &parts) == NULL)
         return atl_fail(err, ATL_E_INVALID, field, "'%s' is not a valid time", text);
+
     parts.tm_isdst = -1;
     seconds = mktime(&parts);
     *ret_time = seconds > 0 ? seconds : 0;
@@ -228,6 +239,7 @@ static enum atl_code get_syslog(struct atl_oneshot *call, const Atoll__Node__V1_
     ATL_TRY(parse_local_time(in->until, "until", &filter.until, err));
     ATL_TRY(open_journal(call, &filter, &journal, err));
     ATL_TRY(seek_start(journal, &filter, true, err));
+
     size_t limit = in->has_limit ? (size_t)in->limit : SYSLOG_DEFAULT_LINES;
     limit = limit > 0 && limit < LINES_MAX ? limit : LINES_MAX;
     Atoll__Node__V1__SyslogReply *reply = pb_node_syslog_reply_new(call->arena);
@@ -241,6 +253,7 @@ static enum atl_code get_syslog(struct atl_oneshot *call, const Atoll__Node__V1_
         line->t = format_entry(call, journal, &filter);
         pb_node_syslog_reply_add_entry(reply, call->arena, &capacity, line);
     }
+
     if (atl_wait_is_over(&wait))
         atl_oneshot_warn(call, "the journal is too long to count; narrow it with 'since'");
     reply->has_total = true;

@@ -42,6 +42,7 @@ enum atl_code node_list_versions(struct atl_oneshot *call, Atoll__Node__V1__Pack
     struct utsname system = {0};
     ATL_TRY(atl_apt_list_installed(NODE_DPKG_FORMAT, call->arena, &text, err));
     (void)uname(&system);
+
     const char *own = atl_arena_format(
         call->arena,
         "pve-manager\t%s\tall\tinstalled\tadmin\toptional\tAtoll, under the name that clients look for",
@@ -106,14 +107,17 @@ enum atl_code node_refresh_packages(struct atl_oneshot *call, bool is_quiet, str
     return atl_apt_update(&apt, ATL_APT_STRICT | (is_quiet ? ATL_APT_QUIET : 0), err);
 }
 
-/* A unit of its own frees dpkg from the agent's sandbox, and lets it finish if the task is killed. */
+/*
+ * Runs APT in its own systemd unit. That frees dpkg from the agent's sandbox, and lets it finish if the task
+ * is killed.
+ */
 enum atl_code node_install_updates(struct atl_oneshot *call, struct atl_error *err)
 {
     const struct atl_apt apt = apt_of_task(call->task);
     return atl_apt_upgrade(&apt, node_is_installed(call) ? "atoll-install-updates" : NULL, err);
 }
 
-/* Sends the whole list if it has a version that the last notification lacked. */
+/* Sends a notification with all updates, if one of them was not in the last notification. */
 static enum atl_code announce_updates(struct atl_oneshot *call, const Atoll__Node__V1__PackageList *list,
                                       struct atl_error *err)
 {
@@ -130,6 +134,7 @@ static enum atl_code announce_updates(struct atl_oneshot *call, const Atoll__Nod
     }
     if (!has_news)
         return ATL_OK;
+
     Atoll__Notification__V1__Message message = pb_notification_message();
     message.id = atl_arena_format(call->arena, "updates %s", node_digest(call, lines.data));
     message.type = atl_arena_strdup(call->arena, "package-updates");

@@ -18,6 +18,7 @@ static void add_software(struct atl_oneshot *call, struct atl_buf *out)
         atl_buf_printf(&text, "%s\n", error.text);
     for (size_t i = 0; packages != NULL && i < packages->n_entry; i++)
         atl_buf_printf(&text, "%s %s\n", packages->entry[i]->package, packages->entry[i]->version);
+
     const Atoll__Node__V1__ServiceList *services = node_list_services(call);
     for (size_t i = 0; i < services->n_entry; i++)
         if (services->entry[i]->alias_of == NULL)
@@ -63,7 +64,8 @@ static enum atl_code get_report(struct atl_oneshot *call, const Atoll__Node__V1_
     (void)err;
     static const char *const prefixes[] = {"datacenter.cfg", "storage.cfg", "jobs.cfg", "replication.cfg",
                                            "ha/"};
-    /* The node's folder may also hold keys that users have put there. */
+
+    /* Name these one by one: the node's folder may also hold keys that users have put there. */
     static const char *const own[] = {"config", "host.fw", "lxc/", "qemu-server/"};
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     add_software(call, &text);

@@ -64,6 +64,7 @@ static void warn_about_entry(struct atl_oneshot *call, struct survey *survey,
     const char *suite = node_find_foreign_suite(repository, survey->codename);
     if (!repository->enabled)
         return;
+
     if (node_is_proxmox_source(repository))
         add_warning(call, survey, file->path, index, "URIs",
                     "The repository belongs to Proxmox, and its packages replace those that Atoll needs.");
@@ -89,6 +90,7 @@ static void add_file(struct atl_oneshot *call, struct survey *survey, char *path
         pb_node_repositories_add_errors(survey->reply, call->arena, NULL, row);
         return;
     }
+
     uint8_t digest[SHA256_DIGEST_LENGTH];
     Atoll__Node__V1__RepositoryFile *file = pb_node_repository_file_new(call->arena);
     file->path = path;
@@ -96,6 +98,7 @@ static void add_file(struct atl_oneshot *call, struct survey *survey, char *path
     (void)SHA256((const uint8_t *)text, strlen(text), digest);
     for (size_t i = 0; i < sizeof digest; i++)
         pb_node_repository_file_add_digest(file, call->arena, NULL, digest[i]);
+
     size_t capacity = 0;
     for (size_t i = 0; i < sources->count; i++) {
         pb_node_repository_file_add_repositories(file, call->arena, &capacity,
@@ -106,7 +109,7 @@ static void add_file(struct atl_oneshot *call, struct survey *survey, char *path
     atl_buf_printf(all, "%s\n%s\n", path, text);
 }
 
-/* Prefers an enabled entry. Returns NULL if there is none. */
+/* Finds an entry that offers the suite, and prefers an enabled one. Returns NULL if there is none. */
 static const Atoll__Node__V1__Repository *find_suite(const struct survey *survey, const char *suite,
                                                      struct position *ret_position)
 {
@@ -185,6 +188,7 @@ static enum atl_code set_repository(struct atl_oneshot *call, const Atoll__Node_
     ATL_CLOSE_AT_EXIT int lock = -1;
     struct survey survey;
     ATL_TRY(begin_change(call, in->digest, &lock, &survey, err));
+
     size_t file = 0;
     while (file < survey.reply->n_files && strcmp(survey.reply->files[file]->path, in->path) != 0)
         file++;
@@ -193,6 +197,7 @@ static enum atl_code set_repository(struct atl_oneshot *call, const Atoll__Node_
     if ((size_t)in->index >= survey.sources[file].count)
         return atl_fail(err, ATL_E_INVALID, "index", "the file has %zu entries, which count from 0",
                         survey.sources[file].count);
+
     return in->has_enabled
                ? switch_entry(call, &survey, (struct position){file, (size_t)in->index}, in->enabled, err)
                : ATL_OK;
@@ -212,12 +217,15 @@ static enum atl_code add_repository(struct atl_oneshot *call, const Atoll__Node_
                         "Atoll does not use the repository '%s'; choose debian, debian-updates, "
                         "debian-security or debian-backports",
                         in->handle);
+
     ATL_TRY(begin_change(call, in->digest, &lock, &survey, err));
     if (survey.codename[0] == '\0')
         return atl_fail(err, ATL_E_STATE, NULL, "/etc/os-release does not name the release");
+
     const char *suite = atl_arena_format(call->arena, "%s%s", survey.codename, standard->suffix);
     if (find_suite(&survey, suite, &position) != NULL)
         return switch_entry(call, &survey, position, true, err);
+
     const char *path = atl_arena_format(call->arena, FOLDER "/atoll-%s.sources", standard->handle);
     return node_write_file(
         path,

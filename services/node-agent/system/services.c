@@ -30,7 +30,7 @@ static struct atl_unit_states read_states(struct atl_oneshot *call, const char *
                                     .file = atl_arena_strdup(call->arena, "enabled")};
 }
 
-/* Sets the three states of the row, or leaves those that the supervisor does not tell. */
+/* Sets the three states of the row. A state that the supervisor does not report stays as it is. */
 static void fill_states(struct atl_oneshot *call, const char *unit, Atoll__Node__V1__Service *row)
 {
     const struct atl_unit_states states = read_states(call, unit);
@@ -123,6 +123,7 @@ static enum atl_code control(struct atl_oneshot *call, const Atoll__Node__V1__Se
     enum atl_unit_action action = ATL_UNIT_RELOAD_OR_RESTART;
     if (service == NULL)
         return atl_fail(err, ATL_E_INVALID, "service", "there is no service '%s'", in->service);
+
     if (call->rpc == &atl_rpc_node_v1_NodeServices_StartService)
         action = ATL_UNIT_START;
     else if (call->rpc == &atl_rpc_node_v1_NodeServices_StopService)

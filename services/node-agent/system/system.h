@@ -1,4 +1,4 @@
-/* What other subjects use of the node's settings, services and packages. */
+/* The functions for the node's settings, services and packages that other folders use. */
 #ifndef NODE_SYSTEM_SYSTEM_H
 #define NODE_SYSTEM_SYSTEM_H
 
@@ -11,7 +11,10 @@ ATL_MUST_CHECK enum atl_code node_read_config(struct atl_oneshot *call, const ch
                                               Atoll__Node__V1__NodeConfig **ret_config,
                                               struct atl_error *err);
 
-/* method: of systemd's manager, such as "RestartUnit". Waits for the result. unit: without ".service". */
+/*
+ * Starts, stops or restarts a unit through systemd or runit, and waits for the result. unit: without
+ * ".service".
+ */
 ATL_MUST_CHECK enum atl_code node_control_unit(struct atl_oneshot *call, const char *unit,
                                                enum atl_unit_action action, struct atl_error *err);
 /* Lists the services. Their state is "unknown" on a node without a supervisor that Atoll knows. */

@@ -32,7 +32,10 @@ static enum atl_code read_run(struct atl_oneshot *call, struct upgrade *upgrade,
     return ATL_OK;
 }
 
-/* The services restart during an installation, so this waits for them. */
+/*
+ * Saves the run in the tree. A task retries for five minutes, because the services restart during an
+ * installation.
+ */
 static enum atl_code save_run(struct atl_oneshot *call, struct upgrade *upgrade, struct atl_error *err)
 {
     struct atl_wait wait = atl_wait_begin(call->task != NULL ? 5 * ATL_MINUTE : 0, ATL_SECOND);
@@ -43,7 +46,7 @@ static enum atl_code save_run(struct atl_oneshot *call, struct upgrade *upgrade,
     return code;
 }
 
-/* A node that misses the call finds its turn within a minute. */
+/* Tells the next node to begin. If it misses the call, it notices its turn within a minute. */
 static void call_next_node(struct atl_oneshot *call, const Atoll__Node__V1__UpgradeRun *run)
 {
     struct atl_error ignored = {0};
@@ -89,7 +92,10 @@ static enum atl_code cancel_upgrade(struct atl_oneshot *call, const Atoll__Node_
     return save_run(call, &upgrade, err);
 }
 
-/* A node in a namespace restarts without its kernel, so the start of the first process counts too. */
+/*
+ * Returns a text that changes with each restart of the node. It includes the start time of process 1, because
+ * a node in a namespace restarts without its kernel.
+ */
 static char *identify_boot(struct atl_oneshot *call)
 {
     return atl_arena_format(call->arena, "%.36s %" PRIu64,
@@ -142,6 +148,7 @@ static enum atl_code restart(struct atl_oneshot *call, const Atoll__Node__V1__Up
     if (atl_clock_wall_seconds() - record->changed > NODE_RESTART_MAX_S)
         return atl_fail(err, ATL_E_DEADLINE, NULL, "the node has not restarted within %d minutes",
                         NODE_RESTART_MAX_S / 60);
+
     atl_task_log(call->task, "the upgrade goes on in a new task once the node has restarted");
     return strcmp(record->restart, "manual") == 0
                ? ATL_OK
@@ -190,6 +197,7 @@ static enum atl_code run_steps(struct atl_oneshot *call, struct upgrade *upgrade
             first = i;
     if (awaits_restart(call, record))
         return restart(call, record, err);
+
     if (record->boot != NULL)
         first = ATL_COUNT(steps) - 1;
     for (size_t i = first; i < ATL_COUNT(steps); i++) {
@@ -216,6 +224,7 @@ static void report_stop(struct atl_oneshot *call, struct upgrade *upgrade,
     message.type = atl_arena_strdup(call->arena, "upgrade");
     message.severity = atl_arena_strdup(call->arena, "error");
     message.title = atl_arena_format(call->arena, "The upgrade has stopped at node %s", record->node);
+
     enum atl_code code = save_run(call, upgrade, &why);
     if (code == ATL_OK)
         code = node_notify(call, &message,
@@ -237,10 +246,12 @@ static enum atl_code check_turn(struct atl_oneshot *call, const Atoll__Node__V1_
     ATL_CLOSE_AT_EXIT int lock = -1;
     struct upgrade upgrade;
     ATL_TRY(read_run(call, &upgrade, err));
+
     const Atoll__Node__V1__UpgradeNode *record = find_own_turn(call, &upgrade);
     Atoll__Node__V1__UpgradeNode *other = record == NULL ? node_find_turn(upgrade.run) : NULL;
     if (other != NULL && node_is_restart_overdue(other, atl_clock_wall_seconds()))
         report_stop(call, &upgrade, other, "the node has not come back from its restart");
+
     bool waits = record != NULL && awaits_restart(call, record) &&
                  (strcmp(record->restart, "manual") == 0 ||
                   atl_clock_wall_seconds() - record->changed <= NODE_RESTART_MAX_S);
@@ -256,10 +267,12 @@ static enum atl_code upgrade_node(struct atl_oneshot *call, const Atoll__Node__V
     struct upgrade upgrade;
     if (node_lock(call, "upgrade", ATL_SECOND, &lock, NULL) != ATL_OK)
         return ATL_OK; /* another task was faster */
+
     ATL_TRY(read_run(call, &upgrade, err));
     Atoll__Node__V1__UpgradeNode *record = find_own_turn(call, &upgrade);
     if (record == NULL)
         return ATL_OK;
+
     enum atl_code code = run_steps(call, &upgrade, record, err);
     if (code == ATL_OK && strcmp(record->step, "done") == 0)
         call_next_node(call, upgrade.run);

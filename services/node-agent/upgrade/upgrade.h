@@ -7,9 +7,12 @@
 
 /* upgrade_wait.c */
 
-/* Fails with the reason while the condition does not hold. */
+/* Checks a condition. If it does not hold, the function fails with the reason. */
 typedef enum atl_code node_condition_fn(struct atl_oneshot *call, struct atl_error *err);
-/* Logs each new reason. Errors: the last reason, after the timeout; ATL_E_CANCELLED. */
+/*
+ * Waits until the condition holds, and logs each new reason.
+ * Errors: the last reason, after the timeout; ATL_E_CANCELLED.
+ */
 ATL_MUST_CHECK enum atl_code node_wait_until(struct atl_oneshot *call, node_condition_fn *condition,
                                              atl_ns timeout, struct atl_error *err);
 /* Waits until all nodes are online, the node's storages are active, and Ceph's placement groups are clean. */
@@ -19,12 +22,15 @@ ATL_MUST_CHECK enum atl_code node_wait_for_services(struct atl_oneshot *call, st
 
 /* upgrade_guests.c */
 
-/* Adds the running guests that HA does not manage to the record, and decides on the maintenance. */
+/*
+ * Adds the running guests that HA does not manage to the record, and decides whether the node must enter HA
+ * maintenance mode.
+ */
 ATL_MUST_CHECK enum atl_code node_note_guests(struct atl_oneshot *call, Atoll__Node__V1__UpgradeNode *record,
                                               struct atl_error *err);
 ATL_MUST_CHECK enum atl_code node_empty_node(struct atl_oneshot *call, Atoll__Node__V1__UpgradeNode *record,
                                              struct atl_error *err);
-/* Errors: ATL_E_STATE a guest runs here. */
+/* Checks that no guest runs on this node. Errors: ATL_E_STATE. */
 ATL_MUST_CHECK enum atl_code node_require_empty(struct atl_oneshot *call, struct atl_error *err);
 ATL_MUST_CHECK enum atl_code node_return_guests(struct atl_oneshot *call,
                                                 Atoll__Node__V1__UpgradeNode *record, struct atl_error *err);

@@ -1,5 +1,7 @@
-/* Moves the running guests away from this node, and back. The HA manager moves its own, through the
- * maintenance. */
+/*
+ * Moves the running guests away from this node, and back. The HA manager moves its own guests while the node
+ * is in maintenance mode.
+ */
 #include "atoll/ha/v1/ha.msg.h"
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "atoll/node/v1/care.msg.h"
@@ -38,10 +40,12 @@ enum atl_code node_note_guests(struct atl_oneshot *call, Atoll__Node__V1__Upgrad
     const Atoll__Cluster__V1__ListResourcesReply *nodes = NULL;
     ATL_TRY(node_read_resources(call, "vm", &guests, err));
     ATL_TRY(node_read_resources(call, "node", &nodes, err));
+
     bool is_in_maintenance = false;
     for (size_t i = 0; i < nodes->n_entry; i++)
         is_in_maintenance = is_in_maintenance ||
                             (nodes->entry[i]->maintenance && strcmp(nodes->entry[i]->node, call->node) == 0);
+
     for (size_t i = 0; i < guests->n_entry; i++) {
         const Atoll__Cluster__V1__ResourcesRow *guest = guests->entry[i];
         if (is_managed(guest) && !is_in_maintenance)
@@ -129,6 +133,7 @@ static enum atl_code place_guests(struct atl_oneshot *call, struct atl_drain_gue
             row->maxmem > row->mem)
             nodes[node_count++] = (struct atl_drain_node){row->node, (uint64_t)(row->maxmem - row->mem)};
     }
+
     atl_drain_place(guests, count, nodes, node_count);
     for (size_t i = 0; i < count; i++)
         if (guests[i].target == NULL)
@@ -154,12 +159,14 @@ enum atl_code node_empty_node(struct atl_oneshot *call, Atoll__Node__V1__Upgrade
     const Atoll__Cluster__V1__ListResourcesReply *rows = NULL;
     ATL_TRY(node_note_guests(call, record, err)); /* some may have started since the check */
     ATL_TRY(node_read_resources(call, "vm", &rows, err));
+
     struct atl_drain_guest *guests = atl_arena_array(call->arena, struct atl_drain_guest, rows->n_entry + 1);
     size_t count = 0;
     for (size_t i = 0; i < rows->n_entry; i++)
         if (runs_here(call, rows->entry[i]) && is_noted(record, rows->entry[i]->vmid))
             guests[count++] = (struct atl_drain_guest){.vmid = rows->entry[i]->vmid,
                                                        .memory_bytes = (uint64_t)rows->entry[i]->maxmem};
+
     ATL_TRY(place_guests(call, guests, count, err));
     ATL_TRY(set_maintenance(call, record, true, err));
     for (size_t i = 0; i < count; i++) {
@@ -195,6 +202,7 @@ static enum atl_code require_settled(struct atl_oneshot *call, struct atl_error 
     for (size_t i = 0; i < nodes->n_entry; i++)
         if (nodes->entry[i]->maintenance && strcmp(nodes->entry[i]->node, call->node) == 0)
             return atl_fail(err, ATL_E_STATE, NULL, "node %s is still in maintenance", call->node);
+
     ATL_TRY(node_read_resources(call, "vm", &guests, err));
     for (size_t i = 0; i < guests->n_entry; i++) {
         const char *state = guests->entry[i]->hastate;
@@ -223,7 +231,7 @@ enum atl_code node_wait_for_ha(struct atl_oneshot *call, const Atoll__Node__V1__
 {
     if (!record->maintenance)
         return ATL_OK;
-    /* The manager begins the moves a round after the end of the maintenance. */
+    /* Wait twice: the HA manager begins the moves one round after the maintenance has ended. */
     ATL_TRY(node_wait_until(call, require_settled, ATL_HOUR, err));
     atl_task_pause(call->task, 10 * ATL_SECOND);
     ATL_TRY(node_wait_until(call, require_settled, ATL_HOUR, err));

@@ -34,6 +34,7 @@ static enum atl_code require_nodes_and_storages(struct atl_oneshot *call, struct
     ATL_TRY(node_read_status(call, &status, err));
     ATL_TRY(node_require_all_nodes(status, err));
     ATL_TRY(node_read_storages(call, NULL, &storages, err));
+
     for (size_t i = 0; i < storages->n_entry; i++) {
         const Atoll__Storage__V1__OnNodeRow *row = storages->entry[i];
         if (!row->active &&
@@ -51,6 +52,7 @@ static enum atl_code require_clean_ceph(struct atl_oneshot *call, struct atl_err
     ATL_TRY(atl_oneshot_read(call, "ceph.conf", &file, err));
     if (file.size == 0)
         return ATL_OK;
+
     ATL_TRY(atl_oneshot_call(call, &atl_rpc_ceph_v1_Cluster_GetOverview,
                              &pb_ceph_cluster_request_new(call->arena)->base, &output, err));
     const Atoll__Ceph__V1__Overview *ceph = output;

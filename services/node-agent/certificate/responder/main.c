@@ -35,7 +35,7 @@ int main(int argc, char **argv)
         return 2;
     }
 
-    /* A change of the user clears the signal, so it is set afterwards. */
+    /* Become nobody first, and then set the parent-death signal: a change of the user clears it. */
     const pid_t parent = getppid();
     if (!atl_become_nobody() || prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent) {
         perror("atoll-acme-responder cannot become the user nobody");
