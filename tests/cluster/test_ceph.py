@@ -113,7 +113,7 @@ class Ceph(unittest.TestCase):
         numbers = [int(line) for line in self.vm.run(node, r"tr -d '\0' </dev/vdb").split()]
         self.assertEqual(numbers, list(range(1, max(len(numbers), acknowledged) + 1)))
         self.assertFalse(self.rest.get("/nodes/n2/ceph/cmd-safety", service="node", id="n2", action="stop")["safe"])
-        self.assertIn("replace-osd", self.findings()["OSD_DOWN"]["remedy"])
+        self.assertIn("osd replace", self.findings()["OSD_DOWN"]["remedy"])
         with self.assertRaisesRegex(TaskError, "not safe to stop osd"):
             self.do("post", "n2/ceph/stop", service="osd")
         with self.assertRaisesRegex(TaskError, "not safe to destroy mon.n2"):
@@ -166,7 +166,7 @@ class Ceph(unittest.TestCase):
     def test_7_the_setup_names_the_remedy_for_an_incomplete_osd(self) -> None:
         self.testbed.exec(2, "ceph", "osd", "new", str(uuid.uuid4()))  # the first step of a creation
         upid = self.rest.post(SETUP, nodes="n2,n3")  # n1 has a free disk
-        wait_for_api("the remedy", 2 * LIMIT_S, lambda: "destroy-osd 3 --cleanup 1" in task_log(self.rest, 3, upid))
+        wait_for_api("the remedy", 2 * LIMIT_S, lambda: "osd delete 3 --cleanup 1" in task_log(self.rest, 3, upid))
         self.rest.delete(f"/nodes/n3/tasks/{upid}")
         self.testbed.atoll(3, "ceph", "out", "3")
         self.testbed.atoll(3, "ceph", "destroy-osd", "3", "--cleanup", "1")

@@ -285,7 +285,7 @@ class BackupStore(unittest.TestCase):
         for storage in ("empty", "found"):
             self.addCleanup(rest.delete, f"/storage/{storage}")
         self.assertIn("atoll storage set empty --namespace lost", self.task("old", "connect", storage="empty"))
-        self.assertNotIn("storage update", self.task("old", "connect", storage="found", namespace="lost"))
+        self.assertNotIn("storage set", self.task("old", "connect", storage="found", namespace="lost"))
         self.assertEqual([row["ctime"] for row in rest.get(self.env.path("storage", "found", "content"))], [NOON])
 
     def test_space_returns_after_a_prune_and_a_running_backup_keeps_its_chunks(self) -> None:

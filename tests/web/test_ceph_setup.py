@@ -43,7 +43,7 @@ class CephSetup(unittest.TestCase):
         self.assertEqual(rest.get("/nodes/n3/storage/guests/status")["active"], 1)
 
         rest.wait(rest.post("/nodes/n3/ceph/stop", service="osd", force=1), SETUP_S)
-        page.find(".note", "replace-osd")
+        page.find(".note", "osd replace")
         page.inspect("ceph-degraded")
         page.go("/node/n2")
         page.press("Actions", ".head")
