@@ -87,7 +87,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.backup_store": (BACKUP + "store/", BACKUP + "core/store/", BACKUP + "recover/", *HTTP_SERVER),
     "component.bus_link": ("common/bus/",),
     "component.ceph_node": CEPH,
-    "component.cli": ("services/cli/",),
+    "component.cli": ("services/cli/", "tools/contract/"),
     "component.concurrent": (COMPUTE + "guest/", "common/tree/"),
     "component.consoles": (COMPUTE + "console/", COMPUTE + "core/console/", GATEWAY + "console.c"),
     "component.containers": (*CT, "common/tool/ext4"),

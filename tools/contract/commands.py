@@ -77,7 +77,8 @@ def check(methods: list[Any]) -> None:
     """Refuses a name outside the grammar, a name that is used twice, and one with which another begins."""
     owners: dict[str, str] = {}
     for method in methods:
-        for command in filter(None, (method.command, method.rest is not None and method.rest.also)):
+        names: list[str | None] = [method.command, method.rest.also if method.rest is not None else None]
+        for command in filter(None, names):
             if fault := find_fault(command, method.verb in ("get", None)):
                 raise ContractError(f"{method.full_name}: bad command '{command}': {fault}; set the option cli")
             if (owner := owners.setdefault(command.replace("-", " "), method.full_name)) != method.full_name:

@@ -37,7 +37,9 @@ def read_value(text: str) -> Any:
         return "".join(strings)
     if "(" in text:
         return strings
-    return int(text) if text.isdigit() else {"true": True, "false": False}.get(text, text)
+    if text in ("true", "false"):
+        return text == "true"
+    return int(text) if text.isdigit() else text
 
 
 def read_row(initializer: str) -> Row:
