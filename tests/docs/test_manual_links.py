@@ -120,7 +120,7 @@ class Files(unittest.TestCase):
         subprocess.run([binary("atoll"), "completion", "man", folder], check=True)
         roff = "".join(path.read_text("utf-8") for path in Path(folder).glob("atoll-*.1")).replace("\\-", "-")
         roff = roff.replace("atoll qemu ", "atoll vm ").replace("atoll lxc ", "atoll ct ")
-        commands = re.findall(r"^usage: (atoll \S+ \S+)(.*?)^\.fi", roff, re.S | re.M)
+        commands = re.findall(r"^usage: (atoll(?: [a-z][a-z0-9-]*){2,4})(.*?)^\.fi", roff, re.S | re.M)
         self.assertGreater(len(commands), 300)
         for command, text in commands:
             self.assertIn(command, shown)

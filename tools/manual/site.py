@@ -24,12 +24,17 @@ def colours(page_style: str) -> str:
     return "".join(rules)
 
 
+def shorten(html: str) -> str:
+    """Leaves out the most frequent end tags that HTML does not need, because the gateway holds the manual in memory."""
+    return re.sub(r"</(?:td|tr|li)>", "", html)
+
+
 def render(book: Book, images: dict[str, bytes], colour_rules: str) -> dict[str, bytes]:
     texts = {path.name: path.read_text("utf-8") for path in sorted(STATIC.iterdir())}
     template = texts.pop("page.html")
     texts["manual.css"] = colour_rules + texts["manual.css"]
     texts["search-index.js"] = search_index.render(book)
     for path, page in book.pages.items():
-        texts[output_name(path)] = layout.render(template, page, book, content.render(page, book, images))
+        texts[output_name(path)] = shorten(layout.render(template, page, book, content.render(page, book, images)))
     return {**{name: text.encode() for name, text in texts.items()},
             **{output_name(path): data for path, data in images.items()}}

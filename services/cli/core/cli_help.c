@@ -83,6 +83,36 @@ static void help_all(const struct cli_commands *commands, struct atl_buf *out)
     atl_buf_text(out, global_help);
 }
 
+static size_t object_length(const struct cli_command *command)
+{
+    const char *space = strrchr(command->verb, ' ');
+    return space != NULL ? (size_t)(space - command->verb) : 0;
+}
+
+static bool have_same_object(const struct cli_command *a, const struct cli_command *b)
+{
+    return strcmp(a->noun, b->noun) == 0 && object_length(a) == object_length(b) &&
+           strncmp(a->verb, b->verb, object_length(a)) == 0;
+}
+
+static bool is_first_of_object(const struct cli_commands *commands, const struct cli_command *command)
+{
+    const struct cli_command *first = commands->items;
+    while (!have_same_object(first, command))
+        first++;
+    return first == command;
+}
+
+/* Lists the commands with the noun and the object of `sample`. */
+static void list_commands_of(const struct cli_commands *commands, const struct cli_command *sample, int width,
+                             struct atl_buf *out)
+{
+    for (const struct cli_command *command = commands->items; command < commands->items + commands->count;
+         command++)
+        if (have_same_object(command, sample))
+            atl_buf_printf(out, "  %-*s  %s\n", width, command->verb, cli_command_summary(command));
+}
+
 static void help_noun(const struct cli_commands *commands, const char *noun, struct atl_buf *out)
 {
     const struct cli_command *first = cli_commands_find(commands, noun, NULL);
@@ -98,10 +128,14 @@ static void help_noun(const struct cli_commands *commands, const char *noun, str
     for (size_t i = 0; i < commands->count; i++)
         if (strcmp(commands->items[i].noun, first->noun) == 0 && (int)strlen(commands->items[i].verb) > width)
             width = (int)strlen(commands->items[i].verb);
-    for (size_t i = 0; i < commands->count; i++)
-        if (strcmp(commands->items[i].noun, first->noun) == 0)
-            atl_buf_printf(out, "  %-*s  %s\n", width, commands->items[i].verb,
-                           cli_command_summary(&commands->items[i]));
+
+    /* The commands without an object come first. Each object follows with all its commands. */
+    list_commands_of(commands, &(const struct cli_command){.noun = first->noun, .verb = ""}, width, out);
+    for (const struct cli_command *command = commands->items; command < commands->items + commands->count;
+         command++)
+        if (strcmp(command->noun, first->noun) == 0 && object_length(command) > 0 &&
+            is_first_of_object(commands, command))
+            list_commands_of(commands, command, width, out);
     atl_buf_printf(out, "\natoll %s [OBJECT] VERB --help shows the options of a command.\n", first->noun);
 }
 
