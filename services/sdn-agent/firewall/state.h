@@ -80,7 +80,7 @@ struct sdn_firewall {
     bool is_suspended;
 };
 
-/* --- world.c --- */
+/* --- input.c --- */
 
 /* A missing file reads as empty. */
 struct sdn_fw_file *sdn_fw_read(const struct sdn *sdn, enum sdn_fw_scope scope, const char *owner,

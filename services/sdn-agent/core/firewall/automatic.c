@@ -1,9 +1,9 @@
-/* The sets that follow the vnets and the guests; see world.h. */
+/* The sets that follow the vnets and the guests; see input.h. */
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
-#include "core/firewall/world.h"
+#include "core/firewall/input.h"
 #include "pure/number.h"
 #include "pure/text.h"
 

@@ -2,7 +2,7 @@
 #ifndef SDN_CORE_FIREWALL_CHAIN_H
 #define SDN_CORE_FIREWALL_CHAIN_H
 
-#include "core/firewall/world.h"
+#include "core/firewall/input.h"
 #include "core/ports/port.h"
 #include "pure/warnings.h"
 

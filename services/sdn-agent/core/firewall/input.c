@@ -1,5 +1,5 @@
-/* Resolves aliases and sets; see world.h. */
-#include "core/firewall/world.h"
+/* Resolves aliases and sets; see input.h. */
+#include "core/firewall/input.h"
 
 #include <stdlib.h>
 #include <string.h>
