@@ -626,7 +626,7 @@ static enum atl_code check_new(const struct editor *editor, struct atl_error *er
                         SDN_NAME_MAX - 1);
     if (is_type(editor, "alias") != (strchr(name, ':') != NULL))
         return atl_fail(err, ATL_E_INVALID, "iface",
-                        "an alias, and no other type, has a name such as eno1:0");
+                        "a name with ':', such as eno1:0, needs type=alias, and an alias needs such a name");
     if (strchr(name, '.') != NULL && !is_type(editor, "vlan"))
         return atl_fail(err, ATL_E_INVALID, "iface", "only a VLAN has a name with a dot");
     if (is_card_type(editor->type) && !has_link)

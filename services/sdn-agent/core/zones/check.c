@@ -235,7 +235,10 @@ static enum atl_code check_fabric(const struct sdn_config *config, const Atoll__
 {
     const bool is_member = sdn_fabric_is_member(section);
     if (is_member != (strstr(section->type, "_node") != NULL))
-        return atl_fail(err, ATL_E_INVALID, "id", "expected FABRIC for a fabric, and FABRIC_NODE for a node");
+        return atl_fail(err, ATL_E_INVALID, "id",
+                        "'%s' is not an id for the type %s; a fabric has an id such as 'core', and its node "
+                        "one such as 'core_node1'",
+                        section->id, section->type);
     const char *area = section->settings->area;
     if (area != NULL && strchr(area, '.') != NULL && atl_cidr_of(area).text[0] == '\0')
         return atl_fail(err, ATL_E_INVALID, "area", "expected a number, or an address such as 0.0.0.1");
