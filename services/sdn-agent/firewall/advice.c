@@ -32,7 +32,7 @@ static bool has_filtered_port(const struct sdn_fw_guest *guest, struct atl_arena
 const char *sdn_firewall_advise(struct sdn_firewall *firewall, const struct sdn_port *port,
                                 struct atl_arena *arena)
 {
-    if (firewall->world == NULL || !firewall->is_loaded)
+    if (firewall->input == NULL || !firewall->is_loaded)
         return NULL;
     const char *vmid = atl_arena_format(arena, "%" PRIu32, port->vmid);
     const struct sdn_fw_file *rules = sdn_fw_read(firewall->sdn, SDN_FW_GUEST, vmid, arena);

@@ -183,12 +183,12 @@ static const struct sdn_fw_peer *read_peers(void *user, const char *node, struct
     return peers;
 }
 
-struct sdn_fw_world *sdn_fw_world_new(struct sdn_firewall *firewall, const char *node,
+struct sdn_fw_input *sdn_fw_input_new(struct sdn_firewall *firewall, const char *node,
                                       struct atl_arena *arena)
 {
     struct sdn *sdn = firewall->sdn;
-    struct sdn_fw_world *world = atl_arena_new(arena, struct sdn_fw_world);
-    *world = (struct sdn_fw_world){
+    struct sdn_fw_input *input = atl_arena_new(arena, struct sdn_fw_input);
+    *input = (struct sdn_fw_input){
         .cluster = sdn_fw_read(sdn, SDN_FW_CLUSTER, NULL, arena),
         .zones = sdn_zones_running(sdn),
         .names = firewall->names,
@@ -203,27 +203,27 @@ struct sdn_fw_world *sdn_fw_world_new(struct sdn_firewall *firewall, const char 
         .read_assigned = read_assigned,
         .user = sdn,
         .arena = arena};
-    return world;
+    return input;
 }
 
-struct sdn_fw_world *sdn_fw_world_borrow(struct sdn_firewall *firewall, struct atl_arena *arena)
+struct sdn_fw_input *sdn_fw_input_borrow(struct sdn_firewall *firewall, struct atl_arena *arena)
 {
-    if (firewall->world == NULL)
-        return sdn_fw_world_new(firewall, firewall->sdn->node, arena);
-    struct sdn_fw_world *world = atl_arena_copy(arena, firewall->world, sizeof *world);
-    world->zones = sdn_zones_running(firewall->sdn);
-    world->arena = arena;
-    return world;
+    if (firewall->input == NULL)
+        return sdn_fw_input_new(firewall, firewall->sdn->node, arena);
+    struct sdn_fw_input *input = atl_arena_copy(arena, firewall->input, sizeof *input);
+    input->zones = sdn_zones_running(firewall->sdn);
+    input->arena = arena;
+    return input;
 }
 
 bool sdn_fw_site_has_changed(const struct sdn_firewall *firewall)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const struct sdn_fw_world *world = firewall->world;
-    return strcmp(world->local_networks, sdn_fw_local_networks(firewall->sdn, &arena)) != 0 ||
-           strcmp(world->site, sdn_fw_site(firewall, &arena)) != 0 ||
-           strcmp(world->peers, list_peers(firewall->sdn, &arena)) != 0 ||
-           strcmp(world->served_links, list_served_links(firewall->sdn, &arena)) != 0;
+    const struct sdn_fw_input *input = firewall->input;
+    return strcmp(input->local_networks, sdn_fw_local_networks(firewall->sdn, &arena)) != 0 ||
+           strcmp(input->site, sdn_fw_site(firewall, &arena)) != 0 ||
+           strcmp(input->peers, list_peers(firewall->sdn, &arena)) != 0 ||
+           strcmp(input->served_links, list_served_links(firewall->sdn, &arena)) != 0;
 }
 
 bool sdn_fw_is_suspended(const struct sdn_firewall *firewall, const char *node)
@@ -245,8 +245,8 @@ void sdn_fw_publish(const struct sdn_firewall *firewall)
     const struct sdn *sdn = firewall->sdn;
     ATL_TXN_AT_EXIT struct atl_txn txn;
     atl_txn_init(&txn);
-    const char *text = atl_arena_format(&txn.arena, "%s%s%s", firewall->world->local_networks,
-                                        firewall->world->site, firewall->is_suspended ? " suspended" : "");
+    const char *text = atl_arena_format(&txn.arena, "%s%s%s", firewall->input->local_networks,
+                                        firewall->input->site, firewall->is_suspended ? " suspended" : "");
     if (strcmp(text, published_by(sdn, sdn->node, &txn.arena)) == 0 || atl_tree_cache_frozen(sdn->tree_cache))
         return;
     atl_txn_put(&txn, atl_arena_format(&txn.arena, SDN_FW_NODES_FOLDER "%s", sdn->node), text, strlen(text));

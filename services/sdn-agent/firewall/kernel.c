@@ -139,7 +139,7 @@ static void on_modules(const struct atl_error *error, const ProtobufCMessage *re
     (void)error; /* the settings then fail, and name the module's file */
     (void)result;
     firewall->modules = NULL;
-    if (firewall->world != NULL)
+    if (firewall->input != NULL)
         sdn_fw_kernel_prepare(firewall);
 }
 

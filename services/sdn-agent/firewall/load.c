@@ -24,13 +24,13 @@ enum { NAMES_MAX = 1 << 20, SAVED_MAX = 64 << 20 };
 
 void sdn_fw_outdate(struct sdn_firewall *firewall)
 {
-    firewall->world = NULL;
+    firewall->input = NULL;
     firewall->is_outdated = true;
 }
 
 static bool is_on(const struct sdn_firewall *firewall)
 {
-    return !firewall->is_suspended && sdn_fw_is_on(firewall->world->cluster, "enable");
+    return !firewall->is_suspended && sdn_fw_is_on(firewall->input->cluster, "enable");
 }
 
 bool sdn_fw_has_gateway(const struct sdn_config *zones, const Atoll__Sdn__V1__Vnet *vnet)
@@ -50,7 +50,7 @@ static void compile_shared(struct sdn_firewall *firewall)
     struct sdn *sdn = firewall->sdn;
     struct atl_arena *arena = &firewall->arena;
     atl_arena_done(arena);
-    firewall->world = sdn_fw_world_new(firewall, sdn->node, arena);
+    firewall->input = sdn_fw_input_new(firewall, sdn->node, arena);
     firewall->node = sdn_fw_read(sdn, SDN_FW_NODE, sdn->node, arena);
     firewall->objects = (struct sdn_fw_objects){0};
     firewall->members_hash = 0;
@@ -58,8 +58,8 @@ static void compile_shared(struct sdn_firewall *firewall)
         port->is_compiled = false;
     if (!is_on(firewall))
         return;
-    struct sdn_fw_context context = {.world = firewall->world, .arena = arena};
-    const struct sdn_config *zones = firewall->world->zones;
+    struct sdn_fw_context context = {.input = firewall->input, .arena = arena};
+    const struct sdn_config *zones = firewall->input->zones;
     if (sdn_fw_is_on(firewall->node, "enable"))
         sdn_fw_objects_add_node(&firewall->objects, &context, firewall->node);
     sdn_fw_objects_add_peers(&firewall->objects, &context);
@@ -86,7 +86,7 @@ static void compile_port(struct sdn_firewall *firewall, struct sdn_fw_port *port
     ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
     struct sdn_fw_objects objects = {0};
     struct sdn_fw_context context = {
-        .world = firewall->world,
+        .input = firewall->input,
         .arena = &scratch,
         .guest = sdn_fw_read(firewall->sdn, SDN_FW_GUEST,
                              atl_arena_format(&scratch, "%" PRIu32, port->port.vmid), &scratch)};
@@ -101,7 +101,7 @@ static struct sdn_fw_objects collect_objects(struct sdn_firewall *firewall, bool
                                              struct atl_arena *arena)
 {
     struct sdn_fw_objects all = {0};
-    if (firewall->world == NULL)
+    if (firewall->input == NULL)
         compile_shared(firewall);
     for (size_t i = 0; i < firewall->objects.count; i++)
         sdn_fw_objects_add(&all, &firewall->objects.items[i], arena);
@@ -111,7 +111,7 @@ static struct sdn_fw_objects collect_objects(struct sdn_firewall *firewall, bool
         for (size_t i = 0; i < port->objects.count; i++)
             sdn_fw_objects_add(&all, &port->objects.items[i], arena);
     }
-    if (firewall->world->has_members && firewall->members_hash == 0)
+    if (firewall->input->has_members && firewall->members_hash == 0)
         firewall->members_hash = sdn_fw_members_hash(firewall);
     return all;
 }
@@ -233,7 +233,7 @@ static void end_load(struct sdn_firewall *firewall, const struct atl_error *erro
     firewall->error = *error;
     if (load->keeps_old || sdn_fw_objects_parts(&firewall->loaded) != 1)
         save_inventory(firewall);
-    if (firewall->world != NULL) /* otherwise another load follows */
+    if (firewall->input != NULL) /* otherwise another load follows */
         save_rules(firewall);
     if (load->replaces)
         atl_log(ATL_INFO, "firewall-loaded", "loaded the nftables tables 'atoll_firewall' with %zu objects",
@@ -267,7 +267,7 @@ static void begin_load(struct sdn_firewall *firewall, size_t loop_bytes_max)
     ATL_BUF_AT_EXIT struct atl_buf commands = {0};
     struct sdn_fw_load *load = &firewall->load;
     struct atl_error error = {0};
-    const bool is_new = firewall->world == NULL;
+    const bool is_new = firewall->input == NULL;
     struct sdn_fw_objects wanted = collect_objects(firewall, true, &arena);
     *load =
         (struct sdn_fw_load){.replaces = !firewall->is_loaded || firewall->must_replace || !is_on(firewall)};
@@ -327,7 +327,7 @@ static void update_rules(struct sdn_firewall *firewall, size_t loop_bytes_max)
     const bool is_ready = atl_tree_cache_ready(firewall->sdn->tree_cache);
     if (sdn_firewall_is_loading(firewall))
         return;
-    if (firewall->may_have_new_members && firewall->world != NULL && firewall->world->has_members &&
+    if (firewall->may_have_new_members && firewall->input != NULL && firewall->input->has_members &&
         sdn_fw_members_hash(firewall) != firewall->members_hash)
         sdn_fw_outdate(firewall);
     firewall->may_have_new_members = false;
@@ -393,7 +393,7 @@ void sdn_firewall_repair(struct sdn_firewall *firewall)
 {
     const struct sdn *sdn = firewall->sdn;
     const bool is_due = !sdn_firewall_is_loading(firewall) &&
-                        atl_loop_now(sdn->loop) >= firewall->repair_due && firewall->world != NULL &&
+                        atl_loop_now(sdn->loop) >= firewall->repair_due && firewall->input != NULL &&
                         atl_tree_cache_get(sdn->tree_cache, SDN_FW_CLUSTER_PATH) != NULL;
     if (is_due) {
         const uint32_t generation = sdn_nft_generation(sdn->host);

@@ -41,12 +41,12 @@ enum atl_code sdn_fw_request_open(struct sdn_firewall *firewall, struct atl_requ
 
     struct sdn_fw_request opened = {.context.arena = arena, .params = params};
     opened.is_command = strcmp(atl_request_principal(request)->service, "cli") == 0;
-    opened.context.world = scope == SDN_FW_GUEST ? sdn_fw_world_borrow(firewall, arena)
-                                                 : sdn_fw_world_new(firewall, sdn->node, arena);
+    opened.context.input = scope == SDN_FW_GUEST ? sdn_fw_input_borrow(firewall, arena)
+                                                 : sdn_fw_input_new(firewall, sdn->node, arena);
     opened.file = sdn_fw_read(sdn, scope, params->owner, arena);
     opened.context.guest = scope == SDN_FW_GUEST ? opened.file : NULL;
     if (scope == SDN_FW_CLUSTER)
-        opened.context.world->cluster = opened.file;
+        opened.context.input->cluster = opened.file;
     *ret_opened = opened;
     return ATL_OK;
 }

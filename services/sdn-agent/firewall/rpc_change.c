@@ -85,15 +85,15 @@ static enum atl_code update_users(const struct change_op *op, const struct sdn_f
 }
 
 /* Returns why a new connection to the API would be refused, or NULL. */
-static const char *find_refusal(struct sdn_fw_world *world, const struct sdn_fw_file *node,
+static const char *find_refusal(struct sdn_fw_input *input, const struct sdn_fw_file *node,
                                 const struct sdn_fw_packet *packet)
 {
-    struct sdn_fw_context context = {.world = world, .arena = world->arena};
-    if (sdn_fw_why_open(world->cluster, node, NULL) != NULL)
+    struct sdn_fw_context context = {.input = input, .arena = input->arena};
+    if (sdn_fw_why_open(input->cluster, node, NULL) != NULL)
         return NULL;
     const struct sdn_fw_chain chain = sdn_fw_node_chain(&context, node, SDN_FW_IN);
     const struct sdn_fw_line *line = sdn_fw_chain_decide(&chain, packet);
-    return line->verdict != SDN_FW_ACCEPT ? sdn_fw_origin_to_text(&line->origin, world->arena) : NULL;
+    return line->verdict != SDN_FW_ACCEPT ? sdn_fw_origin_to_text(&line->origin, input->arena) : NULL;
 }
 
 /* A change of another node's file is checked as if the caller used that node's first address. */
@@ -114,7 +114,7 @@ static enum atl_code check_lockout(struct sdn_firewall *firewall, const struct s
     if (client == NULL || server == NULL || strcmp(client, server) == 0 || atl_text_begins(client, "127."))
         return ATL_OK;
     const struct atl_cidr first =
-        atl_cidr_of(sdn_list_split(opened->context.world->local_networks, arena)[0]);
+        atl_cidr_of(sdn_list_split(opened->context.input->local_networks, arena)[0]);
     const char *link = sdn_fw_link_of(sdn, server, arena);
     if (link == NULL) {
         server = first.text;
@@ -130,11 +130,11 @@ static enum atl_code check_lockout(struct sdn_firewall *firewall, const struct s
                                          .sport = CLIENT_PORT,
                                          .dport = API_PORT};
     const struct sdn_fw_file *node = sdn_fw_read(sdn, SDN_FW_NODE, sdn->node, arena);
-    struct sdn_fw_world after = *opened->context.world;
+    struct sdn_fw_input after = *opened->context.input;
     after.sets = NULL; /* they were resolved before the change */
     const char *refusal =
         find_refusal(&after, opened->file->scope == SDN_FW_NODE ? opened->file : node, &packet);
-    if (refusal == NULL || find_refusal(sdn_fw_world_borrow(firewall, arena), node, &packet) != NULL)
+    if (refusal == NULL || find_refusal(sdn_fw_input_borrow(firewall, arena), node, &packet) != NULL)
         return ATL_OK;
     return atl_fail_for(
         err, ATL_REASON_LOCKS_OUT, NULL,
@@ -146,7 +146,7 @@ static enum atl_code check_lockout(struct sdn_firewall *firewall, const struct s
 static void warn_of_empty_set(struct atl_request *request, struct sdn_fw_request *opened, enum sdn_fw_key key)
 {
     const char *text = sdn_fw_trim(opened, sdn_fw_given_part(opened->params, key));
-    if (text != NULL && text[0] == '+' && sdn_fw_set_lacks_guests(opened->context.world, text + 1))
+    if (text != NULL && text[0] == '+' && sdn_fw_set_lacks_guests(opened->context.input, text + 1))
         atl_request_warn(request,
                          "%s: no guest belongs to %s, so the rule matches nothing yet; check the name",
                          sdn_fw_keys[key], text);

@@ -29,7 +29,7 @@ static enum atl_code require(const struct query *query, const char *folder, cons
 static void place_on_node(const struct query *query, const char *node, struct sdn_fw_end *end)
 {
     end->node_name = node;
-    end->world = sdn_fw_world_new(query->firewall, node, query->arena);
+    end->input = sdn_fw_input_new(query->firewall, node, query->arena);
     end->node = sdn_fw_read(query->firewall->sdn, SDN_FW_NODE, node, query->arena);
     end->is_suspended = sdn_fw_is_suspended(query->firewall, node);
 }
@@ -57,7 +57,7 @@ static enum atl_code find_guest(const struct query *query, const char *text, str
     end->label = atl_arena_format(query->arena, "guest %s", vmid);
     end->addresses = member.addresses ?: sdn_fw_assigned(sdn, end->port, query->arena);
     end->guest = sdn_fw_read(sdn, SDN_FW_GUEST, vmid, query->arena);
-    if (sdn_config_vnet(end->world->zones, end->port->bridge) != NULL)
+    if (sdn_config_vnet(end->input->zones, end->port->bridge) != NULL)
         end->vnet = sdn_fw_read(sdn, SDN_FW_VNET, end->port->bridge, query->arena);
     return ATL_OK;
 }
@@ -92,7 +92,7 @@ static enum atl_code find_end(const struct query *query, const char *text, struc
     if (is_node(query, text)) {
         place_on_node(query, text, end);
         end->label = atl_arena_format(query->arena, "node %s", text);
-        end->addresses = end->world->local_networks;
+        end->addresses = end->input->local_networks;
         return require(query, "/nodes/", text, "Sys.Audit", err);
     }
     if (strspn(text, "0123456789") == 0 || strspn(text, "0123456789") != strcspn(text, "/"))

@@ -27,18 +27,18 @@ static void add_fault(uint32_t line, const char *text, void *user)
     pb_firewall_check_files_reply_add_fault(&op->reply, op->arena, &op->capacity, fault);
 }
 
-static void use_context(const Atoll__Firewall__V1__CheckFilesRequest *in, struct sdn_fw_world *world)
+static void use_context(const Atoll__Firewall__V1__CheckFilesRequest *in, struct sdn_fw_input *input)
 {
-    struct sdn_config *zones = atl_arena_new(world->arena, struct sdn_config);
-    world->zones = zones;
+    struct sdn_config *zones = atl_arena_new(input->arena, struct sdn_config);
+    input->zones = zones;
     for (size_t i = 0; i < in->n_context; i++) {
         const Atoll__Firewall__V1__FileToCheck *file = in->context[i];
         if (strcmp(file->path, SDN_FW_CLUSTER_PATH) == 0)
-            world->cluster = sdn_fw_file_read(file->path, content_of(file), file->content.len, world->arena);
+            input->cluster = sdn_fw_file_read(file->path, content_of(file), file->content.len, input->arena);
         for (enum sdn_config_file kind = 0; kind < SDN_CONFIG_FILES; kind++)
-            if (strcmp(file->path, atl_arena_format(world->arena, "sdn/%s",
+            if (strcmp(file->path, atl_arena_format(input->arena, "sdn/%s",
                                                     atl_path_name(sdn_file_kinds[kind].path))) == 0)
-                sdn_config_read(zones, kind, content_of(file), file->content.len, world->arena);
+                sdn_config_read(zones, kind, content_of(file), file->content.len, input->arena);
     }
 }
 
@@ -47,13 +47,13 @@ static void rpc_check(struct sdn_firewall *firewall, struct atl_request *request
 {
     struct check_op op = {.reply = pb_firewall_check_files_reply(), .arena = atl_request_arena(request)};
     struct atl_warnings warnings = {.arena = op.arena, .sink = add_fault, .user = &op};
-    struct sdn_fw_world *world = sdn_fw_world_new(firewall, firewall->sdn->node, op.arena);
-    use_context(in, world);
+    struct sdn_fw_input *input = sdn_fw_input_new(firewall, firewall->sdn->node, op.arena);
+    use_context(in, input);
     for (size_t i = 0; i < in->n_file; i++) {
         const Atoll__Firewall__V1__FileToCheck *file = in->file[i];
         op.path = file->path;
         if (sdn_fw_scope_of(file->path) != SDN_FW_SCOPES)
-            sdn_fw_file_check(world,
+            sdn_fw_file_check(input,
                               sdn_fw_file_read(file->path, content_of(file), file->content.len, op.arena),
                               &warnings);
     }

@@ -126,7 +126,7 @@ static enum atl_code reply(struct atl_request *request, const struct sdn_fw_requ
 {
     struct atl_warnings warnings = {.arena = opened->context.arena};
     if (opened->params->subject != SDN_FW_OF_GROUP)
-        sdn_fw_file_check(opened->context.world, opened->file, &warnings);
+        sdn_fw_file_check(opened->context.input, opened->file, &warnings);
     atl_request_warn_all(request, &warnings);
     return atl_request_reply(request, answer);
 }
@@ -269,7 +269,7 @@ enum atl_code sdn_fw_rpc_list_refs(struct sdn_firewall *firewall, struct atl_req
                         .type = params->ref_type,
                         .list = pb_firewall_ref_list()};
     add_file_refs(&refs, opened.context.guest, "guest");
-    add_file_refs(&refs, opened.context.world->cluster, "dc");
-    add_automatic_refs(&refs, opened.context.world->zones);
+    add_file_refs(&refs, opened.context.input->cluster, "dc");
+    add_automatic_refs(&refs, opened.context.input->zones);
     return atl_request_reply(request, &refs.list.base);
 }

@@ -54,7 +54,7 @@ static bool read_chain(struct report *report, const struct sdn_fw_chain *chain)
 static void add_faults(struct report *report, const struct sdn_fw_file *file)
 {
     struct atl_warnings warnings = {.arena = report->arena};
-    sdn_fw_file_check(report->opened.context.world, file, &warnings);
+    sdn_fw_file_check(report->opened.context.input, file, &warnings);
     for (size_t i = 0; i < warnings.count; i++)
         pb_firewall_status_add_faults(&report->status, report->arena, NULL, warnings.items[i].text);
 }
@@ -76,8 +76,8 @@ static void describe_node(struct report *report, const struct atl_request *reque
     }
     if (atl_authorizer_require(report->firewall->sdn->authorizer, atl_request_principal(request), "/", audit,
                                NULL) == ATL_OK)
-        add_faults(report, context->world->cluster);
-    for (const char *const *item = sdn_list_split(context->world->local_networks, report->arena);
+        add_faults(report, context->input->cluster);
+    for (const char *const *item = sdn_list_split(context->input->local_networks, report->arena);
          *item != NULL; item++)
         if (strchr(*item, '/') != NULL)
             pb_firewall_status_add_local_networks(&report->status, report->arena, NULL, *item);
@@ -140,7 +140,7 @@ enum atl_code sdn_fw_rpc_status(struct sdn_firewall *firewall, struct atl_reques
         .firewall = firewall, .arena = atl_request_arena(request), .status = pb_firewall_status()};
     ATL_TRY(sdn_fw_request_open(firewall, request, params, &report.opened, err));
 
-    const struct sdn_fw_file *cluster = report.opened.context.world->cluster;
+    const struct sdn_fw_file *cluster = report.opened.context.input->cluster;
     const struct sdn_fw_file *file = report.opened.file;
     const char *why_open = firewall->is_suspended ? "the firewall is suspended on the node"
                                                   : sdn_fw_why_open(cluster, file, NULL);

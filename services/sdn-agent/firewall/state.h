@@ -44,7 +44,7 @@ struct sdn_firewall {
 
     /* The part that all ports share. It is made again when one of its inputs changes. */
     struct atl_arena arena;
-    struct sdn_fw_world *world; /* NULL: outdated */
+    struct sdn_fw_input *input; /* NULL: outdated */
     const struct sdn_fw_file *node;
     struct sdn_fw_objects objects; /* of the node and the vnets */
     uint64_t members_hash;
@@ -85,12 +85,12 @@ struct sdn_firewall {
 /* A missing file reads as empty. */
 struct sdn_fw_file *sdn_fw_read(const struct sdn *sdn, enum sdn_fw_scope scope, const char *owner,
                                 struct atl_arena *arena);
-/* Returns the world of a node. It borrows the running zones, so use it only until the tree changes. */
-struct sdn_fw_world *sdn_fw_world_new(struct sdn_firewall *firewall, const char *node,
+/* Returns a node's compiler input. It borrows the running zones, so use it only until the tree changes. */
+struct sdn_fw_input *sdn_fw_input_new(struct sdn_firewall *firewall, const char *node,
                                       struct atl_arena *arena);
-/* Returns this node's world. It also borrows from the loaded one, so do not change its files. */
-struct sdn_fw_world *sdn_fw_world_borrow(struct sdn_firewall *firewall, struct atl_arena *arena);
-/* Compares the parts of the loaded world that are not in the tree. */
+/* Returns this node's compiler input. It also borrows from the loaded one, so do not change its files. */
+struct sdn_fw_input *sdn_fw_input_borrow(struct sdn_firewall *firewall, struct atl_arena *arena);
+/* Compares the parts of the loaded input that are not in the tree. */
 bool sdn_fw_site_has_changed(const struct sdn_firewall *firewall);
 uint64_t sdn_fw_members_hash(struct sdn_firewall *firewall);
 bool sdn_fw_is_suspended(const struct sdn_firewall *firewall, const char *node);

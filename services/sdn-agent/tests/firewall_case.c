@@ -31,16 +31,16 @@ static const struct sdn_fw_peer *read_peers(void *user, const char *node, struct
     return peers;
 }
 
-struct sdn_fw_world *firewall_case_world(const char *text, struct atl_arena *arena)
+struct sdn_fw_input *firewall_case_input(const char *text, struct atl_arena *arena)
 {
     static const char zones[] =
         "== zones.cfg\nsimple: home\n== vnets.cfg\nvnet: lab\n\tzone home\n"
         "== subnets.cfg\nsubnet: home-10.5.0.0-24\n\tvnet lab\n\tgateway 10.5.0.1\n\tsnat 1\n";
-    struct sdn_fw_world *world = atl_arena_new(arena, struct sdn_fw_world);
+    struct sdn_fw_input *input = atl_arena_new(arena, struct sdn_fw_input);
     struct sdn_config *config = atl_arena_new(arena, struct sdn_config);
     *config = zones_case_read(zones, arena);
     const char *site = zones_case_file(text, "site", arena);
-    *world = (struct sdn_fw_world){
+    *input = (struct sdn_fw_input){
         .cluster = firewall_case_file(text, SDN_FW_CLUSTER_PATH, arena),
         .zones = config,
         .names = {.protocols = "gre\t47\tGRE\t# tunnels\n", .services = "http\t80/tcp\twww\n"},
@@ -55,7 +55,7 @@ struct sdn_fw_world *firewall_case_world(const char *text, struct atl_arena *are
         .read_peers = read_peers,
         .user = atl_arena_strdup(arena, text),
         .arena = arena};
-    return world;
+    return input;
 }
 
 struct sdn_fw_objects firewall_case_compile(const char *text, struct atl_arena *arena)
@@ -63,7 +63,7 @@ struct sdn_fw_objects firewall_case_compile(const char *text, struct atl_arena *
     static const struct sdn_port ports[] = {
         {.name = "veth100i0", .mac = "BC:24:11:00:00:01", .vmid = 100, .address = {"10.5.0.5/24", "dhcp"}},
         {.name = "veth100i1", .mac = "BC:24:11:00:00:02", .vmid = 100, .nic = 1, .has_firewall = true}};
-    struct sdn_fw_context context = {.world = firewall_case_world(text, arena), .arena = arena};
+    struct sdn_fw_context context = {.input = firewall_case_input(text, arena), .arena = arena};
     const struct sdn_fw_file *node = firewall_case_file(text, "nodes/n1/host.fw", arena);
     struct sdn_fw_objects objects = {0};
     sdn_fw_objects_add_node(&objects, &context, node);

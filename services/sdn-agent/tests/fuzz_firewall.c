@@ -20,7 +20,7 @@ static void check_rewriting(const char *text, const char *path, struct atl_arena
     ATL_BUF_AT_EXIT struct atl_buf second = {0};
     struct atl_warnings warnings = {.arena = arena};
     const struct sdn_fw_file *file = firewall_case_file(text, path, arena);
-    sdn_fw_file_check(firewall_case_world(text, arena), file, &warnings);
+    sdn_fw_file_check(firewall_case_input(text, arena), file, &warnings);
     sdn_fw_file_write(file, &first);
     sdn_fw_file_write(sdn_fw_file_read(path, first.data, first.length, arena), &second);
     atl_assert(file->is_unreadable || strcmp(first.data, second.data) == 0);

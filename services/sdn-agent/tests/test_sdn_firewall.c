@@ -54,11 +54,11 @@ static void test_a_fault_is_named_and_opens_nothing(void **state)
     (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         const char *text = atl_arena_format(&arena, GUEST "%s\n", cases[i].text);
-        struct sdn_fw_context context = {.world = firewall_case_world(text, &arena),
+        struct sdn_fw_context context = {.input = firewall_case_input(text, &arena),
                                          .guest = firewall_case_file(text, "firewall/100.fw", &arena),
                                          .arena = &arena};
         struct atl_warnings warnings = {.arena = &arena};
-        sdn_fw_file_check(context.world, context.guest, &warnings);
+        sdn_fw_file_check(context.input, context.guest, &warnings);
         const struct sdn_fw_chain chain =
             sdn_fw_port_chain(&context, firewall_case_file("", "nodes/n1/host.fw", &arena),
                               &(const struct sdn_port){.name = "tap100i0", .vmid = 100}, SDN_FW_IN);
@@ -138,13 +138,13 @@ static void test_a_guest_behind_nat_is_neither_node_nor_management(void **state)
         "IN ACCEPT -i eth0 -p tcp -dport 80\nIN ACCEPT -source 10.5.0.9\n";
     static const uint16_t closed[] = {22, 2379, 8006, 8100, 9100};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct sdn_fw_context context = {.world = firewall_case_world(text, &arena), .arena = &arena};
+    struct sdn_fw_context context = {.input = firewall_case_input(text, &arena), .arena = &arena};
     const struct sdn_fw_peer peer = {.name = "n2",
                                      .site = "10.0.0.2 address=eth0=10.0.0.2/24 address=eth1=10.9.0.2/24 "
                                              "address=vmbr0=10.10.20.1/24 private=vmbr0=10.10.20.1/24",
                                      .file = firewall_case_file(text, "nodes/n2/host.fw", &arena)};
     const struct sdn_fw_chain chain =
-        sdn_fw_nat_chain(&context, &peer, sdn_fw_nat_sources(context.world, &arena));
+        sdn_fw_nat_chain(&context, &peer, sdn_fw_nat_sources(context.input, &arena));
     (void)state;
     for (size_t i = 0; i < ATL_COUNT(closed); i++) {
         assert_int_equal(decide(&chain, "lab", "10.5.0.7", closed[i]), SDN_FW_DROP);
@@ -154,12 +154,12 @@ static void test_a_guest_behind_nat_is_neither_node_nor_management(void **state)
                          SDN_FW_ACCEPT); /* the other node decides */
     }
     assert_int_equal(decide(&chain, "lab", "10.5.0.7", 80), SDN_FW_ACCEPT);
-    const struct atl_list targets = sdn_fw_nat_targets(context.world, &peer, &arena);
+    const struct atl_list targets = sdn_fw_nat_targets(context.input, &peer, &arena);
     assert_true(targets.count == 2 && atl_list_has(&targets, "10.0.0.2") &&
                 atl_list_has(&targets, "10.9.0.2"));
-    assert_string_equal(sdn_fw_nat_translate(context.world, "10.5.0.7", "192.0.2.7", &arena), "10.0.0.1");
-    assert_null(sdn_fw_nat_translate(context.world, "10.5.0.7", "10.10.10.7", &arena));
-    assert_null(sdn_fw_nat_translate(context.world, "10.10.10.7", "192.0.2.7", &arena));
+    assert_string_equal(sdn_fw_nat_translate(context.input, "10.5.0.7", "192.0.2.7", &arena), "10.0.0.1");
+    assert_null(sdn_fw_nat_translate(context.input, "10.5.0.7", "10.10.10.7", &arena));
+    assert_null(sdn_fw_nat_translate(context.input, "10.10.10.7", "192.0.2.7", &arena));
 }
 
 static void test_a_rule_follows_its_card_into_the_bridge(void **state)
@@ -168,7 +168,7 @@ static void test_a_rule_follows_its_card_into_the_bridge(void **state)
         "== site\nmoved=eth0=vmbr5\n== firewall/cluster.fw\n[OPTIONS]\npolicy_in: ACCEPT\n"
         "[RULES]\nIN DROP -i eth0 -p tcp -dport 9999\n";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct sdn_fw_context context = {.world = firewall_case_world(text, &arena), .arena = &arena};
+    struct sdn_fw_context context = {.input = firewall_case_input(text, &arena), .arena = &arena};
     const struct sdn_fw_chain chain =
         sdn_fw_node_chain(&context, firewall_case_file("", "nodes/n1/host.fw", &arena), SDN_FW_IN);
     (void)state;
@@ -183,7 +183,7 @@ static struct sdn_fw_holdings list_holdings(const char *own, const char *remote,
     struct sdn_guest_nics nics = {0};
     sdn_guest_nics_read("nodes/n1/lxc/100.conf", own, arena, &nics);
     sdn_guest_nics_read("nodes/n2/lxc/101.conf", remote, arena, &nics);
-    return sdn_fw_holdings_list(firewall_case_world("", arena)->zones, &(const struct sdn_reservations){0},
+    return sdn_fw_holdings_list(firewall_case_input("", arena)->zones, &(const struct sdn_reservations){0},
                                 &nics, "n1", arena);
 }
 

@@ -1,4 +1,4 @@
-/* The sets that follow the vnets and the guests; see input.h. */
+/* Fills the sets that follow the vnets and the guests. */
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -42,12 +42,12 @@ struct sdn_fw_member sdn_fw_member_read(const char *text, int nic, struct atl_ar
     return member;
 }
 
-static const struct sdn_fw_members *members_of(struct sdn_fw_world *world)
+static const struct sdn_fw_members *members_of(struct sdn_fw_input *input)
 {
-    if (!world->has_members)
-        world->members = world->read_members(world->user, world->arena);
-    world->has_members = true;
-    return &world->members;
+    if (!input->has_members)
+        input->members = input->read_members(input->user, input->arena);
+    input->has_members = true;
+    return &input->members;
 }
 
 static bool belongs_to(const struct sdn_fw_member *member, const char *tag, const char *pool)
@@ -56,13 +56,13 @@ static bool belongs_to(const struct sdn_fw_member *member, const char *tag, cons
                        : member->pool != NULL && strcmp(member->pool, pool) == 0;
 }
 
-bool sdn_fw_set_lacks_guests(struct sdn_fw_world *world, const char *ref)
+bool sdn_fw_set_lacks_guests(struct sdn_fw_input *input, const char *ref)
 {
     const char *tag = atl_text_after(ref, "tag/");
     const char *pool = atl_text_after(ref, "pool/");
     if (tag == NULL && pool == NULL)
         return false;
-    const struct sdn_fw_members *members = members_of(world);
+    const struct sdn_fw_members *members = members_of(input);
     for (size_t i = 0; i < members->count; i++)
         if (belongs_to(&members->items[i], tag, pool))
             return false;
@@ -70,9 +70,9 @@ bool sdn_fw_set_lacks_guests(struct sdn_fw_world *world, const char *ref)
 }
 
 /* A tag or pool without guests is an empty set, so a rule stays valid as guests come and go. */
-static void add_members(struct sdn_fw_world *world, const char *tag, const char *pool, struct sdn_fw_set *set)
+static void add_members(struct sdn_fw_input *input, const char *tag, const char *pool, struct sdn_fw_set *set)
 {
-    const struct sdn_fw_members *members = members_of(world);
+    const struct sdn_fw_members *members = members_of(input);
     for (const struct sdn_fw_member *member = members->items; member < members->items + members->count;
          member++) {
         if (!belongs_to(member, tag, pool))
@@ -82,24 +82,24 @@ static void add_members(struct sdn_fw_world *world, const char *tag, const char 
     }
 }
 
-static bool add_assigned(struct sdn_fw_world *world, const char *id, struct sdn_fw_set *set)
+static bool add_assigned(struct sdn_fw_input *input, const char *id, struct sdn_fw_set *set)
 {
     uint64_t vmid = 0;
     if (!atl_uint_from_text(id, &vmid))
         return false;
-    const struct sdn_fw_members *members = members_of(world);
+    const struct sdn_fw_members *members = members_of(input);
     for (size_t i = 0; i < members->count; i++)
         if (members->items[i].vmid == vmid)
             sdn_fw_set_add_list(set, members->items[i].assigned, true);
     return true;
 }
 
-void sdn_fw_set_add_assigned(struct sdn_fw_world *world, const struct sdn_port *port, struct sdn_fw_set *set)
+void sdn_fw_set_add_assigned(struct sdn_fw_input *input, const struct sdn_port *port, struct sdn_fw_set *set)
 {
-    if (sdn_config_vnet(world->zones, port->bridge) == NULL)
+    if (sdn_config_vnet(input->zones, port->bridge) == NULL)
         return;
-    (void)members_of(world);
-    sdn_fw_set_add_list(set, world->read_assigned(world->user, port, set->arena), true);
+    (void)members_of(input);
+    sdn_fw_set_add_list(set, input->read_assigned(input->user, port, set->arena), true);
 }
 
 static void add_subnet(const struct sdn_fw_context *context, const Atoll__Sdn__V1__Subnet *subnet,
@@ -118,15 +118,15 @@ static void add_subnet(const struct sdn_fw_context *context, const Atoll__Sdn__V
                             false);
 }
 
-static bool add_vnet(struct sdn_fw_world *world, const char *name, struct sdn_fw_set *set)
+static bool add_vnet(struct sdn_fw_input *input, const char *name, struct sdn_fw_set *set)
 {
-    const struct sdn_fw_context context = {.world = world, .arena = set->arena};
+    const struct sdn_fw_context context = {.input = input, .arena = set->arena};
     const char *kind = strchr(name, '-');
     const Atoll__Sdn__V1__Vnet *vnet =
-        sdn_config_vnet(world->zones, atl_arena_strndup(set->arena, name, strcspn(name, "-")));
+        sdn_config_vnet(input->zones, atl_arena_strndup(set->arena, name, strcspn(name, "-")));
     if (vnet == NULL || kind == NULL || !sdn_list_has("all gateway no-gateway dhcp", kind + 1))
         return false;
-    const struct sdn_range subnets = sdn_config_subnets(world->zones, vnet->zone);
+    const struct sdn_range subnets = sdn_config_subnets(input->zones, vnet->zone);
     for (size_t i = 0; i < subnets.count; i++) {
         const Atoll__Sdn__V1__Subnet *subnet = (const void *)subnets.items[i]->message;
         if (strcmp(subnet->vnet, vnet->id) == 0)
@@ -135,19 +135,19 @@ static bool add_vnet(struct sdn_fw_world *world, const char *name, struct sdn_fw
     return true;
 }
 
-bool sdn_fw_set_fill_automatic(struct sdn_fw_world *world, const char *ref, struct sdn_fw_set *set)
+bool sdn_fw_set_fill_automatic(struct sdn_fw_input *input, const char *ref, struct sdn_fw_set *set)
 {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_+./";
     if (atl_text_after(ref, "sdn/guest-ipam-") != NULL)
-        return add_assigned(world, atl_text_after(ref, "sdn/guest-ipam-"), set);
+        return add_assigned(input, atl_text_after(ref, "sdn/guest-ipam-"), set);
     const char *vnet = atl_text_after(ref, "sdn/");
     if (vnet != NULL)
-        return add_vnet(world, vnet, set);
+        return add_vnet(input, vnet, set);
     const char *tag = atl_text_after(ref, "tag/");
     const char *name = tag ?: atl_text_after(ref, "pool/");
     if (name == NULL || name[0] == '\0' || name[strspn(name, letters)] != '\0')
         return false;
-    add_members(world, tag, name, set);
+    add_members(input, tag, name, set);
     return true;
 }
 

@@ -114,7 +114,7 @@ static struct sdn_fw_set *make_own_addresses(struct builder *builder, const stru
             sdn_fw_ranges_add(&set->of[family], &given->of[family].items[i], arena);
         sdn_fw_set_add_list(set, port->address[family], true);
     }
-    sdn_fw_set_add_assigned(builder->context->world, port, set);
+    sdn_fw_set_add_assigned(builder->context->input, port, set);
     if (sdn_mac_from_text(port->mac, mac)) /* the check for a duplicate address comes from :: */
         sdn_fw_set_add_list(set,
                             atl_arena_format(arena, ":: fe80::%02x%02x:%02xff:fe%02x:%02x%02x", mac[0] ^ 2,
@@ -213,25 +213,25 @@ static struct sdn_fw_line line_with(const struct builder *builder, const char *n
 /* These come before the rules, so no rule can split the cluster. */
 static void add_cluster_traffic(struct builder *builder)
 {
-    const struct sdn_fw_world *world = builder->context->world;
-    const struct atl_objects *zones = &world->zones->files[SDN_ZONES];
-    add_rows(builder, CLUSTER_PORTS " " SERVICE_PORTS, line_with(builder, "cluster/peers", world->peers));
-    if (zones->count + world->zones->files[SDN_CONTROLLERS].count + world->zones->files[SDN_FABRICS].count ==
+    const struct sdn_fw_input *input = builder->context->input;
+    const struct atl_objects *zones = &input->zones->files[SDN_ZONES];
+    add_rows(builder, CLUSTER_PORTS " " SERVICE_PORTS, line_with(builder, "cluster/peers", input->peers));
+    if (zones->count + input->zones->files[SDN_CONTROLLERS].count + input->zones->files[SDN_FABRICS].count ==
         0)
         return;
     const struct sdn_fw_line line =
         line_with(builder, "cluster/routers",
-                  atl_arena_format(builder->context->arena, "%s %s", world->peers,
-                                   sdn_fw_routers(world->zones, builder->context->arena)));
+                  atl_arena_format(builder->context->arena, "%s %s", input->peers,
+                                   sdn_fw_routers(input->zones, builder->context->arena)));
     add_rows(builder, ROUTING_PORTS, line);
     for (size_t i = 0; i < zones->count; i++) {
-        const Atoll__Sdn__V1__Zone *zone = sdn_config_at(world->zones, SDN_ZONES, i);
+        const Atoll__Sdn__V1__Zone *zone = sdn_config_at(input->zones, SDN_ZONES, i);
         if (zone->settings->has_vxlan_port)
             add_rows(builder,
                      atl_arena_format(builder->context->arena, "udp/%" PRIu32, zone->settings->vxlan_port),
                      line);
     }
-    if (world->zones->files[SDN_FABRICS].count > 0 && builder->chain.direction == SDN_FW_OUT)
+    if (input->zones->files[SDN_FABRICS].count > 0 && builder->chain.direction == SDN_FW_OUT)
         add_rows(builder, "89", line_of(SDN_FW_ACCEPT, "the fabrics need OSPF"));
 }
 
@@ -263,19 +263,19 @@ static void add_protections(struct builder *builder)
 /* A node that joins is not a peer yet, so the ports of the cluster are open to management too. */
 static void add_ways_in(struct builder *builder)
 {
-    const struct sdn_fw_world *world = builder->context->world;
+    const struct sdn_fw_input *input = builder->context->input;
     struct sdn_fw_line line = line_of(SDN_FW_ACCEPT, "the set management has the source");
     line.source = sdn_fw_set_find(builder->context, "dc/management");
     if (line.source->exceeds) {
         line.source = sdn_fw_set_new(NULL, builder->context->arena);
-        sdn_fw_set_add_list(line.source, world->local_networks, false);
+        sdn_fw_set_add_list(line.source, input->local_networks, false);
         sdn_fw_set_settle(line.source);
     }
     add_rows(builder, MANAGEMENT_PORTS " " CLUSTER_PORTS, line);
     add_rows(builder, "icmp/3 icmp/4 icmp/11", line_of(SDN_FW_ACCEPT, "ICMP errors always pass"));
     add_special(builder, SDN_FW_ACCEPT, "ip6 saddr fe80::/10 udp sport 547 udp dport 546", NULL);
     line = line_of(SDN_FW_ACCEPT, "the node serves DHCP and DNS on this bridge");
-    for (const char *const *link = sdn_list_split(world->served_links, builder->context->arena);
+    for (const char *const *link = sdn_list_split(input->served_links, builder->context->arena);
          *link != NULL; link++) {
         line.iface = *link;
         add_rows(builder, "udp/53,67,547 tcp/53", line);
@@ -292,7 +292,7 @@ struct sdn_fw_chain sdn_fw_node_chain(struct sdn_fw_context *context, const stru
                                       enum sdn_fw_direction direction)
 {
     static const char *const names[] = {"host-IN", "host-OUT", "host-FORWARD"};
-    const struct sdn_fw_file *cluster = context->world->cluster;
+    const struct sdn_fw_file *cluster = context->input->cluster;
     struct builder builder = {
         .context = context, .options = node, .chain = {.name = names[direction], .direction = direction}};
     struct sdn_fw_line local = line_of(SDN_FW_ACCEPT, "the node always reaches itself");

@@ -77,7 +77,7 @@ void sdn_fw_chain_add_rows(struct sdn_fw_chain *chain, const struct sdn_fw_conte
                            const struct sdn_fw_line *model);
 
 /* Adds a warning for each faulty line of the file. */
-void sdn_fw_file_check(struct sdn_fw_world *world, const struct sdn_fw_file *file,
+void sdn_fw_file_check(struct sdn_fw_input *input, const struct sdn_fw_file *file,
                        struct atl_warnings *warnings);
 
 /* --- chain.c; the chains borrow from their arguments --- */

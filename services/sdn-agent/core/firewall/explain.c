@@ -184,12 +184,12 @@ static const char *why_open_at(const struct sdn_fw_end *end, const struct sdn_fw
                                const struct sdn_port *port)
 {
     return end->is_suspended ? "the firewall is suspended on the node"
-                             : sdn_fw_why_open(end->world->cluster, own, port);
+                             : sdn_fw_why_open(end->input->cluster, own, port);
 }
 
 static void pass_end(struct way *way, const struct sdn_fw_end *end, enum sdn_fw_direction direction)
 {
-    struct sdn_fw_context context = {.world = end->world, .guest = end->guest, .arena = way->arena};
+    struct sdn_fw_context context = {.input = end->input, .guest = end->guest, .arena = way->arena};
     const char *word = direction == SDN_FW_IN ? "incoming" : "outgoing";
     if (end->node_name == NULL)
         return;
@@ -206,11 +206,11 @@ static void pass_end(struct way *way, const struct sdn_fw_end *end, enum sdn_fw_
 /* True if the guest's node is its gateway to the other end. */
 static bool is_routed(const struct way *way, const struct sdn_fw_end *end, const struct sdn_fw_end *other)
 {
-    const struct sdn_config *zones = end->world->zones;
+    const struct sdn_config *zones = end->input->zones;
     const Atoll__Sdn__V1__Vnet *vnet = sdn_config_vnet(zones, end->port->bridge);
     struct sdn_fw_set *inside = sdn_fw_set_new(NULL, way->arena);
     if (vnet == NULL || !sdn_zone_holds_gateways(sdn_config_zone(zones, vnet->zone)) ||
-        !sdn_fw_set_fill_automatic(end->world, atl_arena_format(way->arena, "sdn/%s-all", vnet->id), inside))
+        !sdn_fw_set_fill_automatic(end->input, atl_arena_format(way->arena, "sdn/%s-all", vnet->id), inside))
         return false;
     sdn_fw_set_settle(inside);
     const struct sdn_fw_ranges *ranges = &inside->of[way->packet.family];
@@ -225,7 +225,7 @@ static const struct sdn_fw_file *pass_network(struct way *way, const struct sdn_
                                               const struct sdn_fw_end *other,
                                               const struct sdn_fw_file *passed)
 {
-    struct sdn_fw_context context = {.world = end->world, .arena = way->arena};
+    struct sdn_fw_context context = {.input = end->input, .arena = way->arena};
     struct sdn_fw_packet packet = way->packet;
     if (end->vnet == NULL)
         return NULL;
@@ -245,7 +245,7 @@ static const struct sdn_fw_file *pass_network(struct way *way, const struct sdn_
 
 static bool is_on_vnet(const struct sdn_fw_end *end)
 {
-    return end->port != NULL && sdn_config_vnet(end->world->zones, end->port->bridge) != NULL;
+    return end->port != NULL && sdn_config_vnet(end->input->zones, end->port->bridge) != NULL;
 }
 
 static void pass_barrier(struct way *way)
@@ -257,7 +257,7 @@ static void pass_barrier(struct way *way)
     if (has_ended(way) || !is_on_vnet(to) || (!is_on_vnet(from) && !is_routed(way, to, from)))
         return;
     for (const struct sdn_fw_end *end = is_on_vnet(from) ? from : to; end <= to && reason == NULL; end++)
-        reason = sdn_zone_rules_explain(end->world->zones, end->node_name,
+        reason = sdn_zone_rules_explain(end->input->zones, end->node_name,
                                         is_on_vnet(from) ? from->port->bridge : "", to->port->bridge, &zone);
     if (reason == NULL)
         return;
@@ -269,16 +269,16 @@ static void pass_barrier(struct way *way)
 static void pass_rules_of_peer(struct way *way)
 {
     const struct sdn_fw_end *from = &way->ends[0];
-    struct sdn_fw_world *world = from->world;
-    struct sdn_fw_context context = {.world = world, .arena = way->arena};
-    struct sdn_fw_set *sources = sdn_fw_nat_sources(world, way->arena);
+    struct sdn_fw_input *input = from->input;
+    struct sdn_fw_context context = {.input = input, .arena = way->arena};
+    struct sdn_fw_set *sources = sdn_fw_nat_sources(input, way->arena);
     if (from->is_suspended || sources == NULL ||
         !sdn_fw_ranges_have(&sources->of[way->packet.family], way->packet.source))
         return;
     const struct atl_cidr dest = atl_cidr_of(way->answer->dest);
-    for (const struct sdn_fw_peer *peer = world->read_peers(world->user, world->node, way->arena);
+    for (const struct sdn_fw_peer *peer = input->read_peers(input->user, input->node, way->arena);
          peer->name != NULL; peer++) {
-        const struct atl_list targets = sdn_fw_nat_targets(world, peer, way->arena);
+        const struct atl_list targets = sdn_fw_nat_targets(input, peer, way->arena);
         if (!atl_list_has(&targets, dest.text))
             continue;
         const struct sdn_fw_chain chain = sdn_fw_nat_chain(&context, peer, sources);
@@ -299,7 +299,7 @@ static void pass_nat(struct way *way)
         return;
     pass_rules_of_peer(way);
     const char *address =
-        sdn_fw_nat_translate(from->world, way->answer->source, way->answer->dest, way->arena);
+        sdn_fw_nat_translate(from->input, way->answer->source, way->answer->dest, way->arena);
     if (address == NULL || !atl_ip_range_from_text(address, &range))
         return;
     add_step(way, atl_arena_format(way->arena, "node %s, NAT", from->node_name),

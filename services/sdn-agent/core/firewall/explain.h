@@ -27,7 +27,7 @@ struct sdn_fw_end {
     const char *label;              /* "guest 100", "node n1" or an address */
     const char *addresses;          /* a list, or NULL */
     const char *node_name;          /* NULL: it is outside the cluster, and the rest is NULL too */
-    struct sdn_fw_world *world;     /* of that node */
+    struct sdn_fw_input *input;     /* of that node */
     const struct sdn_fw_file *node; /* that node's file */
     bool is_suspended;
     const struct sdn_fw_file *guest; /* NULL: it is the node itself */

@@ -1,4 +1,4 @@
-/* Resolves aliases and sets; see input.h. */
+/* Resolves aliases and sets from the compiler input. */
 #include "core/firewall/input.h"
 
 #include <stdlib.h>
@@ -64,12 +64,12 @@ bool sdn_fw_address_find(const struct sdn_fw_context *context, const char *text,
     const char *shared = name_in(text, "dc");
     const struct sdn_fw_entry *alias = find_alias(context->guest, name_in(text, "guest"));
     if (alias == NULL)
-        alias = find_alias(context->world->cluster, shared);
+        alias = find_alias(context->input->cluster, shared);
     if (alias != NULL)
         return alias->fault.text == NULL && add_text(set, alias->value, is_excluded);
     if (shared == NULL || strcasecmp(shared, "local_network") != 0)
         return false;
-    for (const char *const *item = sdn_list_split(context->world->local_networks, set->arena); *item != NULL;
+    for (const char *const *item = sdn_list_split(context->input->local_networks, set->arena); *item != NULL;
          item++)
         (void)add_text(set, *item, is_excluded);
     return true;
@@ -126,13 +126,13 @@ static struct sdn_fw_set *find_guest_set(struct sdn_fw_context *context, const c
     return keep_set(&context->sets, set);
 }
 
-static bool fill_cluster_set(struct sdn_fw_world *world, const char *name, struct sdn_fw_set *set)
+static bool fill_cluster_set(struct sdn_fw_input *input, const char *name, struct sdn_fw_set *set)
 {
-    const struct sdn_fw_context context = {.world = world, .arena = world->arena};
-    const struct sdn_fw_section *section = sdn_fw_section_find(world->cluster, SDN_FW_SET, name);
+    const struct sdn_fw_context context = {.input = input, .arena = input->arena};
+    const struct sdn_fw_section *section = sdn_fw_section_find(input->cluster, SDN_FW_SET, name);
     const bool is_management = strcasecmp(name, "management") == 0;
     if (is_management && !sdn_fw_address_find(&context, "local_network", set, false))
-        sdn_fw_set_add_list(set, world->local_networks, false);
+        sdn_fw_set_add_list(set, input->local_networks, false);
     set->name = set->ref;
     fill_set(&context, section, set);
     return section != NULL || is_management;
@@ -140,25 +140,25 @@ static bool fill_cluster_set(struct sdn_fw_world *world, const char *name, struc
 
 struct sdn_fw_set *sdn_fw_set_find(struct sdn_fw_context *context, const char *ref)
 {
-    struct sdn_fw_world *world = context->world;
+    struct sdn_fw_input *input = context->input;
     struct sdn_fw_set *set = find_guest_set(context, name_in(ref, "guest"));
     const char *name = name_in(ref, "dc");
     if (set != NULL)
         return set;
     if (name != NULL)
         ref = atl_text_lower(atl_arena_format(context->arena, "dc/%s", name));
-    set = find_resolved(world->sets, ref);
+    set = find_resolved(input->sets, ref);
     if (set != NULL || (name != NULL && strcmp(ref, "dc/management") != 0 &&
-                        sdn_fw_section_find(world->cluster, SDN_FW_SET, name) == NULL))
+                        sdn_fw_section_find(input->cluster, SDN_FW_SET, name) == NULL))
         return set;
     /* Tags and pools have characters that nftables does not allow in a name. */
     set = sdn_fw_set_new(
-        atl_arena_format(world->arena, "auto/%016" PRIx64, atl_fnv64_text(ATL_FNV64_INIT, ref)),
-        world->arena);
-    set->ref = atl_arena_strdup(world->arena, ref);
+        atl_arena_format(input->arena, "auto/%016" PRIx64, atl_fnv64_text(ATL_FNV64_INIT, ref)),
+        input->arena);
+    set->ref = atl_arena_strdup(input->arena, ref);
     const bool exists =
-        name != NULL ? fill_cluster_set(world, name, set) : sdn_fw_set_fill_automatic(world, ref, set);
-    return exists ? keep_set(&world->sets, set) : NULL;
+        name != NULL ? fill_cluster_set(input, name, set) : sdn_fw_set_fill_automatic(input, ref, set);
+    return exists ? keep_set(&input->sets, set) : NULL;
 }
 
 struct sdn_fw_set *sdn_fw_addresses_find(struct sdn_fw_context *context, const char *text,

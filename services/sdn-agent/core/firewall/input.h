@@ -1,6 +1,9 @@
-/* What rules refer to, besides their own file: the cluster's objects, the node, the vnets and the guests. */
-#ifndef SDN_CORE_FIREWALL_WORLD_H
-#define SDN_CORE_FIREWALL_WORLD_H
+/*
+ * The input of the firewall's compiler: all that rules refer to, besides their own file. That is the
+ * cluster's objects, the node, the vnets and the guests.
+ */
+#ifndef SDN_CORE_FIREWALL_INPUT_H
+#define SDN_CORE_FIREWALL_INPUT_H
 
 #include "core/firewall/file.h"
 #include "core/firewall/words.h"
@@ -45,8 +48,8 @@ struct sdn_fw_peer {
     bool is_suspended;
 };
 
-/* It keeps the sets that it has resolved, so make a new one when any input changes. */
-struct sdn_fw_world {
+/* The compiler input. It caches the sets that it has resolved, so make a new one when any part changes. */
+struct sdn_fw_input {
     const struct sdn_fw_file *cluster;
     const struct sdn_config *zones;
     struct sdn_fw_names names;
@@ -71,7 +74,7 @@ struct sdn_fw_world {
 
 /* The place from which names are looked up. */
 struct sdn_fw_context {
-    struct sdn_fw_world *world;
+    struct sdn_fw_input *input;
     const struct sdn_fw_file *guest; /* NULL: only the cluster's names are visible */
     struct atl_arena *arena;
     struct sdn_fw_set *sets; /* of the guest */
@@ -93,12 +96,12 @@ void sdn_fw_set_settle(struct sdn_fw_set *set);
 
 /* Lists the addresses with which the zones, controllers and fabrics exchange packets (automatic.c). */
 const char *sdn_fw_routers(const struct sdn_config *zones, struct atl_arena *arena);
-/* Adds the port's addresses in the IPAM, which makes the world depend on the guests (automatic.c). */
-void sdn_fw_set_add_assigned(struct sdn_fw_world *world, const struct sdn_port *port, struct sdn_fw_set *set);
+/* Adds the port's addresses in the IPAM, which makes the input depend on the guests (automatic.c). */
+void sdn_fw_set_add_assigned(struct sdn_fw_input *input, const struct sdn_port *port, struct sdn_fw_set *set);
 /* Fills the set with the addresses of "sdn/NAME", "tag/NAME" or "pool/NAME" (automatic.c). */
-bool sdn_fw_set_fill_automatic(struct sdn_fw_world *world, const char *ref, struct sdn_fw_set *set);
+bool sdn_fw_set_fill_automatic(struct sdn_fw_input *input, const char *ref, struct sdn_fw_set *set);
 
 /* True for "tag/NAME" or "pool/NAME" if no guest has that tag or pool (automatic.c). */
-bool sdn_fw_set_lacks_guests(struct sdn_fw_world *world, const char *ref);
+bool sdn_fw_set_lacks_guests(struct sdn_fw_input *input, const char *ref);
 
 #endif

@@ -25,11 +25,11 @@ static const char *find_network(struct atl_list networks, const struct atl_cidr 
 }
 
 /* The commands of the interfaces file may translate a private bridge too. */
-struct sdn_fw_set *sdn_fw_nat_sources(const struct sdn_fw_world *world, struct atl_arena *arena)
+struct sdn_fw_set *sdn_fw_nat_sources(const struct sdn_fw_input *input, struct atl_arena *arena)
 {
-    struct atl_list networks = sdn_zone_rules_networks(world->zones, world->node, arena).translated;
-    add_all(&networks, sdn_fw_site_values(world->site, "nat", NULL, arena), arena);
-    add_all(&networks, sdn_fw_site_values(world->site, "private", NULL, arena), arena);
+    struct atl_list networks = sdn_zone_rules_networks(input->zones, input->node, arena).translated;
+    add_all(&networks, sdn_fw_site_values(input->site, "nat", NULL, arena), arena);
+    add_all(&networks, sdn_fw_site_values(input->site, "private", NULL, arena), arena);
     if (networks.count == 0)
         return NULL;
     struct sdn_fw_set *set = sdn_fw_set_new("nat/sources", arena);
@@ -39,11 +39,11 @@ struct sdn_fw_set *sdn_fw_nat_sources(const struct sdn_fw_world *world, struct a
     return set;
 }
 
-struct atl_list sdn_fw_nat_targets(const struct sdn_fw_world *world, const struct sdn_fw_peer *peer,
+struct atl_list sdn_fw_nat_targets(const struct sdn_fw_input *input, const struct sdn_fw_peer *peer,
                                    struct atl_arena *arena)
 {
     struct atl_list targets = {0};
-    if (peer->is_suspended || sdn_fw_why_open(world->cluster, peer->file, NULL) != NULL)
+    if (peer->is_suspended || sdn_fw_why_open(input->cluster, peer->file, NULL) != NULL)
         return targets;
     const struct atl_list hidden = sdn_fw_site_values(peer->site, "private", NULL, arena);
     struct atl_list words = sdn_fw_site_values(peer->site, "address", NULL, arena);
@@ -77,10 +77,10 @@ static struct sdn_fw_set *addresses_on_link(const struct sdn_fw_peer *peer, cons
 struct sdn_fw_chain sdn_fw_nat_chain(struct sdn_fw_context *context, const struct sdn_fw_peer *peer,
                                      struct sdn_fw_set *sources)
 {
-    const char *own_site = context->world->site;
-    context->world->site = peer->site;
+    const char *own_site = context->input->site;
+    context->input->site = peer->site;
     const struct sdn_fw_chain theirs = sdn_fw_node_chain(context, peer->file, SDN_FW_IN);
-    context->world->site = own_site;
+    context->input->site = own_site;
     struct sdn_fw_chain chain = {.name = atl_arena_format(context->arena, "nat-to-%s", peer->name),
                                  .fault = theirs.fault,
                                  .direction = SDN_FW_IN};
@@ -113,19 +113,19 @@ static struct atl_cidr choose_address(const char *site, const struct atl_cidr *d
     return atl_cidr_of(neighbour);
 }
 
-const char *sdn_fw_nat_translate(const struct sdn_fw_world *world, const char *source, const char *dest,
+const char *sdn_fw_nat_translate(const struct sdn_fw_input *input, const char *source, const char *dest,
                                  struct atl_arena *arena)
 {
     const struct atl_cidr from = atl_cidr_of(source);
     const struct atl_cidr to = atl_cidr_of(dest);
-    struct sdn_zone_networks networks = sdn_zone_rules_networks(world->zones, world->node, arena);
-    add_all(&networks.translated, sdn_fw_site_values(world->site, "nat", NULL, arena), arena);
-    add_all(&networks.routed, sdn_fw_site_values(world->site, "private", NULL, arena), arena);
+    struct sdn_zone_networks networks = sdn_zone_rules_networks(input->zones, input->node, arena);
+    add_all(&networks.translated, sdn_fw_site_values(input->site, "nat", NULL, arena), arena);
+    add_all(&networks.routed, sdn_fw_site_values(input->site, "private", NULL, arena), arena);
     const char *home = find_network(networks.translated, &from);
     if (home == NULL)
         return NULL;
     atl_list_append(&networks.routed, home, arena);
-    const struct atl_cidr own = choose_address(world->site, &to, arena);
+    const struct atl_cidr own = choose_address(input->site, &to, arena);
     if (find_network(networks.routed, &to) != NULL || own.text[0] == '\0' || atl_cidr_order(&own, &to) == 0)
         return NULL;
     return atl_arena_strdup(arena, own.text);

@@ -10,10 +10,10 @@
 
 /* Returns the networks that the node translates, with those of its private bridges; or NULL if it has none.
  */
-struct sdn_fw_set *sdn_fw_nat_sources(const struct sdn_fw_world *world, struct atl_arena *arena);
+struct sdn_fw_set *sdn_fw_nat_sources(const struct sdn_fw_input *input, struct atl_arena *arena);
 
 /* Returns the addresses at which guests reach the peer. They are missing if it filters nothing. */
-struct atl_list sdn_fw_nat_targets(const struct sdn_fw_world *world, const struct sdn_fw_peer *peer,
+struct atl_list sdn_fw_nat_targets(const struct sdn_fw_input *input, const struct sdn_fw_peer *peer,
                                    struct atl_arena *arena);
 
 /* Returns the chain for the packets that the node routes to those addresses. */
@@ -21,7 +21,7 @@ struct sdn_fw_chain sdn_fw_nat_chain(struct sdn_fw_context *context, const struc
                                      struct sdn_fw_set *sources);
 
 /* Returns the address that the node gives a packet that it routes, or NULL if the source stays. */
-const char *sdn_fw_nat_translate(const struct sdn_fw_world *world, const char *source, const char *dest,
+const char *sdn_fw_nat_translate(const struct sdn_fw_input *input, const char *source, const char *dest,
                                  struct atl_arena *arena);
 
 #endif

@@ -32,7 +32,7 @@ struct sdn_fw_object {
     uint64_t hash;       /* of the content */
     uint32_t size;       /* the rules of a chain, or the ranges of a set */
     uint32_t parts;      /* a bit for each part that has it; the plan sets them */
-    bool is_shared;      /* the world has the content */
+    bool is_shared;      /* the compiler input has the content */
     bool keeps_old;      /* a chain that is already loaded stays as it is */
 };
 
@@ -46,10 +46,10 @@ struct sdn_fw_objects {
 void sdn_fw_objects_add(struct sdn_fw_objects *objects, const struct sdn_fw_object *object,
                         struct atl_arena *arena);
 
-/* Copies all texts, except the elements of the world's sets. */
+/* Copies all texts, except the elements of the compiler input's sets. */
 struct sdn_fw_objects sdn_fw_objects_copy(const struct sdn_fw_objects *objects, struct atl_arena *arena);
 
-/* --- render.c; the objects borrow from the world --- */
+/* --- render.c; the objects borrow from the compiler input --- */
 
 /* Returns the fault of one of its chains, or NULL. */
 const char *sdn_fw_objects_add_port(struct sdn_fw_objects *objects, struct sdn_fw_context *context,

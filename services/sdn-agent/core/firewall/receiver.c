@@ -15,12 +15,12 @@ static bool is_same_address(const char *text, const struct atl_cidr *address)
 static bool is_address_of_node(const struct sdn_fw_end *sender, const struct atl_cidr *address,
                                struct atl_arena *arena)
 {
-    const struct sdn_config *zones = sender->world->zones;
+    const struct sdn_config *zones = sender->input->zones;
     const Atoll__Sdn__V1__Vnet *vnet = sdn_config_vnet(zones, sender->port->bridge);
     if (vnet != NULL && !sdn_zone_holds_gateways(sdn_config_zone(zones, vnet->zone)))
         return false;
 
-    const struct atl_list own = sdn_fw_site_values(sender->world->site, "address", NULL, arena);
+    const struct atl_list own = sdn_fw_site_values(sender->input->site, "address", NULL, arena);
     for (size_t i = 0; i < own.count; i++)
         if (is_same_address(own.items[i], address))
             return true;
@@ -62,7 +62,7 @@ const char *sdn_fw_find_receiver(const struct sdn_fw_end *sender, const char *te
         return sender->node_name;
 
     const struct sdn_fw_holdings holdings =
-        sdn_fw_holdings_list(sender->world->zones, reservations, nics, sender->node_name, arena);
+        sdn_fw_holdings_list(sender->input->zones, reservations, nics, sender->node_name, arena);
     for (size_t i = 0; i < holdings.count; i++) {
         const struct sdn_fw_holding *holding = &holdings.items[i];
         if (holding->is_own && holding->is_near && strcmp(holding->address, address.text) == 0 &&

@@ -187,7 +187,7 @@ static void add_chain(struct sdn_fw_objects *objects, const struct sdn_fw_contex
                             .arena = arena,
                             .chain = chain,
                             .table = chain->vmid != 0 ? SDN_FW_BRIDGE : SDN_FW_INET,
-                            .limit = limit_of(context->world->cluster, arena)};
+                            .limit = limit_of(context->input->cluster, arena)};
     atl_buf_text(&writer.uses, "");
     for (const struct sdn_fw_line *line = chain->lines; line < chain->lines + chain->count; line++) {
         const bool is_neutral = line->family == SDN_FW_ANY && line->source == NULL && line->dest == NULL;
@@ -274,13 +274,13 @@ void sdn_fw_objects_add_node(struct sdn_fw_objects *objects, struct sdn_fw_conte
 void sdn_fw_objects_add_peers(struct sdn_fw_objects *objects, struct sdn_fw_context *context)
 {
     struct atl_arena *arena = context->arena;
-    const struct sdn_fw_world *world = context->world;
-    struct sdn_fw_set *sources = sdn_fw_nat_sources(world, arena);
+    const struct sdn_fw_input *input = context->input;
+    struct sdn_fw_set *sources = sdn_fw_nat_sources(input, arena);
     if (sources == NULL)
         return;
-    for (const struct sdn_fw_peer *peer = world->read_peers(world->user, world->node, arena);
+    for (const struct sdn_fw_peer *peer = input->read_peers(input->user, input->node, arena);
          peer->name != NULL; peer++) {
-        const struct atl_list targets = sdn_fw_nat_targets(world, peer, arena);
+        const struct atl_list targets = sdn_fw_nat_targets(input, peer, arena);
         if (targets.count == 0)
             continue;
         const struct sdn_fw_chain chain = sdn_fw_nat_chain(context, peer, sources);

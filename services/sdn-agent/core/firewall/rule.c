@@ -31,7 +31,7 @@ static struct sdn_fw_fault read_ports(const struct sdn_fw_context *context, cons
 {
     if (text != NULL && !sdn_fw_has_ports(protocol))
         return fault_at(text, "a port needs a protocol that has ports, such as tcp or udp");
-    if (text != NULL && !sdn_fw_ports_read(&context->world->names, text, ports, context->arena))
+    if (text != NULL && !sdn_fw_ports_read(&context->input->names, text, ports, context->arena))
         return fault_at(text, "expected ports, names of services or ranges FIRST:LAST");
     return no_fault;
 }
@@ -40,7 +40,7 @@ static struct sdn_fw_fault read_ports(const struct sdn_fw_context *context, cons
 static struct sdn_fw_fault read_service(const struct sdn_fw_context *context, const char *const *rule,
                                         struct sdn_fw_line *line)
 {
-    const struct sdn_fw_names *names = &context->world->names;
+    const struct sdn_fw_names *names = &context->input->names;
     const char *dport = rule[SDN_FW_DPORT];
     const char *type = rule[SDN_FW_ICMP_TYPE];
     if (rule[SDN_FW_PROTO] != NULL &&
@@ -161,7 +161,7 @@ static struct sdn_fw_fault check_place(const struct sdn_fw_context *context, enu
     if (is_group(entry) && part == SDN_FW_GROUP)
         return fault_at(rule[SDN_FW_TYPE], "a group cannot contain a group");
     if (is_group(entry) &&
-        sdn_fw_section_find(context->world->cluster, SDN_FW_GROUP, rule[SDN_FW_ACTION]) == NULL)
+        sdn_fw_section_find(context->input->cluster, SDN_FW_GROUP, rule[SDN_FW_ACTION]) == NULL)
         return fault_at(rule[SDN_FW_ACTION], "there is no such group");
     for (enum sdn_fw_key key = SDN_FW_MACRO; key < SDN_FW_LOG && is_group(entry); key++)
         if (rule[key] != NULL && key != SDN_FW_IFACE)
@@ -220,7 +220,7 @@ static void add_lines(struct sdn_fw_chain *chain, const struct sdn_fw_context *c
                       struct sdn_fw_line line)
 {
     const struct atl_list bridges =
-        line.iface != NULL ? sdn_fw_site_values(context->world->site, "moved", line.iface, context->arena)
+        line.iface != NULL ? sdn_fw_site_values(context->input->site, "moved", line.iface, context->arena)
                            : (struct atl_list){0};
     for (size_t i = 0; i <= bridges.count; i++) {
         if (i > 0)
@@ -244,7 +244,7 @@ static const struct sdn_fw_section *add_rule(struct sdn_fw_chain *chain, const s
         return NULL;
     struct sdn_fw_fault fault = check_place(context, source->file->scope, source->section->part, entry);
     if (fault.text == NULL && is_group(entry))
-        return sdn_fw_section_find(context->world->cluster, SDN_FW_GROUP, rule[SDN_FW_ACTION]);
+        return sdn_fw_section_find(context->input->cluster, SDN_FW_GROUP, rule[SDN_FW_ACTION]);
     if (fault.text == NULL)
         fault = read_line(context, rule, &line);
     if (chain->count > LINES_MAX)
@@ -293,9 +293,9 @@ void sdn_fw_chain_add_rules(struct sdn_fw_chain *chain, struct sdn_fw_context *c
                                .file = file,
                                .section = sdn_fw_section_find(file, SDN_FW_RULES, NULL),
                                .nic = nic};
-    struct sdn_fw_context shared = {.world = context->world, .arena = context->arena};
+    struct sdn_fw_context shared = {.input = context->input, .arena = context->arena};
     check_readable(chain, file, context->arena);
-    check_readable(chain, context->world->cluster, context->arena);
+    check_readable(chain, context->input->cluster, context->arena);
     for (size_t i = 0; i < file->count; i++)
         for (size_t k = 0; k < file->sections[i]->count; k++)
             if (is_stray_refusal(&file->sections[i]->entries[k]))
@@ -304,7 +304,7 @@ void sdn_fw_chain_add_rules(struct sdn_fw_chain *chain, struct sdn_fw_context *c
                             context->arena);
     for (size_t i = 0; own.section != NULL && i < own.section->count; i++) {
         const struct source group = {.context = &shared,
-                                     .file = context->world->cluster,
+                                     .file = context->input->cluster,
                                      .section = add_rule(chain, &own, i),
                                      .iface = own.section->entries[i].rule[SDN_FW_IFACE],
                                      .nic = nic};
@@ -323,11 +323,11 @@ static struct sdn_fw_fault check_entry(struct sdn_fw_context *context, const str
     return entry->rule != NULL ? sdn_fw_rule_check(context, file, part, entry) : entry->fault;
 }
 
-void sdn_fw_file_check(struct sdn_fw_world *world, const struct sdn_fw_file *file,
+void sdn_fw_file_check(struct sdn_fw_input *input, const struct sdn_fw_file *file,
                        struct atl_warnings *warnings)
 {
     struct sdn_fw_context context = {
-        .world = world, .guest = file->scope == SDN_FW_GUEST ? file : NULL, .arena = warnings->arena};
+        .input = input, .guest = file->scope == SDN_FW_GUEST ? file : NULL, .arena = warnings->arena};
     struct sdn_fw_set *scratch = sdn_fw_set_new(NULL, warnings->arena);
     warnings->file = file->path;
     if (file->is_unreadable)
