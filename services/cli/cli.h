@@ -230,9 +230,12 @@ ATL_MUST_CHECK enum atl_code cli_volume_run(const struct cli_args *args, const s
                                             struct atl_arena *arena, struct atl_errors *errors,
                                             struct atl_error *err);
 
-/* entrance: the JSON answer of Exec, Push or Pull. Returns the folder /proc/PID of init, or -1 after an
- * error. */
-int cli_container_open_init(const char *entrance, struct atl_arena *arena, struct atl_error *err);
+/*
+ * Opens the folder /proc/PID of the container's init, or returns -1 after an error. `entrance` is the JSON
+ * answer of Exec, Push or Pull.
+ */
+int cli_container_open_init(const struct cli_args *args, const char *entrance, struct atl_arena *arena,
+                            struct atl_error *err);
 /* Replaces this process by the program in the container. Returns only after a failure. */
 ATL_MUST_CHECK enum atl_code cli_container_exec(const struct cli_args *args, const char *entrance,
                                                 struct atl_arena *arena, struct atl_error *err);

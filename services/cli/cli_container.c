@@ -26,7 +26,8 @@
 enum { STREAMS = 3, ATTACH_LIMIT_S = 10, CONFIG_MAX_BYTES = 1 << 20 };
 enum { EXIT_NOT_EXECUTABLE = 126, EXIT_NOT_FOUND = 127, SIGNAL_EXIT_BASE = 128 };
 
-int cli_container_open_init(const char *entrance, struct atl_arena *arena, struct atl_error *err)
+int cli_container_open_init(const struct cli_args *args, const char *entrance, struct atl_arena *arena,
+                            struct atl_error *err)
 {
     const char *pid_text = cli_json_text(entrance, "pid", arena);
     const char *started_text = cli_json_text(entrance, "started", arena);
@@ -34,7 +35,9 @@ int cli_container_open_init(const char *entrance, struct atl_arena *arena, struc
     uint64_t started = 0;
     if (pid_text == NULL || started_text == NULL || !atl_uint_from_text(pid_text, &pid) ||
         !atl_uint_from_text(started_text, &started)) {
-        (void)atl_fail(err, ATL_E_IO, NULL, "the answer names no process");
+        (void)atl_fail(err, ATL_E_IO, NULL,
+                       "cannot enter container %s: compute-agent has not reported its init process",
+                       cli_args_value(args, "vmid") ?: "");
         return -1;
     }
     ATL_CLOSE_AT_EXIT int fd = open(atl_arena_format(arena, "/proc/%" PRIu64, pid), O_PATH | O_CLOEXEC);
@@ -217,7 +220,7 @@ static enum atl_code attach_container(const struct cli_args *args, const char *e
 enum atl_code cli_container_exec(const struct cli_args *args, const char *entrance, struct atl_arena *arena,
                                  struct atl_error *err)
 {
-    ATL_CLOSE_AT_EXIT int init = cli_container_open_init(entrance, arena, err);
+    ATL_CLOSE_AT_EXIT int init = cli_container_open_init(args, entrance, arena, err);
     const char *option = cli_args_value(args, "keep-env");
     bool keeps = true;
     if (init < 0)
@@ -237,7 +240,7 @@ enum atl_code cli_container_run_shell(const struct cli_args *args, const struct 
     struct atl_error error = {0};
     if (local->call(local->self, &atl_rpc_local_v1_Lxc_Exec, &vmid, 1, &json, &errors, &error) != ATL_OK)
         return ATL_OK;
-    ATL_CLOSE_AT_EXIT int init = cli_container_open_init(json.data, arena, &error);
+    ATL_CLOSE_AT_EXIT int init = cli_container_open_init(args, json.data, arena, &error);
     if (init < 0)
         return ATL_OK;
     (void)!chdir("/root"); /* lxc-attach keeps the working folder if the container has it */

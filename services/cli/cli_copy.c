@@ -234,7 +234,7 @@ enum atl_code cli_container_copy(const struct cli_args *args, const char *entran
                         .uid = UNCHANGED,
                         .gid = UNCHANGED,
                         .mode = UNCHANGED};
-    ATL_CLOSE_AT_EXIT int init = cli_container_open_init(entrance, arena, err);
+    ATL_CLOSE_AT_EXIT int init = cli_container_open_init(args, entrance, arena, err);
     ATL_CLOSE_AT_EXIT int from = -1;
     ATL_CLOSE_AT_EXIT int to = -1;
     if (init < 0)
