@@ -16,6 +16,7 @@ enum atl_code importer_reader_open_disk(struct importer_reader *reader,
     ATL_TRY(importer_reader_get(reader, file, &request, err));
     if (importer_descriptor_read(text.data, text.length, &reader->arena, &disk.descriptor, &cause) != ATL_OK)
         return atl_fail(err, cause.code, NULL, "'%s': %s", label, cause.text);
+
     disk.flat = storage_esxi_file_resolve(file, disk.descriptor.flat_file, &reader->arena);
     if (disk.flat == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "'%s' names no flat file", label);
@@ -30,6 +31,7 @@ enum atl_code importer_reader_read_disk(struct importer_reader *reader,
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct importer_reader_request request = {.offset = offset, .size = size, .answer = data};
     ATL_TRY(importer_reader_get(reader, disk->flat, &request, err));
+
     const char *label = storage_esxi_file_label(disk->flat, &arena);
     if (request.status != 206 || request.file_bytes == 0)
         return atl_fail(err, ATL_E_IO, NULL, "the server does not send the requested part of '%s'", label);

@@ -1,4 +1,4 @@
-/* The verbs list and machine. */
+/* The verbs "list" and "machine": list the machines of a server, and describe one of them. */
 #include <string.h>
 
 #include "atoll/storage/v1/import.msg.h"
@@ -26,6 +26,7 @@ static enum atl_code list_datacenters(struct importer_reader *reader, const stru
         code = importer_reader_retrieve(reader, &query, &folders, err);
     if (code != ATL_OK)
         return code;
+
     struct datacenter *list = atl_arena_array(&reader->arena, struct datacenter, found.count + 1);
     for (size_t i = 0; i < found.count; i++)
         list[i] =
@@ -35,7 +36,7 @@ static enum atl_code list_datacenters(struct importer_reader *reader, const stru
     return ATL_OK;
 }
 
-/* Returns NULL for a machine whose host is disconnected, which lacks its properties. */
+/* Returns the machine's .vmx file, or NULL if its host is disconnected: such a machine has no properties. */
 static Atoll__Storage__V1__EsxiFile *file_of(const struct datacenter *datacenter,
                                              const struct atl_xml *machine, struct atl_arena *arena)
 {
@@ -57,6 +58,7 @@ enum atl_code importer_reader_list(struct importer_reader *reader, struct atl_er
     const struct datacenter *datacenter = NULL;
     size_t capacity = 0;
     ATL_TRY(list_datacenters(reader, &datacenter, err));
+
     enum atl_code code = ATL_OK;
     for (; code == ATL_OK && datacenter->id != NULL; datacenter++) {
         const struct importer_reader_query query = {datacenter->id, "VirtualMachine",
@@ -99,7 +101,7 @@ static enum atl_code find_datacenter(struct machine_op *op, struct atl_error *er
     return atl_fail(err, ATL_E_ABSENT, NULL, "the server has no datacenter '%s'", op->file->datacenter);
 }
 
-/* A machine that is not registered on the server cannot run there. */
+/* Warns if the machine is not powered off. One that is not registered on the server cannot run there. */
 static enum atl_code read_power_state(struct machine_op *op, struct atl_error *err)
 {
     struct atl_arena *arena = &op->reader->arena;
@@ -107,6 +109,7 @@ static enum atl_code read_power_state(struct machine_op *op, struct atl_error *e
                                                 PATHS("config.files.vmPathName", "runtime.powerState")};
     struct importer_soap_objects machines = {0};
     ATL_TRY(importer_reader_retrieve(op->reader, &query, &machines, err));
+
     for (size_t i = 0; i < machines.count; i++) {
         const Atoll__Storage__V1__EsxiFile *file = file_of(op->datacenter, machines.items[i], arena);
         const char *state = importer_soap_property(machines.items[i], "runtime.powerState", arena);
@@ -129,7 +132,10 @@ static enum atl_code read_settings(struct machine_op *op, struct atl_error *err)
                     cause.text);
 }
 
-/* An absolute path has the UUID of the datastore, but a URL needs its name. */
+/*
+ * Replaces the UUID of the file's datastore with its name. An absolute path has the UUID, but a URL needs the
+ * name.
+ */
 static enum atl_code name_datastore(struct machine_op *op, Atoll__Storage__V1__EsxiFile *file,
                                     struct atl_error *err)
 {
@@ -137,6 +143,7 @@ static enum atl_code name_datastore(struct machine_op *op, Atoll__Storage__V1__E
                                                 PATHS("name", "summary.url")};
     if (op->datastores.count == 0)
         ATL_TRY(importer_reader_retrieve(op->reader, &query, &op->datastores, err));
+
     const char *name = importer_soap_datastore_name(&op->datastores, file->datastore, &op->reader->arena);
     if (name == NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL,
@@ -152,6 +159,7 @@ static enum atl_code locate_disk(struct machine_op *op, struct atl_machine_disk 
     struct importer_reader_disk found = {0};
     if (file == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "the disk '%s' is not on a datastore", disk->file);
+
     enum atl_code code = disk->file[0] == '/' ? name_datastore(op, file, err) : ATL_OK;
     if (code == ATL_OK)
         code = importer_reader_open_disk(op->reader, file, &found, err);

@@ -30,6 +30,7 @@ void importer_reader_exit(struct importer_reader *reader, const struct atl_error
         pb_storage_reader_result_set_error(result, error->text);
         pb_storage_reader_result_set_field(result, error->field);
     }
+
     const ProtobufCBinaryData packed = atl_pack(&result->base, &reader->arena);
     _exit(atl_write_all(STDOUT_FILENO, packed.data, packed.len)
               ? 0
@@ -51,9 +52,11 @@ static enum atl_code run_job(struct importer_reader *reader, struct atl_error *e
     if (!atl_become_nobody())
         return atl_fail(err, ATL_E_INTERNAL, NULL, "atoll-import cannot give up its privileges: %s",
                         strerror(errno));
+
     if (atl_fs_read_fd(STDIN_FILENO, JOB_MAX_BYTES, &input))
         reader->job =
             (const void *)atl_unpack(&atl_msg_storage_v1_ReaderJob, input.data, input.length, &reader->arena);
+
     const Atoll__Storage__V1__ReaderJob *job = reader->job;
     for (size_t i = 0; job != NULL && i < ATL_COUNT(verbs); i++)
         if (strcmp(verbs[i].name, job->verb) == 0 && verbs[i].needs_server == (job->server != NULL) &&
@@ -70,6 +73,7 @@ int main(int argc, char **argv)
         (void)fprintf(stderr, "%s takes no arguments; only the services of Atoll run it\n", argv[0]);
         return 2;
     }
+
     (void)signal(SIGPIPE, SIG_IGN);
     (void)setlocale(LC_CTYPE, "C.UTF-8"); /* libarchive converts the names of members to it */
     reader.result = pb_storage_reader_result();

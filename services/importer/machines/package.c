@@ -1,4 +1,4 @@
-/* The verbs ova and ovf. An archive is not unpacked: each member is a range of its bytes. */
+/* The verbs "ova" and "ovf". An archive is not unpacked: each member is a range of its bytes. */
 #include <archive.h>
 #include <archive_entry.h>
 #include <errno.h>
@@ -24,6 +24,7 @@ static enum atl_code read_machine(struct importer_reader *reader, uint64_t offse
     if (count != (ssize_t)length)
         return atl_fail(err, ATL_E_IO, NULL, "cannot read the file: %s",
                         strerror(count < 0 ? errno : ENODATA));
+
     ATL_TRY(atl_xml_read(text, length, &reader->arena, &envelope, err));
     ATL_TRY(atl_ovf_read(envelope, &machine, err));
     return atl_machine_translate(&machine, reader->job->verb, &reader->result.metadata, err);
@@ -47,6 +48,7 @@ static enum atl_code check_head(struct atl_error *err)
         return atl_fail(err, ATL_E_IO, NULL, "cannot read the file: %s", strerror(errno));
     if (storage_probe_is_tar(head))
         return ATL_OK;
+
     const char *format = storage_probe_head(head);
     if (format != NULL && strcmp(format, "tar") == 0)
         return atl_fail(err, ATL_E_INVALID, NULL, "the archive is damaged at its beginning");
@@ -103,6 +105,7 @@ enum atl_code importer_reader_ova(struct importer_reader *reader, struct atl_err
     if (archive_read_support_format_tar(archive) != ARCHIVE_OK ||
         archive_read_open_fd(archive, PACKAGE_FD, BLOCK_BYTES) != ARCHIVE_OK)
         return atl_fail(err, ATL_E_INVALID, NULL, "the archive is damaged at its beginning");
+
     ATL_TRY(read_members(reader, archive, size, err));
     ATL_TRY(storage_members_finish(&reader->result, err));
     const Atoll__Storage__V1__ArchiveMember *ovf = reader->result.members[0];

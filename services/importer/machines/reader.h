@@ -11,7 +11,7 @@
 #include "io/loop.h"
 #include "pure/buf.h"
 
-/* One thread at a time uses it, so the server gets one request at a time. */
+/* The state of the program. Only one thread uses it at a time, so the server gets one request at a time. */
 struct importer_reader {
     const Atoll__Storage__V1__ReaderJob *job;
     Atoll__Storage__V1__ReaderResult result;
@@ -40,7 +40,9 @@ struct importer_reader_request {
     uint64_t file_bytes; /* from a Content-Range that begins at the offset; otherwise 0 */
 };
 
-/* Repeats the request while the server is busy. Any other status is a success. Errors: ATL_E_IO. */
+/*
+ * Sends a request, and repeats it while the server is busy. Any other status is a success. Errors: ATL_E_IO.
+ */
 ATL_MUST_CHECK enum atl_code importer_reader_send(struct importer_reader *reader,
                                                   struct importer_reader_request *request,
                                                   struct atl_error *err);
@@ -61,7 +63,9 @@ ATL_MUST_CHECK enum atl_code importer_reader_retrieve(struct importer_reader *re
                                                       const struct importer_reader_query *query,
                                                       struct importer_soap_objects *objects,
                                                       struct atl_error *err);
-/* Fills in the path and sends the request. The status is 200 or 206. Errors: also ATL_E_ABSENT, ATL_E_STATE.
+/*
+ * Reads a range of a file; it fills in the request's path. On success, the status is 200 or 206.
+ * Errors: also ATL_E_ABSENT, ATL_E_STATE.
  */
 ATL_MUST_CHECK enum atl_code importer_reader_get(struct importer_reader *reader,
                                                  const Atoll__Storage__V1__EsxiFile *file,

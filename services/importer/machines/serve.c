@@ -18,7 +18,7 @@ enum { CONTROL_FD = 3, SOCKET_FD = 4, BLOCKS = 6, BLOCK_MIN = 256 << 10, BLOCK_M
 struct block {
     size_t disk;
     uint64_t offset;
-    uint64_t used_at; /* a count of reads */
+    uint64_t used_at; /* the value of `reads` at its last use */
     struct atl_buf data;
 };
 
@@ -40,7 +40,9 @@ static struct block *find_block(struct serve_op *op, size_t disk, uint64_t offse
     return NULL;
 }
 
-/* A disk that cannot be read ends the process, and with it the import. Returns NULL if it is ending anyway.
+/*
+ * Reads a block from the host, in place of the least recently used one. A failure ends the process, and with
+ * it the import. If the process is ending anyway, it returns NULL instead.
  */
 static struct block *fetch_block(struct serve_op *op, size_t disk, uint64_t offset, size_t wanted)
 {
@@ -49,15 +51,18 @@ static struct block *fetch_block(struct serve_op *op, size_t disk, uint64_t offs
     size_t size = before != NULL ? 2 * before->data.length : BLOCK_MIN;
     size = size > wanted ? size : wanted;
     size = size < BLOCK_MAX ? size : BLOCK_MAX;
+
     struct block *oldest = op->blocks;
     for (struct block *block = op->blocks; block < op->blocks + BLOCKS; block++)
         oldest = block->used_at < oldest->used_at ? block : oldest;
+
     struct atl_error error = {0};
     oldest->disk = disk;
     oldest->offset = offset;
     if (importer_reader_read_disk(op->reader, &op->disks[disk], offset, size < rest ? size : (size_t)rest,
                                   &oldest->data, &error) == ATL_OK)
         return oldest;
+
     if (!atomic_load(&op->reader->is_ending))
         importer_reader_exit(op->reader, &error);
     atl_buf_reset(&oldest->data);
@@ -118,6 +123,7 @@ static enum atl_code serve_until_closed(struct serve_op *op, struct atl_error *e
     socklen_t size = sizeof listens;
     if (getsockopt(SOCKET_FD, SOL_SOCKET, SO_ACCEPTCONN, &listens, &size) != 0)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "atoll-import has no socket: %s", strerror(errno));
+
     if (!listens)
         ATL_TRY(atl_nbd_server_add(&op->server, SOCKET_FD, err));
     while (true) {
@@ -132,7 +138,7 @@ static enum atl_code serve_until_closed(struct serve_op *op, struct atl_error *e
     return ATL_OK;
 }
 
-/* The machine may have run briefly between two requests. */
+/* Fails if a disk was written during the import. The machine may have run briefly between two requests. */
 static enum atl_code check_unchanged(const struct serve_op *op, struct atl_error *err)
 {
     for (size_t i = 0; i < op->server.export_count; i++) {
@@ -154,6 +160,7 @@ enum atl_code importer_reader_serve(struct importer_reader *reader, struct atl_e
     op.reader = reader;
     ATL_TRY(open_disks(&op, err));
     reader->is_patient = true;
+
     enum atl_code code = serve_until_closed(&op, err);
     atomic_store(&reader->is_ending, true);
     (void)pthread_mutex_lock(&op.lock); /* until the process ends */

@@ -31,6 +31,7 @@ enum atl_code importer_reader_status(struct importer_reader *reader, struct atl_
                                                    "ServiceInstance", NULL};
     const struct atl_xml *response = NULL;
     ATL_TRY(call(reader, &soap, &response, err));
+
     const struct atl_xml *content = atl_xml_child(response, "returnval");
     reader->root_folder = atl_xml_child_text(content, "rootFolder", &reader->arena);
     reader->session_manager = atl_xml_child_text(content, "sessionManager", &reader->arena);
@@ -68,9 +69,11 @@ enum atl_code importer_reader_login(struct importer_reader *reader, struct atl_e
     if (server->username == NULL || server->password == NULL)
         return atl_fail(err, ATL_E_INVALID, server->username == NULL ? "username" : "password",
                         "the storage needs a user name and a password");
+
     end_session(reader);
     if (reader->session_manager == NULL)
         ATL_TRY(importer_reader_status(reader, err));
+
     const struct importer_soap_call soap = {
         "Login", "SessionManager", reader->session_manager,
         importer_soap_login(server->username, server->password, &reader->arena)};
@@ -99,13 +102,14 @@ static enum atl_code read_pages(struct importer_reader *reader, const char *argu
     return atl_fail(err, ATL_E_LIMIT, NULL, "the server lists more than %d pages of objects", PAGES_MAX);
 }
 
-/* The logout removes the view. */
+/* Creates a view, and reads all its objects. The view stays until the logout removes it. */
 static enum atl_code retrieve_once(struct importer_reader *reader, const struct importer_reader_query *query,
                                    struct importer_soap_objects *objects, struct atl_error *err)
 {
     struct atl_arena *arena = &reader->arena;
     const struct atl_xml *response = NULL;
     ATL_TRY(importer_reader_login(reader, err));
+
     const char *arguments = query->datacenter != NULL
                                 ? importer_soap_view("Datacenter", query->datacenter, query->type, arena)
                                 : importer_soap_view("Folder", reader->root_folder, query->type, arena);
@@ -125,6 +129,7 @@ enum atl_code importer_reader_retrieve(struct importer_reader *reader,
     enum atl_code code = retrieve_once(reader, query, objects, err);
     if (code != ATL_E_UNAUTHENTICATED)
         return code;
+
     end_session(reader);
     objects->count = count;
     code = retrieve_once(reader, query, objects, err);

@@ -62,6 +62,7 @@ static enum atl_code renew_assertion(struct importer_worker *worker, struct atl_
     const ProtobufCMessage *output = NULL;
     if (worker->assertion_expires - atl_clock_wall_seconds() > RENEW_BEFORE_S)
         return ATL_OK;
+
     ATL_TRY(atl_task_call_at(worker->task, &call, &worker->arena, &output, err));
     const Atoll__Store__V1__AuthenticateReply *reply = (const void *)output;
     worker->assertion.data =
@@ -105,6 +106,7 @@ static void on_reply(const struct atl_reply *reply, void *user)
                            : atl_fail_from(answer->err, &reply->error, "%s", reply->error.text);
         return;
     }
+
     if (reply->revision.number > answer->worker->revision.number)
         answer->worker->revision = reply->revision;
     atl_json_encode(answer->rpc->output, reply->output, &text, NULL);
@@ -123,6 +125,7 @@ static enum atl_code call_here(struct importer_worker *worker, struct importer_c
         count++;
     if (atl_params_decode(answer.rpc->input, call.params, count, &arena, &input, errors) != ATL_OK)
         return fail_parameter(errors, err);
+
     ATL_TRY(renew_assertion(worker, err));
     const char *node = find_param(call, "node");
     const struct atl_call_options options = {.assertion = worker->assertion.data,
@@ -149,6 +152,7 @@ enum atl_code importer_side_call(const struct importer_side *side, struct import
     do
         code = side->peer != NULL ? call_source(side->peer, call, &data, err)
                                   : call_here(side->worker, call, &data, err);
+
     while (code == ATL_E_UNAVAILABLE && atl_wait_pause(&wait));
     if (code == ATL_OK && ret_data != NULL)
         *ret_data = ATL_STEAL(data);
@@ -188,6 +192,7 @@ static enum atl_code poll_task(struct followed_task *task, struct atl_error *err
         else if (kind == ATL_LINE_PLAIN)
             atl_task_log(task->side->worker->task, "  %s: %s", task->node, text);
     }
+
     const char *result = atl_json_text(status, "exitstatus");
     if (strcmp(atl_json_text(status, "status"), "stopped") == 0)
         (void)atl_copy(task->result, sizeof task->result,
@@ -195,7 +200,9 @@ static enum atl_code poll_task(struct followed_task *task, struct atl_error *err
     return ATL_OK;
 }
 
-/* A stop does not reach a task of this cluster: the end of a live restore would discard the guest's writes.
+/*
+ * Copies a task's log until the task ends. A stop is passed on only to a task of the source. A task of this
+ * cluster goes on, because ending a live restore would discard the guest's writes.
  */
 static enum atl_code follow_task(struct followed_task *task, struct atl_error *err)
 {

@@ -9,8 +9,10 @@
 
 enum { STEPS_MAX = 200000000, WRITE_VERSION = 18, WAL_VERSION = 2 };
 
-/* The top has the inode 0, which the row __version__ also has. A row that the top does not reach gets no
- * path. */
+/*
+ * Lists each file with its path. The root folder has the inode 0, which the row __version__ also has. A row
+ * that cannot be reached from the root gets no path.
+ */
 static const char query[] =
     "WITH RECURSIVE folder(inode, path) AS (VALUES (0, '') UNION ALL"
     " SELECT tree.inode, path || name || '/' FROM tree JOIN folder ON parent = folder.inode"
@@ -52,12 +54,14 @@ static enum atl_code read_rows(const char *path, struct importer_source *source,
         sqlite3_progress_handler(db, STEPS_MAX, interrupt_query, NULL);
         result = sqlite3_prepare_v2(db, query, -1, &rows, NULL);
     }
+
     if (result == SQLITE_OK) {
         (void)sqlite3_bind_int(rows, 1, DT_DIR);
         (void)sqlite3_bind_int(rows, 2, IMPORTER_SOURCE_FILES_MAX);
         while (code == ATL_OK && (result = sqlite3_step(rows)) == SQLITE_ROW)
             code = add_row(rows, source, err);
     }
+
     if (code == ATL_OK && result != SQLITE_DONE)
         code = atl_fail(err, ATL_E_INVALID, "source", "cannot read the database as a config.db: %s",
                         sqlite3_errmsg(db));

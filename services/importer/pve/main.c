@@ -19,10 +19,12 @@ static enum atl_code run_task(struct atl_task *task, struct atl_error *err)
     struct importer_worker worker = {
         .task = task, .here = {.worker = &worker}, .source = {.worker = &worker}};
     ATL_TRY(ATL_TASK_SPEC(task, atoll__import__v1__work, &worker.work, err));
+
     enum atl_code code = atl_task_bus(task, &worker.bus, err);
     for (size_t i = 0; i < ATL_COUNT(jobs) && code == ATL_OK; i++)
         if (strcmp(jobs[i].type, atl_task_parts(task)->type) == 0)
             code = jobs[i].fn(&worker, err);
+
     atl_treelock_release_wait(worker.bus, &worker.lock);
     atl_peer_free(&worker.source.peer);
     config_batch_commit(&worker.changes);

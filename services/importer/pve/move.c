@@ -90,7 +90,10 @@ static const char *command_of(const struct move_op *op)
     return op->is_vm ? "qm" : "pct";
 }
 
-/* Another lock does not count, because a task of the source may have set it and will remove it. */
+/*
+ * Tells whether the guest has the lock "migrate" on the source. Another lock does not count, because a task
+ * of the source may have set it and will remove it.
+ */
 static enum atl_code check_locked(const struct move_op *op, bool *ret_is_locked, struct atl_error *err)
 {
     ATL_JSON_AT_EXIT json_object *status = NULL;
@@ -127,11 +130,15 @@ static enum atl_code lock_source(struct move_op *op, struct atl_error *err)
         &op->worker->source,
         SOURCE_CALL(op, ATL_PUT, "/config", {"onboot", op->note.onboot ? "0" : NULL}, {"protection", "1"}),
         NULL, err));
-    /* Atoll reserves the first lock of a container for its tasks. Proxmox VE may reserve both for root@pam.
+
+    /*
+     * Try "migrate", then "backup". Atoll reserves the first for its own tasks in a container, and Proxmox VE
+     * may reserve both for root@pam.
      */
     if (set_on_source(op, "lock", "migrate", &error) == ATL_OK ||
         set_on_source(op, "lock", "backup", NULL) == ATL_OK)
         return ATL_OK;
+
     atl_task_warn(op->worker->task,
                   "cannot lock guest %s on the source (%s); run there as root: %s set %s --lock migrate",
                   op->move->vmid, error.text, command_of(op), op->move->vmid);
@@ -152,6 +159,7 @@ static enum atl_code unlock_source(struct move_op *op, struct atl_error *err)
     ATL_JSON_AT_EXIT json_object *status = NULL;
     if (!op->note.locked)
         return ATL_OK;
+
     ATL_TRY(read_status(op, &op->worker->source, &status, err));
     if (atl_json_get(status, "lock") != NULL)
         ATL_TRY(remove_lock(op, err));
@@ -163,7 +171,10 @@ static enum atl_code unlock_source(struct move_op *op, struct atl_error *err)
     return store_note(op, true, err);
 }
 
-/* Under HA, the task only passes the request to the manager. */
+/*
+ * Shuts the guest down on the source, and polls until it has stopped. Under HA, the shutdown task only passes
+ * the request to the manager.
+ */
 static enum atl_code stop_source(struct move_op *op, struct atl_error *err)
 {
     const Atoll__Import__V1__ImportRequest *request = op->worker->work->request;
@@ -171,6 +182,7 @@ static enum atl_code stop_source(struct move_op *op, struct atl_error *err)
     struct atl_wait wait = atl_task_wait(op->worker->task, timeout_s * ATL_SECOND + ATL_MINUTE, 500 * ATL_MS);
     bool runs = true;
     atl_task_log(op->worker->task, "shutting guest %s down on the source", op->move->vmid);
+
     enum atl_code code = importer_side_run(
         &op->worker->source,
         SOURCE_CALL(op, ATL_POST, "/status/shutdown",
@@ -216,6 +228,7 @@ static enum atl_code leave_source(struct move_op *op, bool runs, struct atl_erro
         ATL_TRY(check_locked(op, &has_left, err));
     if (has_left)
         return check_stopped(op, err);
+
     ATL_TRY(unlock_source(op, err));
     if (is_copied && runs)
         ATL_TRY(back_up(op, "the disks", err));
@@ -266,7 +279,7 @@ static enum atl_code restore_guest(const struct move_op *op, struct atl_error *e
         err);
 }
 
-/* After these errors, the request may still take effect. */
+/* True for the errors after which the request may still take effect. */
 static bool is_uncertain(enum atl_code code)
 {
     return code == ATL_E_UNAVAILABLE || code == ATL_E_DEADLINE || code == ATL_E_CANCELLED ||
@@ -285,6 +298,7 @@ static enum atl_code remove_guest(const struct move_op *op, struct atl_error *er
             &op->worker->here,
             IMPORTER_CALL(ATL_DELETE, path_of(op, ""), {"node", op->move->node}, {"vmid", op->move->vmid}),
             err);
+
     ATL_TXN_AT_EXIT struct atl_txn txn;
     atl_txn_init(&txn);
     atl_txn_delete(&txn, op->move->path);
@@ -321,7 +335,10 @@ static void undo_move(struct move_op *op, bool is_here)
                       op->move->vmid, error.text);
 }
 
-/* Earlier moves may have taken hours since the plan. */
+/*
+ * Checks that the guest is unchanged on the source, and stores the note of its move. The plan may be hours
+ * old, because earlier moves take time.
+ */
 static enum atl_code begin_move(struct move_op *op, bool *ret_runs, struct atl_error *err)
 {
     struct importer_worker *worker = op->worker;
@@ -339,6 +356,7 @@ static enum atl_code begin_move(struct move_op *op, bool *ret_runs, struct atl_e
     if (strcmp(text, move->source_text) != 0)
         return atl_fail(err, ATL_E_CONFLICT, NULL,
                         "its settings have changed on the source; run the import again");
+
     const struct config_entry *settings =
         config_doc_read(move->path, move->text, strlen(move->text), &worker->arena)->entries[0];
     op->note.source = worker->work->request->source;
@@ -359,6 +377,7 @@ static enum atl_code run_move(struct move_op *op, struct atl_error *err)
         undo_move(op, false);
         return code;
     }
+
     atl_task_log(op->worker->task, "creating guest %s on node '%s'", op->move->vmid, op->move->node);
     code = op->move->way == IMPORTER_BY_BACKUP ? restore_guest(op, err) : write_guest(op, err);
     const bool is_here = code == ATL_OK;

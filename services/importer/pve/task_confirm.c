@@ -2,7 +2,10 @@
 #include "atoll/firewall/v1/common.msg.h"
 #include "pve/worker.h"
 
-/* Networks and rules come first, because HA starts a guest as soon as it is unlocked. */
+/*
+ * Enables the firewall and applies the SDN. This comes before the guests are unlocked, because HA then starts
+ * them at once.
+ */
 static enum atl_code enable_network(struct importer_worker *worker, const Atoll__Import__V1__Status *status,
                                     struct atl_error *err)
 {
@@ -15,6 +18,7 @@ static enum atl_code enable_network(struct importer_worker *worker, const Atoll_
     struct atl_error error = {0};
     if (status->firewall && importer_side_call(&worker->here, enable, NULL, &error) != ATL_OK)
         return atl_fail_from(err, &error, "cannot enable the firewall: %s", error.text);
+
     if (status->firewall)
         atl_task_log(worker->task, "enabled the firewall");
     if (status->sdn &&

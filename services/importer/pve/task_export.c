@@ -21,6 +21,7 @@ static bool add_member(struct archive *archive, const struct importer_source_fil
     archive_entry_set_mode(entry, AE_IFREG | 0600);
     archive_entry_set_mtime(entry, atl_clock_wall_seconds(), 0);
     archive_entry_set_size(entry, (la_int64_t)file->size);
+
     const bool is_added = archive_write_header(archive, entry) == ARCHIVE_OK &&
                           archive_write_data(archive, file->bytes, file->size) == (la_ssize_t)file->size;
     archive_entry_free(entry);
@@ -37,6 +38,7 @@ static enum atl_code pack_files(const struct atl_map *files, struct atl_buf *out
                    archive_write_open(archive, out, NULL, add_block, NULL) == ARCHIVE_OK;
     for (size_t i = 0; i < files->count && is_good; i++)
         is_good = add_member(archive, files->items[i].value);
+
     const enum atl_code code =
         is_good && archive_write_close(archive) == ARCHIVE_OK
             ? ATL_OK
@@ -50,7 +52,8 @@ enum atl_code importer_worker_export(struct importer_worker *worker, struct atl_
     struct importer_source files = {.arena = &worker->arena};
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
     ATL_TRY(importer_worker_load_tree(worker, err));
-    /* only in the worker's copy */
+
+    /* This changes only the worker's copy of the tree. */
     ATL_TRY(importer_release(&worker->tree, &worker->changes, err));
     ATL_TRY(importer_export_files(&worker->tree, &files, err));
     ATL_TRY(pack_files(&files.files, &bytes, err));

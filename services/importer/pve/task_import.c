@@ -32,7 +32,7 @@ static enum atl_code read_upload(struct importer_worker *worker, struct importer
     return importer_source_unpack(bytes.data, bytes.length, worker->work->folder, source, err);
 }
 
-/* Also accepts the address of the web page. Returns NULL for other text. */
+/* Returns HOST:PORT for a host or for the URL of its web page. Returns NULL for other text. */
 static const char *endpoint_of(const char *host, struct atl_arena *arena)
 {
     if (atl_text_after(host, "https://") != NULL)
@@ -45,7 +45,10 @@ static const char *endpoint_of(const char *host, struct atl_arena *arena)
     return atl_format_portal(host, strlen(host)) ? host : NULL;
 }
 
-/* No certificate has an empty fingerprint, so the probe sends nothing. */
+/*
+ * Probes the server, and names its fingerprint in the error if the certificate is the cause. The probe
+ * expects an empty fingerprint, which no certificate has, so it sends no request.
+ */
 static enum atl_code explain_certificate(const char *endpoint, struct atl_error *err)
 {
     struct atl_peer *probe = atl_peer_new(endpoint, "");
@@ -76,16 +79,19 @@ static enum atl_code read_cluster(struct importer_worker *worker, struct importe
     ATL_JSON_AT_EXIT json_object *version = NULL;
     if (endpoint == NULL)
         return atl_fail(err, ATL_E_INVALID, "source", "with a token, the source must be HOST or HOST:PORT");
+
     worker->source.peer = atl_peer_new(endpoint, request->fingerprint);
     atl_peer_limit_answer(worker->source.peer, ANSWER_BYTES_MAX);
     atl_peer_authorize(worker->source.peer,
                        atl_arena_format(&worker->arena, "%s%s",
                                         atl_text_after(request->token, scheme) == NULL ? scheme : "",
                                         request->token));
+
     const enum atl_code code = atl_peer_call(worker->source.peer, "GET", "/version", &version, err);
     if (code != ATL_OK)
         return code == ATL_E_UNAVAILABLE && request->fingerprint == NULL ? explain_certificate(endpoint, err)
                                                                          : code;
+
     atl_task_log(worker->task, "%s has version %s", endpoint, atl_json_text(version, "version"));
     importer_remote_read(&remote, request);
     return remote.code;
@@ -106,7 +112,7 @@ static enum atl_code list_names(struct importer_worker *worker, struct importer_
     return code;
 }
 
-/* The interfaces file does not have the bridges of other network managers. */
+/* Adds the bridges that this node's kernel has. The interfaces file lacks those of other network managers. */
 static void add_own_bridges(struct importer_worker *worker, struct atl_list *names)
 {
     glob_t found = {0};
@@ -155,7 +161,7 @@ static Atoll__Firewall__V1__FileToCheck *new_file(const char *path, const void *
     return file;
 }
 
-/* Only sdn-agent reads firewall rules. */
+/* Lets sdn-agent check the imported firewall files, because only it can parse rules. */
 static enum atl_code check_firewall(struct importer_worker *worker, struct importer_import *import,
                                     const struct importer_source *source, struct atl_error *err)
 {
@@ -173,6 +179,7 @@ static enum atl_code check_firewall(struct importer_worker *worker, struct impor
                 &request, &worker->arena, NULL,
                 new_file(file->path, file->bytes, file->size, &worker->arena));
     }
+
     for (size_t at = 0; at < paths->count; request.n_file = 0) {
         const ProtobufCMessage *output = NULL;
         for (size_t bytes = 0; at < paths->count && bytes < CHECKED_BYTES; at++) {
@@ -217,6 +224,7 @@ static enum atl_code move_guests(struct importer_worker *worker, const struct im
         if (code != ATL_OK)
             (void)atl_fail(err, code, NULL, "cannot move guest %s: %s", moves[i].vmid, error.text);
     }
+
     if (!worker->is_unsettled)
         importer_transfer_close(worker);
     return code;
@@ -228,10 +236,12 @@ static enum atl_code carry_out(struct importer_worker *worker, struct importer_i
     const char *error = importer_first_error(import);
     if (error != NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "nothing was imported: %s", error);
+
     ATL_TRY(importer_worker_store_changes(worker, err));
     atl_task_log(worker->task, "files stored: %zu", worker->changes.count);
     if (worker->source.peer != NULL)
         return move_guests(worker, import, err);
+
     (void)unlink(upload_path(worker)); /* config-store removes it later otherwise */
     importer_check_volumes(import, true);
     return write_report(worker, import, err);
@@ -259,6 +269,7 @@ enum atl_code importer_worker_import(struct importer_worker *worker, struct atl_
     atl_list_sort(&input.nodes);
     atl_random_bytes_or_abort(input.random, sizeof input.random);
     atl_task_log(worker->task, "files read: %zu", source.files.count);
+
     struct importer_import *import = importer_plan(&input, &worker->arena);
     if (request->dry_run)
         importer_check_volumes(import, false);

@@ -6,7 +6,7 @@
 #define TOKEN     "transfer"
 #define NAMESPACE "import"
 
-/* A storage of this name with another account belongs to the administrator. */
+/* Removes the temporary storage. One with this name but another account is the administrator's, and stays. */
 static void remove_storage(const struct importer_side *side)
 {
     ATL_JSON_AT_EXIT json_object *rows = NULL;
@@ -31,7 +31,7 @@ void importer_transfer_close(struct importer_worker *worker)
                              NULL); /* it may not exist */
 }
 
-/* The account reaches only one namespace of the store. */
+/* Creates the account and its token. The account can reach only one namespace of the store. */
 static enum atl_code create_account(struct importer_worker *worker, const char *store,
                                     json_object **ret_token, struct atl_error *err)
 {
@@ -56,6 +56,7 @@ enum atl_code importer_transfer_open(struct importer_worker *worker, const char 
     ATL_JSON_AT_EXIT json_object *server = NULL;
     struct atl_error error = {0};
     importer_transfer_close(worker);
+
     const char *address = worker->work->request->store_address;
     if (address == NULL)
         address = atl_arena_strdup(&worker->arena, atl_peer_own_address(worker->source.peer));
@@ -64,11 +65,13 @@ enum atl_code importer_transfer_open(struct importer_worker *worker, const char 
                                IMPORTER_CALL(ATL_GET, "/nodes/{node}/backup-stores/{store}",
                                              {"node", atl_task_node(worker->task)}, {"store", store}),
                                &server, err));
+
     const struct importer_call create = IMPORTER_CALL(
         ATL_POST, "/storage", {"storage", ATL_IMPORT_STORAGE}, {"type", "pbs"}, {"content", "backup"},
         {"server", address}, {"port", json_object_get_string(atl_json_get(server, "port"))},
         {"fingerprint", atl_json_text(server, "fingerprint")}, {"datastore", store}, {"namespace", NAMESPACE},
         {"username", ACCOUNT "!" TOKEN}, {"password", atl_json_text(token, "value")});
+
     /* This cluster goes first, because it creates the namespace. */
     if (importer_side_call(&worker->here, create, NULL, &error) != ATL_OK ||
         importer_side_call(&worker->source, create, NULL, &error) != ATL_OK)
@@ -112,6 +115,7 @@ void importer_transfer_forget(struct importer_worker *worker, const char *vmid)
                                                {"storage", ATL_IMPORT_STORAGE},
                                                {"volume", atl_json_text(atl_json_at(rows, i), "volid")}),
                                  &error);
+
     if (code != ATL_OK)
         atl_task_warn(worker->task, "the backups of guest %s stay in the namespace " NAMESPACE ": %s", vmid,
                       error.text);

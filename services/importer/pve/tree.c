@@ -3,7 +3,10 @@
 #include "pure/fnv.h"
 #include "pve/worker.h"
 
-/* config-store adds an operation for the rules or the replicas of each guest. */
+/*
+ * BATCH_FILES leaves room, because config-store adds an operation for the rules or the replicas of each
+ * guest.
+ */
 enum { BATCH_FILES = 48, BATCH_BYTES = 256 << 10, LISTINGS_MAX = 10, LOCK_TTL_MS = 60000 };
 #define PATIENCE (30 * ATL_SECOND)
 
@@ -19,6 +22,7 @@ enum atl_code importer_worker_lock(struct importer_worker *worker, struct atl_er
     request.name = lock->name;
     request.owner = lock->owner;
     request.ttl_ms = lock->ttl_ms;
+
     const struct atl_task_call call = {.rpc = &atl_rpc_store_v1_Store_Lock,
                                        .input = &request.base,
                                        .to_the_end = true,
@@ -38,12 +42,16 @@ enum atl_code importer_worker_go_on(struct importer_worker *worker, struct atl_e
         return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped; run it again to continue");
     if (worker->locked_at == 0 || atl_clock_monotonic() - worker->locked_at < LOCK_TTL_MS / 4 * ATL_MS)
         return ATL_OK;
+
     return importer_worker_lock(worker, &error) == ATL_E_CONFLICT
                ? atl_fail(err, error.code, NULL, "%s", error.text)
                : ATL_OK;
 }
 
-/* *ret_mark covers the configuration without .state/, which changes all the time. */
+/*
+ * Copies the tree, page by page. *ret_mark is a hash of the files' revisions, without .state/, which changes
+ * all the time.
+ */
 static enum atl_code list_tree(struct importer_worker *worker, uint64_t *ret_mark, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -76,7 +84,9 @@ static enum atl_code list_tree(struct importer_worker *worker, uint64_t *ret_mar
     return code;
 }
 
-/* Two equal listings show that no guest has moved from one page to another. */
+/*
+ * Lists the tree until two listings are equal. That shows that no guest has moved from one page to another.
+ */
 enum atl_code importer_worker_load_tree(struct importer_worker *worker, struct atl_error *err)
 {
     uint64_t before = 0;
@@ -97,8 +107,10 @@ enum atl_code importer_worker_send(struct importer_worker *worker, const struct 
 }
 
 /*
- * A compare sees the tree before the transaction, and so misses an earlier deletion in it. The absence of a
- * guest's file means that its id is free, which is not so for a guest that changes its node.
+ * True if the transaction already changes this path, or another file of the same guest. Then it must not
+ * require the path to be absent. A compare sees the tree before the transaction, and so misses an earlier
+ * deletion. For a guest's file, "absent" means that the id is free, which is false for a guest that changes
+ * its node.
  */
 static bool is_replaced(const struct atl_txn *txn, const char *path)
 {
@@ -124,8 +136,10 @@ static void add_change(const struct importer_worker *worker, const struct config
         atl_txn_delete(txn, change->old->path);
 }
 
-/* A guest that changes its node is deleted and written again. It would lose its permissions between two
- * batches. */
+/*
+ * Returns where the next transaction ends. It never ends between a deletion and a write: a guest that changes
+ * its node is deleted and written again, and would lose its permissions in between.
+ */
 static size_t find_batch_end(const struct config_batch *batch, size_t start)
 {
     size_t bytes = 0;

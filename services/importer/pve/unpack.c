@@ -22,12 +22,14 @@ static enum atl_code read_member(struct archive *archive, struct archive_entry *
     const char *link = archive_entry_hardlink(entry);
     if (archive_entry_filetype(entry) == AE_IFDIR)
         return ATL_OK;
+
     const struct importer_source_file *twin =
         link != NULL ? atl_map_get(&source->files, importer_source_plain_path(link)) : NULL;
     if (twin != NULL)
         return importer_source_add(source, path, twin->bytes, twin->size, err);
     if (link != NULL || archive_entry_filetype(entry) != AE_IFREG)
         return importer_source_add(source, path, NULL, 0, err);
+
     la_ssize_t size = 0;
     while ((size = archive_read_data(archive, atl_buf_reserve(&bytes, BLOCK_BYTES), BLOCK_BYTES)) > 0 &&
            source->bytes + bytes.length <= CONFIG_SOURCE_BYTES_MAX)
@@ -65,6 +67,7 @@ static enum atl_code read_archive(const void *bytes, size_t size, struct importe
     (void)archive_read_support_format_tar(archive);
     (void)archive_read_support_format_zip(archive);
     (void)archive_read_support_format_raw(archive);
+
     const enum atl_code code = archive_read_open_memory(archive, bytes, size) == ARCHIVE_OK
                                    ? read_members(archive, source, err)
                                    : fail_archive(archive, err);
@@ -72,7 +75,7 @@ static enum atl_code read_archive(const void *bytes, size_t size, struct importe
     return code;
 }
 
-/* Prefers the name config.db. */
+/* Finds an SQLite database among the files, and prefers the name config.db. Returns NULL if there is none. */
 static const struct importer_source_file *find_database(const struct importer_source *source)
 {
     const struct importer_source_file *found = NULL;
@@ -91,9 +94,11 @@ enum atl_code importer_source_unpack(const void *bytes, size_t size, const char 
     enum atl_code code = read_archive(bytes, size, source, err);
     if (code == ATL_OK)
         code = importer_source_find_top(source, err);
+
     const struct importer_source_file *database = code == ATL_E_ABSENT ? find_database(source) : NULL;
     if (database == NULL)
         return code;
+
     const struct importer_source_file *log =
         atl_map_get(&source->files, atl_arena_format(source->arena, "%s-wal", database->path));
     *source = (struct importer_source){.arena = source->arena};

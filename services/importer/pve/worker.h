@@ -43,9 +43,12 @@ importer_worker_fn importer_worker_import, importer_worker_confirm, importer_wor
 
 /* --- tree.c --- */
 
-/* One task of the cluster at a time changes an import. The other functions renew the lock. */
+/* Takes the lock that lets only one task of the cluster change an import. The other functions renew it. */
 importer_worker_fn importer_worker_lock;
-/* Errors: ATL_E_CANCELLED the task is stopped; ATL_E_CONFLICT the lock is lost. */
+/*
+ * Checks that the task may continue, and renews the lock.
+ * Errors: ATL_E_CANCELLED the task is stopped; ATL_E_CONFLICT the lock is lost.
+ */
 importer_worker_fn importer_worker_go_on;
 importer_worker_fn importer_worker_load_tree;
 /* Stores worker->changes in their order. Errors: ATL_E_CONFLICT somebody else has changed one of the files.
@@ -65,13 +68,16 @@ struct importer_call {
 #define IMPORTER_CALL(verb, path, ...)                                                                       \
     ((struct importer_call){verb, path, (const struct atl_param[]){__VA_ARGS__, {NULL, NULL}}})
 
-/* Calls this cluster as root@pam. ret_data may be NULL; otherwise the caller frees the data. */
+/*
+ * Makes a REST call to one side; to this cluster as root@pam. The caller frees *ret_data. ret_data may be
+ * NULL.
+ */
 enum atl_code importer_side_call(const struct importer_side *side, struct importer_call call,
                                  json_object **ret_data, struct atl_error *err);
 /* Like importer_side_call(). If that starts a task, it copies its log, waits for it, and passes a stop on. */
 enum atl_code importer_side_run(const struct importer_side *side, struct importer_call call,
                                 struct atl_error *err);
-/* Fits struct importer_remote; `user` is the worker. */
+/* The `get` function of struct importer_remote. `user` is the worker. */
 enum atl_code importer_worker_get_source(void *user, const char *path, json_object **ret_data,
                                          struct atl_error *err);
 
@@ -82,12 +88,14 @@ ATL_MUST_CHECK enum atl_code importer_transfer_open(struct importer_worker *work
                                                     struct atl_error *err);
 /* Removes that storage and its account, also after an interrupted run. */
 void importer_transfer_close(struct importer_worker *worker);
-/* Returns the newest backup of the guest there, in the worker's arena, or NULL. */
+/* Returns the guest's newest backup on that storage, in the worker's arena, or NULL. */
 ATL_MUST_CHECK enum atl_code importer_transfer_find(struct importer_worker *worker, const char *vmid,
                                                     const char **ret_volid, struct atl_error *err);
 void importer_transfer_forget(struct importer_worker *worker, const char *vmid);
 
-/* After a failure, the guest is on the source as before, unless the log says otherwise. */
+/*
+ * Moves one guest here. After a failure, the guest is on the source as before, unless the log says otherwise.
+ */
 ATL_MUST_CHECK enum atl_code importer_worker_move(struct importer_worker *worker,
                                                   const struct importer_move *move, struct atl_error *err);
 

@@ -1,4 +1,4 @@
-/* Reads the descriptor of a disk on an ESXi host; see descriptor.h. */
+/* Reads the descriptor of a disk on an ESXi host. */
 #include "core/machines/descriptor.h"
 
 #include <string.h>
@@ -20,7 +20,7 @@ static bool is_extent(const char *line)
            atl_text_begins(line, "NOACCESS ");
 }
 
-/* RW 41943040 VMFS "web-flat.vmdk" */
+/* Parses an extent line such as: RW 41943040 VMFS "web-flat.vmdk" */
 static enum atl_code read_extent(char *line, struct importer_descriptor *descriptor, struct atl_error *err)
 {
     char *rest = line;
@@ -43,11 +43,13 @@ static enum atl_code read_extent(char *line, struct importer_descriptor *descrip
     if (strstr(file, "://") != NULL)
         return atl_fail(err, ATL_E_INVALID, NULL,
                         "the disk is an object of vSAN or vVols; move it to a VMFS or NFS datastore first");
+
     rest = atl_text_trim(rest);
     if (file[0] == '\0' || file[0] == '[' || strpbrk(file, "/\\") != NULL || strcmp(file, "..") == 0 ||
         (rest[0] != '\0' && strcmp(rest, "0") != 0))
         return atl_fail(err, ATL_E_INVALID, NULL, "the extent '%s' is not a whole file beside the descriptor",
                         file);
+
     descriptor->flat_file = file;
     descriptor->size_bytes = sectors * SECTOR;
     return ATL_OK;
@@ -59,6 +61,7 @@ static enum atl_code read_setting(char *line, struct importer_descriptor *descri
     char *value = NULL;
     if (line[0] == '#' || !importer_vmx_split(line, &key, &value))
         return ATL_OK;
+
     if (strcmp(key, "cid") == 0)
         descriptor->content_id = value;
     if (strcmp(key, "parentfilenamehint") == 0 ||
@@ -77,11 +80,12 @@ enum atl_code importer_descriptor_read(const void *bytes, size_t size, struct at
                                        struct importer_descriptor *ret_descriptor, struct atl_error *err)
 {
     struct importer_descriptor descriptor = {.content_id = ""};
-    struct atl_error extent_error = {0}; /* a setting explains an odd extent better */
+    struct atl_error extent_error = {0}; /* reported last: a setting may explain it better */
     struct atl_lines lines = {0};
     if (size >= IMPORTER_DESCRIPTOR_MAX ||
         atl_lines_init(&lines, bytes, size > 0 ? strnlen(bytes, size) : 0, arena, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, NULL, "the file is not the descriptor of a flat disk; " CLONE_IT);
+
     for (char *line = atl_lines_next(&lines); line != NULL; line = atl_lines_next(&lines)) {
         line = atl_text_trim(line);
         if (is_extent(line) && extent_error.code == ATL_OK)

@@ -11,12 +11,14 @@
 enum { IMPORTER_DESCRIPTOR_MAX = 64 << 10 };
 
 struct importer_descriptor {
-    const char *flat_file; /* has the bytes of the disk, and lies beside the descriptor */
+    const char *flat_file; /* holds the disk's data, and lies beside the descriptor */
     uint64_t size_bytes;
     const char *content_id; /* changes when a machine writes to the disk; may be "" */
 };
 
-/* Accepts only a disk that is one flat file. The texts live in the arena. Errors: ATL_E_INVALID, with advice.
+/*
+ * Parses a descriptor. It accepts only a disk that is one flat file. The texts live in the arena.
+ * Errors: ATL_E_INVALID, with advice.
  */
 ATL_MUST_CHECK enum atl_code importer_descriptor_read(const void *bytes, size_t size, struct atl_arena *arena,
                                                       struct importer_descriptor *ret_descriptor,

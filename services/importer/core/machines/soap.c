@@ -1,4 +1,4 @@
-/* The requests and answers of VMware's SOAP interface; see soap.h. */
+/* The requests and answers of VMware's SOAP interface. */
 #include "core/machines/soap.h"
 
 #include <string.h>
@@ -56,6 +56,7 @@ enum atl_code importer_soap_answer(const struct atl_xml *envelope, struct atl_ar
     const struct atl_xml *fault = atl_xml_child(body, "Fault");
     if (body == NULL || body->child == NULL)
         return atl_fail(err, ATL_E_IO, NULL, "the server is neither an ESXi host nor a vCenter");
+
     /* An ended session may also appear as the fault of each property. */
     if (atl_xml_find(fault, NULL, "NotAuthenticatedFault") != NULL ||
         atl_xml_find_by(body, "fault", "type", "NotAuthenticated") != NULL)
@@ -99,7 +100,7 @@ static const struct atl_xml *find_object(const struct importer_soap_objects *obj
     return NULL;
 }
 
-/* The top folder is not part of a path. It has no parent. */
+/* Walks up the folders. It leaves out the top folder, which is the one without a parent. */
 const char *importer_soap_datacenter_path(const struct atl_xml *datacenter,
                                           const struct importer_soap_objects *folders,
                                           struct atl_arena *arena)

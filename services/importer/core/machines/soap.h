@@ -22,7 +22,7 @@ const char *importer_soap_retrieve(const char *view, const char *type, const cha
                                    struct atl_arena *arena);
 
 /*
- * Returns the element that holds `returnval`.
+ * Checks an answer for faults, and returns the element that holds `returnval`.
  * Errors: ATL_E_DENIED the password is wrong; ATL_E_UNAUTHENTICATED the session has ended; ATL_E_IO.
  */
 ATL_MUST_CHECK enum atl_code importer_soap_answer(const struct atl_xml *envelope, struct atl_arena *arena,
@@ -35,16 +35,22 @@ struct importer_soap_objects {
     size_t capacity;
 };
 
-/* Returns the token for the next answer, or "". */
+/* Adds the objects of one answer. Returns the token for the next page, or "" after the last. */
 const char *importer_soap_add_objects(struct importer_soap_objects *objects, const struct atl_xml *response,
                                       struct atl_arena *arena);
-/* Returns "" for a property that the object lacks. */
+/* Returns a property of the object, or "" if it is missing. */
 const char *importer_soap_property(const struct atl_xml *object, const char *path, struct atl_arena *arena);
-/* Returns the path of a datacenter, "FOLDER/DC1". It and the folders have the properties name and parent. */
+/*
+ * Returns the path of a datacenter, such as "FOLDER/DC1". The datacenter and the folders must have the
+ * properties name and parent.
+ */
 const char *importer_soap_datacenter_path(const struct atl_xml *datacenter,
                                           const struct importer_soap_objects *folders,
                                           struct atl_arena *arena);
-/* Returns the name of the datastore with this UUID or name, or NULL. They have name and summary.url. */
+/*
+ * Returns the name of the datastore with this UUID or name, or NULL. The datastores must have the properties
+ * name and summary.url.
+ */
 const char *importer_soap_datastore_name(const struct importer_soap_objects *datastores, const char *volume,
                                          struct atl_arena *arena);
 

@@ -1,4 +1,4 @@
-/* Reads the machine of a .vmx file; see vmx.h. */
+/* Reads the machine of a .vmx file. */
 #include "core/machines/vmx.h"
 
 #include <stdlib.h>
@@ -30,11 +30,13 @@ bool importer_vmx_split(char *line, char **ret_key, char **ret_value)
     char *equals = strchr(line, '=');
     if (equals == NULL)
         return false;
+
     *equals = '\0';
     char *value = atl_text_trim(equals + 1);
     char *closing = value[0] == '"' ? strchr(value + 1, '"') : NULL;
     if (value[0] == '"' && closing == NULL)
         return false;
+
     if (closing != NULL)
         *closing = '\0';
     else
@@ -44,7 +46,7 @@ bool importer_vmx_split(char *line, char **ret_key, char **ret_value)
     return strchr(*ret_key, ' ') == NULL;
 }
 
-/* "|22" stands for a quote, and so on. */
+/* Decodes the escapes of a value in place: '|' and two hexadecimal digits, such as "|22" for a quote. */
 static const char *decode_value(char *value)
 {
     char *to = value;
@@ -94,6 +96,7 @@ static enum atl_code read_settings(struct reader *r, const void *bytes, size_t s
     size_t capacity = 0;
     if (size >= IMPORTER_VMX_MAX || atl_lines_init(&lines, bytes, size, r->arena, NULL) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, NULL, "the file is not a text of less than 1 MiB");
+
     for (char *line = atl_lines_next(&lines); line != NULL; line = atl_lines_next(&lines)) {
         char *key = NULL;
         char *value = NULL;
@@ -125,7 +128,7 @@ static bool is_on(const struct reader *r, const char *device, const char *name)
     return atl_bool_from_text(value_of(r, device, name), &value) && value;
 }
 
-/* Keeps *number if the key is missing. */
+/* Reads a numeric setting. Leaves *number unchanged if the key is missing. */
 static enum atl_code read_number(const struct reader *r, const char *key, uint64_t *number,
                                  struct atl_error *err)
 {
@@ -143,6 +146,7 @@ static enum atl_code read_drive(const struct reader *r, const char *controller, 
     const char *drive = atl_arena_format(r->arena, "%s:%" PRIu32, controller, disk.unit);
     if (!is_on(r, drive, "present"))
         return ATL_OK;
+
     const char *type = atl_text_lower(atl_arena_strdup(r->arena, value_of(r, drive, "devicetype")));
     const char *sharing = value_of(r, controller, "sharedbus");
     const char *order = value_of(r, NULL, "bios.hddorder");
@@ -161,6 +165,7 @@ static enum atl_code read_drive(const struct reader *r, const char *controller, 
     if (!storage_name_ends_with(disk.file, ".vmdk"))
         return atl_fail(err, ATL_E_INVALID, NULL, "%s.fileName must be a .vmdk file, not '%s'", drive,
                         disk.file);
+
     if ((sharing[0] != '\0' && strcasecmp(sharing, "none") != 0) ||
         strcasecmp(value_of(r, drive, "sharing"), "multi-writer") == 0)
         atl_machine_warn(r->machine, "disk-is-shared", drive, disk.file);
@@ -226,6 +231,7 @@ static void read_other_devices(const struct reader *r)
         if (strcasecmp(value_of(r, floppy, "filetype"), "file") == 0)
             warn_if_present(r, "device-ignored", floppy);
     }
+
     warn_if_present(r, "device-ignored", "sound");
     if (is_on(r, "vtpm", "present"))
         atl_machine_warn(r->machine, "tpm-state-lost", "tpmstate0", NULL);
@@ -239,6 +245,7 @@ static enum atl_code read_system(const struct reader *r, struct atl_error *err)
                         value_of(r, "encryption", "keysafe")[0] != '\0'
                             ? "the machine is encrypted; decrypt it at the source"
                             : "the file has neither config.version nor memSize, so it describes no machine");
+
     machine->name = value_of(r, NULL, "displayname");
     machine->description = value_of(r, NULL, "annotation");
     machine->ostype = atl_machine_ostype(value_of(r, NULL, "guestos"));

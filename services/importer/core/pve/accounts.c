@@ -24,7 +24,7 @@ struct merger {
     struct importer_import *import;
     struct atl_acl *ours;
     const struct atl_acl *theirs;
-    struct atl_map numbers; /* the line of "user:ID" and so on */
+    struct atl_map numbers; /* the line number of "user:ID" and so on */
     struct atl_map factors;
     struct atl_map pool_of; /* the guests that are in a pool here */
     const struct config_doc *realms;
@@ -92,7 +92,10 @@ static void read_secrets(struct merger *merger, struct secrets *secrets)
     }
 }
 
-/* A line that an earlier account of the same name has left must not open the new one. */
+/*
+ * Writes the secrets of the imported accounts. It removes old lines with their names, so that the secret of
+ * an earlier account cannot log in to the imported one.
+ */
 static void write_secrets(struct importer_import *import, const struct secrets *secrets)
 {
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
@@ -103,6 +106,7 @@ static void write_secrets(struct importer_import *import, const struct secrets *
         if (atl_map_get(&secrets->added, atl_arena_strndup(import->arena, line, strcspn(line, ": "))) == NULL)
             atl_buf_printf(&out, "%s\n", line);
     }
+
     for (size_t i = 0; i < secrets->added.count; i++)
         atl_buf_text(&out, secrets->added.items[i].value);
     if (secrets->added.count > 0)
@@ -123,7 +127,9 @@ static void add_password(struct merger *merger, const char *id)
                 arena);
 }
 
-/* Returns the field `keys`. It stays set without a usable factor, so that the password alone never suffices.
+/*
+ * Imports the user's second factors, and returns the field `keys` of user.cfg. That field stays set even if
+ * no factor is usable, so that the password alone never suffices.
  */
 static const char *add_factors(struct merger *merger, const struct atl_user *user,
                                const struct importer_source_file *own)
@@ -134,25 +140,32 @@ static const char *add_factors(struct merger *merger, const struct atl_user *use
         importer_put(import, path, own->bytes, own->size);
         return user->keys;
     }
+
     Atoll__Access__V1__StoredFactors *factors = atl_map_get(&merger->factors, user->id);
     if (factors == NULL && user->keys[0] == '\0')
         return "";
+
     if (factors == NULL)
         factors = pb_access_stored_factors_new(import->arena);
     importer_add_old_keys(
         import, factors, user->keys,
         config_entry_get(config_doc_find(merger->realms, strrchr(user->id, '@') + 1), "tfa"));
+
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     config_factors_write(factors, &text);
     importer_put_text(import, path, factors->n_factor > 0 ? text.data : NULL);
     if (config_factors_usable(factors, NULL))
         return CONFIG_KEYS_PRESENT;
+
     note(merger, IMPORTER_WARNING, "user", user->id,
          " needs a second factor and has no usable one; an administrator can create recovery keys");
     return CONFIG_KEYS_REQUIRED;
 }
 
-/* The default notifications go to the address of root@pam, which a new node lacks. */
+/*
+ * Fills an existing user's empty address, names and comment from the source. This matters for root@pam: the
+ * default notifications go to its address, which a new node lacks.
+ */
 static void fill_empty_fields(struct merger *merger, const struct atl_user *theirs)
 {
     struct atl_user *ours = atl_acl_add_user(merger->ours, theirs->id);
@@ -190,6 +203,7 @@ static void merge_user(struct merger *merger, const struct atl_user *user)
                        "permissions of the source");
         return;
     }
+
     struct atl_user *added = atl_acl_add_user(merger->ours, user->id);
     *added = *user;
     added->keys = add_factors(merger, user, own);
@@ -201,7 +215,7 @@ static void merge_user(struct merger *merger, const struct atl_user *user)
              " needs a Linux account on each node; the import creates none");
 }
 
-/* Proxmox VE keeps the secret itself, and Atoll only its hash. */
+/* Returns the hash of a token's secret. Proxmox VE stores the secret itself, and Atoll only its hash. */
 static const char *hash_token(const struct importer_import *import, const char *id, const char *secret)
 {
     ATL_BUF_AT_EXIT struct atl_buf seed = {0};
@@ -223,6 +237,7 @@ static void merge_token(struct merger *merger, const struct atl_token *token)
              " keeps the secret that it has here");
         return;
     }
+
     *atl_acl_add_token(merger->ours, token->id) = *token;
     atl_map_put(&merger->tokens.added, token->id,
                 secret != NULL ? atl_arena_format(arena, "%s %s\n", token->id,
@@ -246,6 +261,7 @@ static void merge_group(struct merger *merger, const struct atl_group *group)
         if (atl_acl_user(merger->theirs, group->members.items[i]) != NULL ||
             strcmp(group->members.items[i], "root@pam") == 0)
             atl_list_add(&ours->members, group->members.items[i], merger->import->arena);
+
     if (is_new)
         ours->comment = group->comment;
     note(merger, is_new || ours->members.count > count ? IMPORTER_ADD : IMPORTER_KEEP, "group", group->id,
@@ -270,6 +286,7 @@ static void merge_role(struct merger *merger, struct atl_role *role)
              is_same ? "" : " has other privileges here, and the imported permissions grant those");
         return;
     }
+
     *atl_acl_add_role(merger->ours, role->id) = *role;
     note(merger, IMPORTER_ADD, "role", role->id, "");
     if (is_old)
@@ -292,9 +309,11 @@ static bool has_own_members(const struct merger *merger, const struct atl_pool *
         if (theirs == NULL || !atl_list_has(&theirs->guests, ours->guests.items[i]) ||
             !importer_has_guest(merger->import, ours->guests.items[i]))
             return true;
+
     for (size_t i = 0; theirs != NULL && i < theirs->storages.count; i++)
         atl_list_add(&storages, importer_storage_id(merger->import, theirs->storages.items[i]),
                      merger->import->arena);
+
     for (size_t i = 0; i < ours->storages.count; i++)
         if (!atl_list_has(&storages, ours->storages.items[i]))
             return true;
@@ -312,7 +331,10 @@ static bool has_rule(const struct atl_acl *acl, const struct atl_rule *rule)
            bsearch(rule, acl->rules, acl->rule_count, sizeof *rule, compare_rules) != NULL;
 }
 
-/* Pools with one name become one, so the permissions of each side reach the members of the other. */
+/*
+ * Warns if a pool of this name exists here. The two become one, so the permissions of each side reach the
+ * members of the other.
+ */
 static void warn_about_pool(struct merger *merger, const char *id)
 {
     const struct atl_acl *ours = merger->ours;
@@ -321,6 +343,7 @@ static void warn_about_pool(struct merger *merger, const char *id)
     bool has_rules = false;
     if (atl_acl_pool(ours, id) == NULL)
         return;
+
     for (size_t i = 0; i < ours->pool_count && !has_members && !merger->import->is_remote; i++)
         has_members = is_in_pool(ours->pools[i].id, id) && has_own_members(merger, &ours->pools[i]);
     for (size_t i = 0; i < ours->rule_count && !has_rules; i++)
@@ -342,6 +365,7 @@ static void merge_pool(struct merger *merger, const struct atl_pool *pool)
     const size_t count = ours->guests.count + ours->storages.count;
     if (is_new)
         ours->comment = pool->comment;
+
     for (size_t i = 0; i < pool->guests.count; i++) {
         const char *vmid = pool->guests.items[i];
         struct importer_guest *guest = atl_map_get(&import->guests, vmid);
@@ -356,13 +380,17 @@ static void merge_pool(struct merger *merger, const struct atl_pool *pool)
             note(merger, IMPORTER_SKIP, "pool", pool->id,
                  atl_arena_format(import->arena, ": guest %s is not imported", vmid));
     }
+
     for (size_t i = 0; i < pool->storages.count; i++)
         atl_list_add(&ours->storages, importer_storage_id(import, pool->storages.items[i]), import->arena);
     note(merger, is_new || ours->guests.count + ours->storages.count > count ? IMPORTER_ADD : IMPORTER_KEEP,
          "pool", pool->id, "");
 }
 
-/* The permissions on /sdn/zones/ZONE/BRIDGE[/TAG] follow the guests to their new bridge or vnet. */
+/*
+ * Maps the path /sdn/zones/ZONE/BRIDGE[/TAG], so that its permissions follow the guests to their new bridge
+ * or vnet.
+ */
 static const char *map_bridge_path(const struct importer_import *import, const char *path)
 {
     char *tag = atl_arena_strdup(import->arena, path + strlen("/sdn/zones/"));
@@ -370,15 +398,20 @@ static const char *map_bridge_path(const struct importer_import *import, const c
     const char *old = strsep(&tag, "/");
     if (old == NULL)
         return path;
+
     const char *bridge = atl_storage_map(import->in.request->bridge_map, old, import->arena);
     if (strcmp(bridge, old) == 0)
         return path;
+
     const char *zone = config_entry_get(config_doc_find(import->vnets, bridge), "zone");
     return atl_arena_format(import->arena, "/sdn/zones/%s/%s%s%s", zone ?: "localnetwork", bridge,
                             tag != NULL ? "/" : "", tag ?: "");
 }
 
-/* Returns NULL for the path of a guest that is not imported, because another guest may get its id. */
+/*
+ * Maps the path of a permission to this cluster. Returns NULL for a guest that is not imported, because
+ * another guest may get its id.
+ */
 static const char *map_path(struct importer_import *import, const char *path)
 {
     const char *vmid = atl_text_after(path, "/vms/");
@@ -415,6 +448,7 @@ static void merge_rule(struct merger *merger, const struct atl_rule *old)
                       old->subject, old->path);
         return;
     }
+
     const bool exists = has_rule(merger->ours, &rule);
     if (!exists)
         atl_acl_add_rule(merger->ours, &rule);
@@ -434,6 +468,7 @@ static void merge_entries(struct merger *merger)
         for (size_t k = 0; k < merger->ours->pools[i].guests.count; k++)
             atl_map_put(&merger->pool_of, merger->ours->pools[i].guests.items[k], merger,
                         merger->import->arena);
+
     for (size_t i = 0; i < theirs->user_count; i++)
         merge_user(merger, &theirs->users[i]);
     for (size_t i = 0; i < theirs->token_count; i++)
@@ -480,7 +515,10 @@ static void warn_about_target(struct importer_import *import, const char *name, 
         name, users);
 }
 
-/* The built-in target mail-to-root exists unless the file has an entry of that name. */
+/*
+ * Warns about mail targets without a recipient. That includes the built-in target mail-to-root, which exists
+ * unless the file has an entry of that name.
+ */
 static void check_recipients(const struct merger *merger)
 {
     struct importer_import *import = merger->import;
@@ -488,6 +526,7 @@ static void check_recipients(const struct merger *merger)
     importer_focus(import, USERS);
     if (config_doc_find(doc, "mail-to-root") == NULL && !has_address(merger, "root@pam"))
         warn_about_target(import, "mail-to-root", "root@pam");
+
     for (size_t i = 0; i < doc->count; i++) {
         const struct config_entry *entry = doc->entries[i];
         if (entry != NULL && entry->type != NULL && config_words_have("sendmail smtp", entry->type) &&
@@ -531,6 +570,7 @@ void importer_accounts(struct importer_import *import)
     const struct config_file *file = config_tree_get(import->in.tree, USERS);
     const char *before = file != NULL ? (const char *)file->bytes : "";
     merge_realms(import);
+
     char *text = importer_text(import, importer_take(import, USERS));
     const bool is_ours = strcmp(text, before) == 0;
     merger.theirs = atl_acl_parse(text, strlen(text), import->arena, &warnings);
@@ -545,6 +585,7 @@ void importer_accounts(struct importer_import *import)
         check_recipients(&merger);
     write_secrets(import, &merger.passwords);
     write_secrets(import, &merger.tokens);
+
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     atl_acl_write(merger.ours, &out);
     if (merger.is_changed && !is_ours) /* last, because it makes the secrets valid */

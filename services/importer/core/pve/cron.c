@@ -17,6 +17,7 @@ static char *next_word(char **rest)
     char *to = from;
     if (*from == '\0')
         return NULL;
+
     for (char quote = '\0'; *from != '\0' && (quote != '\0' || atl_text_blanks(from) == 0); from++) {
         if (*from == quote)
             quote = '\0';
@@ -27,6 +28,7 @@ static char *next_word(char **rest)
         else
             *to++ = *from;
     }
+
     *rest = from + atl_text_blanks(from);
     *to = '\0';
     return word;
@@ -36,7 +38,7 @@ static void add_field(const char *field, bool is_weekday, struct atl_buf *out)
 {
     static const char *const days[] = {"sun", "mon", "tue", "wed", "thu", "fri", "sat", "sun"};
     for (const char *at = field; *at != '\0'; at++) {
-        if (is_weekday && atl_text_after(at, "0-") != NULL) /* a week begins on Monday here */
+        if (is_weekday && atl_text_after(at, "0-") != NULL) /* a schedule's week begins on Monday */
             atl_buf_text(out, "sun,mon");
         else if (is_weekday && *at >= '0' && *at <= '7')
             atl_buf_text(out, days[*at - '0']);
@@ -57,6 +59,7 @@ static bool add_schedule(char *const *fields, struct atl_buf *out)
         add_field(atl_text_lower(fields[WEEKDAY]), true, out);
         atl_buf_char(out, ' ');
     }
+
     if (has_day || strcmp(fields[MONTH], "*") != 0) {
         atl_buf_text(out, "*-");
         add_field(fields[MONTH], false, out);
@@ -64,15 +67,20 @@ static bool add_schedule(char *const *fields, struct atl_buf *out)
         add_field(fields[DAY], false, out);
         atl_buf_char(out, ' ');
     }
+
     add_field(fields[HOUR], false, out);
     atl_buf_text(out, strlen(fields[MINUTE]) == 1 && fields[MINUTE][0] != '*' ? ":0" : ":");
     add_field(fields[MINUTE], false, out);
-    /* cron runs on either day, and a schedule only on both. */
+
+    /* Refuse a weekday together with a day: cron runs if either matches, a schedule only if both do. */
     return !(has_weekday && has_day) &&
            atl_format_matches("pve-calendar-event", out->data + start, out->length - start, &expected);
 }
 
-/* Returns false if the command has more than options and ids. */
+/*
+ * Converts the arguments of vzdump into settings of a job. Returns false if one is neither an option nor an
+ * id.
+ */
 static bool add_options(char *rest, struct atl_buf *out, struct atl_arena *arena)
 {
     struct atl_list ids = {0};
@@ -89,12 +97,13 @@ static bool add_options(char *rest, struct atl_buf *out, struct atl_arena *arena
             value = next_word(&rest);
         atl_buf_printf(out, "\t%s %s\n", key, value ?: "1");
     }
+
     if (ids.count > 0)
         atl_buf_printf(out, "\tvmid %s\n", atl_list_to_text(&ids, arena));
     return true;
 }
 
-/* Returns why the line is not converted, or NULL. A '#' before the program disables a job. */
+/* Converts one line into a job. Returns why it cannot, or NULL. A '#' before the program disables the job. */
 static const char *convert_line(char *line, struct atl_buf *out, struct atl_arena *arena)
 {
     char *fields[FIELDS];
@@ -120,6 +129,7 @@ static void add_job(struct importer_import *import, const struct atl_buf *text, 
                       "the line is left out: its options are not understood");
         return;
     }
+
     config_doc_check(doc, text->data, text->length, &warnings);
     for (size_t i = 0; i < warnings.count; i++)
         if (strcmp(warnings.items[i].word, "maxfiles") != 0)

@@ -17,7 +17,10 @@ static bool is_exported(const char *path)
     return config_backup_covers(path);
 }
 
-/* Proxmox VE has only the fixed layout, and no setting for it. */
+/*
+ * Converts pci-layout. Proxmox VE has only the fixed layout and no setting for it, so "fixed" is dropped, and
+ * every other layout is written as "automatic".
+ */
 static void convert_vm(struct config_doc *doc)
 {
     for (size_t i = 0; i < doc->count; i++) {
@@ -53,6 +56,7 @@ static enum atl_code export_file(const struct config_tree *tree, const struct co
     if (doc == NULL || doc->is_unreadable)
         return importer_source_add(files, atl_mount_path_from_stored(file->path, &arena), file->bytes,
                                    file->size, err);
+
     if (is_vm)
         convert_vm(doc);
     else if (strcmp(file->path, "sdn/dns.cfg") == 0)
@@ -88,7 +92,10 @@ static void add_totp(const char *user, const Atoll__Access__V1__StoredFactors *f
     atl_buf_text(out, "]}");
 }
 
-/* The files in priv/tfa/ have all factors, but only Atoll reads them. */
+/*
+ * Writes the users' TOTP factors to priv/tfa.cfg. The files in priv/tfa/ have all factors, but only Atoll
+ * reads them.
+ */
 static enum atl_code export_factors(const struct config_tree *tree, struct importer_source *files,
                                     struct atl_error *err)
 {
@@ -97,6 +104,7 @@ static enum atl_code export_factors(const struct config_tree *tree, struct impor
     const struct config_file *file = config_tree_get(tree, "user.cfg");
     if (file == NULL) /* an import recognises the export by this file */
         return importer_source_add(files, "user.cfg", "", 0, err);
+
     const struct atl_acl *acl = atl_acl_parse((const char *)file->bytes, file->size, &arena, NULL);
     for (size_t i = 0; i < acl->user_count; i++) {
         file = acl->users[i].keys[0] != '\0'

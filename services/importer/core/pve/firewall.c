@@ -1,6 +1,6 @@
 /*
- * Imports the firewall. The rules of the old hosts could lock the administrator out. So they are stored only
- * while the firewall is off, and the confirmation switches it on with the usual check.
+ * Imports the firewall. The rules of the old hosts could lock the administrator out, so they are stored only
+ * while the firewall is off. The confirmation switches it on, with the usual check against a lockout.
  */
 #include "core/pve/planner.h"
 
@@ -16,7 +16,7 @@ static void check_later(struct importer_import *import, const struct importer_so
     atl_list_append(&import->firewall_files, file->path, import->arena);
 }
 
-/* A file may have a section twice. */
+/* Adds the lines of a repeated section to the first section of that name. */
 static void join_sections(struct config_doc *doc)
 {
     for (size_t i = 0; i < doc->count; i++) {
@@ -45,6 +45,7 @@ static void merge_options(struct importer_import *import, struct config_doc *our
     if (!import->lacks_firewall || (config_holds_find(&import->holds, ours->path, entry->id, NULL) &&
                                     config_entry_get(config_doc_find(ours, entry->id), "enable") != NULL))
         return;
+
     config_entry_set(config_doc_find(ours, entry->id), "enable", "0");
     config_holds_add(&import->holds, ours->path, entry->id, "1");
     importer_note(import, IMPORTER_CHANGE, line, "the firewall stays off until the confirmation");
@@ -79,6 +80,7 @@ static void merge_cluster_file(struct importer_import *import, struct config_doc
     struct config_doc *theirs = importer_read(import, file);
     if (theirs == NULL)
         return;
+
     check_later(import, file);
     join_sections(theirs);
     import->lacks_firewall = !is_on && config_entry_is_on(config_doc_find(theirs, "options"), "enable");
@@ -89,6 +91,7 @@ static void merge_cluster_file(struct importer_import *import, struct config_doc
                       "'local_network' is left out: " IS_ON_HERE);
         config_entry_set(aliases, "local_network", NULL);
     }
+
     for (size_t i = 0; i < theirs->by_id.count; i++)
         merge_section(import, ours, theirs->by_id.items[i].value, is_on);
     if (!importer_has(import, file->path, file->bytes, file->size))
@@ -121,11 +124,13 @@ static void copy_guest_file(struct importer_import *import, const struct importe
         importer_note(import, IMPORTER_SKIP, 0, "its guest is not imported");
         return;
     }
+
     import->vmid = guest->old.vmid;
     if (guest->fate == IMPORTER_GUEST_HERE) {
         importer_note(import, IMPORTER_KEEP, 0, "the guest keeps the rules that it has here");
         return;
     }
+
     check_later(import, file);
     guest->rules = file->bytes;
     importer_note(import,

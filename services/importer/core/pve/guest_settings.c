@@ -46,6 +46,7 @@ static void adapt_volume(const struct setting *at, const char *keys)
                                   old, guest->node));
     if (old == NULL || old[0] == '/' || strchr(old, ':') == NULL)
         return;
+
     const struct importer_volume volume = {
         .section = at->section,
         .key = at->line->key,
@@ -66,10 +67,12 @@ static void adapt_bridge(const struct setting *at)
     const char *old = get_part(at, "bridge");
     if (old == NULL)
         return;
+
     char *bridge =
         atl_arena_strdup(import->arena, atl_storage_map(import->in.request->bridge_map, old, import->arena));
     set_part(at, "bridge", bridge);
     atl_map_put(&import->bridges, old, bridge, import->arena);
+
     const struct atl_list *known = at->is_current && config_doc_find(import->vnets, bridge) == NULL
                                        ? list_fact(at, IMPORTER_BRIDGES)
                                        : NULL;
@@ -88,6 +91,7 @@ static void adapt_machine(const struct setting *at)
     const char *type = known != NULL ? importer_nearest_machine(old, known, at->import->arena) : old;
     if (type == old)
         return;
+
     const char *system = config_entry_get(at->section, "ostype");
     set_part(at, "* type", type);
     importer_note(
@@ -103,10 +107,12 @@ static void adapt_cpu(const struct setting *at)
     if (old == NULL || config_doc_find(at->import->cpu_models, custom) != NULL ||
         atl_text_is(config_entry_get(at->section, "arch"), "aarch64"))
         return;
+
     const struct atl_list *known = list_fact(at, IMPORTER_CPUS);
     const char *model = known != NULL ? importer_nearest_cpu(old, known, at->import->arena) : old;
     if (strcmp(model, old) == 0)
         return;
+
     set_part(at, "* cputype", model);
     importer_note(at->import, IMPORTER_CHANGE, config_entry_number(at->section, at->line->key),
                   "processor model %s becomes %s, because node '%s' lacks it", old, model, at->guest->node);
@@ -177,12 +183,14 @@ void importer_adapt_guest(struct importer_import *import, struct importer_guest 
     enum { LINES_MAX = 4096 };
     if (guest->fate != IMPORTER_GUEST_NEW)
         return;
+
     struct atl_warnings warnings = importer_warnings(import);
     importer_focus(import, guest->file->path);
     config_doc_check(guest->doc, guest->file->bytes, guest->file->size, &warnings);
     if (guest->doc->entries[0]->count == 0)
         importer_note(import, IMPORTER_WARNING, 0,
                       "the guest has no settings; check that the copy is complete");
+
     for (size_t i = 0; i < guest->doc->count; i++) {
         struct config_entry *section = guest->doc->entries[i];
         if (section->count > LINES_MAX) {

@@ -56,6 +56,7 @@ static enum importer_guest_fate choose_fate(const struct importer_import *import
     const struct config_file *file = config_tree_guest(import->in.tree, guest->old.vmid);
     if (file == NULL)
         return is_wanted ? IMPORTER_GUEST_NEW : IMPORTER_GUEST_LEFT_OUT;
+
     ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
     const struct config_entry *ours = config_doc_load(import->in.tree, file->path, &scratch)->entries[0];
     if (config_guest_path(file->path).type != guest->old.type ||
@@ -65,7 +66,10 @@ static enum importer_guest_fate choose_fate(const struct importer_import *import
     return waits && is_wanted && !import->is_remote ? IMPORTER_GUEST_NEW : IMPORTER_GUEST_HERE;
 }
 
-/* A waiting guest stays on its node, unless the request names another. */
+/*
+ * Chooses the guest's node and path. A guest that waits for its confirmation stays on its node, unless the
+ * request has a node-map.
+ */
 static void choose_node(struct importer_import *import, struct importer_guest *guest)
 {
     const struct config_file *file = config_tree_guest(import->in.tree, guest->old.vmid);
@@ -76,13 +80,17 @@ static void choose_node(struct importer_import *import, struct importer_guest *g
                                    guest->old.type == CONFIG_QEMU ? "qemu-server" : "lxc", guest->vmid);
 }
 
-/* The record stays, so that the retention of the new guest spares the old backups. */
+/*
+ * Warns if a deleted guest had this id. The record of that guest stays, so that the retention of the new
+ * guest spares the old backups.
+ */
 static void warn_about_retired_id(struct importer_import *import, const struct importer_guest *guest)
 {
     const struct config_file *file =
         config_tree_get(import->in.tree, atl_retired_path(guest->old.vmid, import->arena));
     if (file == NULL)
         return;
+
     const struct atl_retired retired = atl_retired_read((const char *)file->bytes, import->arena);
     importer_note(import, IMPORTER_WARNING, 0,
                   "a deleted guest with this id may have left backups or volumes on %s; the users of %s "
@@ -101,6 +109,7 @@ static void add_guest(struct importer_import *import, struct importer_guest *gue
                       "%s has the same id; remove one of the files", first->file->path);
         return;
     }
+
     guest->doc = importer_peek(import, guest->file->path);
     guest->label = describe(guest);
     guest->fate = choose_fate(import, guest, is_wanted);
@@ -139,6 +148,7 @@ void importer_find_guests(struct importer_import *import)
                   !importer_skips(import, "guests") && !atl_list_has(&excluded, guest->vmid) &&
                       (wanted.count == 0 || atl_list_has(&wanted, guest->vmid)));
     }
+
     importer_focus(import, NULL);
     for (size_t i = 0; i < wanted.count; i++)
         if (atl_map_get(&import->guests, wanted.items[i]) == NULL &&
@@ -146,7 +156,7 @@ void importer_find_guests(struct importer_import *import)
             importer_note(import, IMPORTER_ERROR, 0, "guests: the source has no guest %s", wanted.items[i]);
 }
 
-/* The marks go last, so that a second plan completes an interrupted one. */
+/* Deletes the marks of the removed files last, so that a second plan can complete an interrupted one. */
 void importer_end_claims(struct importer_import *import)
 {
     const struct config_file *users = config_tree_get(import->in.tree, "user.cfg");
@@ -169,6 +179,7 @@ void importer_end_claims(struct importer_import *import)
         importer_put_text(import, atl_firewall_path(guest->old.vmid, import->arena), NULL);
         atl_list_append(&marks, mark, import->arena);
     }
+
     if (acl != NULL) {
         ATL_BUF_AT_EXIT struct atl_buf text = {0};
         atl_acl_write(acl, &text);
@@ -195,11 +206,13 @@ static void write_guest(struct importer_import *import, const struct importer_gu
             import, IMPORTER_WARNING, config_entry_number(settings, "lock"),
             "the lock '%s' is removed; the source has not finished that operation, so check the disks", lock);
     config_entry_set(settings, "lock", ATL_IMPORT_LOCK);
+
     const char *text = config_doc_write(guest->doc);
     if (importer_has(import, guest->path, text, strlen(text))) {
         importer_note(import, IMPORTER_KEEP, 0, "%s", guest->label);
         return;
     }
+
     if (old != NULL && strcmp(old->path, guest->path) != 0)
         importer_put_text(import, old->path, NULL);
     importer_put_text(import, guest->path, text);

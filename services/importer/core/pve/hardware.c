@@ -12,9 +12,11 @@ const char *importer_nearest_machine(const char *type, const struct atl_list *kn
     const char *version = dash != NULL ? dash + 1 : "";
     size_t length = strspn(version, "0123456789.");
     length -= length > 0 && version[length - 1] == '.'; /* before "pxe" */
+
     const char *plain = atl_arena_format(arena, "%s%.*s", family, (int)length, version);
     if (length == 0 || (atl_list_has(known, plain) && atl_text_after(type, family) != NULL))
         return type;
+
     const char *below = NULL;
     const char *oldest = NULL;
     for (size_t i = 0; i < known->count; i++) {
@@ -51,6 +53,7 @@ static const char *find_predecessor(const char *model, struct atl_arena *arena)
         return model[length - 1] == '1'
                    ? atl_arena_format(arena, "%.*s", length - 3, model)
                    : atl_arena_format(arena, "%.*s%c", length - 1, model, model[length - 1] - 1);
+
     for (size_t i = 0; i < ATL_COUNT(steps); i++)
         if (strcasecmp(model, steps[i][0]) == 0)
             return steps[i][1];

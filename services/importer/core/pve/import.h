@@ -1,7 +1,6 @@
 /*
  * Plans an import, its confirmation and its cancellation, and makes an export. A plan changes a private copy
- * of the tree. The caller stores the changes in their order; after any of them, a new plan completes the
- * work.
+ * of the tree. The caller stores the changes in order. If it is interrupted, a new plan completes the work.
  */
 #ifndef IMPORTER_CORE_PVE_IMPORT_H
 #define IMPORTER_CORE_PVE_IMPORT_H
@@ -27,17 +26,17 @@ struct importer_fact_query {
     const char *node;
     const char *of;
 };
-/* Appends the names that a node has. */
+/* Appends the names that a node has of the queried kind, such as its bridges. */
 typedef enum atl_code importer_fact_fn(void *user, const struct importer_fact_query *query,
                                        struct atl_list *names, struct atl_error *err);
 
-/* Everything is borrowed until the plan is no longer used. */
+/* The input of a plan. Everything is borrowed until the plan is no longer used. */
 struct importer_input {
     const Atoll__Import__V1__ImportRequest *request;
     struct importer_source *source;
     struct config_tree *tree;
-    struct config_batch *changes; /* gets the changes of the tree */
-    const char *node;             /* that runs the import */
+    struct config_batch *changes; /* receives the changes of the tree */
+    const char *node;             /* the node that runs the import */
     struct atl_list nodes;        /* of this cluster */
     uint8_t random[16];
     importer_fact_fn *list;
@@ -46,7 +45,7 @@ struct importer_input {
 
 enum importer_move_way { IMPORTER_BY_SHARED_STORAGE, IMPORTER_BY_BACKUP, IMPORTER_ARRIVED };
 
-/* A guest of a running cluster. */
+/* The move of one guest from a running cluster. */
 struct importer_move {
     enum importer_move_way way;
     const char *vmid;
@@ -60,10 +59,10 @@ struct importer_move {
     const char *pool;
     const char *storage;
     Atoll__Import__V1__MoveNote *note; /* of an interrupted move */
-    struct atl_param *settings;        /* that differ from the backup */
+    struct atl_param *settings;        /* those that differ from the backup */
     size_t setting_count;
-    const char *store; /* has the backups that the move removes at its end; may be NULL */
-    bool needs_lock;   /* it must not arrive while the source can start it */
+    const char *store; /* holds the move's backups until its end; may be NULL */
+    bool needs_lock;   /* wait until the guest is locked on the source */
 };
 
 struct importer_import;
@@ -75,7 +74,7 @@ const struct importer_move *importer_moves(const struct importer_import *import,
 /* Returns the backup store for the moves, or NULL if they need none. */
 const char *importer_store(const struct importer_import *import);
 
-/* Reports the volumes that the nodes lack. Unless the changes are stored, it skips the new storages. */
+/* Reports the volumes that the nodes lack. It checks the new storages only after the changes are stored. */
 void importer_check_volumes(struct importer_import *import, bool is_stored);
 /* Returns the firewall files of the source that the plan uses. */
 const struct atl_list *importer_firewall_files(const struct importer_import *import);
@@ -83,14 +82,17 @@ void importer_add_firewall_fault(struct importer_import *import, const char *pat
                                  const char *text);
 Atoll__Import__V1__Report *importer_report(const struct importer_import *import, const char *upid);
 
-/* Activates the waiting objects. Errors: see config_tree_apply(). */
+/* Activates the imported objects that wait for the confirmation. Errors: see config_tree_apply(). */
 ATL_MUST_CHECK enum atl_code importer_release(struct config_tree *tree, struct config_batch *changes,
                                               struct atl_error *err);
-/* Removes them. */
+/* Removes the imported objects that wait for the confirmation. */
 ATL_MUST_CHECK enum atl_code importer_cancel(struct config_tree *tree, struct config_batch *changes,
                                              struct atl_error *err);
 
-/* Adds the files of a released tree, as Proxmox VE names and spells them. Errors: ATL_E_LIMIT. */
+/*
+ * Adds the files of the tree to `files`, with the names and spellings of Proxmox VE. Call importer_release()
+ * on the tree first. Errors: ATL_E_LIMIT.
+ */
 ATL_MUST_CHECK enum atl_code importer_export_files(const struct config_tree *tree,
                                                    struct importer_source *files, struct atl_error *err);
 

@@ -19,7 +19,10 @@ static const char *adapt_rule(struct importer_import *import, struct config_entr
     return NULL;
 }
 
-/* The device would switch off a host of the source, and report a node of this cluster as fenced. */
+/*
+ * Leaves out every fence device. It would switch off a host of the source, and report a node of this cluster
+ * as fenced.
+ */
 static const char *refuse_device(struct importer_import *import, struct config_entry *entry)
 {
     (void)import;
@@ -42,6 +45,7 @@ static const char *adapt_job(struct importer_import *import, struct config_entry
         if (!importer_has_guest(import, ids.items[i]))
             importer_note(import, IMPORTER_WARNING, config_entry_number(entry, "vmid"),
                           "job '%s' names guest %s, which is not imported", entry->id, ids.items[i]);
+
     if (config_entry_get(entry, "script") != NULL)
         importer_note(import, IMPORTER_WARNING, config_entry_number(entry, "script"),
                       "job '%s' runs %s, which must exist on each node", entry->id,
@@ -62,6 +66,7 @@ static const char *adapt_replication(struct importer_import *import, struct conf
         return "the source was removing it";
     if (atl_text_is(config_entry_get(entry, "target"), guest->node))
         return "its target is now the node of the guest";
+
     importer_note(import, IMPORTER_WARNING, entry->number,
                   "job '%s' starts with a full copy; remove the replicas of Proxmox VE from its target first",
                   entry->id);

@@ -7,7 +7,10 @@
 
 #define OURS_STAYS "differs from the one in this cluster, which stays"
 
-/* An item may have a priority after a colon. Several nodes may become one, and then the first item counts. */
+/*
+ * Renames the nodes in a list. An item may have a priority after a colon. If several nodes become one, the
+ * first item counts.
+ */
 static const char *map_nodes(struct importer_import *import, const char *list)
 {
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
@@ -36,10 +39,12 @@ static const char *map_value(struct importer_import *import, const char *path,
         return importer_storage_id(import, line->value);
     if (config_words_have("base script", line->key))
         return importer_volid(import, line->value);
+
     const char *node =
         strcmp(line->key, "map") == 0 ? config_property_get(line->value, "node", import->arena) : NULL;
     if (node != NULL)
         return config_property_replace(line->value, "node", importer_node(import, node), import->arena);
+
     const char *storage = strcmp(line->key, "fleecing") == 0
                               ? config_property_get(line->value, "storage", import->arena)
                               : NULL;
@@ -60,6 +65,7 @@ static void convert_maxfiles(struct importer_import *import, struct config_entry
                       "'maxfiles': expected a number; the line is ignored");
         return;
     }
+
     if (config_entry_get(entry, "prune-backups") == NULL)
         config_entry_set(entry, "prune-backups",
                          count == 0 ? "keep-all=1"
@@ -101,10 +107,12 @@ bool importer_merge_entry(struct importer_import *import, struct config_doc *our
         importer_note(import, IMPORTER_WARNING, entry->number, "%s " OURS_STAYS, name_entry(import, entry));
         return false;
     }
+
     if (toggle != NULL) {
         config_holds_add(&import->holds, ours->path, entry->id, config_entry_get(entry, toggle->key));
         config_entry_set(entry, toggle->key, toggle->off);
     }
+
     importer_note(import, IMPORTER_ADD, entry->number, "%s%s", name_entry(import, entry),
                   waits ? ", updated" : "");
     if (waits)
@@ -166,6 +174,7 @@ bool importer_merge_keys(struct importer_import *import, struct config_entry *ou
         struct config_doc_line *line = &before->lines[i - 1];
         atl_map_put(&known, line->key[0] != '\0' ? line->key : line->text, line, import->arena);
     }
+
     for (size_t i = 0; i < theirs->count; i++) {
         const struct config_doc_line *line = &theirs->lines[i];
         const struct config_doc_line *old =

@@ -17,7 +17,10 @@ const char *importer_store(const struct importer_import *import)
     return import->store;
 }
 
-/* A cluster has many addresses and spellings, so the guest itself also identifies its note. */
+/*
+ * Returns the note of the guest's interrupted move, or NULL. A cluster has many addresses and spellings, so a
+ * note from another source address also counts if it describes the same guest.
+ */
 static Atoll__Import__V1__MoveNote *read_note(const struct importer_import *import,
                                               const struct importer_guest *guest)
 {
@@ -30,6 +33,7 @@ static Atoll__Import__V1__MoveNote *read_note(const struct importer_import *impo
         return note;
     if (note->text == NULL)
         return NULL;
+
     const struct config_doc *noted =
         config_doc_read(guest->path, note->text, strlen(note->text), import->arena);
     return importer_is_same_guest(guest->doc->entries[0], noted->entries[0]) ? note : NULL;
@@ -97,6 +101,7 @@ static void plan_shared(struct importer_import *import, const struct importer_gu
     for (size_t i = 0; i < guest->volume_count; i++)
         if (guest->volumes[i].is_disk)
             has_disks = guest->volumes[i].storage->has_disks = true;
+
     if (config_entry_get(guest->doc->entries[0], "cipassword") != NULL)
         importer_note(import, IMPORTER_WARNING, 0,
                       "'cipassword' is left out, because the API hides it; set it again");
@@ -120,6 +125,7 @@ static void choose_store(struct importer_import *import)
     const char *wanted = import->in.request->store;
     if (stores == NULL)
         return;
+
     if (stores->count > 0 && (wanted == NULL || atl_list_has(stores, wanted)))
         import->store = wanted ?: stores->items[0];
     else
@@ -140,14 +146,17 @@ static void check_copied_disk(struct importer_import *import, const struct impor
                       "'%s' stays on the source, because a backup has no unused disks", volume->key);
         return;
     }
+
     if ((flag != NULL && !atl_bool_from_text(flag, &is_saved)) || !is_saved)
         importer_note(import, IMPORTER_ERROR, 0,
                       "'%s' is not in the backup that moves the guest; give it backup=1 on the source",
                       volume->key);
+
     const char *content = guest->old.type == CONFIG_QEMU ? "images" : "rootdir";
     const char *storage = move->storage;
     if (storage == NULL)
         storage = volume->storage != NULL ? volume->storage->entry->id : volume->volid;
+
     const struct atl_list *known =
         importer_pve_fact(import, (struct importer_fact_query){IMPORTER_STORAGES, guest->node, content});
     if (known != NULL && !atl_list_has(known, storage))
@@ -157,7 +166,10 @@ static void check_copied_disk(struct importer_import *import, const struct impor
             volume->key, guest->node, storage, content);
 }
 
-/* The backup has the settings of the source. The restore gets those that the plan has changed. */
+/*
+ * Lists the settings that the plan has changed. The restore must get them, because the backup has the
+ * settings of the source.
+ */
 static void list_changed_settings(const struct importer_import *import, const struct importer_guest *guest,
                                   struct importer_move *move)
 {
@@ -188,6 +200,7 @@ static void plan_backup(struct importer_import *import, const struct importer_gu
     for (size_t i = 0; i < guest->volume_count; i++)
         if (guest->volumes[i].is_disk && guest->volumes[i].section->header == NULL)
             check_copied_disk(import, guest, &guest->volumes[i], move);
+
     for (size_t i = 1; i < guest->doc->count; i++)
         importer_note(import, IMPORTER_WARNING, 0,
                       "[%s] stays on the source, because a backup has no snapshots and no pending changes",
@@ -196,11 +209,15 @@ static void plan_backup(struct importer_import *import, const struct importer_gu
     importer_note(import, IMPORTER_ADD, 0, "%s moves to node '%s' by a backup", guest->label, guest->node);
 }
 
-/* The guest of an interrupted move is here, and only its backups are left. A run opens one store. */
+/*
+ * Plans to delete the backups that an interrupted move has left after its guest arrived. A run opens only one
+ * store, so backups in another store get a warning.
+ */
 static void plan_cleanup(struct importer_import *import, struct importer_move *move)
 {
     if (move->way != IMPORTER_ARRIVED || move->note->store == NULL)
         return;
+
     const struct atl_list *stores = importer_pve_fact(
         import, (struct importer_fact_query){.fact = IMPORTER_STORES, .node = import->in.node});
     if (import->store == NULL && stores != NULL && atl_list_has(stores, move->note->store))
@@ -209,6 +226,7 @@ static void plan_cleanup(struct importer_import *import, struct importer_move *m
         move->store = import->store;
         return;
     }
+
     importer_note(import, IMPORTER_WARNING, 0,
                   "the backups of guest %s stay in the namespace import of the store '%s'; delete them there",
                   move->vmid, move->note->store);
@@ -225,10 +243,12 @@ static void plan_move(struct importer_import *import, const struct importer_gues
         config_entry_set(settings, "onboot", move->note->onboot ? "1" : NULL);
         config_entry_set(settings, "protection", move->note->protection ? "1" : NULL);
     }
+
     if (config_entry_get(settings, "lock") != NULL)
         importer_note(import, IMPORTER_ERROR, 0,
                       "%s is locked (%s) on the source; wait, unlock it there, or exclude it", guest->label,
                       config_entry_get(settings, "lock"));
+
     const struct config_doc *rules =
         importer_peek(import, atl_arena_format(import->arena, "firewall/%s.fw", guest->vmid));
     if (import->lacks_firewall && config_entry_is_on(config_doc_find(rules, "options"), "enable"))
@@ -273,6 +293,7 @@ void importer_plan_moves(struct importer_import *import)
             (guest->fate == IMPORTER_GUEST_HERE && move.note != NULL && move.note->locked))
             import->moves[import->move_count++] = move;
     }
+
     importer_focus(import, NULL);
     for (size_t i = 0; i < import->move_count; i++)
         plan_cleanup(import, &import->moves[i]);

@@ -1,4 +1,4 @@
-/* Imports the settings of the cluster, and accounts for every file that no part has taken. */
+/* Imports the settings of the cluster, and copies or reports every file that no other part has taken. */
 #include <fnmatch.h>
 
 #include "core/pve/planner.h"
@@ -47,6 +47,7 @@ static const char *adapt_cpu_model(struct importer_import *import, struct config
                     : NULL;
     if (known == NULL || atl_list_has(known, old))
         return NULL;
+
     const char *model = importer_nearest_cpu(old, known, import->arena);
     config_entry_set(entry, "reported-model", atl_text_after(model, "x86-64-") != NULL ? "qemu64" : model);
     importer_note(import, IMPORTER_CHANGE, config_entry_number(entry, "reported-model"),
@@ -85,7 +86,10 @@ void importer_settings(struct importer_import *import)
                                                                      import->in.nodes.items[i])));
 }
 
-/* A copy that follows links has each guest twice. A copy of only those folders does not name the node. */
+/*
+ * True for a guest's file that the source has only outside nodes/NODE/, so that its node is unknown. A copy
+ * of /etc/pve that follows links has each guest twice; such a second file is not lost.
+ */
 static bool is_lost_guest(const struct importer_import *import, const char *path)
 {
     const struct config_guest_path guest = config_guest_path(atl_arena_format(
@@ -109,6 +113,7 @@ static void copy_file(struct importer_import *import, const struct importer_sour
             "the file is left out: it describes the old host, so only a node with its name takes it");
         return;
     }
+
     node = importer_node(import, atl_arena_strndup(import->arena, node, (size_t)(rest - node)));
     importer_copy(
         import, file,
@@ -142,6 +147,7 @@ void importer_other_files(struct importer_import *import)
         if (!file->is_taken)
             account_for_file(import, file);
     }
+
     importer_focus(import, NULL);
     if (source->may_be_stale)
         importer_note(import, IMPORTER_WARNING, 0,

@@ -1,4 +1,4 @@
-/* Runs the parts of a plan in their order, and gives them the source, the tree and the facts of the nodes. */
+/* Runs the parts of a plan in order, and gives them the source, the tree and what the nodes offer. */
 #include "core/pve/planner.h"
 
 #include <fnmatch.h>
@@ -70,8 +70,8 @@ const struct importer_source_file *importer_take_next(struct importer_import *im
 }
 
 /*
- * On the source, the last line of a key counts, and here the first. Returns the text with empty lines in
- * place of the earlier ones, or NULL if no key is repeated.
+ * Keeps only the last line of a repeated key: the source uses the last one, but Atoll would use the first.
+ * Returns the text with empty lines in place of the earlier ones, or NULL if no key is repeated.
  */
 static char *drop_repeated_keys(struct importer_import *import, const struct config_doc *doc)
 {
@@ -97,6 +97,7 @@ static char *drop_repeated_keys(struct importer_import *import, const struct con
         doc->original[number][0] = '\0';
         has_repeats = true;
     }
+
     for (uint32_t number = 1; has_repeats && number <= doc->original_count; number++)
         atl_buf_printf(&text, "%s\n", doc->original[number]);
     return has_repeats ? atl_arena_strdup(import->arena, text.data) : NULL;
@@ -106,17 +107,20 @@ struct config_doc *importer_read(struct importer_import *import, const struct im
 {
     if (file == NULL)
         return NULL;
+
     struct atl_warnings warnings = importer_warnings(import);
     struct config_doc *doc = config_doc_read(file->path, file->bytes, file->size, import->arena);
     if (doc->is_unreadable) {
         importer_note(import, IMPORTER_ERROR, 0, "the file is not text, or is too large");
         return NULL;
     }
+
     const char *text = config_doc_has_keys(doc) ? drop_repeated_keys(import, doc) : NULL;
     if (text == NULL) {
         config_doc_check(doc, file->bytes, file->size, &warnings);
         return doc;
     }
+
     doc = config_doc_read(file->path, text, strlen(text), import->arena);
     config_doc_check(doc, text, strlen(text), &warnings);
     return doc;
@@ -201,6 +205,7 @@ static void report_nodes(struct importer_import *import)
             importer_note(import, IMPORTER_WARNING, 0,
                           "node-map: nothing that is imported names the node '%s'", old);
     }
+
     for (size_t i = 0; i < import->nodes.count; i++) {
         const struct atl_map_item *pair = &import->nodes.items[i];
         if (strcmp(pair->key, pair->value) != 0)
@@ -222,6 +227,7 @@ const struct atl_list *importer_pve_fact(struct importer_import *import, struct 
     struct fact *fact = atl_map_get(&import->facts, key);
     if (fact != NULL)
         return fact->is_known ? &fact->names : NULL;
+
     struct atl_error error = {0};
     fact = atl_arena_new(import->arena, struct fact);
     atl_map_put(&import->facts, key, fact, import->arena);
@@ -231,6 +237,7 @@ const struct atl_list *importer_pve_fact(struct importer_import *import, struct 
                       "cannot list the %s: %s", key, error.text);
         return NULL;
     }
+
     for (size_t i = 0; query.fact == IMPORTER_VOLUMES && i < fact->names.count; i++)
         fact->names.items[i] = importer_volume_key(fact->names.items[i], import->arena);
     atl_list_sort(&fact->names);
@@ -239,7 +246,10 @@ const struct atl_list *importer_pve_fact(struct importer_import *import, struct 
 
 /* --- the plan --- */
 
-/* A line takes far more memory than its bytes, so a limit on the size of the source is not enough. */
+/*
+ * Refuses a source with too many lines. A limit on its size is not enough, because a parsed line takes far
+ * more memory than its bytes.
+ */
 static bool check_line_count(struct importer_import *import)
 {
     enum { LINES_MAX = 5000000 };
@@ -259,7 +269,10 @@ static bool check_line_count(struct importer_import *import)
     return true;
 }
 
-/* The record is stored first, so that an interruption leaves no inactive object without its line. */
+/*
+ * Writes the list of waiting objects as the first change. Then an interruption cannot leave an inactive
+ * object that the list lacks.
+ */
 static void put_holds_first(struct importer_import *import)
 {
     struct config_batch *batch = import->in.changes;
@@ -283,6 +296,7 @@ struct importer_import *importer_plan(const struct importer_input *input, struct
     importer_focus(import, NULL);
     if (!check_line_count(import))
         return import;
+
     importer_name_storages(import);
     importer_find_guests(import);
     importer_end_claims(import);
@@ -302,6 +316,7 @@ struct importer_import *importer_plan(const struct importer_input *input, struct
         importer_ha(import);
         importer_jobs(import);
     }
+
     importer_other_files(import);
     report_nodes(import);
     put_holds_first(import);

@@ -32,7 +32,7 @@ struct importer_guest {
     const char *path;
     const char *label; /* "VM 100 (web)" */
     const char *pool;  /* may be NULL */
-    const char *rules; /* the same */
+    const char *rules; /* may be NULL */
     struct config_doc *doc;
     struct importer_volume *volumes;
     size_t volume_count;
@@ -62,7 +62,7 @@ struct importer_import {
     bool is_remote;
     struct config_holds holds;
     struct atl_map nodes;    /* the new name of each old one */
-    struct atl_map bridges;  /* the same */
+    struct atl_map bridges;  /* the new name of each old one */
     struct atl_map storages; /* by old id */
     struct atl_map guests;   /* by id */
     struct atl_map facts;
@@ -75,7 +75,7 @@ struct importer_import {
     size_t move_count;
     const char *store;
 
-    /* The subject of the next notes. */
+    /* What the next notes refer to. */
     const char *part;
     const char *path;
     uint32_t vmid;
@@ -88,9 +88,9 @@ struct importer_import {
 
 /* --- report.c --- */
 
-/* `path` may be NULL. */
+/* Makes a file of the source the subject of the next notes. `path` may be NULL. */
 void importer_focus(struct importer_import *import, const char *path);
-/* Never pass a secret. */
+/* Adds a note to the report. Never pass a secret. */
 ATL_PRINTF(4, 5)
 void importer_note(struct importer_import *import, enum importer_level level, uint32_t line,
                    const char *format, ...);
@@ -101,7 +101,9 @@ struct atl_warnings importer_warnings(struct importer_import *import);
 
 const char *importer_part_of(const char *path);
 bool importer_skips(const struct importer_import *import, const char *part);
-/* Returns a file of the source and makes it the subject. NULL: it is missing, taken, or its part is left out.
+/*
+ * Returns a file of the source, marks it as handled, and makes it the subject of the next notes. Returns NULL
+ * if it is missing or already handled, or if the request skips its part.
  */
 const struct importer_source_file *importer_take(struct importer_import *import, const char *path);
 /* Like importer_take(), for the next file from *at on that matches the shell pattern. */
@@ -121,7 +123,10 @@ void importer_put_text(struct importer_import *import, const char *path, const c
 /* Writes the document if it is changed. */
 void importer_put_doc(struct importer_import *import, const struct config_doc *doc);
 const char *importer_node(struct importer_import *import, const char *old);
-/* Returns NULL, and reports that once, if the node does not answer. */
+/*
+ * Returns the sorted names that a node has of one kind, and caches them. If the node does not answer, it
+ * returns NULL and reports that once.
+ */
 const struct atl_list *importer_pve_fact(struct importer_import *import, struct importer_fact_query query);
 
 /* --- merge.c --- */
@@ -133,7 +138,7 @@ void importer_map_names(struct importer_import *import, struct config_entry *ent
 /* Adds the entry unless `ours` has its id. Returns true if it did. */
 bool importer_merge_entry(struct importer_import *import, struct config_doc *ours,
                           struct config_entry *entry);
-/* Does that with all entries of `theirs`, which may be NULL. So may `adapt`. */
+/* Merges all entries of `theirs` into `ours`. `theirs` and `adapt` may be NULL. */
 void importer_merge_doc(struct importer_import *import, struct config_doc *ours,
                         const struct config_doc *theirs, importer_adapt_fn *adapt);
 /* Merges and writes one file. Returns true if it has changed. */
@@ -151,7 +156,10 @@ const char *importer_storage_id(const struct importer_import *import, const char
 /* Returns the volume id with the storage's new name. */
 const char *importer_volid(const struct importer_import *import, const char *old);
 void importer_find_guests(struct importer_import *import);
-/* Removes what a file that has left /etc/pve still claims for the id of a new guest. */
+/*
+ * Removes the pool, permissions and rules that a new guest would inherit from a guest's file with the same id
+ * that was removed from /etc/pve.
+ */
 void importer_end_claims(struct importer_import *import);
 /* True if both settings have a UUID or a MAC address in common, or have none and the same name. */
 bool importer_is_same_guest(const struct config_entry *theirs, const struct config_entry *ours);

@@ -50,7 +50,10 @@ static bool is_used(const struct release_op *op, const char *storage)
     return false;
 }
 
-/* After a cancellation the source still runs, so a storage that moved guests use stays protected. */
+/*
+ * Removes the protection of the imported storages, or on a cancellation the storages that the import added. A
+ * storage that moved guests use stays protected after a cancellation, because the source still runs.
+ */
 static void release_storages(struct release_op *op, struct config_holds *remaining)
 {
     struct config_doc *doc = config_doc_load(op->tree, "storage.cfg", op->holds.arena);
@@ -73,7 +76,10 @@ static void release_storages(struct release_op *op, struct config_holds *remaini
         put_file(op, doc->path, config_doc_write(doc));
 }
 
-/* An entry that the user has switched on since the import stays as it is. */
+/*
+ * Activates or removes the waiting entries of a file. One that the user has switched on since the import
+ * stays as it is.
+ */
 static void release_entries(struct release_op *op, const char *path)
 {
     const struct config_switch *toggle = config_switch_of(path);

@@ -1,4 +1,4 @@
-/* Reads storages, guests and pools through the API; see remote.h. */
+/* Reads storages, guests and pools through the API. */
 #include "core/pve/remote.h"
 
 #include <stdarg.h>
@@ -49,6 +49,7 @@ void importer_remote_add_lines(const struct importer_remote *remote, json_object
     struct atl_list keys = {0};
     if (!json_object_is_type(object, json_type_object))
         return;
+
     json_object_object_foreach(object, key, value)
     {
         if (value != NULL && !config_words_have(skipped, key) && strpbrk(key, "\r\n") == NULL)
@@ -90,6 +91,7 @@ static void add_pending(struct importer_remote *remote, const char *path, struct
         else if (atl_json_number(row, "delete") != 0)
             atl_list_append(&deleted, get_text(remote, row, "key"), arena);
     }
+
     atl_list_sort(&lines);
     atl_list_sort(&deleted);
     if (lines.count + deleted.count > 0)
@@ -112,6 +114,7 @@ const char *importer_remote_guest(struct importer_remote *remote, const char *pa
     for (size_t i = 0; i < atl_json_length(snapshots); i++)
         atl_list_append(&names, atl_url_escape(atl_json_text(atl_json_at(snapshots, i), "name"), arena),
                         arena);
+
     atl_list_sort(&names);
     atl_list_remove(&names, "current");
     for (size_t i = 0; i < names.count; i++) {
@@ -137,7 +140,7 @@ static void read_guest(struct importer_remote *remote, json_object *row, const c
     importer_remote_read_firewall(remote, path, atl_arena_format(arena, "firewall/%s.fw", vmid));
 }
 
-/* A nested pool needs its parents. */
+/* Adds the guest to a pool, and creates the parents of a nested pool. */
 static void join_pool(struct atl_acl *acl, const char *pool, const char *vmid)
 {
     for (const char *slash = pool; (slash = strchr(slash, '/')) != NULL; slash++)
@@ -156,6 +159,7 @@ static void read_guests(struct importer_remote *remote, const Atoll__Import__V1_
     if (remote->code == ATL_OK && atl_json_length(rows) == 0)
         remote->code = atl_fail(remote->err, ATL_E_DENIED, "token",
                                 "the token sees no guest; give it the role Administrator on /");
+
     for (size_t i = 0; i < atl_json_length(rows); i++) {
         json_object *row = atl_json_at(rows, i);
         const char *vmid = atl_arena_format(arena, "%" PRId64, atl_json_number(row, "vmid"));

@@ -7,7 +7,7 @@
 #include "pure/buf.h"
 #include "pure/json_read.h"
 
-/* After the first error, the functions do nothing. */
+/* A reader of the source's API. After the first error, the functions do nothing. */
 struct importer_remote {
     /* Returns the data of a GET; the path may have a query. The caller frees the data. */
     enum atl_code (*get)(void *user, const char *path, json_object **ret_data, struct atl_error *err);
@@ -31,7 +31,7 @@ const char *importer_remote_text(const struct importer_remote *remote, json_obje
 /* Appends the members as lines, in the order of their keys, without those in `skipped`. */
 void importer_remote_add_lines(const struct importer_remote *remote, json_object *object, const char *skipped,
                                bool is_indented, struct atl_buf *out);
-/* `owner` is /cluster or the path of a guest. */
+/* Reads a firewall through the API, and adds it as the file `path`. `owner` is /cluster or a guest's path. */
 void importer_remote_read_firewall(struct importer_remote *remote, const char *owner, const char *path);
 
 #endif

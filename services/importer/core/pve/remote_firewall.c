@@ -46,7 +46,7 @@ static void add_member(const struct importer_remote *remote, json_object *row, s
                    get_text(remote, row, "cidr"));
 }
 
-/* Takes the rows. The header is written only before a row. */
+/* Appends a line for each row, and frees the rows. It writes the header only if there is a row. */
 static void add_rows(const struct importer_remote *remote, json_object *rows, const char *header, row_fn *fn,
                      struct atl_buf *out)
 {

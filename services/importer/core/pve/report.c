@@ -35,6 +35,7 @@ void importer_note(struct importer_import *import, enum importer_level level, ui
                        NOTES_MAX, level_names[level]);
         level = IMPORTER_ERROR;
     }
+
     Atoll__Import__V1__Entry *entry = pb_import_entry_new(import->arena);
     pb_import_entry_set_level(entry, level_names[level]);
     pb_import_entry_set_part(entry, import->part);
@@ -86,6 +87,7 @@ static void count_entry(Atoll__Import__V1__Report *report, const Atoll__Import__
         report->counts[i]->count++;
         return;
     }
+
     Atoll__Import__V1__Count *count = pb_import_count_new(arena);
     count->level = entry->level;
     count->part = entry->part;

@@ -5,7 +5,7 @@
 #include "pure/ip.h"
 #include "pure/json_read.h"
 
-/* Atoll keeps the secret of a server below priv/. */
+/* Moves the secret of an IPAM or DNS server from its entry to a file below priv/, where Atoll keeps it. */
 static void move_secret(struct importer_import *import, struct config_entry *entry, const char *kind,
                         const char *key)
 {
@@ -71,6 +71,7 @@ static void read_address(struct importer_import *import, const struct subnet *su
                       "address %s is left out: it is malformed, or sdn/subnets.cfg lacks its subnet", text);
         return;
     }
+
     atl_ip_to_text(&ip, address);
     const char *vmid = atl_json_number(data, "vmid") > 0
                            ? atl_arena_format(arena, "%" PRId64, atl_json_number(data, "vmid"))
@@ -113,6 +114,7 @@ static void read_ipam(struct importer_import *import, const struct importer_sour
                       "the file is not valid JSON, so the guests get new addresses");
     if (zones == NULL)
         return;
+
     const struct config_doc *known = importer_peek(import, "sdn/subnets.cfg");
     json_object_object_foreach(zones, zone, data)
     {
@@ -121,7 +123,7 @@ static void read_ipam(struct importer_import *import, const struct importer_sour
     }
 }
 
-/* An export of Atoll has a file for each address. */
+/* Imports the addresses from an export of Atoll, which has a file for each. */
 static void copy_addresses(struct importer_import *import)
 {
     const struct importer_source_file *file = NULL;
@@ -134,13 +136,17 @@ static void copy_addresses(struct importer_import *import)
     }
 }
 
-/* A cancelled import leaves its entries pending, so the next one has nothing to add. */
+/*
+ * True if an entry of the source is here, but not applied yet. A cancelled import leaves its entries pending,
+ * so the next import has nothing to add, but must still apply them.
+ */
 static bool has_pending_entries(struct importer_import *import, const char *path)
 {
     const char *name = path + strlen("sdn/");
     if (importer_skips(import, "sdn") ||
         config_words_have("ipams.cfg dns.cfg", name)) /* these are never pending */
         return false;
+
     const struct config_doc *theirs = importer_peek(import, path);
     const struct config_doc *ours = config_doc_load(import->in.tree, path, import->arena);
     const struct config_doc *running = config_doc_load(
@@ -165,6 +171,7 @@ void importer_sdn(struct importer_import *import)
     for (size_t i = 0; i < ATL_COUNT(paths); i++)
         if (importer_merge(import, paths[i], adapt_entry) || has_pending_entries(import, paths[i]))
             config_holds_add(&import->holds, "sdn", "pending", NULL);
+
     /* A guest that moves starts at once, so it needs a vnet that is applied. */
     import->vnets = config_doc_load(
         import->in.tree, import->is_remote ? "sdn/running/vnets.cfg" : "sdn/vnets.cfg", import->arena);

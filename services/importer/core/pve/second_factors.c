@@ -20,7 +20,7 @@ static bool is_totp_uri(const char *uri)
     return config_totp_check(uri, "", 0, &step, &error) == ATL_OK || strcmp(error.field, "totp") != 0;
 }
 
-/* `item` may be NULL. */
+/* Returns a new factor with the description, date and state of `item`, which may be NULL. */
 static Atoll__Access__V1__StoredFactor *new_factor(const char *type, json_object *item, size_t index,
                                                    struct atl_arena *arena)
 {
@@ -39,7 +39,10 @@ static Atoll__Access__V1__StoredFactor *new_factor(const char *type, json_object
 
 /* --- old keys --- */
 
-/* A key is 16 characters of base32 or 40 hexadecimal digits. After "v2-" or "v2-0x", it has any length. */
+/*
+ * Returns the secret of an old TOTP key in base32, or "". A key is 16 characters of base32 or 40 hexadecimal
+ * digits. After "v2-" or "v2-0x", it may have any length.
+ */
 static const char *read_old_secret(const char *key, struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
@@ -49,6 +52,7 @@ static const char *read_old_secret(const char *key, struct atl_arena *arena)
         return atl_text_after(key, "v2-");
     if (hex == NULL && strlen(key) != 40)
         return strlen(key) == 16 ? key : "";
+
     for (hex = hex ?: key; atl_hex_value(hex[0]) >= 0 && atl_hex_value(hex[1]) >= 0; hex += 2)
         atl_buf_char(&bytes, (char)(atl_hex_value(hex[0]) * 16 + atl_hex_value(hex[1])));
     if (*hex != '\0' || bytes.length == 0 ||
@@ -82,13 +86,14 @@ static Atoll__Access__V1__StoredFactors *factors_of(struct atl_map *users, const
     return atl_map_get(users, user);
 }
 
-/* Until version 7.0, a line is USER:TYPE:JSON, with the JSON in base64. */
+/* Reads a line USER:TYPE:JSON, with the JSON in base64. Proxmox VE used this format until version 7.0. */
 static bool read_old_line(struct importer_import *import, char *line, struct atl_map *users)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     Atoll__Access__V1__StoredFactors *factors = factors_of(users, strsep(&line, ":"), import->arena);
     if (!atl_text_is(strsep(&line, ":"), "oath") || !atl_base64_decode(line, &text) || text.length == 0)
         return false;
+
     ATL_JSON_AT_EXIT json_object *data = atl_json_parse(text.data, text.length);
     const int64_t digits = atl_json_number(atl_json_get(data, "config"), "digits");
     const int64_t step = atl_json_number(atl_json_get(data, "config"), "step");
@@ -100,7 +105,7 @@ static bool read_old_line(struct importer_import *import, char *line, struct atl
 
 /* --- JSON --- */
 
-/* Bytes are a list of numbers, or base64url. */
+/* Appends the bytes of a member, which is a list of numbers or a text in base64url. */
 static void add_bytes(json_object *object, const char *key, struct atl_buf *out, struct atl_arena *arena)
 {
     const struct atl_bytes bytes = config_base64url_decode(atl_json_text(object, key), arena);
@@ -130,12 +135,14 @@ static bool read_security_key(json_object *entry, Atoll__Access__V1__StoredFacto
         i++;
     if (i == ATL_COUNT(kinds))
         return false;
+
     add_bytes(entry, "cred_id", &id, arena);
     for (size_t k = 0; k < ATL_COUNT(kinds[i].parts); k++)
         add_bytes(atl_json_get(atl_json_get(credential, "key"), kinds[i].form), kinds[i].parts[k], &key,
                   arena);
     if (id.length == 0 || key.length != kinds[i].size)
         return false;
+
     factor->credential = config_base64url(id.data, id.length, arena);
     factor->public_key = config_base64url(key.data, key.length, arena);
     pb_access_stored_factor_set_algorithm(factor, kinds[i].algorithm);
@@ -143,7 +150,7 @@ static bool read_security_key(json_object *entry, Atoll__Access__V1__StoredFacto
     return true;
 }
 
-/* A used key is null. */
+/* Reads the hashes of the recovery keys. It skips the used ones, which are null. */
 static bool read_recovery_keys(json_object *item, Atoll__Access__V1__StoredFactor *factor,
                                struct atl_arena *arena)
 {
@@ -152,6 +159,7 @@ static bool read_recovery_keys(json_object *item, Atoll__Access__V1__StoredFacto
     const char *secret = atl_json_text(item, "secret");
     if (secret[0] == '\0' || strlen(secret) > SECRET_BYTES_MAX || atl_json_length(hashes) > KEYS_MAX)
         return false;
+
     for (size_t i = 0; i < atl_json_length(hashes); i++)
         if (json_object_is_type(atl_json_at(hashes, i), json_type_string))
             pb_access_stored_factor_add_recovery(
@@ -161,7 +169,7 @@ static bool read_recovery_keys(json_object *item, Atoll__Access__V1__StoredFacto
     return true;
 }
 
-/* Returns why the factor is left out, or NULL. */
+/* Adds one factor from the JSON. Returns why it is left out, or NULL. */
 static const char *read_factor(const char *type, json_object *item, Atoll__Access__V1__StoredFactors *factors,
                                struct atl_arena *arena)
 {
@@ -201,6 +209,7 @@ static void read_user(struct importer_import *import, const char *user, json_obj
                               user, fault);
         }
     }
+
     Atoll__Access__V1__StoredFactors *factors = atl_map_get(users, user);
     if (factors != NULL && atl_json_number(data, "totp-locked") != 0)
         pb_access_stored_factors_set_totp_failures(factors, CONFIG_TOTP_FAILURES_MAX);
@@ -218,6 +227,7 @@ static void read_json(struct importer_import *import, const char *text, struct a
         importer_note(import, IMPORTER_ERROR, 0, "the file is not valid JSON");
     if (list == NULL)
         return;
+
     json_object_object_foreach(list, user, data)
     {
         if (json_object_is_type(data, json_type_object))
@@ -235,6 +245,7 @@ struct atl_map importer_read_factors(struct importer_import *import)
         read_json(import, rest, &users);
         return users;
     }
+
     for (uint32_t number = 1; rest != NULL; number++) {
         char *line = atl_text_trim(strsep(&rest, "\n"));
         if (line[0] != '\0' && line[0] != '#' && !read_old_line(import, line, &users))

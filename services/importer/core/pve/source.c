@@ -1,4 +1,4 @@
-/* Collects the files of a source; see source.h. */
+/* Collects the files of a source. */
 #include "core/pve/source.h"
 
 #include "core/import/document.h"
@@ -18,6 +18,7 @@ enum atl_code importer_source_add(struct importer_source *source, const char *pa
     if (source->bytes > CONFIG_SOURCE_BYTES_MAX || source->files.count == IMPORTER_SOURCE_FILES_MAX)
         return atl_fail(err, ATL_E_LIMIT, "source", "the source has more than %d MiB or %d files",
                         CONFIG_SOURCE_BYTES_MAX >> 20, IMPORTER_SOURCE_FILES_MAX);
+
     struct importer_source_file *file = atl_arena_new(source->arena, struct importer_source_file);
     file->path = atl_arena_strdup(source->arena, importer_source_plain_path(path));
     file->size = size;
@@ -27,7 +28,7 @@ enum atl_code importer_source_add(struct importer_source *source, const char *pa
     return ATL_OK;
 }
 
-/* Returns the folder in which the path would be a well-known file, or NULL. */
+/* Returns the folder that would be /etc/pve if the path ends in one of its well-known files, or NULL. */
 static const char *top_of(const char *path, struct atl_arena *arena)
 {
     for (const char *at = path; *at != '\0'; at += *at == '/') {
@@ -48,11 +49,13 @@ static enum atl_code choose_top(const struct importer_source *source, const char
         if (top != NULL && !atl_text_ends(top, "proxmox-backup/")) /* it has a user.cfg too */
             atl_list_append(&tops, top, source->arena);
     }
+
     atl_list_sort(&tops);
     if (tops.count == 0)
         return atl_fail(
             err, ATL_E_ABSENT, "source",
             "the source is not a copy of /etc/pve: it has no storage.cfg, user.cfg or guest below nodes/");
+
     *ret_top = tops.items[0];
     if (atl_text_after(tops.items[tops.count - 1], tops.items[0]) == NULL)
         return atl_fail(err, ATL_E_INVALID, "source",
@@ -70,6 +73,7 @@ enum atl_code importer_source_find_top(struct importer_source *source, struct at
     for (size_t i = 0; i < all.count; i++)
         if (atl_text_after(all.items[i].key, top) != NULL)
             atl_list_append(&paths, all.items[i].key, source->arena);
+
     atl_list_sort(&paths);
     source->outside_count += all.count - paths.count;
     source->files = (struct atl_map){0};

@@ -15,7 +15,7 @@ struct importer_source_file {
     bool is_taken; /* a part of the plan has handled it */
 };
 
-/* Start with {.arena = arena}. */
+/* Initialize it with {.arena = arena}. */
 struct importer_source {
     struct atl_arena *arena;
     struct atl_map files; /* by path */

@@ -1,4 +1,6 @@
-/* Imports storages and their secrets. A storage is known by its location, because its disks stay there. */
+/*
+ * Imports storages and their secrets. A storage is identified by its location, because its disks stay there.
+ */
 #include "core/pve/planner.h"
 #include "pure/digest.h"
 #include "pure/fnv.h"
@@ -18,6 +20,7 @@ static const char *plain_location_value(const struct config_entry *entry, const 
         return ""; /* only a mount point */
     if (value == NULL)
         return strcmp(key, "pool") == 0 ? "rbd" : "";
+
     const struct atl_list items = atl_list_from_text(value, arena);
     char *text = atl_list_to_text(&items, arena);
     while (atl_text_ends(text, "/"))
@@ -70,6 +73,7 @@ static void choose_id(const struct importer_import *import, const struct config_
             break;
         storage->id = atl_arena_format(import->arena, "%s-pve%.0u", old, i > 1 ? i : 0);
     }
+
     for (size_t i = 0; i < ours->count && storage->ours == NULL; i++)
         if (strcmp(ours->entries[i]->type, storage->entry->type) == 0 &&
             is_same_place(import, storage, ours->entries[i]))
@@ -78,7 +82,7 @@ static void choose_id(const struct importer_import *import, const struct config_
         storage->id = storage->ours->id;
 }
 
-/* Ceph accepts "mon host" and "mon_host". */
+/* Returns a setting in [global] of ceph.conf, or NULL. Like Ceph, it reads "mon host" as "mon_host". */
 static const char *read_ceph_option(const struct config_doc *conf, const char *names)
 {
     const struct config_entry *global = config_doc_find(conf, "global");
@@ -109,7 +113,10 @@ static const char *list_monitors(const char *text, struct atl_arena *arena)
     return atl_list_to_text(&hosts, arena);
 }
 
-/* The Ceph cluster of the source is an external one here. */
+/*
+ * Sets monhost from the source's ceph.conf, because the source's Ceph cluster is an external one here. It
+ * does nothing if this cluster has the same Ceph.
+ */
 static void add_monitors(struct importer_import *import, struct config_entry *entry)
 {
     const struct config_doc *conf = importer_peek(import, "ceph.conf");
@@ -123,6 +130,7 @@ static void add_monitors(struct importer_import *import, struct config_entry *en
                       "storage '%s' has no monhost, and ceph.conf names no monitor", entry->id);
         return;
     }
+
     config_entry_set(entry, "monhost", list_monitors(hosts, import->arena));
     importer_note(
         import, IMPORTER_WARNING, entry->number,
@@ -145,6 +153,7 @@ void importer_name_storages(struct importer_import *import)
         importer_note(import, IMPORTER_ERROR, 0, "the file has more than %d storages", STORAGES_MAX);
         return;
     }
+
     config_doc_add(theirs, config_doc_read(FILE_NAME, implicit, strlen(implicit), import->arena)->entries[0]);
     for (size_t i = 0; i < theirs->by_id.count; i++) {
         struct importer_storage *storage = atl_arena_new(import->arena, struct importer_storage);
@@ -179,7 +188,9 @@ const char *importer_volid(const struct importer_import *import, const char *old
 
 /* --- secrets --- */
 
-/* Encrypted backups are lost without their key, so a key that no storage gets still goes to the keyring. */
+/*
+ * Copies an encryption key that no storage gets to the keyring. Encrypted backups are lost without their key.
+ */
 static void keep_key(struct importer_import *import, const struct importer_source_file *file)
 {
     char digest[ATL_DIGEST_SIZE];
@@ -264,6 +275,7 @@ static void reuse_storage(struct importer_import *import, const struct importer_
     }
     if (config_entry_is_on(storage->ours, "imported"))
         return;
+
     hold_storage(import, storage->ours, NULL);
     warn_about_storage(import, storage->ours, line);
     importer_note(import, IMPORTER_CHANGE, line,
@@ -288,6 +300,7 @@ static void import_storage(struct importer_import *import, const char *old, stru
     }
     if (storage->location == NULL)
         return;
+
     importer_map_names(import, storage->entry);
     config_entry_rename(storage->entry, storage->id);
     hold_storage(import, storage->entry, storage->location);
@@ -303,10 +316,12 @@ void importer_storages(struct importer_import *import)
         if (storage->has_disks || !(storage->is_implicit || import->is_remote))
             import_storage(import, import->storages.items[i].key, storage);
     }
+
     const struct importer_source_file *file = NULL;
     for (size_t at = 0; (file = importer_take_next(import, "priv/storage/*.enc", &at)) != NULL;)
         if (!importer_has(import, file->path, file->bytes, file->size))
             keep_key(import, file);
+
     for (size_t at = 0; (file = importer_take_next(import, "priv/zfs/*", &at)) != NULL;)
         importer_copy(import, file, file->path);
     importer_focus(import, FILE_NAME);

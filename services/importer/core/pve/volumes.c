@@ -24,7 +24,10 @@ bool importer_has_volume(struct importer_import *import, const struct importer_g
     return known != NULL && atl_list_has(known, importer_volume_key(volume->volid, import->arena));
 }
 
-/* Adds the storages that do not exist yet to `unchecked`. */
+/*
+ * Warns about the guest's volumes that its node lacks. Adds the storages that do not exist yet to
+ * `unchecked`.
+ */
 static void check_guest(struct importer_import *import, const struct importer_guest *guest, bool is_stored,
                         struct atl_list *unchecked)
 {
