@@ -1,4 +1,4 @@
-/* Sends commands to the monitors through librados; see node.h. */
+/* Sends commands to the monitors through librados. */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -60,7 +60,10 @@ static struct reply send_command(const struct worker_ceph_job *node, const struc
     return reply;
 }
 
-/* The monitors hold a command for the manager until there is one. */
+/*
+ * True if a manager is available. Ask first, because the monitors hold a manager's command until there is
+ * one.
+ */
 static bool has_manager(const struct worker_ceph_job *node, const struct worker_ceph *ceph)
 {
     const struct reply reply = send_command(node, ceph, "{\"prefix\":\"mgr stat\",\"format\":\"json\"}");
@@ -73,6 +76,7 @@ enum atl_code worker_ceph_commands(struct worker_ceph_job *node, struct atl_erro
     struct worker_ceph ceph = {0};
     enum { UNKNOWN, PRESENT, MISSING } manager = UNKNOWN;
     ATL_TRY(worker_ceph_log_in_as_admin(node, &ceph, err));
+
     for (size_t i = 0; i < node->job->n_commands; i++) {
         const Atoll__Ceph__V1__Command *command = node->job->commands[i];
         struct reply reply = {-EHOSTDOWN, .message = atl_arena_strdup(node->arena, "no manager answers")};
@@ -140,19 +144,24 @@ enum atl_code worker_ceph_crush(struct worker_ceph_job *node, struct atl_error *
     return code;
 }
 
-/* Only the node of a monitor has the file. The monitors remember fewer lines. */
+/*
+ * Reads the end of the cluster's log file. Only a monitor's node has that file. Other nodes ask the monitors,
+ * which remember fewer lines.
+ */
 enum atl_code worker_ceph_log(struct worker_ceph_job *node, struct atl_error *err)
 {
     ATL_CLOSE_AT_EXIT int fd = open(CLUSTER_LOG, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     const off_t size = fd >= 0 ? lseek(fd, 0, SEEK_END) : 0;
     if (size <= 0)
         return worker_ceph_command(node, "{\"prefix\":\"log last\",\"num\":10000}", &node->report->text, err);
+
     const size_t length = size < LOG_MAX_BYTES ? (size_t)size : LOG_MAX_BYTES;
     char *text = atl_arena_alloc(node->arena, length + 1);
     if (pread(fd, text, length, size - (off_t)length) < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot read " CLUSTER_LOG ": %s", strerror(errno));
+
     for (char *at = text; (at = memchr(at, '\0', length - (size_t)(at - text))) != NULL; at++)
-        *at = ' '; /* left by a power cut */
+        *at = ' '; /* a power cut can leave NULs */
     node->report->text = (off_t)length < size ? strchrnul(text, '\n') : text;
     return ATL_OK;
 }

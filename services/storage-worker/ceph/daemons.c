@@ -1,4 +1,4 @@
-/* Creates and removes the folders of monitors, managers and metadata servers; see node.h. */
+/* Creates and removes the folders of monitors, managers and metadata servers. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -27,6 +27,7 @@ enum atl_code worker_ceph_begin_folder(struct worker_ceph_job *node, const char 
     if (access(atl_arena_format(node->arena, "/usr/bin/ceph-%s", kind), X_OK) != 0)
         return atl_fail(err, ATL_E_STATE, NULL,
                         "ceph binary not installed: ceph-%s; run 'atoll ceph install'", kind);
+
     *ret_draft = atl_arena_format(node->arena, "%s/.new-%s", parent, name);
     ATL_TRY(WORKER_CEPH_RUN(node, err, "coreutils", "install", "-d", "-o", "ceph", "-g", "ceph", parent));
     ATL_TRY(remove_folder(node, *ret_draft, err));
@@ -46,7 +47,9 @@ enum atl_code worker_ceph_commit_folder(struct worker_ceph_job *node, const char
     return ATL_OK;
 }
 
-/* A further monitor needs no map, because it asks those in mon_host. */
+/*
+ * Creates a monitor's data in `draft`. Only the first monitor needs a map; later ones ask those in mon_host.
+ */
 static enum atl_code fill_monitor(struct worker_ceph_job *node, const char *draft, struct atl_error *err)
 {
     const Atoll__Ceph__V1__Job *job = node->job;
@@ -54,6 +57,7 @@ static enum atl_code fill_monitor(struct worker_ceph_job *node, const char *draf
     const char *keyring = NULL;
     if (node->login->mon_keyring == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "the tree lacks priv/ceph.mon.keyring");
+
     enum atl_code code = worker_write_secret(node->call, "mon", node->login->mon_keyring, &keyring, err);
     if (code == ATL_OK && job->address != NULL)
         code = WORKER_CEPH_RUN(node, err, "ceph-base", "monmaptool", "--create", "--clobber", "--fsid",
@@ -108,6 +112,7 @@ enum atl_code worker_ceph_sync(struct worker_ceph_job *node, struct atl_error *e
     const Atoll__Ceph__V1__Host *host = node->report->host;
     if (!worker_ceph_has_systemd())
         ATL_TRY(worker_ceph_inspect(node, err));
+
     for (size_t i = 0; i < host->n_daemons; i++) {
         char *name = atl_arena_strdup(node->arena, host->daemons[i]);
         const char *kind = strsep(&name, ".");

@@ -1,4 +1,4 @@
-/* Keeps the copies of ceph.conf and of the admin's keyring, which Ceph's programs read; see node.h. */
+/* Keeps the copies of ceph.conf and of the admin's keyring, which Ceph's programs read. */
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -33,7 +33,10 @@ static enum atl_code update(const struct worker_ceph_job *node, const char *path
                                                     : atl_fs_replace(path, text, strlen(text), &options, err);
 }
 
-/* A configuration that was taken over may name the keyrings in the tree. */
+/*
+ * Returns the local copy of ceph.conf. An adopted configuration may name keyrings in /etc/pve/priv, so those
+ * paths are changed to /etc/ceph.
+ */
 static const char *make_copy(const struct worker_ceph_job *node)
 {
     static const char tree[] = "/etc/pve/priv/";
@@ -53,7 +56,7 @@ enum atl_code worker_ceph_write_files(struct worker_ceph_job *node, struct atl_e
             err, ATL_E_STATE, NULL,
             CONF " belongs to another Ceph cluster; give its storages monhost and keyring, and remove it");
     if (mkdir(FOLDER, 0755) == 0)
-        (void)chmod(FOLDER, 0755); /* QEMU reads the file; it reports a failure */
+        (void)chmod(FOLDER, 0755); /* QEMU must read the file, and reports it if it cannot */
     ATL_TRY(update(node, CONF, make_copy(node), 0644, err));
     return node->login->keyring == NULL ? ATL_OK : update(node, KEYRING, node->login->keyring, 0600, err);
 }

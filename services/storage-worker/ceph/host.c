@@ -1,4 +1,4 @@
-/* Describes this node's part of Ceph, and installs its packages; see node.h. */
+/* Describes this node's part of Ceph, and installs its packages. */
 #include <arpa/inet.h>
 #include <glob.h>
 #include <ifaddrs.h>
@@ -24,7 +24,10 @@ static bool is_complete(void)
     return true;
 }
 
-/* The folder of an OSD that has failed to activate is empty. */
+/*
+ * Lists the daemons that have a folder here. It goes by the name alone, because the folder of an OSD that has
+ * failed to activate is empty.
+ */
 static void list_daemons(struct worker_ceph_job *node, Atoll__Ceph__V1__Host *host)
 {
     static const char *const kinds[] = {"mon", "mgr", "mds", "osd"};
@@ -61,6 +64,7 @@ static const char *describe_network(const struct ifaddrs *entry, struct atl_aren
         inet_ntop(family, bytes_of(entry->ifa_addr), text, sizeof text) == NULL ||
         atl_text_begins(text, "127.") || atl_text_begins(text, "fe80:") || strcmp(text, "::1") == 0)
         return NULL;
+
     int bits = 0;
     for (size_t i = 0; i < (family == AF_INET ? 4U : 16U); i++)
         bits += __builtin_popcount(bytes_of(entry->ifa_netmask)[i]);
@@ -73,6 +77,7 @@ static void list_networks(struct worker_ceph_job *node, Atoll__Ceph__V1__Host *h
     size_t capacity = 0;
     if (getifaddrs(&all) != 0)
         return;
+
     for (const struct ifaddrs *entry = all; entry != NULL; entry = entry->ifa_next) {
         const char *network = describe_network(entry, node->arena);
         if (network != NULL)

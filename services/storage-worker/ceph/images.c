@@ -1,4 +1,4 @@
-/* Looks for RBD images in a pool, whichever client has created them; see node.h. */
+/* Looks for RBD images in a pool, whichever client has created them. */
 #include <errno.h>
 #include <string.h>
 
@@ -6,10 +6,16 @@
 #include "drivers/ceph.h"
 #include "pure/text.h"
 
-/* A pool with images has few other objects, so a pool of another application need not be read to its end. */
+/*
+ * The search stops after this many objects. A pool with images has few other objects, so a pool of another
+ * application need not be read to its end.
+ */
 enum { OBJECTS_MAX = 10000 };
 
-/* Returns NULL for an object that belongs to no image. A data pool has only the last kind. */
+/*
+ * Describes the RBD image that an object belongs to, or returns NULL. A separate data pool has only data
+ * objects, which do not name their image.
+ */
 static char *describe_object(const char *name, struct atl_arena *arena)
 {
     const char *image = atl_text_after(name, "rbd_id.");
@@ -21,7 +27,9 @@ static char *describe_object(const char *name, struct atl_arena *arena)
     return NULL;
 }
 
-/* The list also has removed objects, until Ceph has trimmed their snapshots. */
+/*
+ * Returns 0 if the object exists. A listing also has removed objects, until Ceph has trimmed their snapshots.
+ */
 static int check_exists(rados_ioctx_t io, const char *space, const char *name)
 {
     RADOS(ioctx_set_namespace)(io, space);
@@ -66,6 +74,7 @@ enum atl_code worker_ceph_find_image(struct worker_ceph_job *node, struct atl_er
     struct worker_ceph ceph = {0};
     ATL_TRY(worker_require(node->job->pool, "pool", err));
     ATL_TRY(worker_ceph_log_in_as_admin(node, &ceph, err));
+
     int result = RADOS(ioctx_create)(ceph.cluster, node->job->pool, &ceph.io);
     if (result == 0) {
         result = search_pool(node, ceph.io);

@@ -1,5 +1,6 @@
-/* The requests about the nodes' own Ceph cluster (proto/atoll/ceph/v1/job.proto). Each change may be
- * repeated. */
+/*
+ * The jobs about the nodes' own Ceph cluster (proto/atoll/ceph/v1/job.proto). Each change is safe to repeat.
+ */
 #ifndef WORKER_CEPH_NODE_H
 #define WORKER_CEPH_NODE_H
 
@@ -25,7 +26,7 @@ typedef enum atl_code worker_ceph_fn(struct worker_ceph_job *node, struct atl_er
 /* Serves the job in call->in->ceph. */
 worker_verb_fn worker_serve_ceph;
 
-/* actions.c. ret_output may be NULL. */
+/* actions.c: these run a program with the time limit of a step. ret_output may be NULL. */
 ATL_MUST_CHECK enum atl_code worker_ceph_run(struct worker_ceph_job *node, const char *package,
                                              const char *const *argv, char **ret_output,
                                              struct atl_error *err);
@@ -59,13 +60,15 @@ worker_ceph_fn worker_ceph_inspect, worker_ceph_survey, worker_ceph_install, wor
 /* units.c. A node without systemd supervises each daemon with runsv. */
 bool worker_ceph_has_systemd(void);
 bool worker_ceph_is_enabled(const struct worker_ceph_job *node, const char *kind, const char *name);
-/* ATL_CEPH_CREATE enables and starts the daemon, and ATL_CEPH_REMOVE disables it. It can also start, stop and
- * restart. */
+/*
+ * Starts, stops or restarts a daemon. ATL_CEPH_CREATE also enables it, and ATL_CEPH_REMOVE stops and disables
+ * it.
+ */
 ATL_MUST_CHECK enum atl_code worker_ceph_control_daemon(struct worker_ceph_job *node,
                                                         enum atl_ceph_action action, const char *kind,
                                                         const char *name, struct atl_error *err);
 
-/* daemons.c. A folder gets its name when it is complete. */
+/* daemons.c. A daemon's folder is built under a temporary name, and renamed when it is complete. */
 worker_ceph_fn worker_ceph_sync, worker_ceph_new_key, worker_ceph_create_daemon, worker_ceph_remove_daemon,
     worker_ceph_switch_daemon;
 char *worker_ceph_daemon_folder(const struct worker_ceph_job *node, const char *kind, const char *name);
@@ -76,7 +79,10 @@ ATL_MUST_CHECK enum atl_code worker_ceph_commit_folder(struct worker_ceph_job *n
                                                        const char *kind, const char *name,
                                                        struct atl_error *err);
 
-/* osd.c. The first two put the disks into the report's host. Creating sets its text to the new ids. */
+/*
+ * osd.c. Checking and creating put the disks into the report's host. Creating also sets the report's text to
+ * the new ids.
+ */
 worker_ceph_fn worker_ceph_check_osd, worker_ceph_create_osd, worker_ceph_destroy_osd,
     worker_ceph_describe_osd;
 /* osd_direct.c: an OSD on a whole disk, without ceph-volume */

@@ -1,4 +1,4 @@
-/* Creates and destroys OSDs with ceph-volume; see node.h. */
+/* Creates and destroys OSDs with ceph-volume. */
 #include <glob.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +14,7 @@
 #define BOOTSTRAP "/var/lib/ceph/bootstrap-osd"
 enum { WORDS_MAX = 24 };
 
-/* It has no time limit, because discarding a disk can take long. */
+/* Runs ceph-volume without a time limit, because discarding a disk can take long. */
 static enum atl_code run_ceph_volume(struct worker_ceph_job *node, const char *const *argv,
                                      struct atl_error *err)
 {
@@ -73,6 +73,7 @@ enum atl_code worker_ceph_check_osd(struct worker_ceph_job *node, struct atl_err
     if (has_volumes && node->job->count > 1)
         return atl_fail(err, ATL_E_INVALID, NULL,
                         "osds-per-device cannot be combined with db_dev or wal_dev");
+
     if (has_volumes)
         ATL_TRY(worker_disks_survey(&node->disks, err));
     pb_disk_job_add_devices(claim, node->arena, NULL, layout->dev);
@@ -81,6 +82,7 @@ enum atl_code worker_ceph_check_osd(struct worker_ceph_job *node, struct atl_err
     if (layout->wal_dev != NULL && !is_shared(node, layout->wal_dev) &&
         (layout->db_dev == NULL || strcmp(layout->db_dev, layout->wal_dev) != 0))
         pb_disk_job_add_devices(claim, node->arena, NULL, layout->wal_dev);
+
     enum atl_code code = worker_disks_claim(&node->disks, err);
     layout->dev = claim->devices[0];
     node->report->host->disks = node->disks.report->disks;
@@ -101,7 +103,7 @@ static void add_option(struct words *words, const char *option, const char *valu
     words->items[words->count++] = value;
 }
 
-/* ceph-volume does not recognise every disk behind a link. */
+/* Returns the device node of a disk, or NULL. ceph-volume does not recognise every disk behind a link. */
 static const char *device_of(const struct worker_ceph_job *node, const char *path)
 {
     const Atoll__Disk__V1__Disk *disk = path != NULL ? worker_disks_at(&node->disks, path) : NULL;
@@ -145,6 +147,7 @@ static enum atl_code name_new_osds(struct worker_ceph_job *node, struct atl_erro
     for (size_t i = 0; i < node->report->n_volumes; i++)
         if (worker_disks_at(&node->disks, node->report->volumes[i]->device) == node->disks.report->disks[0])
             atl_buf_printf(&ids, ",%" PRIu32, node->report->volumes[i]->osdid);
+
     node->report->text = atl_arena_strdup(node->arena, ids.length > 0 ? ids.data + 1 : "");
     if (code == ATL_OK && ids.length == 0) /* a batch skips such a disk, and still succeeds */
         return atl_fail(err, ATL_E_STATE, NULL,
@@ -168,7 +171,7 @@ enum atl_code worker_ceph_create_osd(struct worker_ceph_job *node, struct atl_er
 
 /* --- existing OSDs --- */
 
-/* ceph-volume can leave the label of LVM on a disk after it has removed the last volume. */
+/* Wipes the disks that have no volume left. ceph-volume can leave the label of LVM on such a disk. */
 static enum atl_code wipe_emptied_disks(struct worker_ceph_job *node, struct atl_error *err)
 {
     struct worker_disks *disks = &node->disks;
@@ -184,7 +187,10 @@ static enum atl_code wipe_emptied_disks(struct worker_ceph_job *node, struct atl
     return code != ATL_OK ? code : worker_disks_wipe_noted(disks, err);
 }
 
-/* A disk that has failed cannot be wiped. Another cluster's OSD on this node may have the same id. */
+/*
+ * Releases the OSD's volumes. It selects them by UUID, because another cluster's OSD on this node may have
+ * the same id. A failure is only a warning, because a broken disk cannot be wiped.
+ */
 static void release_volumes(struct worker_ceph_job *node)
 {
     const Atoll__Ceph__V1__Volume *volume = node->report->volumes[0];
@@ -207,6 +213,7 @@ static void disable_activation(struct worker_ceph_job *node)
                                 "/etc/systemd/system/multi-user.target.wants/ceph-volume@lvm-%s-*",
                                 node->job->name),
                0, NULL, &found);
+
     const char *uuid = node->report->n_volumes > 0 ? node->report->volumes[0]->osd_uuid : "";
     for (size_t i = 0; i < found.gl_pathc; i++)
         if (strstr(found.gl_pathv[i], uuid) != NULL)
@@ -229,6 +236,7 @@ enum atl_code worker_ceph_destroy_osd(struct worker_ceph_job *node, struct atl_e
     ATL_TRY(worker_ceph_remove_daemon(node, err));
     if (worker_ceph_has_systemd() || disk == NULL)
         return ATL_OK;
+
     (void)!chown(disk, 0, (gid_t)-1); /* the next boot does it otherwise */
     pb_disk_job_add_devices(node->disks.job, node->arena, NULL, atl_arena_strdup(node->arena, disk));
     if (node->job->wipes && worker_disks_wipe(&node->disks, &cause) != ATL_OK)
@@ -243,6 +251,7 @@ static void find_process(struct worker_ceph_job *node)
     if (worker_ceph_run(node, "procps", (const char *const[]){"pgrep", "--oldest", "--full", option, NULL},
                         &output, NULL) != ATL_OK)
         return;
+
     pb_ceph_report_set_pid(node->report, strtol(output, NULL, 10));
     const char *pages =
         strchr(worker_read_attribute(

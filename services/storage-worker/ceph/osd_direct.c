@@ -16,6 +16,7 @@ static enum atl_code register_osd(struct worker_ceph_job *node, const char *uuid
                                        uuid, old != NULL ? ",\"id\":" : "", old ?: "");
     char *output = NULL;
     ATL_TRY(worker_ceph_command(node, json, &output, err));
+
     ATL_JSON_AT_EXIT json_object *answer = atl_json_parse(output, strlen(output));
     if (atl_json_get(answer, "osdid") == NULL)
         return atl_fail(err, ATL_E_IO, NULL, "Ceph has not named the new OSD");
@@ -42,7 +43,10 @@ static enum atl_code format_disk(struct worker_ceph_job *node, const char *draft
                            "--osd-data", draft, "--osd-objectstore=bluestore", "--log-file=/dev/null");
 }
 
-/* An OSD that replaces another one keeps its place in the CRUSH map for the next attempt. */
+/*
+ * Removes a failed OSD from Ceph. One that replaces another keeps its place in the CRUSH map for the next
+ * try.
+ */
 static void unregister_osd(struct worker_ceph_job *node)
 {
     const char *json =
@@ -57,6 +61,7 @@ enum atl_code worker_ceph_create_direct_osd(struct worker_ceph_job *node, struct
     const char *draft = NULL;
     ATL_TRY(worker_ceph_begin_folder(node, "osd", "osd", &draft, err));
     ATL_TRY(register_osd(node, atl_random_uuid(uuid), err));
+
     enum atl_code code = format_disk(node, draft, uuid, err);
     if (code == ATL_OK)
         code = worker_ceph_commit_folder(node, draft, "osd", node->report->text, err);

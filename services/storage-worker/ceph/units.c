@@ -1,4 +1,4 @@
-/* Starts and stops Ceph's daemons; see node.h. */
+/* Starts and stops Ceph's daemons. */
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -15,7 +15,7 @@
 bool worker_ceph_has_systemd(void)
 {
     char name[32];
-    (void)atl_fs_read_text("/proc/1/comm", name, sizeof name, NULL, NULL); /* or it is empty */
+    (void)atl_fs_read_text("/proc/1/comm", name, sizeof name, NULL, NULL); /* a failure leaves it empty */
     return strcmp(name, "systemd\n") == 0;
 }
 
@@ -36,7 +36,10 @@ static enum atl_code control_unit(struct worker_ceph_job *node, enum atl_ceph_ac
         return run_on_unit(node, ATL_UNIT_DISABLE_AND_STOP, unit, err);
     }
 
-    /* Ceph's units allow three starts in half an hour. This fails for a unit that is not loaded. */
+    /*
+     * Reset the unit's start limit: Ceph's units allow three starts in half an hour. This fails, harmlessly,
+     * for a unit that is not loaded.
+     */
     (void)!run_on_unit(node, ATL_UNIT_RESET_FAILED, unit, NULL);
     if (action == ATL_CEPH_START)
         return run_on_unit(node, ATL_UNIT_START, unit, err);
@@ -64,7 +67,10 @@ static bool is_supervised(const struct worker_ceph_job *node, const char *servic
     return fd >= 0;
 }
 
-/* The OSDs of Debian 13 look for their plugins relative to the working folder. */
+/*
+ * Writes the script that runsv runs. It changes to /, because the OSDs of Debian 13 look for their plugins
+ * relative to the working folder.
+ */
 static enum atl_code write_script(struct worker_ceph_job *node, const char *kind, const char *name,
                                   struct atl_error *err)
 {
@@ -117,7 +123,7 @@ static enum atl_code control_service(struct worker_ceph_job *node, enum atl_ceph
 
     if (is_supervised(node, service) && (!starts || action == ATL_CEPH_RESTART)) {
         const enum atl_runit_action stop = disables ? ATL_RUNIT_FORCE_SHUTDOWN : ATL_RUNIT_FORCE_STOP;
-        /* sv fails if it had to kill the daemon. */
+        /* Ignore the result: sv fails if it had to kill the daemon. */
         (void)!worker_ceph_run_tool(node, atl_runit_control(stop, service, 90, node->arena), NULL);
     }
     if (disables)
