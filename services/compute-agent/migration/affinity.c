@@ -11,7 +11,10 @@ struct affinity_op { /* in the request's arena */
     Atoll__Qemu__V1__MigratePreconditionReply reply;
 };
 
-/* The node's entry in not_allowed_nodes. An allowed node is moved there. */
+/*
+ * Returns the node's entry in not_allowed_nodes, and moves an allowed node there. NULL: it is in neither
+ * list.
+ */
 static Atoll__Qemu__V1__UnfitNode *disallow_node(Atoll__Qemu__V1__MigratePreconditionReply *reply, char *node,
                                                  struct atl_arena *arena)
 {
@@ -19,12 +22,14 @@ static Atoll__Qemu__V1__UnfitNode *disallow_node(Atoll__Qemu__V1__MigratePrecond
     for (size_t i = 0; i < unfit->n_entry; i++)
         if (strcmp(unfit->entry[i]->key, node) == 0)
             return unfit->entry[i]->value;
+
     size_t kept = 0;
     for (size_t i = 0; i < reply->n_allowed_nodes; i++)
         if (strcmp(reply->allowed_nodes[i], node) != 0)
             reply->allowed_nodes[kept++] = reply->allowed_nodes[i];
     if (kept == reply->n_allowed_nodes)
         return NULL; /* it is not a target */
+
     reply->n_allowed_nodes = kept;
     Atoll__Qemu__V1__UnfitNodeEntry *entry = pb_qemu_unfit_node_entry_new(arena);
     entry->key = node;
@@ -42,6 +47,7 @@ static void add_move_effects(Atoll__Qemu__V1__MigratePreconditionReply *reply,
     Atoll__Qemu__V1__UnfitNode *node = count > 0 ? disallow_node(reply, move->requested_node, arena) : NULL;
     if (node == NULL)
         return;
+
     node->blocking_ha_resources = atl_arena_array(arena, Atoll__Qemu__V1__BlockingResource *, count);
     node->n_blocking_ha_resources = count;
     for (size_t i = 0; i < count; i++) {
@@ -80,6 +86,7 @@ void compute_vm_affinity_reply(struct compute_agent *compute, struct atl_request
         input.target[input.n_target++] = reply->allowed_nodes[i];
     for (size_t i = 0; i < unfit->n_entry; i++)
         input.target[input.n_target++] = unfit->entry[i]->key;
+
     const struct atl_call_options options = {.deadline = 3 * ATL_SECOND,
                                              .min_revision = atl_tree_cache_revision(compute->tree_cache)};
     (void)atl_bus_call(compute->bus, &atl_rpc_ha_v1_Affinity_Effects, &input.base, &options, on_effects_reply,

@@ -83,6 +83,7 @@ enum atl_code compute_ct_move_list_target(struct compute_ct_move_op *move_op, co
     request.vmid = move_op->worker->vmid;
     ATL_TRY(compute_ct_move_call_target(move_op, &atl_rpc_storage_v1_Volumes_ListOfGuest, &request.base, true,
                                         &output, err));
+
     const Atoll__Storage__V1__ListOfGuestReply *reply = (const Atoll__Storage__V1__ListOfGuestReply *)output;
     const char **volumes = atl_arena_array(&move_op->worker->arena, const char *, reply->n_volume + 1);
     size_t count = 0;
@@ -93,7 +94,10 @@ enum atl_code compute_ct_move_list_target(struct compute_ct_move_op *move_op, co
     return ATL_OK;
 }
 
-/* The volume keeps this name if it is free on the target. An image has neither "subvol" nor its extension. */
+/*
+ * Returns the name for the copy, which it gets if that is free on the target. A folder that becomes an image
+ * loses "subvol" and its extension.
+ */
 static char *choose_name(const struct compute_ct_move *move, struct atl_arena *arena)
 {
     const char *name = strrchr(move->volid, strchr(move->volid, '/') != NULL ? '/' : ':') + 1;
@@ -126,6 +130,7 @@ static enum atl_code start_receive_job(struct compute_ct_move_op *move_op, const
         pb_storage_snapshot_request_copy_volid(request.snapshot, arena, move->to_volid);
         pb_storage_snapshot_request_copy_name(request.snapshot, arena, snapshot);
     }
+
     enum atl_code code = compute_ct_move_call_target(move_op, &atl_rpc_storage_v1_Volumes_Receive,
                                                      &request.base, false, &output, err);
     *ret_reply = (const Atoll__Storage__V1__ReceiveReply *)output;
@@ -142,7 +147,7 @@ static enum atl_code wait_sent(struct compute_ct_move_op *move_op, const struct 
     return compute_guest_wait_copy(&move_op->worker->guest, &copy, err);
 }
 
-/* Sends the volume, or one of its snapshots after it. */
+/* Sends the volume, or one of its snapshots. The volume must be sent before its snapshots. */
 static enum atl_code send_volume(struct compute_ct_move_op *move_op, struct compute_ct_move *move,
                                  const char *snapshot, struct atl_error *err)
 {
@@ -155,6 +160,7 @@ static enum atl_code send_volume(struct compute_ct_move_op *move_op, struct comp
     if (snapshot != NULL && strcmp(receiver->volid, move->to_volid) != 0)
         return atl_fail(err, ATL_E_STATE, move->name,
                         "the target cannot receive snapshots; upgrade it first");
+
     compute_crash_at_step(worker->task, "ct-offered");
     ATL_TRY(compute_ct_move_save_notes(move_op, err));
     Atoll__Storage__V1__SendRequest request = pb_storage_send_request();
@@ -168,6 +174,7 @@ static enum atl_code send_volume(struct compute_ct_move_op *move_op, struct comp
     request.bwlimit_kib_s = move_op->spec->limit_kib_s;
     ATL_TRY(atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Send, &request.base, 0, &worker->arena,
                           &output, err));
+
     char *job = ((const Atoll__Storage__V1__SendReply *)output)->job;
     compute_crash_at_step(worker->task, "ct-sending");
     enum atl_code code = wait_sent(move_op, move, job, err);
@@ -175,6 +182,7 @@ static enum atl_code send_volume(struct compute_ct_move_op *move_op, struct comp
         compute_guest_cancel_copy(&move_op->worker->guest, job);
         return code;
     }
+
     move->to_volid = receiver->volid;
     move_op->done_bytes += move->used_bytes;
     if (snapshot != NULL)
@@ -198,6 +206,7 @@ enum atl_code compute_ct_move_send(struct compute_ct_move_op *move_op, struct at
         for (const char **name = compute_ct_move_snapshots(doc, move); *name != NULL; name++)
             move_op->total_bytes += move->used_bytes; /* an estimate */
     }
+
     for (size_t i = 0; i < move_op->count && code == ATL_OK; i++) {
         struct compute_ct_move *move = &move_op->moves[i];
         if (!move->copy)
@@ -220,6 +229,7 @@ static enum atl_code cancel_target_job(struct compute_ct_move_op *move_op, struc
     const ProtobufCMessage *output = NULL;
     if (move_op->job == NULL)
         return ATL_OK;
+
     cancel.job = wait.job = atl_arena_strdup(&move_op->worker->arena, move_op->job);
     pb_storage_import_wait_request_set_wait_ms(&wait, WAIT_MS);
     enum atl_code code = compute_ct_move_call_target(move_op, &atl_rpc_storage_v1_Volumes_ImportCancel,
@@ -249,6 +259,7 @@ void compute_ct_move_clean_target(struct compute_ct_move_op *move_op)
     enum atl_code code = cancel_target_job(move_op, &error);
     if (code == ATL_OK)
         code = compute_ct_move_list_target(move_op, &volumes, &error);
+
     for (size_t i = 0; code == ATL_OK && volumes[i] != NULL; i++) {
         Atoll__Storage__V1__FreeRequest request = pb_storage_free_request();
         const ProtobufCMessage *output = NULL;
@@ -261,6 +272,7 @@ void compute_ct_move_clean_target(struct compute_ct_move_op *move_op)
         if (code == ATL_OK)
             atl_task_log(move_op->worker->task, "removed '%s' from node '%s'", volumes[i], move_op->target);
     }
+
     if (code != ATL_OK)
         atl_task_warn(move_op->worker->task, "volumes of this guest may be left on '%s': %s", move_op->target,
                       error.text);

@@ -41,7 +41,10 @@ static void module_close(void *self)
     compute_vm_receives_free(self);
 }
 
-/* Containers call a hook instead, because their recovery must start before their volumes are released. */
+/*
+ * Passes the end of a task on to the recovery of VMs. Containers call a hook instead, because their recovery
+ * must start before their volumes are released.
+ */
 static void task_changed(void *self, const struct atl_task_info *info)
 {
     if (info->state == ATL_TASK_STOPPED)

@@ -14,9 +14,9 @@ atl_task_fn compute_vm_task_migrate, compute_vm_task_receive, compute_vm_task_re
 atl_task_fn compute_ct_task_migrate, compute_ct_task_remote;
 
 /*
- * For a create task whose guest comes from another cluster.
- * Receives the volumes and replaces the reserved file, which the caller has read. After a failure the
- * reservation remains, and the agent's clean-up removes it with its volumes.
+ * Receives a guest from another cluster, in its create task: copies the volumes, and replaces the reserved
+ * file, which the caller has read. After a failure the reservation remains, and the agent's clean-up removes
+ * it with its volumes.
  */
 ATL_MUST_CHECK enum atl_code compute_guest_receive(struct compute_guest_task *task,
                                                    const Atoll__Remote__V1__IncomingRequest *incoming,

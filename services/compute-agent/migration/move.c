@@ -33,6 +33,7 @@ enum atl_code compute_move_send_message(struct compute_move_link *link, enum com
         return atl_fail(err, ATL_E_LIMIT, NULL, "the guest's description is too large");
     if (link->stream == NULL)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the other node is not connected");
+
     ATL_FREE_AT_EXIT uint8_t *bytes = atl_alloc0(HEADER_SIZE + size);
     for (unsigned int i = 0; i < HEADER_SIZE; i++)
         bytes[i] = (uint8_t)(size >> (8 * (HEADER_SIZE - 1 - i)));
@@ -63,6 +64,7 @@ enum atl_code compute_move_receive_message(struct compute_move_link *link, atl_n
 {
     if (link->stream == NULL)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the other node is not connected");
+
     if (link->bytes == NULL)
         link->bytes = atl_alloc0(HEADER_SIZE + MESSAGE_MAX);
     ATL_TRY(read_until(link, HEADER_SIZE, deadline, err));
@@ -71,6 +73,7 @@ enum atl_code compute_move_receive_message(struct compute_move_link *link, atl_n
         link->size = link->size << 8 | link->bytes[i];
     if (link->size > MESSAGE_MAX)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "invalid message from the other node");
+
     ATL_TRY(read_until(link, HEADER_SIZE + link->size, deadline, err));
     link->got = 0;
     *ret_message = (const Atoll__Qemu__V1__MigrationMessage *)atl_unpack(
@@ -120,6 +123,7 @@ enum atl_code compute_move_own_volumes(struct compute_vm_task *worker, const cha
     for (size_t i = 0; i < reply->n_volume; i++)
         if (!(reply->volume[i]->has_shared && reply->volume[i]->shared))
             volumes[count++] = reply->volume[i]->volid;
+
     volumes[count] = NULL;
     *ret_volumes = volumes;
     return ATL_OK;
@@ -138,6 +142,7 @@ const char *compute_move_processor(struct compute_vm_task *worker)
         if (atl_text_begins(line, "model name") && colon != NULL)
             found = atl_arena_strdup(&worker->arena, colon + 1 + strspn(colon + 1, " "));
     }
+
     if (file != NULL)
         (void)fclose(file); /* read-only */
     return found;

@@ -38,7 +38,7 @@ ATL_MUST_CHECK enum atl_code compute_move_receive_message(
 
 /* --- handover --- */
 
-/* source, target: node names. */
+/* Prepares the handover of a VM between two nodes, which `source` and `target` name. */
 void compute_move_handover_init(struct compute_vm_task *worker, const char *source, const char *target,
                                 struct compute_handover *handover);
 /* Returns whether the file has `lock: migrate`. */
@@ -58,13 +58,19 @@ ATL_MUST_CHECK enum atl_code compute_move_retry(struct compute_vm_task *worker, 
 #define COMPUTE_MOVE_RETRY_TIME (600 * ATL_SECOND)
 #define COMPUTE_MOVE_FOREVER    INT64_MAX
 
-/* Waits until libvirt has cleaned up after a killed QEMU, or `limit` has passed. *ret_state tells which. */
+/*
+ * Waits until libvirt has cleaned up after a killed QEMU, or `limit` has passed. *ret_state is
+ * COMPUTE_STOPPED in the first case.
+ */
 ATL_MUST_CHECK enum atl_code compute_move_wait_for_exit(struct compute_vm_task *worker, atl_ns limit,
                                                         enum compute_state *ret_state, struct atl_error *err);
 
 /* --- the dirty bitmaps of backups (vm_bitmaps.c) --- */
 
-/* On the source: copies the bitmaps that must travel, and lists them in `prepare`. limit_bytes_s 0: none. */
+/*
+ * On the source: copies the bitmaps that must travel, and lists them in `prepare`. A limit_bytes_s of 0 means
+ * no limit.
+ */
 void compute_move_offer_bitmaps(struct compute_vm_task *worker, const struct compute_move_input *input,
                                 uint64_t limit_bytes_s, Atoll__Qemu__V1__Prepare *prepare);
 /* On both nodes, before the memory moves: gives the copies their names in the stream. */
@@ -76,9 +82,12 @@ void compute_move_accept_bitmaps(struct compute_vm_task *worker, const Atoll__Qe
 
 /* --- the firewall's open connections --- */
 
-/* On the source, once the guest is paused. Returns NULL if there are none to copy. */
+/*
+ * On the source, once the guest is paused: reads its open connections. Returns NULL if there are none to
+ * copy.
+ */
 Atoll__Network__V1__Connections *compute_move_read_connections(struct compute_vm_task *worker);
-/* On the target, before the guest resumes. `connections` may be NULL. */
+/* On the target, before the guest resumes: adds them to the firewall. `connections` may be NULL. */
 void compute_move_accept_connections(struct compute_vm_task *worker,
                                      Atoll__Network__V1__Connections *connections);
 
@@ -95,8 +104,8 @@ struct compute_move_jobs {
 
 bool compute_move_has_mode(const Atoll__Qemu__V1__Moving *planned, enum compute_move move);
 /*
- * On the target: _alloc creates an empty volume. _receive creates one that the source's storage-agent fills,
- * and records the job for recovery. Both fill in ret_moved.
+ * On the target: compute_move_alloc_volume() creates an empty volume. compute_move_receive_volume() creates
+ * one that the source's storage-agent fills, and records the job for recovery. Both fill in ret_moved.
  */
 ATL_MUST_CHECK enum atl_code compute_move_alloc_volume(struct compute_vm_task *worker,
                                                        const Atoll__Qemu__V1__Moving *planned, bool cloudinit,

@@ -33,11 +33,13 @@ bool compute_remote_offer_from_text(const char *text, size_t *ret_index, struct 
     const char *words[3];
     for (size_t i = 0; i < ATL_COUNT(words); i++)
         words[i] = strsep(&rest, " ");
+
     uint64_t index = 0;
     uint64_t port = 0;
     if (rest == NULL || !atl_uint_from_text(words[0], &index) || !atl_uint_from_text(words[1], &port) ||
         port > UINT16_MAX || !read_hex(words[2], offer->fingerprint) || !read_hex(rest, offer->token))
         return false;
+
     offer->port = (uint16_t)port;
     *ret_index = index;
     return true;

@@ -12,7 +12,7 @@
 /* Returns "INDEX PORT FINGERPRINT TOKEN", in the arena. */
 const char *compute_remote_offer_to_text(size_t index, const struct atl_stream_offer *offer,
                                          struct atl_arena *arena);
-/* Leaves the address of the offer unchanged. Returns false if the text is malformed. */
+/* Parses such a text into `offer`, except for its address. Returns false if the text is malformed. */
 bool compute_remote_offer_from_text(const char *text, size_t *ret_index, struct atl_stream_offer *offer);
 
 /* Waits for a job of the local storage-agent that copies one of the volumes. Cancels the job after a failure.

@@ -49,6 +49,7 @@ static enum atl_code check_migrate(struct compute_ct_module *module, struct atl_
         return atl_fail(err, ATL_E_INVALID, "target", "the container is already on node '%s'", in->target);
     if (atl_directory_node(directory_of(module), in->target) == NULL)
         return atl_fail(err, ATL_E_INVALID, "target", "no such cluster node '%s'", in->target);
+
     ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&doc), err));
     bool running = compute_ct_refresh_guest(module, in->vmid) != NULL;
     if (running && !(in->has_restart && in->restart))
@@ -71,6 +72,7 @@ void compute_ct_rpc_migrate(struct atl_request *request, const ProtobufCMessage 
         atl_request_fail(request, &error, NULL);
         return;
     }
+
     Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in->vmid, arena);
     Atoll__Lxc__V1__MoveSpec move = pb_lxc_move_spec();
     pb_lxc_task_spec_set_timeout_s(spec, in->has_timeout ? in->timeout : SHUTDOWN_S);
@@ -123,7 +125,7 @@ void compute_ct_move_changed(struct compute_ct_module *module, const struct atl_
         start_recovery(module, vmid, info->upid);
 }
 
-/* Returns "" if the task has no such note. */
+/* Returns a note of a task, or "" if the task has no such note. */
 static const char *read_note(const struct compute_ct_module *module, const struct atl_task_info *info,
                              const char *name, struct atl_arena *arena)
 {
@@ -142,12 +144,14 @@ void compute_ct_move_sweep(struct compute_ct_module *module, uint32_t vmid)
     size_t total = 0;
     if (!needs_recovery(module, vmid))
         return;
+
     (void)snprintf(id, sizeof id, "%" PRIu32, vmid);
     const struct atl_upid_filter filter = {.type = "vzmigrate", .id = id};
     atl_task_list(module->compute->reader, &filter, &arena, &infos, &count, &total);
     for (size_t i = 0; i < count; i++)
         if (infos[i].state != ATL_TASK_STOPPED)
             return;
+
     for (size_t i = 0; i < count; i++)
         if (read_note(module, &infos[i], "move", &arena)[0] != '\0') {
             start_recovery(module, vmid, infos[i].upid);

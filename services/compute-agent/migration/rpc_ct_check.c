@@ -65,10 +65,12 @@ static void add_node(struct check_op *check_op, const char *node)
         reply->allowed_nodes[reply->n_allowed_nodes++] = atl_arena_strdup(check_op->arena, node);
         return;
     }
+
     why->unavailable_storages = atl_arena_array(check_op->arena, char *, check_op->volume_count);
     for (; *missing != NULL; missing++)
         why->unavailable_storages[why->n_unavailable_storages++] =
             atl_arena_strdup(check_op->arena, *missing);
+
     Atoll__Lxc__V1__UnfitNodeEntry *entry = pb_lxc_unfit_node_entry_new(check_op->arena);
     entry->key = atl_arena_strdup(check_op->arena, node);
     entry->value = why;
@@ -91,11 +93,13 @@ void compute_ct_rpc_migrate_precondition(struct atl_request *request, const Prot
         atl_request_fail(request, &error, NULL);
         return;
     }
+
     Atoll__Lxc__V1__UnfitNodeMap unfit = pb_lxc_unfit_node_map();
     struct check_op check_op = {.reply = pb_lxc_migrate_precondition_reply(), .arena = arena};
     check_op.storage_configs = compute_move_storage_configs(
         storages != NULL ? atl_tree_cache_plain(storages) : "", arena, &check_op.storage_count);
     add_volumes(&check_op, &doc);
+
     const struct atl_ties ties = atl_tree_cache_ties(module->compute->tree_cache, false, arena);
     check_op.vnets = atl_ties_find_vnets(
         &ties, atl_tree_cache_plain(compute_guest_file(module->compute, &compute_ct_kind, in->vmid)), arena);

@@ -48,6 +48,7 @@ static enum atl_code check_outgoing(struct compute_agent *compute, struct atl_re
         return atl_fail(err, ATL_E_STATE, NULL,
                         "%s %" PRIu32 " is under high availability; remove its resource first", kind->label,
                         vmid);
+
     struct compute_remote_guest guest;
     ATL_TRY(compute_remote_read(kind, atl_arena_strndup(arena, file->bytes, file->size), arena, &guest, err));
     ATL_TRY(compute_guest_check_unlocked(kind, compute_remote_lock(&guest), err));
@@ -80,6 +81,7 @@ static void answer_send_vm(struct atl_request *request, const ProtobufCMessage *
         atl_request_fail(request, &error, NULL);
         return;
     }
+
     Atoll__Qemu__V1__Work *spec = compute_vm_task_spec_new(qemu, request, in->vmid, arena);
     spec->outgoing = pb_remote_outgoing_new(arena);
     spec->outgoing->target = in->target;
@@ -109,6 +111,7 @@ static enum atl_code send_ct(struct compute_ct_module *module, struct atl_reques
     if (!in->restart && compute_ct_refresh_guest(module, in->vmid) != NULL)
         return atl_fail(err, ATL_E_STATE, "restart",
                         "CT %" PRIu32 " is running; add --restart 1 to migrate it with a restart", in->vmid);
+
     Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in->vmid, arena);
     pb_lxc_task_spec_set_timeout_s(spec, in->has_timeout ? in->timeout : SHUTDOWN_S);
     spec->outgoing = pb_remote_outgoing_new(arena);
@@ -147,11 +150,13 @@ static enum atl_code check_incoming(const struct incoming_op *op, struct atl_err
         return atl_fail(err, ATL_E_INVALID, "volume",
                         "the configuration names %zu volumes, but %zu are given", guest.volume_count,
                         op->in.n_volume);
+
     enum atl_code code = ATL_OK;
     for (size_t i = 0; code == ATL_OK && i < op->in.n_volume; i++)
         code = atl_authorizer_require(compute->authorizer, atl_request_principal(request),
                                       atl_arena_format(arena, "/storage/%s", op->in.volume[i]->storage),
                                       allocate, err);
+
     for (char ***bridge = compute_remote_bridges(&guest); code == ATL_OK && *bridge != NULL; bridge++) {
         if (!op->is_fake && if_nametoindex(**bridge) == 0)
             return atl_fail(err, ATL_E_STATE, NULL, "target-bridge: node '%s' has no bridge '%s'",
@@ -168,6 +173,7 @@ static void on_volumes_listed(const struct atl_reply *reply, void *user)
         atl_request_fail(op->create.request, &reply->error, NULL);
         return;
     }
+
     *op->keep = compute_cleanup_keep_list((const Atoll__Storage__V1__ListOfGuestReply *)reply->output,
                                           atl_request_arena(op->create.request), op->keep_count);
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
@@ -182,6 +188,7 @@ static void begin_incoming(struct incoming_op *op)
         atl_request_fail(op->create.request, &error, NULL);
         return;
     }
+
     Atoll__Storage__V1__ListOfGuestRequest list = pb_storage_list_of_guest_request();
     list.vmid = op->create.vmid = op->in.vmid;
     op->create.firewall = op->in.firewall;
@@ -230,7 +237,10 @@ static void receive_ct(struct compute_ct_module *module, struct atl_request *req
     begin_incoming(op);
 }
 
-/* A task that was killed after its last write has failed, but its guest exists. */
+/*
+ * True if the guest's file exists and has no lock. The task's result is not enough: a task that was killed
+ * after its last write has failed, but its guest exists.
+ */
 static bool has_arrived(const struct compute_agent *compute, const struct compute_guest_kind *kind,
                         uint32_t vmid, struct atl_arena *arena)
 {
@@ -256,6 +266,7 @@ static void answer_state(struct compute_agent *compute, const struct compute_gue
         atl_request_fail(request, &error, NULL);
         return;
     }
+
     Atoll__Remote__V1__StateReply reply = pb_remote_state_reply();
     if (info.state == ATL_TASK_STOPPED) {
         reply.exitstatus = info.exit;

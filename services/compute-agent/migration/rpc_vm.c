@@ -44,7 +44,10 @@ static enum atl_code check_target(const struct compute_vm_module *qemu, const ch
     return ATL_OK;
 }
 
-/* `code: true`: the caller needs Datastore.AllocateSpace on each target storage in the request. */
+/*
+ * Requires Datastore.AllocateSpace on each target storage. The contract leaves this check to the code (`code:
+ * true`).
+ */
 static enum atl_code check_storage_permissions(struct compute_vm_module *qemu, struct atl_request *request,
                                                const char *map, struct atl_error *err)
 {
@@ -55,6 +58,7 @@ static enum atl_code check_storage_permissions(struct compute_vm_module *qemu, s
     atl_storage_map_check(map, "targetstorage", &errors);
     if (errors.count > 0)
         return atl_fail(err, ATL_E_INVALID, "targetstorage", "%s", errors.items[0].text);
+
     for (size_t i = 0; storages[i] != NULL; i++)
         ATL_TRY(atl_authorizer_require(qemu->compute->authorizer, atl_request_principal(request),
                                        atl_arena_format(arena, "/storage/%s", storages[i]), allocate, err));
@@ -95,6 +99,7 @@ static enum atl_code check_migrate(struct compute_vm_module *qemu, struct atl_re
     ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err));
     if (running && !(in->has_online && in->online))
         return atl_fail(err, ATL_E_STATE, "online", "can't migrate running VM without --online");
+
     if (in->migration_type != NULL && strcmp(in->migration_type, "insecure") == 0)
         atl_request_warn(request, "migration_type=insecure works like secure: the data is always encrypted");
     *ret_spec = compute_vm_task_spec_new(qemu, request, in->vmid, arena);
@@ -165,7 +170,7 @@ struct check_op {
     const char *config; /* the guest's file */
 };
 
-/* Returns NULL-terminated texts. */
+/* Lists why the VM cannot migrate to the node, as NULL-terminated texts. */
 static const char **find_obstacles(const struct check_op *check_op, const char *node)
 {
     struct atl_errors *errors = atl_arena_new(check_op->arena, struct atl_errors);
@@ -178,6 +183,7 @@ static const char **find_obstacles(const struct check_op *check_op, const char *
          tie->key != NULL; tie++)
         if (!atl_list_has(&tie->nodes, node))
             atl_errors_add(errors, tie->key, ATL_TIES_LACKS_VNET, tie->vnet);
+
     const char **texts = atl_arena_array(check_op->arena, const char *, errors->count + 1);
     for (size_t i = 0; i < errors->count; i++)
         texts[i] = atl_arena_format(check_op->arena, "%s: %s", errors->items[i].field, errors->items[i].text);
@@ -195,6 +201,7 @@ static void add_node(struct check_op *check_op, const char *node)
         reply->allowed_nodes[reply->n_allowed_nodes++] = atl_arena_strdup(check_op->arena, node);
         return;
     }
+
     Atoll__Qemu__V1__UnfitNodeEntry *entry = pb_qemu_unfit_node_entry_new(check_op->arena);
     entry->key = atl_arena_strdup(check_op->arena, node);
     entry->value = pb_qemu_unfit_node_new(check_op->arena);
@@ -233,6 +240,7 @@ static char *mapped_info(const Atoll__Qemu__V1__Config *config, struct atl_arena
     for (size_t i = 0; i < config->n_hostpci; i++)
         if (config->hostpci[i]->value != NULL)
             add_mapping(&out, "hostpci", config->hostpci[i]->index, config->hostpci[i]->value->mapping);
+
     for (size_t i = 0; i < config->n_usb; i++)
         if (config->usb[i]->value != NULL)
             add_mapping(&out, "usb", config->usb[i]->index, config->usb[i]->value->mapping);
@@ -240,8 +248,10 @@ static char *mapped_info(const Atoll__Qemu__V1__Config *config, struct atl_arena
     return atl_arena_strdup(arena, out.data);
 }
 
-/* An image keeps the kind of its snapshots when its storage's setting changes, so only storage-agent knows
- * it. */
+/*
+ * Asks storage-agent whether a qcow2 image keeps its snapshots. storage.cfg cannot tell, because an image
+ * keeps the kind of its snapshots when the storage's setting changes.
+ */
 struct chain_probe {
     struct precondition_op *op;
     struct chain_probe *next;
@@ -277,6 +287,7 @@ static enum atl_code fill_precondition(const struct precondition_op *op,
     if (in->target != NULL)
         ATL_TRY(check_target(qemu, in->target, err));
     ATL_TRY(compute_vm_load_config(qemu, in->vmid, arena, &file, NULL, err));
+
     struct check_op check_op = {
         .reply = reply,
         .arena = arena,
@@ -299,11 +310,13 @@ static enum atl_code fill_precondition(const struct precondition_op *op,
         if (!volumes[i].declared_shared && !volumes[i].shared)
             add_disk(reply, &volumes[i], arena);
     }
+
     check_op.input = (struct compute_move_input){.vmid = in->vmid,
                                                  .file = &file,
                                                  .running = reply->running,
                                                  .volumes = volumes,
                                                  .volume_count = check_op.volume_count};
+
     const struct atl_file *record =
         atl_tree_cache_get(qemu->compute->tree_cache, atl_replica_path(in->vmid, arena));
     check_op.replicas = record != NULL ? atl_replica_read(record->bytes, record->size, arena) : NULL;
@@ -412,6 +425,7 @@ static bool address_in(const char *network, char address[64])
     bool found = false;
     if (getifaddrs(&list) != 0)
         return false;
+
     for (const struct ifaddrs *at = list; at != NULL && !found; at = at->ifa_next) {
         const void *bytes = NULL;
         if (at->ifa_addr != NULL && at->ifa_addr->sa_family == AF_INET)
@@ -462,6 +476,7 @@ static enum atl_code handle_receive(struct compute_vm_module *qemu, struct atl_r
         free(receive);
         return err->code;
     }
+
     receive->request = request;
     receive->next = qemu->receives;
     qemu->receives = receive;
@@ -511,6 +526,7 @@ static void start_recovery(struct compute_vm_module *qemu, const struct atl_task
         atl_log(ATL_ERROR, "clean-up-failed", "cannot read the specification of task %s", info->upid);
         return;
     }
+
     Atoll__Qemu__V1__Work *spec = atl_arena_new(&arena, Atoll__Qemu__V1__Work);
     *spec = *old;
     if (old->upid == NULL) /* an interrupted recovery keeps the UPID of the task with the notes */
@@ -543,6 +559,7 @@ bool compute_vm_move_is_idle(const struct compute_vm_module *qemu)
     size_t total = 0;
     if (!qemu->swept)
         return false;
+
     atl_task_list(qemu->compute->reader, &(const struct atl_upid_filter){.active = true}, &arena, &infos,
                   &count, &total);
     for (size_t i = 0; i < count; i++)
@@ -551,7 +568,7 @@ bool compute_vm_move_is_idle(const struct compute_vm_module *qemu)
     return true;
 }
 
-/* infos: the newest first. */
+/* True if this is the guest's newest task of the type. `infos` has the newest task first. */
 static bool is_newest(const struct atl_task_info *infos, size_t index, const char *type)
 {
     for (size_t i = 0; i < index; i++)

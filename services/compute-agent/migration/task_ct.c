@@ -32,6 +32,7 @@ static enum atl_code query_volume(struct compute_ct_move_op *move_op, struct com
     const ProtobufCMessage *output = NULL;
     if (!compute_ct_move_is_volume(move))
         return ATL_OK;
+
     request.volid = atl_arena_strdup(&move_op->worker->arena, move->volid);
     enum atl_code code = atl_task_call(move_op->worker->task, &atl_rpc_storage_v1_Volumes_Path, &request.base,
                                        0, &move_op->worker->arena, &output, err);
@@ -44,6 +45,7 @@ static enum atl_code query_volume(struct compute_ct_move_op *move_op, struct com
     }
     if (code != ATL_OK)
         return code;
+
     const Atoll__Storage__V1__VolumeInfo *info = (const Atoll__Storage__V1__VolumeInfo *)output;
     move->shared = info->has_shared && info->shared;
     move->format = info->format;
@@ -63,6 +65,7 @@ static enum atl_code survey_storage(struct compute_ct_move_op *move_op, const ch
     pb_storage_check_request_set_content(&request, "rootdir");
     ATL_TRY(compute_ct_move_call_target(move_op, &atl_rpc_storage_v1_Volumes_Check, &request.base, false,
                                         &output, err));
+
     const Atoll__Storage__V1__CheckReply *reply = (const Atoll__Storage__V1__CheckReply *)output;
     const char **formats = atl_arena_array(arena, const char *, reply->n_format + 1);
     for (size_t i = 0; i < reply->n_format; i++)
@@ -113,10 +116,12 @@ static enum atl_code survey_target(struct compute_ct_move_op *move_op, struct co
     request.bridge = atl_arena_array(arena, char *, count + 1);
     for (size_t i = 0; i < count; i++)
         request.bridge[request.n_bridge++] = atl_arena_strdup(arena, bridges[i]);
+
     enum atl_code code = compute_ct_move_call_target(move_op, &atl_rpc_lxc_v1_Moving_Survey, &request.base,
                                                      false, &output, err);
     if (code != ATL_OK)
         return atl_fail(err, code, "target", "node '%s': %s", move_op->target, err->text);
+
     const Atoll__Lxc__V1__SurveyReply *reply = (const Atoll__Lxc__V1__SurveyReply *)output;
     const char **missing = atl_arena_array(arena, const char *, reply->n_missing_bridge + 1);
     for (size_t i = 0; i < reply->n_missing_bridge; i++)
@@ -142,7 +147,10 @@ static enum atl_code report_errors(struct compute_ct_move_op *move_op, const str
                     errors->count > 1 ? " (and more, see the log)" : "");
 }
 
-/* Snapshots need the same stream on both storages, or a target that takes them as copies. */
+/*
+ * Checks that the snapshots can move. They need the same stream format on both storages, or a target that
+ * takes them as copies.
+ */
 static void check_snapshots(struct compute_ct_move_op *move_op, const struct compute_ct_move_target *target,
                             struct atl_errors *errors)
 {
@@ -163,7 +171,10 @@ static void check_snapshots(struct compute_ct_move_op *move_op, const struct com
     }
 }
 
-/* A folder may have no quota, or more files than an image of that size holds. */
+/*
+ * Chooses the size of the image that a folder becomes. The folder may have no quota, or more files than an
+ * image of that size holds.
+ */
 static enum atl_code choose_size(struct compute_ct_move_op *move_op, struct compute_ct_move *move,
                                  struct atl_error *err)
 {
@@ -171,10 +182,12 @@ static enum atl_code choose_size(struct compute_ct_move_op *move_op, struct comp
     const ProtobufCMessage *output = NULL;
     if (!move->as_image)
         return ATL_OK;
+
     pb_storage_path_request_set_volid(&request, move->volid);
     ATL_TRY(atl_task_call(move_op->worker->task, &atl_rpc_storage_v1_Conversions_MeasureFolder, &request.base,
                           0, &move_op->worker->arena, &output, err));
     move->used_bytes = ((const Atoll__Storage__V1__FolderMeasure *)output)->used_bytes;
+
     const uint64_t quota_bytes = move->size_bytes;
     move->size_bytes = atl_volid_image_bytes_for(quota_bytes, move->used_bytes);
     if (move->size_bytes != quota_bytes)
@@ -195,6 +208,7 @@ static enum atl_code plan_migration(struct compute_ct_move_op *move_op, struct a
         code = query_volume(move_op, &move_op->moves[i], err);
     if (code != ATL_OK)
         return code;
+
     compute_ct_move_plan(move_op->worker->vmid, move_op->spec->storages, move_op->moves, move_op->count,
                          arena, errors);
     code = compute_move_hooks.plan_ct_move(move_op, err);
@@ -207,6 +221,7 @@ static enum atl_code plan_migration(struct compute_ct_move_op *move_op, struct a
         code = choose_size(move_op, &move_op->moves[i], err);
     if (code != ATL_OK)
         return code;
+
     compute_ct_move_check(&move_op->worker->doc, move_op->moves, move_op->count, &target, errors);
     check_snapshots(move_op, &target, errors);
     return report_errors(move_op, errors, err);
@@ -232,7 +247,10 @@ static enum atl_code hand_over(struct compute_ct_move_op *move_op, struct atl_er
     return compute_handover_commit(&move_op->handover, worker->guest.file.revision, &text, err);
 }
 
-/* A copy may take the name of a replica that this step deletes, so the rollback must not keep that name. */
+/*
+ * Updates the replica, and lists the target's volumes again. A copy may take the name of a replica that this
+ * step deletes, so the rollback must not keep that name.
+ */
 static enum atl_code update_replica(struct compute_ct_move_op *move_op, struct atl_error *err)
 {
     ATL_TRY(compute_move_hooks.update_for_ct_move(move_op, err));
@@ -247,12 +265,14 @@ static enum atl_code transfer_guest(struct compute_ct_move_op *move_op, struct a
     struct compute_ct_task *worker = move_op->worker;
     compute_crash_at_step(worker->task, "ct-locked");
     ATL_TRY(compute_move_hooks.suspend_runs(&worker->guest, err));
+
     enum atl_code code = ATL_OK;
     if (move_op->was_running) {
         atl_task_log(worker->task, "shutdown CT %" PRIu32, worker->vmid);
         code = compute_ct_halt_guest(worker, true, err);
         compute_crash_at_step(worker->task, "ct-stopped");
     }
+
     if (code == ATL_OK)
         code = update_replica(move_op, err);
     if (code == ATL_OK)
@@ -284,6 +304,7 @@ static bool poll_target_running(struct compute_ct_move_op *move_op, struct atl_e
     if (compute_ct_move_call_target(move_op, &atl_rpc_lxc_v1_Moving_Look, &request.base, true, &output,
                                     err) != ATL_OK)
         return false; /* the caller retries */
+
     const Atoll__Lxc__V1__LookReply *reply = (const Atoll__Lxc__V1__LookReply *)output;
     err->code = ATL_OK;
     if (!reply->running && !reply->starting)
@@ -291,7 +312,9 @@ static bool poll_target_running(struct compute_ct_move_op *move_op, struct atl_e
     return reply->running;
 }
 
-/* A failed start is only a warning, because the container has migrated. */
+/*
+ * Starts the container on the target and waits for it. A failure is only a warning, because it has migrated.
+ */
 static void start_on_target(struct compute_ct_move_op *move_op)
 {
     struct atl_error error = {0};
@@ -299,6 +322,7 @@ static void start_on_target(struct compute_ct_move_op *move_op)
     enum atl_code code = request_start(move_op, &error);
     while (code != ATL_OK && atl_wait_pause(&wait)) /* the target's tree cache may lag */
         code = request_start(move_op, &error);
+
     bool up = false;
     wait = atl_wait_begin(START_TIME, poll_period);
     while (code == ATL_OK) {
@@ -307,6 +331,7 @@ static void start_on_target(struct compute_ct_move_op *move_op)
         if (up || error.code == ATL_E_STATE || !atl_wait_pause(&wait))
             break;
     }
+
     if (up)
         atl_task_log(move_op->worker->task, "CT %" PRIu32 " runs on '%s'", move_op->worker->vmid,
                      move_op->target);
@@ -336,7 +361,10 @@ static void free_source_volumes(struct compute_ct_move_op *move_op)
     }
 }
 
-/* The agent releases only the volumes of its own containers. An open RBD image would block a rollback. */
+/*
+ * Releases the shared volumes on this node. The agent would not, because the container is no longer its own,
+ * and an open RBD image would block a rollback.
+ */
 static void release_shared_volumes(struct compute_ct_move_op *move_op)
 {
     struct compute_ct_task *worker = move_op->worker;
@@ -394,6 +422,7 @@ static void roll_back(struct compute_ct_move_op *move_op)
         atl_task_warn(worker->task, "CT %" PRIu32 " could not be started here again: %s", worker->vmid,
                       error.text);
     compute_crash_at_step(worker->task, "ct-up-again");
+
     enum atl_code code = compute_ct_read_config(worker, &error);
     if (code == ATL_OK) {
         compute_ct_doc_set_lock(&worker->doc, NULL);
@@ -412,7 +441,8 @@ static enum atl_code recover_migration(struct compute_ct_move_op *move_op, struc
     ATL_TRY(atl_task_write_note(worker->task, "follows", move_op->spec->cut_off, err));
     ATL_TRY(atl_task_bus(worker->task, &bus, err));
     if (!compute_ct_move_load_notes(move_op, move_op->spec->cut_off))
-        return ATL_OK;                                 /* it had changed nothing */
+        return ATL_OK; /* it had changed nothing */
+
     ATL_TRY(compute_ct_move_save_notes(move_op, err)); /* in case this worker is killed too */
     compute_handover_init(&move_op->handover, &compute_ct_kind, worker->spec->node, move_op->target,
                           worker->vmid);
@@ -444,6 +474,7 @@ static enum atl_code check_and_lock(struct compute_ct_move_op *move_op, struct a
         code = compute_ct_move_save_notes(move_op, err);
     if (code != ATL_OK)
         return code;
+
     compute_crash_at_step(worker->task, "ct-checked");
     compute_ct_doc_set_lock(&worker->doc, "migrate");
     return compute_ct_write_config(worker, err);
@@ -456,14 +487,17 @@ enum atl_code compute_ct_task_migrate(struct atl_task *task, struct atl_error *e
     ATL_TRY(compute_ct_task_init(&worker, task, err));
     if (worker.spec->move == NULL)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "cannot read the task specification");
+
     move_op.spec = worker.spec->move;
     move_op.target = move_op.spec->target;
     move_op.handover = (struct compute_handover){.task = task, .arena = &worker.arena, .locked = is_locked};
     if (move_op.spec->cut_off != NULL)
         return recover_migration(&move_op, err);
+
     compute_handover_init(&move_op.handover, &compute_ct_kind, worker.spec->node, move_op.target,
                           worker.vmid);
     ATL_TRY(check_and_lock(&move_op, err));
+
     enum atl_code code = transfer_guest(&move_op, err);
     /* A handover without an answer may still have committed. */
     enum compute_side side =
@@ -472,6 +506,7 @@ enum atl_code compute_ct_task_migrate(struct atl_task *task, struct atl_error *e
         finish_migration(&move_op);
         return ATL_OK;
     }
+
     if (side == COMPUTE_SIDE_SOURCE)
         roll_back(&move_op);
     return code;

@@ -1,7 +1,7 @@
 /*
- * Moving a guest to another cluster: the worker on the source. The guest is locked before the
- * target learns of it. The worker unlocks it, and continues a running VM, only if it knows that the target
- * will never have the guest.
+ * Moving a guest to another cluster: the worker on the source. It locks the guest before it tells the target
+ * about it. It unlocks the guest, and continues a running VM, only if it knows that the target will never
+ * have the guest.
  */
 #include <json-c/json.h>
 #include <string.h>
@@ -72,6 +72,7 @@ static enum atl_code describe_volume(struct source *source, size_t index, struct
     pb_storage_path_request_set_volid(&request, volume->volid);
     ATL_TRY(atl_task_call(task->task, &atl_rpc_storage_v1_Volumes_Path, &request.base, 0, task->arena,
                           &output, err));
+
     const Atoll__Storage__V1__VolumeInfo *info = (const void *)output;
     if (info->parent != NULL)
         return atl_fail(err, ATL_E_STATE, volume->name,
@@ -80,6 +81,7 @@ static enum atl_code describe_volume(struct source *source, size_t index, struct
     if (info->vmid != task->vmid)
         return atl_fail(err, ATL_E_STATE, volume->name, "%s: this guest does not own '%s'", volume->name,
                         volume->volid);
+
     const char *storage = atl_arena_strndup(task->arena, volume->volid, strcspn(volume->volid, ":"));
     source->storages[index] = atl_storage_map(source->spec->target->storage, storage, task->arena);
     source->volumes[index] =
@@ -88,7 +90,10 @@ static enum atl_code describe_volume(struct source *source, size_t index, struct
     return ATL_OK;
 }
 
-/* Needs the file in source->task. Changes nothing. */
+/*
+ * Checks that the guest can move, and describes its volumes. source->task must have the file. Changes
+ * nothing.
+ */
 static enum atl_code check_guest(struct source *source, struct atl_error *err)
 {
     struct compute_guest_task *task = source->task;
@@ -104,7 +109,7 @@ static enum atl_code check_guest(struct source *source, struct atl_error *err)
 
 /* --- the target --- */
 
-/* Checks the certificate and the token, before a container is shut down. */
+/* Connects to the target. This checks the certificate and the token before a container is shut down. */
 static enum atl_code connect_target(struct source *source, struct atl_error *err)
 {
     struct compute_guest_task *task = source->task;
@@ -119,6 +124,7 @@ static enum atl_code connect_target(struct source *source, struct atl_error *err
     source->target_vmid = target->has_vmid ? target->vmid : task->vmid;
     source->path = atl_arena_format(task->arena, "/nodes/localhost/%s/%" PRIu32 "/incoming",
                                     task->kind == &compute_vm_kind ? "qemu" : "lxc", source->target_vmid);
+
     struct json_object *data = NULL;
     atl_peer_param(source->peer, "vmid", atl_arena_format(task->arena, "%" PRIu32, source->target_vmid));
     enum atl_code code = atl_peer_get(source->peer, "/cluster/nextid", &data, err);
@@ -137,6 +143,7 @@ static enum atl_code start_target(struct source *source, bool start, struct atl_
         atl_peer_param(source->peer, "firewall", firewall);
     for (char ***bridge = compute_remote_bridges(&copy); *bridge != NULL; bridge++)
         **bridge = atl_arena_strdup(arena, atl_storage_map(source->spec->target->bridge, **bridge, arena));
+
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     compute_remote_write(&copy, NULL, &text);
     atl_peer_param(source->peer, "config", text.data ?: "");
@@ -146,25 +153,32 @@ static enum atl_code start_target(struct source *source, bool start, struct atl_
     atl_peer_param(source->peer, "start", start ? "1" : "0");
     if (source->is_live)
         atl_peer_param(source->peer, "online", "1");
+
     struct json_object *data = NULL;
     enum atl_code code = atl_peer_post(source->peer, source->path, &data, err);
+
     /* Without volumes, this request alone creates the guest, even if its answer is lost. */
     source->may_arrive = !source->is_live && source->guest.volume_count == 0 && code != ATL_E_STATE;
     if (code != ATL_OK)
         return code;
+
     source->upid = atl_arena_strdup(arena, json_object_get_string(data));
     json_object_put(data);
     atl_task_log(source->task->task, "the target runs the task %s", source->upid);
     return ATL_OK;
 }
 
-/* Sets *ret_reached when the target waits for this volume, or has the guest if no volume is left. */
+/*
+ * Asks the target for its state once. Sets *ret_reached if it waits for this volume, or if it has the whole
+ * guest.
+ */
 static enum atl_code poll_target(struct source *source, size_t index, struct atl_stream_offer *offer,
                                  bool *ret_reached, struct atl_error *err)
 {
     struct json_object *data = NULL;
     atl_peer_param(source->peer, "upid", source->upid);
     ATL_TRY(atl_peer_get(source->peer, source->path, &data, err));
+
     const char *result = atl_peer_text(data, "exitstatus");
     const char *text = atl_peer_text(data, "offer");
     size_t offered = 0;
@@ -184,7 +198,7 @@ static enum atl_code poll_target(struct source *source, size_t index, struct atl
     return code;
 }
 
-/* Tolerates a restart of the target's gateway or agent. */
+/* Polls the target until it has reached this volume. Tolerates a restart of the target's gateway or agent. */
 static enum atl_code wait_for_target(struct source *source, size_t index, struct atl_stream_offer *offer,
                                      struct atl_error *err)
 {
@@ -211,6 +225,7 @@ static enum atl_code send_volume(struct source *source, size_t index, struct atl
     struct atl_stream_offer offer = {0};
     ATL_TRY(wait_for_target(source, index, &offer, err));
     (void)atl_copy(offer.address, sizeof offer.address, atl_peer_address(source->peer));
+
     Atoll__Storage__V1__SendRequest request = pb_storage_send_request();
     const ProtobufCMessage *output = NULL;
     pb_storage_send_request_set_volid(&request, source->guest.volumes[index].volid);
@@ -233,6 +248,7 @@ static enum atl_code copy_guest(struct source *source, bool start, struct atl_er
         code = send_volume(source, i, err);
     if (!source->may_arrive || source->upid == NULL)
         return code;
+
     /* The last copy may have arrived although it failed here, so only the target knows the result. */
     struct atl_error result = {0};
     if (wait_for_target(source, source->guest.volume_count, &unused, &result) == ATL_OK)
@@ -262,7 +278,7 @@ static void warn_unknown_result(struct atl_task *task)
                   "the target may have the guest, so it stays locked here; look there before you unlock it");
 }
 
-/* Needs the guest stopped and locked. After a failure, may_arrive tells whether it is still locked. */
+/* Moves a guest that is stopped and locked. After a failure, it stays locked if source->may_arrive is set. */
 static enum atl_code move_guest(struct source *source, bool start, struct atl_error *err)
 {
     struct atl_task *task = source->task->task;
@@ -286,7 +302,10 @@ static void add_rename(struct compute_move_source *move, const char *from, const
     move->renames[move->rename_count++] = rename;
 }
 
-/* The names of the domain and its tap devices contain the guest's id. */
+/*
+ * Lists the names that change on the target: the bridges, and the domain and its tap devices, whose names
+ * contain the guest's id.
+ */
 static void list_renames(const struct source *source, struct compute_move_source *move)
 {
     const Atoll__Qemu__V1__Config *config = move->worker.file.main->config;
@@ -317,6 +336,7 @@ static enum atl_code send_live(struct source *source, struct compute_move_source
     list_renames(source, move);
     ATL_TRY(compute_move_source_send(move, err));
     compute_crash_at_step(task, "vm-source-sent");
+
     enum atl_code code = atl_task_write_note(task, "committing", "1\n", err);
     source->may_arrive = code == ATL_OK;
     return code == ATL_OK ? compute_move_source_hand_over(move, err) : code;
@@ -328,6 +348,7 @@ static enum atl_code move_live(struct source *source, struct compute_move_source
     struct atl_stream_offer unused;
     const struct atl_file checked = worker->guest.file;
     source->is_live = true;
+
     enum atl_code code = compute_move_source_lock(move, err);
     if (code == ATL_OK && (checked.size != worker->guest.file.size ||
                            memcmp(checked.bytes, worker->guest.file.bytes, checked.size) != 0))
@@ -343,12 +364,13 @@ static enum atl_code move_live(struct source *source, struct compute_move_source
         warn_unknown_result(worker->task);
     if (code != ATL_OK)
         return move->locked && !source->may_arrive ? compute_move_source_roll_back(move, code, err) : code;
+
     code = compute_move_retry(worker, compute_vm_kill_qemu, COMPUTE_MOVE_RETRY_TIME, err);
     compute_vm_remove_run_dir(worker);
     return code == ATL_OK ? finish_move(source, err) : code;
 }
 
-/* Runs after a live move was killed. The target cannot have the guest unless the worker sent "commit". */
+/* Recovers after a live move was killed. The target cannot have the guest unless the worker sent "commit". */
 static enum atl_code recover_live(struct compute_vm_task *worker, struct atl_error *err)
 {
     const char *upid = worker->spec->upid;
@@ -359,6 +381,7 @@ static enum atl_code recover_live(struct compute_vm_task *worker, struct atl_err
     }
     if (atl_task_read_note(worker->task, upid, "live", &worker->arena)[0] == '\0')
         return ATL_OK;
+
     bool was_running = atl_task_read_note(worker->task, upid, "running", &worker->arena)[0] != '\0';
     enum atl_code code =
         was_running ? compute_qmp_cancel_and_resume(worker, err) : compute_qmp_cancel_migration(worker, err);
@@ -377,6 +400,7 @@ enum atl_code compute_vm_task_remote(struct atl_task *task, struct atl_error *er
         return compute_move_retry(worker, recover_live, COMPUTE_MOVE_FOREVER, err);
     if (code != ATL_OK)
         return code;
+
     atl_assert(worker->spec != NULL);
     SOURCE_AT_EXIT struct source source = {.task = &worker->guest, .spec = worker->spec->outgoing};
     enum compute_state state = COMPUTE_STOPPED;
@@ -385,6 +409,7 @@ enum atl_code compute_vm_task_remote(struct atl_task *task, struct atl_error *er
         code = compute_vm_lock_guest(worker, err);
     if (code == ATL_OK)
         code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
+
     bool is_live = state != COMPUTE_STOPPED;
     if (code == ATL_OK && is_live && (worker->spec->move == NULL || !worker->spec->move->online))
         code = atl_fail(err, ATL_E_STATE, "online", "can't migrate running VM without --online");
@@ -416,11 +441,13 @@ enum atl_code compute_ct_task_remote(struct atl_task *task, struct atl_error *er
     if (was_running && !source.spec->restart)
         return atl_fail(err, ATL_E_STATE, "restart", "CT %" PRIu32 " is running; add --restart 1",
                         worker.vmid);
+
     ATL_TRY(connect_target(&source, err));
     ATL_TRY(compute_ct_read_config(&worker, err));
     ATL_TRY(check_guest(&source, err));
     if (was_running)
         ATL_TRY(compute_ct_halt_guest(&worker, true, err));
+
     enum atl_code code = write_lock(&source, "migrate", err);
     if (code == ATL_OK)
         code = move_guest(&source, was_running, err);

@@ -22,6 +22,7 @@ static enum atl_code receive_volume(struct compute_guest_task *task, struct comp
             atl_arena_format(task->arena, "vm-%" PRIu32 "-cloudinit.%s", task->vmid, volume->format);
     ATL_TRY(atl_task_call(task->task, &atl_rpc_storage_v1_Volumes_Receive, &request.base, 0, task->arena,
                           &output, err));
+
     const Atoll__Storage__V1__ReceiveReply *reply = (const void *)output;
     struct atl_stream_offer offer;
     guest->volumes[index].new_volid = reply->volid;

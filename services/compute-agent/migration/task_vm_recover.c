@@ -26,6 +26,7 @@ enum atl_code compute_move_recover_source(struct compute_vm_task *worker, struct
         atl_task_read_note(worker->task, worker->spec->upid, "running", &worker->arena)[0] != '\0';
     compute_move_handover_init(worker, worker->spec->node, worker->spec->move->peer, &handover);
     atl_task_log(worker->task, "the migration %s was interrupted", worker->spec->upid);
+
     enum atl_code code = ATL_OK;
     if (compute_handover_resolve(&handover) != COMPUTE_SIDE_TARGET) {
         atl_task_log(worker->task, "the guest stays here");
@@ -34,6 +35,7 @@ enum atl_code compute_move_recover_source(struct compute_vm_task *worker, struct
         compute_qmp_close_remotes(worker);
         return code == ATL_OK ? compute_move_unlock(worker, err) : code;
     }
+
     atl_task_log(worker->task, "the target node owns the guest");
     ATL_TRY(compute_vm_kill_qemu(worker, err));
     free_noted(worker, "moved");
@@ -48,11 +50,13 @@ static enum atl_code free_received_volumes(struct compute_vm_task *worker, struc
         atl_task_read_note(worker->task, worker->spec->upid, "jobs", &worker->arena), &worker->arena);
     for (size_t i = 0; jobs[i] != NULL; i++)
         compute_guest_cancel_copy(&worker->guest, jobs[i]);
+
     const char **volumes = NULL;
     const char *noted = atl_task_read_note(worker->task, worker->spec->upid, "keep", &worker->arena);
     const char **keep = compute_guest_split_lines(noted, &worker->arena);
     if (noted[0] == '\0')
         return ATL_OK;
+
     ATL_TRY(compute_move_own_volumes(worker, &volumes, err));
     for (size_t i = 0; volumes[i] != NULL; i++) {
         bool kept = false;
@@ -77,10 +81,12 @@ enum atl_code compute_move_recover_target(struct compute_vm_task *worker, struct
         compute_vm_remove_run_dir(worker);
         return ATL_OK;
     }
+
     atl_task_log(worker->task, "this node owns the guest");
     ATL_TRY(worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err));
     if (state == COMPUTE_PAUSED)
         ATL_TRY(compute_qmp_resume_and_announce(worker, err));
+
     struct atl_error error = {0};
     if (compute_vm_hooks.adopt_replica(worker, true, &error) != ATL_OK)
         atl_task_log(worker->task, "cannot update the record of the guest's replicas yet: %s", error.text);

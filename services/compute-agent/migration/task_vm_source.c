@@ -140,10 +140,12 @@ static enum atl_code gather_input(struct compute_move_source *source, struct atl
     if (input->running && worker->driver->qmp == NULL)
         return atl_fail(err, ATL_E_UNIMPLEMENTED, "online", "the driver '%s' cannot migrate a running guest",
                         worker->driver->name);
+
     input->volumes = compute_move_volumes(&worker->file, &worker->arena, &input->volume_count);
     enum atl_code code = query_volumes(source, err);
     if (code == ATL_OK)
         code = compute_move_hooks.plan_move(source, err);
+
     struct atl_errors *errors = atl_arena_new(&worker->arena, struct atl_errors);
     if (code == ATL_OK)
         compute_move_plan(input, &worker->arena, errors);
@@ -168,12 +170,14 @@ static enum atl_code connect_target(struct compute_move_source *source, struct a
     request.source = worker->spec->node;
     request.network = worker->spec->move->network;
     request.user = worker->spec->user;
+
     const struct atl_task_call call = {
         .rpc = &atl_rpc_qemu_v1_Migration_Receive, .input = &request.base, .node = worker->spec->move->peer};
     enum atl_code code = atl_task_call_at(worker->task, &call, &worker->arena, &output, &error);
     if (code != ATL_OK)
         return atl_fail(err, code, error.field[0] != '\0' ? error.field : "target", "node '%s': %s",
                         worker->spec->move->peer, error.text);
+
     const Atoll__Qemu__V1__ReceiveReply *reply = (const Atoll__Qemu__V1__ReceiveReply *)output;
     atl_task_log(worker->task, "node '%s' receives the guest in task %s", worker->spec->move->peer,
                  reply->upid);
@@ -190,6 +194,7 @@ static void add_storage(struct compute_move_source *source, Atoll__Qemu__V1__Ask
         if (strcmp(ask->storage[i]->storage, volume->to_storage) == 0 &&
             strcmp(ask->storage[i]->content, content) == 0)
             return;
+
     Atoll__Qemu__V1__AskStorage *storage = pb_qemu_ask_storage_new(arena);
     storage->storage = atl_arena_strdup(arena, volume->to_storage);
     storage->content = atl_arena_strdup(arena, content);
@@ -218,6 +223,7 @@ static void store_target_info(struct compute_move_source *source, const Atoll__Q
                                           .stream = one->stream,
                                           .avail_bytes = one->has_avail_bytes ? one->avail_bytes : 0};
     }
+
     for (size_t i = 0; i < host_info->n_missing_bridge; i++)
         bridges[i] = host_info->missing_bridge[i];
     bridges[host_info->n_missing_bridge] = NULL;
@@ -250,6 +256,7 @@ static enum atl_code check_target(struct compute_move_source *source, struct atl
     for (size_t i = 0; i < source->input.volume_count; i++)
         if (!source->input.volumes[i].is_path)
             add_storage(source, &ask, &source->input.volumes[i]);
+
     enum atl_code code = compute_move_send_message(&source->link, COMPUTE_STEP_ASK, &message, err);
     if (code == ATL_OK)
         code = compute_move_source_receive_message(source, COMPUTE_STEP_FACTS, false, &answer, err);
@@ -258,6 +265,7 @@ static enum atl_code check_target(struct compute_move_source *source, struct atl
         code = atl_fail(err, ATL_E_UNAVAILABLE, NULL, "unexpected message from the target node");
     if (code != ATL_OK)
         return code;
+
     atl_assert(answer->facts != NULL);
     struct atl_errors *errors = atl_arena_new(&worker->arena, struct atl_errors);
     store_target_info(source, answer->facts);
@@ -284,6 +292,7 @@ static enum atl_code lock_guest(struct compute_move_source *source, struct atl_e
     for (size_t i = 0; i < source->input.volume_count; i++)
         if (is_left_behind(&source->input.volumes[i]))
             atl_buf_printf(&note, "%s\n", source->input.volumes[i].volid);
+
     ATL_TRY(atl_task_write_note(worker->task, "moved", note.data ?: "", err));
     if (source->was_running)
         ATL_TRY(atl_task_write_note(worker->task, "running", "1\n", err));
@@ -291,6 +300,7 @@ static enum atl_code lock_guest(struct compute_move_source *source, struct atl_e
     if (worker->guest.file.size != seen.size || memcmp(worker->guest.file.bytes, seen.bytes, seen.size) != 0)
         return atl_fail(err, ATL_E_CONFLICT, NULL,
                         "the guest's configuration changed during the checks; try again");
+
     worker->file = file; /* the plan borrows from it */
     worker->file.main->state->lock = atl_arena_strdup(&worker->arena, "migrate");
     source->locked = true; /* a failed write may still have committed */
@@ -318,7 +328,10 @@ static Atoll__Qemu__V1__Moving *describe_volume(struct compute_move_source *sour
     return planned;
 }
 
-/* These volumes must be complete before the target's QEMU opens them. */
+/*
+ * Sends the volumes that travel as storage streams. They must be complete before the target's QEMU opens
+ * them.
+ */
 static enum atl_code send_streams(struct compute_move_source *source, struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
@@ -331,10 +344,12 @@ static enum atl_code send_streams(struct compute_move_source *source, struct atl
             pb_qemu_prepare_add_moving(offer, &worker->arena, NULL, describe_volume(source, &volumes[i]));
     if (offer->n_moving == 0)
         return ATL_OK;
+
     const uint64_t limit = (compute_move_source_limit(source) / 1024 + offer->n_moving - 1) / offer->n_moving;
     ATL_TRY(compute_move_track_changes(source, err));
     ATL_TRY(compute_move_send_message(&source->link, COMPUTE_STEP_OFFER, &message, err));
     ATL_TRY(compute_move_source_receive_message(source, COMPUTE_STEP_READY, false, &ready, err));
+
     for (size_t i = 0, at = 0; i < source->input.volume_count; i++) {
         if (!volumes[i].by_stream)
             continue;
@@ -344,12 +359,16 @@ static enum atl_code send_streams(struct compute_move_source *source, struct atl
         ATL_TRY(compute_move_send_volume(worker, &volumes[i], ready->moved[at++]->offer, limit, &source->jobs,
                                          err));
     }
+
     ATL_TRY(compute_move_jobs_done(worker, &source->jobs, err));
     source->jobs.count = 0;
     return ATL_OK;
 }
 
-/* The copy of a linked clone has no base. The target finds the layers of a chain by itself. */
+/*
+ * Returns the domain's XML for the target, without backing files where they would be wrong. The copy of a
+ * linked clone has no base, and the target finds the layers of a chain by itself.
+ */
 static char *describe_domain(struct compute_move_source *source, const char *xml)
 {
     if (compute_domain_has_layers(xml))
@@ -386,6 +405,7 @@ static enum atl_code prepare_target(struct compute_move_source *source, struct a
         if (!volume->is_path && volume->generation == NULL)
             atl_task_log(worker->task, "%s: '%s' is %s", volume->name, volume->volid, describe_move(volume));
     }
+
     enum atl_code code = ATL_OK;
     if (source->input.running)
         code = worker->driver->domain(worker->hypervisor, worker->spec->vmid, &xml, err);
@@ -427,6 +447,7 @@ enum atl_code compute_move_source_hand_over(struct compute_move_source *source, 
         message.connections = compute_move_read_connections(&source->worker);
         pb_qemu_migration_message_set_wants_owned(&message, true); /* an older target ignores it */
     }
+
     ATL_TRY(compute_move_send_message(&source->link, COMPUTE_STEP_COMMIT, &message, err));
     ATL_TRY(compute_move_source_receive_message(source, COMPUTE_STEP_COMMITTED, true, &answer, err));
     atl_assert(answer != NULL);
@@ -448,6 +469,7 @@ static void wait_for_resume(struct compute_move_source *source)
         source->resumed_at = 0;
         return;
     }
+
     atl_assert(answer != NULL);
     source->resumed_at += (atl_ns)answer->resume_ms * ATL_MS;
     report_resume_error(source, answer);
@@ -492,10 +514,12 @@ enum atl_code compute_move_source_roll_back(struct compute_move_source *source, 
     if (source->input.running &&
         compute_move_retry(worker, action, COMPUTE_MOVE_RETRY_TIME, &error) != ATL_OK)
         return atl_fail(err, ATL_E_IO, NULL, "the guest stays here, but cannot be resumed: %s", error.text);
+
     if (source->input.running) {
         compute_qmp_close_remotes(worker);
         compute_move_forget_changes(source);
     }
+
     compute_crash_at_step(worker->task, "vm-source-goes-on");
     if (compute_move_retry(worker, compute_move_unlock, COMPUTE_MOVE_RETRY_TIME, &error) != ATL_OK)
         atl_task_warn(worker->task, "cannot remove the lock 'migrate': %s", error.text);
@@ -512,6 +536,7 @@ static enum atl_code resolve_failure(struct compute_move_source *source, enum at
     compute_move_handover_init(worker, worker->spec->node, worker->spec->move->peer, &handover);
     if (compute_handover_resolve(&handover) != COMPUTE_SIDE_TARGET)
         return compute_move_source_roll_back(source, why, err);
+
     atl_task_warn(worker->task, "the target node owns the guest, but did not confirm the handover: %s",
                   err != NULL ? err->text : "");
     clean_up_source(source);
@@ -531,6 +556,7 @@ static enum atl_code copy_idle_volumes(struct compute_move_source *source, struc
     for (size_t i = 0; i < source->input.volume_count; i++)
         count +=
             source->input.volumes[i].move == COMPUTE_MOVE_COPY && is_left_behind(&source->input.volumes[i]);
+
     for (size_t i = 0; i < source->input.volume_count; i++) {
         const struct compute_move_volume *volume = &source->input.volumes[i];
         if (volume->move == COMPUTE_MOVE_NONE)
@@ -550,7 +576,10 @@ static enum atl_code copy_idle_volumes(struct compute_move_source *source, struc
     return compute_move_jobs_done(worker, &source->jobs, err);
 }
 
-/* It follows copy_idle_volumes(), which has checked the target's answer. */
+/*
+ * Copies the snapshots of the copied volumes. Call it after copy_idle_volumes(), which checks the target's
+ * answer.
+ */
 static enum atl_code copy_snapshots(struct compute_move_source *source, struct atl_error *err)
 {
     enum atl_code code = ATL_OK;
@@ -605,7 +634,9 @@ static const struct {
     {compute_move_source_hand_over, "vm-source-handed-over"},
 };
 
-/* Otherwise the target's task knows only that the connection has ended. */
+/*
+ * Tells the target why the migration has failed. Otherwise its task sees only that the connection has ended.
+ */
 static void report_failure(struct compute_move_source *source, const struct atl_error *cause)
 {
     Atoll__Qemu__V1__MigrationMessage message = pb_qemu_migration_message();
@@ -625,10 +656,12 @@ static enum atl_code run_migration(struct compute_move_source *source, struct at
         if (code == ATL_OK)
             compute_crash_at_step(worker->task, steps[i].after);
     }
+
     if (code != ATL_OK)
         report_failure(source, err);
     if (code != ATL_OK)
         return source->locked ? resolve_failure(source, code, err) : code;
+
     clean_up_source(source);
     atl_task_log(worker->task, "VM %" PRIu32 " is on node '%s' after %.1f s", worker->spec->vmid,
                  worker->spec->move->peer, (double)(atl_clock_monotonic() - began) / ATL_SECOND);

@@ -53,7 +53,7 @@ ATL_MUST_CHECK enum atl_code compute_move_source_receive_message(
     struct compute_move_source *source, enum compute_move_step step, bool to_the_end,
     const Atoll__Qemu__V1__MigrationMessage **ret_message, struct atl_error *err);
 
-/* Bytes/s; 0: no limit. */
+/* Returns the bandwidth limit in bytes per second, or 0 for none. */
 uint64_t compute_move_source_limit(const struct compute_move_source *source);
 
 /* Starts mirroring a volume to the target's QEMU: all of it, or only new writes if the target has a copy. */
@@ -61,10 +61,12 @@ ATL_MUST_CHECK enum atl_code compute_move_start_mirror(struct compute_move_sourc
                                                        const struct compute_move_volume *volume,
                                                        struct atl_error *err);
 
-/* vm_changes.c: the writes of a running guest since the target got its copy of a disk, as a replica or a
- * stream. */
+/*
+ * vm_changes.c handles the writes of a running guest since the target got its copy of a disk, as a replica or
+ * a stream. This function tells whether a mirrored disk has such a copy.
+ */
 bool compute_move_has_copy(const struct compute_move_volume *volume);
-/* Call it before the streams begin. */
+/* Starts to record the writes to the streamed disks. Call it before the streams begin. */
 ATL_MUST_CHECK enum atl_code compute_move_track_changes(struct compute_move_source *source,
                                                         struct atl_error *err);
 void compute_move_forget_changes(struct compute_move_source *source);

@@ -97,7 +97,11 @@ static enum atl_code accept_source(struct target *target, struct atl_error *err)
                                     compute_remote_offer_to_text(0, &offer, &target->worker.arena), err));
     else
         ATL_TRY(report_listening(target, &offer, err));
-    /* libvirt loads while the source connects. The source then learns about a failure. */
+
+    /*
+     * Connect to libvirt while the source connects. Wait for the source even after a failure, so that it gets
+     * the error.
+     */
     const enum atl_code opened = compute_vm_task_connect(&target->worker, err);
     enum atl_code code = compute_move_tunnel_control(target->tunnel, atl_clock_monotonic() + connect_within,
                                                      &target->link.stream, opened == ATL_OK ? err : NULL);
@@ -115,6 +119,7 @@ static enum atl_code storage_info(struct target *target, const Atoll__Qemu__V1__
     request.content = ask->content;
     ATL_TRY(atl_task_call(target->worker.task, &atl_rpc_storage_v1_Volumes_Check, &request.base, 0,
                           &target->worker.arena, &output, err));
+
     const Atoll__Storage__V1__CheckReply *reply = (const Atoll__Storage__V1__CheckReply *)output;
     Atoll__Qemu__V1__HostStorage *info = pb_qemu_host_storage_new(&target->worker.arena);
     info->storage = ask->storage;
@@ -130,6 +135,7 @@ static enum atl_code storage_info(struct target *target, const Atoll__Qemu__V1__
         info->format = receivable->format;
         info->n_format = receivable->n_format;
     }
+
     info->has_avail_bytes = reply->has_avail_bytes;
     info->avail_bytes = reply->avail_bytes;
     *ret_info = info;
@@ -150,10 +156,12 @@ static enum atl_code fill_info(struct target *target, const Atoll__Qemu__V1__Ask
     for (size_t i = 0; !worker->driver->is_fake && i < ask->n_bridge; i++)
         if (if_nametoindex(ask->bridge[i]) == 0)
             info->missing_bridge[info->n_missing_bridge++] = ask->bridge[i];
+
     info->storage = atl_arena_array(&worker->arena, Atoll__Qemu__V1__HostStorage *, ask->n_storage + 1);
     pb_qemu_host_info_set_no_quorum(
         info, !is_remote(target) &&
                   compute_handover_read(&target->handover, &target->found, &target->text, NULL) != ATL_OK);
+
     /* The guest may have just left this node. */
     enum atl_code code = compute_move_wait_for_exit(worker, exit_noticed_within, &state, err);
     pb_qemu_host_info_set_running(info, state != COMPUTE_STOPPED);
@@ -185,12 +193,16 @@ static enum atl_code handle_offer(struct target *target, const Atoll__Qemu__V1__
         ATL_TRY(compute_move_receive_volume(worker, offer->moving[i], moved, &target->jobs, err));
         target->streamed[target->streamed_count++] = moved;
     }
+
     message.moved = target->streamed;
     message.n_moved = target->streamed_count;
     return compute_move_send_message(&target->link, COMPUTE_STEP_READY, &message, err);
 }
 
-/* They come in the order of `offer`. The source has seen their jobs succeed. */
+/*
+ * Finds the next volume that has arrived as a stream. They come in the order of `offer`, and the source has
+ * seen their jobs succeed.
+ */
 static enum atl_code find_streamed(struct target *target, Atoll__Qemu__V1__Moved *moved,
                                    struct atl_error *err)
 {
@@ -245,8 +257,9 @@ static const char *path_here(const struct compute_machine *machine, const char *
 }
 
 /*
- * A new volume may be of another kind or format than the source's, or larger. This node may also reach a
- * shared volume in another way: through the kernel, FUSE or QEMU's own driver.
+ * Points the disks in the XML to this node's volumes. A new volume may be of another kind or format than the
+ * source's, or larger. This node may also reach a shared volume in another way: through the kernel, FUSE or
+ * QEMU's own driver.
  */
 static const char *set_sources(struct target *target, const struct compute_machine *machine, const char *xml)
 {
@@ -260,6 +273,7 @@ static const char *set_sources(struct target *target, const struct compute_machi
             volume.slice_bytes = planned->size_bytes;
         xml = compute_domain_set_source(xml, &volume, &target->worker.arena);
     }
+
     for (size_t i = 0; i < machine->volume_count; i++)
         if (machine->volumes[i].layer_count > 0 ||
             !compute_domain_has_source(xml, &machine->volumes[i], &target->worker.arena))
@@ -284,14 +298,17 @@ static enum atl_code start_waiting(struct target *target, const struct compute_m
         if (path != NULL && prepare->moving[i]->path != NULL)
             texts[count++] = (struct compute_move_text){.from = prepare->moving[i]->path, .to = path};
     }
+
     for (size_t i = 0; i < prepare->n_rename; i++)
         texts[count++] =
             (struct compute_move_text){.from = prepare->rename[i]->from, .to = prepare->rename[i]->to};
+
     /* libvirt does not change the owner of a disk that was on a shared storage of the other cluster. */
     for (size_t i = 0;
          is_remote(target) && strstr(prepare->xml, "relabel='no'") != NULL && i < machine->volume_count; i++)
         if (machine->volumes[i].network == NULL)
             compute_vm_give_to_qemu(worker, machine->volumes[i].path);
+
     const char *domain = compute_domain_move_firmware(
         compute_domain_without_bridges(prepare->xml, &worker->arena), machine->ovmf_code, &worker->arena);
     enum atl_code code = compute_move_xml(domain, texts, count, &worker->arena, &xml, err);
@@ -299,6 +316,7 @@ static enum atl_code start_waiting(struct target *target, const struct compute_m
         code = worker->driver->start(worker->hypervisor, worker->spec->vmid,
                                      set_sources(target, machine, xml.data), true, err);
     target->started = code == ATL_OK;
+
     /*
      * Activate the disks only on resume, so that the source can still write after a rollback. A guest that
      * stays paused needs active disks, or QEMU could not migrate it again.
@@ -345,6 +363,7 @@ static enum atl_code prepare_running(struct target *target, struct atl_error *er
     enum atl_code code = compute_vm_machine(worker, worker->file.main->config, &machine, err);
     if (code == ATL_OK)
         code = compute_vm_write_cloudinit(worker, &machine, err);
+
     /* swtpm opens its volume only when QEMU hands it the state that came with the memory. */
     if (code == ATL_OK && worker->file.main->config->tpmstate0 != NULL)
         code = compute_vm_start_tpm(worker, &machine, err);
@@ -366,7 +385,10 @@ static enum atl_code prepare_running(struct target *target, struct atl_error *er
     return code;
 }
 
-/* The method has checked the caller's privileges for the storages of its request. */
+/*
+ * Takes the guest's file from the request of the other cluster. The volumes must go to the storages of that
+ * request, because the method has checked the caller's privileges only for those.
+ */
 static enum atl_code read_remote_file(struct target *target, struct atl_error *err)
 {
     const Atoll__Remote__V1__IncomingRequest *incoming = target->worker.spec->incoming;
@@ -422,6 +444,7 @@ static enum atl_code wait_state(struct target *target, struct atl_error *err)
     struct atl_wait wait = atl_wait_begin(state_within, 2 * ATL_MS);
     char status[24];
     ATL_TRY(compute_qmp_read_status(&target->worker, status, err));
+
     while (strcmp(status, "inmigrate") == 0) {
         if (!atl_wait_pause(&wait))
             return atl_fail(err, ATL_E_DEADLINE, NULL, "the guest's state did not arrive");
@@ -429,6 +452,7 @@ static enum atl_code wait_state(struct target *target, struct atl_error *err)
     }
     if (strcmp(status, "paused") != 0)
         return atl_fail(err, ATL_E_STATE, NULL, "the guest's state is incomplete: QEMU reports '%s'", status);
+
     for (size_t i = 0; i < target->prepare->n_moving; i++)
         if (compute_move_has_mode(target->prepare->moving[i], COMPUTE_MOVE_MIRROR))
             return compute_qmp_run(&target->worker, "nbd-server-stop", NULL, err);
@@ -460,6 +484,7 @@ static enum atl_code hand_over(struct target *target, const Atoll__Qemu__V1__Mig
     struct atl_error error = {0};
     if (!atl_revision_equal(target->text.revision, locked))
         return atl_fail(err, ATL_E_CONFLICT, NULL, "the guest's configuration changed during the migration");
+
     ATL_TRY(build_target_config(target, &text, err));
     enum atl_code code = compute_handover_commit(&target->handover, locked, &text, &error);
     while (code == ATL_E_CONFLICT && atl_wait_pause(&wait))
@@ -469,7 +494,10 @@ static enum atl_code hand_over(struct target *target, const Atoll__Qemu__V1__Mig
     return atl_fail(err, code, NULL, "%s", error.text);
 }
 
-/* After an error other than a conflict the write may have happened, so only the tree knows the result. */
+/*
+ * Replaces the reservation with the guest's file. After an error other than a conflict, the write may have
+ * happened, so it reads the result from the tree.
+ */
 static enum atl_code replace_reservation(struct target *target, struct atl_error *err)
 {
     struct compute_vm_task *worker = &target->worker;
@@ -537,6 +565,7 @@ static enum atl_code handle_commit(struct target *target, const Atoll__Qemu__V1_
     atl_task_log(worker->task, "this node owns the guest");
     if (message->wants_owned)
         send_result(target, COMPUTE_STEP_OWNED, NULL);
+
     enum atl_code code =
         confirm_handover(target, running && !(message->has_stay_paused && message->stay_paused), err);
     struct atl_error error = {0};
@@ -577,7 +606,10 @@ static enum atl_code serve_source(struct target *target, struct atl_error *err)
     return ATL_OK;
 }
 
-/* Only for a handover that has not committed and no longer can. */
+/*
+ * Removes the QEMU process and the new volumes. Call it only if the handover has not committed and no longer
+ * can.
+ */
 static void roll_back(struct target *target)
 {
     struct compute_vm_task *worker = &target->worker;
@@ -590,6 +622,7 @@ static void roll_back(struct target *target)
     for (size_t i = 0; i < target->moved_count; i++)
         if (target->prepare->moving[i]->generation == NULL && !target->prepare->moving[i]->by_stream)
             volumes[count++] = target->moved[i]->volid;
+
     if (target->prepare != NULL)
         compute_vm_kill_tpm(worker);
     if (target->started &&
@@ -611,6 +644,7 @@ enum atl_code compute_vm_task_receive(struct atl_task *task, struct atl_error *e
         return compute_move_retry(worker, compute_move_recover_target, COMPUTE_MOVE_FOREVER, err);
     if (code != ATL_OK)
         return code;
+
     (void)snprintf(target.run_dir, sizeof target.run_dir, "%.80s/qemu/%" PRIu32, atl_task_run_dir(task),
                    worker->spec->vmid);
     if (is_remote(&target))
@@ -627,6 +661,7 @@ enum atl_code compute_vm_task_receive(struct atl_task *task, struct atl_error *e
         return code;
     if (target.may_own) /* the agent's clean-up removes the guest if its file is still the reservation */
         return code;
+
     roll_back(&target);
     send_result(&target, COMPUTE_STEP_REFUSED, err != NULL ? err->text : NULL);
     return code;

@@ -123,6 +123,7 @@ static enum atl_code listen_at(struct compute_move_tunnel *tunnel, const char *p
     if (!atl_copy(address.sun_path, sizeof address.sun_path, path) ||
         !atl_copy(tunnel->path, sizeof tunnel->path, path))
         return atl_fail(err, ATL_E_INVALID, NULL, "the path '%s' is too long for a socket", path);
+
     (void)unlink(path); /* left by a killed worker */
     tunnel->listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (tunnel->listener < 0 || bind(tunnel->listener, (struct sockaddr *)&address, sizeof address) != 0 ||
@@ -145,6 +146,7 @@ enum atl_code compute_move_tunnel_out(const struct atl_stream_offer *offer, cons
         free(tunnel);
         return code;
     }
+
     start_thread(&tunnel->thread, accept_qemu, tunnel);
     *ret_tunnel = tunnel;
     return ATL_OK;
@@ -166,6 +168,7 @@ static int connect_qemu(const struct compute_move_tunnel *tunnel, const char *ch
     int length = snprintf(address.sun_path, sizeof address.sun_path, "%s/%s.sock", tunnel->dir, channel);
     if (length < 0 || (size_t)length >= sizeof address.sun_path)
         return -1;
+
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd >= 0 && connect(fd, (struct sockaddr *)&address, sizeof address) != 0) {
         atl_log(ATL_WARNING, "move-pipe", "QEMU does not listen at '%s': %s", address.sun_path,
@@ -187,6 +190,7 @@ static void route_stream(struct compute_move_tunnel *tunnel, struct atl_stream *
         atl_stream_close(&old);
         return;
     }
+
     int fd = strcmp(channel, "ram") == 0 || strcmp(channel, "nbd") == 0 ? connect_qemu(tunnel, channel) : -1;
     if (fd >= 0)
         add_pipe(tunnel, stream, fd);
@@ -244,6 +248,7 @@ void compute_move_tunnel_close(struct compute_move_tunnel **pointer)
     *pointer = NULL;
     if (tunnel == NULL)
         return;
+
     atomic_store(&tunnel->closing, true);
     if (tunnel->server != NULL)
         atl_stream_server_abort(tunnel->server);
@@ -256,12 +261,14 @@ void compute_move_tunnel_close(struct compute_move_tunnel **pointer)
         atl_stream_close(&tunnel->pipes[i].stream);
         (void)close(tunnel->pipes[i].fd); /* already shut down */
     }
+
     atl_stream_close(&tunnel->control);
     atl_stream_server_close(&tunnel->server);
     if (tunnel->listener >= 0) {
         (void)close(tunnel->listener); /* its thread has ended */
         (void)unlink(tunnel->path);
     }
+
     (void)pthread_cond_destroy(&tunnel->control_ready);
     (void)pthread_mutex_destroy(&tunnel->lock);
     free(tunnel);

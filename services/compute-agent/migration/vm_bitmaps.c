@@ -11,10 +11,12 @@
 #include "migration/move.h"
 #include "vm/bitmaps.h"
 
-/* QEMU counts each bit as a byte that it must send during the downtime. */
+/*
+ * The limit for all bitmaps together. QEMU counts each bit as a byte that it must send during the downtime.
+ */
 static const uint64_t bits_max = 4 << 20;
 
-/* index: in Prepare.bitmap. */
+/* Returns the name of the temporary copy of Prepare.bitmap[index]. */
 static const char *copy_name(struct compute_vm_task *worker, size_t index)
 {
     return atl_arena_format(&worker->arena, COMPUTE_BITMAP_COPY_PREFIX "%zu", index);
@@ -44,7 +46,9 @@ enum atl_code compute_move_map_bitmaps(struct compute_vm_task *worker,
 
 /* --- source --- */
 
-/* QEMU fails the migration if any bitmap of a disk that it is to send has one of these states. */
+/*
+ * False if the disk is read-only, or has a busy or inconsistent bitmap. QEMU would then fail the migration.
+ */
 static bool can_send(struct json_object *node)
 {
     struct json_object *bitmaps = compute_json_member(node, "dirty-bitmaps");
@@ -103,11 +107,13 @@ void compute_move_offer_bitmaps(struct compute_vm_task *worker, const struct com
     uint64_t bits_left = limit_bytes_s > 0 && limit_bytes_s / 4 < bits_max ? limit_bytes_s / 4 : bits_max;
     if (!has_bitmaps(worker))
         return;
+
     compute_vm_remove_bitmap_copies(worker);
     compute_vm_remove_invalid_bitmaps(worker);
     COMPUTE_JSON_AT_EXIT struct json_object *nodes = NULL;
     if (compute_qmp_list_nodes(worker, &nodes, NULL) != ATL_OK)
         return;
+
     for (size_t i = 0; i < input->volume_count; i++) {
         const struct compute_move_volume *volume = &input->volumes[i];
         const char *name = NULL;

@@ -1,5 +1,4 @@
-/* VM migration: brings the target's copies of the disks up to date from dirty bitmaps; see task_vm_source.h.
- */
+/* VM migration: brings the target's copies of the disks up to date from dirty bitmaps. */
 #include <string.h>
 
 #include "core/replica/plan.h"
@@ -55,7 +54,10 @@ static const char *job_of(struct compute_vm_task *worker, const struct compute_m
     return atl_arena_format(&worker->arena, "move-changes-%s", volume->name);
 }
 
-/* A replica needs its bitmap again if the migration fails. */
+/*
+ * Starts a job that sends the blocks in the disk's dirty bitmap. It never clears the bitmap of a replica,
+ * which is needed again if the migration fails.
+ */
 static enum atl_code start_job(struct compute_vm_task *worker, const struct compute_move_volume *volume,
                                struct atl_error *err)
 {
@@ -96,7 +98,7 @@ static enum atl_code wait_for_job(struct compute_vm_task *worker, const struct c
     }
 }
 
-/* After an error, the rollback resumes the guest. */
+/* Pauses or resumes a guest that was running. After an error, the rollback resumes it. */
 static enum atl_code set_paused(struct compute_move_source *source, bool is_paused, struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
@@ -115,6 +117,7 @@ static uint64_t count_changes(struct compute_vm_task *worker, const struct compu
     if (compute_qmp_find_node(worker, volume->name, &name, NULL) != ATL_OK ||
         compute_qmp_list_nodes(worker, &nodes, NULL) != ATL_OK)
         return 0; /* the last job reports the error */
+
     for (size_t i = 0; i < compute_json_count(nodes); i++) {
         struct json_object *node = json_object_array_get_idx(nodes, i);
         struct json_object *bitmaps = compute_json_member(node, "dirty-bitmaps");
@@ -126,7 +129,10 @@ static uint64_t count_changes(struct compute_vm_task *worker, const struct compu
     return 0;
 }
 
-/* QEMU 7.2 can crash if the block graph changes while an iothread writes. */
+/*
+ * Sends the changes of a disk once. It pauses the guest while the job starts and ends, because QEMU 7.2 can
+ * crash if the block graph changes while an iothread writes.
+ */
 static enum atl_code run_pass(struct compute_move_source *source, const struct compute_move_volume *volume,
                               struct atl_error *err)
 {
@@ -140,7 +146,10 @@ static enum atl_code run_pass(struct compute_move_source *source, const struct c
     return set_paused(source, false, err);
 }
 
-/* A stream may take hours, and the guest is paused for the changes that remain. */
+/*
+ * Sends changes while the guest runs, until few remain or PASSES_MAX is reached. A stream may take hours, and
+ * the guest is paused for the changes that remain.
+ */
 static enum atl_code catch_up(struct compute_move_source *source, struct atl_error *err)
 {
     for (size_t i = 0; i < PASSES_MAX * source->input.volume_count; i++) {
@@ -165,7 +174,10 @@ static enum atl_code switch_to_mirror(struct compute_move_source *source,
     return compute_move_start_mirror(source, volume, err);
 }
 
-/* QEMU cannot start a mirror from a bitmap, so the guest must not write between the two steps. */
+/*
+ * Pauses the guest while it sends the last changes and starts the mirrors. QEMU cannot start a mirror from a
+ * bitmap, so the guest must not write between the two steps.
+ */
 enum atl_code compute_move_mirror_copies(struct compute_move_source *source, struct atl_error *err)
 {
     const struct compute_move_volume *volumes = source->input.volumes;
@@ -175,11 +187,13 @@ enum atl_code compute_move_mirror_copies(struct compute_move_source *source, str
     ATL_TRY(catch_up(source, err));
     if (first == source->input.volume_count)
         return ATL_OK;
+
     const atl_ns began = atl_clock_monotonic();
     ATL_TRY(set_paused(source, true, err));
     for (size_t i = first; i < source->input.volume_count; i++)
         if (compute_move_has_copy(&volumes[i]))
             ATL_TRY(switch_to_mirror(source, &volumes[i], err));
+
     ATL_TRY(set_paused(source, false, err));
     if (source->was_running)
         atl_task_log(source->worker.task, "the last changes to the disks held the guest for %" PRId64 " ms",

@@ -2,7 +2,7 @@
 #include "atoll/network/v1/port.msg.h"
 #include "migration/move.h"
 
-/* The guest is paused meanwhile. */
+/* This is short, because the guest is paused meanwhile. */
 static const atl_ns answer_within = ATL_SECOND;
 
 static Atoll__Network__V1__Connections *call_tracking(struct compute_vm_task *worker,
@@ -19,6 +19,7 @@ static Atoll__Network__V1__Connections *call_tracking(struct compute_vm_task *wo
         atl_task_warn(worker->task, "the firewall may drop open connections of the guest: %s", error.text);
         return NULL;
     }
+
     Atoll__Network__V1__Connections *reply = atl_arena_copy(&worker->arena, output, sizeof *reply);
     if (reply->left_out > 0)
         atl_task_warn(worker->task, "the firewall of the target does not know %" PRIu32 " open connections",

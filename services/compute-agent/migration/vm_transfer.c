@@ -65,6 +65,7 @@ enum atl_code compute_move_start_mirror(struct compute_move_source *source,
     ATL_TRY(compute_qmp_find_node(worker, volume->name, &name, err));
     ATL_TRY(limit_by_storage(worker, volume->storage, &limit, err));
     ATL_TRY(limit_by_storage(worker, volume->to_storage, &limit, err));
+
     /* The job stays listed after its end, so that its error can be read. An earlier attempt may have left
      * one. */
     const char *job = atl_arena_format(&worker->arena, "move-%s", volume->name);
@@ -121,6 +122,7 @@ static enum atl_code start_mirrors(struct compute_move_source *source, struct at
     for (size_t i = 0; i < source->input.volume_count; i++)
         if (source->input.volumes[i].move == COMPUTE_MOVE_MIRROR)
             ATL_TRY(compute_qmp_open_remote(worker, source->input.volumes[i].name, socket, err));
+
     ATL_TRY(compute_move_mirror_copies(source, err));
     for (size_t i = 0; i < source->input.volume_count; i++)
         if (source->input.volumes[i].move == COMPUTE_MOVE_MIRROR &&
@@ -129,12 +131,13 @@ static enum atl_code start_mirrors(struct compute_move_source *source, struct at
     return ATL_OK;
 }
 
-/* Returns when the disks are in sync and QEMU mirrors each new write. */
+/* Mirrors the disks, and returns when they are in sync and QEMU mirrors each new write. */
 static enum atl_code mirror_disks(struct compute_move_source *source, struct atl_error *err)
 {
     struct compute_vm_task *worker = &source->worker;
     atl_ns logged_at = atl_clock_monotonic();
     ATL_TRY(start_mirrors(source, err));
+
     for (bool ready = false; !ready;) {
         uint64_t done = 0;
         uint64_t total = 0;
@@ -160,6 +163,7 @@ static enum atl_code wait_for_mirror_end(struct compute_move_source *source, con
     const char *name = atl_arena_format(&worker->arena, "move-%s", drive);
     struct compute_qmp_job job = {0};
     ATL_TRY(compute_qmp_read_job(worker, name, &job, err));
+
     while (!job.concluded) {
         atl_task_pause(source->worker.task, quick_poll_period);
         ATL_TRY(check_not_stopped(source, err));
@@ -167,6 +171,7 @@ static enum atl_code wait_for_mirror_end(struct compute_move_source *source, con
     }
     if (job.error[0] != '\0')
         return atl_fail(err, ATL_E_IO, drive, "%s: %s", drive, job.error);
+
     compute_qmp_dismiss_job(worker, name);
     atl_task_log(worker->task, "%s: all writes have reached the target", drive);
     return ATL_OK;
@@ -180,6 +185,7 @@ static enum atl_code end_mirrors(struct compute_move_source *source, struct atl_
     uint64_t done = 0;
     uint64_t total = 0;
     ATL_TRY(poll_mirrors(source, &ready, &done, &total, err)); /* reports a job that has failed */
+
     for (size_t i = 0; i < source->input.volume_count; i++)
         if (source->input.volumes[i].move == COMPUTE_MOVE_MIRROR)
             ATL_TRY(compute_qmp_run(
@@ -187,6 +193,7 @@ static enum atl_code end_mirrors(struct compute_move_source *source, struct atl_
                 COMPUTE_JSON({"device", .text = atl_arena_format(&worker->arena, "move-%s",
                                                                  source->input.volumes[i].name)}),
                 err));
+
     for (size_t i = 0; i < source->input.volume_count; i++)
         if (source->input.volumes[i].move == COMPUTE_MOVE_MIRROR)
             ATL_TRY(wait_for_mirror_end(source, source->input.volumes[i].name, err));
@@ -215,10 +222,13 @@ enum atl_code compute_move_source_configure(struct compute_move_source *source, 
 {
     struct compute_vm_task *worker = &source->worker;
     const uint64_t limit = compute_move_source_limit(source);
+
     /* Mirrors must end after the guest's last write and before its final state. */
     ATL_TRY(compute_qmp_set_capability(worker, "pause-before-switchover", any_mirror(source), err));
-    /* until the target has agreed to take them */
+
+    /* The bitmaps stay off until the target has agreed to take them. */
     ATL_TRY(compute_qmp_set_capability(worker, "dirty-bitmaps", false, err));
+
     /* QEMU slows a guest down that changes its memory faster than the link carries it */
     ATL_TRY(compute_qmp_set_capability(worker, "auto-converge", true, err));
     ATL_TRY(set_parameter(source, "max-bandwidth", limit > 0 ? limit : UINT64_C(1) << 40, err));
@@ -307,7 +317,11 @@ enum atl_code compute_move_source_transfer(struct compute_move_source *source, s
 {
     uint32_t downtime_ms = downtime_of(source);
     atl_ns logged_at = 0;
-    /* A query slows QEMU down. Its connection shows the end, but not the pause before the switchover. */
+
+    /*
+     * Poll slowly if possible, because a query slows QEMU down. The end of its connection signals the end of
+     * the migration, but not the pause before the switchover, which mirrors need.
+     */
     const atl_ns period = any_mirror(source) ? poll_period : slow_poll_period;
     if (any_mirror(source))
         ATL_TRY(mirror_disks(source, err));

@@ -44,7 +44,10 @@ enum atl_code compute_move_alloc_volume(struct compute_vm_task *worker,
     return ATL_OK;
 }
 
-/* The volume keeps this name if it is free on the target. An image that becomes raw loses its extension. */
+/*
+ * Returns the name for the copy, which it gets if that is free on the target. An image that becomes raw loses
+ * its extension.
+ */
 static char *file_name(struct compute_vm_task *worker, const Atoll__Qemu__V1__Moving *planned)
 {
     const char *volid = planned->volid;
@@ -87,6 +90,7 @@ enum atl_code compute_move_receive_volume(struct compute_vm_task *worker,
     request.stream = request.has_stream = planned->by_stream;
     ATL_TRY(atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Receive, &request.base, 0, &worker->arena,
                           &output, err));
+
     const Atoll__Storage__V1__ReceiveReply *reply = (const Atoll__Storage__V1__ReceiveReply *)output;
     ret_moved->volid = reply->volid;
     ret_moved->offer = reply->offer;
@@ -131,6 +135,7 @@ static enum atl_code receive_snapshot(struct compute_vm_task *worker,
     request.snapshot = pb_storage_snapshot_request_new(arena);
     pb_storage_snapshot_request_copy_volid(request.snapshot, arena, to_volid);
     pb_storage_snapshot_request_copy_name(request.snapshot, arena, name);
+
     const struct atl_task_call call = {
         .rpc = &atl_rpc_storage_v1_Volumes_Receive, .input = &request.base, .node = worker->spec->move->peer};
     enum atl_code code = atl_task_call_at(worker->task, &call, arena, &output, err);
@@ -138,7 +143,10 @@ static enum atl_code receive_snapshot(struct compute_vm_task *worker,
     return code;
 }
 
-/* A receiver without a sender ends by itself. */
+/*
+ * Copies one snapshot to the target. A failure needs no clean-up there: a receiver without a sender ends by
+ * itself.
+ */
 static enum atl_code send_snapshot(struct compute_vm_task *worker, const struct compute_move_volume *volume,
                                    const char *to_volid, const char *name, uint64_t limit_kib_s,
                                    struct atl_error *err)
@@ -150,6 +158,7 @@ static enum atl_code send_snapshot(struct compute_vm_task *worker, const struct 
     if (strcmp(receiver->volid, to_volid) != 0)
         return atl_fail(err, ATL_E_STATE, volume->name,
                         "the target cannot receive snapshots; upgrade it first");
+
     Atoll__Storage__V1__SendRequest request = pb_storage_send_request();
     request.volid = atl_arena_strdup(&worker->arena, volume->volid);
     request.offer = receiver->offer;
@@ -158,6 +167,7 @@ static enum atl_code send_snapshot(struct compute_vm_task *worker, const struct 
     pb_storage_send_request_set_bwlimit_kib_s(&request, limit_kib_s);
     ATL_TRY(atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Send, &request.base, 0, &worker->arena,
                           &output, err));
+
     const struct compute_volume_copy copy = {((const Atoll__Storage__V1__SendReply *)output)->job,
                                              volume->name, 1, 0};
     enum atl_code code = compute_guest_wait_copy(&worker->guest, &copy, err);
