@@ -40,9 +40,8 @@ def kinds(node: str) -> list[Kind]:
         Kind("/cluster/ha/groups", "group", "near", {"nodes": node}, comment),
         Kind("/cluster/ha/resources", "sid", "ct:101", {"state": "ignored", "group": "near"}, comment),
  
-                   Kind("/cluster/ha/rules", "rule", "stay",
-             {"type": "node-affinity", "resources": "ct:101", "nodes": node, "disable": 1}, comment,
-             {"type": "node-affinity"}),
+                   Kind("/cluster/ha/rules", "rule", "stay", {"type": "node-affinity", "resources": "ct:101", "nodes": node, "disable": 1},
+             comment, {"type": "node-affinity"}),
         Kind("/cluster/mapping/dir", "id", "share", {"map": f"node={node},path=/srv"}, {"description": "text"},
              acl="/mapping/dir/share"),
         Kind("/cluster/image-sources", "id", "own", {"type": "iso", "url": "https://127.0.0.1/a.iso", "disable": 1},
