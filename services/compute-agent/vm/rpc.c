@@ -52,7 +52,11 @@ static enum atl_code hash_password(Atoll__Qemu__V1__Config *config, struct atl_a
     return ATL_OK;
 }
 
-/* A new salt would give the guest a new instance id. Only hashes with the cost of hash_password() count. */
+/*
+ * Keeps the stored hash if the password is the same, and returns true then. A new salt would change the
+ * instance id, and cloud-init would set the guest up again. Only hashes with the cost of hash_password() are
+ * compared.
+ */
 static bool keep_stored_hash(const struct compute_vm_module *qemu, uint32_t vmid,
                              Atoll__Qemu__V1__Config *set, struct atl_arena *arena)
 {

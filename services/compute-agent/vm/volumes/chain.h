@@ -13,7 +13,10 @@ ATL_MUST_CHECK enum atl_code compute_vm_seal_layer(struct compute_vm_task *worke
 /* Lets the guest write to the snapshot's new layer. */
 ATL_MUST_CHECK enum atl_code compute_vm_switch_layer(struct compute_vm_task *worker, const char *volid,
                                                      struct atl_error *err);
-/* Ends an interrupted merge, and drops a layer that QEMU does not use. The guest may continue only then. */
+/*
+ * Ends an interrupted merge, and drops a layer that QEMU does not use. The guest may continue only after
+ * that.
+ */
 ATL_MUST_CHECK enum atl_code compute_vm_settle_layer(struct compute_vm_task *worker, const char *volid,
                                                      const char *snapshot, struct atl_error *err);
 /* Takes the snapshot's layer out of the chain, so that the storage can remove it. Settle the layer first. */

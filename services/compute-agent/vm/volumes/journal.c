@@ -1,4 +1,4 @@
-/* Writes the journal of an operation, and settles the operation from it; see journal.h. */
+/* Writes the journal of an operation, and uses it to settle the operation after a failover. */
 #include "vm/volumes/journal.h"
 
 #include <string.h>
@@ -44,6 +44,7 @@ void compute_vm_journal_begin(struct compute_vm_task *worker, const char *name, 
     worker->file.main->journal = NULL;
     if (spec->restore != NULL && spec->reserved != NULL) /* nothing can complete a new guest */
         return;
+
     journal.name = atl_arena_strdup(&worker->arena, name);
     journal.node = spec->node;
     journal.upid = atl_arena_strdup(&worker->arena, atl_task_upid(worker->task));
@@ -69,7 +70,7 @@ enum atl_code compute_vm_journal_note(struct compute_vm_task *worker, const char
 
 /* --- on another node --- */
 
-/* A backup, a clone and the first part of a restore only read the guest. */
+/* Settles an operation that only reads the guest: a backup, a clone, or the first part of a restore. */
 static enum atl_code settle_nothing(struct compute_op *op, struct atl_error *err)
 {
     (void)op;
@@ -87,6 +88,7 @@ static struct compute_operation find_operation(const Atoll__Qemu__V1__Journal *j
     for (size_t i = 0; i < ATL_COUNT(known); i++)
         if (strcmp(known[i]->name, name) == 0)
             return *known[i];
+
     bool only_reads = compute_list_has("vm-backup,vm-clone,vm-restore", journal->name);
     return (struct compute_operation){.name = name,
                                       .lock = journal->lock,
@@ -102,12 +104,15 @@ enum atl_code compute_vm_task_repair(struct atl_task *task, struct atl_error *er
         code = compute_vm_hooks.adopt_replica(&worker, false, err);
     if (code == ATL_OK)
         code = compute_vm_read_config(&worker, err);
+
     const Atoll__Qemu__V1__Journal *journal = code == ATL_OK ? compute_vm_journal_read(&worker.file) : NULL;
     if (journal == NULL)
         return code;
+
     const struct compute_operation operation = find_operation(journal);
     if (operation.settle == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "this version cannot repair '%s'", journal->name);
+
     Atoll__Qemu__V1__Work *work = atl_arena_copy(&worker.arena, worker.spec, sizeof *work);
     work->operation = pb_qemu_operation_new(&worker.arena);
     work->operation->snapname = journal->snapname;

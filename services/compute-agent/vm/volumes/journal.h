@@ -13,7 +13,10 @@ Atoll__Qemu__V1__Journal *compute_vm_journal_read(const struct compute_file *fil
 /* Sets the lock and the journal in worker->file. The caller writes the file. */
 void compute_vm_journal_begin(struct compute_vm_task *worker, const char *name, const char *lock);
 
-/* Writes a note that another node needs, and the file. worker->file must have no other changes. */
+/*
+ * Writes a note, adds it to the journal for other nodes, and writes the file. worker->file must have no other
+ * changes.
+ */
 ATL_MUST_CHECK enum atl_code compute_vm_journal_note(struct compute_vm_task *worker, const char *name,
                                                      const char *text, struct atl_error *err);
 

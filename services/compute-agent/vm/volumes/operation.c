@@ -1,4 +1,4 @@
-/* Locks and unlocks a VM for operation/frame.h, and keeps the operation's notes; see operation.h. */
+/* Locks and unlocks a VM for operation/frame.h, and keeps the operation's notes. */
 #include "vm/volumes/operation.h"
 
 #include <string.h>
@@ -56,6 +56,7 @@ enum atl_code compute_vm_alloc_volume(struct compute_vm_task *worker,
                         "not enough space on storage '%s': %" PRIu64 " MiB are needed, %" PRIu64
                         " MiB are free",
                         request->storage, needed_bytes >> 20, status->avail_bytes >> 20);
+
     const Atoll__Storage__V1__AllocatedVolume *volume = NULL;
     ATL_TRY(compute_guest_alloc_volume(&worker->guest, request, &volume, err));
     *ret_volid = volume->volid;
@@ -83,7 +84,10 @@ enum atl_code compute_vm_note_dropped(struct compute_vm_task *worker, const char
     return text.length > 0 ? compute_vm_write_note(worker, "dropped", text.data, err) : ATL_OK;
 }
 
-/* The notes of another node say nothing about this node's local volumes. */
+/*
+ * True if a repair for another node must leave the volume alone, because it is not known to be shared. That
+ * node's notes say nothing about this node's local volumes.
+ */
 static bool is_foreign(struct compute_vm_task *worker, const char *volid)
 {
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
@@ -109,12 +113,13 @@ enum atl_code compute_vm_free_leftovers(struct compute_vm_task *worker, const ch
                                         struct atl_error *err)
 {
     const char *record = compute_vm_read_note(worker, "volumes");
-    const bool is_restore = worker->spec->restore != NULL; /* often the old volumes' storage is lost */
+    const bool is_restore = worker->spec->restore != NULL; /* the old volumes' storage is often lost */
     bool all = true;
     for (const char **volid =
              compute_guest_split_lines(compute_vm_read_note(worker, "dropped"), &worker->arena);
          *volid != NULL; volid++)
         all = (free_unless_named(worker, text, *volid) || is_restore) && all;
+
     if (new_ones && strstr(record, "\nend\n") != NULL) { /* without a complete record, every volume stays */
         const Atoll__Storage__V1__ListOfGuestReply *list = NULL;
         ATL_TRY(compute_guest_list_volumes(&worker->guest, &list, err));
@@ -150,6 +155,7 @@ static enum atl_code begin_operation(struct compute_op *op, struct atl_error *er
         atl_digest(worker->guest.file.bytes, worker->guest.file.size, digest);
         ATL_TRY(atl_digest_check(digest, worker->spec->digest, err));
     }
+
     ATL_TRY(worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err));
     if (state == COMPUTE_STOPPED)
         return ATL_OK;
@@ -210,6 +216,7 @@ static struct compute_op_volume *list_volumes(struct compute_op *op, const char 
     size_t count = 0;
     while (disks[count].name != NULL)
         count++;
+
     struct compute_op_volume *volumes = atl_arena_array(&worker->arena, struct compute_op_volume, count + 1);
     count = 0;
     for (struct compute_disk *disk = disks; disk->name != NULL; disk++)
@@ -244,6 +251,7 @@ struct compute_op compute_vm_op(struct compute_vm_task *worker, const struct com
                             .storage = spec->storage};
     if (spec->operation == NULL)
         return op;
+
     op.snapname = spec->operation->snapname;
     op.description = spec->operation->description;
     op.format = spec->operation->format;

@@ -1,10 +1,11 @@
 /*
  * The operations of operation/frame.h for VMs: snapshots, hibernation, clones, templates and disk moves.
  *
- * Settling also reads the state of QEMU, and frees the volumes that the file does not name. It may set
- * another `lock` in the file to keep the guest locked. If the worker is killed, the agent starts a task of
- * the same type that only settles. Notes in the first task's folder tell it what the file cannot. After a
- * failover, the new node settles from the journal (journal.h).
+ * To settle an operation is to complete or undo it. For a VM, settling also reads the state of QEMU, and
+ * frees the volumes that the file does not name. It may set another `lock` in the file to keep the guest
+ * locked. If the worker is killed, the agent starts a task of the same type that only settles. Notes in the
+ * first task's folder tell it what the file cannot. After a failover, the new node settles from the journal
+ * (journal.h).
  */
 #ifndef COMPUTE_VM_VOLUMES_OPERATION_H
 #define COMPUTE_VM_VOLUMES_OPERATION_H
@@ -16,7 +17,7 @@
 
 typedef enum atl_code compute_vm_step_fn(struct compute_vm_task *worker, struct atl_error *err);
 
-/* Reads the request from worker->spec. */
+/* Returns the state of an operation, with the request from worker->spec. */
 struct compute_op compute_vm_op(struct compute_vm_task *worker, const struct compute_operation *operation);
 /* Runs the operation, or settles it if the specification names an interrupted task. */
 ATL_MUST_CHECK enum atl_code compute_vm_operate(struct compute_vm_task *worker,
@@ -27,7 +28,7 @@ ATL_MUST_CHECK enum atl_code compute_vm_run_operation(struct atl_task *task,
                                                       const struct compute_operation *operation,
                                                       struct atl_error *err);
 
-/* Notes of the operation. A missing note reads as "". */
+/* Write and read a note of the operation. A missing note reads as "". */
 ATL_MUST_CHECK enum atl_code compute_vm_write_note(struct compute_vm_task *worker, const char *name,
                                                    const char *text, struct atl_error *err);
 const char *compute_vm_read_note(struct compute_vm_task *worker, const char *name);
@@ -36,13 +37,18 @@ ATL_MUST_CHECK enum atl_code compute_vm_note_dropped(struct compute_vm_task *wor
                                                      const char *const *volumes, struct atl_error *err);
 /* Records the volumes that worker->guest has now. */
 compute_vm_step_fn compute_vm_note_volumes;
-/* Frees the dropped volumes, and those that are newer than that record, unless the text names them. */
+/*
+ * Frees the dropped volumes, except those that `text` names. With new_ones, it does the same for the volumes
+ * that were created since compute_vm_note_volumes().
+ */
 ATL_MUST_CHECK enum atl_code compute_vm_free_leftovers(struct compute_vm_task *worker, const char *text,
                                                        bool new_ones, struct atl_error *err);
 
-/* Is the guest running or paused? Also true if the hypervisor does not answer. */
+/* True if the guest is running or paused, or if the hypervisor does not answer. */
 bool compute_vm_is_active(struct compute_vm_task *worker);
-/* Errors: ATL_E_UNIMPLEMENTED the driver only simulates guests. */
+/*
+ * Checks that the driver can work on a running guest. Errors: ATL_E_UNIMPLEMENTED it only simulates guests.
+ */
 compute_vm_step_fn compute_vm_check_live_support;
 /* Creates a volume if its storage has needed_bytes left. Errors: ATL_E_LIMIT. */
 ATL_MUST_CHECK enum atl_code compute_vm_alloc_volume(struct compute_vm_task *worker,
@@ -59,11 +65,13 @@ compute_vm_step_fn compute_vm_thaw;
 
 /* --- memory (task_memory.c) --- */
 
-/* Saves the memory into a new volume and records it in `settings`. Afterwards the guest stands still and QEMU
- * has released its disks. */
+/*
+ * Saves the memory into a new volume and records it in `settings`. Afterwards the guest is paused, and QEMU
+ * has released its disks.
+ */
 ATL_MUST_CHECK enum atl_code compute_vm_save_memory(struct compute_vm_task *worker, const char *label,
                                                     Atoll__Qemu__V1__File *settings, struct atl_error *err);
-/* Flushes the volume. The guest may already run again. */
+/* Flushes the volume with the saved memory. The guest may already run again. */
 ATL_MUST_CHECK enum atl_code compute_vm_sync_memory(struct compute_vm_task *worker, const char *volid,
                                                     struct atl_error *err);
 
@@ -93,7 +101,7 @@ ATL_MUST_CHECK enum atl_code compute_vm_restore_memory(struct compute_vm_task *w
 ATL_MUST_CHECK enum atl_code compute_vm_wake(struct compute_vm_task *worker, struct atl_error *err);
 /* Removes the memory of a hibernation, and its lock. */
 ATL_MUST_CHECK enum atl_code compute_vm_discard_memory(struct compute_vm_task *worker, struct atl_error *err);
-/* Errors: ATL_E_STATE a clone is reading the guest's disks. */
+/* Checks that no clone is reading the guest's disks. Errors: ATL_E_STATE. */
 ATL_MUST_CHECK enum atl_code compute_vm_check_no_readers(struct compute_vm_task *worker,
                                                          struct atl_error *err);
 

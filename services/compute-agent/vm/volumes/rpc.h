@@ -23,8 +23,8 @@ struct compute_vm_start {
     struct atl_error error;
 };
 /*
- * Reads the file, checks its lock and creates the specification. Returns false after it has set `error`.
- * repairs: a list of locks that the operation takes over if no task is active.
+ * Reads the file, checks its lock and creates the specification. On failure, it sets `error` and returns
+ * false. `repairs` lists the locks that the operation takes over if no task is active.
  */
 bool compute_vm_prepare_operation(struct compute_vm_start *start, const char *repairs);
 /* Requires Datastore.AllocateSpace, or sets `error`. storage: its name, or a volume on it. */
@@ -32,11 +32,14 @@ bool compute_vm_may_allocate(struct compute_vm_start *start, const char *storage
 /* Answers the request with `error` if it is set, and otherwise starts the task. */
 void compute_vm_start_operation(struct compute_vm_start *start);
 
-/* Start a task that settles an operation whose worker was killed: when it ends, and at the agent's start. */
+/*
+ * These start a task that settles an operation whose worker was killed: when that task ends, at the agent's
+ * start, or for one guest.
+ */
 void compute_vm_operation_ended(struct compute_vm_module *qemu, const struct atl_task_info *info);
 void compute_vm_operation_sweep(struct compute_vm_module *qemu);
 void compute_vm_operation_repair(uint32_t vmid, void *user);
-/* The same for a locked guest that has come from another node. user: the module. */
+/* Does the same for a locked guest that has come from another node. `user` is the module. */
 compute_guest_arrival_fn compute_vm_operation_arrived;
 
 #endif

@@ -31,8 +31,8 @@ static bool refuse(struct compute_vm_start *start, const char *field, const char
 /* --- clone --- */
 
 /*
- * The clone needs the privileges of a new VM, except for the source's volumes. It also inherits the present
- * hook script and snippets: an administrator chose them, and the caller cannot change them.
+ * Checks the privileges for a clone: those for a new VM, except for the source's volumes. The present hook
+ * script and snippets need none either: an administrator chose them, and the caller cannot change them.
  */
 static bool may_clone(struct compute_vm_start *start, const Atoll__Qemu__V1__CloneRequest *in,
                       Atoll__Qemu__V1__Config *config)
@@ -49,6 +49,7 @@ static bool may_clone(struct compute_vm_start *start, const Atoll__Qemu__V1__Clo
         if (is_copied || strchr(disk->volid, ':') != NULL)
             compute_setting_clear(config, disk->name);
     }
+
     const Atoll__Qemu__V1__Config *source = start->file.main->config;
     Atoll__Qemu__V1__Config inherited = pb_qemu_config();
     inherited.hookscript = config->hookscript != NULL ? source->hookscript : NULL;
@@ -68,6 +69,7 @@ static bool check_clone(struct compute_vm_start *start, const Atoll__Qemu__V1__C
         compute_vm_find_settings(&start->file, in->snapname, true, &start->error);
     if (settings == NULL)
         return false;
+
     bool is_template = start->file.main->config->template_;
     bool full = in->has_full ? in->full : !is_template;
     if (!full && !is_template)
@@ -75,10 +77,12 @@ static bool check_clone(struct compute_vm_start *start, const Atoll__Qemu__V1__C
     if (!full && (in->storage != NULL || in->format != NULL))
         return refuse(start, in->storage != NULL ? "storage" : "format",
                       "not allowed for linked clones; add full=1");
+
     if (in->target != NULL && strcmp(in->target, compute->options.node) != 0)
         clone->target = in->target;
     if (clone->target != NULL && atl_directory_node(compute->program->directory, clone->target) == NULL)
         return refuse(start, "target", "no such cluster node");
+
     if (full || in->has_full)
         pb_qemu_operation_set_full(clone, full);
     const char *name = settings->config->name;
@@ -110,6 +114,7 @@ static void reserve_clone(struct compute_vm_start *start, const Atoll__Qemu__V1_
     file.main->config->name = clone->name;
     pb_qemu_state_copy_lock(file.main->state, arena, "clone");
     compute_file_write(&file, &text);
+
     const struct compute_guest_create_options options = {.compute = start->qemu->compute,
                                                          .request = start->request,
                                                          .kind = &compute_vm_kind,
@@ -203,6 +208,7 @@ static enum atl_code rpc_unlink(struct compute_vm_module *qemu, struct atl_reque
             continue;
         return atl_fail(err, ATL_E_INVALID, "idlist", "'%s' is not a disk", name);
     }
+
     Atoll__Qemu__V1__UpdateConfigRequest *update = pb_qemu_update_config_request_new(arena);
     update->node = in->node;
     update->vmid = in->vmid;

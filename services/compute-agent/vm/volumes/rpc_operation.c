@@ -9,7 +9,7 @@
 
 static const char *const types =
     "qmsnapshot,qmdelsnapshot,qmrollback,qmsuspend,qmclone,qmtemplate,qmmove,qmbackup,qmrestore";
-/* These set no lock in the file; see compute_vm_lock_for_change(). */
+/* The tasks that set no lock in the file; see compute_vm_lock_for_change(). */
 static const char *const change_types = "qmconfig,resize";
 
 bool compute_vm_prepare_operation(struct compute_vm_start *start, const char *repairs)
@@ -17,6 +17,7 @@ bool compute_vm_prepare_operation(struct compute_vm_start *start, const char *re
     struct atl_arena *arena = atl_request_arena(start->request);
     if (compute_vm_load_config(start->qemu, start->vmid, arena, &start->file, NULL, &start->error) != ATL_OK)
         return false;
+
     char *lock = start->file.main->state->lock;
     start->spec = compute_vm_task_spec_new(start->qemu, start->request, start->vmid, arena);
     start->spec->operation = pb_qemu_operation_new(arena);
@@ -49,7 +50,10 @@ static bool is_interrupted(const struct atl_task_info *info)
     return info->outcome == ATL_OUTCOME_INTERRUPTED;
 }
 
-/* A clone that was stopped in the queue has never run, but has reserved its id. */
+/*
+ * True if the task's new id is still reserved. A clone that was stopped in the queue has never run, but has
+ * reserved its id.
+ */
 static bool holds_reservation(const struct compute_vm_module *qemu, const Atoll__Qemu__V1__Work *spec)
 {
     return spec->reserved != NULL &&
@@ -95,7 +99,10 @@ static void recover_change(struct compute_vm_module *qemu, const struct atl_task
         start_recovery(qemu, info, spec);
 }
 
-/* Settles the operation in the guest's journal if no task works on it. own: also one of this node. */
+/*
+ * Settles the operation in the guest's journal if no task works on it. An operation of this node is settled
+ * only if `own` is set.
+ */
 static void repair_guest(struct compute_vm_module *qemu, uint32_t vmid, bool own)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -106,6 +113,7 @@ static void repair_guest(struct compute_vm_module *qemu, uint32_t vmid, bool own
     if (!qemu->swept || guest == NULL || guest->lock == NULL ||
         compute_vm_load_config(qemu, vmid, &arena, &file, NULL, NULL) != ATL_OK)
         return;
+
     const Atoll__Qemu__V1__Journal *journal = compute_vm_journal_read(&file);
     if (journal == NULL || compute_guest_has_active_task(qemu->compute, vmid))
         return;
@@ -119,6 +127,7 @@ static void repair_guest(struct compute_vm_module *qemu, uint32_t vmid, bool own
             start_recovery(qemu, &info, spec);
         return;
     }
+
     const char *id = atl_arena_format(&arena, "%" PRIu32, vmid);
     if (compute_task_begin_internal(qemu->compute, "qmrepair", id,
                                     &compute_vm_task_spec_new(qemu, NULL, vmid, &arena)->base, NULL,
@@ -136,7 +145,10 @@ void compute_vm_operation_arrived(uint32_t vmid, void *user)
     repair_guest(user, vmid, false);
 }
 
-/* A failed operation may have met a QEMU that was being stopped. A start that met the lock tries again. */
+/*
+ * Tries a repair after a stop or start, or after an operation that has failed while the VM is now stopped.
+ * That operation may have met a QEMU that was being stopped, and a start may have met its lock.
+ */
 static void repair_after(struct compute_vm_module *qemu, const struct atl_task_info *info)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -153,10 +165,12 @@ static void recover_operation(struct compute_vm_module *qemu, const struct atl_t
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     if (qemu->swept && is_interrupted_change(info))
         recover_change(qemu, info);
+
     const Atoll__Qemu__V1__Work *spec =
         qemu->swept && has_failed(info) ? read_spec(qemu, info, &arena) : NULL;
     if (spec == NULL)
         return;
+
     /* A recovery that crashes is not repeated before the agent restarts. */
     if (spec->upid == NULL && (is_interrupted(info) || holds_reservation(qemu, spec)))
         start_recovery(qemu, info, spec);
@@ -169,7 +183,10 @@ void compute_vm_operation_ended(struct compute_vm_module *qemu, const struct atl
         repair_after(qemu, info);
 }
 
-/* Only the guest's newest operation can hold its lock. Clones are the exception: they share their source. */
+/*
+ * True if no later operation of the guest is active, has succeeded or was interrupted. Only the newest
+ * operation can hold the guest's lock. Clones are the exception: they share their source.
+ */
 static bool is_newest(const struct atl_task_info *infos, size_t index)
 {
     for (size_t i = 0; i < index; i++) {
@@ -181,7 +198,10 @@ static bool is_newest(const struct atl_task_info *infos, size_t index)
     return true;
 }
 
-/* After a later task of the guest, the notes of a change may name other volumes than they did. */
+/*
+ * True if the guest has had no task since this one. After a later task, the notes of a change may name other
+ * volumes than they did.
+ */
 static bool is_last_task(const struct atl_task_info *infos, size_t index)
 {
     for (size_t i = 0; i < index; i++)

@@ -58,6 +58,7 @@ static enum atl_code rpc_update(struct compute_vm_module *qemu, struct atl_reque
         settings = compute_vm_find_settings(&file, in->snapname, false, err);
     if (settings == NULL)
         return err->code;
+
     if (in->description != NULL)
         settings->config->description = in->description[0] != '\0' ? in->description : NULL;
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
@@ -161,6 +162,7 @@ static void on_volumes(const struct atl_reply *answer, void *user)
         atl_request_fail(op->request, &answer->error, NULL);
         return;
     }
+
     Atoll__Qemu__V1__FeatureReply reply = pb_qemu_feature_reply();
     bool shared = true;
     reply.has_feature = true;
@@ -171,6 +173,7 @@ static void on_volumes(const struct atl_reply *answer, void *user)
         reply.has_feature = reply.has_feature && has_feature(op->feature, disk, info);
         shared = shared && info != NULL && info->shared;
     }
+
     const struct atl_directory *directory = op->qemu->compute->program->directory;
     const char *own = op->qemu->compute->options.node;
     reply.nodes = atl_arena_array(arena, char *, atl_directory_count(directory) + 1);
@@ -190,6 +193,7 @@ static void rpc_feature(struct compute_vm_module *qemu, struct atl_request *requ
     const Atoll__Qemu__V1__File *settings = load_settings(qemu, request, in->vmid, in->snapname);
     if (settings == NULL)
         return;
+
     struct feature_op *op = atl_arena_new(arena, struct feature_op);
     *op = (struct feature_op){qemu, request, in->feature, compute_disks(settings->config, arena)};
     Atoll__Storage__V1__ListOfGuestRequest list = pb_storage_list_of_guest_request();

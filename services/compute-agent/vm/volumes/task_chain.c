@@ -19,7 +19,7 @@
 
 enum { HEAD_BYTES = 4096, END_TRIES = 100 };
 
-/* *ret_xml is "" for a stopped guest. */
+/* Reads the XML of the running domain. *ret_xml is "" for a stopped guest. */
 static enum atl_code read_domain(struct compute_vm_task *worker, const char **ret_xml, struct atl_error *err)
 {
     ATL_FREE_AT_EXIT char *xml = NULL;
@@ -42,7 +42,10 @@ struct open_chain {
     const Atoll__Storage__V1__VolumeInfo *info;
 };
 
-/* The guest becomes a holder of each layer. */
+/*
+ * Finds the layers of a volume and its disk in QEMU. It prepares the volume, which registers the guest as a
+ * user of each layer.
+ */
 static enum atl_code find_chain(struct compute_vm_task *worker, const char *volid, struct open_chain *chain,
                                 struct atl_error *err)
 {
@@ -50,12 +53,14 @@ static enum atl_code find_chain(struct compute_vm_task *worker, const char *voli
     ATL_TRY(read_domain(worker, &chain->xml, err));
     if (!compute_domain_has_qcow2(chain->xml))
         return ATL_OK;
+
     enum atl_code code = compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volid,
                                                    &chain->info, &cause);
     if (code != ATL_OK)
         return code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", cause.text);
     if (chain->info->snapshots == NULL || strcmp(chain->info->snapshots, "chain") != 0)
         return ATL_OK;
+
     ATL_TRY(compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Prepare, volid,
                                       &chain->info, err));
     if (chain->info->n_layers > 0)
@@ -80,6 +85,7 @@ enum atl_code compute_vm_seal_layer(struct compute_vm_task *worker, const struct
     ATL_TRY(find_chain(worker, disk->volid, &chain, err));
     if (chain.target == NULL)
         return ATL_OK;
+
     ATL_TRY(compute_qmp_find_node(worker, disk->name, &name, err));
     ATL_TRY(compute_qmp_list_nodes(worker, &nodes, err));
     for (size_t i = 0; i < compute_json_count(nodes); i++) {
@@ -101,13 +107,19 @@ enum atl_code compute_vm_switch_layer(struct compute_vm_task *worker, const char
     ATL_TRY(find_chain(worker, volid, &chain, err));
     if (chain.target == NULL)
         return ATL_OK;
+
     const size_t count = chain.info->n_layers;
     if (count < 2 || !uses_layer(worker, &chain, count - 2) || uses_layer(worker, &chain, count - 1))
         return atl_fail(err, ATL_E_STATE, NULL,
                         "QEMU has other layers of '%s' than the storage; restart the VM", volid);
-    /* After a save of the memory, QEMU 10 accepts no layer on an inactive image. Older ones lack this. */
+
+    /*
+     * Activate the images: after a save of the memory, QEMU 10 accepts no layer on an inactive one. Older
+     * versions lack this command.
+     */
     (void)compute_qmp_run(worker, "blockdev-set-active",
                           COMPUTE_JSON({"active", .json = json_object_new_boolean(true)}), NULL);
+
     const struct compute_volume layer = {.path = chain.info->layers[count - 1]->path,
                                          .block = strcmp(chain.info->kind, "block") == 0,
                                          .shared = chain.info->shared};
@@ -119,7 +131,7 @@ enum atl_code compute_vm_switch_layer(struct compute_vm_task *worker, const char
 
 /* --- merges --- */
 
-/* The job of a lower layer ends by itself. That of the highest one waits for the pivot. */
+/* Waits for a merge. The job of a lower layer ends by itself; that of the highest one waits for the pivot. */
 static enum atl_code wait_for_job(struct compute_vm_task *worker, const char *target, bool is_top,
                                   struct atl_error *err)
 {
@@ -150,7 +162,9 @@ static enum atl_code pivot(struct compute_vm_task *worker, const char *target, s
     return code == ATL_OK ? code : atl_fail(err, code, NULL, "%s", cause.text);
 }
 
-/* Until the layer is marked as merged, a write of the guest would make it stale. So the guest stands still.
+/*
+ * Merges a layer into the one below. For the highest layer, it pauses the guest before the pivot: until the
+ * layer is marked as merged, a write of the guest would make it stale.
  */
 static enum atl_code commit_layer(struct compute_vm_task *worker, struct open_chain *chain, size_t at,
                                   struct atl_error *err)
@@ -159,6 +173,7 @@ static enum atl_code commit_layer(struct compute_vm_task *worker, struct open_ch
     const bool is_top = at + 1 == chain->info->n_layers || !uses_layer(worker, chain, at + 1);
     if (!uses_layer(worker, chain, at) || (is_top && at + 1 != chain->info->n_layers))
         return atl_fail(err, ATL_E_STATE, NULL, "QEMU has other layers than the storage; restart the VM");
+
     const char *const written[] = {chain->info->layers[at - 1]->path, chain->info->layers[at]->path,
                                    is_top ? NULL : chain->info->layers[at + 1]->path, NULL};
     enum atl_code code =
@@ -185,6 +200,7 @@ static enum atl_code end_job(struct compute_vm_task *worker, struct open_chain *
     if (driver->mirror_progress(worker->hypervisor, worker->spec->vmid, chain->target, &done, NULL) !=
         ATL_E_ABSENT)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the merge does not end");
+
     ATL_TRY(read_domain(worker, &chain->xml, err));
     if (!uses_layer(worker, chain, 0))
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the guest has stopped during the merge");
@@ -201,7 +217,7 @@ static enum atl_code mark_merged(struct compute_vm_task *worker, const char *pat
     return atl_fail(err, ATL_E_IO, NULL, "cannot write '%s': %s; stop the VM", path, strerror(errno));
 }
 
-/* Returns the place of the snapshot's layer, or 0. */
+/* Returns the index of the snapshot's layer, or 0 if it has none. */
 static size_t find_layer(const struct open_chain *chain, const char *snapshot)
 {
     if (chain->target == NULL)
@@ -239,6 +255,7 @@ enum atl_code compute_vm_merge_layer(struct compute_vm_task *worker, const char 
     const size_t at = code == ATL_OK ? find_layer(&chain, snapshot) : 0;
     if (at == 0)
         return code;
+
     (void)commit_layer(worker, &chain, at, &cause); /* QEMU's chain shows the result */
     code = settle_layer(worker, &chain, at, err);
     if (code == ATL_OK)

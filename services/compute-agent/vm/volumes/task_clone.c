@@ -69,7 +69,10 @@ static enum atl_code lock_source(struct compute_vm_task *worker, struct atl_erro
     }
 }
 
-/* Nothing writes to a snapshot or a base volume, so their clones need no hypervisor. */
+/*
+ * Decides whether the clone must mirror a running guest. Nothing writes to a snapshot or a base volume, so
+ * their clones need no hypervisor.
+ */
 static enum atl_code find_live(struct clone_op *op, struct atl_error *err)
 {
     struct compute_vm_task *worker = op->worker;
@@ -81,6 +84,7 @@ static enum atl_code find_live(struct clone_op *op, struct atl_error *err)
             is_fixed = false;
     if (is_fixed || op->request->snapname != NULL)
         return ATL_OK;
+
     enum atl_code code = compute_vm_task_connect(worker, err);
     op->live = code == ATL_OK && compute_vm_is_active(worker);
     return op->live ? compute_vm_check_live_support(worker, err) : code;
@@ -96,15 +100,18 @@ static enum atl_code plan_clone(struct clone_op *op, struct atl_error *err)
         section = compute_snapshots_require(&snapshots, op->request->snapname, true, err);
     if (section == NULL)
         return ATL_E_STATE;
+
     atl_random_bytes_or_abort(random, sizeof random);
     compute_file_clone(&worker->file, section, random, &op->file);
     Atoll__Qemu__V1__Config *config = op->file.main->config;
+
     /* The method has checked the user's privileges for these settings. */
     if (strcmp(
             compute_config_digest(compute_section_settings(section, &worker->arena)->config, &worker->arena),
             op->request->settings_digest) != 0)
         return atl_fail(err, ATL_E_CONFLICT, NULL, "VM %" PRIu32 " was changed meanwhile; try again",
                         worker->spec->vmid);
+
     compute_fill_macs(config, random + 32, op->request->mac_prefix, &worker->arena);
     config->name = op->request->name;
     if (op->request->description != NULL)
@@ -121,6 +128,7 @@ static enum atl_code add_reader(struct clone_op *op, struct atl_error *err)
         return atl_fail(err, ATL_E_IO, NULL, "cannot lock the source: %s", strerror(errno));
     if (!op->live)
         return ATL_OK;
+
     enum atl_code code = worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err);
     if (code == ATL_OK)
         code = compute_vm_write_note(worker, "state", state == COMPUTE_RUNNING ? "running" : "paused", err);
@@ -133,9 +141,11 @@ static enum atl_code release_source(struct compute_vm_task *worker, struct atl_e
     if (compute_vm_read_note(worker, "state")[0] == '\0' ||
         compute_vm_read_note(worker, "released")[0] != '\0')
         return ATL_OK;
+
     enum atl_code code = compute_vm_read_config(worker, err);
     if (code != ATL_OK || !compute_guest_lock_is(worker->file.main->state->lock, "clone"))
         return code == ATL_E_ABSENT ? ATL_OK : code;
+
     code = compute_vm_cancel_mirrors(worker, err);
     if (code == ATL_OK)
         code = compute_vm_thaw(worker, err);
@@ -154,6 +164,7 @@ static struct compute_clone_volume *list_volumes(struct compute_clone *clone)
     size_t count = 0;
     while (disks[count].name != NULL)
         count++;
+
     struct compute_clone_volume *volumes =
         atl_arena_array(&op->worker->arena, struct compute_clone_volume, count + 1);
     for (size_t i = 0; i < count; i++)
@@ -163,13 +174,17 @@ static struct compute_clone_volume *list_volumes(struct compute_clone *clone)
     return volumes;
 }
 
-/* Leaves *ret_volid NULL if the disk must be copied. */
+/* Creates a linked clone of the disk. Leaves *ret_volid NULL if the disk must be copied instead. */
 static enum atl_code link_disk(struct clone_op *op, const struct compute_disk *disk, const char **ret_volid,
                                struct atl_error *err)
 {
     struct compute_vm_task *worker = op->worker;
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
-    /* Link checks the volume itself, and each question to a storage may start a program. */
+
+    /*
+     * Try the link without asking first: Link checks the volume itself, and each query of a storage may start
+     * a program.
+     */
     if (worker->guest.storage_node == NULL && compute_volume_is_base(disk->volid) &&
         !atl_task_stopped(worker->task)) {
         struct atl_error cause = {0};
@@ -178,10 +193,12 @@ static enum atl_code link_disk(struct clone_op *op, const struct compute_disk *d
         if (code != ATL_E_INVALID)
             return code == ATL_OK ? code : atl_fail(err, code, cause.field, "%s", cause.text);
     }
+
     ATL_TRY(compute_vm_volume_info(worker, disk->volid, &info, err));
     /* A job may replace or delete its replica at any time, so no clone may depend on one. */
     if (info->linkable && (info->shared || worker->guest.storage_node == NULL))
         return compute_guest_link_volume(&worker->guest, disk->volid, op->request->newid, ret_volid, err);
+
     /* Clients that set the option `template` expect full=0 to work, and accept no warnings. */
     if (op->request->has_full && !info->linkable)
         atl_task_log(worker->task, "%s: '%s' is not a base volume, so the clone gets a copy", disk->name,
@@ -200,6 +217,7 @@ static enum atl_code copy_disk(struct clone_op *op, const struct compute_disk *d
         ATL_TRY(link_disk(op, disk, ret_volid, err));
     if (*ret_volid != NULL)
         return ATL_OK;
+
     request->format = is_data ? op->request->format : NULL;
     pb_storage_copy_volume_request_set_purpose(request, "images");
     return op->live && is_data ? compute_vm_start_mirror(worker, disk, request, ret_volid, err)
@@ -252,7 +270,10 @@ static enum atl_code end_mirrors(struct compute_vm_task *worker, const struct co
     return code;
 }
 
-/* The target node can copy the disks of a template from its replica, onto any of its storages. */
+/*
+ * Checks that the target node can copy a template's disk from its replica, which works onto any of its
+ * storages.
+ */
 static enum atl_code check_replica(struct clone_op *op, const struct compute_clone_volume *volume,
                                    struct atl_error *err)
 {
@@ -264,12 +285,16 @@ static enum atl_code check_replica(struct clone_op *op, const struct compute_clo
         compute_vm_hooks.check_replica_readable(op->worker, op->request->target, disk->volid, &error) ==
             ATL_OK)
         return ATL_OK;
+
     return atl_fail(err, ATL_E_STATE, "target",
                     "can't clone to node '%s': %s: the storage is not shared with it, and %s",
                     op->request->target, disk->name, error.text);
 }
 
-/* The note tells a later clean-up which node has created the volumes. */
+/*
+ * Lets the target node copy a template's disks from its replica. A note tells a later clean-up which node has
+ * created the volumes.
+ */
 static enum atl_code use_replica(struct compute_clone *clone, const struct atl_error *cause,
                                  struct atl_error *err)
 {
@@ -313,7 +338,7 @@ static struct compute_vm_task as_clone(const struct compute_vm_task *worker)
     return clone;
 }
 
-/* *ret_reserved: the file is still the reservation of this clone. */
+/* Reads the new guest's file. *ret_reserved is true if it is still the reservation of this clone. */
 static enum atl_code read_reservation(struct compute_vm_task *clone, bool *ret_reserved,
                                       struct atl_error *err)
 {

@@ -35,7 +35,9 @@ enum atl_code compute_vm_freeze(struct compute_vm_task *worker, struct atl_error
     if (agent->has_freeze_fs && !agent->freeze_fs)
         return ATL_OK;
     if (ask_agent(worker, "guest-ping", PING_S, &error) != ATL_OK) {
-        /* Clients take a warning for a failure, and many guests boot or run without their agent. */
+        /*
+         * Only log it: clients treat a warning as a failure, and many guests boot or run without their agent.
+         */
         atl_task_log(worker->task, "the guest's file systems are not frozen: %s", error.text);
         return ATL_OK;
     }
@@ -43,6 +45,7 @@ enum atl_code compute_vm_freeze(struct compute_vm_task *worker, struct atl_error
         atl_task_log(worker->task, "the guest's file systems are frozen already, and stay so");
         return ATL_OK;
     }
+
     /* The note comes first: a freeze that fails may still take effect. */
     ATL_TRY(compute_vm_write_note(worker, "frozen", "1", err));
     if (ask_agent(worker, "guest-fsfreeze-freeze", FREEZE_S, &error) == ATL_OK)
@@ -55,7 +58,7 @@ enum atl_code compute_vm_freeze(struct compute_vm_task *worker, struct atl_error
 static void thaw_file_systems(struct compute_vm_task *worker)
 {
     struct atl_error error = {0};
-    /* An agent that is still freezing answers nothing, and then leaves the guest frozen. */
+    /* Keep trying: an agent that is still freezing does not answer, and would then leave the guest frozen. */
     struct atl_wait wait = atl_wait_begin(THAW_PATIENCE_S * ATL_SECOND, ATL_SECOND);
     for (int tries = 1; tries <= 3 || (!atl_task_stopped(worker->task) && atl_wait_pause(&wait)); tries++) {
         if (ask_agent(worker, "guest-fsfreeze-thaw", FREEZE_S, &error) == ATL_OK ||
@@ -75,9 +78,11 @@ enum atl_code compute_vm_thaw(struct compute_vm_task *worker, struct atl_error *
     bool was_paused = strcmp(before, "paused") == 0;
     if (before[0] == '\0' || !compute_vm_is_active(worker))
         return ATL_OK;
+
     /* After a save, QEMU takes its disks back only when the guest continues. */
     if (was_paused && compute_vm_read_note(worker, "saving")[0] == '\0')
         return ATL_OK;
+
     ATL_TRY(compute_qmp_cancel_and_resume(worker, err));
     if (was_paused)
         ATL_TRY(worker->driver->suspend(worker->hypervisor, worker->spec->vmid, err));

@@ -42,6 +42,7 @@ static void *run_pump(void *user)
            atl_write_all(pump->to, bytes, (size_t)got))
         (void)sync_file_range(pump->to, 0, 0,
                               SYNC_FILE_RANGE_WRITE); /* a hint that shortens the final sync */
+
     pump->error = got != 0 ? errno : 0;
     (void)close(pump->from);
     return NULL;
@@ -94,19 +95,23 @@ static enum atl_code write_stream(struct compute_vm_task *worker, int volume, st
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) < 0)
         return atl_fail(err, ATL_E_LIMIT, NULL, "cannot create a pipe: %s", strerror(errno));
+
     (void)fcntl(ends[0], F_SETPIPE_SZ, PIPE_BYTES);
     struct pump *pump = atl_new0(struct pump);
     *pump = (struct pump){.from = ends[0], .to = volume};
     int error = atl_thread_start(&pump->thread, run_pump, pump);
     atl_assert(error == 0);
+
     enum atl_code code = migrate_into(worker, &ends[1], err);
     if (code != ATL_OK && compute_qmp_cancel_migration(worker, NULL) == ATL_OK &&
         compute_qmp_run(worker, "closefd", COMPUTE_JSON({"fdname", .text = "memory"}), NULL) == ATL_OK)
         atl_task_log(worker->task, "QEMU has not started to save the memory");
+
     const struct timespec until = {.tv_sec = time(NULL) + (code == ATL_OK ? DRAIN_S : CANCEL_S)};
     if (pthread_timedjoin_np(pump->thread, NULL, &until) != 0) /* the thread ends with the worker */
         return code != ATL_OK ? code
                               : atl_fail(err, ATL_E_DEADLINE, NULL, "writing the memory takes too long");
+
     error = pump->error;
     free(pump);
     return error == 0 ? code : atl_fail(err, ATL_E_IO, NULL, "cannot write the memory: %s", strerror(error));
@@ -145,10 +150,12 @@ enum atl_code compute_vm_save_memory(struct compute_vm_task *worker, const char 
     ATL_TRY(compute_vm_alloc_volume(worker, &request, memory_bytes, &volid, err));
     ATL_TRY(open_volume(worker, volid, O_WRONLY, &fd, &path, err));
     ATL_TRY(compute_vm_write_note(worker, "saving", "1", err));
+
     const char *plain = compute_memory_domain(xml, &worker->arena);
     compute_memory_header(plain, &header);
     if (!atl_write_all(fd, header.data, header.length))
         return atl_fail(err, ATL_E_IO, NULL, "cannot write '%s': %s", volid, strerror(errno));
+
     atl_task_log(worker->task, "saving the memory to '%s'", volid);
     settings->state->vmstate = atl_arena_strdup(&worker->arena, volid);
     settings->state->running_nets_host_mtu = compute_domain_net_mtus(xml, &worker->arena);
@@ -167,7 +174,10 @@ enum atl_code compute_vm_sync_memory(struct compute_vm_task *worker, const char 
     return ATL_OK;
 }
 
-/* libvirt runs the XML as root, and a user can attach the volume to a guest. Hence the digest. */
+/*
+ * Checks the digest of the saved XML first, because libvirt runs that XML as root, and a user can change it
+ * by attaching the volume to a guest.
+ */
 enum atl_code compute_vm_restore_memory(struct compute_vm_task *worker, const struct compute_machine *machine,
                                         struct atl_error *err)
 {
@@ -180,15 +190,18 @@ enum atl_code compute_vm_restore_memory(struct compute_vm_task *worker, const st
     ATL_TRY(open_volume(worker, saved->state->vmstate, O_RDONLY, &fd, &path, err));
     if (pread(fd, xml, COMPUTE_MEMORY_HEADER_MAX, COMPUTE_MEMORY_XML_AT) < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot read '%s': %s", saved->state->vmstate, strerror(errno));
+
     atl_digest(xml, strlen(xml), digest);
     if (saved->vmstate_digest == NULL || strcmp(digest, saved->vmstate_digest) != 0)
         return atl_fail(err, ATL_E_STATE, NULL, "the memory in '%s' was changed, or was not saved by Atoll",
                         saved->state->vmstate);
+
     atl_task_log(worker->task, "restoring the memory from '%s'", saved->state->vmstate);
     /* A linked clone loses its base when it migrates. */
     const char *here = compute_domain_move_firmware(compute_move_xml_without_bases(xml, &worker->arena),
                                                     machine->ovmf_code, &worker->arena);
     here = compute_move_xml_set_run_dir(here, machine->run_dir, &worker->arena);
+
     /* A chain may have another highest layer now, and a LUN another number. */
     for (size_t i = 0; i < machine->volume_count; i++) {
         const struct compute_volume *volume = &machine->volumes[i];
@@ -230,9 +243,11 @@ static enum atl_code settle_hibernation(struct compute_op *op, struct atl_error 
     struct compute_vm_task *worker = op->worker;
     if (worker->file.main->state->vmstate == NULL)
         return compute_vm_thaw(worker, err);
+
     enum atl_code code = worker->driver->stop(worker->hypervisor, worker->spec->vmid, err);
     if (code != ATL_OK && code != ATL_E_ABSENT)
         return code;
+
     compute_vm_after_stop(worker);
     compute_vm_release_volumes(worker);
     pb_qemu_state_copy_lock(worker->file.main->state, &worker->arena, "suspended");
@@ -263,7 +278,10 @@ enum atl_code compute_vm_discard_memory(struct compute_vm_task *worker, struct a
     return compute_vm_write_config(worker, err);
 }
 
-/* The guest continues only after the file has forgotten the memory, which its disks would no longer match. */
+/*
+ * Removes the memory from the file before the guest continues, because its disks would then no longer match
+ * it.
+ */
 enum atl_code compute_vm_wake(struct compute_vm_task *worker, struct atl_error *err)
 {
     worker->memory = worker->file.main->state->vmstate != NULL ? worker->file.main : NULL;

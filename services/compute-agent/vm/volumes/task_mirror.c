@@ -20,7 +20,10 @@ static const char *target_of(struct compute_vm_task *worker, const char *drive)
     return target;
 }
 
-/* The guest goes on to use a volume of its own. It closes that of a clone before the task ends. */
+/*
+ * Prepares the mirror's target for QEMU. The guest goes on using a volume of its own. A clone's volume is
+ * held by this worker instead, because QEMU closes it before the task ends.
+ */
 static enum atl_code prepare_target(struct compute_vm_task *worker, const char *volid, uint32_t owner,
                                     struct compute_volume *volume, struct atl_error *err)
 {
@@ -46,6 +49,7 @@ enum atl_code compute_vm_start_mirror(struct compute_vm_task *worker, const stru
     alloc.size_bytes = compute_disk_direct_size(alloc.format, info->size_bytes);
     pb_storage_alloc_request_set_format_is_wish(&alloc, request->format == NULL);
     pb_storage_alloc_request_set_may_be_dirty(&alloc, true); /* QEMU writes the zeros too */
+
     /* Without discard, QEMU writes the zeroes of the whole disk into a raw image. */
     bool fills = strcmp(alloc.format, "raw") == 0 && disk->drive != NULL &&
                  (disk->drive->discard == NULL || strcmp(disk->drive->discard, "on") != 0);
@@ -55,10 +59,12 @@ enum atl_code compute_vm_start_mirror(struct compute_vm_task *worker, const stru
                      disk->name);
     ATL_TRY(
         compute_vm_alloc_volume(worker, &alloc, fills ? info->size_bytes : info->used_bytes, ret_volid, err));
+
     struct compute_volume volume = {0};
     ATL_TRY(prepare_target(worker, *ret_volid, request->vmid, &volume, err));
     volume.slice_bytes =
         volume.size_bytes > info->size_bytes ? info->size_bytes : 0; /* the storage has rounded it up */
+
     const struct compute_mirror mirror = {.target = target_of(worker, disk->name),
                                           .volume = &volume,
                                           .limit_bytes_s = request->bwlimit_kib_s * 1024};
@@ -82,7 +88,9 @@ enum atl_code compute_vm_wait_for_mirror(struct compute_vm_task *worker, const c
     }
 }
 
-/* libvirt may learn a little later than its caller that the mirror is ready. */
+/*
+ * Retries while the job is not ready: libvirt may notice a little later than its caller that the mirror is.
+ */
 enum atl_code compute_vm_end_mirror(struct compute_vm_task *worker, const char *drive, bool pivot,
                                     struct atl_error *err)
 {

@@ -19,7 +19,10 @@ static bool is_in_use(struct compute_vm_task *worker, const struct compute_disk 
     return disk->role != COMPUTE_DISK_UNUSED && compute_vm_is_active(worker);
 }
 
-/* loses_volume: the guest will no longer have the old volume. A LUN has no owner, so it is only copied. */
+/*
+ * Checks that the disk can move. With loses_volume, the guest will no longer have the old volume. A LUN has
+ * no owner, so it can only be copied.
+ */
 static enum atl_code check_disk(struct compute_vm_task *worker, const struct compute_disk *disk,
                                 bool loses_volume, struct atl_error *err)
 {
@@ -33,6 +36,7 @@ static enum atl_code check_disk(struct compute_vm_task *worker, const struct com
     if (compute_setting_given(worker->file.pending->config, name) ||
         compute_list_has(worker->file.pending_delete, name))
         return atl_fail(err, ATL_E_STATE, "disk", "%s has a pending change; apply or revert it first", name);
+
     const char *snapshot = loses_volume ? compute_file_snapshot_of(&worker->file, disk->volid) : NULL;
     if (snapshot != NULL)
         return atl_fail(err, ATL_E_STATE, "disk", "%s: snapshot '%s' needs the volume '%s'", name, snapshot,
@@ -55,17 +59,20 @@ static enum atl_code check_move(struct compute_op *op, struct atl_error *err)
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
     if (disk == NULL)
         return fail_absent(worker, err);
+
     const bool deletes = move->delete_source && !atl_volid_is_lun(disk->volid);
     ATL_TRY(check_disk(worker, disk, deletes, err));
     ATL_TRY(compute_vm_volume_info(worker, disk->volid, &info, err));
     if (deletes)
         ATL_TRY(compute_guest_check_no_clones(&worker->guest, disk->volid, err));
+
     const char *prefix = atl_arena_format(&worker->arena, "%s:", worker->spec->storage);
     if (atl_text_begins(disk->volid, prefix) && info->parent == NULL &&
         (move->format == NULL || strcmp(move->format, info->format) == 0))
         return atl_fail(err, ATL_E_INVALID, "storage", "you can't move to the same storage with same format");
     if (is_in_use(worker, disk) && disk->role == COMPUTE_DISK_FIRMWARE)
         return atl_fail(err, ATL_E_STATE, "disk", "%s cannot move while the guest runs", disk->name);
+
     if (is_in_use(worker, disk))
         ATL_TRY(compute_vm_check_live_support(worker, err));
     if (deletes)
@@ -79,6 +86,7 @@ static enum atl_code commit_move(struct compute_op *op, const char *volid, struc
     struct compute_disk *disk = find_disk(worker);
     if (disk == NULL)
         return fail_absent(worker, err);
+
     const char *old = disk->volid;
     compute_disk_set_volume(disk, volid, &worker->arena);
     if (atl_volid_is_lun(old))
@@ -119,13 +127,14 @@ static enum atl_code copy_disk(struct compute_op *op, Atoll__Storage__V1__CopyVo
         ATL_TRY(compute_guest_copy_volume(&worker->guest, request, ret_volid, err));
     if (!worker->file.main->config->template_ || disk->role == COMPUTE_DISK_UNUSED)
         return ATL_OK;
+
     ATL_TRY(compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Template, *ret_volid, &base,
                                       err));
     *ret_volid = base->volid;
     return ATL_OK;
 }
 
-/* Only QEMU knows whether it has switched to the new volume. */
+/* Completes or undoes a move. It asks QEMU, which alone knows whether it has switched to the new volume. */
 static enum atl_code settle_move(struct compute_op *op, struct atl_error *err)
 {
     struct compute_vm_task *worker = op->worker;
@@ -135,15 +144,18 @@ static enum atl_code settle_move(struct compute_op *op, struct atl_error *err)
     ATL_TRY(compute_vm_cancel_mirrors(worker, err));
     if (volid[0] == '\0' || atl_volid_named(worker->guest.file.bytes, worker->guest.file.size, volid))
         return ATL_OK;
+
     enum atl_code code =
         compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volid, &info, err);
     if (code != ATL_OK)
         return code == ATL_E_ABSENT ? ATL_OK : code;
+
     code = worker->driver->domain(worker->hypervisor, worker->spec->vmid, &xml, err);
     if (code == ATL_OK)
         return compute_domain_names_volume(xml, volid, info->path) ? commit_move(op, volid, err) : ATL_OK;
     if (code != ATL_E_ABSENT)
         return code;
+
     atl_task_warn(worker->task, "the guest stopped during the switch; '%s' may have newer data and is kept",
                   volid);
     compute_unused_add(worker->file.main->config, volid, &worker->arena);
@@ -228,6 +240,7 @@ static enum atl_code hand_over(struct compute_op *op, struct atl_error *err)
     const char *old = find_disk(worker)->volid;
     const char *volid = NULL;
     target.vmid = worker->spec->operation->newid;
+
     enum atl_code code = compute_guest_acquire_lock(&target, false, err);
     if (code == ATL_OK)
         code = compute_guest_rename_volume(&worker->guest, old, target.vmid, &volid, err);
@@ -252,10 +265,12 @@ static enum atl_code settle_handover(struct compute_op *op, struct atl_error *er
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
     if (disk == NULL || renamed[0] == '\0')
         return ATL_OK;
+
     enum atl_code code = compute_vm_write_config(worker, err); /* a delayed commit now fails */
     if (code == ATL_OK)
         code = compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, disk->volid, &info,
                                          err);
+
     const char *old = disk->volid;
     return code == ATL_E_ABSENT
                ? compute_guest_rename_volume(&worker->guest, renamed, worker->spec->vmid, &old, err)

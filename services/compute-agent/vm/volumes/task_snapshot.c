@@ -30,6 +30,7 @@ static enum atl_code find_open_image(struct compute_vm_task *worker, const char 
 {
     if (worker->driver->qmp == NULL || !compute_vm_is_active(worker))
         return ATL_OK;
+
     for (const struct compute_disk *disk = disks_of(worker, worker->file.sections); disk->name != NULL;
          disk++) {
         const Atoll__Storage__V1__VolumeInfo *info = NULL;
@@ -62,13 +63,16 @@ static enum atl_code delete_on_disk(struct compute_vm_task *worker, const char *
     if (node == NULL)
         return compute_guest_snapshot_volume(&worker->guest, COMPUTE_VOLUME_DELETE_SNAPSHOT, volid,
                                              snapshot_name(worker), err);
+
     enum atl_code code = run_in_qemu(worker, "blockdev-snapshot-delete-internal-sync", node, &error);
     if (code == ATL_OK || atl_foreign_says(error.text, ATL_QEMU_LACKS_SNAPSHOT))
         return ATL_OK;
     return atl_fail(err, code, NULL, "%s", error.text);
 }
 
-/* Lets the guest continue, after an interrupted merge can no longer leave a stale layer. */
+/*
+ * Settles the layers of an interrupted merge, so that none can become stale. Then it lets the guest continue.
+ */
 static enum atl_code settle_layers(struct compute_op *op, struct atl_error *err)
 {
     struct compute_vm_task *worker = op->worker;
@@ -133,7 +137,7 @@ static enum atl_code check_snapshot(struct compute_op *op, struct atl_error *err
     return ATL_OK;
 }
 
-/* QEMU has then given up its disks, so the storage takes all snapshots. */
+/* True if the memory was saved. QEMU has then released its disks, so the storage takes all snapshots. */
 static bool has_saved_memory(struct compute_vm_task *worker)
 {
     return compute_vm_read_note(worker, "saving")[0] != '\0';
@@ -147,11 +151,13 @@ static enum atl_code change_disk(struct compute_op *op, enum compute_volume_step
     const char *node = NULL;
     if (step == COMPUTE_VOLUME_DELETE_SNAPSHOT)
         return delete_on_disk(worker, disk->volid, err);
+
     /* A native snapshot needs neither a draft nor QEMU, so a frozen guest waits for no other request. */
     if (!op->has_non_native)
         return step == COMPUTE_VOLUME_DRAFT
                    ? ATL_OK
                    : compute_guest_snapshot_volume(&worker->guest, step, disk->volid, op->snapname, err);
+
     if (step == COMPUTE_VOLUME_SNAPSHOT && !has_saved_memory(worker))
         ATL_TRY(find_open_image(worker, disk->volid, &node, err));
     if (node != NULL)
@@ -201,8 +207,9 @@ static enum atl_code plan_rollback(struct compute_op *op, struct atl_error *err)
     if (memory != NULL && compute_guest_lacks_volume(&worker->guest, memory))
         return atl_fail(err, ATL_E_STATE, NULL, "the memory of snapshot '%s' is missing: '%s' does not exist",
                         snapshot_name(worker), memory);
+
     const char **volumes = compute_section_volumes(worker->file.sections, worker->spec->vmid, &worker->arena);
-    size_t count = 0; /* the disks become unused, which leaves the cloud-init drive and the memory */
+    size_t count = 0; /* Drop only the cloud-init drive and the memory. The disks become unused instead. */
     for (const char **volid = volumes; *volid != NULL; volid++) {
         if (strstr(*volid, "-cloudinit") != NULL || *volid == worker->file.main->state->vmstate)
             volumes[count++] = *volid;
@@ -219,9 +226,11 @@ static enum atl_code stop_for_rollback(struct compute_op *op, struct atl_error *
                 state != COMPUTE_STOPPED;
     if (runs)
         compute_vm_before_stop(worker);
+
     enum atl_code code = worker->driver->stop(worker->hypervisor, worker->spec->vmid, err);
     if (code != ATL_OK && code != ATL_E_ABSENT)
         return code;
+
     if (runs)
         compute_vm_after_stop(worker);
     else
@@ -249,6 +258,7 @@ static enum atl_code start_after_rollback(struct compute_vm_task *worker, struct
     bool has_memory = saved != NULL && saved->state->vmstate != NULL;
     if (!has_memory && !worker->spec->start)
         return ATL_OK;
+
     if (has_memory && saved->vmstate_digest == NULL)
         atl_task_warn(worker->task,
                       "Atoll did not save the memory of this snapshot; the guest boots instead");
