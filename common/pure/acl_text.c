@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "pure/acl.h"
+#include "pure/array.h"
 #include "pure/lines.h"
 #include "pure/number.h"
 #include "pure/text.h"
@@ -422,7 +423,7 @@ static int compare_lines(const void *a, const void *b)
     const struct line *x = a;
     const struct line *y = b;
     int order = compare_entries(x, y);
-    return order != 0 ? order : (x->number > y->number) - (x->number < y->number);
+    return order != 0 ? order : ATL_COMPARE(x->number, y->number);
 }
 
 /* The first line of an id counts. A later one can only disable a user. */

@@ -12,6 +12,7 @@
 #include "atoll/sdn/v1/address.atl.h"
 #include "atoll/sdn/v1/config.atl.h"
 #include "atoll/storage/v1/storage.atl.h"
+#include "pure/array.h"
 #include "pure/codec_text.h"
 #include "pure/format.h"
 #include "pure/lxc_keys.h"
@@ -91,7 +92,7 @@ static int by_name_and_line(const void *a, const void *b)
     const struct atl_section *left = a;
     const struct atl_section *right = b;
     int order = strcmp(left->name, right->name);
-    return order != 0 ? order : (left->line > right->line) - (left->line < right->line);
+    return order != 0 ? order : ATL_COMPARE(left->line, right->line);
 }
 
 /* The table of storage.cfg leaves the type open. The request that creates a storage lists all types. */

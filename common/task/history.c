@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "io/log.h"
+#include "pure/array.h"
 
 enum { DAY_S = 24 * 3600, INDEX_MAX = ATL_HISTORY_SEGMENT * (ATL_UPID_MAX + ATL_TASK_EXIT_MAX + 32) };
 
@@ -52,8 +53,7 @@ static const uint64_t *list_segments(const char *spool, struct atl_arena *arena,
     for (const struct dirent *entry = readdir(folder); entry != NULL; entry = readdir(folder)) {
         if (entry->d_name[strspn(entry->d_name, "0123456789")] != '\0')
             continue;
-        serials = atl_arena_grow(arena, serials, *ret_count, &capacity, sizeof *serials);
-        serials[(*ret_count)++] = strtoull(entry->d_name, NULL, 10);
+        ATL_APPEND(arena, serials, *ret_count, &capacity, strtoull(entry->d_name, NULL, 10));
     }
     (void)closedir(folder);
     if (serials != NULL)

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "pure/array.h"
+
 const char *gateway_params_find(const struct gateway_params *params, const char *name)
 {
     for (size_t i = 0; i < params->count; i++) {
@@ -14,11 +16,7 @@ const char *gateway_params_find(const struct gateway_params *params, const char 
 
 static const struct gateway_path_param *path_param(const struct gateway_match *match, const char *name)
 {
-    for (size_t i = 0; i < match->param_count; i++) {
-        if (strcmp(match->params[i].name, name) == 0)
-            return &match->params[i];
-    }
-    return NULL;
+    return ATL_FIND(match->params, match->param_count, name, name);
 }
 
 /* Adds the parameters that `stronger` does not contain. */

@@ -5,6 +5,7 @@
 #include "apply/modules.h"
 #include "apply/routing.h"
 #include "apply/switch_port.h"
+#include "pure/array.h"
 
 static const struct sdn_verb verbs[] = {
     {"load_modules", sdn_verb_load_modules, NULL},
@@ -28,9 +29,5 @@ static const struct sdn_verb verbs[] = {
 
 const struct sdn_verb *sdn_verb_find(const char *name)
 {
-    for (size_t i = 0; i < ATL_COUNT(verbs); i++) {
-        if (strcmp(verbs[i].name, name) == 0)
-            return &verbs[i];
-    }
-    return NULL;
+    return ATL_FIND(verbs, ATL_COUNT(verbs), name, name);
 }

@@ -349,11 +349,7 @@ enum atl_code sdn_interfaces_read(const char *text, size_t length, struct atl_ar
 
 const struct sdn_iface *sdn_file_find(const struct sdn_file *file, const char *name)
 {
-    for (size_t i = 0; i < file->count; i++) {
-        if (strcmp(file->ifaces[i].name, name) == 0)
-            return &file->ifaces[i];
-    }
-    return NULL;
+    return ATL_FIND(file->ifaces, file->count, name, name);
 }
 
 static const struct sdn_option *find_option(const struct sdn_stanza *stanza, const char *key)

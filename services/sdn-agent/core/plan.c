@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "core/addresses/dnsmasq.h"
+#include "pure/array.h"
 
 const char *sdn_step_describe(const struct sdn_step *step, struct atl_arena *arena)
 {
@@ -36,11 +37,7 @@ static void add_step(struct sdn_plan *plan, struct sdn_step step)
 static const struct sdn_bridge_config *find_bridge_config(const struct sdn_bridge_configs *bridge_configs,
                                                           const char *name)
 {
-    for (size_t i = 0; i < bridge_configs->count; i++) {
-        if (strcmp(bridge_configs->items[i].name, name) == 0)
-            return &bridge_configs->items[i];
-    }
-    return NULL;
+    return ATL_FIND(bridge_configs->items, bridge_configs->count, name, name);
 }
 
 static bool is_own_bridge(const struct sdn_state *state, const char *name)
@@ -87,11 +84,7 @@ static void plan_bridge(const struct sdn_bridge_config *bridge_config, const str
 
 static const struct sdn_dhcp_state *find_dhcp(const struct sdn_state *state, const char *bridge)
 {
-    for (size_t i = 0; i < state->dhcp_count; i++) {
-        if (strcmp(state->dhcp[i].bridge, bridge) == 0)
-            return &state->dhcp[i];
-    }
-    return NULL;
+    return ATL_FIND(state->dhcp, state->dhcp_count, bridge, bridge);
 }
 
 /* dnsmasq is bound to one link, so it must restart when the bridge is recreated. */

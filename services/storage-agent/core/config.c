@@ -7,6 +7,7 @@
 #include "atoll/storage/v1/storage.msg.h"
 #include "core/chain.h"
 #include "core/types.h"
+#include "pure/array.h"
 #include "pure/import_lock.h"
 #include "pure/lines.h"
 #include "pure/storage_types.h"
@@ -254,11 +255,7 @@ enum atl_code storage_config_read(const char *text, size_t length, struct atl_ar
 
 const struct storage_definition *storage_config_find(const struct storage_config *config, const char *id)
 {
-    for (size_t i = 0; i < config->count; i++) {
-        if (strcmp(config->storages[i].id, id) == 0)
-            return &config->storages[i];
-    }
-    return NULL;
+    return ATL_FIND(config->storages, config->count, id, id);
 }
 
 enum atl_code storage_config_require(const struct storage_config *config, const char *id,

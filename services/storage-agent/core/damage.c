@@ -241,7 +241,7 @@ static int by_location_owner_first(const void *a, const void *b)
     int order = by_location(left, right);
     if (order == 0)
         order = (right->owner == right->guest->vmid) - (left->owner == left->guest->vmid);
-    return order != 0 ? order : (left > right) - (left < right);
+    return order != 0 ? order : ATL_COMPARE(left, right);
 }
 
 static void record_conflict(struct use_info *preferred, struct use_info *other)
@@ -574,7 +574,7 @@ static int by_vmid(const void *a, const void *b)
 {
     const struct storage_guest *left = *(const struct storage_guest *const *)a;
     const struct storage_guest *right = *(const struct storage_guest *const *)b;
-    int order = (left->vmid > right->vmid) - (left->vmid < right->vmid);
+    int order = ATL_COMPARE(left->vmid, right->vmid);
     return order != 0 ? order : strcmp(left->file, right->file);
 }
 

@@ -9,6 +9,7 @@
 #include "core/ct/volume.h"
 #include "core/guest/cleanup.h"
 #include "core/guest/traits.h"
+#include "pure/array.h"
 #include "pure/text.h"
 
 enum { DEFAULT_GIB = 4 };
@@ -155,19 +156,19 @@ char **compute_ct_restore_remarks(const struct compute_ct_restore *restore, stru
             explain_loss(saved.now->config, slot->name, given != NULL && given->rootfs != NULL);
         if (loss == NULL)
             continue;
-        remarks = atl_arena_grow(arena, remarks, *ret_count, &capacity, sizeof *remarks);
-        remarks[(*ret_count)++] =
-            atl_arena_format(arena, "%s: the volume '%.200s' %s", slot->name, *slot->volume, loss);
+        ATL_APPEND(arena, remarks, *ret_count, &capacity,
+                   atl_arena_format(arena, "%s: the volume '%.200s' %s", slot->name, *slot->volume, loss));
     }
     for (size_t i = 0; given != NULL && given->rootfs != NULL && i < saved.now->config->n_mp; i++) {
         const Atoll__Lxc__V1__MpSlot *slot = saved.now->config->mp[i];
         if (slot->value == NULL || slot->value->volume == NULL || slot->value->volume[0] != '/')
             continue;
-        remarks = atl_arena_grow(arena, remarks, *ret_count, &capacity, sizeof *remarks);
-        remarks[(*ret_count)++] = atl_arena_format(
-            arena,
-            "mp%" PRIu32 ": the mount of '%.200s' does not come back: the request replaces all mount points",
-            slot->index, slot->value->volume);
+        ATL_APPEND(arena, remarks, *ret_count, &capacity,
+                   atl_arena_format(
+                       arena,
+                       "mp%" PRIu32
+                       ": the mount of '%.200s' does not come back: the request replaces all mount points",
+                       slot->index, slot->value->volume));
     }
     return remarks;
 }

@@ -161,7 +161,7 @@ static int by_mac(const void *a, const void *b)
     const struct sdn_reservation *left = *(const struct sdn_reservation *const *)a;
     const struct sdn_reservation *right = *(const struct sdn_reservation *const *)b;
     const int order = strcmp(left->mac, right->mac);
-    return order != 0 ? order : (left > right) - (left < right);
+    return order != 0 ? order : ATL_COMPARE(left, right);
 }
 
 void sdn_reservations_index(struct sdn_reservations *all, struct atl_arena *arena)

@@ -29,7 +29,7 @@ static int by_name(const void *a, const void *b)
     const struct atl_section *left = *(const struct atl_section *const *)a;
     const struct atl_section *right = *(const struct atl_section *const *)b;
     int order = strcmp(left->name, right->name);
-    return order != 0 ? order : (left > right) - (left < right);
+    return order != 0 ? order : ATL_COMPARE(left, right);
 }
 
 struct atl_objects sdn_config_open(const struct sdn_config *config, enum sdn_config_file file,

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "core/zones/check.h"
+#include "pure/array.h"
 #include "pure/format.h"
 #include "pure/number.h"
 
@@ -37,10 +38,7 @@ static const struct sdn_route_word changes[] = {
 const struct sdn_route_word *sdn_route_word(bool is_match, const char *key)
 {
     const struct sdn_route_word *words = is_match ? matches : changes;
-    for (size_t i = 0; i < (is_match ? ATL_COUNT(matches) : ATL_COUNT(changes)); i++)
-        if (strcmp(words[i].key, key) == 0)
-            return &words[i];
-    return NULL;
+    return ATL_FIND(words, (is_match ? ATL_COUNT(matches) : ATL_COUNT(changes)), key, key);
 }
 
 static bool is_number(const struct sdn_route_word *word, const char *value)
