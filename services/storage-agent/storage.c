@@ -5,7 +5,7 @@
 #include "atoll/image/v1/work.atl.h"
 #include "ceph/ceph.h"
 #include "disks/disks.h"
-#include "download/download.h"
+#include "images/download.h"
 #include "import/import.h"
 #include "io/log.h"
 #include "pure/replica_record.h"

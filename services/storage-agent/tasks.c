@@ -10,7 +10,7 @@
 #include "backup/server.h"
 #include "content/volume_tasks.h"
 #include "disks/disks.h"
-#include "download/download.h"
+#include "images/download.h"
 #include "storage.h"
 #include "tools/source.h"
 #include "worker/worker.h"

@@ -1,12 +1,12 @@
 /* What servers send to a download, and the file of sources: no result may name a folder or break a URL. */
 #include <string.h>
 
-#include "core/download/address.h"
-#include "core/download/catalogue.h"
-#include "core/download/published.h"
-#include "core/download/registry.h"
-#include "core/download/templates.h"
-#include "core/download/url.h"
+#include "core/images/address.h"
+#include "core/images/catalogue.h"
+#include "core/images/published.h"
+#include "core/images/registry.h"
+#include "core/images/templates.h"
+#include "core/images/url.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

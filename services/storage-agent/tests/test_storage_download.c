@@ -2,12 +2,12 @@
 #include "atl_test.h"
 
 #include "atoll/image/v1/catalogue.msg.h"
-#include "core/download/address.h"
-#include "core/download/catalogue.h"
-#include "core/download/published.h"
-#include "core/download/registry.h"
-#include "core/download/url.h"
-#include "download/catalogue_text.h"
+#include "core/images/address.h"
+#include "core/images/catalogue.h"
+#include "core/images/published.h"
+#include "core/images/registry.h"
+#include "core/images/url.h"
+#include "images/catalogue_text.h"
 
 #define HEX       "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 #define OTHER_HEX "ffff456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"

@@ -1,7 +1,0 @@
-/* The text of catalogue.cfg, which the build embeds. */
-#ifndef STORAGE_DOWNLOAD_CATALOGUE_TEXT_H
-#define STORAGE_DOWNLOAD_CATALOGUE_TEXT_H
-
-extern const char storage_catalogue_text[];
-
-#endif
