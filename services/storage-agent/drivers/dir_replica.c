@@ -221,7 +221,15 @@ static enum atl_code write_blocks(const struct storage_replica *replica, int fol
     return fsync(to) < 0 ? files_fail(err, "cannot write", name) : ATL_OK;
 }
 
-/* Renames an original, with the copies that are its snapshots, before a replica takes its name. */
+/*
+ * Renames an original, with the copies that are its snapshots, before a replica takes its name. It does
+ * nothing in four cases:
+ *
+ *   - the file does not exist
+ *   - it is marked as a replica, so it has no writes of its own
+ *   - its name does not begin with "vm-ID-", which the new name needs; an example is the base of a template
+ *   - it is a cloud-init drive, which is generated from the configuration
+ */
 static enum atl_code keep_original(int folder, const struct storage_volume *volume, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -230,11 +238,13 @@ static enum atl_code keep_original(int folder, const struct storage_volume *volu
     if (!files_exists(folder, volume->file) || files_exists(folder, mark.text) ||
         !atl_text_begins(volume->file, prefix) || strstr(volume->file, "-cloudinit") != NULL)
         return ATL_OK;
+
     const char *kept = atl_arena_format(&arena, "%skept-%jd-", prefix, (intmax_t)time(NULL));
     const size_t length = strlen(volume->file);
     DIR *stream = files_stream(folder);
     if (stream == NULL)
         return files_fail(err, "cannot read the folder of", volume->name);
+
     enum atl_code code = ATL_OK;
     for (const struct dirent *entry; code == ATL_OK && (entry = readdir(stream)) != NULL;) {
         const char *name = entry->d_name;

@@ -21,8 +21,8 @@ const char *storage_process_node(void)
 
 void storage_process_set_folders(const char *run_dir, const char *state_dir)
 {
-    (void)atl_copy(run_folder, sizeof run_folder,
-                   run_dir); /* cannot be cut: it also fits into the path of a socket */
+    /* The copy cannot be cut: this folder also fits into a socket's path. */
+    (void)atl_copy(run_folder, sizeof run_folder, run_dir);
     (void)atl_copy(state_folder, sizeof state_folder, state_dir);
 }
 
