@@ -39,8 +39,7 @@ def kinds(node: str) -> list[Kind]:
         Kind("/cluster/backup", "id", "night", {"all": 1, "enabled": 0, "schedule": "daily", "storage": "local"}, comment),
         Kind("/cluster/ha/groups", "group", "near", {"nodes": node}, comment),
         Kind("/cluster/ha/resources", "sid", "ct:101", {"state": "ignored", "group": "near"}, comment),
- 
-                   Kind("/cluster/ha/rules", "rule", "stay", {"type": "node-affinity", "resources": "ct:101", "nodes": node, "disable": 1},
+        Kind("/cluster/ha/rules", "rule", "stay", {"type": "node-affinity", "resources": "ct:101", "nodes": node, "disable": 1},
              comment, {"type": "node-affinity"}),
         Kind("/cluster/mapping/dir", "id", "share", {"map": f"node={node},path=/srv"}, {"description": "text"},
              acl="/mapping/dir/share"),
