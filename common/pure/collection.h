@@ -28,6 +28,7 @@ struct atl_collection {
     const char *ignored;      /* names in `delete` that have no effect */
     size_t count_max;
     bool has_typed_ids;       /* the section "vm: 100" has the id "vm:100" */
+    bool deletes_first;       /* a request may delete a setting and set it again; otherwise that is refused */
     bool drops_empty;         /* an empty value removes its setting */
     bool refuses_line_breaks; /* otherwise the file gets them as %0A */
 

@@ -58,7 +58,7 @@ static enum atl_code delete_setting(const struct atl_objects *objects, struct at
         .is_known =
             was_unread || is_ignored || (parameter != NULL && (is_secret || is_setting(collection, name))),
         .is_required = is_header(collection, name) || is_listed(collection->required, name, objects->arena),
-        .is_set = value != NULL && value[0] != '\0'};
+        .is_set = !collection->deletes_first && value != NULL && value[0] != '\0'};
     ATL_TRY(atl_deletion_check(deletion, err));
 
     if (parameter != NULL && !is_ignored)

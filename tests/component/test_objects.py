@@ -95,7 +95,12 @@ class Objects(unittest.TestCase):
         self.assertEqual(shown[name], value)
 
         self.refused(400, "unknown option 'colour'", "PUT", path, **kind.update, delete="colour")
-        self.refused(400, f"cannot set and delete '{name}' at once", "PUT", path, **kind.update, **kind.optional, delete=name)
+        if "/notifications/" in path:
+            self.rest.put(path, **kind.optional, delete=name)
+            self.assertEqual(self.rest.get(path)[name], value)
+        else:
+            self.refused(400, f"cannot set and delete '{name}' at once", "PUT", path, **kind.update, **kind.optional,
+                         delete=name)
         digest = {"digest": shown["digest"]} if "digest" in shown else {}
         self.rest.put(path, **kind.update, **digest, delete=name)
         self.assertNotIn(name, self.rest.get(path))

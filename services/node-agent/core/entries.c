@@ -198,6 +198,7 @@ const struct atl_collection node_entry_collection = {.path = "notifications.cfg"
                                                      .table = &atl_msg_notification_v1_Entry,
                                                      .noun = "target or matcher",
                                                      .id_field = "name",
+                                                     .deletes_first = true,
                                                      .check = check_change,
                                                      .find_users = find_matchers};
 
