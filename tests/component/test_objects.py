@@ -95,7 +95,7 @@ class Objects(unittest.TestCase):
         self.assertEqual(shown[name], value)
 
         self.refused(400, "unknown option 'colour'", "PUT", path, **kind.update, delete="colour")
-        if "/notifications/" in path:
+        if "/notifications/" in path or "/image-sources/" in path:
             self.rest.put(path, **kind.optional, delete=name)
             self.assertEqual(self.rest.get(path)[name], value)
         else:

@@ -8,6 +8,7 @@
 #include "pure/url.h"
 
 static const struct atl_collection collection = {.path = STORAGE_SOURCES_FILE,
+                                                 .deletes_first = true,
                                                  .table = &atl_msg_image_v1_Source,
                                                  .noun = "source",
                                                  .count_max = STORAGE_SOURCES_MAX};
