@@ -265,6 +265,8 @@ static void locks_are_taken_waited_for_and_lost(void **state)
     struct config_lock_plan plan = config_lock_acquire(&f->tree, "guest-100", "me", 1000, 5000, &f->arena);
     assert_int_equal(plan.verdict, CONFIG_LOCK_ACQUIRE);
     assert_int_equal(apply(f, &plan.op, 1), ATL_OK);
+    assert_true(config_lock_is_held(&f->tree, "guest-100", 5999, &f->arena));
+    assert_false(config_lock_is_held(&f->tree, "guest-100", 6000, &f->arena));
     plan = config_lock_acquire(&f->tree, "guest-100", "you", 1000, 5999, &f->arena);
     assert_int_equal(plan.verdict, CONFIG_LOCK_WAIT);
     assert_int_equal(plan.expires_ms, 6000);
@@ -280,6 +282,7 @@ static void locks_are_taken_waited_for_and_lost(void **state)
     plan = config_lock_release(&f->tree, "guest-100", "you", &f->arena);
     assert_int_equal(plan.verdict, CONFIG_LOCK_RELEASE);
     assert_int_equal(apply(f, &plan.op, 1), ATL_OK);
+    assert_false(config_lock_is_held(&f->tree, "guest-100", 6001, &f->arena));
     /* A clock that was set back by a day must not keep the lock for a day. */
     plan = config_lock_acquire(&f->tree, "guest-100", "me", 1000, 86400000, &f->arena);
     assert_int_equal(apply(f, &plan.op, 1), ATL_OK);

@@ -31,12 +31,6 @@ static bool is_fenced(const struct config_tree *tree, const char *node, struct a
     return record != NULL && record->fenced && (heartbeat == NULL || heartbeat->armed);
 }
 
-static bool is_locked(const struct config_tree *tree, const char *name, int64_t now_ms,
-                      struct atl_arena *arena)
-{
-    return config_lock_acquire(tree, name, "", 0, now_ms, arena).verdict == CONFIG_LOCK_WAIT;
-}
-
 static void require_unchanged(const struct config_tree *tree, const char *path, struct config_txn *txn,
                               struct atl_arena *arena)
 {
@@ -60,8 +54,8 @@ static enum atl_code check_leaving(struct config_stranded guest, const struct co
     guest.vmid = from->vmid;
     guest.node_is_off =
         is_fenced(guest.tree, from->node, arena) ||
-        is_locked(guest.tree, atl_arena_format(arena, "node-off-%s", from->node), now_ms, arena);
-    if (!guest.node_is_off && is_locked(guest.tree, lock, now_ms, arena))
+        config_lock_is_held(guest.tree, atl_arena_format(arena, "node-off-%s", from->node), now_ms, arena);
+    if (!guest.node_is_off && config_lock_is_held(guest.tree, lock, now_ms, arena))
         return atl_fail(err, ATL_E_STATE, NULL, "the lock of guest %u is taken", from->vmid);
     require_unchanged(guest.tree, atl_arena_format(arena, CONFIG_LOCK_FOLDER "%s", lock), txn, arena);
     return config_stranded_release(&guest, arena, err);

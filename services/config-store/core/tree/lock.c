@@ -52,6 +52,14 @@ static bool is_expired(const Atoll__Store__V1__LockState *state, int64_t now_ms)
     return state->expires_ms <= now_ms || state->expires_ms > now_ms + TTL_MAX_MS;
 }
 
+bool config_lock_is_held(const struct config_tree *tree, const char *name, int64_t now_ms,
+                         struct atl_arena *arena)
+{
+    const char *path = atl_arena_format(arena, "%s%s", CONFIG_LOCK_FOLDER, name);
+    const Atoll__Store__V1__LockState *state = read_lock(tree, path, arena);
+    return state != NULL && state->owner[0] != '\0' && !is_expired(state, now_ms);
+}
+
 struct config_lock_plan config_lock_acquire(const struct config_tree *tree, const char *name,
                                             const char *owner, uint32_t ttl_ms, int64_t now_ms,
                                             struct atl_arena *arena)

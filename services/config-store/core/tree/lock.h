@@ -26,7 +26,11 @@ struct config_lock_plan {
 /* A name has 1 to 96 letters, digits, '.', '_' and '-'. Errors: ATL_E_INVALID. */
 ATL_MUST_CHECK enum atl_code config_lock_check(const char *name, const char *owner, struct atl_error *err);
 
-/* Acquires a lock that is free, expired or held by the same owner. now_ms: wall clock. */
+/* True if the lock has an owner and has not expired. now_ms: wall clock. */
+bool config_lock_is_held(const struct config_tree *tree, const char *name, int64_t now_ms,
+                         struct atl_arena *arena);
+
+/* Plans to acquire a lock that is free, expired or held by the same owner. now_ms: wall clock. */
 struct config_lock_plan config_lock_acquire(const struct config_tree *tree, const char *name,
                                             const char *owner, uint32_t ttl_ms, int64_t now_ms,
                                             struct atl_arena *arena);
