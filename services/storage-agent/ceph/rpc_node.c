@@ -38,7 +38,7 @@ void storage_ceph_publish(struct storage_agent *agent, const Atoll__Ceph__V1__Ho
 
 /* --- Act --- */
 
-static void act(struct storage_job *job)
+static void send_to_worker(struct storage_job *job)
 {
     Atoll__Ceph__V1__Report *report = NULL;
     job->code = atl_worker_send_ceph(storage_process_run_dir(), job->extra, &job->arena, &report, &job->err);
@@ -68,7 +68,7 @@ static void handle_act(struct storage_agent *agent, struct atl_request *request,
     storage_disks_protect(&uses, job->agent->node, NULL, work->disks);
     job->pool = job->agent->fetch_pool;
     job->finish = finish_act;
-    storage_job_submit(job, act);
+    storage_job_submit(job, send_to_worker);
 }
 
 ATL_HANDLERS(ceph_v1_CephNode, struct storage_agent, .Act = handle_act,
