@@ -3,6 +3,7 @@
 import json
 import unittest
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import support_path  # noqa: F401
@@ -43,6 +44,11 @@ class Host(unittest.TestCase):
 
     def test_the_cluster_lists_its_subpaths(self) -> None:
         self.assertLessEqual({"ha", "resources", "sdn"}, {row["name"] for row in self.env.rest.get("/cluster")})
+
+    def test_more_calls_than_processes_all_get_an_answer(self) -> None:
+        with ThreadPoolExecutor(60) as pool:
+            answers = list(pool.map(lambda _: self.rest.get(self.env.path("hosts"))["digest"], range(60)))
+        self.assertEqual(answers, answers[:1] * 60)
 
     def test_hosts_keeps_the_node_and_refuses_bad_lines(self) -> None:
         old = self.rest.get(self.env.path("hosts"))

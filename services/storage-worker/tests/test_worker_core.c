@@ -30,6 +30,22 @@ static void names_never_become_options_or_paths(void **state)
     assert_int_equal(read_request("\"verb\":\"format\""), ATL_E_UNIMPLEMENTED);
 }
 
+/* A task of an earlier release may run for days, and sends its job as the change of a volume. */
+static void a_job_keeps_nothing_of_a_request_about_volumes(void **state)
+{
+    (void)state;
+    static const char text[] =
+        "{\"version\":1,\"verb\":\"change-ceph\",\"type\":\"ceph-node\",\"storage\":\"../x\","
+        "\"volume\":\"the-daemons\",\"settings\":{\"path\":\"/\"},\"ceph\":{\"action\":\"sync\"}}";
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    Atoll__Storage__V1__WorkerRequest *request = NULL;
+    assert_int_equal(worker_request_read(text, strlen(text), &arena, &request, NULL), ATL_OK);
+    assert_string_equal(request->ceph->action, "sync");
+    assert_string_equal(request->storage, "_ceph");
+    assert_null(request->volume);
+    assert_null(request->settings->path);
+}
+
 static void a_keyring_gives_only_the_key_of_its_user(void **state)
 {
     (void)state;
@@ -97,6 +113,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(names_never_become_options_or_paths),
+        cmocka_unit_test(a_job_keeps_nothing_of_a_request_about_volumes),
         cmocka_unit_test(a_keyring_gives_only_the_key_of_its_user),
         cmocka_unit_test(a_keyring_may_be_edited_or_pasted),
         cmocka_unit_test(a_thin_pool_warns_before_it_is_full),
