@@ -37,20 +37,21 @@ static bool is_of_user(const struct atl_request *request)
     return request != NULL && atl_request_principal(request)->user != NULL;
 }
 
-static void free_call(struct call *call)
+static void free_call(struct atl_forwarder *forwarder, struct call *call)
 {
-    TAILQ_REMOVE(&call->forwarder->calls, call, link);
-    call->forwarder->count--;
+    TAILQ_REMOVE(&forwarder->calls, call, link);
+    atl_assert(TAILQ_FIRST(&forwarder->calls) != call);
+    forwarder->count--;
     atl_arena_done(&call->arena);
     free(call);
 }
 
 static void report_failure(const struct call *call, const struct atl_error *error)
 {
-    if (call->request != NULL)
-        atl_request_fail(call->request, error, NULL);
-    else
+    if (call->done != NULL)
         call->done(NULL, error, call->user);
+    else
+        atl_request_fail(call->request, error, NULL);
 }
 
 static enum atl_code fail_invalid_answer(const struct call *call, struct atl_error *err)
@@ -129,7 +130,7 @@ static void on_ended(const struct atl_process_end *end, void *user)
         report_failure(call, &error);
 
     forwarder->running--;
-    free_call(call);
+    free_call(forwarder, call);
     start_waiting_calls(forwarder);
 }
 
@@ -166,7 +167,7 @@ static void start_waiting_calls(struct atl_forwarder *forwarder)
         if (start_process(call, &error) == ATL_OK)
             continue;
         const struct call failed = *call; /* its callback may add another call */
-        free_call(call);
+        free_call(forwarder, call);
         report_failure(&failed, &error);
     }
 }
@@ -229,7 +230,7 @@ void atl_forwarder_free(struct atl_forwarder **forwarder)
     for (struct call *call = TAILQ_FIRST(&(*forwarder)->calls), *next = NULL; call != NULL; call = next) {
         next = TAILQ_NEXT(call, link);
         atl_process_free(call->process);
-        free_call(call);
+        free_call(*forwarder, call);
     }
     free((*forwarder)->path);
     free(ATL_STEAL(*forwarder));

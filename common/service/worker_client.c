@@ -128,7 +128,7 @@ enum atl_code atl_worker_send_ceph(const char *run_dir, Atoll__Ceph__V1__Job *jo
     Atoll__Storage__V1__WorkerReply *reply = NULL;
     request.ceph = job;
     const enum atl_code code = send_job(run_dir, &request, arena, &reply, err);
-    *ret_report = code == ATL_OK && reply->ceph != NULL ? reply->ceph : pb_ceph_report_new(arena);
+    *ret_report = reply != NULL && reply->ceph != NULL ? reply->ceph : pb_ceph_report_new(arena);
     return code;
 }
 
@@ -139,6 +139,6 @@ enum atl_code atl_worker_send_disks(const char *run_dir, Atoll__Disk__V1__Job *j
     Atoll__Storage__V1__WorkerReply *reply = NULL;
     request.disks = job;
     const enum atl_code code = send_job(run_dir, &request, arena, &reply, err);
-    *ret_report = code == ATL_OK && reply->disks != NULL ? reply->disks : pb_disk_report_new(arena);
+    *ret_report = reply != NULL && reply->disks != NULL ? reply->disks : pb_disk_report_new(arena);
     return code;
 }
