@@ -128,6 +128,7 @@ static enum atl_code shake_hands(struct websocket *websocket, int fd, struct atl
     ATL_BUF_AT_EXIT struct atl_buf reply = {0};
     ATL_BUF_AT_EXIT struct atl_buf body = {0};
     int status = 0;
+    atl_buf_text(&reply, "");
     while (atl_http_exchange_read(&reply, false, &status, &body) == ATL_HTTP_INCOMPLETE) {
         char byte = 0;
         send_frames(websocket);

@@ -205,6 +205,7 @@ static enum atl_code attach_container(const struct cli_args *args, const char *e
         const char *const *from;
         char *const *to;
     } argv = {.from = atl_lxc_attach(&attach, arena).argv};
+    atl_assert(argv.to != NULL);
 
     extend_path(arena);
     (void)signal(SIGPIPE, SIG_DFL);

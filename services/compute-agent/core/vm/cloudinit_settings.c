@@ -1,6 +1,7 @@
 /* Finds the cloud-init drive of a VM and the settings that determine its content. */
 #include <string.h>
 
+#include "atoll/qemu/v1/qemu.atl.h"
 #include "core/guest/traits.h"
 #include "core/vm/cloudinit.h"
 #include "core/vm/config.h"
