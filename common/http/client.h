@@ -60,7 +60,7 @@ struct atl_http_client *atl_http_client_new(const struct atl_http_policy *policy
 void atl_http_client_free(struct atl_http_client **client);
 #define ATL_HTTP_CLIENT_AT_EXIT ATL_CLEANUP(atl_http_client_free)
 
-/* What a server has answered. The client owns it, and it is valid until the next call. */
+/* The answer of a server. The client owns it, and it is valid until the next call. */
 struct atl_http_reply {
     long status;    /* 0: there was no answer */
     int64_t length; /* that the server has announced for the body; -1: unknown */

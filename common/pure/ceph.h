@@ -1,4 +1,4 @@
-/* What ceph-agent, storage-agent and storage-worker share about the nodes' own Ceph cluster. */
+/* Paths and actions of the nodes' own Ceph cluster, for ceph-agent, storage-agent and storage-worker. */
 #ifndef ATL_PURE_CEPH_H
 #define ATL_PURE_CEPH_H
 

@@ -169,7 +169,7 @@ ATL_MUST_CHECK enum atl_code atl_objects_show(const struct atl_objects *objects,
 
 /* --- parts for settings that are stored in another form --- */
 
-/* What is known about one name in `delete`. */
+/* The facts about one name in `delete`. */
 struct atl_deletion {
     const char *name;
     bool is_known;

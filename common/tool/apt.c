@@ -125,7 +125,7 @@ static void on_apt_ended(const struct atl_process_end *end, void *user)
     op->exit_status = end->exit_status;
 }
 
-/* Runs apt-get once. Of the tool, only the words, the environment and `cancel` count. */
+/* Runs apt-get once. It uses only the words, the environment and `cancel` of the tool. */
 static enum atl_code run_change(const struct atl_apt *apt, const struct atl_tool *tool, struct atl_error *err)
 {
     struct apt_op op = {.apt = apt};
