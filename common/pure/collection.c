@@ -172,16 +172,30 @@ struct atl_section *atl_objects_replace(struct atl_objects *objects, const struc
     return copy;
 }
 
-/* Saves the blocks with a faulty header. The codec keeps them with the section before them. */
-static void save_stray_lines(struct atl_objects *objects, const struct atl_section *section)
+/* Returns the stray lines so far, followed by those of the section. Each of the latter begins with `prefix`.
+ */
+static char *join_stray_lines(const struct atl_objects *objects, const struct atl_section *section,
+                              const char *prefix)
 {
     ATL_BUF_AT_EXIT struct atl_buf lines = {0};
+    atl_buf_text(&lines, objects->stray_lines ?: "");
     for (size_t i = 0; i < section->unknown_count; i++)
         if (section->unknown[i].key[0] == '\0')
-            atl_buf_printf(&lines, "%s\n", section->unknown[i].value);
-    if (lines.length > 0)
-        objects->stray_lines =
-            atl_arena_format(objects->arena, "%s%s", objects->stray_lines ?: "", lines.data);
+            atl_buf_printf(&lines, "%s%s\n", prefix, section->unknown[i].value);
+    return lines.length > 0 ? atl_arena_strdup(objects->arena, lines.data) : NULL;
+}
+
+/*
+ * Saves the blocks with a faulty header, which the codec keeps with the section before them. They move to the
+ * start of the file. If one of their lines would read as a header there, they become comments.
+ */
+static void save_stray_lines(struct atl_objects *objects, const struct atl_section *section)
+{
+    const char *lines = join_stray_lines(objects, section, "");
+    struct atl_objects moved = {.collection = objects->collection, .arena = objects->arena};
+    if (lines != NULL && (atl_objects_read(&moved, lines, strlen(lines), NULL) != ATL_OK || moved.count > 0))
+        lines = join_stray_lines(objects, section, "#");
+    objects->stray_lines = lines;
 }
 
 void atl_objects_remove(struct atl_objects *objects, const struct atl_section *section)
