@@ -10,19 +10,18 @@ set(sources)
 set(tables)
 set(plugin ${CMAKE_SOURCE_DIR}/tools/protoc-gen-atoll)
 file(GLOB plugin_modules CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tools/contract/*.py)
-foreach(proto ${protos})
+# Only the generator reads the options. No C file includes them, so a new option compiles nothing again.
+set(message_protos ${protos})
+list(FILTER message_protos EXCLUDE REGEX "^atoll/api/")
+foreach(proto ${message_protos})
   string(REGEX REPLACE "\\.proto$" "" stem ${proto})
   add_custom_command(OUTPUT ${GEN}/${stem}.pb-c.c ${GEN}/${stem}.pb-c.h
     COMMAND ${PROTOC_C} -I${CMAKE_CURRENT_SOURCE_DIR} -I/usr/include --c_out=${GEN} ${proto}
+    COMMAND sed -i "\\|^#include \"atoll/api/|d" ${GEN}/${stem}.pb-c.h
     DEPENDS ${proto} VERBATIM)
   list(APPEND sources ${GEN}/${stem}.pb-c.c)
-  if(NOT stem MATCHES "^atoll/api/")
-    list(APPEND tables ${GEN}/${stem}.atl.c ${GEN}/${stem}.atl.h ${GEN}/${stem}.msg.h)
-  endif()
+  list(APPEND tables ${GEN}/${stem}.atl.c ${GEN}/${stem}.atl.h ${GEN}/${stem}.msg.h)
 endforeach()
-add_custom_command(OUTPUT ${GEN}/google/protobuf/descriptor.pb-c.c ${GEN}/google/protobuf/descriptor.pb-c.h
-  COMMAND ${PROTOC_C} -I/usr/include --c_out=${GEN} google/protobuf/descriptor.proto VERBATIM)
-list(APPEND sources ${GEN}/google/protobuf/descriptor.pb-c.c)
 # The generator writes all its files in each run. Only the changed ones are copied, so that Ninja compiles no more than it must.
 set(STAGE ${CMAKE_BINARY_DIR}/gen-stage)
 file(MAKE_DIRECTORY ${STAGE})
@@ -39,7 +38,7 @@ add_custom_command(OUTPUT ${tables} ${GEN}/contract.atl.c ${GEN}/openapi.json ${
 add_custom_target(atl_contract DEPENDS ${GEN}/openapi.json)
 
 # The code of each package compiles as one unit.
-set(packages ${protos})
+set(packages ${message_protos})
 list(TRANSFORM packages REPLACE "^atoll/([^/]+)/.*" "\\1")
 list(REMOVE_DUPLICATES packages)
 set(units)
