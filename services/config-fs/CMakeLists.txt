@@ -1,6 +1,6 @@
 pkg_check_modules(FUSE REQUIRED IMPORTED_TARGET fuse3)
 
-atl_core(config_fs_core core/index.c core/names.c)
+atl_core(config_fs_core core/index.c core/names.c core/recent.c core/repeats.c)
 target_include_directories(config_fs_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 # The file system without the kernel and the bus. The fuzzer links it with a store of its own.
 atl_library(config_fs_files entries.c handles.c view.c LIBS config_fs_core)

@@ -177,6 +177,9 @@ int fs_rename(struct fs *fs, const char *from, const char *to, bool may_replace)
     if (fs_find_creator(fs, to) != NULL)
         fs_move_handles(fs, to, NULL);
     fs_move_handles(fs, from, to);
+    const atl_ns created_at = fs_recent_find(&fs->created, from);
+    if (created_at != 0)
+        (void)fs_recent_note(&fs->created, to, (uint64_t)created_at, created_at);
     return 0;
 }
 
@@ -193,6 +196,7 @@ int fs_mkdir(struct fs *fs, const char *path)
     if (lock != NULL)
         return fs_store_lock(fs->store, lock);
     const struct fs_change mark = {.action = FS_PUT, .expects = FS_NO_FILE, .path = fs_folder_of(fs, path)};
+    (void)fs_recent_note(&fs->created, path, (uint64_t)fs->now, fs->now);
     return fs_store_commit(fs->store, &mark, 1);
 }
 

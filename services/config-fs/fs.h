@@ -9,6 +9,7 @@
 
 #include "core/index.h"
 #include "core/names.h"
+#include "core/recent.h"
 #include "pure/buf.h"
 
 #define FS_DEBUG_FILE ".debug"
@@ -52,6 +53,8 @@ struct fs {
     struct fs_hidden hidden[FS_HIDDEN_MAX];
     size_t hidden_count;
     atl_ns changed_at; /* last change of any file; the time of all folders */
+    struct fs_recent created;
+    struct fs_recent status_files;
     bool debug;
 
     /* The current request. */

@@ -115,6 +115,8 @@ int fs_open(struct fs *fs, const char *path, int flags, mode_t mode, struct fs_h
     handle->opener = fs->caller;
     handle->is_new =
         file.kind == FS_ABSENT || ((flags & O_ACCMODE) != O_RDONLY && fs_find_creator(fs, path) != NULL);
+    if (file.kind == FS_ABSENT)
+        (void)fs_recent_note(&fs->created, path, (uint64_t)fs->now, fs->now);
     handle->is_dirty = handle->is_new || (flags & O_TRUNC) != 0;
     handle->changed_at = handle->is_dirty ? fs->now : file.changed_at;
     handle->is_exclusive = (flags & O_EXCL) != 0;

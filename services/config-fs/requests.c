@@ -86,7 +86,8 @@ static struct stat describe_path(fuse_req_t request, const char *path)
     struct fs *fs = fs_of(request);
     struct fs_entry entry = fs_find(fs, path);
     if (entry.kind == FS_STATUS && fs_store_read_status(fs->store, &entry) == 0)
-        entry.changed_at = fs->now;
+        entry.changed_at = fs_recent_note(&fs->status_files, path,
+                                          atl_fnv64(ATL_FNV64_INIT, entry.bytes, entry.size), fs->now);
     return describe_entry(request, path, &entry);
 }
 
@@ -139,15 +140,18 @@ static void on_getattr(fuse_req_t request, fuse_ino_t id, struct fuse_file_info 
     (void)fuse_reply_attr(request, &attributes, ATTRIBUTE_TIMEOUT_S);
 }
 
-/* The path decides the owner and the mode. cp and mv set them on a new file, which counts like the mode of
- * open(). */
+/* The path decides the owner and the mode. cp, rsync and Ansible set them on a new file or folder, which
+ * counts like the mode of open(). */
 static int check_ownership(fuse_req_t request, const char *path, const struct stat *wanted, int fields)
 {
     const struct stat now = describe_path(request, path);
     bool differs = ((fields & FUSE_SET_ATTR_MODE) != 0 && ((wanted->st_mode ^ now.st_mode) & 07777) != 0) ||
                    ((fields & FUSE_SET_ATTR_UID) != 0 && wanted->st_uid != now.st_uid) ||
                    ((fields & FUSE_SET_ATTR_GID) != 0 && wanted->st_gid != now.st_gid);
-    return differs && fs_find_creator(fs_of(request), path) == NULL ? EPERM : 0;
+    const struct fs *fs = fs_of(request);
+    const bool is_new =
+        fs_find_creator(fs, path) != NULL || fs->now - fs_recent_find(&fs->created, path) < ATL_MINUTE;
+    return differs && !is_new ? EPERM : 0;
 }
 
 static int truncate_path(struct fs *fs, const char *path, off_t size)

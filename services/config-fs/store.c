@@ -7,6 +7,7 @@
 
 #include "atoll/store/v1/mount.msg.h"
 #include "atoll/store/v1/store.msg.h"
+#include "core/repeats.h"
 #include "io/log.h"
 #include "pure/codec.h"
 #include "pure/fnv.h"
@@ -210,6 +211,8 @@ static int add_change(struct fs_store *store, const struct fs_change *change, st
         atl_buf_add(&content, start->bytes, start->size);
     if (change->size > 0)
         atl_buf_add(&content, change->bytes, change->size);
+    if (change->action != FS_COPY && atl_mount_path_guest_name(change->path) != NULL)
+        fs_drop_repeated_keys(&content);
     if (content.length > fs_path_bytes_max(change->path))
         return EFBIG;
     atl_txn_put(txn, old != NULL ? old->path : atl_mount_path_to_stored(change->path, &txn->arena),

@@ -59,6 +59,12 @@ class Files(unittest.TestCase):
                        "echo >.vmlist", "cp user.cfg corosync.conf", "ls .state"):
             shell(script, fails=True)
 
+    def test_tools_that_copy_and_append(self) -> None:
+        shell("echo a >made; chmod 600 made; mv made moved; chown nobody moved; mkdir new; chmod 700 new; rm -r moved new")
+        self.assertEqual(len(set(shell("stat -c %y .members; sleep 1.5; stat -c %y .members").splitlines())), 1)
+        shell("printf 'memory: 64\\ncores: 1\\n' >qemu-server/470.conf; echo 'memory: 99' >>qemu-server/470.conf")
+        self.assertEqual(shell("cat qemu-server/470.conf; rm qemu-server/470.conf").splitlines(), ["cores: 1", "memory: 99"])
+
     def test_only_root_reads_secrets_or_writes(self) -> None:
         shell("echo s | tee priv/s local/priv/s local/s.key")
         web = "setpriv --reuid www-data --regid www-data --clear-groups "

@@ -21,7 +21,7 @@ size_t fs_path_bytes_max(const char *path)
 bool fs_unlink_is_replacement(const char *program)
 {
     return strcmp(program, "mv") == 0 || strcmp(program, "install") == 0 || strcmp(program, "cp") == 0 ||
-           strcmp(program, "tar") == 0;
+           strcmp(program, "tar") == 0 || strcmp(program, "git") == 0;
 }
 
 bool fs_rename_is_replacement(const char *program, const char *from, const char *to)
