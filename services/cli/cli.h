@@ -54,6 +54,7 @@ ATL_MUST_CHECK enum atl_code cli_remote_open(const struct cli_args *args, struct
 
 /* Prints a warning to standard error, only once even if several calls return it. */
 void cli_warn(const char *text);
+void cli_hide_warnings(void);
 
 /* Appends a local file, or standard input for "-". Errors: ATL_E_INVALID unreadable or larger than 8 MiB. */
 ATL_MUST_CHECK enum atl_code cli_input_read(const char *path, struct atl_buf *out, struct atl_error *err);

@@ -211,6 +211,16 @@ static bool is_offline(json_object *status, const char *node)
     return false;
 }
 
+static bool is_local(json_object *status, const char *node)
+{
+    for (size_t i = 0; i < json_object_array_length(status); i++) {
+        json_object *row = json_object_array_get_idx(status, i);
+        if (json_object_get_int(json_object_object_get(row, "local")) != 0)
+            return strcmp(text_of(row, "name"), node) == 0;
+    }
+    return false;
+}
+
 void cli_mark_offline(const struct cli_transport *transport, struct atl_buf *json)
 {
     struct atl_error error = {0};
@@ -226,6 +236,8 @@ void cli_mark_offline(const struct cli_transport *transport, struct atl_buf *jso
             json_object *row = json_object_array_get_idx(rows, i);
             if (json_object_is_type(row, json_type_object) && is_offline(status, text_of(row, "node")))
                 (void)json_object_object_add(row, "offline", json_object_new_int(1));
+            if (json_object_is_type(row, json_type_object) && is_local(status, text_of(row, "node")))
+                (void)json_object_object_add(row, "local", json_object_new_int(1));
         }
         atl_buf_reset(json);
         atl_buf_text(json, json_object_to_json_string_ext(rows, JSON_C_TO_STRING_PLAIN));

@@ -155,6 +155,8 @@ static int run_method(struct cli_args *args, const struct cli_transport *transpo
     struct atl_error err = {0};
     struct atl_errors errors = {0};
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
+    if (args->link.form == CLI_FORM_PVECM_STATUS || args->link.form == CLI_FORM_PVECM_NODES)
+        cli_hide_warnings(); /* the status of the cluster has those of all files */
     enum atl_code code = call_command(args, transport, arena, &json, &errors, &err);
     if (code == ATL_OK && args->link.form == CLI_FORM_PVECM_NODES && args->output == CLI_OUTPUT_AUTO)
         cli_mark_offline(transport, &json);

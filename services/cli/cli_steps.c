@@ -157,11 +157,20 @@ enum atl_code cli_task_wait(const struct cli_transport *transport, const char *u
     return wait_for_task(transport, upid, (struct log){0}, err);
 }
 
+static bool hides_warnings;
+
+void cli_hide_warnings(void)
+{
+    hides_warnings = true;
+}
+
 void cli_warn(const char *text)
 {
     static char printed[64][ATL_TEXT_MAX];
     static size_t count;
     struct atl_error clean; /* without control characters */
+    if (hides_warnings)
+        return;
     (void)atl_fail(&clean, ATL_E_INVALID, NULL, "%s", text);
     for (size_t i = 0; i < count; i++)
         if (strcmp(printed[i], clean.text) == 0)

@@ -591,7 +591,7 @@ class ClusterCase(WriteProbe, unittest.TestCase):
         self.assertIn(" n3", self.pvecm(1, "nodes"))
         self.testbed.power_off(3)
         self.assertTrue(wait_until(20, lambda: not self.status(1)[0]["quorate"], 0.2))
-        self.assertRegex(self.pvecm(1, "nodes"), r" n1 *\n.* n3 \(offline\)\n")
+        self.assertRegex(self.pvecm(1, "nodes"), r" n1 \(local\)\n.* n3 \(offline\)\n")
         self.pvecm(1, "expected", "1")  # affects only corosync; etcd still has no majority
         self.assertTrue(wait_until(10, lambda: self.status(1)[0]["quorate"], 0.2))
         self.assertTrue(wait_until(10, lambda: not self.status(1)[0]["writable"], 0.2))

@@ -209,6 +209,8 @@ class Others(unittest.TestCase):
         self.assertEqual(output("pveum user tfa list --output-format json; pvesm apiinfo"), "[]\nAPIVER 1\nAPIAGE 0\n")
         self.assertEqual(output("pvecm keygen key; stat -c %a:%s key"), "400:256\n")
         self.assertIn("exists", error("pvecm keygen key"))
+        self.assertIn("not in a cluster", error("pvecm status"))
+        self.assertRegex(output("pveum user list"), r"root@pam +1 ")
         self.assertIn("pve-ssl.pem", output("pvecm updatecerts"))
         self.assertEqual(output("pvesm lvmscan"), output("pvesm scan lvm"))
 

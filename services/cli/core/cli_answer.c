@@ -28,6 +28,7 @@ enum atl_code cli_answer_text(const struct cli_args *args, const char *json, boo
         return ATL_OK;
     options.has_no_header = cli_link_flag(args, "noheader", false);
     options.has_plain_numbers = !cli_link_flag(args, "human-readable", true);
+    options.has_plain_flags = args->is_link;
     if (cli_form_has_text(form) &&
         (is_auto || (form == CLI_FORM_CHILDREN && args->output == CLI_OUTPUT_TABLE)))
         return cli_form_print(form, json, &options, out, err);

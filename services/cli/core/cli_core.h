@@ -196,6 +196,7 @@ struct cli_table_options {
     int64_t (*zone_offset)(int64_t seconds); /* UTC offset of local time; NULL: UTC */
     bool has_no_header;
     bool has_plain_numbers;
+    bool has_plain_flags; /* 1 and 0 in place of yes, no and never */
 };
 
 /*

@@ -9,13 +9,15 @@
 #include "core/cli_units.h"
 #include "pure/worker_error.h"
 
+#define MEMBERS_TITLE "\nMembership information\n----------------------\n"
+
 enum { COLUMNS_MAX = 7, SNAPSHOT_NAME_WIDTH = 28 };
 
 enum cell_format {
     TEXT,
     WORD, /* without blanks, which would shift the columns for awk */
     VM_STATUS,
-    MEMBER, /* a node, marked if it is offline */
+    MEMBER, /* a node, marked if it is offline or this one */
     NUMBER, /* 0 if missing */
     MIB,
     GIB, /* with two decimals */
@@ -96,6 +98,7 @@ static void cell_text(const struct column *column, json_object *row, struct atl_
         break;
     case MEMBER:
         atl_buf_printf(cell, "%s%s", text_of(row, column->key), is_on(row, "offline") ? " (offline)" : "");
+        atl_buf_text(cell, is_on(row, "local") ? " (local)" : "");
         break;
     case MIB:
         atl_buf_printf(cell, "%.0f", number / (1 << 20));
@@ -172,14 +175,9 @@ static void print_rows(const struct column *layout, json_object *list,
         print_row(columns, json_object_array_get_idx(list, i), out);
 }
 
-/*
- * Appends "key: value" as one line, with control characters as %XX. A description is free text, so its % and
- * : are escaped too. Other values keep them: sshkeys is already encoded, and a volume id has a colon.
- */
-static void print_setting(const char *key, const char *value, struct atl_buf *out)
+/* Appends the rest of a line, with control characters and the reserved ones as %XX. */
+static void print_value(const char *value, const char *reserved, struct atl_buf *out)
 {
-    const char *reserved = strcmp(key, "description") == 0 ? "%:" : "";
-    atl_buf_printf(out, "%s: ", key);
     for (const char *at = value; *at != '\0'; at++) {
         unsigned char byte = (unsigned char)*at;
         if (byte < 0x20 || byte == 0x7f || strchr(reserved, byte) != NULL)
@@ -188,6 +186,16 @@ static void print_setting(const char *key, const char *value, struct atl_buf *ou
             atl_buf_char(out, *at);
     }
     atl_buf_char(out, '\n');
+}
+
+/*
+ * Appends "key: value" as one line. A description is free text, so its % and
+ * : are escaped too. Other values keep them: sshkeys is already encoded, and a volume id has a colon.
+ */
+static void print_setting(const char *key, const char *value, struct atl_buf *out)
+{
+    atl_buf_printf(out, "%s: ", key);
+    print_value(value, strcmp(key, "description") == 0 ? "%:" : "", out);
 }
 
 /* A container's raw LXC settings are pairs of key and value. */
@@ -234,32 +242,68 @@ static void print_pending(json_object *row, struct atl_buf *out)
     }
 }
 
+static void print_votes(json_object *cluster, struct atl_buf *out)
+{
+    const bool has_witness = text_of(cluster, "witness")[0] != '\0';
+    atl_buf_printf(out,
+                   "Cluster information\n-------------------\nName:             %s\nConfig Version:   %s\n\n"
+                   "Quorum information\n------------------\nNodes:            %s\nQuorate:          %s\n",
+                   text_of(cluster, "name"), text_of(cluster, "version"), text_of(cluster, "nodes"),
+                   is_on(cluster, "quorate") ? "Yes" : "No");
+    if (has_witness)
+        atl_buf_printf(out, "Witness:          %s (%s)\n", text_of(cluster, "witness"),
+                       is_on(cluster, "witness-votes") ? "voting" : "NOT voting");
+
+    atl_buf_printf(out,
+                   "\nVotequorum information\n----------------------\nExpected votes:   %s\n"
+                   "Total votes:      %s\nQuorum:           %s\nFlags:            %s%s\n",
+                   text_of(cluster, "expected-votes"), text_of(cluster, "votes"),
+                   text_of(cluster, "needed-votes"), is_on(cluster, "quorate") ? "Quorate " : "",
+                   has_witness ? "Qdevice " : "");
+}
+
+/* The first row is the cluster. */
 static void print_cluster(json_object *rows, struct atl_buf *out)
 {
-    size_t count = json_object_is_type(rows, json_type_array) ? json_object_array_length(rows) : 0;
-    ATL_BUF_AT_EXIT struct atl_buf members = {0};
-    for (size_t i = 0; i < count; i++) {
+    print_votes(json_object_array_get_idx(rows, 0), out);
+    atl_buf_text(out, MEMBERS_TITLE "    Nodeid      Votes Name\n");
+    for (size_t i = 1; i < json_object_array_length(rows); i++) {
         json_object *row = json_object_array_get_idx(rows, i);
-        if (strcmp(text_of(row, "type"), "cluster") == 0)
-            atl_buf_printf(
-                out,
-                "Cluster information\n-------------------\nName:             %s\nConfig Version:   %s\n\n"
-                "Quorum information\n------------------\nNodes:            %s\nQuorate:          %s\n",
-                text_of(row, "name"), text_of(row, "version"), text_of(row, "nodes"),
-                is_on(row, "quorate") ? "Yes" : "No");
-        else if (is_on(row, "online"))
-            atl_buf_printf(&members, "0x%08x %s%s\n",
+        if (is_on(row, "online"))
+            atl_buf_printf(out, "0x%08x %10s %s%s\n",
                            (unsigned)json_object_get_int(json_object_object_get(row, "nodeid")),
-                           text_of(row, "name"), is_on(row, "local") ? " (local)" : "");
-        if (text_of(row, "witness")[0] != '\0')
-            atl_buf_printf(out, "Witness:          %s (%s)\n", text_of(row, "witness"),
-                           is_on(row, "witness-votes") ? "voting" : "NOT voting");
+                           text_of(row, "votes"), text_of(row, "ip"), is_on(row, "local") ? " (local)" : "");
     }
-    if (out->length == 0)
-        atl_buf_text(out, "This node is not in a cluster.\n");
-    else
-        atl_buf_printf(out, "\nMembership information\n----------------------\n    Nodeid Name\n%s",
-                       members.data ?: "");
+}
+
+/* Scripts tell a node without a cluster by the failure of pvecm. */
+static bool lacks_cluster(enum cli_form form, json_object *rows)
+{
+    if (form != CLI_FORM_PVECM_STATUS && form != CLI_FORM_PVECM_NODES)
+        return false;
+    if (!json_object_is_type(rows, json_type_array) || json_object_array_length(rows) == 0)
+        return true;
+    return form == CLI_FORM_PVECM_STATUS &&
+           strcmp(text_of(json_object_array_get_idx(rows, 0), "type"), "cluster") != 0;
+}
+
+/* Appends an HA resource or group as its file has it. */
+static void print_section(json_object *row, struct atl_buf *out)
+{
+    const bool is_resource = text_of(row, "sid")[0] != '\0';
+    const char *id_key = is_resource ? "sid" : "group";
+    if (!json_object_is_type(row, json_type_object))
+        return;
+
+    atl_buf_printf(out, "%s%s\n", is_resource ? "" : "group: ", text_of(row, id_key));
+    json_object_object_foreach(row, key, value)
+    {
+        if (strcmp(key, id_key) == 0 || strcmp(key, "type") == 0 || strcmp(key, "digest") == 0)
+            continue;
+        atl_buf_printf(out, "\t%s ", key);
+        print_value(json_object_get_string(value) ?: "", "", out);
+    }
+    atl_buf_char(out, '\n');
 }
 
 static void print_each(enum cli_form form, json_object *rows, struct atl_buf *out)
@@ -271,6 +315,8 @@ static void print_each(enum cli_form form, json_object *rows, struct atl_buf *ou
         json_object *row = json_object_array_get_idx(rows, i);
         if (form == CLI_FORM_PENDING)
             print_pending(row, out);
+        else if (form == CLI_FORM_SECTIONS)
+            print_section(row, out);
         else if (form == CLI_FORM_PVEAM_AVAILABLE)
             atl_buf_printf(out, "%-15s %s\n", text_of(row, "section"), text_of(row, "template"));
         else if (form == CLI_FORM_PVEAM_LIST)
@@ -375,6 +421,8 @@ static void print_other(enum cli_form form, json_object *data, struct atl_buf *o
         atl_buf_printf(out, "%s\n", text_of(data, form == CLI_FORM_PATH ? "path" : "ticket"));
     else if (form == CLI_FORM_TEXT && data != NULL)
         atl_buf_text(out, json_object_get_string(data));
+    else if (form == CLI_FORM_CREATED)
+        atl_buf_printf(out, "successfully created '%s'\n", json_object_get_string(data) ?: "");
     else if (form == CLI_FORM_PLUGINS)
         atl_buf_printf(out, "APIVER %d\nAPIAGE 0\n", ATL_WORKER_VERSION);
     else
@@ -394,6 +442,13 @@ enum atl_code cli_form_print(enum cli_form form, const char *json, const struct 
     json_object *data = json_tokener_parse(json);
     if (data == NULL && strcmp(json, "null") != 0)
         return atl_fail(err, ATL_E_INVALID, NULL, "the answer is not JSON");
+    if (lacks_cluster(form, data)) {
+        (void)json_object_put(data);
+        return atl_fail(err, ATL_E_STATE, NULL, "this node is not in a cluster");
+    }
+    if (form == CLI_FORM_PVECM_NODES)
+        atl_buf_text(out, MEMBERS_TITLE);
+
     const struct column *columns = NULL;
     for (size_t i = 0; i < ATL_COUNT(layouts); i++)
         if (layouts[i].form == form)

@@ -39,10 +39,12 @@ enum cli_form {
     CLI_FORM_TOKEN,
     CLI_FORM_FACTORS, /* cli_link.c chooses the method of these two */
     CLI_FORM_CERTIFICATES,
-    CLI_FORM_TEXT,    /* a text as it is */
-    CLI_FORM_TICKET,  /* only the ticket */
-    CLI_FORM_PLUGINS, /* "APIVER 1" */
-    CLI_FORM_KEYGEN,  /* calls no method */
+    CLI_FORM_TEXT,     /* a text as it is */
+    CLI_FORM_TICKET,   /* only the ticket */
+    CLI_FORM_PLUGINS,  /* "APIVER 1" */
+    CLI_FORM_CREATED,  /* "successfully created 'VOLUME'" */
+    CLI_FORM_SECTIONS, /* "vm:100", then indented settings */
+    CLI_FORM_KEYGEN,   /* calls no method */
 };
 
 /* Returns false if the answer is printed as the table of atoll. */
@@ -52,7 +54,7 @@ struct cli_table_options;
 
 /*
  * Appends the JSON text of an answer's data in that form. A list that is wider than the terminal loses its
- * padding. Errors: ATL_E_INVALID not JSON.
+ * padding. Errors: ATL_E_INVALID not JSON; ATL_E_STATE pvecm without a cluster.
  */
 ATL_MUST_CHECK enum atl_code cli_form_print(enum cli_form form, const char *json,
                                             const struct cli_table_options *options, struct atl_buf *out,

@@ -85,7 +85,7 @@ static bool unit_text(const struct cli_table_options *options, enum atl_unit uni
         return true;
     case ATL_UNIT_TIME:
         if (number == 0)
-            atl_buf_text(out, "never");
+            atl_buf_text(out, options->has_plain_flags ? "0" : "never");
         else
             time_text(number + (options->zone_offset != NULL ? options->zone_offset(number) : 0), out);
         return true;
@@ -118,13 +118,14 @@ static void list_text(const struct cli_table_options *options, const struct atl_
 static void scalar_text(const struct cli_table_options *options, const struct atl_field *field,
                         json_object *value, struct atl_buf *out)
 {
+    static const char *const flag_words[2][2] = {{"no", "yes"}, {"0", "1"}};
     enum atl_unit unit = field != NULL ? field->unit : ATL_UNIT_NUMBER;
     bool yes_or_no = json_object_is_type(value, json_type_boolean) ||
                      (field != NULL && field->kind == ATL_KIND_BOOL && is_number(value));
     if (options->has_plain_numbers && !json_object_is_type(value, json_type_string))
         atl_buf_text(out, json_object_get_string(value));
     else if (yes_or_no)
-        atl_buf_text(out, json_object_get_int(value) != 0 ? "yes" : "no");
+        atl_buf_text(out, flag_words[options->has_plain_flags][json_object_get_int(value) != 0]);
     else if (is_number(value) && unit_text(options, unit, value, out))
         return;
     else if (json_object_is_type(value, json_type_double))

@@ -313,11 +313,21 @@ static void answers_have_the_format_that_scripts_expect(void **state)
         {CLI_FORM_HA_STATUS, "[{\"type\":\"quorum\",\"status\":\"OK\"}]", "quorum OK\n"},
         {CLI_FORM_PVECM_STATUS,
          "[{\"type\":\"cluster\",\"name\":\"c\",\"version\":3,\"nodes\":2,\"quorate\":1,"
-         "\"witness\":\"w\",\"witness-votes\":0}]",
+         "\"witness\":\"w\",\"witness-votes\":0,\"votes\":2,\"expected-votes\":3,\"needed-votes\":2},"
+         "{\"nodeid\":1,\"votes\":1,\"ip\":\"10.0.0.1\",\"online\":1,\"local\":1}]",
          "Cluster information\n-------------------\nName:             c\nConfig Version:   3\n\n"
          "Quorum information\n------------------\nNodes:            2\nQuorate:          Yes\n"
          "Witness:          w (NOT voting)\n\n"
-         "Membership information\n----------------------\n    Nodeid Name\n"},
+         "Votequorum information\n----------------------\nExpected votes:   3\nTotal votes:      2\n"
+         "Quorum:           2\nFlags:            Quorate Qdevice \n\n"
+         "Membership information\n----------------------\n    Nodeid      Votes Name\n"
+         "0x00000001          1 10.0.0.1 (local)\n"},
+        {CLI_FORM_PVECM_NODES, "[{\"nodeid\":\"1\",\"quorum_votes\":\"1\",\"node\":\"n1\",\"local\":1}]",
+         "\nMembership information\n----------------------\n    Nodeid      Votes Name\n"
+         "         1          1 n1 (local)\n"},
+        {CLI_FORM_SECTIONS, "[{\"sid\":\"vm:100\",\"type\":\"vm\",\"state\":\"started\",\"digest\":\"a\"}]",
+         "vm:100\n\tstate started\n\n"},
+        {CLI_FORM_CREATED, "\"local:9/a.raw\"", "successfully created 'local:9/a.raw'\n"},
         {CLI_FORM_PATH, "{\"path\":\"/srv/a.iso\",\"size\":1}", "/srv/a.iso\n"},
     };
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {

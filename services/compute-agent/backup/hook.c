@@ -10,6 +10,7 @@
 #include "guest/hook.h"
 #include "io/process.h"
 #include "pure/codec.h"
+#include "pure/text.h"
 
 enum { OUTPUT_MAX = 1 << 20, VARIABLES_MAX = 16 };
 #define HOOK_TIMEOUT (24 * 3600 * ATL_SECOND) /* a script may copy a whole archive */
@@ -22,7 +23,9 @@ static enum atl_code check_owner(const char *path, struct atl_error *err)
         struct stat st;
         if (lstat(part, &st) != 0 || st.st_uid != 0 ||
             ((st.st_mode & (S_IWGRP | S_IWOTH)) != 0 && !(is_folder && (st.st_mode & S_ISVTX) != 0)))
-            return atl_fail(err, ATL_E_DENIED, "script", "users other than root can change '%s'", part);
+            return atl_fail(err, ATL_E_DENIED, "script", "users other than root can change '%s'%s", part,
+                            atl_text_ends(part, "/snippets") ? "; name the script as STORAGE:snippets/FILE"
+                                                             : "");
         *strrchr(part, '/') = '\0';
     }
     return ATL_OK;

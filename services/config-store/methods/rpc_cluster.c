@@ -262,6 +262,9 @@ static void add_members(struct config_service *config, struct atl_arena *arena,
     pb_cluster_status_row_set_nodes(row, (int64_t)now->count);
     pb_cluster_status_row_set_quorate(row, now->quorate);
     pb_cluster_status_row_set_version(row, (int64_t)now->config_version);
+    pb_cluster_status_row_set_votes(row, now->total_votes);
+    pb_cluster_status_row_set_expected_votes(row, now->expected_votes);
+    pb_cluster_status_row_set_needed_votes(row, now->needed_votes);
     row->witness = config_cluster_witness(config->cluster, arena);
     row->has_witness_votes = row->witness != NULL;
     row->witness_votes = now->qdevice_votes > 0;
@@ -276,6 +279,7 @@ static void add_members(struct config_service *config, struct atl_arena *arena,
         pb_cluster_status_row_set_level(row, protobuf_c_empty_string);
         row->ip = atl_arena_strdup(arena, member->links[0]);
         pb_cluster_status_row_set_nodeid(row, member->id);
+        pb_cluster_status_row_set_votes(row, member->votes);
         pb_cluster_status_row_set_local(row, member->self);
         pb_cluster_status_row_set_online(row, member->self || member->online);
         reply->entry[reply->n_entry++] = row;
