@@ -49,6 +49,12 @@ class NodeError(Exception):
         self.what, self.why, self.advice = what, why, advice
 
 
+def own_mount_namespace() -> str:
+    """Names the caller's mount namespace by its first process. In a container, root may not read that of process 1."""
+    paths = (f"/proc/{pid}/ns/mnt" for pid in sorted(filter(str.isdigit, os.listdir("/proc")), key=int))
+    return next(path for path in paths if os.path.exists(path) and os.path.samefile(path, "/proc/self/ns/mnt"))
+
+
 class Node:
     """The settings of a node. Creating the object changes nothing; up() starts the node."""
 
@@ -165,9 +171,8 @@ class Node:
 
     def mount_command(self) -> list[str]:
         """Returns the prefix of config-fs. Every node has its own mounts, but the machine's shells must see this one."""
-        machine = "/proc/1/ns/mnt"
-        is_shown = not self.isolated and os.path.exists(machine) and os.path.samefile(machine, "/proc/self/ns/mnt")
-        return [self.program("atoll-config-mount"), *(["--also-in", machine] if is_shown else []), self.mount_point]
+        shown_in = [] if self.isolated else ["--also-in", own_mount_namespace()]
+        return [self.program("atoll-config-mount"), *shown_in, self.mount_point]
 
     def unmount_command(self) -> list[str]:
         return [self.program("atoll-config-mount"), "--clean", self.mount_point]

@@ -176,7 +176,9 @@ def start_node(node, _steps):
     started = node.up()
     node.wait_ready(60)
     wait_for_api(node)
-    return ("started" if started else "already running") + f", {len(node.services())} services, {node.url}"
+    is_hidden = not node.isolated and not os.path.ismount(node.mount_point)
+    return (("started" if started else "already running") + f", {len(node.services())} services, {node.url}" +
+            (f"; this shell does not see {node.mount_point}, so do not write there" if is_hidden else ""))
 
 
 def wait_for_api(node, seconds=30):

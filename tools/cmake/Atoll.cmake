@@ -9,7 +9,10 @@ option(ATL_ANALYZE "Build with gcc -fanalyzer" OFF)
 option(ATL_UNITS "Compile the sources of a folder together" ON)
 option(ATL_FUZZ "Build the libFuzzer programs (needs clang, lld and ATL_SANITIZE)" OFF)
 
-find_program(ATL_CCACHE ccache)
+# Only a new build folder looks for ccache. Adding it later would change each command, and so compile everything again.
+if(NOT DEFINED CACHE{ATL_CCACHE})
+  find_program(ATL_CCACHE ccache)
+endif()
 if(ATL_CCACHE)
   set(CMAKE_C_COMPILER_LAUNCHER ${ATL_CCACHE})
 endif()
