@@ -267,6 +267,8 @@ class Downloads(unittest.TestCase):
         self.assertEqual(self.query(f"{self.server.url}/a.iso?x=1"),
                          {"filename": "a.iso", "size": len(ISO), "mimetype": "application/octet-stream"})
         self.assertEqual(self.query(f"{self.server.url}/only get.iso"), {"filename": "only get.iso", "size": len(ISO)})
+        self.server.files["/latest"] = lambda request: request.answer(302, b"", {"Location": "a.iso?x=1"})
+        self.assertEqual(self.query(f"{self.server.url}/latest")["filename"], "a.iso")
         self.assertEqual(self.query(f"{self.server.url}/named"),
                          {"filename": "b c.iso", "size": 3, "mimetype": "application/x-iso"})
 

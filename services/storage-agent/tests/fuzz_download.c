@@ -66,7 +66,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     char *text = atl_arena_alloc(&arena, size + 1);
     const char *checksum = NULL;
     memcpy(text, data, size);
-    if (storage_checksum_find(data, size, "a.img", &arena, &checksum, NULL) == ATL_OK)
+    if (storage_checksum_find(data, size, "a.img", size % 2 == 0, &arena, &checksum, NULL) == ATL_OK)
         atl_assert(checksum[strspn(checksum, "0123456789abcdef")] == '\0');
     read_headers(text, &arena);
     read_registry(text, size, &arena);

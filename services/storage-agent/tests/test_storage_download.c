@@ -6,6 +6,7 @@
 #include "core/images/catalogue.h"
 #include "core/images/published.h"
 #include "core/images/registry.h"
+#include "core/images/templates.h"
 #include "core/images/url.h"
 #include "images/catalogue_text.h"
 
@@ -74,13 +75,40 @@ static void every_form_of_checksum_file_is_read(void **state)
     const char *sum = NULL;
     (void)state;
     for (size_t i = 0; i < ATL_COUNT(found); i++) {
-        assert_int_equal(storage_checksum_find(found[i], strlen(found[i]), "a.img", &arena, &sum, NULL),
-                         ATL_OK);
+        assert_int_equal(
+            storage_checksum_find(found[i], strlen(found[i]), "a.img", false, &arena, &sum, NULL), ATL_OK);
         assert_string_equal(sum, HEX);
     }
     for (size_t i = 0; i < ATL_COUNT(refused); i++)
-        assert_int_equal(storage_checksum_find(refused[i], strlen(refused[i]), "a.img", &arena, &sum, NULL),
-                         ATL_E_INVALID);
+        assert_int_equal(
+            storage_checksum_find(refused[i], strlen(refused[i]), "a.img", false, &arena, &sum, NULL),
+            ATL_E_INVALID);
+    assert_int_equal(storage_checksum_find(refused[1], strlen(refused[1]), "a.img", true, &arena, &sum, NULL),
+                     ATL_OK);
+    assert_int_equal(storage_checksum_find(refused[2], strlen(refused[2]), "a.img", true, &arena, &sum, NULL),
+                     ATL_E_INVALID);
+}
+
+#define PRODUCT(key, alias)                                                                                  \
+    "\"" key "\":{\"aliases\":\"" alias                                                                      \
+    "\",\"versions\":{\"1\":{\"items\":{\"r\":{\"ftype\":\"root.tar.xz\","                                   \
+    "\"path\":\"a\",\"size\":1,\"sha256\":\"" HEX "\"}}}}}"
+
+static void templates_have_variants_and_testing_is_not_standard(void **state)
+{
+    static const char text[] =
+        "{\"products\":{" PRODUCT("debian:forky:amd64:default", "debian/14") "," PRODUCT(
+            "debian:trixie:amd64:default",
+            "debian/13") "," PRODUCT("gentoo:current:amd64:openrc",
+                                     "") "," PRODUCT("gentoo:current:amd64:cloud", "") "}}";
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    Atoll__Image__V1__Index *index = NULL;
+    (void)state;
+    assert_int_equal(storage_streams_read(text, strlen(text), &arena, &index, NULL), ATL_OK);
+    assert_int_equal(index->n_entry, 3);
+    assert_string_equal(index->entry[0]->package, "debian-13-standard");
+    assert_string_equal(index->entry[1]->package, "debian-14-default");
+    assert_string_equal(index->entry[2]->package, "gentoo-openrc-default");
 }
 
 static void names_and_logs_take_only_the_harmless_part(void **state)
@@ -176,6 +204,7 @@ int main(void)
         cmocka_unit_test(only_public_addresses_are_allowed_by_default),
         cmocka_unit_test(the_option_allows_no_more_than_it_names),
         cmocka_unit_test(every_form_of_checksum_file_is_read),
+        cmocka_unit_test(templates_have_variants_and_testing_is_not_standard),
         cmocka_unit_test(names_and_logs_take_only_the_harmless_part),
         cmocka_unit_test(references_get_their_registry),
         cmocka_unit_test(each_built_in_image_has_tls_and_a_checksum),

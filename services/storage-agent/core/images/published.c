@@ -49,8 +49,8 @@ static struct entry read_line(char *line)
     return (struct entry){.checksum = line, .name = name + (*name == '*')};
 }
 
-enum atl_code storage_checksum_find(const void *bytes, size_t size, const char *name, struct atl_arena *arena,
-                                    const char **ret_checksum, struct atl_error *err)
+enum atl_code storage_checksum_find(const void *bytes, size_t size, const char *name, bool is_own,
+                                    struct atl_arena *arena, const char **ret_checksum, struct atl_error *err)
 {
     struct atl_lines lines;
     const char *found = NULL;
@@ -65,7 +65,7 @@ enum atl_code storage_checksum_find(const void *bytes, size_t size, const char *
         const char *checksum = atl_text_lower(entry.checksum);
         const char *slash = strrchr(entry.name, '/');
         count++;
-        if (entry.name[0] == '\0' || strcmp(entry.name, "-") == 0)
+        if (is_own || entry.name[0] == '\0' || strcmp(entry.name, "-") == 0)
             unnamed = checksum;
         if (strcmp(slash != NULL ? slash + 1 : entry.name, name) != 0)
             continue;

@@ -9,10 +9,11 @@
  * Finds the SHA-256 or SHA-512 sum of a file, and returns it in lower case. Reads the lines `HEX  NAME`,
  * `HEX *NAME` and `SHA256 (NAME) = HEX`, also inside a PGP signature, and a file that has only the sum.
  * Errors: ATL_E_INVALID there is no such sum, or there are two different ones.
- */
+
+ * is_own: the file belongs to this one image, so its only sum applies under any name. */
 ATL_MUST_CHECK enum atl_code storage_checksum_find(const void *bytes, size_t size, const char *name,
-                                                   struct atl_arena *arena, const char **ret_checksum,
-                                                   struct atl_error *err);
+                                                   bool is_own, struct atl_arena *arena,
+                                                   const char **ret_checksum, struct atl_error *err);
 
 /* Returns the link of an HTML listing that matches the pattern and has the highest version, or NULL. */
 const char *storage_listing_newest(const char *html, const char *pattern, struct atl_arena *arena);

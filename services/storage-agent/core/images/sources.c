@@ -27,6 +27,8 @@ static Atoll__Image__V1__SourceSettings *merge_settings(const Atoll__Image__V1__
         atl_message_merge(&atl_msg_image_v1_SourceSettings, &merged->base, &base->base, arena);
     if (changes != NULL)
         atl_message_merge(&atl_msg_image_v1_SourceSettings, &merged->base, &changes->base, arena);
+    if (changes != NULL && changes->url != NULL && changes->checksum == NULL)
+        merged->checksum = NULL; /* it was the sum of another file */
     return merged;
 }
 

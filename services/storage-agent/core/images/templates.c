@@ -8,8 +8,10 @@
 #include "atoll/image/v1/work.msg.h"
 #include "pure/json_read.h"
 #include "pure/lines.h"
+#include "pure/number.h"
+#include "pure/text.h"
 
-enum { WORD_MAX = 32, PATH_MAX_BYTES = 512, SHA256_DIGITS = 64 };
+enum { DEBIAN_RELEASED = 13, WORD_MAX = 32, PATH_MAX_BYTES = 512, SHA256_DIGITS = 64 };
 
 #define DIGITS          "0123456789"
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyz.-" DIGITS
@@ -119,13 +121,17 @@ static Atoll__Image__V1__Template *read_product(const char *key, json_object *pr
     char *rest = atl_text_lower(atl_arena_strdup(arena, key));
     const char *os = strsep(&rest, ":");
     const char *release = strsep(&rest, ":");
-    if (rest == NULL || strcmp(rest, "amd64:default") != 0 || !isalpha((unsigned char)os[0]) ||
+    const char *variant = rest != NULL ? atl_text_after(rest, "amd64:") : NULL;
+    const bool is_init = atl_text_is(variant, "openrc") || atl_text_is(variant, "systemd"); /* of Gentoo */
+    if ((!is_init && !atl_text_is(variant, "default")) || !isalpha((unsigned char)os[0]) ||
         !consists_of(os, NAME_CHARACTERS, WORD_MAX) || !consists_of(release, NAME_CHARACTERS, WORD_MAX))
         return NULL;
     Atoll__Image__V1__Template *template = pb_image_template_new(arena);
     if (!read_newest_build(product, template, arena))
         return NULL;
     release = strcmp(release, "current") == 0 ? "" : find_release(product, os, release, arena);
+    if (is_init)
+        release = atl_arena_format(arena, "%s%s%s", release, release[0] != '\0' ? "-" : "", variant);
     const bool has_release = release[0] != '\0';
     const char *title = atl_json_text(product, "os");
     if (!consists_of(title, NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZ ", WORD_MAX))
@@ -147,6 +153,28 @@ static int by_name(const void *a, const void *b)
     return strverscmp((*left)->name, (*right)->name);
 }
 
+/*
+ * The index also lists Debian testing under its future number, and scripts take the highest `standard`.
+ * A newer release in the index shows that the one before it is out.
+ */
+static void mark_testing(Atoll__Image__V1__Index *index, struct atl_arena *arena)
+{
+    Atoll__Image__V1__Template *newest = NULL;
+    uint64_t highest = DEBIAN_RELEASED;
+    for (size_t i = 0; i < index->n_entry; i++) {
+        uint64_t number = 0;
+        const char *release = atl_text_after(index->entry[i]->name, "debian-");
+        if (release == NULL || !atl_uint_from_text(release, &number) || number <= highest)
+            continue;
+        highest = number;
+        newest = index->entry[i];
+    }
+    if (newest == NULL)
+        return;
+    newest->title = atl_arena_format(arena, "%s (testing)", newest->title);
+    newest->package = atl_arena_format(arena, "%s-default", newest->name);
+}
+
 enum atl_code storage_streams_read(const char *text, size_t length, struct atl_arena *arena,
                                    Atoll__Image__V1__Index **ret_index, struct atl_error *err)
 {
@@ -165,6 +193,7 @@ enum atl_code storage_streams_read(const char *text, size_t length, struct atl_a
         if (template != NULL)
             pb_image_index_add_entry(index, arena, &capacity, template);
     }
+    mark_testing(index, arena);
     if (index->n_entry > 1)
         qsort(index->entry, index->n_entry, sizeof index->entry[0], by_name);
     *ret_index = index;

@@ -38,9 +38,11 @@ enum atl_code storage_fetch_probe(struct storage_fetch *fetch, struct atl_error 
     if (response.status != 206 || !storage_header_range(response.range, &first, &size))
         size = response.status != 206 && response.length > 0 ? (uint64_t)response.length : 0;
     Atoll__Image__V1__UrlMetadata *metadata = pb_image_url_metadata_new(&fetch->arena);
-    metadata->filename = storage_download_name(response.disposition, request.url, &fetch->arena);
-    if (metadata->filename == NULL)
-        metadata->filename = storage_download_name(NULL, response.url, &fetch->arena);
+    char *first_name = storage_download_name(response.disposition, request.url, &fetch->arena);
+    char *last_name = storage_download_name(response.disposition, response.url, &fetch->arena);
+    /* Some mirrors redirect to an id without an extension. */
+    metadata->filename =
+        last_name != NULL && strchr(last_name, '.') != NULL ? last_name : (first_name ?: last_name);
     metadata->mimetype = read_media_type(fetch, response.type);
     if (size > 0)
         pb_image_url_metadata_set_size(metadata, size);
@@ -83,7 +85,8 @@ static enum atl_code read_checksum(struct storage_fetch *fetch, const char *file
     ATL_TRY(expand_pattern(fetch, &url, err));
     ATL_TRY(
         storage_fetch_text(fetch, (struct storage_request){.url = url}, LISTING_MAX, &text, &response, err));
-    ATL_TRY(storage_checksum_find(text.data, text.length, name, arena, ret_checksum, err));
+    ATL_TRY(storage_checksum_find(text.data, text.length, name, fetch->job->checksums[0] == '.', arena,
+                                  ret_checksum, err));
     storage_fetch_log(fetch, "read the checksum from %s", storage_url_public(url, arena));
     return ATL_OK;
 }
