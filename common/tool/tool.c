@@ -85,6 +85,9 @@ bool atl_tool_is_missing(const char *program, int exit_status)
 static const char *find_cause(char *text, bool is_first)
 {
     const char *cause = NULL;
+    char *refusal = text != NULL && strncasecmp(text, "WARNING", 7) == 0 ? strstr(text, "\ncannot ") : NULL;
+    if (is_first && refusal != NULL) /* a warning of zfs has further lines */
+        text = refusal;
     while (text != NULL && (cause == NULL || !is_first)) {
         const char *line = atl_text_trim(strsep(&text, "\n"));
         if (line[0] != '\0' && strncasecmp(line, "WARNING", 7) != 0 && !atl_text_begins(line, "Refer to") &&

@@ -111,6 +111,11 @@ static void add_check(struct examiner *examiner, const char *code, json_object *
     for (size_t i = 0; i < ATL_COUNT(advices); i++)
         if (ceph_has_word(advices[i].codes, code))
             advice = (struct advice){code, advices[i].meaning, advices[i].remedy};
+    /* Ceph reports a pool at its quota with the same code as one on a full OSD. */
+    json_object *all = atl_json_member(examiner->state->reports[CEPH_HEALTH], "checks", json_type_object);
+    if (strcmp(code, "POOL_FULL") == 0 && atl_json_get(all, "OSD_FULL") == NULL)
+        advice.remedy =
+            "The pool has reached its quota. Delete disks, or raise it with 'ceph osd pool set-quota'.";
 
     Atoll__Ceph__V1__Finding *finding =
         add(examiner, atl_json_text(atl_json_get(check, "summary"), "message"), &advice);

@@ -281,7 +281,10 @@ enum atl_code compute_vm_prepare_volume(struct compute_vm_task *worker,
                                         struct compute_volume *volume, struct atl_error *err)
 {
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
-    ATL_TRY(call_volume(worker, &atl_rpc_storage_v1_Volumes_Prepare, request, &info, err));
+    Atoll__Storage__V1__PathRequest sent = *request;
+    if (worker->file.main != NULL && compute_is_windows(worker->file.main->config))
+        pb_storage_path_request_set_for_windows(&sent, true);
+    ATL_TRY(call_volume(worker, &atl_rpc_storage_v1_Volumes_Prepare, &sent, &info, err));
     volume->path = info->path;
     volume->format =
         strcmp(info->format, "qcow2") == 0 || strcmp(info->format, "vmdk") == 0 ? info->format : "raw";

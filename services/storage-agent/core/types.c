@@ -139,6 +139,8 @@ void storage_config_check(const struct storage_config *config, struct atl_warnin
             continue;
         errors->count = 0;
         check_values(storage->type, storage->entry->config, warnings->arena, errors);
+        if (storage->entry->config->nowritecache && is_listed(storage->type->keys, "nowritecache"))
+            atl_errors_add(errors, "nowritecache", "it has no effect; set the property sync of the dataset");
         for (size_t k = 0; k < errors->count; k++) {
             const char *key = errors->items[k].field;
             atl_warnings_add(warnings, line_of(config->text, config->file.items[i].line, key), key, "%s",

@@ -143,7 +143,8 @@ static enum atl_code device_prepare(const struct storage_definition *storage,
     const struct storage_hold hold = {.snapshot = preparation->snapshot,
                                       .pid = preparation->holder_pid,
                                       .for_qemu = preparation->for_qemu,
-                                      .only_reads = preparation->only_reads};
+                                      .only_reads = preparation->only_reads,
+                                      .for_windows = preparation->for_windows};
     Atoll__Storage__V1__WorkerReply *reply = NULL;
     ATL_TRY(storage_holders_add(storage, volume, &hold, preparation->arena, &reply, err));
     preparation->path = reply->path;

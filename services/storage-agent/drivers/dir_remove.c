@@ -123,7 +123,10 @@ enum atl_code dir_remove(const struct storage_definition *storage, const struct 
 void dir_remove_leftover(int folder, const char *name)
 {
     struct stat st;
-    ATL_CLOSE_AT_EXIT int fd = files_openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
+    const int flags = O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
+    ATL_CLOSE_AT_EXIT int fd = files_openat(folder, name, O_RDWR | flags, 0); /* NFS locks no other file */
+    if (fd < 0)
+        fd = files_openat(folder, name, O_RDONLY | flags, 0);
     if (fd < 0 || fstat(fd, &st) < 0)
         return;
     enum atl_code code = ATL_OK;

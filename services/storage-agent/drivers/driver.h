@@ -70,6 +70,7 @@ struct storage_preparation {
     uint32_t holder_pid;
     bool for_qemu;
     bool only_reads;
+    bool for_windows;
     struct atl_arena *arena;
     bool is_full;     /* the path accepts no writes now */
     const char *path; /* NULL: the volume's usual path */

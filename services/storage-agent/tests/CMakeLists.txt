@@ -30,3 +30,6 @@ atl_unit_test(test_storage_damage test_storage_damage.c LIBS storage_agent_core)
 atl_fuzzer(fuzz_backup_names fuzz_backup_names.c LIBS atl_pure)
 atl_unit_test(test_storage_download test_storage_download.c LIBS storage_download_core storage_catalogue)
 atl_fuzzer(fuzz_download fuzz_download.c LIBS storage_download_core)
+
+add_test(NAME unit.storage_options COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/test_options_act.py)
+set_tests_properties(unit.storage_options PROPERTIES LABELS unit TIMEOUT 600)

@@ -1,8 +1,11 @@
 /* storage.cfg: interpretation of settings, and changes that preserve the rest of the file. */
 #include "atl_test.h"
 
+#include "atoll/storage/v1/storage.atl.h"
 #include "core/config.h"
 #include "core/disks.h"
+#include "pure/files.h"
+#include "pure/storage_types.h"
 
 static const char file[] = "dir: local\n"
                            "\tpath /var/lib/vz\n"
@@ -286,6 +289,38 @@ static void a_clear_setting_is_taken_and_an_unusable_one_is_named(void **state)
     assert_non_null(strstr(warnings.items[2].text, "storage.cfg:9: 'is_mountpoint': "));
 }
 
+static bool is_accepted(const struct atl_storage_type *type, const char *key)
+{
+    const char *const *at = type->keys;
+    while (*at != NULL && strcmp(*at, key) != 0)
+        at++;
+    return *at != NULL;
+}
+
+/* The value 1 is wrong for some keys. The codec then warns instead. */
+static void each_key_that_a_type_lacks_warns_in_a_file(void **state)
+{
+    struct bench *bench = *state;
+    const struct atl_message *table = &atl_msg_storage_v1_Config;
+    for (const char *const *name = atl_message_field(&atl_msg_storage_v1_CreateRequest, "type")->values;
+         *name != NULL; name++) {
+        const struct atl_storage_type *type = atl_storage_type_find(*name);
+        for (uint32_t i = 0; type != NULL && i < table->count; i++) {
+            const char *key = table->fields[i].name;
+            const char *text = atl_arena_format(&bench->arena, "%s: one\n\t%s 1\n", *name, key);
+            struct atl_warnings warnings = {.arena = &bench->arena, .file = "storage.cfg"};
+            bool warns = false;
+            read_text(bench, text);
+            atl_file_check("storage.cfg", text, strlen(text), &warnings);
+            storage_config_check(&bench->config, &warnings);
+            for (size_t k = 0; k < warnings.count; k++)
+                warns |= strstr(warnings.items[k].text, "storage.cfg:2:") != NULL;
+            if (!warns && (!is_accepted(type, key) || strcmp(key, "nowritecache") == 0))
+                fail_msg("%s of the type %s has no effect and no warning", key, *name);
+        }
+    }
+}
+
 static void the_rate_of_overwriting_is_a_size(void **state)
 {
     struct bench *bench = *state;
@@ -339,6 +374,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_clear_setting_is_taken_and_an_unusable_one_is_named, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(the_rate_of_overwriting_is_a_size, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(each_key_that_a_type_lacks_warns_in_a_file, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_lowest_bandwidth_limit_applies, set_up, tear_down),
         TEST(settings_are_read_with_their_defaults),
         TEST(a_storage_that_cannot_be_used_says_why),

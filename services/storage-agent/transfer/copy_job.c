@@ -196,8 +196,8 @@ static void on_copy_done(struct atl_pool_job *pool_job)
     storage_close_fd(&copy->source);
     atl_stream_server_close(&copy->server);
     if (!good)
-        atl_log(ATL_WARNING, "copy-failed", "copy of '%s:%s' failed: %s", copy->slot.volume.storage,
-                copy->slot.volume.name, copy->err.text);
+        atl_log(ATL_WARNING, "copy-failed", "%s of '%s:%s' failed: %s", copy->title ?: "copy",
+                copy->slot.volume.storage, copy->slot.volume.name, copy->err.text);
     struct storage_waiter *waiter = copy->waiters;
     copy->waiters = NULL;
     while (waiter != NULL) {

@@ -28,6 +28,7 @@ struct storage_copy {
     char *probed_name;                      /* in arena: source name if its format was probed, or NULL */
     uint64_t size_bytes;                    /* as the guest sees it */
     void (*act)(struct storage_copy *copy); /* runs in a thread; on failure, sets err and cleans up */
+    const char *title;                      /* for the log; NULL: "copy" */
     void *op;                               /* in arena: more input of act() */
     uint32_t import_vmid;                   /* StopImports for this guest cancels the job; 0: none */
     bool is_moving;                         /* to or from another node */

@@ -3,6 +3,8 @@
 #include "transfer/copy_job.h"
 
 enum action { DRAFT, TAKE, FIND, ROLL_BACK, DELETE };
+static const char *const titles[] = {"snapshot", "snapshot", "search for a snapshot", "rollback",
+                                     "deletion of a snapshot"};
 
 struct snapshot_op { /* in the arena of the copy */
     enum action action;
@@ -58,6 +60,7 @@ static void start_action(struct storage_agent *agent, struct atl_request *reques
     *op = (struct snapshot_op){action, job->volume, atl_arena_strdup(&copy->arena, params->name),
                                params->quota_bytes};
     copy->op = op;
+    copy->title = titles[action];
     copy->import_vmid = job->volume.vmid;
     copy->slot.volume = job->volume; /* for the log */
     Atoll__Storage__V1__VolumeJob *reply = pb_storage_volume_job_new(&job->arena);

@@ -89,6 +89,7 @@ static void inspect_volume(struct storage_job *job)
                                               .holder_pid = params->holder_pid,
                                               .for_qemu = params->for_qemu,
                                               .only_reads = params->only_reads,
+                                              .for_windows = params->for_windows,
                                               .arena = &job->arena};
     job->code = job->driver->activate(job->storage, &job->err);
     if (job->code == ATL_OK && job->volume.is_plain && storage_name_is_scratch(job->volume.file))

@@ -62,6 +62,7 @@ enum atl_code storage_worker_call(const struct storage_definition *storage, stru
     request->read_only = request->has_read_only = call->read_only;
     request->for_qemu = request->has_for_qemu = call->for_qemu;
     request->only_reads = request->has_only_reads = call->only_reads;
+    request->for_windows = request->has_for_windows = call->for_windows;
     enum atl_code code = exchange(atl_worker_encode(request, &own), call->pipe > 0 ? call->pipe : lock.tool,
                                   call->progress, call->arena ?: &own, &reply, &cause);
     call->reply = call->arena != NULL ? reply : NULL;

@@ -142,6 +142,7 @@ enum atl_code storage_holders_add(const struct storage_definition *storage,
     struct storage_worker_call call = {.snapshot = hold->snapshot,
                                        .for_qemu = hold->for_qemu,
                                        .only_reads = hold->only_reads,
+                                       .for_windows = hold->for_windows,
                                        .arena = arena};
     ATL_TRY(activate(storage, volume, &call, &record, err));
     *ret_reply = call.reply;

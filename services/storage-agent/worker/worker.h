@@ -43,6 +43,7 @@ struct storage_worker_call {
     bool read_only;
     bool for_qemu;
     bool only_reads;
+    bool for_windows;
     atomic_uint *progress;
     struct atl_arena *arena;                /* gets the reply; NULL: the caller needs none */
     Atoll__Storage__V1__WorkerReply *reply; /* set on success */
@@ -76,6 +77,7 @@ struct storage_hold {
     uint32_t pid;         /* this process holds it until it exits; 0: the guest holds it */
     bool for_qemu;
     bool only_reads;
+    bool for_windows;
     bool is_brief; /* nobody holds it; the caller opens it at once */
 };
 /* Activates the volume. The reply lives in the arena. */

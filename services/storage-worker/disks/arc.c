@@ -49,9 +49,8 @@ static enum atl_code set_parameter(struct worker_disks *disks, const char *path,
 }
 
 /* ZFS ignores a limit that is not between its lower limit and the size of the memory. */
-enum atl_code worker_disks_set_arc(struct worker_disks *disks, struct atl_error *err)
+static enum atl_code set_limit(struct worker_disks *disks, uint64_t bytes, struct atl_error *err)
 {
-    const uint64_t bytes = disks->job->arc_bytes;
     const char *text = NULL;
     ATL_TRY(read_statistics(disks, &text, err));
     if (bytes >= statistic(text, "\nmemory_all_bytes "))
@@ -68,4 +67,26 @@ enum atl_code worker_disks_set_arc(struct worker_disks *disks, struct atl_error 
     ATL_TRY(set_parameter(disks, PARAMETERS "/zfs_arc_max", bytes, err));
     const struct atl_fs_replace_options durable = {.mode = 0644, .sync = true, .sync_folder = true};
     return atl_fs_replace(OPTIONS, options, strlen(options), &durable, err);
+}
+
+enum atl_code worker_disks_set_arc(struct worker_disks *disks, struct atl_error *err)
+{
+    return set_limit(disks, disks->job->arc_bytes, err);
+}
+
+void worker_disks_limit_arc(struct worker_disks *disks)
+{
+    const uint64_t most = UINT64_C(16) << 30;
+    const uint64_t least = UINT64_C(128) << 20;
+    const char *text = NULL;
+    struct atl_error error;
+    if (strtoull(worker_read_attribute(disks->call, PARAMETERS, "zfs_arc_max"), NULL, 10) != 0 ||
+        read_statistics(disks, &text, NULL) != ATL_OK)
+        return;
+
+    const uint64_t tenth = statistic(text, "\nmemory_all_bytes ") / 10;
+    const uint64_t bytes = tenth < most ? tenth : most;
+    if (set_limit(disks, bytes > least ? bytes : least, &error) != ATL_OK)
+        disks->report->warning =
+            atl_arena_format(disks->arena, "cannot limit the cache of ZFS: %s", error.text);
 }

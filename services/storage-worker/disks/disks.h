@@ -60,6 +60,8 @@ worker_disks_fn worker_disks_pools, worker_disks_pool, worker_disks_create_pool,
 worker_disks_fn worker_disks_scrub, worker_disks_stop_scrub, worker_disks_schedule,
     worker_disks_read_schedules, worker_disks_scrub_due;
 worker_disks_fn worker_disks_arc, worker_disks_set_arc;
+/* Gives the cache of ZFS a tenth of the memory, unless it has a limit. A failure is a warning. */
+void worker_disks_limit_arc(struct worker_disks *disks);
 
 /* pool.c. Labels the devices of the imported pools. */
 ATL_MUST_CHECK enum atl_code worker_disks_pool_users(struct worker_disks *disks, struct worker_labels *users,

@@ -120,7 +120,9 @@ enum atl_code worker_disks_create_pool(struct worker_disks *disks, struct atl_er
                         "this node has no ZFS; install the Debian packages zfs-dkms and " ATL_ZFS_PACKAGE);
     if (worker_disks_pool(disks, NULL) == ATL_OK)
         return atl_fail(err, ATL_E_EXISTS, NULL, "name: ZFS pool '%s' already exists", job->name);
-    return run_with_devices(disks, first, err);
+    ATL_TRY(run_with_devices(disks, first, err));
+    worker_disks_limit_arc(disks);
+    return ATL_OK;
 }
 
 enum atl_code worker_disks_extend(struct worker_disks *disks, struct atl_error *err)

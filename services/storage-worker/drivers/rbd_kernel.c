@@ -97,10 +97,10 @@ static enum atl_code add_device(const struct worker_call *call, const struct wor
             return atl_fail(err, ATL_E_INVALID, "krbd",
                             "the kernel accepts no blank or comma in the names of Ceph");
     const char *request = atl_arena_format(
-        call->arena, "%s name=%s,mount_timeout=20%s%s%s%s%s%s %s %s %s", monitors->addresses, ceph->user,
+        call->arena, "%s name=%s,mount_timeout=20%s%s%s%s%s%s%s %s %s %s", monitors->addresses, ceph->user,
         ceph->key != NULL ? ",secret=" : "", ceph->key ?: "", space != NULL ? ",_pool_ns=" : "", space ?: "",
-        monitors->is_v2 ? ",ms_mode=prefer-crc" : "", call->in->read_only ? ",ro" : "", ceph->pool,
-        call->in->volume, call->in->snapshot ?: "-");
+        monitors->is_v2 ? ",ms_mode=prefer-crc" : "", call->in->read_only ? ",ro" : "",
+        call->in->for_windows ? ",rxbounce" : "", ceph->pool, call->in->volume, call->in->snapshot ?: "-");
     const int error = send_command(call, "add", request);
     if (error == 0)
         return ATL_OK;

@@ -120,6 +120,12 @@ enum atl_code worker_zfs_status(struct worker_call *call, uint64_t *ret_guid, st
         return atl_fail(err, ATL_E_IO, "pool", "'%s' is not a ZFS file system", pool);
     Atoll__Storage__V1__WorkerStatus *status = call->out->status =
         worker_zfs_judge(&datasets, own, health, call->arena);
+    const char *mountpoint = call->settings->mountpoint;
+    if (mountpoint != NULL && !atl_text_is(mountpoint, own->mountpoint))
+        pb_storage_worker_status_add_warnings(
+            status, call->arena, NULL,
+            atl_arena_format(call->arena, "mountpoint has no effect: ZFS mounts '%s' at %s", pool,
+                             own->mountpoint ?: "no path"));
     pb_storage_worker_status_set_zeroed(status, true);
     pb_storage_worker_status_set_rollback(status, "newest");
     pb_storage_worker_status_set_clones(status, true);

@@ -9,10 +9,23 @@
 #include "io/fs.h"
 #include "io/wait.h"
 #include "pure/foreign.h"
+#include "pure/lines.h"
 
 enum { NAME_BYTES = 256 };
 #define BLKZNAME     _IOR(0x12, 125, char[NAME_BYTES])
 #define LINK_TIMEOUT ATL_MINUTE
+
+/* The state of the key is "available", "unavailable", or "-" for a dataset without encryption. */
+static enum atl_code read_key_status(struct worker_call *call, const char *dataset, const char **ret_status,
+                                     struct atl_error *err)
+{
+    struct atl_tool tool = ATL_ZFS(call->arena, "get", "-Hpo", "value", "keystatus", dataset);
+    char *text = NULL;
+    tool.timeout = WORKER_ZFS_REPORT_TIMEOUT;
+    ATL_TRY(worker_zfs_run(call, &tool, &text, err));
+    *ret_status = atl_text_trim(text);
+    return ATL_OK;
+}
 
 static enum atl_code pool_status(struct worker_call *call, struct atl_error *err)
 {
@@ -25,6 +38,12 @@ static enum atl_code pool_status(struct worker_call *call, struct atl_error *err
     }
     if (code != ATL_OK)
         return atl_fail(err, code, NULL, "%s", error.text);
+
+    const char *key = NULL;
+    ATL_TRY(read_key_status(call, call->settings->pool, &key, err));
+    if (strcmp(key, "unavailable") == 0)
+        return atl_fail(err, ATL_E_STATE, NULL, "the key of '%s' is not loaded; run 'zfs load-key -a'",
+                        call->settings->pool);
     pb_storage_worker_status_set_quotas(call->out->status, true);
     return worker_zfs_remember_pool(call, guid, err);
 }
@@ -159,10 +178,19 @@ static enum atl_code pool_receive(struct worker_call *call, struct atl_error *er
 /* With -R, the stream of a clone would be the difference from its base. */
 static enum atl_code pool_export(struct worker_call *call, struct atl_error *err)
 {
-    struct atl_tool tool = ATL_ZFS(call->arena, "send", call->in->with_snapshots ? "-LcR" : "-Lcp",
-                                   worker_zfs_name(call, call->in->volume, call->in->snapshot));
     struct worker_datasets datasets = {0};
+    const char *key = NULL;
     ATL_TRY(worker_zfs_describe(call, call->in->volume, &datasets, err));
+    ATL_TRY(read_key_status(call, worker_zfs_name(call, call->in->volume, NULL), &key, err));
+
+    /* ZFS sends the properties of an encrypted dataset only in a raw stream, which needs the sender's key. */
+    const bool is_encrypted = strcmp(key, "-") != 0;
+    if (is_encrypted && call->in->with_snapshots)
+        return atl_fail(err, ATL_E_INVALID, NULL,
+                        "an encrypted volume can be exported only without its snapshots");
+    const char *options = is_encrypted ? "-Lc" : "-Lcp";
+    struct atl_tool tool = ATL_ZFS(call->arena, "send", call->in->with_snapshots ? "-LcR" : options,
+                                   worker_zfs_name(call, call->in->volume, call->in->snapshot));
     if (call->in->with_snapshots && worker_zfs_child(call->settings->pool, datasets.items[0].origin) != NULL)
         return atl_fail(err, ATL_E_INVALID, NULL,
                         "a linked clone can be exported only without its snapshots");
