@@ -49,10 +49,6 @@ struct atl_collection {
     bool (*is_usable)(const struct atl_section *section);
     /* Checks a new or changed object, which `objects` already has. It may complete change->after. */
     enum atl_code (*check)(struct atl_objects *objects, struct atl_change *change, struct atl_error *err);
-    /* Adds the users of an object that is to be removed, such as "zone lab". Any user prevents the removal.
-     */
-    enum atl_code (*find_users)(const struct atl_objects *objects, const struct atl_change *change,
-                                struct atl_list *users, struct atl_error *err);
 };
 
 /* The content of the file. A change replaces the array, so an earlier copy of the struct keeps its content.
@@ -96,12 +92,6 @@ void atl_objects_remove(struct atl_objects *objects, const struct atl_section *s
 
 /* --- requests --- */
 
-/* Lets a hook read other files of the tree. */
-struct atl_tree_reader {
-    const char *(*read)(void *self, const char *path, size_t *ret_size); /* "" for a missing file */
-    void *self;
-};
-
 /* One request that adds (ATL_POST), changes (ATL_PUT) or removes (ATL_DELETE) an object. */
 struct atl_change {
     enum atl_verb verb;
@@ -111,7 +101,6 @@ struct atl_change {
     const char *type; /* of a new object; NULL: the collection or the input has it, or there is only one */
 
     /* Only hooks use these. */
-    struct atl_tree_reader tree;
     struct atl_request *request;
     struct atl_errors *errors;
     void *user;
@@ -128,15 +117,10 @@ struct atl_change {
  * Applies the request: checks `digest`, removes the settings in `delete`, and sets the parameters that are
  * settings of the file. After a failure, `objects` is unchanged.
  * Errors: ATL_E_EXISTS; ATL_E_ABSENT; ATL_E_CONFLICT another digest; ATL_E_INVALID, with the parameter;
- * ATL_E_LIMIT; ATL_E_STATE the object is in use, or the file is not text; those of the hooks.
+ * ATL_E_LIMIT; ATL_E_STATE the file is not text; those of the hooks.
  */
 ATL_MUST_CHECK enum atl_code atl_objects_change(struct atl_objects *objects, struct atl_change *change,
                                                 struct atl_error *err);
-
-/* Reads the file of another collection through change->tree. Errors: as atl_objects_read(). */
-enum atl_code atl_change_read(const struct atl_change *change, const struct atl_collection *collection,
-                              struct atl_arena *arena, struct atl_objects *ret_objects,
-                              struct atl_error *err);
 
 /* The files that a commit writes. */
 struct atl_writes {

@@ -176,23 +176,13 @@ static enum atl_code remove_object(struct atl_objects *objects, struct atl_chang
                                    struct atl_error *err)
 {
     const struct atl_collection *collection = objects->collection;
-    struct atl_list users = {0};
     if (atl_text_is(change->id, collection->builtin))
         return atl_fail(err, ATL_E_INVALID, field, "%s '%s' is built in and cannot be removed",
                         collection->noun, change->id);
 
     atl_objects_remove(objects, ATL_STEAL(change->section));
     change->secret = "";
-    if (collection->find_users != NULL)
-        ATL_TRY(collection->find_users(objects, change, &users, err));
-    if (users.count == 0)
-        return ATL_OK;
-
-    ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    for (size_t i = 0; i < users.count; i++)
-        atl_buf_printf(&text, "%s%s", i > 0 ? ", " : "", users.items[i]);
-    return atl_fail(err, ATL_E_STATE, field, "%s '%s' is in use by %s", collection->noun, change->id,
-                    text.data);
+    return ATL_OK;
 }
 
 static enum atl_code set_object(struct atl_objects *objects, struct atl_change *change, struct atl_error *err)
@@ -228,15 +218,6 @@ enum atl_code atl_objects_change(struct atl_objects *objects, struct atl_change 
 }
 
 /* --- files --- */
-
-enum atl_code atl_change_read(const struct atl_change *change, const struct atl_collection *collection,
-                              struct atl_arena *arena, struct atl_objects *ret_objects, struct atl_error *err)
-{
-    size_t size = 0;
-    const char *bytes = change->tree.read(change->tree.self, collection->path, &size);
-    *ret_objects = (struct atl_objects){.collection = collection, .arena = arena};
-    return atl_objects_read(ret_objects, bytes, size, err);
-}
 
 struct atl_writes atl_objects_list_writes(const struct atl_objects *objects, const struct atl_change *change)
 {

@@ -46,11 +46,11 @@ static const struct kind {
     {"sdn/route-maps.cfg", &atl_msg_sdn_v1_RouteRule, "id", NULL, false},
 };
 
-static bool matches_pattern(const char *pattern, const char *path)
+bool atl_path_matches(const char *pattern, const char *path)
 {
     for (; *pattern != '\0'; pattern++) {
         if (*pattern == '*')
-            path += strcspn(path, pattern[1] == '/' ? "/" : "/.");
+            path += strcspn(path, pattern[1] == '.' ? "/." : "/");
         else if (*pattern != *path++)
             return false;
     }
@@ -60,7 +60,7 @@ static bool matches_pattern(const char *pattern, const char *path)
 static const struct kind *kind_of(const char *path)
 {
     for (size_t i = 0; i < ATL_COUNT(kinds); i++)
-        if (matches_pattern(kinds[i].path, path))
+        if (atl_path_matches(kinds[i].path, path))
             return &kinds[i];
     return NULL;
 }
@@ -178,7 +178,7 @@ static bool is_unread_device(const struct kind *kind, const struct atl_section *
 char *atl_file_plain(const char *path, const void *bytes, size_t size)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const char *applied = atl_text_after(path, "sdn/running/"); /* a copy of the file that users change */
+    const char *applied = atl_text_after(path, ATL_APPLIED_SDN);
     return atl_file_read(applied != NULL ? atl_arena_format(&arena, "sdn/%s", applied) : path, bytes, size,
                          NULL);
 }

@@ -8,6 +8,12 @@
 
 struct atl_message;
 
+/* Has the applied copies of the files in sdn/. */
+#define ATL_APPLIED_SDN "sdn/running/"
+
+/* In the pattern, '*' stands for one name. */
+bool atl_path_matches(const char *pattern, const char *path);
+
 bool atl_file_known(const char *path);
 /* Returns the codec's table for the file, or NULL. ret_id_field gets NULL unless it is a section file. */
 const struct atl_message *atl_file_table(const char *path, const char **ret_id_field);

@@ -55,7 +55,7 @@ static void init_cache(void)
 {
     if (cache.context != NULL)
         return;
-    cache.match = pcre2_match_data_create(1, NULL);
+    cache.match = pcre2_match_data_create(2, NULL);
     cache.context = pcre2_match_context_create(NULL);
     atl_assert(cache.match != NULL);
     atl_assert(cache.context != NULL);
@@ -88,6 +88,15 @@ bool atl_pattern_matches(const char *pattern, const char *value, size_t length)
     if (code == NULL)
         return false;
     return pcre2_match(code, (PCRE2_SPTR)value, length, 0, 0, cache.match, cache.context) >= 0;
+}
+
+char *atl_pattern_capture(const char *pattern, const char *value, struct atl_arena *arena)
+{
+    if (!atl_pattern_matches(pattern, value, strlen(value)))
+        return NULL;
+    const size_t *bounds = pcre2_get_ovector_pointer(cache.match);
+    return bounds[2] != PCRE2_UNSET ? atl_arena_strndup(arena, value + bounds[2], bounds[3] - bounds[2])
+                                    : NULL;
 }
 
 bool atl_pattern_check(const char *pattern, size_t *ret_offset)

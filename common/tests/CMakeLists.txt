@@ -59,6 +59,8 @@ atl_unit_test(test_identity test_identity.c LIBS atl_identity)
 atl_unit_test(test_collection test_collection.c LIBS atl_identity atl_pure atl_proto)
 atl_unit_test(test_ip test_ip.c LIBS atl_pure)
 atl_unit_test(test_ties test_ties.c LIBS atl_ties)
+atl_unit_test(test_references test_references.c LIBS atl_references)
+atl_fuzzer(fuzz_references fuzz_references.c LIBS atl_references)
 atl_fuzzer(fuzz_user_cfg fuzz_user_cfg.c LIBS atl_identity)
 atl_fuzzer(fuzz_identity fuzz_identity.c LIBS atl_identity)
 

@@ -14,22 +14,12 @@ static char *token_path(const char *id, struct atl_arena *memory)
     return atl_arena_format(memory, "priv/%s.pw", id);
 }
 
-static enum atl_code find_users(const struct atl_objects *all, const struct atl_change *removal,
-                                struct atl_list *users, struct atl_error *err)
-{
-    (void)err;
-    if (strcmp(removal->id, "used") == 0)
-        *users = atl_list_from_text("b a", all->arena);
-    return ATL_OK;
-}
-
 static const struct atl_collection servers = {.path = "status.cfg",
                                               .table = &atl_msg_metrics_v1_Server,
                                               .noun = "server",
                                               .required = "port",
                                               .count_max = 3,
-                                              .secret = {.parameter = "token", .path = token_path},
-                                              .find_users = find_users};
+                                              .secret = {.parameter = "token", .path = token_path}};
 
 static const char two[] = "influxdb: one\n\tserver a\n\tport 1\n\tbucket b\n\tcolour red\n\n"
                           "graphite: used\n\tserver b\n\tport 2\n";
@@ -99,7 +89,6 @@ static void a_refused_request_changes_nothing(void **state)
         {UPDATE, "id=one&port=3&digest=00", ATL_E_CONFLICT, "detected modified configuration"},
         {UPDATE, "id=none", ATL_E_ABSENT, "server 'none' does not exist"},
         {CREATE, "id=one&type=graphite&server=c&port=1", ATL_E_EXISTS, "server 'one' already exists"},
-        {DELETE, "id=used", ATL_E_STATE, "server 'used' is in use by a, b"},
     };
     read_text(two);
     for (size_t i = 0; i < ATL_COUNT(rows); i++) {

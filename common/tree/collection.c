@@ -46,30 +46,14 @@ void atl_collection_store(const struct atl_tree_cache *cache, const struct atl_o
 
 /* --- requests --- */
 
-struct dependent_reader {
-    const struct atl_tree_cache *cache;
-    struct atl_txn *txn;
-};
-
-/* Reads a file for a hook, and makes the transaction depend on it. */
-static const char *read_dependency(void *self, const char *path, size_t *ret_size)
-{
-    const struct dependent_reader *reader = self;
-    const struct atl_file *file = atl_txn_depend(reader->txn, reader->cache, path);
-    *ret_size = file != NULL ? file->size : 0;
-    return file != NULL ? file->bytes : "";
-}
-
 static enum atl_code make_change(struct atl_request *request, const ProtobufCMessage *input,
                                  struct atl_txn *txn, void *user, struct atl_errors *errors,
                                  struct atl_error *err)
 {
     const struct atl_collection_server *server = user;
-    struct dependent_reader reader = {server->cache, txn};
     struct atl_change change = {.verb = atl_request_rpc(request)->verb,
                                 .table = atl_request_rpc(request)->input,
                                 .input = input,
-                                .tree = {read_dependency, &reader},
                                 .request = request,
                                 .errors = errors,
                                 .user = server->user};

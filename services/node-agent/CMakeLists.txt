@@ -5,7 +5,7 @@ pkg_check_modules(NODE_SYSTEMD REQUIRED IMPORTED_TARGET libsystemd)
 pkg_check_modules(NODE_JOSE REQUIRED IMPORTED_TARGET cjose jansson)
 
 file(GLOB core CONFIGURE_DEPENDS core/*.c)
-atl_core(node_agent_core ${core} LIBS atl_identity atl_proto PkgConfig::NODE_CRYPTO PkgConfig::NODE_JSON PkgConfig::NODE_PCRE)
+atl_core(node_agent_core ${core} LIBS atl_references atl_identity atl_proto PkgConfig::NODE_CRYPTO PkgConfig::NODE_JSON PkgConfig::NODE_PCRE)
 target_include_directories(node_agent_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 
 file(GLOB sources CONFIGURE_DEPENDS *.c program/*.c system/*.c certificate/*.c notify/*.c health/*.c upgrade/*.c)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "atoll/storage/v1/storage.msg.h"
+#include "atoll/store/v1/store.msg.h"
 #include "atoll/task/v1/common.msg.h"
 #include "backup/server.h"
 #include "core/secrets.h"
@@ -84,7 +85,6 @@ static enum atl_code build_transaction(struct atl_request *request, const Protob
                                        struct atl_error *err)
 {
     (void)request;
-    (void)input;
     const struct edit_op *op = user;
     struct storage_job *job = op->job;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
@@ -93,6 +93,11 @@ static enum atl_code build_transaction(struct atl_request *request, const Protob
     storage_read_secrets(job->agent, &job->config, &job->arena);
     ATL_TRY(op->apply(job, &change));
 
+    if (input->descriptor == &atoll__storage__v1__delete_request__descriptor) {
+        const Atoll__Storage__V1__DeleteRequest *removal = (const void *)input;
+        pb_store_txn_request_set_keeps_references(&txn->request, removal->force);
+        pb_store_txn_request_set_dry_run(&txn->request, removal->dry_run);
+    }
     (void)atl_txn_depend(txn, job->agent->tree_cache, FILE_PATH);
     atl_txn_put(txn, FILE_PATH, text.length > 0 ? text.data : "", text.length);
     if (job->extra != NULL)
@@ -418,7 +423,7 @@ void storage_rpc_delete(struct storage_agent *agent, struct atl_request *request
     }
     if (storage != NULL && !shares_credential(job, storage))
         job->credential_path = credential_path_of(job, storage);
-    if (storage != NULL)
+    if (storage != NULL && in->force)
         warn_if_used(job, storage);
     begin_edit(job, remove_storage, NULL);
 }

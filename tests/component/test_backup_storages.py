@@ -155,7 +155,7 @@ class BackupStorages(unittest.TestCase):
         rest = self.env.rest
         self.serve("-c", SILENT_SERVER)
         self.add_server("silent", port=18008, disable=1)
-        self.addCleanup(rest.delete, "/storage/silent")
+        self.addCleanup(rest.delete, "/storage/silent", force=1)
         rest.put("/storage/silent", disable=0)
         self.assertFalse(rest.get(self.env.path("storage", "silent", "status"))["active"])
         command = self.env.node.enter(*atoll_command(self.env.node.run_dir, "storage", "content", "silent"))

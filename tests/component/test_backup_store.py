@@ -283,7 +283,7 @@ class BackupStore(unittest.TestCase):
         client.must("POST", "namespace", name="lost")
         client.back_up("100", NOON, b"disk", ns="lost")
         for storage in ("empty", "found"):
-            self.addCleanup(rest.delete, f"/storage/{storage}")
+            self.addCleanup(rest.delete, f"/storage/{storage}", force=1)
         self.assertIn("atoll storage set empty --namespace lost", self.task("old", "connect", storage="empty"))
         self.assertNotIn("storage set", self.task("old", "connect", storage="found", namespace="lost"))
         self.assertEqual([row["ctime"] for row in rest.get(self.env.path("storage", "found", "content"))], [NOON])
@@ -347,7 +347,7 @@ class BackupStore(unittest.TestCase):
 
     def test_a_new_storage_warns_that_it_lacks_the_key(self) -> None:
         self.create("locked").back_up("100", NOON, b"secret", key=bytes(32))
-        self.addCleanup(self.env.rest.delete, "/storage/locked")
+        self.addCleanup(self.env.rest.delete, "/storage/locked", force=1)
         shown = self.env.atoll("datastore", "connect", "locked", "--storage", "locked")
         self.assertRegex(shown.stdout + shown.stderr, "WARN: .*new backups are not encrypted")
 
@@ -358,7 +358,7 @@ class BackupStore(unittest.TestCase):
         self.addCleanup(lambda: rest.wait(rest.delete(self.env.path("qemu", 100))))
         for day in range(3):
             client.back_up("100", NOON + day * DAY, b"old")
-        self.addCleanup(rest.delete, "/storage/busy")
+        self.addCleanup(rest.delete, "/storage/busy", force=1)
         self.task("busy", "connect", storage="busy")
         client.must("POST", "change-owner", backup_type="vm", backup_id="100", new_owner=rest.get("/storage/busy")["username"])
         with contextlib.closing(client.session("reader", backup_type="vm", backup_id="100", backup_time=NOON + DAY)):
@@ -404,8 +404,8 @@ class BackupStore(unittest.TestCase):
     def test_sync_pulls_and_pushes(self) -> None:
         rest, key = self.env.rest, bytes(range(32))
         source, near, far = self.create("source", storage="origin"), self.create("near"), self.create("far", storage="offsite")
-        self.addCleanup(rest.delete, "/storage/origin")
-        self.addCleanup(rest.delete, "/storage/offsite")
+        self.addCleanup(rest.delete, "/storage/origin", force=1)
+        self.addCleanup(rest.delete, "/storage/offsite", force=1)
         disk = os.urandom(1000) * 5000  # two chunks
         source.must("POST", "namespace", name="deep")
         for second in range(3):
@@ -441,7 +441,7 @@ class BackupStore(unittest.TestCase):
         rest = self.env.rest
         for store in ("first", "second", "third"):
             self.create(store, storage=store)
-            self.addCleanup(rest.delete, f"/storage/{store}")
+            self.addCleanup(rest.delete, f"/storage/{store}", force=1)
         self.client("first").back_up("100", NOON, b"disk", ns=rest.get("/storage/first")["namespace"])
         rest.post(self.path("second", "sync"), id="in", remote="first")
         rest.post(self.path("second", "sync"), id="out", remote="third", direction="push")
@@ -456,7 +456,7 @@ class BackupStore(unittest.TestCase):
 
     def test_a_client_starts_a_pull_and_a_push(self) -> None:
         remote = self.create("remote", storage="remote")
-        self.addCleanup(self.env.rest.delete, "/storage/remote")
+        self.addCleanup(self.env.rest.delete, "/storage/remote", force=1)
         self.create("own").must("POST", "namespace", name="copy")
         for name in ("100", "101"):
             remote.back_up(name, NOON, name.encode())
@@ -479,7 +479,7 @@ class BackupStore(unittest.TestCase):
     def test_a_pull_repairs_damaged_snapshots(self) -> None:
         rest, jobs, folder = self.env.rest, self.path("copy", "sync"), self.folder("copy")
         good, copy = self.create("good", storage="good"), self.create("copy")
-        self.addCleanup(rest.delete, "/storage/good")
+        self.addCleanup(rest.delete, "/storage/good", force=1)
         disks = {name: os.urandom(3000) for name in ("1", "2", "3", "4", "5")}
         for name, disk in disks.items():
             good.back_up(name, NOON, disk)

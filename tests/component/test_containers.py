@@ -363,7 +363,7 @@ class Containers(unittest.TestCase):
         sh(f"mkdir {small}; mount -t tmpfs -o size=64M,mode=777 tmpfs {small}")
         self.addCleanup(sh, f"umount -l {small}")
         self.node.api("create", "/storage", storage="small", type="dir", path=small, content="rootdir")
-        self.addCleanup(self.node.api, "delete", "/storage/small")
+        self.addCleanup(self.node.api, "delete", "/storage/small", force=1)
         self.ok(self.create(160, rootfs="small:0.03125"))
 
         def resize(result: str, mib: int) -> None:

@@ -45,7 +45,7 @@ class Case(unittest.TestCase):
 
     def add_realm(self, realm: str, **settings: Any) -> str:
         env.rest.post("/access/domains", realm=realm, **settings)
-        self.addCleanup(env.rest.delete, f"/access/domains/{realm}")
+        self.addCleanup(env.rest.delete, f"/access/domains/{realm}", force=1)
         return f"/access/domains/{realm}"
 
     def users(self, realm: str) -> dict[str, dict[str, Any]]:

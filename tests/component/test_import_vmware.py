@@ -195,7 +195,7 @@ class Packages(ImportCase):
         self.assertIn("import-metadata", [row["subdir"] for row in self.rest.get(self.path("storage", "local"))])
         for name, path in (("same", self.local), ("other", self.local.with_name("other"))):
             self.rest.post("/storage", storage=name, type="dir", path=str(path), content="iso")
-            self.addCleanup(self.rest.delete, f"/storage/{name}")
+            self.addCleanup(self.rest.delete, f"/storage/{name}", force=1)
         local, same, other = (self.rest.get(self.path("storage", name, "identity")) for name in ("local", "same", "other"))
         self.assertEqual((local["type"], local == same, local == other), ("dir", True, False))
 
@@ -210,7 +210,7 @@ class Host(ImportCase):
         esxi = Esxi(self.env, **options)
         self.addCleanup(esxi.stop)
         self.rest.post("/storage", storage=storage, **esxi.settings)
-        self.addCleanup(self.rest.delete, f"/storage/{storage}")
+        self.addCleanup(self.rest.delete, f"/storage/{storage}", force=1)
         return esxi
 
     def stall(self) -> tuple[threading.Event, threading.Event]:

@@ -32,7 +32,7 @@ class Health(unittest.TestCase):
 
     def add(self, storage: str, **settings: Any) -> None:
         self.env.rest.post("/storage", storage=storage, **settings)
-        self.addCleanup(self.env.rest.delete, f"/storage/{storage}")
+        self.addCleanup(self.env.rest.delete, f"/storage/{storage}", force=1)
 
     def mount_share(self) -> str:
         """Returns the pid of its server."""

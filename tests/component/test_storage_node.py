@@ -185,7 +185,7 @@ class Storage(unittest.TestCase):
         def user_of(program: str) -> int:
             return int(self.env.run("ps", "-o", "uid=", "-C", program, check=False).stdout.strip() or 0)
         self.env.rest.post("/storage", storage="slower", type="dir", path=self.top / "slower", bwlimit="default=2048")
-        self.addCleanup(self.env.rest.delete, "/storage/slower")
+        self.addCleanup(self.env.rest.delete, "/storage/slower", force=1)
         self.shell("yes | head -c 8M >import/yes.raw; gzip -k import/yes.raw")
         for vmid, name, program in ((140, "yes.raw", "qemu-img"), (141, "yes.raw.gz", "gzip")):
             upid = self.env.rest.post(self.env.path("qemu"), vmid=vmid, scsi0=f"slower:0,import-from=disks:import/{name}")
@@ -220,7 +220,7 @@ class Storage(unittest.TestCase):
         self.env.run("mount", "-t", "exfat-fuse", "-o", "loop,allow_other", f"{self.top}/exfat.img", f"{self.top}/exfat")
         self.addCleanup(self.env.run, "umount", "--lazy", f"{self.top}/exfat")
         self.env.rest.post("/storage", storage="exfat", type="dir", path=self.top / "exfat", content="images")
-        self.addCleanup(self.env.rest.delete, "/storage/exfat")
+        self.addCleanup(self.env.rest.delete, "/storage/exfat", force=1)
         self.create(190, scsi0="exfat:0.01,format=qcow2", scsi1="exfat:0.01,format=raw")
         self.assertEqual(self.env.run("ls", "-A", f"{self.top}/exfat/images/190").stdout.split(),
                          ["vm-190-disk-0.qcow2", "vm-190-disk-1.raw"])

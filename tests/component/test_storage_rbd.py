@@ -39,7 +39,7 @@ class Rbd(unittest.TestCase):
 
     def add_storage(self, name: str, **more: str) -> None:
         self.env.rest.post("/storage", storage=name, content="images,rootdir", **self.settings | more)
-        self.addCleanup(self.env.rest.delete, f"/storage/{name}")
+        self.addCleanup(self.env.rest.delete, f"/storage/{name}", force=1)
 
     def volumes(self, storage: str) -> list[str]:
         return [row["volid"].split(":")[1] for row in self.do("get", "storage", storage, "content")]

@@ -170,7 +170,7 @@ class Folder(Disks, unittest.TestCase):
     def setUpClass(cls) -> None:
         rest.post("/storage", storage=cls.STORAGE, type="dir", path=f"{env.folder}/{cls.STORAGE}", content="images,rootdir",
                   **cls.SETTINGS)
-        cls.addClassCleanup(rest.delete, f"/storage/{cls.STORAGE}")
+        cls.addClassCleanup(rest.delete, f"/storage/{cls.STORAGE}", force=1)
 
 
 class FolderWithChains(Folder):
@@ -268,9 +268,9 @@ class Rbd(Disks, unittest.TestCase):
     def test_a_volume_with_two_ids_is_not_deleted(self) -> None:
         os.symlink(f"{env.node.state_dir}/local", f"{env.folder}/link")
         pvesm("add", "rbd", "same-pool", "--pool", "vms", "--monhost", ceph.monhost, "--keyring", f"{ceph.folder}/keyring")
-        self.addCleanup(rest.delete, "/storage/same-pool")
+        self.addCleanup(rest.delete, "/storage/same-pool", force=1)
         rest.post("/storage", storage="same-folder", type="dir", path=f"{env.folder}/link", content="images")
-        self.addCleanup(rest.delete, "/storage/same-folder")
+        self.addCleanup(rest.delete, "/storage/same-folder", force=1)
         do("post", "qemu", vmid=100, memory=32, scsi0="ceph:0.001", scsi1="local:0.001,format=raw")
         env.run("env", f"ATOLL_RUN_DIR={env.node.run_dir}", f"{BUILD}/bin/qm", "rescan")
         self.assertNotIn("unused0", do("get", "qemu", 100, "config"))
@@ -322,7 +322,7 @@ class Rbd(Disks, unittest.TestCase):
     def test_a_namespace_has_its_own_volumes(self) -> None:
         ceph.run("rbd", "namespace", "create", "vms/tenant")
         rest.post("/storage", storage="tenant", type="rbd", pool="vms", namespace="tenant", **ceph.login())
-        self.addCleanup(rest.delete, "/storage/tenant")
+        self.addCleanup(rest.delete, "/storage/tenant", force=1)
         do("post", "qemu", vmid=100, memory=32, scsi0="tenant:0.001", start=1)
         self.assertEqual((volumes("ceph"), ceph.run("rbd", "ls", "vms/tenant").split()), ([], ["vm-100-disk-0"]))
         remove_guests()
@@ -436,7 +436,7 @@ class Btrfs(Disks, unittest.TestCase):
         os.mkdir(f"{env.folder}/devices")
         install_plugins(env.node.state_dir)
         rest.post("/storage", storage="devices", type="plugin", program="strict", path=f"{env.folder}/devices")
-        self.addCleanup(rest.delete, "/storage/devices")
+        self.addCleanup(rest.delete, "/storage/devices", force=1)
         self.addCleanup(remove_guests)
         env.make_ct(100, rootfs="devices:0.03", mp0="local:0.03125,mp=/data")
         self.in_ct(100, "mkdir /d; cd /d; head -c 3000000 /dev/urandom >a; ln a b; ln -s a c; mkfifo p; chown 7:8 a; "
@@ -470,7 +470,7 @@ class Mounted(unittest.TestCase):
         path = f"{env.folder}/mnt/cephfs"
         rest.post("/storage", storage="files", content="backup,iso", path=path, **ceph.add_file_system())
         self.addCleanup(env.run, "umount", path)
-        self.addCleanup(rest.delete, "/storage/files")
+        self.addCleanup(rest.delete, "/storage/files", force=1)
         self.addCleanup(remove_guests)
         do("post", "qemu", vmid=100, memory=32, scsi0="local:0.001")
         do("post", "vzdump", vmid=100, storage="files")
@@ -505,7 +505,7 @@ class Mounted(unittest.TestCase):
         server, path = self.start_gluster(), f"{env.folder}/mnt/gluster"
         self.assertEqual(do("get", "scan", "glusterfs", server=server), [{"volname": "disks"}])
         rest.post("/storage", storage="gluster", type="glusterfs", server=server, volume="disks", path=path, format="qcow2")
-        self.addCleanup(rest.delete, "/storage/gluster")
+        self.addCleanup(rest.delete, "/storage/gluster", force=1)
         do("post", "qemu", vmid=100, memory=32, scsi0="gluster:0.001", start=1)
         do("post", "qemu", 100, "snapshot", snapname="one")
         do("post", "qemu", 100, "clone", newid=101, snapname="one", full=1)

@@ -44,6 +44,7 @@ SHARES = (WORKER + "drivers/mount", WORKER + "core/mounts", STORAGE + "drivers/m
 BTRFS = (WORKER + "drivers/btrfs", WORKER + "core/subvolume", STORAGE + "drivers/btrfs")
 CHAINS = (STORAGE + "drivers/chain", STORAGE + "drivers/group")
 TRANSFERS = (STORAGE + "transfer/", STORAGE + "tools/", STORAGE + "volumes/rpc_move.c")
+REFERENCES = ("common/pure/marks", "common/pure/reference", CONFIG + "core/tree/", "tests/support/references.py")
 LIVES = ("tests/life/",)
 # A change of a file that begins with one of these paths selects the test. So does a change of the test itself.
 FOLDERS: dict[str, tuple[str, ...]] = {
@@ -70,6 +71,8 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "web.identity": (GATEWAY + "web/", *IDENTITY),
     "component.objects": ("common/pure/collection", "common/tree/collection", "services/config-store/tree/objects",
                           "services/config-store/core/tree/removed", SDN + "zones/", SDN + "firewall/rpc"),
+    "component.references": (*REFERENCES, "proto/"),
+    "testbed.references": (*REFERENCES, CONFIG + "cluster/rpc_remove.c"),
     "component.pool_limits": IDENTITY,
     "component.identity": IDENTITY,
     "web.import_pve": (GATEWAY + "web/places/pve", "proto/atoll/import/", "tests/web/test_import_pve.py"),

@@ -299,7 +299,8 @@ class Smoke(unittest.TestCase):
 
     def test_9c_a_deleted_storage_stays_deleted(self) -> None:
         """This also holds for an older installation that lacks the file first-start-done."""
-        self.shell("atoll storage delete local && rm /var/lib/atoll/first-start-done && systemctl start atoll-first-start")
+        self.shell("atoll storage delete local --force 1 && rm /var/lib/atoll/first-start-done && "
+                   "systemctl start atoll-first-start")
         self.assertEqual(json.loads(self.shell("atoll storage list")), [])
 
 

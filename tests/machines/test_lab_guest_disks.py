@@ -132,7 +132,7 @@ class Pools(unittest.TestCase):
         self.assertEqual(shell("zpool list -Ho name"), "tank")
         shell("zpool import -N -d /dev/data/vm-110-disk-0 rpool")
         wait_for_status("local-zfs", "the volume of a guest")
-        do("delete", "/storage/local-zfs")
+        do("delete", "/storage/local-zfs", force=1)
         shell("zpool export rpool")
 
 

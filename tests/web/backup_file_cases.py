@@ -18,7 +18,7 @@ class BackupFileCases(BrowserCase):
             member.size = 5
             archive.addfile(member, io.BytesIO(b"hello"))
         rest.post("/storage", storage="file-backups", type="dir", path=str(dump.parent), content="backup")
-        self.addCleanup(rest.delete, "/storage/file-backups")
+        self.addCleanup(rest.delete, "/storage/file-backups", force=1)
         page.open("/storage/file-backups/backup")
         page.click("td [aria-label^='Actions for']")
         page.press("Restore single files")

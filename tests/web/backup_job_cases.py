@@ -12,7 +12,7 @@ class BackupJobCases(BrowserCase):
         folder = Path(self.env.node.state_dir, "job-backups")
         folder.mkdir()
         rest.post("/storage", storage="job-backups", type="dir", path=str(folder), content="backup")
-        self.addCleanup(rest.delete, "/storage/job-backups")
+        self.addCleanup(rest.delete, "/storage/job-backups", force=1)
         rest.wait(rest.post(self.env.path("qemu"), vmid=VMID, name="covered", memory=64, scsi0="local:0.004"))
         self.addCleanup(lambda: rest.wait(rest.delete(self.env.path("qemu", VMID))))
         page.open("/backup-jobs/uncovered")

@@ -19,7 +19,7 @@ class ImportCases(FormCase):
         page.go("/create/vm")
         page.click("a.tile", "Import from VMware")
         page.press("Connect an ESXi host")
-        self.addCleanup(self.env.rest.delete, "/storage/esxi")
+        self.addCleanup(self.env.rest.delete, "/storage/esxi", force=1)
         page.click("form summary")
         for name, value in (("server", "127.0.0.1"), ("port", esxi.settings["port"]), ("password", PASSWORD)):
             page.fill(f"form [name={name}]", str(value))

@@ -9,7 +9,7 @@ class Restores(BrowserCase):
         rest, page, config = self.env.rest, self.page, self.env.path("qemu", 1890, "config")
         folder = pathlib.Path(self.env.node.state_dir, "restores")
         rest.post("/storage", storage="restores", type="dir", path=folder, content="backup")
-        self.addCleanup(rest.delete, "/storage/restores")
+        self.addCleanup(rest.delete, "/storage/restores", force=1)
         rest.wait(rest.post(self.env.path("qemu"), vmid=1890, name="saved", memory=64, scsi0="local:0.01,format=qcow2"))
         self.addCleanup(lambda: rest.wait(rest.delete(self.env.path("qemu", 1890))))
         rest.wait(rest.post(self.env.path("vzdump"), vmid=1890, storage="restores"))

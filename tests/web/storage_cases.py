@@ -26,7 +26,7 @@ class StorageForm(FormCase):
         page.click("form summary", "Advanced")
         page.click("form [name=disable]")  # a login needs the kernel's initiator
         self.submit("Add")
-        self.addCleanup(self.env.rest.delete, "/storage/san")
+        self.addCleanup(self.env.rest.delete, "/storage/san", force=1)
         self.assertEqual(self.env.rest.get("/storage/san")["content"], "none")
 
 
@@ -45,7 +45,7 @@ class StorageSummary(FormCase):
         for program in ("strict", "group"):
             env.rest.post("/storage", storage=program, type="plugin", program=program, path=str(folder),
                           shared=int(program == "group"))
-            self.addCleanup(env.rest.delete, f"/storage/{program}")
+            self.addCleanup(env.rest.delete, f"/storage/{program}", force=1)
         self.wait_for_facts("group", **{"Shared": "Yes", "Snapshots": "No", "Linked clones": "No"})
         self.wait_for_facts("strict", **{"Shared": "No", "Snapshots": "Yes", "Linked clones": "Yes"})
         self.assertEqual(page.all("#content .note-warn"), [])

@@ -150,7 +150,7 @@ class System(FormCase):
         env = self.env
         env.run("sh", "-c", "mkdir /srv/full && mount -t tmpfs -o size=1M tmpfs /srv/full && fallocate -l 1000K /srv/full/x")
         env.rest.post("/storage", storage="full", type="dir", path="/srv/full", content="iso")
-        self.addCleanup(env.rest.delete, "/storage/full")
+        self.addCleanup(env.rest.delete, "/storage/full", force=1)
         self.page.wait("the storage", lambda: env.rest.get(env.path("storage/full/status")).get("used"))
         env.rest.post(env.path("warnings"))
         self.page.open("/")

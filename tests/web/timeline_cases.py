@@ -18,7 +18,7 @@ class BackupCase(FormCase):
     def add_backup_storage(self, name: str) -> None:
         folder = pathlib.Path(self.env.node.state_dir, name)
         self.env.rest.post("/storage", storage=name, type="dir", path=folder, content="backup")
-        self.addCleanup(self.env.rest.delete, f"/storage/{name}")
+        self.addCleanup(self.env.rest.delete, f"/storage/{name}", force=1)
 
 
 class Timeline(BackupCase):
@@ -86,7 +86,7 @@ class Timeline(BackupCase):
         rest.wait(rest.post(self.env.path("backup-stores"), store="vault", storage="vault",
                             path=pathlib.Path(self.env.node.state_dir, "stores", "vault")))
         self.addCleanup(rest.delete, self.env.path("backup-stores", "vault"))
-        self.addCleanup(rest.delete, "/storage/vault")
+        self.addCleanup(rest.delete, "/storage/vault", force=1)
         self.make_container(7453, rootfs="local:0")
         rest.wait(rest.post(self.env.path("vzdump"), vmid=7453, storage="vault"))
         page.open("/guest/7453/snapshots")

@@ -4,6 +4,7 @@
 #include "atoll/backup/v1/job_state.msg.h"
 #include "atoll/backup/v1/jobs.msg.h"
 #include "atoll/backup/v1/purge.msg.h"
+#include "atoll/store/v1/store.msg.h"
 #include "atoll/task/v1/common.msg.h"
 #include "bus/handlers.h"
 #include "jobs/jobs.h"
@@ -86,6 +87,7 @@ static enum atl_code forget_guest(struct atl_request *request, const ProtobufCMe
         atl_txn_discard(txn, agent->tree_cache, backup_job_state_path(job->id, file.arena));
     }
 
+    pb_store_txn_request_set_keeps_references(&txn->request, true); /* the guest is gone already */
     if (has_changed)
         atl_collection_store(agent->tree_cache, &file, NULL, txn);
     return ATL_OK;

@@ -30,7 +30,7 @@ static enum atl_code add_storage(struct ceph_op *op, const char *name, const cha
     return ATL_OK;
 }
 
-static enum atl_code remove_storages(struct ceph_op *op, struct atl_error *err)
+static enum atl_code remove_storages(struct ceph_op *op, bool forces, bool only_checks, struct atl_error *err)
 {
     for (size_t i = 0; i < op->work->n_storages; i++) {
         Atoll__Storage__V1__DeleteRequest request = pb_storage_delete_request();
@@ -38,10 +38,13 @@ static enum atl_code remove_storages(struct ceph_op *op, struct atl_error *err)
                                            .to_the_end = true, .patience = ATL_MINUTE};
         const ProtobufCMessage *output = NULL;
         request.storage = op->work->storages[i];
+        pb_storage_delete_request_set_force(&request, forces);
+        pb_storage_delete_request_set_dry_run(&request, only_checks);
         const enum atl_code code = atl_task_call_at(op->task, &call, op->arena, &output, err);
         if (code != ATL_OK && code != ATL_E_ABSENT)
             return code;
-        atl_task_log(op->task, "removed the storage '%s'", request.storage);
+        if (code == ATL_OK && !only_checks)
+            atl_task_log(op->task, "removed the storage '%s'", request.storage);
     }
     return ATL_OK;
 }
@@ -149,9 +152,11 @@ enum atl_code ceph_destroy_pool(struct ceph_op *op, struct atl_error *err)
     ATL_TRY(ceph_read_state(&op->ceph, CEPH_FOR_POOL_COMMANDS, err));
     ATL_TRY(ceph_plan_pool_removal(op->state, in->name, !in->has_remove_ecprofile || in->remove_ecprofile,
                                    &script, err));
+    if (in->remove_storages)
+        ATL_TRY(remove_storages(op, in->force, true, err));
     ATL_TRY(ceph_run_commands(op, &script, err));
     if (in->remove_storages)
-        return remove_storages(op, err);
+        return remove_storages(op, true, false, err);
 
     for (size_t i = 0; i < op->work->n_storages; i++)
         atl_task_log(op->task, "storage '%s' has no pool now; remove it with 'atoll storage delete %s'",
@@ -298,7 +303,8 @@ enum atl_code ceph_destroy_file_system(struct ceph_op *op, struct atl_error *err
                                        i < found->n_data_pools ? found->data_pools[i] : found->metadata_pool,
                                        true, &script, err));
 
-    ATL_TRY(remove_storages(op, err));
+    ATL_TRY(remove_storages(op, in->force, true, err));
+    ATL_TRY(remove_storages(op, true, false, err));
     code = ceph_run_commands(op, &script, err);
     unmount_storages(op);
     return code;

@@ -112,7 +112,6 @@ enum atl_code compute_ct_task_destroy(struct atl_task *task, struct atl_error *e
         free_unreferenced(&worker);
     worker.driver->clean(&worker.host, worker.vmid);
     ATL_TRY(compute_guest_retire(&worker.guest, worker.spec->purge_jobs, err));
-    if (worker.spec->purge_jobs)
-        compute_guest_purge_jobs(task, worker.vmid);
+    compute_guest_leave_jobs(task, worker.vmid, worker.spec->purge_jobs);
     return ATL_OK;
 }

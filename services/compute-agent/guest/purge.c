@@ -1,34 +1,42 @@
 /* Removes a deleted guest from the backup jobs; see purge.h. */
 #include "guest/purge.h"
 
-#include <string.h>
-
 #include "atoll/backup/v1/purge.msg.h"
+#include "pure/references.h"
 #include "tree/txn.h"
 
-/* Most deletions need no call, and so do not depend on backup-agent. */
-static bool may_be_named(struct atl_task *task, uint32_t vmid, struct atl_arena *arena)
+static enum atl_code find_jobs(struct atl_task *task, uint32_t vmid, struct atl_arena *arena,
+                               struct atl_users *jobs)
 {
-    const char *id = atl_arena_format(arena, "%" PRIu32, vmid);
     struct atl_bus *bus = NULL;
     struct atl_file file = {0};
-    enum atl_code code = atl_task_bus(task, &bus, NULL);
-    if (code == ATL_OK)
-        code = atl_store_get_wait(bus, "jobs.cfg", arena, &file, NULL);
+    ATL_TRY(atl_task_bus(task, &bus, NULL));
+    const enum atl_code code = atl_store_get_wait(bus, "jobs.cfg", arena, &file, NULL);
     if (code != ATL_OK)
-        return code != ATL_E_ABSENT;
-    return file.size > 0 && memmem(file.bytes, file.size, id, strlen(id)) != NULL;
+        return code == ATL_E_ABSENT ? ATL_OK : code;
+    atl_users_add_file(jobs, atl_linked_file_read("jobs.cfg", file.bytes, file.size, arena), ATL_OBJECT_GUEST,
+                       atl_arena_format(arena, "%" PRIu32, vmid));
+    return ATL_OK;
 }
 
-void compute_guest_purge_jobs(struct atl_task *task, uint32_t vmid)
+void compute_guest_leave_jobs(struct atl_task *task, uint32_t vmid, bool purges)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_users jobs = {0};
+    if (find_jobs(task, vmid, &arena, &jobs) == ATL_OK && jobs.count == 0)
+        return; /* most deletions need no call, and so do not depend on backup-agent */
+    if (!purges && jobs.count > 0)
+        atl_task_warn(task, "the id stays in %s, which will also select a later guest with this id",
+                      jobs.text);
+    if (!purges)
+        return;
+
     Atoll__Backup__V1__ForgetGuestRequest request = pb_backup_forget_guest_request();
     const struct atl_task_call call = {
         .rpc = &atl_rpc_backup_v1_JobPurge_ForgetGuest, .input = &request.base, .to_the_end = true};
     const ProtobufCMessage *reply = NULL;
     struct atl_error error = {0};
     request.vmid = vmid;
-    if (may_be_named(task, vmid, &arena) && atl_task_call_at(task, &call, &arena, &reply, &error) != ATL_OK)
+    if (atl_task_call_at(task, &call, &arena, &reply, &error) != ATL_OK)
         atl_task_warn(task, "cannot remove the guest from the backup jobs: %s", error.text);
 }

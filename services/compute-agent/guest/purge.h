@@ -4,7 +4,7 @@
 
 #include "task/task.h"
 
-/* For workers. The guest is already gone, so a failure is only a warning. */
-void compute_guest_purge_jobs(struct atl_task *task, uint32_t vmid);
+/* Without `purges`, it only names the jobs that keep the id. A failure is a warning. */
+void compute_guest_leave_jobs(struct atl_task *task, uint32_t vmid, bool purges);
 
 #endif

@@ -2,10 +2,15 @@
 #include <string.h>
 
 #include "cluster/internal.h"
+#include "core/tree/removed.h"
+#include "ha/paths.h"
+#include "pure/array.h"
 #include "pure/foreign.h"
 #include "pure/text.h"
 
 #define CALL_TIMEOUT (5 * ATL_SECOND)
+
+enum { OPS_FOR_REFERENCES = 20 };
 
 struct removal {
     struct config_cluster *cluster;
@@ -14,6 +19,7 @@ struct removal {
     const char *node;
     bool is_own_request; /* the node itself requests the removal, so it may be online */
     bool force;          /* its guests stay in the tree */
+    struct atl_list notes;
 };
 
 /* Returns the ids of the node's first guests, or NULL if it has none. */
@@ -75,6 +81,8 @@ static void on_stored(const struct config_store_result *result, void *user)
             removal->request,
             "these guests have no node now: %s; 'atoll cluster check' shows how to move or delete them",
             guests);
+    for (size_t i = 0; i < removal->notes.count; i++)
+        atl_request_warn(removal->request, "%s", removal->notes.items[i]);
     config_reply_nothing(removal->request);
 }
 
@@ -92,6 +100,25 @@ static bool belongs_to_node(const struct removal *removal, const char *path)
         return false; /* kept with force, so that they can still be moved to another node */
     return atl_text_begins(path, "nodes/") && strncmp(path + 6, removal->node, length) == 0 &&
            path[6 + length] == '/';
+}
+
+/* A machine that joins under the same name must not get the permissions, devices and duties of this one. */
+static enum atl_code forget_node(struct removal *removal, struct config_op *ops, size_t *op_count,
+                                 struct atl_error *err)
+{
+    struct atl_arena *arena = removal->arena;
+    struct config_removal references = {.tree = config_store_ahead(removal->cluster->config->store),
+                                        .arena = arena,
+                                        .ops = ops,
+                                        .op_count = *op_count};
+    ATL_PUSH(arena, &references.gone,
+             (struct atl_object){ATL_OBJECT_NODE, removal->node,
+                                 atl_arena_format(arena, "/nodes/%s", removal->node),
+                                 atl_arena_format(arena, ATL_HA_PRIVATE "%s.pw", removal->node)});
+    ATL_TRY(config_removal_complete(&references, err));
+    *op_count = references.op_count;
+    removal->notes = references.notes;
+    return ATL_OK;
 }
 
 /*
@@ -112,10 +139,14 @@ static void remove_from_tree(struct removal *removal)
     struct config_txn txn = {.compares = &compare, .compare_count = 1, .ops = ops};
     ops[txn.op_count++] = config_cluster_conf_op(&conf, removal->arena);
     ops[txn.op_count++] = config_rotation_begin_op(removal->cluster, removal->arena);
-    for (size_t i = 0; i < tree->count && txn.op_count < CONFIG_TXN_OPS_MAX; i++)
+    for (size_t i = 0; i < tree->count && txn.op_count < CONFIG_TXN_OPS_MAX - OPS_FOR_REFERENCES; i++)
         if (belongs_to_node(removal, tree->files[i]->path))
             ops[txn.op_count++] = (struct config_op){
                 .kind = CONFIG_DELETE, .path = atl_arena_strdup(removal->arena, tree->files[i]->path)};
+    if (forget_node(removal, ops, &txn.op_count, &error) != ATL_OK) {
+        atl_request_fail(removal->request, &error, NULL);
+        return;
+    }
     config_store_txn(removal->cluster->config->store, &txn, atl_request_id(removal->request), on_stored,
                      removal);
 }

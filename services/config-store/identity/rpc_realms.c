@@ -109,8 +109,10 @@ static enum atl_code check_server_change(const struct realm_op *op, const struct
 static enum atl_code draft_realm(const struct realm_op *op, struct draft *draft, struct atl_error *err)
 {
     draft->realms = config_current_realms(op->config, atl_request_arena(op->request));
-    draft->change = config_change_of(op->config, op->request, op->input);
+    draft->change = config_change_of(op->request, op->input);
     draft->change.verb = op->verb;
+    if (op->verb == ATL_DELETE && atl_object_is_builtin(ATL_OBJECT_REALM, op->name))
+        return atl_fail(err, ATL_E_INVALID, "realm", "a built-in realm cannot be removed");
     ATL_TRY(atl_objects_change(&draft->realms, &draft->change, err));
 
     draft->realm = draft->change.after;
@@ -166,6 +168,8 @@ static bool store_realm(struct config_edit *edit, const void *params)
         return false;
 
     config_edit_objects(edit, &draft.realms, &draft.change);
+    if (op->verb == ATL_DELETE && config_remove_realm_users(edit, (const void *)op->input, &error) != ATL_OK)
+        return config_edit_refuse(edit, &error);
     config_edit_finish(edit);
     return true;
 }

@@ -7,6 +7,7 @@
 #include "config.h"
 #include "core/identity/realms.h"
 #include "task/task.h"
+#include "tree/file_edit.h"
 
 #define CONFIG_SYNC_TASK "auth-realm-sync"
 
@@ -42,5 +43,13 @@ struct config_sync_scheduler *config_sync_scheduler_new(struct config_service *c
 void config_sync_scheduler_free(struct config_sync_scheduler **scheduler);
 /* Looks at the jobs soon if the changed file concerns them. */
 void config_sync_scheduler_notice(struct config_sync_scheduler *scheduler, const char *path);
+
+/*
+ * Adds the removal of a realm's users to the edit. Errors: ATL_E_STATE without `force`, for users that a
+ * synchronisation would not bring back as they are.
+ */
+enum atl_code config_remove_realm_users(struct config_edit *edit,
+                                        const Atoll__Access__V1__DeleteDomainRequest *in,
+                                        struct atl_error *err);
 
 #endif

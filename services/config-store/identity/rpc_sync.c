@@ -112,6 +112,32 @@ static void remove_secrets(struct config_edit *edit, const struct atl_acl *befor
             config_edit_delete(edit, config_factors_path(before->users[i].id, edit->acl->arena));
 }
 
+enum atl_code config_remove_realm_users(struct config_edit *edit,
+                                        const Atoll__Access__V1__DeleteDomainRequest *in,
+                                        struct atl_error *err)
+{
+    struct atl_arena *arena = edit->acl->arena;
+    const size_t count = edit->acl->user_count;
+    const struct atl_list holders = config_sync_list_holders(edit->acl, in->realm);
+    if (holders.count > 0 && !in->force)
+        return atl_fail(
+            err, ATL_E_STATE, NULL,
+            "realm '%s' is in use by %s%s, with permissions, tokens or second factors; give force "
+            "to remove them too",
+            in->realm, holders.items[0],
+            holders.count > 1 ? atl_arena_format(arena, " and %zu more", holders.count - 1) : "");
+    if (!config_sync_forget_realm(edit->acl, in->realm))
+        return ATL_OK;
+
+    config_edit_users(edit);
+    remove_secrets(edit, atl_authorizer_acl(edit->config->authorizer));
+    atl_list_add(
+        &edit->notes,
+        atl_arena_format(arena, "users that were removed with the realm: %zu", count - edit->acl->user_count),
+        arena);
+    return ATL_OK;
+}
+
 static bool apply_listing(struct config_edit *edit, const void *input)
 {
     const Atoll__Access__V1__ApplySyncRequest *params = input;

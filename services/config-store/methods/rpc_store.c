@@ -2,10 +2,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "atoll/cluster/v1/check.msg.h"
 #include "atoll/store/v1/store.msg.h"
 #include "bus/handlers.h"
 #include "config.h"
 #include "core/tree/claims.h"
+#include "core/tree/dangling.h"
 #include "core/tree/ha_guard.h"
 #include "core/tree/options.h"
 #include "core/tree/removed.h"
@@ -358,59 +360,20 @@ static enum atl_code remove_firewalls(const struct config_service *config, const
     return ATL_OK;
 }
 
-struct txn_view {
-    const struct config_service *config;
-    const struct config_txn *txn;
-};
-
-static const char *read_txn_file(void *user, const char *path, bool is_after, size_t *ret_size)
+/* Removes what refers to the objects that go, or refuses. */
+static enum atl_code follow_removals(const struct config_service *config, struct config_removal *removal,
+                                     const bool *frees_id, size_t count, struct atl_error *err)
 {
-    const struct txn_view *change = user;
-    const struct config_op *op = is_after ? find_last_op(change->txn, path) : NULL;
-    if (op == NULL)
-        return config_text_ahead(change->config, path, ret_size);
-    *ret_size = op->kind == CONFIG_PUT ? op->size : 0;
-    return *ret_size > 0 ? (const char *)op->bytes : "";
-}
-
-static enum atl_code add_op(struct config_txn *txn, struct config_op *ops, struct config_op op,
-                            struct atl_error *err)
-{
-    if (txn->op_count >= CONFIG_TXN_OPS_MAX)
-        return atl_fail(err, ATL_E_LIMIT, NULL,
-                        "the change removes too many vnets with firewall rules; remove at most 80 at a time");
-    ops[txn->op_count++] = op;
-    return ATL_OK;
-}
-
-/* Removes the permissions and firewall rules of removed objects, so that new ones do not inherit them. */
-static enum atl_code forget_objects(const struct config_service *config, const char *service,
-                                    struct config_txn *txn, struct config_op *ops, struct atl_arena *arena,
-                                    struct atl_error *err)
-{
-    ATL_BUF_AT_EXIT struct atl_buf out = {0};
-    const struct config_txn_reader reader = {read_txn_file, &(struct txn_view){config, txn}};
-    const struct config_removed removed = config_find_removed(&reader, service, arena);
-    size_t size = 0;
-    for (size_t i = 0; i < removed.files.count; i++) {
-        const struct config_op op = {.kind = CONFIG_DELETE, .path = removed.files.items[i]};
-        (void)config_text_ahead(config, op.path, &size);
-        if (size > 0 && add_op(txn, ops, op, err) != ATL_OK)
-            return ATL_E_LIMIT;
+    removal->tree = config_store_ahead(config->store);
+    for (size_t i = 0; i < count; i++) {
+        if (!frees_id[i])
+            continue;
+        const uint32_t vmid = config_guest_path(removal->ops[i].path).vmid;
+        ATL_PUSH(removal->arena, &removal->gone,
+                 (struct atl_object){ATL_OBJECT_GUEST, atl_arena_format(removal->arena, "%" PRIu32, vmid),
+                                     NULL, NULL});
     }
-    if (removed.acl_paths.count == 0)
-        return ATL_OK;
-
-    const char *text = read_txn_file(reader.user, CONFIG_USERS, true, &size);
-    struct atl_acl *acl = atl_acl_parse(text, size, arena, NULL);
-    if (!config_forget_removed(acl, &removed))
-        return ATL_OK;
-    atl_acl_write(acl, &out);
-    const struct config_op put = {.kind = CONFIG_PUT,
-                                  .path = CONFIG_USERS,
-                                  .bytes = atl_arena_copy(arena, out.data, out.length),
-                                  .size = out.length};
-    return add_op(txn, ops, put, err);
+    return config_removal_complete(removal, err);
 }
 
 /* Guests under high availability change only while their node holds its lock. */
@@ -432,10 +395,9 @@ static enum atl_code build_txn(struct config_service *config, const char *servic
         return atl_fail(err, ATL_E_LIMIT, "operation",
                         "a transaction may have at most %d compares and %d operations",
                         CONFIG_TXN_COMPARES_MAX, CONFIG_TXN_OPS_MAX);
-    const bool is_sdn = strcmp(service, "sdn-agent") == 0;
     struct config_compare *compares = atl_arena_array(arena, struct config_compare, message->n_compare + 1);
-    struct config_op *ops = atl_arena_array(arena, struct config_op,
-                                            4 * message->n_operation + 4 + (is_sdn ? CONFIG_TXN_OPS_MAX : 0));
+    struct config_op *ops =
+        atl_arena_array(arena, struct config_op, 4 * message->n_operation + CONFIG_TXN_OPS_MAX);
     enum atl_code code = ATL_OK;
     for (size_t i = 0; i < message->n_compare && code == ATL_OK; i++)
         code = parse_compare(service, message->compare[i], &compares[i], err);
@@ -458,8 +420,18 @@ static enum atl_code build_txn(struct config_service *config, const char *servic
     find_freed_ids(config_store_ahead(config->store), is_mount, txn, ops, arena, frees_id);
     ATL_TRY(update_guest_acl(config, frees_id, message, txn, ops, arena, err));
     ATL_TRY(remove_firewalls(config, frees_id, message, txn, ops, arena, err));
-    ATL_TRY(forget_objects(config, service, txn, ops, arena, err));
-    return update_replicas(config, message, txn, ops, arena, err);
+    ATL_TRY(update_replicas(config, message, txn, ops, arena, err));
+
+    /* config-store's own tasks undo an import in several steps. */
+    struct config_removal removal = {.arena = arena,
+                                     .ops = ops,
+                                     .op_count = txn->op_count,
+                                     .is_by_editor = is_mount || strcmp(service, "cli") == 0,
+                                     .keeps_references =
+                                         message->keeps_references || strcmp(service, "config-store") == 0};
+    ATL_TRY(follow_removals(config, &removal, frees_id, message->n_operation, err));
+    txn->op_count = removal.op_count;
+    return ATL_OK;
 }
 
 struct write_op { /* lives as long as the request */
@@ -480,7 +452,7 @@ static bool is_added_conflict(const struct config_store_result *result, void *us
             strcmp(write_op->input->compare[i]->path, result->changed) == 0)
             return false;
     bool is_record = atl_text_begins(result->changed, ATL_REPLICA_RECORDS);
-    return (is_record || strcmp(result->changed, CONFIG_USERS) == 0 ||
+    return (is_record || atl_link_format_of(result->changed) != NULL ||
             strcmp(result->changed, CONFIG_POOL_GROWTH) == 0) &&
            !writes_file(write_op->input, result->changed);
 }
@@ -514,6 +486,12 @@ static bool attempt_txn(void *user)
     if (code != ATL_OK) {
         atl_request_fail(request, &error, NULL);
         return false;
+    }
+    if (write_op->input->dry_run) {
+        const struct config_store_result result = {.number =
+                                                       config_store_tree(write_op->config->store)->number};
+        config_retry_finish(&write_op->retry, &result);
+        return true;
     }
     bool has_additions = txn.op_count > write_op->input->n_operation;
     if (has_additions && queue != NULL && !write_op->retry.was_queued)
@@ -560,7 +538,18 @@ ATL_HANDLERS(store_v1_Store, struct config_service, .Get_try = handle_get, .List
              .NextId_try = handle_next_id, .Show = config_handle_show, .Edit = config_handle_edit,
              .Put_try = config_handle_put);
 
+static void handle_list_dangling(struct config_service *config, struct atl_request *request,
+                                 const Atoll__Cluster__V1__ListDanglingRequest *in)
+{
+    atl_request_reply(
+        request,
+        &config_list_dangling(config_store_tree(config->store), in, atl_request_arena(request))->base);
+}
+
+ATL_HANDLERS(cluster_v1_ReferenceCheck, struct config_service, .ListDangling = handle_list_dangling);
+
 void config_serve_store(struct config_service *config)
 {
+    ATL_SERVE(config->bus, cluster_v1_ReferenceCheck, config);
     ATL_SERVE(config->bus, store_v1_Store, config);
 }

@@ -5,6 +5,8 @@
 
 #include "core/identity/rights.h"
 #include "core/identity/secrets.h"
+#include "core/tree/removed.h"
+#include "pure/array.h"
 
 /* For user.cfg and its secrets together. The tree allows a little more, for guests that join pools. */
 enum { ACCOUNTS_MIB_MAX = 7 };
@@ -15,6 +17,14 @@ void config_edit_begin(struct config_edit *edit, struct config_service *config, 
     size_t size = 0;
     const char *text = config_text_ahead(config, CONFIG_USERS, &size);
     edit->acl = atl_acl_parse(text, size, atl_request_arena(request), NULL);
+
+    const struct atl_acl *acl = edit->acl;
+    for (size_t i = 0; i < acl->user_count; i++)
+        ATL_PUSH(acl->arena, &edit->named,
+                 (struct atl_object){.kind = ATL_OBJECT_USER, .name = acl->users[i].id});
+    for (size_t i = 0; i < acl->pool_count; i++)
+        ATL_PUSH(acl->arena, &edit->named,
+                 (struct atl_object){.kind = ATL_OBJECT_POOL, .name = acl->pools[i].id});
 }
 
 static bool attempt_edit(void *user)
@@ -31,6 +41,8 @@ static bool attempt_edit(void *user)
 static void on_done(const struct config_store_result *result, void *user)
 {
     const struct config_edit *edit = user;
+    for (size_t i = 0; result->code == ATL_OK && i < edit->notes.count; i++)
+        atl_request_warn(edit->request, "%s", edit->notes.items[i]);
     edit->done(result, edit->user); /* frees the edit with its request */
 }
 
@@ -164,21 +176,45 @@ static bool grows_past_limit(const struct config_edit *edit)
     return after > before && after > (size_t)ACCOUNTS_MIB_MAX << 20;
 }
 
+static struct config_removal removal_of(const struct config_edit *edit)
+{
+    struct config_removal removal = {
+        .tree = config_store_ahead(edit->config->store),
+        .arena = edit->acl->arena,
+        .ops = atl_arena_array(edit->acl->arena, struct config_op, CONFIG_TXN_OPS_MAX),
+        .op_count = edit->op_count,
+        .notes = edit->notes};
+    memcpy(removal.ops, edit->ops, edit->op_count * sizeof *edit->ops);
+    for (size_t i = 0; i < edit->named.count; i++) {
+        const struct atl_object *object = &edit->named.items[i];
+        if (object->kind == ATL_OBJECT_USER ? atl_acl_user(edit->acl, object->name) == NULL
+                                            : atl_acl_pool(edit->acl, object->name) == NULL)
+            ATL_PUSH(removal.arena, &removal.gone, *object);
+    }
+    return removal;
+}
+
 void config_edit_commit(struct config_edit *edit, config_store_done_fn *fn, void *user)
 {
-    const struct config_txn txn = {.ops = edit->ops, .op_count = edit->op_count};
+    struct config_removal removal = removal_of(edit);
+    struct config_store_result result = {0};
     edit->done = fn;
     edit->user = user;
-    if (!edit->urgent && grows_past_limit(edit)) {
-        struct config_store_result result = {0};
+    if (!edit->urgent && grows_past_limit(edit))
         result.code = atl_fail(&result.error, ATL_E_INVALID, NULL,
                                "users, tokens, groups, pools and permissions have reached their limit of %d "
                                "MiB; remove some first",
                                ACCOUNTS_MIB_MAX);
+    else
+        result.code = config_removal_complete(&removal, &result.error);
+    if (result.code != ATL_OK) {
         config_retry_finish(&edit->retry, &result);
         return;
     }
-    config_retry_submit(&edit->retry, &txn);
+
+    edit->notes = removal.notes;
+    config_retry_submit(&edit->retry,
+                        &(const struct config_txn){.ops = removal.ops, .op_count = removal.op_count});
 }
 
 static void send_reply(const struct config_store_result *result, void *user)

@@ -6,6 +6,7 @@
 #define CONFIG_TREE_FILE_EDIT_H
 
 #include "config.h"
+#include "pure/references.h"
 #include "tree/retry.h"
 
 enum { CONFIG_EDIT_FILES = 32 };
@@ -25,7 +26,9 @@ typedef bool config_edit_fn(struct config_edit *edit, const void *params);
 struct config_edit {
     struct config_service *config;
     struct atl_request *request;
-    struct atl_acl *acl; /* the working copy */
+    struct atl_acl *acl;          /* the working copy */
+    struct atl_object_list named; /* its users and pools before the edit; other files can name them */
+    struct atl_list notes;        /* for the user, after the commit */
     struct config_op ops[CONFIG_EDIT_FILES];
     size_t op_count;
     config_edit_fn *fn;

@@ -1,8 +1,6 @@
 /* Connects the objects of a section file to config-store's tree and to its edits. */
 #include "tree/objects.h"
 
-#include "core/tree/removed.h"
-
 enum atl_code config_objects_load(const struct config_tree *tree, const struct atl_collection *collection,
                                   struct atl_arena *arena, struct atl_objects *ret_objects,
                                   struct atl_error *err)
@@ -13,18 +11,11 @@ enum atl_code config_objects_load(const struct config_tree *tree, const struct a
                             file != NULL ? file->size : 0, err);
 }
 
-static const char *read_ahead(void *config, const char *path, size_t *ret_size)
-{
-    return config_text_ahead(config, path, ret_size);
-}
-
-struct atl_change config_change_of(struct config_service *config, struct atl_request *request,
-                                   const ProtobufCMessage *input)
+struct atl_change config_change_of(struct atl_request *request, const ProtobufCMessage *input)
 {
     return (struct atl_change){.verb = atl_request_rpc(request)->verb,
                                .table = atl_request_rpc(request)->input,
                                .input = input,
-                               .tree = {read_ahead, config},
                                .request = request};
 }
 
@@ -41,13 +32,6 @@ void config_edit_objects(struct config_edit *edit, const struct atl_objects *obj
         atl_buf_add(&text, write->bytes, write->size);
         config_edit_file(edit, write->path, &text);
     }
-
-    if (change == NULL || change->verb != ATL_DELETE || atl_objects_find(objects, change->id) != NULL)
-        return;
-    const struct config_removed removed =
-        config_removed_object(objects->collection->path, change->id, objects->arena);
-    if (config_forget_removed(edit->acl, &removed))
-        config_edit_users(edit);
 }
 
 /* --- requests --- */
@@ -59,7 +43,7 @@ struct change_op { /* lives as long as the request */
 
 static enum atl_code make_change(struct config_edit *edit, const struct change_op *op, struct atl_error *err)
 {
-    struct atl_change change = config_change_of(edit->config, edit->request, op->input);
+    struct atl_change change = config_change_of(edit->request, op->input);
     struct atl_objects objects;
     ATL_TRY(config_objects_load(config_store_ahead(edit->config->store), op->server.collection,
                                 atl_request_arena(edit->request), &objects, err));

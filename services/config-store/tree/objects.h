@@ -14,8 +14,7 @@ enum atl_code config_objects_load(const struct config_tree *tree, const struct a
                                   struct atl_error *err);
 
 /* Returns the change that a request asks for. Its hooks read the tree with the writes in progress. */
-struct atl_change config_change_of(struct config_service *config, struct atl_request *request,
-                                   const ProtobufCMessage *input);
+struct atl_change config_change_of(struct atl_request *request, const ProtobufCMessage *input);
 
 /* Adds the files of atl_objects_list_writes() to the edit, and removes the permissions on a removed object.
  */

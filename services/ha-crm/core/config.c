@@ -12,18 +12,6 @@ char *crm_fence_password_path(const char *node, struct atl_arena *arena)
     return atl_arena_format(arena, ATL_HA_PRIVATE "%s.pw", node);
 }
 
-static enum atl_code find_group_users(const struct atl_objects *groups, const struct atl_change *change,
-                                      struct atl_list *users, struct atl_error *err)
-{
-    struct atl_objects resources;
-    ATL_TRY(atl_change_read(change, &crm_files[CRM_RESOURCES], groups->arena, &resources, err));
-    for (size_t i = 0; i < resources.count; i++)
-        if (atl_text_is(((const Atoll__Ha__V1__Resource *)resources.items[i].message)->group, change->id))
-            atl_list_add(users, atl_arena_format(groups->arena, "resource %s", resources.items[i].name),
-                         groups->arena);
-    return ATL_OK;
-}
-
 const struct atl_collection crm_files[CRM_FILES] = {
     [CRM_RESOURCES] = {.path = ATL_HA_RESOURCES_CFG,
                        .table = &atl_msg_ha_v1_Resource,
@@ -45,8 +33,7 @@ const struct atl_collection crm_files[CRM_FILES] = {
                     .id_field = "group",
                     .required = "nodes",
                     .absent = "no such group",
-                    .exists = "already defined",
-                    .find_users = find_group_users},
+                    .exists = "already defined"},
     [CRM_FENCE] = {.path = ATL_HA_FENCE_CFG,
                    .table = &atl_msg_ha_v1_Fencing,
                    .noun = "fence device",

@@ -4,6 +4,7 @@
 #include "certificate/jws.h"
 #include "pure/json_read.h"
 #include "pure/json_write.h"
+#include "pure/references.h"
 
 #define FOLDER "priv/acme/"
 
@@ -237,6 +238,20 @@ static enum atl_code update_account(struct atl_oneshot *call,
     return save_account(call, &file, account, response.body, err);
 }
 
+/* config-store would refuse only after the authority has closed the account. */
+static enum atl_code check_unused(struct atl_oneshot *call, const char *name, struct atl_error *err)
+{
+    struct atl_users users = {0};
+    struct atl_file *files = NULL;
+    size_t count = 0;
+    ATL_TRY(atl_oneshot_list(call, "nodes/*/config", &files, &count, err));
+    for (size_t i = 0; i < count; i++)
+        atl_users_add_file(&users,
+                           atl_linked_file_read(files[i].path, files[i].bytes, files[i].size, call->arena),
+                           ATL_OBJECT_ACME_ACCOUNT, name);
+    return atl_users_check(&users, ATL_OBJECT_ACME_ACCOUNT, name, err);
+}
+
 static enum atl_code check_deactivate(struct atl_oneshot *call,
                                       const Atoll__Certificate__V1__DeactivateRequest *in,
                                       struct atl_error *err)
@@ -245,7 +260,9 @@ static enum atl_code check_deactivate(struct atl_oneshot *call,
     Atoll__Certificate__V1__Account *account = NULL;
     call->task_id = in->name;
     enum atl_code code = node_read_account(call, in->name, &file, &account, err);
-    return code == ATL_E_STATE && in->force ? ATL_OK : code;
+    if (code != ATL_OK && (code != ATL_E_STATE || !in->force))
+        return code;
+    return check_unused(call, in->name, err);
 }
 
 static enum atl_code deactivate(struct atl_oneshot *call, const Atoll__Certificate__V1__DeactivateRequest *in,

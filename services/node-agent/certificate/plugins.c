@@ -49,29 +49,6 @@ static enum atl_code check_change(struct atl_objects *plugins, struct atl_change
     return check_plugin(change->user, change->after, err);
 }
 
-/* Finds the domains of all nodes that use the plugin. */
-static enum atl_code find_domains(const struct atl_objects *plugins, const struct atl_change *change,
-                                  struct atl_list *users, struct atl_error *err)
-{
-    struct atl_file *files = NULL;
-    size_t count = 0;
-    ATL_TRY(atl_oneshot_list(change->user, "nodes/*/config", &files, &count, err));
-    for (size_t i = 0; i < count; i++) {
-        const char *node = files[i].path + strlen("nodes/");
-        Atoll__Node__V1__NodeConfig *config = NULL;
-        node = atl_arena_strndup(plugins->arena, node, strcspn(node, "/"));
-        ATL_TRY(node_read_config(change->user, node, &config, err));
-
-        for (size_t k = 0; k < config->n_acmedomain; k++) {
-            const Atoll__Node__V1__AcmeDomain *domain = config->acmedomain[k]->value;
-            if (domain != NULL && atl_text_is(domain->plugin, change->id))
-                atl_list_add(users, atl_arena_format(plugins->arena, "node %s for %s", node, domain->domain),
-                             plugins->arena);
-        }
-    }
-    return ATL_OK;
-}
-
 static const struct atl_collection collection = {.path = "priv/acme/plugins.cfg",
                                                  .table = &atl_msg_certificate_v1_Plugin,
                                                  .noun = "ACME plugin",
@@ -79,8 +56,7 @@ static const struct atl_collection collection = {.path = "priv/acme/plugins.cfg"
                                                  .id_parameter = "id",
                                                  .builtin = "standalone",
                                                  .absent = "there is no ACME plugin",
-                                                 .check = check_change,
-                                                 .find_users = find_domains};
+                                                 .check = check_change};
 
 static enum atl_code read_plugins(struct atl_oneshot *call, struct atl_file *ret_file,
                                   struct atl_objects *ret_plugins, struct atl_error *err)

@@ -179,28 +179,12 @@ static enum atl_code check_change(struct atl_objects *entries, struct atl_change
     return node_check_entry(entries, entry, entries->arena, err);
 }
 
-/* Finds the matchers that name a target. A built-in target returns after its removal, so it has no users. */
-static enum atl_code find_matchers(const struct atl_objects *entries, const struct atl_change *change,
-                                   struct atl_list *users, struct atl_error *err)
-{
-    (void)err;
-    const Atoll__Notification__V1__Entry *target = change->before;
-    for (size_t i = 0; i < entries->count && strcmp(target->origin, "user-created") == 0; i++) {
-        const Atoll__Notification__V1__Entry *matcher = (const void *)entries->items[i].message;
-        if (ATL_TEXTS_HAVE(matcher->target, matcher->n_target, change->id))
-            atl_list_add(users, atl_arena_format(entries->arena, "matcher %s", matcher->name),
-                         entries->arena);
-    }
-    return ATL_OK;
-}
-
 const struct atl_collection node_entry_collection = {.path = "notifications.cfg",
                                                      .table = &atl_msg_notification_v1_Entry,
                                                      .noun = "target or matcher",
                                                      .id_field = "name",
                                                      .deletes_first = true,
-                                                     .check = check_change,
-                                                     .find_users = find_matchers};
+                                                     .check = check_change};
 
 void node_hide_secrets(Atoll__Notification__V1__Entry *entry, struct atl_arena *arena)
 {

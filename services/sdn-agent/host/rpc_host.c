@@ -10,7 +10,9 @@
 #include "atoll/task/v1/common.msg.h"
 #include "core/addresses/users.h"
 #include "core/host/diff.h"
+#include "core/zones/address.h"
 #include "host/host.h"
+#include "pure/references.h"
 #include "pure/text.h"
 #include "sdn.h"
 #include "task/request.h"
@@ -98,37 +100,41 @@ static bool is_for_other_node(const struct sdn *sdn, struct atl_request *request
         &err);
 }
 
-/* --- bridges that guests use --- */
+/* --- bridges that guests, rules and zones use --- */
 
-struct guest_search {
+struct bridge_search {
+    const char *node;
     const char *bridge;
     struct atl_arena *arena;
-    struct sdn_name_list guests;
+    struct atl_users users;
 };
 
-static void on_guest_file(const char *path, const struct atl_file *file, void *user)
+static void find_bridge_users(const char *path, const struct atl_file *stored, void *user)
 {
-    struct guest_search *search = user;
-    const char *name = strrchr(path, '/') + 1;
-    const size_t digits = strspn(name, "0123456789");
-    if (file == NULL || digits == 0 || strcmp(name + digits, ".conf") != 0 ||
-        !sdn_host_guest_uses(atl_tree_cache_plain(file), search->bridge))
-        return;
-    const char *kind = atl_text_begins(name - 5, "/lxc/") ? "container" : "VM";
-    sdn_name_list_add(&search->guests, atl_arena_format(search->arena, "%s %.*s", kind, (int)digits, name),
-                      search->arena);
+    struct bridge_search *search = user;
+    const struct atl_linked_file *file =
+        atl_linked_file_read(path, stored->bytes, stored->size, search->arena);
+    for (size_t i = 0; file != NULL && i < file->uses.count; i++) {
+        const struct atl_use *use = &file->uses.items[i];
+        if (use->to.mark->kind != ATL_OBJECT_BRIDGE || strcmp(use->to.name, search->bridge) != 0)
+            continue;
+        const char *nodes = atl_message_text(use->by->table, use->by->message, "nodes", search->arena);
+        if (nodes == NULL || sdn_list_has(nodes, search->node))
+            atl_users_add(&search->users, use, search->arena);
+    }
 }
 
 static enum atl_code require_unused(const struct sdn *sdn, const char *bridge, struct atl_arena *arena,
                                     struct atl_error *err)
 {
-    struct guest_search search = {.bridge = bridge, .arena = arena};
-    atl_tree_cache_each(sdn->tree_cache, atl_arena_format(arena, "nodes/%s/", sdn->node), on_guest_file,
+    struct bridge_search search = {.node = sdn->node, .bridge = bridge, .arena = arena};
+    atl_tree_cache_each(sdn->tree_cache, atl_arena_format(arena, "nodes/%s/", sdn->node), find_bridge_users,
                         &search);
-    if (search.guests.count == 0)
+    atl_tree_cache_each(sdn->tree_cache, "sdn/zones.cfg", find_bridge_users, &search);
+    if (search.users.count == 0)
         return ATL_OK;
     return atl_fail(err, ATL_E_STATE, "iface", "cannot remove %s: it is used by %s", bridge,
-                    sdn_name_list_join(&search.guests, ", ", arena));
+                    search.users.text);
 }
 
 /* *ret_staged stays as it is if nothing is staged. */

@@ -9,10 +9,10 @@
 #include "atoll/network/v1/port.msg.h"
 #include "atoll/network/v1/root.msg.h"
 #include "atoll/store/v1/store.msg.h"
-#include "core/firewall/file.h"
 #include "drivers/port_links.h"
 #include "io/log.h"
 #include "ports/keeper.h"
+#include "pure/firewall_file.h"
 #include "pure/fnv.h"
 #include "zones/zones.h"
 

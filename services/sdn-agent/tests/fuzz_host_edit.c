@@ -91,7 +91,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (text == NULL)
         return 0;
     (void)sdn_route_read(text, &arena);
-    (void)sdn_host_guest_uses(text, "vmbr0");
     sdn_cluster_links_read(text, &cluster_links);
     const struct sdn_host_config *config = parse(text, &arena);
     if (config != NULL)

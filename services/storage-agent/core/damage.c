@@ -8,6 +8,7 @@
 #include "core/report.h"
 #include "core/unlisted.h"
 #include "pure/array.h"
+#include "pure/collection.h"
 #include "pure/lines.h"
 #include "pure/replica_record.h"
 #include "pure/text.h"
@@ -45,6 +46,7 @@ struct storage_damage {
     size_t node_count;
     struct storage_unlisted unlisted;
     Atoll__Cluster__V1__GuestCheckReply reply;
+    size_t dangling_capacity;
 };
 
 struct storage_damage *storage_damage_new(const struct storage_uses *uses, const char *const *nodes,
@@ -576,6 +578,20 @@ static int by_vmid(const void *a, const void *b)
     const struct storage_guest *right = *(const struct storage_guest *const *)b;
     int order = ATL_COMPARE(left->vmid, right->vmid);
     return order != 0 ? order : strcmp(left->file, right->file);
+}
+
+bool storage_damage_add_dangling(struct storage_damage *damage,
+                                 const Atoll__Cluster__V1__ListDanglingReply *page)
+{
+    const struct atl_message *table = &atl_msg_cluster_v1_DanglingReference;
+    for (size_t i = 0; i < page->n_entry && damage->reply.n_dangling < STORAGE_FINDINGS_MAX; i++) {
+        Atoll__Cluster__V1__DanglingReference *copy =
+            atl_message_convert(table, &page->entry[i]->base, table, damage->arena);
+        if (copy != NULL)
+            pb_cluster_guest_check_reply_add_dangling(&damage->reply, damage->arena,
+                                                      &damage->dangling_capacity, copy);
+    }
+    return damage->reply.n_dangling < STORAGE_FINDINGS_MAX;
 }
 
 Atoll__Cluster__V1__GuestCheckReply *storage_damage_finish(struct storage_damage *damage)

@@ -37,6 +37,9 @@ Atoll__Cluster__V1__InspectRequest *storage_damage_build_query(const struct stor
 void storage_damage_add_reply(struct storage_damage *damage, enum storage_round round, const char *node,
                               const Atoll__Cluster__V1__InspectReply *reply);
 
+/* Copies the references that lead nowhere. Returns false if the report has no room for more. */
+bool storage_damage_add_dangling(struct storage_damage *damage,
+                                 const Atoll__Cluster__V1__ListDanglingReply *page);
 /* Records that a node, or something on it, could not be checked. Both texts are copied. */
 void storage_damage_unchecked(struct storage_damage *damage, const char *node, const char *reason);
 

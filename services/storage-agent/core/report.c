@@ -64,6 +64,20 @@ static void add_unlisted(struct atl_buf *out, const Atoll__Cluster__V1__GuestChe
     atl_buf_char(out, '\n');
 }
 
+static void add_dangling(struct atl_buf *out, const Atoll__Cluster__V1__GuestCheckReply *reply)
+{
+    if (reply->n_dangling == 0)
+        return;
+    atl_buf_text(out, "References that lead nowhere:\n");
+    for (size_t i = 0; i < reply->n_dangling; i++) {
+        const Atoll__Cluster__V1__DanglingReference *to = reply->dangling[i];
+        atl_buf_printf(out, "    %s, %s: %s '%s' does not exist\n", to->user, to->key, to->kind, to->name);
+    }
+    add_paragraph(out,
+                  "Change each setting, or create the object. A new object of that name takes the place.");
+    atl_buf_char(out, '\n');
+}
+
 char *storage_report_text(const Atoll__Cluster__V1__GuestCheckReply *reply, struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
@@ -74,11 +88,15 @@ char *storage_report_text(const Atoll__Cluster__V1__GuestCheckReply *reply, stru
         add_paragraph(&out, reply->unchecked[i]->reason);
         atl_buf_char(&out, '\n');
     }
+    add_dangling(&out, reply);
     add_unlisted(&out, reply);
     atl_buf_printf(&out, "%u guest%s, %u problem%s found.", reply->guests, reply->guests == 1 ? "" : "s",
                    reply->problems, reply->problems == 1 ? "" : "s");
     if (reply->problems > reply->n_findings)
         atl_buf_printf(&out, " The first %zu are listed.", reply->n_findings);
+    if (reply->n_dangling > 0)
+        atl_buf_printf(&out, " %zu reference%s nowhere.", reply->n_dangling,
+                       reply->n_dangling == 1 ? " leads" : "s lead");
     atl_buf_text(&out, reply->n_unchecked > 0 ? " The check is incomplete.\n" : "\n");
     return atl_arena_strndup(arena, out.data, out.length);
 }

@@ -91,6 +91,17 @@ static enum atl_code change_storage(struct atl_task *task, const Atoll__Disk__V1
                     work->job->name, cause.text);
 }
 
+/* The disks must stay as they are if a job still names their storage. */
+static enum atl_code check_removal(struct atl_task *task, const Atoll__Storage__V1__DeleteRequest *removal,
+                                   struct atl_arena *arena, struct atl_error *err)
+{
+    Atoll__Storage__V1__DeleteRequest request = *removal;
+    const struct atl_task_call call = {.rpc = &atl_rpc_storage_v1_Storage_Delete, .input = &request.base};
+    const ProtobufCMessage *output = NULL;
+    pb_storage_delete_request_set_dry_run(&request, true);
+    return atl_task_call_at(task, &call, arena, &output, err);
+}
+
 enum atl_code storage_disks_task(struct atl_task *task, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -99,6 +110,8 @@ enum atl_code storage_disks_task(struct atl_task *task, struct atl_error *err)
     Atoll__Disk__V1__Report *report = NULL;
     const bool scrubs = strcmp(work->job->action, "zfsscrub") == 0;
     storage_process_set_folders(atl_task_run_dir(task), atl_task_state_dir(task));
+    if (work->remove != NULL)
+        ATL_TRY(check_removal(task, work->remove, &arena, err));
     for (size_t i = 0; i < work->n_disks; i++)
         log_disk(task, work->disks[i]);
     ATL_TRY(atl_worker_send_disks(storage_process_run_dir(), work->job, &arena, &report, err));

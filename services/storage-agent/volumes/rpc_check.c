@@ -4,12 +4,16 @@
 #include "atoll/cluster/v1/check.msg.h"
 #include "bus/handlers.h"
 #include "core/damage.h"
+#include "io/fs.h"
 #include "pure/replica_record.h"
+#include "pure/text.h"
 #include "storage.h"
 #include "tools/source.h"
 #include "tree/cache_ties.h"
 
 /* --- Inspect, in a thread --- */
+
+enum { LINKS_BYTES_MAX = 8 << 20 };
 
 /* ATL_E_ABSENT means that the volume is certainly not on this node. After any other error it is unknown. */
 static enum atl_code inspect_volume(struct storage_job *job, const char *volid, const char **ret_holds)
@@ -73,6 +77,22 @@ static void list_disks(struct storage_job *job, Atoll__Cluster__V1__InspectReply
             (void)job->driver->list(job->storage, STORAGE_IMAGES, 0, add_disk, &listing, NULL);
 }
 
+/* The agent may not use netlink. Each line of an interface begins with "NAME:". */
+static void list_links(struct atl_arena *arena, Atoll__Cluster__V1__InspectReply *reply)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    size_t capacity = 0;
+    if (atl_fs_read("/proc/self/net/dev", LINKS_BYTES_MAX, NULL, &text, NULL) != ATL_OK)
+        return;
+    for (const char *line = text.data; *line != '\0'; line = atl_text_next_line(line)) {
+        const char *name = line + strspn(line, " ");
+        const size_t length = strcspn(name, ":\n");
+        if (name[length] == ':')
+            pb_cluster_inspect_reply_add_link(reply, arena, &capacity,
+                                              atl_arena_strndup(arena, name, length));
+    }
+}
+
 static void inspect_volumes(struct storage_job *job)
 {
     const Atoll__Cluster__V1__InspectRequest *params = (const void *)job->input;
@@ -90,8 +110,10 @@ static void inspect_volumes(struct storage_job *job)
             seen->holds = atl_arena_strdup(&job->arena, holds);
         reply->volume[reply->n_volume++] = seen;
     }
-    if (params->lists_disks)
+    if (params->lists_disks) {
         list_disks(job, reply);
+        list_links(&job->arena, reply);
+    }
     job->code = ATL_OK;
     job->output = &reply->base;
 }
@@ -112,6 +134,7 @@ struct peer {
     struct check *check;
     const char *node;
     size_t volume_count; /* volumes in the last query */
+    Atoll__Cluster__V1__NodeLinks *links;
     bool failed;
 };
 
@@ -126,7 +149,42 @@ struct check {
     struct peer peers[NODES_MAX];
     size_t peer_count;
     size_t open_calls;
+    Atoll__Cluster__V1__ListDanglingRequest page;
 };
+
+static void on_dangling_reply(const struct atl_reply *reply, void *user);
+
+static void query_references(struct check *check)
+{
+    (void)atl_bus_call(check->agent->bus, &atl_rpc_cluster_v1_ReferenceCheck_ListDangling, &check->page.base,
+                       NULL, on_dangling_reply, check);
+}
+
+static void on_dangling_reply(const struct atl_reply *reply, void *user)
+{
+    struct check *check = user;
+    struct atl_arena *arena = check->uses.arena;
+    const Atoll__Cluster__V1__ListDanglingReply *page = (const void *)reply->output;
+    if (reply->code != ATL_OK) {
+        storage_damage_unchecked(
+            check->damage, check->agent->node,
+            atl_arena_format(arena, "cannot check the references: %s", reply->error.text));
+    } else if (storage_damage_add_dangling(check->damage, page) && page->next != NULL) {
+        check->page.from = atl_arena_strdup(arena, page->next);
+        query_references(check);
+        return;
+    }
+    check->agent->checks--;
+    atl_request_reply(check->request, &storage_damage_finish(check->damage)->base);
+}
+
+static void keep_links(struct peer *peer, const Atoll__Cluster__V1__InspectReply *seen)
+{
+    struct atl_arena *arena = peer->check->uses.arena;
+    size_t capacity = 0;
+    for (size_t i = 0; peer->links->n_link == i && i < seen->n_link; i++)
+        pb_cluster_node_links_add_link(peer->links, arena, &capacity, atl_arena_strdup(arena, seen->link[i]));
+}
 
 static void query_nodes(struct check *check, enum storage_round round);
 
@@ -143,12 +201,12 @@ static void on_inspect_reply(const struct atl_reply *reply, void *user)
                              reply->code != ATL_OK ? reply->error.text : "its answer is incomplete"));
     else
         storage_damage_add_reply(check->damage, check->round, peer->node, seen);
+    if (!peer->failed)
+        keep_links(peer, seen);
     if (--check->open_calls == 0 && check->round == STORAGE_ROUND_OWN)
         query_nodes(check, STORAGE_ROUND_SEARCH);
-    if (check->open_calls > 0)
-        return;
-    check->agent->checks--;
-    atl_request_reply(check->request, &storage_damage_finish(check->damage)->base);
+    if (check->open_calls == 0)
+        query_references(check);
 }
 
 static void query_nodes(struct check *check, enum storage_round round)
@@ -198,8 +256,13 @@ static enum atl_code rpc_check(struct storage_agent *agent, struct atl_request *
     check->uses = (struct storage_uses){.arena = arena, .config = &check->config};
     storage_read_uses(agent, NULL, &check->uses);
     check->peer_count = list_nodes(agent, arena, nodes);
-    for (size_t i = 0; i < check->peer_count; i++)
-        check->peers[i] = (struct peer){.check = check, .node = nodes[i]};
+    check->page = pb_cluster_list_dangling_request();
+    for (size_t i = 0; i < check->peer_count; i++) {
+        check->peers[i] =
+            (struct peer){.check = check, .node = nodes[i], .links = pb_cluster_node_links_new(arena)};
+        pb_cluster_node_links_set_node(check->peers[i].links, nodes[i]);
+        pb_cluster_list_dangling_request_add_node(&check->page, arena, NULL, check->peers[i].links);
+    }
     check->damage = storage_damage_new(&check->uses, nodes, check->peer_count);
     const struct atl_file *resources = atl_tree_cache_get(agent->tree_cache, "ha/resources.cfg");
     if (resources != NULL)

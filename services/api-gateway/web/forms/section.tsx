@@ -7,7 +7,7 @@ import { query, setQuery } from '../app/router';
 import { useLoad } from '../app/use-api';
 import { toText, toValues } from '../core/schema';
 import { Button } from '../ui/button';
-import { confirm, type Question } from '../ui/dialog';
+import { ask, type Question } from '../ui/dialog';
 import type { IconName } from '../ui/icon';
 import { Menu, type MenuItem } from '../ui/menu';
 import { Note } from '../ui/note';
@@ -88,7 +88,8 @@ export interface SectionProps {
     /** Changes the form that edits an entry; false leaves it out. */
     edit?: (row: Row) => Partial<FormSpec> | false;
     /** Says what a deletion loses and keeps, and may replace its call; false leaves it out. */
-    remove?: (row: Row) => (Partial<Question> & { call?: () => Promise<unknown> }) | false;
+    /** `force` labels a box that sends that parameter. */
+    remove?: (row: Row) => (Partial<Question> & { call?: () => Promise<unknown>; force?: string }) | false;
     actions?: RowAction[];
     /** The address that the first column leads to, instead of the panel. */
     link?: (row: Row) => string;
@@ -158,12 +159,19 @@ function removeItem(section: SectionProps, row: Row): MenuItem[] {
             title: t('deleteQuestion', { name }),
             verb: common('delete'),
             lost: [t('itsSettings')],
+            fields: own?.force && (
+                <label class="check">
+                    <input type="checkbox" name="force" /> {own.force}
+                </label>
+            ),
         };
-        if (!(await confirm({ ...question, ...own }))) return;
+        const answer = await ask({ ...question, ...own });
+        if (!answer) return;
+        const force = answer.has('force') ? { force: true } : {};
         closePanel();
         await runChange(
             `${own?.verb ?? common('delete')} · ${name}`,
-            own?.call?.() ?? request(method, addressOf(section, row)),
+            own?.call?.() ?? request(method, { ...addressOf(section, row), ...force }),
         );
     };
     return [

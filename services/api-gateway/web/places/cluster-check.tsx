@@ -69,7 +69,14 @@ function assignPanel() {
 export function GuestCheck() {
     // The check reads every disk's header, so it does not repeat by itself.
     const report = useFreshApi<Report>('GET /cluster/check', {}, 0);
-    const show = ({ guests = 0, problems = 0, findings = [], unchecked = [], unlisted = [] }: Report) => (
+    const show = ({
+        guests = 0,
+        problems = 0,
+        findings = [],
+        unchecked = [],
+        unlisted = [],
+        dangling = [],
+    }: Report) => (
         <>
             <div class="row">
                 <p class="grow">{t('checked', { guests, problems })}</p>
@@ -85,6 +92,16 @@ export function GuestCheck() {
             {findings.map((finding) => (
                 <FindingCard finding={finding} />
             ))}
+            {dangling.length > 0 && (
+                <Card title={t('dangling')}>
+                    <Facts
+                        facts={dangling.map(({ user, key, kind = '', name = '' }) => [
+                            `${user} · ${key}`,
+                            t('danglingText', { kind, name }),
+                        ])}
+                    />
+                </Card>
+            )}
             {unlisted.length > 0 && (
                 <Card title={t('unlisted')}>
                     <Facts facts={unlisted.map(({ node = '', volid }) => [node, volid])} />

@@ -148,7 +148,7 @@ export function Realms() {
                 initial: ({ type = 'ldap' }) => ({ type, ...PROPOSED[type] }),
             }}
             edit={(row) => realmForm('PUT /access/domains/{realm}', row)}
-            remove={(row) => !isBuiltin(row) && { lost: [t('lostLogins')], kept: [t('keptUsers')] }}
+            remove={(row) => !isBuiltin(row) && { lost: [t('lostLogins')], force: t('forceRealm') }}
             actions={[sync]}
         />
     );

@@ -135,7 +135,7 @@ function StorageList() {
                     view: (row) => <StorageKeys storage={toText(row.storage)} />,
                 },
             ]}
-            remove={() => ({ lost: [t('lostStorage')], kept: [t('keptContent')] })}
+            remove={() => ({ lost: [t('lostStorage')], kept: [t('keptContent')], force: t('forceStorage') })}
         />
     );
 }

@@ -22,8 +22,8 @@ export const t = words(
         redirectNote: 'Register {url} as the redirect address at the provider.',
         factorNote:
             'Users without a second factor can no longer log in. You can give them recovery keys in the list of users.',
-        lostLogins: "The logins of the realm's users",
-        keptUsers: 'The users, with their permissions and API tokens',
+        lostLogins: 'The users and groups of the realm',
+        forceRealm: 'Also those with permissions, API tokens or second factors',
         test: 'Test the connection',
         providerAnswers: 'The provider answers. The first login will show whether it accepts the client.',
         preview: 'Preview',
@@ -81,8 +81,8 @@ export const t = words(
         redirectNote: '공급자에 {url}을(를) 리디렉션 주소로 등록하세요.',
         factorNote:
             '2단계 인증이 없는 사용자는 로그인할 수 없습니다. 사용자 목록에서 복구 키를 만들어 줄 수 있습니다.',
-        lostLogins: '이 영역 사용자의 로그인',
-        keptUsers: '사용자와 그 권한 및 API 토큰',
+        lostLogins: '이 영역의 사용자와 그룹',
+        forceRealm: '권한, API 토큰 또는 2단계 인증이 있는 사용자도 삭제',
         test: '연결 테스트',
         providerAnswers: '공급자가 응답합니다. 클라이언트 허용 여부는 첫 로그인에서 확인됩니다.',
         preview: '미리 보기',

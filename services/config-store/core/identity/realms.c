@@ -297,22 +297,6 @@ static enum atl_code check_realm(struct atl_objects *realms, struct atl_change *
     return ATL_OK;
 }
 
-static enum atl_code find_jobs(const struct atl_objects *realms, const struct atl_change *change,
-                               struct atl_list *users, struct atl_error *err)
-{
-    if (is_builtin_name(change->id))
-        return atl_fail(err, ATL_E_INVALID, "realm", "a built-in realm cannot be removed");
-
-    struct atl_objects jobs;
-    (void)atl_change_read(change, &config_sync_jobs, realms->arena, &jobs, NULL); /* if faulty, no job runs */
-    for (size_t i = 0; i < jobs.count; i++) {
-        const Atoll__Access__V1__SyncJob *job = config_sync_job_of(&jobs.items[i]);
-        if (job != NULL && atl_text_is(job->realm, change->id))
-            atl_list_add(users, atl_arena_format(realms->arena, "job %s", job->id), realms->arena);
-    }
-    return ATL_OK;
-}
-
 const struct atl_collection config_realms = {
     .path = CONFIG_DOMAINS,
     .table = &atl_msg_access_v1_Realm,
@@ -322,8 +306,7 @@ const struct atl_collection config_realms = {
     .refuses_line_breaks = true,
     .secret = {.parameter = "password", .path = config_realm_secret_path, .ends_line = true},
     .is_usable = has_valid_header,
-    .check = check_realm,
-    .find_users = find_jobs};
+    .check = check_realm};
 
 char *config_realm_secret_path(const char *name, struct atl_arena *arena)
 {

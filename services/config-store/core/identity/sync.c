@@ -10,6 +10,7 @@
 #include "pure/format.h"
 #include "pure/lines.h"
 #include "pure/number.h"
+#include "pure/text.h"
 #include "pure/utf8.h"
 
 enum { CHANGES_SHOWN = 500, EMAIL_MAX = 254, PROPERTY_MAX = 1024 };
@@ -281,6 +282,56 @@ static void remove_users(struct run *run, const struct atl_list *ids)
                 members->items[kept++] = members->items[k];
         members->count = kept;
     }
+}
+
+static void add_holder(struct atl_list *holders, const char *id, const char *ending, struct atl_arena *arena)
+{
+    if (atl_text_ends(id, ending))
+        atl_list_append(holders, atl_arena_format(arena, "%s %s", ending[0] == '@' ? "user" : "group", id),
+                        arena);
+}
+
+struct atl_list config_sync_list_holders(const struct atl_acl *acl, const char *realm)
+{
+    struct atl_arena *arena = acl->arena;
+    const char *of_user = atl_arena_format(arena, "@%s", realm);
+    const char *of_group = atl_arena_format(arena, "-%s", realm);
+    struct atl_list holders = {0};
+    for (size_t i = 0; i < acl->rule_count; i++)
+        add_holder(&holders, acl->rules[i].subject,
+                   acl->rules[i].kind == ATL_SUBJECT_GROUP ? of_group : of_user, arena);
+    for (size_t i = 0; i < acl->token_count; i++)
+        add_holder(&holders, user_of(acl->tokens[i].id, arena), of_user, arena);
+    for (size_t i = 0; i < acl->user_count; i++)
+        if (acl->users[i].keys[0] != '\0')
+            add_holder(&holders, acl->users[i].id, of_user, arena);
+
+    for (size_t i = 0; i < acl->group_count; i++)
+        for (size_t k = 0; !atl_text_ends(acl->groups[i].id, of_group) && k < acl->groups[i].members.count;
+             k++)
+            add_holder(&holders, acl->groups[i].members.items[k], of_user, arena);
+    atl_list_sort(&holders);
+    return holders;
+}
+
+bool config_sync_forget_realm(struct atl_acl *acl, const char *realm)
+{
+    struct run run = {.acl = acl, .arena = acl->arena};
+    struct atl_list users = {0};
+    struct atl_list groups = {0};
+    for (size_t i = 0; i < acl->user_count; i++)
+        if (atl_text_ends(acl->users[i].id, atl_arena_format(acl->arena, "@%s", realm)))
+            atl_list_append(&users, acl->users[i].id, acl->arena);
+    (void)revoke(&run, &users, false);
+    remove_users(&run, &users);
+
+    for (size_t i = 0; i < acl->group_count; i++)
+        if (acl->groups[i].members.count == 0 &&
+            atl_text_ends(acl->groups[i].id, atl_arena_format(acl->arena, "-%s", realm)))
+            atl_list_append(&groups, acl->groups[i].id, acl->arena);
+    for (size_t i = 0; i < groups.count; i++)
+        atl_acl_remove_group(acl, groups.items[i]);
+    return users.count + groups.count > 0;
 }
 
 static void handle_vanished(struct run *run, const struct atl_list *ids, bool are_groups)

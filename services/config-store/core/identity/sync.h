@@ -31,6 +31,11 @@ struct config_sync {
  */
 Atoll__Access__V1__SyncReport *config_sync_apply(const struct config_sync *sync, struct atl_acl *acl);
 
+/* Lists the realm's users and groups that have a permission, a token, a second factor or a local group. */
+struct atl_list config_sync_list_holders(const struct atl_acl *acl, const char *realm);
+/* Removes the users of a realm, and its groups NAME-REALM that are empty then. False: it had none. */
+bool config_sync_forget_realm(struct atl_acl *acl, const char *realm);
+
 /* Returns the id of the realm's copy of a group, NAME-REALM, or NULL if that is not a valid id of this realm.
  */
 const char *config_sync_group_id(const struct atl_objects *realms, const char *realm, const char *name,

@@ -1,155 +1,275 @@
-/* Compares the objects before and after a transaction, and removes the permissions on those that are gone. */
+/* Finds the objects that a transaction removes, and everything that refers to them. */
 #include "core/tree/removed.h"
 
 #include <string.h>
 
-#include "atoll/sdn/v1/config.pb-c.h"
 #include "pure/array.h"
-#include "pure/codec.h"
 #include "pure/files.h"
-#include "pure/lines.h"
+#include "pure/map.h"
 #include "pure/text.h"
 
+#define USERS    "user.cfg"
 #define STORAGES "/storage/"
 
-/* The files with objects that have permissions. */
-static const struct kind {
-    const char *path;
-    const char *service;
-    const char *acl_folder; /* NULL: a vnet, which lies below its zone */
-} kinds[] = {{"domains.cfg", "config-store", "/access/realm/"},
-             {"storage.cfg", "storage-agent", STORAGES},
-             {"mapping/pci.cfg", "compute-agent", "/mapping/pci/"},
-             {"mapping/usb.cfg", "compute-agent", "/mapping/usb/"},
-             {"mapping/directory.cfg", "compute-agent", "/mapping/dir/"},
-             {"virtual-guest/cpu-models.conf", "compute-agent", "/mapping/cpu/"},
-             {"sdn/zones.cfg", "sdn-agent", "/sdn/zones/"},
-             {"sdn/vnets.cfg", "sdn-agent", NULL},
-             {"sdn/controllers.cfg", "sdn-agent", "/sdn/controllers/"},
-             {"sdn/fabrics.cfg", "sdn-agent", "/sdn/fabrics/"},
-             {"sdn/prefix-lists.cfg", "sdn-agent", "/sdn/prefix-lists/"},
-             {"sdn/ipams.cfg", "sdn-agent", "/sdn/ipams/"},
-             {"sdn/dns.cfg", "sdn-agent", "/sdn/dns/"}};
+enum { NOTES_MAX = 20, SEARCHED_NAMES_MAX = 8 };
 
 struct text {
     const char *bytes;
     size_t size;
 };
 
-static void add_object(const char *acl_folder, const char *id, struct config_removed *objects,
-                       struct atl_arena *arena)
+struct run {
+    struct config_removal *removal;
+    struct atl_arena *arena;
+    struct atl_object_list gone; /* their references are not handled yet */
+    struct atl_list acl_paths;
+    struct atl_list own_files;
+};
+
+/* --- the transaction --- */
+
+static struct config_op *find_last_op(const struct config_removal *removal, const char *path)
 {
-    atl_list_append(&objects->acl_paths, atl_arena_format(arena, "%s%s", acl_folder, id), arena);
+    for (size_t i = removal->op_count; i > 0; i--)
+        if (strcmp(removal->ops[i - 1].path, path) == 0)
+            return &removal->ops[i - 1];
+    return NULL;
 }
 
-/* Adds the mappings or CPU models of a file. Each begins with a line that is not indented, and ends in its
- * id. */
-static void add_mappings(const struct kind *kind, struct text text, struct config_removed *objects,
-                         struct atl_arena *arena)
+static struct text text_before(const struct config_removal *removal, const char *path)
 {
-    char *rest = atl_arena_strndup(arena, text.bytes, text.size);
-    for (char *line = NULL; (line = strsep(&rest, "\n")) != NULL;) {
-        char *colon = strchr(line, ':');
-        if (strchr(" \t\r#", line[0]) != NULL) /* also finds the NUL of an empty line */
-            continue;
-        const char *id = atl_text_trim(colon != NULL ? colon + 1 : line);
-        if (id[0] != '\0')
-            add_object(kind->acl_folder, id, objects, arena);
-    }
+    const struct config_file *file = config_tree_get(removal->tree, path);
+    return file != NULL ? (struct text){(const char *)file->bytes, file->size} : (struct text){"", 0};
 }
 
-/* Adds the objects of a file. Returns false if the text is faulty. */
-static bool add_objects(const struct kind *kind, struct text text, struct config_removed *objects,
-                        struct atl_arena *arena)
+static struct text text_after(const struct config_removal *removal, const char *path)
 {
-    const char *id_field = NULL;
-    const struct atl_message *table = atl_file_table(kind->path, &id_field);
-    struct atl_section *sections = NULL;
-    size_t count = 0;
-    if (table == NULL)
-        add_mappings(kind, text, objects, arena);
-    else if (atl_sections_decode(table, "type", id_field, text.bytes, text.size, arena, &sections, &count,
-                                 NULL) != ATL_OK)
+    const struct config_op *op = find_last_op(removal, path);
+    if (op == NULL || op->kind == CONFIG_RENAME)
+        return text_before(removal, path);
+    return op->kind == CONFIG_PUT && op->size > 0 ? (struct text){(const char *)op->bytes, op->size}
+                                                  : (struct text){"", 0};
+}
+
+/* Returns false if the transaction is full. */
+static bool add_op(struct config_removal *removal, struct config_op op)
+{
+    struct config_op *earlier = find_last_op(removal, op.path);
+    if (earlier != NULL && earlier->kind == CONFIG_PUT && op.kind == CONFIG_PUT)
+        *earlier = op;
+    else if (removal->op_count < CONFIG_TXN_OPS_MAX)
+        removal->ops[removal->op_count++] = op;
+    else
         return false;
-
-    for (size_t i = 0; i < count; i++) {
-        const char *name = sections[i].name;
-        if (kind->acl_folder != NULL) {
-            add_object(kind->acl_folder, name, objects, arena);
-            continue;
-        }
-        const Atoll__Sdn__V1__Vnet *vnet = (const void *)sections[i].message;
-        if (vnet->zone == NULL)
-            return false;
-        add_object(atl_arena_format(arena, "/sdn/zones/%s/", vnet->zone), name, objects, arena);
-        atl_list_append(&objects->files, atl_arena_format(arena, "sdn/firewall/%s.fw", name), arena);
-    }
     return true;
 }
 
-static void add_missing(struct atl_list *before, struct atl_list *after, struct atl_list *missing,
+static bool put_file(struct config_removal *removal, const char *path, const struct atl_buf *text)
+{
+    return add_op(removal,
+                  (struct config_op){.kind = CONFIG_PUT,
+                                     .path = atl_arena_strdup(removal->arena, path),
+                                     .bytes = atl_arena_copy(removal->arena, text->data, text->length + 1),
+                                     .size = text->length});
+}
+
+/* --- the objects that go --- */
+
+static const char *key_of(enum atl_object_kind kind, const char *name, struct atl_arena *arena)
+{
+    return atl_arena_format(arena, "%d %s", (int)kind, name);
+}
+
+static void add_belongings(struct run *run, const struct atl_object *object)
+{
+    if (object->acl_path != NULL)
+        atl_list_add(&run->acl_paths, object->acl_path, run->arena);
+    if (object->own_file != NULL)
+        atl_list_add(&run->own_files, object->own_file, run->arena);
+}
+
+/* Returns false if the file is faulty. */
+static bool add_objects(const char *path, struct text text, struct atl_object_list *objects,
                         struct atl_arena *arena)
 {
-    atl_list_sort(before);
-    atl_list_sort(after);
-    for (size_t i = 0; i < before->count; i++)
-        if (!atl_list_has(after, before->items[i]) && !atl_list_has(missing, before->items[i]))
-            atl_list_add(missing, before->items[i], arena);
+    const struct atl_linked_file *file = atl_linked_file_read(path, text.bytes, text.size, arena);
+    for (size_t i = 0; file != NULL && i < file->objects.count; i++)
+        ATL_PUSH(arena, objects, file->objects.items[i]);
+    return file != NULL;
 }
 
-static bool differs(struct text one, struct text other)
+/* Has the key and the path of permissions of each object. */
+static struct atl_map index_objects(const struct atl_object_list *objects, struct atl_arena *arena)
 {
-    return one.size != other.size ||
-           (one.bytes != other.bytes && memcmp(one.bytes, other.bytes, one.size) != 0);
-}
-
-static void compare_kind(const struct config_txn_reader *reader, const struct kind *kind,
-                         struct config_removed *removed, struct atl_arena *arena)
-{
-    const char *sdn_name = atl_text_after(kind->path, "sdn/");
-    const char *const paths[] = {
-        kind->path, sdn_name != NULL ? atl_arena_format(arena, "sdn/running/%s", sdn_name) : NULL};
-    const size_t count = sdn_name != NULL ? 2 : 1;
-    struct text before[ATL_COUNT(paths)];
-    struct text after[ATL_COUNT(paths)];
-    bool changes = false;
-    for (size_t i = 0; i < count; i++) {
-        before[i].bytes = reader->read(reader->user, paths[i], false, &before[i].size);
-        after[i].bytes = reader->read(reader->user, paths[i], true, &after[i].size);
-        changes |= differs(before[i], after[i]);
+    struct atl_map index = {0};
+    for (size_t i = 0; i < objects->count; i++) {
+        struct atl_object *object = &objects->items[i];
+        atl_map_put(&index, key_of(object->kind, object->name, arena), object, arena);
+        if (object->acl_path != NULL)
+            atl_map_put(&index, object->acl_path, object, arena);
     }
-    if (!changes)
+    return index;
+}
+
+static bool has_object(const struct atl_map *index, const struct atl_object *object, struct atl_arena *arena)
+{
+    return atl_map_get(index, key_of(object->kind, object->name, arena)) != NULL;
+}
+
+/* Returns the applied copy of a file in sdn/ and the reverse, or NULL. */
+static const char *twin_of(const char *path, struct atl_arena *arena)
+{
+    const char *applied = atl_text_after(path, ATL_APPLIED_SDN);
+    if (applied != NULL)
+        return atl_arena_format(arena, "sdn/%s", applied);
+    const char *pending = atl_text_after(path, "sdn/");
+    return pending != NULL ? atl_arena_format(arena, ATL_APPLIED_SDN "%s", pending) : NULL;
+}
+
+static void compare_file(struct run *run, const char *path, struct text before)
+{
+    struct atl_object_list old = {0};
+    struct atl_object_list new = {0};
+    struct atl_object_list twins = {0};
+    const char *twin = twin_of(path, run->arena);
+    if (!add_objects(path, before, &old, run->arena) ||
+        !add_objects(path, text_after(run->removal, path), &new, run->arena) ||
+        (twin != NULL && !add_objects(twin, text_after(run->removal, twin), &twins, run->arena)))
         return;
 
-    struct config_removed old = {0};
-    struct config_removed new = {0};
-    for (size_t i = 0; i < count; i++) {
-        (void)add_objects(kind, before[i], &old, arena);
-        if (!add_objects(kind, after[i], &new, arena))
-            return;
+    const struct atl_map stays = index_objects(&new, run->arena);
+    const struct atl_map in_twin = index_objects(&twins, run->arena);
+    for (size_t i = 0; i < old.count; i++) {
+        struct atl_object object = old.items[i];
+        const bool is_in_file = has_object(&stays, &object, run->arena);
+        const bool is_in_twin = has_object(&in_twin, &object, run->arena);
+        if (atl_map_get(&stays, object.acl_path) == NULL && atl_map_get(&in_twin, object.acl_path) == NULL)
+            add_belongings(run, &object); /* also of a vnet that has moved to another zone */
+
+        const bool is_pending = is_in_twin && atl_text_begins(path, ATL_APPLIED_SDN);
+        if (!is_in_file && !is_pending && !atl_object_is_builtin(object.kind, object.name))
+            ATL_PUSH(run->arena, &run->gone, object);
     }
-    add_missing(&old.acl_paths, &new.acl_paths, &removed->acl_paths, arena);
-    add_missing(&old.files, &new.files, &removed->files, arena);
 }
 
-struct config_removed config_find_removed(const struct config_txn_reader *reader, const char *service,
-                                          struct atl_arena *arena)
+static bool is_compared(const char *path)
 {
-    struct config_removed removed = {0};
-    for (size_t i = 0; i < ATL_COUNT(kinds); i++)
-        if (strcmp(kinds[i].service, service) == 0)
-            compare_kind(reader, &kinds[i], &removed, arena);
-    return removed;
+    const struct atl_link_format *format = atl_link_format_of(path);
+    /* A replication job ends with its guest, or long after the request for it. */
+    return format != NULL && format->defines != ATL_OBJECT_NONE && strcmp(path, "replication.cfg") != 0;
 }
 
-struct config_removed config_removed_object(const char *path, const char *id, struct atl_arena *arena)
+/* --- their references --- */
+
+struct round {
+    struct atl_object_list gone;
+    struct atl_map index;
+    struct atl_users *users; /* of each object */
+    uint64_t kinds;
+};
+
+/* Most files need not be parsed. One with a NUL may be UTF-16. */
+static bool may_name_any(const struct round *round, struct text text)
 {
-    const struct kind *kind = ATL_FIND(kinds, ATL_COUNT(kinds), path, path);
-    struct config_removed removed = {0};
-    if (kind != NULL)
-        add_object(kind->acl_folder, id, &removed, arena);
-    return removed;
+    for (size_t i = 0; i < round->gone.count && i < SEARCHED_NAMES_MAX; i++)
+        if (memmem(text.bytes, text.size, round->gone.items[i].name, strlen(round->gone.items[i].name)) !=
+            NULL)
+            return true;
+    return round->gone.count > SEARCHED_NAMES_MAX || memchr(text.bytes, '\0', text.size) != NULL;
 }
+
+static void add_note(struct run *run, const struct atl_use *use, bool is_forgotten)
+{
+    const struct atl_mark *mark = use->to.mark;
+    const char *object = atl_arena_format(run->arena, "%s '%s'", atl_object_noun(mark->kind), use->to.name);
+    const char *user = atl_use_describe(use, run->arena);
+    const char *note = NULL;
+    if (use->by->is_removed)
+        note = atl_arena_format(run->arena, "%s was removed with %s", user, object);
+    else if (is_forgotten)
+        note = atl_arena_format(run->arena, "%s no longer names %s", user, object);
+    else if (mark->sets.field != NULL)
+        note = atl_arena_format(run->arena, "%s names only %s, and now has %s=%s", user, object,
+                                mark->sets.field, mark->sets.text);
+    else
+        note = atl_arena_format(run->arena, "%s still names %s", user, object);
+
+    if (run->removal->notes.count < NOTES_MAX)
+        atl_list_add(&run->removal->notes, note, run->arena);
+}
+
+static void follow_file(struct run *run, const struct round *round, const char *path, struct text text)
+{
+    ATL_BUF_AT_EXIT struct atl_buf changed = {0};
+    struct atl_linked_file *file = atl_linked_file_read(path, text.bytes, text.size, run->arena);
+    for (size_t i = 0; file != NULL && i < file->uses.count; i++) {
+        const struct atl_use *use = &file->uses.items[i];
+        const struct atl_object *object =
+            atl_map_get(&round->index, key_of(use->to.mark->kind, use->to.name, run->arena));
+        if (object != NULL && use->to.mark->on_removal == ATL_ON_REMOVAL_REFUSE)
+            atl_users_add(&round->users[object - round->gone.items], use, run->arena);
+        else if (object != NULL)
+            add_note(run, use, atl_linked_file_forget(file, use));
+    }
+    if (file == NULL || !atl_linked_file_is_changed(file))
+        return;
+
+    /* The removal of a guest or a node must not fail here. `cluster check` lists what did not fit. */
+    atl_linked_file_write(file, &changed);
+    if (run->removal->op_count < CONFIG_TXN_OPS_MAX - 2 && put_file(run->removal, path, &changed) &&
+        is_compared(path))
+        compare_file(run, path, text);
+}
+
+static bool is_own_file(const struct round *round, const char *path)
+{
+    for (size_t i = 0; i < round->gone.count; i++)
+        if (atl_text_is(round->gone.items[i].own_file, path))
+            return true;
+    return false;
+}
+
+static void follow_format(struct run *run, const struct round *round, const struct atl_link_format *format,
+                          const char *prefix)
+{
+    const struct config_tree *tree = run->removal->tree;
+    for (size_t at = config_tree_seek(tree, prefix);
+         at < tree->count && atl_text_begins(tree->files[at]->path, prefix); at++) {
+        const char *path = tree->files[at]->path;
+        if (atl_link_format_of(path) != format)
+            continue;
+        const struct text text = text_after(run->removal, path);
+        if (may_name_any(round, text) && !is_own_file(round, path))
+            follow_file(run, round, path, text);
+    }
+}
+
+/* Handles the references to run->gone, which then has the objects that went with them. */
+static enum atl_code follow_references(struct run *run, bool may_refuse, struct atl_error *err)
+{
+    struct round round = {.gone = run->gone,
+                          .index = index_objects(&run->gone, run->arena),
+                          .users = atl_arena_array(run->arena, struct atl_users, run->gone.count)};
+    run->gone = (struct atl_object_list){0};
+    for (size_t i = 0; i < round.gone.count; i++)
+        round.kinds |= UINT64_C(1) << round.gone.items[i].kind;
+
+    for (const struct atl_link_format *format = atl_link_formats; format->path != NULL; format++) {
+        if (strcmp(format->path, USERS) == 0 || (atl_link_format_names(format) & round.kinds) == 0)
+            continue;
+        const char *applied = twin_of(format->path, run->arena);
+        follow_format(run, &round, format,
+                      atl_arena_strndup(run->arena, format->path, strcspn(format->path, "*")));
+        if (applied != NULL)
+            follow_format(run, &round, format, applied);
+    }
+
+    for (size_t i = 0; may_refuse && i < round.gone.count; i++)
+        ATL_TRY(atl_users_check(&round.users[i], round.gone.items[i].kind, round.gone.items[i].name, err));
+    return ATL_OK;
+}
+
+/* --- their permissions and files --- */
 
 static bool is_below_any(const char *path, const struct atl_list *paths)
 {
@@ -171,18 +291,57 @@ static bool leave_pools(struct atl_acl *acl, const char *storage)
     return was_member;
 }
 
-bool config_forget_removed(struct atl_acl *acl, const struct config_removed *removed)
+/* Removes the rules on these paths and below them, and storages from their pools. False: there were none. */
+static bool forget_paths(struct atl_acl *acl, const struct atl_list *paths)
 {
     const size_t count = acl->rule_count;
     for (size_t i = count; i > 0; i--)
-        if (is_below_any(acl->rules[i - 1].path, &removed->acl_paths))
+        if (is_below_any(acl->rules[i - 1].path, paths))
             (void)atl_acl_remove_rule(acl, &acl->rules[i - 1]); /* the rule exists */
 
     bool has_changed = acl->rule_count < count;
-    for (size_t i = 0; i < removed->acl_paths.count; i++) {
-        const char *storage = atl_text_after(removed->acl_paths.items[i], STORAGES);
+    for (size_t i = 0; i < paths->count; i++) {
+        const char *storage = atl_text_after(paths->items[i], STORAGES);
         if (storage != NULL)
             has_changed |= leave_pools(acl, storage);
     }
     return has_changed;
+}
+
+static bool remove_belongings(struct run *run)
+{
+    ATL_BUF_AT_EXIT struct atl_buf changed = {0};
+    for (size_t i = 0; i < run->own_files.count; i++) {
+        const struct config_op op = {.kind = CONFIG_DELETE, .path = run->own_files.items[i]};
+        if (text_after(run->removal, op.path).size > 0 && !add_op(run->removal, op))
+            return false;
+    }
+    if (run->acl_paths.count == 0)
+        return true;
+
+    const struct text users = text_after(run->removal, USERS);
+    struct atl_acl *acl = atl_acl_parse(users.bytes, users.size, run->arena, NULL);
+    if (!forget_paths(acl, &run->acl_paths))
+        return true;
+    atl_acl_write(acl, &changed);
+    return put_file(run->removal, USERS, &changed);
+}
+
+enum atl_code config_removal_complete(struct config_removal *removal, struct atl_error *err)
+{
+    struct run run = {.removal = removal, .arena = removal->arena, .gone = removal->gone};
+    for (size_t i = 0; i < removal->gone.count; i++)
+        add_belongings(&run, &removal->gone.items[i]);
+    for (size_t i = 0; !removal->is_by_editor && i < removal->op_count; i++)
+        if (is_compared(removal->ops[i].path))
+            compare_file(&run, removal->ops[i].path, text_before(removal, removal->ops[i].path));
+
+    /* Only the objects that the caller has named can refuse. Each round has removed a record, so this ends.
+     */
+    for (bool may_refuse = !removal->keeps_references; run.gone.count > 0; may_refuse = false)
+        ATL_TRY(follow_references(&run, may_refuse, err));
+    if (!remove_belongings(&run))
+        return atl_fail(err, ATL_E_LIMIT, NULL,
+                        "the change removes too many vnets with firewall rules; remove at most 80 at a time");
+    return ATL_OK;
 }

@@ -1,32 +1,31 @@
-/* Finds the objects that a transaction removes for good, so that their permissions go with them. */
+/*
+ * Completes a transaction that removes objects, so that nothing refers to them and no new object of the same
+ * name inherits anything. The marks of the protos decide what happens to each reference. Pure.
+ */
 #ifndef CONFIG_CORE_TREE_REMOVED_H
 #define CONFIG_CORE_TREE_REMOVED_H
 
+#include "core/tree/tree.h"
 #include "pure/acl.h"
+#include "pure/references.h"
 
-struct config_txn_reader {
-    /* Returns a file of the tree before or after the transaction; "" if it is missing. */
-    const char *(*read)(void *user, const char *path, bool is_after, size_t *ret_size);
-    void *user;
-};
-
-struct config_removed {
-    struct atl_list acl_paths;
-    struct atl_list files; /* with the firewall rules of vnets */
+struct config_removal {
+    const struct config_tree *tree; /* before the transaction */
+    struct atl_arena *arena;
+    struct config_op *ops; /* has room for CONFIG_TXN_OPS_MAX */
+    size_t op_count;
+    struct atl_object_list gone; /* the guests, nodes, users and pools; the files show all other objects */
+    bool is_by_editor;           /* an editor may empty a file for a moment, so its files show nothing */
+    bool keeps_references;       /* no reference refuses the removal */
+    struct atl_list notes;       /* gets the changes of other objects, for the user */
 };
 
 /*
- * Compares the files that this service manages. An editor may empty a file for a moment, so other writers
- * remove nothing, and neither does a faulty file. An object of the software-defined network exists while the
- * pending or the applied configuration has it.
+ * Adds the operations that remove references, permissions and the objects' own files. A faulty file removes
+ * nothing. An object of the software-defined network keeps its permissions while the pending or the applied
+ * configuration has it. sdn-agent guards the objects of the firewall itself.
+ * Errors: ATL_E_STATE an object is in use; ATL_E_LIMIT.
  */
-struct config_removed config_find_removed(const struct config_txn_reader *reader, const char *service,
-                                          struct atl_arena *arena);
-/* Describes one object that config-store itself has removed from this file. */
-struct config_removed config_removed_object(const char *path, const char *id, struct atl_arena *arena);
-
-/* Removes the rules on these objects and below them, and storages from their pools. False: there were none.
- */
-bool config_forget_removed(struct atl_acl *acl, const struct config_removed *removed);
+ATL_MUST_CHECK enum atl_code config_removal_complete(struct config_removal *removal, struct atl_error *err);
 
 #endif

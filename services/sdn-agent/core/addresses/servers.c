@@ -49,30 +49,6 @@ static char *key_path(const char *id, struct atl_arena *arena)
     return atl_arena_format(arena, "priv/sdn/dns-%s.key", id);
 }
 
-/* Finds the zones that name the server, in the pending and in the applied configuration. */
-static enum atl_code find_zones(const struct atl_objects *servers, const struct atl_change *change,
-                                struct atl_list *users, struct atl_error *err)
-{
-    static const char *const paths[] = {"sdn/zones.cfg", "sdn/running/zones.cfg"};
-    const bool is_ipam = servers->collection == &sdn_server_kinds[SDN_IPAMS].collection;
-    struct atl_arena *arena = servers->arena;
-    for (size_t i = 0; i < ATL_COUNT(paths); i++) {
-        struct atl_collection file = sdn_file_kinds[SDN_ZONES];
-        struct atl_objects zones;
-        file.path = paths[i];
-        ATL_TRY(atl_change_read(change, &file, arena, &zones, err));
-
-        for (size_t k = 0; k < zones.count; k++) {
-            const Atoll__Sdn__V1__Zone *zone = (const void *)zones.items[k].message;
-            if (is_ipam ? atl_text_is(zone->settings->ipam, change->id)
-                        : atl_text_is(zone->settings->dns, change->id) ||
-                              atl_text_is(zone->settings->reversedns, change->id))
-                atl_list_add(users, atl_arena_format(arena, "zone %s", zone->id), arena);
-        }
-    }
-    return ATL_OK;
-}
-
 /* Checks the settings of the server's type. A new URL needs the secret again, so that no other host gets it.
  */
 static enum atl_code check_server(struct atl_objects *servers, struct atl_change *change,
@@ -112,8 +88,7 @@ const struct sdn_server_kind sdn_server_kinds[SDN_SERVER_FILES] = {
                                   .count_max = SERVERS_MAX,
                                   .drops_empty = true,
                                   .secret = {.parameter = "token", .path = token_path},
-                                  .check = check_server,
-                                  .find_users = find_zones},
+                                  .check = check_server},
                    .acl_path = "/sdn/ipams"},
     [SDN_NAME_SERVERS] = {.collection = {.path = "sdn/dns.cfg",
                                          .table = &atl_msg_sdn_v1_NameServer,
@@ -123,7 +98,6 @@ const struct sdn_server_kind sdn_server_kinds[SDN_SERVER_FILES] = {
                                          .count_max = SERVERS_MAX,
                                          .drops_empty = true,
                                          .secret = {.parameter = "key", .path = key_path},
-                                         .check = check_server,
-                                         .find_users = find_zones},
+                                         .check = check_server},
                           .acl_path = "/sdn/dns"},
 };

@@ -5,10 +5,10 @@
 #ifndef SDN_CORE_FIREWALL_INPUT_H
 #define SDN_CORE_FIREWALL_INPUT_H
 
-#include "core/firewall/file.h"
 #include "core/firewall/words.h"
 #include "core/ports/port.h"
 #include "core/zones/config.h"
+#include "pure/firewall_file.h"
 
 /* A guest of the cluster. Each text is a list, and may be NULL. */
 struct sdn_fw_member {

@@ -248,26 +248,3 @@ const struct sdn_host_conflict *sdn_host_check(const struct sdn_file *before, co
     }
     return NULL;
 }
-
-static bool line_has_bridge(const char *line, const char *bridge)
-{
-    const size_t length = strlen(bridge);
-    for (const char *at = line; *at != '\n' && *at != '\0'; at++) {
-        if ((*at == ',' || *at == ' ' || *at == ':') && atl_text_begins(at + 1, "bridge=") &&
-            strncmp(at + 8, bridge, length) == 0 && strchr(", \r\n", at[8 + length]) != NULL)
-            return true;
-    }
-    return false;
-}
-
-bool sdn_host_guest_uses(const char *config, const char *bridge)
-{
-    bool is_snapshot = false;
-    for (const char *line = config; *line != '\0'; line += strcspn(line, "\n"), line += *line == '\n') {
-        if (*line == '[')
-            is_snapshot = !atl_text_begins(line, "[PENDING]") && !atl_text_begins(line, "[pve:pending]");
-        if (!is_snapshot && atl_text_begins(line, "net") && line_has_bridge(line, bridge))
-            return true;
-    }
-    return false;
-}

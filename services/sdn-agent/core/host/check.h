@@ -24,7 +24,4 @@ struct sdn_host_conflict {
 const struct sdn_host_conflict *sdn_host_check(const struct sdn_file *before, const struct sdn_file *after,
                                                const struct sdn_links *links, struct atl_arena *arena);
 
-/* True if a guest's current or pending configuration has an interface on this bridge. */
-bool sdn_host_guest_uses(const char *config, const char *bridge);
-
 #endif

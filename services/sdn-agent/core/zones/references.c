@@ -2,75 +2,36 @@
 #include <string.h>
 
 #include "core/zones/check.h"
+#include "pure/marks.h"
 
 enum { USERS_NAMED = 10 };
 
-static const struct {
-    enum sdn_config_file from;
-    const char *setting;
-    enum sdn_config_file to;
-} plain_references[] = {
-    {SDN_ZONES, "controller", SDN_CONTROLLERS},
-    {SDN_ZONES, "fabric", SDN_FABRICS},
-    {SDN_VNETS, "zone", SDN_ZONES},
-    {SDN_SUBNETS, "vnet", SDN_VNETS},
-    {SDN_CONTROLLERS, "fabric", SDN_FABRICS},
-    {SDN_CONTROLLERS, "route-map-in", SDN_ROUTE_RULES},
-    {SDN_CONTROLLERS, "route-map-out", SDN_ROUTE_RULES},
-    {SDN_FABRICS, "route_filter", SDN_PREFIX_LISTS},
-    {SDN_ROUTE_RULES, "call", SDN_ROUTE_RULES},
+static const enum atl_object_kind kinds[SDN_CONFIG_FILES] = {
+    [SDN_ZONES] = ATL_OBJECT_ZONE,
+    [SDN_VNETS] = ATL_OBJECT_VNET,
+    [SDN_SUBNETS] = ATL_OBJECT_NONE,
+    [SDN_CONTROLLERS] = ATL_OBJECT_CONTROLLER,
+    [SDN_FABRICS] = ATL_OBJECT_FABRIC,
+    [SDN_PREFIX_LISTS] = ATL_OBJECT_PREFIX_LIST,
+    [SDN_ROUTE_RULES] = ATL_OBJECT_ROUTE_MAP,
 };
-
-struct references {
-    struct atl_arena *arena;
-    struct sdn_reference *items;
-    size_t count;
-    size_t capacity;
-};
-
-static void add_reference(struct references *list, const char *setting, enum sdn_config_file file,
-                          const char *name)
-{
-    list->items = atl_arena_grow(list->arena, list->items, list->count, &list->capacity, sizeof *list->items);
-    list->items[list->count] = (struct sdn_reference){.setting = setting, .file = file, .name = name};
-    list->count += name != NULL;
-}
-
-static void add_of_fabric(struct references *list, const Atoll__Sdn__V1__Fabric *fabric)
-{
-    if (sdn_fabric_is_member(fabric))
-        add_reference(list, "fabric_id", SDN_FABRICS,
-                      atl_arena_strndup(list->arena, fabric->id, strcspn(fabric->id, "_")));
-    for (size_t i = 0; i < fabric->settings->n_redistribute; i++)
-        add_reference(list, "redistribute", SDN_ROUTE_RULES, fabric->settings->redistribute[i]->route_map);
-}
-
-static void add_of_rule(struct references *list, const Atoll__Sdn__V1__RouteRule *rule)
-{
-    for (size_t i = 0; i < rule->settings->n_match; i++) {
-        const Atoll__Sdn__V1__RouteMatch *match = rule->settings->match[i];
-        const struct sdn_route_word *word = match->key != NULL ? sdn_route_word(true, match->key) : NULL;
-        if (word != NULL && word->value == SDN_PREFIX_LIST)
-            add_reference(list, "match", SDN_PREFIX_LISTS, match->value);
-    }
-}
 
 const struct sdn_reference *sdn_section_references(enum sdn_config_file file,
                                                    const struct atl_section *section, struct atl_arena *arena)
 {
-    struct references list = {.arena = arena};
-    for (size_t i = 0; i < ATL_COUNT(plain_references); i++) {
-        const char *setting = plain_references[i].setting;
-        if (plain_references[i].from == file)
-            add_reference(&list, setting, plain_references[i].to,
-                          atl_message_text(sdn_file_kinds[file].table, section->message, setting, arena));
+    const struct atl_references found =
+        atl_references_find(sdn_file_kinds[file].table, section->message, arena);
+    struct sdn_reference *list = atl_arena_array(arena, struct sdn_reference, found.count + 1);
+    size_t count = 0;
+    for (size_t i = 0; i < found.count; i++) {
+        const struct atl_reference *to = &found.items[i];
+        /* The id of a fabric's node holds the parameter fabric_id. */
+        const char *setting = strcmp(to->setting, "id") == 0 ? "fabric_id" : to->setting;
+        for (enum sdn_config_file other = 0; other < SDN_CONFIG_FILES; other++)
+            if (kinds[other] == to->mark->kind)
+                list[count++] = (struct sdn_reference){.setting = setting, .file = other, .name = to->name};
     }
-    if (file == SDN_FABRICS)
-        add_of_fabric(&list, (const void *)section->message);
-    if (file == SDN_ROUTE_RULES)
-        add_of_rule(&list, (const void *)section->message);
-    add_reference(&list, NULL, file, NULL);
-    return list.items;
+    return list;
 }
 
 bool sdn_reference_holds(const struct sdn_config *config, const struct sdn_reference *reference)

@@ -1,11 +1,10 @@
-/* Reads a file of the firewall; see file.h. */
+/* Reads a file of the firewall; see firewall_file.h. */
 #include <string.h>
 #include <strings.h>
 
-#include "core/firewall/file.h"
-#include "core/firewall/ranges.h"
-#include "core/zones/address.h"
+#include "pure/firewall_file.h"
 #include "pure/fnv.h"
+#include "pure/ip.h"
 #include "pure/lines.h"
 #include "pure/number.h"
 #include "pure/text.h"
@@ -32,6 +31,17 @@ static char *to_upper(char *text)
     return text;
 }
 
+static bool is_one_of(const char *words, const char *word)
+{
+    const size_t length = strlen(word);
+    for (const char *at = words; *at != '\0'; at += strspn(at, " ")) {
+        if (strcspn(at, " ") == length && strncmp(at, word, length) == 0)
+            return true;
+        at += strcspn(at, " ");
+    }
+    return false;
+}
+
 static bool is_name(const char *name)
 {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_";
@@ -45,7 +55,7 @@ static enum sdn_fw_part part_of(enum sdn_fw_scope scope, const char *word, const
     static const char *const allowed[] = {"options aliases ipset rules group", "options rules",
                                           "options aliases ipset rules", "options rules"};
     for (enum sdn_fw_part part = SDN_FW_OPTIONS; part <= SDN_FW_GROUP && word != NULL; part++)
-        if (strcasecmp(word, words[part]) == 0 && sdn_list_has(allowed[scope], words[part]))
+        if (strcasecmp(word, words[part]) == 0 && is_one_of(allowed[scope], words[part]))
             return (part == SDN_FW_SET || part == SDN_FW_GROUP ? is_name(name) : name == NULL)
                        ? part
                        : SDN_FW_UNKNOWN;
@@ -102,7 +112,7 @@ static void read_option(const struct reader *reader, char *text, struct sdn_fw_e
             reader->arena);
     if (entry->value != NULL)
         return;
-    if (sdn_list_has("enable macfilter ipfilter", name))
+    if (is_one_of("enable macfilter ipfilter", name))
         entry->value = "1";
     else if (atl_text_begins(name, "policy_"))
         entry->value = "DROP";
@@ -166,7 +176,7 @@ static void read_parts(char *text, struct sdn_fw_entry *entry)
     char *type = atl_text_item(&text, "");
     char *action = atl_text_item(&text, "");
     entry->rule[SDN_FW_TYPE] = type != NULL ? atl_text_lower(type) : "";
-    if (!sdn_list_has("in out forward group", entry->rule[SDN_FW_TYPE]))
+    if (!is_one_of("in out forward group", entry->rule[SDN_FW_TYPE]))
         set_fault(entry, entry->rule[SDN_FW_TYPE], "expected IN, OUT, FORWARD or GROUP");
     if (action == NULL)
         set_fault(entry, entry->rule[SDN_FW_TYPE], "the action is missing");

@@ -1,5 +1,5 @@
-/* Finds, changes and writes the parts of a file; see file.h. */
-#include "core/firewall/file.h"
+/* Finds, changes and writes the parts of a file; see firewall_file.h. */
+#include "pure/firewall_file.h"
 
 #include <fnmatch.h>
 #include <stdlib.h>

@@ -1,9 +1,9 @@
 /*
  * The files of the firewall. The reader keeps every line, so a change rewrites only the lines that it
- * touches. It checks the form of a line; rule.h checks what a rule means.
+ * touches. It checks the form of a line; sdn-agent checks what a rule means.
  */
-#ifndef SDN_CORE_FIREWALL_FILE_H
-#define SDN_CORE_FIREWALL_FILE_H
+#ifndef ATL_PURE_FIREWALL_FILE_H
+#define ATL_PURE_FIREWALL_FILE_H
 
 #include "pure/codec.h"
 #include "pure/digest.h"
