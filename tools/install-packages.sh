@@ -38,9 +38,11 @@ options=(-o DPkg::Lock::Timeout=600 -o Acquire::Retries=3 -o Dpkg::Use-Pty=0 -q)
 echo "Installing ${#missing[@]} Debian packages: ${missing[*]}"
 apt-get "${options[@]}" update >/dev/null || echo "apt-get update failed; trying with the existing lists" >&2
 # Naming the installed packages of all sections keeps apt from removing one of them to solve a conflict.
+# shellcheck disable=SC2016
 mapfile -t kept < <(awk '$1 !~ /^#/ && NF > 1 { print $2 }' "$here/deploy/packages.txt" |
     xargs dpkg-query -W -f '${db:Status-Status} ${Package}\n' 2>/dev/null | awk '$1 == "installed" { print $2 }')
-if ! apt-get "${options[@]}" -y --no-install-recommends --no-upgrade install "${missing[@]}" "${kept[@]}" >/tmp/atoll-apt.$$ 2>&1; then
+options+=(-y --no-install-recommends --no-upgrade)
+if ! apt-get "${options[@]}" install "${missing[@]}" "${kept[@]}" >/tmp/atoll-apt.$$ 2>&1; then
     tail -n 20 /tmp/atoll-apt.$$ >&2
     rm -f /tmp/atoll-apt.$$
     echo "Could not install the packages above. Check the network and 'apt-get update', then run this again." >&2

@@ -104,11 +104,6 @@ uint64_t atl_link_format_defines(const struct atl_link_format *format)
     return format->reader->defines | bridges | (format->defines != NONE ? UINT64_C(1) << format->defines : 0);
 }
 
-bool atl_link_format_is_written(const struct atl_link_format *format)
-{
-    return format->reader->write != NULL;
-}
-
 /* --- reading --- */
 
 struct atl_object *atl_linked_file_define(struct atl_linked_file *file, enum atl_object_kind kind,

@@ -80,8 +80,6 @@ const struct atl_link_format *atl_link_format_of(const char *path);
 uint64_t atl_link_format_names(const struct atl_link_format *format);
 /* Returns the kinds that it can define, in the same form. */
 uint64_t atl_link_format_defines(const struct atl_link_format *format);
-/* False if the file's own code removes its references, and atl_linked_file_write() must not be called. */
-bool atl_link_format_is_written(const struct atl_link_format *format);
 
 /* Returns NULL for a path without a format, and for a file that is not text. */
 struct atl_linked_file *atl_linked_file_read(const char *path, const void *bytes, size_t size,
@@ -95,7 +93,7 @@ bool atl_linked_file_forget(struct atl_linked_file *file, const struct atl_use *
 void atl_linked_file_rename(struct atl_linked_file *file, const struct atl_use *use, const char *item);
 /* Returns whether one of these two has changed the file. */
 bool atl_linked_file_is_changed(const struct atl_linked_file *file);
-/* Writes the changed file. Call it only once. */
+/* Writes the changed file. Call it only once, and never for user.cfg, which acl.h changes. */
 void atl_linked_file_write(struct atl_linked_file *file, struct atl_buf *out);
 
 /* Returns "VM 100 (net0)". */

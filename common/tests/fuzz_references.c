@@ -1,7 +1,7 @@
 /* Reads any bytes as each file that has references, forgets all of them, and reads the result. */
-#include "pure/references.h"
-
 #include <string.h>
+
+#include "pure/reference_readers.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -19,7 +19,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
         ATL_BUF_AT_EXIT struct atl_buf text = {0};
         struct atl_linked_file *file = atl_linked_file_read(path_of(format, &arena), data, size, &arena);
-        if (file == NULL || !atl_link_format_is_written(format))
+        if (file == NULL || format->reader->write == NULL)
             continue;
 
         for (size_t i = 0; i < file->uses.count; i++)

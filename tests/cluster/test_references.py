@@ -38,7 +38,8 @@ class References(unittest.TestCase):
     def test_each_mark(self) -> None:
         marks = [mark for mark in read_marks() if mark.to == "NODE"]
         cases = [(mark, fill(CASES[mark.key], number, "n3"), True) for number, mark in enumerate(marks, 200)]
-        cases += [(mark, fill(CASES[mark.key], number, "n1,n3"), False) for number, mark in enumerate(marks, 300) if mark.is_list]
+        cases += [(mark, fill(CASES[mark.key], number, "n1,n3"), False)
+                  for number, mark in enumerate(marks, 300) if mark.is_list]
         self.rest.wait(self.rest.post("/nodes/n1/qemu", vmid=100))
         for _, case, _ in cases:
             self.tree.add(case)

@@ -50,8 +50,10 @@ KINDS = {
     "PREFIX_LIST": Kind(f"{SDN}/prefix-lists", {"id": "{x}"}, "/sdn/prefix-lists/{x}"),
     "ROUTE_MAP": Kind(f"{SDN}/route-maps/entries", {"route-map-id": "{x}", "order": 10, "action": "permit"},
                       "/sdn/route-maps/{x}", path="{x}/entry/10"),
-    "IPAM": Kind(f"{SDN}/ipams", {"ipam": "{x}", "type": "netbox", "url": "http://127.0.0.1:9/", "token": "a"}, "/sdn/ipams/{x}"),
-    "DNS_SERVER": Kind(f"{SDN}/dns", {"dns": "{x}", "type": "powerdns", "url": "http://127.0.0.1:9/", "key": "a"}, "/sdn/dns/{x}"),
+    "IPAM": Kind(f"{SDN}/ipams", {"ipam": "{x}", "type": "netbox", "url": "http://127.0.0.1:9/", "token": "a"},
+                 "/sdn/ipams/{x}"),
+    "DNS_SERVER": Kind(f"{SDN}/dns", {"dns": "{x}", "type": "powerdns", "url": "http://127.0.0.1:9/", "key": "a"},
+                       "/sdn/dns/{x}"),
     "SET": Kind("/cluster/firewall/ipset", {"name": "{x}"}),
     "ALIAS": Kind("/cluster/firewall/aliases", {"name": "{x}", "cidr": "10.9.0.1"}),
     "SECURITY_GROUP": Kind("/cluster/firewall/groups", {"group": "{x}"}),
@@ -177,7 +179,8 @@ class References(unittest.TestCase):
 def add_tests() -> None:
     for number, mark in enumerate(read_marks(), 200):
         if mark.to != "NODE":
-            setattr(References, "test_" + re.sub(r"\W", "_", mark.key), functools.partialmethod(References.try_mark, mark, number))
+            setattr(References, "test_" + re.sub(r"\W", "_", mark.key),
+                    functools.partialmethod(References.try_mark, mark, number))
 
 
 if __name__ == "__main__":

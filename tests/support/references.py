@@ -87,7 +87,8 @@ CASES: dict[str, Case] = {
     "pool.UpdatePoolRequest.vms GUEST": account("pool:p{n}::{x}::", "pool p{n}"),
     "pool.PoolSection.poolid POOL": section("pools.cfg", "pool: {x}", "limits of pool", "max-memory 256"),
 
-    "storage.Config.base STORAGE": section("storage.cfg", "lvm: s{n}", "storage", "base {x}:0.0.0.lun", "disable 1", "vgname a"),
+    "storage.Config.base STORAGE": section("storage.cfg", "lvm: s{n}", "storage", "base {x}:0.0.0.lun", "disable 1",
+                                           "vgname a"),
     "storage.Config.nodes NODE": section("storage.cfg", "dir: s{n}", "storage", "path /srv/s{n}", "nodes {x}"),
     "backup.VzdumpOptions.vmid GUEST": job("vmid {x}"),
     "backup.VzdumpOptions.exclude GUEST": job("exclude {x}"),
@@ -98,15 +99,18 @@ CASES: dict[str, Case] = {
     "backup.Fleecing.storage STORAGE": job("all 1", "fleecing 1,storage={x}"),
     "backup.JobTiming.node NODE": job("all 1", "node {x}"),
     "backup.JobEntry.target-storage STORAGE": job("all 1", "target-storage {x}", kind="restore-test"),
-    "replication.JobSection.id GUEST": section("replication.cfg", "local: {x}-0", "replication job", "target {node}", "disable 1"),
+    "replication.JobSection.id GUEST": section("replication.cfg", "local: {x}-0", "replication job", "target {node}",
+                                               "disable 1"),
     "replication.JobSection.target NODE": section("replication.cfg", "local: 100-{n}", "replication job", "target {x}"),
 
     "node.AcmeSetting.account ACME_ACCOUNT": Case("nodes/{node}/config", "acme: account={x}\n", "node {node}"),
-    "node.AcmeDomain.plugin ACME_PLUGIN": Case("nodes/{node}/config", "acmedomain0: a.example.test,plugin={x}\n", "node {node}"),
+    "node.AcmeDomain.plugin ACME_PLUGIN": Case("nodes/{node}/config", "acmedomain0: a.example.test,plugin={x}\n",
+                                               "node {node}"),
     "certificate.PluginSettings.nodes NODE": section("priv/acme/plugins.cfg", "standalone: p{n}", "ACME plugin", "nodes {x}"),
     "notification.Entry.mailto-user USER": section("notifications.cfg", "sendmail: t{n}", "target", "mailto-user {x}"),
     "notification.Entry.target TARGET": section("notifications.cfg", "matcher: m{n}", "matcher", "target {x}"),
-    "notification.Entry.match-field JOB": section("notifications.cfg", "matcher: m{n}", "matcher", "match-field exact:job-id={x}"),
+    "notification.Entry.match-field JOB": section("notifications.cfg", "matcher: m{n}", "matcher",
+                                                  "match-field exact:job-id={x}"),
     **{f"cluster.NotifyOptions.target-{key} TARGET": Case("datacenter.cfg", f"notify: target-{key}={{x}}\n", "datacenter.cfg")
        for key in ("fencing", "package-updates", "replication")},
 
@@ -162,7 +166,8 @@ CASES: dict[str, Case] = {
     "qemu.State.vmstate STORAGE": vm(f"vmstate: {DISK}"),
     "qemu.Config.hookscript STORAGE": vm("hookscript: {x}:snippets/a.sh"),
     "qemu.Config.vmstatestorage STORAGE": vm("vmstatestorage: {x}"),
-    **{f"qemu.Cicustom.{key} STORAGE": vm(f"cicustom: {key}={{x}}:snippets/a.yaml") for key in ("meta", "network", "user", "vendor")},
+    **{f"qemu.Cicustom.{key} STORAGE": vm(f"cicustom: {key}={{x}}:snippets/a.yaml")
+       for key in ("meta", "network", "user", "vendor")},
     "qemu.Cpu.cputype CPU_MODEL": vm("cpu: custom-{x}"),
     "qemu.Hostpci.mapping PCI_MAPPING": vm("hostpci0: mapping={x}"),
     "qemu.Usb.mapping USB_MAPPING": vm("[PENDING]\nusb0: mapping={x}"),

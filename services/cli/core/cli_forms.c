@@ -85,6 +85,13 @@ static bool is_on(json_object *row, const char *key)
     return json_object_get_int(json_object_object_get(row, key)) != 0;
 }
 
+static const char *mark_of_member(json_object *row)
+{
+    if (is_on(row, "offline"))
+        return " (offline)";
+    return is_on(row, "local") ? " (local)" : "";
+}
+
 static void cell_text(const struct column *column, json_object *row, struct atl_buf *cell)
 {
     json_object *value = json_object_object_get(row, column->key);
@@ -97,8 +104,7 @@ static void cell_text(const struct column *column, json_object *row, struct atl_
         atl_buf_text(cell, status_of(row));
         break;
     case MEMBER:
-        atl_buf_printf(cell, "%s%s", text_of(row, column->key), is_on(row, "offline") ? " (offline)" : "");
-        atl_buf_text(cell, is_on(row, "local") ? " (local)" : "");
+        atl_buf_printf(cell, "%s%s", text_of(row, column->key), mark_of_member(row));
         break;
     case MIB:
         atl_buf_printf(cell, "%.0f", number / (1 << 20));
