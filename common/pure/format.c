@@ -136,7 +136,7 @@ static const struct format formats[] = {
     {"pve-storage-portal-dns", NULL, atl_format_portal, "an address with or without a port"},
     {"pve-storage-server", NULL, atl_format_address, "an IP address or a DNS name"},
     {"pve-storage-vgname", "[A-Za-z0-9_+.][A-Za-z0-9_+.-]*", NULL, "the name of a volume group"},
-    {"pve-storage-zfs-blocksize", "[0-9]+[KM]?", NULL, "a block size, such as 16K"},
+    {"pve-storage-zfs-blocksize", "[0-9]+[KMkm]?", NULL, "a block size, such as 16k"},
     {"pve-tag", "[A-Za-z0-9_][A-Za-z0-9_+.-]*", NULL, "a tag (letters, digits, '_', '-', '+' and '.')"},
     {"pve-task-status-type", "ok|error|warning|unknown", NULL, "one of ok, error, warning, unknown"},
     {"pve-tokenid", "[^\\s:/!]+@[A-Za-z][A-Za-z0-9._-]+![A-Za-z][A-Za-z0-9._-]+", NULL,

@@ -247,7 +247,9 @@ static bool add_row(const struct storage_volume *volume, const struct storage_in
     row->volid = atl_arena_strdup(arena, storage_volume_to_text(volume, arena));
     row->content = atl_arena_strdup(arena, storage_content_to_text(shown));
     row->format = atl_arena_strdup(arena, storage_volume_format(volume));
-    pb_storage_content_row_set_size(row, (int64_t)info->size_bytes);
+    /* Clients compare the size of a file to import with that of its download. */
+    const bool shows_file = shown == STORAGE_IMPORT && info->file_bytes > 0;
+    pb_storage_content_row_set_size(row, (int64_t)(shows_file ? info->file_bytes : info->size_bytes));
     pb_storage_content_row_set_ctime(row, info->ctime);
     row->has_used = volume->vmid != 0 && shown != STORAGE_BACKUP;
     row->used = (int64_t)info->used_bytes;

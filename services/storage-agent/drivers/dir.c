@@ -174,7 +174,7 @@ static enum atl_code inspect_file(int folder, const struct storage_volume *volum
                         volume->name);
     info.ctime = st.st_ctim.tv_sec;
     if (!is_folder) {
-        info.size_bytes = (uint64_t)st.st_size;
+        info.size_bytes = info.file_bytes = (uint64_t)st.st_size;
         info.used_bytes = (uint64_t)st.st_blocks * 512;
     }
     if (volume->format == STORAGE_QCOW2 || volume->format == STORAGE_VMDK) {
