@@ -10,6 +10,7 @@
 #include "pure/format.h"
 #include "pure/number.h"
 #include "pure/pattern.h"
+#include "pure/text.h"
 #include "pure/utf8.h"
 
 struct sample {
@@ -166,6 +167,35 @@ static void check_field(struct walk *walk, const struct atl_message *message, co
     }
 }
 
+/* Clients compare a property string with the one that they sent, so it keeps its keys and their order. */
+static bool may_lose_key_order(const struct atl_message *message)
+{
+    /* Proxmox VE also rewrites the disks and interfaces of guests. The API never returns the others as a
+     * string. */
+    static const char *const names[] = {"qemu.v1.Drive",
+                                        "qemu.v1.Efidisk0",
+                                        "qemu.v1.Tpmstate0",
+                                        "qemu.v1.Net",
+                                        "qemu.v1.Unused",
+                                        "qemu.v1.MetaProperty",
+                                        "lxc.v1.Mp",
+                                        "lxc.v1.Rootfs",
+                                        "lxc.v1.Net",
+                                        "lxc.v1.Unused",
+                                        "backup.v1.Fleecing",
+                                        "backup.v1.Performance",
+                                        "storage.v1.PruneBackups",
+                                        "ceph.v1.ErasureCoding",
+                                        "cluster.v1.Link",
+                                        "disk.v1.DraidConfig",
+                                        "remote.v1.Endpoint",
+                                        "remote.v1.Volume",
+                                        "sdn.v1.Reservation",
+                                        "store.v1.Operation"};
+    const char *name = message->name + strlen("atoll.");
+    return atl_text_begins(name, "test.") || ATL_TEXTS_HAVE(names, ATL_COUNT(names), name);
+}
+
 static void check_message(struct walk *walk, const struct atl_message *message)
 {
     for (size_t i = 0; i < walk->count; i++)
@@ -174,6 +204,10 @@ static void check_message(struct walk *walk, const struct atl_message *message)
     assert_true(walk->count < ATL_COUNT(walk->seen));
     walk->seen[walk->count++] = message;
     assert_int_equal(message->count + (message->key_order != 0), message->descriptor->n_fields);
+    if (message->style == ATL_STYLE_PROPERTY && message->key_order == 0 && !may_lose_key_order(message)) {
+        print_error("%s needs a field key_order\n", message->name);
+        walk->faults++;
+    }
     for (uint32_t i = 0; i < message->count; i++) {
         check_field(walk, message, &message->fields[i]);
         if (message->fields[i].sub != NULL)

@@ -132,6 +132,25 @@ class Objects(unittest.TestCase):
         self.rest.post("/storage", storage="kept", **all_kinds[0].settings)
         self.assertEqual([row["storage"] for row in self.rest.get("/pools/shop")["members"]], ["local"])
 
+    def test_strings_of_properties_return_as_they_were_sent(self) -> None:
+        for path, name, text in ((self.env.path("config"), "acmedomain0", "domain=n1.example.test"),
+                                 (self.env.path("config"), "wakeonlan", "bind-interface=eth0,mac=BC:24:11:00:00:01"),
+                                 ("/cluster/firewall/options", "log_ratelimit", "enable=1,rate=5/second,burst=10"),
+                                 ("/cluster/options", "next-id", "upper=9000,lower=100")):
+            self.rest.put(path, **{name: text})
+            self.assertEqual(self.rest.get(path)[name], text)
+            self.rest.put(path, delete=name)
+        self.rest.post("/storage", storage="tank", type="zfspool", pool="tank", blocksize="16k", disable=1)
+        self.assertEqual(self.rest.get("/storage/tank")["blocksize"], "16k")
+        self.rest.delete("/storage/tank")
+
+    def test_a_file_to_import_is_listed_with_its_own_size(self) -> None:
+        folder = self.rest.get("/storage/local")["path"] + "/import"
+        self.env.run("sh", "-ec", 'mkdir -p "$0"; qemu-img create -q -f qcow2 "$0/a.qcow2" 1G', folder)
+        rows = self.rest.get(self.env.path("storage", "local", "content"), content="import")
+        self.assertEqual([row["size"] for row in rows if row["volid"] == "local:import/a.qcow2"],
+                         [int(self.env.run("stat", "-c%s", f"{folder}/a.qcow2").stdout)])
+
     def test_built_in_objects_stay(self) -> None:
         for path in ("/access/domains/pam", f"{SDN}/ipams/pve", "/cluster/acme/plugins/standalone"):
             self.refused(400, "built.in", "DELETE", path)

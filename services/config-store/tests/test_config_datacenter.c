@@ -62,7 +62,7 @@ static void options_are_set_and_taken_away(void **state)
         {"",
          {{"tag-style", "shape=full,color-map=a:ff0000;b:00ff00:000000"}},
          ATL_OK,
-         "tag-style: color-map=a:ff0000;b:00ff00:000000,shape=full\n"},
+         "tag-style: shape=full,color-map=a:ff0000;b:00ff00:000000\n"},
         {"",
          {{"crs", "ha=static,ha-auto-rebalance=1,rebalance=advise"}},
          ATL_OK,
