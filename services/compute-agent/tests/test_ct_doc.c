@@ -273,6 +273,13 @@ static void node_texts_are_read(void **state)
     compute_node_parse_ticks("cpu  10 0 5 100 7 0 1 0 0 0\ncpu0 1\n", &ticks);
     assert_true(ticks.busy == 16 && ticks.wait == 7 && ticks.total == 123);
     assert_int_equal(compute_node_parse_meminfo("MemTotal:  10 kB\nMemFree: 3 kB\n", "MemFree"), 3072);
+    const char *memory = "MemTotal:  10 kB\nMemAvailable: 2 kB\n";
+    assert_int_equal(compute_node_available_memory(memory, ""), 2048);
+    assert_int_equal(compute_node_available_memory(
+                         memory, "name type data\nc_min  4  1000\nl2_size  4  9\nsize  4  5000\n"),
+                     6048);
+    assert_int_equal(compute_node_available_memory(memory, "\nc_min  4  1000\nsize  4  500\n"), 2048);
+    assert_int_equal(compute_node_available_memory(memory, "\nc_min  4  1000\nsize  4  50000\n"), 10240);
     assert_true(compute_node_parse_pressure(
                     "some avg10=1.00 avg60=25.50 avg300=3.00 total=1\nfull avg10=0.00 avg60=7.00\n") ==
                 0.255);

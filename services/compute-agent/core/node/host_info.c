@@ -97,6 +97,24 @@ uint64_t compute_node_parse_meminfo(const char *text, const char *name)
     return 0;
 }
 
+/* A line has a name, a type and a value. */
+static uint64_t read_arc_value(const char *arcstats, const char *start)
+{
+    const char *line = strstr(arcstats, start);
+    char *rest = NULL;
+    return line != NULL && strtoull(line + strlen(start), &rest, 10) != 0 ? strtoull(rest, NULL, 10) : 0;
+}
+
+uint64_t compute_node_available_memory(const char *meminfo, const char *arcstats)
+{
+    const uint64_t total = compute_node_parse_meminfo(meminfo, "MemTotal");
+    const uint64_t size = read_arc_value(arcstats, "\nsize ");
+    const uint64_t least = read_arc_value(arcstats, "\nc_min ");
+    const uint64_t available =
+        compute_node_parse_meminfo(meminfo, "MemAvailable") + (size > least ? size - least : 0);
+    return available < total ? available : total;
+}
+
 void compute_node_parse_loadavg(const char *text, struct atl_arena *arena, char *ret_loads[3])
 {
     for (int i = 0; i < 3; i++) {

@@ -26,6 +26,11 @@ void compute_node_parse_ticks(const char *text, struct compute_node_ticks *ret_t
 /* Returns a value of /proc/meminfo in bytes, or 0 if the name is missing. */
 uint64_t compute_node_parse_meminfo(const char *text, const char *name);
 /*
+ * Returns the bytes that guests can still get. The kernel counts the cache of ZFS as used, although ZFS gives
+ * it back down to its minimum. arcstats: the text of /proc/spl/kstat/zfs/arcstats, or "".
+ */
+uint64_t compute_node_available_memory(const char *meminfo, const char *arcstats);
+/*
  * Parses a file in /proc/pressure. Returns the share of the last minute in which some task waited (0..1), or
  * a negative number if it is unknown.
  */
