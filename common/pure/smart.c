@@ -8,7 +8,7 @@
 #include "pure/json_read.h"
 #include "pure/text.h"
 
-enum { LIFE_WARNING = 10, HOT_CELSIUS = 70, ATTRIBUTES_MAX = 256 };
+enum { LIFE_WARNING = 10, HOT_CELSIUS = 70, ATTRIBUTES_MAX = 256, PENDING_ID = 197, WD_WEAR_ID = 230 };
 
 static void warn_of_count(Atoll__Disk__V1__Smart *smart, int64_t count, const char *what,
                           struct atl_arena *arena)
@@ -30,27 +30,47 @@ static void set_wear(Atoll__Disk__V1__Smart *smart, struct json_object *object, 
         set_life(smart, used < 100 ? 100 - used : 0);
 }
 
-/* Vendors use the numbers differently, so the names from smartctl's database decide about the wear. */
-static void judge_attribute(Atoll__Disk__V1__Smart *smart, const Atoll__Disk__V1__SmartAttribute *attribute,
-                            int64_t id, struct atl_arena *arena)
+static void judge_wear(Atoll__Disk__V1__Smart *smart, const Atoll__Disk__V1__SmartAttribute *attribute,
+                       int64_t id)
 {
     static const char *const life[] = {"Media_Wearout_Indicator", "SSD_Life_Left",
                                        "Wear_Leveling_Count",     "Percent_Lifetime_Remain",
                                        "Percent_Life_Remaining",  "Remaining_Lifetime_Perc",
                                        "Perc_Rated_Life_Remain",  "Lifetime_Left"};
+    if (!ATL_TEXTS_HAVE(life, ATL_COUNT(life), attribute->name))
+        return;
+    if (id != WD_WEAR_ID) {
+        set_life(smart, attribute->value);
+        return;
+    }
+    /* The value rises on some models and stays at 100 on others. The first of six raw bytes is the wear. */
+    const int64_t used = (int64_t)(strtoull(attribute->raw, NULL, 0) >> 40);
+    set_life(smart, used < 100 ? 100 - used : 0);
+}
+
+/* Vendors use the numbers differently, so the names from smartctl's database decide too. */
+static void judge_errors(Atoll__Disk__V1__Smart *smart, const Atoll__Disk__V1__SmartAttribute *attribute,
+                         int64_t id, const char *model, struct atl_arena *arena)
+{
     static const struct {
         int64_t id;
+        const char *words[3]; /* the name has one of them */
         const char *what;
-    } signs[] = {{5, "reallocated sectors"},
-                 {187, "uncorrectable errors"},
-                 {197, "pending sectors"},
-                 {198, "unreadable sectors"}};
-    for (size_t i = 0; i < ATL_COUNT(life); i++)
-        if (strcmp(attribute->name, life[i]) == 0)
-            set_life(smart, attribute->value);
-    for (size_t i = 0; i < ATL_COUNT(signs); i++)
-        if (signs[i].id == id)
-            warn_of_count(smart, strtoll(attribute->raw, NULL, 10), signs[i].what, arena);
+    } signs[] = {{5, {"Realloc", "Retired", "Bad_Bl"}, "reallocated sectors"},
+                 {187, {"Unc", "_UE_"}, "uncorrectable errors"},
+                 {197, {"Pending_Sector", "Pending_ECC", "Failure"}, "pending sectors"},
+                 {198, {"Unc"}, "unreadable sectors"}};
+    const int64_t count = strtoll(attribute->raw, NULL, 10);
+    if (id == PENDING_ID && count == 1 && strstr(model, "MX500") != NULL)
+        return; /* a healthy Crucial MX500 flips between 0 and 1 */
+
+    for (size_t i = 0; i < ATL_COUNT(signs); i++) {
+        bool is_sign = false;
+        for (size_t k = 0; k < ATL_COUNT(signs[i].words) && signs[i].words[k] != NULL; k++)
+            is_sign = is_sign || strstr(attribute->name, signs[i].words[k]) != NULL;
+        if (is_sign && signs[i].id == id)
+            warn_of_count(smart, count, signs[i].what, arena);
+    }
 }
 
 static const char *text_or(struct json_object *object, const char *key, const char *fallback,
@@ -60,8 +80,9 @@ static const char *text_or(struct json_object *object, const char *key, const ch
     return text ?: fallback;
 }
 
-static void read_attributes(Atoll__Disk__V1__Smart *smart, struct json_object *table, struct atl_arena *arena)
+static void read_attributes(Atoll__Disk__V1__Smart *smart, struct json_object *root, struct atl_arena *arena)
 {
+    struct json_object *table = atl_json_get(root, "ata_smart_attributes");
     struct json_object *row = NULL;
     for (size_t i = 0; i < ATTRIBUTES_MAX && (row = atl_json_item(table, "table", i)) != NULL; i++) {
         Atoll__Disk__V1__SmartAttribute *attribute = pb_disk_smart_attribute_new(arena);
@@ -77,7 +98,8 @@ static void read_attributes(Atoll__Disk__V1__Smart *smart, struct json_object *t
         pb_disk_smart_attribute_set_worst(attribute, atl_json_number(row, "worst"));
         pb_disk_smart_attribute_set_threshold(attribute, atl_json_number(row, "thresh"));
         pb_disk_smart_add_attributes(smart, arena, NULL, attribute);
-        judge_attribute(smart, attribute, id, arena);
+        judge_wear(smart, attribute, id);
+        judge_errors(smart, attribute, id, atl_json_text(root, "model_name"), arena);
     }
 }
 
@@ -106,7 +128,7 @@ Atoll__Disk__V1__Smart *atl_smart_read(const char *report, struct atl_arena *are
         pb_disk_smart_set_health(smart, atl_json_number(status, "passed") != 0 ? "PASSED" : "FAILED");
     set_wear(smart, nvme, "percentage_used");
     set_wear(smart, root, "scsi_percentage_used_endurance_indicator");
-    read_attributes(smart, atl_json_get(root, "ata_smart_attributes"), arena);
+    read_attributes(smart, root, arena);
     warn_of_count(smart, atl_json_number(nvme, "media_errors"), "media errors", arena);
     warn_of_count(smart, atl_json_number(root, "scsi_grown_defect_list"), "grown defects", arena);
     if (atl_json_number(nvme, "available_spare") < atl_json_number(nvme, "available_spare_threshold"))

@@ -96,6 +96,35 @@ static void a_disk_that_passes_can_have_warnings(void **state)
     assert_string_equal(atl_smart_read("", &arena)->health, "UNKNOWN");
 }
 
+static void an_attribute_counts_by_its_name_and_the_model(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    static const struct {
+        const char *model, *name, *raw;
+        int id, value;
+        uint32_t life;
+        size_t warnings;
+    } rows[] = {{"WDC WDS500G2B0A", "Media_Wearout_Indicator", "0x021800500218", 230, 2, 98, 0},
+                {"WDC WDS240G2G0A", "Media_Wearout_Indicator", "0x5f361e285f36", 230, 100, 5, 1},
+                {"INTEL SSDSC2KB", "Media_Wearout_Indicator", "0", 233, 9, 9, 1},
+                {"OCZ-VECTOR", "Host_Reads_GiB", "8123", 198, 100, 0, 0},
+                {"ST4000", "Offline_Uncorrectable", "8", 198, 100, 0, 1},
+                {"CT500MX500SSD1", "Current_Pending_ECC_Cnt", "1", 197, 100, 0, 0},
+                {"CT500MX500SSD1", "Current_Pending_ECC_Cnt", "4", 197, 100, 0, 1},
+                {"ST4000", "Current_Pending_Sector", "1", 197, 100, 0, 1}};
+    for (size_t i = 0; i < ATL_COUNT(rows); i++) {
+        const Atoll__Disk__V1__Smart *smart = atl_smart_read(
+            atl_arena_format(&arena,
+                             "{\"model_name\":\"%s\",\"ata_smart_attributes\":{\"table\":[{\"id\":%d,"
+                             "\"name\":\"%s\",\"value\":%d,\"raw\":{\"string\":\"%s\"}}]}}",
+                             rows[i].model, rows[i].id, rows[i].name, rows[i].value, rows[i].raw),
+            &arena);
+        assert_int_equal(smart->wearout, rows[i].life);
+        assert_int_equal(smart->n_warnings, rows[i].warnings);
+    }
+}
+
 static void the_status_of_a_pool_has_its_tree(void **state)
 {
     (void)state;
@@ -172,6 +201,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_disk_in_use_is_refused_with_its_user),
                                        cmocka_unit_test(a_disk_that_passes_can_have_warnings),
+                                       cmocka_unit_test(an_attribute_counts_by_its_name_and_the_model),
                                        cmocka_unit_test(the_status_of_a_pool_has_its_tree),
                                        cmocka_unit_test(a_level_needs_its_disks)};
     return cmocka_run_group_tests(tests, NULL, NULL);
