@@ -5,6 +5,8 @@ import socket
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from threading import Thread
 from typing import Any, Callable
 from urllib.parse import parse_qsl, unquote, urlparse
 
@@ -247,13 +249,14 @@ class Ldap(Case):
         path = self.add_realm("corp", **self.directory.settings())
         self.refused(401, login, "anna@corp")
         preview = env.rest.post(path + "/sync-preview", scope="both")
-        self.assertEqual([preview[name] for name in ("users", "groups", "added", "skipped")], [3, 2, 3, 2])
+        self.assertEqual([preview[name] for name in ("users", "groups", "added", "skipped")], [3, 2, 4, 1])
         self.sync("corp", **{"dry-run": 1})
         self.assertEqual(self.users("corp"), {})
         pveum("realm", "sync", "corp", "--scope", "both")
         users = self.users("corp")
         self.assertEqual({name: (row.get("email"), row["groups"], row["realm-type"]) for name, row in users.items()},
-                         {"anna": ("anna@example.org", "ops-corp", "ldap"), "Ben": (None, "ops-corp", "ldap")})
+                         {"anna": ("anna@example.org", "Domain_Users-corp,ops-corp", "ldap"),
+                          "Ben": (None, "ops-corp", "ldap")})
         self.assertEqual(users["anna"]["comment"], "night: shift\nacl:1:/:x")
         self.assertEqual(env.rest.post(path + "/sync-preview", scope="both")["updated"], 0)
         anna = login("anna@corp")
@@ -346,7 +349,7 @@ class Ldap(Case):
         settings = {**self.directory.settings(), "type": "ad", "domain": "example.org", "base_dn": None, "user_attr": None}
         self.add_realm("domain", **settings, **{"case-sensitive": 0})
         self.sync("domain")
-        self.assertEqual(list(self.users("domain")), ["anna", "ben"])
+        self.assertEqual(list(self.users("domain")), ["anna", "ben", "two+words"])
         self.assertEqual(client().login("BEN@domain", PASSWORD)["username"], "ben@domain")
         self.assertIn("invalid dn (ben@example.org)", self.directory.log())
         self.refused(401, login, "ben@domain", "wrong")
@@ -441,6 +444,51 @@ class Openid(Case):
         self.refused(401, self.complete, self.visit("sso"))
         self.assertNotIn("client-key", env.rest.get(path))
         self.assert_hidden(CLIENT_KEY)
+
+    def test_a_skipped_group_and_a_missing_claim_are_logged(self) -> None:
+        path = self.add_realm("told", **self.provider.settings(), autocreate=1, **{"groups-claim": "groups"})
+        self.complete(self.visit("told"))
+        env.rest.put(path, **{"groups-claim": "realm_access.roles"})
+        self.complete(self.visit("told"))
+        wait_for("the log", 30, lambda: "no list of groups in 'realm_access.roles'" in env.log_text("config-store"))
+        self.assertRegex(env.log_text("config-store"), "olga@told does not join .*ops-told")
+
+    def test_the_token_request_names_the_client_once(self) -> None:
+        requests: list[tuple[bool, list[str]]] = []
+        methods = ["client_secret_basic"]
+
+        class Recorder(BaseHTTPRequestHandler):
+            def do_GET(self) -> None:
+                self.send_response(200)
+                self.end_headers()
+                names = ("issuer", "authorization_endpoint", "token_endpoint", "jwks_uri")
+                self.wfile.write(json.dumps({**dict.fromkeys(names, issuer),
+                                             "token_endpoint_auth_methods_supported": methods}).encode())
+
+            def do_POST(self) -> None:
+                form = dict(parse_qsl(self.rfile.read(int(self.headers["Content-Length"])).decode()))
+                requests.append(("Authorization" in self.headers, [name for name in form if name.startswith("client")]))
+                self.send_error(400)
+
+            def log_message(self, *_words: Any) -> None:
+                pass
+
+        def try_login() -> None:
+            url = client().post("/access/openid/auth-url", realm="once", **{"redirect-url": REDIRECT})
+            state = dict(parse_qsl(urlparse(url).query))["state"]
+            self.refused(401, self.complete, {"code": "x", "state": state, "redirect-url": REDIRECT})
+
+        server = self.enterContext(HTTPServer((peer_address(env), 0), Recorder))
+        issuer = f"http://{peer_address(env)}:{server.server_port}"
+        Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.shutdown)
+        path = self.add_realm("once", **{**self.provider.settings(), "issuer-url": issuer})
+        try_login()
+        methods[0] = "client_secret_post"
+        try_login()
+        env.rest.put(path, delete="client-key")
+        try_login()
+        self.assertEqual(requests, [(True, []), (False, ["client_id", "client_secret"]), (False, ["client_id"])])
 
     def test_the_proxy_is_the_second_way_to_a_provider(self) -> None:
         env.rest.put("/cluster/options", http_proxy="http://127.0.0.1:2")  # in the node's own network, both ports are closed

@@ -75,6 +75,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "testbed.references": (*REFERENCES, CONFIG + "cluster/rpc_remove.c"),
     "component.pool_limits": IDENTITY,
     "component.identity": IDENTITY,
+    "component.active_directory": (*IDENTITY, "tests/support/samba.py"),
     "web.import_pve": (GATEWAY + "web/places/pve", "proto/atoll/import/", "tests/web/test_import_pve.py"),
     "web.network": (GATEWAY + "web/", "tests/web/test_network.py"),
     "web.node_network": (GATEWAY + "web/places/node-network", SDN + "host/"),

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "core/identity/secrets.h"
+#include "core/identity/spelling.h"
 #include "identity/helper.h"
 #include "identity/identity.h"
 #include "pure/fnv.h"
@@ -36,7 +37,7 @@ void config_password_check(struct config_service *config, struct atl_request *re
     if (realm != NULL && config_realm_is_directory(realm) && is_known) {
         const struct directory_op op = {.fn = fn, .user = user};
         Atoll__Access__V1__HelperRequest *input = config_helper_request(config, "ldap-login", realm, arena);
-        input->name = name;
+        input->name = config_account_name_of(realm, name, arena);
         input->password = atl_arena_strdup(arena, password);
         config_helper_call(config, request, input, on_directory, atl_arena_copy(arena, &op, sizeof op));
         return;

@@ -3,6 +3,7 @@
 
 #include "atoll/access/v1/access.msg.h"
 #include "core/identity/rights.h"
+#include "core/identity/spelling.h"
 #include "identity/helper.h"
 #include "identity/identity.h"
 #include "identity/login.h"
@@ -223,7 +224,7 @@ static const char *find_spelling(const struct atl_acl *acl, const char *id, stru
     if (atl_acl_user(acl, id) != NULL)
         return id;
     for (size_t i = 0; i < acl->user_count; i++)
-        if (strcasecmp(acl->users[i].id, id) == 0 &&
+        if (config_compare_without_case(acl->users[i].id, id) == 0 &&
             strcmp(strrchr(acl->users[i].id, '@'), strrchr(id, '@')) == 0)
             return atl_arena_strdup(arena, acl->users[i].id);
     return id;
@@ -244,9 +245,12 @@ void config_handle_login(struct config_service *config, struct atl_request *requ
     (void)config_store_tree(config->store);
     const struct atl_acl *acl = atl_authorizer_acl(config->authorizer);
     const struct atl_objects realms = config_current_realms(config, arena);
-    const Atoll__Access__V1__Realm *realm =
-        atl_userid_valid(login->user) ? config_realms_find(&realms, strrchr(login->user, '@') + 1) : NULL;
-    if (realm == NULL) {
+    const char *at = strrchr(login->user, '@');
+    const Atoll__Access__V1__Realm *realm = at != NULL ? config_realms_find(&realms, at + 1) : NULL;
+    if (realm != NULL && atl_acl_user(acl, login->user) == NULL)
+        login->user = config_user_id_of(
+            realm, atl_arena_strndup(arena, login->user, (size_t)(at - login->user)), arena);
+    if (realm == NULL || !atl_userid_valid(login->user)) {
         config_login_refuse(login, "the name is not USER@REALM of a realm that exists");
         return;
     }

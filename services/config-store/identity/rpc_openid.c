@@ -8,6 +8,7 @@
 #include "identity/identity.h"
 #include "identity/login.h"
 #include "identity/rpc_users.h"
+#include "io/log.h"
 #include "tree/file_edit.h"
 
 struct openid_op { /* lives as long as the request */
@@ -62,10 +63,25 @@ static void handle_url(struct config_service *config, struct atl_request *reques
         config_helper_call(config, request, call, on_discovered, op);
 }
 
+static void log_skipped_groups(const struct openid_op *op, const struct atl_acl *acl)
+{
+    struct atl_arena *arena = op->openid.arena;
+    const struct atl_objects realms = config_current_realms(op->login.config, arena);
+    const struct atl_list skipped = config_openid_skipped_groups(&op->account, &realms, acl, arena);
+    if (op->account.groups_problem != NULL)
+        atl_log(ATL_WARNING, "groups-skipped", "%s joins no group: %s", op->login.user,
+                op->account.groups_problem);
+    if (skipped.count > 0)
+        atl_log(ATL_INFO, "groups-skipped",
+                "%s does not join %zu groups that do not exist or have no valid id: %.500s", op->login.user,
+                skipped.count, atl_list_to_text(&skipped, arena));
+}
+
 static void continue_login(struct openid_op *op)
 {
     const struct atl_acl *acl = atl_authorizer_acl(op->login.config->authorizer);
     op->login.stamp = atl_acl_stamp(acl, op->login.user);
+    log_skipped_groups(op, acl);
     if (atl_acl_user(acl, op->login.user) != NULL)
         config_login_continue(&op->login);
     else

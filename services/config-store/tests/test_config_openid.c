@@ -15,6 +15,7 @@
 
 static struct atl_arena arena;
 static struct atl_error err;
+static struct config_openid_account account;
 
 static int forget(void **state)
 {
@@ -30,7 +31,6 @@ static const char *user_for(const char *setting, const char *claims, const char 
     const struct atl_objects realms = config_realms_read(text, strlen(text), &arena, NULL);
     const struct config_openid login = {.realm = "sso", .nonce = "N", .now = 1000, .arena = &arena};
     Atoll__Access__V1__HelperReply reply = pb_access_helper_reply();
-    struct config_openid_account account;
     reply.claims = atl_arena_format(&arena, "{" CLAIMS "%s}", claims);
     pb_access_helper_reply_set_userinfo(&reply, userinfo);
     return config_openid_read_account(&login, config_realms_find(&realms, "sso")->settings->server, &reply,
@@ -62,6 +62,33 @@ static void each_claim_is_checked(void **state)
     assert_string_equal(user_for("username-claim email", ",\"email_verified\":false", NULL), "refused");
     assert_string_equal(user_for("username-claim nick", "", "{\"sub\":\"s\",\"nick\":\"n\"}"), "n@sso");
     assert_string_equal(user_for("username-claim nick", "", "{\"sub\":\"t\",\"nick\":\"n\"}"), "refused");
+}
+
+static void signed_userinfo_is_named_as_the_cause(void **state)
+{
+    (void)state;
+    assert_string_equal(user_for("", "", "eyJhbGciOiJSUzI1NiJ9.e30.c2ln"), "refused");
+    assert_non_null(strstr(err.text, "signed or encrypted userinfo"));
+}
+
+static void groups_come_from_nested_claims_and_get_valid_ids(void **state)
+{
+    (void)state;
+    static const char realm[] = REALM "\tautocreate 1\n\tgroups-claim x\n";
+    static const char users[] = "group:teams.dev-sso:::\ngroup:B_fc_ro_Ost-sso:::\n";
+    const struct atl_objects realms = config_realms_read(realm, strlen(realm), &arena, NULL);
+    struct atl_acl *acl = atl_acl_parse(users, strlen(users), &arena, NULL);
+    const char *claims = ",\"realm_access\":{\"roles\":[\"ops\",\"/teams/dev\",\"B\\u00fcro Ost\",\"/\"]}";
+    assert_string_equal(user_for("groups-claim realm_access.roles", claims, NULL), "s@sso");
+    assert_null(account.groups_problem);
+    assert_true(config_openid_apply(&account, &realms, 1, acl));
+    assert_true(atl_list_has(&atl_acl_group(acl, "teams.dev-sso")->members, "s@sso"));
+    assert_true(atl_list_has(&atl_acl_group(acl, "B_fc_ro_Ost-sso")->members, "s@sso"));
+    const struct atl_list skipped = config_openid_skipped_groups(&account, &realms, acl, &arena);
+    assert_string_equal(atl_list_to_text(&skipped, &arena), "%2F,ops-sso");
+
+    assert_string_equal(user_for("groups-claim realm_access.teams.x", claims, NULL), "s@sso");
+    assert_non_null(strstr(account.groups_problem, "'realm_access.teams.x'; its claims are aud,"));
 }
 
 static const char *sign(const cjose_jwk_t *key, const char *algorithm)
@@ -98,6 +125,12 @@ static void only_a_public_key_of_the_provider_counts(void **state)
     assert_int_equal(
         verify(atl_arena_format(&arena, "%s.e30.", config_base64url(none, strlen(none), &arena)), own),
         ATL_E_UNAUTHENTICATED);
+    static const char edwards[] = "{\"alg\":\"EdDSA\"}";
+    assert_int_equal(
+        verify(atl_arena_format(&arena, "%s.e30.c2ln", config_base64url(edwards, strlen(edwards), &arena)),
+               own),
+        ATL_E_UNAUTHENTICATED);
+    assert_non_null(strstr(err.text, "not with 'EdDSA'"));
     (void)cjose_jwk_release(own);
     (void)cjose_jwk_release(other);
     (void)cjose_jwk_release(shared);
@@ -107,6 +140,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(each_claim_is_checked, forget),
+        cmocka_unit_test_teardown(signed_userinfo_is_named_as_the_cause, forget),
+        cmocka_unit_test_teardown(groups_come_from_nested_claims_and_get_valid_ids, forget),
         cmocka_unit_test_teardown(only_a_public_key_of_the_provider_counts, forget),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

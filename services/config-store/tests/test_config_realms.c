@@ -1,7 +1,10 @@
 /* domains.cfg: settings of the built-in realms, and invalid lines. */
 #include "atl_test.h"
 
+#include "atoll/access/v1/realms.msg.h"
+#include "core/identity/nesting.h"
 #include "core/identity/realms.h"
+#include "core/identity/spelling.h"
 #include "core/identity/sync.h"
 
 static struct atl_arena arena;
@@ -113,6 +116,49 @@ static void a_directory_closes_an_account_in_three_ways(void **state)
     }
 }
 
+static void a_name_of_the_directory_becomes_an_id(void **state)
+{
+    (void)state;
+    read_text("ad: corp\n\tcase-sensitive 0\n\nad: mail\n\tuser_attr mail\n\nldap: plain\n");
+    const Atoll__Access__V1__Realm *corp = config_realms_find(&realms, "corp");
+    assert_string_equal(config_user_id_of(corp, "ÖZLEM ŁŸЖẞỆ×\xff", &arena), "özlem+łÿжẞệ×\xff@corp");
+    assert_string_equal(config_account_name_of(corp, "mary+ann", &arena), "mary ann");
+    assert_string_equal(config_account_name_of(corp, "a+b@example.org", &arena), "a+b@example.org");
+    assert_string_equal(config_account_name_of(config_realms_find(&realms, "mail"), "a+b", &arena), "a+b");
+    assert_string_equal(config_user_id_of(config_realms_find(&realms, "plain"), "Ö b", &arena), "Ö b@plain");
+    assert_int_equal(config_compare_without_case("JÜRGEN.ΝΊΚΟΣ", "jürgen.νίκος"), 0);
+    assert_true(config_compare_without_case("jurgen", "JÜRGEN") < 0);
+    assert_true(config_compare_without_case("ab", "A") > 0);
+    assert_string_equal(config_sync_group_id(&realms, "corp", "Domain Admins", &arena), "Domain_Admins-corp");
+    assert_string_equal(config_sync_group_id(&realms, "corp", "R&D 개발", &arena),
+                        "R_26_D__ac1c__bc1c_-corp");
+    assert_null(config_sync_group_id(&realms, "corp", "a\xff", &arena));
+}
+
+static void nested_groups_may_form_a_cycle(void **state)
+{
+    (void)state;
+    static const char *const names[] = {"top", "ring-a", "ring-b", "apart"};
+    static const size_t expected[] = {3, 2, 2, 1};
+    struct config_nesting nesting = {.arena = &arena};
+    for (uint32_t i = 0; i < ATL_COUNT(names); i++) {
+        Atoll__Access__V1__ListedGroup *group = pb_access_listed_group_new(&arena);
+        pb_access_listed_group_add_member(group, &arena, NULL, i);
+        pb_access_listed_group_add_member(group, &arena, NULL, i);
+        config_nesting_add_group(&nesting, names[i], group);
+    }
+    config_nesting_add_pair(&nesting, "top", "ring-a");
+    config_nesting_add_pair(&nesting, "top", "a computer");
+    config_nesting_add_pair(&nesting, "ring-b", "ring-a");
+    config_nesting_add_pair(&nesting, "ring-a", "ring-b");
+    config_nesting_finish(&nesting, ATL_COUNT(names));
+    for (size_t i = 0; i < ATL_COUNT(names); i++) {
+        Atoll__Access__V1__ListedGroup group = pb_access_listed_group();
+        config_nesting_resolve(&nesting, names[i], &group);
+        assert_int_equal(group.n_member, expected[i]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -123,6 +169,8 @@ int main(void)
         cmocka_unit_test_teardown(a_faulty_line_does_not_turn_tls_off, forget),
         cmocka_unit_test_teardown(a_realm_does_not_touch_the_groups_of_one_with_a_longer_name, forget),
         cmocka_unit_test(a_directory_closes_an_account_in_three_ways),
+        cmocka_unit_test_teardown(a_name_of_the_directory_becomes_an_id, forget),
+        cmocka_unit_test_teardown(nested_groups_may_form_a_cycle, forget),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

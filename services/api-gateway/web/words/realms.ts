@@ -166,6 +166,7 @@ export const realmInputs = inputTexts({
     group_filter: ['Filter for groups', '그룹 필터'],
     group_classes: ['Classes of groups', '그룹 클래스'],
     group_name_attr: ['Attribute with the group name', '그룹 이름 속성'],
+    'nested-groups': ['Resolve groups inside groups', '중첩된 그룹 포함'],
     'sync-defaults-options': ['Defaults of a synchronisation', '동기화 기본값'],
     'issuer-url': ['Issuer', '발급자', 'The address of the provider.', '공급자의 주소.'],
     'client-id': ['Client id', '클라이언트 ID'],

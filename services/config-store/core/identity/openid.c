@@ -164,6 +164,11 @@ static enum atl_code check_token(const struct config_openid *login, json_object 
 static enum atl_code add_userinfo(json_object *claims, const char *text, struct atl_error *err)
 {
     json_object *userinfo ATL_JSON_AT_EXIT = atl_json_parse(text, strlen(text));
+    if (!json_object_is_type(userinfo, json_type_object))
+        return atl_fail(
+            err, ATL_E_UNAUTHENTICATED, NULL,
+            "userinfo is not JSON, and Atoll does not support signed or encrypted userinfo; switch "
+            "that off at the provider, or set query-userinfo to 0");
     if (strcmp(atl_json_text(userinfo, "sub"), atl_json_text(claims, "sub")) != 0)
         return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL,
                         "userinfo does not describe the subject of the ID token; set query-userinfo to 0 to "
@@ -201,7 +206,9 @@ static enum atl_code read_user(const struct config_openid *login, json_object *c
     json_object *verified = atl_json_get(claims, "email_verified");
     if (strcmp(claim, "email") == 0 && verified != NULL &&
         strcasecmp(json_object_get_string(verified), "true") != 0)
-        return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL, "the provider has not verified the email address");
+        return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL,
+                        "the provider has not verified the email address; let it send email_verified as "
+                        "true, or choose another username-claim");
     const char *user = atl_arena_format(login->arena, "%s@%s", name, login->realm);
     struct atl_error cause;
     if (config_name_check_user(user, &cause) != ATL_OK)
@@ -209,6 +216,28 @@ static enum atl_code read_user(const struct config_openid *login, json_object *c
                         cause.text);
     *ret_user = user;
     return ATL_OK;
+}
+
+/* A claim whose own name has the dots comes first. */
+static json_object *find_nested_claim(json_object *claims, const char *name, struct atl_arena *arena)
+{
+    if (atl_json_get(claims, name) != NULL)
+        return atl_json_get(claims, name);
+    char *rest = atl_arena_strdup(arena, name);
+    while (rest != NULL && claims != NULL)
+        claims = atl_json_get(claims, strsep(&rest, "."));
+    return claims;
+}
+
+static void read_groups(json_object *claims, const char *name, struct config_openid_account *account,
+                        struct atl_arena *arena)
+{
+    json_object *groups = find_nested_claim(claims, name, arena);
+    account->groups = texts_of(groups, arena);
+    if (!json_object_is_type(groups, json_type_array) && !json_object_is_type(groups, json_type_string))
+        account->groups_problem =
+            atl_arena_format(arena, "the provider sent no list of groups in '%s'; its claims are %.300s",
+                             name, list_claims(claims, arena));
 }
 
 enum atl_code config_openid_read_account(const struct config_openid *login,
@@ -228,7 +257,7 @@ enum atl_code config_openid_read_account(const struct config_openid *login,
     account.firstname = config_sync_property("firstname", text_of(atl_json_get(claims, "given_name"), arena));
     account.lastname = config_sync_property("lastname", text_of(atl_json_get(claims, "family_name"), arena));
     if (server->groups_claim != NULL)
-        account.groups = texts_of(atl_json_get(claims, server->groups_claim), arena);
+        read_groups(claims, server->groups_claim, &account, arena);
     *ret_account = account;
     return ATL_OK;
 }
@@ -284,4 +313,18 @@ bool config_openid_apply(const struct config_openid_account *account, const stru
         create_user(account, stamp, acl);
     return (realm->settings->server->groups_claim != NULL && set_groups(account, realms, realm, acl)) ||
            is_new;
+}
+
+struct atl_list config_openid_skipped_groups(const struct config_openid_account *account,
+                                             const struct atl_objects *realms, const struct atl_acl *acl,
+                                             struct atl_arena *arena)
+{
+    struct atl_list skipped = {0};
+    for (size_t i = 0; i < account->groups.count; i++) {
+        const char *name = account->groups.items[i];
+        const char *id = config_sync_group_id(realms, strrchr(account->user, '@') + 1, name, arena);
+        if (id == NULL || atl_acl_group(acl, id) == NULL)
+            atl_list_add(&skipped, id ?: atl_url_escape(name, arena), arena);
+    }
+    return skipped;
 }

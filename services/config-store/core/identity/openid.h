@@ -37,7 +37,8 @@ struct config_openid_account {
     const char *email; /* these three may be NULL */
     const char *firstname;
     const char *lastname;
-    struct atl_list groups; /* as the provider names them */
+    struct atl_list groups;     /* as the provider names them */
+    const char *groups_problem; /* why there are none although the realm has a groups-claim, or NULL */
 };
 
 /* Checks the claims of the ID token and of userinfo, and reads the account. Errors: ATL_E_UNAUTHENTICATED. */
@@ -50,5 +51,10 @@ ATL_MUST_CHECK enum atl_code config_openid_read_account(const struct config_open
 /* Creates the user and sets its groups, as far as the realm asks for it. Returns whether the acl changed. */
 bool config_openid_apply(const struct config_openid_account *account, const struct atl_objects *realms,
                          uint64_t stamp, struct atl_acl *acl);
+/* Lists the claimed groups that the user has not joined: the ids that do not exist, and the names that give
+ * no valid id. */
+struct atl_list config_openid_skipped_groups(const struct config_openid_account *account,
+                                             const struct atl_objects *realms, const struct atl_acl *acl,
+                                             struct atl_arena *arena);
 
 #endif

@@ -6,9 +6,9 @@
 
 #include "atoll/access/v1/realms.msg.h"
 #include "core/identity/names.h"
+#include "core/identity/spelling.h"
 #include "pure/array.h"
 #include "pure/format.h"
-#include "pure/lines.h"
 #include "pure/number.h"
 #include "pure/text.h"
 #include "pure/utf8.h"
@@ -72,7 +72,7 @@ static bool owns_group(const struct atl_objects *realms, const char *realm, cons
 const char *config_sync_group_id(const struct atl_objects *realms, const char *realm, const char *name,
                                  struct atl_arena *arena)
 {
-    const char *id = atl_arena_format(arena, "%s-%s", name, realm);
+    const char *id = atl_arena_format(arena, "%s-%s", config_spell_group(name, arena), realm);
     const char *expected = NULL;
     return atl_format_matches("pve-groupid", id, strlen(id), &expected) &&
                    config_name_check("groupid", id, NULL) == ATL_OK && owns_group(realms, realm, id)
@@ -138,7 +138,7 @@ static bool removes(const struct run *run, const char *what)
 
 static int compare_without_case(const void *a, const void *b)
 {
-    return strcasecmp(*(const char *const *)a, *(const char *const *)b);
+    return config_compare_without_case(*(const char *const *)a, *(const char *const *)b);
 }
 
 /* In a realm that ignores case, a known user keeps the spelling of user.cfg and a new one gets lower case. */
@@ -154,9 +154,8 @@ static void name_users(struct run *run)
     qsort(known, count, sizeof *known, compare_without_case);
     run->ids = atl_arena_array(run->arena, const char *, listing->n_user + 1);
     for (size_t i = 0; i < listing->n_user; i++) {
-        char *name = atl_arena_strdup(run->arena, listing->user[i]->name ?: "");
-        const char *id =
-            atl_arena_format(run->arena, "%s@%s", ignores_case ? atl_text_lower(name) : name, run->realm);
+        const char *name = listing->user[i]->name ?: "";
+        const char *id = config_user_id_of(run->sync->realm, name, run->arena);
         const char *const *spelled = bsearch(&id, known, count, sizeof *known, compare_without_case);
         if (spelled != NULL)
             run->ids[i] = *spelled;

@@ -36,7 +36,9 @@ struct atl_list config_sync_list_holders(const struct atl_acl *acl, const char *
 /* Removes the users of a realm, and its groups NAME-REALM that are empty then. False: it had none. */
 bool config_sync_forget_realm(struct atl_acl *acl, const char *realm);
 
-/* Returns the id of the realm's copy of a group, NAME-REALM, or NULL if that is not a valid id of this realm.
+/*
+ * Returns the id of the realm's copy of a group: NAME-REALM, with the name as config_spell_group() writes it.
+ * Returns NULL if that is not a valid id of this realm.
  */
 const char *config_sync_group_id(const struct atl_objects *realms, const char *realm, const char *name,
                                  struct atl_arena *arena);

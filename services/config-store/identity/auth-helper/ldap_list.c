@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "atoll/access/v1/realms.msg.h"
+#include "core/identity/nesting.h"
 #include "core/identity/realms.h"
 #include "core/identity/sync.h"
 #include "identity/auth-helper/ldap_session.h"
@@ -10,6 +11,7 @@
 #include "pure/acl.h"
 #include "pure/array.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 #include "pure/utf8.h"
 
 enum { PAGE_TIMEOUT_S = 30, VALUE_BYTES_MAX = 1024 };
@@ -20,13 +22,15 @@ enum {
     LASTNAME,
     COMMENT,
     MEMBER_OF,
+    PRIMARY_GROUP,
     ACCOUNT_CONTROL,
     ACCOUNT_EXPIRES,
     ACCOUNT_LOCK,
+    CLASSES,
     USER_ATTRIBUTES
 };
 
-/* A user's DN or name, or the DN of a group that the user is in. */
+/* A user's DN or name, or the DN or number of a group that the user is in. */
 struct link {
     const char *key;
     uint32_t user;
@@ -48,6 +52,8 @@ struct lister {
     struct links by_dn;
     struct links by_name;
     struct links by_group;
+    struct links by_primary_group;
+    struct config_nesting nesting;
 };
 
 /* Returns NULL for a value that is not a short text. */
@@ -146,9 +152,21 @@ static const char *name_of(struct config_ldap *ldap, LDAPMessage *entry, const c
     return name ?: first_part(dn, attribute, ldap->job->arena);
 }
 
+/* A computer also has the class user. With a filter for this, a proxy that lacks the class would list nobody.
+ */
+static bool is_unwanted_computer(struct config_ldap *ldap, LDAPMessage *entry)
+{
+    if (!config_ldap_is_ad(ldap) || ldap->job->server->user_classes != NULL)
+        return false;
+    const struct atl_list classes = values_of(ldap, entry, "objectClass");
+    return ATL_TEXTS_HAVE(classes.items, classes.count, "computer");
+}
+
 static void on_user(struct config_ldap *ldap, LDAPMessage *entry, void *user)
 {
     struct lister *lister = user;
+    if (is_unwanted_computer(ldap, entry))
+        return;
     Atoll__Access__V1__ListedUser *listed = pb_access_listed_user_new(lister->arena);
     char *dn = ldap_get_dn(ldap->handle, entry);
     pb_access_listed_user_set_name(listed, name_of(ldap, entry, dn, lister->attributes[NAME]));
@@ -165,31 +183,68 @@ static void on_user(struct config_ldap *ldap, LDAPMessage *entry, void *user)
     add_link(lister, &lister->by_dn, normalise_dn(dn, lister->arena));
     ldap_memfree(dn);
     add_link(lister, &lister->by_name, listed->name ?: "");
+    add_link(lister, &lister->by_primary_group,
+             first_value(ldap, entry, lister->attributes[PRIMARY_GROUP]) ?: "");
     const struct atl_list groups = values_of(ldap, entry, "memberOf");
     for (size_t i = 0; i < groups.count; i++)
         add_link(lister, &lister->by_group, normalise_dn(groups.items[i], lister->arena));
     pb_access_listing_add_user(lister->listing, lister->arena, &lister->users_capacity, listed);
 }
 
-static void on_group(struct config_ldap *ldap, LDAPMessage *entry, void *user)
+/* Adds the direct members. It notes the entries that are no listed users as possible inner groups. */
+static void read_members(struct config_ldap *ldap, LDAPMessage *entry, struct lister *lister, const char *dn,
+                         Atoll__Access__V1__ListedGroup *group)
 {
     static const char *const with_dns[] = {"member", "uniqueMember"};
-    struct lister *lister = user;
-    const char *attribute = ldap->job->server->group_name_attr;
-    Atoll__Access__V1__ListedGroup *group = pb_access_listed_group_new(lister->arena);
-    char *dn = ldap_get_dn(ldap->handle, entry);
     lister->members_capacity = 0;
-    pb_access_listed_group_set_name(group, name_of(ldap, entry, dn, attribute));
-    add_members(lister, group, &lister->by_group, normalise_dn(dn, lister->arena));
-    ldap_memfree(dn);
+    add_members(lister, group, &lister->by_group, dn);
+    add_members(lister, group, &lister->by_primary_group,
+                first_value(ldap, entry, "primaryGroupToken") ?: "");
     for (size_t k = 0; k < ATL_COUNT(with_dns); k++) {
         const struct atl_list members = values_of(ldap, entry, with_dns[k]);
-        for (size_t i = 0; i < members.count; i++)
-            add_members(lister, group, &lister->by_dn, normalise_dn(members.items[i], lister->arena));
+        for (size_t i = 0; i < members.count; i++) {
+            const char *member = normalise_dn(members.items[i], lister->arena);
+            const size_t count = group->n_member;
+            add_members(lister, group, &lister->by_dn, member);
+            if (group->n_member == count && ldap->job->server->nested_groups)
+                config_nesting_add_pair(&lister->nesting, dn, member);
+        }
     }
     const struct atl_list names = values_of(ldap, entry, "memberUid");
     for (size_t i = 0; i < names.count; i++)
         add_members(lister, group, &lister->by_name, names.items[i]);
+}
+
+static const char *read_dn(struct config_ldap *ldap, LDAPMessage *entry)
+{
+    char *dn = ldap_get_dn(ldap->handle, entry);
+    const char *copy = atl_arena_copy_text(ldap->job->arena, dn);
+    ldap_memfree(dn);
+    return copy;
+}
+
+static void on_nested_group(struct config_ldap *ldap, LDAPMessage *entry, void *user)
+{
+    struct lister *lister = user;
+    Atoll__Access__V1__ListedGroup *group = pb_access_listed_group_new(lister->arena);
+    const char *dn = normalise_dn(read_dn(ldap, entry), lister->arena);
+    read_members(ldap, entry, lister, dn, group);
+    config_nesting_add_group(&lister->nesting, dn, group);
+    const struct atl_list outer = values_of(ldap, entry, "memberOf");
+    for (size_t i = 0; i < outer.count; i++)
+        config_nesting_add_pair(&lister->nesting, normalise_dn(outer.items[i], lister->arena), dn);
+}
+
+static void on_group(struct config_ldap *ldap, LDAPMessage *entry, void *user)
+{
+    struct lister *lister = user;
+    Atoll__Access__V1__ListedGroup *group = pb_access_listed_group_new(lister->arena);
+    const char *dn = read_dn(ldap, entry);
+    pb_access_listed_group_set_name(group, name_of(ldap, entry, dn, ldap->job->server->group_name_attr));
+    if (ldap->job->server->nested_groups)
+        config_nesting_resolve(&lister->nesting, normalise_dn(dn, lister->arena), group);
+    else
+        read_members(ldap, entry, lister, normalise_dn(dn, lister->arena), group);
     pb_access_listing_add_group(lister->listing, lister->arena, &lister->groups_capacity, group);
 }
 
@@ -224,9 +279,11 @@ static enum atl_code list_users(struct config_ldap *ldap, struct lister *lister,
     /* Active Directory leaves out `member` in a group with more than 1500 members, also for a realm of type
      * ldap. */
     lister->attributes[MEMBER_OF] = "memberOf";
+    lister->attributes[PRIMARY_GROUP] = "primaryGroupID"; /* neither member nor memberOf shows this group */
     lister->attributes[ACCOUNT_CONTROL] = "userAccountControl";
     lister->attributes[ACCOUNT_EXPIRES] = "accountExpires";
     lister->attributes[ACCOUNT_LOCK] = "nsAccountLock";
+    lister->attributes[CLASSES] = "objectClass";
     const struct config_ldap_search search = {
         .base = config_ldap_base(ldap),
         .base_field = "base_dn",
@@ -246,24 +303,33 @@ static enum atl_code list_groups(struct config_ldap *ldap, struct lister *lister
     sort_links(&lister->by_dn);
     sort_links(&lister->by_name);
     sort_links(&lister->by_group);
-    const struct config_ldap_search search = {
+    sort_links(&lister->by_primary_group);
+    const char *classes = setting_or_default(server->group_classes, "group_classes");
+    struct config_ldap_search search = {
         .base = server->group_dn ?: config_ldap_base(ldap),
         .base_field = "group_dn",
         .filter_field = "group_filter",
-        .filter = build_filter(setting_or_default(server->group_classes, "group_classes"),
-                               server->group_filter, lister->arena),
-        .attributes =
-            (const char *const[]){"member", "uniqueMember", "memberUid", server->group_name_attr, NULL},
+        .filter = build_filter(classes, NULL, lister->arena),
+        .attributes = (const char *const[]){"member", "uniqueMember", "memberUid", "memberOf",
+                                            "primaryGroupToken", server->group_name_attr, NULL},
         .timeout_s = PAGE_TIMEOUT_S,
-        .on_entry = on_group,
+        .on_entry = on_nested_group,
         .user = lister};
+    if (server->nested_groups) { /* an inner group counts even if group_filter leaves it out */
+        ATL_TRY(config_ldap_search(ldap, &search, err));
+        config_nesting_finish(&lister->nesting, lister->listing->n_user);
+    }
+
+    search.filter = build_filter(classes, server->group_filter, lister->arena);
+    search.on_entry = on_group;
     return config_ldap_search(ldap, &search, err);
 }
 
 static enum atl_code list_directory(struct config_ldap *ldap, struct atl_error *err)
 {
     const struct config_auth_job *job = ldap->job;
-    struct lister lister = {.arena = job->arena, .listing = pb_access_listing_new(job->arena)};
+    struct lister lister = {
+        .arena = job->arena, .listing = pb_access_listing_new(job->arena), .nesting.arena = job->arena};
     enum atl_code code = config_ldap_bind_reader(ldap, err);
     if (code == ATL_OK)
         code = list_users(ldap, &lister, err);

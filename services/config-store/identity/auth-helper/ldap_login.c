@@ -50,7 +50,8 @@ static enum atl_code check_bind(const struct config_ldap *ldap, int result, stru
 {
     if (result == LDAP_SUCCESS)
         return ATL_OK;
-    if (LDAP_API_ERROR(result) || result == LDAP_BUSY || result == LDAP_UNAVAILABLE)
+    if (LDAP_API_ERROR(result) || result == LDAP_BUSY || result == LDAP_UNAVAILABLE ||
+        config_ldap_demands_tls(result))
         return config_ldap_fail(ldap, result, NULL, err);
     return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL, "the directory reports: %s", ldap_err2string(result));
 }

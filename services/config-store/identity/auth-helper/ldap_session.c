@@ -81,6 +81,11 @@ static const char *mode_of(const Atoll__Access__V1__ServerSettings *server)
     return server->secure ? "ldaps" : "ldap";
 }
 
+bool config_ldap_demands_tls(int result)
+{
+    return result == LDAP_STRONG_AUTH_REQUIRED || result == LDAP_CONFIDENTIALITY_REQUIRED;
+}
+
 enum atl_code config_ldap_fail(const struct config_ldap *ldap, int result, const char *field,
                                struct atl_error *err)
 {
@@ -94,6 +99,10 @@ enum atl_code config_ldap_fail(const struct config_ldap *ldap, int result, const
                         server->verify && strcmp(mode_of(server), "ldap") != 0
                             ? ", or its certificate is not trusted for this name"
                             : "");
+    if (config_ldap_demands_tls(result) && strcmp(mode_of(server), "ldap") == 0)
+        return atl_fail(err, ATL_E_INVALID, "mode",
+                        "the directory server %s requires encryption; set mode to ldaps or ldap+starttls",
+                        ldap->host);
     enum atl_code code = field != NULL ? ATL_E_INVALID : ATL_E_STATE;
     if (result == LDAP_BUSY || result == LDAP_UNAVAILABLE)
         code = ATL_E_UNAVAILABLE;

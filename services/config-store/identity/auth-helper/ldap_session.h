@@ -22,6 +22,7 @@ ATL_MUST_CHECK enum atl_code config_ldap_run(const struct config_auth_job *job,
 int config_ldap_bind(struct config_ldap *ldap, const char *name, const char *password);
 /* Binds as bind_dn, or anonymously. */
 ATL_MUST_CHECK enum atl_code config_ldap_bind_reader(struct config_ldap *ldap, struct atl_error *err);
+bool config_ldap_demands_tls(int result);
 /* Converts a result code of LDAP. field: the setting that may be at fault, or NULL. */
 enum atl_code config_ldap_fail(const struct config_ldap *ldap, int result, const char *field,
                                struct atl_error *err);

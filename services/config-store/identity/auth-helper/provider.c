@@ -128,15 +128,18 @@ static enum atl_code redeem_code(const struct config_auth_job *job, struct atl_h
     struct atl_arena *arena = job->arena;
     const char *client = atl_url_escape(job->server->client_id, arena);
     struct exchange exchange = {.what = "token", .url = atl_json_text(document, "token_endpoint")};
-    exchange.form = atl_arena_format(
-        arena, "grant_type=authorization_code&client_id=%s&code=%s&redirect_uri=%s&code_verifier=%s", client,
-        atl_url_escape(request->code, arena), atl_url_escape(request->redirect_url, arena),
-        request->verifier);
+    exchange.form =
+        atl_arena_format(arena, "grant_type=authorization_code&code=%s&redirect_uri=%s&code_verifier=%s",
+                         atl_url_escape(request->code, arena), atl_url_escape(request->redirect_url, arena),
+                         request->verifier);
+    /* Some providers refuse a request that names the client both in the header and in the body. */
     if (request->secret != NULL && accepts_basic(document))
         exchange.basic = atl_arena_format(arena, "%s:%s", client, atl_url_escape(request->secret, arena));
     else if (request->secret != NULL)
-        exchange.form = atl_arena_format(arena, "%s&client_secret=%s", exchange.form,
+        exchange.form = atl_arena_format(arena, "%s&client_id=%s&client_secret=%s", exchange.form, client,
                                          atl_url_escape(request->secret, arena));
+    else
+        exchange.form = atl_arena_format(arena, "%s&client_id=%s", exchange.form, client);
     enum atl_code code = fetch(job, http, &exchange, err);
     *tokens = atl_json_parse(exchange.answer, strlen(exchange.answer));
     return code == ATL_E_STATE ? ATL_E_UNAUTHENTICATED : code;
