@@ -207,7 +207,7 @@ class Host(unittest.TestCase):
         self.assertNotIn("swordfish", str(found))
         self.assertEqual(found["files"][1]["repositories"][0]["Components"], ["main", "contrib"])
         self.assertEqual(([row["path"][-6:] for row in found["errors"]], len(found["infos"])), (["c.list"], 1))
-        self.assertEqual([row.get("status") for row in found["standard-repos"]], [None, None, 0, None])
+        self.assertEqual([row.get("status") for row in found["standard-repos"]], [None, None, 0, None, None])
         self.rest.put(path, handle="debian-security", digest=found["digest"])
         self.assertEqual((folder / "a.list").read_text(), texts["a.list"].replace("# deb", "deb"))
         entry = {"path": "/etc/apt/sources.list.d/b.sources", "index": 0, "enabled": 0}
@@ -217,6 +217,19 @@ class Host(unittest.TestCase):
         self.assertEqual((folder / "b.sources").read_text(), texts["b.sources"].replace("Types", "Enabled: no\nTypes"))
         self.rest.put(path, handle="debian-backports")
         self.assertEqual(self.rest.get(path)["standard-repos"][3]["status"], 1)
+
+    def test_only_an_archive_of_debian_counts_as_its_repository(self) -> None:
+        path, file = self.env.path("apt/repositories"), self.env.etc / "apt/sources.list.d/mirror.list"
+        release = self.env.etc.parent / "var/lib/apt/lists/127.0.0.1_pub_debian_dists_bookworm_InRelease"
+        file.write_text("deb http://127.0.0.1/pub/debian bookworm main\n")
+        self.addCleanup(file.unlink)
+        for origin, status in (("Docker", None), ("Debian", 1)):
+            release.write_text(f"Origin: {origin}\n")
+            self.assertEqual(self.rest.get(path)["standard-repos"][0].get("status"), status)
+        self.addCleanup(release.unlink)
+        for _ in range(2):
+            self.rest.put(path, handle="debian-contrib")
+        self.assertEqual(file.read_text(), "deb http://127.0.0.1/pub/debian bookworm main contrib\n")
 
 
 if __name__ == "__main__":

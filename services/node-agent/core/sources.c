@@ -113,7 +113,7 @@ static enum atl_code parse_list(struct node_sources *sources, struct atl_arena *
         if (repository == NULL)
             continue;
         pb_node_repository_set_enabled(repository, line[0] != '#');
-        add_entry(sources, (struct node_source){repository, i, SIZE_MAX}, arena);
+        add_entry(sources, (struct node_source){repository, i, SIZE_MAX, i}, arena);
     }
     return ATL_OK;
 }
@@ -128,9 +128,10 @@ static void set_field(struct node_source *entry, char *key, char *value, size_t 
         add_words(&repository->uris, &repository->n_uris, value, "", arena);
     else if (strcasecmp(key, "Suites") == 0)
         add_words(&repository->suites, &repository->n_suites, value, "", arena);
-    else if (strcasecmp(key, "Components") == 0)
+    else if (strcasecmp(key, "Components") == 0) {
         add_words(&repository->components, &repository->n_components, value, "", arena);
-    else if (strcasecmp(key, "Enabled") != 0)
+        entry->components_line = line;
+    } else if (strcasecmp(key, "Enabled") != 0)
         add_option(repository, key, value, arena);
     else {
         repository->enabled = !atl_bool_from_text(atl_text_trim(value), &is_enabled) || is_enabled;
@@ -147,7 +148,7 @@ static bool continues_field(const struct node_sources *sources, size_t line)
 static enum atl_code parse_paragraph(struct node_sources *sources, size_t *line, struct atl_arena *arena,
                                      struct atl_error *err)
 {
-    struct node_source entry = {pb_node_repository_new(arena), *line, SIZE_MAX};
+    struct node_source entry = {pb_node_repository_new(arena), *line, SIZE_MAX, SIZE_MAX};
     pb_node_repository_set_enabled(entry.repository, true);
     while (*line < sources->line_count && sources->lines[*line][0] != '\0') {
         ATL_BUF_AT_EXIT struct atl_buf field = {0};
@@ -227,16 +228,70 @@ char *node_switch_source(const struct node_sources *sources, size_t index, bool 
     return atl_arena_strdup(arena, out.data);
 }
 
-bool node_offers_suite(const Atoll__Node__V1__Repository *repository, const char *suite)
+char *node_add_component(const struct node_sources *sources, size_t index, const char *component,
+                         struct atl_arena *arena)
 {
-    bool has_binaries = false;
-    for (size_t i = 0; i < repository->n_types; i++)
-        has_binaries = has_binaries || strcmp(repository->types[i], "deb") == 0;
-    for (size_t i = 0; i < repository->n_suites; i++)
-        if (has_binaries && strcmp(repository->suites[i], suite) == 0 &&
-            strstr(repository->uris[0], "debian") != NULL)
+    ATL_BUF_AT_EXIT struct atl_buf out = {0};
+    for (size_t i = 0; i < sources->line_count; i++) {
+        const char *line = sources->lines[i];
+        if (i != sources->entries[index].components_line) {
+            atl_buf_printf(&out, "%s\n", line);
+            continue;
+        }
+        size_t end = strspn(line, "# \t");
+        end += strcspn(line + end, sources->is_deb822 ? "" : "#");
+        while (end > 0 && (line[end - 1] == ' ' || line[end - 1] == '\t'))
+            end--;
+        atl_buf_printf(&out, "%.*s %s%s\n", (int)end, line, component, line + end);
+    }
+    return atl_arena_strdup(arena, out.data);
+}
+
+bool node_offers_suite(const Atoll__Node__V1__Repository *repository, const char *suite,
+                       const char *component)
+{
+    return ATL_TEXTS_HAVE(repository->types, repository->n_types, "deb") &&
+           ATL_TEXTS_HAVE(repository->suites, repository->n_suites, suite) &&
+           ATL_TEXTS_HAVE(repository->components, repository->n_components, component);
+}
+
+/* Returns the host and the path of the first URI, without a login and a final slash. */
+static char *read_place(const Atoll__Node__V1__Repository *repository, struct atl_arena *arena)
+{
+    const char *place = strchr(repository->uris[0], ':') + 1;
+    place = atl_text_after(place, "//***@") ?: atl_text_after(place, "//") ?: place;
+    return atl_arena_strndup(arena, place, strlen(place) - atl_text_ends(place, "/"));
+}
+
+char *node_list_prefix(const Atoll__Node__V1__Repository *repository, const char *suite,
+                       struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf out = {0};
+    for (const char *at = atl_arena_format(arena, "%s/dists/%s/", read_place(repository, arena), suite);
+         *at != '\0'; at++) {
+        if (strchr("\\|{}[]<>\"^~_=!@#$%&* ", *at) != NULL)
+            atl_buf_printf(&out, "%%%02x", (unsigned int)*at);
+        else
+            atl_buf_char(&out, (char)(*at == '/' ? '_' : *at));
+    }
+    return atl_arena_strdup(arena, out.data);
+}
+
+bool node_is_debian_source(const Atoll__Node__V1__Repository *repository, const char *release)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    for (const char *line = release; *line != '\0'; line = atl_text_next_line(line))
+        if (atl_text_begins(line, "Origin: Debian\n") || atl_text_begins(line, "Origin: Debian Backports\n"))
             return true;
-    return false;
+    if (release[0] != '\0' || node_is_proxmox_source(repository))
+        return false;
+
+    char *path = read_place(repository, &arena);
+    const char *host = strsep(&path, "/");
+    if (path == NULL || atl_text_ends(host, ".debian.org"))
+        return atl_text_ends(host, ".debian.org");
+    return strcmp(path, "debian") == 0 || strcmp(path, "debian-security") == 0 ||
+           atl_text_begins(path, "etc/apt/mirrors/debian");
 }
 
 const char *node_find_foreign_suite(const Atoll__Node__V1__Repository *repository, const char *codename)

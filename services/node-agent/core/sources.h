@@ -9,8 +9,9 @@
 
 struct node_source {
     Atoll__Node__V1__Repository *repository;
-    size_t line;        /* its only or first line, from 0 */
-    size_t switch_line; /* the line of the field Enabled; SIZE_MAX: none */
+    size_t line;            /* its only or first line, from 0 */
+    size_t switch_line;     /* the line of the field Enabled; SIZE_MAX: none */
+    size_t components_line; /* the line in which its components begin; SIZE_MAX: none */
 };
 
 struct node_sources {
@@ -30,8 +31,20 @@ ATL_MUST_CHECK enum atl_code node_parse_sources(const char *text, bool is_deb822
 /* Returns the file with one entry enabled or disabled. All other lines stay. */
 char *node_switch_source(const struct node_sources *sources, size_t index, bool is_enabled,
                          struct atl_arena *arena);
-/* True if the entry offers Debian's binary packages of this suite. */
-bool node_offers_suite(const Atoll__Node__V1__Repository *repository, const char *suite);
+/* Returns the file with a further component in an entry that has components. All other lines stay. */
+char *node_add_component(const struct node_sources *sources, size_t index, const char *component,
+                         struct atl_arena *arena);
+/* True if the entry offers binary packages of this suite and component, from any origin. */
+bool node_offers_suite(const Atoll__Node__V1__Repository *repository, const char *suite,
+                       const char *component);
+/* Returns how the names of the entry's files in /var/lib/apt/lists begin. */
+char *node_list_prefix(const Atoll__Node__V1__Repository *repository, const char *suite,
+                       struct atl_arena *arena);
+/*
+ * True if the entry is Debian's archive or a mirror of it. The origin in `release`, the text of its Release
+ * file, decides. If APT has not fetched that file, pass "", and the address decides.
+ */
+bool node_is_debian_source(const Atoll__Node__V1__Repository *repository, const char *release);
 /* Returns a suite of the entry that belongs to another release of Debian, or NULL. */
 const char *node_find_foreign_suite(const Atoll__Node__V1__Repository *repository, const char *codename);
 /* True if the entry offers packages of Proxmox, from its own servers or from a mirror. */

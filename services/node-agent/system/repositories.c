@@ -10,6 +10,7 @@
 #include "system/system.h"
 
 #define MAIN_FILE "/etc/apt/sources.list"
+#define LISTS     "/var/lib/apt/lists"
 #define FOLDER    MAIN_FILE ".d"
 
 static const struct standard {
@@ -17,11 +18,13 @@ static const struct standard {
     const char *name;
     const char *archive;
     const char *suffix;
+    const char *component;
 } standards[] = {
-    {"debian", "Debian", "debian", ""},
-    {"debian-updates", "Debian updates", "debian", "-updates"},
-    {"debian-security", "Debian security updates", "debian-security", "-security"},
-    {"debian-backports", "Debian backports", "debian", "-backports"},
+    {"debian", "Debian", "debian", "", "main"},
+    {"debian-updates", "Debian updates", "debian", "-updates", "main"},
+    {"debian-security", "Debian security updates", "debian-security", "-security", "main"},
+    {"debian-backports", "Debian backports", "debian", "-backports", "main"},
+    {"debian-contrib", "Debian contrib, with ZFS", "debian", "", "contrib"},
 };
 
 struct survey {
@@ -109,15 +112,29 @@ static void add_file(struct atl_oneshot *call, struct survey *survey, char *path
     atl_buf_printf(all, "%s\n%s\n", path, text);
 }
 
-/* Finds an entry that offers the suite, and prefers an enabled one. Returns NULL if there is none. */
-static const Atoll__Node__V1__Repository *find_suite(const struct survey *survey, const char *suite,
+static bool is_from_debian(struct atl_oneshot *call, const Atoll__Node__V1__Repository *repository,
+                           const char *suite)
+{
+    const char *prefix = node_list_prefix(repository, suite, call->arena);
+    const char *release =
+        node_read_optional(call, atl_arena_format(call->arena, LISTS "/%sInRelease", prefix));
+    if (release[0] == '\0')
+        release = node_read_optional(call, atl_arena_format(call->arena, LISTS "/%sRelease", prefix));
+    return node_is_debian_source(repository, release);
+}
+
+/* Finds an entry of Debian with this suite and component, and prefers an enabled one. Returns NULL if there
+ * is none. */
+static const Atoll__Node__V1__Repository *find_suite(struct atl_oneshot *call, const struct survey *survey,
+                                                     const char *suite, const char *component,
                                                      struct position *ret_position)
 {
     const Atoll__Node__V1__Repository *found = NULL;
     for (size_t i = 0; i < survey->reply->n_files; i++)
         for (size_t k = 0; k < survey->sources[i].count; k++) {
             const Atoll__Node__V1__Repository *repository = survey->sources[i].entries[k].repository;
-            if (!node_offers_suite(repository, suite) || (found != NULL && found->enabled))
+            if ((found != NULL && found->enabled) || !node_offers_suite(repository, suite, component) ||
+                !is_from_debian(call, repository, suite))
                 continue;
             found = repository;
             *ret_position = (struct position){i, k};
@@ -139,7 +156,8 @@ static struct survey read_all(struct atl_oneshot *call)
     for (size_t i = 0; i < ATL_COUNT(standards); i++) {
         struct position position;
         const Atoll__Node__V1__Repository *found = find_suite(
-            &survey, atl_arena_format(call->arena, "%s%s", survey.codename, standards[i].suffix), &position);
+            call, &survey, atl_arena_format(call->arena, "%s%s", survey.codename, standards[i].suffix),
+            standards[i].component, &position);
         Atoll__Node__V1__StandardRepository *row = pb_node_standard_repository_new(call->arena);
         row->handle = atl_arena_strdup(call->arena, standards[i].handle);
         row->name = atl_arena_strdup(call->arena, standards[i].name);
@@ -203,37 +221,53 @@ static enum atl_code set_repository(struct atl_oneshot *call, const Atoll__Node_
                : ATL_OK;
 }
 
-static enum atl_code add_repository(struct atl_oneshot *call, const Atoll__Node__V1__AddRepositoryRequest *in,
-                                    struct atl_error *err)
+static enum atl_code enable_standard(struct atl_oneshot *call, const struct survey *survey,
+                                     const struct standard *standard, struct atl_error *err)
 {
-    ATL_CLOSE_AT_EXIT int lock = -1;
-    struct survey survey;
-    struct position position;
-    const struct standard *standard = standards;
-    while (standard < standards + ATL_COUNT(standards) && strcmp(standard->handle, in->handle) != 0)
-        standard++;
-    if (standard == standards + ATL_COUNT(standards))
-        return atl_fail(err, ATL_E_INVALID, "handle",
-                        "Atoll does not use the repository '%s'; choose debian, debian-updates, "
-                        "debian-security or debian-backports",
-                        in->handle);
+    const char *suite = atl_arena_format(call->arena, "%s%s", survey->codename, standard->suffix);
+    struct position own = {0};
+    struct position base = {0};
+    const Atoll__Node__V1__Repository *found = find_suite(call, survey, suite, standard->component, &own);
+    const Atoll__Node__V1__Repository *with_main = find_suite(call, survey, suite, "main", &base);
 
-    ATL_TRY(begin_change(call, in->digest, &lock, &survey, err));
-    if (survey.codename[0] == '\0')
-        return atl_fail(err, ATL_E_STATE, NULL, "/etc/os-release does not name the release");
-
-    const char *suite = atl_arena_format(call->arena, "%s%s", survey.codename, standard->suffix);
-    if (find_suite(&survey, suite, &position) != NULL)
-        return switch_entry(call, &survey, position, true, err);
+    /* A second entry for the same archive would make APT fail if it names another key. */
+    if ((found == NULL || !found->enabled) && with_main != NULL && with_main->enabled)
+        return node_write_file(
+            survey->reply->files[base.file]->path,
+            node_add_component(&survey->sources[base.file], base.entry, standard->component, call->arena),
+            0644, err);
+    if (found != NULL)
+        return switch_entry(call, survey, own, true, err);
 
     const char *path = atl_arena_format(call->arena, FOLDER "/atoll-%s.sources", standard->handle);
     return node_write_file(
         path,
         atl_arena_format(call->arena,
                          "Types: deb\nURIs: http://deb.debian.org/%s\nSuites: %s\nComponents: "
-                         "main\nSigned-By: /usr/share/keyrings/debian-archive-keyring.gpg\n",
+                         "main contrib\nSigned-By: /usr/share/keyrings/debian-archive-keyring.gpg\n",
                          standard->archive, suite),
         0644, err);
+}
+
+static enum atl_code add_repository(struct atl_oneshot *call, const Atoll__Node__V1__AddRepositoryRequest *in,
+                                    struct atl_error *err)
+{
+    ATL_CLOSE_AT_EXIT int lock = -1;
+    struct survey survey;
+    const struct standard *standard = standards;
+    while (standard < standards + ATL_COUNT(standards) && strcmp(standard->handle, in->handle) != 0)
+        standard++;
+    if (standard == standards + ATL_COUNT(standards))
+        return atl_fail(err, ATL_E_INVALID, "handle",
+                        "Atoll does not use the repository '%s'; choose debian, debian-updates, "
+                        "debian-security, debian-backports or debian-contrib",
+                        in->handle);
+
+    ATL_TRY(begin_change(call, in->digest, &lock, &survey, err));
+    if (survey.codename[0] == '\0')
+        return atl_fail(err, ATL_E_STATE, NULL, "/etc/os-release does not name the release");
+
+    return enable_standard(call, &survey, standard, err);
 }
 
 ATL_ONESHOT(node_v1_NodePackages_GetRepositories) = {.answer = get_repositories};

@@ -15,6 +15,9 @@ static void switch_last_source(const char *text, bool is_deb822, struct atl_aren
     bool is_enabled = !before.entries[last].repository->enabled;
     (void)node_is_proxmox_source(before.entries[last].repository);
     (void)node_find_foreign_suite(before.entries[last].repository, "trixie");
+    (void)node_is_debian_source(before.entries[last].repository, is_deb822 ? text : "");
+    (void)node_list_prefix(before.entries[last].repository, "trixie", arena);
+    (void)node_add_component(&before, last, "contrib", arena);
     atl_assert(node_parse_sources(node_switch_source(&before, last, is_enabled, arena), is_deb822, arena,
                                   &after, NULL) == ATL_OK);
     atl_assert(after.count == before.count && (after.entries[last].repository->enabled != 0) == is_enabled);
