@@ -10,7 +10,7 @@ import support_path  # noqa: F401
 from support.servers import DIRECTORY, NSUPDATE, SECRET, count_proofs, make_pair, start_acme
 from support.host import HostEnv
 from support.paths import binary
-from support.rest import ApiError, Rest, TaskError
+from support.rest import ApiError, Rest, TaskError, warnings_of
 from support.wait import wait_for
 
 LIFETIME_S = 75  # due after 50 s, so before the first check of a restarted agent
@@ -66,6 +66,33 @@ class Certificates(unittest.TestCase):
         self.rest.delete(path)
         self.assertEqual((self.active(), self.env.pid("api-gateway")), (own, gateway))
 
+    def test_a_files_for_pveproxy_get_a_warning(self) -> None:
+        def warnings() -> str:
+            return warnings_of(self.rest, "GET", self.env.path("certificates/info"))
+        path = f"nodes/{self.env.name}/pveproxy-ssl.pem"
+        self.env.store_put(path, make_pair(self.env, "copied")[0])
+        self.assertIn("atoll certificate upload", warnings())
+        self.assertIn(f"does not use /etc/pve/{path}",
+                      self.env.atoll("doctor", "--state-dir", self.env.node.state_dir, check=False).stdout)
+        self.env.store_put(path, self.active()["pem"])
+        self.assertEqual(warnings(), "")
+        self.env.store_put(path, "")
+        table = self.env.run(binary("pvenode"), "cert", "info", "--run-dir", self.env.node.run_dir).stdout
+        self.assertIn("pve-ssl.pem", table)
+        self.assertNotIn("BEGIN", table)
+
+    def test_a_clients_read_back_what_they_have_sent(self) -> None:
+        for path, words in (("account/absent", "does not exist"), ("plugins/absent", "not defined")):
+            with self.assertRaisesRegex(ApiError, words):
+                self.rest.get(f"/cluster/acme/{path}")
+        path = "/cluster/acme/plugins/read"
+        self.rest.post("/cluster/acme/plugins", id="read", type="dns", api="nsupdate", data=encode(NSUPDATE))
+        self.rest.put(path, type="dns", disable=1)
+        with self.assertRaisesRegex(ApiError, "type: .*cannot change"):
+            self.rest.put(path, type="standalone")
+        self.assertEqual((self.rest.get(path)["data"], self.rest.get(path)["disable"]), (NSUPDATE, 1))
+        self.rest.delete(path)
+
     def test_b_clients_trust_the_authority_of_the_cluster(self) -> None:
         self.rest.post(self.env.path("certificates/own"), names="pve.example.test")
         authority = Path(self.env.folder, "authority.pem")
@@ -95,9 +122,10 @@ class Certificates(unittest.TestCase):
         with self.assertRaisesRegex(ApiError, "needs a DNS plugin"):
             self.order(acmedomain0="*.example.test")
         (self.env.etc / "atoll/acme-dns").mkdir(parents=True)
-        (self.env.etc / "atoll/acme-dns/dns_mine.sh").write_text('dns_mine_add() { echo "$1 with $TOKEN" >&2; false; }')
+        (self.env.etc / "atoll/acme-dns/library.sh").write_text('_err() { echo "$@" >&2; }; [ -z "$1" ] || exit 9')
+        (self.env.etc / "atoll/acme-dns/dns_mine.sh").write_text('dns_mine_add() { seq 5 >&2; _err "$1 with $TOKEN"; false; }')
         self.rest.post("/cluster/acme/plugins", id="mine", type="dns", api="mine", data=encode('TOKEN="sword$(fish)"'))
-        with self.assertRaisesRegex(TaskError, r": _acme-challenge.other.test with \*\*\*\n"):
+        with self.assertRaisesRegex(TaskError, r": 4; 5; _acme-challenge.other.test with \*\*\*\n"):
             self.order(acmedomain0="a.example.test,plugin=mine,alias=other.test")
         with self.assertRaisesRegex(ApiError, "is in use by node"):
             self.rest.delete("/cluster/acme/plugins/mine")
@@ -107,7 +135,6 @@ class Certificates(unittest.TestCase):
         path, own = self.env.path("certificates/acme/certificate"), self.active()
         self.rest.post("/cluster/acme/plugins", id="bind", type="dns", api="nsupdate", data=encode(NSUPDATE))
         self.rest.put("/cluster/acme/plugins/bind", **{"validation-delay": 0})
-        self.assertNotIn("data", self.rest.get("/cluster/acme/plugins/bind"))
         self.order(acmedomain0="Web.example.test", acmedomain1="*.example.test,plugin=bind")
         first = self.active()
         self.assertEqual((first["origin"], sorted(first["san"])), ("acme", ["*.example.test", "web.example.test"]))

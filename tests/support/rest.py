@@ -1,7 +1,11 @@
 """The REST client, which the tests share with the quickstart, and the calls that every environment makes at its start."""
+import json
+import urllib.parse
+
 from rest import ApiError, Rest, TaskError
 
-__all__ = ["ADMIN", "ApiError", "Rest", "TaskError", "create_admin_token", "gateway_answers", "sees_nodes", "try_join_token"]
+__all__ = ["ADMIN", "ApiError", "Rest", "TaskError", "create_admin_token", "gateway_answers", "sees_nodes", "try_join_token",
+           "warnings_of"]
 
 ADMIN = "admin@pve"
 
@@ -18,6 +22,14 @@ def create_admin_token(rest: Rest, password: str, name: str) -> str:
     rest.login(ADMIN, password)
     value = rest.post(f"/access/users/{ADMIN}/token/{name}", privsep=0)["value"]
     return f"{ADMIN}!{name}={value}"
+
+
+def warnings_of(rest: Rest, method: str, path: str, /, **params: object) -> str:
+    """Makes a request that must succeed. Returns the warnings of its answer, one on each line."""
+    form = urllib.parse.urlencode(params, doseq=True) or None
+    status, reason, _, body = rest.raw(method, path, form, {"Content-Type": "application/x-www-form-urlencoded"} if form else {})
+    assert status == 200, reason
+    return "\n".join(json.loads(body).get("warnings", []))
 
 
 def try_join_token(rest: Rest) -> str | None:

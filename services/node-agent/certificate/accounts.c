@@ -15,7 +15,7 @@ enum atl_code node_read_account(struct atl_oneshot *call, const char *name, stru
     ATL_TRY(atl_oneshot_read(call, atl_arena_format(call->arena, FOLDER "%s", name), ret_file, err));
     if (ret_file->size == 0)
         return atl_fail(err, ATL_E_ABSENT, "name",
-                        "there is no ACME account '%s'; 'atoll certificate account create' creates one",
+                        "ACME account '%s' does not exist; 'atoll certificate account create' creates one",
                         name);
 
     enum atl_code code = atl_json_decode(&atl_msg_certificate_v1_Account, ret_file->bytes, ret_file->size,

@@ -25,6 +25,14 @@ static enum atl_code list_certificates(struct atl_oneshot *call,
         if (rows[i] != NULL)
             pb_certificate_certificate_list_add_entry(list, call->arena, NULL, rows[i]);
     call->output = &list->base;
+
+    const char *unused = node_find_unused_certificate(call);
+    if (unused != NULL)
+        atl_oneshot_warn(call,
+                         atl_arena_format(call->arena,
+                                          "the gateway does not use /etc/pve/nodes/%s/%s; install it with "
+                                          "'atoll certificate upload', or remove it",
+                                          call->node, unused));
     return ATL_OK;
 }
 

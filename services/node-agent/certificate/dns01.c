@@ -5,14 +5,35 @@
 #include "core/text.h"
 #include "io/process.h"
 #include "io/search_path.h"
+#include "pure/lines.h"
 
 #define TIMEOUT (2 * ATL_MINUTE)
+#define LIBRARY NODE_DNS_SCRIPTS "/library.sh"
 
-enum { OUTPUT_MAX_BYTES = 65536, SECRET_MIN_LENGTH = 6 };
+enum { OUTPUT_MAX_BYTES = 65536, SECRET_MIN_LENGTH = 6, CAUSE_LINES = 3, CAUSE_MAX_BYTES = 300 };
 
-/* The arguments are the script, its function, the record and the value. */
-static const char call_script[] =
-    "[ ! -e " NODE_DNS_SCRIPTS "/library.sh ] || . " NODE_DNS_SCRIPTS "/library.sh\n. \"$0\" && \"$@\"";
+/* The arguments are the script, its function, the record and the value. acme.sh as the library would run
+ * them. */
+static const char call_script[] = "atoll_call=(\"$@\")\n"
+                                  "set --\n"
+                                  "[ ! -e " LIBRARY " ] || . " LIBRARY " >/dev/null\n"
+                                  ". \"$0\" && \"${atoll_call[@]}\"";
+
+/* Joins the last lines, where scripts name the cause of a failure. */
+static const char *join_last_lines(char *text, struct atl_arena *arena)
+{
+    const char *joined = NULL;
+    for (size_t i = 0; i < CAUSE_LINES && *(text = atl_text_trim(text)) != '\0'; i++) {
+        char *end = strrchr(text, '\n');
+        const char *line = end != NULL ? end + 1 : text;
+        if (joined != NULL && strlen(joined) + strlen(line) > CAUSE_MAX_BYTES)
+            break;
+        joined =
+            joined != NULL ? atl_arena_format(arena, "%s; %s", line, joined) : atl_arena_strdup(arena, line);
+        *(end ?: text) = '\0';
+    }
+    return joined ?: "it gives no reason";
+}
 
 enum atl_code node_change_record(struct atl_oneshot *call,
                                  const Atoll__Certificate__V1__PluginSettings *plugin, bool adds,
@@ -68,7 +89,7 @@ enum atl_code node_change_record(struct atl_oneshot *call,
         return atl_fail(err, ATL_E_STATE, NULL,
                         "this node has no nsupdate; install the package bind9-dnsutils");
 
-    const char *cause = node_mask_secrets(errors.length > 0 ? errors.data : why.text, &secrets, call->arena);
-    return atl_fail(err, ATL_E_STATE, NULL, "the DNS API %s cannot %s %s: %.*s", plugin->api,
-                    adds ? "add" : "delete", record, (int)strcspn(cause, "\n"), cause);
+    char *cause = node_mask_secrets(errors.length > 0 ? errors.data : why.text, &secrets, call->arena);
+    return atl_fail(err, ATL_E_STATE, NULL, "the DNS API %s cannot %s %s: %s", plugin->api,
+                    adds ? "add" : "delete", record, join_last_lines(cause, call->arena));
 }

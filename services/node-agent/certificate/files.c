@@ -176,3 +176,19 @@ enum atl_code node_restore_own(struct atl_oneshot *call, struct atl_error *err)
     (void)unlink(node_state_path(call, ORIGINS));
     return ATL_OK;
 }
+
+const char *node_find_unused_certificate(struct atl_oneshot *call)
+{
+    static const char *const names[] = {"pveproxy-ssl.pem", "pve-ssl.pem"};
+    const Atoll__Certificate__V1__Certificate *active = node_read_active(call, "");
+    for (size_t i = 0; active != NULL && i < ATL_COUNT(names); i++) {
+        struct atl_error error = {0};
+        struct atl_file file;
+        const char *path = atl_arena_format(call->arena, "nodes/%s/%s", call->node, names[i]);
+        if (atl_oneshot_read(call, path, &file, &error) != ATL_OK || file.size == 0)
+            continue;
+        const Atoll__Certificate__V1__Certificate *found = node_describe_certificate(file.bytes, call->arena);
+        return found == NULL || strcmp(found->fingerprint, active->fingerprint) != 0 ? names[i] : NULL;
+    }
+    return NULL;
+}

@@ -17,6 +17,11 @@ ATL_MUST_CHECK enum atl_code node_lock_certificates(struct atl_oneshot *call, in
 Atoll__Certificate__V1__Certificate *node_read_active(struct atl_oneshot *call, const char *authority);
 /* Describes the node's own certificate while another is in use, or returns NULL. */
 Atoll__Certificate__V1__Certificate *node_read_spare(struct atl_oneshot *call, const char *authority);
+/*
+ * Returns the name of a certificate in the node's folder of the tree that differs from the gateway's, or
+ * NULL. Scripts for Proxmox VE put it there, but the gateway does not read it.
+ */
+const char *node_find_unused_certificate(struct atl_oneshot *call);
 /* Reads the certificate and key that the gateway serves. Errors: ATL_E_STATE another program manages them. */
 ATL_MUST_CHECK enum atl_code node_read_pair(struct atl_oneshot *call, struct node_pair *ret_pair,
                                             struct atl_error *err);

@@ -4,6 +4,7 @@
 
 #include "atoll/certificate/v1/certificate.msg.h"
 #include "certificate/acme.h"
+#include "core/text.h"
 #include "pure/collection.h"
 #include "pure/text.h"
 #include "system/system.h"
@@ -45,8 +46,12 @@ static enum atl_code check_plugin(struct atl_oneshot *call, const Atoll__Certifi
 static enum atl_code check_change(struct atl_objects *plugins, struct atl_change *change,
                                   struct atl_error *err)
 {
-    (void)plugins;
-    return check_plugin(change->user, change->after, err);
+    const Atoll__Certificate__V1__Plugin *plugin = change->after;
+    const char *type = atl_message_text(change->table, change->input, "type", plugins->arena);
+    if (type != NULL && strcmp(type, plugin->type) != 0)
+        return atl_fail(err, ATL_E_INVALID, "type", "the plugin has the type %s, which cannot change",
+                        plugin->type);
+    return check_plugin(change->user, plugin, err);
 }
 
 static const struct atl_collection collection = {.path = "priv/acme/plugins.cfg",
@@ -55,7 +60,6 @@ static const struct atl_collection collection = {.path = "priv/acme/plugins.cfg"
                                                  .id_field = "plugin",
                                                  .id_parameter = "id",
                                                  .builtin = "standalone",
-                                                 .absent = "there is no ACME plugin",
                                                  .check = check_change};
 
 static enum atl_code read_plugins(struct atl_oneshot *call, struct atl_file *ret_file,
@@ -84,16 +88,31 @@ enum atl_code node_read_plugin(struct atl_oneshot *call, const char *id,
     return check_plugin(call, plugin, err);
 }
 
+/* Clients compare the variables with their own. Only a user who may replace them gets here. */
+static bool add_variables(const struct atl_query *query, const char *id, void *row)
+{
+    const struct atl_objects *plugins = query->user;
+    const Atoll__Certificate__V1__Plugin *plugin = atl_objects_get(plugins, id);
+    if (plugin->settings->data != NULL)
+        pb_certificate_plugin_row_set_data(row, node_decode_text(plugin->settings->data, plugins->arena));
+    return true;
+}
+
 static enum atl_code show_plugins(struct atl_oneshot *call, const void *input, struct atl_error *err)
 {
     struct atl_file file;
     struct atl_objects plugins;
     ProtobufCMessage *output = NULL;
+    const struct atl_query query = {
+        .rpc = call->rpc, .input = input, .fill_row = add_variables, .user = &plugins};
     ATL_TRY(read_plugins(call, &file, &plugins, err));
-    ATL_TRY(atl_objects_show(&plugins, &(const struct atl_query){.rpc = call->rpc, .input = input}, &output,
-                             err));
+
+    const enum atl_code code = atl_objects_show(&plugins, &query, &output, err);
+    if (code == ATL_E_ABSENT) /* Ansible looks for "not defined" */
+        return atl_fail(err, code, "id", "ACME plugin '%s' is not defined",
+                        atl_message_text(call->rpc->input, input, "id", call->arena));
     call->output = output;
-    return ATL_OK;
+    return code;
 }
 
 static enum atl_code change_plugin(struct atl_oneshot *call, const void *input, struct atl_error *err)

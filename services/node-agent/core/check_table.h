@@ -35,6 +35,12 @@ static const struct node_check node_certificate_expiring = {
     .other_remedy = "Its renewal fails. Run 'atoll certificate renew' to see why.",
 };
 
+static const struct node_check node_certificate_unused = {
+    .kind = "certificate",
+    .text = "The gateway of node {node} does not use /etc/pve/nodes/{node}/{1}.",
+    .remedy = "Install the file with 'atoll certificate upload', or remove it.",
+};
+
 static const struct node_check node_clock_drifting = {
     .kind = "clock",
     .warn_at = 500, /* milliseconds */

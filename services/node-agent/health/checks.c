@@ -156,6 +156,12 @@ static enum atl_code check_certificate(struct atl_oneshot *call, struct node_che
     if (active == NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL, "cannot read %s/gateway/cert.pem", call->state_dir);
     node_judge_certificate(&checks->own, active->notbefore, active->notafter, active->origin);
+
+    const char *unused = node_find_unused_certificate(call);
+    if (unused != NULL)
+        node_add_finding(&checks->own, &(struct node_finding){.check = &node_certificate_unused,
+                                                              .subject = "unused",
+                                                              .words = {unused}});
     return ATL_OK;
 }
 

@@ -125,6 +125,10 @@ function toPlugin(values: Values): Values {
     return text ? { ...rest, data: toBase64(text) } : rest;
 }
 
+function unusedInputs({ api }: Values): string[] {
+    return api === 'nsupdate' ? ['data'] : NSUPDATE;
+}
+
 function Plugins() {
     const apis = useCall('GET /cluster/acme/challenge-schema', {}).data ?? [];
     const form: Partial<FormSpec> = {
@@ -133,7 +137,7 @@ function Plugins() {
             NSUPDATE.map((name) => [name, { type: 'string', secret: name.endsWith('SECRET') }]),
         ),
         choices: { api: apis.map(({ id = '', name = '' }) => ({ value: id, label: name })) },
-        absent: ({ api }) => (api === 'nsupdate' ? ['data'] : NSUPDATE),
+        absent: unusedInputs,
         toRequest: toPlugin,
     };
     return (
@@ -153,7 +157,12 @@ function Plugins() {
             needs={['/', 'Sys.Modify']}
             empty={t('noPlugins')}
             add={{ ...form, fixed: { type: 'dns' }, initial: { api: 'nsupdate' } }}
-            edit={() => ({ ...form, notes: () => [{ text: t('keptVariables'), tone: 'info' }] })}
+            edit={(row) => ({
+                ...form,
+                reread: () => Promise.resolve({ ...row, data: '' }),
+                absent: (values) => ['type', ...unusedInputs(values)],
+                notes: () => [{ text: t('keptVariables'), tone: 'info' }],
+            })}
         />
     );
 }
