@@ -20,7 +20,7 @@
 #define SET(client, option, value)                                                                           \
     ((client)->lacks_option |= LIBCURL(easy_setopt)((client)->curl, CURLOPT_##option, value) != CURLE_OK)
 
-enum { DEFAULT_ANSWER_BYTES = 1 << 20, HEAD_MAX_BYTES = 1 << 20, BUFFER_BYTES = 512 << 10 };
+enum { DEFAULT_ANSWER_BYTES = 1 << 20, HEAD_MAX_BYTES = 1 << 20, BUFFER_BYTES = 512 << 10, SMTP_OK = 250 };
 
 struct atl_http_client {
     struct atl_arena arena; /* the texts of the policy */
@@ -35,6 +35,7 @@ struct atl_http_client {
     size_t answer_max_bytes;
     struct atl_http_reply reply;
     bool lacks_option;
+    bool lacks_mechanism;     /* a mail server offers none of the allowed ways to log in */
     bool is_unconnected;      /* the server could not be found or did not accept */
     struct atl_error refusal; /* of an address; another address of the server may still work */
     struct atl_error failure; /* a callback has ended the call */
@@ -324,7 +325,7 @@ static void begin_call(struct atl_http_client *client, const struct atl_http_cal
     LIBCURL(easy_reset)(client->curl);
     client->call = call;
     client->proxy = choose_proxy(client, call->url);
-    client->lacks_option = client->is_unconnected = false;
+    client->lacks_option = client->lacks_mechanism = client->is_unconnected = false;
     forget_reply(client);
 
     set_trust(client);
@@ -381,6 +382,7 @@ static CURLcode run_transfer(struct atl_http_client *client)
 
     const CURLcode result = LIBCURL(easy_perform)(client->curl);
     read_status(client);
+    client->lacks_mechanism = result == CURLE_LOGIN_DENIED && client->reply.status == SMTP_OK;
 
     /* After a timeout, the server may have acted on the request, unless none was sent. */
     long sent_bytes = 0;
@@ -524,8 +526,8 @@ static size_t on_mail_wanted(char *bytes, size_t size, size_t count, void *user)
     return length;
 }
 
-enum atl_code atl_http_send_mail(struct atl_http_client *client, const struct atl_http_mail *mail,
-                                 struct atl_error *err)
+static enum atl_code send_mail_with(struct atl_http_client *client, const struct atl_http_mail *mail,
+                                    const char *mechanisms, struct atl_error *err)
 {
     const struct atl_http_call call = {.url = mail->url};
     begin_call(client, &call);
@@ -533,6 +535,7 @@ enum atl_code atl_http_send_mail(struct atl_http_client *client, const struct at
     SET(client, USE_SSL, (long)(mail->needs_tls ? CURLUSESSL_ALL : CURLUSESSL_NONE));
     SET(client, USERNAME, mail->username);
     SET(client, PASSWORD, mail->password);
+    SET(client, LOGIN_OPTIONS, mechanisms);
 
     ATL_CLEANUP(free_list) struct curl_slist *recipients = make_list(client, mail->recipients);
     SET(client, MAIL_FROM, mail->sender);
@@ -544,4 +547,14 @@ enum atl_code atl_http_send_mail(struct atl_http_client *client, const struct at
     SET(client, READFUNCTION, on_mail_wanted);
     SET(client, READDATA, &unsent);
     return finish_call(client, err);
+}
+
+/* By itself, libcurl prefers GSSAPI, and gives up if that fails for lack of a Kerberos ticket. */
+enum atl_code atl_http_send_mail(struct atl_http_client *client, const struct atl_http_mail *mail,
+                                 struct atl_error *err)
+{
+    const enum atl_code code = send_mail_with(client, mail, "AUTH=PLAIN;AUTH=LOGIN", err);
+    if (code == ATL_OK || !client->lacks_mechanism)
+        return code;
+    return send_mail_with(client, mail, "AUTH=CRAM-MD5;AUTH=DIGEST-MD5;AUTH=NTLM", err);
 }

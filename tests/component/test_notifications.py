@@ -13,7 +13,7 @@ import support_path  # noqa: F401
 from support import inbox
 from support.host import HostEnv
 from support.paths import binary
-from support.rest import ApiError, Rest
+from support.rest import ApiError, Rest, warnings_of
 from support.servers import start_inbox
 from support.wait import wait_for
 
@@ -132,6 +132,8 @@ class Notifications(unittest.TestCase):
                 ("already exists", "POST", "endpoints/sendmail", {"name": "hook", "mailto": "root"})):
             with self.assertRaisesRegex(ApiError, text):
                 self.rest.call(verb, f"{TOP}/{path}", params)
+        self.assertIn("no severity fulfils all rules",
+                      warnings_of(self.rest, "PUT", f"{TOP}/matchers/to-hook", **{"match-severity": ["warning", "error"]}))
         self.rest.delete(f"{TOP}/matchers/default-matcher")
         self.assertEqual(self.rest.get(f"{TOP}/matchers/default-matcher")["origin"], "builtin")
 
@@ -142,7 +144,13 @@ class Notifications(unittest.TestCase):
         token = self.rest.post("/access/users/ann@pve/token/own", privsep=0)
         ann = Rest(self.env.node.url, self.env.ca, f"ann@pve!own={token['value']}")
         self.rest.post(f"{TOP}/endpoints/gotify", name="push", server=SERVER + "/push", token="swordfish")
+        ann.put(f"{TOP}/endpoints/gotify/push", comment="hers", server=SERVER + "/push")
         ann.post(f"{TOP}/targets/push/test")
+        self.add_hook("local")
+        self.assertIn("no longer connects",
+                      warnings_of(ann, "PUT", f"{TOP}/endpoints/webhook/local", header=f"name=Host,value={encode('other')}"))
+        with self.assertRaisesRegex(ApiError, "must set the target's url or server again"):
+            ann.post(f"{TOP}/targets/local/test")
         with self.assertRaisesRegex(ApiError, "needs the password"):
             ann.put(f"{TOP}/endpoints/gotify/push", server=SERVER + "/mine")
         ann.put(f"{TOP}/endpoints/gotify/push", server=f"http://localhost:{inbox.HTTP}/mine", token="hers")
@@ -166,6 +174,26 @@ class Notifications(unittest.TestCase):
         self.rest.put(f"{TOP}/endpoints/webhook/down", url=f"http://127.0.0.1:{inbox.SILENT}/")
         with self.assertRaisesRegex(ApiError, "timed out"):
             self.rest.post(f"{TOP}/targets/down/test")
+
+    def test_a_silent_target_delays_no_other(self) -> None:
+        self.add_hook("mute")
+        self.add_hook("quick")
+        self.rest.put(f"{TOP}/endpoints/webhook/mute", url=f"http://127.0.0.1:{inbox.SILENT}/")
+        for count, title in enumerate(("one", "two"), 1):
+            self.send(title)
+            self.assertEqual(self.titles("quick", count)[-1], title)
+        self.assertEqual([row["tries"] for row in self.waiting() if row["target"] == "mute"], [0, 0])
+        self.rest.put(f"{TOP}/endpoints/webhook/mute", disable=1)
+        self.rest.post(self.env.path("notifications/retry"))
+        wait_for("the end of the retries", 60, lambda: not self.waiting())
+
+    def test_a_mail_server_gets_a_login_that_works(self) -> None:
+        self.rest.post(f"{TOP}/endpoints/smtp", name="mail", server="127.0.0.1", mode="starttls", mailto="a@example.test",
+                       **{"from-address": "pve@example.test"})
+        for port, user in ((inbox.SMTP_EXCHANGE, "ann@corp.example"), (inbox.SMTP_CRAM, "ann")):
+            self.rest.put(f"{TOP}/endpoints/smtp/mail", port=port, username=user, password="sword fish#")
+            self.rest.post(f"{TOP}/targets/mail/test")
+        self.assertEqual(len(self.received("smtp")), 2)
 
     def test_a_rejected_message_holds_back_no_other(self) -> None:
         self.add_hook("picky")

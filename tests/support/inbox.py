@@ -1,4 +1,5 @@
 """Servers that receive notifications on the loopback interface of a node. As a program, this file is those servers."""
+import hmac
 import json
 import socket
 import ssl
@@ -7,7 +8,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
-HTTP, SILENT, SMTP_STARTTLS, SMTP_PLAIN = 8080, 8081, 587, 25
+HTTP, SILENT, SMTP_STARTTLS, SMTP_PLAIN, SMTP_EXCHANGE, SMTP_CRAM = 8080, 8081, 587, 25, 2525, 2526
 
 
 def read_inbox(folder: str, path: str) -> list[dict[str, Any]]:
@@ -41,6 +42,24 @@ class Mailbox:
         return "250 OK"
 
 
+class Exchange(Mailbox):
+    """Offers GSSAPI, NTLM and LOGIN. Only the last works."""
+
+    async def auth_GSSAPI(self, _server: Any, _words: list[str]) -> bool:
+        return False
+
+    auth_NTLM = auth_GSSAPI
+
+
+class Challenger(Mailbox):
+    """Offers only CRAM-MD5."""
+
+    async def auth_CRAM__MD5(self, server: Any, _words: list[str]) -> Any:
+        from aiosmtpd.smtp import AuthResult  # type: ignore[import]
+        answer = await server.challenge_auth("<1@mail>")
+        return AuthResult(success=answer == b"ann " + hmac.new(b"sword fish#", b"<1@mail>", "md5").hexdigest().encode())
+
+
 def serve() -> None:
     from aiosmtpd.controller import Controller  # type: ignore[import]
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
@@ -48,6 +67,10 @@ def serve() -> None:
     Controller(Mailbox(), "127.0.0.1", SMTP_STARTTLS, server_hostname="mail", tls_context=context, auth_required=True,
                auth_callback=lambda _, user, password: (user, password) == (b"ann", b"sword fish#")).start()
     Controller(Mailbox(), "127.0.0.1", SMTP_PLAIN, server_hostname="mail").start()
+    login = {"server_hostname": "mail", "tls_context": context, "auth_required": True}
+    Controller(Exchange(), "127.0.0.1", SMTP_EXCHANGE, auth_exclude_mechanism=["PLAIN"], **login,
+               auth_callback=lambda _, user, password: (user, password) == (b"ann@corp.example", b"sword fish#")).start()
+    Controller(Challenger(), "127.0.0.1", SMTP_CRAM, auth_exclude_mechanism=["PLAIN", "LOGIN"], **login).start()
     with socket.create_server(("127.0.0.1", SILENT)), ThreadingHTTPServer(("127.0.0.1", HTTP), Webhook) as server:
         print("ready", flush=True)
         server.serve_forever()

@@ -150,6 +150,19 @@ static enum atl_code fill_secrets(const Atoll__Notification__V1__Entry *entry,
     return ATL_OK;
 }
 
+/* True if the change can lead the target's requests to another server, site or action. */
+static bool changes_destination(const Atoll__Notification__V1__Entry *before,
+                                const Atoll__Notification__V1__Entry *after, struct atl_arena *arena)
+{
+    static const char *const names[] = {"server", "url", "port", "mode", "method", "header", "secret"};
+    const struct atl_message *table = &atl_msg_notification_v1_Entry;
+    for (size_t i = 0; i < ATL_COUNT(names); i++)
+        if (!atl_text_is(atl_message_text(table, &before->base, names[i], arena),
+                         atl_message_text(table, &after->base, names[i], arena)))
+            return true;
+    return (before->no_proxy != 0) != (after->no_proxy != 0);
+}
+
 /* Checks a new or changed entry. Marks a target as restricted if an unprivileged user has set its address. */
 static enum atl_code check_change(struct atl_objects *entries, struct atl_change *change,
                                   struct atl_error *err)
@@ -173,7 +186,8 @@ static enum atl_code check_change(struct atl_objects *entries, struct atl_change
 
     const bool gives_address = given->server != NULL || given->url != NULL;
     entry->origin = NULL;
-    if (!is_privileged || gives_address) /* only a new address can lift the restriction */
+    /* Only an address from a privileged user lifts the restriction. */
+    if (is_privileged ? gives_address : changes_destination(before, entry, entries->arena))
         entry->has_restricted = entry->restricted =
             !is_privileged && (entry->server != NULL || entry->url != NULL);
     return node_check_entry(entries, entry, entries->arena, err);

@@ -122,7 +122,7 @@ static enum atl_code write_body(const Atoll__Notification__V1__Entry *target,
 
     if (!has_type)
         webhook->headers[headers->count] = atl_arena_format(arena, "Content-Type: %s", type);
-    enum node_context context = strcasestr(type, "urlencoded") != NULL ? NODE_URL : NODE_TEXT;
+    enum node_context context = strcasestr(type, "urlencoded") != NULL ? NODE_FORM : NODE_TEXT;
     return render_setting("body", template, values, strcasestr(type, "json") != NULL ? NODE_JSON : context,
                           arena, &webhook->body, err);
 }

@@ -32,12 +32,13 @@ struct event {
     int64_t local_time;
 };
 
+static const char *const severities[] = {"info", "notice", "warning", "error", "unknown"};
+
 static enum outcome match_severity(char *rule, const struct event *event)
 {
     enum outcome outcome = INVALID;
     for (const char *word; (word = atl_text_item(&rule, ",;")) != NULL;) {
-        if (strcmp(word, "info") != 0 && strcmp(word, "notice") != 0 && strcmp(word, "warning") != 0 &&
-            strcmp(word, "error") != 0 && strcmp(word, "unknown") != 0)
+        if (!ATL_TEXTS_HAVE(severities, ATL_COUNT(severities), word))
             return INVALID;
         outcome = outcome == YES || strcmp(word, event->message->severity) == 0 ? YES : NO;
     }
@@ -184,6 +185,97 @@ enum atl_code node_match(const Atoll__Notification__V1__Entry *matcher,
         matching == rules || (matching > 0 && matcher->mode != NULL && strcmp(matcher->mode, "any") == 0);
     *ret_matches = matches != (matcher->invert_match != 0);
     return ATL_OK;
+}
+
+static bool has_common_severity(const Atoll__Notification__V1__Entry *matcher, struct atl_arena *arena)
+{
+    Atoll__Notification__V1__Entry rules = pb_notification_entry();
+    Atoll__Notification__V1__Message message = pb_notification_message();
+    bool matches = false;
+    rules.match_severity = matcher->match_severity;
+    rules.n_match_severity = matcher->n_match_severity;
+    for (size_t i = 0; i < ATL_COUNT(severities); i++) {
+        message.severity = atl_arena_strdup(arena, severities[i]);
+        if (node_match(&rules, &message, 0, &matches, NULL) == ATL_OK && matches)
+            return true;
+    }
+    return false;
+}
+
+/* Returns the field of a rule, and moves *rule to its values. */
+static const char *read_field_name(char **rule)
+{
+    (void)strsep(rule, ":");
+    return *rule != NULL ? atl_text_trim(strsep(rule, "=")) : "";
+}
+
+/* True if a field with this value fulfils all rules for that field. */
+static bool fulfils_field_rules(const Atoll__Notification__V1__Entry *matcher, const char *name, char *value,
+                                struct atl_arena *arena)
+{
+    Atoll__Notification__V1__Message message = pb_notification_message();
+    message.type = message.hostname = message.job = message.alert = value;
+    for (size_t i = 0; i < matcher->n_match_field; i++) {
+        char *rule = atl_arena_strdup(arena, matcher->match_field[i]);
+        if (strcmp(read_field_name(&rule), name) == 0 &&
+            match_field(atl_arena_strdup(arena, matcher->match_field[i]), &(struct event){&message, 0}) !=
+                YES)
+            return false;
+    }
+    return true;
+}
+
+static bool is_listed(const char *const *names, const char *name)
+{
+    while (*names != NULL && strcmp(*names, name) != 0)
+        names++;
+    return *names != NULL;
+}
+
+/* Returns the flaw of one rule of match-field, or NULL. */
+static const char *find_field_flaw(const Atoll__Notification__V1__Entry *matcher, const char *rule,
+                                   bool needs_all, struct atl_arena *arena)
+{
+    char *values = atl_arena_strdup(arena, rule);
+    const char *name = read_field_name(&values);
+    if (!is_listed(node_field_names, name))
+        return atl_arena_format(arena, "match-field: no notification has the field '%.60s'", name);
+    if (!atl_text_begins(rule, "exact:"))
+        return NULL;
+
+    bool can_match = !needs_all;
+    for (char *value; (value = strsep(&values, ",")) != NULL;) {
+        value = atl_text_trim(value);
+        if (strcmp(name, "type") == 0 && !is_listed(node_event_types, value))
+            return atl_arena_format(arena, "match-field: no notification has the type '%.60s'", value);
+        can_match = can_match || fulfils_field_rules(matcher, name, value, arena);
+    }
+    return can_match
+               ? NULL
+               : atl_arena_format(arena,
+                                  "match-field: no value of %s fulfils all rules; list the values in one "
+                                  "rule, or set mode to any",
+                                  name);
+}
+
+struct atl_list node_find_matcher_flaws(const Atoll__Notification__V1__Entry *matcher,
+                                        struct atl_arena *arena)
+{
+    const bool needs_all = !atl_text_is(matcher->mode, "any");
+    struct atl_list flaws = {0};
+    if (!atl_text_is(matcher->type, "matcher"))
+        return flaws;
+    if (needs_all && !has_common_severity(matcher, arena))
+        atl_list_add(&flaws,
+                     "match-severity: no severity fulfils all rules; list them in one rule, such as "
+                     "warning,error, or set mode to any",
+                     arena);
+    for (size_t i = 0; i < matcher->n_match_field; i++) {
+        const char *flaw = find_field_flaw(matcher, matcher->match_field[i], needs_all, arena);
+        if (flaw != NULL)
+            atl_list_add(&flaws, flaw, arena);
+    }
+    return flaws;
 }
 
 void node_record_attempt(Atoll__Notification__V1__Delivery *delivery, char *error, int64_t now)

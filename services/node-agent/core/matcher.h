@@ -3,8 +3,7 @@
 #define NODE_CORE_MATCHER_H
 
 #include "atoll/notification/v1/notification.pb-c.h"
-#include "pure/arena.h"
-#include "pure/error.h"
+#include "pure/acl.h"
 
 /*
  * Tells whether the matcher matches the message. local_time is the message's time plus the offset of the
@@ -13,6 +12,10 @@
 ATL_MUST_CHECK enum atl_code node_match(const Atoll__Notification__V1__Entry *matcher,
                                         const Atoll__Notification__V1__Message *message, int64_t local_time,
                                         bool *ret_matches, struct atl_error *err);
+
+/* Describes the rules of a valid matcher that no message can fulfil, alone or together. */
+struct atl_list node_find_matcher_flaws(const Atoll__Notification__V1__Entry *matcher,
+                                        struct atl_arena *arena);
 
 /*
  * Records an attempt to deliver; a NULL error means success. The pause before the next attempt grows from a

@@ -17,6 +17,9 @@ enum { OUTPUT_MAX_BYTES = 1 << 20 };
 
 const char *const node_field_names[] = {"type", "hostname", "job-id", "alert", NULL};
 
+const char *const node_event_types[] = {"vzdump", "restore-test", "replication", "fencing", "package-updates",
+                                        "health", "upgrade",      "custom",      NULL};
+
 const char *node_find_field(const Atoll__Notification__V1__Message *message, const char *name)
 {
     const char *const values[] = {message->type, message->hostname, message->job, message->alert};
@@ -79,12 +82,32 @@ static void add_value(struct atl_buf *out, const char *value, enum node_context 
         atl_buf_add(out, quoted.data + 1, quoted.length - 2);
         return;
     }
-    if (context == NODE_URL) {
+    if (context == NODE_URL || context == NODE_FORM) {
         atl_url_add_escaped(out, value, ATL_URL_UNRESERVED);
         return;
     }
     for (const unsigned char *at = (const unsigned char *)value; *at != '\0'; at++)
         atl_buf_char(out, (char)(context == NODE_LINE && iscntrl(*at) ? ' ' : *at));
+}
+
+/* True if the address or form ends in the value of a parameter. */
+static bool ends_in_parameter(const struct atl_buf *out, enum node_context context)
+{
+    const char *text = out->length > 0 ? out->data : "";
+    const char *query = context == NODE_FORM ? text : strchr(text, '?');
+    return query != NULL && strchr(strrchr(query, '&') ?: query, '=') != NULL;
+}
+
+/*
+ * A secret is often a piece of an address that someone has copied, so its %XX stay. Outside of a parameter's
+ * value, it may be a whole path or query.
+ */
+static void add_secret_to_url(struct atl_buf *out, const char *secret, enum node_context context)
+{
+    const char *kept =
+        ends_in_parameter(out, context) ? ATL_URL_UNRESERVED : ATL_URL_UNRESERVED ":/?[]@!$&'()*+,;=";
+    for (const char *at = secret; *at != '\0'; at++)
+        atl_url_add_escaped(out, (const char[]){*at, '\0'}, atl_url_read_escape(at, 3) >= 0 ? "%" : kept);
 }
 
 static char *format_fields(const Atoll__Notification__V1__Message *message, struct atl_arena *arena)
@@ -162,7 +185,7 @@ static enum atl_code add_with_helper(struct atl_buf *out, const char *helper, co
 }
 
 static enum atl_code add_expression(struct atl_buf *out, const char *text, size_t length,
-                                    const struct node_values *values, enum node_context context,
+                                    const struct node_values *values, enum node_context context, bool is_raw,
                                     struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -183,8 +206,12 @@ static enum atl_code add_expression(struct atl_buf *out, const char *text, size_
     if (second != NULL)
         return add_with_helper(out, first, name, value, context, err);
 
-    /* Do not escape a secret in a URL: the administrator may have stored a whole path in it. */
-    add_value(out, value, context == NODE_URL && atl_text_begins(name, "secrets.") ? NODE_LINE : context);
+    if ((context != NODE_URL && context != NODE_FORM) || !atl_text_begins(name, "secrets."))
+        add_value(out, value, context);
+    else if (is_raw)
+        add_value(out, value, NODE_LINE);
+    else
+        add_secret_to_url(out, value, context);
     return ATL_OK;
 }
 
@@ -200,7 +227,7 @@ enum atl_code node_render(const char *template, const struct node_values *values
             return atl_fail(err, ATL_E_INVALID, NULL, "the template does not close a '{{'");
         atl_buf_add(&out, template, (size_t)(open - template));
         ATL_TRY(add_expression(&out, open + braces, (size_t)(close - open) - braces, values,
-                               is_raw && context == NODE_JSON ? NODE_TEXT : context, err));
+                               is_raw && context == NODE_JSON ? NODE_TEXT : context, is_raw, err));
         template = close + braces;
     }
     if (out.length >= OUTPUT_MAX_BYTES)

@@ -10,7 +10,7 @@
 #include "pure/error.h"
 
 /* Where a template's output goes. {{ NAME }} escapes its value for that place. */
-enum node_context { NODE_TEXT, NODE_LINE, NODE_JSON, NODE_URL };
+enum node_context { NODE_TEXT, NODE_LINE, NODE_JSON, NODE_URL, NODE_FORM };
 
 struct node_pairs {
     size_t count;
@@ -27,6 +27,8 @@ struct node_values {
 
 /* The fields that matchers and templates know; NULL-terminated. */
 extern const char *const node_field_names[];
+/* The values of the field "type"; NULL-terminated. */
+extern const char *const node_event_types[];
 /* Returns the value of a field, or NULL if the message lacks it. */
 const char *node_find_field(const Atoll__Notification__V1__Message *message, const char *name);
 /* Returns the body as valid UTF-8. */

@@ -1,4 +1,5 @@
 /* One pass over the queue: finds the targets of new messages, and sends those that are due. */
+#include <poll.h>
 #include <unistd.h>
 
 #include "atoll/node/v1/chores.atl.h"
@@ -6,14 +7,41 @@
 #include "core/matcher.h"
 #include "core/template.h"
 #include "io/fs.h"
+#include "io/pool.h"
 #include "io/wait.h"
 #include "io/zone.h"
 #include "notify/notify.h"
+#include "pure/array.h"
+
+enum { SENDERS_MAX = 16, LOOK_MS = 250 };
+
+/* The messages of one target. The lanes send at the same time, each in the order of the queue. */
+struct lane {
+    struct atl_pool_job job; /* must be first */
+    const char *target;
+    size_t position; /* of the message that it sends, or looks at next */
+    enum { LANE_IDLE, LANE_SENDING, LANE_SENT, LANE_HELD } state;
+    struct node_sending sending;
+    enum atl_code code; /* of the last attempt */
+    struct atl_error error;
+};
 
 struct pass {
+    struct atl_oneshot *call;
     struct node_entries entries;
-    struct node_queued *all;
-    size_t count;
+    struct atl_list names; /* of the files that it has read */
+    struct {
+        struct node_queued *items;
+        size_t count;
+        size_t capacity;
+    } queue;
+    struct {
+        struct lane **items;
+        size_t count;
+        size_t capacity;
+    } lanes;
+    struct atl_pool *pool;
+    size_t sending_count;
     bool ignores_pauses;
     struct atl_wait wait;
 };
@@ -108,60 +136,134 @@ static Atoll__Notification__V1__Delivery *find_waiting(const struct node_queued 
     return NULL;
 }
 
-/*
- * Sends a target's messages in order. The first message that must wait holds back the later ones, unless the
- * target has rejected it.
- */
-static enum atl_code serve_target(struct atl_oneshot *call, const struct pass *pass, const char *name,
-                                  struct atl_error *err)
+static void add_lanes(struct pass *pass, const Atoll__Notification__V1__Queued *content)
 {
-    const Atoll__Notification__V1__Entry *target = atl_objects_get(&pass->entries.sections, name);
-    for (size_t i = 0; i < pass->count && !atl_wait_is_over(&pass->wait); i++) {
-        struct atl_error why = {0};
-        Atoll__Notification__V1__Delivery *delivery = find_waiting(&pass->all[i], name);
-        if (delivery == NULL)
+    for (size_t i = 0; i < content->n_delivery; i++) {
+        const char *target = content->delivery[i]->target;
+        if (target == NULL || ATL_FIND_POINTER(pass->lanes.items, pass->lanes.count, target, target) != NULL)
             continue;
-        if (target == NULL || target->disable) {
-            delivery->state = atl_arena_strdup(call->arena, "dropped");
-            delivery->error = atl_arena_strdup(call->arena, "the target was removed or disabled");
-            delivery->has_next_try = false;
-        } else if (pass->ignores_pauses || node_is_delivery_due(delivery, atl_clock_wall_seconds())) {
-            const enum atl_code code = node_send_message(call, target, pass->all[i].content->message, &why);
-            node_record_rejection(pass->all[i].content, name, code == ATL_E_RANGE, call->arena);
-            node_record_attempt(delivery, code == ATL_OK ? NULL : atl_arena_strdup(call->arena, why.text),
-                                atl_clock_wall_seconds());
-        } else if (node_was_rejected(pass->all[i].content, delivery))
-            continue;
-        else
-            return ATL_OK;
-        ATL_TRY(node_save_queued(call, &pass->all[i], err));
-        if (node_is_waiting(delivery) && !node_was_rejected(pass->all[i].content, delivery))
-            return ATL_OK;
+        struct lane *lane = atl_arena_new(pass->call->arena, struct lane);
+        lane->target = target;
+        ATL_PUSH(pass->call->arena, &pass->lanes, lane);
+    }
+}
+
+/* Reads the messages that have arrived since the last call, and finds their targets. */
+static enum atl_code take_new_messages(struct pass *pass, struct atl_error *err)
+{
+    size_t count = 0;
+    const struct node_queued *fresh = node_read_new_queued(pass->call, &pass->names, &count);
+    if (count > 0)
+        ATL_TRY(node_read_entries(pass->call, &pass->entries, err));
+    for (size_t i = 0; i < count; i++) {
+        if (!fresh[i].content->matched)
+            ATL_TRY(match_message(pass->call, pass, &fresh[i], err));
+        ATL_PUSH(pass->call->arena, &pass->queue, fresh[i]);
+        add_lanes(pass, fresh[i].content);
     }
     return ATL_OK;
 }
 
-/*
- * Sends to all targets. Those that have failed before come last, so that their timeouts delay no other
- * target.
- */
-static enum atl_code serve_targets(struct atl_oneshot *call, const struct pass *pass, struct atl_error *err)
+/* A message that must wait holds back the later ones, unless the target has rejected it. */
+static void pass_message(struct lane *lane, const struct node_queued *queued)
 {
-    struct atl_list fresh = {0};
-    struct atl_list failing = {0};
-    for (size_t i = 0; i < pass->count; i++)
-        for (size_t k = 0; k < pass->all[i].content->n_delivery; k++) {
-            const Atoll__Notification__V1__Delivery *delivery = pass->all[i].content->delivery[k];
-            if (node_is_waiting(delivery) && delivery->target != NULL)
-                atl_list_add(delivery->tries > 0 ? &failing : &fresh, delivery->target, call->arena);
-        }
+    const Atoll__Notification__V1__Delivery *delivery = find_waiting(queued, lane->target);
+    lane->state = delivery == NULL || node_was_rejected(queued->content, delivery) ? LANE_IDLE : LANE_HELD;
+    lane->position++;
+}
 
-    for (size_t i = 0; i < failing.count; i++)
-        atl_list_remove(&fresh, failing.items[i]);
-    for (size_t i = 0; i < fresh.count + failing.count; i++)
-        ATL_TRY(
-            serve_target(call, pass, i < fresh.count ? fresh.items[i] : failing.items[i - fresh.count], err));
+static void run_attempt(struct atl_pool_job *job)
+{
+    struct lane *lane = (struct lane *)job;
+    lane->code = node_run_sending(&lane->sending, &lane->error);
+}
+
+static void on_attempt_done(struct atl_pool_job *job)
+{
+    ((struct lane *)job)->state = LANE_SENT;
+}
+
+static void start_attempt(struct pass *pass, struct lane *lane, const Atoll__Notification__V1__Entry *target,
+                          const Atoll__Notification__V1__Message *message)
+{
+    pass->sending_count++;
+    lane->state = LANE_SENDING;
+    lane->job = (struct atl_pool_job){.run = run_attempt, .done = on_attempt_done};
+    enum atl_code code = node_prepare_sending(pass->call, target, message, &lane->sending, &lane->error);
+    if (code == ATL_OK)
+        code = atl_pool_add(pass->pool, &lane->job, &lane->error);
+    if (code == ATL_OK)
+        return;
+    lane->code = code;
+    lane->state = LANE_SENT;
+}
+
+static enum atl_code finish_attempt(struct pass *pass, struct lane *lane, struct atl_error *err)
+{
+    struct atl_arena *arena = pass->call->arena;
+    const struct node_queued *queued = &pass->queue.items[lane->position];
+    pass->sending_count--;
+    node_record_rejection(queued->content, lane->target, lane->code == ATL_E_RANGE, arena);
+    node_record_attempt(find_waiting(queued, lane->target),
+                        lane->code == ATL_OK ? NULL : atl_arena_strdup(arena, lane->error.text),
+                        atl_clock_wall_seconds());
+    pass_message(lane, queued);
+    return node_save_queued(pass->call, queued, err);
+}
+
+/* Sends, drops or passes the next message of an idle lane. */
+static enum atl_code serve_message(struct pass *pass, struct lane *lane, struct atl_error *err)
+{
+    const Atoll__Notification__V1__Entry *target = atl_objects_get(&pass->entries.sections, lane->target);
+    const struct node_queued *queued = &pass->queue.items[lane->position];
+    Atoll__Notification__V1__Delivery *delivery = find_waiting(queued, lane->target);
+    if (delivery != NULL && (target == NULL || target->disable)) {
+        pb_notification_delivery_set_state(delivery, "dropped");
+        pb_notification_delivery_set_error(delivery, "the target was removed or disabled");
+        delivery->has_next_try = false;
+        pass_message(lane, queued);
+        return node_save_queued(pass->call, queued, err);
+    }
+
+    if (delivery != NULL &&
+        (pass->ignores_pauses || node_is_delivery_due(delivery, atl_clock_wall_seconds())))
+        start_attempt(pass, lane, target, queued->content->message);
+    else
+        pass_message(lane, queued);
     return ATL_OK;
+}
+
+static bool can_serve(const struct pass *pass, const struct lane *lane)
+{
+    return lane->state == LANE_IDLE && lane->position < pass->queue.count &&
+           pass->sending_count < SENDERS_MAX && !atl_wait_is_over(&pass->wait);
+}
+
+/* Records the attempts that have ended, and starts all that are possible. */
+static enum atl_code advance_lanes(struct pass *pass, struct atl_error *err)
+{
+    for (size_t i = 0; i < pass->lanes.count; i++)
+        if (pass->lanes.items[i]->state == LANE_SENT)
+            ATL_TRY(finish_attempt(pass, pass->lanes.items[i], err));
+    for (size_t i = 0; i < pass->lanes.count; i++)
+        while (can_serve(pass, pass->lanes.items[i]))
+            ATL_TRY(serve_message(pass, pass->lanes.items[i], err));
+    return ATL_OK;
+}
+
+/* No other pass runs meanwhile, so this one also takes the messages that arrive while a target is slow. */
+static enum atl_code run_pass(struct pass *pass, struct atl_error *err)
+{
+    enum atl_code code = ATL_OK;
+    for (;;) {
+        if (code == ATL_OK) /* after a failure, it still records the running attempts */
+            code = take_new_messages(pass, err);
+        ATL_TRY(advance_lanes(pass, err));
+        if (pass->sending_count == 0)
+            return code;
+        (void)poll(&(struct pollfd){.fd = atl_pool_fd(pass->pool), .events = POLLIN}, 1, LOOK_MS);
+        atl_pool_collect(pass->pool, SENDERS_MAX);
+    }
 }
 
 static enum atl_code deliver(struct atl_oneshot *call, const Atoll__Node__V1__HostRequest *in,
@@ -169,20 +271,14 @@ static enum atl_code deliver(struct atl_oneshot *call, const Atoll__Node__V1__Ho
 {
     (void)in;
     ATL_CLOSE_AT_EXIT int lock = -1;
-    struct pass pass = {.wait = atl_wait_begin(8 * ATL_MINUTE, 0)};
+    struct pass pass = {.call = call, .wait = atl_wait_begin(8 * ATL_MINUTE, 0)};
     ATL_TRY(node_lock(call, "deliveries", ATL_MINUTE, &lock, err));
     pass.ignores_pauses = unlink(node_state_path(call, NODE_RETRY)) == 0;
-    pass.all = node_read_queue(call, NODE_QUEUE, &pass.count);
-    if (pass.count == 0)
-        return ATL_OK;
-
-    ATL_TRY(node_read_entries(call, &pass.entries, err));
-    for (size_t i = 0; i < pass.count; i++) {
-        if (pass.all[i].content->matched)
-            continue;
-        ATL_TRY(match_message(call, &pass, &pass.all[i], err));
-    }
-    return serve_targets(call, &pass, err);
+    pass.pool =
+        atl_pool_new(&(const struct atl_pool_options){.threads = SENDERS_MAX, .queue_max = SENDERS_MAX});
+    const enum atl_code code = run_pass(&pass, err);
+    (void)atl_pool_free(&pass.pool);
+    return code;
 }
 
 ATL_ONESHOT(node_v1_HostChores_DeliverNotifications) = {.answer = deliver};

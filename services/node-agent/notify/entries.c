@@ -2,6 +2,7 @@
 #include "atoll/backup/v1/jobs.atl.h"
 #include "atoll/notification/v1/notification.msg.h"
 #include "atoll/replication/v1/replication.atl.h"
+#include "core/matcher.h"
 #include "core/template.h"
 #include "notify/notify.h"
 
@@ -110,6 +111,18 @@ static enum atl_code get_entry(struct atl_oneshot *call, const Atoll__Notificati
     return ATL_OK;
 }
 
+static void warn_about_change(struct atl_oneshot *call, const Atoll__Notification__V1__Entry *before,
+                              const Atoll__Notification__V1__Entry *after)
+{
+    const struct atl_list flaws = node_find_matcher_flaws(after, call->arena);
+    for (size_t i = 0; i < flaws.count; i++)
+        atl_oneshot_warn(call, flaws.items[i]);
+    if (before != NULL && !before->restricted && after->restricted)
+        atl_oneshot_warn(
+            call, "the target no longer connects to loopback or link-local addresses, until a user with "
+                  "Sys.Modify on / sets its url or server again");
+}
+
 static enum atl_code change_entry(struct atl_oneshot *call, const void *input, struct atl_error *err)
 {
     bool is_privileged = call->request->privileged;
@@ -118,7 +131,10 @@ static enum atl_code change_entry(struct atl_oneshot *call, const void *input, s
     struct node_entries entries;
     ATL_TRY(read_own_type(call, &entries, err));
     ATL_TRY(atl_objects_change(&entries.sections, &change, err));
-    return save(call, &entries, err);
+    ATL_TRY(save(call, &entries, err));
+    if (change.after != NULL)
+        warn_about_change(call, change.before, change.after);
+    return ATL_OK;
 }
 
 static enum atl_code test_target(struct atl_oneshot *call, const Atoll__Notification__V1__NameRequest *in,
@@ -140,7 +156,9 @@ static enum atl_code test_target(struct atl_oneshot *call, const Atoll__Notifica
     message.severity = atl_arena_strdup(call->arena, "info");
     pb_notification_message_set_time(&message, atl_clock_wall_seconds());
     pb_notification_message_set_body(&message, body, strlen(body));
-    if (node_send_message(call, target, &message, &why) != ATL_OK)
+    struct node_sending sending;
+    if (node_prepare_sending(call, target, &message, &sending, &why) != ATL_OK ||
+        node_run_sending(&sending, &why) != ATL_OK)
         return atl_fail(err, ATL_E_STATE, NULL,
                         "Could not test target: could not notify via endpoint(s): %s: %s", in->name,
                         why.text);
@@ -190,13 +208,11 @@ static enum atl_code list_field_values(struct atl_oneshot *call,
 {
     (void)in;
     static const char folder[] = ".state/key/";
-    static const char *const types[] = {"vzdump",          "restore-test", "replication", "fencing",
-                                        "package-updates", "health",       "upgrade",     "custom"};
     struct atl_file *nodes = NULL;
     size_t count = 0;
     Atoll__Notification__V1__FieldValueList *list = pb_notification_field_value_list_new(call->arena);
-    for (size_t i = 0; i < ATL_COUNT(types); i++)
-        add_value(call, list, "type", types[i]);
+    for (const char *const *type = node_event_types; *type != NULL; type++)
+        add_value(call, list, "type", *type);
     ATL_TRY(atl_oneshot_list(call, folder, &nodes, &count, err));
     for (size_t i = 0; i < count; i++)
         add_value(call, list, "hostname", nodes[i].path + strlen(folder));

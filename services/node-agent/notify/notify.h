@@ -2,9 +2,11 @@
 #ifndef NODE_NOTIFY_NOTIFY_H
 #define NODE_NOTIFY_NOTIFY_H
 
+#include "atoll/node/v1/chores.pb-c.h"
 #include "atoll/notification/v1/notification.pb-c.h"
 #include "core/entries.h"
 #include "program/host.h"
+#include "tool/mail.h"
 
 /* --- entries.c --- */
 
@@ -28,6 +30,8 @@ struct node_queued {
 
 /* Returns the readable messages of a folder, the oldest first. */
 struct node_queued *node_read_queue(struct atl_oneshot *call, const char *folder, size_t *ret_count);
+/* Like node_read_queue() for NODE_QUEUE, but only for the names that `known` lacks. Adds them to it. */
+struct node_queued *node_read_new_queued(struct atl_oneshot *call, struct atl_list *known, size_t *ret_count);
 /* Adds a message, unless one with its id is in the queue or the history. */
 ATL_MUST_CHECK enum atl_code node_enqueue(struct atl_oneshot *call,
                                           const Atoll__Notification__V1__Message *message,
@@ -53,13 +57,21 @@ Atoll__Notification__V1__Delivery *node_new_delivery(struct atl_oneshot *call,
 
 /* --- send.c --- */
 
+/* One message for one target. It lives in the arena of the call. */
+struct node_sending {
+    const Atoll__Node__V1__Transfer *transfer; /* NULL: sendmail gets `letter` */
+    struct atl_mail letter;
+    struct atl_list secrets;
+};
+
+ATL_MUST_CHECK enum atl_code node_prepare_sending(struct atl_oneshot *call,
+                                                  const Atoll__Notification__V1__Entry *target,
+                                                  const Atoll__Notification__V1__Message *message,
+                                                  struct node_sending *ret_sending, struct atl_error *err);
 /*
- * Sends the message now. The error text holds no secret.
+ * Sends the message, and blocks. Any thread may call it. The error text holds no secret.
  * Errors: ATL_E_RANGE the target works, but rejects this message; other codes for other failures.
  */
-ATL_MUST_CHECK enum atl_code node_send_message(struct atl_oneshot *call,
-                                               const Atoll__Notification__V1__Entry *target,
-                                               const Atoll__Notification__V1__Message *message,
-                                               struct atl_error *err);
+ATL_MUST_CHECK enum atl_code node_run_sending(const struct node_sending *sending, struct atl_error *err);
 
 #endif

@@ -39,9 +39,9 @@ static struct atl_list list_names(struct atl_oneshot *call, const char *folder)
     return names;
 }
 
-struct node_queued *node_read_queue(struct atl_oneshot *call, const char *folder, size_t *ret_count)
+static struct node_queued *read_messages(struct atl_oneshot *call, const char *folder, struct atl_list names,
+                                         size_t *ret_count)
 {
-    const struct atl_list names = list_names(call, folder);
     struct node_queued *all = atl_arena_array(call->arena, struct node_queued, names.count + 1);
     *ret_count = 0;
     for (size_t i = 0; i < names.count; i++) {
@@ -54,6 +54,27 @@ struct node_queued *node_read_queue(struct atl_oneshot *call, const char *folder
             all[(*ret_count)++] = (struct node_queued){names.items[i], content};
     }
     return all;
+}
+
+struct node_queued *node_read_queue(struct atl_oneshot *call, const char *folder, size_t *ret_count)
+{
+    return read_messages(call, folder, list_names(call, folder), ret_count);
+}
+
+struct node_queued *node_read_new_queued(struct atl_oneshot *call, struct atl_list *known, size_t *ret_count)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0}; /* a pass lists the queue often */
+    const struct atl_list names =
+        list_names(&(struct atl_oneshot){.arena = &arena, .state_dir = call->state_dir}, NODE_QUEUE);
+    struct atl_list fresh = {0};
+    for (size_t i = 0; i < names.count; i++) {
+        if (atl_list_has(known, names.items[i]))
+            continue;
+        const char *name = atl_arena_strdup(call->arena, names.items[i]);
+        atl_list_add(known, name, call->arena);
+        atl_list_add(&fresh, name, call->arena);
+    }
+    return read_messages(call, NODE_QUEUE, fresh, ret_count);
 }
 
 /* Writes a message to a folder, and deletes the oldest files beyond `limit`. 0 means no limit. */

@@ -8,7 +8,6 @@
 #include "notify/notify.h"
 #include "program/http.h"
 #include "pure/json_write.h"
-#include "tool/mail.h"
 
 enum { HTTP_ERRORS = 300, PORT_PLAIN = 25, PORT_STARTTLS = 587, PORT_TLS = 465 };
 
@@ -59,23 +58,18 @@ static enum atl_code prepare_mail(struct atl_oneshot *call, const Atoll__Notific
     return list_recipients(call, target, &mail->to, err);
 }
 
-static enum atl_code send_by_sendmail(struct atl_oneshot *call, const struct node_mail *mail,
-                                      struct atl_error *err)
+static enum atl_code send_by_sendmail(const struct atl_mail *letter, struct atl_error *err)
 {
-    const char *text = node_write_mail(mail, call->arena);
-    const struct atl_mail letter = {.from = mail->from,
-                                    .to = (const char *const *)mail->to.items,
-                                    .to_count = mail->to.count,
-                                    .text = text};
     struct atl_error cause = {0};
-    const enum atl_code code = atl_mail_send(&letter, 20 * ATL_SECOND, &cause);
+    const enum atl_code code = atl_mail_send(letter, 20 * ATL_SECOND, &cause);
     if (code == ATL_E_ABSENT)
         return atl_fail(err, ATL_E_STATE, NULL, "%s, or use another type of target", cause.text);
     return code == ATL_OK ? code : atl_fail_from(err, &cause, "%s", cause.text);
 }
 
-static enum atl_code send_by_smtp(struct atl_oneshot *call, const Atoll__Notification__V1__Entry *target,
-                                  const struct node_mail *mail, struct atl_error *err)
+static Atoll__Node__V1__Transfer *prepare_smtp(struct atl_oneshot *call,
+                                               const Atoll__Notification__V1__Entry *target,
+                                               const struct node_mail *mail)
 {
     bool is_tls = target->mode == NULL || strcmp(target->mode, "tls") == 0;
     bool is_plain = !is_tls && strcmp(target->mode, "insecure") == 0;
@@ -87,7 +81,6 @@ static enum atl_code send_by_smtp(struct atl_oneshot *call, const Atoll__Notific
                              ? atl_arena_format(call->arena, "[%s]", target->server)
                              : target->server;
     Atoll__Node__V1__Transfer transfer = pb_node_transfer();
-    struct node_response response;
     transfer.url = atl_arena_format(call->arena, "%s://%s:%" PRId64 "/%s", is_tls ? "smtps" : "smtp", server,
                                     target->has_port ? target->port : usual_port, call->node);
     transfer.body = node_write_mail(mail, call->arena);
@@ -99,7 +92,7 @@ static enum atl_code send_by_smtp(struct atl_oneshot *call, const Atoll__Notific
     for (size_t i = 0; i < mail->to.count; i++)
         pb_node_transfer_add_recipient(&transfer, call->arena, NULL,
                                        atl_arena_format(call->arena, "<%s>", mail->to.items[i]));
-    return node_run_transfer(call, &transfer, &response, err);
+    return atl_arena_copy(call->arena, &transfer, sizeof transfer);
 }
 
 static struct node_webhook write_gotify(struct atl_oneshot *call,
@@ -133,15 +126,10 @@ static struct node_webhook write_gotify(struct atl_oneshot *call,
     return request;
 }
 
-/*
- * Sends the request of a webhook or of Gotify. The error omits the server's answer, because that may repeat a
- * secret in any encoding.
- */
-static enum atl_code send_by_http(struct atl_oneshot *call, const Atoll__Notification__V1__Entry *target,
-                                  const struct node_webhook *webhook, struct atl_error *err)
+static struct node_sending prepare_http(struct atl_oneshot *call,
+                                        const Atoll__Notification__V1__Entry *target,
+                                        const struct node_webhook *webhook)
 {
-    struct atl_error why = {0};
-    struct node_response response;
     struct node_request request = {.method = "POST",
                                    .url = webhook->url,
                                    .headers = webhook->headers,
@@ -151,31 +139,52 @@ static enum atl_code send_by_http(struct atl_oneshot *call, const Atoll__Notific
         request.proxy = node_read_datacenter(call)->http_proxy;
     if (target->method != NULL && strcmp(target->method, "post") != 0)
         request.method = strcmp(target->method, "put") == 0 ? "PUT" : "GET";
-    if (node_send_http(call, &request, &response, &why) != ATL_OK)
-        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s",
-                        node_mask_secrets(why.text, &webhook->secrets, call->arena));
-    if (response.status < HTTP_ERRORS)
-        return ATL_OK;
-    return atl_fail(err, node_is_rejection(response.status) ? ATL_E_RANGE : ATL_E_STATE, NULL,
-                    "the server answers with status %ld", response.status);
+    return (struct node_sending){.transfer = node_new_transfer(&request, call->arena),
+                                 .secrets = webhook->secrets};
 }
 
-enum atl_code node_send_message(struct atl_oneshot *call, const Atoll__Notification__V1__Entry *target,
-                                const Atoll__Notification__V1__Message *message, struct atl_error *err)
+enum atl_code node_prepare_sending(struct atl_oneshot *call, const Atoll__Notification__V1__Entry *target,
+                                   const Atoll__Notification__V1__Message *message,
+                                   struct node_sending *ret_sending, struct atl_error *err)
 {
     struct node_webhook webhook;
     struct node_mail mail;
     ATL_TRY(node_check_entry(&(const struct atl_objects){0}, target, call->arena, err));
     if (strcmp(target->type, "gotify") == 0) {
         webhook = write_gotify(call, target, message);
-        return send_by_http(call, target, &webhook, err);
+        *ret_sending = prepare_http(call, target, &webhook);
+        return ATL_OK;
     }
     if (strcmp(target->type, "webhook") == 0) {
         ATL_TRY(node_write_webhook(target, message, call->arena, &webhook, err));
-        return send_by_http(call, target, &webhook, err);
+        *ret_sending = prepare_http(call, target, &webhook);
+        return ATL_OK;
     }
 
     ATL_TRY(prepare_mail(call, target, message, &mail, err));
-    return strcmp(target->type, "smtp") == 0 ? send_by_smtp(call, target, &mail, err)
-                                             : send_by_sendmail(call, &mail, err);
+    if (strcmp(target->type, "smtp") == 0)
+        *ret_sending = (struct node_sending){.transfer = prepare_smtp(call, target, &mail)};
+    else
+        *ret_sending = (struct node_sending){.letter = {.from = mail.from,
+                                                        .to = (const char *const *)mail.to.items,
+                                                        .to_count = mail.to.count,
+                                                        .text = node_write_mail(&mail, call->arena)}};
+    return ATL_OK;
+}
+
+/* The error omits the answer of a web server, because that may repeat a secret in any encoding. */
+enum atl_code node_run_sending(const struct node_sending *sending, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_error why = {0};
+    struct node_response response;
+    if (sending->transfer == NULL)
+        return send_by_sendmail(&sending->letter, err);
+    if (node_run_transfer(sending->transfer, &arena, &response, &why) != ATL_OK)
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s",
+                        node_mask_secrets(why.text, &sending->secrets, &arena));
+    if (sending->transfer->sender != NULL || response.status < HTTP_ERRORS)
+        return ATL_OK;
+    return atl_fail(err, node_is_rejection(response.status) ? ATL_E_RANGE : ATL_E_STATE, NULL,
+                    "the server answers with status %ld", response.status);
 }

@@ -28,10 +28,12 @@ ATL_MUST_CHECK enum atl_code node_send_http(struct atl_oneshot *call, const stru
                                             struct node_response *ret_response, struct atl_error *err);
 /* Returns the value of a header, or NULL. */
 char *node_find_header(struct atl_oneshot *call, const struct node_response *response, const char *name);
-/* Like node_send_http(), but also for a mail. */
-ATL_MUST_CHECK enum atl_code node_run_transfer(struct atl_oneshot *call,
-                                               const Atoll__Node__V1__Transfer *transfer,
-                                               struct node_response *ret_response, struct atl_error *err);
+/* The transfer borrows the texts of the request. */
+Atoll__Node__V1__Transfer *node_new_transfer(const struct node_request *request, struct atl_arena *arena);
+/* Like node_send_http(), but also for a mail, and in any thread. */
+ATL_MUST_CHECK enum atl_code node_run_transfer(const Atoll__Node__V1__Transfer *transfer,
+                                               struct atl_arena *arena, struct node_response *ret_response,
+                                               struct atl_error *err);
 /* The main function of the unprivileged process. Returns false if it has written no result. */
 bool node_transfer_main(void);
 

@@ -12,9 +12,10 @@ static enum atl_code check_address(const struct atl_ip *address, ATL_UNUSED void
 {
     if (!node_is_internal_address(address->bytes, sizeof address->bytes))
         return ATL_OK;
-    return atl_fail(err, ATL_E_DENIED, NULL,
-                    "the address is loopback or link-local; only a user with Sys.Modify on / can set such an "
-                    "address");
+    return atl_fail(
+        err, ATL_E_DENIED, NULL,
+        "the address is loopback or link-local; to allow that, a user with Sys.Modify on / must set the "
+        "target's url or server again");
 }
 
 /* Copies a repeated field into a list that ends with NULL. */

@@ -5,6 +5,7 @@
 #include "atoll/notification/v1/notification.msg.h"
 #include "core/entries.h"
 #include "core/letter.h"
+#include "core/matcher.h"
 #include "pure/json_read.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -43,7 +44,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (node_parse_entries(text, text, &arena, &entries, NULL) != ATL_OK)
         return 0;
     for (size_t i = 0; i < entries.count; i++)
-        (void)!node_check_entry(&entries, (const void *)entries.items[i].message, &arena, NULL);
+        if (node_check_entry(&entries, (const void *)entries.items[i].message, &arena, NULL) == ATL_OK)
+            (void)node_find_matcher_flaws((const void *)entries.items[i].message, &arena);
     (void)node_choose_targets(&entries, &message, (int64_t)size * 3600, &arena);
     node_format_entries(&entries, &arena, &text, &text);
     return 0;
