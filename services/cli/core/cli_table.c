@@ -9,6 +9,7 @@
 #include "core/cli_units.h"
 #include "pure/array.h"
 #include "pure/number.h"
+#include "pure/text.h"
 
 enum { COLUMNS_MAX = 96, CUT_MIN = 12, BETWEEN = 2 };
 
@@ -102,12 +103,19 @@ static bool fits_a_cell(json_object *value)
     return value != NULL && !json_object_is_type(value, json_type_object);
 }
 
+/* A certificate or key would make each row thousands of characters wide. JSON output has it. */
+static bool is_pem(json_object *value)
+{
+    return json_object_is_type(value, json_type_string) &&
+           atl_text_begins(json_object_get_string(value), "-----BEGIN ");
+}
+
 static void measure_row(struct table *table, json_object *row)
 {
     ATL_BUF_AT_EXIT struct atl_buf cell = {0};
     json_object_object_foreach(row, key, value)
     {
-        struct column *column = fits_a_cell(value) ? column_of(table, key) : NULL;
+        struct column *column = fits_a_cell(value) && !is_pem(value) ? column_of(table, key) : NULL;
         if (column == NULL)
             continue;
         atl_buf_reset(&cell);
