@@ -27,7 +27,8 @@ def create_admin_token(rest: Rest, password: str, name: str) -> str:
 def warnings_of(rest: Rest, method: str, path: str, /, **params: object) -> str:
     """Makes a request that must succeed. Returns the warnings of its answer, one on each line."""
     form = urllib.parse.urlencode(params, doseq=True) or None
-    status, reason, _, body = rest.raw(method, path, form, {"Content-Type": "application/x-www-form-urlencoded"} if form else {})
+    headers = {"Content-Type": "application/x-www-form-urlencoded"} if form else {}
+    status, reason, _, body = rest.raw(method, path, form, headers)
     assert status == 200, reason
     return "\n".join(json.loads(body).get("warnings", []))
 
