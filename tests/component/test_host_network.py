@@ -246,6 +246,11 @@ class B_Ifupdown(Node):
         self.assertEqual(self.addresses("mgmt"), ["192.168.1.3/24"])
         self.assertEqual(self.call("get", "network/mgmt")["ovs_tag"], 10)
         self.shell("ovs-vsctl del-port other; ip link del other")
+        self.file.write_text(self.file.read_text().replace("ovs_type OVSIntPort", "ovs_type OVSIntPort\n    ovs_mtu 1400"))
+        self.assertEqual(self.call("get", "network/mgmt")["mtu"], "1400")
+        self.call("put", "network/mgmt", type="OVSIntPort", mtu=1300)
+        self.call("put", "network")
+        self.assertEqual(self.shell("ovs-vsctl get interface mgmt mtu_request"), "1300")
         self.shell("ifdown mgmt bond0 vmbr2 eth1 eth2; ip link set eth1 down; ifup -a --exclude=vmbr9")  # like a boot
         self.assertEqual(self.shell("ovs-vsctl list-ports vmbr2").split(), ["bond0", "mgmt"])
         self.assertEqual((self.addresses("mgmt"), "UP" in self.link("eth1")["flags"]), (["192.168.1.3/24"], True))
@@ -378,6 +383,14 @@ class B_Ifupdown(Node):
 
 class C_Ifupdown2(B_Ifupdown):
     ENGINE = "ifupdown2"
+
+    def test_ifupdown2_reads_two_vlan_aware_bridges(self) -> None:
+        """They do not start, because this kernel may lack the filter."""
+        for name in ("vmbr4", "vmbr5"):
+            self.call("post", "network", iface=name, type="bridge", bridge_vlan_aware=1)
+        self.call("put", "network")
+        self.assertIn("bridge-vlan-aware yes", self.shell("ifquery vmbr5"))
+        self.remove("vmbr4", "vmbr5")
 
 
 if __name__ == "__main__":

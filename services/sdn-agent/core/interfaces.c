@@ -381,6 +381,11 @@ const char *sdn_iface_get(const struct sdn_iface *iface, const char *key)
     return option != NULL ? option->value : NULL;
 }
 
+const struct sdn_option *sdn_iface_mtu(const struct sdn_iface *iface)
+{
+    return sdn_iface_option(iface, "ovs-mtu") ?: sdn_iface_option(iface, "mtu");
+}
+
 const struct sdn_stanza *sdn_iface_stanza(const struct sdn_iface *iface, enum atl_ip_family family)
 {
     for (size_t i = 0; i < iface->stanza_count; i++) {

@@ -80,6 +80,8 @@ const char *sdn_stanza_get(const struct sdn_stanza *stanza, const char *key);
 /* Like sdn_stanza_get(), but search all stanzas of the interface. */
 const struct sdn_option *sdn_iface_option(const struct sdn_iface *iface, const char *key);
 const char *sdn_iface_get(const struct sdn_iface *iface, const char *key);
+/* Returns the line that sets the MTU, or NULL. Open vSwitch has a key of its own. */
+const struct sdn_option *sdn_iface_mtu(const struct sdn_iface *iface);
 
 /* First stanza of that family, or NULL. */
 const struct sdn_stanza *sdn_iface_stanza(const struct sdn_iface *iface, enum atl_ip_family family);

@@ -13,7 +13,7 @@ static const char *const *const keys[KINDS] = {
     [ADDRESS] = (const char *const[]){"address", NULL},
     [GATEWAY] = (const char *const[]){"gateway", NULL},
     [NETMASK] = (const char *const[]){"netmask", NULL},
-    [NUMBER] = (const char *const[]){"mtu", "vlan-id", "vxlan-id", "ovs-tag", "bridge-access",
+    [NUMBER] = (const char *const[]){"mtu", "vlan-id", "vxlan-id", "ovs-tag", "ovs-mtu", "bridge-access",
                                      "atoll-dhcp-lease", NULL},
     [FLAG] = (const char *const[]){"atoll-nat", "bridge-stp", "bridge-vlan-aware", NULL},
     [CHOICE] = (const char *const[]){"bond-mode", "bond-xmit-hash-policy", "vlan-protocol", "link-type",
@@ -179,13 +179,10 @@ static void check_spelling(struct sdn_option *option, const char *line, const ch
     }
 }
 
-static void warn_unknown(struct sdn_option *option, struct atl_warnings *warnings)
+static void warn_unknown(const struct sdn_option *option, struct atl_warnings *warnings)
 {
     enum kind kind = FREE;
     const char *similar = find_key(option->key, is_typing_error, &kind);
-    if (similar != NULL)
-        set_fault(option, option->key, atl_arena_format(warnings->arena, "did you mean '%s'?", similar),
-                  warnings->arena);
     if (similar != NULL)
         atl_warnings_add(warnings, option->line, option->key,
                          "unknown key (did you mean '%s'?); Atoll ignores the line", similar);

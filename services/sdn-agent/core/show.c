@@ -44,7 +44,7 @@ static const char *const own_keys[] = {
     "bridge-ports",    "bridge-stp",  "bridge-fd", "bridge-vids",  "bridge-vlan-aware",
     "bond-slaves",     "slaves",      "bond-mode", "bond-primary", "bond-xmit-hash-policy",
     "vlan-raw-device", "vlan-id",     "ovs-type",  "ovs-ports",    "ovs-bridge",
-    "ovs-bonds",       "ovs-options", "ovs-tag",
+    "ovs-bonds",       "ovs-options", "ovs-tag",   "ovs-mtu",
 };
 
 static bool has_api_field(const char *key)
@@ -241,7 +241,8 @@ static void show_others(Atoll__Network__V1__Interface *out, const struct sdn_ifa
     out->has_ovs_tag = number_of(ovs.tag ?: sdn_iface_get(iface, "ovs-tag"), &out->ovs_tag);
     if (ovs.bond_mode != NULL)
         out->bond_mode = atl_arena_copy_text(arena, ovs.bond_mode);
-    out->has_mtu = number_of(sdn_iface_get(iface, "mtu"), &out->mtu);
+    const struct sdn_option *mtu = sdn_iface_mtu(iface);
+    out->has_mtu = mtu != NULL && number_of(mtu->value, &out->mtu);
 }
 
 static Atoll__Network__V1__Interface *show_interface(const char *name, const struct sdn_iface *iface,

@@ -4,6 +4,7 @@
 #include "atoll/network/v1/root.atl.h"
 #include "core/host/diff.h"
 #include "core/host/edit.h"
+#include "core/host/ifupdown2.h"
 #include "core/host/transition.h"
 #include "core/host/trial.h"
 #include "core/host/uplink.h"
@@ -127,6 +128,50 @@ static void a_new_connection_does_not_make_up_for_a_cluster_link(void **state)
     assert_string_equal(reason, "link");
 }
 
+static const char *edit_text(const struct sdn_host_config *config, const char *json, struct atl_arena *arena)
+{
+    ProtobufCMessage *request = NULL;
+    struct atl_error err = {0};
+    const char *text = NULL;
+    assert_atl_ok(
+        atl_json_decode(&atl_msg_network_v1_StageInterface, json, strlen(json), arena, &request, &err), &err);
+    assert_atl_ok(
+        sdn_host_edit(config, &(const struct sdn_links){0}, (const void *)request, arena, &text, &err), &err);
+    return text;
+}
+
+static void a_mistyped_key_stays_and_ovs_mtu_is_the_mtu(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct sdn_host_config *config =
+        parse("iface vmbr1 inet manual\n bridge-ports none\n bridge-stop off\n"
+              "iface vmbr2 inet manual\n ovs_type OVSBridge\n ovs_mtu 9000\n",
+              &arena);
+    assert_int_equal(config->file.warnings.count, 1);
+    assert_string_equal(sdn_iface_mtu(&config->file.ifaces[1])->value, "9000");
+    const char *text = edit_text(
+        config, "{\"action\":\"set\",\"iface\":\"vmbr2\",\"settings\":{\"type\":\"OVSBridge\",\"mtu\":1500}}",
+        &arena);
+    assert_non_null(strstr(text, " bridge-stop off\n"));
+    assert_string_equal(strstr(text, " ovs_type"), " ovs_type OVSBridge\n ovs_mtu 1500\n");
+}
+
+static void a_second_vlan_aware_bridge_turns_the_option_of_ifupdown2_on(void **state)
+{
+#define AWARE(name) "iface " name " inet manual\n bridge-ports none\n bridge-vlan-aware yes\n"
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct sdn_file *two = &parse(AWARE("vmbr0") AWARE("vmbr1"), &arena)->file;
+    static const char debian[] = "# a comment\n" SDN_IFUPDOWN2_OPTION "=0\nother=0\n";
+    const char *changed = sdn_ifupdown2_settings(debian, two, &arena);
+    assert_string_equal(changed, "# a comment\n" SDN_IFUPDOWN2_OPTION "=1\nother=0\n");
+    assert_null(sdn_ifupdown2_settings(changed, two, &arena));
+    assert_null(sdn_ifupdown2_settings(debian, &parse(AWARE("vmbr0"), &arena)->file, &arena));
+    assert_string_equal(sdn_ifupdown2_settings("other=0", two, &arena),
+                        "other=0\n" SDN_IFUPDOWN2_OPTION "=1\n");
+}
+
 static void a_change_keeps_the_ports_of_all_lines(void **state)
 {
     (void)state;
@@ -138,15 +183,7 @@ static void a_change_keeps_the_ports_of_all_lines(void **state)
     assert_int_equal(config->file.warnings.count, 0);
     static const char json[] =
         "{\"action\":\"set\",\"iface\":\"vmbr1\",\"settings\":{\"type\":\"bridge\",\"mtu\":1400}}";
-    ProtobufCMessage *request = NULL;
-    struct atl_error err = {0};
-    const char *text = NULL;
-    assert_atl_ok(
-        atl_json_decode(&atl_msg_network_v1_StageInterface, json, strlen(json), &arena, &request, &err),
-        &err);
-    assert_atl_ok(
-        sdn_host_edit(config, &(const struct sdn_links){0}, (const void *)request, &arena, &text, &err),
-        &err);
+    const char *text = edit_text(config, json, &arena);
     assert_string_equal(sdn_iface_get(&parse(text, &arena)->file.ifaces[0], "bridge-ports"), "ena enb enc");
 }
 
@@ -180,6 +217,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_commands_of_other_interfaces_follow_the_uplink),
         cmocka_unit_test(a_change_keeps_the_ports_of_all_lines),
+        cmocka_unit_test(a_mistyped_key_stays_and_ovs_mtu_is_the_mtu),
+        cmocka_unit_test(a_second_vlan_aware_bridge_turns_the_option_of_ifupdown2_on),
         cmocka_unit_test(requests_change_only_their_lines_as_recorded),
         cmocka_unit_test(the_difference_hides_wireless_keys),
         cmocka_unit_test(a_new_connection_does_not_make_up_for_a_cluster_link),

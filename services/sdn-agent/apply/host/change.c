@@ -196,7 +196,7 @@ static enum atl_code load_target(const struct sdn_call *call, const Atoll__Netwo
     return sdn_stage_uplink(call, live, &plan, ret_config, err);
 }
 
-/* Changes nothing. The live file must be sound too, because ifdown and a rollback read it. */
+/* Changes no interface. The live file must be sound too, because ifdown and a rollback read it. */
 static enum atl_code prepare(struct sdn_call *call, const Atoll__Network__V1__ApplyChange *request,
                              struct sdn_transition *transition, struct atl_error *err)
 {

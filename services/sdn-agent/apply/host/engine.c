@@ -7,6 +7,7 @@
 
 #include "apply/host/files.h"
 #include "apply/host/host.h"
+#include "core/host/ifupdown2.h"
 #include "io/fs.h"
 #include "io/process.h"
 #include "pure/foreign.h"
@@ -14,7 +15,7 @@
 
 #define RESET_TIMEOUT   (30 * ATL_SECOND)
 #define COMMAND_TIMEOUT (240 * ATL_SECOND) /* dhclient gives up after one minute, for each interface */
-enum { OUTPUT_MAX = 64 << 10 };
+enum { OUTPUT_MAX = 64 << 10, SETTINGS_MAX = 1 << 20 };
 
 static bool is_installed(const char *program)
 {
@@ -144,6 +145,19 @@ static const char *find_missing_package(const struct sdn_iface *iface, enum sdn_
     return sdn_host_is(iface, "bridge") && !is_installed("brctl") ? "bridge-utils" : NULL;
 }
 
+/* A rollback leaves the option on, because it does no harm. */
+static enum atl_code configure_ifupdown2(struct sdn_call *call, const struct sdn_file *file,
+                                         struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf old = {0};
+    ATL_TRY(atl_fs_read(SDN_IFUPDOWN2_PATH, SETTINGS_MAX, NULL, &old, err));
+    const char *text = sdn_ifupdown2_settings(old.data ?: "", file, call->arena);
+    if (text == NULL)
+        return ATL_OK;
+    sdn_call_log(call, "setting " SDN_IFUPDOWN2_OPTION "=1 in " SDN_IFUPDOWN2_PATH);
+    return sdn_host_file_write(call, SDN_IFUPDOWN2_PATH, text, err);
+}
+
 enum atl_code sdn_engine_check(struct sdn_call *call, const struct sdn_transition *transition,
                                struct atl_error *err)
 {
@@ -158,6 +172,8 @@ enum atl_code sdn_engine_check(struct sdn_call *call, const struct sdn_transitio
         if (package != NULL)
             return atl_fail(err, ATL_E_STATE, NULL, "%s needs the package %s; install it", name, package);
     }
+    if (transition->engine == SDN_ENGINE_IFUPDOWN2)
+        ATL_TRY(configure_ifupdown2(call, &transition->after->file, err));
     if (transition->engine == SDN_ENGINE_NONE || transition->up.count == 0)
         return ATL_OK;
     return run_engine(call, transition->engine == SDN_ENGINE_IFUPDOWN ? "ifup --no-act --force" : "ifquery",

@@ -121,9 +121,9 @@ static unsigned long find_mtu(const struct checker *checker, const char *name)
 {
     const struct sdn_iface *iface = sdn_host_find(checker->file, name);
     const struct sdn_link *link = sdn_links_find(checker->links, name);
-    const char *text = iface != NULL ? sdn_iface_get(iface, "mtu") : NULL;
-    if (text != NULL)
-        return strtoul(text, NULL, 10);
+    const struct sdn_option *mtu = iface != NULL ? sdn_iface_mtu(iface) : NULL;
+    if (mtu != NULL)
+        return strtoul(mtu->value, NULL, 10);
     if (sdn_host_is_virtual(iface))
         return 0;
     return link != NULL ? link->mtu : DEFAULT_MTU;
@@ -133,7 +133,7 @@ static void check_parent(struct checker *checker)
 {
     const struct sdn_iface *iface = checker->iface;
     const char *parent = sdn_host_parent(iface->name, iface, checker->arena);
-    const struct sdn_option *mtu = sdn_iface_option(iface, "mtu");
+    const struct sdn_option *mtu = sdn_iface_mtu(iface);
     if (parent == NULL)
         return;
     const unsigned long limit = find_mtu(checker, parent);

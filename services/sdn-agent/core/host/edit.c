@@ -582,6 +582,16 @@ static void start_lowers_first(struct editor *editor)
     }
 }
 
+/* Changes the keys that the interface already has. */
+static void edit_mtu(struct editor *editor)
+{
+    const bool has_ovs_key = editor->iface != NULL && sdn_iface_get(editor->iface, "ovs-mtu") != NULL;
+    if (has_ovs_key)
+        set_key(editor, "ovs_mtu", get_value(editor, "mtu"));
+    if (!has_ovs_key || sdn_iface_get(editor->iface, "mtu") != NULL)
+        set_key(editor, "mtu", get_value(editor, "mtu"));
+}
+
 static enum atl_code edit_settings(struct editor *editor, struct atl_error *err)
 {
     enum atl_code code = check_settings(editor, err);
@@ -600,7 +610,7 @@ static enum atl_code edit_settings(struct editor *editor, struct atl_error *err)
             set_key(editor, typed_settings[i].key, get_value(editor, typed_settings[i].name));
     }
     if (is_changed(editor, "mtu"))
-        set_key(editor, "mtu", get_value(editor, "mtu"));
+        edit_mtu(editor);
     edit_autostart(editor);
     start_ovs_ports(editor);
     start_lowers_first(editor);
