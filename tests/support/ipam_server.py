@@ -11,11 +11,12 @@ from urllib.parse import parse_qsl, urlsplit
 
 Row = dict[str, Any]
 Answer = tuple[int, Any]
-TABLES: dict[str, list[Row]] = {"prefixes": [], "ip-addresses": [], "subnets": [], "addresses": []}
+TABLES: dict[str, list[Row]] = {"prefixes": [], "ip-addresses": [], "ip-ranges": [], "subnets": [], "addresses": []}
 IDS = itertools.count(1)
 FILTERS = {"prefix": lambda row, value: row["prefix"] == value,
            "address": lambda row, value: row["address"].split("/")[0] == value,
-           "parent": lambda row, value: ipaddress.ip_interface(row["address"]).ip in ipaddress.ip_network(value),
+           "parent": lambda row, value: ipaddress.ip_interface(row.get("address") or row["start_address"]).ip
+           in ipaddress.ip_network(value),
            "vrf_id": lambda row, value: value == "null"}
 
 

@@ -34,10 +34,14 @@ const struct sdn_reservations *sdn_addresses_reservations(struct sdn_addresses *
 {
     if (addresses->has_reservations)
         return &addresses->reservations;
-    atl_arena_done(&addresses->reservations_arena);
+    struct atl_arena former_arena = addresses->reservations_arena;
+    const struct sdn_reservations former = addresses->reservations;
+    addresses->reservations_arena = (struct atl_arena){0};
     addresses->reservations = (struct sdn_reservations){0};
     atl_tree_cache_each(addresses->sdn->tree_cache, SDN_ADDRESSES_FOLDER, read_reservation, addresses);
     sdn_reservations_index(&addresses->reservations, &addresses->reservations_arena);
+    sdn_former_holders_add(&addresses->former_holders, &former, &addresses->reservations);
+    atl_arena_done(&former_arena);
     addresses->has_reservations = true;
     return &addresses->reservations;
 }

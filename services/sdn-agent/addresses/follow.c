@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "addresses/state.h"
+#include "drivers/neighbours.h"
 #include "io/log.h"
 #include "pure/array.h"
 #include "pure/files.h"
@@ -186,6 +187,20 @@ static void forget_foreign(struct sdn_addresses *addresses)
     addresses->foreign = (struct sdn_reservations){0};
 }
 
+/* Each node announces, because it has an entry of its own, and its frames may not leave it. */
+static void announce_new_holders(struct sdn_addresses *addresses)
+{
+    const struct sdn_reservations *all = sdn_addresses_reservations(addresses);
+    for (const struct sdn_reservation *own;
+         (own = sdn_former_holders_take(&addresses->former_holders, all)) != NULL;) {
+        const Atoll__Sdn__V1__Zone *zone = sdn_config_zone(sdn_zones_running(addresses->sdn), own->zone);
+        struct atl_error err = {0};
+        if (zone != NULL && sdn_zone_has_node(zone, addresses->sdn->node) &&
+            sdn_neighbours_announce(own, &err) != ATL_OK)
+            atl_log(ATL_WARNING, "address-failed", "cannot announce %s: %s", own->address.text, err.text);
+    }
+}
+
 /* Does nothing until the cache has the result of the last plan. */
 static void run_pass(struct sdn_addresses *addresses)
 {
@@ -196,6 +211,7 @@ static void run_pass(struct sdn_addresses *addresses)
     if (addresses->is_outdated)
         return;
     forget_foreign(addresses);
+    announce_new_holders(addresses);
     const struct sdn_address_plan plan = make_plan(addresses, &arena);
     keep_waits(addresses, &plan);
     log_faults(addresses, &plan);

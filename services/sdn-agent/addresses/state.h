@@ -3,6 +3,7 @@
 #define SDN_ADDRESSES_STATE_H
 
 #include "atoll/sdn/v1/address.atl.h"
+#include "core/addresses/handover.h"
 #include "core/addresses/plan.h"
 #include "io/pool.h"
 #include "sdn.h"
@@ -32,6 +33,7 @@ struct sdn_addresses {
     struct sdn_servers servers;
     struct atl_arena reservations_arena;
     struct sdn_reservations reservations;
+    struct sdn_former_holders former_holders;
     struct atl_arena foreign_arena;
     struct sdn_reservations foreign;
     atl_ns foreign_until;

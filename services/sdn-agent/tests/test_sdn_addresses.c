@@ -1,6 +1,8 @@
 /* The plans for reservations, in the cases that a test of a cluster cannot time. */
 #include "atl_test.h"
 
+#include "core/addresses/api.h"
+#include "core/addresses/handover.h"
 #include "core/addresses/plan.h"
 
 #define MAC  "BC:24:11:00:00:01"
@@ -174,9 +176,78 @@ static void the_first_guest_keeps_a_name(void **state)
         .guest = NIC "name: db\n", .files = {HELD ",vmid=100"}, .expected = "10.0.0.2 ready 100 work 0 db;"});
 }
 
+static struct sdn_reservations one_reservation(const char *address, const char *text, struct atl_arena *arena)
+{
+    struct sdn_reservations all = {0};
+    struct sdn_reservation own;
+    assert_true(
+        sdn_reservation_read(atl_arena_format(arena, "sdn/addresses/lab/%s", address), text, arena, &own));
+    sdn_reservations_add(&all, &own, arena);
+    sdn_reservations_index(&all, arena);
+    return all;
+}
+
+/* A NetBox with the prefix and two ranges. It refuses to list them if `user` is set. */
+static enum atl_code answer_as_netbox(const struct sdn_api *api, const struct sdn_api_request *request,
+                                      long *ret_status, struct atl_buf *answer, struct atl_error *err)
+{
+    const bool asks_for_ranges = strstr(request->path, "ip-ranges") != NULL;
+    const char *rows = strstr(request->path, "prefixes") != NULL ? "{\"id\":1}" : "";
+    (void)err;
+    if (asks_for_ranges)
+        rows =
+            "{\"start_address\":\"10.0.0.1/24\",\"end_address\":\"10.0.0.9/24\",\"mark_utilized\":true},"
+            "{\"start_address\":\"10.0.0.10/24\",\"end_address\":\"10.0.0.99/24\",\"mark_populated\":false}";
+    *ret_status = asks_for_ranges && api->user != NULL ? 403 : 200;
+    assert_true(request->body == NULL || api->user != NULL || strstr(request->body, "10.0.0.10/") != NULL);
+    atl_buf_printf(answer, "{\"results\":[%s]}", rows);
+    return ATL_OK;
+}
+
+static void the_marked_ranges_of_netbox_are_skipped(void **state)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct sdn_api api = {.send = answer_as_netbox, .arena = &arena, .type = "netbox"};
+    const struct sdn_reservation *inside = one_reservation("10.0.0.2", HELD, &arena).items;
+    const struct sdn_reservation *outside = one_reservation("10.0.0.10", HELD, &arena).items;
+    struct sdn_reservations foreign = {0};
+    (void)state;
+    assert_int_equal(sdn_ipam_register(&api, inside, "10.0.0.1", &foreign, NULL), ATL_E_EXISTS);
+    assert_int_equal(foreign.count, 8);
+    assert_int_equal(sdn_ipam_register(&api, outside, "10.0.0.1", &foreign, NULL), ATL_OK);
+    api.user = &api;
+    assert_int_equal(sdn_ipam_register(&api, inside, "10.0.0.1", &foreign, NULL), ATL_OK);
+}
+
+/* gate.reach sends the announcement of IPv4. */
+static void only_another_mac_address_is_announced(void **state)
+{
+#define HOLDER(last) "vnet=lan,prefix=64,ipam=pve,node=n1,state=ready,mac=BC:24:11:00:00:0" last
+    static const uint8_t sender[SDN_MAC_BYTES] = {2};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct sdn_former_holders *holders = atl_arena_new(&arena, struct sdn_former_holders);
+    const struct sdn_reservations none = {0};
+    const struct sdn_reservations first = one_reservation("fd00::5", HOLDER("1"), &arena);
+    const struct sdn_reservations second = one_reservation("fd00::5", HOLDER("2"), &arena);
+    uint8_t frame[SDN_ANNOUNCEMENT_MAX];
+    (void)state;
+    sdn_former_holders_add(holders, &first, &none);
+    assert_null(sdn_former_holders_take(holders, &first));
+    sdn_former_holders_add(holders, &first, &none);
+    assert_null(sdn_former_holders_take(holders, &none));
+    assert_ptr_equal(sdn_former_holders_take(holders, &second), second.items);
+    assert_null(sdn_former_holders_take(holders, &second));
+
+    assert_int_equal(sdn_announcement_write(second.items, sender, frame), sizeof frame);
+    assert_memory_equal(frame + 54, "\x88\x00\x8f\x6d\x20", 5);
+    assert_memory_equal(frame + 78, "\x02\x01\xbc\x24\x11\x00\x00\x02", 8);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_marked_ranges_of_netbox_are_skipped),
+        cmocka_unit_test(only_another_mac_address_is_announced),
         cmocka_unit_test(the_first_guest_keeps_a_name),
         cmocka_unit_test(a_copy_on_another_node_inherits_the_address),
         cmocka_unit_test(an_interface_gets_one_address_and_a_template_none),

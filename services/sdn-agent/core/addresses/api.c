@@ -5,7 +5,7 @@
 
 #include "pure/json_write.h"
 
-enum { HTTP_OK = 200, HTTP_REDIRECT = 300, HTTP_NOT_FOUND = 404 };
+enum { HTTP_OK = 200, HTTP_REDIRECT = 300, HTTP_FORBIDDEN = 403, HTTP_NOT_FOUND = 404 };
 
 static const char *find_reason(json_object *body, const struct atl_buf *answer)
 {
@@ -14,6 +14,13 @@ static const char *find_reason(json_object *body, const struct atl_buf *answer)
         if (atl_json_text(body, keys[i])[0] != '\0')
             return atl_json_text(body, keys[i]);
     return body != NULL ? answer->data : "no reason given";
+}
+
+static enum atl_code code_of_status(long status, bool has_body)
+{
+    if (status == HTTP_FORBIDDEN)
+        return ATL_E_DENIED;
+    return status == HTTP_NOT_FOUND && has_body ? ATL_E_ABSENT : ATL_E_STATE;
 }
 
 enum atl_code sdn_api_call(const struct sdn_api *api, struct sdn_api_request request,
@@ -27,7 +34,7 @@ enum atl_code sdn_api_call(const struct sdn_api *api, struct sdn_api_request req
     ATL_JSON_AT_EXIT json_object *whole = atl_json_parse(wrapped.data, wrapped.length);
     json_object *body = atl_json_get(whole, "body");
     if (status < HTTP_OK || status >= HTTP_REDIRECT)
-        return atl_fail(err, status == HTTP_NOT_FOUND && body != NULL ? ATL_E_ABSENT : ATL_E_STATE, NULL,
+        return atl_fail(err, code_of_status(status, body != NULL), NULL,
                         "%s %s answered with status %ld: %.200s", request.method, request.path, status,
                         find_reason(body, &answer));
     if (whole == NULL || (body == NULL && strcmp(request.method, "GET") == 0))

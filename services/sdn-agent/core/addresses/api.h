@@ -29,7 +29,8 @@ struct sdn_api {
 
 /*
  * Sends a request. The answer, which may be of any type, is the member "body" of *ret_answer; the caller
- * frees that. Errors: ATL_E_ABSENT status 404; ATL_E_STATE any other refusal; those of `send`.
+ * frees that. Errors: ATL_E_ABSENT status 404; ATL_E_DENIED status 403; ATL_E_STATE any other refusal; those
+ * of `send`.
  */
 ATL_MUST_CHECK enum atl_code sdn_api_call(const struct sdn_api *api, struct sdn_api_request request,
                                           json_object **ret_answer, struct atl_error *err);
@@ -38,7 +39,8 @@ ATL_MUST_CHECK enum atl_code sdn_api_call(const struct sdn_api *api, struct sdn_
 
 /*
  * Adds or updates the address, its subnet and the gateway, which may be NULL.
- * Errors: ATL_E_EXISTS the IPAM has another entry; then it adds that and the subnet's others to `foreign`.
+ * Errors: ATL_E_EXISTS the IPAM has another entry or a marked range; then it adds that address and others
+ * that are taken to `foreign`.
  */
 ATL_MUST_CHECK enum atl_code sdn_ipam_register(const struct sdn_api *api,
                                                const struct sdn_reservation *reservation, const char *gateway,

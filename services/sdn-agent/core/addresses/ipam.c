@@ -3,6 +3,8 @@
 
 #include "core/addresses/ipam_driver.h"
 
+enum { RANGE_ADDRESSES_MAX = 4096 }; /* that one attempt skips */
+
 void sdn_ipam_add_used(const struct sdn_ipam_subnet *subnet, const char *address,
                        struct sdn_reservations *used)
 {
@@ -29,8 +31,30 @@ static const char *description_of(const struct sdn_reservation *reservation, str
                                        : atl_arena_format(arena, "reserved in zone %s", reservation->zone);
 }
 
+static const struct sdn_ipam_range *find_holding_range(const struct sdn_ipam_ranges *ranges,
+                                                       const struct atl_cidr *address)
+{
+    for (size_t i = 0; i < ranges->count; i++)
+        if (atl_cidr_order(&ranges->items[i].first, address) <= 0 &&
+            atl_cidr_order(address, &ranges->items[i].last) <= 0)
+            return &ranges->items[i];
+    return NULL;
+}
+
+/* Adds the address and those after it in the range. */
+static void add_used_range(const struct sdn_ipam_subnet *subnet, const struct sdn_ipam_range *range,
+                           struct atl_cidr address, struct sdn_reservations *used)
+{
+    for (size_t i = 0; i < RANGE_ADDRESSES_MAX; i++) {
+        sdn_ipam_add_used(subnet, address.text, used);
+        if (atl_cidr_order(&address, &range->last) >= 0)
+            return;
+        address = atl_cidr_next(&address);
+    }
+}
+
 static enum atl_code provide_subnet(struct sdn_ipam_subnet *subnet, const char *gateway,
-                                    struct atl_error *err)
+                                    const struct sdn_ipam_ranges *ranges, struct atl_error *err)
 {
     const struct sdn_ipam_driver *driver = driver_of(subnet->api);
     struct sdn_ipam_entry entry = {
@@ -38,7 +62,8 @@ static enum atl_code provide_subnet(struct sdn_ipam_subnet *subnet, const char *
     ATL_TRY(driver->find_subnet(subnet, err));
     if (subnet->id == 0)
         ATL_TRY(driver->add_subnet(subnet, err));
-    if (gateway == NULL)
+    if (gateway == NULL || !atl_cidr_contains(&subnet->network, &entry.address) ||
+        find_holding_range(ranges, &entry.address) != NULL)
         return ATL_OK;
     enum atl_code code = driver->find(subnet, &entry, err);
     entry.description = "gateway";
@@ -55,8 +80,21 @@ enum atl_code sdn_ipam_register(const struct sdn_api *api, const struct sdn_rese
                                    .hostname = reservation->name[0] != '\0' ? reservation->name
                                                                             : reservation->hostname,
                                    .mac = reservation->mac};
-    ATL_TRY(provide_subnet(&subnet, gateway, err));
+    struct sdn_ipam_ranges ranges = {0};
+    /* The token may lack the permission for ranges. The next request reports any other refusal. */
+    const enum atl_code code =
+        driver->list_ranges != NULL ? driver->list_ranges(&subnet, &ranges, err) : ATL_OK;
+    if (code != ATL_OK && code != ATL_E_DENIED)
+        return code;
+    ATL_TRY(provide_subnet(&subnet, gateway, &ranges, err));
     ATL_TRY(driver->find(&subnet, &entry, err));
+
+    const struct sdn_ipam_range *range = entry.id == 0 ? find_holding_range(&ranges, &entry.address) : NULL;
+    if (range != NULL) {
+        add_used_range(&subnet, range, entry.address, foreign);
+        return atl_fail(err, ATL_E_EXISTS, NULL, "it keeps the range from %s to %s for others",
+                        range->first.text, range->last.text);
+    }
     if (entry.id != 0 && strcmp(entry.description, description) != 0) {
         sdn_ipam_add_used(&subnet, reservation->address.text, foreign);
         (void)driver->list(&subnet, foreign, NULL); /* it only saves further attempts */

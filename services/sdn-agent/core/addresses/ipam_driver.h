@@ -20,6 +20,16 @@ struct sdn_ipam_entry {
     bool is_gateway;
 };
 
+/* Addresses that the server keeps for others, without an entry for each. */
+struct sdn_ipam_ranges {
+    struct sdn_ipam_range {
+        struct atl_cidr first;
+        struct atl_cidr last;
+    } * items;
+    size_t count;
+    size_t capacity;
+};
+
 /* The errors are those of sdn_api_call(). */
 struct sdn_ipam_driver {
     /* These two set the id. */
@@ -35,6 +45,9 @@ struct sdn_ipam_driver {
     /* Calls sdn_ipam_add_used() for each address. */
     enum atl_code (*list)(const struct sdn_ipam_subnet *subnet, struct sdn_reservations *used,
                           struct atl_error *err);
+    /* NULL: the server has no ranges. */
+    enum atl_code (*list_ranges)(const struct sdn_ipam_subnet *subnet, struct sdn_ipam_ranges *ranges,
+                                 struct atl_error *err);
 };
 
 extern const struct sdn_ipam_driver sdn_netbox_driver;

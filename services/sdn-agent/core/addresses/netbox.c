@@ -1,6 +1,7 @@
 /* The REST API of NetBox. Atoll uses the global table, outside all VRFs. */
 #include "core/addresses/ipam_driver.h"
 
+#include "pure/array.h"
 #include "pure/json_write.h"
 
 enum { PAGE_SIZE = 250, PAGES_MAX = 64 };
@@ -78,23 +79,58 @@ static enum atl_code remove_entry(const struct sdn_ipam_subnet *subnet, int64_t 
                         err);
 }
 
-static enum atl_code list_entries(const struct sdn_ipam_subnet *subnet, struct sdn_reservations *used,
-                                  struct atl_error *err)
+typedef void row_fn(const struct sdn_ipam_subnet *subnet, json_object *row, void *user);
+
+static enum atl_code list_table(const struct sdn_ipam_subnet *subnet, const char *table, row_fn *add,
+                                void *user, struct atl_error *err)
 {
     struct atl_arena *arena = subnet->api->arena;
     size_t offset = 0;
     for (size_t page = 0; page < PAGES_MAX; page++) {
         ATL_JSON_AT_EXIT json_object *answer = NULL;
         json_object *results = NULL;
-        const char *query = atl_arena_format(arena, "ip-addresses/?parent=%s&limit=%d&offset=%zu",
+        const char *query = atl_arena_format(arena, "%s/?parent=%s&limit=%d&offset=%zu", table,
                                              atl_cidr_to_text(&subnet->network, arena), PAGE_SIZE, offset);
         const enum atl_code code = search(subnet->api, query, &answer, &results, err);
         for (size_t i = 0; i < atl_json_length(results) && i < PAGE_SIZE; i++, offset++)
-            sdn_ipam_add_used(subnet, atl_json_text(atl_json_at(results, i), "address"), used);
+            add(subnet, atl_json_at(results, i), user);
         if (code != ATL_OK || atl_json_text(atl_json_get(answer, "body"), "next")[0] == '\0')
             return code;
     }
     return ATL_OK;
+}
+
+static void add_used_address(const struct sdn_ipam_subnet *subnet, json_object *row, void *used)
+{
+    sdn_ipam_add_used(subnet, atl_json_text(row, "address"), used);
+}
+
+static enum atl_code list_entries(const struct sdn_ipam_subnet *subnet, struct sdn_reservations *used,
+                                  struct atl_error *err)
+{
+    return list_table(subnet, "ip-addresses", add_used_address, used, err);
+}
+
+static bool has_mark(json_object *row, const char *name)
+{
+    return json_object_get_boolean(atl_json_member(row, name, json_type_boolean));
+}
+
+/* A range without a mark may be one that Proxmox VE has made for dhcp-range. */
+static void add_marked_range(const struct sdn_ipam_subnet *subnet, json_object *row, void *user)
+{
+    struct sdn_ipam_ranges *ranges = user;
+    const struct sdn_ipam_range range = {.first = atl_cidr_of(atl_json_text(row, "start_address")),
+                                         .last = atl_cidr_of(atl_json_text(row, "end_address"))};
+    if ((has_mark(row, "mark_populated") || has_mark(row, "mark_utilized")) && range.first.text[0] != '\0' &&
+        range.last.text[0] != '\0')
+        ATL_PUSH(subnet->api->arena, ranges, range);
+}
+
+static enum atl_code list_ranges(const struct sdn_ipam_subnet *subnet, struct sdn_ipam_ranges *ranges,
+                                 struct atl_error *err)
+{
+    return list_table(subnet, "ip-ranges", add_marked_range, ranges, err);
 }
 
 const struct sdn_ipam_driver sdn_netbox_driver = {.find_subnet = find_subnet,
@@ -102,4 +138,5 @@ const struct sdn_ipam_driver sdn_netbox_driver = {.find_subnet = find_subnet,
                                                   .find = find_entry,
                                                   .put = put_entry,
                                                   .remove = remove_entry,
-                                                  .list = list_entries};
+                                                  .list = list_entries,
+                                                  .list_ranges = list_ranges};
