@@ -214,7 +214,7 @@ static int change_address(struct sdn_devices *devices, const struct sdn_device_a
                                .ifa_flags = address->family == ATL_IPV4 ? 0 : IFA_F_NODAD,
                                .ifa_index = if_nametoindex(own->link)};
     put_address(header, IFA_LOCAL, address);
-    put_address(header, IFA_ADDRESS, address);
+    put_address(header, IFA_ADDRESS, own->peer.text[0] != '\0' ? &own->peer : address);
     mnl_attr_put_u8(header, IFA_PROTO, SDN_ADDRESS_PROTOCOL);
     if (adds && address->family == ATL_IPV4 && address->prefix < 31) {
         const struct atl_cidr broadcast = atl_cidr_last(address, 0);

@@ -183,6 +183,9 @@ static void parse_address(const struct nlmsghdr *reply, void *user)
         .link = device->name,
         .address = address_of(attributes.of[attributes.of[IFA_LOCAL] != NULL ? IFA_LOCAL : IFA_ADDRESS]),
         .is_own = number_of(attributes.of[IFA_PROTO]) == SDN_ADDRESS_PROTOCOL};
+    const struct atl_cidr other_end = address_of(attributes.of[IFA_ADDRESS]);
+    if (strcmp(other_end.text, address.address.text) != 0)
+        address.peer = other_end;
     address.address.prefix = info->ifa_prefixlen;
     sdn_network_add_address(&reader->network, &address, reader->arena);
 }

@@ -67,6 +67,11 @@ static void test_a_gateway_takes_no_network_of_the_node(void **state)
                  {"10.40.0.0-16", "10.40.9.1", "subnet aa-10.40.0.0-24", false},
                  {"172.30.1.0-24", "172.30.1.1", "its route to 172.30.0.0/16", true},
                  {"198.51.100.0-24", "198.51.100.1", "its name server 198.51.100.53", true},
+                 {"203.0.113.66-32", "192.0.2.1", "its router 192.0.2.1", false},
+                 {"203.0.113.66-32", "10.0.0.2", "node n2 at 10.0.0.2", false},
+                 {"203.0.113.66-32", "10.40.0.9", "subnet aa-10.40.0.0-24", false},
+                 {"203.0.113.66-32", "10.9.0.1", NULL, true},
+                 {"203.0.113.66-32", "203.0.113.1", NULL, true},
                  {"10.41.0.0-24", "10.41.0.1", NULL, true}};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     (void)state;
@@ -88,11 +93,27 @@ static void test_a_gateway_takes_no_network_of_the_node(void **state)
     }
 }
 
+static void test_rt_import_keeps_the_routes_of_nodes_in_other_systems(void **state)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *result = zones_case_compile(
+        "== zones.cfg\nevpn: aa\n\tcontroller ev\n\tvrf-vxlan 100\n\texitnodes n2\n\trt-import 64999:7\n"
+        "== controllers.cfg\nevpn: ev\n\tasn 65000\n\n"
+        "bgp: b1\n\tnode n1\n\tasn 65101\n\tebgp 1\n\tpeers 10.0.0.254\n\n"
+        "bgp: b2\n\tnode n2\n\tasn 65102\n\tebgp 1\n\tpeers 10.0.0.254\n",
+        &arena);
+    (void)state;
+    assert_non_null(strstr(result, "import 65000:100\n  route-target import 65101:100\n"
+                                   "  route-target import 65102:100\n  route-target import 64999:7\n"));
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_a_gateway_takes_no_network_of_the_node),
-                                       cmocka_unit_test(test_cases_compile_as_recorded),
-                                       cmocka_unit_test(test_faults_name_line_and_word),
-                                       cmocka_unit_test(test_a_foreign_frr_configuration_stays)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_gateway_takes_no_network_of_the_node),
+        cmocka_unit_test(test_cases_compile_as_recorded),
+        cmocka_unit_test(test_rt_import_keeps_the_routes_of_nodes_in_other_systems),
+        cmocka_unit_test(test_faults_name_line_and_word),
+        cmocka_unit_test(test_a_foreign_frr_configuration_stays)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,7 +14,7 @@
 #include "io/random.h"
 #include "pure/files.h"
 #include "task/request.h"
-#include "zones/state.h"
+#include "zones/sections.h"
 
 /* Lives in the request's arena. */
 struct apply_op {
@@ -92,6 +92,13 @@ static enum atl_code use_lock(const struct apply_op *op, const Atoll__Sdn__V1__A
     return ATL_OK;
 }
 
+static void warn_of_idle_settings(struct atl_request *request, const struct sdn_config *config)
+{
+    for (enum sdn_config_file file = 0; file < SDN_CONFIG_FILES; file++)
+        for (size_t i = 0; i < config->files[file].count; i++)
+            sdn_sections_warn(request, config, file, &config->files[file].items[i]);
+}
+
 static enum atl_code make_apply(struct atl_request *request, const ProtobufCMessage *input,
                                 struct atl_txn *txn, void *user, struct atl_errors *errors,
                                 struct atl_error *err)
@@ -103,6 +110,8 @@ static enum atl_code make_apply(struct atl_request *request, const ProtobufCMess
         code = sdn_check_files(op->zones->sdn, "nothing was applied", atl_request_arena(request), err);
     if (code == ATL_OK)
         code = check_removed_vnets(op->zones->sdn, atl_request_arena(request), err);
+    if (code == ATL_OK)
+        warn_of_idle_settings(request, sdn_zones_pending(op->zones->sdn));
     copy_files(op->zones, SDN_FILES_FOLDER, SDN_RUNNING_FOLDER, txn);
     raise_version(op, txn);
     return code;

@@ -64,11 +64,12 @@ ATL_HANDLERS(sdn_v1_Controllers, struct sdn, .List_try = list_controllers, .Get_
              .Create_try = create_controller, .Update_try = update_controller,
              .Delete_try = delete_controller);
 
+/* With pending=1, Terraform reads a single fabric or node from the plain fields, not from `pending`. */
 #define FABRICS IN(SDN_FABRICS, FabricRow)
 #define FABRIC  FABRICS, .name = in->id
 HANDLER(list_fabrics, ListFabrics, list, FABRICS, VIEW);
 HANDLER(list_fabrics_and_nodes, ListAll, list_fabrics, FABRICS, VIEW);
-HANDLER(get_fabric, GetFabric, get, FABRIC);
+HANDLER(get_fabric, GetFabric, get, FABRIC, .is_running = in->running);
 HANDLER(create_fabric, CreateFabric, change, FABRIC, LOCKED, .protocol = in->protocol);
 HANDLER(update_fabric, UpdateFabric, change, FABRIC, LOCKED, .protocol = in->protocol);
 HANDLER(delete_fabric, DeleteFabric, change, FABRIC, LOCKED);
@@ -81,7 +82,7 @@ ATL_HANDLERS(sdn_v1_Fabrics, struct sdn, .List_try = list_fabrics, .ListAll_try 
     MEMBERS, .owner = in->fabric_id, .name = atl_arena_format(arena, "%s_%s", in->fabric_id, in->node_id)
 HANDLER(list_members, ListMembers, list, MEMBERS, VIEW, .owner = in->fabric_id);
 HANDLER(list_all_members, ListAll, list, MEMBERS, VIEW);
-HANDLER(get_member, GetMember, get, MEMBER);
+HANDLER(get_member, GetMember, get, MEMBER, .is_running = in->running);
 HANDLER(create_member, CreateMember, change, MEMBER, LOCKED, .protocol = in->protocol);
 HANDLER(update_member, UpdateMember, change, MEMBER, LOCKED, .protocol = in->protocol);
 HANDLER(delete_member, DeleteMember, change, MEMBER, LOCKED);

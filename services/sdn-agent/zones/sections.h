@@ -37,6 +37,10 @@ const char *sdn_sections_name(const struct sdn_section_request *query, const str
 /* True if the section has the type, the vnet and the owner that the request names. */
 bool sdn_sections_match(const struct sdn_section_request *query, const struct atl_section *section);
 
+/* Warns the caller of the settings that have no effect. The section may be NULL or faulty. */
+void sdn_sections_warn(struct atl_request *request, const struct sdn_config *config,
+                       enum sdn_config_file file, const struct atl_section *section);
+
 /* These answer the request, or return a failure. */
 typedef enum atl_code sdn_sections_fn(const struct sdn_section_request *query, struct atl_error *err);
 sdn_sections_fn sdn_sections_list, sdn_sections_get, sdn_sections_list_fabrics, sdn_sections_list_route_maps,

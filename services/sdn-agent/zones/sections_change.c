@@ -70,6 +70,7 @@ static enum atl_code edit_section(const struct sdn_section_request *query, struc
                             .request = query->input};
     atl_random_bytes_or_abort(edit.random, sizeof edit.random);
     ATL_TRY(sdn_config_edit(config, &edit, query->arena, err));
+    sdn_sections_warn(query->request, config, edit.file, sdn_config_find(config, edit.file, edit.name));
     if (edit.file == SDN_SUBNETS)
         return sdn_check_gateway(query->sdn, config, edit.name, edit.verb == ATL_POST ? "subnet" : "gateway",
                                  err);

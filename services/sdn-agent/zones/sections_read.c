@@ -3,6 +3,7 @@
 
 #include "atoll/sdn/v1/config.atl.h"
 #include "atoll/sdn/v1/routing.msg.h"
+#include "core/zones/check.h"
 #include "pure/text.h"
 #include "tree/cache_text.h"
 #include "zones/sections.h"
@@ -56,6 +57,24 @@ static bool may_see(const struct sdn_section_request *query, const struct sdn_vi
                             node_audit));
 }
 
+void sdn_sections_warn(struct atl_request *request, const struct sdn_config *config,
+                       enum sdn_config_file file, const struct atl_section *section)
+{
+    if (section == NULL || sdn_section_check(config, file, section, NULL) != ATL_OK)
+        return;
+    for (const char *const *text =
+             sdn_section_idle_settings(config, file, section, atl_request_arena(request));
+         *text != NULL; text++)
+        atl_request_warn(request, "%s", *text);
+}
+
+static void warn_of_row(const struct sdn_section_request *query, const struct sdn_view *view,
+                        const char *name)
+{
+    const struct sdn_config *newest = view->waiting ?: view->shown;
+    sdn_sections_warn(query->request, newest, view->file, sdn_config_find(newest, view->file, name));
+}
+
 /* Returns an array of the rows that the caller may see. */
 static void *collect_rows(const struct sdn_section_request *query, size_t *ret_count)
 {
@@ -70,6 +89,7 @@ static void *collect_rows(const struct sdn_section_request *query, size_t *ret_c
         rows = atl_arena_grow(query->arena, rows, count, &capacity, sizeof(void *));
         rows[count] = sdn_view_row(&view, *name, query->arena);
         count += rows[count] != NULL;
+        warn_of_row(query, &view, *name);
     }
 
     if (sdn_request_may(query->sdn, query->request, "/sdn", sdn_may_read))
@@ -111,6 +131,7 @@ static enum atl_code find_row(const struct sdn_section_request *query, const Pro
                        name);
         return ATL_E_ABSENT;
     }
+    warn_of_row(query, &view, name);
     *ret_row = row;
     return ATL_OK;
 }

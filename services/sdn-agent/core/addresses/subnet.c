@@ -45,7 +45,8 @@ bool sdn_subnet_has_dhcp(const struct sdn_subnet *subnet)
 {
     const bool is_too_wide =
         subnet->network.family == ATL_IPV6 && subnet->network.prefix < 64; /* for dnsmasq */
-    return subnet->zone->settings->dhcp != NULL && subnet->settings->gateway != NULL && !is_too_wide;
+    return subnet->zone->settings->dhcp != NULL && subnet->settings->gateway != NULL && !is_too_wide &&
+           !sdn_subnet_is_routed_host(&subnet->network, subnet->settings->gateway);
 }
 
 static bool is_address(struct atl_cidr one, const struct atl_cidr *other)

@@ -195,7 +195,7 @@ static enum atl_code check_subnet(const struct sdn_config *config, const Atoll__
                         vnet->id);
     if (settings->snat && settings->gateway == NULL)
         return atl_fail(err, ATL_E_INVALID, "gateway", "snat needs a gateway");
-    if (settings->gateway != NULL)
+    if (settings->gateway != NULL && !sdn_subnet_is_routed_host(&network, settings->gateway))
         ATL_TRY(check_host_address(&network, "gateway", settings->gateway, err));
     for (size_t i = 0; i < settings->n_dhcp_range; i++)
         ATL_TRY(check_range(&network, settings, i, err));

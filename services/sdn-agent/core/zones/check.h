@@ -18,6 +18,12 @@ ATL_MUST_CHECK enum atl_code sdn_section_check(const struct sdn_config *config, 
 ATL_MUST_CHECK enum atl_code sdn_config_check(const struct sdn_config *config, bool names_lines,
                                               struct atl_error *err);
 
+/* --- idle.c --- */
+
+/* Returns a warning for each setting of a valid section that has no effect, followed by NULL. */
+const char *const *sdn_section_idle_settings(const struct sdn_config *config, enum sdn_config_file file,
+                                             const struct atl_section *section, struct atl_arena *arena);
+
 /* --- references.c --- */
 
 /* A setting that names an object of another file. For SDN_ROUTE_RULES, it names a whole route map. */

@@ -58,12 +58,18 @@ void sdn_compiler_add_pair(struct sdn_compiler *compiler, struct sdn_device firs
     (void)sdn_compiler_add(compiler, second);
 }
 
+static void add_own_address(struct sdn_compiler *compiler, struct sdn_device_address own)
+{
+    struct sdn_wanted *wanted = &compiler->wanted;
+    own.purpose = compiler->purpose;
+    own.is_own = true;
+    sdn_network_add_address(&wanted->network, &own, compiler->arena);
+    *(own.address.family == ATL_IPV4 ? &wanted->forwards_ipv4 : &wanted->forwards_ipv6) = true;
+}
+
 void sdn_compiler_add_address(struct sdn_compiler *compiler, const char *link, struct atl_cidr address)
 {
-    const struct sdn_device_address own = {
-        .link = link, .address = address, .purpose = compiler->purpose, .is_own = true};
-    sdn_network_add_address(&compiler->wanted.network, &own, compiler->arena);
-    *(address.family == ATL_IPV4 ? &compiler->wanted.forwards_ipv4 : &compiler->wanted.forwards_ipv6) = true;
+    add_own_address(compiler, (struct sdn_device_address){.link = link, .address = address});
 }
 
 void sdn_compiler_carry_vlans(struct sdn_compiler *compiler, struct sdn_device *port)
@@ -164,16 +170,18 @@ static void compile_gateway(struct sdn_compiler *compiler, const struct sdn_used
     struct atl_cidr gateway = atl_cidr_of(subnet->settings->gateway);
     gateway.prefix = network.prefix;
     compiler->purpose = (struct sdn_purpose){.zone = state->zone->id, .vnet = subnet->vnet};
+    struct sdn_device_address own = {.link = subnet->vnet, .address = gateway};
+    if (sdn_subnet_is_routed_host(&network, subnet->settings->gateway))
+        own.peer = network;
     const struct sdn_gateway_conflict conflict =
         sdn_gateway_find_conflict(used, subnet, false, compiler->arena);
     /* Guests depend on a gateway that is in place, so a later change of the host does not remove it. */
-    const bool is_in_place = sdn_network_has_address(
-        compiler->site->kernel, &(const struct sdn_device_address){.link = subnet->vnet, .address = gateway});
+    const bool is_in_place = sdn_network_has_address(compiler->site->kernel, &own);
     if (conflict.text != NULL && (conflict.is_certain || !is_in_place))
         sdn_compiler_report(compiler, conflict.is_certain && !is_in_place, "%s", conflict.text);
     if (conflict.is_certain && !is_in_place)
         return;
-    sdn_compiler_add_address(compiler, subnet->vnet, gateway);
+    add_own_address(compiler, own);
 }
 
 /* Through a link-local address, guests would reach the node on a vnet that has no gateway. */

@@ -169,6 +169,13 @@ const char *sdn_subnet_id(const char *zone, const struct atl_cidr *network, stru
     return atl_arena_format(arena, "%s-%s-%u", zone, network->text, network->prefix);
 }
 
+bool sdn_subnet_is_routed_host(const struct atl_cidr *network, const char *gateway)
+{
+    const struct atl_cidr address = atl_cidr_of(gateway);
+    return network->family == ATL_IPV4 && network->prefix == 32 && address.text[0] != '\0' &&
+           address.family == ATL_IPV4 && atl_cidr_order(&address, network) != 0;
+}
+
 bool sdn_zone_is(const Atoll__Sdn__V1__Zone *zone, const char *type)
 {
     return strcmp(zone->type, type) == 0;

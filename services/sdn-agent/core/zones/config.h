@@ -71,6 +71,9 @@ bool sdn_config_has_route_map(const struct sdn_config *config, const char *name)
 bool sdn_subnet_network(const char *id, struct atl_cidr *ret_network);
 const char *sdn_subnet_id(const char *zone, const struct atl_cidr *network, struct atl_arena *arena);
 
+/* True for a single IPv4 address whose gateway is another address. The node has a route to it. */
+bool sdn_subnet_is_routed_host(const struct atl_cidr *network, const char *gateway);
+
 bool sdn_zone_is(const Atoll__Sdn__V1__Zone *zone, const char *type);
 bool sdn_zone_has_node(const Atoll__Sdn__V1__Zone *zone, const char *node);
 /* True if the nodes hold the gateway addresses: in simple and EVPN zones, and with local-gateway. */

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "core/zones/frr_writer.h"
+#include "pure/acl.h"
 #include "pure/fnv.h"
 
 struct router {
@@ -217,6 +218,25 @@ static void write_main_router(const struct router *router)
     sdn_frr_line(writer, "%s", has_evpn ? "  advertise-all-vni\n exit-address-family\nexit" : "exit");
 }
 
+/*
+ * Any configured target replaces the automatic one, which matches the VNI in every autonomous system. FRR 8
+ * cannot name that one, so this lists the number of each controller. A target has the low half of it.
+ */
+static void write_own_targets(struct sdn_frr_writer *writer, const Atoll__Sdn__V1__Zone *zone)
+{
+    struct atl_list targets = {0};
+    for (size_t i = 0; i < writer->config.files[SDN_CONTROLLERS].count; i++) {
+        const Atoll__Sdn__V1__Controller *controller = sdn_config_at(&writer->config, SDN_CONTROLLERS, i);
+        const char *target = atl_arena_format(writer->arena, "%" PRIu32 ":%" PRIu32,
+                                              controller->settings->asn & 0xffff, zone->settings->vrf_vxlan);
+        if (controller->settings->has_asn && !sdn_list_has(zone->settings->rt_import, target) &&
+            !atl_list_has(&targets, target))
+            atl_list_add(&targets, target, writer->arena);
+    }
+    for (size_t i = 0; i < targets.count; i++)
+        sdn_frr_line(writer, "  route-target import %s", targets.items[i]);
+}
+
 static void write_zone_router(const struct router *router, const Atoll__Sdn__V1__Zone *zone)
 {
     struct sdn_frr_writer *writer = router->writer;
@@ -233,10 +253,8 @@ static void write_zone_router(const struct router *router, const Atoll__Sdn__V1_
             sdn_frr_line(writer, "  advertise ipv4 unicast\n  advertise ipv6 unicast");
         if (is_exit)
             sdn_frr_line(writer, "  default-originate ipv4\n  default-originate ipv6");
-        /* Any configured target replaces the automatic one. */
         if (targets[0] != NULL)
-            sdn_frr_line(writer, "  route-target import %" PRIu32 ":%" PRIu32, router->asn & 0xffff,
-                         zone->settings->vrf_vxlan);
+            write_own_targets(writer, zone);
         for (; *targets != NULL; targets++)
             sdn_frr_line(writer, "  route-target import %s", *targets);
         sdn_frr_line(writer, " exit-address-family");

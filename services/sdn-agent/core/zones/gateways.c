@@ -33,7 +33,9 @@ static void add_kernel(struct sdn_used_networks *used, const struct sdn_network 
             continue;
         const char *loss = atl_arena_format(arena, "the network of %s (%s)", own->link,
                                             atl_cidr_to_text(&own->address, arena));
-        add_used(used, (struct sdn_used_network){.network = own->address, .loss = loss}, arena);
+        add_used(used,
+                 (struct sdn_used_network){.network = own->address, .loss = loss, .is_own_address = true},
+                 arena);
     }
     for (size_t i = 0; i < kernel->route_count; i++) {
         const struct sdn_route *route = &kernel->routes[i];
@@ -102,6 +104,22 @@ static const struct sdn_used_network *find_subnet(const struct sdn_used_networks
     return NULL;
 }
 
+/* Returns a gateway that lies outside its subnet, unless the node has that address anyway. */
+static struct atl_cidr find_outside_gateway(const struct sdn_used_networks *used,
+                                            const struct sdn_used_network *own)
+{
+    const struct atl_cidr gateway = atl_cidr_of(own->subnet->settings->gateway);
+    if (!sdn_subnet_is_routed_host(&own->network, gateway.text))
+        return (struct atl_cidr){0};
+    for (const struct sdn_used_network *other = used->items; other < used->items + used->count; other++) {
+        const bool is_gateway = other->subnet != NULL && atl_cidr_contains(&other->network, &gateway) &&
+                                strcmp(atl_cidr_of(other->subnet->settings->gateway).text, gateway.text) == 0;
+        if (is_gateway || (other->is_own_address && strcmp(other->network.text, gateway.text) == 0))
+            return (struct atl_cidr){0};
+    }
+    return gateway;
+}
+
 struct sdn_gateway_conflict sdn_gateway_find_conflict(const struct sdn_used_networks *used,
                                                       const Atoll__Sdn__V1__Subnet *subnet,
                                                       bool yields_to_all, struct atl_arena *arena)
@@ -110,10 +128,12 @@ struct sdn_gateway_conflict sdn_gateway_find_conflict(const struct sdn_used_netw
     const struct sdn_used_network *own = find_subnet(used, subnet);
     if (own == NULL)
         return conflict;
+    const struct atl_cidr outside = find_outside_gateway(used, own);
     const struct sdn_used_network *end = yields_to_all ? used->items + used->count : own;
     for (const struct sdn_used_network *other = used->items; other < end && !conflict.is_certain; other++) {
         /* The check of the configuration covers the subnets of one zone. */
-        if (other->zone == own->zone || !atl_cidr_overlaps(&own->network, &other->network))
+        const bool overlaps = other->zone != own->zone && atl_cidr_overlaps(&own->network, &other->network);
+        if (!overlaps && (outside.text[0] == '\0' || !atl_cidr_overlaps(&outside, &other->network)))
             continue;
         conflict.is_certain =
             !other->may_be_meant && (!other->is_route || other->network.prefix >= own->network.prefix);

@@ -9,6 +9,7 @@ struct sdn_used_network {
     const char *loss;                     /* "node n2 at 10.0.0.2" */
     const Atoll__Sdn__V1__Subnet *subnet; /* NULL: the node uses the network apart from the zones */
     const Atoll__Sdn__V1__Zone *zone;     /* of the subnet */
+    bool is_own_address;                  /* `network` is an address of the node, with its prefix */
     bool is_route;
     bool may_be_meant; /* a guest may be the name server */
 };

@@ -45,6 +45,8 @@ static int by_address(const void *a, const void *b)
     int order = strcmp(left->link, right->link);
     if (order == 0)
         order = atl_cidr_order(&left->address, &right->address);
+    if (order == 0)
+        order = strcmp(left->peer.text, right->peer.text);
     return order != 0 ? order : left->address.prefix - right->address.prefix;
 }
 
@@ -154,9 +156,11 @@ const char *sdn_network_to_text(const struct sdn_network *network, struct atl_ar
     (void)atl_buf_reserve(&text, 0);
     for (size_t i = 0; i < network->device_count; i++)
         atl_buf_printf(&text, "%s\n", sdn_device_to_text(&network->devices[i], arena));
-    for (size_t i = 0; i < network->address_count; i++)
-        atl_buf_printf(&text, "address %s on %s\n", atl_cidr_to_text(&network->addresses[i].address, arena),
-                       network->addresses[i].link);
+    for (size_t i = 0; i < network->address_count; i++) {
+        const struct sdn_device_address *own = &network->addresses[i];
+        atl_buf_printf(&text, "address %s on %s%s%s\n", atl_cidr_to_text(&own->address, arena), own->link,
+                       own->peer.text[0] != '\0' ? " with a route to " : "", own->peer.text);
+    }
     for (size_t i = 0; i < network->entry_count; i++) {
         const struct sdn_entry *entry = &network->entries[i];
         atl_buf_printf(&text, "forward %s on %s to %s\n",

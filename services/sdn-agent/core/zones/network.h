@@ -71,6 +71,7 @@ struct sdn_device {
 struct sdn_device_address {
     const char *link;
     struct atl_cidr address;
+    struct atl_cidr peer; /* the one address that the kernel routes to the link; an empty text: none */
     struct sdn_purpose purpose;
     bool is_own;
 };

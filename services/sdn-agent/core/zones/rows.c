@@ -148,6 +148,18 @@ const struct atl_section *sdn_view_section(const struct sdn_view *view, const ch
     return waiting ?: sdn_config_find(view->shown, view->file, name);
 }
 
+/* A list that answers always show may be empty, but the decoder would ask for an item. */
+static const struct atl_message *with_optional_lists(const struct atl_message *table, struct atl_arena *arena)
+{
+    struct atl_message *copy = atl_arena_copy(arena, table, sizeof *table);
+    struct atl_field *fields = atl_arena_copy(arena, table->fields, table->count * sizeof *fields);
+    for (size_t i = 0; i < table->count; i++)
+        if ((fields[i].flags & ATL_F_REPEATED) != 0)
+            fields[i].flags &= ~(uint32_t)ATL_F_REQUIRED;
+    copy->fields = fields;
+    return copy;
+}
+
 ProtobufCMessage *sdn_view_row(const struct sdn_view *view, const char *name, struct atl_arena *arena)
 {
     const struct atl_section *newest = sdn_view_section(view, name);
@@ -168,7 +180,9 @@ ProtobufCMessage *sdn_view_row(const struct sdn_view *view, const char *name, st
             strcmp(all.items[i].name, "dhcp-range") != 0)
             add_param(&row, all.items[i].name, all.items[i].value);
     ProtobufCMessage *message = NULL;
-    if (atl_params_decode(view->table, row.items, row.count, arena, &message, NULL) != ATL_OK)
+    const struct atl_message *table =
+        view->file == SDN_SUBNETS ? with_optional_lists(view->table, arena) : view->table;
+    if (atl_params_decode(table, row.items, row.count, arena, &message, NULL) != ATL_OK)
         return NULL;
     if (view->file == SDN_SUBNETS && section != NULL)
         add_ranges((void *)message, (const void *)section->message, arena);
