@@ -461,6 +461,7 @@ class Firewall(VnetCase):
                   "ATOLL_CACERT": self.testbed.state["cacert"]["1"]}
         run(binary("atoll"), "firewall", "node-rule-add", "--node", "n1", *options, "7", env=remote)
         self.assertEqual("".join(row["dport"] for row in self.rest.get(f"{place}/rules")), "6274513")
+        self.assertEqual((self.rest.get(f"{place}/rules")[1]["pos"], self.rest.get(f"{place}/rules/1")["pos"]), (1, "1"))
         with self.assertRaisesRegex(ApiError, "'blocked' is in use by nodes/n1/host.fw"):
             self.rest.delete(f"{CLUSTER}/ipset/blocked", force=1)
         self.rest.delete(f"{CLUSTER}/ipset/blocked/192.0.2.1")
@@ -468,6 +469,36 @@ class Firewall(VnetCase):
         self.assertIn("no such set", self.rest.get(f"{place}/rules/1")["fault"])
         self.rest.post(f"{CLUSTER}/ipset", name="blocked")
         self.assertNotIn("fault", self.rest.get(f"{place}/rules/1"))
+
+    def test_10_clients_read_pending_objects_and_idle_settings_warn(self) -> None:
+        self.addCleanup(self.rest.post, f"{SDN}/rollback")
+        self.create("fabrics/fabric", id="core", protocol="ospf", area="0", ip_prefix="10.99.0.0/24")
+        self.create("fabrics/node/core", node_id="n1", protocol="ospf", ip="10.99.0.1")
+        self.assertEqual(self.rest.get(f"{SDN}/fabrics/fabric/core", pending=1)["ip_prefix"], "10.99.0.0/24")
+        self.assertEqual(self.rest.get(f"{SDN}/fabrics/node/core/n1", pending=1)["ip"], "10.99.0.1")
+        self.assertRaisesRegex(ApiError, "does not exist", self.rest.get, f"{SDN}/fabrics/fabric/core", running=1)
+        self.rest.post(f"{SDN}/rollback")
+        for words in ("zone create idle --type vxlan --mac 02:00:00:00:00:07", "zone list", "apply"):
+            self.assertIn("zone 'idle': mac has no effect", self.testbed.atoll(1, "sdn", *words.split()).stderr)
+        self.rest.delete(f"{SDN}/zones/idle")
+        self.apply()
+        self.addCleanup(self.rest.put, f"{CLUSTER}/options", delete="ebtables")
+        for words in (("set", "--ebtables", "0"), ("show",)):
+            self.assertIn("'ebtables': has no effect", self.testbed.atoll(1, "firewall", "options", *words).stderr)
+
+    def test_10_single_addresses_are_routed_to_their_guests(self) -> None:
+        self.create("zones", zone="single", type="simple", nodes="n1")
+        self.create("vnets", vnet="single", zone="single")
+        for last in (66, 67):
+            self.create("vnets/single/subnets", type="subnet", subnet=f"192.0.2.{last}/32", gateway="10.77.0.1")
+        self.assertEqual([row["dhcp-range"] for row in self.rest.get(f"{SDN}/vnets/single/subnets")], [[], []])
+        self.apply()
+        self.container(1, 231, "bridge=single,ip=192.0.2.66/32,gw=10.77.0.1")
+        self.sh(1, "ping -c 1 -w 20 192.0.2.66")
+        self.rest.delete(f"{SDN}/vnets/single/subnets/single-192.0.2.67-32")
+        self.apply()
+        self.assertEqual([line.split()[0] for line in self.sh(1, "ip -4 route show dev single").splitlines()], ["192.0.2.66"])
+        self.rest.wait(self.rest.delete("/nodes/n1/lxc/231", force=1))
 
     def test_10_tenants_share_a_network_and_leave_nothing_behind(self) -> None:
         def holders(rest: Rest) -> dict[str, str]:

@@ -7,6 +7,7 @@
 #include "atoll/store/v1/store.atl.h"
 #include "bus/directory.h"
 #include "core/addresses/users.h"
+#include "core/firewall/site.h"
 #include "firewall/state.h"
 #include "pure/acl.h"
 #include "pure/array.h"
@@ -245,8 +246,9 @@ void sdn_fw_publish(const struct sdn_firewall *firewall)
     const struct sdn *sdn = firewall->sdn;
     ATL_TXN_AT_EXIT struct atl_txn txn;
     atl_txn_init(&txn);
-    const char *text = atl_arena_format(&txn.arena, "%s%s%s", firewall->input->local_networks,
-                                        firewall->input->site, firewall->is_suspended ? " suspended" : "");
+    const char *text =
+        atl_arena_format(&txn.arena, "%s%s%s%s", firewall->input->local_networks, firewall->input->site,
+                         firewall->plugged ?: "", firewall->is_suspended ? " suspended" : "");
     if (strcmp(text, published_by(sdn, sdn->node, &txn.arena)) == 0 || atl_tree_cache_frozen(sdn->tree_cache))
         return;
     atl_txn_put(&txn, atl_arena_format(&txn.arena, SDN_FW_NODES_FOLDER "%s", sdn->node), text, strlen(text));
@@ -276,4 +278,20 @@ struct sdn_ports sdn_fw_guest_ports(const struct sdn_fw_guest *guest, struct atl
     sdn_ports_read(text, strlen(text), (uint32_t)strtoul(strrchr(guest->file->path, '/') + 1, NULL, 10),
                    guest->is_container, arena, &ports);
     return ports;
+}
+
+bool sdn_fw_port_follow(const struct sdn_firewall *firewall, const char *node, struct sdn_port *port,
+                        struct atl_arena *arena)
+{
+    const struct sdn *sdn = firewall->sdn;
+    return sdn_fw_port_take_state(port,
+                                  strcmp(node, sdn->node) == 0
+                                      ? sdn->hooks.find_port(sdn->ports, port->name)
+                                      : sdn_fw_site_port(published_by(sdn, node, arena), port->name, arena));
+}
+
+void sdn_firewall_note_differences(struct sdn_firewall *firewall, const char *words)
+{
+    free(firewall->plugged);
+    firewall->plugged = atl_strdup(words);
 }

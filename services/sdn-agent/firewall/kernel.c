@@ -6,6 +6,7 @@
 #include "apply/client.h"
 #include "atoll/network/v1/root.msg.h"
 #include "bus/directory.h"
+#include "core/firewall/options.h"
 #include "core/firewall/site.h"
 #include "drivers/port_links.h"
 #include "firewall/state.h"
@@ -133,6 +134,18 @@ static void write_setting(struct sdn_firewall *firewall, const char *name, const
         (void)!atl_fs_write(path, value, strlen(value), NULL, &firewall->kernel_error);
 }
 
+/* A setting that the file lacks is left to the host. One that the file has lost returns to its default. */
+static void write_tracking(struct sdn_firewall *firewall, const struct sdn_fw_kernel *wanted)
+{
+    for (size_t i = 0; i < SDN_FW_SYSCTLS; i++) {
+        const struct sdn_fw_sysctl sysctl = wanted->sysctls[i];
+        ATL_FREE_AT_EXIT char *name = atl_format("netfilter/%s", sysctl.name);
+        if (sysctl.is_given || firewall->has_set_sysctl[i])
+            write_setting(firewall, name, sysctl.value);
+        firewall->has_set_sysctl[i] = sysctl.is_given;
+    }
+}
+
 static void on_modules(const struct atl_error *error, const ProtobufCMessage *result, void *user)
 {
     struct sdn_firewall *firewall = user;
@@ -159,10 +172,9 @@ static void load_module(struct sdn_firewall *firewall)
 }
 
 /* A helper that the kernel lacks must not keep the rules out, so the helpers have their own transaction. */
-static void load_helpers(struct sdn_firewall *firewall)
+static void load_helpers(struct sdn_firewall *firewall, const char *names)
 {
     ATL_BUF_AT_EXIT struct atl_buf commands = {0};
-    const char *names = sdn_fw_option(firewall->node, "nf_conntrack_helpers");
     const uint64_t hash = atl_fnv64_text(ATL_FNV64_INIT, names);
     if (hash == firewall->helpers_hash)
         return;
@@ -175,23 +187,16 @@ void sdn_fw_kernel_prepare(struct sdn_firewall *firewall)
 {
     static const char *const bridge[] = {"bridge/bridge-nf-call-iptables", "bridge/bridge-nf-call-ip6tables",
                                          "bridge/bridge-nf-filter-vlan-tagged"};
-    static const char *const tracking[] = {"netfilter/nf_conntrack_max",
-                                           "netfilter/nf_conntrack_tcp_timeout_established",
-                                           "netfilter/nf_conntrack_tcp_timeout_syn_recv"};
     firewall->kernel_error = (struct atl_error){0};
     if (access("/proc/sys/net/bridge", F_OK) < 0)
         load_module(firewall);
     for (size_t i = 0; i < ATL_COUNT(bridge) && firewall->modules == NULL; i++)
         write_setting(firewall, bridge[i], "1");
-    for (size_t i = 0; i < ATL_COUNT(tracking); i++) {
-        const char *option = strchr(tracking[i], '/') + 1;
-        if (sdn_fw_entry_find(sdn_fw_section_find(firewall->node, SDN_FW_OPTIONS, NULL), option) != NULL)
-            write_setting(firewall, tracking[i], sdn_fw_option(firewall->node, option));
-    }
-    load_helpers(firewall);
+    const struct sdn_fw_kernel wanted = sdn_fw_kernel_of(firewall->node);
+    write_tracking(firewall, &wanted);
+    load_helpers(firewall, wanted.helpers);
     if (firewall->log == NULL)
         (void)!sdn_fw_log_open(firewall->sdn, &firewall->log, &firewall->kernel_error);
     if (firewall->log != NULL)
-        (void)!sdn_fw_log_connections(firewall->log, sdn_fw_is_on(firewall->node, "log_nf_conntrack"),
-                                      &firewall->kernel_error);
+        (void)!sdn_fw_log_connections(firewall->log, wanted.logs_connections, &firewall->kernel_error);
 }

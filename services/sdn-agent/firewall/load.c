@@ -583,6 +583,7 @@ void sdn_firewall_close(struct sdn_firewall **pointer)
     atl_arena_done(&firewall->holdings_arena);
     atl_arena_done(&firewall->arena);
     atl_arena_done(&firewall->loaded_arena);
+    free(firewall->plugged);
     free(firewall);
 }
 

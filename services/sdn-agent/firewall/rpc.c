@@ -9,6 +9,7 @@
 #include "firewall/handler.h"
 #include "io/fs.h"
 #include "io/log.h"
+#include "tree/cache_text.h"
 #include "zones/state.h"
 
 /* Checks that the guest exists and is of this kind. Its rules have no node, so it may have moved. */
@@ -41,14 +42,22 @@ enum atl_code sdn_fw_request_open(struct sdn_firewall *firewall, struct atl_requ
 
     struct sdn_fw_request opened = {.context.arena = arena, .params = params};
     opened.is_command = strcmp(atl_request_principal(request)->service, "cli") == 0;
+    const char *node = scope == SDN_FW_NODE ? params->owner : sdn->node; /* another node may be down */
     opened.context.input = scope == SDN_FW_GUEST ? sdn_fw_input_borrow(firewall, arena)
-                                                 : sdn_fw_input_new(firewall, sdn->node, arena);
+                                                 : sdn_fw_input_new(firewall, node, arena);
     opened.file = sdn_fw_read(sdn, scope, params->owner, arena);
     opened.context.guest = scope == SDN_FW_GUEST ? opened.file : NULL;
     if (scope == SDN_FW_CLUSTER)
         opened.context.input->cluster = opened.file;
     *ret_opened = opened;
     return ATL_OK;
+}
+
+void sdn_fw_warn_of_options(struct atl_request *request, const struct sdn_fw_request *opened)
+{
+    struct atl_warnings warnings = {.arena = opened->context.arena};
+    sdn_fw_options_check(opened->context.input->cluster, opened->file, &warnings);
+    atl_request_warn_all(request, &warnings);
 }
 
 static void list_macros(struct sdn_firewall *firewall, struct atl_request *request,

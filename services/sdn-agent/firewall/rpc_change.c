@@ -4,6 +4,7 @@
 
 #include "atoll/task/v1/common.msg.h"
 #include "core/firewall/explain.h"
+#include "core/firewall/site.h"
 #include "firewall/state.h"
 #include "io/random.h"
 #include "pure/text.h"
@@ -113,12 +114,14 @@ static enum atl_code check_lockout(struct sdn_firewall *firewall, const struct s
     struct atl_ip_range dest;
     if (client == NULL || server == NULL || strcmp(client, server) == 0 || atl_text_begins(client, "127."))
         return ATL_OK;
-    const struct atl_cidr first =
-        atl_cidr_of(sdn_list_split(opened->context.input->local_networks, arena)[0]);
-    const char *link = sdn_fw_link_of(sdn, server, arena);
+    const struct sdn_fw_input *input = opened->context.input;
+    const struct atl_cidr first = atl_cidr_of(sdn_list_split(input->local_networks, arena)[0]);
+    const char *link = sdn_fw_site_link(input->site, server, arena);
+    if (link == NULL && strcmp(input->node, sdn->node) == 0)
+        link = sdn_fw_link_of(sdn, server, arena); /* a vnet */
     if (link == NULL) {
         server = first.text;
-        link = sdn_fw_link_of(sdn, server, arena);
+        link = sdn_fw_site_link(input->site, server, arena);
     }
     if (!atl_ip_range_from_text(client, &source) || !atl_ip_range_from_text(server, &dest))
         return ATL_OK;
@@ -129,17 +132,18 @@ static enum atl_code check_lockout(struct sdn_firewall *firewall, const struct s
                                          .protocol = SDN_FW_TCP,
                                          .sport = CLIENT_PORT,
                                          .dport = API_PORT};
-    const struct sdn_fw_file *node = sdn_fw_read(sdn, SDN_FW_NODE, sdn->node, arena);
-    struct sdn_fw_input after = *opened->context.input;
+    const struct sdn_fw_file *node = sdn_fw_read(sdn, SDN_FW_NODE, input->node, arena);
+    struct sdn_fw_input after = *input;
     after.sets = NULL; /* they were resolved before the change */
     const char *refusal =
         find_refusal(&after, opened->file->scope == SDN_FW_NODE ? opened->file : node, &packet);
-    if (refusal == NULL || find_refusal(sdn_fw_input_borrow(firewall, arena), node, &packet) != NULL)
+    if (refusal == NULL ||
+        find_refusal(sdn_fw_input_new(firewall, input->node, arena), node, &packet) != NULL)
         return ATL_OK;
     return atl_fail_for(
         err, ATL_REASON_LOCKS_OUT, NULL,
         "the change would cut %s off from node %s: %s. Allow that address first, or give force=1", client,
-        sdn->node, refusal);
+        input->node, refusal);
 }
 
 /* The rule is valid, because guests come and go. But the name may be mistyped. */
@@ -218,6 +222,10 @@ static enum atl_code answer_change(struct sdn_firewall *firewall, struct atl_req
         if (port->port.vmid == vmid && port->fault != NULL)
             atl_request_warn(request, "net%" PRIu32 ": the change may not be in force, because of %s",
                              port->port.nic, port->fault);
+    struct sdn_fw_request opened;
+    if (params->subject == SDN_FW_OF_OPTIONS &&
+        sdn_fw_request_open(firewall, request, params, &opened, NULL) == ATL_OK)
+        sdn_fw_warn_of_options(request, &opened);
     return atl_request_reply(request, &pb_task_nothing_new(atl_request_arena(request))->base);
 }
 

@@ -45,12 +45,15 @@ static enum atl_code find_guest(const struct query *query, const char *text, str
     if (guest.file == NULL)
         return atl_fail(err, ATL_E_INVALID, query->field, "guest %s does not exist", vmid);
     const struct sdn_ports ports = sdn_fw_guest_ports(&guest, query->arena);
-    for (size_t i = 0; i < ports.count && end->port == NULL; i++)
+    struct sdn_port *port = NULL;
+    for (size_t i = 0; i < ports.count && port == NULL; i++)
         if (nic == NULL ||
             strcmp(nic, atl_arena_format(query->arena, "/net%" PRIu32, ports.ports[i].nic)) == 0)
-            end->port = &ports.ports[i];
-    if (end->port == NULL)
+            port = &ports.ports[i];
+    if (port == NULL)
         return atl_fail(err, ATL_E_INVALID, query->field, "guest %s has no such interface on a bridge", vmid);
+    end->differs_from_file = sdn_fw_port_follow(query->firewall, guest.node, port, query->arena);
+    end->port = port;
     const struct sdn_fw_member member =
         sdn_fw_member_read(atl_tree_cache_plain(guest.file), (int)end->port->nic, query->arena);
     place_on_node(query, guest.node, end);
@@ -155,7 +158,10 @@ enum atl_code sdn_fw_rpc_explain(struct sdn_firewall *firewall, struct atl_reque
     ATL_TRY(sdn_fw_explain(question, ends, &firewall->names, query.arena, &answer, err));
     hide_foreign_rules(&query, &answer);
     if (ends[1].node_name == NULL && strcmp(answer.verdict, "ACCEPT") == 0)
-        answer.message = atl_arena_format(query.arena, "%s A firewall at %s may still refuse it.",
-                                          answer.message, answer.dest);
+        pb_firewall_explanation_add_notes(
+            &answer, query.arena, NULL,
+            atl_arena_format(query.arena, "A firewall at %s may still refuse it.", answer.dest));
+    for (size_t i = 0; i < answer.n_notes; i++)
+        answer.message = atl_arena_format(query.arena, "%s %s", answer.message, answer.notes[i]);
     return atl_request_reply(request, &answer.base);
 }

@@ -77,13 +77,13 @@ static ProtobufCMessage *make_message(const struct sdn_fw_request *opened, const
 }
 
 static ProtobufCMessage *make_entry(struct sdn_fw_request *opened, const struct sdn_fw_section *section,
-                                    size_t at)
+                                    size_t at, const struct atl_message *rule_table)
 {
     struct row row = {0};
     put(&row, "comment", section->entries[at].comment);
     if (opened->params->subject == SDN_FW_OF_RULE) {
         describe_rule(opened, section, at, &row);
-        return make_message(opened, &atl_msg_firewall_v1_RuleRow, &row);
+        return make_message(opened, rule_table, &row);
     }
     describe_address(opened, &section->entries[at], &row);
     return make_message(opened,
@@ -128,6 +128,8 @@ static enum atl_code reply(struct atl_request *request, const struct sdn_fw_requ
     if (opened->params->subject != SDN_FW_OF_GROUP)
         sdn_fw_file_check(opened->context.input, opened->file, &warnings);
     atl_request_warn_all(request, &warnings);
+    if (opened->params->subject == SDN_FW_OF_OPTIONS)
+        sdn_fw_warn_of_options(request, opened);
     return atl_request_reply(request, answer);
 }
 
@@ -145,7 +147,7 @@ enum atl_code sdn_fw_rpc_list(struct sdn_firewall *firewall, struct atl_request 
     const size_t count = section != NULL ? section->count : 0;
     ProtobufCMessage **rows = atl_arena_array(opened.context.arena, ProtobufCMessage *, count + 1);
     for (size_t i = 0; i < count; i++)
-        rows[i] = make_entry(&opened, section, i);
+        rows[i] = make_entry(&opened, section, i, &atl_msg_firewall_v1_RuleRow);
     return reply(request, &opened, sdn_make_list(table, rows, count, opened.context.arena));
 }
 
@@ -161,7 +163,7 @@ enum atl_code sdn_fw_rpc_get(struct sdn_firewall *firewall, struct atl_request *
 
     size_t at = 0;
     ATL_TRY(sdn_fw_request_entry(&opened, section, &at, err));
-    return reply(request, &opened, make_entry(&opened, section, at));
+    return reply(request, &opened, make_entry(&opened, section, at, &atl_msg_firewall_v1_SingleRule));
 }
 
 /* --- references --- */

@@ -5,6 +5,7 @@
 #include "core/firewall/edit.h"
 #include "core/firewall/holdings.h"
 #include "core/firewall/objects.h"
+#include "core/firewall/options.h"
 #include "sdn.h"
 
 /* In the agent's state folder. */
@@ -66,11 +67,13 @@ struct sdn_firewall {
     uint64_t helpers_hash;
     struct atl_error error;        /* of the last load */
     struct atl_error kernel_error; /* of the settings and helpers */
+    bool has_set_sysctl[SDN_FW_SYSCTLS];
     struct sdn_apply_op *modules;
     atl_ns modules_due;
     atl_ns repair_due;
     char move[3 * SDN_NAME_MAX]; /* the word for an uplink that is about to become a bridge, or "" */
     atl_ns move_until;
+    char *plugged; /* the words of site.h for the ports that differ from their guests' files, or NULL */
     struct atl_arena holdings_arena;
     struct sdn_fw_holdings holdings; /* of all guests, at the last comparison */
     bool has_new_holdings;
@@ -106,6 +109,10 @@ struct sdn_fw_guest sdn_fw_guest_find(const struct sdn *sdn, const char *vmid, s
 struct sdn_ports sdn_fw_guest_ports(const struct sdn_fw_guest *guest, struct atl_arena *arena);
 /* Lists the addresses that the IPAM has given to an interface. Returns NULL if there are none. */
 const char *sdn_fw_assigned(struct sdn *sdn, const struct sdn_port *port, struct atl_arena *arena);
+
+/* Gives a port of a guest's file the bridge and the flag that it runs with. Returns true if these differ. */
+bool sdn_fw_port_follow(const struct sdn_firewall *firewall, const char *node, struct sdn_port *port,
+                        struct atl_arena *arena);
 
 /* --- forget.c --- */
 
@@ -181,6 +188,8 @@ void sdn_fw_log_close(struct sdn_fw_log **log);
 ATL_MUST_CHECK enum atl_code sdn_fw_request_open(struct sdn_firewall *firewall, struct atl_request *request,
                                                  const struct sdn_fw_params *params,
                                                  struct sdn_fw_request *ret_opened, struct atl_error *err);
+/* Warns the caller of the options of the file that have no effect. */
+void sdn_fw_warn_of_options(struct atl_request *request, const struct sdn_fw_request *opened);
 /* Names the privilege that the caller lacks to use a set such as "pool/NAME", or returns NULL. */
 const char *sdn_fw_set_lack(struct sdn *sdn, struct atl_request *request, const char *ref);
 void sdn_fw_serve(struct sdn_firewall *firewall);

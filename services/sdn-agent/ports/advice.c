@@ -1,9 +1,11 @@
 /* Finds the settings that will keep a plugged guest from its network, or leave it unprotected. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "addresses/state.h"
 #include "atoll/network/v1/port.msg.h"
 #include "core/addresses/users.h"
+#include "core/firewall/site.h"
 #include "firewall/state.h"
 #include "ports/keeper.h"
 #include "tree/cache_text.h"
@@ -45,4 +47,31 @@ void sdn_ports_advise(struct sdn *sdn, const struct sdn_ports *ports, struct atl
                     reply, arena, &capacity,
                     atl_arena_format(arena, "net%" PRIu32 ": %s", port->nic, texts[k]));
     }
+}
+
+static int by_port_name(const void *a, const void *b)
+{
+    return strcmp((*(const struct sdn_port *const *)a)->name, (*(const struct sdn_port *const *)b)->name);
+}
+
+void sdn_ports_note_differences(const struct sdn_port_keeper *keeper, const struct sdn_ports *configured)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    ATL_BUF_AT_EXIT struct atl_buf words = {0};
+    const struct sdn_port **sorted = atl_arena_array(&arena, const struct sdn_port *, configured->count + 1);
+    for (size_t i = 0; i < configured->count; i++)
+        sorted[i] = &configured->ports[i];
+    qsort(sorted, configured->count, sizeof(void *), by_port_name);
+
+    for (const struct sdn_plugged *plugged = keeper->plugged; plugged != NULL; plugged = plugged->next) {
+        const struct sdn_port *running = &plugged->record.port;
+        const struct sdn_port **found =
+            bsearch(&running, sorted, configured->count, sizeof(void *), by_port_name);
+        if (found == NULL)
+            continue;
+        struct sdn_port port = **found;
+        if (sdn_fw_port_take_state(&port, running))
+            atl_buf_text(&words, sdn_fw_site_of_port(running, &arena));
+    }
+    sdn_firewall_note_differences(keeper->sdn->firewall, words.data ?: "");
 }

@@ -75,6 +75,9 @@ struct sdn_port_facts sdn_port_facts_read(const struct sdn_port_keeper *keeper, 
 void sdn_ports_advise(struct sdn *sdn, const struct sdn_ports *ports, struct atl_arena *arena,
                       Atoll__Network__V1__PortsReply *reply);
 
+/* Tells the firewall which running ports differ from their guests' files, as after an edit by hand. */
+void sdn_ports_note_differences(const struct sdn_port_keeper *keeper, const struct sdn_ports *configured);
+
 /* --- rpc.c --- */
 
 void sdn_ports_serve(struct sdn_port_keeper *keeper);

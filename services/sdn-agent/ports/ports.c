@@ -178,6 +178,7 @@ void sdn_ports_repair(struct sdn_port_keeper *keeper, const struct sdn_ports *co
         atl_log(ATL_WARNING, "network-step-failed",
                 "repairing the guests' ports failed, retrying every 2 s: %s", error.text);
     keeper->failure_hash = hash;
+    sdn_ports_note_differences(keeper, configured);
 }
 
 enum atl_code sdn_ports_tear_down(struct sdn *sdn, struct atl_error *err)

@@ -43,6 +43,9 @@ static void test_a_fault_is_named_and_opens_nothing(void **state)
         {"[RULES]\nINN DROP", ":2: 'inn': expected IN, OUT, FORWARD or GROUP", true},
         {"[RULES]\nIN DROP -i eth0", ":2: 'eth0': expected an interface of the guest", true},
         {"[RULES]\nIN DROP -source 10.0.0.1 -dest ::1", ":2: '::1': the rule mixes IPv4 and IPv6", true},
+        {"[RULES]\nIN SSH(DROP) -p udp", ":2: 'udp': the macro already has another value", true},
+        {"[RULES]\nIN Web(ACCEPT) -dport 80", ":2: '80': the macro already has another value", false},
+        {"[RULES]\nIN Ping(ACCEPT) -sport 7", ":2: '7': a port needs a protocol", false},
         {"[RULES]\nGROUP gone", ":2: 'gone': there is no such group", true},
         {"[RULSE]\nIN DROP", ":1: '[RULSE]': this file has no such section", true},
         {"[IPSET aa]\n10.0.0.256\n[RULES]\nIN ACCEPT -source +aa", ":2: '10.0.0.256': expected an address",
@@ -76,6 +79,24 @@ static const char *plan_change(const char *text, struct sdn_fw_objects *loaded, 
     struct sdn_fw_objects wanted = firewall_case_compile(text, arena);
     *loaded = sdn_fw_objects_plan(&wanted, loaded->count > 0 ? loaded : NULL, &commands, arena);
     return atl_arena_strdup(arena, commands.length > 0 ? commands.data : "");
+}
+
+static void test_a_rule_repeats_and_extends_its_macro(void **state)
+{
+    static const char *const cases[][2] = {
+        {"SSH(ACCEPT) -p tcp -dport 22", "meta l4proto 6 th dport 22 counter accept"},
+        {"SSH(ACCEPT) -p 6 -sport 1024:65535",
+         "meta l4proto 6 th sport 1024-65535 th dport 22 counter accept"},
+        {"Telnet(DROP) -p tcp", "meta l4proto 6 th dport 23 counter drop"},
+        {"Ping(REJECT) -p icmp -icmp-type 8", "meta l4proto 1 @th,0,8 8 counter goto refuse"}};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    (void)state;
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        const char *commands = plan_change(atl_arena_format(&arena, GUEST "[RULES]\nIN %s\n", cases[i][0]),
+                                           &(struct sdn_fw_objects){0}, &arena);
+        if (strstr(commands, cases[i][1]) == NULL)
+            fail_msg("%s: %s", cases[i][0], commands);
+    }
 }
 
 static void test_a_change_touches_only_its_objects(void **state)
@@ -226,6 +247,7 @@ int main(void)
         cmocka_unit_test(test_a_rule_follows_its_card_into_the_bridge),
         cmocka_unit_test(test_a_guest_behind_nat_is_neither_node_nor_management),
         cmocka_unit_test(test_files_compile_as_recorded),
+        cmocka_unit_test(test_a_rule_repeats_and_extends_its_macro),
         cmocka_unit_test(test_a_fault_is_named_and_opens_nothing),
         cmocka_unit_test(test_a_change_touches_only_its_objects),
         cmocka_unit_test(test_the_innermost_entry_of_a_set_decides)};

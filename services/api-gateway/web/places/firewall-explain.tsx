@@ -30,7 +30,7 @@ function isAddress(end = ''): boolean {
     return /^\d+(\.\d+){3}$|:/.test(end);
 }
 
-function Answer({ verdict, message = '', source = '', dest = '', steps = [] }: Explanation) {
+function Answer({ verdict, message = '', source = '', dest = '', steps = [], notes = [] }: Explanation) {
     // The message quotes the step that decides.
     const deciding = steps
         .filter(({ place = '', reason = '' }) => message.includes(place) && message.includes(reason))
@@ -42,6 +42,7 @@ function Answer({ verdict, message = '', source = '', dest = '', steps = [] }: E
                 {outcomeOf(verdict)}: {source} → {dest}
             </h2>
             {!deciding && <p>{message}</p>}
+            {deciding && notes.length > 0 && <p>{notes.join(' ')}</p>}
             <ol class="fw-rules">
                 {steps.map((step) => (
                     <li key={step.place} aria-current={step === deciding || undefined}>

@@ -105,7 +105,8 @@ export function ruleForm(scope: Scope, pickers: Pickers, hasInterface: boolean):
         ),
         absent: ({ macro, proto }) => [
             ...(macro ? ['proto'] : []),
-            ...(macro || isIcmp(proto) ? ['dport', 'sport'] : []),
+            ...(macro || isIcmp(proto) ? ['dport'] : []),
+            ...(!macro && isIcmp(proto) ? ['sport'] : []),
             ...(macro || !isIcmp(proto) ? ['icmp-type'] : []),
             ...(hasInterface ? [] : ['iface']),
         ],

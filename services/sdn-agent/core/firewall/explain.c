@@ -5,6 +5,7 @@
 
 #include "atoll/firewall/v1/firewall.msg.h"
 #include "core/firewall/nat.h"
+#include "core/firewall/paths.h"
 #include "core/zones/compile.h"
 
 static bool has_port(const struct sdn_fw_ranges *ports, uint16_t port)
@@ -81,7 +82,8 @@ static enum atl_code choose_addresses(const Atoll__Firewall__V1__ExplainRequest 
                                       struct sdn_fw_packet *packet, Atoll__Firewall__V1__Explanation *answer,
                                       struct atl_error *err)
 {
-    const char *lists[] = {request->source ?: ends[0].addresses, request->dest ?: ends[1].addresses};
+    const char *lists[] = {request->source ?: sdn_fw_path_sources(ends, arena),
+                           request->dest ?: ends[1].addresses};
     struct atl_ip_range source;
     struct atl_ip_range dest;
     for (int i = 0; i < 2; i++)
@@ -206,18 +208,8 @@ static void pass_end(struct way *way, const struct sdn_fw_end *end, enum sdn_fw_
 /* True if the guest's node is its gateway to the other end. */
 static bool is_routed(const struct way *way, const struct sdn_fw_end *end, const struct sdn_fw_end *other)
 {
-    const struct sdn_config *zones = end->input->zones;
-    const Atoll__Sdn__V1__Vnet *vnet = sdn_config_vnet(zones, end->port->bridge);
-    struct sdn_fw_set *inside = sdn_fw_set_new(NULL, way->arena);
-    if (vnet == NULL || !sdn_zone_holds_gateways(sdn_config_zone(zones, vnet->zone)) ||
-        !sdn_fw_set_fill_automatic(end->input, atl_arena_format(way->arena, "sdn/%s-all", vnet->id), inside))
-        return false;
-    sdn_fw_set_settle(inside);
-    const struct sdn_fw_ranges *ranges = &inside->of[way->packet.family];
-    return ranges->count > 0 &&
-           !sdn_fw_ranges_have(ranges, end == way->ends ? way->packet.dest : way->packet.source) &&
-           (other->node_name == NULL || other->guest != NULL ||
-            strcmp(other->node_name, end->node_name) != 0);
+    return sdn_fw_path_is_routed(end, other, end == way->ends ? way->answer->dest : way->answer->source,
+                                 way->arena);
 }
 
 /* Returns the filter between the guest and the other end, or NULL. */
@@ -227,9 +219,9 @@ static const struct sdn_fw_file *pass_network(struct way *way, const struct sdn_
 {
     struct sdn_fw_context context = {.input = end->input, .arena = way->arena};
     struct sdn_fw_packet packet = way->packet;
-    if (end->vnet == NULL)
-        return NULL;
     const bool routes = is_routed(way, end, other);
+    if (end->vnet == NULL && !routes)
+        return NULL;
     const struct sdn_fw_file *file = routes ? end->node : end->vnet;
     if (passed != NULL && strcmp(passed->path, file->path) == 0)
         return file;
@@ -248,6 +240,15 @@ static bool is_on_vnet(const struct sdn_fw_end *end)
     return end->port != NULL && sdn_config_vnet(end->input->zones, end->port->bridge) != NULL;
 }
 
+static void end_at_gap(struct way *way, struct sdn_fw_gap gap)
+{
+    if (has_ended(way) || gap.place == NULL)
+        return;
+    add_step(way, gap.place, gap.reason, NULL, &way->packet);
+    way->deciding = way->answer->steps[way->answer->n_steps - 1];
+    pb_firewall_step_set_verdict(way->deciding, "DROP");
+}
+
 static void pass_barrier(struct way *way)
 {
     const struct sdn_fw_end *from = &way->ends[0];
@@ -259,11 +260,8 @@ static void pass_barrier(struct way *way)
     for (const struct sdn_fw_end *end = is_on_vnet(from) ? from : to; end <= to && reason == NULL; end++)
         reason = sdn_zone_rules_explain(end->input->zones, end->node_name,
                                         is_on_vnet(from) ? from->port->bridge : "", to->port->bridge, &zone);
-    if (reason == NULL)
-        return;
-    add_step(way, atl_arena_format(way->arena, "zone %s", zone), reason, NULL, &way->packet);
-    way->deciding = way->answer->steps[way->answer->n_steps - 1];
-    pb_firewall_step_set_verdict(way->deciding, "DROP");
+    if (reason != NULL)
+        end_at_gap(way, (struct sdn_fw_gap){atl_arena_format(way->arena, "zone %s", zone), reason});
 }
 
 static void pass_rules_of_peer(struct way *way)
@@ -307,6 +305,30 @@ static void pass_nat(struct way *way)
     way->packet.source = range.first;
 }
 
+static void note_running_port(const struct way *way, const struct sdn_fw_end *end)
+{
+    if (!end->differs_from_file)
+        return;
+    pb_firewall_explanation_add_notes(
+        way->answer, way->arena, NULL,
+        atl_arena_format(way->arena,
+                         "Unlike its configuration, %s runs with bridge=%s,firewall=%d on net%" PRIu32
+                         " until its next start.",
+                         end->label, end->port->bridge, end->port->has_firewall, end->port->nic));
+}
+
+static void add_notes(const struct way *way)
+{
+    for (int i = 0; i < 2; i++)
+        note_running_port(way, &way->ends[i]);
+    if (has_ended(way) || !sdn_fw_path_needs_router(way->ends, way->arena))
+        return;
+    pb_firewall_explanation_set_needs_router(way->answer, true);
+    pb_firewall_explanation_add_notes(
+        way->answer, way->arena, NULL,
+        "The nodes do not connect the two networks, so the packet needs a router of yours.");
+}
+
 enum atl_code sdn_fw_explain(const Atoll__Firewall__V1__ExplainRequest *request,
                              const struct sdn_fw_end ends[2], const struct sdn_fw_names *names,
                              struct atl_arena *arena, Atoll__Firewall__V1__Explanation *answer,
@@ -328,10 +350,12 @@ enum atl_code sdn_fw_explain(const Atoll__Firewall__V1__ExplainRequest *request,
             way.packet.iface = ends[i].port->bridge;
     pass_end(&way, &ends[0], SDN_FW_OUT);
     pass_barrier(&way);
+    end_at_gap(&way, sdn_fw_path_find_gap(ends, answer->dest, arena));
     const struct sdn_fw_file *passed = pass_network(&way, &ends[0], &ends[1], NULL);
     pass_nat(&way);
     (void)pass_network(&way, &ends[1], &ends[0], passed);
     pass_end(&way, &ends[1], SDN_FW_IN);
+    add_notes(&way);
     pb_firewall_explanation_set_verdict(answer, way.deciding != NULL ? way.deciding->verdict : "ACCEPT");
     if (way.deciding != NULL)
         pb_firewall_step_set_deciding(way.deciding, true);

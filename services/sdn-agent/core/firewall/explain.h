@@ -32,6 +32,7 @@ struct sdn_fw_end {
     bool is_suspended;
     const struct sdn_fw_file *guest; /* NULL: it is the node itself */
     const struct sdn_port *port;
+    bool differs_from_file;         /* the running port has another bridge or flag than the guest's file */
     const struct sdn_fw_file *vnet; /* of the port's bridge, or NULL */
 };
 
@@ -39,7 +40,7 @@ struct sdn_fw_end {
 const char *sdn_fw_why_open(const struct sdn_fw_file *cluster, const struct sdn_fw_file *own,
                             const struct sdn_port *port);
 
-/* Errors: ATL_E_INVALID the packet is not fully described. */
+/* The message lacks the notes. Errors: ATL_E_INVALID the packet is not fully described. */
 ATL_MUST_CHECK enum atl_code sdn_fw_explain(const Atoll__Firewall__V1__ExplainRequest *request,
                                             const struct sdn_fw_end ends[2], const struct sdn_fw_names *names,
                                             struct atl_arena *arena, Atoll__Firewall__V1__Explanation *answer,

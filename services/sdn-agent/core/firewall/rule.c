@@ -59,20 +59,70 @@ static struct sdn_fw_fault read_service(const struct sdn_fw_context *context, co
                               : read_ports(context, rule[SDN_FW_SPORT], line->protocol, &line->sports);
 }
 
-void sdn_fw_chain_add_rows(struct sdn_fw_chain *chain, const struct sdn_fw_context *context, const char *rows,
-                           const struct sdn_fw_line *model)
+static bool has_same_ports(const struct sdn_fw_ranges *one, const struct sdn_fw_ranges *other)
+{
+    for (size_t i = 0; i < one->count && i < other->count; i++)
+        if (one->items[i].first != other->items[i].first || one->items[i].last != other->items[i].last)
+            return false;
+    return one->count == other->count;
+}
+
+static bool has_same_service(const struct sdn_fw_line *one, const struct sdn_fw_line *other)
+{
+    return one->protocol == other->protocol && one->icmp.type == other->icmp.type &&
+           one->icmp.code == other->icmp.code && has_same_ports(&one->dports, &other->dports) &&
+           has_same_ports(&one->sports, &other->sports);
+}
+
+/* Reads a row of a macro. The rule, which may be NULL, can repeat its values and add those that it lacks. */
+static struct sdn_fw_fault read_row(const struct sdn_fw_context *context, char *row, const char *const *rule,
+                                    struct sdn_fw_line *line)
+{
+    const struct sdn_fw_line model = *line;
+    const char *parts[SDN_FW_KEYS] = {0};
+    parts[SDN_FW_PROTO] = strsep(&row, "/");
+    parts[atl_text_begins(parts[SDN_FW_PROTO], "icmp") ? SDN_FW_ICMP_TYPE : SDN_FW_DPORT] = strsep(&row, "/");
+    parts[SDN_FW_SPORT] = row;
+    const struct sdn_fw_fault own = read_service(context, parts, line);
+    atl_assert(own.text == NULL);
+
+    for (enum sdn_fw_key key = SDN_FW_PROTO; key <= SDN_FW_ICMP_TYPE && rule != NULL; key++) {
+        if (rule[key] == NULL)
+            continue;
+        const bool is_fixed = parts[key] != NULL;
+        struct sdn_fw_line changed = model;
+        parts[key] = rule[key];
+        const struct sdn_fw_fault fault = read_service(context, parts, &changed);
+        if (is_fixed && (fault.text != NULL || !has_same_service(line, &changed)))
+            return fault_at(rule[key], "the macro already has another value");
+        if (fault.text != NULL)
+            return fault;
+        *line = changed;
+    }
+    return no_fault;
+}
+
+/* Only checks the rows if `chain` is NULL. */
+static struct sdn_fw_fault add_macro(struct sdn_fw_chain *chain, const struct sdn_fw_context *context,
+                                     const char *rows, const char *const *rule,
+                                     const struct sdn_fw_line *model)
 {
     char *rest = atl_arena_strdup(context->arena, rows);
     for (char *row; (row = strsep(&rest, " ")) != NULL;) {
-        const char *rule[SDN_FW_KEYS] = {0};
         struct sdn_fw_line line = *model;
-        rule[SDN_FW_PROTO] = strsep(&row, "/");
-        rule[SDN_FW_DPORT] = strsep(&row, "/");
-        rule[SDN_FW_SPORT] = row;
-        const struct sdn_fw_fault fault = read_service(context, rule, &line);
-        atl_assert(fault.text == NULL);
-        sdn_fw_chain_add(chain, &line, context->arena);
+        const struct sdn_fw_fault fault = read_row(context, row, rule, &line);
+        if (fault.text != NULL)
+            return fault;
+        if (chain != NULL)
+            sdn_fw_chain_add(chain, &line, context->arena);
     }
+    return no_fault;
+}
+
+void sdn_fw_chain_add_rows(struct sdn_fw_chain *chain, const struct sdn_fw_context *context, const char *rows,
+                           const struct sdn_fw_line *model)
+{
+    (void)add_macro(chain, context, rows, NULL, model); /* only a rule can cause a fault */
 }
 
 static bool may_have(const struct sdn_fw_set *set, int family)
@@ -108,12 +158,12 @@ static struct sdn_fw_fault read_line(struct sdn_fw_context *context, const char 
     line->level = sdn_fw_level_read(rule[SDN_FW_LOG]);
     if (rule[SDN_FW_LOG] != NULL && line->level == SDN_FW_ANY && strcmp(rule[SDN_FW_LOG], "nolog") != 0)
         return fault_at(rule[SDN_FW_LOG], "unknown log level");
-    if (rule[SDN_FW_MACRO] != NULL && sdn_fw_macro_find(rule[SDN_FW_MACRO]) == NULL)
+    const struct sdn_fw_macro *macro =
+        rule[SDN_FW_MACRO] != NULL ? sdn_fw_macro_find(rule[SDN_FW_MACRO]) : NULL;
+    if (rule[SDN_FW_MACRO] != NULL && macro == NULL)
         return fault_at(rule[SDN_FW_MACRO], "unknown macro");
-    for (enum sdn_fw_key key = SDN_FW_PROTO; key <= SDN_FW_ICMP_TYPE; key++)
-        if (rule[SDN_FW_MACRO] != NULL && rule[key] != NULL)
-            return fault_at(rule[key], "the macro already has the protocol and the ports");
-    struct sdn_fw_fault fault = read_service(context, rule, line);
+    struct sdn_fw_fault fault =
+        macro != NULL ? add_macro(NULL, context, macro->rows, rule, line) : read_service(context, rule, line);
     if (fault.text == NULL)
         fault = read_addresses(context, rule[SDN_FW_SOURCE], line->verdict, &line->source);
     if (fault.text == NULL)
@@ -216,8 +266,8 @@ static bool concerns(const struct sdn_fw_chain *chain, const struct source *sour
 }
 
 /* A rule for a card also applies to the bridge that has replaced the card. */
-static void add_lines(struct sdn_fw_chain *chain, const struct sdn_fw_context *context, const char *macro,
-                      struct sdn_fw_line line)
+static void add_lines(struct sdn_fw_chain *chain, const struct sdn_fw_context *context,
+                      const char *const *rule, struct sdn_fw_line line)
 {
     const struct atl_list bridges =
         line.iface != NULL ? sdn_fw_site_values(context->input->site, "moved", line.iface, context->arena)
@@ -225,8 +275,8 @@ static void add_lines(struct sdn_fw_chain *chain, const struct sdn_fw_context *c
     for (size_t i = 0; i <= bridges.count; i++) {
         if (i > 0)
             line.iface = bridges.items[i - 1];
-        if (macro != NULL)
-            sdn_fw_chain_add_rows(chain, context, sdn_fw_macro_find(macro)->rows, &line);
+        if (rule[SDN_FW_MACRO] != NULL) /* read_line() has checked it */
+            (void)add_macro(chain, context, sdn_fw_macro_find(rule[SDN_FW_MACRO])->rows, rule, &line);
         else
             sdn_fw_chain_add(chain, &line, context->arena);
     }
@@ -262,7 +312,7 @@ static const struct sdn_fw_section *add_rule(struct sdn_fw_chain *chain, const s
                                          .position = at};
     if (source->nic == NULL)
         line.iface = source->iface ?: rule[SDN_FW_IFACE];
-    add_lines(chain, context, rule[SDN_FW_MACRO], line);
+    add_lines(chain, context, rule, line);
     return NULL;
 }
 

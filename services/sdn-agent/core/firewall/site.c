@@ -39,3 +39,42 @@ struct atl_list sdn_fw_site_values(const char *site, const char *kind, const cha
             atl_list_append(&values, strrchr(*word, '=') + 1, arena);
     return values;
 }
+
+const char *sdn_fw_site_link(const char *site, const char *address, struct atl_arena *arena)
+{
+    const struct atl_cidr wanted = atl_cidr_of(address);
+    for (const char *const *word = sdn_list_split(site, arena); *word != NULL; word++) {
+        const char *link = atl_text_after(*word, "address=");
+        const char *end = link != NULL ? strrchr(link, '=') : NULL;
+        if (end != NULL && wanted.text[0] != '\0' && strcmp(atl_cidr_of(end + 1).text, wanted.text) == 0)
+            return atl_arena_strndup(arena, link, (size_t)(end - link));
+    }
+    return NULL;
+}
+
+bool sdn_fw_port_take_state(struct sdn_port *port, const struct sdn_port *running)
+{
+    if (running == NULL ||
+        (port->has_firewall == running->has_firewall && strcmp(port->bridge, running->bridge) == 0))
+        return false;
+    port->has_firewall = running->has_firewall;
+    memcpy(port->bridge, running->bridge, sizeof port->bridge);
+    return true;
+}
+
+const char *sdn_fw_site_of_port(const struct sdn_port *running, struct atl_arena *arena)
+{
+    return atl_arena_format(arena, " plugged=%s=%d:%s", running->name, running->has_firewall,
+                            running->bridge);
+}
+
+const struct sdn_port *sdn_fw_site_port(const char *site, const char *name, struct atl_arena *arena)
+{
+    const struct atl_list values = sdn_fw_site_values(site, "plugged", name, arena);
+    const char *colon = values.count > 0 ? strchr(values.items[0], ':') : NULL;
+    if (colon == NULL)
+        return NULL;
+    struct sdn_port *port = atl_arena_new(arena, struct sdn_port);
+    port->has_firewall = values.items[0][0] == '1';
+    return atl_copy(port->bridge, sizeof port->bridge, colon + 1) ? port : NULL;
+}
