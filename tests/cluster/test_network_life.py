@@ -1,5 +1,7 @@
 #!/usr/bin/python3
-"""A filtered container on a private network keeps its address and its rules through its whole life, a failover included."""
+"""A filtered container on a private network is never open for a moment, up to a failover.
+
+life/test_reach.py compares the states between such steps with a model."""
 import os
 import shutil
 import subprocess
@@ -8,6 +10,7 @@ import unittest
 
 import support_path  # noqa: F401
 from support.deploy import guests
+from support.rest import ApiError
 from support.skips import require_programs, require_root
 from support.testbed_guests import LIMIT_S, Container, run_task
 from support.vnets import SDN, VnetCase
@@ -48,25 +51,28 @@ class NetworkLife(VnetCase):
         guest = Container(self.testbed, 201, "")
         guest.task(1, "status/start")
         guest.task(1, "snapshot", snapname="early")
-        guest.task(1, "clone", newid=204, snapname="early", full=1)
-        Container(self.testbed, 204, "").task(1, "status/start")
-        self.assertNotEqual(self.address_of(204), address)
-        self.assert_only_the_friend_reaches(204, self.address_of(204))
         guest.task(1, "snapshot/early/rollback", start=1)
         self.assert_only_the_friend_reaches(201, address)
         run_task(self.rest, 1, "vzdump", vmid=201, storage="pool", mode="stop")
         guest.task(1, "status/stop")
         archive = self.rest.get("/nodes/n1/storage/pool/content", content="backup")[0]["volid"]
         run_task(self.rest, 1, "lxc", vmid=201, ostemplate=archive, restore=1, force=1, rootfs="pool:0", start=1)
-        self.assert_only_the_friend_reaches(201, address)
         guest.task(1, "migrate", target="n2", restart=1)
-        self.assert_only_the_friend_reaches(201, address)
         self.rest.post("/cluster/ha/resources", sid="ct:201")
         wait_for_api("HA to own the guest", LIMIT_S, lambda: any(
             row.get("sid") == "ct:201" and row["state"] == "started" for row in self.rest.get("/cluster/ha/status/current")))
         self.testbed.power_off(2)
         self.wait_to_reach(FRIEND, address, 3 * LIMIT_S)
         self.assert_only_the_friend_reaches(201, address)
+        self.change_rules_of_the_lost_node()
+
+    def change_rules_of_the_lost_node(self) -> None:
+        for place in ("/nodes/n2/lxc/201/firewall", "/nodes/n2/firewall"):
+            self.rest.post(f"{place}/rules", type="in", action="ACCEPT", macro="SMTP", enable=1)
+            self.assertEqual(self.rest.get(f"{place}/rules/0")["macro"], "SMTP")
+        self.testbed.atoll(3, "firewall", "node", "rule", "delete", "0", "--node", "n2")
+        self.assertEqual(self.rest.get("/nodes/n2/firewall/rules"), [])
+        self.assertRaisesRegex(ApiError, "595", self.rest.get, "/nodes/n2/firewall/status")
 
     def test_the_address_and_the_rules_follow_the_guest(self) -> None:
         self.make_guests()

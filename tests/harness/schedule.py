@@ -6,9 +6,9 @@ from typing import NamedTuple
 QUICK_LEVELS = ("unit", "purity", "scenario")
 NODE_LEVELS = ("gate", "bus", "sim", "docs", "api", "clients", "web", "component", "testbed", "debian13", "lab")
 # They assert no time. The longest ones come first, because two run at once.
-GATE_TESTS = ("gate.cluster", "gate.life", "gate.node", "docs.words", "sim.scenarios", "component.bad_input",
-              "gate.storage", "component.access", "component.rights", "component.gateway_power", "api.gateway_static",
-              "component.contain", "component.confine")
+GATE_TESTS = ("gate.cluster", "gate.life", "gate.node", "gate.reach", "docs.words", "sim.scenarios",
+              "component.bad_input", "gate.storage", "component.access", "component.rights", "component.gateway_power",
+              "api.gateway_static", "component.contain", "component.confine")
 LAB_LEVELS = ("debian13", "lab")
 # Seconds for each step of the gate, on a new machine with two cores at 2 GHz.
 GATE_BUDGET_S = {"packages": 120, "builds": 270, "checks": 90, "unit": 90, "nodes": 330}
@@ -183,6 +183,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "testbed.network_change": (SDN + "apply/host/", "services/ha-lrm/"),
     "testbed.preconditions": MOVE,
     "testbed.rbd": (STORAGE + "worker/", "services/storage-worker/", *MOVE),
+    "testbed.reach": (SDN, "tests/life/reach_"),
     "testbed.remote": (*MOVE, "common/rest/"),
     "testbed.replication": (COMPUTE + "replica/", BACKUP + "replication/"),
     "testbed.config_fs": MOUNT,
