@@ -13,6 +13,7 @@
 #include "atoll/sdn/v1/config.atl.h"
 #include "atoll/storage/v1/storage.atl.h"
 #include "pure/array.h"
+#include "pure/cluster_options.h"
 #include "pure/codec_text.h"
 #include "pure/format.h"
 #include "pure/lxc_keys.h"
@@ -143,6 +144,8 @@ static void check_header(const struct kind *kind, const struct atl_section *sect
         check_rule(section, warnings);
     if (kind->table == &atl_msg_lxc_v1_File)
         check_raw_keys(section, warnings);
+    if (kind->table == &atl_msg_cluster_v1_Datacenter && name[0] == '\0')
+        atl_cluster_options_warn_refused((const void *)section->message, warnings);
 }
 
 static void check_sections(const struct kind *kind, const struct atl_codec_text_reader *text)

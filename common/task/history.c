@@ -72,15 +72,17 @@ bool atl_history_parse(char *line, struct atl_history_entry *ret_entry)
     if (upid == NULL || ended == NULL || rest == NULL || rest[0] == '\0' ||
         atl_upid_from_text(upid, &parts, NULL) != ATL_OK)
         return false;
-    *ret_entry = (struct atl_history_entry){.upid = upid,
-                                            .exit = rest,
-                                            .ended = strtoll(ended, NULL, 10),
-                                            .start = parts.start,
-                                            .node_length = (uint8_t)strlen(parts.node),
-                                            .type_length = (uint8_t)strlen(parts.type),
-                                            .id_length = (uint8_t)strlen(parts.id),
-                                            .user_length = (uint8_t)strlen(parts.user),
-                                            .upid_length = (uint8_t)strlen(upid)};
+    *ret_entry =
+        (struct atl_history_entry){.upid = upid,
+                                   .exit = rest,
+                                   .ended = strtoll(ended, NULL, 10),
+                                   .start = parts.start,
+                                   .is_warned = strchr(ended, 'w') != NULL && strcmp(rest, "OK") == 0,
+                                   .node_length = (uint8_t)strlen(parts.node),
+                                   .type_length = (uint8_t)strlen(parts.type),
+                                   .id_length = (uint8_t)strlen(parts.id),
+                                   .user_length = (uint8_t)strlen(parts.user),
+                                   .upid_length = (uint8_t)strlen(upid)};
     return true;
 }
 
@@ -99,7 +101,7 @@ bool atl_history_passes(const struct atl_history_entry *entry, const struct atl_
     copy_part(parts.type, id - 1 - entry->type_length, entry->type_length);
     copy_part(parts.id, id, entry->id_length);
     copy_part(parts.user, user, entry->user_length);
-    return atl_upid_passes(filter, &parts, entry->exit);
+    return atl_upid_passes(filter, &parts, atl_spool_filter_text(entry->exit, entry->is_warned));
 }
 
 /* Lines that are damaged or incomplete are left out. */
@@ -226,7 +228,8 @@ static bool append_to_index(struct atl_history *history, const char *segment,
                             const struct atl_task_info *info)
 {
     ATL_FREE_AT_EXIT char *path = atl_format("%s/index", segment);
-    ATL_FREE_AT_EXIT char *line = atl_format("%s %" PRId64 " %s\n", info->upid, info->ended,
+    ATL_FREE_AT_EXIT char *line = atl_format("%s %" PRId64 "%s %s\n", info->upid, info->ended,
+                                             info->outcome == ATL_OUTCOME_WARNINGS ? "w" : "",
                                              info->exit[0] != '\0' ? info->exit : "unknown");
     const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, {.tv_sec = history->newest}};
     int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0640);

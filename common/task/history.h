@@ -3,8 +3,8 @@
  *
  * SPOOL/history/N/ is a segment. N is the serial number of its first task, so the names show how many tasks
  * are kept. A segment holds one log for each task, named by its UPID, and the file `index` with one line
- * "UPID ENDED EXIT" for each. The index's modification time is the start of its newest task. Segments are
- * removed as a whole. Only the agent writes; readers need no lock.
+ * "UPID ENDED EXIT" for each; a `w` after ENDED stands for warnings. The index's modification time is the
+ * start of its newest task. Segments are removed as a whole. Only the agent writes; readers need no lock.
  */
 #ifndef ATL_TASK_HISTORY_H
 #define ATL_TASK_HISTORY_H
@@ -38,6 +38,7 @@ struct atl_history_entry {
     int64_t ended;
     uint32_t start;
     uint8_t node_length, type_length, id_length, user_length, upid_length;
+    bool is_warned;
 };
 
 struct atl_history_segment {

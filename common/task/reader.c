@@ -163,6 +163,8 @@ static void past_info(const struct atl_history_entry *past, struct atl_task_info
     info->progress = -1;
     (void)atl_copy(info->exit, sizeof info->exit, past->exit);
     atl_spool_read_exit(info);
+    if (past->is_warned)
+        info->outcome = ATL_OUTCOME_WARNINGS;
 }
 
 struct find_op {
@@ -285,7 +287,8 @@ static void list_task(struct list_op *list_op, const char *dir, const char *name
         atl_upid_from_text(name, &info.parts, NULL) != ATL_OK)
         return;
     read_info(list_op->reader, path, &info);
-    if (atl_upid_passes(list_op->filter, &info.parts, info.exit))
+    if (atl_upid_passes(list_op->filter, &info.parts,
+                        atl_spool_filter_text(info.exit, info.outcome == ATL_OUTCOME_WARNINGS)))
         add_row(list_op, (struct row){.upid = atl_arena_strdup(list_op->arena, name),
                                       .dir = dir,
                                       .start = info.parts.start});

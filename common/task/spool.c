@@ -128,6 +128,11 @@ void atl_spool_read_exit(struct atl_task_info *info)
     info->reason = atl_reason_from_text(ATL_E_UNKNOWN, info->exit);
 }
 
+const char *atl_spool_filter_text(const char *exit, bool is_warned)
+{
+    return is_warned ? "WARNINGS: 1" : exit;
+}
+
 void atl_spool_status_parse(char *text, struct atl_task_info *info)
 {
     char *rest = text;
@@ -214,7 +219,9 @@ void atl_spool_set_end(struct atl_task_info *info, enum atl_outcome outcome, con
     atl_assert(outcome != ATL_OUTCOME_NONE);
     info->state = ATL_TASK_STOPPED;
     info->outcome = outcome;
-    (void)snprintf(info->exit, sizeof info->exit, "%s%s", prefixes[outcome], detail);
+    const bool is_done = outcome == ATL_OUTCOME_WARNINGS && detail[0] == '\0';
+    (void)snprintf(info->exit, sizeof info->exit, "%s%s", prefixes[is_done ? ATL_OUTCOME_OK : outcome],
+                   detail);
     if (outcome == ATL_OUTCOME_FAILED && atl_outcome_is_success(atl_outcome_from_text(info->exit)))
         (void)atl_copy(info->exit, sizeof info->exit, "failed"); /* clients see only the text */
     for (char *at = info->exit; *at != '\0'; at++)

@@ -29,13 +29,15 @@ bool atl_spool_log(const char *dir, const char *text);
 /* The same for another file of the folder. */
 bool atl_spool_append(const char *dir, const char *name, const char *text);
 /* Puts the end of a task into info. `detail` is the error, the cause of the interruption, or the number of
- * warnings. */
+ * warnings. Warnings without a number give the exit status "OK". */
 void atl_spool_set_end(struct atl_task_info *info, enum atl_outcome outcome, const char *detail);
 /* Sets the end and writes it: the last line of the log, then the status. */
 void atl_spool_finish(const char *dir, struct atl_task_info *info, enum atl_outcome outcome,
                       const char *detail);
 /* Derives the outcome and the reason from the exit status, for a record that has only this text. */
 void atl_spool_read_exit(struct atl_task_info *info);
+/* Returns the text for atl_upid_passes(): a task that ended with "OK" after warnings counts as a warning. */
+const char *atl_spool_filter_text(const char *exit, bool is_warned);
 void atl_spool_remove(const char *dir);
 
 /* Returns the last component of a path. */

@@ -128,8 +128,8 @@ bool atl_task_alive(const struct atl_tasks *tasks, const char *upid);
 struct atl_task;
 
 /*
- * Runs the task. ATL_OK gives the status "OK", or "WARNINGS: n" after
- * atl_task_warn(). Otherwise err->text becomes the status. The function may block, spawn (io/process.h) and
+ * Runs the task. ATL_OK gives the status "OK", also after atl_task_warn(); undone.h has the
+ * exception. Otherwise err->text becomes the status. The function may block, spawn (io/process.h) and
  * use any library. SIGTERM only sets a flag, but the process is terminated ten seconds later.
  */
 typedef enum atl_code atl_task_fn(struct atl_task *task, struct atl_error *err);

@@ -15,6 +15,7 @@
 #include "pure/array.h"
 #include "pure/codec.h"
 #include "task/spool.h"
+#include "task/undone.h"
 #include "task/wait.h"
 
 enum { LOCK_FD = 3, STOP_SECONDS = 10, SPEC_MAX = ATL_BUS_MESSAGE_MAX };
@@ -32,6 +33,7 @@ struct atl_task {
     const char *state_dir;
     struct atl_task_info info;
     unsigned int warnings;
+    bool leaves_work;
     bool log_full;
     atl_ns progress_at;
     struct atl_loop *loop;
@@ -152,6 +154,21 @@ void atl_task_warn(struct atl_task *task, const char *format, ...)
     log_lines(task, "WARN: ", format, args);
     va_end(args);
     task->warnings++;
+}
+
+void atl_task_warn_undone(struct atl_task *task, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    log_lines(task, "WARN: ", format, args);
+    va_end(args);
+    task->warnings++;
+    atl_task_mark_undone(task);
+}
+
+void atl_task_mark_undone(struct atl_task *task)
+{
+    task->leaves_work = true;
 }
 
 void atl_task_progress(struct atl_task *task, double done, const char *format, ...)
@@ -390,7 +407,7 @@ static void record_result(struct atl_task *task, enum atl_code code, const struc
                          err->text[0] != '\0' ? err->text : atl_code_to_text(code));
     } else if (task->warnings > 0) {
         (void)snprintf(count, sizeof count, "%u", task->warnings);
-        atl_spool_finish(task->dir, &task->info, ATL_OUTCOME_WARNINGS, count);
+        atl_spool_finish(task->dir, &task->info, ATL_OUTCOME_WARNINGS, task->leaves_work ? count : "");
     } else {
         atl_spool_finish(task->dir, &task->info, ATL_OUTCOME_OK, "");
     }

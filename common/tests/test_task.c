@@ -13,6 +13,7 @@
 #include "io/process.h"
 #include "task/history.h"
 #include "task/standby.h"
+#include "task/undone.h"
 
 /* --- the worker's side --- */
 
@@ -32,6 +33,14 @@ static enum atl_code do_warn(struct atl_task *task, struct atl_error *err)
     (void)err;
     atl_task_warn(task, "careful");
     atl_task_warn(task, "twice");
+    return ATL_OK;
+}
+
+static enum atl_code do_part(struct atl_task *task, struct atl_error *err)
+{
+    (void)err;
+    atl_task_warn(task, "careful");
+    atl_task_warn_undone(task, "one is left");
     return ATL_OK;
 }
 
@@ -90,9 +99,9 @@ static void prepare(void)
     (void)!symlink(pid, path);
 }
 
-static const struct atl_task_type types[] = {{"ok", do_ok},    {"warn", do_warn}, {"fail", do_fail},
-                                             {"die", do_die},  {"exit", do_exit}, {"wait", do_wait},
-                                             {"call", do_call}};
+static const struct atl_task_type types[] = {{"ok", do_ok},     {"warn", do_warn}, {"fail", do_fail},
+                                             {"die", do_die},   {"exit", do_exit}, {"wait", do_wait},
+                                             {"call", do_call}, {"part", do_part}};
 
 /* --- the agent's side --- */
 
@@ -247,7 +256,8 @@ static void every_end_has_its_words(void **state)
         const char *log;
         enum atl_outcome outcome;
     } cases[] = {
-        {"warn", "WARNINGS: 2", "WARN: careful|WARN: twice|TASK WARNINGS: 2|", ATL_OUTCOME_WARNINGS},
+        {"warn", "OK", "WARN: careful|WARN: twice|TASK OK|", ATL_OUTCOME_WARNINGS},
+        {"part", "WARNINGS: 2", "WARN: careful|WARN: one is left|TASK WARNINGS: 2|", ATL_OUTCOME_WARNINGS},
         {"fail", "no space left on store 'local'", "TASK ERROR: no space left on store 'local'|",
          ATL_OUTCOME_FAILED},
         {"die", "interrupted: worker was terminated by signal 9 (Killed)",
@@ -524,9 +534,14 @@ static void a_month_of_tasks_is_kept_with_results_and_logs(void **state)
     struct atl_task_info info;
     create_old_task(f, 33 * DAY_S, ended_well, expired);
     create_old_task(f, 30 * DAY_S, "state stopped\nended 5\nexit it went wrong\n", oldest);
-    for (uint32_t i = 0; i < 1010; i++)
+    char warned[ATL_UPID_MAX];
+    create_old_task(f, 29 * DAY_S, "state stopped\nended 6\nexit OK\noutcome warnings\n", warned);
+    for (uint32_t i = 0; i < 1009; i++)
         create_old_task(f, 2000 - i, ended_well, newest);
     restart(f);
+    assert_list(f, (struct atl_upid_filter){.history = true, .status = "warning"}, 1, warned);
+    assert_int_equal(status(f, warned).outcome, ATL_OUTCOME_WARNINGS);
+    assert_int_equal(status(f, warned).ended, 6);
     assert_list(f, (struct atl_upid_filter){0}, 1000, newest);
     assert_list(f, (struct atl_upid_filter){.history = true}, 1011, newest);
     assert_list(f, (struct atl_upid_filter){.history = true, .start = 1010}, 1011, oldest);

@@ -134,7 +134,7 @@ ATL_MUST_CHECK enum atl_code cli_call_all_nodes(const struct cli_args *args,
 
 /* Returns the task id if the answer is a single string, otherwise NULL. */
 char *cli_upid_of(struct atl_arena *arena, const char *json);
-/* Like cli_task_follow(), but prints nothing. */
+/* Like cli_task_follow(), but prints only the warnings, to standard error. */
 ATL_MUST_CHECK enum atl_code cli_task_wait(const struct cli_transport *transport, const char *upid,
                                            struct atl_error *err);
 /* Prints the log of a task until the task ends. Errors: ATL_E_UNKNOWN it failed; err has the reason. */

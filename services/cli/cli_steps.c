@@ -12,6 +12,7 @@
 #include "atoll/task/v1/task.atl.h"
 #include "io/wait.h"
 #include "pure/text.h"
+#include "pure/upid.h"
 
 void cli_find_folders(struct cli_args *args)
 {
@@ -152,9 +153,16 @@ enum atl_code cli_task_follow(const struct cli_transport *transport, const char 
     return cli_task_read(transport, upid, print_line, NULL, err);
 }
 
+static void print_warning(const char *line, void *user)
+{
+    (void)user;
+    if (atl_log_line_read(line, &line) == ATL_LINE_WARNING)
+        cli_warn(line);
+}
+
 enum atl_code cli_task_wait(const struct cli_transport *transport, const char *upid, struct atl_error *err)
 {
-    return wait_for_task(transport, upid, (struct log){0}, err);
+    return wait_for_task(transport, upid, (struct log){.fn = print_warning}, err);
 }
 
 static bool hides_warnings;

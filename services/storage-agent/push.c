@@ -14,6 +14,7 @@ struct recent_task {
     char upid[ATL_UPID_MAX];
     char status[ATL_TASK_EXIT_MAX];
     int64_t ended; /* 0: still running */
+    bool is_warned;
 };
 
 struct storage_pusher {
@@ -67,6 +68,7 @@ static void add_tasks(struct storage_pusher *pusher, struct atl_arena *arena,
         if (recent->ended != 0) {
             pb_store_task_status_set_endtime(task, recent->ended);
             task->status = recent->status;
+            task->has_warned = task->warned = recent->is_warned;
         }
         push->task[push->n_task++] = task;
     }
@@ -160,6 +162,7 @@ void storage_pusher_task(struct storage_pusher *pusher, const struct atl_task_in
     }
     (void)atl_copy(recent->upid, sizeof recent->upid, info->upid);
     (void)atl_copy(recent->status, sizeof recent->status, info->exit);
+    recent->is_warned = info->outcome == ATL_OUTCOME_WARNINGS;
     recent->ended = info->state == ATL_TASK_STOPPED ? info->ended : 0;
     storage_pusher_wake(pusher);
 }

@@ -125,7 +125,7 @@ static void on_task_change(const struct atl_task_info *info, void *user)
         storage_pusher_task(agent->pusher, info);
     if (info->state != ATL_TASK_STOPPED)
         return;
-    if (is_download && info->outcome != ATL_OUTCOME_OK) /* the worker may have been killed */
+    if (is_download && !atl_outcome_is_success(info->outcome)) /* the worker may have been killed */
         start_sweep(agent, sweep_downloads);
     else if (!is_download && strcmp(info->parts.type, "imgcopy") != 0)
         storage_sweeper_wake(agent->sweeper);

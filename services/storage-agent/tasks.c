@@ -44,7 +44,7 @@ static enum atl_code remove_volume(struct atl_task *task, struct atl_error *err)
     if (job->is_active)
         storage_health_assume(target.storage);
     ATL_TRY(target.driver->remove(target.storage, &volume, &was_there, err));
-    atl_task_log(task, was_there ? "Removed volume '%s'" : "Volume '%s' was already removed", job->volid);
+    atl_task_log(task, was_there ? "Removed volume '%s'" : "Volume '%s' does not exist", job->volid);
     return ATL_OK;
 }
 

@@ -254,8 +254,8 @@ class BadInput(unittest.TestCase):
                             ("user-tag-access", "user-allow-list=a/b")):
             error = self.refused(400, "PUT", where, {name: value})
             self.assertTrue(any(key.startswith(name) for key in error.errors), f"{name}={value}: {error.errors}")
-        for name, value in (("fencing", "hardware"), ("migration", "insecure"), ("migration", "secure,network=10.0.0.0/8"),
-                            ("bwlimit", "clone=5"), ("u2f", "appid=x"), ("replication", "insecure"), ("migration_unsecure", 1),
+        for name, value in (("fencing", "hardware"), ("migration", "insecure"),
+                            ("u2f", "appid=x"), ("replication", "insecure"), ("migration_unsecure", 1),
                             ("crs", "ha-auto-rebalance=1,ha-auto-rebalance-method=topsis")):
             self.refused(501, "PUT", where, {name: value}, says=name)
         self.refused(400, "PUT", where, {"delete": "colour"}, ["delete"])

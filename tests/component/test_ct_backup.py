@@ -225,7 +225,7 @@ class Case(unittest.TestCase):
         status = status_of(upid)
         self.log = log_of(upid)
         # The independent server does not accept logs.
-        self.assertEqual(status, "WARNINGS: 1" if "upload-backup-log" in self.log else "OK", self.log)
+        self.assertEqual(status, "OK", self.log)
         Case.last_backup = int(time.time())
         self.assertNotIn("lock", rest.get(f"{LXC}/{vmid}/config"))
         (volid,) = set(backups(storage, vmid)) - set(before)
@@ -443,7 +443,7 @@ class Archives(Case):
         self.refused("for a path of the host", self.start_restore, 121, str(path_of(self.pack(121, ""))), user)
         volid = self.pack(121, "lxc.mount.entry: /etc host none bind 0 0\nmp0: local:1/vm-1-disk-0.raw,mp=/a,size=16M\n")
         upid = self.start_restore(121, volid, user, unprivileged=1)
-        self.assertEqual(status_of(upid), "WARNINGS: 1", log_of(upid))
+        self.assertEqual(status_of(upid), "OK", log_of(upid))
         config = rest.get(f"{LXC}/121/config")
         self.assertEqual((config["mp0"].split(",")[0], "lxc" in config), ("local:121/vm-121-disk-1.raw", False))
 
@@ -481,7 +481,7 @@ class Archives(Case):
         volid = self.pack(126, "unprivileged: 1\n", "-C ../late ./data/upwards/file")
         self.fails("cannot create '/data/upwards/file'", self.start_restore(126, volid))
         wait_until_idle()
-        self.assertEqual(status_of(self.start_restore(126, volid, **{"ignore-unpack-errors": 1})), "WARNINGS: 1")
+        self.assertEqual(status_of(self.start_restore(126, volid, **{"ignore-unpack-errors": 1})), "OK")
 
 
 class Live(Case):

@@ -306,7 +306,7 @@ class Settings(Case):
         params = {"vmid": 108, "ostemplate": "local:vztmpl/clash.tar", "rootfs": "local:0"}
         self.task_fails("cannot create", rest.post(LXC, **params))
         self.addCleanup(self.destroy, 108)
-        self.assertEqual(rest.wait(rest.post(LXC, **params, **{"ignore-unpack-errors": 1})), "WARNINGS: 1")
+        self.assertEqual(rest.wait(rest.post(LXC, **params, **{"ignore-unpack-errors": 1})), "OK")
         self.assertTrue(os.path.exists(f"{node.top}/local/images/108/subvol-108-disk-0.subvol/etc/last"))
 
     def test_a_template_may_write_through_links_and_name_foreign_owners(self) -> None:

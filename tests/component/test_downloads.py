@@ -163,7 +163,7 @@ class Downloads(unittest.TestCase):
         self.server.files["/a.gz"] = gzip.compress(ISO)
         path = self.env.path("tasks", self.begin("/a.gz"), "status")
         status = wait_for_api("the download", 60, lambda: self.rest.get(path).get("exitstatus"))
-        self.assertEqual(status, "WARNINGS: 1")
+        self.assertEqual((status, self.rest.get(path)["warned"]), ("OK", 1))
 
     def test_an_oversized_download_does_not_fill_the_storage(self) -> None:
         small = f"{self.env.folder}/small"

@@ -44,7 +44,7 @@ class PoolLimits(unittest.TestCase):
         before = self.state()
         with self.assertRaisesRegex((ApiError, TaskError), f"pool '.*{limit}"):
             self.run_task(verb, path, **params)
-        wait_for("the clean-up", 30, lambda: self.state() == before, 0.2, ignore=(ApiError,))
+        self.assertEqual(self.state(), before, "the task ends after its clean-up")
 
     def back_up(self, vmid: int) -> str:
         self.run_task("POST", "vzdump", vmid=vmid, storage="local")

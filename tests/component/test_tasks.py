@@ -158,7 +158,7 @@ class Tasks(unittest.TestCase):
         self.add_lines(120, f"unused0: {foreign}\nunused1: {lent[1]}\n")
         self.assertIn(foreign, self.warnings("PUT", config, delete="unused0"))
         self.assertIn(lent[1], self.warnings("PUT", config, delete="unused1"))
-        self.assertEqual(self.rest.wait(self.rest.delete(self.env.path("lxc/120"))), "WARNINGS: 1")
+        self.assert_ok_with_warnings(self.rest.delete(self.env.path("lxc/120")))
         self.assertEqual(sorted(self.volumes(120)), lent)
         self.assertIn(foreign, self.volumes(121))
 
@@ -225,7 +225,17 @@ class Tasks(unittest.TestCase):
             self.rest.post(self.env.path("lxc/160/status", verb), timeout=600)
             self.rest.wait(self.rest.post(self.env.path("lxc/160/status/stop"), **{"overrule-shutdown": 1}), 60)
             self.rest.wait(self.rest.post(self.env.path("lxc/160/status/start")))
-        self.assertEqual(self.rest.wait(self.rest.post(self.env.path("stopall"), vms=160, timeout=1)), "WARNINGS: 1")
+        self.assert_ok_with_warnings(self.rest.post(self.env.path("stopall"), vms=160, timeout=1))
+
+    def assert_ok_with_warnings(self, upid: str) -> None:
+        """Clients see OK, and every list of tasks shows the warnings."""
+        self.assertEqual(self.rest.wait(upid), "OK")
+        self.assertEqual(self.rest.get(self.env.path("tasks", upid, "status"))["warned"], 1)
+        listed = self.rest.get(self.env.path("tasks"), statusfilter="warning")
+        self.assertIn((upid, "OK", 1), [(row["upid"], row["status"], row["warned"]) for row in listed])
+        wait_for_api("the cluster's list", 30,
+                     lambda: any(row["upid"] == upid and row.get("warned") for row in self.rest.get("/cluster/tasks")))
+        self.assertIn("OK, with warnings", self.env.atoll("task", "list", "--statusfilter", "warning", "--output", "table").stdout)
 
     def test_answers_about_the_node(self) -> None:
         answer = self.rest.get(self.env.path("subscription"))

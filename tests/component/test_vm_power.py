@@ -55,7 +55,8 @@ class RealQemu(Power):
         row = next(row for row in self.node.api("get", f"/nodes/{NODE}/qemu", full=1) if row["vmid"] == 7400)
         self.assertEqual((row["serial"], row["running-qemu"]), (1, status["running-qemu"]))
         self.assertTrue(1 <= row["uptime"] <= time.monotonic() - began, row)
-        self.assert_task_end("WARNINGS: 1", self.post(7400, "shutdown", timeout=0, forceStop=1))
+        forced = self.node.wait_task(self.post(7400, "shutdown", timeout=0, forceStop=1))
+        self.assertEqual((forced["exitstatus"], forced["warned"]), ("OK", 1))
         wait_for("the log line", 20, lambda: "VM 7400 did not shut down" in self.node.log_of("compute-agent"))
         self.assertRegex(self.node.log_of("compute-agent"), "<4>.*KVM is not in use")
 

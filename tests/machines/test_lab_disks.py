@@ -90,7 +90,7 @@ class Disks(unittest.TestCase):
         do("put", "disks/zfs/vault", **{"scrub-schedule": "*:*"})
         task, = wait_for("the scrub", 400, lambda: do("get", "tasks", typefilter="zfsscrub", limit=1), 5)
         do("put", "disks/zfs/vault", **{"scrub-schedule": "default"})
-        self.assertRegex(task["status"], "WARNINGS")
+        self.assertEqual((task["status"], task["warned"]), ("OK", 1))
         do("post", "disks/zfs/vault/replace", member=f"{DISKS[0]}-part1", device=DISKS[2])
         do("put", "disks/wipedisk", disk=DISKS[0])
         with self.assertRaisesRegex(TaskError, "mismatched replication level"):

@@ -18,6 +18,7 @@
 #include "pure/array.h"
 #include "pure/text.h"
 #include "service/notify.h"
+#include "task/undone.h"
 
 enum { LOG_MAX = 4 << 20, DETAILS_MAX = 256 << 10, LOG_TAIL = 16 << 10, WAIT_MINUTES_MAX = 1000000 };
 #define POLL_PERIOD (250 * ATL_MS)
@@ -182,7 +183,10 @@ static enum atl_code poll_task(struct backup_run *run, Atoll__Backup__V1__Follow
         copy_lines(run, reply);
         set_stalled(run, reply->waits_for_guest && atl_clock_monotonic() >= grace_end);
         request->start += reply->n_line;
-        if (reply->exit != NULL && !atl_outcome_is_success(atl_outcome_from_text(reply->exit)))
+        const enum atl_outcome outcome = atl_outcome_from_text(reply->exit ?: "OK");
+        if (outcome == ATL_OUTCOME_WARNINGS)
+            atl_task_mark_undone(run->task);
+        else if (outcome != ATL_OUTCOME_OK)
             code = atl_fail(err, ATL_E_UNKNOWN, NULL, "%s", reply->exit);
     }
     atl_arena_done(&run->turn_arena);
@@ -312,6 +316,7 @@ static void take_turn(struct backup_run *run, uint32_t vmid, backup_turn_fn *tur
         backup_run_log(run, "ERROR", "%s of VM %" PRIu32 " failed - %s", run->title, vmid, error.text);
     } else if (run->guest.node == NULL) {
         backup_run_log(run, "WARN", "guest %" PRIu32 " is skipped: it does not exist", vmid);
+        atl_task_mark_undone(run->task);
         atl_buf_text(&result, "skipped: the guest does not exist");
     } else {
         code = turn(run, &result, &error);

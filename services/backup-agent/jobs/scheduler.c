@@ -131,7 +131,7 @@ static void start_run(struct backup_scheduler *scheduler, struct backup_schedule
         return;
     }
     backup_schedule_start(schedule, run, NULL);
-    backup_schedule_end(schedule, run, error.text);
+    backup_schedule_end(schedule, run, error.text, false);
     prepare_mail(scheduler, schedule->job, "failed", run->node, error.text);
 }
 
@@ -146,7 +146,7 @@ static void record_end(struct backup_scheduler *scheduler, struct backup_schedul
         info.outcome == ATL_OUTCOME_NONE)
         info = (struct atl_task_info){.outcome = ATL_OUTCOME_INTERRUPTED,
                                       .exit = "interrupted: the task is lost"};
-    backup_schedule_end(schedule, run, info.exit);
+    backup_schedule_end(schedule, run, info.exit, info.outcome == ATL_OUTCOME_WARNINGS);
     if (info.outcome == ATL_OUTCOME_INTERRUPTED)
         prepare_mail(scheduler, schedule->job, "failed", run->node, info.exit);
 }

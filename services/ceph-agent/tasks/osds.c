@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "core/safety.h"
+#include "task/undone.h"
 #include "task/wait.h"
 #include "tasks/task.h"
 
@@ -277,7 +278,7 @@ static enum atl_code refill(struct ceph_op *op, const char *id, uint64_t bytes, 
     ATL_TRY(ceph_await(
         op, &(const struct ceph_goal){CEPH_TOPIC(STATUS), is_recovered, .timeout = ATL_NO_TIMEOUT}, err));
     if (ceph_count_pgs(op->state, CEPH_PGS_DEGRADED) > 0)
-        atl_task_warn(op->task, "some data still lacks copies; see 'atoll ceph health'");
+        atl_task_warn_undone(op->task, "some data still lacks copies; see 'atoll ceph health'");
     return ATL_OK;
 }
 

@@ -4,6 +4,7 @@
 #include "core/safety.h"
 #include "pure/array.h"
 #include "pure/text.h"
+#include "task/undone.h"
 #include "task/wait.h"
 #include "tasks/task.h"
 
@@ -198,8 +199,8 @@ static enum atl_code restart_one(struct ceph_op *op, const struct roll *roll, co
     if (code == ATL_OK)
         code = ceph_await_daemon(op, daemon->kind, daemon->name, incarnation, roll->timeout, err);
     if (is_osd && roll->sets_noout && set_noout(op, daemon, false, NULL) != ATL_OK)
-        atl_task_warn(op->task, "%s still has the flag noout; run 'atoll ceph noout set %s --value 0'",
-                      daemon->id, daemon->id);
+        atl_task_warn_undone(op->task, "%s still has the flag noout; run 'atoll ceph noout set %s --value 0'",
+                             daemon->id, daemon->id);
     if (code != ATL_OK || !is_osd)
         return code;
 

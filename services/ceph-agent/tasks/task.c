@@ -6,6 +6,7 @@
 
 #include "core/safety.h"
 #include "pure/pack.h"
+#include "task/undone.h"
 #include "task/wait.h"
 
 enum { LOCK_TTL_MS = 60000, COMMAND_TRIES = 4 };
@@ -171,8 +172,8 @@ enum atl_code ceph_clean_up_node(struct ceph_op *op, const char *node, Atoll__Ce
     const enum atl_code code = ceph_run_on_node(op, node, job, NULL, &cause);
     if (code != ATL_E_UNAVAILABLE)
         return code == ATL_OK ? code : atl_fail(err, code, NULL, "%s", cause.text);
-    atl_task_warn(op->task, "%s.%s is still on its node; destroy it again when that is back (%s)", job->kind,
-                  job->name, cause.text);
+    atl_task_warn_undone(op->task, "%s.%s is still on its node; destroy it again when that is back (%s)",
+                         job->kind, job->name, cause.text);
     return ATL_OK;
 }
 

@@ -290,6 +290,10 @@ static void mark_failed_tasks(json_object *row)
     if (json_object_object_get(row, "upid") != NULL && json_object_object_get(row, "result") == NULL &&
         json_object_get_int64(json_object_object_get(row, "endtime")) != 0)
         mark_failure(row, "status");
+    if (json_object_get_boolean(json_object_object_get(row, "warned")) &&
+        atl_text_is(json_object_get_string(json_object_object_get(row, "status")), "OK"))
+        (void)json_object_object_add(row, "status", json_object_new_string("OK, with warnings"));
+    json_object_object_del(row, "warned");
     for (size_t i = 0; i < ATL_COUNT(store_jobs); i++)
         mark_failure(row, store_jobs[i]);
 }

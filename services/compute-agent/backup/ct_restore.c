@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "atoll/backup/v1/place.msg.h"
+#include "atoll/lxc/v1/lxc.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "backup/ct_backup.h"
 #include "backup/twins.h"
@@ -13,6 +14,7 @@
 #include "core/ct/slots.h"
 #include "core/ct/volume.h"
 #include "ct/ct.h"
+#include "guest/bandwidth.h"
 #include "guest/create.h"
 #include "io/random.h"
 #include "pure/tags.h"
@@ -209,6 +211,14 @@ static enum atl_code check_place(const struct restore_op *op, const Atoll__Backu
     return code;
 }
 
+static void use_cluster_limit(struct restore_op *op)
+{
+    const double wanted_kib_s = op->create.has_bwlimit ? op->create.bwlimit : -1;
+    pb_lxc_create_request_set_bwlimit(
+        &op->create,
+        compute_choose_bandwidth(op->module->compute, op->request, ATL_TRANSFER_RESTORE, wanted_kib_s));
+}
+
 static void on_place(const struct atl_reply *reply, void *user)
 {
     struct restore_op *op = user;
@@ -220,6 +230,8 @@ static void on_place(const struct atl_reply *reply, void *user)
         fail_request(op);
         return;
     }
+    if (place->restore_bwlimit <= 0)
+        use_cluster_limit(op);
     op->revives = compute_backup_revives(place, op->create.vmid);
     compute_ct_backup_describe(op->module->compute, op->request, place, on_contents, op);
 }

@@ -23,6 +23,7 @@
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
 #include "io/fs.h"
+#include "task/undone.h"
 #include "tree/txn.h"
 
 enum { SETTLE_S = 1, IONICE_IDLE = 8 };
@@ -400,7 +401,7 @@ enum atl_code compute_ct_step_end_backup(struct compute_ct_task *worker, char *c
     if (is_running && strcmp(words[1], "thaw") == 0 && set_frozen(worker, false, &error) != ATL_OK)
         atl_task_warn(worker->task, "%s", error.text);
     if (!is_running && strcmp(words[1], "start") == 0 && compute_ct_start_guest(worker, &error) != ATL_OK)
-        atl_task_warn(worker->task, "cannot start the container again: %s", error.text);
+        atl_task_warn_undone(worker->task, "cannot start the container again: %s", error.text);
     if (has_snapshot)
         ATL_TRY(compute_guest_stop_volume_jobs(&worker->guest, err));
     if (has_snapshot)

@@ -203,7 +203,7 @@ enum atl_code compute_ct_step_end_restore(struct compute_ct_task *worker, char *
         struct atl_error error = {0};
         if (compute_guest_snapshot_volume(&worker->guest, COMPUTE_VOLUME_DELETE_SNAPSHOT, words[1], words[0],
                                           &error) == ATL_OK)
-            atl_task_log(worker->task, "removed the old snapshot '%s' of '%s'", words[0], words[1]);
+            atl_task_log(worker->task, "'%s' no longer has the old snapshot '%s'", words[1], words[0]);
         else
             atl_task_warn(worker->task, "cannot remove the old snapshot '%s' of '%s': %s", words[0], words[1],
                           error.text);

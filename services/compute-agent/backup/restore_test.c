@@ -16,6 +16,7 @@
 #include "io/fs.h"
 #include "pure/fnv.h"
 #include "pure/restore_test.h"
+#include "task/undone.h"
 #include "tree/txn.h"
 
 #define RECORDS     "%s/compute-agent/restore-tests"
@@ -394,6 +395,6 @@ enum atl_code compute_restore_test_task(struct atl_task *task, struct atl_error 
     if (code == ATL_OK)
         code = boot_guest(&test, request->timeout_seconds, err);
     if (remove_guest(&test, &cause) != ATL_OK)
-        atl_task_warn(task, "cannot remove guest %" PRIu32 " yet: %s", test.vmid, cause.text);
+        atl_task_warn_undone(task, "cannot remove guest %" PRIu32 " yet: %s", test.vmid, cause.text);
     return code;
 }

@@ -15,6 +15,7 @@
 #include "io/fs.h"
 #include "pure/codec.h"
 #include "pure/storage_types.h"
+#include "task/undone.h"
 
 enum { RESULT_MAX = 1 << 20 };
 
@@ -172,7 +173,7 @@ static void end_server(struct server *server, bool is_complete)
     atl_close_ptr(&server->control[0]);
     atl_process_free(server->process);
     if (is_complete && server->error.code != ATL_OK)
-        atl_task_warn(server->worker->task, "the copy may be inconsistent: %s", server->error.text);
+        atl_task_warn_undone(server->worker->task, "the copy may be inconsistent: %s", server->error.text);
 }
 
 /* --- the guest --- */

@@ -12,6 +12,7 @@
 #include "core/vm/request.h"
 #include "guest/create.h"
 #include "guest/ha.h"
+#include "pure/cluster_options.h"
 
 struct restore_op { /* in the request's arena */
     struct compute_vm_module *qemu;
@@ -140,20 +141,13 @@ static void warn_about_macs(const struct restore_op *op)
                                           config->net[i]->value->macaddr);
 }
 
-static double datacenter_limit(const struct restore_op *op)
-{
-    const char *limits = compute_datacenter(op->qemu->compute, "bwlimit", atl_request_arena(op->request));
-    const char *value = limits != NULL ? strstr(limits, "restore=") : NULL;
-    if (value == NULL && limits != NULL)
-        value = strstr(limits, "default=");
-    return value != NULL ? strtod(strchr(value, '=') + 1, NULL) : 0;
-}
-
 /* Only a user with Datastore.Allocate may exceed the limit of the backup's storage. */
 static uint64_t choose_limit(const struct restore_op *op, const Atoll__Backup__V1__BackupPlace *place)
 {
     static const char *const any[] = {"Datastore.Allocate", NULL};
-    double preset = place->restore_bwlimit > 0 ? place->restore_bwlimit : datacenter_limit(op);
+    const uint64_t common =
+        atl_cluster_limit_kib_s(compute_datacenter_text(op->qemu->compute), ATL_TRANSFER_RESTORE);
+    double preset = place->restore_bwlimit > 0 ? place->restore_bwlimit : (double)common;
     uint64_t limit = preset > 0 && preset < 1e15 ? (uint64_t)(preset + 0.999) : 0;
     uint64_t wanted = (uint64_t)op->in->bwlimit;
     const char *path = atl_arena_format(atl_request_arena(op->request), "/storage/%.*s",

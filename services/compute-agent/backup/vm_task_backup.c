@@ -9,6 +9,7 @@
 #include "backup/vm_backup.h"
 #include "guest/crash.h"
 #include "io/fs.h"
+#include "task/undone.h"
 #include "tree/txn.h"
 
 enum { FIRMWARE_MAX = 64 << 20, DEFAULT_STOPWAIT_MINUTES = 10 };
@@ -295,7 +296,7 @@ static enum atl_code settle_guest(struct compute_vm_task *worker, struct atl_err
     if (!compute_vm_is_active(worker)) {
         if (compute_vm_read_note(worker, "restart")[0] != '\0' &&
             compute_vm_start_guest(worker, &error) != ATL_OK)
-            atl_task_warn(worker->task, "cannot start the guest again: %s", error.text);
+            atl_task_warn_undone(worker->task, "cannot start the guest again: %s", error.text);
         return ATL_OK;
     }
     if (worker->driver->volumes != NULL)

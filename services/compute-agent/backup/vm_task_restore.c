@@ -19,6 +19,7 @@
 #include "migration/move.h"
 #include "pure/firewall_path.h"
 #include "pure/volid.h"
+#include "task/undone.h"
 #include "tree/txn.h"
 #include "vm/qmp.h"
 
@@ -188,7 +189,7 @@ static void write_firewall(struct compute_vm_task *worker)
     atl_task_log(worker->task, "restoring the firewall rules and options of the backup");
     atl_txn_put(&txn, atl_firewall_path(worker->spec->vmid, &worker->arena), text, strlen(text));
     if (atl_txn_send_wait(worker->bus, &txn, 0, &revision, &error) != ATL_OK)
-        atl_task_warn(worker->task, "cannot restore the firewall rules: %s", error.text);
+        atl_task_warn_undone(worker->task, "cannot restore the firewall rules: %s", error.text);
 }
 
 /* These notes decide which volumes are freed, so they must survive a power loss. */
@@ -243,7 +244,7 @@ static void delete_old_snapshots(struct compute_vm_task *worker)
         if (disk == NULL || compute_snapshots_find(&file, name) != NULL)
             continue;
         if (delete_snapshot(worker, disk, name, &error) == ATL_OK)
-            atl_task_log(worker->task, "%s: removed the old snapshot '%s'", disk->name, name);
+            atl_task_log(worker->task, "%s no longer has the old snapshot '%s'", disk->name, name);
         else
             atl_task_warn(worker->task, "%s: cannot remove the old snapshot '%s': %s", disk->name, name,
                           error.text);

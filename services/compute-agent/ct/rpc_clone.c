@@ -3,11 +3,13 @@
 
 #include "atoll/lxc/v1/helper.msg.h"
 #include "atoll/lxc/v1/lxc.msg.h"
+#include "atoll/lxc/v1/volumes.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "bus/directory.h"
 #include "core/ct/slots.h"
 #include "core/ct/volume.h"
 #include "ct/ct.h"
+#include "guest/bandwidth.h"
 #include "guest/create.h"
 
 struct clone_op { /* in the request's arena */
@@ -94,6 +96,9 @@ enum atl_code compute_ct_rpc_clone(struct compute_ct_module *module, struct atl_
     const struct atl_file *file = compute_guest_file(op->module->compute, &compute_ct_kind, op->in.vmid);
     op->spec = compute_ct_task_spec_new(op->module, op->in.newid, arena);
     op->spec->clone = &op->in;
+    pb_lxc_clone_request_set_bwlimit(&op->in,
+                                     compute_choose_bandwidth(module->compute, request, ATL_TRANSFER_CLONE,
+                                                              in->has_bwlimit ? in->bwlimit : -1));
     pb_lxc_task_spec_set_source(op->spec, atl_arena_copy(arena, file->bytes, file->size), file->size);
     pb_lxc_task_spec_copy_mac_prefix(op->spec, arena, compute_ct_mac_prefix(op->module, arena));
     Atoll__Storage__V1__ListOfGuestRequest list = pb_storage_list_of_guest_request();

@@ -3,10 +3,12 @@
 #include <string.h>
 
 #include "atoll/lxc/v1/volumes.atl.h"
+#include "atoll/lxc/v1/volumes.msg.h"
 #include "atoll/task/v1/common.msg.h"
 #include "bus/handlers.h"
 #include "core/ct/slots.h"
 #include "ct/ct.h"
+#include "guest/bandwidth.h"
 #include "io/log.h"
 #include "pure/array.h"
 #include "task/request.h"
@@ -148,6 +150,9 @@ static enum atl_code rpc_move_volume(struct compute_ct_module *module, struct at
     ATL_TRY(check_move(module, request, &in, err));
     Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in.vmid, atl_request_arena(request));
     spec->move_volume = &in;
+    pb_lxc_move_volume_request_set_bwlimit(&in, compute_choose_bandwidth(module->compute, request,
+                                                                         ATL_TRANSFER_MOVE,
+                                                                         in.has_bwlimit ? in.bwlimit : -1));
     compute_ct_start_task(module, request, "move_volume", spec);
     return ATL_OK;
 }

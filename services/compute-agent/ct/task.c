@@ -211,7 +211,7 @@ void compute_ct_task_notices(struct compute_ct_task *worker)
 {
     for (char **text = compute_ct_without_effect(worker->doc.now->config, &worker->arena); *text != NULL;
          text++)
-        atl_task_log(worker->task, "WARN: %s", *text);
+        atl_task_warn(worker->task, "%s", *text);
 }
 
 static enum atl_code start_container(struct compute_ct_task *worker, struct atl_error *err)

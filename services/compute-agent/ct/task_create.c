@@ -18,6 +18,7 @@
 #include "io/loop.h"
 #include "io/random.h"
 #include "pure/volid.h"
+#include "task/undone.h"
 
 enum { SALT_BYTES = 16, ROOTFS_GIB = 4, VOLUMES_MAX = 257 };
 
@@ -284,7 +285,7 @@ static enum atl_code create_container(struct create_op *create_op, struct atl_er
     ATL_TRY(fill_container(create_op, err));
     compute_ct_doc_set_lock(&worker->doc, worker->spec->create->lock);
     enum atl_code code = compute_ct_write_config(worker, err);
-    create_op->in_use = code != ATL_E_CONFLICT; /* after any other error the write may have happened */
+    create_op->in_use = compute_guest_may_be_written(code);
     return code;
 }
 
@@ -294,7 +295,7 @@ static enum atl_code receive_container(struct compute_ct_task *worker, struct at
     ATL_TRY(compute_ct_hooks.receive(&worker->guest, worker->spec->incoming, err));
     if (worker->spec->incoming->start && (compute_ct_read_config(worker, &error) != ATL_OK ||
                                           compute_ct_start_guest(worker, &error) != ATL_OK))
-        atl_task_warn(worker->task, "%s", error.text);
+        atl_task_warn_undone(worker->task, "%s", error.text);
     return ATL_OK;
 }
 
@@ -311,7 +312,7 @@ enum atl_code compute_ct_finish_create(struct compute_ct_task *worker, struct at
     /* A failed start is only a warning: the container was created. */
     struct atl_error error = {0};
     if (compute_ct_start_guest(worker, &error) != ATL_OK)
-        atl_task_warn(worker->task, "%s", error.text);
+        atl_task_warn_undone(worker->task, "%s", error.text);
     return ATL_OK;
 }
 

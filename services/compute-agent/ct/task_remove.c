@@ -6,6 +6,7 @@
 #include "guest/ha.h"
 #include "guest/purge.h"
 #include "guest/task_volumes.h"
+#include "task/undone.h"
 
 static enum atl_code free_volume(struct compute_ct_task *worker, const char *volume, struct atl_error *err)
 {
@@ -18,9 +19,8 @@ static enum atl_code free_volume(struct compute_ct_task *worker, const char *vol
     pb_storage_free_request_set_guest(&request, worker->vmid);
     enum atl_code code = atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Free, &request.base, 0,
                                        &worker->arena, &output, err);
-    const char *kept = code == ATL_OK ? ((const Atoll__Storage__V1__FreeReply *)output)->kept : NULL;
-    if (kept != NULL)
-        atl_task_warn(worker->task, "%s", kept);
+    if (code == ATL_OK)
+        compute_guest_log_freed(worker->task, volume, NULL, (const void *)output);
     return code;
 }
 
@@ -29,7 +29,7 @@ static void free_or_warn(struct compute_ct_task *worker, const char *volume)
 {
     struct atl_error error = {0};
     if (free_volume(worker, volume, &error) != ATL_OK)
-        atl_task_warn(worker->task, "Could not remove disk '%s': %s", volume, error.text);
+        atl_task_warn_undone(worker->task, "Could not remove disk '%s': %s", volume, error.text);
 }
 
 static void free_unreferenced(struct compute_ct_task *worker)
@@ -37,7 +37,7 @@ static void free_unreferenced(struct compute_ct_task *worker)
     struct atl_error error = {0};
     bool complete = true;
     if (compute_guest_free_unreferenced(&worker->guest, &complete, &error) != ATL_OK)
-        atl_task_warn(worker->task, "the storages cannot be searched: %s", error.text);
+        atl_task_warn_undone(worker->task, "the storages cannot be searched: %s", error.text);
 }
 
 /* Removes the leftovers of a create task that was killed. */

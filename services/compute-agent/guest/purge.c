@@ -3,6 +3,7 @@
 
 #include "atoll/backup/v1/purge.msg.h"
 #include "pure/references.h"
+#include "task/undone.h"
 #include "tree/txn.h"
 
 static enum atl_code find_jobs(struct atl_task *task, uint32_t vmid, struct atl_arena *arena,
@@ -38,5 +39,5 @@ void compute_guest_leave_jobs(struct atl_task *task, uint32_t vmid, bool purges)
     struct atl_error error = {0};
     request.vmid = vmid;
     if (atl_task_call_at(task, &call, &arena, &reply, &error) != ATL_OK)
-        atl_task_warn(task, "cannot remove the guest from the backup jobs: %s", error.text);
+        atl_task_warn_undone(task, "cannot remove the guest from the backup jobs: %s", error.text);
 }

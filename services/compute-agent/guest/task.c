@@ -58,6 +58,11 @@ enum atl_code compute_guest_write_file(struct compute_guest_task *guest, const s
     return change_file(guest, text, NULL, err);
 }
 
+bool compute_guest_may_be_written(enum atl_code code)
+{
+    return code != ATL_E_CONFLICT && code != ATL_E_LIMIT;
+}
+
 enum atl_code compute_guest_delete_file(struct compute_guest_task *guest, struct atl_error *err)
 {
     return change_file(guest, NULL, NULL, err);

@@ -2,6 +2,7 @@
 #ifndef COMPUTE_GUEST_TASK_H
 #define COMPUTE_GUEST_TASK_H
 
+#include "atoll/storage/v1/volume.pb-c.h"
 #include "core/guest/guest.h"
 #include "pure/buf.h"
 #include "task/task.h"
@@ -106,5 +107,12 @@ ATL_MUST_CHECK enum atl_code compute_guest_remove_leftovers(struct compute_guest
 
 /* Lines of a text, in the arena; NULL-terminated. */
 const char **compute_guest_split_lines(const char *text, struct atl_arena *arena);
+
+/* Tells from the result of a write whether the file may have changed. A pool's limit refuses it for sure. */
+bool compute_guest_may_be_written(enum atl_code code);
+
+/* Logs whether storage-agent has removed the volume, has kept it, or has not found it. node may be NULL. */
+void compute_guest_log_freed(struct atl_task *task, const char *volid, const char *node,
+                             const Atoll__Storage__V1__FreeReply *reply);
 
 #endif

@@ -30,7 +30,7 @@ static enum atl_code follow_download(struct atl_task *task, struct atl_task_read
         ATL_TRY(atl_task_status(reader, upid, &info, err));
         lines = copy_log(task, reader, upid, lines);
         if (info.state == ATL_TASK_STOPPED)
-            return info.outcome == ATL_OUTCOME_OK
+            return atl_outcome_is_success(info.outcome)
                        ? ATL_OK
                        : atl_fail(err, ATL_E_IO, NULL, "cannot download the image: %s", info.exit);
         if (info.progress >= 0)

@@ -43,7 +43,7 @@ enum atl_code compute_ports_plug(struct atl_task *task, const Atoll__Network__V1
     ATL_TRY(call_ports(task, &atl_rpc_network_v1_Ports_Plug, ports, &arena, &output, err));
     const Atoll__Network__V1__PortsReply *reply = (const void *)output;
     for (size_t i = 0; reply != NULL && i < reply->n_warning; i++)
-        atl_task_log(task, "WARN: %s", reply->warning[i]); /* the task still ends with OK */
+        atl_task_warn(task, "%s", reply->warning[i]);
     return ATL_OK;
 }
 

@@ -4,11 +4,12 @@
 #include "core/guest/cleanup.h"
 #include "guest/task.h"
 #include "io/wait.h"
+#include "task/undone.h"
 
 /* Bypasses atl_task_call(), which fails in a stopped task. Waits up to 10 s for a restarting storage-agent.
  */
-static enum atl_code free_volume(struct compute_guest_task *guest, const char *volid, const char **ret_kept,
-                                 struct atl_error *err)
+static enum atl_code free_volume(struct compute_guest_task *guest, const char *volid,
+                                 const Atoll__Storage__V1__FreeReply **ret_reply, struct atl_error *err)
 {
     struct atl_wait wait = atl_wait_tries(100, 100 * ATL_MS);
     const struct atl_call_options options = {.node = guest->storage_node, .task = atl_task_upid(guest->task)};
@@ -24,8 +25,20 @@ static enum atl_code free_volume(struct compute_guest_task *guest, const char *v
                                  &output, err);
     } while (code == ATL_E_UNAVAILABLE && atl_wait_pause(&wait));
     if (code == ATL_OK)
-        *ret_kept = ((const Atoll__Storage__V1__FreeReply *)output)->kept;
+        *ret_reply = (const void *)output;
     return code;
+}
+
+void compute_guest_log_freed(struct atl_task *task, const char *volid, const char *node,
+                             const Atoll__Storage__V1__FreeReply *reply)
+{
+    ATL_FREE_AT_EXIT char *place = node != NULL ? atl_format(" on node '%s'", node) : NULL;
+    if (reply->kept != NULL)
+        atl_task_warn(task, "%s", reply->kept);
+    else if (reply->was_there)
+        atl_task_log(task, "removed volume '%s'%s", volid, place ?: "");
+    else
+        atl_task_log(task, "volume '%s' does not exist%s", volid, place ?: "");
 }
 
 bool compute_guest_free_volumes(struct compute_guest_task *guest, const char *const *volumes, size_t count)
@@ -33,14 +46,12 @@ bool compute_guest_free_volumes(struct compute_guest_task *guest, const char *co
     bool all = true;
     for (size_t i = 0; i < count; i++) {
         struct atl_error error = {0};
-        const char *kept = NULL;
-        enum atl_code code = free_volume(guest, volumes[i], &kept, &error);
-        if (kept != NULL)
-            atl_task_warn(guest->task, "%s", kept);
-        else if (code == ATL_OK)
-            atl_task_log(guest->task, "removed volume '%s'", volumes[i]);
+        const Atoll__Storage__V1__FreeReply *reply = NULL;
+        enum atl_code code = free_volume(guest, volumes[i], &reply, &error);
+        if (reply != NULL)
+            compute_guest_log_freed(guest->task, volumes[i], NULL, reply);
         else
-            atl_task_warn(guest->task, "volume '%s' could not be removed: %s", volumes[i], error.text);
+            atl_task_warn_undone(guest->task, "volume '%s' could not be removed: %s", volumes[i], error.text);
         all = all && code == ATL_OK;
     }
     return all;
@@ -60,7 +71,7 @@ enum atl_code compute_guest_free_unreferenced(struct compute_guest_task *guest, 
         const char *storage = atl_arena_format(guest->arena, "%s:", reply->unread_storage[i]);
         if (compute_cleanup_keeps(guest->keep, guest->keep_count, storage))
             continue;
-        atl_task_warn(guest->task, "storage '%s' could not be searched", reply->unread_storage[i]);
+        atl_task_warn_undone(guest->task, "storage '%s' could not be searched", reply->unread_storage[i]);
         *ret_complete = false;
     }
     for (size_t i = 0; i < reply->n_volume; i++) {

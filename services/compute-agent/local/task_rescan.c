@@ -2,6 +2,7 @@
 #include "core/local/rescan.h"
 #include "guest/task_volumes.h"
 #include "local/task.h"
+#include "task/undone.h"
 #include "vm/task.h"
 
 struct rescan_op {
@@ -21,7 +22,7 @@ static enum atl_code list_volumes(struct compute_guest_task *guest, const char *
     ATL_TRY(compute_guest_check_unlocked(guest->kind, lock, err));
     ATL_TRY(compute_guest_list_volumes(guest, &reply, err));
     for (size_t i = 0; i < reply->n_unread_storage; i++)
-        atl_task_warn(guest->task, "storage '%s' could not be searched", reply->unread_storage[i]);
+        atl_task_warn_undone(guest->task, "storage '%s' could not be searched", reply->unread_storage[i]);
     *ret_rescan = (struct compute_rescan){.vmid = guest->vmid,
                                           .text = guest->file.bytes,
                                           .size = guest->file.size,
@@ -78,7 +79,7 @@ static enum atl_code rescan_all(struct atl_task *task, rescan_fn *fn, struct atl
             continue;
         if (work->rescan->has_vmid || (code != ATL_E_STATE && code != ATL_E_CONFLICT && code != ATL_E_ABSENT))
             return atl_fail(err, code, NULL, "%s", error.text);
-        atl_task_warn(task, "guest %" PRIu32 " was skipped: %s", op.vmid, error.text);
+        atl_task_warn_undone(task, "guest %" PRIu32 " was skipped: %s", op.vmid, error.text);
     }
     return ATL_OK;
 }

@@ -121,6 +121,7 @@ static enum atl_code start_receive_job(struct compute_ct_move_op *move_op, const
     pb_storage_receive_request_set_purpose(&request, "rootdir");
     request.format = atl_arena_strdup(arena, move->format);
     request.name = choose_name(move, arena);
+    request.network = move_op->spec->network;
     request.as_image = request.has_as_image = move->as_image;
     request.stream = request.has_stream = move->stream != NULL;
     request.size_bytes = move->size_bytes;
@@ -270,7 +271,7 @@ void compute_ct_move_clean_target(struct compute_ct_move_op *move_op)
         code = compute_ct_move_call_target(move_op, &atl_rpc_storage_v1_Volumes_Free, &request.base, true,
                                            &output, &error);
         if (code == ATL_OK)
-            atl_task_log(move_op->worker->task, "removed '%s' from node '%s'", volumes[i], move_op->target);
+            compute_guest_log_freed(move_op->worker->task, volumes[i], move_op->target, (const void *)output);
     }
 
     if (code != ATL_OK)

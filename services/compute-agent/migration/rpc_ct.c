@@ -16,6 +16,7 @@
 #include "guest/ha.h"
 #include "io/log.h"
 #include "migration/module.h"
+#include "pure/cluster_options.h"
 #include "pure/storage_map.h"
 
 enum { SHUTDOWN_S = 180 };
@@ -79,6 +80,7 @@ void compute_ct_rpc_migrate(struct atl_request *request, const ProtobufCMessage 
     spec->move = &move;
     move.target = in->target;
     move.storages = in->target_storage;
+    move.network = atl_cluster_migration_network(compute_datacenter_text(module->compute), arena);
     move.limit_kib_s = compute_move_limit(in->has_bwlimit, in->has_bwlimit ? (uint64_t)in->bwlimit : 0, 0,
                                           compute_datacenter_text(module->compute)) /
                        1024;

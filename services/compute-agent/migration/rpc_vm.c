@@ -1,8 +1,5 @@
 /* Methods that migrate VMs, and the start of recovery after a killed worker. */
-#include <arpa/inet.h>
-#include <ifaddrs.h>
 #include <net/if.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,10 +16,12 @@
 #include "io/log.h"
 #include "migration/affinity.h"
 #include "migration/module.h"
+#include "pure/cluster_options.h"
 #include "pure/json_write.h"
 #include "pure/replica_record.h"
 #include "pure/storage_map.h"
 #include "pure/text.h"
+#include "stream/address.h"
 #include "tree/cache_text.h"
 #include "tree/cache_ties.h"
 #include "vm/vm.h"
@@ -77,7 +76,8 @@ static Atoll__Qemu__V1__Move *build_move(const struct compute_vm_module *qemu,
     move->force = in->force;
     move->has_limit_kib_s = in->has_bwlimit;
     move->limit_kib_s = in->bwlimit;
-    move->network = in->migration_network;
+    move->network =
+        in->migration_network ?: atl_cluster_migration_network(compute_datacenter_text(qemu->compute), arena);
     move->storages = in->targetstorage;
     move->has_with_local_disks = in->has_with_local_disks;
     move->with_local_disks = in->with_local_disks;
@@ -418,27 +418,6 @@ void compute_vm_receives_free(struct compute_vm_module *qemu)
     }
 }
 
-/* Finds this node's address in the network. */
-static bool address_in(const char *network, char address[64])
-{
-    struct ifaddrs *list = NULL;
-    bool found = false;
-    if (getifaddrs(&list) != 0)
-        return false;
-
-    for (const struct ifaddrs *at = list; at != NULL && !found; at = at->ifa_next) {
-        const void *bytes = NULL;
-        if (at->ifa_addr != NULL && at->ifa_addr->sa_family == AF_INET)
-            bytes = &((const struct sockaddr_in *)(const void *)at->ifa_addr)->sin_addr;
-        else if (at->ifa_addr != NULL && at->ifa_addr->sa_family == AF_INET6)
-            bytes = &((const struct sockaddr_in6 *)(const void *)at->ifa_addr)->sin6_addr;
-        found = bytes != NULL && inet_ntop(at->ifa_addr->sa_family, bytes, address, 64) != NULL &&
-                compute_move_in_network(address, network);
-    }
-    freeifaddrs(list);
-    return found;
-}
-
 static enum atl_code own_address(const struct compute_vm_module *qemu, const char *network, char address[64],
                                  struct atl_error *err)
 {
@@ -447,9 +426,10 @@ static enum atl_code own_address(const struct compute_vm_module *qemu, const cha
     if (own == NULL)
         return atl_fail(err, ATL_E_STATE, "target", "the node is not in a cluster");
     (void)atl_copy(address, 64, own->address);
-    if (network == NULL || address_in(network, address))
+    struct atl_error cause = {0};
+    if (network == NULL || atl_stream_address_in(network, address, &cause) == ATL_OK)
         return ATL_OK;
-    return atl_fail(err, ATL_E_INVALID, "migration_network", "the target has no address in '%s'", network);
+    return atl_fail(err, cause.code, "migration_network", "%s", cause.text);
 }
 
 static enum atl_code handle_receive(struct compute_vm_module *qemu, struct atl_request *request,
@@ -464,6 +444,7 @@ static enum atl_code handle_receive(struct compute_vm_module *qemu, struct atl_r
         Atoll__Qemu__V1__Work *spec = compute_vm_task_spec_new(qemu, NULL, in->vmid, arena);
         move.peer = in->source;
         move.address = address;
+        move.network = in->network;
         spec->move = &move;
         const struct atl_task_start start = {.type = "qmreceive",
                                              .id = atl_arena_format(arena, "%" PRIu32, in->vmid),

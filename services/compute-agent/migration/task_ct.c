@@ -18,6 +18,7 @@
 #include "migration/task_ct.h"
 #include "pure/text.h"
 #include "pure/volid.h"
+#include "task/undone.h"
 
 #define ARRIVE_TIME (15 * ATL_SECOND) /* for the target's cache to see the new guest */
 #define START_TIME  (90 * ATL_SECOND)
@@ -336,8 +337,9 @@ static void start_on_target(struct compute_ct_move_op *move_op)
         atl_task_log(move_op->worker->task, "CT %" PRIu32 " runs on '%s'", move_op->worker->vmid,
                      move_op->target);
     else
-        atl_task_warn(move_op->worker->task, "CT %" PRIu32 " is on '%s' now, but was not started there: %s",
-                      move_op->worker->vmid, move_op->target, error.text);
+        atl_task_warn_undone(move_op->worker->task,
+                             "CT %" PRIu32 " is on '%s' now, but was not started there: %s",
+                             move_op->worker->vmid, move_op->target, error.text);
 }
 
 static void free_source_volumes(struct compute_ct_move_op *move_op)

@@ -17,6 +17,7 @@
 #include "pure/storage_map.h"
 #include "pure/volid.h"
 #include "rest/peer.h"
+#include "task/undone.h"
 #include "task/wait.h"
 #include "tree/txn.h"
 #include "vm/task.h"
@@ -189,7 +190,7 @@ static enum atl_code poll_target(struct source *source, size_t index, struct atl
     } else if (json_object_get_boolean(json_object_object_get(data, "complete"))) {
         *ret_reached = true;
         if (atl_outcome_from_text(result) != ATL_OUTCOME_OK)
-            atl_task_warn(source->task->task, "the task on the target ended with: %s", result);
+            atl_task_warn_undone(source->task->task, "the task on the target ended with: %s", result);
     } else {
         source->may_arrive = false;
         code = atl_fail(err, ATL_E_IO, NULL, "the target failed: %s", result);

@@ -11,6 +11,7 @@
 #include "migration/hooks.h"
 #include "migration/module.h"
 #include "migration/task_vm_source.h"
+#include "task/undone.h"
 
 static const atl_ns answer_within = 120 * ATL_SECOND;
 static const atl_ns poll_period = 200 * ATL_MS;
@@ -432,8 +433,8 @@ static void report_resume_error(struct compute_move_source *source,
                                 const Atoll__Qemu__V1__MigrationMessage *answer)
 {
     if (answer->error != NULL)
-        atl_task_warn(source->worker.task, "the target node owns the guest, but has not resumed it: %s",
-                      answer->error);
+        atl_task_warn_undone(source->worker.task,
+                             "the target node owns the guest, but has not resumed it: %s", answer->error);
 }
 
 enum atl_code compute_move_source_hand_over(struct compute_move_source *source, struct atl_error *err)
@@ -464,8 +465,9 @@ static void wait_for_resume(struct compute_move_source *source)
     struct atl_error error = {0};
     if (compute_move_source_receive_message(source, COMPUTE_STEP_COMMITTED, true, &answer, &error) !=
         ATL_OK) {
-        atl_task_warn(source->worker.task,
-                      "the target node owns the guest, but did not confirm the handover: %s", error.text);
+        atl_task_warn_undone(source->worker.task,
+                             "the target node owns the guest, but did not confirm the handover: %s",
+                             error.text);
         source->resumed_at = 0;
         return;
     }

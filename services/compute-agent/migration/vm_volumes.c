@@ -84,6 +84,7 @@ enum atl_code compute_move_receive_volume(struct compute_vm_task *worker,
         pb_storage_receive_request_set_address(&request, worker->spec->incoming->ipv6 ? "::" : "0.0.0.0");
     else
         request.name = file_name(worker, planned);
+    request.network = worker->spec->move != NULL ? worker->spec->move->network : NULL;
     request.size_bytes = planned->size_bytes;
     request.has_used_bytes = planned->has_used_bytes;
     request.used_bytes = planned->used_bytes;
@@ -132,6 +133,7 @@ static enum atl_code receive_snapshot(struct compute_vm_task *worker,
     pb_storage_receive_request_set_purpose(&request, "images");
     request.format = atl_arena_strdup(arena, volume->format);
     request.size_bytes = volume->size_bytes;
+    request.network = worker->spec->move->network;
     request.snapshot = pb_storage_snapshot_request_new(arena);
     pb_storage_snapshot_request_copy_volid(request.snapshot, arena, to_volid);
     pb_storage_snapshot_request_copy_name(request.snapshot, arena, name);

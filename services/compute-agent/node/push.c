@@ -92,6 +92,7 @@ static void add_task(Atoll__Store__V1__PushRequest *request, const struct atl_ta
     if (info->state == ATL_TASK_STOPPED) {
         pb_store_task_status_set_endtime(task, info->ended > 0 ? info->ended : atl_clock_wall_seconds());
         task->status = atl_arena_strdup(arena, info->exit);
+        task->has_warned = task->warned = info->outcome == ATL_OUTCOME_WARNINGS;
     }
     request->task[request->n_task++] = task;
 }

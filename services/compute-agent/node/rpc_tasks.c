@@ -64,6 +64,7 @@ static Atoll__Task__V1__Summary *build_summary(const struct atl_task_info *info,
     if (info->state == ATL_TASK_STOPPED) {
         pb_task_summary_set_endtime(row, info->ended);
         row->status = atl_arena_strdup(arena, info->exit);
+        row->has_warned = row->warned = info->outcome == ATL_OUTCOME_WARNINGS;
     }
     return row;
 }
@@ -122,6 +123,7 @@ static void reply_status(struct atl_request *request, struct atl_task_info *info
     pb_task_get_status_reply_set_status(&reply, info->state == ATL_TASK_STOPPED ? "stopped" : "running");
     if (info->state == ATL_TASK_STOPPED) {
         reply.exitstatus = info->exit;
+        reply.has_warned = reply.warned = info->outcome == ATL_OUTCOME_WARNINGS;
         pb_task_get_status_reply_set_reason(&reply, atl_reason_to_text(info->reason));
         pb_task_get_status_reply_set_endtime(&reply, info->ended);
     } else if (info->progress >= 0) {

@@ -15,6 +15,7 @@
 #include "core/guest/guest.h"
 #include "node/bulk.h"
 #include "pure/codec.h"
+#include "task/undone.h"
 #include "task/wait.h"
 
 enum { WORKERS_MAX = 64, MISSED_POLLS_MAX = 40 };
@@ -163,8 +164,9 @@ static void start_child(struct bulk *bulk, struct child *child, const Atoll__Nod
 
 /* --- all guests --- */
 
-/* Repeats the warnings of a guest's task, so that the bulk task does not end with a plain OK. */
-static void pass_warnings(struct bulk *bulk, const Atoll__Node__V1__AllItem *item, const char *upid)
+/* Repeats the warnings of a guest's task, and whether it left work undone. */
+static void pass_warnings(struct bulk *bulk, const Atoll__Node__V1__AllItem *item, const char *upid,
+                          const char *exit)
 {
     const char *text = NULL;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -175,6 +177,8 @@ static void pass_warnings(struct bulk *bulk, const Atoll__Node__V1__AllItem *ite
     for (size_t i = 0; i < log.count; i++)
         if (atl_log_line_read(log.lines[i], &text) == ATL_LINE_WARNING)
             atl_task_warn(bulk->task, "%s %" PRIu32 ": %s", guest_label(item), item->vmid, text);
+    if (atl_outcome_from_text(exit) == ATL_OUTCOME_WARNINGS)
+        atl_task_mark_undone(bulk->task);
 }
 
 /* Fills in the state and the exit status. A node that is briefly unreachable counts as still working. */
@@ -199,7 +203,7 @@ static enum atl_code read_remote_status(struct bulk *bulk, struct child *child, 
     const Atoll__Task__V1__GetStatusReply *reply = (const void *)output;
     if (reply->exitstatus != NULL) {
         info->state = ATL_TASK_STOPPED;
-        info->outcome = atl_outcome_from_text(reply->exitstatus);
+        info->outcome = reply->warned ? ATL_OUTCOME_WARNINGS : atl_outcome_from_text(reply->exitstatus);
         (void)atl_copy(info->exit, sizeof info->exit,
                        reply->exitstatus); /* came from a buffer of this size */
     }
@@ -236,7 +240,7 @@ static void poll_child(struct bulk *bulk, struct child *child)
     else if (!compute_task_succeeded(&info))
         record_failure(bulk, item, info.exit);
     else if (info.outcome == ATL_OUTCOME_WARNINGS)
-        pass_warnings(bulk, item, child->upid);
+        pass_warnings(bulk, item, child->upid, info.exit);
     else
         atl_task_log(bulk->task, "%s %" PRIu32 ": %s", guest_label(item), item->vmid, info.exit);
     atl_task_progress(bulk->task, (double)bulk->done / (double)bulk->spec->n_item, "%zu of %zu guests",
@@ -316,8 +320,8 @@ static void warn_if_ceph_needs_node(struct bulk *bulk)
         return;
     const Atoll__Ceph__V1__Safety *safety = (const void *)output;
     if (!safety->safe)
-        atl_task_warn(bulk->task, "do not restart the node now; the disks on Ceph would stop: %s",
-                      safety->status ?: "");
+        atl_task_warn_undone(bulk->task, "do not restart the node now; the disks on Ceph would stop: %s",
+                             safety->status ?: "");
 }
 
 /* Ceph must not copy the data of the node's OSDs while the node restarts. */

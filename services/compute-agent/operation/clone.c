@@ -67,6 +67,6 @@ enum atl_code compute_clone_run(struct compute_clone *clone, struct atl_error *e
         ATL_TRY(volume->stays ? ATL_OK : add_volume(clone, volume, err));
     ATL_TRY(clone->hooks->complete(clone, &text, err));
     enum atl_code code = compute_handover_clone(clone->guest, clone->target, &text, err);
-    clone->may_exist = code != ATL_E_CONFLICT;
+    clone->may_exist = compute_guest_may_be_written(code);
     return code;
 }

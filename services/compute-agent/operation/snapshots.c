@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "io/loop.h"
+#include "task/undone.h"
 
 struct atl_section *compute_op_find_snapshot(struct compute_op *op)
 {
@@ -190,8 +191,9 @@ static enum atl_code roll_back(struct compute_op *op, struct atl_error *err)
 {
     const struct compute_snapshots snapshots = op->kind->snapshots(op);
     if (compute_snapshots_require(&snapshots, op->snapname, true, NULL) == NULL) {
-        atl_task_warn(op->guest->task, "snapshot '%s' was lost in a failover, so the rollback is given up",
-                      op->snapname);
+        atl_task_warn_undone(op->guest->task,
+                             "snapshot '%s' was lost in a failover, so the rollback is given up",
+                             op->snapname);
         return ATL_OK;
     }
     enum atl_code code = op->kind->snapshot_hooks->stop(op, err);

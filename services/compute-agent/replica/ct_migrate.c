@@ -44,6 +44,7 @@ enum atl_code compute_replica_update_for_ct_move(struct compute_ct_move_op *move
     struct compute_replica_sync sync = {.guest = &move_op->worker->guest,
                                         .ct = move_op->worker,
                                         .target = move_op->target,
+                                        .network = move_op->spec->network,
                                         .limit_kib_s = move_op->spec->limit_kib_s,
                                         .selected = move_op->replicated};
     if (move_op->replicated[0] == NULL)

@@ -91,6 +91,7 @@ static enum atl_code update_replica(struct compute_move_source *source, struct a
     struct compute_replica_sync sync = {.guest = &worker->guest,
                                         .vm = worker,
                                         .target = worker->spec->move->peer,
+                                        .network = worker->spec->move->network,
                                         .limit_kib_s = compute_move_source_limit(source) / 1024,
                                         .selected = selected,
                                         .tracks_changes = source->input.running};

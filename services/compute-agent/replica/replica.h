@@ -105,6 +105,7 @@ struct compute_replica_sync {
     struct compute_vm_task *vm; /* one of these is NULL; the other contains `guest` */
     struct compute_ct_task *ct;
     const char *target;
+    char *network; /* of the target's address; may be NULL */
     uint64_t limit_kib_s;
     const char *const *selected; /* by a migration, which has locked the guest; NULL-terminated. NULL: all */
     bool tracks_changes; /* a live migration follows, which needs dirty bitmaps also for disks with streams */

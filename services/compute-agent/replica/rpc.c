@@ -14,6 +14,7 @@
 #include "io/log.h"
 #include "io/random.h"
 #include "migration/hooks.h"
+#include "pure/cluster_options.h"
 #include "replica/replica.h"
 #include "task/spool.h"
 #include "task/unlisted.h"
@@ -130,6 +131,7 @@ static enum atl_code handle_start(struct replicas *replicas, struct atl_request 
     struct atl_task_info info;
     char dir[PATH_MAX];
     spec->run = &run;
+    spec->network = atl_cluster_replication_network(compute_datacenter_text(replicas->compute), arena);
     bool is_active =
         atl_task_newest(replicas->tasks, "replicate", run.job, &info, dir) && info.state != ATL_TASK_STOPPED;
     if (!is_active && start_task(replicas, "replicate", run.job, &spec->base, err) != ATL_OK)

@@ -101,6 +101,7 @@ enum atl_code compute_replica_task_run(struct atl_task *task, struct atl_error *
     const Atoll__Replication__V1__Run *run = worker.spec->run;
     struct compute_replica_sync sync = worker.sync;
     sync.target = run->target;
+    sync.network = worker.spec->network;
     sync.limit_kib_s = run->limit_kib_s;
     atl_task_log(task, "%s guest %" PRIu32 " to node '%s'",
                  run->remove ? "ending the replication of" : "replicating", run->vmid, run->target);

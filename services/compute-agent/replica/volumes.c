@@ -234,6 +234,7 @@ static enum atl_code start_receiving(struct compute_replica_sync *sync,
         .rpc = &atl_rpc_storage_v1_Volumes_Receive, .input = &request.base, .node = sync->target};
     request.storage = atl_arena_strndup(guest->arena, disk->volid, strcspn(disk->volid, ":"));
     request.vmid = guest->vmid;
+    request.network = sync->network;
     request.size_bytes = compute_replica_staged_size(disk);
     request.replica = describe_data(sync, disk);
     pb_storage_receive_request_set_purpose(&request, sync->ct != NULL ? "rootdir" : "images");

@@ -162,7 +162,8 @@ static void sizes_are_read_and_written(void **state)
     assert_atl_ok(compute_ct_resize_bytes("10G", 8ULL << 30, &bytes, &error), &error);
     assert_int_equal(bytes, 10ULL << 30);
     assert_int_equal(compute_ct_resize_bytes("4G", 8ULL << 30, &bytes, &error), ATL_E_INVALID);
-    assert_string_equal(error.text, "unable to shrink disk size");
+    assert_string_equal(error.text, "unable to shrink disk size: the volume has 8G; if the configuration "
+                                    "says otherwise, run 'pct rescan'");
     assert_int_equal(compute_ct_resize_bytes("+200000T", 8ULL << 30, &bytes, &error), ATL_E_INVALID);
     atl_arena_done(&arena);
 }

@@ -354,19 +354,6 @@ static void nodes_need_all_storages(void **state)
     assert_null(missing[1]);
 }
 
-static void addresses_and_networks(void **state)
-{
-    (void)state;
-    assert_true(compute_move_in_network("10.1.2.3", "10.1.0.0/16"));
-    assert_false(compute_move_in_network("10.2.2.3", "10.1.0.0/16"));
-    assert_true(compute_move_in_network("10.1.2.3", "10.1.2.2/31"));
-    assert_false(compute_move_in_network("10.1.2.4", "10.1.2.2/31"));
-    assert_true(compute_move_in_network("fd00::7", "fd00::/64"));
-    assert_false(compute_move_in_network("10.1.2.3", "fd00::/64"));
-    assert_false(compute_move_in_network("10.1.2.3", "10.1.0.0"));
-    assert_false(compute_move_in_network("10.1.2.3", "10.1.0.0/99"));
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -380,7 +367,6 @@ int main(void)
         cmocka_unit_test(a_busy_guest_gets_more_downtime),
         cmocka_unit_test(the_least_limit_holds),
         cmocka_unit_test(nodes_need_all_storages),
-        cmocka_unit_test(addresses_and_networks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -125,7 +125,7 @@ static enum atl_code build_guest(struct compute_vm_task *worker, struct compute_
     if (import->job != NULL)
         file.main->state->lock = atl_arena_strdup(&worker->arena, "create");
     enum atl_code code = compute_vm_write_config(worker, err);
-    created->in_use = code != ATL_E_CONFLICT; /* after any other error the write may have happened */
+    created->in_use = compute_guest_may_be_written(code);
     return code;
 }
 

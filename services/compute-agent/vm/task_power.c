@@ -219,8 +219,8 @@ static void check_boot_order(struct compute_vm_task *worker, const Atoll__Qemu__
     while (count > 0 && compute_drive_find(config, names[count - 1]) == NULL)
         count--;
     if (count == 0 && compute_main_disk(config, &worker->arena) != NULL)
-        atl_task_log(worker->task,
-                     "WARN: boot: the order names no drive of this VM; change it if the VM does not boot");
+        atl_task_warn(worker->task,
+                      "boot: the order names no drive of this VM; change it if the VM does not boot");
 }
 
 enum atl_code compute_vm_start_guest(struct compute_vm_task *worker, struct atl_error *err)

@@ -20,12 +20,11 @@
  */
 #define RELEASE_WITHIN (8 * ATL_SECOND)
 
-/* Not atl_task_warn(): many clients send such settings, and some accept only the exit status "OK". */
 void compute_vm_log_without_effect(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *set)
 {
     const Atoll__Qemu__V1__Config *whole = compute_config_next(&worker->file, &worker->arena);
     for (const char *const *text = compute_request_ignored(set, whole, &worker->arena); *text != NULL; text++)
-        atl_task_log(worker->task, "WARN: %s", *text);
+        atl_task_warn(worker->task, "%s", *text);
 }
 
 void compute_vm_log_ignored(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *set)
@@ -34,12 +33,12 @@ void compute_vm_log_ignored(struct compute_vm_task *worker, const Atoll__Qemu__V
     for (const struct compute_disk *disk = compute_disks(worker->file.main->config, &worker->arena);
          set != NULL && set->has_template_ && !set->template_ && disk->name != NULL; disk++)
         if (compute_volume_is_base(disk->volid))
-            atl_task_log(worker->task,
-                         "WARN: %s stays a read-only base volume, so the VM cannot start; make a full clone",
-                         disk->name);
+            atl_task_warn(worker->task,
+                          "%s stays a read-only base volume, so the VM cannot start; make a full clone",
+                          disk->name);
     const char *missing = compute_vm_missing_model(worker, set);
     if (missing != NULL)
-        atl_task_log(worker->task, "WARN: %s", missing);
+        atl_task_warn(worker->task, "%s", missing);
 }
 
 /* --- the running guest --- */
@@ -540,8 +539,7 @@ static enum atl_code apply_change(struct compute_vm_task *worker, struct compute
     compute_vm_note_loose_volumes(worker, created, plan.freed, plan.freed_count);
     compute_crash_at_step(worker->task, "vm-config-plugged");
     code = compute_vm_write_config(worker, err);
-    /* After any other error, the file may be written. */
-    created->in_use = created->in_use || (code != ATL_E_CONFLICT && code != ATL_E_LIMIT);
+    created->in_use = created->in_use || compute_guest_may_be_written(code);
     if (code != ATL_OK)
         return code;
     compute_crash_at_step(worker->task, "vm-config-written");

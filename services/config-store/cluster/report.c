@@ -14,6 +14,7 @@ struct entry {
     char upid[ATL_UPID_MAX];
     char status[ATL_TASK_EXIT_MAX];
     int64_t ended; /* 0: still running */
+    bool is_warned;
 };
 
 struct config_report {
@@ -43,6 +44,7 @@ static void push_tasks(struct config_report *report)
         task->has_endtime = report->tasks[i].ended > 0;
         task->endtime = report->tasks[i].ended;
         task->status = task->has_endtime ? report->tasks[i].status : NULL;
+        task->has_warned = task->warned = report->tasks[i].is_warned;
         request.task[request.n_task++] = task;
     }
     (void)config_status_push(config_view_status(config->view), source, &request, atl_loop_now(config->loop));
@@ -69,6 +71,7 @@ void config_report_task(struct config_report *report, const struct atl_task_info
     struct entry *entry = &report->tasks[at];
     (void)atl_copy(entry->upid, sizeof entry->upid, info->upid);
     (void)atl_copy(entry->status, sizeof entry->status, info->exit);
+    entry->is_warned = info->outcome == ATL_OUTCOME_WARNINGS;
     entry->ended =
         info->state == ATL_TASK_STOPPED ? (info->ended > 0 ? info->ended : atl_clock_wall_seconds()) : 0;
     if (at == report->count)

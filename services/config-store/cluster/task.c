@@ -13,6 +13,7 @@
 #include "identity/rpc_realms.h"
 #include "io/wait.h"
 #include "member/member.h"
+#include "task/undone.h"
 #include "tree/drivers/seal.h"
 
 #define ETCD_TIMEOUT    (30 * ATL_SECOND)
@@ -154,7 +155,7 @@ void config_cluster_task_wait_quorum(struct config_cluster_task *cluster_task)
     atl_task_progress(cluster_task->task, 0.9, "waiting for a quorum");
     (void)atl_loop_wait_for(loop, is_quorate_or_stopped, &wait, QUORUM_TIMEOUT);
     if (!atl_members_now(members)->quorate)
-        atl_task_warn(cluster_task->task, "corosync has no quorum yet; see its log");
+        atl_task_warn_undone(cluster_task->task, "corosync has no quorum yet; see its log");
     atl_members_close(&members);
 }
 

@@ -2,6 +2,7 @@
 #include "atoll/access/v1/realms.msg.h"
 #include "identity/helper.h"
 #include "identity/rpc_realms.h"
+#include "task/undone.h"
 
 #define LIST_TIMEOUT   (10 * ATL_MINUTE)
 #define APPLY_DEADLINE ATL_MINUTE
@@ -20,7 +21,7 @@ static void log_report(struct atl_task *task, const Atoll__Access__V1__SyncRepor
                  " without their permissions, %" PRIu32 " skipped for their names",
                  report->added, report->updated, report->removed, report->revoked, report->skipped);
     if (report->incomplete != NULL)
-        atl_task_warn(task, "%s", report->incomplete);
+        atl_task_warn_undone(task, "%s", report->incomplete);
     if (dry_run)
         atl_task_log(task, "dry run: nothing was changed");
 }

@@ -7,6 +7,7 @@
 #include "config.h"
 #include "core/tree/datacenter.h"
 #include "pure/array.h"
+#include "pure/cluster_options.h"
 #include "pure/digest.h"
 #include "pure/tags.h"
 #include "pure/url.h"
@@ -74,6 +75,16 @@ static void warn_about_tag_access(struct atl_request *request, const char *value
                          errors->items[0].text);
 }
 
+static void warn_about_file(struct atl_request *request, const char *text, size_t size)
+{
+    struct atl_arena *arena = atl_request_arena(request);
+    struct atl_warnings unused = {.arena = arena, .file = DATACENTER};
+    atl_request_warn_file(request, DATACENTER, text, size);
+    atl_cluster_options_warn_unused(config_datacenter_read(text ?: "", size, arena), &unused);
+    for (size_t i = 0; i < unused.count; i++)
+        atl_request_warn(request, "%s", unused.items[i].text);
+}
+
 static void handle_get(struct config_service *config, struct atl_request *request,
                        const Atoll__Cluster__V1__GetOptionsRequest *in)
 {
@@ -88,7 +99,7 @@ static void handle_get(struct config_service *config, struct atl_request *reques
     Atoll__Cluster__V1__GetOptionsReply reply = pb_cluster_get_options_reply();
     reply.options = config_datacenter_read(text, size, arena);
     if (atl_subject_may(&subject, "/", atl_priv_from_text("Sys.Audit"), 0)) {
-        atl_request_warn_file(request, DATACENTER, text, size);
+        warn_about_file(request, text, size);
         warn_about_tag_access(request, reply.options->user_tag_access);
         atl_digest(text, size, digest);
         reply.digest = atl_arena_strdup(arena, digest);
@@ -138,7 +149,7 @@ static bool change_options(struct config_edit *edit, const void *params)
     static const char *const audit[] = {"Sys.Audit", NULL};
     if (atl_authorizer_require(edit->config->authorizer, atl_request_principal(edit->request), "/", audit,
                                &err) == ATL_OK)
-        atl_request_warn_file(edit->request, DATACENTER, out.data, out.length);
+        warn_about_file(edit->request, out.data, out.length);
     config_edit_file(edit, DATACENTER, &out);
     config_edit_finish(edit);
     return true;

@@ -102,6 +102,8 @@ static void invalid_options_are_refused(void **state)
         {"", {{"next-id", "lower=300,upper=300"}}, ATL_E_INVALID, "lower=300 is not below upper=300"},
         {"", {{"next-id", "lower=2000000"}}, ATL_E_INVALID, "lower=2000000 is not below upper=1000000"},
         {"", {{"fencing", "hardware"}}, ATL_E_UNIMPLEMENTED, "without watchdogs"},
+        {"", {{"replication", "insecure"}}, ATL_E_UNIMPLEMENTED, "type=insecure"},
+        {"", {{"replication", "network=10.0.0.1"}}, ATL_E_INVALID, "network=10.1.0.0/24"},
         {"keyboard: de\n",
          {{"language", "de"}, {"digest", "0000000000000000000000000000000000000000"}},
          ATL_E_CONFLICT,

@@ -7,6 +7,7 @@
 #include "core/pve/remote.h"
 #include "pure/pack.h"
 #include "pve/worker.h"
+#include "task/undone.h"
 #include "task/wait.h"
 
 enum { DEFAULT_TIMEOUT_S = 180, DEFAULT_LOCK_TIMEOUT_S = 600 };
@@ -331,8 +332,9 @@ static void undo_move(struct move_op *op, bool is_here)
     if (code == ATL_OK)
         atl_task_log(op->worker->task, "guest %s stays on the source", op->move->vmid);
     else
-        atl_task_warn(op->worker->task, "cannot return guest %s to the source: %s; run the import again",
-                      op->move->vmid, error.text);
+        atl_task_warn_undone(op->worker->task,
+                             "cannot return guest %s to the source: %s; run the import again", op->move->vmid,
+                             error.text);
 }
 
 /*
@@ -385,9 +387,10 @@ static enum atl_code run_move(struct move_op *op, struct atl_error *err)
         code = start_guest(op, &op->worker->here, err);
     op->worker->is_unsettled = is_uncertain(code);
     if (op->worker->is_unsettled)
-        atl_task_warn(op->worker->task,
-                      "guest %s may still arrive, so it stays locked on the source; run the import again",
-                      op->move->vmid);
+        atl_task_warn_undone(
+            op->worker->task,
+            "guest %s may still arrive, so it stays locked on the source; run the import again",
+            op->move->vmid);
     else if (code != ATL_OK)
         undo_move(op, is_here);
     return code;

@@ -39,6 +39,24 @@ static enum atl_code read_file(struct atl_oneshot *call, const char *node, struc
     return ATL_OK;
 }
 
+/* A file can hold what the API refuses. */
+static void warn_about_unused(struct atl_oneshot *call, const struct config_file *config)
+{
+    struct atl_errors errors = {0};
+    (void)!atl_validate(table, config->sections[0].message, &errors);
+    for (size_t i = 0; i < errors.count; i++)
+        atl_oneshot_warn(call,
+                         atl_arena_format(call->arena, "%s: '%s': %s; the value has no effect",
+                                          config->file.path, errors.items[i].field, errors.items[i].text));
+    for (size_t i = 0; i < config->sections[0].unknown_count; i++) {
+        const char *key = config->sections[0].unknown[i].key;
+        if (key != NULL && atl_message_field(table, key) == NULL)
+            atl_oneshot_warn(call,
+                             atl_arena_format(call->arena, "%s: '%.40s': unknown key; the line is ignored",
+                                              config->file.path, key));
+    }
+}
+
 enum atl_code node_read_config(struct atl_oneshot *call, const char *node,
                                Atoll__Node__V1__NodeConfig **ret_config, struct atl_error *err)
 {
@@ -53,6 +71,7 @@ static enum atl_code get_config(struct atl_oneshot *call, const Atoll__Node__V1_
 {
     struct config_file config;
     ATL_TRY(read_file(call, in->node, &config, err));
+    warn_about_unused(call, &config);
     Atoll__Node__V1__GetConfigReply *reply = pb_node_get_config_reply_new(call->arena);
     reply->config = (void *)config.sections[0].message;
     reply->digest = node_digest(call, config.file.bytes);

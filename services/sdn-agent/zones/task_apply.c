@@ -1,5 +1,6 @@
 /* The task of an apply. The nodes follow the tree by themselves; the task waits for each and reports. */
 #include "atoll/sdn/v1/status.msg.h"
+#include "task/undone.h"
 #include "zones/zones.h"
 
 #define SYNC_DEADLINE (3 * ATL_MINUTE) /* FRR may have to start */
@@ -15,8 +16,8 @@ static void wait_for_node(struct atl_task *task, const char *node, uint64_t vers
     const ProtobufCMessage *output = NULL;
     struct atl_error cause = {0};
     if (atl_task_call_at(task, &call, &arena, &output, &cause) != ATL_OK) {
-        atl_task_warn(task, "node %s has not applied the changes yet, and does so when it can: %s", node,
-                      cause.text);
+        atl_task_warn_undone(task, "node %s has not applied the changes yet, and does so when it can: %s",
+                             node, cause.text);
         return;
     }
     const Atoll__Sdn__V1__SyncReply *reply = (const void *)output;

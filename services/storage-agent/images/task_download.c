@@ -8,6 +8,7 @@
 #include "atoll/image/v1/work.msg.h"
 #include "images/download.h"
 #include "pure/fnv.h"
+#include "task/undone.h"
 #include "task/wait.h"
 #include "tools/source.h"
 
@@ -208,7 +209,7 @@ enum atl_code storage_update_task(struct atl_task *task, struct atl_error *err)
         }
         if (++failed == job->n_source || cause.code == ATL_E_CANCELLED)
             return atl_fail(err, cause.code, NULL, "%s: %s", job->source[i]->id, cause.text);
-        atl_task_warn(task, "%s: %s", job->source[i]->id, cause.text);
+        atl_task_warn_undone(task, "%s: %s", job->source[i]->id, cause.text);
     }
     return ATL_OK;
 }

@@ -12,6 +12,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/history.h"
 #include "files/mount.h"
+#include "stream/address.h"
 #include "tools/folder_tar.h"
 #include "transfer/wire.h"
 #include "volumes/rpc_replica.h"
@@ -272,7 +273,11 @@ static void on_receive_prepared(struct storage_job *job)
 {
     struct storage_copy *copy = ((struct receive_op *)job->extra)->copy;
     struct atl_stream_offer offer = {0};
-    const char *address = ((const Atoll__Storage__V1__ReceiveRequest *)job->input)->address;
+    const Atoll__Storage__V1__ReceiveRequest *params = (const void *)job->input;
+    char found[ATL_IP_TEXT_MAX] = "";
+    const char *address = params->network != NULL ? found : params->address;
+    if (job->code == ATL_OK && params->network != NULL)
+        job->code = atl_stream_address_in(params->network, found, &job->err);
     if (job->code == ATL_OK)
         job->code =
             atl_stream_listen(address ?: storage_address(job->agent), &copy->server, &offer, &job->err);

@@ -34,8 +34,8 @@ async function runPart(run: Run, guests: Guest[], { verb, params }: BulkAction):
     const vms = guests.map(({ vmid }) => vmid);
     const task = parseUpid(await request(`POST /cluster/bulk-action/guest/${verb}`, { ...params, vms }))!;
     run.link = placeOfTask(task.upid);
-    const { status } = await followTask(task);
-    if (outcomeOf(status) === 'warning') run.warned = true;
+    const { status, warned } = await followTask(task);
+    if (outcomeOf(status, warned) === 'warning') run.warned = true;
     if (outcomeOf(status) !== 'failed') return;
     const results = resultsOfBulkLog(await readLog(task));
     // A task that has run to its end leaves out only the guests that already have the state.

@@ -3,7 +3,7 @@ import { signal } from '@preact/signals';
 import { runEach, type Failed } from '../core/bulk';
 import type { Params } from '../core/request';
 import type { Guest } from '../core/resource';
-import { outcomeOf, parseUpid, placeOfTask } from '../core/task';
+import { parseUpid, placeOfTask } from '../core/task';
 import { notify } from '../ui/notices';
 import { t } from '../words/guest-actions';
 import { beginActivity } from './activities';
@@ -112,7 +112,7 @@ export async function runForGuests(
         try {
             const answer = await call((store.peek(guest.id) as Guest | undefined) ?? guest); // it may have moved
             if (total === 1 && parseUpid(answer)) run.link = placeOfTask(answer as string);
-            if (outcomeOf(await waitForTask(answer)) === 'warning') run.warned = true;
+            if (await waitForTask(answer)) run.warned = true;
         } finally {
             if (total > 1) markIdle([guest], label);
             activity?.report(++count / total, t('progress', { count, total }));

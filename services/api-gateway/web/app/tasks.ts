@@ -23,16 +23,18 @@ export async function readTasks(): Promise<void> {
 interface TaskEnd {
     status: string;
     reason?: string;
+    warned?: Task['warned'];
 }
 
 /** Returns undefined while the task runs. */
 async function readEnd({ node, upid }: Task): Promise<TaskEnd | undefined> {
-    const { status, exitstatus, reason } = await request<{
+    const { status, exitstatus, reason, warned } = await request<{
         status: string;
         exitstatus?: string;
         reason?: string;
+        warned?: Task['warned'];
     }>('GET /nodes/{node}/tasks/{upid}/status', { node, upid });
-    return status === 'running' ? undefined : { status: exitstatus ?? 'unknown', reason };
+    return status === 'running' ? undefined : { status: exitstatus ?? 'unknown', reason, warned };
 }
 
 /** Returns the exit status, or undefined while the task runs. */
@@ -58,19 +60,19 @@ async function waitForExit(task: Task): Promise<TaskEnd> {
 export async function followTask(task: Task): Promise<TaskEnd> {
     noteTasks([task]);
     const end = await waitForExit(task);
-    noteTasks([{ ...task, status: end.status }]);
+    noteTasks([{ ...task, status: end.status, warned: end.warned }]);
     return end;
 }
 
 /**
- * Waits for the task that an answer names, and throws if it fails. Resolves to the exit status.
+ * Waits for the task that an answer names, and throws if it fails. Resolves to whether it has warnings.
  * Any other answer counts as "OK".
  */
-export async function waitForTask(answer: unknown): Promise<string> {
+export async function waitForTask(answer: unknown): Promise<boolean> {
     const task = parseUpid(answer);
-    const { status, reason }: TaskEnd = task ? await followTask(task) : { status: 'OK' };
+    const { status, reason, warned }: TaskEnd = task ? await followTask(task) : { status: 'OK' };
     if (outcomeOf(status) === 'failed') throw new TaskError(status, reason);
-    return status;
+    return outcomeOf(status, warned) === 'warning';
 }
 
 /** Reports work that has ended well. A notice of warnings stays until the user closes it. */
@@ -90,7 +92,7 @@ export async function runTask(label: string, call: Promise<unknown>, undo?: () =
         const task = parseUpid(answer);
         link = task ? placeOfTask(task.upid) : undefined;
         if (task) dismiss = notify(t('taskStarted', { label }), { link });
-        const warned = outcomeOf(await waitForTask(answer)) === 'warning';
+        const warned = await waitForTask(answer);
         await refresh();
         notifyDone(label, { link, undo, warned });
         return true;

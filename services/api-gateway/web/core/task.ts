@@ -11,13 +11,15 @@ export interface Task {
     endtime?: number;
     /** "OK", "WARNINGS: N" or the error. A running task has none. */
     status?: string;
+    /** The log has warnings. The status may still be "OK". */
+    warned?: boolean | number;
 }
 
 export type Outcome = 'running' | 'ok' | 'warning' | 'failed';
 
-export function outcomeOf(status: string | undefined): Outcome {
+export function outcomeOf(status: string | undefined, warned?: Task['warned']): Outcome {
     if (!status || status.toLowerCase() === 'running') return 'running';
-    if (status === 'OK') return 'ok';
+    if (status === 'OK') return warned ? 'warning' : 'ok';
     return endsWithWarnings(status) ? 'warning' : 'failed';
 }
 

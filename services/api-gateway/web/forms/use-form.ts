@@ -3,13 +3,13 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { ApiError, describeError, request } from '../app/api';
 import { refresh } from '../app/live';
-import { waitForTask } from '../app/tasks';
+import { notifyDone, waitForTask } from '../app/tasks';
 import { changes, filled, opposite, restoring } from '../core/form-request';
 import { fieldOf, toText, toValues, type Fields, type Values } from '../core/schema';
 import { parseUpid, placeOfTask } from '../core/task';
 import { confirm, type Question } from '../ui/dialog';
 import type { NoteProps } from '../ui/note';
-import { notify, notifyError } from '../ui/notices';
+import { notifyError } from '../ui/notices';
 import { t as common } from '../words/common';
 import { t } from '../words/forms';
 import type { Choice } from './choices';
@@ -216,13 +216,13 @@ export function useForm(spec: FormSpec): FormState {
         const task = parseUpid(data);
         const link = task ? placeOfTask(task.upid) : undefined;
         setLog(link);
-        if (spec.wait) await waitForTask(data);
+        const warned = spec.wait && (await waitForTask(data));
         draft.discard();
         if (task && !spec.wait) {
             void runChange(spec.title, Promise.resolve(data));
         } else if (!spec.method.startsWith('GET')) {
             const [undo] = await Promise.all([undoOf(spec, current, values), refresh()]);
-            if (!spec.result) notify(common('taskDone', { label: spec.title }), { link, undo });
+            if (!spec.result) notifyDone(spec.title, { link, undo, warned });
         }
         setAnswer({ data });
         if (shown.current) spec.onDone?.(data, params);

@@ -1,17 +1,29 @@
 // The options of the cluster.
-import { request } from '../app/api';
+import { request, requestAnswer } from '../app/api';
 import { lacks } from '../app/rights';
 import { formatProperty } from '../core/property';
 import { toText, toValues } from '../core/schema';
 import { useFresh, type Row } from '../forms/data';
 import { partsOf, schemaOf } from '../forms/schema';
 import { Settings } from '../forms/settings';
+import { Note } from '../ui/note';
 import { Loaded } from '../ui/parts';
 import { t } from '../words/sections';
 import { SettingsTabs } from './settings-tabs';
 
 const METHOD = 'PUT /cluster/options';
-const FIRST = ['description', 'language', 'consent-text', 'tag-style', 'next-id', 'ha', 'crs', 'http_proxy'];
+const FIRST = [
+    'description',
+    'language',
+    'consent-text',
+    'tag-style',
+    'next-id',
+    'ha',
+    'crs',
+    'http_proxy',
+    'migration',
+    'bwlimit',
+];
 
 /** The API may give a property string as an object, but it takes only the text. */
 async function readOptions(): Promise<Row> {
@@ -24,7 +36,13 @@ async function readOptions(): Promise<Row> {
     return Object.fromEntries(options.map(([name, value]) => [name, asText(name, value)]));
 }
 
+/** Names the options that have no effect. */
+async function readWarnings(): Promise<string[]> {
+    return (await requestAnswer<Row>('GET /cluster/options')).warnings ?? [];
+}
+
 export default function ClusterOptions() {
+    const warnings = useFresh('option-warnings', readWarnings);
     const names = Object.entries(schemaOf(METHOD).fields)
         .filter(([name, field]) => !field.unbuilt && name !== 'delete' && name !== 'digest')
         .filter(([, field]) => !field.parts || Object.values(partsOf(field)).some((part) => !part.unbuilt))
@@ -32,6 +50,9 @@ export default function ClusterOptions() {
     return (
         <>
             <SettingsTabs current="/settings" />
+            {warnings.data?.map((text) => (
+                <Note text={text} />
+            ))}
             <Loaded from={useFresh('options', readOptions)}>
                 {(options) => (
                     <Settings

@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals';
 import { refresh } from '../app/live';
 import { go, path } from '../app/router';
-import { tasks, waitForTask } from '../app/tasks';
+import { notifyDone, tasks, waitForTask } from '../app/tasks';
 import { useCall } from '../app/use-api';
 import type { Guest } from '../core/resource';
 import { outcomeOf, parseUpid, placeOfTask, type Task } from '../core/task';
@@ -37,8 +37,9 @@ export async function followLaunch(answer: unknown, login: Login): Promise<void>
     const isWatched = () => path.peek() === `/guest/${vmid}`;
     setLogin(vmid, login);
     try {
-        await waitForTask(answer);
+        const warned = await waitForTask(answer);
         await refresh();
+        if (warned) notifyDone(t('launch'), { link: placeOfTask(upid), warned });
         if (isWatched()) go(`/guest/${vmid}/console`, { replace: true });
     } catch (error) {
         setLogin(vmid);

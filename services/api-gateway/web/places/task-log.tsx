@@ -15,6 +15,7 @@ const FOLLOW_MS = 1000;
 
 export interface Progress {
     exitstatus?: string;
+    warned?: Task['warned'];
     endtime?: number;
     lines: string[];
     /** The number of lines before the first one that is kept. */
@@ -36,6 +37,7 @@ async function readProgress(task: Task, known: Progress): Promise<Progress> {
     const skipped = known.skipped + Math.max(0, lines.length - MAX_LINES);
     return {
         exitstatus: status.exitstatus,
+        warned: status.warned,
         endtime: status.endtime,
         lines: lines.slice(-MAX_LINES),
         skipped,

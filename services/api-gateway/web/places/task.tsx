@@ -18,7 +18,7 @@ function TaskFacts({ task, progress }: { task: Task; progress: Progress }) {
         <Card>
             <Facts
                 facts={[
-                    [t('result'), <TaskResult status={progress.exitstatus} />],
+                    [t('result'), <TaskResult status={progress.exitstatus} warned={progress.warned} />],
                     [t('started'), formatTime(task.starttime)],
                     [t('duration'), progress.endtime && formatDuration(progress.endtime - task.starttime)],
                     [common('name'), guest && <a href={placeOf(guest)}>{guest.name}</a>],
@@ -48,7 +48,10 @@ function FollowedTask({ task }: { task: Task }) {
     const status = progress.data?.exitstatus;
     return (
         <>
-            <Head title={describeTask(task)} icon={progress.data && <TaskIcon status={status} />}>
+            <Head
+                title={describeTask(task)}
+                icon={progress.data && <TaskIcon status={status} warned={progress.data.warned} />}
+            >
                 {progress.data && !status && (
                     <Button icon="stop" kind="bad" onClick={() => stopTask(task)}>
                         {t('stopTask')}

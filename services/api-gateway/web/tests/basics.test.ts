@@ -49,12 +49,11 @@ test('a late report does not make a finished task run again', () => {
         ['n1', 255, '100', null, null],
     );
     equal(mergeTasks([{ ...task, status: 'OK' }], [{ ...task, status: 'running' }], 5)[0].status, 'OK');
-    equal([undefined, 'OK', 'WARNINGS: 1', 'no space'].map(outcomeOf), [
-        'running',
-        'ok',
-        'warning',
-        'failed',
-    ]);
+    equal(outcomeOf('OK', 1), 'warning');
+    equal(
+        [undefined, 'OK', 'WARNINGS: 1', 'no space'].map((status) => outcomeOf(status)),
+        ['running', 'ok', 'warning', 'failed'],
+    );
 });
 
 test('sizes and durations take the largest unit that fits', () => {

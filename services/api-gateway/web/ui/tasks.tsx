@@ -26,8 +26,8 @@ export async function stopTask(task: Task): Promise<void> {
     );
 }
 
-export function TaskIcon({ status }: { status?: string }) {
-    const outcome = outcomeOf(status);
+export function TaskIcon({ status, warned }: Pick<Task, 'status' | 'warned'>) {
+    const outcome = outcomeOf(status, warned);
     if (outcome === 'running') return <Spinner />;
     if (outcome === 'ok') return <Icon name="check" tone="ok" />;
     return <Icon name="warning" tone={outcome === 'failed' ? 'bad' : 'warn'} />;
@@ -36,16 +36,17 @@ export function TaskIcon({ status }: { status?: string }) {
 export function TaskLink({ task }: { task: Task }) {
     return (
         <a class="name" href={placeOfTask(task.upid)}>
-            <TaskIcon status={task.status} />
+            <TaskIcon status={task.status} warned={task.warned} />
             <span class="ellipsis">{describeTask(task)}</span>
         </a>
     );
 }
 
-export function TaskResult({ status }: { status?: string }) {
-    const outcome = outcomeOf(status);
+export function TaskResult({ status, warned }: Pick<Task, 'status' | 'warned'>) {
+    const outcome = outcomeOf(status, warned);
     const tone = { running: 'muted', ok: 'ok', warning: 'warn', failed: 'bad' }[outcome];
-    return <span class={`result ${tone}`}>{outcome === 'running' ? common('running') : status}</span>;
+    const text = warned && status === 'OK' ? t('okWithWarnings') : status;
+    return <span class={`result ${tone}`}>{outcome === 'running' ? common('running') : text}</span>;
 }
 
 export function TaskTable({ tasks, brief }: { tasks: Task[]; brief?: boolean }) {
@@ -59,7 +60,11 @@ export function TaskTable({ tasks, brief }: { tasks: Task[]; brief?: boolean }) 
         { title: t('task'), cell: (task) => <TaskLink task={task} /> },
         { title: t('started'), cell: (task) => formatTime(task.starttime) },
         ...(brief ? [] : details),
-        { title: t('result'), cell: (task) => <TaskResult status={task.status} />, minor: true },
+        {
+            title: t('result'),
+            cell: (task) => <TaskResult status={task.status} warned={task.warned} />,
+            minor: true,
+        },
     ];
     return <Table label={common('tasks')} columns={columns} rows={tasks} empty={t('noTasks')} />;
 }

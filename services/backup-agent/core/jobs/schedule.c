@@ -179,11 +179,14 @@ void backup_schedule_start(struct backup_schedule *schedule, Atoll__Backup__V1__
     schedule->changed = true;
 }
 
-void backup_schedule_end(struct backup_schedule *schedule, Atoll__Backup__V1__NodeRun *run, const char *exit)
+void backup_schedule_end(struct backup_schedule *schedule, Atoll__Backup__V1__NodeRun *run, const char *exit,
+                         bool is_warned)
 {
     pb_backup_node_run_set_running(run, false);
     const enum atl_outcome outcome = atl_outcome_from_text(exit);
-    if (outcome == ATL_OUTCOME_OK)
+    if (outcome == ATL_OUTCOME_OK && is_warned)
+        set_result(schedule, run, "warning", "the log of the task has warnings");
+    else if (outcome == ATL_OUTCOME_OK)
         set_result(schedule, run, "ok", NULL);
     else
         set_result(schedule, run, outcome == ATL_OUTCOME_WARNINGS ? "warning" : "failed", exit);

@@ -47,7 +47,8 @@ Atoll__Backup__V1__NodeRun *backup_schedule_running(const struct backup_schedule
 void backup_schedule_start(struct backup_schedule *schedule, Atoll__Backup__V1__NodeRun *run,
                            const char *upid);
 /* exit: the exit status of the task. */
-void backup_schedule_end(struct backup_schedule *schedule, Atoll__Backup__V1__NodeRun *run, const char *exit);
+void backup_schedule_end(struct backup_schedule *schedule, Atoll__Backup__V1__NodeRun *run, const char *exit,
+                         bool is_warned);
 
 /* Returns the seconds after the start of a run at which the guest's turn comes. They never change. */
 uint32_t backup_spread_delay(uint32_t vmid, uint32_t spread_minutes);

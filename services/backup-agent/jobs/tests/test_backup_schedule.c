@@ -38,7 +38,7 @@ static bool step(int node, int64_t now)
                                        .arena = &world.arena};
     Atoll__Backup__V1__NodeRun *run = backup_schedule_running(&schedule);
     if (run != NULL && !world.holds)
-        backup_schedule_end(&schedule, run, "OK");
+        backup_schedule_end(&schedule, run, "OK", false);
     run = schedule.changed ? NULL : backup_schedule_take(&schedule);
     for (size_t i = 0; run != NULL && i < run->n_vmid; i++)
         world.backups[run->vmid[i] - 100]++;

@@ -7,6 +7,7 @@
 
 #include "io/thread.h"
 #include "task/task.h"
+#include "task/undone.h"
 
 enum { THREADS_MIN = 4 };
 
@@ -18,7 +19,7 @@ static ATL_PRINTF(3, 0) void write_line(const struct backup_work *work, bool war
     if (work->task == NULL)
         printf("%s%s\n", warns ? "WARN: " : "", line);
     else if (warns)
-        atl_task_warn(work->task, "%s", line);
+        atl_task_warn_undone(work->task, "%s", line);
     else
         atl_task_log(work->task, "%s", line);
 }

@@ -94,6 +94,15 @@ char *compute_ct_size_text(uint64_t bytes, struct atl_arena *arena)
     return atl_arena_format(arena, "%" PRIu64, bytes);
 }
 
+static enum atl_code refuse_shrinking(uint64_t now_bytes, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    return atl_fail(err, ATL_E_INVALID, "size",
+                    "unable to shrink disk size: the volume has %s; if the configuration says otherwise, run "
+                    "'pct rescan'",
+                    compute_ct_size_text(now_bytes, &arena));
+}
+
 enum atl_code compute_ct_resize_bytes(const char *text, uint64_t now_bytes, uint64_t *ret_bytes,
                                       struct atl_error *err)
 {
@@ -104,7 +113,7 @@ enum atl_code compute_ct_resize_bytes(const char *text, uint64_t now_bytes, uint
     if (more)
         bytes += now_bytes;
     if (bytes < now_bytes)
-        return atl_fail(err, ATL_E_INVALID, "size", "unable to shrink disk size");
+        return refuse_shrinking(now_bytes, err);
     if (bytes > UINT64_C(131072) << 30)
         return atl_fail(err, ATL_E_INVALID, "size", "'%s' is more than 131072 GiB", text);
     *ret_bytes = (bytes + 0xfffff) & ~UINT64_C(0xfffff); /* whole MiB */

@@ -6,7 +6,6 @@
 
 #include "atoll/storage/v1/storage.atl.h"
 #include "atoll/storage/v1/storage.pb-c.h"
-#include "pure/ip.h"
 #include "pure/storage_types.h"
 
 const struct compute_move_storage_config *compute_move_storage_configs(const char *text,
@@ -100,12 +99,4 @@ const char **compute_move_unavailable(const struct compute_move_volume *volumes,
     }
     missing[count] = NULL;
     return missing;
-}
-
-bool compute_move_in_network(const char *address, const char *network)
-{
-    struct atl_ip inner;
-    struct atl_ip_network outer;
-    return strchr(network, '/') != NULL && atl_ip_from_text(address, strlen(address), &inner) &&
-           atl_ip_network_from_text(network, strlen(network), &outer) && atl_ip_network_has(&outer, &inner);
 }

@@ -40,7 +40,4 @@ const char **compute_move_unavailable(const struct compute_move_volume *volumes,
                                       const struct compute_move_storage_config *storages,
                                       size_t storage_count, const char *node, struct atl_arena *arena);
 
-/* Is the address in the network ("10.0.0.0/24")? */
-bool compute_move_in_network(const char *address, const char *network);
-
 #endif

@@ -8,6 +8,7 @@
 #include "core/vm/disks.h"
 #include "core/vm/domxml.h"
 #include "pure/array.h"
+#include "pure/cluster_options.h"
 #include "pure/text.h"
 
 struct list {
@@ -258,28 +259,6 @@ uint32_t compute_move_downtime(uint32_t base_ms, uint64_t rounds)
     return (uint32_t)(limit < DOWNTIME_MAX_MS ? limit : DOWNTIME_MAX_MS);
 }
 
-/* Returns 2048 for "bwlimit: clone=100,migration=2048", or 0 if no limit is set. */
-static uint64_t datacenter_limit(const char *text)
-{
-    for (const char *line = text; line != NULL && *line != '\0';) {
-        size_t length = strcspn(line, "\n");
-        if (atl_text_begins(line, "bwlimit:")) {
-            uint64_t common = 0;
-            for (const char *at = line + 8; at < line + length; at += strcspn(at, ",\n")) {
-                at += strspn(at, ", ");
-                if (atl_text_begins(at, "migration="))
-                    return strtoull(at + 10, NULL, 10);
-                if (atl_text_begins(at, "default="))
-                    common = strtoull(at + 8, NULL, 10);
-            }
-            return common;
-        }
-        line += length;
-        line += *line == '\n';
-    }
-    return 0;
-}
-
 static uint64_t lower_limit(uint64_t a, uint64_t b)
 {
     return a == 0 || (b != 0 && b < a) ? b : a;
@@ -287,6 +266,7 @@ static uint64_t lower_limit(uint64_t a, uint64_t b)
 
 uint64_t compute_move_limit(bool given, uint64_t limit_kib_s, int64_t speed_mb_s, const char *datacenter)
 {
-    uint64_t limit = (given ? limit_kib_s : datacenter_limit(datacenter)) * 1024;
+    uint64_t limit =
+        (given ? limit_kib_s : atl_cluster_limit_kib_s(datacenter, ATL_TRANSFER_MIGRATION)) * 1024;
     return lower_limit(limit, speed_mb_s > 0 ? (uint64_t)speed_mb_s << 20 : 0);
 }

@@ -5,9 +5,17 @@
 #include "atoll/qemu/v1/volumes.atl.h"
 #include "atoll/qemu/v1/work.msg.h"
 #include "bus/handlers.h"
+#include "guest/bandwidth.h"
 #include "guest/create.h"
 #include "guest/ha.h"
 #include "vm/volumes/rpc.h"
+
+static uint64_t choose_limit(const struct compute_vm_start *start, enum atl_transfer transfer,
+                             int64_t wanted_kib_s)
+{
+    return (uint64_t)compute_choose_bandwidth(start->qemu->compute, start->request, transfer,
+                                              (double)wanted_kib_s);
+}
 
 static bool require(struct compute_vm_start *start, const char *path, const char *privilege)
 {
@@ -107,7 +115,8 @@ static void reserve_clone(struct compute_vm_start *start, const Atoll__Qemu__V1_
     clone->description = in->description;
     clone->format = in->format;
     pb_qemu_operation_set_newid(clone, in->newid);
-    pb_qemu_operation_set_limit_kib_s(clone, (uint64_t)in->bwlimit);
+    pb_qemu_operation_set_limit_kib_s(
+        clone, choose_limit(start, ATL_TRANSFER_CLONE, in->has_bwlimit ? in->bwlimit : -1));
     pb_qemu_operation_copy_mac_prefix(clone, arena,
                                       compute_datacenter(start->qemu->compute, "mac_prefix", arena));
     compute_file_new(arena, &file);
@@ -192,7 +201,8 @@ static void rpc_move_disk(struct compute_vm_module *qemu, struct atl_request *re
         move->target_digest = in->target_digest;
         pb_qemu_operation_set_newid(move, in->target_vmid);
         pb_qemu_operation_set_delete_source(move, in->delete_);
-        pb_qemu_operation_set_limit_kib_s(move, (uint64_t)in->bwlimit);
+        pb_qemu_operation_set_limit_kib_s(
+            move, choose_limit(&start, ATL_TRANSFER_MOVE, in->has_bwlimit ? in->bwlimit : -1));
     }
     compute_vm_start_operation(&start);
 }

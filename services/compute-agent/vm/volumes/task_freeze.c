@@ -4,6 +4,7 @@
 
 #include "io/wait.h"
 #include "pure/json_write.h"
+#include "task/undone.h"
 #include "vm/qmp.h"
 #include "vm/volumes/operation.h"
 
@@ -69,7 +70,7 @@ static void thaw_file_systems(struct compute_vm_task *worker)
         if (tries == 3)
             atl_task_log(worker->task, "waiting for the guest agent, to thaw the file systems");
     }
-    atl_task_warn(worker->task, "cannot thaw the guest's file systems: %s", error.text);
+    atl_task_warn_undone(worker->task, "cannot thaw the guest's file systems: %s", error.text);
 }
 
 enum atl_code compute_vm_thaw(struct compute_vm_task *worker, struct atl_error *err)

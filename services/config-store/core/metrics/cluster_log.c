@@ -15,7 +15,7 @@ static Atoll__Metrics__V1__LogRow *new_entry(const struct config_task_row *task,
     Atoll__Metrics__V1__LogRow *row = pb_metrics_log_row_new(arena);
     const char *status = task->row.status ?: "unknown";
     int64_t priority = PRIORITY_INFO;
-    const enum atl_outcome outcome = atl_outcome_from_text(status);
+    const enum atl_outcome outcome = task->row.warned ? ATL_OUTCOME_WARNINGS : atl_outcome_from_text(status);
     if (end && outcome != ATL_OUTCOME_OK)
         priority = outcome == ATL_OUTCOME_WARNINGS ? PRIORITY_WARNING : PRIORITY_ERROR;
     row->id = atl_arena_format(arena, "%s%d", task->row.upid, end);

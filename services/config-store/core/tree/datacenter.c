@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "atoll/cluster/v1/options.msg.h"
+#include "pure/cluster_options.h"
 #include "pure/digest.h"
 #include "pure/tags.h"
 
@@ -82,8 +83,9 @@ enum atl_code config_datacenter_change(const char *text, size_t size,
         return atl_fail(err, ATL_E_INVALID, NULL,
                         "datacenter.cfg is not text; replace it with atoll store put");
     const Atoll__Cluster__V1__Datacenter *given = params->options;
-    if (given != NULL && given->fencing != NULL && strcmp(given->fencing, "hardware") == 0)
-        return atl_fail(err, ATL_E_UNIMPLEMENTED, "fencing", "fencing without watchdogs is not implemented");
+    const enum atl_code code = given != NULL ? atl_cluster_options_check(given, errors) : ATL_OK;
+    if (code != ATL_OK)
+        return atl_fail(err, code, errors->items[0].field, "%s", errors->items[0].text);
     if (params->delete_ != NULL)
         delete_options(section, params->delete_, arena, errors);
     if (given != NULL && given->user_tag_access != NULL)

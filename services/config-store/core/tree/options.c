@@ -56,12 +56,11 @@ enum atl_code config_next_id_except(const struct config_tree *tree, const struct
         file != NULL ? config_datacenter_read((const char *)file->bytes, file->size, &arena)->next_id : NULL;
     uint32_t lower = range != NULL && range->has_lower ? range->lower : NEXT_LOWER;
     uint32_t upper = range != NULL && range->has_upper ? range->upper : NEXT_UPPER;
-    if (upper > CONFIG_VMID_MAX)
-        upper = CONFIG_VMID_MAX;
-    uint32_t found = config_tree_next_id(tree, lower, upper);
+    const uint32_t last = upper > CONFIG_VMID_MAX ? CONFIG_VMID_MAX : upper - 1;
+    uint32_t found = config_tree_next_id(tree, lower, last);
     while (found != 0 && (config_tree_get(tree, atl_retired_path(found, &arena)) != NULL ||
                           atl_list_has(taken, atl_arena_format(&arena, "%" PRIu32, found))))
-        found = config_tree_next_id(tree, found + 1, upper);
+        found = config_tree_next_id(tree, found + 1, last);
     if (found == 0)
         return atl_fail(err, ATL_E_LIMIT, "vmid", "unable to get any free VMID in range [%u, %u]", lower,
                         upper);

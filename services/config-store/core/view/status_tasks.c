@@ -100,6 +100,7 @@ void config_status_update_task(struct config_status *status, const Atoll__Store_
     }
     task->row.has_endtime = from->has_endtime;
     task->row.endtime = from->endtime;
+    task->row.has_warned = task->row.warned = from->warned;
     free(task->row.status);
     task->row.status = from->status != NULL ? atl_strdup(from->status) : NULL;
 }
