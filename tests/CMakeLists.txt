@@ -61,6 +61,7 @@ atl_script_test(testbed migration cluster/test_migration.py 900 TIMED Migration.
 atl_script_test(testbed addresses cluster/test_addresses.py 900)
 atl_script_test(testbed ports cluster/test_ports.py 900)
 atl_script_test(testbed preconditions cluster/test_preconditions.py 200)
+atl_script_test(testbed transfer_networks cluster/test_transfer_networks.py 400)
 atl_script_test(testbed copy_volume cluster/test_copy_volume.py 600)
 atl_script_test(testbed conversions cluster/test_conversions.py 1200)
 atl_script_test(testbed move_ct cluster/test_move_ct.py 900)

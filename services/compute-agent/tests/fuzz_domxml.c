@@ -36,7 +36,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct compute_update_plan plan = {0};
     (void)compute_domain_boot(text, "net0");
     (void)compute_released(compute_unplugging(&file), text, &arena);
-    atl_assert(compute_domain_same(file.main->config, file.main->config));
+    atl_assert(compute_domain_same(file.main->config, file.main->config, NULL));
     compute_pending_apply(&file, 100, &plan);
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     compute_file_write(&file, &out);

@@ -26,10 +26,10 @@ static void each_part_of_an_interface_affects_a_running_vm(void **state)
     const Atoll__Qemu__V1__Config *plain = config_with(NET, NULL, &arena);
     (void)state;
     for (size_t i = 0; i < ATL_COUNT(parts); i++)
-        if (compute_domain_same(plain,
-                                config_with(atl_arena_format(&arena, NET ",%s", parts[i]), NULL, &arena)))
+        if (compute_domain_same(
+                plain, config_with(atl_arena_format(&arena, NET ",%s", parts[i]), NULL, &arena), NULL))
             fail_msg("%s has no effect", parts[i]);
-    assert_true(compute_domain_same(plain, config_with(NET ",firewall=0", NULL, &arena)));
+    assert_true(compute_domain_same(plain, config_with(NET ",firewall=0", NULL, &arena), NULL));
 }
 
 /* Returns the settings that claim something of the reservation of fd00::5. */

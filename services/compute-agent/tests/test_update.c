@@ -69,6 +69,9 @@ static const struct step steps[] = {
      "virtio0: local:100/a.raw\n", "scsi0", NULL, false, false, "virtio0: local:100/a.raw\n", "", ""},
     {"a medium is changed at once", "ide2: none,media=cdrom\n", "ide2: local:iso/a.iso,media=cdrom\n", NULL,
      NULL, true, false, "ide2: local:iso/a.iso,media=cdrom\n", "change medium ide2", ""},
+    {"another part of a CD drive waits", "ide2: none,media=cdrom\n", "ide2: none,media=cdrom,serial=a\n",
+     NULL, NULL, true, false, "ide2: none,media=cdrom\n\n[PENDING]\nide2: none,media=cdrom,serial=a\n", "",
+     ""},
     {"an image of many users is not kept as unused", "ide2: local:iso/a.iso,media=cdrom\n", NULL, "ide2",
      NULL, false, false, "", "", ""},
     {"a cloud-init drive goes with its volume", "ide2: local:100/vm-100-cloudinit.raw,media=cdrom\n", NULL,
@@ -269,10 +272,41 @@ static void late_releases_of_processors_and_memory_are_recorded(void **state)
     }
 }
 
+static bool is_pending_on(const char *disk_type, const char *part)
+{
+    static const char before[] = "scsi0: /dev/sdb\n";
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *after = atl_arena_format(&arena, "scsi0: /dev/sdb,%s\n", part);
+    struct compute_file file;
+    struct compute_file set;
+    struct compute_update_plan plan;
+    struct atl_error err = {0};
+    struct atl_errors errors = {0};
+    assert_atl_ok(compute_file_read(before, strlen(before), &arena, &file, &err), &err);
+    assert_atl_ok(compute_file_read(after, strlen(after), &arena, &set, &err), &err);
+    const struct compute_change change = {
+        .vmid = 100,
+        .set = set.main->config,
+        .running = true,
+        .domain = atl_arena_format(&arena, "<disk type='%s'><alias name='ua-scsi0'/></disk>", disk_type)};
+    assert_atl_ok(compute_update(&file, &change, &plan, &errors, &err), &err);
+    return compute_pending_any(&file);
+}
+
+static void a_block_device_has_other_defaults_than_a_file(void **state)
+{
+    (void)state;
+    assert_true(is_pending_on("block", "scsiblock=1"));
+    assert_true(is_pending_on("block", "aio=threads"));
+    assert_false(is_pending_on("block", "aio=io_uring"));
+    assert_false(is_pending_on("file", "aio=threads"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_step_ends_as_written),
+        cmocka_unit_test(a_block_device_has_other_defaults_than_a_file),
         cmocka_unit_test(unknown_names_are_refused),
         cmocka_unit_test(disks_of_a_protected_guest_stay),
         cmocka_unit_test(setting_and_removing_one_name_contradict),

@@ -103,7 +103,8 @@ static bool needs_worker(const struct update *update, const struct compute_updat
 {
     const Atoll__Qemu__V1__Config *set = update->set;
     bool devices =
-        update->revert != NULL || (set != NULL && set->n_net + set->n_scsi + set->n_virtio + set->n_usb > 0);
+        update->revert != NULL ||
+        (set != NULL && set->n_net + set->n_ide + set->n_sata + set->n_scsi + set->n_virtio + set->n_usb > 0);
     return plan->hot_count > 0 || plan->freed_count > 0 || compute_has_new_volumes(set) ||
            !update->qemu->known || (set != NULL && names_models(set)) ||
            (devices && compute_vm_state(update->qemu, update->vmid) != COMPUTE_STOPPED);

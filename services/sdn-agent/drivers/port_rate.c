@@ -46,6 +46,15 @@ static bool change_qdisc(void *host, uint16_t type, int link, uint32_t parent)
     return sdn_netlink_run(host, begin_request(buffer, type, message, adds ? "ingress" : NULL), NULL, NULL);
 }
 
+/* libvirt creates a tap without a queue, but the kernel's default for it has one. A failure only costs speed.
+ */
+static void remove_outgoing_queue(void *host, int link)
+{
+    char buffer[SDN_REQUEST_MAX] = {0};
+    const struct tcmsg message = {.tcm_ifindex = link, .tcm_parent = TC_H_ROOT};
+    (void)sdn_netlink_run(host, begin_request(buffer, RTM_NEWQDISC, message, "noqueue"), NULL, NULL);
+}
+
 static uint32_t clamp_bytes(uint64_t bytes, uint32_t min)
 {
     if (bytes < min)
@@ -117,8 +126,10 @@ enum atl_code sdn_linux_set_rate(void *host, const char *port, uint64_t bytes_s,
     sdn_port_queue_name(port, name);
     (void)change_qdisc(host, RTM_DELQDISC, link, TC_H_INGRESS); /* only a limited port has these two */
     (void)change_qdisc(host, RTM_DELQDISC, link, TC_H_ROOT);
-    if (bytes_s == 0)
+    if (bytes_s == 0) {
+        remove_outgoing_queue(host, link);
         return sdn_driver_linux.remove_link(host, name, err);
+    }
     if (!limit_outgoing(host, link, bytes_s) || !create_queue(host, name))
         return sdn_netlink_fail(err, "cannot set the rate of", port);
     const int queue = (int)if_nametoindex(name);

@@ -281,6 +281,9 @@ static enum atl_code apply_settings(struct compute_ct_doc *doc, const struct com
 {
     struct atl_param *params = NULL;
     size_t count = 0;
+    if (update->running && update->set->template_ && !doc->now->config->template_)
+        return atl_fail(err, ATL_E_INVALID, "template",
+                        "a running container cannot become a template; stop it first");
     atl_params_encode(config_table, &update->set->base, doc->arena, &params, &count);
     struct atl_param *live = atl_arena_array(doc->arena, struct atl_param, count + 1);
     struct atl_param *later = atl_arena_array(doc->arena, struct atl_param, count + 1);

@@ -169,8 +169,10 @@ bool compute_usb_is_spice(const Atoll__Qemu__V1__Usb *usb);
 /* The UUID of the mediated device in a hostpci slot. */
 const char *compute_mdev_uuid(uint32_t vmid, uint32_t index, struct atl_arena *arena);
 
-/* Do the two configurations give the same domain on every node? */
-bool compute_domain_same(const Atoll__Qemu__V1__Config *left, const Atoll__Qemu__V1__Config *right);
+/* Do the two configurations give the same domain on every node?
+ * `domain` is the running one, which tells the kinds of its disks; it may be NULL. */
+bool compute_domain_same(const Atoll__Qemu__V1__Config *left, const Atoll__Qemu__V1__Config *right,
+                         const char *domain);
 /* Does a running domain, as libvirt prints it, have this drive or interface ("net0")? */
 bool compute_domain_has(const char *xml, const char *name);
 /* The path of COMPUTE_AGENT_SOCKET in that domain, or NULL. */

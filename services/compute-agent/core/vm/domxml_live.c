@@ -19,8 +19,25 @@ static void describe_port(const Atoll__Network__V1__PortsRequest *ports, struct 
                        nic->firewall);
 }
 
+/* A plain search is enough: libvirt escapes '<' in all text that comes from users. */
+static const char *find_alias(const char *xml, const char *name)
+{
+    char alias[64];
+    (void)snprintf(alias, sizeof alias, "<alias name='ua-%.20s'", name);
+    return strstr(xml, alias);
+}
+
+static bool is_block_device(const char *domain, const char *name)
+{
+    const char *at = domain != NULL ? find_alias(domain, name) : NULL;
+    while (at != NULL && at > domain && !atl_text_begins(at, "<disk "))
+        at--;
+    return at != NULL && atl_text_begins(at, "<disk type='block'");
+}
+
 /* The domain on an imagined node where every setting has an effect. */
-static void build_reference_xml(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml)
+static void build_reference_xml(const Atoll__Qemu__V1__Config *config, const char *domain,
+                                struct compute_xml *xml)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct compute_machine machine = {
@@ -31,8 +48,9 @@ static void build_reference_xml(const Atoll__Qemu__V1__Config *config, struct co
     for (size_t i = 0; i < machine.volume_count; i++) {
         const Atoll__Qemu__V1__Drive *drive = drives[i].drive;
         bool format_counts = drive->format != NULL && !compute_drive_has_volume(drive);
-        volumes[i] =
-            (struct compute_volume){.path = drive->file, .format = format_counts ? drive->format : "raw"};
+        volumes[i] = (struct compute_volume){.path = drive->file,
+                                             .format = format_counts ? drive->format : "raw",
+                                             .block = is_block_device(domain, drives[i].name)};
         (void)atl_copy(volumes[i].name, sizeof volumes[i].name, drives[i].name);
     }
     for (size_t i = 0; i < config->n_net; i++)
@@ -45,23 +63,17 @@ static void build_reference_xml(const Atoll__Qemu__V1__Config *config, struct co
     for (uint32_t index = 0; index < NETS_MAX; index++) /* the domain does not have the settings of ports */
         describe_port(compute_vm_ports(config, 0, atl_arena_format(&arena, "net%" PRIu32, index), &arena),
                       &xml->out);
+    atl_buf_printf(&xml->out, "%d\n", config->freeze); /* an argument of the start */
 }
 
-bool compute_domain_same(const Atoll__Qemu__V1__Config *left, const Atoll__Qemu__V1__Config *right)
+bool compute_domain_same(const Atoll__Qemu__V1__Config *left, const Atoll__Qemu__V1__Config *right,
+                         const char *domain)
 {
     COMPUTE_XML_AT_EXIT struct compute_xml one = {0};
     COMPUTE_XML_AT_EXIT struct compute_xml other = {0};
-    build_reference_xml(left, &one);
-    build_reference_xml(right, &other);
+    build_reference_xml(left, domain, &one);
+    build_reference_xml(right, domain, &other);
     return strcmp(one.out.data, other.out.data) == 0;
-}
-
-/* A plain search is enough: libvirt escapes '<' in all text that comes from users. */
-static const char *find_alias(const char *xml, const char *name)
-{
-    char alias[64];
-    (void)snprintf(alias, sizeof alias, "<alias name='ua-%.20s'", name);
-    return strstr(xml, alias);
 }
 
 bool compute_domain_has(const char *xml, const char *name)

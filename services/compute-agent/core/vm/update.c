@@ -298,31 +298,47 @@ static bool is_missing(const struct update *update, const char *name)
     return domain != NULL && can_hotplug(update->main, name) && !compute_domain_has(domain, name);
 }
 
-/* Returns a copy of the running configuration in which the drive has this value, but no I/O limits. */
-static Atoll__Qemu__V1__Config *without_limits(const struct update *update, const char *name,
-                                               const Atoll__Qemu__V1__Config *from)
+/* Rewrites the value of a drive without the parts that a running guest can take. */
+typedef const char *strip_fn(const char *value, struct atl_arena *arena);
+
+static const char *strip_limits(const char *value, struct atl_arena *arena)
 {
-    struct atl_arena *arena = update->file->arena;
-    Atoll__Qemu__V1__Config *copy = pb_qemu_config_new(arena);
-    const char *value = "";
-    char *rest = atl_arena_strdup(arena, compute_setting_get(from, name, arena));
+    const char *kept = "";
+    char *rest = atl_arena_strdup(arena, value);
     for (const char *item; (item = strsep(&rest, ",")) != NULL;) {
         const size_t key = strcspn(item, "=:");
         bool is_limit = item[key] == '=' && (atl_text_begins(item, "bps") || atl_text_begins(item, "mbps") ||
                                              atl_text_begins(item, "iops"));
         if (!is_limit)
-            value = atl_arena_format(arena, "%s%s%s", value, value[0] != '\0' ? "," : "", item);
+            kept = atl_arena_format(arena, "%s%s%s", kept, kept[0] != '\0' ? "," : "", item);
     }
+    return kept;
+}
+
+/* The codec writes the file first. */
+static const char *strip_medium(const char *value, struct atl_arena *arena)
+{
+    return atl_arena_format(arena, "none%s%s", strchrnul(value, ','),
+                            strstr(value, ",media=") != NULL ? "" : ",media=cdrom");
+}
+
+/* Returns a copy of the running configuration in which the drive has the stripped value of `from`. */
+static Atoll__Qemu__V1__Config *with_stripped(const struct update *update, const char *name,
+                                              const Atoll__Qemu__V1__Config *from, strip_fn *strip)
+{
+    struct atl_arena *arena = update->file->arena;
+    Atoll__Qemu__V1__Config *copy = pb_qemu_config_new(arena);
+    const char *value = strip(compute_setting_get(from, name, arena), arena);
     atl_message_merge(&atl_msg_qemu_v1_Config, &copy->base, &update->main->base, arena);
     compute_setting_clear(copy, name);
     return compute_setting_set(copy, name, value, arena, NULL) == ATL_OK ? copy : NULL;
 }
 
-static bool changes_only_limits(const struct update *update, const char *name)
+static bool keeps_other_parts(const struct update *update, const char *name, strip_fn *strip)
 {
-    const Atoll__Qemu__V1__Config *before = without_limits(update, name, update->main);
-    const Atoll__Qemu__V1__Config *after = without_limits(update, name, update->change->set);
-    return before != NULL && after != NULL && compute_domain_same(before, after);
+    const Atoll__Qemu__V1__Config *before = with_stripped(update, name, update->main, strip);
+    const Atoll__Qemu__V1__Config *after = with_stripped(update, name, update->change->set, strip);
+    return before != NULL && after != NULL && compute_domain_same(before, after, update->change->domain);
 }
 
 /* The tablet needs a USB controller, which cannot be plugged in. */
@@ -330,8 +346,8 @@ static bool hot_tablet(const struct update *update, enum compute_hot_kind *ret_k
 {
     const char *domain = update->change->domain;
     *ret_kind = COMPUTE_HOT_TABLET;
-    return compute_hotplug_has(update->main, "usb") && domain != NULL &&
-           strstr(domain, "<controller type='usb' index='0' model='none'") == NULL;
+    return compute_hotplug_has(update->main, "usb") &&
+           (domain == NULL || strstr(domain, "<controller type='usb' index='0' model='none'") == NULL);
 }
 
 /* Decides whether and how a drive change can be applied to the running guest. */
@@ -342,11 +358,11 @@ static bool hot_drive(const struct update *update, const char *name, const Atoll
         is_missing(update, name) ? NULL : compute_drive_find(update->main, name);
     if (old != NULL && now != NULL && compute_drive_is_cdrom(old) && compute_drive_is_cdrom(now)) {
         *ret_kind = COMPUTE_HOT_MEDIUM;
-        return true;
+        return keeps_other_parts(update, name, strip_medium);
     }
     *ret_kind = COMPUTE_HOT_DISK_LIMITS;
     if (old != NULL && now != NULL)
-        return changes_only_limits(update, name);
+        return keeps_other_parts(update, name, strip_limits);
     if (!can_hotplug_drive(update->main, name))
         return false;
     *ret_kind = now != NULL ? COMPUTE_HOT_DISK_ADD : COMPUTE_HOT_DISK_REMOVE;
@@ -441,7 +457,7 @@ static bool affects_guest(const struct update *update, const char *name, const c
     compute_setting_clear(&trial, name);
     if (value != NULL && compute_setting_set(&trial, name, value, &arena, NULL) != ATL_OK)
         return true;
-    return !compute_domain_same(update->main, &trial);
+    return !compute_domain_same(update->main, &trial, update->change->domain);
 }
 
 static void apply_setting(struct update *update, const struct compute_setting *setting)
@@ -682,6 +698,8 @@ enum atl_code compute_update(struct compute_file *file, const struct compute_cha
                             .pending = file->pending->config};
     if (change->set != NULL)
         compute_request_check(change->set, update.main, change->vmid, errors);
+    if (change->running && change->set != NULL && change->set->template_ && !update.main->template_)
+        atl_errors_add(errors, "template", "a running VM cannot become a template; stop it first");
     if (errors->count > 0)
         return atl_fail(err, ATL_E_INVALID, NULL, "Parameter verification failed.");
     const char *cloudinit = change->running && compute_hotplug_has(update.main, "cloudinit")
