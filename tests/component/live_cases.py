@@ -112,8 +112,9 @@ VM_CASES = [
     Case("net3", "virtio=MAC:03,bridge=vmbr1,tag=6,firewall=1,rate=2", LIVE), Case("net3", None, LIVE),
 ]
 
-CT = {"ostype": "debian", "cores": 1, "net0": "name=eth0,bridge=vmbr0,hwaddr=MAC:00",
-      "net1": "name=eth1,bridge=vmbr0,hwaddr=MAC:01,host-managed=1", "mp0": "local:0,mp=/data"}
+# The guest asks for an address by itself, so its bridges have no DHCP server.
+CT = {"ostype": "debian", "cores": 1, "net0": "name=eth0,bridge=vmbr2,hwaddr=MAC:00",
+      "net1": "name=eth1,bridge=vmbr2,hwaddr=MAC:01,host-managed=1", "mp0": "local:0,mp=/data"}
 
 
 def volume(slot: str) -> list[Case]:
@@ -138,7 +139,7 @@ CT_CASES = [
     *port("net0"), Case("net0.type", "veth", ELSEWHERE),
     *each(LIVE, "net1.", ip="192.0.2.2/24", gw="192.0.2.1", ip6="2001:db8::2/64", gw6="2001:db8::1", name="lan",
           hwaddr="MAC:09"),
-    Case("net1.ip", "198.51.100.2/24", LIVE), Case("net1.gw", None, LIVE), Case("net1.ip6", None, LIVE, replaces="gw6"),
+    Case("net1.ip", "192.0.2.3/24", LIVE), Case("net1.gw", None, LIVE), Case("net1.ip6", None, LIVE, replaces="gw6"),
     Case("net1.ip", "dhcp", PENDING), Case("net1.ip", None, LIVE),
     Case("net2", "name=eth2,bridge=vmbr1,hwaddr=MAC:02,ip=dhcp,tag=6,firewall=1,rate=2", LIVE),
     Case("net2.host-managed", 1, PENDING), Case("net2", None, LIVE),

@@ -107,7 +107,7 @@ class LiveSettings(unittest.TestCase):
         env = cls.env = NodeEnv()
         cls.addClassCleanup(env.stop)
         env.set_up_storage()
-        env.run("sh", "-ec", "ip link add vmbr1 type bridge; ip link set vmbr1 up")
+        env.run("sh", "-ec", "ip link add vmbr1 up type bridge; ip link add vmbr2 up type bridge")
         env.rest.put("/cluster/firewall/options", enable=1, policy_in="ACCEPT")
         for name, text in (("snippets/hook.sh", "#!/bin/sh\n"), ("snippets/vendor.yaml", "{}\n"),
                            ("template/iso/one.iso", "\0" * 4096)):

@@ -113,7 +113,8 @@ def option_names(path: str, message: str) -> set[str]:
 
 class Coverage(unittest.TestCase):
     def test_each_option_has_a_case(self) -> None:
-        self.assertEqual(option_names("/cluster/options", "atoll.cluster.v1.Datacenter"), {key.split("=")[0] for key in CLUSTER})
+        covered = {key.split("=")[0] for key in CLUSTER}
+        self.assertEqual(option_names("/cluster/options", "atoll.cluster.v1.Datacenter"), covered)
         self.assertEqual(option_names("/nodes/{node}/config", "atoll.node.v1.NodeConfig"), set(NODE))
 
     def test_each_proof_exists(self) -> None:
@@ -168,10 +169,12 @@ class Options(unittest.TestCase):
     def test_notes_and_ranges(self) -> None:
         rest, node = self.env.rest, f"nodes/{self.env.name}/config"
         self.addCleanup(self.write, "datacenter.cfg", "\n")
-        self.write("datacenter.cfg", "#Notes\nconsent-text: Welcome\nlanguage: kr\nlocation: Berlin\nnext-id: lower=200,upper=201\n")
+        self.write("datacenter.cfg",
+                   "#Notes\nconsent-text: Welcome\nlanguage: kr\nlocation: Berlin\nnext-id: lower=200,upper=201\n")
         self.write(node, "#Rack 4\nlocation: latitude=1,longitude=2,name=Berlin\n")
         self.assertEqual(rest.get("/cluster/login-options"), {"consent-text": "Welcome", "language": "kr"})
-        self.assertEqual([rest.get("/cluster/options")[name].strip() for name in ("description", "location")], ["Notes", "Berlin"])
+        self.assertEqual([rest.get("/cluster/options")[name].strip() for name in ("description", "location")],
+                         ["Notes", "Berlin"])
         self.assertEqual([rest.get(self.env.path("config"))[name].strip() for name in ("description", "location")],
                          ["Rack 4", "latitude=1,longitude=2,name=Berlin"])
         self.assertEqual(int(rest.get("/cluster/nextid")), 200)

@@ -235,7 +235,8 @@ class Tasks(unittest.TestCase):
         self.assertIn((upid, "OK", 1), [(row["upid"], row["status"], row["warned"]) for row in listed])
         wait_for_api("the cluster's list", 30,
                      lambda: any(row["upid"] == upid and row.get("warned") for row in self.rest.get("/cluster/tasks")))
-        self.assertIn("OK, with warnings", self.env.atoll("task", "list", "--statusfilter", "warning", "--output", "table").stdout)
+        table = self.env.atoll("task", "list", "--statusfilter", "warning", "--output", "table").stdout
+        self.assertIn("OK, with warnings", table)
 
     def test_answers_about_the_node(self) -> None:
         answer = self.rest.get(self.env.path("subscription"))

@@ -163,6 +163,24 @@ class Sections(BrowserCase):
         self.page.gone("td", "99999")
         self.assertNotIn("next-id", self.env.rest.get("/cluster/options"))
 
+    def test_the_options_of_the_cluster_have_a_network_and_name_those_without_effect(self) -> None:
+        self.env.rest.put("/cluster/options", console="html5")
+        self.addCleanup(self.env.rest.put, "/cluster/options", delete="console,migration")
+        self.page.go("/settings?edit=migration")
+        self.page.fill("[name='migration.network']", "192.0.2.0/24")
+        self.submit("Save")
+        self.page.find("td", "192.0.2.0/24")
+        self.page.find("body", "'console': has no effect")
+
+    def test_a_task_that_ends_with_ok_shows_its_warnings(self) -> None:
+        rest, path = self.env.rest, self.env.path
+        upid = rest.post(path("qemu"), vmid=652, memory=64, shares=500)
+        self.assertEqual(rest.wait(upid), "OK")
+        self.addCleanup(lambda: rest.wait(rest.delete(path("qemu", 652))))
+        for address in ("/tasks", "/task/" + upid):
+            self.page.go(address)
+            self.page.find(".result.warn", "OK, with warnings")
+
     def test_the_other_lists(self) -> None:
         for address, text in (("/access/groups?add=1", "Comment"), ("/access/roles?add=1", "VM.Audit"),
                               ("/access/realms", "pve"), ("/ha/status", "Quorum"), ("/ha/groups?add=1", "Restricted"),
