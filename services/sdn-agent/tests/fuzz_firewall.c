@@ -2,6 +2,8 @@
 #include <string.h>
 
 #include "core/firewall/log_line.h"
+#include "core/firewall/options.h"
+#include "core/firewall/site.h"
 #include "firewall_case.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -21,6 +23,7 @@ static void check_rewriting(const char *text, const char *path, struct atl_arena
     struct atl_warnings warnings = {.arena = arena};
     const struct sdn_fw_file *file = firewall_case_file(text, path, arena);
     sdn_fw_file_check(firewall_case_input(text, arena), file, &warnings);
+    sdn_fw_options_check(firewall_case_file(text, SDN_FW_CLUSTER_PATH, arena), file, &warnings);
     sdn_fw_file_write(file, &first);
     sdn_fw_file_write(sdn_fw_file_read(path, first.data, first.length, arena), &second);
     atl_assert(file->is_unreadable || strcmp(first.data, second.data) == 0);
@@ -39,6 +42,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     atl_assert(sdn_fw_inventory_read(out.data, &arena, &loaded) && loaded.count == count);
     check_rewriting(text, SDN_FW_CLUSTER_PATH, &arena);
     check_rewriting(text, "firewall/100.fw", &arena);
+    check_rewriting(text, "nodes/n1/host.fw", &arena);
+    (void)sdn_fw_site_port(text, "tap100i0", &arena);
+    (void)sdn_fw_site_link(text, "10.0.0.1", &arena);
     sdn_fw_counters_read(text, check_counter, NULL);
     struct sdn_fw_logged logged = {.prefix = ":1:2:a: DROP: ",
                                    .time = "",

@@ -1,6 +1,7 @@
 /* Parses, shows and plans any interfaces file. All accepted names are valid link names. */
 #include <string.h>
 
+#include "core/host/ifupdown2.h"
 #include "core/plan.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -20,6 +21,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         sdn_show(&file, &links, &arena, &list, &count);
         for (size_t i = 0; i < file.count; i++)
             atl_assert(sdn_name_ok(file.ifaces[i].name, strlen(file.ifaces[i].name)));
+        (void)sdn_ifupdown2_settings(atl_arena_strndup(&arena, (const char *)data, size), &file, &arena);
         sdn_bridge_configs_read(&file, &arena, &bridge_configs);
         sdn_plan_build(&bridge_configs, &state, &paths, &arena, &plan);
         for (size_t i = 0; i < plan.count; i++)
