@@ -1,8 +1,10 @@
 """The changes of rules, tags, pools, addresses, networks and guests. Each changes the cluster and the model."""
+import contextlib
 import copy
 import os
 import random
-from collections.abc import Callable
+import urllib.parse
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from reach_model import API_PORT, GUEST_PORTS, NETWORKS, NODES, OTHER_PORT, Filter, Guest, Rule
@@ -271,19 +273,24 @@ class Steps:
             self.do(twin, "put", "config", **self.interface(twin))
         self.do(twin, "post", "status/start")
 
-    def back_up(self, guest: Guest) -> str:
-        run_task(self.world.admin, guest.node, "vzdump", vmid=guest.vmid, storage="pool", mode="suspend", remove=0)
-        rows = self.world.admin.get(f"/nodes/n{guest.node}/storage/pool/content", content="backup", vmid=guest.vmid)
-        return str(max(rows, key=lambda row: int(row["ctime"]))["volid"])
+    @contextlib.contextmanager
+    def backup_of(self, guest: Guest) -> Iterator[str]:
+        """A backup that stayed would keep the guest's id from the tenants."""
+        admin, content = self.world.admin, f"/nodes/n{guest.node}/storage/pool/content"
+        run_task(admin, guest.node, "vzdump", vmid=guest.vmid, storage="pool", mode="suspend")
+        archive = admin.get(content, content="backup")[0]["volid"]
+        yield archive
+        self.finish(admin, admin.delete(f"{content}/{urllib.parse.quote(archive, safe='')}"))
 
     def restore(self) -> None:
         """The rules of the backup return, and the address stays."""
         guest = self.some_guest("lxc")
-        archive, saved = self.back_up(guest), copy.deepcopy(guest.filter)
-        self.add_guest_rule(guest, Rule("in", "ACCEPT", "", 0))
-        self.do(guest, "post", "status/stop")
-        run_task(self.world.admin, guest.node, "lxc", vmid=guest.vmid, ostemplate=archive, restore=1, force=1, rootfs="pool:0",
-                 start=1)
+        saved = copy.deepcopy(guest.filter)
+        with self.backup_of(guest) as archive:
+            self.add_guest_rule(guest, Rule("in", "ACCEPT", "", 0))
+            self.do(guest, "post", "status/stop")
+            run_task(self.world.admin, guest.node, "lxc", vmid=guest.vmid, ostemplate=archive, restore=1, force=1,
+                     rootfs="pool:0", start=1)
         guest.filter = saved
 
     def restore_as_heir(self) -> None:
@@ -291,8 +298,9 @@ class Steps:
         guest = self.some_guest("lxc", lambda guest: guest.is_dynamic)
         heir = copy.deepcopy(guest)
         heir.vmid, heir.node = self.free_id(), guest.node % len(NODES) + 1
-        run_task(self.world.admin, heir.node, "lxc", vmid=heir.vmid, ostemplate=self.back_up(guest), restore=1, rootfs="pool:0",
-                 pool=heir.pool)
+        with self.backup_of(guest) as archive:
+            run_task(self.world.admin, heir.node, "lxc", vmid=heir.vmid, ostemplate=archive, restore=1, rootfs="pool:0",
+                     pool=heir.pool)
         self.remove(guest)
         self.model.guests[heir.vmid] = heir
         self.do(heir, "post", "status/start")

@@ -169,6 +169,8 @@ class Ends:
 
     def connect(self, connections: Sequence[Connection], expected: Sequence[bool], seconds: float) -> list[bool]:
         """Returns which connections open. It waits for the expected ones, and then until the wire is quiet."""
+        for relay in self.relays:  # the announcements since the last round
+            relay.copy_frames()
         clients = [self.begin(connection) for connection in connections]
         waiting = {client: number for number, client in enumerate(clients) if client}
         opened = [False] * len(clients)
