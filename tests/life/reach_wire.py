@@ -128,6 +128,7 @@ class Wire:
                 ends.add(guest, f"/proc/self/fd/{stand_in.namespace}", GUEST_PORTS)
                 relay = Relay(stand_in, self.find_qemu(guest), f"tap{guest.vmid}i0")
                 ends.relays.append(stack.enter_context(contextlib.closing(relay)))
+                relay.copy_frames()  # those that have come meanwhile
             yield ends
 
 
@@ -145,13 +146,16 @@ class Ends:
         with inside(namespace):
             for port in ports:
                 self.stack.enter_context(socket.create_server(("", port), backlog=4096))
-            # A wrong entry of ARP stays, so that a long wait cannot hide it.
-            for link in [LINK] if isinstance(end, Guest) else NETWORKS:
-                Path(f"/proc/sys/net/ipv4/neigh/{link}/base_reachable_time_ms").write_text("3600000")
 
     def forget_neighbours(self, end: End, network: str) -> None:
         with inside(self.namespaces[name_of(end)]):
             run("ip", "neigh", "flush", "to", NETWORKS[network].prefix + ".0/24")
+
+    def neighbours_of(self, end: End) -> dict[tuple[str, str], str]:
+        """Returns the known MAC addresses by link and address."""
+        with inside(self.namespaces[name_of(end)]):
+            rows = [line.split() for line in Path("/proc/thread-self/net/arp").read_text().splitlines()[1:]]
+        return {(link, address): mac.upper() for address, _, flags, mac, _, link in rows if flags != "0x0"}
 
     def addresses_of(self, guest: Guest) -> set[str]:
         with inside(self.namespaces[name_of(guest)]):
@@ -169,8 +173,6 @@ class Ends:
 
     def connect(self, connections: Sequence[Connection], expected: Sequence[bool], seconds: float) -> list[bool]:
         """Returns which connections open. It waits for the expected ones, and then until the wire is quiet."""
-        for relay in self.relays:  # the announcements since the last round
-            relay.copy_frames()
         clients = [self.begin(connection) for connection in connections]
         waiting = {client: number for number, client in enumerate(clients) if client}
         opened = [False] * len(clients)

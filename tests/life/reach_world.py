@@ -9,7 +9,7 @@ import urllib.parse
 from typing import Any
 
 from reach_model import NETWORKS, NODES, Connection, End, Guest, Model, name_of
-from reach_wire import Ends, Wire
+from reach_wire import LINK, Ends, Wire
 from support.rest import Rest
 from support.testbed import Testbed
 from support.wait import wait_for_api
@@ -126,6 +126,17 @@ class ReachWorld:
                 ends.forget_neighbours(end, "vmbr0")
         self.bridge_users = users
 
+    def compare_neighbours(self, ends: Ends, macs: dict[int, str]) -> list[str]:
+        """Comes before any packet, because the first one of a new guest would correct its neighbours."""
+        differences = []
+        for end in list[End]([*self.model.running(), *NODES]):
+            known = ends.neighbours_of(end)
+            for guest in self.model.running():
+                mac = known.get((LINK if isinstance(end, Guest) else guest.network, guest.address), macs[guest.vmid])
+                if mac != macs[guest.vmid] and NETWORKS[guest.network].zone:
+                    differences.append(f"{name_of(end)} sends to {mac} for {guest.address} of guest {guest.vmid}")
+        return differences
+
     def find_differences(self, seconds: float) -> list[str]:
         if differences := self.compare_ipam():
             return differences
@@ -133,8 +144,9 @@ class ReachWorld:
         macs = {guest.vmid: self.mac_of(guest) for guest in guests}
         with self.wire.plugged(guests, macs) as ends:
             self.age_neighbours(ends, macs)
-            return [f"guest {guest.vmid} has {found}, not {guest.address}" for guest in guests
-                    if (found := ends.addresses_of(guest)) != {guest.address}] or self.compare_connections(ends, seconds)
+            differences = [f"guest {guest.vmid} has {found}, not {guest.address}" for guest in guests
+                           if (found := ends.addresses_of(guest)) != {guest.address}]
+            return differences or self.compare_neighbours(ends, macs) or self.compare_connections(ends, seconds)
 
     def compare(self) -> None:
         """Other nodes load a change shortly after it, so this repeats until one round agrees in everything."""
