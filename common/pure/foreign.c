@@ -77,6 +77,7 @@ static const struct message qemu[] = {
     {"already running", .cause = ATL_QEMU_NBD_SERVER_RUNS},
     {"does not exist", .cause = ATL_QEMU_LACKS_SNAPSHOT},
     {"invalid parameter", .cause = ATL_QEMU_LACKS_KEY},
+    {"warning: ", .cause = ATL_QEMU_WARNS},
     {0},
 };
 

@@ -30,6 +30,7 @@ enum atl_foreign_cause {
     ATL_QEMU_LACKS_KEY,
     ATL_QEMU_LACKS_SNAPSHOT,
     ATL_QEMU_NBD_SERVER_RUNS,
+    ATL_QEMU_WARNS,             /* this line of its output is not an error */
     ATL_ZFS_DATA_EXCEEDS_QUOTA, /* a warning of zfs receive */
     ATL_ZFS_DATA_IS_INTACT,
     ATL_ZFS_HAS_CLONES,

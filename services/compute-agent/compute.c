@@ -10,8 +10,10 @@
 #include "atoll/bus/v1/oneshot.atl.h"
 #include "atoll/lxc/v1/helper.atl.h"
 #include "atoll/qemu/v1/work.atl.h"
+#include "atoll/start/v1/check.atl.h"
 #include "backup/backup.h"
 #include "backup/file_restore.h"
+#include "check/module.h"
 #include "core/ct/helper_spec.h"
 #include "core/vm/config.h"
 #include "guest/boot.h"
@@ -42,7 +44,7 @@ static const struct compute_module *const all_modules[] = {
     &compute_console_module,      &compute_schedule_module,  &compute_backup_module,
     &compute_vm_backup_module,    &compute_ct_backup_module, &compute_job_assist_module,
     &compute_file_restore_module, &compute_replica_module,   &compute_local_module,
-    &compute_launch_module,       &compute_host_module,
+    &compute_launch_module,       &compute_host_module,      &compute_check_module,
 };
 static_assert(ATL_COUNT(all_modules) <= COMPUTE_MODULES_MAX, "room for all parts");
 
@@ -62,6 +64,7 @@ static const char *const quick_tasks[] = {"qmstop",   "qmstopped", "qmreset",   
                                           "qmresume", "qmconfig",  "vzstop",           "vzsuspend",
                                           "vzresume", "vzhotplug", "qmconfig-cleanup", NULL};
 static const char *const start_tasks[] = {"qmstart", "vzstart", NULL};
+static const char *const check_tasks[] = {"qmcheck", "vzcheck", "startcheck", NULL};
 /* These wait for the guest's operating system. */
 static const char *const shutdown_tasks[] = {"qmshutdown", "qmreboot", "vzshutdown", "vzreboot", NULL};
 /* These wait for other tasks, so they must not hold the slots of those. */
@@ -69,10 +72,11 @@ static const char *const parent_tasks[] = {
     "startall",     "stopall",      "suspendall", "migrateall", "drain",      "bulk-start", "bulk-shutdown",
     "bulk-suspend", "bulk-migrate", "hastart",    "hastop",     "hashutdown", "hamigrate",  NULL};
 static const struct atl_task_lane lanes[] = {
-    {quick_tasks, 16}, {start_tasks, 16}, {shutdown_tasks, 64}, {parent_tasks, 32}};
+    {quick_tasks, 16}, {start_tasks, 16}, {shutdown_tasks, 64}, {parent_tasks, 32}, {check_tasks, 8}};
 
 static const struct atl_message *const secret_specs[] = {&atl_msg_qemu_v1_Work, &atl_msg_lxc_v1_TaskSpec,
-                                                         &atl_msg_bus_v1_OneshotCall, NULL};
+                                                         &atl_msg_bus_v1_OneshotCall, &atl_msg_start_v1_Work,
+                                                         NULL};
 
 void compute_attach_modules(void)
 {

@@ -238,6 +238,23 @@ class Devices(unittest.TestCase):
         self.rest.wait(self.rest.delete(self.env.path("qemu", 120)))
         self.assertEqual(self.rest.get(self.env.path("storage", "local", "content"), vmid=120), [])
 
+    def test_an_efi_disk_that_was_rounded_up_to_8_mib_keeps_its_keys(self) -> None:
+        self.create(122, bios="ovmf", machine="q35", efidisk0="local:1,efitype=4m,pre-enrolled-keys=1")
+        volid = self.rest.get(self.url(122))["efidisk0"].split(",")[0]
+        efi = self.rest.get(self.env.path("storage", "local", "content", volid))
+        self.start(122)
+        self.power(122, "stop")
+        self.env.run("truncate", "-s", "8M", efi["path"])
+        self.rest.wait(self.rest.post(self.url(122, "check")))
+        self.power(122, "start")
+        code = int(self.env.run("stat", "-Lc", "%s", "/usr/share/OVMF/OVMF_CODE_4M.secboot.fd").stdout)
+        store = (1 << 32) - code - (528 << 10)  # where the firmware looks for its variables
+        self.assertIn("0x4856465f", self.monitor(122, f"xp /1wx {store + 40:#x}"))  # "_FVH"
+        self.power(122, "stop")
+        self.env.run("truncate", "-s", "16M", efi["path"])
+        with self.assertRaisesRegex(TaskError, "efidisk0: a volume of 16 MiB is too large"):
+            self.rest.wait(self.rest.post(self.url(122, "check")))
+
     def test_efi_and_tpm_state_follow_a_rollback(self) -> None:
         self.create(121, memory=64, bios="ovmf", efidisk0="local:1,efitype=4m", tpmstate0="local:1,version=v2.0", freeze=1)
         config = self.rest.get(self.url(121))
@@ -354,7 +371,11 @@ class Devices(unittest.TestCase):
         self.start_fails(140, "hostpci0: this node has no PCI device 0000:02:00", hostpci0="02:00")
         self.start_fails(140, "hostpci0: .* is in no IOMMU group", hostpci0="mapping=gpu")
         self.start_fails(140, "has the id 10de:2204, but the mapping expects 8086:1521", hostpci0="mapping=swapped")
-        self.start_fails(140, "usb0: this node has no USB device 1234:5678", usb0="host=0x1234:0x5678")
+        self.rest.put(self.url(140), usb0="host=0x1234:0x5678")
+        upid = self.rest.post(self.url(140, "check"))
+        self.rest.wait(upid)
+        self.assertIn("usb0: this node has no USB device 1234:5678", str(self.rest.get(self.env.path("tasks", upid, "log"))))
+        self.rest.put(self.url(140), delete="usb0")
         self.start_fails(140, "hugepages: the VM needs", hugepages="1024", memory=1024 * 1024)
 
     def test_encrypted_memory_needs_the_hardware(self) -> None:

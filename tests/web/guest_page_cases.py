@@ -175,6 +175,17 @@ class Change(GuestCase):
         self.page.press("Cancel")
         self.assertIn(614, self.vmids())
 
+    def test_the_check_of_a_start_shows_a_fault_until_it_is_mended(self) -> None:
+        self.make_empty_vm(645, hostpci0="77:00")
+        self.addCleanup(self.destroy, "qemu", 645)
+        self.page.press("More", ".head")
+        self.page.press("Check the start")
+        self.page.find(".note-bad", "hostpci0: this node has no PCI device")
+        self.page.inspect("guest-check")
+        self.env.rest.put(self.env.path("qemu", 645, "config"), delete="hostpci0")
+        self.page.press("Check again")
+        self.page.find("[role=status]", "The guest can start.")
+
     def test_the_other_tabs(self) -> None:
         self.make_empty_vm(615)
         for tab, text in (("cloudinit", "SSH keys"), ("tasks", "Started"), ("permissions", "No entries"), ("agent", "Request"),

@@ -1,13 +1,13 @@
 # Containers.
 target_sources(atoll-compute-agent PRIVATE ct.c permissions.c rpc_actions.c rpc_clone.c rpc_create.c rpc_snapshot.c
-  rpc_start.c rpc_status.c rpc_update.c rpc_volumes.c task.c task_clone.c task_create.c task_hotplug.c task_journal.c
+  rpc_start.c rpc_status.c rpc_update.c rpc_volumes.c task.c task_check.c task_clone.c task_create.c task_hotplug.c task_journal.c
   task_operation.c task_power.c task_remove.c task_resize.c task_snapshot.c task_volumes.c)
 
 pkg_check_modules(LXC REQUIRED IMPORTED_TARGET lxc)
 pkg_check_modules(ARCHIVE REQUIRED IMPORTED_TARGET libarchive)
 
 # Shared by the helpers: private mounts, and a sandbox inside the container's root.
-atl_library(ct_helper helper/idmap.c helper/mmp.c helper/mounts.c
+atl_library(ct_helper helper/host_paths.c helper/idmap.c helper/mmp.c helper/mounts.c
   helper/sandbox.c helper/setup.c helper/spec.c helper/timezone.c
   LIBS compute_core atl_tool atl_os atl_pure atl_proto)
 foreach(helper lxc-start lxc-plug lxc-await lxc-unpack lxc-files)

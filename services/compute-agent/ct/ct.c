@@ -540,7 +540,8 @@ ATL_HANDLERS(lxc_v1_Lxc, struct compute_ct_module, .List_try = compute_ct_rpc_li
              .Start = compute_ct_rpc_start, .Stop = compute_ct_rpc_stop, .Shutdown = compute_ct_rpc_shutdown,
              .Reboot = compute_ct_rpc_reboot, .Suspend = compute_ct_rpc_suspend,
              .Resume = compute_ct_rpc_resume, .Resize_try = compute_ct_rpc_resize, .Migrate = migrate,
-             .MigratePrecondition = migrate_precondition, .GetInterfaces_try = compute_ct_rpc_get_interfaces);
+             .MigratePrecondition = migrate_precondition, .GetInterfaces_try = compute_ct_rpc_get_interfaces,
+             .CheckStart_try = compute_ct_rpc_check_start);
 
 static void serve_methods(struct compute_ct_module *module)
 {

@@ -97,6 +97,8 @@ void compute_ct_rpc_update_config(struct compute_ct_module *module, struct atl_r
                                   const Atoll__Lxc__V1__UpdateConfigRequest *in);
 void compute_ct_rpc_start(struct compute_ct_module *module, struct atl_request *request,
                           const Atoll__Lxc__V1__StartRequest *in);
+enum atl_code compute_ct_rpc_check_start(struct compute_ct_module *module, struct atl_request *request,
+                                         const Atoll__Lxc__V1__CheckStartRequest *in, struct atl_error *err);
 void compute_ct_rpc_stop(struct compute_ct_module *module, struct atl_request *request,
                          const Atoll__Lxc__V1__StopRequest *in);
 void compute_ct_rpc_shutdown(struct compute_ct_module *module, struct atl_request *request,

@@ -103,6 +103,17 @@ void compute_ct_rpc_start(struct compute_ct_module *module, struct atl_request *
     compute_ct_prepare_start(module, request, &doc, in->vmid, in->debug);
 }
 
+enum atl_code compute_ct_rpc_check_start(struct compute_ct_module *module, struct atl_request *request,
+                                         const Atoll__Lxc__V1__CheckStartRequest *in, struct atl_error *err)
+{
+    struct atl_arena *arena = atl_request_arena(request);
+    struct compute_ct_doc doc;
+    ATL_TRY(compute_ct_load_doc(module, in->vmid, arena, &doc, err));
+    compute_warn_about_file(module->compute, request, in->vmid, NULL);
+    compute_ct_start_task(module, request, "vzcheck", compute_ct_task_spec_new(module, in->vmid, arena));
+    return ATL_OK;
+}
+
 void compute_ct_rpc_stop(struct compute_ct_module *module, struct atl_request *request,
                          const Atoll__Lxc__V1__StopRequest *in)
 {

@@ -140,7 +140,7 @@ enum atl_code compute_ct_task_mount(struct compute_ct_task *worker, const struct
                                     Atoll__Lxc__V1__Mount **ret_mount, struct atl_error *err)
 {
     Atoll__Lxc__V1__Mount *entry = compute_ct_mount_build(mount, &worker->arena);
-    if (mount->bind) {
+    if (mount->bind || compute_guest_assumes(&worker->guest, mount->slot)) {
         *ret_mount = entry;
         return ATL_OK;
     }
@@ -150,8 +150,11 @@ enum atl_code compute_ct_task_mount(struct compute_ct_task *worker, const struct
         pb_storage_path_request_set_holder_pid(&request, (uint32_t)getpid());
     pb_storage_path_request_set_only_reads(&request, worker->only_reads);
     const ProtobufCMessage *output = NULL;
-    const struct atl_task_call call = {
-        .rpc = &atl_rpc_storage_v1_Volumes_Prepare, .input = &request.base, .to_the_end = worker->to_the_end};
+    const struct atl_task_call call = {.rpc = worker->guest.check != NULL
+                                                  ? &atl_rpc_storage_v1_Volumes_Path
+                                                  : &atl_rpc_storage_v1_Volumes_Prepare,
+                                       .input = &request.base,
+                                       .to_the_end = worker->to_the_end};
     ATL_TRY(atl_task_call_at(worker->task, &call, &worker->arena, &output, err));
     atl_assert(output != NULL); /* guaranteed on success */
     const Atoll__Storage__V1__VolumeInfo *info = (const Atoll__Storage__V1__VolumeInfo *)output;
@@ -191,7 +194,8 @@ static Atoll__Lxc__V1__File *hold_back_volumes(struct compute_ct_task *worker)
             held->config = pb_lxc_config_new(&worker->arena);
         }
         atl_message_merge(table, &held->config->base, one, &worker->arena);
-        atl_task_warn(worker->task, "%s stays pending, because this node lacks its volume", params[i].name);
+        compute_guest_notice(&worker->guest, "%s stays pending, because this node lacks its volume",
+                             params[i].name);
         (void)atl_message_clear(table, &pending->base, params[i].name);
     }
     return held;
@@ -203,6 +207,8 @@ static enum atl_code apply_pending(struct compute_ct_task *worker, struct atl_er
     if (!compute_ct_doc_apply_pending(&worker->doc))
         return ATL_OK;
     worker->doc.pending = held;
+    if (worker->guest.check != NULL)
+        return ATL_OK;
     atl_task_log(worker->task, "applying the pending changes");
     return compute_ct_write_config(worker, err);
 }
@@ -211,7 +217,7 @@ void compute_ct_task_notices(struct compute_ct_task *worker)
 {
     for (char **text = compute_ct_without_effect(worker->doc.now->config, &worker->arena); *text != NULL;
          text++)
-        atl_task_warn(worker->task, "%s", *text);
+        compute_guest_notice(&worker->guest, "%s", *text);
 }
 
 static enum atl_code start_container(struct compute_ct_task *worker, struct atl_error *err)
@@ -228,7 +234,9 @@ static enum atl_code start_container(struct compute_ct_task *worker, struct atl_
     for (size_t i = 0; i < plan.mount_count; i++) {
         if (plan.mounts[i].by_liblxc)
             continue;
-        ATL_TRY(compute_ct_task_mount(worker, &plan.mounts[i], &spec.mount[spec.n_mount], err));
+        ATL_TRY(compute_guest_pass_setting(
+            &worker->guest, plan.mounts[i].slot,
+            compute_ct_task_mount(worker, &plan.mounts[i], &spec.mount[spec.n_mount], err), err));
         spec.n_mount++;
     }
     const char *resolv = compute_read_optional_file("/etc/resolv.conf", &worker->arena);
@@ -237,6 +245,8 @@ static enum atl_code start_container(struct compute_ct_task *worker, struct atl_
     spec.map = compute_ct_map_build(config, raw, raw_count, &host_info, &worker->arena);
     compute_ct_start_add_plan(&plan, &host_info, &spec);
     spec.ports = compute_ct_ports(config, worker->vmid, NULL, &worker->arena);
+    if (worker->guest.check != NULL)
+        return compute_ct_check_host(worker, &plan, &spec, err);
     return worker->driver->start(&worker->host, worker->vmid, &plan, &spec, err);
 }
 
@@ -265,8 +275,12 @@ enum atl_code compute_ct_start_guest(struct compute_ct_task *worker, struct atl_
     if (worker->spec->start != NULL && worker->spec->start->debug)
         config->debug = true; /* only for this start: the file is not written again */
     compute_ct_task_notices(worker);
-    ATL_TRY(compute_guest_run_hook(&worker->guest, config->hookscript, COMPUTE_PRE_START, err));
+    ATL_TRY(compute_guest_pass(
+        &worker->guest, compute_guest_run_hook(&worker->guest, config->hookscript, COMPUTE_PRE_START, err),
+        err));
     enum atl_code code = start_container(worker, err);
+    if (worker->guest.check != NULL)
+        return code;
     if (config->debug)
         copy_debug_log(worker);
     if (code == ATL_OK)

@@ -6,6 +6,7 @@
 #include "core/ct/doc.h"
 #include "core/ct/helper_spec.h"
 #include "drivers/lxc_driver.h"
+#include "guest/check.h"
 #include "guest/task.h"
 
 /* An image that the worker has attached. All mounts must use this device, or the file system breaks. */
@@ -79,6 +80,15 @@ void compute_ct_task_notices(struct compute_ct_task *worker);
 /* Applies pending changes, looks up the volumes and starts the container. Needs worker->doc. */
 ATL_MUST_CHECK enum atl_code compute_ct_start_guest(struct compute_ct_task *worker, struct atl_error *err);
 
+/* Runs the same steps on worker->doc as a check, which `check` collects. Errors: ATL_E_CANCELLED. */
+ATL_MUST_CHECK enum atl_code compute_ct_check_start(struct compute_ct_task *worker,
+                                                    struct compute_check *check, struct atl_error *err);
+/* The last step of a check, in place of the driver's start (task_check.c). */
+ATL_MUST_CHECK enum atl_code compute_ct_check_host(struct compute_ct_task *worker,
+                                                   const struct compute_ct_plan *plan,
+                                                   const Atoll__Lxc__V1__StartSpec *spec,
+                                                   struct atl_error *err);
+
 /* Kills the running container. hookscript may be NULL. */
 ATL_MUST_CHECK enum atl_code compute_ct_stop_guest(struct compute_ct_task *worker, const char *hookscript,
                                                    struct atl_error *err);
@@ -92,7 +102,7 @@ ATL_MUST_CHECK enum atl_code compute_ct_task_mount(struct compute_ct_task *worke
                                                    const struct compute_ct_mount *mount,
                                                    Atoll__Lxc__V1__Mount **ret_mount, struct atl_error *err);
 
-enum { COMPUTE_CT_TASKS = 17 };
+enum { COMPUTE_CT_TASKS = 18 };
 extern const struct atl_task_type compute_ct_tasks[COMPUTE_CT_TASKS];
 
 /* Fills the reserved file of the worker with a clone. It is a part of the create task. */
@@ -110,8 +120,8 @@ ATL_MUST_CHECK enum atl_code compute_ct_fill_from_template(struct compute_ct_tas
 /* Applies `start` and `ha-managed` to a container. Its file must be complete. */
 ATL_MUST_CHECK enum atl_code compute_ct_finish_create(struct compute_ct_task *worker, struct atl_error *err);
 
-/* In task_create.c, task_hotplug.c, task_remove.c and task_resize.c. */
-atl_task_fn compute_ct_task_hotplug;
+/* In task_check.c, task_create.c, task_hotplug.c, task_remove.c and task_resize.c. */
+atl_task_fn compute_ct_task_check, compute_ct_task_hotplug;
 enum atl_code compute_ct_task_create(struct atl_task *task, struct atl_error *err);
 enum atl_code compute_ct_task_destroy(struct atl_task *task, struct atl_error *err);
 enum atl_code compute_ct_task_resize(struct atl_task *task, struct atl_error *err);

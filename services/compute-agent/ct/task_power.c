@@ -149,6 +149,7 @@ static enum atl_code task_resume(struct atl_task *task, struct atl_error *err)
 
 const struct atl_task_type compute_ct_tasks[COMPUTE_CT_TASKS] = {
     {"vzstart", task_start},
+    {"vzcheck", compute_ct_task_check},
     {"vzstop", task_stop},
     {"vzstopped", task_stopped},
     {"vzshutdown", task_shutdown},

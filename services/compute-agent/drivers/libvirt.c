@@ -10,8 +10,10 @@
 #include <string.h>
 
 #include "core/vm/domxml.h"
+#include "core/vm/trial.h"
 #include "drivers/driver.h"
 #include "drivers/libvirt_api.h"
+#include "drivers/libvirt_start.h"
 #include "drivers/libvirt_survey.h"
 #include "drivers/libvirt_volumes.h"
 #include "drivers/procfs.h"
@@ -24,6 +26,7 @@ enum { KILL_MS = 1000 };
 struct libvirt {
     virConnectPtr connection;
     char *uri;
+    char *start_failure;           /* libvirt's whole message; only task workers start domains */
     struct compute_survey *survey; /* used only by the sampling thread */
     bool watch;
     int lifecycle_id;
@@ -122,6 +125,7 @@ static void libvirt_close(void *self)
     compute_survey_close(&libvirt->survey);
     compute_pids_done(&libvirt->pids);
     free(libvirt->uri);
+    free(libvirt->start_failure);
     free(libvirt);
 }
 
@@ -305,11 +309,34 @@ enum atl_code compute_libvirt_fail_start(void *self, const char *xml, struct atl
             err, ATL_E_STATE, "smbios1",
             "%s: VM %lu runs on this node with the same uuid in smbios1; give one of the two VMs another",
             what, strtoul(twin + strlen("domain 'atoll-"), NULL, 10));
-    enum atl_code code = libvirt_fail(err, what); /* the next call resets libvirt's error */
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const enum atl_code code = libvirt_fail(NULL, what);
+    free(libvirt->start_failure);
+    libvirt->start_failure = atl_strdup(message); /* the next call resets libvirt's error */
     ATL_FREE_AT_EXIT char *capabilities =
         virConnectGetDomainCapabilities(libvirt->connection, NULL, NULL, NULL, "qemu", 0);
     const char *missing = compute_domain_missing_package(xml, capabilities, has_virtiofsd());
-    return missing != NULL ? atl_fail(err, code, NULL, "%s: %s", what, missing) : code;
+    return atl_fail(err, code, NULL, "%s: %s", what,
+                    missing ?: compute_start_failure_cause(libvirt->start_failure, &arena));
+}
+
+const char *compute_libvirt_start_failure(const void *self)
+{
+    return ((const struct libvirt *)self)->start_failure;
+}
+
+enum atl_code compute_libvirt_start_trial(void *self, const char *xml, struct atl_error *err)
+{
+    DOMAIN_FREE_AT_EXIT virDomainPtr domain = virDomainCreateXML(
+        compute_libvirt_connection(self), xml, VIR_DOMAIN_START_PAUSED | VIR_DOMAIN_START_AUTODESTROY);
+    return domain != NULL ? ATL_OK : compute_libvirt_fail_start(self, xml, err, "QEMU does not start");
+}
+
+uint32_t compute_libvirt_find_uuid(void *self, const char *uuid)
+{
+    DOMAIN_FREE_AT_EXIT virDomainPtr domain =
+        virDomainLookupByUUIDString(compute_libvirt_connection(self), uuid);
+    return domain != NULL ? compute_domain_vmid(virDomainGetName(domain)) : 0;
 }
 
 static enum atl_code libvirt_start(void *self, uint32_t vmid, const char *xml, bool paused,

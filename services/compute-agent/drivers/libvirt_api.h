@@ -47,6 +47,7 @@
 #define virDomainGetXMLDesc                  ATL_LAZY(LIBVIRT, virDomainGetXMLDesc)
 #define virDomainListGetStats                ATL_LAZY(LIBVIRT, virDomainListGetStats)
 #define virDomainLookupByName                ATL_LAZY(LIBVIRT, virDomainLookupByName)
+#define virDomainLookupByUUIDString          ATL_LAZY(LIBVIRT, virDomainLookupByUUIDString)
 #define virDomainPMWakeup                    ATL_LAZY(LIBVIRT, virDomainPMWakeup)
 #define virDomainQemuAgentCommand            ATL_LAZY(LIBVIRT_QEMU, virDomainQemuAgentCommand)
 #define virDomainQemuMonitorCommand          ATL_LAZY(LIBVIRT_QEMU, virDomainQemuMonitorCommand)

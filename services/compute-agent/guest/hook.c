@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "guest/check.h"
 #include "io/process.h"
 #include "pure/text.h"
 
@@ -96,6 +97,8 @@ static enum atl_code run_script(struct compute_guest_task *guest, const char *vo
     ATL_TRY(compute_guest_find_snippet(guest, volid, &path, err));
     if (access(path, X_OK) != 0)
         return atl_fail(err, ATL_E_STATE, NULL, "'%s' is not executable", volid);
+    if (guest->check != NULL)
+        return ATL_OK;
     ATL_BUF_AT_EXIT struct atl_buf output = {0};
     ATL_BUF_AT_EXIT struct atl_buf errors = {0};
     const char *const argv[] = {path, atl_arena_format(guest->arena, "%" PRIu32, guest->vmid), phase, NULL};
@@ -113,6 +116,8 @@ enum atl_code compute_guest_run_hook(struct compute_guest_task *guest, const cha
 {
     static const char *const names[] = {"pre-start", "post-start", "pre-stop", "post-stop"};
     struct atl_error error = {0};
+    if (compute_guest_assumes(guest, "hookscript"))
+        return ATL_OK;
     enum atl_code code = volid != NULL ? run_script(guest, volid, names[phase], &error) : ATL_OK;
     if (code == ATL_OK)
         return ATL_OK;

@@ -18,8 +18,9 @@ struct compute_guest_task {
     uint32_t vmid;
     char *const *keep; /* volumes that existed before the guest; see compute_cleanup_keeps() */
     size_t keep_count;
-    const char *storage_node; /* the node that creates, copies and frees its volumes; NULL: this one */
-    bool waits_for_quorum;    /* writes complete a change that has begun; the first write also sets it */
+    const char *storage_node;    /* the node that creates, copies and frees its volumes; NULL: this one */
+    bool waits_for_quorum;       /* writes complete a change that has begun; the first write also sets it */
+    struct compute_check *check; /* the steps of a start only check; see guest/check.h. NULL: they act */
 
     /* The functions below set these. */
     struct atl_file file; /* bytes of the last read, revision of the last read or write */

@@ -38,6 +38,25 @@ static void every_case_gives_its_recorded_files(void **state)
     }
 }
 
+static void the_properties_of_an_appliance_replace_the_generated_ones(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    static const char settings[] = "citype: ovf\nname: web\n";
+    struct compute_file file;
+    struct compute_cloudinit ci;
+    struct compute_cloudinit_info info = {.vmid = 100};
+    info.custom[COMPUTE_CLOUDINIT_META] = "# a=b\r\nhostname = own\r\npassword=it's=<\"\r\n";
+    assert_int_equal(compute_file_read(settings, strlen(settings), &arena, &file, NULL), ATL_OK);
+    compute_cloudinit_build(file.main->config, &info, &arena, &ci);
+    assert_string_equal(ci.files[0].path, "ovf-env.xml");
+    assert_non_null(strstr(ci.files[0].text, "<Property oe:key=\"hostname\" oe:value=\"own\"/>"));
+    assert_non_null(strstr(ci.files[0].text, "oe:key=\"password\" oe:value=\"it&apos;s=&lt;&quot;\"/>"));
+    assert_non_null(strstr(ci.files[0].text, "oe:key=\"user-data\" oe:value=\"I2Nsb3VkLWNvbmZpZ"));
+    assert_null(strstr(ci.files[0].text, "\"web\""));
+    assert_null(strstr(ci.files[0].text, "# a"));
+}
+
 static void hashes_are_distinguished_from_passwords(void **state)
 {
     (void)state;
@@ -61,6 +80,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_case_gives_its_recorded_files),
+        cmocka_unit_test(the_properties_of_an_appliance_replace_the_generated_ones),
         cmocka_unit_test(hashes_are_distinguished_from_passwords),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -7,6 +7,7 @@
 #include "core/vm/config.h"
 #include "core/vm/domxml.h"
 #include "core/vm/request.h"
+#include "core/vm/trial.h"
 
 enum { CASES_MAX = 256 };
 
@@ -178,6 +179,53 @@ static void only_a_new_empty_efi_disk_gets_the_type_4m(void **state)
     }
 }
 
+static void the_cause_of_a_failed_start_is_the_end_of_the_output(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *message =
+        "internal error: process exited: 2027-01-01T07:00:00Z qemu-system-x86_64: warning: first\n";
+    for (int i = 0; i < 8; i++)
+        message = atl_arena_format(&arena, "%sqemu-system-x86_64: warning: TCG doesn't support feature %d\n",
+                                   message, i);
+    message =
+        atl_arena_format(&arena, "%sqemu-system-x86_64: -device a: Bus 'b' not found\nA hint\n", message);
+    assert_string_equal(compute_start_failure_cause(message, &arena), "-device a: Bus 'b' not found; A hint");
+    const char *cause =
+        compute_start_failure_cause(atl_arena_format(&arena, "-cpu %0900d: not found", 0), &arena);
+    assert_true(strlen(cause) < 420 && strstr(cause, "-cpu 00") == cause &&
+                strstr(cause, "0: not found") != NULL);
+}
+
+static void a_trial_leaves_out_arguments_that_may_reach_the_host(void **state)
+{
+    static const char *const arguments[][2] = {
+        {"-cpu host,kvm=on -device isa-applesmc,osk='a (c) b' -smbios type=2", ""},
+        {"-device usb-kbd -drive id=a,if=none", "-drive"},
+        {"-device vfio-pci,host=01:00.0", "-device"},
+        {"-smbios file=table", "-smbios"},
+    };
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    for (size_t i = 0; i < ATL_COUNT(arguments); i++)
+        assert_string_equal(compute_args_reach_host(arguments[i][0], &arena) ?: "", arguments[i][1]);
+}
+
+static void uefi_with_a_boot_disk_that_it_cannot_see_gets_a_warning(void **state)
+{
+    static const char *const files[][2] = {{"bios: ovmf\nscsihw: pvscsi\nscsi0: a:vm-100-disk-0\n", "scsihw"},
+                                           {"bios: ovmf\nscsihw: pvscsi\nsata0: a:vm-100-disk-0\n", ""},
+                                           {"scsihw: pvscsi\nscsi0: a:vm-100-disk-0\n", ""}};
+    (void)state;
+    for (size_t i = 0; i < ATL_COUNT(files); i++) {
+        ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+        struct compute_file file;
+        assert_int_equal(compute_file_read(files[i][0], strlen(files[i][0]), &arena, &file, NULL), ATL_OK);
+        const char *warning = compute_request_ignored(file.main->config, file.main->config, &arena)[0] ?: "";
+        assert_string_equal(atl_arena_strndup(&arena, warning, strcspn(warning, ":")), files[i][1]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -186,6 +234,9 @@ int main(void)
         cmocka_unit_test(a_domain_takes_the_same_firmware_from_another_folder),
         cmocka_unit_test(a_package_is_missing_only_if_the_domain_needs_it),
         cmocka_unit_test(only_a_new_empty_efi_disk_gets_the_type_4m),
+        cmocka_unit_test(the_cause_of_a_failed_start_is_the_end_of_the_output),
+        cmocka_unit_test(a_trial_leaves_out_arguments_that_may_reach_the_host),
+        cmocka_unit_test(uefi_with_a_boot_disk_that_it_cannot_see_gets_a_warning),
     };
     return cmocka_run_group_tests(tests, find_cases, free_cases);
 }

@@ -60,6 +60,12 @@ static void reserve_and_start(struct create_op *create_op)
     struct atl_arena *arena = atl_request_arena(create_op->request);
     struct compute_file file;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    if (atl_request_remaining(create_op->request) < ATL_SECOND) { /* the caller would not get the task's id */
+        (void)atl_fail(&create_op->error, ATL_E_DEADLINE, NULL,
+                       "the storages answered too slowly; no VM was created");
+        fail_request(create_op);
+        return;
+    }
     compute_file_new(arena, &file);
     file.main->config->name = create_op->config->name;
     file.main->state->lock = atl_arena_strdup(arena, "create");

@@ -13,6 +13,7 @@
 #include "core/vm/domxml.h"
 #include "core/vm/update.h"
 #include "drivers/driver.h"
+#include "guest/check.h"
 #include "guest/task.h"
 #include "guest/task_ports.h"
 
@@ -29,7 +30,8 @@ struct compute_vm_task {
     const char *passes_lock;             /* a `lock` that compute_vm_lock_guest() accepts, or NULL */
     const Atoll__Qemu__V1__File *memory; /* a start restores the memory of these settings; NULL: it boots */
     bool starts_paused;
-    bool is_stalled; /* a thread still waits in the driver, which must therefore stay open */
+    bool is_starting; /* or it checks a start; an absent USB device is then left out */
+    bool is_stalled;  /* a thread still waits in the driver, which must therefore stay open */
     const Atoll__Qemu__V1__Journal
         *journal;                          /* replaces the notes while another node's operation is settled */
     const struct compute_backing *backing; /* for the start of a live restore */
@@ -110,6 +112,13 @@ ATL_MUST_CHECK enum atl_code compute_vm_prepare_volume(struct compute_vm_task *w
 /* Makes QEMU's user the owner of an image. A failure is only logged. */
 void compute_vm_give_to_qemu(const struct compute_vm_task *worker, const char *path);
 
+/* Lets QEMU's user enter the folder images/ID of this file. A check only looks. Errors: ATL_E_DENIED in a
+ * check, if that user cannot enter another folder on the path. */
+ATL_MUST_CHECK enum atl_code compute_vm_open_folders(struct compute_vm_task *worker, const char *path,
+                                                     struct atl_error *err);
+/* Creates the folder for the sockets of the domain with this id, and returns its path. */
+const char *compute_vm_create_run_dir(struct compute_vm_task *worker, uint32_t vmid);
+
 /* Collects volume paths and bridges for compute_domain_xml(), and creates the guest's run folder. */
 ATL_MUST_CHECK enum atl_code compute_vm_machine(struct compute_vm_task *worker,
                                                 const Atoll__Qemu__V1__Config *config,
@@ -117,6 +126,16 @@ ATL_MUST_CHECK enum atl_code compute_vm_machine(struct compute_vm_task *worker,
 
 /* Applies pending changes and starts the guest. The caller holds the tree lock. */
 ATL_MUST_CHECK enum atl_code compute_vm_start_guest(struct compute_vm_task *worker, struct atl_error *err);
+/* Runs the same steps on worker->file as a check, which `check` collects. Errors: ATL_E_CANCELLED. */
+ATL_MUST_CHECK enum atl_code compute_vm_check_start(struct compute_vm_task *worker,
+                                                    struct compute_check *check, struct atl_error *err);
+/* The same for a VM that the task has just imported. Each fault becomes a warning. */
+void compute_vm_warn_of_start(struct compute_vm_task *worker);
+/* The last step of a check: lets QEMU try the guest's hardware (core/vm/trial.h). */
+ATL_MUST_CHECK enum atl_code compute_vm_try_start(struct compute_vm_task *worker,
+                                                  const struct compute_guest *guest, struct atl_error *err);
+/* Warns of the features of the guest's processor that its running QEMU cannot provide. */
+void compute_vm_warn_of_features(struct compute_vm_task *worker);
 /* For an operation that ends QEMU itself: run the hook pre-stop; release the devices and run post-stop. */
 void compute_vm_before_stop(struct compute_vm_task *worker);
 void compute_vm_after_stop(struct compute_vm_task *worker);
@@ -156,6 +175,13 @@ ATL_MUST_CHECK enum atl_code compute_vm_add_net(struct compute_vm_task *worker, 
 ATL_MUST_CHECK enum atl_code compute_vm_find_devices(struct compute_vm_task *worker,
                                                      const Atoll__Qemu__V1__Config *config,
                                                      struct compute_machine *machine, struct atl_error *err);
+/* The first step of compute_vm_prepare_devices(), which changes nothing. */
+ATL_MUST_CHECK enum atl_code compute_vm_check_devices(struct compute_vm_task *worker,
+                                                      const struct compute_machine *machine,
+                                                      struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_vm_check_tpm(struct compute_vm_task *worker,
+                                                  const struct compute_machine *machine,
+                                                  struct atl_error *err);
 /*
  * Call it just before QEMU starts: it fills a new EFI disk, creates mediated devices and starts the TPM.
  * Call compute_vm_release_devices() if this or the start fails, and after QEMU has exited.
@@ -200,6 +226,7 @@ void compute_vm_remove_run_dir(const struct compute_vm_task *worker);
 /* The tasks, by type. */
 atl_task_fn compute_vm_task_start, compute_vm_task_stop, compute_vm_task_shutdown, compute_vm_task_reboot,
     compute_vm_task_reset, compute_vm_task_suspend, compute_vm_task_resume;
+atl_task_fn compute_vm_task_check;
 atl_task_fn compute_vm_task_stopped; /* after a guest has stopped by itself */
 atl_task_fn compute_vm_task_create, compute_vm_task_config, compute_vm_task_destroy, compute_vm_task_resize;
 

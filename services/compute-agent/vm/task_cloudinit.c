@@ -34,6 +34,7 @@ static void remove_staging(struct staging *staging)
                                         "meta-data",
                                         "vendor-data",
                                         "context.sh",
+                                        "ovf-env.xml",
                                         "image.iso",
                                         "image.qcow2"};
     static const char *const folders[] = {"openstack/latest", "openstack/content", "openstack", "."};
@@ -142,7 +143,7 @@ static enum atl_code read_snippets(struct compute_vm_task *worker, struct comput
                                    struct atl_error *err)
 {
     const Atoll__Qemu__V1__Cicustom *custom = worker->file.main->config->cicustom;
-    if (custom == NULL)
+    if (custom == NULL || compute_guest_assumes(&worker->guest, "cicustom"))
         return ATL_OK;
     const char *const volids[COMPUTE_CLOUDINIT_FILES] = {custom->user, custom->network, custom->meta,
                                                          custom->vendor};
@@ -189,7 +190,9 @@ enum atl_code compute_vm_write_cloudinit(struct compute_vm_task *worker,
     ATL_TRY(read_snippets(worker, &info, err));
     compute_cloudinit_build(worker->file.main->config, &info, &worker->arena, &cloudinit);
     if (cloudinit.warning != NULL)
-        atl_task_warn(worker->task, "%s", cloudinit.warning);
+        compute_guest_notice(&worker->guest, "%s", cloudinit.warning);
+    if (worker->guest.check != NULL)
+        return ATL_OK;
     ATL_CLEANUP(remove_staging) struct staging staging;
     (void)snprintf(staging.path, sizeof staging.path, "%.4000s/cloudinit-XXXXXX", machine->run_dir);
     if (mkdtemp(staging.path) == NULL) {

@@ -14,6 +14,7 @@
 #include "io/random.h"
 #include "pure/buf.h"
 #include "pure/number.h"
+#include "pure/text.h"
 #include "vm/hooks.h"
 #include "vm/task.h"
 
@@ -32,6 +33,8 @@ static enum atl_code fill_defaults(struct compute_vm_task *worker, struct atl_er
     compute_fill_defaults(&worker->file, &defaults);
     if (worker->file.main->config->pci_layout == NULL && !compute_is_arm(worker->file.main->config))
         pb_qemu_config_copy_pci_layout(worker->file.main->config, &worker->arena, "fixed");
+    if (!worker->file.main->config->has_hardware_version && !compute_is_arm(worker->file.main->config))
+        pb_qemu_config_set_hardware_version(worker->file.main->config, COMPUTE_HARDWARE_VERSION);
     return ATL_OK;
 }
 
@@ -129,6 +132,21 @@ static enum atl_code build_guest(struct compute_vm_task *worker, struct compute_
     return code;
 }
 
+/* True if a disk comes from the machine of another hypervisor. */
+static bool imports_machine(struct compute_vm_task *worker)
+{
+    size_t count = 0;
+    const struct compute_drive *drives =
+        worker->spec->config != NULL ? compute_drives(worker->spec->config, &worker->arena, &count) : NULL;
+    for (size_t i = 0; i < count; i++) {
+        const char *source = drives[i].drive->import_from ?: "";
+        if (atl_text_ends(source, ".vmdk") || strstr(source, ".ova/") != NULL ||
+            strstr(source, ".ovf/") != NULL)
+            return true;
+    }
+    return false;
+}
+
 enum atl_code compute_vm_task_create(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
@@ -141,6 +159,7 @@ enum atl_code compute_vm_task_create(struct atl_task *task, struct atl_error *er
         return compute_vm_hooks.receive_live(task, err);
     if (worker.spec->incoming != NULL)
         return compute_vm_hooks.receive(&worker.guest, worker.spec->incoming, err);
+    const bool is_machine = imports_machine(&worker);
     enum atl_code code = build_guest(&worker, &created, &import, err);
     if (code != ATL_OK) {
         if (!created.in_use)
@@ -150,6 +169,8 @@ enum atl_code compute_vm_task_create(struct atl_task *task, struct atl_error *er
     if (import.job != NULL)
         ATL_TRY(import_live(&worker, &import, &created, err));
     bool start = worker.spec->has_start && worker.spec->start;
+    if (is_machine && !start)
+        compute_vm_warn_of_start(&worker);
     if (worker.spec->ha_managed) /* the HA manager starts it */
         return compute_ha_add(task, &compute_vm_kind, worker.spec->vmid, start, err);
     if (!start || import.job != NULL)

@@ -2,8 +2,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "atoll/qemu/v1/qemu.msg.h"
 #include "core/hardware/catalog.h"
 #include "core/vm/efi_store.h"
 #include "io/fs.h"
@@ -115,11 +117,16 @@ static enum atl_code find_usb(const struct search *search, const Atoll__Qemu__V1
     if (usb->mapping != NULL)
         return find_mapped(search, COMPUTE_USB, usb->mapping, NULL, ret_found, err);
     const char *colon = strchr(usb->host, ':');
-    if (colon == NULL)
-        return compute_host_find_usb(NULL, usb->host, arena, ret_found, err);
     /* Both halves have four digits, and may start with "0x". */
-    const char *id = atl_arena_format(arena, "%.4s:%s", colon - 4, colon + strlen(colon) - 4);
-    return compute_host_find_usb(id, NULL, arena, ret_found, err);
+    const char *id =
+        colon != NULL ? atl_arena_format(arena, "%.4s:%s", colon - 4, colon + strlen(colon) - 4) : NULL;
+    const enum atl_code code =
+        compute_host_find_usb(id, id == NULL ? usb->host : NULL, arena, ret_found, err);
+    if (code != ATL_E_ABSENT || !search->worker->is_starting)
+        return code;
+    compute_guest_notice(&search->worker->guest, "%s: %s, so the VM starts without it", search->name,
+                         err->text);
+    return ATL_OK;
 }
 
 /* Starts the lookup of a slot, and returns the place for its result. */
@@ -130,20 +137,53 @@ static const char **begin_slot(struct search *search, const char *prefix, uint32
     return &search->devices[search->count++].source;
 }
 
+/* Takes the result of the lookup that has just ended, and names its setting in the error. */
+static enum atl_code end_slot(const struct search *search, enum atl_code code, struct atl_error *err)
+{
+    if (code == ATL_OK || compute_guest_assumes(&search->worker->guest, search->name))
+        return ATL_OK;
+    const struct atl_error cause = *err;
+    (void)atl_fail(err, code, search->name, "%s: %s", search->name, cause.text);
+    return compute_guest_pass(&search->worker->guest, code, err);
+}
+
 static enum atl_code find_slots(struct search *search, const Atoll__Qemu__V1__Config *config,
                                 struct atl_error *err)
 {
-    for (size_t i = 0; i < config->n_hostpci; i++)
-        ATL_TRY(find_pci(search, config->hostpci[i]->value,
-                         begin_slot(search, "hostpci", config->hostpci[i]->index), err));
-    for (size_t i = 0; i < config->n_usb; i++)
-        if (!compute_usb_is_spice(config->usb[i]->value))
-            ATL_TRY(find_usb(search, config->usb[i]->value, begin_slot(search, "usb", config->usb[i]->index),
-                             err));
-    for (size_t i = 0; i < config->n_virtiofs; i++)
-        ATL_TRY(find_mapped(search, COMPUTE_DIR, config->virtiofs[i]->value->dirid, NULL,
-                            begin_slot(search, "virtiofs", config->virtiofs[i]->index), err));
+    for (size_t i = 0; i < config->n_hostpci; i++) {
+        const char **found = begin_slot(search, "hostpci", config->hostpci[i]->index);
+        ATL_TRY(end_slot(search, find_pci(search, config->hostpci[i]->value, found, err), err));
+    }
+    for (size_t i = 0; i < config->n_usb; i++) {
+        if (compute_usb_is_spice(config->usb[i]->value))
+            continue;
+        const char **found = begin_slot(search, "usb", config->usb[i]->index);
+        ATL_TRY(end_slot(search, find_usb(search, config->usb[i]->value, found, err), err));
+    }
+    for (size_t i = 0; i < config->n_virtiofs; i++) {
+        const char **found = begin_slot(search, "virtiofs", config->virtiofs[i]->index);
+        ATL_TRY(end_slot(
+            search, find_mapped(search, COMPUTE_DIR, config->virtiofs[i]->value->dirid, NULL, found, err),
+            err));
+    }
     return ATL_OK;
+}
+
+static enum atl_code find_custom_cpu(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *config,
+                                     struct compute_machine *machine, struct atl_error *err)
+{
+    struct compute_catalog models;
+    struct atl_error error = {0};
+    if (!compute_cpu_is_custom(config->cpu))
+        return ATL_OK;
+    if (compute_guest_assumes(&worker->guest, "cpu")) { /* the import brings the model */
+        machine->custom_cpu = pb_qemu_cpu_new(&worker->arena);
+        return ATL_OK;
+    }
+    enum atl_code code = read_catalog(worker, COMPUTE_CPU_MODELS, &models, &error);
+    if (code == ATL_OK)
+        code = compute_cpu_resolve(&models, config->cpu, &machine->custom_cpu, &error);
+    return code == ATL_OK ? ATL_OK : atl_fail(err, code, "cpu", "cpu: %s", error.text);
 }
 
 static bool has_firmware(const struct compute_machine *machine)
@@ -194,6 +234,26 @@ static enum atl_code find_firmware(struct compute_vm_task *worker, const Atoll__
                                            : "bios=ovmf needs the Debian package ovmf");
 }
 
+/* A storage may round the EFI disk up. libvirt cannot pass only a part of it. */
+static enum atl_code measure_flash(const Atoll__Qemu__V1__Config *config, struct compute_machine *machine,
+                                   struct atl_error *err)
+{
+    const struct compute_volume *volume = compute_machine_volume(machine, "efidisk0");
+    struct stat code;
+    if (volume == NULL || !compute_uses_efi_disk(config) || compute_is_arm(config) ||
+        stat(machine->ovmf_code, &code) != 0)
+        return ATL_OK;
+    const uint64_t bytes = volume->size_bytes + (uint64_t)code.st_size;
+    machine->has_large_flash = bytes > (uint64_t)COMPUTE_FIRMWARE_USUAL_MIB << 20;
+    if (bytes <= (uint64_t)COMPUTE_FIRMWARE_MAX_MIB << 20)
+        return ATL_OK;
+    return atl_fail(err, ATL_E_LIMIT, "efidisk0",
+                    "efidisk0: a volume of %" PRIu64
+                    " MiB is too large for QEMU; create the EFI disk on a storage "
+                    "that rounds it up to at most 8 MiB",
+                    volume->size_bytes >> 20);
+}
+
 /* A file that was edited by hand has not passed the checks that the lookups rely on. */
 static enum atl_code check_slots(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *config,
                                  struct atl_error *err)
@@ -215,23 +275,27 @@ enum atl_code compute_vm_find_devices(struct compute_vm_task *worker, const Atol
     struct atl_error error = {0};
     if (slots > 0)
         ATL_TRY(check_slots(worker, config, err));
-    enum atl_code code = find_slots(&search, config, &error);
-    if (code == ATL_OK && compute_cpu_is_custom(config->cpu)) {
-        struct compute_catalog models;
-        search.name = "cpu";
-        code = read_catalog(worker, COMPUTE_CPU_MODELS, &models, &error);
-        if (code == ATL_OK)
-            code = compute_cpu_resolve(&models, config->cpu, &machine->custom_cpu, &error);
-    }
-    if (code != ATL_OK)
-        return atl_fail(err, code, search.name, "%s: %s", search.name, error.text);
+    if (find_slots(&search, config, &error) != ATL_OK)
+        return atl_fail(err, error.code, error.field, "%s", error.text);
+    ATL_TRY(find_custom_cpu(worker, config, machine, err));
     compute_vm_find_models(worker, config, machine);
     machine->devices = search.devices;
     machine->device_count = search.count;
-    return find_firmware(worker, config, machine, err);
+    ATL_TRY(find_firmware(worker, config, machine, err));
+    return measure_flash(config, machine, err);
 }
 
 /* --- preparation --- */
+
+static enum atl_code check_efi_disk(const struct compute_machine *machine, struct atl_error *err)
+{
+    const struct compute_volume *volume = compute_machine_volume(machine, "efidisk0");
+    struct stat store;
+    if (volume == NULL || volume->size_bytes == 0 || machine->ovmf_vars == NULL ||
+        stat(machine->ovmf_vars, &store) != 0 || volume->size_bytes >= (uint64_t)store.st_size)
+        return ATL_OK;
+    return atl_fail(err, ATL_E_STATE, "efidisk0", "efidisk0: the volume is too small for its efitype");
+}
 
 static enum atl_code fill_efi_disk(const struct compute_machine *machine, struct atl_error *err)
 {
@@ -324,13 +388,81 @@ static enum atl_code detach_pci(struct compute_vm_task *worker, const struct com
     return ATL_OK;
 }
 
+/* path may be NULL, or a word such as "socket". */
+static enum atl_code check_host_file(struct compute_vm_task *worker, const char *prefix, uint32_t index,
+                                     const char *path, struct atl_error *err)
+{
+    if (path == NULL || path[0] != '/' || access(path, F_OK) == 0 ||
+        worker->driver != &compute_libvirt_driver)
+        return ATL_OK;
+    const char *name = atl_arena_format(&worker->arena, "%s%" PRIu32, prefix, index);
+    return compute_guest_pass(&worker->guest,
+                              atl_fail(err, ATL_E_ABSENT, name, "%s: this node has no %s", name, path), err);
+}
+
+static enum atl_code check_host_files(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *config,
+                                      struct atl_error *err)
+{
+    for (size_t i = 0; i < config->n_serial; i++)
+        ATL_TRY(check_host_file(worker, "serial", config->serial[i]->index, config->serial[i]->value, err));
+    for (size_t i = 0; i < config->n_parallel; i++)
+        ATL_TRY(
+            check_host_file(worker, "parallel", config->parallel[i]->index, config->parallel[i]->value, err));
+    for (size_t i = 0; i < config->n_hostpci; i++) {
+        const Atoll__Qemu__V1__Hostpci *pci = config->hostpci[i]->value;
+        if (pci->romfile != NULL && pci->mdev == NULL)
+            ATL_TRY(check_host_file(worker, "hostpci", config->hostpci[i]->index,
+                                    atl_arena_format(&worker->arena, "/usr/share/kvm/%s", pci->romfile),
+                                    err));
+    }
+    return ATL_OK;
+}
+
+/* A guest that runs already holds its huge pages. */
+static bool is_checked_while_running(struct compute_vm_task *worker)
+{
+    enum compute_state state = COMPUTE_STOPPED;
+    return worker->guest.check != NULL &&
+           worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, NULL) == ATL_OK &&
+           state != COMPUTE_STOPPED;
+}
+
+enum atl_code compute_vm_check_devices(struct compute_vm_task *worker, const struct compute_machine *machine,
+                                       struct atl_error *err)
+{
+    const Atoll__Qemu__V1__Config *config = worker->file.main->config;
+    const struct compute_guest_task *guest = &worker->guest;
+    ATL_TRY(compute_guest_pass(guest, check_encryption(config, machine, err), err));
+    if (!is_checked_while_running(worker))
+        ATL_TRY(compute_guest_pass(guest, check_huge_pages(config, err), err));
+    ATL_TRY(compute_guest_pass(guest, check_efi_disk(machine, err), err));
+    if (config->tpmstate0 != NULL && worker->driver == &compute_libvirt_driver)
+        ATL_TRY(compute_guest_pass(guest, compute_vm_check_tpm(worker, machine, err), err));
+    return check_host_files(worker, config, err);
+}
+
+/* libvirt refuses to start while the overlay of a run that ended with the node is there. */
+static void remove_old_overlays(struct compute_vm_task *worker, const struct compute_machine *machine)
+{
+    const Atoll__Qemu__V1__Config *config = worker->file.main->config;
+    char domain[COMPUTE_DOMAIN_NAME_MAX];
+    size_t count = 0;
+    const struct compute_drive *drives = compute_drives(config, &worker->arena, &count);
+    compute_domain_name(worker->spec->vmid, domain);
+    for (size_t i = 0; i < count; i++) {
+        const struct compute_volume *volume = compute_machine_volume(machine, drives[i].name);
+        if (volume != NULL && (drives[i].drive->snapshot || compute_drive_has_overlay(config, &drives[i])))
+            (void)unlink(atl_arena_format(&worker->arena, "%s.TRANSIENT-%s", volume->path, domain));
+    }
+}
+
 enum atl_code compute_vm_prepare_devices(struct compute_vm_task *worker,
                                          const struct compute_machine *machine, struct atl_error *err)
 {
     const Atoll__Qemu__V1__Config *config = worker->file.main->config;
     compute_vm_release_devices(worker); /* an earlier start may have been interrupted */
-    ATL_TRY(check_encryption(config, machine, err));
-    ATL_TRY(check_huge_pages(config, err));
+    ATL_TRY(compute_vm_check_devices(worker, machine, err));
+    remove_old_overlays(worker, machine);
     ATL_TRY(fill_efi_disk(machine, err));
     for (size_t i = 0; i < config->n_hostpci; i++)
         ATL_TRY(config->hostpci[i]->value->mdev != NULL

@@ -7,9 +7,11 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/vm/disks.h"
+#include "drivers/libvirt_start.h"
 #include "guest/hook.h"
 #include "guest/task_volumes.h"
 #include "io/fs.h"
+#include "pure/text.h"
 #include "pure/volid.h"
 #include "task/wait.h"
 #include "tree/txn.h"
@@ -37,7 +39,8 @@ static Atoll__Qemu__V1__Config hold_back_disks(struct compute_vm_task *worker)
         if (!compute_guest_lacks_volume(&worker->guest, settings[i].value) ||
             compute_setting_set(&held, settings[i].name, settings[i].value, &worker->arena, NULL) != ATL_OK)
             continue;
-        atl_task_warn(worker->task, "%s stays pending, because this node lacks its volume", settings[i].name);
+        compute_guest_notice(&worker->guest, "%s stays pending, because this node lacks its volume",
+                             settings[i].name);
         compute_setting_clear(pending, settings[i].name);
     }
     return held;
@@ -48,7 +51,8 @@ static enum atl_code apply_pending(struct compute_vm_task *worker, struct atl_er
 {
     if (worker->memory != NULL) /* the saved guest has the old devices */
         return ATL_OK;
-    if (worker->file.main->state->vmstate != NULL) { /* a hibernated guest was unlocked */
+    if (worker->file.main->state->vmstate != NULL &&
+        worker->guest.check == NULL) { /* a hibernated guest was unlocked */
         enum atl_code discarded = compute_vm_hooks.discard_memory(worker, err);
         if (discarded != ATL_OK)
             return discarded;
@@ -59,6 +63,8 @@ static enum atl_code apply_pending(struct compute_vm_task *worker, struct atl_er
     const Atoll__Qemu__V1__Config held = hold_back_disks(worker);
     compute_pending_apply(&worker->file, worker->spec->vmid, &plan);
     *worker->file.pending->config = held;
+    if (worker->guest.check != NULL)
+        return ATL_OK;
     ATL_TRY(compute_vm_write_config(worker, err));
     atl_task_log(worker->task, "applied the pending changes");
     free_dropped(worker, &plan);
@@ -152,26 +158,45 @@ static enum atl_code start_and_plug(struct compute_vm_task *worker, const struct
     return code;
 }
 
-static enum atl_code launch_qemu(struct compute_vm_task *worker, const struct compute_machine *machine,
-                                 const char *xml, struct atl_error *err)
+/* The task's error has only the last lines. */
+static void log_qemu_output(struct compute_vm_task *worker)
 {
-    const Atoll__Qemu__V1__Config *config = worker->file.main->config;
-    enum atl_code code = compute_vm_prepare_devices(worker, machine, err);
+    const char *text =
+        worker->driver == &compute_libvirt_driver ? compute_libvirt_start_failure(worker->hypervisor) : NULL;
+    for (; text != NULL && *text != '\0'; text = atl_text_next_line(text))
+        atl_task_log(worker->task, "libvirt: %.*s", (int)strcspn(text, "\n"), text);
+}
+
+static enum atl_code launch_qemu(struct compute_vm_task *worker, const struct compute_guest *guest,
+                                 struct atl_error *err)
+{
+    COMPUTE_XML_AT_EXIT struct compute_xml xml = {0};
+    const Atoll__Qemu__V1__Config *config = guest->config;
+    if (strcmp(guest->machine->accel, "kvm") != 0 && (!config->has_kvm || config->kvm) &&
+        !compute_is_arm(config) && worker->driver == &compute_libvirt_driver)
+        atl_task_log(worker->task,
+                     "warning: this node does not use KVM; the guest is emulated (TCG) and slow");
+    compute_domain_xml(guest, &xml);
+    enum atl_code code = compute_vm_prepare_devices(worker, guest->machine, err);
     if (code == ATL_OK)
-        code = start_and_plug(worker, machine, xml, err);
+        code = start_and_plug(worker, guest->machine, xml.out.data, err);
     if (code != ATL_OK) {
         const char *missing = worker->memory == NULL ? compute_vm_missing_model(worker, config) : NULL;
+        log_qemu_output(worker);
         compute_vm_release_devices(worker);
         return missing != NULL ? atl_fail(err, code, NULL, "start failed: %s", missing) : code;
     }
     (void)unlink(stop_marker(worker));
+    compute_vm_warn_of_features(worker);
     atl_task_log(worker->task, "VM %" PRIu32 " started", worker->spec->vmid);
     return run_hook(worker, COMPUTE_POST_START, NULL);
 }
 
 /* After `template` is cleared, a guest still has the volumes that its linked clones read. */
-static enum atl_code check_base_volumes(struct compute_vm_task *worker, struct atl_error *err)
+static enum atl_code check_not_template(struct compute_vm_task *worker, struct atl_error *err)
 {
+    if (worker->file.main->config->template_)
+        return atl_fail(err, ATL_E_STATE, NULL, "you can't start a vm if it's a template");
     size_t count = 0;
     const struct compute_drive *drives = compute_drives(worker->file.main->config, &worker->arena, &count);
     for (size_t i = 0; i < count; i++) {
@@ -186,6 +211,18 @@ static enum atl_code check_base_volumes(struct compute_vm_task *worker, struct a
     return ATL_OK;
 }
 
+/* The check of a conversion, which needs only its source. */
+static enum atl_code assume_copy(struct compute_vm_task *worker, const struct compute_disk *disk,
+                                 struct atl_error *err)
+{
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    if (compute_guest_assumes(&worker->guest, disk->name))
+        return ATL_OK;
+    compute_guest_assume(&worker->guest, disk->name);
+    return compute_guest_pass_setting(&worker->guest, disk->name,
+                                      compute_vm_volume_info(worker, disk->volid, &info, err), err);
+}
+
 /* libvirt and swtpm read only raw files. The old volume stays as an unused disk. */
 static enum atl_code convert_firmware(struct compute_vm_task *worker, struct atl_error *err)
 {
@@ -198,6 +235,10 @@ static enum atl_code convert_firmware(struct compute_vm_task *worker, struct atl
         if (disk->role != COMPUTE_DISK_FIRMWARE || atl_volid_owner(old) != worker->spec->vmid ||
             ending == NULL || !compute_list_has(".qcow2,.vmdk", ending))
             continue;
+        if (worker->guest.check != NULL) {
+            ATL_TRY(assume_copy(worker, disk, err));
+            continue;
+        }
         request.volid = *disk->file;
         request.storage = atl_arena_strndup(&worker->arena, old, strcspn(old, ":"));
         request.vmid = worker->spec->vmid;
@@ -219,39 +260,83 @@ static void check_boot_order(struct compute_vm_task *worker, const Atoll__Qemu__
     while (count > 0 && compute_drive_find(config, names[count - 1]) == NULL)
         count--;
     if (count == 0 && compute_main_disk(config, &worker->arena) != NULL)
-        atl_task_warn(worker->task,
-                      "boot: the order names no drive of this VM; change it if the VM does not boot");
+        compute_guest_notice(&worker->guest,
+                             "boot: the order names no drive of this VM; change it if the VM does not boot");
+}
+
+/* The drive has no data of its own, so it need not come along with an imported guest. */
+static enum atl_code replace_lost_cloudinit(struct compute_vm_task *worker, struct atl_error *err)
+{
+    const struct compute_drive *item = compute_cloudinit_drive(worker->file.main->config, &worker->arena);
+    struct compute_new_volume volume = {.cloudinit = true};
+    struct compute_vm_created_volumes created = {0};
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    const Atoll__Storage__V1__CheckReply *storage = NULL;
+    if (item == NULL || compute_guest_assumes(&worker->guest, item->name) ||
+        !compute_volume_storage(item->drive->file, volume.storage, sizeof volume.storage) ||
+        compute_vm_volume_info(worker, item->drive->file, &info, NULL) != ATL_E_ABSENT ||
+        compute_guest_check_storage(&worker->guest, volume.storage, NULL, &storage, NULL) != ATL_OK ||
+        !storage->exists || storage->reason != NULL)
+        return ATL_OK;
+    if (worker->guest.check != NULL) {
+        compute_guest_assume(&worker->guest, item->name);
+        return ATL_OK;
+    }
+    ATL_TRY(compute_vm_alloc_drive(worker, item, &volume, &created, err));
+    return compute_vm_write_config(worker, err);
+}
+
+/* The steps that a start and its check share. */
+static enum atl_code prepare_start(struct compute_vm_task *worker, struct compute_guest *ret_guest,
+                                   struct atl_error *err)
+{
+    struct compute_machine *machine = atl_arena_new(&worker->arena, struct compute_machine);
+    ATL_TRY(apply_pending(worker, err));
+    ATL_TRY(convert_firmware(worker, err));
+    ATL_TRY(replace_lost_cloudinit(worker, err));
+    Atoll__Qemu__V1__Config *config = worker->file.main->config;
+    compute_vm_log_without_effect(worker, config);
+    check_boot_order(worker, config);
+    ATL_TRY(override_config(worker, config, err));
+    ATL_TRY(compute_guest_pass(&worker->guest, run_hook(worker, COMPUTE_PRE_START, err), err));
+    worker->is_starting = true;
+    const enum atl_code code = compute_vm_machine(worker, config, machine, err);
+    worker->is_starting = false;
+    ATL_TRY(code);
+    if (strcmp(machine->accel, "auto") == 0)
+        machine->accel = compute_vm_accelerator(worker);
+    machine->backing = worker->backing;
+    ATL_TRY(compute_guest_pass(&worker->guest, compute_vm_write_cloudinit(worker, machine, err), err));
+    *ret_guest = (struct compute_guest){
+        .vmid = worker->spec->vmid, .config = config, .machine = machine, .arena = &worker->arena};
+    return ATL_OK;
 }
 
 enum atl_code compute_vm_start_guest(struct compute_vm_task *worker, struct atl_error *err)
 {
-    Atoll__Qemu__V1__Config *config = worker->file.main->config;
-    if (config->has_template_ && config->template_)
-        return atl_fail(err, ATL_E_STATE, NULL, "you can't start a vm if it's a template");
-    ATL_TRY(check_base_volumes(worker, err));
+    struct compute_guest guest;
+    ATL_TRY(check_not_template(worker, err));
     ATL_TRY(compute_vm_hooks.adopt_replica(worker, false, err));
-    ATL_TRY(apply_pending(worker, err));
-    ATL_TRY(convert_firmware(worker, err));
-    config = worker->file.main->config;
-    compute_vm_log_without_effect(worker, config);
-    check_boot_order(worker, config);
-    ATL_TRY(override_config(worker, config, err));
-    ATL_TRY(run_hook(worker, COMPUTE_PRE_START, err));
-    struct compute_machine machine;
-    ATL_TRY(compute_vm_machine(worker, config, &machine, err));
-    if (strcmp(machine.accel, "auto") == 0)
-        machine.accel = compute_vm_accelerator(worker);
-    ATL_TRY(compute_vm_write_cloudinit(worker, &machine, err));
-    if (strcmp(machine.accel, "kvm") != 0 && (!config->has_kvm || config->kvm) && !compute_is_arm(config) &&
-        worker->driver == &compute_libvirt_driver)
-        atl_task_log(worker->task,
-                     "warning: this node does not use KVM; the guest is emulated (TCG) and slow");
-    machine.backing = worker->backing;
-    COMPUTE_XML_AT_EXIT struct compute_xml xml = {0};
-    const struct compute_guest guest = {
-        .vmid = worker->spec->vmid, .config = config, .machine = &machine, .arena = &worker->arena};
-    compute_domain_xml(&guest, &xml);
-    return launch_qemu(worker, &machine, xml.out.data, err);
+    ATL_TRY(prepare_start(worker, &guest, err));
+    return launch_qemu(worker, &guest, err);
+}
+
+static enum atl_code check_steps(struct compute_vm_task *worker, struct atl_error *err)
+{
+    struct compute_guest guest;
+    compute_guest_check_start_lock(&worker->guest, worker->file.main->state->lock);
+    if (!worker->guest.check->is_import)
+        ATL_TRY(check_not_template(worker, err));
+    ATL_TRY(prepare_start(worker, &guest, err));
+    ATL_TRY(compute_vm_check_devices(worker, guest.machine, err));
+    return compute_vm_try_start(worker, &guest, err);
+}
+
+enum atl_code compute_vm_check_start(struct compute_vm_task *worker, struct compute_check *check,
+                                     struct atl_error *err)
+{
+    worker->guest.check = check;
+    return compute_guest_pass(&worker->guest, check_steps(worker, err), err);
 }
 
 static enum atl_code stop_now(struct compute_vm_task *worker, struct atl_error *err)

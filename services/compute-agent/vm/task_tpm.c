@@ -111,21 +111,30 @@ static enum atl_code run_swtpm(struct compute_vm_task *worker, const struct atl_
                     (int)strcspn(reason, "\n"), reason);
 }
 
-enum atl_code compute_vm_start_tpm(struct compute_vm_task *worker, const struct compute_machine *machine,
+enum atl_code compute_vm_check_tpm(struct compute_vm_task *worker, const struct compute_machine *machine,
                                    struct atl_error *err)
 {
-    struct atl_arena *arena = &worker->arena;
     const struct compute_volume *volume = compute_machine_volume(machine, "tpmstate0");
-    const struct passwd *user = getpwnam(worker->spec->qemu_user);
-    const char *version = worker->file.main->config->tpmstate0->version;
     if (access(SWTPM, X_OK) != 0 || access(SWTPM "_setup", X_OK) != 0) /* libvirt looks for both */
         return atl_fail(err, ATL_E_ABSENT, "tpmstate0",
                         "tpmstate0 needs the Debian packages swtpm and swtpm-tools on this node");
     if (volume == NULL || strchr(volume->path, ',') != NULL)
         return atl_fail(err, ATL_E_INVALID, "tpmstate0",
                         "tpmstate0 needs a volume without a comma in its path");
-    if (user == NULL)
+    if (getpwnam(worker->spec->qemu_user) == NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL, "QEMU's user '%s' does not exist", worker->spec->qemu_user);
+    return ATL_OK;
+}
+
+enum atl_code compute_vm_start_tpm(struct compute_vm_task *worker, const struct compute_machine *machine,
+                                   struct atl_error *err)
+{
+    struct atl_arena *arena = &worker->arena;
+    const struct compute_volume *volume = compute_machine_volume(machine, "tpmstate0");
+    const char *version = worker->file.main->config->tpmstate0->version;
+    ATL_TRY(compute_vm_check_tpm(worker, machine, err));
+    const struct passwd *user = getpwnam(worker->spec->qemu_user);
+    atl_assert(volume != NULL && user != NULL);
     (void)!chown(volume->path, user->pw_uid, (gid_t)-1); /* swtpm reports it if it has no access */
     const char *log_path =
         compute_vm_note_path(atl_task_run_dir(worker->task), worker->spec->vmid, "swtpm", arena);

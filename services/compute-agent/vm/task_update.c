@@ -24,7 +24,7 @@ void compute_vm_log_without_effect(struct compute_vm_task *worker, const Atoll__
 {
     const Atoll__Qemu__V1__Config *whole = compute_config_next(&worker->file, &worker->arena);
     for (const char *const *text = compute_request_ignored(set, whole, &worker->arena); *text != NULL; text++)
-        atl_task_warn(worker->task, "%s", *text);
+        compute_guest_notice(&worker->guest, "%s", *text);
 }
 
 void compute_vm_log_ignored(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *set)
@@ -407,8 +407,9 @@ static enum atl_code hotplug_setting(struct hot *hot, enum compute_hot_kind kind
         return hotplug_net(hot, kind, name, err);
     case COMPUTE_HOT_USB_ADD:
         return plug_usb(hot, name, err);
-    case COMPUTE_HOT_USB_REMOVE:
-        return unplug_by_name(hot, name, err);
+    case COMPUTE_HOT_USB_REMOVE: /* the VM may have started while the device was absent */
+        return hot->domain == NULL || compute_domain_has(hot->domain, name) ? unplug_by_name(hot, name, err)
+                                                                            : ATL_OK;
     case COMPUTE_HOT_VCPUS:
         return change_vcpus(hot, err);
     case COMPUTE_HOT_MEMORY:

@@ -18,6 +18,7 @@
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
 #include "pure/array.h"
+#include "pure/text.h"
 #include "pure/volid.h"
 #include "vm/task.h"
 
@@ -264,16 +265,33 @@ void compute_vm_give_to_qemu(const struct compute_vm_task *worker, const char *p
                      strerror(errno));
 }
 
-/* QEMU also opens the base of a linked qcow2 image. */
-static void give_base_to_qemu(struct compute_vm_task *worker, const Atoll__Storage__V1__VolumeInfo *clone)
+/* QEMU also opens the base of a linked qcow2 image. Returns its path, or NULL. */
+static const char *find_base(struct compute_vm_task *worker, const Atoll__Storage__V1__VolumeInfo *clone)
 {
     if (clone->parent == NULL || strcmp(clone->format, "qcow2") != 0)
-        return;
+        return NULL;
     const Atoll__Storage__V1__VolumeInfo *base = NULL;
     const char *volid = atl_arena_format(&worker->arena, "%.*s:%s", (int)strcspn(clone->volid, ":"),
                                          clone->volid, clone->parent);
-    if (compute_vm_volume_info(worker, volid, &base, NULL) == ATL_OK) /* QEMU reports a missing base */
-        compute_vm_give_to_qemu(worker, base->path);
+    /* QEMU reports a missing base. */
+    return compute_vm_volume_info(worker, volid, &base, NULL) == ATL_OK ? base->path : NULL;
+}
+
+static enum atl_code give_access(struct compute_vm_task *worker, const Atoll__Storage__V1__VolumeInfo *info,
+                                 bool writes, struct atl_error *err)
+{
+    const char *base = worker->driver == &compute_libvirt_driver ? find_base(worker, info) : NULL;
+    ATL_TRY(compute_vm_open_folders(worker, info->path, err));
+    if (base != NULL)
+        ATL_TRY(compute_vm_open_folders(worker, base, err));
+    if (!info->shared || !writes || worker->driver != &compute_libvirt_driver || worker->guest.check != NULL)
+        return ATL_OK;
+    compute_vm_give_to_qemu(worker, info->path);
+    for (size_t i = 0; i + 1 < info->n_layers; i++)
+        compute_vm_give_to_qemu(worker, info->layers[i]->path);
+    if (base != NULL)
+        compute_vm_give_to_qemu(worker, base);
+    return ATL_OK;
 }
 
 enum atl_code compute_vm_prepare_volume(struct compute_vm_task *worker,
@@ -284,7 +302,11 @@ enum atl_code compute_vm_prepare_volume(struct compute_vm_task *worker,
     Atoll__Storage__V1__PathRequest sent = *request;
     if (worker->file.main != NULL && compute_is_windows(worker->file.main->config))
         pb_storage_path_request_set_for_windows(&sent, true);
-    ATL_TRY(call_volume(worker, &atl_rpc_storage_v1_Volumes_Prepare, &sent, &info, err));
+    /* A check activates nothing, because the source of an import may still use the volume. */
+    const bool is_check = worker->guest.check != NULL;
+    ATL_TRY(call_volume(worker,
+                        is_check ? &atl_rpc_storage_v1_Volumes_Path : &atl_rpc_storage_v1_Volumes_Prepare,
+                        &sent, &info, err));
     volume->path = info->path;
     volume->format =
         strcmp(info->format, "qcow2") == 0 || strcmp(info->format, "vmdk") == 0 ? info->format : "raw";
@@ -293,18 +315,15 @@ enum atl_code compute_vm_prepare_volume(struct compute_vm_task *worker,
     volume->network = info->network;
     volume->layers = info->layers;
     volume->layer_count = info->n_layers > 0 ? info->n_layers - 1 : 0;
+    if (is_check && info->kind != NULL && strcmp(info->kind, "file") != 0)
+        return ATL_OK;
     if (info->network != NULL) {
         volume->secret_usage = compute_disk_secret_usage(request->volid, &worker->arena);
         return worker->driver == &compute_libvirt_driver && info->network->key != NULL
                    ? worker->driver->volumes->set_secret(worker->hypervisor, volume, err)
                    : ATL_OK;
     }
-    if (volume->shared && writes && worker->driver == &compute_libvirt_driver) {
-        compute_vm_give_to_qemu(worker, volume->path);
-        for (size_t i = 0; i + 1 < info->n_layers; i++)
-            compute_vm_give_to_qemu(worker, info->layers[i]->path);
-        give_base_to_qemu(worker, info);
-    }
+    ATL_TRY(give_access(worker, info, writes, err));
     return file_info(volume->name, volume, err);
 }
 
@@ -315,9 +334,14 @@ static enum atl_code volume_info(struct compute_vm_task *worker, const struct co
     const Atoll__Qemu__V1__Drive *drive = item->drive;
     const bool is_cdrom = compute_drive_is_cdrom(drive);
     (void)atl_copy(volume->name, sizeof volume->name, item->name);
+    volume->path = ""; /* a check continues without the volume */
+    volume->format = "raw";
+    if (compute_guest_assumes(&worker->guest, item->name))
+        return ATL_OK;
     if (strcmp(drive->file, "cdrom") == 0 || drive->file[0] == '/') {
         volume->path = drive->file[0] == '/' ? drive->file : "/dev/cdrom";
         volume->format = drive->file[0] == '/' && drive->format != NULL ? drive->format : "raw";
+        ATL_TRY(compute_vm_open_folders(worker, volume->path, err));
         return file_info(item->name, volume, err);
     }
     Atoll__Storage__V1__PathRequest request = pb_storage_path_request();
@@ -332,15 +356,16 @@ static enum atl_code volume_info(struct compute_vm_task *worker, const struct co
     return code == ATL_OK ? code : atl_fail(err, code, cause.field, "%s", cause.text);
 }
 
-static void create_run_dir(const struct compute_vm_task *worker, const char *dir)
+const char *compute_vm_create_run_dir(struct compute_vm_task *worker, uint32_t vmid)
 {
-    char parent[4096];
-    (void)snprintf(parent, sizeof parent, "%s/qemu", atl_task_run_dir(worker->task));
+    const char *parent = atl_arena_format(&worker->arena, "%s/qemu", atl_task_run_dir(worker->task));
+    const char *dir = atl_arena_format(&worker->arena, "%s/%" PRIu32, parent, vmid);
     (void)mkdir(parent, 0755); /* a real error appears when QEMU binds its sockets */
     (void)mkdir(dir, 0750);
     const struct passwd *user = getpwnam(worker->spec->qemu_user);
     if (user != NULL)
         (void)!chown(dir, user->pw_uid, user->pw_gid);
+    return dir;
 }
 
 /* Interfaces with mtu=1 take the MTU of their bridge. */
@@ -348,6 +373,10 @@ static enum atl_code check_ports(struct compute_vm_task *worker, const Atoll__Qe
                                  struct compute_machine *machine, struct atl_error *err)
 {
     const Atoll__Network__V1__PortsRequest *ports = compute_vm_task_ports(worker, config, NULL);
+    if (worker->guest.check != NULL) {
+        compute_guest_check_each_port(&worker->guest, ports);
+        return ATL_OK;
+    }
     struct compute_bridge *bridges = atl_arena_array(&worker->arena, struct compute_bridge, ports->n_nic + 1);
     const uint32_t *mtus = NULL;
     const enum atl_code code = compute_ports_check(worker->task, ports, &worker->arena, &mtus, err);
@@ -368,10 +397,10 @@ enum atl_code compute_vm_machine(struct compute_vm_task *worker, const Atoll__Qe
     ATL_TRY(check_ports(worker, config, &network, err));
     for (size_t i = 0; i < count; i++)
         if (drives[i].drive->file != NULL && strcmp(drives[i].drive->file, "none") != 0)
-            ATL_TRY(volume_info(worker, &drives[i], &volumes[used++], err));
-    char *run_dir = atl_arena_format(&worker->arena, "%s/qemu/%" PRIu32, atl_task_run_dir(worker->task),
-                                     worker->spec->vmid);
-    create_run_dir(worker, run_dir);
+            ATL_TRY(compute_guest_pass_setting(&worker->guest, drives[i].name,
+                                               volume_info(worker, &drives[i], &volumes[used++], err), err));
+    const char *run_dir =
+        worker->guest.check == NULL ? compute_vm_create_run_dir(worker, worker->spec->vmid) : "";
     *ret_machine = (struct compute_machine){.accel = worker->spec->accel,
                                             .emulator = compute_emulator(config),
                                             .run_dir = run_dir,

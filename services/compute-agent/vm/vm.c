@@ -510,6 +510,7 @@ static const struct atl_task_type task_types[] = {
     {"qmpause", compute_vm_task_suspend},   {"qmresume", compute_vm_task_resume},
     {"qmcreate", compute_vm_task_create},   {"qmconfig", compute_vm_task_config},
     {"qmdestroy", compute_vm_task_destroy}, {"resize", compute_vm_task_resize},
+    {"qmcheck", compute_vm_task_check},
 };
 
 static void on_result_read(struct atl_request *request, const ProtobufCMessage *input, void *user)

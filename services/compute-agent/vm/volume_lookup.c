@@ -5,6 +5,9 @@
 #include "guest/hook.h"
 #include "vm/vm.h"
 
+/* The task checks each source again, so a slow one need not use up the time of the request. */
+#define SOURCES_WITHIN (10 * ATL_SECOND)
+
 struct lookup { /* lives in the arena of the request */
     struct compute_vm_module *qemu;
     struct atl_request *request;
@@ -16,7 +19,8 @@ struct lookup { /* lives in the arena of the request */
     const char *hookscript; /* before the change */
     const char *awaited;    /* a volume that the task downloads, or NULL */
     size_t at;
-    size_t snippet; /* the role of the next snippet of cicustom */
+    atl_ns sources_until; /* monotonic; 0: no source was looked up yet */
+    size_t snippet;       /* the role of the next snippet of cicustom */
     void (*then)(void *user);
     void *user;
 };
@@ -59,7 +63,10 @@ static void on_path_reply(const struct atl_reply *reply, void *user)
 {
     struct lookup *lookup = user;
     const Atoll__Storage__V1__VolumeInfo *info = (const void *)reply->output;
-    if (reply->code != ATL_OK) {
+    if (reply->code == ATL_E_DEADLINE && lookup->drives[lookup->at].drive->import_from != NULL) {
+        lookup->at++;
+        look_up_next(lookup);
+    } else if (reply->code != ATL_OK) {
         fail_request(lookup, reply->code, reply->error.text);
     } else if (strcmp(info->format, "subvol") == 0) {
         fail_request(lookup, ATL_E_INVALID, "the volume is a folder of a container, not a disk image");
@@ -123,18 +130,28 @@ static bool look_up_snippet(struct lookup *lookup)
     return true;
 }
 
+/* Returns the time for the lookup of a drive. A source that has none left gets a value below 1. */
+static atl_ns time_for(struct lookup *lookup, const Atoll__Qemu__V1__Drive *drive)
+{
+    if (drive->import_from == NULL)
+        return 10 * ATL_SECOND;
+    if (lookup->sources_until == 0)
+        lookup->sources_until = atl_clock_monotonic() + SOURCES_WITHIN;
+    return lookup->sources_until - atl_clock_monotonic();
+}
+
 static void look_up_next(struct lookup *lookup)
 {
     for (; lookup->at < lookup->count; lookup->at++) {
         const Atoll__Qemu__V1__Drive *drive = lookup->drives[lookup->at].drive;
-        const struct atl_call_options options = {.deadline =
-                                                     (drive->import_from != NULL ? 25 : 10) * ATL_SECOND};
+        const struct atl_call_options options = {.deadline = time_for(lookup, drive)};
         Atoll__Storage__V1__PathRequest path = pb_storage_path_request();
         struct compute_new_volume fresh;
         char storage[101];
         path.volid = compute_drive_is_new(drive, &fresh) ? drive->import_from : drive->file;
         pb_storage_path_request_set_to_import(&path, path.volid == drive->import_from);
-        if (path.volid == NULL || !compute_volume_storage(path.volid, storage, sizeof storage) ||
+        if (path.volid == NULL || options.deadline <= 0 ||
+            !compute_volume_storage(path.volid, storage, sizeof storage) ||
             (lookup->awaited != NULL && strcmp(path.volid, lookup->awaited) == 0) ||
             reuse_size(lookup, &lookup->drives[lookup->at]))
             continue;

@@ -66,6 +66,7 @@ const groups: GuestAction[][] = [
     powerActions,
     [
         { name: 'console', icon: 'terminal', label: () => common('console'), privilege: 'VM.Console', applies: isUp, run: ([guest]) => go(`/guest/${guest.vmid}/console`) },
+        { name: 'check', icon: 'check', label: () => t('check'), privilege: 'VM.PowerMgmt', applies: isReal, run: ([guest]) => openPanelOf(guest, 'check') },
         { name: 'snapshot', icon: 'snapshot', label: () => t('snapshot'), privilege: 'VM.Snapshot', many: true, applies: isReal, run: later(() => import('../places/guests-snapshot')) },
         { name: 'backup', icon: 'storage', label: () => t('backup'), privilege: 'VM.Backup', many: true, run: later(() => import('../places/guests-backup')) },
         { name: 'clone', icon: 'plus', label: () => t('clone'), privilege: 'VM.Clone', run: ([guest]) => openPanelOf(guest, 'clone') },

@@ -37,6 +37,14 @@ export function actionOfTask(type: string): string | undefined {
     return /^(?:qm|vz)(start|shutdown|stop|reboot|resume)$/.exec(type)?.[1];
 }
 
+/** Returns the faults and warnings in the log of the check of a start. */
+export function findingsOf(lines: string[]): { isFault: boolean; text: string }[] {
+    return lines.flatMap((line) => {
+        const [, level, text] = /^(fault|WARN): (.*)/.exec(line) ?? [];
+        return level ? [{ isFault: level === 'fault', text }] : [];
+    });
+}
+
 export function isShutdown({ type }: Task): boolean {
     return /^(qm|vz|ha)shutdown$/.test(type);
 }

@@ -40,7 +40,7 @@ export interface SettingsProps {
     panel?: ComponentChildren;
 }
 
-const MADE_BY_ATOLL = ['smbios1', 'vmgenid', 'pci-layout'];
+const MADE_BY_ATOLL = ['smbios1', 'vmgenid', 'pci-layout', 'hardware-version'];
 
 const fieldIn = ({ method }: SettingsProps, name: string) => fieldOf(schemaOf(method).fields, name);
 const isEditable = (props: SettingsProps, name: string) =>

@@ -6,6 +6,7 @@ import type { GuestProps } from './guest-tabs';
 // prettier-ignore
 export const guestPanels = new Map<string, ComponentType<GuestProps>>([
     ['backup', lazy(() => import('./guest-backup-now'))],
+    ['check', lazy(() => import('./guest-check'))],
     ['clone', lazy(() => import('./guest-clone'))],
     ['migrate', lazy(() => import('./guest-migrate'))],
     ['remote', lazy(() => import('./guest-remote'))],

@@ -182,6 +182,7 @@ export const labels: Record<string, [english: string, korean: string]> = {
     krbd: ['Kernel driver', '커널 드라이버'],
     monhost: ['Monitors', '모니터'],
     'node-is-off': ['The old node is switched off', '이전 노드가 꺼져 있음'],
+    'hardware-version': ['Hardware version', '하드웨어 버전'],
     'pci-layout': ['PCI addresses', 'PCI 주소'],
     hugepages: ['Huge pages', '대형 페이지'],
     hwaddr: ['MAC address', 'MAC 주소'],

@@ -80,7 +80,7 @@ export const valueWords: Record<string, Record<string, string[]>> = {
     citype: {
         '': ['Suits the operating system', '운영 체제에 맞춤'],
         configdrive2: ['OpenStack config drive', 'OpenStack 구성 드라이브'], nocloud: ['NoCloud'],
-        opennebula: ['OpenNebula'],
+        opennebula: ['OpenNebula'], ovf: ['OVF properties', 'OVF 속성'],
     },
     ciuser: { '': ['The user of the image', '이미지의 기본 사용자'] },
     cmode: {

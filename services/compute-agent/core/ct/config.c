@@ -162,10 +162,10 @@ static enum atl_code add_mount_types(struct compute_ct_build *build, const char 
             for (size_t i = 0; i < ATL_COUNT(known); i++)
                 ok = ok || strcmp(name, known[i]) == 0;
         }
-        if (!ok && length > 0)
+        if (!ok && length > 0 && !build->plan.unprivileged) /* otherwise the setting has no effect anyway */
             return atl_fail(build->err, ATL_E_INVALID, "features",
                             "mount: a container may not mount file system type '%.*s'", (int)length, at);
-        if (length > 0 && build->host_info->apparmor != NULL)
+        if (ok && build->host_info->apparmor != NULL)
             compute_ct_addf(build, "lxc.apparmor.raw", "mount fstype=%s,", name);
         at += length + (at[length] != '\0' ? 1 : 0);
     }

@@ -80,6 +80,12 @@ static void check_devices(const struct compute_move_input *input, struct atl_are
         atl_errors_add(errors, devices[i], "cannot migrate a local device of this node");
     for (size_t i = 0; input->running && mapped[i] != NULL; i++)
         atl_errors_add(errors, mapped[i], "cannot migrate a mapped device while the guest is running");
+    size_t count = 0;
+    const struct compute_drive *drives = compute_drives(config, arena, &count);
+    for (size_t i = 0; input->running && i < count; i++)
+        if (compute_drive_has_overlay(config, &drives[i]))
+            atl_errors_add(errors, drives[i].name,
+                           "cannot migrate the temporary writes to this image while the guest is running");
 }
 
 static void check_live_state(const struct compute_move_input *input, struct atl_errors *errors)

@@ -1,5 +1,6 @@
 /* The configuration of a VM inside a backup; see backup.h. */
 #include "core/vm/backup.h"
+#include "core/vm/domxml.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -196,8 +197,11 @@ static enum atl_code read_settings(struct planner *planner, struct atl_error *er
         return atl_fail(err, ATL_E_INVALID, "archive", "the configuration in the backup is damaged");
     remark_on_file(planner, &file);
     compute_settings_drop(&atl_msg_qemu_v1_Config, &file.main->config->base, ATL_S_NOT_IN_RESTORE);
-    if (file.main->config->pci_layout == NULL && !has_automatic_layout(file.main->state->meta))
+    if (file.main->config->pci_layout == NULL && !has_automatic_layout(file.main->state->meta)) {
         pb_qemu_config_copy_pci_layout(file.main->config, planner->arena, "fixed");
+        if (!file.main->config->has_hardware_version && !compute_is_arm(file.main->config))
+            pb_qemu_config_set_hardware_version(file.main->config, COMPUTE_HARDWARE_VERSION);
+    }
     /* Each value passes the checks of a parameter. */
     const struct compute_setting *list = compute_settings(file.main->config, planner->arena, &count);
     for (size_t i = 0; i < count; i++) {

@@ -681,6 +681,24 @@ static const char *instance_id(const struct names *names, const char *account, c
     return atl_arena_strdup(arena, digest);
 }
 
+/* The snippet for `meta` has the properties of an appliance. cloud-init reads the other three. */
+static void build_ovf(const struct compute_cloudinit_info *info, const struct names *names,
+                      const char *account, const char *id, struct atl_arena *arena,
+                      struct compute_cloudinit *out)
+{
+    const char *user = info->custom[COMPUTE_CLOUDINIT_USER] ?: user_data(names, account, arena);
+    const char *generated = atl_arena_format(arena, "instance-id=%s\nhostname=%s\n", id, names->host ?: "");
+    out->parts[COMPUTE_CLOUDINIT_USER] = user;
+    out->parts[COMPUTE_CLOUDINIT_META] = generated;
+    out->label = "OVF ENV";
+    out->files[0].path = "ovf-env.xml";
+    out->files[0].text = compute_ovf_environment(atl_arena_format(arena, "%s\n%suser-data=%s",
+                                                                  info->custom[COMPUTE_CLOUDINIT_META] ?: "",
+                                                                  generated, to_base64(user, arena)),
+                                                 arena);
+    out->count = 1;
+}
+
 void compute_cloudinit_build(const Atoll__Qemu__V1__Config *config, const struct compute_cloudinit_info *info,
                              struct atl_arena *arena, struct compute_cloudinit *ret_cloudinit)
 {
@@ -695,6 +713,8 @@ void compute_cloudinit_build(const Atoll__Qemu__V1__Config *config, const struct
     bool windows = compute_is_windows(config);
     if (atl_text_is(config->citype, "opennebula")) {
         build_context(config, info, &names, arena, &out);
+    } else if (atl_text_is(config->citype, "ovf")) {
+        build_ovf(info, &names, account, instance_id(&names, identity, "", arena), arena, &out);
     } else if (config->citype != NULL ? atl_text_is(config->citype, "configdrive2") : windows) {
         const char *network = windows ? network_eni(config, info, arena) : network_json(config, info, arena);
         json_text(&meta, "{\n  \"uuid\": ", instance_id(&names, identity, network, arena));

@@ -1,7 +1,7 @@
 /*
  * Generates the files of a cloud-init drive: user data, network and identity. The formats are NoCloud (label
- * "cidata"), OpenStack's config drive ("config-2"), the default for Windows guests, and OpenNebula's context
- * ("CONTEXT").
+ * "cidata"), OpenStack's config drive ("config-2"), the default for Windows guests, OpenNebula's context
+ * ("CONTEXT"), and the OVF environment ("OVF ENV").
  */
 #ifndef COMPUTE_CORE_VM_CLOUDINIT_H
 #define COMPUTE_CORE_VM_CLOUDINIT_H
@@ -41,6 +41,9 @@ struct compute_cloudinit {
  * with the rest, so that cloud-init runs again after each change. */
 void compute_cloudinit_build(const Atoll__Qemu__V1__Config *config, const struct compute_cloudinit_info *info,
                              struct atl_arena *arena, struct compute_cloudinit *ret_cloudinit);
+
+/* Returns ovf-env.xml for lines KEY=VALUE. The first line of a key counts. */
+const char *compute_ovf_environment(const char *properties, struct atl_arena *arena);
 
 /* Returns the cloud-init drive, or NULL. */
 const struct compute_drive *compute_cloudinit_drive(const Atoll__Qemu__V1__Config *config,

@@ -243,81 +243,6 @@ static void domain_devices(const struct compute_guest *guest, struct compute_xml
     compute_xml_end(xml);
 }
 
-/* --- further arguments ------------------------------------------------------------------------------------
- */
-
-/* Splits words like a shell: at whitespace, except inside quotes or after a backslash. */
-static const char *next_word(const char **at, struct atl_arena *arena)
-{
-    const char *text = *at;
-    text += strspn(text, " \t\r\n");
-    if (*text == '\0')
-        return NULL;
-    char *word = atl_arena_alloc(arena, strlen(text) + 1);
-    size_t length = 0;
-    char quote = '\0';
-    for (; *text != '\0' && (quote != '\0' || strchr(" \t\r\n", *text) == NULL); text++) {
-        if (quote == '\0' && (*text == '\'' || *text == '"'))
-            quote = *text;
-        else if (quote != '\0' && *text == quote)
-            quote = '\0';
-        else if (*text == '\\' && quote != '\'' && text[1] != '\0')
-            word[length++] = *++text;
-        else
-            word[length++] = *text;
-    }
-    word[length] = '\0';
-    *at = text;
-    return word;
-}
-
-/* Returns the arguments for properties of the processor that libvirt has no element for; "": none. */
-static const char *cpu_args(const struct compute_guest *guest)
-{
-    const Atoll__Qemu__V1__Cpu *cpu = compute_guest_cpu(guest);
-    const char *args = compute_cpu_option(guest);
-    if (cpu != NULL && cpu->has_level)
-        args = atl_arena_format(guest->arena, "%s-global x86_64-cpu.level=%" PRId64 " ", args, cpu->level);
-    if (cpu != NULL && cpu->has_guest_phys_bits)
-        args = atl_arena_format(guest->arena, "%s-global x86_64-cpu.guest-phys-bits=%" PRId64 " ", args,
-                                cpu->guest_phys_bits);
-    return args;
-}
-
-static bool has_args(const struct compute_guest *guest)
-{
-    return guest->config->args != NULL || cpu_args(guest)[0] != '\0';
-}
-
-/* QEMU would give such a device the first slot, which libvirt has assigned to one of its own. */
-static bool needs_slot(const struct compute_guest *guest, const char *device)
-{
-    const char *help = guest->machine->device_help;
-    if (help == NULL || strstr(device, ",addr=") != NULL || strstr(device, ",bus=") != NULL)
-        return false;
-    const char *name = atl_arena_strndup(guest->arena, device, strcspn(device, ","));
-    return strstr(help, atl_arena_format(guest->arena, "name \"%s\", bus PCI", name)) != NULL ||
-           strstr(help, atl_arena_format(guest->arena, "bus PCI, alias \"%s\"", name)) != NULL;
-}
-
-static void domain_args(const struct compute_guest *guest, struct compute_xml *xml)
-{
-    if (!has_args(guest))
-        return;
-    const char *at = atl_arena_format(guest->arena, "%s%s", cpu_args(guest), guest->config->args ?: "");
-    compute_xml_begin(xml, "qemu:commandline");
-    uint32_t placed = 0;
-    for (const char *last = "", *word; (word = next_word(&at, guest->arena)) != NULL; last = word) {
-        const uint32_t slot = compute_pci_free_slot(guest->config, placed);
-        if (strcmp(last, "-device") == 0 && slot > 0 && needs_slot(guest, word)) {
-            word = atl_arena_format(guest->arena, "%s,addr=0x%" PRIx32, word, slot);
-            placed++;
-        }
-        compute_xml_empty(xml, "qemu:arg", "value", word, NULL);
-    }
-    compute_xml_end(xml);
-}
-
 void compute_domain_xml(const struct compute_guest *guest, struct compute_xml *xml)
 {
     atl_assert(guest->config != NULL);
@@ -329,7 +254,7 @@ void compute_domain_xml(const struct compute_guest *guest, struct compute_xml *x
     domain_uuid(guest, uuid);
     compute_xml_begin(xml, "domain");
     compute_xml_attr(xml, "type", compute_uses_kvm(config, guest->machine) ? "kvm" : "qemu");
-    if (has_args(guest) || compute_needs_overrides(guest))
+    if (compute_has_args(guest) || compute_needs_overrides(guest))
         compute_xml_attr(xml, "xmlns:qemu", "http://libvirt.org/schemas/domain/qemu/1.0");
     compute_xml_element(xml, "name", name);
     compute_xml_element(xml, "uuid", uuid);
@@ -354,7 +279,7 @@ void compute_domain_xml(const struct compute_guest *guest, struct compute_xml *x
     compute_xml_element(xml, "on_crash", "destroy");
     compute_xml_platform(guest, xml);
     domain_devices(guest, xml);
-    domain_args(guest, xml);
+    compute_xml_args(guest, xml);
     compute_xml_overrides(guest, xml);
     compute_xml_end(xml);
 }

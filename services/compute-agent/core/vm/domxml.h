@@ -63,6 +63,7 @@ struct compute_machine {
     const Atoll__Qemu__V1__Cpu *custom_cpu; /* replaces the `cpu` setting; NULL: none */
     const struct compute_backing *backing;  /* NULL: none */
     bool is_amd;
+    bool has_large_flash;    /* the firmware and the EFI disk exceed COMPUTE_FIRMWARE_USUAL_MIB */
     bool bypasses_cpu_map;   /* libvirt does not know the processor model, so QEMU gets it directly */
     const char *device_help; /* QEMU's list of devices, if `args` adds one */
 };
@@ -76,6 +77,9 @@ struct compute_guest {
 };
 
 enum { COMPUTE_DOMAIN_NAME_MAX = 24, COMPUTE_BOOT_MAX = 128, COMPUTE_SERIAL_PORTS = 4 };
+
+/* QEMU's default and highest limit for the firmware of x86 together with its EFI disk. */
+enum { COMPUTE_FIRMWARE_USUAL_MIB = 8, COMPUTE_FIRMWARE_MAX_MIB = 16 };
 
 /* In the guest's folder: the socket of the serial port for agent type=isa. */
 #define COMPUTE_AGENT_SOCKET "agent.sock"
@@ -208,6 +212,15 @@ size_t compute_boot_order(const Atoll__Qemu__V1__Config *config, struct atl_aren
 /* Returns the default boot order of a new VM: first disk, first CD drive, first network interface. */
 const char *compute_boot_default(const Atoll__Qemu__V1__Config *config, struct atl_arena *arena);
 
+/* The `hardware-version` of new VMs. It has the processor flags, disk identifiers and buses of Proxmox VE. */
+enum { COMPUTE_HARDWARE_VERSION = 2 };
+static inline bool compute_has_pve_hardware(const Atoll__Qemu__V1__Config *config)
+{
+    return config->hardware_version >= 2;
+}
+/* True if the guest sees an image that is not its own as a disk, and its writes go to a temporary overlay. */
+bool compute_drive_has_overlay(const Atoll__Qemu__V1__Config *config, const struct compute_drive *item);
+
 /* Configuration values with their defaults applied. */
 bool compute_is_q35(const Atoll__Qemu__V1__Config *config);
 bool compute_is_arm(const Atoll__Qemu__V1__Config *config);
@@ -229,6 +242,13 @@ void compute_xml_clock(const struct compute_guest *guest, struct compute_xml *xm
 void compute_xml_storage(const struct compute_guest *guest, struct compute_xml *xml);
 void compute_xml_nets(const struct compute_guest *guest, struct compute_xml *xml);
 void compute_xml_consoles(const struct compute_guest *guest, struct compute_xml *xml);
+/* In domxml_args.c. */
+bool compute_has_args(const struct compute_guest *guest);
+void compute_xml_args(const struct compute_guest *guest, struct compute_xml *xml);
+/* True if `args` attaches a device to a controller, such as "ehci", that it does not add itself. */
+bool compute_args_need_bus(const Atoll__Qemu__V1__Config *config, const char *controller);
+/* Returns the first option that may open a file, socket or device of the host, or NULL. args may be NULL. */
+const char *compute_args_reach_host(const char *args, struct atl_arena *arena);
 /* In domxml_pci.c. Without the fixed layout, the functions for addresses write nothing. */
 enum compute_pci_kind {
     COMPUTE_PCI_BALLOON,

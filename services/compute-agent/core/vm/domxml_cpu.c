@@ -103,18 +103,23 @@ static void cpu_flags(struct compute_xml *xml, const char *flags)
     }
 }
 
+/* libvirt refuses a feature that is named twice, so the guest's own flags replace those of the model. */
+static void cpu_model_flags(const struct compute_guest *guest, struct compute_xml *xml, const char *flags)
+{
+    char *rest = atl_arena_strdup(guest->arena, flags);
+    for (const char *flag = strsep(&rest, ","); flag != NULL; flag = strsep(&rest, ","))
+        if (!compute_list_has(host_flags(guest), atl_arena_format(guest->arena, "+%s", flag)) &&
+            !compute_list_has(host_flags(guest), atl_arena_format(guest->arena, "-%s", flag)))
+            cpu_feature(xml, "require", flag, strlen(flag));
+}
+
 static void cpu_level_flags(const struct compute_guest *guest, struct compute_xml *xml,
                             const struct cpu_level *level)
 {
     /* Under the emulator of QEMU 7.2, Linux does not boot with xsave alone. */
     if (strstr(level->flags, "xsave") != NULL && !compute_uses_kvm(guest->config, guest->machine))
-        cpu_feature(xml, "require", "xsaveopt", strlen("xsaveopt"));
-    for (const char *at = level->flags; *at != '\0';) {
-        size_t length = strcspn(at, ",");
-        cpu_feature(xml, "require", at, length);
-        at += length;
-        at += strspn(at, ",");
-    }
+        cpu_model_flags(guest, xml, "xsaveopt");
+    cpu_model_flags(guest, xml, level->flags);
 }
 
 static void cpu_topology(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml)
@@ -260,6 +265,8 @@ void compute_xml_cpu(const struct compute_guest *guest, struct compute_xml *xml)
                       xml);
     if (level != NULL)
         cpu_level_flags(guest, xml, level);
+    if (strcmp(type, "kvm64") == 0 && compute_has_pve_hardware(config)) /* 64-bit Windows needs lahf_lm */
+        cpu_model_flags(guest, xml, "lahf_lm,sep");
     if (!guest->machine->bypasses_cpu_map)
         cpu_flags(xml, host_flags(guest));
     cpu_numa(guest, xml);
@@ -283,6 +290,8 @@ static void add_enlightenments(const struct compute_guest *guest, const Atoll__Q
     atl_buf_text(option, ",hv-time=on,hv-relaxed=on,hv-vapic=on,hv-spinlocks=0x1fff");
     if (is_modern_windows(guest->config->ostype))
         atl_buf_text(option, ",hv-vpindex=on,hv-runtime=on,hv-synic=on,hv-stimer=on,hv-reset=on");
+    if (is_modern_windows(guest->config->ostype) && compute_has_pve_hardware(guest->config))
+        atl_buf_text(option, ",hv-ipi=on");
     if (cpu->hv_vendor_id != NULL)
         atl_buf_printf(option, ",hv-vendor-id=%s", cpu->hv_vendor_id);
 }
@@ -305,6 +314,8 @@ const char *compute_cpu_option(const struct compute_guest *guest)
     }
     if (bits != NULL && strcmp(bits, "host") != 0)
         atl_buf_printf(&option, ",phys-bits=%s", bits);
+    if (kvm && compute_has_pve_hardware(guest->config))
+        atl_buf_text(&option, ",kvm-pv-unhalt=on");
     if (kvm && cpu->hidden)
         atl_buf_text(&option, ",kvm=off");
     if (kvm && compute_is_windows(guest->config))
@@ -329,6 +340,8 @@ static void features_hyperv(const struct compute_guest *guest, struct compute_xm
     compute_xml_empty(xml, "spinlocks", "state", "on", "retries", "8191", NULL);
     for (size_t i = 0; modern && i < ATL_COUNT(more); i++)
         compute_xml_empty(xml, more[i], "state", "on", NULL);
+    if (modern && compute_has_pve_hardware(guest->config))
+        compute_xml_empty(xml, "ipi", "state", "on", NULL);
     if (cpu_has_flag(cpu, "+hv-tlbflush"))
         compute_xml_empty(xml, "tlbflush", "state", "on", NULL);
     if (cpu_has_flag(cpu, "+hv-evmcs"))
@@ -351,6 +364,8 @@ void compute_xml_features(const struct compute_guest *guest, struct compute_xml 
         compute_xml_empty(xml, "apic", NULL);
     if (kvm && compute_is_windows(config))
         features_hyperv(guest, xml);
+    if (kvm && compute_has_pve_hardware(config) && !compute_is_arm(config))
+        compute_xml_empty(xml, "pvspinlock", "state", "on", NULL);
     compute_xml_platform_features(guest, xml);
     const Atoll__Qemu__V1__Cpu *cpu = compute_guest_cpu(guest);
     if (kvm && cpu != NULL && cpu->has_hidden && cpu->hidden) {

@@ -7,6 +7,7 @@
 
 #include "core/vm/config.h"
 #include "pure/array.h"
+#include "pure/text.h"
 
 enum { LSI_UNITS = 7, SD_OF_SATA = 32, SD_OF_IDE = 40 };
 
@@ -268,6 +269,7 @@ static void disk_address(const struct compute_guest *guest, const struct compute
     uint32_t bus = 0;
     uint32_t target = 0;
     uint32_t unit = item->index;
+    const bool has_own_lun = compute_has_pve_hardware(config) && scsi_virtio(config);
     if (item->bus == COMPUTE_VIRTIO) {
         compute_xml_pci_address(config, COMPUTE_PCI_VIRTIO, item->index, xml);
         return;
@@ -275,15 +277,17 @@ static void disk_address(const struct compute_guest *guest, const struct compute
     if (item->bus == COMPUTE_IDE && !compute_is_q35(config)) {
         bus = item->index / 2;
         unit = item->index % 2;
+    } else if (item->bus == COMPUTE_IDE && compute_has_pve_hardware(config)) {
+        unit = item->index / 2 + item->index % 2 * 2; /* the masters come first */
     } else if (item->bus == COMPUTE_SATA) {
         controller = compute_is_q35(config) ? 1 : 0;
     } else if (item->bus == COMPUTE_SCSI && compute_scsi_is_single(config)) {
         controller = item->index;
-        unit = 0;
+        unit = has_own_lun ? item->index : 0;
     } else if (item->bus == COMPUTE_SCSI && strcmp(scsi_model(config), "lsilogic") == 0) {
         controller = item->index / LSI_UNITS;
         unit = item->index % LSI_UNITS;
-    } else if (item->bus == COMPUTE_SCSI) {
+    } else if (item->bus == COMPUTE_SCSI && !has_own_lun) {
         target = item->index;
         unit = 0;
     }
@@ -338,6 +342,9 @@ static void disk_names(const struct compute_guest *guest, const struct compute_d
     const Atoll__Qemu__V1__Drive *drive = item->drive;
     if (drive->serial != NULL)
         compute_xml_element(xml, "serial", compute_url_decode(drive->serial, guest->arena));
+    else if (item->bus == COMPUTE_SCSI && !drive->scsiblock && compute_has_pve_hardware(guest->config))
+        /* libvirt makes it the disk's identifier. An override of device_id would miss hotplugged disks. */
+        compute_xml_element(xml, "serial", atl_arena_format(guest->arena, "drive-%s", item->name));
     if (drive->wwn != NULL && strlen(drive->wwn) > 2 && item->bus != COMPUTE_VIRTIO)
         compute_xml_element(xml, "wwn", drive->wwn + 2);
     if (item->bus == COMPUTE_SCSI && !compute_drive_is_cdrom(drive)) {
@@ -398,13 +405,21 @@ static void disk_xml(const struct compute_guest *guest, const struct compute_dri
     compute_xml_end(xml);
 }
 
+bool compute_drive_has_overlay(const Atoll__Qemu__V1__Config *config, const struct compute_drive *item)
+{
+    return compute_has_pve_hardware(config) && (item->bus == COMPUTE_IDE || item->bus == COMPUTE_SATA) &&
+           compute_drive_is_content(item->drive) && atl_text_is(item->drive->media, "disk");
+}
+
 void compute_disk_xml(const struct compute_guest *guest, const struct compute_drive *item, uint32_t boot,
                       struct compute_xml *xml)
 {
     Atoll__Qemu__V1__Drive drive = *item->drive;
     struct compute_drive shown = *item;
     shown.drive = &drive;
-    if (compute_drive_is_content(&drive)) {
+    if (compute_drive_has_overlay(guest->config, item)) {
+        drive.has_snapshot = drive.snapshot = true;
+    } else if (compute_drive_is_content(&drive)) {
         drive.has_ro = drive.ro = true;
         drive.has_snapshot = drive.has_ssd = false;
         if (item->bus == COMPUTE_IDE || item->bus == COMPUTE_SATA) /* these buses have no read-only disks */

@@ -282,25 +282,69 @@ static void write_agent_channel(const Atoll__Qemu__V1__Config *config, struct co
     compute_xml_end(xml);
 }
 
+static void write_usb_part(const char *model, const char *first_port, const char *slot, const char *function,
+                           struct compute_xml *xml)
+{
+    compute_xml_begin(xml, "controller");
+    compute_xml_attr(xml, "type", "usb");
+    compute_xml_attr(xml, "index", "1");
+    compute_xml_attr(xml, "model", model);
+    if (first_port != NULL)
+        compute_xml_empty(xml, "master", "startport", first_port, NULL);
+    compute_xml_empty(xml, "address", "type", "pci", "bus", "0", "slot", slot, "function", function,
+                      "multifunction", strcmp(function, "0") == 0 ? "on" : NULL, NULL);
+    compute_xml_end(xml);
+}
+
+/* The USB controller of the chipset, as a second bus. Older guests have no driver for xHCI. */
+static void write_chipset_usb(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml)
+{
+    if (!compute_is_q35(config)) {
+        write_usb_part("piix3-uhci", NULL, "0x01", "2", xml);
+        return;
+    }
+    write_usb_part("ich9-ehci1", NULL, "0x1d", "7", xml);
+    write_usb_part("ich9-uhci1", "0", "0x1d", "0", xml);
+    write_usb_part("ich9-uhci2", "2", "0x1d", "1", xml);
+    write_usb_part("ich9-uhci3", "4", "0x1d", "2", xml);
+}
+
+static void write_tablet(bool is_on_chipset, struct compute_xml *xml)
+{
+    compute_xml_begin(xml, "input");
+    compute_xml_attr(xml, "type", "tablet");
+    compute_xml_attr(xml, "bus", "usb");
+    if (is_on_chipset)
+        compute_xml_empty(xml, "address", "type", "usb", "bus", "1", "port", "1", NULL);
+    compute_xml_end(xml);
+}
+
 static void write_usb(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml)
 {
-    bool tablet = (!config->has_tablet || config->tablet) && has_screen(config);
-    bool keyboard = compute_is_arm(config) && has_screen(config); /* the machine has no PS/2 ports */
+    const bool tablet = (!config->has_tablet || config->tablet) && has_screen(config);
+    const bool keyboard = compute_is_arm(config) && has_screen(config); /* the machine has no PS/2 ports */
+    const bool has_xhci = compute_has_pcie(config) || config->n_usb > 0;
+    const bool moves_tablet =
+        tablet && has_xhci && compute_has_pve_hardware(config) && !compute_is_arm(config);
+    const bool has_chipset =
+        moves_tablet || (compute_is_q35(config) && compute_args_need_bus(config, "ehci"));
     if (tablet)
-        compute_xml_empty(xml, "input", "type", "tablet", "bus", "usb", NULL);
+        write_tablet(moves_tablet, xml);
     if (keyboard)
         compute_xml_empty(xml, "input", "type", "keyboard", "bus", "usb", NULL);
     compute_xml_begin(xml, "controller");
     compute_xml_attr(xml, "type", "usb");
     compute_xml_attr(xml, "index", "0");
-    const char *usb_model = compute_has_pcie(config) || config->n_usb > 0 ? "qemu-xhci" : "piix3-uhci";
-    if (!tablet && !keyboard && config->n_usb == 0)
+    const char *usb_model = has_xhci ? "qemu-xhci" : "piix3-uhci";
+    if (!tablet && !keyboard && !has_chipset && config->n_usb == 0)
         usb_model = "none";
     compute_xml_attr(xml, "model", usb_model);
     compute_xml_attr(xml, "ports", config->n_usb > 0 ? "15" : NULL);
     if (strcmp(usb_model, "qemu-xhci") == 0)
         compute_xml_pci_address(config, COMPUTE_PCI_XHCI, 0, xml);
     compute_xml_end(xml);
+    if (has_chipset)
+        write_chipset_usb(config, xml);
 }
 
 void compute_xml_consoles(const struct compute_guest *guest, struct compute_xml *xml)

@@ -135,7 +135,12 @@ static void warn_about_drives(struct warnings *warnings, const Atoll__Qemu__V1__
             drives[i].bus == COMPUTE_SCSI && !atl_text_is(whole->scsihw, "virtio-scsi-single");
         warn_if(warnings, shares_controller && (drive->iothread || drive->has_queues), drives[i].name,
                 "iothread and queues have no effect without scsihw=virtio-scsi-single");
-        warn_if(warnings, compute_drive_is_content(drive) && !compute_drive_is_cdrom(drive) && !drive->ro,
+        const bool has_overlay = compute_drive_has_overlay(whole, &drives[i]);
+        warn_if(warnings, has_overlay, drives[i].name,
+                "the volume is not a guest disk, so the guest's writes are lost when it stops");
+        warn_if(warnings,
+                !has_overlay && compute_drive_is_content(drive) && !compute_drive_is_cdrom(drive) &&
+                    !drive->ro,
                 drives[i].name,
                 ata ? "the volume is not a guest disk, so the guest sees it as a CD"
                     : "the volume is not a guest disk, so it is attached read-only");
@@ -160,6 +165,11 @@ static void warn_about_nets(struct warnings *warnings, const Atoll__Qemu__V1__Co
 static void warn_about_addresses(struct warnings *warnings, const Atoll__Qemu__V1__Config *set,
                                  const Atoll__Qemu__V1__Config *whole)
 {
+    warn_if(warnings,
+            atl_text_is(whole->citype, "ovf") && whole->n_ipconfig > 0 &&
+                (set->citype != NULL || set->n_ipconfig > 0),
+            "citype",
+            "ipconfig has no effect with ovf; give the appliance's properties in the snippet for meta");
     for (size_t i = 0; i < set->n_ipconfig; i++) {
         const uint32_t index = set->ipconfig[i]->index;
         bool has_interface = false;
@@ -229,6 +239,23 @@ static void warn_about_devices(struct warnings *warnings, const Atoll__Qemu__V1_
     }
 }
 
+/* Debian's OVMF has drivers only for the VirtIO models. */
+static void warn_about_boot_disk(struct warnings *warnings, const Atoll__Qemu__V1__Config *set,
+                                 const Atoll__Qemu__V1__Config *whole)
+{
+    const char *model = whole->scsihw ?: "lsi";
+    if (!atl_text_is(whole->bios, "ovmf") || compute_is_arm(whole) || atl_text_begins(model, "virtio") ||
+        (set->bios == NULL && set->scsihw == NULL && set->boot == NULL))
+        return;
+    const Atoll__Qemu__V1__Drive *disk = compute_main_disk(whole, warnings->arena);
+    for (size_t i = 0; disk != NULL && i < whole->n_scsi; i++)
+        warn_if(warnings, whole->scsi[i]->value == disk, "scsihw",
+                atl_arena_format(
+                    warnings->arena,
+                    "UEFI cannot boot from %s; choose virtio-scsi-single, or attach the disk as SATA",
+                    model));
+}
+
 static void warn_about_cpu(struct warnings *warnings, const Atoll__Qemu__V1__Cpu *cpu)
 {
     if (cpu == NULL || compute_cpu_is_custom(cpu))
@@ -249,6 +276,7 @@ const char *const *compute_request_ignored(const Atoll__Qemu__V1__Config *set,
         warn_about_drives(&warnings, set, whole);
         warn_about_options(&warnings, set, whole);
         warn_about_devices(&warnings, set, whole);
+        warn_about_boot_disk(&warnings, set, whole);
         warn_about_cpu(&warnings, set->cpu);
     }
     append_warning(&warnings, NULL);

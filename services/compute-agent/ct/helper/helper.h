@@ -70,6 +70,14 @@ bool compute_ct_file_is_ignored(const char *path);
 ATL_MUST_CHECK enum atl_code compute_ct_setup_apply(const Atoll__Lxc__V1__Setup *given,
                                                     struct atl_error *err);
 
+/* --- host_paths.c --- */
+
+struct stat;
+/* Errors of both: ATL_E_STATE the host lacks it. */
+ATL_MUST_CHECK enum atl_code compute_ct_check_bind(const Atoll__Lxc__V1__Mount *mount, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code compute_ct_find_device(const Atoll__Lxc__V1__Device *device,
+                                                    struct stat *ret_info, struct atl_error *err);
+
 /* --- mmp.c --- */
 
 /* Removes this node's mark from an ext4 volume. The mark of another node stays, because it may use the

@@ -7,6 +7,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "ct/helper/helper.h"
 #include "ct/lxc-start/start.h"
 #include "pure/text.h"
 
@@ -31,9 +32,7 @@ static enum atl_code pass_device(const Atoll__Lxc__V1__StartSpec *spec, const At
                                  struct lxc_container *container, struct atl_error *err)
 {
     struct stat info;
-    if (stat(device->path, &info) != 0 || (!S_ISCHR(info.st_mode) && !S_ISBLK(info.st_mode)))
-        return atl_fail(err, ATL_E_STATE, NULL, "%s: the host has no device '%s'", device->slot,
-                        device->path);
+    ATL_TRY(compute_ct_find_device(device, &info, err));
     uint32_t first = spec->map != NULL ? spec->map->first : 0;
     ATL_FREE_AT_EXIT char *node = atl_format("%s/dev/%s", spec->folder, device->slot);
     if (mknod(node, info.st_mode & S_IFMT, info.st_rdev) != 0 ||

@@ -9,7 +9,7 @@
  * saves one exec per start.
  *
  * liblxc runs it with `--stopped FOLDER` when the container has stopped. `--hotplug SPEC_FILE` changes a
- * running container.
+ * running container. `--accepts KEY VALUE` exits with 0 if liblxc takes this setting.
  *
  * Writes FOLDER/run ("init PID START\nmonitor PID START\n") and prints the same text. On failure, prints one
  * line on stderr and exits with 1.
@@ -43,9 +43,7 @@ static enum atl_code setup_inside(void *user, struct atl_error *err)
 static enum atl_code prepare_root(const Atoll__Lxc__V1__StartSpec *spec, struct atl_error *err)
 {
     for (size_t i = 0; i < spec->n_bind; i++)
-        if (access(spec->bind[i]->source, F_OK) != 0)
-            return atl_fail(err, ATL_E_STATE, NULL, "%s: %s %s", spec->bind[i]->slot, spec->bind[i]->source,
-                            errno == ENOENT ? "does not exist" : "is not accessible");
+        ATL_TRY(compute_ct_check_bind(spec->bind[i], err));
     ATL_TRY(compute_ct_mounts_isolate(err));
     ATL_TRY(compute_ct_mount_volumes(spec->folder, spec->mount, spec->n_mount, spec->map, err));
     if (spec->setup == NULL)
@@ -180,6 +178,20 @@ static enum atl_code hotplug_from_file(const char *path, struct atl_error *err)
     return code;
 }
 
+ATL_NORETURN static void accepts_main(const char *key, const char *value)
+{
+    struct lxc_container *container = lxc_container_new("check", "/nonexistent");
+    _exit(container != NULL && container->set_config_item(container, key, value) ? 0 : 1);
+}
+
+ATL_NORETURN static void hotplug_main(const char *path)
+{
+    struct atl_error error = {0};
+    const bool has_failed = hotplug_from_file(path, &error) != ATL_OK;
+    (void)fprintf(stderr, "%s\n", has_failed ? error.text : "");
+    _exit(has_failed ? 1 : 0); /* the sanitizers cannot run in the container's mount namespace */
+}
+
 /* Only the agent's own worker can run a hook script, because it needs the bus to find the snippet. */
 static void pass_hooked_task_to_agent(char **argv)
 {
@@ -212,11 +224,10 @@ int main(int argc, char **argv)
         return compute_ct_ports_hook(argv[2]);
     if (argc >= 3 && strcmp(argv[1], "--stopped") == 0)
         return compute_ct_may_reboot(argv[2]) ? 0 : 1;
-    if (argc == 3 && strcmp(argv[1], "--hotplug") == 0) {
-        const bool has_failed = hotplug_from_file(argv[2], &error) != ATL_OK;
-        (void)fprintf(stderr, "%s\n", has_failed ? error.text : "");
-        _exit(has_failed ? 1 : 0); /* the sanitizers cannot run in the container's mount namespace */
-    }
+    if (argc == 4 && strcmp(argv[1], "--accepts") == 0)
+        accepts_main(argv[2], argv[3]);
+    if (argc == 3 && strcmp(argv[1], "--hotplug") == 0)
+        hotplug_main(argv[2]);
     /* A container that an earlier release started calls this at a reboot. sdn-agent sets its rate. */
     if (argc >= 4 && strcmp(argv[1], "--rate") == 0)
         return 0;

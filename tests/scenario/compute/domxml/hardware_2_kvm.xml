@@ -1,0 +1,51 @@
+<domain type='kvm'>
+  <name>atoll-100</name>
+  <uuid>a7011000-0000-4000-8000-000000000100</uuid>
+  <memory unit='MiB'>512</memory>
+  <vcpu placement='static'>1</vcpu>
+  <os>
+    <type arch='x86_64' machine='pc'>hvm</type>
+  </os>
+  <features>
+    <acpi/>
+    <apic/>
+    <hyperv mode='custom'>
+      <relaxed state='on'/>
+      <vapic state='on'/>
+      <spinlocks state='on' retries='8191'/>
+      <vpindex state='on'/>
+      <runtime state='on'/>
+      <synic state='on'/>
+      <stimer state='on'/>
+      <reset state='on'/>
+      <ipi state='on'/>
+    </hyperv>
+    <pvspinlock state='on'/>
+  </features>
+  <cpu mode='custom' match='exact' check='none'>
+    <model>kvm64</model>
+    <topology sockets='1' dies='1' cores='1' threads='1'/>
+    <feature policy='require' name='lahf_lm'/>
+    <feature policy='require' name='sep'/>
+  </cpu>
+  <clock offset='localtime'>
+    <timer name='rtc' tickpolicy='catchup'/>
+    <timer name='hpet' present='no'/>
+    <timer name='hypervclock' present='yes'/>
+  </clock>
+  <on_poweroff>destroy</on_poweroff>
+  <on_reboot>restart</on_reboot>
+  <on_crash>destroy</on_crash>
+  <devices>
+    <emulator>/usr/bin/qemu-system-x86_64</emulator>
+    <graphics type='vnc' socket='/run/atoll/qemu/100/vnc.sock'/>
+    <input type='tablet' bus='usb'/>
+    <controller type='usb' index='0' model='piix3-uhci'/>
+    <video>
+      <model type='vga'/>
+    </video>
+    <memballoon model='virtio'>
+      <stats period='2'/>
+    </memballoon>
+  </devices>
+</domain>
