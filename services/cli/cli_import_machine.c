@@ -38,12 +38,13 @@ static enum atl_code find_image(const char *manifest, Atoll__Storage__V1__Import
     return ATL_OK;
 }
 
-static enum atl_code read_ovf(const char *manifest, struct atl_arena *arena, struct atl_buf *json,
+static enum atl_code read_ovf(struct cli_args *args, struct atl_arena *arena, struct atl_buf *json,
                               struct atl_error *err)
 {
+    const char *manifest = cli_link_value(args, "manifest");
     const char *suffix = strrchr(manifest, '.');
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    struct atl_machine machine = {.arena = arena};
+    struct atl_machine machine = {.arena = arena, .configuration = cli_link_value(args, "configuration")};
     Atoll__Storage__V1__ImportMetadata *metadata = NULL;
     const struct atl_xml *envelope = NULL;
     struct atl_error cause = {0};
@@ -77,9 +78,11 @@ static enum atl_code ask_storage(struct cli_args *args, const struct cli_transpo
     ATL_TRY(cli_node_add(args, transport, arena, err));
     const struct atl_param params[] = {{"node", cli_args_value(args, "node")},
                                        {"storage", atl_arena_strndup(arena, source, strcspn(source, ":"))},
-                                       {"volume", source}};
-    enum atl_code code = transport->call(transport->self, &atl_rpc_storage_v1_Imports_GetImportMetadata,
-                                         params, ATL_COUNT(params), json, &errors, err);
+                                       {"volume", source},
+                                       {"configuration", cli_link_value(args, "configuration")}};
+    enum atl_code code =
+        transport->call(transport->self, &atl_rpc_storage_v1_Imports_GetImportMetadata, params,
+                        ATL_COUNT(params) - (params[3].value == NULL), json, &errors, err);
     return code == ATL_E_INVALID && errors.count > 0
                ? atl_fail(err, code, "source", "%s", errors.items[0].text)
                : code;
@@ -90,7 +93,7 @@ enum atl_code cli_import_machine(struct cli_args *args, const struct cli_transpo
 {
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
     if (args->link.form == CLI_FORM_OVF)
-        ATL_TRY(read_ovf(cli_link_value(args, "manifest"), arena, &json, err));
+        ATL_TRY(read_ovf(args, arena, &json, err));
     else
         ATL_TRY(ask_storage(args, transport, arena, &json, err));
     ATL_JSON_AT_EXIT json_object *metadata = json_tokener_parse(json.data);

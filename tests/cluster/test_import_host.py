@@ -81,8 +81,8 @@ class ImportHost(unittest.TestCase):
         self.assertLess(second, first / 2, done.stderr)
         self.assert_moved("qemu/100")
         old, new = self.source.get("/nodes/n1/qemu/100/config"), self.target.get("/nodes/n2/qemu/100/config")
-        self.assertEqual((new["net0"], new["smbios1"], new["onboot"]),
-                         (old["net0"].replace("vmbr0", "vmbr7"), old["smbios1"], 1))
+        self.assertEqual((new["net0"], new["smbios1"], new["vmgenid"], new["onboot"]),
+                         (old["net0"].replace("vmbr0", "vmbr7"), old["smbios1"], old["vmgenid"], 1))
         self.testbed.exec(1, "qemu-img", "convert", "/srv/local/images/100/vm-100-disk-1.qcow2", "/srv/last")
         self.assertEqual(int(Vm(self.testbed, 100, "").run(2, "head -n 1 /dev/vdb")),
                          int(self.testbed.exec(1, "head", "-n", "1", "/srv/last").stdout))
@@ -131,6 +131,13 @@ class ImportHost(unittest.TestCase):
                 self.assertEqual(self.source.get(f"{path}/config"), before)
                 self.assertEqual(self.source.get(f"{path}/status/current")["status"], "running")
                 self.assertNotIn(vmid, [row["vmid"] for row in self.target.get("/cluster/resources", type="vm")])
+
+    def test_a_running_guest_that_needs_a_path_of_its_host_is_refused_before_its_shutdown(self) -> None:
+        self.testbed.exec(1, "mkdir", "-p", "/srv/share")
+        self.testbed.make_ct(1, 120, mp0="/srv/share,mp=/share")
+        before = self.source.get("/nodes/n1/lxc/120/status/current")["pid"]
+        self.assertIn("mp0: /srv/share does not exist", self.move(120, fails="nothing was imported"))
+        self.assertEqual(self.source.get("/nodes/n1/lxc/120/status/current")["pid"], before)
 
     def test_shared_disks_wait_for_the_lock_that_the_token_cannot_set(self) -> None:
         made = self.source.post("/access/users/admin@pve/token/nolock", privsep=1)

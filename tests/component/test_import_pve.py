@@ -121,7 +121,7 @@ class Life(ImportCase):
             self.assertEqual(report["changes"], 0, [entry for entry in report["entries"] if entry["level"] == "add"])
         self.assertEqual(os.listdir(self.folder / name / "scripts"), os.listdir(self.source / "scripts"))
         exported = self.folder / name / "nodes" / self.env.name / "qemu-server/200.conf"
-        self.assertNotRegex(exported.read_text(), "lock|pci-layout")
+        self.assertNotRegex(exported.read_text(), "lock|pci-layout|hardware-version")
 
     def check_a_boot(self) -> None:
         """VM 299 starts last. HA does not manage the imported VM 202."""

@@ -8,6 +8,7 @@ import socket
 import subprocess
 import tarfile
 import threading
+import time
 import unittest
 from pathlib import Path
 from typing import Any
@@ -95,7 +96,7 @@ class Packages(ImportCase):
         found = self.metadata(volume)
         self.assertEqual(found["create-args"], {"name": "The-App", "description": "Owner: Zoë", "ostype": "l26", "sockets": 2,
                                                 "cores": 1, "memory": 128, "scsihw": "virtio-scsi-single",
-                                                "boot": "order=scsi0"})
+                                                "boot": "order=scsi0", "cpu": "x86-64-v2-AES"})
         self.assertEqual(found["disks"], {"scsi0": {"volid": f"{volume}/{DISK}", "size": 4 * MIB}, "scsi1": {"size": 1 << 30}})
         done = self.qm("import", "100", volume, "--storage", "local", "--bridge", "vmbr0", "--memory=64", "--delete=scsi1")
         self.assertEqual(done.returncode, 0, done)
@@ -237,8 +238,8 @@ class Host(ImportCase):
         self.assertEqual(done.returncode, 0, done)
         config = self.config()
         self.assertEqual([config[key] for key in ("name", "cores", "scsihw", "bios", "boot", "smbios1", "net0")],
-                         ["d-100", 2, "pvscsi", "ovmf", "order=scsi0;scsi1", "uuid=564d1a2b-3c4d-5e6f-7081-92a3b4c5d6e7",
-                          "vmxnet3=00:0C:29:C5:D6:E7,bridge=vmbr0"])
+                         ["d-100", 2, "virtio-scsi-single", "ovmf", "order=scsi0;scsi1",
+                          "uuid=564d1a2b-3c4d-5e6f-7081-92a3b4c5d6e7", "vmxnet3=00:0C:29:C5:D6:E7,bridge=vmbr0"])
         self.assertEqual(config["description"].strip(), 'Owner: Zoë\nA "quoted" word')
         self.assertIn("efitype=4m", config["efidisk0"])
         self.assert_disk("scsi0", SYSTEM)
@@ -258,6 +259,17 @@ class Host(ImportCase):
         self.rest.wait(self.create(WEB + ".vmdk"))
         self.assertIsNone(next(faults, None))
         self.assert_disk("scsi0", SYSTEM)
+
+    def test_a_slow_host_does_not_use_up_the_time_of_the_request(self) -> None:
+        answered = threading.Event()
+        self.addCleanup(answered.set)
+        self.esxi.on_read = lambda _request, _offset: answered.wait(6) and False
+        began = time.monotonic()
+        upid = self.create(WEB + ".vmdk", **{f"scsi{index}": f"local:0,import-from={WEB}.vmdk" for index in range(1, 6)})
+        answered.set()
+        self.assertLess(time.monotonic() - began, 25)
+        self.rest.wait(upid, 300)
+        self.assert_disk("scsi5", SYSTEM)
 
     def test_a_disk_that_cannot_be_right_is_refused(self) -> None:
         self.web.is_running = True

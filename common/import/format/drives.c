@@ -25,9 +25,11 @@ static bool is_one_of(const char *word, const char *first, const char *second)
     return word != NULL && (strcasecmp(word, first) == 0 || strcasecmp(word, second) == 0);
 }
 
-static bool is_pvscsi(const struct atl_machine_disk *disk)
+/* Debian's firmware for UEFI has no driver for it. */
+static bool keeps_pvscsi(const struct atl_machine *machine, const struct atl_machine_disk *disk)
 {
-    return disk->bus == ATL_MACHINE_SCSI && is_one_of(disk->model, "pvscsi", "VirtualSCSI");
+    return !machine->has_uefi && disk->bus == ATL_MACHINE_SCSI &&
+           is_one_of(disk->model, "pvscsi", "VirtualSCSI");
 }
 
 static bool is_virtio(const struct atl_machine_disk *disk)
@@ -37,7 +39,8 @@ static bool is_virtio(const struct atl_machine_disk *disk)
 
 static enum atl_machine_bus choose_bus(const struct atl_machine *machine, const struct atl_machine_disk *disk)
 {
-    if (disk->bus == ATL_MACHINE_IDE || disk->bus == ATL_MACHINE_SATA || is_pvscsi(disk) || is_virtio(disk))
+    if (disk->bus == ATL_MACHINE_IDE || disk->bus == ATL_MACHINE_SATA || keeps_pvscsi(machine, disk) ||
+        is_virtio(disk))
         return disk->bus;
     if (is_one_of(machine->ostype, "wxp", "w2k") || is_one_of(machine->ostype, "w2k3", "l24"))
         return ATL_MACHINE_IDE;
@@ -50,7 +53,7 @@ static const char *choose_scsi_model(struct atl_machine *machine)
 {
     bool has_virtio = machine->ostype != NULL && strcmp(machine->ostype, "l26") == 0;
     for (size_t i = 0; i < machine->disk_count; i++) {
-        if (is_pvscsi(&machine->disks[i]))
+        if (keeps_pvscsi(machine, &machine->disks[i]))
             return "pvscsi";
         has_virtio = has_virtio || is_virtio(&machine->disks[i]);
     }
@@ -79,8 +82,8 @@ static int by_address(const void *a, const void *b)
 {
     const struct atl_machine_disk *left = a;
     const struct atl_machine_disk *right = b;
-    if (left->boots_first != right->boots_first)
-        return left->boots_first ? -1 : 1;
+    if (left->boot_position != right->boot_position)
+        return ATL_COMPARE(left->boot_position ?: UINT32_MAX, right->boot_position ?: UINT32_MAX);
     if (left->bus != right->bus)
         return left->bus < right->bus ? -1 : 1;
     if (left->controller != right->controller)
@@ -93,7 +96,8 @@ static void warn_about_controller(struct atl_machine *machine, const struct atl_
 {
     if (disk->bus == ATL_MACHINE_NVME)
         atl_machine_warn(machine, "nvme-unsupported", drive, NULL);
-    else if (bus != disk->bus || (bus == ATL_MACHINE_SCSI && !is_pvscsi(disk) && !is_virtio(disk)))
+    else if (bus != disk->bus ||
+             (bus == ATL_MACHINE_SCSI && !keeps_pvscsi(machine, disk) && !is_virtio(disk)))
         atl_machine_warn(machine, "controller-changed", drive, disk->model);
 }
 

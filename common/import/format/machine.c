@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "atoll/storage/v1/import.msg.h"
+#include "pure/codec.h"
 #include "pure/lines.h"
 #include "pure/utf8.h"
 
@@ -41,6 +42,7 @@ enum atl_code atl_machine_add_nic(struct atl_machine *machine, struct atl_machin
 
 static const char *const warning_texts[][2] = {
     {"cdrom-image-ignored", "the image in the CD drive is not imported"},
+    {"configuration-chosen", "the file also offers other sizes of the machine"},
     {"controller-changed", "the disk gets another controller; the guest needs its driver to boot"},
     {"device-ignored", "the device is not imported"},
     {"disk-ignored", "the disk and its data are not imported"},
@@ -51,7 +53,12 @@ static const char *const warning_texts[][2] = {
     {"nvme-unsupported", "the NVMe disk gets another controller; the guest needs its driver to boot"},
     {"ova-needs-extracting", "the disk is compressed, and needs space to be unpacked"},
     {"ovmf-with-lsi-unsupported", "UEFI cannot boot from an LSI controller, so the VM gets VirtIO SCSI"},
+    {"properties-ignored",
+     "these OVF properties are not set; give them with citype=ovf before the first start"},
     {"serial-port-socket-only", "the serial port becomes a socket"},
+    {"settings-ignored", "these settings of the source are not imported"},
+    {"start-fails", "the new VM cannot start on this node"},
+    {"start-warns", "the start of the new VM gives a warning"},
     {"tpm-state-lost", "the TPM is not imported; keep the recovery keys of encrypted disks ready"},
 };
 
@@ -72,6 +79,9 @@ Atoll__Storage__V1__ImportWarning *atl_machine_warning(const char *type, const c
 
 void atl_machine_warn(struct atl_machine *machine, const char *type, const char *key, const char *value)
 {
+    if (machine->warning_count + 1 == ATL_MACHINE_WARNINGS_MAX)
+        machine->warnings[machine->warning_count++] =
+            atl_machine_warning("settings-ignored", "further warnings", NULL, machine->arena);
     if (machine->warning_count < ATL_MACHINE_WARNINGS_MAX)
         machine->warnings[machine->warning_count++] = atl_machine_warning(type, key, value, machine->arena);
 }
@@ -182,6 +192,8 @@ static void set_firmware(struct atl_machine *machine, Atoll__Storage__V1__Import
     if (!machine->has_uefi)
         return;
     pb_storage_import_settings_set_bios(metadata->create_args, "ovmf");
+    if (machine->has_secure_boot) /* Debian's firmware offers it only there */
+        pb_storage_import_settings_set_machine(metadata->create_args, "q35");
     metadata->efi_options =
         atl_arena_format(machine->arena, "efitype=4m,pre-enrolled-keys=%d", machine->has_secure_boot);
     atl_machine_warn(machine, "efi-state-lost", "bios", "ovmf");
@@ -233,6 +245,11 @@ enum atl_code atl_machine_translate(struct atl_machine *machine, const char *sou
     settings->name = to_dns_name(machine->name, arena);
     settings->description = to_description(machine->description, arena);
     pb_storage_import_settings_set_ostype(settings, machine->ostype);
+    pb_storage_import_settings_set_cpu(settings, "x86-64-v2-AES"); /* current systems do not boot on kvm64 */
+    pb_storage_import_metadata_set_configuration(
+        metadata, machine->configuration_count > 1 ? machine->configuration : NULL);
+    for (size_t i = 0; machine->configuration_count > 1 && i < machine->configuration_count; i++)
+        pb_storage_import_metadata_add_configurations(metadata, arena, NULL, machine->configurations[i]);
     ATL_TRY(set_size(machine, settings, err));
     ATL_TRY(atl_machine_assign_drives(machine, metadata, err));
     set_firmware(machine, metadata);
@@ -242,4 +259,26 @@ enum atl_code atl_machine_translate(struct atl_machine *machine, const char *sou
         pb_storage_import_metadata_add_warnings(metadata, arena, NULL, machine->warnings[i]);
     *ret_metadata = metadata;
     return ATL_OK;
+}
+
+const char *atl_machine_guest_file(const Atoll__Storage__V1__ImportMetadata *metadata,
+                                   struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    struct atl_param *params = NULL;
+    size_t count = 0;
+    atl_params_encode(&atl_msg_storage_v1_ImportSettings, &metadata->create_args->base, arena, &params,
+                      &count);
+    atl_buf_text(&text, "pci-layout: fixed\nhardware-version: 2\n");
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(params[i].name, "description") != 0)
+            atl_buf_printf(&text, "%s: %s\n", params[i].name, params[i].value);
+    for (size_t i = 0; i < metadata->disks->n_entry; i++)
+        atl_buf_printf(&text, "%s: new:vm-100-disk-%zu\n", metadata->disks->entry[i]->key, i + 1);
+    if (metadata->efi_options != NULL)
+        atl_buf_printf(&text, "efidisk0: new:vm-100-disk-0,%s\n", metadata->efi_options);
+    for (size_t i = 0; i < metadata->net->n_entry; i++)
+        atl_buf_printf(&text, "%s: %s\n", metadata->net->entry[i]->key,
+                       metadata->net->entry[i]->value->model);
+    return atl_arena_strdup(arena, text.data);
 }

@@ -6,7 +6,12 @@
 #include "pure/arena.h"
 #include "pure/error.h"
 
-enum { ATL_MACHINE_DISKS_MAX = 41, ATL_MACHINE_NICS_MAX = 32, ATL_MACHINE_WARNINGS_MAX = 64 };
+enum {
+    ATL_MACHINE_DISKS_MAX = 41,
+    ATL_MACHINE_NICS_MAX = 32,
+    ATL_MACHINE_WARNINGS_MAX = 64,
+    ATL_MACHINE_SIZES_MAX = 32
+};
 
 enum atl_machine_bus { ATL_MACHINE_IDE, ATL_MACHINE_SATA, ATL_MACHINE_SCSI, ATL_MACHINE_NVME };
 
@@ -15,9 +20,9 @@ struct atl_machine_disk {
     const char *model; /* of a SCSI controller, as the source names it */
     uint32_t controller;
     uint32_t unit;
-    const char *file;    /* NULL: an empty disk */
-    uint64_t size_bytes; /* 0: unknown */
-    bool boots_first;
+    const char *file;       /* NULL: an empty disk */
+    uint64_t size_bytes;    /* 0: unknown */
+    uint32_t boot_position; /* from 1; 0: after those that have one */
 };
 
 struct atl_machine_nic {
@@ -43,6 +48,11 @@ struct atl_machine {
     size_t disk_count;
     struct atl_machine_nic nics[ATL_MACHINE_NICS_MAX];
     size_t nic_count;
+    const char *configuration; /* the size of an OVF file that offers several */
+    const char *configurations[ATL_MACHINE_SIZES_MAX];
+    size_t configuration_count;
+    struct atl_machine_disk other_disks[ATL_MACHINE_DISKS_MAX]; /* files that this size does not attach */
+    size_t other_disk_count;
     Atoll__Storage__V1__ImportWarning *warnings[ATL_MACHINE_WARNINGS_MAX];
     size_t warning_count;
 };
@@ -57,6 +67,13 @@ ATL_MUST_CHECK enum atl_code atl_machine_add_nic(struct atl_machine *machine, st
 Atoll__Storage__V1__ImportWarning *atl_machine_warning(const char *type, const char *key, const char *value,
                                                        struct atl_arena *arena);
 void atl_machine_warn(struct atl_machine *machine, const char *type, const char *key, const char *value);
+
+/*
+ * Returns the file of a VM with these settings, for the check of its start. Its drives name volumes that do
+ * not exist, and its interfaces have no bridge.
+ */
+const char *atl_machine_guest_file(const Atoll__Storage__V1__ImportMetadata *metadata,
+                                   struct atl_arena *arena);
 
 /* Maps a name such as "windows2019srv-64", "ubuntu64Guest" or "Windows10_64". Returns NULL if it is unknown.
  */

@@ -32,7 +32,7 @@ struct reader {
     const struct atl_xml *envelope;
     const struct atl_xml *system;
     const struct atl_xml *hardware;
-    const char *variant; /* the default of a file with several sizes of the machine, or "" */
+    const char *variant; /* the size of the machine, if the file offers any; otherwise "" */
     struct atl_machine *machine;
     const struct atl_xml *imported[ATL_MACHINE_DISKS_MAX]; /* the entry of DiskSection for each disk */
 };
@@ -40,6 +40,35 @@ struct reader {
 static const char *text_of(const struct reader *r, const struct atl_xml *element, const char *name)
 {
     return atl_xml_child_text(element, name, r->machine->arena);
+}
+
+const char *atl_ovf_name(const struct atl_xml *element, struct atl_arena *arena)
+{
+    const char *type = atl_xml_attribute(element, "type");
+    if ((strcmp(element->name, "Section") != 0 && strcmp(element->name, "Content") != 0) ||
+        !atl_text_ends(type, "_Type"))
+        return element->name;
+    const char *name = strchr(type, ':') != NULL ? strchr(type, ':') + 1 : type;
+    return atl_arena_strndup(arena, name, strlen(name) - strlen("_Type"));
+}
+
+static const struct atl_xml *find_section(const struct reader *r, const struct atl_xml *parent,
+                                          const char *name)
+{
+    const struct atl_xml *child = parent->child;
+    while (child != NULL && strcmp(atl_ovf_name(child, r->machine->arena), name) != 0)
+        child = child->sibling;
+    return child;
+}
+
+static const char *id_of(const struct reader *r, const struct atl_xml *item)
+{
+    return text_of(r, item, atl_xml_child(item, "InstanceID") != NULL ? "InstanceID" : "InstanceId");
+}
+
+static const char *title_of(const struct reader *r, const struct atl_xml *item)
+{
+    return text_of(r, item, atl_xml_child(item, "ElementName") != NULL ? "ElementName" : "Caption");
 }
 
 /* Returns 0 for anything but a number. */
@@ -96,7 +125,7 @@ static bool is_item(const struct reader *r, const struct atl_xml *element)
 static bool read_controller(const struct reader *r, const char *id, struct atl_machine_disk *disk)
 {
     const struct atl_xml *item = r->hardware->child;
-    while (item != NULL && (!is_item(r, item) || strcmp(text_of(r, item, "InstanceID"), id) != 0))
+    while (item != NULL && (!is_item(r, item) || strcmp(id_of(r, item), id) != 0))
         item = item->sibling;
     const char *model = text_of(r, item, "ResourceSubType");
     const uint64_t type = number_of(r, item, "ResourceType");
@@ -158,6 +187,18 @@ static const struct atl_xml *find_source(const struct reader *r, const struct at
     return slash != NULL ? atl_xml_find_by(r->envelope, "Disk", "diskId", slash + 1) : NULL;
 }
 
+/* VMware has one such section for each boot device, in their order. */
+static uint32_t find_boot_position(const struct reader *r, const struct atl_xml *item)
+{
+    uint32_t position = 1;
+    for (const struct atl_xml *section = atl_xml_find(r->system, NULL, "BootOrderSection"); section != NULL;
+         section = atl_xml_find(r->system, section, "BootOrderSection"), position++)
+        if (id_of(r, item)[0] != '\0' &&
+            strcmp(atl_xml_attribute(section, "instanceId"), id_of(r, item)) == 0)
+            return position;
+    return 0;
+}
+
 static enum atl_code read_disk(struct reader *r, const struct atl_xml *item, struct atl_error *err)
 {
     const char *resource = text_of(r, item, "HostResource");
@@ -168,6 +209,7 @@ static enum atl_code read_disk(struct reader *r, const struct atl_xml *item, str
     if (!read_controller(r, text_of(r, item, "Parent"), &disk))
         return atl_fail(err, ATL_E_INVALID, NULL, "disk '%s' has no IDE, SCSI or SATA controller", resource);
     ATL_TRY(read_source(r, source, &disk, err));
+    disk.boot_position = find_boot_position(r, item);
     ATL_TRY(atl_machine_add_disk(r->machine, disk, err));
     r->imported[r->machine->disk_count - 1] = source;
     return ATL_OK;
@@ -176,7 +218,7 @@ static enum atl_code read_disk(struct reader *r, const struct atl_xml *item, str
 /* Such a disk lies on another kind of device, belongs to another size of the machine, or is not attached. */
 static void warn_about_other_disks(const struct reader *r)
 {
-    const struct atl_xml *section = atl_xml_child(r->envelope, "DiskSection");
+    const struct atl_xml *section = find_section(r, r->envelope, "DiskSection");
     const struct atl_xml *source = NULL;
     while (r->machine->warning_count < ATL_MACHINE_WARNINGS_MAX &&
            (source = atl_xml_find(section, source, "Disk")) != NULL) {
@@ -185,6 +227,10 @@ static void warn_about_other_disks(const struct reader *r)
             at++;
         if (at < r->machine->disk_count)
             continue;
+        struct atl_machine_disk other = {0};
+        if (r->machine->other_disk_count < ATL_MACHINE_DISKS_MAX &&
+            read_source(r, source, &other, NULL) == ATL_OK && other.file != NULL)
+            r->machine->other_disks[r->machine->other_disk_count++] = other;
         const struct atl_xml *file =
             atl_xml_find_by(r->envelope, "File", "id", atl_xml_attribute(source, "fileRef"));
         atl_machine_warn(r->machine, "disk-ignored", atl_xml_attribute(source, "diskId"),
@@ -242,7 +288,7 @@ static bool is_basic_device(uint64_t type, const char *model, bool has_image)
 static void warn_about_device(const struct reader *r, const struct atl_xml *item, uint64_t type)
 {
     const char *model = text_of(r, item, "ResourceSubType");
-    const char *name = text_of(r, item, "ElementName");
+    const char *name = title_of(r, item);
     const char *image = strrchr(text_of(r, item, "HostResource"), '/');
     if ((type == CD_DRIVE || type == DVD_DRIVE) && image != NULL)
         atl_machine_warn(r->machine, "cdrom-image-ignored", name,
@@ -256,9 +302,25 @@ static void warn_about_device(const struct reader *r, const struct atl_xml *item
                          model);
 }
 
+/* Atoll reserves nothing, and connects every interface. */
+static void warn_about_options(const struct reader *r, const struct atl_xml *item, uint64_t type)
+{
+    const char *connects = text_of(r, item, "AutomaticAllocation");
+    const char *const unused[] = {
+        number_of(r, item, "Reservation") > 0 ? "Reservation" : NULL,
+        number_of(r, item, "Limit") > 0 ? "Limit" : NULL,
+        type == NIC && connects[0] != '\0' && !is_true(connects) ? "AutomaticAllocation" : NULL};
+    for (size_t i = 0; i < ATL_COUNT(unused); i++)
+        if (unused[i] != NULL)
+            atl_machine_warn(r->machine, "settings-ignored",
+                             atl_arena_format(r->machine->arena, "%s of '%s'", unused[i], title_of(r, item)),
+                             text_of(r, item, unused[i]));
+}
+
 static enum atl_code read_item(struct reader *r, const struct atl_xml *item, struct atl_error *err)
 {
     const uint64_t type = number_of(r, item, "ResourceType");
+    warn_about_options(r, item, type);
     switch (type) {
     case PROCESSOR:
         return read_processors(r, item, err);
@@ -274,7 +336,7 @@ static enum atl_code read_item(struct reader *r, const struct atl_xml *item, str
         return ATL_OK;
     case 0:
         return atl_fail(err, ATL_E_INVALID, NULL, "the item '%s' has no valid ResourceType",
-                        text_of(r, item, "ElementName"));
+                        title_of(r, item));
     default:
         warn_about_device(r, item, type);
         return ATL_OK;
@@ -285,13 +347,15 @@ static enum atl_code read_item(struct reader *r, const struct atl_xml *item, str
 
 static const char *vmware_setting(const struct reader *r, const char *key)
 {
-    return atl_xml_attribute(atl_xml_find_by(r->hardware, "Config", "key", key), "value");
+    return atl_xml_attribute(atl_xml_find_by(r->hardware, "Config", "key", key)
+                                 ?: atl_xml_find_by(r->hardware, "ExtraConfig", "key", key),
+                             "value");
 }
 
 /* The numbers of the standard are the last resort, because exporters often write "other". */
 static const char *read_ostype(const struct reader *r)
 {
-    const struct atl_xml *section = atl_xml_child(r->system, "OperatingSystemSection");
+    const struct atl_xml *section = find_section(r, r->system, "OperatingSystemSection");
     const char *const names[] = {atl_xml_attribute(section, "osType"), text_of(r, section, "OSType"),
                                  text_of(r, section, "Description")};
     for (size_t i = 0; i < ATL_COUNT(names); i++)
@@ -308,12 +372,29 @@ static void read_system(const struct reader *r)
     machine->name = text_of(r, r->system, "Name");
     if (machine->name[0] == '\0')
         machine->name = atl_xml_attribute(r->system, "id");
-    machine->description = text_of(r, atl_xml_child(r->system, "AnnotationSection"), "Annotation");
+    machine->description = text_of(r, find_section(r, r->system, "AnnotationSection"), "Annotation");
     machine->ostype = read_ostype(r);
     machine->has_uefi =
         strcasecmp(vmware_setting(r, "firmware"), "efi") == 0 ||
         atl_text_begins(atl_xml_attribute(atl_xml_find(virtualbox, NULL, "Firmware"), "type"), "EFI");
-    machine->has_secure_boot = is_true(vmware_setting(r, "bootOptions.efiSecureBootEnabled"));
+    machine->has_secure_boot = is_true(vmware_setting(r, "bootOptions.efiSecureBootEnabled")) ||
+                               is_true(vmware_setting(r, "uefi.secureBoot.enabled"));
+}
+
+/* Returns the number of machines, and one of them. */
+static size_t count_systems(const struct reader *r, const struct atl_xml **ret_system)
+{
+    static const char *const names[] = {"VirtualSystem", "Content"};
+    size_t count = 0;
+    for (size_t i = 0; i < ATL_COUNT(names); i++) {
+        for (const struct atl_xml *at = NULL; (at = atl_xml_find(r->envelope, at, names[i])) != NULL;) {
+            if (strcmp(atl_ovf_name(at, r->machine->arena), "VirtualSystem") != 0)
+                continue;
+            *ret_system = at;
+            count++;
+        }
+    }
+    return count;
 }
 
 static enum atl_code find_system(struct reader *r, struct atl_error *err)
@@ -321,15 +402,40 @@ static enum atl_code find_system(struct reader *r, struct atl_error *err)
     if (strcmp(r->envelope->name, "Envelope") != 0)
         return atl_fail(err, ATL_E_INVALID, NULL, "the XML text is not OVF: it begins with <%s>",
                         r->envelope->name);
-    r->system = atl_xml_find(r->envelope, NULL, "VirtualSystem");
-    if (r->system == NULL || atl_xml_find(r->envelope, r->system, "VirtualSystem") != NULL)
+    const size_t count = count_systems(r, &r->system);
+    if (r->system == NULL)
+        return atl_fail(err, ATL_E_INVALID, NULL, "the file describes no VirtualSystem");
+    if (count > 1)
         return atl_fail(err, ATL_E_INVALID, NULL,
                         "the file must describe exactly one VirtualSystem; export each machine by itself");
-    r->hardware = atl_xml_child(r->system, "VirtualHardwareSection");
+    r->hardware = find_section(r, r->system, "VirtualHardwareSection");
     if (r->hardware == NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "the VirtualSystem has no VirtualHardwareSection");
-    const struct atl_xml *variant = atl_xml_find_by(r->envelope, "Configuration", "default", "true");
-    r->variant = atl_xml_attribute(variant ?: atl_xml_find(r->envelope, NULL, "Configuration"), "id");
+    return ATL_OK;
+}
+
+static enum atl_code choose_configuration(struct reader *r, struct atl_error *err)
+{
+    struct atl_machine *machine = r->machine;
+    const char *wanted = machine->configuration;
+    const char *offered = "";
+    const struct atl_xml *chosen = NULL;
+    for (const struct atl_xml *at = NULL; machine->configuration_count < ATL_MACHINE_SIZES_MAX &&
+                                          (at = atl_xml_find(r->envelope, at, "Configuration")) != NULL;) {
+        const char *id = atl_xml_attribute(at, "id");
+        if (wanted != NULL ? strcmp(id, wanted) == 0
+                           : chosen == NULL || is_true(atl_xml_attribute(at, "default")))
+            chosen = at;
+        offered = atl_arena_format(machine->arena, "%s%s%.60s", offered, offered[0] != '\0' ? ", " : "", id);
+        machine->configurations[machine->configuration_count++] = id;
+    }
+    if (wanted != NULL && chosen == NULL)
+        return atl_fail(err, ATL_E_INVALID, "configuration",
+                        "the file has no configuration '%s'; it offers: %s", wanted,
+                        offered[0] != '\0' ? offered : "none");
+    r->variant = machine->configuration = atl_xml_attribute(chosen, "id");
+    if (wanted == NULL && machine->configuration_count > 1)
+        atl_machine_warn(machine, "configuration-chosen", r->variant, offered);
     return ATL_OK;
 }
 
@@ -338,6 +444,7 @@ enum atl_code atl_ovf_read(const struct atl_xml *envelope, struct atl_machine *m
     struct reader r = {.envelope = envelope, .machine = machine};
     size_t count = 0;
     ATL_TRY(find_system(&r, err));
+    ATL_TRY(choose_configuration(&r, err));
     read_system(&r);
     for (const struct atl_xml *item = r.hardware->child; item != NULL; item = item->sibling) {
         if (++count > ITEMS_MAX)
@@ -346,5 +453,6 @@ enum atl_code atl_ovf_read(const struct atl_xml *envelope, struct atl_machine *m
             ATL_TRY(read_item(&r, item, err));
     }
     warn_about_other_disks(&r);
+    atl_ovf_warn_of_unused(r.system, r.hardware, machine);
     return ATL_OK;
 }

@@ -17,6 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         atl_machine_translate(&machine, "ovf", &metadata, NULL) != ATL_OK)
         return 0;
     atl_assert(metadata->disks->n_entry == machine.disk_count);
+    (void)atl_machine_guest_file(metadata, &arena);
     for (size_t i = 0; i < machine.disk_count; i++) {
         const char *file = machine.disks[i].file;
         atl_assert(file == NULL || (file[0] != '/' && strncmp(file, "../", 3) != 0));

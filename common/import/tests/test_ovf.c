@@ -24,11 +24,11 @@
 #define UEFI         "<vmw:Config vmw:key='firmware' vmw:value='efi'/>"
 
 /* Fails unless the metadata as JSON, with ' for ", or the error has the part. */
-static void assert_gives(const char *text, const char *part)
+static void assert_size_gives(const char *text, const char *configuration, const char *part)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf found = {0};
-    struct atl_machine machine = {.arena = &arena};
+    struct atl_machine machine = {.arena = &arena, .configuration = configuration};
     Atoll__Storage__V1__ImportMetadata *metadata = NULL;
     const struct atl_xml *envelope = NULL;
     struct atl_error err = {0};
@@ -42,6 +42,11 @@ static void assert_gives(const char *text, const char *part)
         *quote = '\'';
     if (strstr(found.data, part) == NULL)
         fail_msg("%s lacks %s", found.data, part);
+}
+
+static void assert_gives(const char *text, const char *part)
+{
+    assert_size_gives(text, NULL, part);
 }
 
 static void settings_and_disks_are_read(void **state)
@@ -59,7 +64,11 @@ static void settings_and_disks_are_read(void **state)
     /* clang-format on */
     assert_gives(
         text,
-        "{'name':'Buro-Lodz-1.0','sockets':3,'cores':2,'memory':4096,'bios':'ovmf','boot':'order=sata1'}");
+        "{'name':'Buro-Lodz-1.0','sockets':3,'cores':2,'memory':4096,'bios':'ovmf','boot':'order=sata1',"
+        "'cpu':'x86-64-v2-AES'}");
+    assert_gives(text, "{'type':'configuration-chosen','key':'small','value':'big, small'");
+    assert_size_gives(text, "big", "'sockets':1,'cores':8");
+    assert_size_gives(text, "huge", "no configuration 'huge'; it offers: big, small");
     assert_gives(text, "'disks':{'sata1':{'volid':'a & b.vmdk'},'sata2':{'size':1572864000}}");
     assert_gives(text, "'net':{'net0':{'model':'vmxnet3','macaddr':'00:50:56:AA:BB:CC'}}");
 }
@@ -79,6 +88,12 @@ static void the_controller_suits_the_guest(void **state)
          "'scsihw':'virtio-scsi-single','boot':'order=scsi1'"},
         {ENVELOPE("a", SYSTEM("otherGuest"), UEFI DISK("a", "7") CONTROLLER("6", "7", "lsilogic")),
          "ovmf-with-lsi-unsupported"},
+        {ENVELOPE("a", SYSTEM("ubuntu64Guest"), UEFI DISK("a", "7") CONTROLLER("6", "7", "VirtualSCSI")),
+         "'scsihw':'virtio-scsi-single'"},
+        {ENVELOPE("a", SYSTEM("windows9_64Guest"), UEFI DISK("a", "7") CONTROLLER("6", "7", "VirtualSCSI")),
+         "order=sata1"},
+        {ENVELOPE("a", "", UEFI "<vmw:Config vmw:key='bootOptions.efiSecureBootEnabled' vmw:value='true'/>"),
+         "'machine':'q35'"},
     };
     for (size_t i = 0; i < ATL_COUNT(cases); i++)
         assert_gives(cases[i][0], cases[i][1]);
@@ -96,11 +111,48 @@ static void each_disk_and_device_that_is_left_out_has_a_warning(void **state)
         DEVICE("20", "vmware.nvdimm.device", "<HostResource>ovf:/disk/a</HostResource>")
         DEVICE("1", "vmware.pcipassthrough.vmiop", "") DEVICE("14", "", "<HostResource>ovf:/file/f</HostResource>"));
     /* clang-format on */
-    assert_gives(text, "'warnings':[{'type':'device-ignored','key':'d20'");
+    assert_gives(text, "'},{'type':'device-ignored','key':'d20'");
     assert_gives(text, "{'type':'device-ignored','key':'d1','value':'vmware.pcipassthrough.vmiop'");
     assert_gives(text, "{'type':'device-ignored','key':'d14'");
     assert_gives(text, "{'type':'disk-ignored','key':'a','value':'data.vmdk',"
                        "'text':'the disk and its data are not imported'}]");
+}
+
+static void properties_sections_and_settings_without_use_are_named(void **state)
+{
+    (void)state;
+    /* clang-format off */
+    static const char text[] = ENVELOPE("a",
+        "<ProductSection ovf:class='vami' ovf:instance='x'><Property ovf:key='ip0' ovf:value='secret'/></ProductSection>"
+        "<ProductSection><Property ovf:key='password'/></ProductSection><InstallSection/><EulaSection/>"
+        "<vmw:BootOrderSection vmw:type='cdrom'/>",
+        UEFI "<vmw:Config vmw:key='nestedHVEnabled' vmw:value='true'/><vmw:Config vmw:key='vvtdEnabled' vmw:value='false'/>"
+        "<vmw:ExtraConfig vmw:key='guestinfo.role' vmw:value='a'/>"
+        ITEM("10", "<ElementName>lan</ElementName><AutomaticAllocation>false</AutomaticAllocation>"));
+    /* clang-format on */
+    assert_gives(text, "{'type':'properties-ignored','key':'vami.ip0.x, password','text'");
+    assert_gives(text, "'key':'InstallSection, boot from cdrom, nestedHVEnabled, guestinfo.role'");
+    assert_gives(text, "'key':'AutomaticAllocation of 'lan''");
+}
+
+static void version_0_9_and_the_boot_order_are_read(void **state)
+{
+    (void)state;
+    /* clang-format off */
+    static const char text[] =
+        "<ovf:Envelope><References><File ovf:id='f' ovf:href='data'/><File ovf:id='g' ovf:href='system'/></References>"
+        "<Section xsi:type='ovf:DiskSection_Type'><Disk ovf:diskId='a' ovf:fileRef='f'/>"
+        "<Disk ovf:diskId='b' ovf:fileRef='g'/></Section><Content xsi:type='ovf:VirtualSystem_Type' ovf:id='old'>"
+        "<Section xsi:type='ovf:OperatingSystemSection_Type' ovf:id='94'/><Section xsi:type='ovf:VirtualHardwareSection_Type'>"
+        ITEM("6", "<InstanceId>3</InstanceId>")
+        ITEM("17", "<InstanceId>4</InstanceId><HostResource>/disk/a</HostResource><Parent>3</Parent>")
+        ITEM("17", "<InstanceId>5</InstanceId><HostResource>/disk/b</HostResource><Parent>3</Parent>"
+                   "<AddressOnParent>1</AddressOnParent>")
+        "</Section><vmw:BootOrderSection vmw:instanceId='5' vmw:type='disk'/></Content></ovf:Envelope>";
+    /* clang-format on */
+    assert_gives(text,
+                 "'name':'old','ostype':'l26','scsihw':'virtio-scsi-single','boot':'order=scsi1;scsi0'");
+    assert_gives(text, "'scsi1':{'volid':'system'}");
 }
 
 static void unsafe_and_broken_files_are_refused(void **state)
@@ -126,6 +178,8 @@ int main(void)
         cmocka_unit_test(settings_and_disks_are_read),
         cmocka_unit_test(the_controller_suits_the_guest),
         cmocka_unit_test(each_disk_and_device_that_is_left_out_has_a_warning),
+        cmocka_unit_test(properties_sections_and_settings_without_use_are_named),
+        cmocka_unit_test(version_0_9_and_the_boot_order_are_read),
         cmocka_unit_test(unsafe_and_broken_files_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -30,6 +30,8 @@ static const struct cli_link_option options[] = {
     {CLI_FORM_OVF, "format", "FORMAT", "Format of the new disks: raw, qcow2 or vmdk."},
     {CLI_FORM_OVF, "dryrun", NULL, "Print the settings, and do not create the VM."},
     {CLI_FORM_OVF, "bridge", "NAME", "Add the network interfaces, and connect them to this bridge."},
+    {CLI_FORM_OVF, "configuration", "NAME", "Size of the machine, if the file offers several."},
+    {CLI_FORM_MACHINE, "configuration", "NAME", "Size of the machine, if its OVF file offers several."},
     {CLI_FORM_MACHINE, "source", "VOLUME", NULL},
     {CLI_FORM_MACHINE, "storage", "NAME", "Storage for the new disks; required."},
     {CLI_FORM_MACHINE, "format", "FORMAT", "Format of the new disks: raw or qcow2."},

@@ -130,6 +130,9 @@ const char **cli_machine_warnings(struct cli_args *args, json_object *metadata, 
             continue;
         const char *text =
             text_of(warning, "text") != NULL ? text_of(warning, "text") : text_of(warning, "type");
+        if (atl_text_is(text_of(warning, "type"), "configuration-chosen"))
+            text = atl_arena_format(arena, "the VM gets this size; --configuration chooses one of %s",
+                                    text_of(warning, "value") ?: "");
         lines[kept++] = atl_arena_format(arena, "%s%s%s", key ?: "", key != NULL ? ": " : "", text ?: "");
     }
     return lines;

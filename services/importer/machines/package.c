@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "atoll/storage/v1/import.msg.h"
 #include "core/import/package.h"
 #include "core/probe.h"
 #include "import/format/ovf.h"
@@ -16,7 +17,7 @@ enum { PACKAGE_FD = 3, BLOCK_BYTES = 16384, ENTRIES_MAX = 4 * STORAGE_MEMBERS_MA
 static enum atl_code read_machine(struct importer_reader *reader, uint64_t offset, uint64_t size,
                                   struct atl_error *err)
 {
-    struct atl_machine machine = {.arena = &reader->arena};
+    struct atl_machine machine = {.arena = &reader->arena, .configuration = reader->job->configuration};
     const struct atl_xml *envelope = NULL;
     const size_t length = size <= ATL_XML_MAX_BYTES ? (size_t)size : ATL_XML_MAX_BYTES + 1;
     char *text = atl_arena_alloc(&reader->arena, length + 1);
@@ -27,6 +28,12 @@ static enum atl_code read_machine(struct importer_reader *reader, uint64_t offse
 
     ATL_TRY(atl_xml_read(text, length, &reader->arena, &envelope, err));
     ATL_TRY(atl_ovf_read(envelope, &machine, err));
+    for (size_t i = 0; i < machine.other_disk_count; i++) {
+        Atoll__Storage__V1__ImportDisk *disk = pb_storage_import_disk_new(&reader->arena);
+        pb_storage_import_disk_set_volid(disk, machine.other_disks[i].file);
+        pb_storage_import_disk_set_size(disk, machine.other_disks[i].size_bytes);
+        pb_storage_reader_result_add_other_disks(&reader->result, &reader->arena, NULL, disk);
+    }
     return atl_machine_translate(&machine, reader->job->verb, &reader->result.metadata, err);
 }
 
@@ -110,5 +117,5 @@ enum atl_code importer_reader_ova(struct importer_reader *reader, struct atl_err
     ATL_TRY(storage_members_finish(&reader->result, err));
     const Atoll__Storage__V1__ArchiveMember *ovf = reader->result.members[0];
     enum atl_code code = read_machine(reader, ovf->offset, ovf->size_bytes, &cause);
-    return code == ATL_OK ? code : atl_fail(err, code, NULL, "%s: %s", ovf->name, cause.text);
+    return code == ATL_OK ? code : atl_fail(err, code, cause.field, "%s: %s", ovf->name, cause.text);
 }

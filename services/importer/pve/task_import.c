@@ -244,6 +244,7 @@ static enum atl_code carry_out(struct importer_worker *worker, struct importer_i
 
     (void)unlink(upload_path(worker)); /* config-store removes it later otherwise */
     importer_check_volumes(import, true);
+    ATL_TRY(importer_worker_check_starts(worker, import, true, err));
     return write_report(worker, import, err);
 }
 
@@ -273,6 +274,8 @@ enum atl_code importer_worker_import(struct importer_worker *worker, struct atl_
     struct importer_import *import = importer_plan(&input, &worker->arena);
     if (request->dry_run)
         importer_check_volumes(import, false);
+    if (request->dry_run || request->token != NULL) /* a copy is checked when its storages are there */
+        ATL_TRY(importer_worker_check_starts(worker, import, false, err));
     ATL_TRY(check_firewall(worker, import, &source, err));
     ATL_TRY(write_report(worker, import, err));
     return request->dry_run ? ATL_OK : carry_out(worker, import, err);

@@ -81,6 +81,13 @@ enum atl_code importer_side_run(const struct importer_side *side, struct importe
 enum atl_code importer_worker_get_source(void *user, const char *path, json_object **ret_data,
                                          struct atl_error *err);
 
+/* --- start_checks.c --- */
+
+/* Adds the findings of the checks of a start to the report. Errors: those of importer_worker_go_on(). */
+ATL_MUST_CHECK enum atl_code importer_worker_check_starts(struct importer_worker *worker,
+                                                          struct importer_import *import, bool is_stored,
+                                                          struct atl_error *err);
+
 /* --- transfer.c and move.c --- */
 
 /* Adds the storage ATL_IMPORT_STORAGE to both clusters, for a backup store of this node. */

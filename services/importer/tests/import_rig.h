@@ -9,7 +9,7 @@ struct import_rig {
     struct config_tree tree;
     struct config_batch changes; /* of the last plan */
     Atoll__Import__V1__ImportRequest request;
-    const struct importer_import *plan; /* the last one */
+    struct importer_import *plan; /* the last one */
 };
 
 #define IMPORT_RIG_AT_EXIT ATL_CLEANUP(import_rig_done)

@@ -1,6 +1,7 @@
 /* The plan of an import: collisions with this cluster, old formats, and interruptions. */
 #include "atl_test.h"
 #include "atoll/import/v1/pve.msg.h"
+#include "atoll/start/v1/check.msg.h"
 #include "import_rig.h"
 
 #define VM      "==> nodes/pve1/qemu-server/100.conf\nnet0: virtio=BC:24:11:00:00:01,bridge=vmbr0\n"
@@ -44,6 +45,12 @@ static void old_spellings_are_converted(void **state)
         {VM "machine: pc-q35-7.2+pve1\n", VM_HERE, "machine: pc-q35-7.2+pve1"},
         {VM "cpu: EPYC-Milan-v2,flags=+aes\n", VM_HERE, "cpu: EPYC-Milan-v1,flags=+aes"},
         {VM "memory: 128\ncores: 2\nmemory: 2048\n[old]\nmemory: 64\n", VM_HERE, "memory: 2048\n"},
+        {VM, VM_HERE, "hardware-version: 2\n"},
+        {VM "sata0: local:iso/boot.iso,cache=unsafe\n", VM_HERE, "cache=unsafe,media=disk"},
+        {VM "usb0: host=046d:c52b\n", VM_HERE, "usb0: host=046d:c52b"},
+        {"==> lxc/101.conf\nhostname: a\n", "nodes/n1/lxc/101.conf", "hostname: a"},
+        {"==> nodes/n2/lxc/101.conf\nhostname: a\n==> lxc/101.conf\nhostname: a\n", "nodes/n2/lxc/101.conf",
+         "hostname: a"},
         {VM "cpu: custom-gone\n", VM_HERE, "cpu: x86-64-v2-AES"},
         {VM "SCSI0 = local:100/vm-100-disk-0.raw,unknown=1\n", VM_HERE, "local-pve:100/"},
         {VM "cicustom: user=local:snippets/a.yml\n", "storage.cfg", "/var/lib/vz"},
@@ -138,6 +145,31 @@ static void every_faulty_line_is_reported(void **state)
     assert_has(text_of(&rig, VM_HERE), "odd98: 1");
     assert_has(plan(&rig, "==> nodes/pve1/lxc/101.conf\n"),
                "warning nodes/pve1/lxc/101.conf:0: the guest has no settings");
+}
+
+static void a_move_keeps_the_generation_and_a_fault_refuses_only_a_running_guest(void **state)
+{
+    IMPORT_RIG_AT_EXIT struct import_rig rig;
+    Atoll__Start__V1__Finding fault = pb_start_finding();
+    size_t count = 0;
+    (void)state;
+    import_rig_init(&rig, "");
+    pb_import_import_request_set_token(&rig.request, "a@pve!b=c");
+    (void)plan(&rig,
+               VM "scsi0: local:100/vm-100-disk-0.raw\nvmgenid: aaaaaaaa-bbbb-4ccc-8ddd-eeeeeeeeeeee\n");
+    const struct importer_start *start = importer_list_starts(rig.plan, false, &count);
+    assert_int_equal(count, 1);
+    assert_string_equal(start->move->settings[start->move->setting_count - 1].name, "vmgenid");
+    assert_int_equal(start->file->n_assumed, 1);
+    assert_string_equal(start->file->assumed[0], "scsi0");
+
+    fault.vmid = 100;
+    fault.is_fault = true;
+    pb_start_finding_set_text(&fault, "serial0: missing");
+    importer_add_start_finding(rig.plan, &fault, false);
+    assert_null(importer_first_error(rig.plan));
+    importer_add_start_finding(rig.plan, &fault, true);
+    assert_has(importer_first_error(rig.plan), "VM 100 cannot start here: serial0: missing");
 }
 
 static void a_newer_copy_updates_a_guest_only_while_it_waits(void **state)
@@ -349,6 +381,7 @@ int main(void)
         cmocka_unit_test(a_user_of_this_cluster_gets_only_the_fields_that_it_lacks),
         cmocka_unit_test(a_backup_key_is_never_lost_or_replaced),
         cmocka_unit_test(every_faulty_line_is_reported),
+        cmocka_unit_test(a_move_keeps_the_generation_and_a_fault_refuses_only_a_running_guest),
         cmocka_unit_test(a_newer_copy_updates_a_guest_only_while_it_waits),
         cmocka_unit_test(a_second_plan_completes_an_import_that_stopped_after_any_file),
         cmocka_unit_test(a_move_finds_its_note_under_another_name_of_the_source),

@@ -17,6 +17,7 @@ struct storage_foreign {
     Atoll__Storage__V1__EsxiFile *file; /* on an esxi storage; otherwise NULL */
     struct storage_volume package;      /* the OVA or OVF file */
     const char *member;                 /* the disk in it */
+    const char *configuration;          /* the size of the machine in it; NULL: the default */
 
     /* storage_foreign_open() sets the rest. */
     enum storage_format format;

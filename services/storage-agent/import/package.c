@@ -15,7 +15,7 @@
 #include "tools/source.h"
 
 enum { HASH_BLOCK = 1 << 20, ROUNDING_BYTES = 1 << 20 };
-/* A request checks its disks one after the other, and has 30 seconds for all. */
+/* A request checks its disks one after the other, and has 10 seconds for all. */
 #define EARLY_CHECK_BYTES   (UINT64_C(4) << 30)
 #define EARLY_CHECK_TIMEOUT (3 * ATL_SECOND)
 
@@ -184,6 +184,7 @@ static enum atl_code open_package(struct package *package, struct atl_error *err
     const struct storage_foreign *origin = package->origin;
     Atoll__Storage__V1__ReaderJob job = pb_storage_reader_job();
     pb_storage_reader_job_set_verb(&job, storage_format_to_text(origin->package.format));
+    pb_storage_reader_job_set_configuration(&job, origin->configuration);
     ATL_TRY(storage_driver_require(origin->storage, &package->driver, err));
     ATL_TRY(package->driver->activate(origin->storage, err));
     ATL_TRY(package->driver->open(origin->storage, &origin->package, &package->fd, err));
@@ -225,16 +226,17 @@ static enum atl_code name_package(const struct storage_foreign *origin, const st
 {
     if (cause->code == ATL_E_ABSENT)
         return atl_fail(err, cause->code, NULL, "%s", cause->text);
-    return atl_fail(err, cause->code, NULL, "%s: %s", storage_volume_to_text(&origin->package, origin->arena),
-                    cause->text);
+    return atl_fail(err, cause->code, cause->field, "%s: %s",
+                    storage_volume_to_text(&origin->package, origin->arena), cause->text);
 }
 
 static enum atl_code open_named_disk(const struct package *package, struct storage_foreign *disk, int *ret_fd,
                                      struct atl_error *err)
 {
     const Atoll__Storage__V1__ImportDiskMap *disks = package->contents->metadata->disks;
-    for (size_t i = 0; i < disks->n_entry; i++) {
-        const Atoll__Storage__V1__ImportDisk *described = disks->entry[i]->value;
+    for (size_t i = 0; i < disks->n_entry + package->contents->n_other_disks; i++) {
+        const Atoll__Storage__V1__ImportDisk *described =
+            i < disks->n_entry ? disks->entry[i]->value : package->contents->other_disks[i - disks->n_entry];
         if (described->volid != NULL && strcmp(storage_member_plain(described->volid), disk->member) == 0)
             return open_disk(package, described, disk, ret_fd, err);
     }

@@ -1,10 +1,12 @@
 /* The services Imports and ImportSources; see import.proto. */
 #include <string.h>
 
+#include "atoll/start/v1/check.msg.h"
 #include "atoll/storage/v1/import.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "bus/handlers.h"
 #include "drivers/esxi_client.h"
+#include "import/format/machine.h"
 #include "import/import.h"
 #include "pure/text.h"
 
@@ -35,6 +37,45 @@ static void read_metadata(struct storage_job *job)
         job->output = &metadata->base;
 }
 
+static void add_start_warning(struct storage_job *job, const char *type, const char *text)
+{
+    pb_storage_import_metadata_add_warnings((Atoll__Storage__V1__ImportMetadata *)job->output, &job->arena,
+                                            NULL, atl_machine_warning(type, text, NULL, &job->arena));
+}
+
+static void on_start_checked(const struct atl_reply *reply, void *user)
+{
+    struct storage_job *job = user;
+    const Atoll__Start__V1__CheckReply *check = (const void *)reply->output;
+    if (reply->code != ATL_OK)
+        atl_request_warn(job->request, "the start of the new VM was not checked: %s", reply->error.text);
+    for (size_t i = 0; reply->code == ATL_OK && i < check->n_finding; i++)
+        add_start_warning(job, check->finding[i]->is_fault ? "start-fails" : "start-warns",
+                          check->finding[i]->text);
+    storage_job_end(job);
+}
+
+/* Adds what the checks of a start say about a VM with these settings. */
+static void check_start(struct storage_job *job)
+{
+    const Atoll__Storage__V1__ImportMetadata *metadata = (const void *)job->output;
+    if (job->code != ATL_OK) {
+        storage_job_end(job);
+        return;
+    }
+    Atoll__Start__V1__CheckRequest request = pb_start_check_request();
+    Atoll__Start__V1__GuestFile *file = pb_start_guest_file_new(&job->arena);
+    file->vmid = 100;
+    file->is_vm = true;
+    pb_start_guest_file_set_text(file, atl_machine_guest_file(metadata, &job->arena));
+    pb_start_guest_file_add_assumed(file, &job->arena, NULL, "efidisk0");
+    for (size_t i = 0; i < metadata->disks->n_entry; i++)
+        pb_start_guest_file_add_assumed(file, &job->arena, NULL, metadata->disks->entry[i]->key);
+    pb_start_check_request_add_guest(&request, &job->arena, NULL, file);
+    (void)atl_bus_call(job->agent->bus, &atl_rpc_start_v1_StartChecks_Check, &request.base,
+                       &(const struct atl_call_options){.deadline = 20 * ATL_SECOND}, on_start_checked, job);
+}
+
 static void rpc_get_metadata(struct storage_agent *agent, struct atl_request *request,
                              const Atoll__Storage__V1__ImportMetadataRequest *in)
 {
@@ -45,12 +86,14 @@ static void rpc_get_metadata(struct storage_agent *agent, struct atl_request *re
     const bool is_id = in->volume[strcspn(in->volume, ":/")] == ':';
     struct storage_foreign *machine =
         new_foreign(job, is_id ? in->volume : atl_arena_format(&job->arena, "%s%s", prefix, in->volume));
+    machine->configuration = in->configuration;
     if (!atl_text_begins(machine->volid, prefix))
         job->code = atl_fail(&job->err, ATL_E_INVALID, NULL, "volume '%s' is not on storage '%s'", in->volume,
                              in->storage);
     else
         job->code = storage_foreign_find_machine(machine, &job->config, job->agent->node, &job->err);
     blame_volume(job);
+    job->finish = check_start;
     if (job->code != ATL_OK)
         storage_job_fail(job);
     else

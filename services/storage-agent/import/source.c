@@ -104,6 +104,8 @@ enum atl_code storage_foreign_describe(const struct storage_foreign *machine,
     Atoll__Storage__V1__ReaderResult *result = NULL;
     if (machine->file == NULL)
         return storage_package_describe(machine, ret_metadata, err);
+    if (machine->configuration != NULL)
+        return atl_fail(err, ATL_E_INVALID, "configuration", "only an OVF file has configurations");
     ATL_TRY(ask_server(machine, "machine", &result, err));
     if (result->metadata == NULL)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "atoll-import did not describe the machine");

@@ -6,6 +6,8 @@ export interface Metadata {
     net?: Record<string, { model?: string; macaddr?: string; network?: string }>;
     warnings?: { type?: string; key?: string; value?: string; text?: string }[];
     'efi-options'?: string;
+    configuration?: string;
+    configurations?: string[];
 }
 
 export type Start = 'no' | 'after' | 'live';
@@ -39,10 +41,12 @@ export function isRunning({ warnings = [] }: Metadata): boolean {
     return warnings.some(({ type }) => type === 'guest-is-running');
 }
 
-/** Returns each type of warning once, with the devices that it concerns. A running machine is no mere remark. */
+/** Returns each type of warning once, with the devices that it concerns. A running machine and the size have their own places. */
 export function remarksOf({ warnings = [] }: Metadata): [type: string, keys: string][] {
     const types = new Set(
-        warnings.map(({ type = '' }) => type).filter((type) => type !== 'guest-is-running'),
+        warnings
+            .map(({ type = '' }) => type)
+            .filter((type) => type !== 'guest-is-running' && type !== 'configuration-chosen'),
     );
     const keysOf = (wanted: string) => warnings.filter(({ type }) => type === wanted).map(({ key }) => key);
     return [...types].map((type) => [type, keysOf(type).join(', ')]);

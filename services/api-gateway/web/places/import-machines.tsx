@@ -8,6 +8,7 @@ import { Skeleton } from '../ui/parts';
 import { formatBytes } from '../words/format';
 import { t } from '../words/machine-import';
 import type { Machine } from './import-source';
+import { Select } from './import-target';
 
 const MIB = 2 ** 20;
 const FILTER_FROM = 8;
@@ -24,7 +25,7 @@ export interface Selection {
     add: (machines: Machine[]) => void;
     remove: (machines: Machine[]) => void;
     change: (volid: string, changes: Partial<Selected>) => void;
-    check: (volid: string) => void;
+    check: (volid: string, configuration?: string) => void;
     hasFreeId: (item: Selected) => boolean;
 }
 
@@ -70,6 +71,15 @@ function Details({ item, selection }: { item: Selected; selection: Selection }) 
             <div class="machine-inputs">
                 {input('vmid')}
                 {input('name')}
+                {metadata.configuration && (
+                    <Select
+                        name="configuration"
+                        label={t('configuration')}
+                        value={metadata.configuration}
+                        choices={metadata.configurations ?? []}
+                        onChange={(size) => selection.check(volid, size)}
+                    />
+                )}
             </div>
             {!selection.hasFreeId(item) && <Note tone="bad" text={t('takenId', { vmid: item.vmid })} />}
             {isRunning(metadata) && <Note tone="bad" text={t('guest-is-running')} cure={cure} />}

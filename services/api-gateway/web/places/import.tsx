@@ -40,8 +40,8 @@ function useSelection(node: string): Selection {
     const firstId = Number(useCall('GET /cluster/nextid', {}).data ?? FIRST_ID);
     const change: Selection['change'] = (volid, changes) =>
         setItems((old) => old.map((item) => (item.volid === volid ? { ...item, ...changes } : item)));
-    const read = async (volume: string) => {
-        const params = { node, storage: volume.split(':')[0], volume };
+    const read = async (volume: string, configuration?: string) => {
+        const params = { node, storage: volume.split(':')[0], volume, configuration };
         change(volume, { metadata: undefined, error: undefined });
         await call('GET /nodes/{node}/storage/{storage}/import-metadata', params).then(
             (metadata) => change(volume, { metadata, name: metadata['create-args']?.name ?? '' }),
@@ -52,7 +52,7 @@ function useSelection(node: string): Selection {
     return {
         items,
         change,
-        check: (volid) => void read(volid),
+        check: (volid, configuration) => void read(volid, configuration),
         add(machines) {
             const added = machines.filter((machine) => !isIn(items, machine));
             setItems((old) => withNewItems(old, added, firstId));

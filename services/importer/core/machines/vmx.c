@@ -151,7 +151,8 @@ static enum atl_code read_drive(const struct reader *r, const char *controller, 
     const char *sharing = value_of(r, controller, "sharedbus");
     const char *order = value_of(r, NULL, "bios.hddorder");
     disk.file = value_of(r, drive, "filename");
-    disk.boots_first = strcspn(order, ", ") == strlen(drive) && strncasecmp(order, drive, strlen(drive)) == 0;
+    disk.boot_position =
+        strcspn(order, ", ") == strlen(drive) && strncasecmp(order, drive, strlen(drive)) == 0;
     if (strcmp(type, "cdrom-image") == 0 || storage_name_ends_with(disk.file, ".iso")) {
         atl_machine_warn(r->machine, "cdrom-image-ignored", drive, disk.file);
         return ATL_OK;

@@ -17,18 +17,23 @@ static bool is_exported(const char *path)
     return config_backup_covers(path);
 }
 
-/*
- * Converts pci-layout. Proxmox VE has only the fixed layout and no setting for it, so "fixed" is dropped, and
- * every other layout is written as "automatic".
- */
+/* Proxmox VE has only one kind of hardware, and no setting for it. So a file names only the other kinds. */
+static void name_other_value(struct config_entry *section, const char *key, const char *usual,
+                             const char *other)
+{
+    config_entry_set(section, key, atl_text_is(config_entry_get(section, key), usual) ? NULL : other);
+}
+
 static void convert_vm(struct config_doc *doc)
 {
     for (size_t i = 0; i < doc->count; i++) {
         struct config_entry *section = doc->entries[i];
-        if (strcmp(section->id, "PENDING") != 0 && atl_text_after(section->id, "special:") == NULL)
-            config_entry_set(section, "pci-layout",
-                             atl_text_is(config_entry_get(section, "pci-layout"), "fixed") ? NULL
-                                                                                           : "automatic");
+        if (strcmp(section->id, "PENDING") == 0 || atl_text_after(section->id, "special:") != NULL)
+            continue;
+        const bool is_fixed = atl_text_is(config_entry_get(section, "pci-layout"), "fixed");
+        name_other_value(section, "pci-layout", "fixed", "automatic");
+        if (is_fixed) /* an import adds no version to a file with pci-layout */
+            name_other_value(section, "hardware-version", "2", "1");
     }
 }
 

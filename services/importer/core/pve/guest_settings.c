@@ -61,6 +61,19 @@ static void adapt_volume(const struct setting *at, const char *keys)
         volume.storage->has_disks = true;
 }
 
+/* Proxmox VE attaches such an image as a disk, whereas Atoll needs the word for that. */
+static void adapt_medium(const struct setting *at)
+{
+    if (strstr(at->line->value, ":iso/") == NULL || get_part(at, "media") != NULL ||
+        config_entry_get(at->section, "pci-layout") != NULL ||
+        config_entry_get(at->section, "hardware-version") != NULL)
+        return;
+    config_entry_change(at->section, at->line,
+                        atl_arena_format(at->import->arena, "%s,media=disk", at->line->value));
+    importer_note(at->import, IMPORTER_CHANGE, config_entry_number(at->section, at->line->key),
+                  "'%s' gets media=disk, so that the image stays a disk", at->line->key);
+}
+
 static void adapt_bridge(const struct setting *at)
 {
     struct importer_import *import = at->import;
@@ -171,11 +184,23 @@ static void adapt_setting(const struct setting *at)
         check_host_setting(at);
     else
         check_snapshot_setting(at);
+    if (config_words_have_slot("ide sata", key))
+        adapt_medium(at);
     for (size_t i = 0; strcmp(key, "cicustom") == 0 && i < ATL_COUNT(snippets); i++)
         adapt_volume(at, snippets[i]);
     if (strcmp(key, "vmstate") == 0 && config_entry_get(at->section, "vmstate-digest") == NULL)
         warn(at,
              "Atoll cannot load memory that Proxmox VE has saved; the guest boots from the disks instead");
+}
+
+/* A file with pci-layout comes from Atoll, and has its own hardware-version. */
+static void keep_hardware(struct config_entry *section)
+{
+    if (config_entry_get(section, "pci-layout") != NULL)
+        return;
+    config_entry_set(section, "pci-layout", "fixed");
+    if (config_entry_get(section, "hardware-version") == NULL)
+        config_entry_set(section, "hardware-version", "2");
 }
 
 void importer_adapt_guest(struct importer_import *import, struct importer_guest *guest)
@@ -202,8 +227,7 @@ void importer_adapt_guest(struct importer_import *import, struct importer_guest 
             continue;
         for (size_t k = 0; k < section->count; k++)
             adapt_setting(&(const struct setting){import, guest, section, &section->lines[k], i == 0});
-        if (guest->old.type == CONFIG_QEMU && strcmp(section->id, "PENDING") != 0 &&
-            config_entry_get(section, "pci-layout") == NULL)
-            config_entry_set(section, "pci-layout", "fixed");
+        if (guest->old.type == CONFIG_QEMU && strcmp(section->id, "PENDING") != 0)
+            keep_hardware(section);
     }
 }

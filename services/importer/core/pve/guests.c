@@ -134,6 +134,13 @@ void importer_find_guests(struct importer_import *import)
 {
     const struct atl_list wanted = atl_list_from_text(import->in.request->guests, import->arena);
     const struct atl_list excluded = atl_list_from_text(import->in.request->exclude, import->arena);
+    const struct atl_list given = importer_source_give_guests(import->in.source, import->in.node);
+    for (size_t i = 0; i < given.count; i++) {
+        importer_focus(import, given.items[i]);
+        importer_note(import, IMPORTER_CHANGE, 0,
+                      "the source names no node for this guest, so node '%s' gets it", import->in.node);
+    }
+
     const struct atl_map *files = &import->in.source->files;
     for (size_t i = 0; i < files->count; i++) {
         struct importer_source_file *file = files->items[i].value;

@@ -5,6 +5,7 @@
 #ifndef IMPORTER_CORE_PVE_IMPORT_H
 #define IMPORTER_CORE_PVE_IMPORT_H
 
+#include "atoll/start/v1/check.pb-c.h"
 #include "core/import/holds.h"
 #include "core/pve/source.h"
 #include "pure/acl.h"
@@ -76,6 +77,19 @@ const char *importer_store(const struct importer_import *import);
 
 /* Reports the volumes that the nodes lack. It checks the new storages only after the changes are stored. */
 void importer_check_volumes(struct importer_import *import, bool is_stored);
+/* A guest that the plan brings, as its node gets it for the checks of a start. */
+struct importer_start {
+    const char *node;
+    const struct importer_move *move; /* NULL: it comes from a copy */
+    Atoll__Start__V1__GuestFile *file;
+};
+/* is_stored: as above. What the report already names as missing, or cannot find yet, counts as present. */
+const struct importer_start *importer_list_starts(struct importer_import *import, bool is_stored,
+                                                  size_t *ret_count);
+/* A fault is an error for a guest that runs on the source, because its move would stop it for nothing. */
+void importer_add_start_finding(struct importer_import *import, const Atoll__Start__V1__Finding *finding,
+                                bool runs);
+void importer_add_unchecked_starts(struct importer_import *import, const char *node, const char *cause);
 /* Returns the firewall files of the source that the plan uses. */
 const struct atl_list *importer_firewall_files(const struct importer_import *import);
 void importer_add_firewall_fault(struct importer_import *import, const char *path, uint32_t line,

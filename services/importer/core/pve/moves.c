@@ -168,7 +168,7 @@ static void check_copied_disk(struct importer_import *import, const struct impor
 
 /*
  * Lists the settings that the plan has changed. The restore must get them, because the backup has the
- * settings of the source.
+ * settings of the source. It also gets vmgenid, because a new one tells the guest that it was rolled back.
  */
 static void list_changed_settings(const struct importer_import *import, const struct importer_guest *guest,
                                   struct importer_move *move)
@@ -179,10 +179,13 @@ static void list_changed_settings(const struct importer_import *import, const st
     for (size_t i = 0; i < after->count; i++) {
         const struct config_doc_line *line = &after->lines[i];
         const bool is_cd =
-            strstr(line->value, "media=cdrom") != NULL && strstr(line->value, "-cloudinit") == NULL;
-        if ((is_cd || config_words_have_slot("net", line->key) ||
-             config_words_have("machine cpu pci-layout hookscript cicustom", line->key)) &&
-            !atl_text_is(config_entry_get(before, line->key), line->value))
+            (strstr(line->value, "media=cdrom") != NULL || strstr(line->value, ":iso/") != NULL) &&
+            strstr(line->value, "-cloudinit") == NULL;
+        const bool may_differ =
+            is_cd || config_words_have_slot("net", line->key) ||
+            config_words_have("machine cpu pci-layout hardware-version hookscript cicustom", line->key);
+        if (strcmp(line->key, "vmgenid") == 0 ||
+            (may_differ && !atl_text_is(config_entry_get(before, line->key), line->value)))
             move->settings[move->setting_count++] = (struct atl_param){line->key, line->value};
     }
 }

@@ -86,18 +86,6 @@ void importer_settings(struct importer_import *import)
                                                                      import->in.nodes.items[i])));
 }
 
-/*
- * True for a guest's file that the source has only outside nodes/NODE/, so that its node is unknown. A copy
- * of /etc/pve that follows links has each guest twice; such a second file is not lost.
- */
-static bool is_lost_guest(const struct importer_import *import, const char *path)
-{
-    const struct config_guest_path guest = config_guest_path(atl_arena_format(
-        import->arena, "nodes/%s%s", atl_text_after(path, "local/") != NULL ? "" : "local/", path));
-    return guest.type != CONFIG_NO_GUEST &&
-           atl_map_get(&import->guests, atl_arena_format(import->arena, "%" PRIu32, guest.vmid)) == NULL;
-}
-
 static void copy_file(struct importer_import *import, const struct importer_source_file *file)
 {
     const char *path = atl_mount_path_to_stored(file->path, import->arena);
@@ -126,8 +114,6 @@ static void account_for_file(struct importer_import *import, const struct import
     importer_focus(import, file->path);
     if (importer_skips(import, import->part))
         importer_note(import, IMPORTER_SKIP, 0, "the part %s is not selected", import->part);
-    else if (is_lost_guest(import, file->path))
-        importer_note(import, IMPORTER_WARNING, 0, "the guest is left out: put its folder below nodes/NODE/");
     else if (reason != NULL)
         importer_note(import, IMPORTER_SKIP, 0, "%s", reason);
     else if (file->bytes == NULL)

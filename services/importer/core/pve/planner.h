@@ -196,5 +196,8 @@ const char *importer_volume_key(const char *volid, struct atl_arena *arena);
 /* True if the guest's new node lists the volume. */
 bool importer_has_volume(struct importer_import *import, const struct importer_guest *guest,
                          const struct importer_volume *volume);
+/* The same, also on a storage of the import if is_stored is set. */
+bool importer_finds_volume(struct importer_import *import, const struct importer_guest *guest,
+                           const struct importer_volume *volume, bool is_stored);
 
 #endif

@@ -28,12 +28,45 @@ enum atl_code importer_source_add(struct importer_source *source, const char *pa
     return ATL_OK;
 }
 
+/* Returns the path that a guest's file outside nodes/ would have on the node, or NULL for other files. */
+static const char *path_on_node(const char *path, const char *node, struct atl_arena *arena)
+{
+    const char *rest = atl_text_after(path, "local/") ?: path;
+    if (!atl_text_begins(rest, "lxc/") && !atl_text_begins(rest, "qemu-server/"))
+        return NULL;
+    const char *moved = atl_arena_format(arena, "nodes/%s/%s", node, rest);
+    return config_guest_path(moved).type != CONFIG_NO_GUEST ? moved : NULL;
+}
+
+struct atl_list importer_source_give_guests(struct importer_source *source, const char *node)
+{
+    const struct atl_map all = source->files;
+    struct atl_map known = {0};
+    struct atl_list given = {0};
+    for (size_t i = 0; i < all.count; i++)
+        if (config_guest_path(all.items[i].key).type != CONFIG_NO_GUEST)
+            atl_map_put(&known, atl_path_name(all.items[i].key), all.items[i].value, source->arena);
+
+    source->files = (struct atl_map){0};
+    for (size_t i = 0; i < all.count; i++) {
+        struct importer_source_file *file = all.items[i].value;
+        const char *moved = file->bytes != NULL ? path_on_node(file->path, node, source->arena) : NULL;
+        if (moved != NULL && atl_map_get(&known, atl_path_name(moved)) == NULL) {
+            file->path = moved;
+            atl_map_put(&known, atl_path_name(moved), file, source->arena);
+            atl_list_append(&given, moved, source->arena);
+        }
+        atl_map_put(&source->files, file->path, file, source->arena);
+    }
+    return given;
+}
+
 /* Returns the folder that would be /etc/pve if the path ends in one of its well-known files, or NULL. */
 static const char *top_of(const char *path, struct atl_arena *arena)
 {
     for (const char *at = path; *at != '\0'; at += *at == '/') {
         if (config_words_have("storage.cfg user.cfg datacenter.cfg pve-root-ca.pem", at) ||
-            config_guest_path(at).type != CONFIG_NO_GUEST)
+            config_guest_path(at).type != CONFIG_NO_GUEST || path_on_node(at, "any", arena) != NULL)
             return atl_arena_strndup(arena, path, (size_t)(at - path));
         at += strcspn(at, "/");
     }
@@ -54,7 +87,7 @@ static enum atl_code choose_top(const struct importer_source *source, const char
     if (tops.count == 0)
         return atl_fail(
             err, ATL_E_ABSENT, "source",
-            "the source is not a copy of /etc/pve: it has no storage.cfg, user.cfg or guest below nodes/");
+            "the source is not a copy of /etc/pve: it has no storage.cfg, user.cfg or file of a guest");
 
     *ret_top = tops.items[0];
     if (atl_text_after(tops.items[tops.count - 1], tops.items[0]) == NULL)

@@ -36,4 +36,10 @@ ATL_MUST_CHECK enum atl_code importer_source_add(struct importer_source *source,
  */
 ATL_MUST_CHECK enum atl_code importer_source_find_top(struct importer_source *source, struct atl_error *err);
 
+/*
+ * Moves the files of guests that the source has only outside nodes/ to this node, and returns their new
+ * paths. A copy that follows links has each guest twice; such a second file stays.
+ */
+struct atl_list importer_source_give_guests(struct importer_source *source, const char *node);
+
 #endif

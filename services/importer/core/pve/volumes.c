@@ -18,9 +18,15 @@ static const struct atl_list *list_volumes(struct importer_import *import, const
 bool importer_has_volume(struct importer_import *import, const struct importer_guest *guest,
                          const struct importer_volume *volume)
 {
-    const struct atl_list *known = volume->storage != NULL && volume->storage->ours != NULL
-                                       ? list_volumes(import, guest->node, volume)
-                                       : NULL;
+    return importer_finds_volume(import, guest, volume, false);
+}
+
+bool importer_finds_volume(struct importer_import *import, const struct importer_guest *guest,
+                           const struct importer_volume *volume, bool is_stored)
+{
+    if (volume->storage == NULL || (volume->storage->ours == NULL && !is_stored))
+        return false;
+    const struct atl_list *known = list_volumes(import, guest->node, volume);
     return known != NULL && atl_list_has(known, importer_volume_key(volume->volid, import->arena));
 }
 

@@ -1,0 +1,81 @@
+/* Asks the nodes whether the guests of a plan can start there. */
+#include "atoll/start/v1/check.msg.h"
+#include "pve/worker.h"
+
+/* The import's lock must be renewed between the calls, and QEMU may need a second for each VM. */
+enum { GUESTS_AT_ONCE = 8 };
+
+static bool runs_on_source(struct importer_worker *worker, const struct importer_move *move)
+{
+    ATL_JSON_AT_EXIT json_object *status = NULL;
+    if (move == NULL)
+        return false;
+    const char *path = atl_arena_format(&worker->arena, "/nodes/{node}/%s/{vmid}/status/current", move->kind);
+    (void)importer_side_call(&worker->source,
+                             IMPORTER_CALL(ATL_GET, path, {"node", move->source_node}, {"vmid", move->vmid}),
+                             &status, NULL); /* without an answer, it counts as running */
+    return strcmp(atl_json_text(status, "status"), "stopped") != 0;
+}
+
+/* The guests belong to one node. */
+static enum atl_code check_batch(struct importer_worker *worker, struct importer_import *import,
+                                 const struct importer_start *const *starts, size_t count,
+                                 struct atl_error *err)
+{
+    Atoll__Start__V1__CheckRequest request = pb_start_check_request();
+    const char *node = starts[0]->node;
+    const struct atl_task_call call = {.rpc = &atl_rpc_start_v1_StartChecks_Check,
+                                       .input = &request.base,
+                                       .node = strcmp(node, atl_task_node(worker->task)) != 0 ? node : NULL,
+                                       .deadline = 45 * ATL_SECOND,
+                                       .patience = 10 * ATL_SECOND};
+    const ProtobufCMessage *output = NULL;
+    for (size_t i = 0; i < count; i++)
+        pb_start_check_request_add_guest(&request, &worker->arena, NULL, starts[i]->file);
+    ATL_TRY(atl_task_call_at(worker->task, &call, &worker->arena, &output, err));
+
+    const Atoll__Start__V1__CheckReply *reply = (const void *)output;
+    for (size_t i = 0; i < reply->n_finding; i++) {
+        const Atoll__Start__V1__Finding *finding = reply->finding[i];
+        bool runs = false;
+        for (size_t k = 0; k < count && finding->is_fault; k++)
+            runs =
+                runs || (starts[k]->file->vmid == finding->vmid && runs_on_source(worker, starts[k]->move));
+        importer_add_start_finding(import, finding, runs);
+    }
+    return ATL_OK;
+}
+
+static enum atl_code check_node(struct importer_worker *worker, struct importer_import *import,
+                                const char *node, const struct importer_start *starts, size_t count,
+                                struct atl_error *err)
+{
+    for (size_t at = 0; at < count;) {
+        const struct importer_start *batch[GUESTS_AT_ONCE];
+        struct atl_error error = {0};
+        size_t used = 0;
+        for (; at < count && used < GUESTS_AT_ONCE; at++)
+            if (strcmp(starts[at].node, node) == 0)
+                batch[used++] = &starts[at];
+        ATL_TRY(importer_worker_go_on(worker, err));
+        atl_task_progress(worker->task, 0, "checking the start of the guests on node '%s'", node);
+        if (used > 0 && check_batch(worker, import, batch, used, &error) != ATL_OK) {
+            importer_add_unchecked_starts(import, node, error.text);
+            break;
+        }
+    }
+    return importer_worker_go_on(worker, err);
+}
+
+enum atl_code importer_worker_check_starts(struct importer_worker *worker, struct importer_import *import,
+                                           bool is_stored, struct atl_error *err)
+{
+    size_t count = 0;
+    const struct importer_start *starts = importer_list_starts(import, is_stored, &count);
+    struct atl_list nodes = {0};
+    for (size_t i = 0; i < count; i++)
+        atl_list_add(&nodes, starts[i].node, &worker->arena);
+    for (size_t i = 0; i < nodes.count; i++)
+        ATL_TRY(check_node(worker, import, nodes.items[i], starts, count, err));
+    return ATL_OK;
+}
