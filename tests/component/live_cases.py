@@ -77,7 +77,7 @@ VM_CASES = [
           pci__layout="automatic", reboot=0, rng0="/dev/urandom", scsihw="pvscsi", serial1="socket",
           smbios1="uuid=00000000-0000-4000-8000-000000000001", smp=2, sockets=2, startdate="2020-01-01", tdf=1,
           usb1="spice", vga="cirrus", virtiofs0="share", vmgenid="00000000-0000-4000-8000-000000000002",
-          watchdog="i6300esb"),
+          watchdog="i6300esb", hardware__version=1),
     Case("amd-sev", "std", PENDING, along={"bios": "ovmf"}),
     Case("arch", "aarch64", PENDING, along={"machine": "virt", "delete": "ide2,ide3"}),
     *each(ELSEWHERE, autostart=1, description="notes", hookscript=HOOK, migrate_downtime=0.5, migrate_speed=10, onboot=1,
