@@ -57,12 +57,22 @@ class Disks(unittest.TestCase):
     def tearDown(self) -> None:
         self.assertEqual(sorted(row["by_id_link"] for row in do("get", "disks/list", type="unused", skipsmart=1)), DISKS)
 
+    def use_encrypted_dataset(self) -> None:
+        shell("echo secret-phrase | zfs create -o encryption=on -o keyformat=passphrase zed/enc\n"
+              "pvesm add zfspool enc --pool zed/enc; pvesm alloc enc 500 vm-500-disk-0 1M\n"
+              "pvesm export enc:vm-500-disk-0 zfs /srv/stream; pvesm import zed:vm-501-disk-0 zfs /srv/stream\n"
+              "pvesm free enc:vm-500-disk-0; pvesm free zed:vm-501-disk-0; zfs unmount zed/enc; zfs unload-key zed/enc")
+        wait_for_api("the missing key", 120, lambda: "load-key" in shell("pvesm list enc 2>&1 || true"), 3)
+        shell("pvesm remove enc; zfs destroy zed/enc")
+
     def test_storages_survive_a_reboot(self) -> None:
         self.assertEqual({row["health"] for row in do("get", "disks/list", type="unused")}, {"PASSED"})
         self.assertIn("Reallocated_Sector_Ct", [row["name"] for row in do("get", "disks/smart", disk=DISKS[0])["attributes"]])
         do("post", "disks/zfs", name="zed", raidlevel="raidz", devices=",".join(DISKS[:3]), compression="zstd", add_storage=1)
         do("post", "disks/lvmthin", name="thin", device=DISKS[3], add_storage=1)
         do("post", "disks/directory", name="my-files", device=DISKS[4], add_storage=1)
+        self.assertGreater(do("get", "disks/zfs-arc")["max"], 0)
+        self.use_encrypted_dataset()
         do("put", "disks/zfs-arc", max=100)
         do("post", "qemu", vmid=100, scsi0="zed:0.01", scsi1="thin:0.01", scsi2="my-files:0.01")
         self.assertEqual(shell("zfs get -H -o value compression zed"), "zstd")
