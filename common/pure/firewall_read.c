@@ -12,15 +12,15 @@
 enum { ID_LENGTH = 8, SECTIONS_MAX = 2000, RULES_MAX = 5000 };
 
 struct reader {
-    struct sdn_fw_file *file;
-    struct sdn_fw_section *section;
+    struct atl_fw_file *file;
+    struct atl_fw_section *section;
     struct atl_arena *arena;
 };
 
-static void set_fault(struct sdn_fw_entry *entry, const char *word, const char *text)
+static void set_fault(struct atl_fw_entry *entry, const char *word, const char *text)
 {
     if (entry->fault.text == NULL)
-        entry->fault = (struct sdn_fw_fault){.word = word, .text = text};
+        entry->fault = (struct atl_fw_fault){.word = word, .text = text};
 }
 
 static char *to_upper(char *text)
@@ -49,33 +49,33 @@ static bool is_name(const char *name)
            strchr("0123456789-_", name[0]) == NULL;
 }
 
-static enum sdn_fw_part part_of(enum sdn_fw_scope scope, const char *word, const char *name)
+static enum atl_fw_part part_of(enum atl_fw_scope scope, const char *word, const char *name)
 {
     static const char *const words[] = {"", "options", "aliases", "ipset", "rules", "group"};
     static const char *const allowed[] = {"options aliases ipset rules group", "options rules",
                                           "options aliases ipset rules", "options rules"};
-    for (enum sdn_fw_part part = SDN_FW_OPTIONS; part <= SDN_FW_GROUP && word != NULL; part++)
+    for (enum atl_fw_part part = ATL_FW_OPTIONS; part <= ATL_FW_GROUP && word != NULL; part++)
         if (strcasecmp(word, words[part]) == 0 && is_one_of(allowed[scope], words[part]))
-            return (part == SDN_FW_SET || part == SDN_FW_GROUP ? is_name(name) : name == NULL)
+            return (part == ATL_FW_SET || part == ATL_FW_GROUP ? is_name(name) : name == NULL)
                        ? part
-                       : SDN_FW_UNKNOWN;
-    return SDN_FW_UNKNOWN;
+                       : ATL_FW_UNKNOWN;
+    return ATL_FW_UNKNOWN;
 }
 
 /* A repeated section continues the first one. */
-static void read_header(struct reader *reader, char *text, struct sdn_fw_entry *entry)
+static void read_header(struct reader *reader, char *text, struct atl_fw_entry *entry)
 {
     const char *whole = atl_arena_strdup(reader->arena, text);
     const bool is_closed = text[strlen(text) - 1] == ']';
     const char *word = atl_text_item(&text, "[]");
     entry->name = atl_text_item(&text, "[]");
-    const enum sdn_fw_part part = is_closed && atl_text_item(&text, "[]") == NULL
+    const enum atl_fw_part part = is_closed && atl_text_item(&text, "[]") == NULL
                                       ? part_of(reader->file->scope, word, entry->name)
-                                      : SDN_FW_UNKNOWN;
-    if (part == SDN_FW_UNKNOWN)
+                                      : ATL_FW_UNKNOWN;
+    if (part == ATL_FW_UNKNOWN)
         set_fault(entry, whole, "this file has no such section");
     const size_t count = reader->file->count;
-    reader->section = sdn_fw_section_add(reader->file, part, entry->name, reader->arena);
+    reader->section = atl_fw_section_add(reader->file, part, entry->name, reader->arena);
     if (reader->file->count > count)
         reader->section->header = *entry;
 }
@@ -91,9 +91,9 @@ static const char *decode_option(const struct atl_message *table, const char *na
                : NULL;
 }
 
-static void read_option(const struct reader *reader, char *text, struct sdn_fw_entry *entry)
+static void read_option(const struct reader *reader, char *text, struct atl_fw_entry *entry)
 {
-    const struct atl_message *table = sdn_fw_options_table(reader->file->scope);
+    const struct atl_message *table = atl_fw_options_table(reader->file->scope);
     char *name = NULL;
     char *value = NULL;
     bool is_on = false;
@@ -121,7 +121,7 @@ static void read_option(const struct reader *reader, char *text, struct sdn_fw_e
                                entry->value ?: "the default"));
 }
 
-static void read_alias(const struct reader *reader, char *text, struct sdn_fw_entry *entry)
+static void read_alias(const struct reader *reader, char *text, struct atl_fw_entry *entry)
 {
     struct atl_ip_range range;
     entry->name = atl_text_item(&text, "");
@@ -132,31 +132,31 @@ static void read_alias(const struct reader *reader, char *text, struct sdn_fw_en
     else if (entry->value == NULL || more != NULL || !atl_ip_range_from_text(entry->value, &range))
         set_fault(entry, entry->value == NULL ? entry->name : (more ?: entry->value),
                   "expected one address or network");
-    else if (sdn_fw_entry_find(reader->section, entry->name) != NULL)
+    else if (atl_fw_entry_find(reader->section, entry->name) != NULL)
         set_fault(entry, entry->name, "the alias is already defined");
 }
 
-static void read_action(char *word, struct sdn_fw_entry *entry)
+static void read_action(char *word, struct atl_fw_entry *entry)
 {
     char *open = strchr(word, '(');
     if (open != NULL && word[strlen(word) - 1] == ')') {
         word[strlen(word) - 1] = '\0';
         *open = '\0';
-        entry->rule[SDN_FW_MACRO] = word;
+        entry->rule[ATL_FW_MACRO] = word;
         word = open + 1;
     }
-    entry->rule[SDN_FW_ACTION] = strcmp(entry->rule[SDN_FW_TYPE], "group") == 0 ? word : to_upper(word);
+    entry->rule[ATL_FW_ACTION] = strcmp(entry->rule[ATL_FW_TYPE], "group") == 0 ? word : to_upper(word);
 }
 
-static enum sdn_fw_key key_of(const char *word)
+static enum atl_fw_key key_of(const char *word)
 {
     const char *name = word + strspn(word, "-");
-    enum sdn_fw_key key = SDN_FW_IFACE;
+    enum atl_fw_key key = ATL_FW_IFACE;
     if (name == word || name - word > 2)
-        return SDN_FW_KEYS;
+        return ATL_FW_KEYS;
     if (strcasecmp(name, "i") == 0 || strcasecmp(name, "p") == 0)
-        return strcasecmp(name, "i") == 0 ? SDN_FW_IFACE : SDN_FW_PROTO;
-    while (key < SDN_FW_KEYS && strcasecmp(name, sdn_fw_keys[key]) != 0)
+        return strcasecmp(name, "i") == 0 ? ATL_FW_IFACE : ATL_FW_PROTO;
+    while (key < ATL_FW_KEYS && strcasecmp(name, atl_fw_keys[key]) != 0)
         key++;
     return key;
 }
@@ -170,32 +170,32 @@ static void join_lists(char *text)
     *end = '\0';
 }
 
-static void read_parts(char *text, struct sdn_fw_entry *entry)
+static void read_parts(char *text, struct atl_fw_entry *entry)
 {
     join_lists(text);
     char *type = atl_text_item(&text, "");
     char *action = atl_text_item(&text, "");
-    entry->rule[SDN_FW_TYPE] = type != NULL ? atl_text_lower(type) : "";
-    if (!is_one_of("in out forward group", entry->rule[SDN_FW_TYPE]))
-        set_fault(entry, entry->rule[SDN_FW_TYPE], "expected IN, OUT, FORWARD or GROUP");
+    entry->rule[ATL_FW_TYPE] = type != NULL ? atl_text_lower(type) : "";
+    if (!is_one_of("in out forward group", entry->rule[ATL_FW_TYPE]))
+        set_fault(entry, entry->rule[ATL_FW_TYPE], "expected IN, OUT, FORWARD or GROUP");
     if (action == NULL)
-        set_fault(entry, entry->rule[SDN_FW_TYPE], "the action is missing");
+        set_fault(entry, entry->rule[ATL_FW_TYPE], "the action is missing");
     else
         read_action(action, entry);
     for (const char *word; (word = atl_text_item(&text, "")) != NULL;) {
-        const enum sdn_fw_key key = key_of(word);
+        const enum atl_fw_key key = key_of(word);
         char *value = atl_text_item(&text, "");
-        if (key == SDN_FW_KEYS || value == NULL)
-            set_fault(entry, word, key == SDN_FW_KEYS ? "unknown option" : "the value is missing");
+        if (key == ATL_FW_KEYS || value == NULL)
+            set_fault(entry, word, key == ATL_FW_KEYS ? "unknown option" : "the value is missing");
         else if (entry->rule[key] != NULL)
             set_fault(entry, word, "the option is repeated");
         else
-            entry->rule[key] = key == SDN_FW_LOG ? atl_text_lower(value) : atl_text_unquote(value);
+            entry->rule[key] = key == ATL_FW_LOG ? atl_text_lower(value) : atl_text_unquote(value);
     }
 }
 
 /* A rule without an id gets one from its text. The first change of the rule stores that id. */
-static void read_rule(const struct reader *reader, char *text, char *comment, struct sdn_fw_entry *entry)
+static void read_rule(const struct reader *reader, char *text, char *comment, struct atl_fw_entry *entry)
 {
     const size_t marked = strlen("[id=]") + ID_LENGTH;
     char *mark = comment != NULL && strlen(comment) >= marked ? comment + strlen(comment) - marked : NULL;
@@ -208,61 +208,61 @@ static void read_rule(const struct reader *reader, char *text, char *comment, st
         *mark = '\0';
         entry->comment = *atl_text_trim(comment) != '\0' ? comment : NULL;
     }
-    entry->name = sdn_fw_new_id(reader->section, seed, reader->arena);
+    entry->name = atl_fw_new_id(reader->section, seed, reader->arena);
     entry->is_off = *text == '|';
-    entry->rule = atl_arena_array(reader->arena, const char *, SDN_FW_KEYS);
+    entry->rule = atl_arena_array(reader->arena, const char *, ATL_FW_KEYS);
     read_parts(text + entry->is_off, entry);
 }
 
-static void read_entry(struct reader *reader, char *text, char *comment, struct sdn_fw_entry *entry)
+static void read_entry(struct reader *reader, char *text, char *comment, struct atl_fw_entry *entry)
 {
     if (reader->section == NULL) {
-        reader->section = sdn_fw_section_add(reader->file, SDN_FW_UNKNOWN, NULL, reader->arena);
-        reader->section->header = (struct sdn_fw_entry){.line = entry->line};
+        reader->section = atl_fw_section_add(reader->file, ATL_FW_UNKNOWN, NULL, reader->arena);
+        reader->section->header = (struct atl_fw_entry){.line = entry->line};
         set_fault(&reader->section->header, atl_arena_strdup(reader->arena, text),
                   "the line is outside a section");
     }
     switch (reader->section->part) {
-    case SDN_FW_OPTIONS:
+    case ATL_FW_OPTIONS:
         read_option(reader, text, entry);
         break;
-    case SDN_FW_ALIASES:
+    case ATL_FW_ALIASES:
         read_alias(reader, text, entry);
         break;
-    case SDN_FW_SET:
+    case ATL_FW_SET:
         entry->is_off = *text == '!';
         entry->value = atl_text_trim(text + entry->is_off);
         break;
-    case SDN_FW_RULES:
-    case SDN_FW_GROUP:
+    case ATL_FW_RULES:
+    case ATL_FW_GROUP:
         read_rule(reader, text, comment, entry);
         break;
-    case SDN_FW_UNKNOWN:
+    case ATL_FW_UNKNOWN:
         break;
     }
-    (void)sdn_fw_entry_insert(reader->section, reader->section->count, entry, reader->arena);
+    (void)atl_fw_entry_insert(reader->section, reader->section->count, entry, reader->arena);
 }
 
 /* Names are searched one by one. */
 static bool is_too_large(const struct reader *reader)
 {
-    const struct sdn_fw_section *section = reader->section;
+    const struct atl_fw_section *section = reader->section;
     return reader->file->count > SECTIONS_MAX ||
-           (section != NULL && section->part != SDN_FW_SET && section->count > RULES_MAX);
+           (section != NULL && section->part != ATL_FW_SET && section->count > RULES_MAX);
 }
 
-struct sdn_fw_file *sdn_fw_file_read(const char *path, const char *bytes, size_t size,
+struct atl_fw_file *atl_fw_file_read(const char *path, const char *bytes, size_t size,
                                      struct atl_arena *arena)
 {
-    struct sdn_fw_file *file = atl_arena_new(arena, struct sdn_fw_file);
+    struct atl_fw_file *file = atl_arena_new(arena, struct atl_fw_file);
     struct reader reader = {.file = file, .arena = arena};
     ATL_BUF_AT_EXIT struct atl_buf before = {0};
     struct atl_lines lines;
-    *file = (struct sdn_fw_file){.scope = sdn_fw_scope_of(path), .path = atl_arena_strdup(arena, path)};
+    *file = (struct atl_fw_file){.scope = atl_fw_scope_of(path), .path = atl_arena_strdup(arena, path)};
     atl_digest(bytes, size, file->digest);
     file->is_unreadable = atl_lines_init(&lines, bytes, size, arena, NULL) != ATL_OK;
     for (char *line; !file->is_unreadable && (line = atl_lines_next(&lines)) != NULL;) {
-        struct sdn_fw_entry entry = {.raw = atl_arena_strdup(arena, line), .line = lines.number};
+        struct atl_fw_entry entry = {.raw = atl_arena_strdup(arena, line), .line = lines.number};
         char *comment = strchr(line, '#');
         if (comment != NULL)
             *comment++ = '\0';

@@ -94,7 +94,7 @@ static void define_vnet(struct atl_linked_file *file, const char *name, const ch
 {
     struct atl_object *vnet = atl_linked_file_define(file, ATL_OBJECT_VNET, name);
     vnet->acl_path = zone != NULL ? atl_arena_format(file->arena, "/sdn/zones/%s/%s", zone, name) : NULL;
-    vnet->own_file = sdn_fw_path(SDN_FW_VNET, name, file->arena);
+    vnet->own_file = atl_fw_path(ATL_FW_VNET, name, file->arena);
     (void)atl_linked_file_define(file, ATL_OBJECT_BRIDGE, name);
 }
 
@@ -234,7 +234,7 @@ const struct atl_link_reader atl_read_catalog = {.read = read_catalog, .write = 
 /* Returns the name of a set, an alias or a group of this file, as struct atl_object has it. */
 static const char *own_name(const struct atl_linked_file *file, const char *name)
 {
-    const bool is_guest = ((const struct sdn_fw_file *)file->content)->scope == SDN_FW_GUEST;
+    const bool is_guest = ((const struct atl_fw_file *)file->content)->scope == ATL_FW_GUEST;
     return atl_text_lower(is_guest ? atl_arena_format(file->arena, "%s/%s", stem_of(file), name)
                                    : atl_arena_strdup(file->arena, name));
 }
@@ -242,7 +242,7 @@ static const char *own_name(const struct atl_linked_file *file, const char *name
 /* A name without a scope means the guest's own object, if the guest has one. */
 static void resolve_scope(const struct atl_linked_file *file, struct atl_reference *reference)
 {
-    const struct sdn_fw_file *firewall = file->content;
+    const struct atl_fw_file *firewall = file->content;
     const enum atl_object_kind kind = reference->mark->kind;
     if (kind != ATL_OBJECT_SET && kind != ATL_OBJECT_ALIAS && kind != ATL_OBJECT_SECURITY_GROUP)
         return;
@@ -250,56 +250,56 @@ static void resolve_scope(const struct atl_linked_file *file, struct atl_referen
     const char *name = atl_text_lower(atl_arena_strdup(file->arena, reference->name));
     const bool is_own =
         kind == ATL_OBJECT_ALIAS
-            ? sdn_fw_entry_find(sdn_fw_section_find(firewall, SDN_FW_ALIASES, NULL), name) != NULL
-            : kind == ATL_OBJECT_SET && sdn_fw_section_find(firewall, SDN_FW_SET, name) != NULL;
+            ? atl_fw_entry_find(atl_fw_section_find(firewall, ATL_FW_ALIASES, NULL), name) != NULL
+            : kind == ATL_OBJECT_SET && atl_fw_section_find(firewall, ATL_FW_SET, name) != NULL;
     if (atl_text_begins(name, "guest/"))
         reference->name = atl_arena_format(file->arena, "%s%s", stem_of(file), strchr(name, '/'));
     else
         reference->name = is_own ? own_name(file, name) : (atl_text_after(name, "dc/") ?: name);
 }
 
-static struct atl_record record_of_rule(const struct sdn_fw_entry *entry, struct atl_arena *arena)
+static struct atl_record record_of_rule(const struct atl_fw_entry *entry, struct atl_arena *arena)
 {
     Atoll__Firewall__V1__Rule *rule = pb_firewall_rule_new(arena);
-    pb_firewall_rule_set_type(rule, entry->rule[SDN_FW_TYPE]);
-    pb_firewall_rule_set_action(rule, entry->rule[SDN_FW_ACTION]);
-    pb_firewall_rule_set_iface(rule, entry->rule[SDN_FW_IFACE]);
-    pb_firewall_rule_set_source(rule, entry->rule[SDN_FW_SOURCE]);
-    pb_firewall_rule_set_dest(rule, entry->rule[SDN_FW_DEST]);
+    pb_firewall_rule_set_type(rule, entry->rule[ATL_FW_TYPE]);
+    pb_firewall_rule_set_action(rule, entry->rule[ATL_FW_ACTION]);
+    pb_firewall_rule_set_iface(rule, entry->rule[ATL_FW_IFACE]);
+    pb_firewall_rule_set_source(rule, entry->rule[ATL_FW_SOURCE]);
+    pb_firewall_rule_set_dest(rule, entry->rule[ATL_FW_DEST]);
     return (struct atl_record){.table = &atl_msg_firewall_v1_Rule, .message = &rule->base};
 }
 
-static struct atl_record record_of_member(const struct sdn_fw_entry *entry, struct atl_arena *arena)
+static struct atl_record record_of_member(const struct atl_fw_entry *entry, struct atl_arena *arena)
 {
     Atoll__Firewall__V1__EntryRow *member = pb_firewall_entry_row_new(arena);
     pb_firewall_entry_row_set_cidr(member, entry->value);
     return (struct atl_record){.table = &atl_msg_firewall_v1_EntryRow, .message = &member->base};
 }
 
-static void add_entry(struct atl_linked_file *file, enum sdn_fw_part part, struct sdn_fw_entry *entry)
+static void add_entry(struct atl_linked_file *file, enum atl_fw_part part, struct atl_fw_entry *entry)
 {
-    if (part == SDN_FW_ALIASES && entry->name != NULL)
+    if (part == ATL_FW_ALIASES && entry->name != NULL)
         (void)atl_linked_file_define(file, ATL_OBJECT_ALIAS, own_name(file, entry->name));
     /* A set may have very many addresses, and no name has a dot or a colon. */
-    if (part == SDN_FW_SET ? strpbrk(entry->value, ".:") != NULL
+    if (part == ATL_FW_SET ? strpbrk(entry->value, ".:") != NULL
                            : entry->rule == NULL || entry->fault.text != NULL)
         return;
 
     struct atl_record record =
-        part == SDN_FW_SET ? record_of_member(entry, file->arena) : record_of_rule(entry, file->arena);
+        part == ATL_FW_SET ? record_of_member(entry, file->arena) : record_of_rule(entry, file->arena);
     record.title = atl_arena_format(file->arena, "%s:%" PRIu32, file->path, entry->line);
     record.source = entry;
     atl_linked_file_add(file, record);
 }
 
-void atl_linked_file_add_firewall(struct atl_linked_file *file, struct sdn_fw_file *firewall)
+void atl_linked_file_add_firewall(struct atl_linked_file *file, struct atl_fw_file *firewall)
 {
     file->content = firewall;
     for (size_t i = 0; i < firewall->count; i++) {
-        struct sdn_fw_section *section = firewall->sections[i];
-        if (section->part == SDN_FW_SET || section->part == SDN_FW_GROUP)
+        struct atl_fw_section *section = firewall->sections[i];
+        if (section->part == ATL_FW_SET || section->part == ATL_FW_GROUP)
             (void)atl_linked_file_define(
-                file, section->part == SDN_FW_SET ? ATL_OBJECT_SET : ATL_OBJECT_SECURITY_GROUP,
+                file, section->part == ATL_FW_SET ? ATL_OBJECT_SET : ATL_OBJECT_SECURITY_GROUP,
                 own_name(file, section->header.name));
         for (size_t k = 0; k < section->count; k++)
             add_entry(file, section->part, &section->entries[k]);
@@ -310,9 +310,9 @@ void atl_linked_file_add_firewall(struct atl_linked_file *file, struct sdn_fw_fi
 
 static bool read_firewall(struct atl_linked_file *file, const char *bytes, size_t size)
 {
-    if (sdn_fw_scope_of(file->path) == SDN_FW_SCOPES)
+    if (atl_fw_scope_of(file->path) == ATL_FW_SCOPES)
         return false;
-    struct sdn_fw_file *firewall = sdn_fw_file_read(file->path, bytes, size, file->arena);
+    struct atl_fw_file *firewall = atl_fw_file_read(file->path, bytes, size, file->arena);
     if (!firewall->is_unreadable)
         atl_linked_file_add_firewall(file, firewall);
     return !firewall->is_unreadable;
@@ -320,30 +320,30 @@ static bool read_firewall(struct atl_linked_file *file, const char *bytes, size_
 
 static void update_entry(struct atl_record *record)
 {
-    struct sdn_fw_entry *entry = record->source;
+    struct atl_fw_entry *entry = record->source;
     entry->raw = NULL;
     if (entry->rule == NULL) {
         entry->value = ((const Atoll__Firewall__V1__EntryRow *)record->message)->cidr;
         return;
     }
     const Atoll__Firewall__V1__Rule *rule = (const void *)record->message;
-    entry->rule[SDN_FW_ACTION] = rule->action;
-    entry->rule[SDN_FW_SOURCE] = rule->source;
-    entry->rule[SDN_FW_DEST] = rule->dest;
+    entry->rule[ATL_FW_ACTION] = rule->action;
+    entry->rule[ATL_FW_SOURCE] = rule->source;
+    entry->rule[ATL_FW_DEST] = rule->dest;
 }
 
 static void write_firewall(struct atl_linked_file *file, struct atl_buf *out)
 {
-    const struct sdn_fw_file *firewall = file->content;
+    const struct atl_fw_file *firewall = file->content;
     size_t left = file->records.count; /* they are in the order of the file */
     for (size_t i = firewall->count; i > 0; i--) {
-        struct sdn_fw_section *section = firewall->sections[i - 1];
+        struct atl_fw_section *section = firewall->sections[i - 1];
         for (size_t k = section->count; k > 0 && left > 0; k--)
             if (file->records.items[left - 1]->source == &section->entries[k - 1] &&
                 file->records.items[--left]->is_removed)
-                sdn_fw_entry_remove(section, k - 1, file->arena);
+                atl_fw_entry_remove(section, k - 1, file->arena);
     }
-    sdn_fw_file_write(firewall, out);
+    atl_fw_file_write(firewall, out);
 }
 
 const struct atl_link_reader atl_read_firewall = {

@@ -25,6 +25,6 @@ struct atl_object *atl_linked_file_define(struct atl_linked_file *file, enum atl
                                           const char *name);
 /* Adds a record with its references. */
 void atl_linked_file_add(struct atl_linked_file *file, struct atl_record record);
-void atl_linked_file_add_firewall(struct atl_linked_file *file, struct sdn_fw_file *firewall);
+void atl_linked_file_add_firewall(struct atl_linked_file *file, struct atl_fw_file *firewall);
 
 #endif

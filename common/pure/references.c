@@ -159,7 +159,7 @@ struct atl_linked_file *atl_linked_file_read(const char *path, const void *bytes
     return file != NULL && file->format->reader->read(file, size > 0 ? bytes : "", size) ? file : NULL;
 }
 
-struct atl_linked_file *atl_linked_file_of_firewall(struct sdn_fw_file *firewall, struct atl_arena *arena)
+struct atl_linked_file *atl_linked_file_of_firewall(struct atl_fw_file *firewall, struct atl_arena *arena)
 {
     struct atl_linked_file *file = new_file(firewall->path, arena);
     atl_assert(file != NULL);

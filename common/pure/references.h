@@ -9,7 +9,7 @@
 #include "pure/error.h"
 #include "pure/marks.h" /* IWYU pragma: export */
 
-struct sdn_fw_file;
+struct atl_fw_file;
 
 struct atl_object {
     enum atl_object_kind kind;
@@ -85,7 +85,7 @@ uint64_t atl_link_format_defines(const struct atl_link_format *format);
 struct atl_linked_file *atl_linked_file_read(const char *path, const void *bytes, size_t size,
                                              struct atl_arena *arena);
 /* Does the same for a firewall file that is already parsed. */
-struct atl_linked_file *atl_linked_file_of_firewall(struct sdn_fw_file *firewall, struct atl_arena *arena);
+struct atl_linked_file *atl_linked_file_of_firewall(struct atl_fw_file *firewall, struct atl_arena *arena);
 
 /* Does what the mark asks for when the object goes. Returns false if the name stays. */
 bool atl_linked_file_forget(struct atl_linked_file *file, const struct atl_use *use);

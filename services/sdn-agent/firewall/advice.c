@@ -7,11 +7,11 @@
 #include "zones/state.h"
 
 const char *sdn_fw_dhcp_advice(struct sdn *sdn, const struct sdn_fw_guest *guest,
-                               const struct sdn_fw_file *rules, const struct sdn_port *port,
+                               const struct atl_fw_file *rules, const struct sdn_port *port,
                                struct atl_arena *arena)
 {
-    if (!port->has_firewall || sdn_fw_is_on(rules, "dhcp") ||
-        strcmp(sdn_fw_option(rules, "policy_in"), "ACCEPT") == 0)
+    if (!port->has_firewall || atl_fw_is_on(rules, "dhcp") ||
+        strcmp(atl_fw_option(rules, "policy_in"), "ACCEPT") == 0)
         return NULL;
     const bool asks = port->address[ATL_IPV4] != NULL && strcmp(port->address[ATL_IPV4], "dhcp") == 0;
     const bool is_offered =
@@ -35,9 +35,9 @@ const char *sdn_firewall_advise(struct sdn_firewall *firewall, const struct sdn_
     if (firewall->input == NULL || !firewall->is_loaded)
         return NULL;
     const char *vmid = atl_arena_format(arena, "%" PRIu32, port->vmid);
-    const struct sdn_fw_file *rules = sdn_fw_read(firewall->sdn, SDN_FW_GUEST, vmid, arena);
+    const struct atl_fw_file *rules = sdn_fw_read(firewall->sdn, ATL_FW_GUEST, vmid, arena);
     const struct sdn_fw_guest guest = sdn_fw_guest_find(firewall->sdn, vmid, arena);
-    if (!sdn_fw_is_on(rules, "enable") || guest.file == NULL)
+    if (!atl_fw_is_on(rules, "enable") || guest.file == NULL)
         return NULL;
     if (!port->has_firewall)
         return has_filtered_port(&guest, arena)
@@ -50,17 +50,17 @@ const char *sdn_firewall_advise(struct sdn_firewall *firewall, const struct sdn_
     return sdn_fw_dhcp_advice(firewall->sdn, &guest, rules, port, arena);
 }
 
-static void note_rules(const struct sdn_fw_file *file, bool shows_text, Atoll__Network__V1__UplinkPlan *plan,
+static void note_rules(const struct atl_fw_file *file, bool shows_text, Atoll__Network__V1__UplinkPlan *plan,
                        struct atl_arena *arena)
 {
-    const struct sdn_fw_section *rules = sdn_fw_section_find(file, SDN_FW_RULES, NULL);
+    const struct atl_fw_section *rules = atl_fw_section_find(file, ATL_FW_RULES, NULL);
     for (size_t i = 0; rules != NULL && i < rules->count; i++) {
-        const struct sdn_fw_entry *entry = &rules->entries[i];
-        if (entry->fault.text != NULL || entry->rule[SDN_FW_IFACE] == NULL ||
-            strcmp(entry->rule[SDN_FW_IFACE], plan->uplink) != 0)
+        const struct atl_fw_entry *entry = &rules->entries[i];
+        if (entry->fault.text != NULL || entry->rule[ATL_FW_IFACE] == NULL ||
+            strcmp(entry->rule[ATL_FW_IFACE], plan->uplink) != 0)
             continue;
         const char *text =
-            shows_text ? atl_arena_format(arena, " (%s)", sdn_fw_rule_to_text(entry, arena)) : "";
+            shows_text ? atl_arena_format(arena, " (%s)", atl_fw_rule_to_text(entry, arena)) : "";
         pb_network_uplink_plan_add_notes(
             plan, arena, NULL,
             atl_arena_format(arena, "rule %zu of %s%s names %s; on this node, it then also applies to %s", i,
@@ -74,9 +74,9 @@ void sdn_firewall_note_uplink(const struct sdn_firewall *firewall, struct atl_re
     static const char *const audit[] = {"Sys.Audit", NULL};
     const struct sdn *sdn = firewall->sdn;
     struct atl_arena *arena = atl_request_arena(request);
-    note_rules(sdn_fw_read(sdn, SDN_FW_NODE, sdn->node, arena), true, plan, arena);
+    note_rules(sdn_fw_read(sdn, ATL_FW_NODE, sdn->node, arena), true, plan, arena);
     /* The log of the task has more readers than the caller. */
     const bool shows_text =
         atl_request_rpc(request)->verb == ATL_GET && sdn_request_may(sdn, request, "/", audit);
-    note_rules(sdn_fw_read(sdn, SDN_FW_CLUSTER, NULL, arena), shows_text, plan, arena);
+    note_rules(sdn_fw_read(sdn, ATL_FW_CLUSTER, NULL, arena), shows_text, plan, arena);
 }

@@ -17,12 +17,12 @@
     _Static_assert(true, "takes the semicolon")
 
 /* The initialisers that name a file. */
-#define SDN_FW_IN_CLUSTER .scope = SDN_FW_CLUSTER
-#define SDN_FW_IN_GROUP   .scope = SDN_FW_CLUSTER, .group = in->group
-#define SDN_FW_IN_NODE    .scope = SDN_FW_NODE, .owner = in->node
-#define SDN_FW_IN_VNET    .scope = SDN_FW_VNET, .owner = in->vnet
+#define SDN_FW_IN_CLUSTER .scope = ATL_FW_CLUSTER
+#define SDN_FW_IN_GROUP   .scope = ATL_FW_CLUSTER, .group = in->group
+#define SDN_FW_IN_NODE    .scope = ATL_FW_NODE, .owner = in->node
+#define SDN_FW_IN_VNET    .scope = ATL_FW_VNET, .owner = in->vnet
 #define SDN_FW_IN_VM                                                                                         \
-    .scope = SDN_FW_GUEST, .owner = atl_arena_format(atl_request_arena(request), "%" PRIu32, in->vmid)
+    .scope = ATL_FW_GUEST, .owner = atl_arena_format(atl_request_arena(request), "%" PRIu32, in->vmid)
 #define SDN_FW_IN_CT SDN_FW_IN_VM, .is_container = true
 
 #endif

@@ -15,12 +15,12 @@
 #include "tree/cache_text.h"
 #include "zones/state.h"
 
-struct sdn_fw_file *sdn_fw_read(const struct sdn *sdn, enum sdn_fw_scope scope, const char *owner,
+struct atl_fw_file *sdn_fw_read(const struct sdn *sdn, enum atl_fw_scope scope, const char *owner,
                                 struct atl_arena *arena)
 {
-    const char *path = sdn_fw_path(scope, owner, arena);
+    const char *path = atl_fw_path(scope, owner, arena);
     const struct atl_file *file = atl_tree_cache_get(sdn->tree_cache, path);
-    return sdn_fw_file_read(path, file != NULL ? file->bytes : "", file != NULL ? file->size : 0, arena);
+    return atl_fw_file_read(path, file != NULL ? file->bytes : "", file != NULL ? file->size : 0, arena);
 }
 
 /* The list may have other words than addresses. */
@@ -178,7 +178,7 @@ static const struct sdn_fw_peer *read_peers(void *user, const char *node, struct
         peers[count++] = (struct sdn_fw_peer){
             .name = *name,
             .site = atl_arena_format(arena, "%s %s", listed->address, published_by(sdn, *name, arena)),
-            .file = sdn_fw_read(sdn, SDN_FW_NODE, *name, arena),
+            .file = sdn_fw_read(sdn, ATL_FW_NODE, *name, arena),
             .is_suspended = sdn_fw_is_suspended(sdn->firewall, *name)};
     }
     return peers;
@@ -190,7 +190,7 @@ struct sdn_fw_input *sdn_fw_input_new(struct sdn_firewall *firewall, const char 
     struct sdn *sdn = firewall->sdn;
     struct sdn_fw_input *input = atl_arena_new(arena, struct sdn_fw_input);
     *input = (struct sdn_fw_input){
-        .cluster = sdn_fw_read(sdn, SDN_FW_CLUSTER, NULL, arena),
+        .cluster = sdn_fw_read(sdn, ATL_FW_CLUSTER, NULL, arena),
         .zones = sdn_zones_running(sdn),
         .names = firewall->names,
         .local_networks =

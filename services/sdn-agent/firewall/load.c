@@ -30,7 +30,7 @@ void sdn_fw_outdate(struct sdn_firewall *firewall)
 
 static bool is_on(const struct sdn_firewall *firewall)
 {
-    return !firewall->is_suspended && sdn_fw_is_on(firewall->input->cluster, "enable");
+    return !firewall->is_suspended && atl_fw_is_on(firewall->input->cluster, "enable");
 }
 
 bool sdn_fw_has_gateway(const struct sdn_config *zones, const Atoll__Sdn__V1__Vnet *vnet)
@@ -51,7 +51,7 @@ static void compile_shared(struct sdn_firewall *firewall)
     struct atl_arena *arena = &firewall->arena;
     atl_arena_done(arena);
     firewall->input = sdn_fw_input_new(firewall, sdn->node, arena);
-    firewall->node = sdn_fw_read(sdn, SDN_FW_NODE, sdn->node, arena);
+    firewall->node = sdn_fw_read(sdn, ATL_FW_NODE, sdn->node, arena);
     firewall->objects = (struct sdn_fw_objects){0};
     firewall->members_hash = 0;
     for (struct sdn_fw_port *port = firewall->ports; port != NULL; port = port->next)
@@ -60,15 +60,15 @@ static void compile_shared(struct sdn_firewall *firewall)
         return;
     struct sdn_fw_context context = {.input = firewall->input, .arena = arena};
     const struct sdn_config *zones = firewall->input->zones;
-    if (sdn_fw_is_on(firewall->node, "enable"))
+    if (atl_fw_is_on(firewall->node, "enable"))
         sdn_fw_objects_add_node(&firewall->objects, &context, firewall->node);
     sdn_fw_objects_add_peers(&firewall->objects, &context);
     for (size_t i = 0; i < zones->files[SDN_VNETS].count; i++) {
         const Atoll__Sdn__V1__Vnet *vnet = sdn_config_at(zones, SDN_VNETS, i);
-        const struct sdn_fw_file *file = sdn_fw_read(sdn, SDN_FW_VNET, vnet->id, arena);
+        const struct atl_fw_file *file = sdn_fw_read(sdn, ATL_FW_VNET, vnet->id, arena);
         if (!sdn_zone_has_node(sdn_config_zone(zones, vnet->zone), sdn->node))
             continue;
-        if (sdn_fw_is_on(file, "enable"))
+        if (atl_fw_is_on(file, "enable"))
             sdn_fw_objects_add_vnet(&firewall->objects, &context, file, vnet->id);
         if (!sdn_fw_has_gateway(zones, vnet))
             sdn_fw_objects_add_zone(&firewall->objects, vnet->id, arena);
@@ -88,9 +88,9 @@ static void compile_port(struct sdn_firewall *firewall, struct sdn_fw_port *port
     struct sdn_fw_context context = {
         .input = firewall->input,
         .arena = &scratch,
-        .guest = sdn_fw_read(firewall->sdn, SDN_FW_GUEST,
+        .guest = sdn_fw_read(firewall->sdn, ATL_FW_GUEST,
                              atl_arena_format(&scratch, "%" PRIu32, port->port.vmid), &scratch)};
-    if (!sdn_fw_is_on(context.guest, "enable"))
+    if (!atl_fw_is_on(context.guest, "enable"))
         return;
     const char *fault = sdn_fw_objects_add_port(&objects, &context, firewall->node, &port->port);
     port->fault = atl_arena_copy_text(&port->arena, fault);
@@ -394,7 +394,7 @@ void sdn_firewall_repair(struct sdn_firewall *firewall)
     const struct sdn *sdn = firewall->sdn;
     const bool is_due = !sdn_firewall_is_loading(firewall) &&
                         atl_loop_now(sdn->loop) >= firewall->repair_due && firewall->input != NULL &&
-                        atl_tree_cache_get(sdn->tree_cache, SDN_FW_CLUSTER_PATH) != NULL;
+                        atl_tree_cache_get(sdn->tree_cache, ATL_FW_CLUSTER_PATH) != NULL;
     if (is_due) {
         const uint32_t generation = sdn_nft_generation(sdn->host);
         firewall->repair_due = atl_loop_now(sdn->loop) + REPAIR_PERIOD;
@@ -502,20 +502,20 @@ static bool is_site_of_peer(const struct sdn_firewall *firewall, const char *pat
 static void on_file_change(const char *path, const struct atl_file *file, void *user)
 {
     struct sdn_firewall *firewall = user;
-    const enum sdn_fw_scope scope = sdn_fw_scope_of(path);
-    const unsigned long vmid = scope == SDN_FW_GUEST ? strtoul(strrchr(path, '/') + 1, NULL, 10) : 0;
+    const enum atl_fw_scope scope = atl_fw_scope_of(path);
+    const unsigned long vmid = scope == ATL_FW_GUEST ? strtoul(strrchr(path, '/') + 1, NULL, 10) : 0;
     if (vmid != 0 && file == NULL)
         sdn_fw_log_end_guest(firewall->sdn, vmid);
     for (struct sdn_fw_port *port = firewall->ports; port != NULL && vmid != 0; port = port->next) {
         port->is_compiled &= port->port.vmid != vmid;
         firewall->has_changed_ports |= !port->is_compiled;
     }
-    if ((scope != SDN_FW_GUEST && scope != SDN_FW_SCOPES) || atl_text_begins(path, "sdn/running/") ||
+    if ((scope != ATL_FW_GUEST && scope != ATL_FW_SCOPES) || atl_text_begins(path, "sdn/running/") ||
         strcmp(path, "sdn/.version") == 0 || strcmp(path, "corosync.conf") == 0 ||
         is_site_of_peer(firewall, path))
         sdn_fw_outdate(firewall);
-    firewall->may_have_new_members |= scope == SDN_FW_SCOPES;
-    firewall->has_new_rules |= scope != SDN_FW_SCOPES;
+    firewall->may_have_new_members |= scope == ATL_FW_SCOPES;
+    firewall->has_new_rules |= scope != ATL_FW_SCOPES;
     const bool has_holdings =
         sdn_guest_path_vmid(path) != 0 || atl_text_after(path, SDN_ADDRESSES_FOLDER) != NULL;
     firewall->has_new_holdings |= has_holdings;

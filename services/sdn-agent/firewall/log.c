@@ -257,7 +257,7 @@ void sdn_fw_log_sweep(const struct sdn *sdn)
     }
     for (size_t i = 0; i < guests.count; i++) {
         const struct atl_file *rules =
-            atl_tree_cache_get(sdn->tree_cache, sdn_fw_path(SDN_FW_GUEST, guests.items[i], &arena));
+            atl_tree_cache_get(sdn->tree_cache, atl_fw_path(ATL_FW_GUEST, guests.items[i], &arena));
         if (rules == NULL || !atl_revision_reached(seen, rules->revision))
             sdn_fw_log_end_guest(sdn, strtoul(guests.items[i], NULL, 10));
     }
@@ -320,7 +320,7 @@ enum atl_code sdn_fw_rpc_read_log(struct sdn_firewall *firewall, struct atl_requ
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     read_log(firewall->sdn, &text);
     answer_lines(request, text.data,
-                 params->scope == SDN_FW_GUEST ? atl_arena_format(arena, "%s ", params->owner) : "",
+                 params->scope == ATL_FW_GUEST ? atl_arena_format(arena, "%s ", params->owner) : "",
                  params->filter ?: pb_firewall_log_filter_new(arena));
     return ATL_OK;
 }

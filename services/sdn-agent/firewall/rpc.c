@@ -28,26 +28,26 @@ enum atl_code sdn_fw_request_open(struct sdn_firewall *firewall, struct atl_requ
                                   const struct sdn_fw_params *params, struct sdn_fw_request *ret_opened,
                                   struct atl_error *err)
 {
-    const enum sdn_fw_scope scope = params->scope;
+    const enum atl_fw_scope scope = params->scope;
     struct atl_arena *arena = atl_request_arena(request);
     struct sdn *sdn = firewall->sdn;
     if (!atl_tree_cache_ready(sdn->tree_cache))
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the agent has not read the configuration yet");
-    if (scope == SDN_FW_GUEST)
+    if (scope == ATL_FW_GUEST)
         ATL_TRY(check_guest(sdn, params, arena, err));
-    if (scope == SDN_FW_VNET)
+    if (scope == ATL_FW_VNET)
         ATL_TRY(sdn_require_on_vnet(sdn, request, params->owner,
                                     atl_request_rpc(request)->verb == ATL_GET ? sdn_may_read : sdn_may_change,
                                     err));
 
     struct sdn_fw_request opened = {.context.arena = arena, .params = params};
     opened.is_command = strcmp(atl_request_principal(request)->service, "cli") == 0;
-    const char *node = scope == SDN_FW_NODE ? params->owner : sdn->node; /* another node may be down */
-    opened.context.input = scope == SDN_FW_GUEST ? sdn_fw_input_borrow(firewall, arena)
+    const char *node = scope == ATL_FW_NODE ? params->owner : sdn->node; /* another node may be down */
+    opened.context.input = scope == ATL_FW_GUEST ? sdn_fw_input_borrow(firewall, arena)
                                                  : sdn_fw_input_new(firewall, node, arena);
     opened.file = sdn_fw_read(sdn, scope, params->owner, arena);
-    opened.context.guest = scope == SDN_FW_GUEST ? opened.file : NULL;
-    if (scope == SDN_FW_CLUSTER)
+    opened.context.guest = scope == ATL_FW_GUEST ? opened.file : NULL;
+    if (scope == ATL_FW_CLUSTER)
         opened.context.input->cluster = opened.file;
     *ret_opened = opened;
     return ATL_OK;

@@ -19,14 +19,14 @@ struct change_op {
     const struct sdn_fw_params *params;
 };
 
-static enum atl_code put_file(const struct sdn *sdn, const struct sdn_fw_file *file, struct atl_txn *txn,
+static enum atl_code put_file(const struct sdn *sdn, const struct atl_fw_file *file, struct atl_txn *txn,
                               struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    sdn_fw_file_write(file, &text);
-    const size_t mib = file->scope == SDN_FW_CLUSTER ? CLUSTER_FILE_MIB : FILE_MIB;
+    atl_fw_file_write(file, &text);
+    const size_t mib = file->scope == ATL_FW_CLUSTER ? CLUSTER_FILE_MIB : FILE_MIB;
     if (text.length > mib << 20 ||
-        sdn_fw_file_read(file->path, text.data, text.length, &txn->arena)->is_unreadable)
+        atl_fw_file_read(file->path, text.data, text.length, &txn->arena)->is_unreadable)
         return atl_fail(err, ATL_E_LIMIT, NULL,
                         "%s would have more than %zu MiB, 2,000 sections, or 5,000 rules or aliases in one",
                         file->path, mib);
@@ -45,7 +45,7 @@ struct user_walk {
     struct atl_error error;
 };
 
-static void follow_renaming(struct user_walk *walk, struct sdn_fw_file *file)
+static void follow_renaming(struct user_walk *walk, struct atl_fw_file *file)
 {
     const uint32_t line = sdn_fw_rename_users(file, walk->renaming, walk->opened->context.arena);
     if (line == 0)
@@ -59,8 +59,8 @@ static void follow_renaming(struct user_walk *walk, struct sdn_fw_file *file)
 static void visit_file(const char *path, const struct atl_file *file, void *user)
 {
     struct user_walk *walk = user;
-    if (sdn_fw_scope_of(path) != SDN_FW_SCOPES && strcmp(path, walk->opened->file->path) != 0)
-        follow_renaming(walk, sdn_fw_file_read(path, file->bytes, file->size, walk->opened->context.arena));
+    if (atl_fw_scope_of(path) != ATL_FW_SCOPES && strcmp(path, walk->opened->file->path) != 0)
+        follow_renaming(walk, atl_fw_file_read(path, file->bytes, file->size, walk->opened->context.arena));
 }
 
 static enum atl_code update_users(const struct change_op *op, const struct sdn_fw_request *opened,
@@ -70,7 +70,7 @@ static enum atl_code update_users(const struct change_op *op, const struct sdn_f
     const struct sdn *sdn = op->firewall->sdn;
     struct user_walk walk = {.sdn = sdn, .opened = opened, .renaming = renaming, .txn = txn};
     follow_renaming(&walk, opened->file);
-    if (renaming->scope == SDN_FW_CLUSTER)
+    if (renaming->scope == ATL_FW_CLUSTER)
         atl_tree_cache_each(sdn->tree_cache, "", visit_file, &walk);
     if (walk.count > 0 && renaming->may_be_in_use)
         atl_request_warn(op->request, "the rules that name '%s' are faulty until the set exists again: %s%s",
@@ -86,7 +86,7 @@ static enum atl_code update_users(const struct change_op *op, const struct sdn_f
 }
 
 /* Returns why a new connection to the API would be refused, or NULL. */
-static const char *find_refusal(struct sdn_fw_input *input, const struct sdn_fw_file *node,
+static const char *find_refusal(struct sdn_fw_input *input, const struct atl_fw_file *node,
                                 const struct sdn_fw_packet *packet)
 {
     struct sdn_fw_context context = {.input = input, .arena = input->arena};
@@ -132,11 +132,11 @@ static enum atl_code check_lockout(struct sdn_firewall *firewall, const struct s
                                          .protocol = SDN_FW_TCP,
                                          .sport = CLIENT_PORT,
                                          .dport = API_PORT};
-    const struct sdn_fw_file *node = sdn_fw_read(sdn, SDN_FW_NODE, input->node, arena);
+    const struct atl_fw_file *node = sdn_fw_read(sdn, ATL_FW_NODE, input->node, arena);
     struct sdn_fw_input after = *input;
     after.sets = NULL; /* they were resolved before the change */
     const char *refusal =
-        find_refusal(&after, opened->file->scope == SDN_FW_NODE ? opened->file : node, &packet);
+        find_refusal(&after, opened->file->scope == ATL_FW_NODE ? opened->file : node, &packet);
     if (refusal == NULL ||
         find_refusal(sdn_fw_input_new(firewall, input->node, arena), node, &packet) != NULL)
         return ATL_OK;
@@ -147,34 +147,34 @@ static enum atl_code check_lockout(struct sdn_firewall *firewall, const struct s
 }
 
 /* The rule is valid, because guests come and go. But the name may be mistyped. */
-static void warn_of_empty_set(struct atl_request *request, struct sdn_fw_request *opened, enum sdn_fw_key key)
+static void warn_of_empty_set(struct atl_request *request, struct sdn_fw_request *opened, enum atl_fw_key key)
 {
     const char *text = sdn_fw_trim(opened, sdn_fw_given_part(opened->params, key));
     if (text != NULL && text[0] == '+' && sdn_fw_set_lacks_guests(opened->context.input, text + 1))
         atl_request_warn(request,
                          "%s: no guest belongs to %s, so the rule matches nothing yet; check the name",
-                         sdn_fw_keys[key], text);
+                         atl_fw_keys[key], text);
 }
 
 /* A rule may keep a set that another user has put there. */
 static enum atl_code check_named_sets(const struct change_op *op, const struct sdn_fw_request *opened,
                                       struct atl_error *err)
 {
-    struct sdn_fw_section *section = NULL;
+    struct atl_fw_section *section = NULL;
     size_t at = 0;
     if (opened->params->subject != SDN_FW_OF_RULE)
         return ATL_OK;
     const bool exists = atl_request_rpc(op->request)->verb == ATL_PUT &&
                         sdn_fw_request_section(opened, &section, NULL) == ATL_OK &&
                         sdn_fw_request_entry(opened, section, &at, NULL) == ATL_OK;
-    for (enum sdn_fw_key key = SDN_FW_SOURCE; key <= SDN_FW_DEST; key++) {
+    for (enum atl_fw_key key = ATL_FW_SOURCE; key <= ATL_FW_DEST; key++) {
         const char *text = sdn_fw_trim(opened, sdn_fw_given_part(opened->params, key));
         const char *old = exists ? section->entries[at].rule[key] : NULL;
         if (text == NULL || text[0] != '+' || (old != NULL && strcmp(old, text) == 0))
             continue;
         const char *lack = sdn_fw_set_lack(op->firewall->sdn, op->request, text + 1);
         if (lack != NULL)
-            return atl_fail(err, ATL_E_DENIED, sdn_fw_keys[key], "the set %s needs %s", text, lack);
+            return atl_fail(err, ATL_E_DENIED, atl_fw_keys[key], "the set %s needs %s", text, lack);
     }
     return ATL_OK;
 }
@@ -200,14 +200,14 @@ static enum atl_code make_change(struct atl_request *request, const ProtobufCMes
 
     /* An empty set has matched nobody, and a chain that loses it keeps its last good rules. */
     if (!renaming.may_be_in_use &&
-        (opened.file->scope == SDN_FW_CLUSTER || opened.file->scope == SDN_FW_NODE))
+        (opened.file->scope == ATL_FW_CLUSTER || opened.file->scope == ATL_FW_NODE))
         ATL_TRY(check_lockout(firewall, &opened, err));
-    warn_of_empty_set(request, &opened, SDN_FW_SOURCE);
-    warn_of_empty_set(request, &opened, SDN_FW_DEST);
+    warn_of_empty_set(request, &opened, ATL_FW_SOURCE);
+    warn_of_empty_set(request, &opened, ATL_FW_DEST);
 
-    if (opened.file->scope != SDN_FW_CLUSTER)
-        (void)atl_txn_depend(txn, firewall->sdn->tree_cache, SDN_FW_CLUSTER_PATH);
-    if (opened.file->scope == SDN_FW_GUEST)
+    if (opened.file->scope != ATL_FW_CLUSTER)
+        (void)atl_txn_depend(txn, firewall->sdn->tree_cache, ATL_FW_CLUSTER_PATH);
+    if (opened.file->scope == ATL_FW_GUEST)
         atl_txn_exists(txn, sdn_fw_guest_find(firewall->sdn, op->params->owner, &txn->arena).file->path);
     return put_file(firewall->sdn, opened.file, txn, err);
 }
@@ -217,7 +217,7 @@ static enum atl_code answer_change(struct sdn_firewall *firewall, struct atl_req
                                    const struct sdn_fw_params *params, struct atl_error *err)
 {
     (void)err;
-    const unsigned long vmid = params->scope == SDN_FW_GUEST ? strtoul(params->owner, NULL, 10) : 0;
+    const unsigned long vmid = params->scope == ATL_FW_GUEST ? strtoul(params->owner, NULL, 10) : 0;
     for (const struct sdn_fw_port *port = firewall->ports; port != NULL; port = port->next)
         if (port->port.vmid == vmid && port->fault != NULL)
             atl_request_warn(request, "net%" PRIu32 ": the change may not be in force, because of %s",

@@ -30,7 +30,7 @@ static void place_on_node(const struct query *query, const char *node, struct sd
 {
     end->node_name = node;
     end->input = sdn_fw_input_new(query->firewall, node, query->arena);
-    end->node = sdn_fw_read(query->firewall->sdn, SDN_FW_NODE, node, query->arena);
+    end->node = sdn_fw_read(query->firewall->sdn, ATL_FW_NODE, node, query->arena);
     end->is_suspended = sdn_fw_is_suspended(query->firewall, node);
 }
 
@@ -59,9 +59,9 @@ static enum atl_code find_guest(const struct query *query, const char *text, str
     place_on_node(query, guest.node, end);
     end->label = atl_arena_format(query->arena, "guest %s", vmid);
     end->addresses = member.addresses ?: sdn_fw_assigned(sdn, end->port, query->arena);
-    end->guest = sdn_fw_read(sdn, SDN_FW_GUEST, vmid, query->arena);
+    end->guest = sdn_fw_read(sdn, ATL_FW_GUEST, vmid, query->arena);
     if (sdn_config_vnet(end->input->zones, end->port->bridge) != NULL)
-        end->vnet = sdn_fw_read(sdn, SDN_FW_VNET, end->port->bridge, query->arena);
+        end->vnet = sdn_fw_read(sdn, ATL_FW_VNET, end->port->bridge, query->arena);
     return ATL_OK;
 }
 
@@ -125,7 +125,7 @@ static void hide_foreign_rules(const struct query *query, Atoll__Firewall__V1__E
         return;
     for (size_t i = 0; i < answer->n_steps; i++) {
         Atoll__Firewall__V1__Step *step = answer->steps[i];
-        if (step->file == NULL || step->group != NULL || sdn_fw_scope_of(step->file) == SDN_FW_GUEST)
+        if (step->file == NULL || step->group != NULL || atl_fw_scope_of(step->file) == ATL_FW_GUEST)
             continue;
         char *text = strstr(answer->message, step->reason);
         step->reason = atl_arena_format(query->arena, "rule %" PRIu32 " of %s", step->pos, step->file);

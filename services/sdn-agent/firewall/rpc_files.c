@@ -33,8 +33,8 @@ static void use_context(const Atoll__Firewall__V1__CheckFilesRequest *in, struct
     input->zones = zones;
     for (size_t i = 0; i < in->n_context; i++) {
         const Atoll__Firewall__V1__FileToCheck *file = in->context[i];
-        if (strcmp(file->path, SDN_FW_CLUSTER_PATH) == 0)
-            input->cluster = sdn_fw_file_read(file->path, content_of(file), file->content.len, input->arena);
+        if (strcmp(file->path, ATL_FW_CLUSTER_PATH) == 0)
+            input->cluster = atl_fw_file_read(file->path, content_of(file), file->content.len, input->arena);
         for (enum sdn_config_file kind = 0; kind < SDN_CONFIG_FILES; kind++)
             if (strcmp(file->path, atl_arena_format(input->arena, "sdn/%s",
                                                     atl_path_name(sdn_file_kinds[kind].path))) == 0)
@@ -52,9 +52,9 @@ static void rpc_check(struct sdn_firewall *firewall, struct atl_request *request
     for (size_t i = 0; i < in->n_file; i++) {
         const Atoll__Firewall__V1__FileToCheck *file = in->file[i];
         op.path = file->path;
-        if (sdn_fw_scope_of(file->path) != SDN_FW_SCOPES)
+        if (atl_fw_scope_of(file->path) != ATL_FW_SCOPES)
             sdn_fw_file_check(input,
-                              sdn_fw_file_read(file->path, content_of(file), file->content.len, op.arena),
+                              atl_fw_file_read(file->path, content_of(file), file->content.len, op.arena),
                               &warnings);
     }
     atl_request_reply(request, &op.reply.base);

@@ -24,28 +24,28 @@ static void put(struct row *row, const char *name, const char *value)
         row->params[row->count++] = (struct atl_param){.name = name, .value = value};
 }
 
-static const char *fault_to_text(struct sdn_fw_fault fault, struct atl_arena *arena)
+static const char *fault_to_text(struct atl_fw_fault fault, struct atl_arena *arena)
 {
     return fault.text != NULL ? atl_arena_format(arena, "'%.64s': %s", fault.word, fault.text) : NULL;
 }
 
-static void describe_rule(struct sdn_fw_request *opened, const struct sdn_fw_section *section, size_t at,
+static void describe_rule(struct sdn_fw_request *opened, const struct atl_fw_section *section, size_t at,
                           struct row *row)
 {
     struct atl_arena *arena = opened->context.arena;
-    const struct sdn_fw_entry *entry = &section->entries[at];
-    const struct sdn_fw_fault fault = sdn_fw_rule_check(&opened->context, opened->file, section->part, entry);
+    const struct atl_fw_entry *entry = &section->entries[at];
+    const struct atl_fw_fault fault = sdn_fw_rule_check(&opened->context, opened->file, section->part, entry);
     const uint32_t version = fault.text == NULL ? sdn_fw_rule_version(&opened->context, entry) : 0;
     put(row, "pos", atl_arena_format(arena, "%zu", at));
     put(row, "id", entry->name);
     put(row, "enable", entry->is_off ? "0" : "1");
-    for (enum sdn_fw_key key = 0; key < SDN_FW_KEYS; key++)
-        put(row, sdn_fw_keys[key], entry->rule[key]);
+    for (enum atl_fw_key key = 0; key < ATL_FW_KEYS; key++)
+        put(row, atl_fw_keys[key], entry->rule[key]);
     put(row, "ipversion", version != 0 ? atl_arena_format(arena, "%" PRIu32, version) : NULL);
     put(row, "fault", fault_to_text(fault, arena));
 }
 
-static void describe_address(const struct sdn_fw_request *opened, const struct sdn_fw_entry *entry,
+static void describe_address(const struct sdn_fw_request *opened, const struct atl_fw_entry *entry,
                              struct row *row)
 {
     struct atl_arena *arena = opened->context.arena;
@@ -76,7 +76,7 @@ static ProtobufCMessage *make_message(const struct sdn_fw_request *opened, const
     return message;
 }
 
-static ProtobufCMessage *make_entry(struct sdn_fw_request *opened, const struct sdn_fw_section *section,
+static ProtobufCMessage *make_entry(struct sdn_fw_request *opened, const struct atl_fw_section *section,
                                     size_t at, const struct atl_message *rule_table)
 {
     struct row row = {0};
@@ -93,11 +93,11 @@ static ProtobufCMessage *make_entry(struct sdn_fw_request *opened, const struct 
 }
 
 static ProtobufCMessage *make_options(const struct sdn_fw_request *opened,
-                                      const struct sdn_fw_section *section, const struct atl_message *table)
+                                      const struct atl_fw_section *section, const struct atl_message *table)
 {
     struct row row = {0};
     for (size_t i = 0; section != NULL && i < section->count; i++)
-        if (sdn_fw_entry_find(section, section->entries[i].name) == &section->entries[i])
+        if (atl_fw_entry_find(section, section->entries[i].name) == &section->entries[i])
             put(&row, section->entries[i].name, section->entries[i].value);
     return make_message(opened, table, &row);
 }
@@ -109,11 +109,11 @@ static ProtobufCMessage *list_sections(const struct sdn_fw_request *opened, cons
         atl_arena_array(opened->context.arena, ProtobufCMessage *, opened->file->count + 1);
     size_t count = 0;
     for (size_t i = 0; i < opened->file->count; i++) {
-        const struct sdn_fw_section *section = opened->file->sections[i];
+        const struct atl_fw_section *section = opened->file->sections[i];
         struct row row = {0};
         put(&row, is_set ? "name" : "group", section->header.name);
         put(&row, "comment", section->header.comment);
-        if (section->part == (is_set ? SDN_FW_SET : SDN_FW_GROUP))
+        if (section->part == (is_set ? ATL_FW_SET : ATL_FW_GROUP))
             rows[count++] = make_message(
                 opened, is_set ? &atl_msg_firewall_v1_SetRow : &atl_msg_firewall_v1_GroupRow, &row);
     }
@@ -142,7 +142,7 @@ enum atl_code sdn_fw_rpc_list(struct sdn_firewall *firewall, struct atl_request 
     if (params->subject == SDN_FW_OF_SET || params->subject == SDN_FW_OF_GROUP)
         return reply(request, &opened, list_sections(&opened, table));
 
-    struct sdn_fw_section *section = NULL;
+    struct atl_fw_section *section = NULL;
     ATL_TRY(sdn_fw_request_section(&opened, &section, err));
     const size_t count = section != NULL ? section->count : 0;
     ProtobufCMessage **rows = atl_arena_array(opened.context.arena, ProtobufCMessage *, count + 1);
@@ -155,7 +155,7 @@ enum atl_code sdn_fw_rpc_get(struct sdn_firewall *firewall, struct atl_request *
                              const struct sdn_fw_params *params, struct atl_error *err)
 {
     struct sdn_fw_request opened;
-    struct sdn_fw_section *section = NULL;
+    struct atl_fw_section *section = NULL;
     ATL_TRY(sdn_fw_request_open(firewall, request, params, &opened, err));
     ATL_TRY(sdn_fw_request_section(&opened, &section, err));
     if (params->subject == SDN_FW_OF_OPTIONS)
@@ -189,13 +189,13 @@ static void add_ref(struct refs *refs, bool is_set, const char *scope, const cha
         pb_firewall_ref_list_add_entry(&refs->list, refs->arena, &refs->capacity, row);
 }
 
-static void add_file_refs(struct refs *refs, const struct sdn_fw_file *file, const char *scope)
+static void add_file_refs(struct refs *refs, const struct atl_fw_file *file, const char *scope)
 {
     for (size_t i = 0; file != NULL && i < file->count; i++) {
-        const struct sdn_fw_section *section = file->sections[i];
-        if (section->part == SDN_FW_SET)
+        const struct atl_fw_section *section = file->sections[i];
+        if (section->part == ATL_FW_SET)
             add_ref(refs, true, scope, section->header.name, section->header.comment);
-        for (size_t k = 0; section->part == SDN_FW_ALIASES && k < section->count; k++)
+        for (size_t k = 0; section->part == ATL_FW_ALIASES && k < section->count; k++)
             if (section->entries[k].fault.text == NULL)
                 add_ref(refs, false, scope, section->entries[k].name, section->entries[k].comment);
     }

@@ -51,7 +51,7 @@ static bool read_chain(struct report *report, const struct sdn_fw_chain *chain)
     return true;
 }
 
-static void add_faults(struct report *report, const struct sdn_fw_file *file)
+static void add_faults(struct report *report, const struct atl_fw_file *file)
 {
     struct atl_warnings warnings = {.arena = report->arena};
     sdn_fw_file_check(report->opened.context.input, file, &warnings);
@@ -99,7 +99,7 @@ static void describe_guest(struct report *report)
 {
     struct sdn *sdn = report->firewall->sdn;
     const struct sdn_fw_guest guest = sdn_fw_guest_find(sdn, report->opened.params->owner, report->arena);
-    const struct sdn_fw_file *node = sdn_fw_read(sdn, SDN_FW_NODE, sdn->node, report->arena);
+    const struct atl_fw_file *node = sdn_fw_read(sdn, ATL_FW_NODE, sdn->node, report->arena);
     const struct sdn_ports ports = sdn_fw_guest_ports(&guest, report->arena);
     const char *open = NULL;
     size_t filtered = 0;
@@ -135,22 +135,22 @@ static void describe_guest(struct report *report)
 enum atl_code sdn_fw_rpc_status(struct sdn_firewall *firewall, struct atl_request *request,
                                 const struct sdn_fw_params *params, struct atl_error *err)
 {
-    static const char *const words[SDN_FW_SCOPES] = {"cluster", "node", "guest", "vnet"};
+    static const char *const words[ATL_FW_SCOPES] = {"cluster", "node", "guest", "vnet"};
     struct report report = {
         .firewall = firewall, .arena = atl_request_arena(request), .status = pb_firewall_status()};
     ATL_TRY(sdn_fw_request_open(firewall, request, params, &report.opened, err));
 
-    const struct sdn_fw_file *cluster = report.opened.context.input->cluster;
-    const struct sdn_fw_file *file = report.opened.file;
+    const struct atl_fw_file *cluster = report.opened.context.input->cluster;
+    const struct atl_fw_file *file = report.opened.file;
     const char *why_open = firewall->is_suspended ? "the firewall is suspended on the node"
                                                   : sdn_fw_why_open(cluster, file, NULL);
-    report.status.cluster_enabled = sdn_fw_is_on(cluster, "enable");
-    report.status.enabled = sdn_fw_is_on(file, "enable");
+    report.status.cluster_enabled = atl_fw_is_on(cluster, "enable");
+    report.status.enabled = atl_fw_is_on(file, "enable");
     pb_firewall_status_set_suspended(&report.status, firewall->is_suspended);
     add_faults(&report, file);
-    if (file->scope == SDN_FW_GUEST)
+    if (file->scope == ATL_FW_GUEST)
         describe_guest(&report);
-    else if (file->scope == SDN_FW_VNET)
+    else if (file->scope == ATL_FW_VNET)
         describe_vnet(&report);
     else
         describe_node(&report, request);

@@ -46,7 +46,7 @@ struct sdn_firewall {
     /* The part that all ports share. It is made again when one of its inputs changes. */
     struct atl_arena arena;
     struct sdn_fw_input *input; /* NULL: outdated */
-    const struct sdn_fw_file *node;
+    const struct atl_fw_file *node;
     struct sdn_fw_objects objects; /* of the node and the vnets */
     uint64_t members_hash;
     bool may_have_new_members;
@@ -86,7 +86,7 @@ struct sdn_firewall {
 /* --- input.c --- */
 
 /* A missing file reads as empty. */
-struct sdn_fw_file *sdn_fw_read(const struct sdn *sdn, enum sdn_fw_scope scope, const char *owner,
+struct atl_fw_file *sdn_fw_read(const struct sdn *sdn, enum atl_fw_scope scope, const char *owner,
                                 struct atl_arena *arena);
 /* Returns a node's compiler input. It borrows the running zones, so use it only until the tree changes. */
 struct sdn_fw_input *sdn_fw_input_new(struct sdn_firewall *firewall, const char *node,
@@ -123,7 +123,7 @@ void sdn_fw_forget_connections(struct sdn_firewall *firewall);
 
 /* Returns a warning if the port seems to need DHCP and its options do not allow it, or NULL. */
 const char *sdn_fw_dhcp_advice(struct sdn *sdn, const struct sdn_fw_guest *guest,
-                               const struct sdn_fw_file *rules, const struct sdn_port *port,
+                               const struct atl_fw_file *rules, const struct sdn_port *port,
                                struct atl_arena *arena);
 
 /* --- kernel.c --- */

@@ -388,7 +388,7 @@ static void ask_for_revision(struct sdn_port_op *op)
         has_firewall |= op->ports.ports[i].has_firewall;
     if (op->job != SDN_JOB_PLUG || !has_firewall)
         return;
-    pb_store_list_request_add_prefix(&list, &op->arena, NULL, SDN_FW_CLUSTER_PATH);
+    pb_store_list_request_add_prefix(&list, &op->arena, NULL, ATL_FW_CLUSTER_PATH);
     pb_store_list_request_set_names_only(&list, true);
     op->barrier = atl_bus_call(op->keeper->sdn->bus, &atl_rpc_store_v1_Store_List, &list.base, &options,
                                on_revision, op);

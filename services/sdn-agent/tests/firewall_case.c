@@ -5,10 +5,10 @@
 
 #include "zones_case.h"
 
-struct sdn_fw_file *firewall_case_file(const char *text, const char *path, struct atl_arena *arena)
+struct atl_fw_file *firewall_case_file(const char *text, const char *path, struct atl_arena *arena)
 {
     const char *bytes = zones_case_file(text, path, arena);
-    return sdn_fw_file_read(path, bytes, strlen(bytes), arena);
+    return atl_fw_file_read(path, bytes, strlen(bytes), arena);
 }
 
 static struct sdn_fw_members read_members(void *user, struct atl_arena *arena)
@@ -41,7 +41,7 @@ struct sdn_fw_input *firewall_case_input(const char *text, struct atl_arena *are
     *config = zones_case_read(zones, arena);
     const char *site = zones_case_file(text, "site", arena);
     *input = (struct sdn_fw_input){
-        .cluster = firewall_case_file(text, SDN_FW_CLUSTER_PATH, arena),
+        .cluster = firewall_case_file(text, ATL_FW_CLUSTER_PATH, arena),
         .zones = config,
         .names = {.protocols = "gre\t47\tGRE\t# tunnels\n", .services = "http\t80/tcp\twww\n"},
         .local_networks = "10.0.0.1/24 fd00::1/64",
@@ -64,7 +64,7 @@ struct sdn_fw_objects firewall_case_compile(const char *text, struct atl_arena *
         {.name = "veth100i0", .mac = "BC:24:11:00:00:01", .vmid = 100, .address = {"10.5.0.5/24", "dhcp"}},
         {.name = "veth100i1", .mac = "BC:24:11:00:00:02", .vmid = 100, .nic = 1, .has_firewall = true}};
     struct sdn_fw_context context = {.input = firewall_case_input(text, arena), .arena = arena};
-    const struct sdn_fw_file *node = firewall_case_file(text, "nodes/n1/host.fw", arena);
+    const struct atl_fw_file *node = firewall_case_file(text, "nodes/n1/host.fw", arena);
     struct sdn_fw_objects objects = {0};
     sdn_fw_objects_add_node(&objects, &context, node);
     sdn_fw_objects_add_peers(&objects, &context);

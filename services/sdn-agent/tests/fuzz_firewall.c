@@ -21,11 +21,11 @@ static void check_rewriting(const char *text, const char *path, struct atl_arena
     ATL_BUF_AT_EXIT struct atl_buf first = {0};
     ATL_BUF_AT_EXIT struct atl_buf second = {0};
     struct atl_warnings warnings = {.arena = arena};
-    const struct sdn_fw_file *file = firewall_case_file(text, path, arena);
+    const struct atl_fw_file *file = firewall_case_file(text, path, arena);
     sdn_fw_file_check(firewall_case_input(text, arena), file, &warnings);
-    sdn_fw_options_check(firewall_case_file(text, SDN_FW_CLUSTER_PATH, arena), file, &warnings);
-    sdn_fw_file_write(file, &first);
-    sdn_fw_file_write(sdn_fw_file_read(path, first.data, first.length, arena), &second);
+    sdn_fw_options_check(firewall_case_file(text, ATL_FW_CLUSTER_PATH, arena), file, &warnings);
+    atl_fw_file_write(file, &first);
+    atl_fw_file_write(atl_fw_file_read(path, first.data, first.length, arena), &second);
     atl_assert(file->is_unreadable || strcmp(first.data, second.data) == 0);
 }
 
@@ -40,7 +40,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     atl_buf_reset(&out);
     sdn_fw_inventory_write(&loaded, &out);
     atl_assert(sdn_fw_inventory_read(out.data, &arena, &loaded) && loaded.count == count);
-    check_rewriting(text, SDN_FW_CLUSTER_PATH, &arena);
+    check_rewriting(text, ATL_FW_CLUSTER_PATH, &arena);
     check_rewriting(text, "firewall/100.fw", &arena);
     check_rewriting(text, "nodes/n1/host.fw", &arena);
     (void)sdn_fw_site_port(text, "tap100i0", &arena);

@@ -389,33 +389,33 @@ static const struct sample firewall_samples[] = {{"policy_in", "REJECT", NULL},
                                                  {"nf_conntrack_helpers", "ftp", NULL},
                                                  {NULL, NULL, NULL}};
 
-static const char *const firewall_paths[SDN_FW_SCOPES] = {SDN_FW_CLUSTER_PATH, "nodes/n1/host.fw",
+static const char *const firewall_paths[ATL_FW_SCOPES] = {ATL_FW_CLUSTER_PATH, "nodes/n1/host.fw",
                                                           "firewall/100.fw", "sdn/firewall/lab.fw"};
 /* The options that others build on are off in the first scene, and on in the second. */
-static const char *const firewall_scenes[][SDN_FW_SCOPES] = {
+static const char *const firewall_scenes[][ATL_FW_SCOPES] = {
     {"policy_in: ACCEPT\n", "nosmurfs: 0\n", "policy_in: ACCEPT\n", ""},
     {"policy_out: DROP\npolicy_forward: DROP\n", "tcpflags: 1\nprotection_synflood: 1\n",
      "policy_out: DROP\n", "policy_forward: DROP\n"}};
 
-static const char *write_firewall_case(const char *const *scene, enum sdn_fw_scope subject, const char *line,
+static const char *write_firewall_case(const char *const *scene, enum atl_fw_scope subject, const char *line,
                                        struct atl_arena *arena)
 {
     const char *text = "";
-    for (enum sdn_fw_scope scope = 0; scope < SDN_FW_SCOPES; scope++)
+    for (enum atl_fw_scope scope = 0; scope < ATL_FW_SCOPES; scope++)
         text =
             atl_arena_format(arena, "%s== %s\n[OPTIONS]\nenable: 1\n%s%s[RULES]\n%s DROP -p 47 -log info\n",
                              text, firewall_paths[scope], scene[scope], scope == subject ? line : "",
-                             scope == SDN_FW_VNET ? "FORWARD" : "IN");
+                             scope == ATL_FW_VNET ? "FORWARD" : "IN");
     return text;
 }
 
-static const char *describe_firewall_effects(const char *text, enum sdn_fw_scope scope,
+static const char *describe_firewall_effects(const char *text, enum atl_fw_scope scope,
                                              struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     struct sdn_fw_objects objects = firewall_case_compile(text, arena);
-    const struct sdn_fw_file *node = firewall_case_file(text, firewall_paths[SDN_FW_NODE], arena);
-    const char *open = sdn_fw_why_open(firewall_case_file(text, SDN_FW_CLUSTER_PATH, arena),
+    const struct atl_fw_file *node = firewall_case_file(text, firewall_paths[ATL_FW_NODE], arena);
+    const char *open = sdn_fw_why_open(firewall_case_file(text, ATL_FW_CLUSTER_PATH, arena),
                                        firewall_case_file(text, firewall_paths[scope], arena), NULL);
     (void)sdn_fw_objects_plan(&objects, NULL, &out, arena);
     const struct sdn_fw_kernel kernel = sdn_fw_kernel_of(node);
@@ -426,26 +426,26 @@ static const char *describe_firewall_effects(const char *text, enum sdn_fw_scope
     return atl_arena_strdup(arena, out.data);
 }
 
-static enum outcome try_option(const char *const *scene, enum sdn_fw_scope scope,
+static enum outcome try_option(const char *const *scene, enum atl_fw_scope scope,
                                const struct atl_field *field, const char *sample)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *before = write_firewall_case(scene, scope, "", &arena);
-    const struct sdn_fw_file *old = firewall_case_file(before, firewall_paths[scope], &arena);
-    const char *value = sdn_fw_is_on(old, field->name) ? "0" : "1";
+    const struct atl_fw_file *old = firewall_case_file(before, firewall_paths[scope], &arena);
+    const char *value = atl_fw_is_on(old, field->name) ? "0" : "1";
     if (field->kind != ATL_KIND_BOOL && strcmp(field->name, "enable") != 0)
         value = find_sample(firewall_samples, sample)->value;
-    if (atl_text_is(sdn_fw_option(old, field->name), value))
+    if (atl_text_is(atl_fw_option(old, field->name), value))
         return IS_SET_ALREADY;
 
     const char *text =
         write_firewall_case(scene, scope, atl_arena_format(&arena, "%s: %s\n", field->name, value), &arena);
-    const struct sdn_fw_file *file = firewall_case_file(text, firewall_paths[scope], &arena);
-    const struct sdn_fw_entry *entry =
-        sdn_fw_entry_find(sdn_fw_section_find(file, SDN_FW_OPTIONS, NULL), field->name);
+    const struct atl_fw_file *file = firewall_case_file(text, firewall_paths[scope], &arena);
+    const struct atl_fw_entry *entry =
+        atl_fw_entry_find(atl_fw_section_find(file, ATL_FW_OPTIONS, NULL), field->name);
     struct atl_warnings warnings = {.arena = &arena};
     assert_null(entry->fault.text);
-    sdn_fw_options_check(firewall_case_file(text, SDN_FW_CLUSTER_PATH, &arena), file, &warnings);
+    sdn_fw_options_check(firewall_case_file(text, ATL_FW_CLUSTER_PATH, &arena), file, &warnings);
     bool warns = false;
     for (size_t i = 0; i < warnings.count; i++)
         warns |= warnings.items[i].line == entry->line;
@@ -453,7 +453,7 @@ static enum outcome try_option(const char *const *scene, enum sdn_fw_scope scope
                  describe_firewall_effects(text, scope, &arena), warns);
 }
 
-static size_t check_option(enum sdn_fw_scope scope, const struct atl_field *field, const char *sample)
+static size_t check_option(enum atl_fw_scope scope, const struct atl_field *field, const char *sample)
 {
     size_t failures = 0;
     for (size_t i = 0; i < ATL_COUNT(firewall_scenes); i++) {
@@ -472,8 +472,8 @@ static void each_option_of_the_firewall_acts_or_warns(void **state)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     size_t failures = 0;
     (void)state;
-    for (enum sdn_fw_scope scope = 0; scope < SDN_FW_SCOPES; scope++) {
-        const struct atl_message *table = sdn_fw_options_table(scope);
+    for (enum atl_fw_scope scope = 0; scope < ATL_FW_SCOPES; scope++) {
+        const struct atl_message *table = atl_fw_options_table(scope);
         for (const struct atl_field *field = table->fields; field < table->fields + table->count; field++) {
             failures += check_option(scope, field, field->name);
             for (size_t i = 0; field->sub != NULL && i < field->sub->count; i++)
@@ -488,12 +488,12 @@ static void a_timeout_beyond_the_kernels_limit_is_capped_with_a_warning(void **s
 {
     static const char text[] = "[OPTIONS]\nnf_conntrack_tcp_timeout_established: 999999999\n";
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const struct sdn_fw_file *node =
-        sdn_fw_file_read(firewall_paths[SDN_FW_NODE], text, strlen(text), &arena);
+    const struct atl_fw_file *node =
+        atl_fw_file_read(firewall_paths[ATL_FW_NODE], text, strlen(text), &arena);
     struct atl_warnings warnings = {.arena = &arena};
     (void)state;
     assert_string_equal(sdn_fw_kernel_of(node).sysctls[1].value, "2000000");
-    sdn_fw_options_check(firewall_case_file("", SDN_FW_CLUSTER_PATH, &arena), node, &warnings);
+    sdn_fw_options_check(firewall_case_file("", ATL_FW_CLUSTER_PATH, &arena), node, &warnings);
     assert_int_equal(warnings.count, 1);
 }
 

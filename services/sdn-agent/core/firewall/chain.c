@@ -13,7 +13,7 @@
 
 struct builder {
     struct sdn_fw_context *context;
-    const struct sdn_fw_file *options;
+    const struct atl_fw_file *options;
     struct sdn_fw_chain chain;
 };
 
@@ -41,7 +41,7 @@ static void add_special(struct builder *builder, enum sdn_fw_verdict verdict, co
 {
     struct sdn_fw_line line = line_of(verdict, "");
     line.special = condition;
-    line.level = level != NULL ? sdn_fw_level_read(sdn_fw_option(builder->options, level)) : SDN_FW_ANY;
+    line.level = level != NULL ? sdn_fw_level_read(atl_fw_option(builder->options, level)) : SDN_FW_ANY;
     add_line(builder, line);
 }
 
@@ -63,7 +63,7 @@ static void add_blacklist(struct builder *builder)
 }
 
 /* The second file may be NULL. */
-static void add_rules(struct builder *builder, const struct sdn_fw_file *second, const char *nic)
+static void add_rules(struct builder *builder, const struct atl_fw_file *second, const char *nic)
 {
     const size_t count = builder->chain.count;
     sdn_fw_chain_add_rules(&builder->chain, builder->context, builder->options, nic);
@@ -74,13 +74,13 @@ static void add_rules(struct builder *builder, const struct sdn_fw_file *second,
 }
 
 /* `file` has the policy. Common noise is neither logged nor answered. */
-static struct sdn_fw_chain finish(struct builder *builder, const struct sdn_fw_file *file)
+static struct sdn_fw_chain finish(struct builder *builder, const struct atl_fw_file *file)
 {
     struct atl_arena *arena = builder->context->arena;
     const char *direction = sdn_fw_directions[builder->chain.direction];
     const char *policy = builder->chain.fault != NULL
                              ? "DROP"
-                             : sdn_fw_option(file, atl_arena_format(arena, "policy_%s", direction));
+                             : atl_fw_option(file, atl_arena_format(arena, "policy_%s", direction));
     struct sdn_fw_line line = line_of(
         SDN_FW_ACCEPT, atl_arena_format(arena, "no rule matches, and policy_%s is %s", direction, policy));
     while (strcmp(sdn_fw_verdicts[line.verdict], policy) != 0)
@@ -88,7 +88,7 @@ static struct sdn_fw_chain finish(struct builder *builder, const struct sdn_fw_f
     line.origin.id = atl_arena_format(arena, "policy-%s", direction);
     if (line.verdict != SDN_FW_ACCEPT)
         line.level = sdn_fw_level_read(
-            sdn_fw_option(builder->options, atl_arena_format(arena, "log_level_%s", direction)));
+            atl_fw_option(builder->options, atl_arena_format(arena, "log_level_%s", direction)));
     if (line.verdict == SDN_FW_REJECT || line.level != SDN_FW_ANY) {
         add_special(builder, SDN_FW_DROP, "meta pkttype broadcast", NULL);
         add_special(builder, SDN_FW_DROP, "meta pkttype multicast", NULL);
@@ -128,7 +128,7 @@ static void add_ip_filter(struct builder *builder, const struct sdn_port *port)
 {
     const char *name = atl_arena_format(builder->context->arena, "guest/ipfilter-net%" PRIu32, port->nic);
     const struct sdn_fw_set *given = sdn_fw_set_find(builder->context, name);
-    if (given == NULL && !sdn_fw_is_on(builder->options, "ipfilter"))
+    if (given == NULL && !atl_fw_is_on(builder->options, "ipfilter"))
         return;
     if (given != NULL && given->exceeds)
         break_for(builder, given);
@@ -149,20 +149,20 @@ static void add_sender_filters(struct builder *builder, const struct sdn_port *p
 {
     struct atl_arena *arena = builder->context->arena;
     uint8_t mac[SDN_MAC_BYTES];
-    if (sdn_fw_is_on(builder->options, "macfilter") && sdn_mac_from_text(port->mac, mac)) {
+    if (atl_fw_is_on(builder->options, "macfilter") && sdn_mac_from_text(port->mac, mac)) {
         const char *text = sdn_mac_to_text(mac, arena);
         add_special(builder, SDN_FW_DROP, atl_arena_format(arena, "ether saddr != %s", text), NULL);
         add_special(builder, SDN_FW_DROP,
                     atl_arena_format(arena, "meta protocol arp arp saddr ether != %s", text), NULL);
     }
-    if (sdn_fw_is_on(builder->options, "dhcp"))
+    if (atl_fw_is_on(builder->options, "dhcp"))
         add_rows(builder, "udp/67/68 udp/547/546", line_of(SDN_FW_ACCEPT, "the option dhcp allows it"));
     add_ip_filter(builder, port);
-    if (!sdn_fw_is_on(builder->options, "radv"))
+    if (!atl_fw_is_on(builder->options, "radv"))
         add_rows(builder, "icmpv6/134", line_of(SDN_FW_DROP, "the option radv is off"));
 }
 
-struct sdn_fw_chain sdn_fw_port_chain(struct sdn_fw_context *context, const struct sdn_fw_file *node,
+struct sdn_fw_chain sdn_fw_port_chain(struct sdn_fw_context *context, const struct atl_fw_file *node,
                                       const struct sdn_port *port, enum sdn_fw_direction direction)
 {
     struct builder builder = {.context = context,
@@ -178,11 +178,11 @@ struct sdn_fw_chain sdn_fw_port_chain(struct sdn_fw_context *context, const stru
     /* No rule can look behind a second tag. */
     add_special(&builder, SDN_FW_DROP, "meta protocol 0x8100", NULL);
     add_special(&builder, SDN_FW_DROP, "meta protocol 0x88a8", NULL);
-    if (!sdn_fw_is_on(node, "nf_conntrack_allow_invalid"))
+    if (!atl_fw_is_on(node, "nf_conntrack_allow_invalid"))
         add_special(&builder, SDN_FW_DROP, SDN_FW_IF_INVALID, NULL);
-    if (direction == SDN_FW_IN && sdn_fw_is_on(builder.options, "dhcp"))
+    if (direction == SDN_FW_IN && atl_fw_is_on(builder.options, "dhcp"))
         add_rows(&builder, "udp/68/67 udp/546/547", line_of(SDN_FW_ACCEPT, "the option dhcp allows it"));
-    if (sdn_fw_is_on(builder.options, "ndp"))
+    if (atl_fw_is_on(builder.options, "ndp"))
         add_rows(&builder, NEIGHBOURS, line_of(SDN_FW_ACCEPT, "the option ndp allows it"));
     if (direction == SDN_FW_IN)
         add_blacklist(&builder);
@@ -195,7 +195,7 @@ struct sdn_fw_chain sdn_fw_port_chain(struct sdn_fw_context *context, const stru
 static void add_states(struct builder *builder)
 {
     add_special(builder, SDN_FW_ACCEPT, "ct state established,related", NULL);
-    if (!sdn_fw_is_on(builder->options, "nf_conntrack_allow_invalid"))
+    if (!atl_fw_is_on(builder->options, "nf_conntrack_allow_invalid"))
         add_special(builder, SDN_FW_DROP, "ct state invalid", NULL);
 }
 
@@ -241,22 +241,22 @@ static void add_protections(struct builder *builder)
                                         "(fin|syn|rst|psh|ack|urg) == 0", "(syn|rst) == syn|rst",
                                         "(fin|syn) == fin|syn"};
     static const char *const floods[] = {"add @flood4 { ip", "add @flood6 { ip6"};
-    const struct sdn_fw_file *node = builder->options;
+    const struct atl_fw_file *node = builder->options;
     struct atl_arena *arena = builder->context->arena;
-    if (sdn_fw_is_on(node, "nosmurfs")) {
+    if (atl_fw_is_on(node, "nosmurfs")) {
         add_special(builder, SDN_FW_DROP, "ip saddr != 0.0.0.0 fib saddr type broadcast", "smurf_log_level");
         add_special(builder, SDN_FW_DROP, "ip saddr 224.0.0.0/4", "smurf_log_level");
     }
-    for (size_t i = 0; i < ATL_COUNT(flags) && sdn_fw_is_on(node, "tcpflags"); i++)
+    for (size_t i = 0; i < ATL_COUNT(flags) && atl_fw_is_on(node, "tcpflags"); i++)
         add_special(builder, SDN_FW_DROP, atl_arena_format(arena, "tcp flags & %s", flags[i]),
                     "tcp_flags_log_level");
-    for (size_t i = 0; i < ATL_COUNT(floods) && sdn_fw_is_on(node, "protection_synflood"); i++)
+    for (size_t i = 0; i < ATL_COUNT(floods) && atl_fw_is_on(node, "protection_synflood"); i++)
         add_special(builder, SDN_FW_DROP,
                     atl_arena_format(
                         arena,
                         "tcp flags & (syn|ack) == syn %s saddr limit rate over %s/second burst %s packets }",
-                        floods[i], sdn_fw_option(node, "protection_synflood_rate"),
-                        sdn_fw_option(node, "protection_synflood_burst")),
+                        floods[i], atl_fw_option(node, "protection_synflood_rate"),
+                        atl_fw_option(node, "protection_synflood_burst")),
                     NULL);
 }
 
@@ -288,11 +288,11 @@ static void add_ways_out(struct builder *builder)
     add_special(builder, SDN_FW_ACCEPT, "udp sport 547 udp dport 546", NULL);
 }
 
-struct sdn_fw_chain sdn_fw_node_chain(struct sdn_fw_context *context, const struct sdn_fw_file *node,
+struct sdn_fw_chain sdn_fw_node_chain(struct sdn_fw_context *context, const struct atl_fw_file *node,
                                       enum sdn_fw_direction direction)
 {
     static const char *const names[] = {"host-IN", "host-OUT", "host-FORWARD"};
-    const struct sdn_fw_file *cluster = context->input->cluster;
+    const struct atl_fw_file *cluster = context->input->cluster;
     struct builder builder = {
         .context = context, .options = node, .chain = {.name = names[direction], .direction = direction}};
     struct sdn_fw_line local = line_of(SDN_FW_ACCEPT, "the node always reaches itself");
@@ -304,7 +304,7 @@ struct sdn_fw_chain sdn_fw_node_chain(struct sdn_fw_context *context, const stru
         add_cluster_traffic(&builder);
         add_rows(&builder, "2", line_of(SDN_FW_ACCEPT, "IGMP always passes"));
     }
-    if (direction != SDN_FW_FORWARD && sdn_fw_is_on(node, "ndp"))
+    if (direction != SDN_FW_FORWARD && atl_fw_is_on(node, "ndp"))
         add_rows(&builder, NEIGHBOURS, line_of(SDN_FW_ACCEPT, "the option ndp allows it"));
     if (direction == SDN_FW_IN) {
         add_blacklist(&builder);
@@ -318,7 +318,7 @@ struct sdn_fw_chain sdn_fw_node_chain(struct sdn_fw_context *context, const stru
     return finish(&builder, cluster);
 }
 
-struct sdn_fw_chain sdn_fw_vnet_chain(struct sdn_fw_context *context, const struct sdn_fw_file *file,
+struct sdn_fw_chain sdn_fw_vnet_chain(struct sdn_fw_context *context, const struct atl_fw_file *file,
                                       const char *vnet)
 {
     struct builder builder = {

@@ -17,7 +17,7 @@ struct sdn_fw_origin {
     const char *id;     /* of its counter, or NULL */
     const char *path;
     const char *group;
-    const struct sdn_fw_entry *entry;
+    const struct atl_fw_entry *entry;
     size_t position;
 };
 
@@ -61,33 +61,33 @@ struct sdn_fw_chain {
 void sdn_fw_chain_add(struct sdn_fw_chain *chain, const struct sdn_fw_line *line, struct atl_arena *arena);
 
 /* Returns why the rule cannot be in force in that section of the file. The word of a part is its value. */
-struct sdn_fw_fault sdn_fw_rule_check(struct sdn_fw_context *context, const struct sdn_fw_file *file,
-                                      enum sdn_fw_part part, const struct sdn_fw_entry *entry);
+struct atl_fw_fault sdn_fw_rule_check(struct sdn_fw_context *context, const struct atl_fw_file *file,
+                                      enum atl_fw_part part, const struct atl_fw_entry *entry);
 /* Returns 4 or 6 if the valid rule matches only that version of IP, or else 0. */
-uint32_t sdn_fw_rule_version(struct sdn_fw_context *context, const struct sdn_fw_entry *entry);
+uint32_t sdn_fw_rule_version(struct sdn_fw_context *context, const struct atl_fw_entry *entry);
 
 /*
  * Adds the file's rules of the chain's direction, with those of their groups. It leaves out a faulty ACCEPT,
  * and sets chain->fault for any other faulty rule. `nic` is "net0" for a guest, and otherwise NULL.
  */
 void sdn_fw_chain_add_rules(struct sdn_fw_chain *chain, struct sdn_fw_context *context,
-                            const struct sdn_fw_file *file, const char *nic);
+                            const struct atl_fw_file *file, const char *nic);
 /* Adds a line for each row, which has the form of a macro. */
 void sdn_fw_chain_add_rows(struct sdn_fw_chain *chain, const struct sdn_fw_context *context, const char *rows,
                            const struct sdn_fw_line *model);
 
 /* Adds a warning for each faulty line of the file. */
-void sdn_fw_file_check(struct sdn_fw_input *input, const struct sdn_fw_file *file,
+void sdn_fw_file_check(struct sdn_fw_input *input, const struct atl_fw_file *file,
                        struct atl_warnings *warnings);
 
 /* --- chain.c; the chains borrow from their arguments --- */
 
 /* `node` is the file of the node that the port is on. */
-struct sdn_fw_chain sdn_fw_port_chain(struct sdn_fw_context *context, const struct sdn_fw_file *node,
+struct sdn_fw_chain sdn_fw_port_chain(struct sdn_fw_context *context, const struct atl_fw_file *node,
                                       const struct sdn_port *port, enum sdn_fw_direction direction);
-struct sdn_fw_chain sdn_fw_node_chain(struct sdn_fw_context *context, const struct sdn_fw_file *node,
+struct sdn_fw_chain sdn_fw_node_chain(struct sdn_fw_context *context, const struct atl_fw_file *node,
                                       enum sdn_fw_direction direction);
-struct sdn_fw_chain sdn_fw_vnet_chain(struct sdn_fw_context *context, const struct sdn_fw_file *file,
+struct sdn_fw_chain sdn_fw_vnet_chain(struct sdn_fw_context *context, const struct atl_fw_file *file,
                                       const char *vnet);
 
 #endif

@@ -15,56 +15,56 @@ const char *sdn_fw_trim(const struct sdn_fw_request *request, const char *text)
     return text != NULL && text[0] != '\0' ? text : NULL;
 }
 
-const char *sdn_fw_given_part(const struct sdn_fw_params *params, enum sdn_fw_key key)
+const char *sdn_fw_given_part(const struct sdn_fw_params *params, enum atl_fw_key key)
 {
     const Atoll__Firewall__V1__Rule *rule = params->rule;
     if (rule == NULL)
         return NULL;
-    const char *const parts[SDN_FW_KEYS] = {
-        [SDN_FW_TYPE] = rule->type,           [SDN_FW_ACTION] = rule->action, [SDN_FW_MACRO] = rule->macro,
-        [SDN_FW_IFACE] = rule->iface,         [SDN_FW_SOURCE] = rule->source, [SDN_FW_DEST] = rule->dest,
-        [SDN_FW_PROTO] = rule->proto,         [SDN_FW_DPORT] = rule->dport,   [SDN_FW_SPORT] = rule->sport,
-        [SDN_FW_ICMP_TYPE] = rule->icmp_type, [SDN_FW_LOG] = rule->log};
+    const char *const parts[ATL_FW_KEYS] = {
+        [ATL_FW_TYPE] = rule->type,           [ATL_FW_ACTION] = rule->action, [ATL_FW_MACRO] = rule->macro,
+        [ATL_FW_IFACE] = rule->iface,         [ATL_FW_SOURCE] = rule->source, [ATL_FW_DEST] = rule->dest,
+        [ATL_FW_PROTO] = rule->proto,         [ATL_FW_DPORT] = rule->dport,   [ATL_FW_SPORT] = rule->sport,
+        [ATL_FW_ICMP_TYPE] = rule->icmp_type, [ATL_FW_LOG] = rule->log};
     return parts[key];
 }
 
-static enum sdn_fw_part part_of(const struct sdn_fw_request *request)
+static enum atl_fw_part part_of(const struct sdn_fw_request *request)
 {
-    static const enum sdn_fw_part parts[] = {SDN_FW_OPTIONS, SDN_FW_RULES, SDN_FW_ALIASES,
-                                             SDN_FW_SET,     SDN_FW_SET,   SDN_FW_GROUP};
-    return request->params->group != NULL ? SDN_FW_GROUP : parts[request->params->subject];
+    static const enum atl_fw_part parts[] = {ATL_FW_OPTIONS, ATL_FW_RULES, ATL_FW_ALIASES,
+                                             ATL_FW_SET,     ATL_FW_SET,   ATL_FW_GROUP};
+    return request->params->group != NULL ? ATL_FW_GROUP : parts[request->params->subject];
 }
 
 /* The parameter that names the section, or NULL. */
-static const char *name_key(enum sdn_fw_part part)
+static const char *name_key(enum atl_fw_part part)
 {
-    if (part == SDN_FW_SET)
+    if (part == ATL_FW_SET)
         return "name";
-    return part == SDN_FW_GROUP ? "group" : NULL;
+    return part == ATL_FW_GROUP ? "group" : NULL;
 }
 
 /* Returns the name of the request's set or group, or NULL. */
 static const char *section_name(const struct sdn_fw_request *request)
 {
     return sdn_fw_trim(request,
-                       part_of(request) == SDN_FW_SET ? request->params->name : request->params->group);
+                       part_of(request) == ATL_FW_SET ? request->params->name : request->params->group);
 }
 
-static const char *word_of(enum sdn_fw_part part)
+static const char *word_of(enum atl_fw_part part)
 {
-    return part == SDN_FW_SET ? "IP set" : "security group";
+    return part == ATL_FW_SET ? "IP set" : "security group";
 }
 
 enum atl_code sdn_fw_request_section(const struct sdn_fw_request *request,
-                                     struct sdn_fw_section **ret_section, struct atl_error *err)
+                                     struct atl_fw_section **ret_section, struct atl_error *err)
 {
-    const enum sdn_fw_part part = part_of(request);
+    const enum atl_fw_part part = part_of(request);
     const char *name = section_name(request);
-    *ret_section = sdn_fw_section_find(request->file, part, name);
+    *ret_section = atl_fw_section_find(request->file, part, name);
     return *ret_section != NULL || name == NULL
                ? ATL_OK
                : atl_fail(err, ATL_E_ABSENT, name_key(part), "no such %s '%s'",
-                          part == SDN_FW_SET ? "IPSet" : word_of(part), name);
+                          part == ATL_FW_SET ? "IPSet" : word_of(part), name);
 }
 
 static bool is_same_entry(const char *one, const char *other)
@@ -77,7 +77,7 @@ static bool is_same_entry(const char *one, const char *other)
 }
 
 /* Clients look for the words of these errors. */
-enum atl_code sdn_fw_request_entry(const struct sdn_fw_request *request, const struct sdn_fw_section *section,
+enum atl_code sdn_fw_request_entry(const struct sdn_fw_request *request, const struct atl_fw_section *section,
                                    size_t *ret_at, struct atl_error *err)
 {
     static const char *const keys[SDN_FW_SUBJECTS] = {
@@ -102,19 +102,19 @@ enum atl_code sdn_fw_request_entry(const struct sdn_fw_request *request, const s
                                  texts[request->params->subject], key);
 }
 
-static enum atl_code edit_options(const struct sdn_fw_request *request, struct sdn_fw_section *section,
+static enum atl_code edit_options(const struct sdn_fw_request *request, struct atl_fw_section *section,
                                   struct atl_error *err)
 {
-    const struct atl_message *table = sdn_fw_options_table(request->file->scope);
+    const struct atl_message *table = atl_fw_options_table(request->file->scope);
     struct atl_arena *arena = request->context.arena;
     struct atl_param *params = NULL;
     size_t count = 0;
     for (const char *const *name = sdn_list_split(request->params->deleted, arena); *name != NULL; name++) {
         const bool is_known =
-            atl_message_field(table, *name) != NULL || sdn_fw_entry_find(section, *name) != NULL;
+            atl_message_field(table, *name) != NULL || atl_fw_entry_find(section, *name) != NULL;
         ATL_TRY(atl_deletion_check((struct atl_deletion){.name = *name, .is_known = is_known}, err));
-        for (const struct sdn_fw_entry *old; (old = sdn_fw_entry_find(section, *name)) != NULL;)
-            sdn_fw_entry_remove(section, (size_t)(old - section->entries), arena);
+        for (const struct atl_fw_entry *old; (old = atl_fw_entry_find(section, *name)) != NULL;)
+            atl_fw_entry_remove(section, (size_t)(old - section->entries), arena);
     }
 
     if (request->params->options != NULL) {
@@ -122,11 +122,11 @@ static enum atl_code edit_options(const struct sdn_fw_request *request, struct s
         atl_params_encode(table, request->params->options, arena, &params, &count);
     }
     for (size_t i = 0; i < count; i++) {
-        struct sdn_fw_entry *entry = sdn_fw_entry_find(section, params[i].name);
+        struct atl_fw_entry *entry = atl_fw_entry_find(section, params[i].name);
         if (entry == NULL)
-            entry = sdn_fw_entry_insert(section, section->count,
-                                        &(const struct sdn_fw_entry){.name = params[i].name}, arena);
-        *entry = (struct sdn_fw_entry){.before = entry->before,
+            entry = atl_fw_entry_insert(section, section->count,
+                                        &(const struct atl_fw_entry){.name = params[i].name}, arena);
+        *entry = (struct atl_fw_entry){.before = entry->before,
                                        .name = entry->name,
                                        .value = params[i].value,
                                        .comment = entry->comment};
@@ -136,15 +136,15 @@ static enum atl_code edit_options(const struct sdn_fw_request *request, struct s
 
 /* --- rules --- */
 
-static enum atl_code delete_parts(const struct sdn_fw_request *request, struct sdn_fw_entry *entry,
+static enum atl_code delete_parts(const struct sdn_fw_request *request, struct atl_fw_entry *entry,
                                   struct atl_error *err)
 {
     for (const char *const *name = sdn_list_split(request->params->deleted, request->context.arena);
          *name != NULL; name++) {
-        enum sdn_fw_key key = SDN_FW_MACRO;
-        while (key < SDN_FW_KEYS && strcmp(sdn_fw_keys[key], *name) != 0)
+        enum atl_fw_key key = ATL_FW_MACRO;
+        while (key < ATL_FW_KEYS && strcmp(atl_fw_keys[key], *name) != 0)
             key++;
-        if (key < SDN_FW_KEYS)
+        if (key < ATL_FW_KEYS)
             entry->rule[key] = NULL;
         else if (strcmp(*name, "comment") == 0)
             entry->comment = NULL;
@@ -165,24 +165,24 @@ static bool is_word(const char *text)
     return true;
 }
 
-static enum atl_code set_parts(const struct sdn_fw_request *request, struct sdn_fw_entry *entry,
+static enum atl_code set_parts(const struct sdn_fw_request *request, struct atl_fw_entry *entry,
                                struct atl_error *err)
 {
     const Atoll__Firewall__V1__Rule *rule = request->params->rule;
-    for (enum sdn_fw_key key = 0; key < SDN_FW_KEYS; key++) {
+    for (enum atl_fw_key key = 0; key < ATL_FW_KEYS; key++) {
         const char *given = sdn_fw_given_part(request->params, key);
         const char *value = sdn_fw_trim(request, given);
         if (value != NULL && !is_word(value))
-            return atl_fail(err, ATL_E_INVALID, sdn_fw_keys[key],
+            return atl_fail(err, ATL_E_INVALID, atl_fw_keys[key],
                             "the value must be one word; separate the items of a list with commas");
         if (given != NULL)
             entry->rule[key] = value;
-        if (key <= SDN_FW_ACTION && entry->rule[key] == NULL)
-            return atl_fail(err, ATL_E_INVALID, sdn_fw_keys[key],
+        if (key <= ATL_FW_ACTION && entry->rule[key] == NULL)
+            return atl_fail(err, ATL_E_INVALID, atl_fw_keys[key],
                             "property is missing and it is not optional");
     }
-    if (entry->rule[SDN_FW_MACRO] != NULL && sdn_fw_macro_find(entry->rule[SDN_FW_MACRO]) != NULL)
-        entry->rule[SDN_FW_MACRO] = sdn_fw_macro_find(entry->rule[SDN_FW_MACRO])->name;
+    if (entry->rule[ATL_FW_MACRO] != NULL && sdn_fw_macro_find(entry->rule[ATL_FW_MACRO]) != NULL)
+        entry->rule[ATL_FW_MACRO] = sdn_fw_macro_find(entry->rule[ATL_FW_MACRO])->name;
     if (rule != NULL && rule->comment != NULL)
         entry->comment = sdn_fw_trim(request, rule->comment);
     if (rule != NULL && rule->has_enable)
@@ -191,18 +191,18 @@ static enum atl_code set_parts(const struct sdn_fw_request *request, struct sdn_
     return delete_parts(request, entry, err);
 }
 
-static enum atl_code check_rule(struct sdn_fw_request *request, enum sdn_fw_part part,
-                                const struct sdn_fw_entry *entry, struct atl_error *err)
+static enum atl_code check_rule(struct sdn_fw_request *request, enum atl_fw_part part,
+                                const struct atl_fw_entry *entry, struct atl_error *err)
 {
-    const struct sdn_fw_fault fault = sdn_fw_rule_check(&request->context, request->file, part, entry);
+    const struct atl_fw_fault fault = sdn_fw_rule_check(&request->context, request->file, part, entry);
     const char *field = NULL;
     if (fault.text == NULL)
         return ATL_OK;
-    for (enum sdn_fw_key key = 0; key < SDN_FW_KEYS; key++)
+    for (enum atl_fw_key key = 0; key < ATL_FW_KEYS; key++)
         if (entry->rule[key] == fault.word ||
-            (field == NULL && (key == SDN_FW_SOURCE || key == SDN_FW_DEST) &&
+            (field == NULL && (key == ATL_FW_SOURCE || key == ATL_FW_DEST) &&
              sdn_list_has(entry->rule[key], fault.word)))
-            field = sdn_fw_keys[key];
+            field = atl_fw_keys[key];
     return atl_fail(err, ATL_E_INVALID, field, "'%s': %s", fault.word, fault.text);
 }
 
@@ -217,29 +217,29 @@ static size_t find_new_position(const struct sdn_fw_request *request, size_t cou
     return atl_uint_from_text(number ?: position, &at) && at < count ? at : count;
 }
 
-static enum atl_code create_rule(struct sdn_fw_request *request, struct sdn_fw_section *section,
+static enum atl_code create_rule(struct sdn_fw_request *request, struct atl_fw_section *section,
                                  uint32_t random, struct atl_error *err)
 {
     struct atl_arena *arena = request->context.arena;
-    struct sdn_fw_entry entry = {.name = sdn_fw_new_id(section, random, arena),
-                                 .rule = atl_arena_array(arena, const char *, SDN_FW_KEYS),
+    struct atl_fw_entry entry = {.name = atl_fw_new_id(section, random, arena),
+                                 .rule = atl_arena_array(arena, const char *, ATL_FW_KEYS),
                                  .is_off = true};
     const size_t at = find_new_position(request, section->count);
     ATL_TRY(set_parts(request, &entry, err));
-    return check_rule(request, section->part, sdn_fw_entry_insert(section, at, &entry, arena), err);
+    return check_rule(request, section->part, atl_fw_entry_insert(section, at, &entry, arena), err);
 }
 
-static enum atl_code update_rule(struct sdn_fw_request *request, struct sdn_fw_section *section, size_t at,
+static enum atl_code update_rule(struct sdn_fw_request *request, struct atl_fw_section *section, size_t at,
                                  struct atl_error *err)
 {
-    struct sdn_fw_entry *entry = &section->entries[at];
+    struct atl_fw_entry *entry = &section->entries[at];
     if (request->params->moves) {
-        const struct sdn_fw_entry moved = *entry;
+        const struct atl_fw_entry moved = *entry;
         const size_t to =
             request->params->move_to < section->count ? request->params->move_to : section->count;
         entry->before = NULL;
-        sdn_fw_entry_remove(section, at, request->context.arena);
-        (void)sdn_fw_entry_insert(section, to > at ? to - 1 : to, &moved, request->context.arena);
+        atl_fw_entry_remove(section, at, request->context.arena);
+        (void)atl_fw_entry_insert(section, to > at ? to - 1 : to, &moved, request->context.arena);
         return ATL_OK;
     }
     /* Without the word that was not understood, the rule could match more than its author meant. */
@@ -255,19 +255,19 @@ static enum atl_code update_rule(struct sdn_fw_request *request, struct sdn_fw_s
 
 /* --- aliases, sets and groups --- */
 
-static enum atl_code put_alias(const struct sdn_fw_request *request, struct sdn_fw_section *section,
+static enum atl_code put_alias(const struct sdn_fw_request *request, struct atl_fw_section *section,
                                size_t at, struct sdn_fw_renaming *renaming, struct atl_error *err)
 {
     const char *rename = sdn_fw_trim(request, request->params->rename);
-    struct sdn_fw_entry entry = {.name = rename ?: sdn_fw_trim(request, request->params->name),
+    struct atl_fw_entry entry = {.name = rename ?: sdn_fw_trim(request, request->params->name),
                                  .value = sdn_fw_trim(request, request->params->cidr),
                                  .comment = sdn_fw_trim(request, request->params->comment)};
-    const struct sdn_fw_entry *other = sdn_fw_entry_find(section, entry.name);
+    const struct atl_fw_entry *other = atl_fw_entry_find(section, entry.name);
     if (other != NULL && (at == section->count || strcasecmp(other->name, section->entries[at].name) != 0))
         return atl_fail(err, ATL_E_EXISTS, rename != NULL ? "rename" : "name", "alias '%s' already exists",
                         entry.name);
     if (at == section->count) {
-        (void)sdn_fw_entry_insert(section, at, &entry, request->context.arena);
+        (void)atl_fw_entry_insert(section, at, &entry, request->context.arena);
         return ATL_OK;
     }
     if (other == NULL)
@@ -278,10 +278,10 @@ static enum atl_code put_alias(const struct sdn_fw_request *request, struct sdn_
     return ATL_OK;
 }
 
-static enum atl_code put_address(const struct sdn_fw_request *request, struct sdn_fw_section *section,
+static enum atl_code put_address(const struct sdn_fw_request *request, struct atl_fw_section *section,
                                  size_t at, struct atl_error *err)
 {
-    struct sdn_fw_entry entry = {.value = sdn_fw_trim(request, request->params->cidr),
+    struct atl_fw_entry entry = {.value = sdn_fw_trim(request, request->params->cidr),
                                  .comment = sdn_fw_trim(request, request->params->comment),
                                  .is_off = request->params->is_nomatch};
     size_t other = 0;
@@ -292,7 +292,7 @@ static enum atl_code put_address(const struct sdn_fw_request *request, struct sd
     if (at == section->count && sdn_fw_request_entry(request, section, &other, NULL) == ATL_OK)
         return atl_fail(err, ATL_E_EXISTS, "cidr", "address '%s' already exists", entry.value);
     if (at == section->count)
-        (void)sdn_fw_entry_insert(section, at, &entry, request->context.arena);
+        (void)atl_fw_entry_insert(section, at, &entry, request->context.arena);
     entry.before = section->entries[at].before;
     section->entries[at] = entry;
     return ATL_OK;
@@ -302,17 +302,17 @@ static enum atl_code put_address(const struct sdn_fw_request *request, struct sd
 static enum atl_code put_section(const struct sdn_fw_request *request, struct sdn_fw_renaming *renaming,
                                  struct atl_error *err)
 {
-    const enum sdn_fw_part part = part_of(request);
+    const enum atl_fw_part part = part_of(request);
     const char *name = section_name(request);
     const char *rename = sdn_fw_trim(request, request->params->rename);
-    struct sdn_fw_section *other = sdn_fw_section_find(request->file, part, name);
-    struct sdn_fw_section *section = rename != NULL ? sdn_fw_section_find(request->file, part, rename) : NULL;
+    struct atl_fw_section *other = atl_fw_section_find(request->file, part, name);
+    struct atl_fw_section *section = rename != NULL ? atl_fw_section_find(request->file, part, rename) : NULL;
     if (rename != NULL && section == NULL)
         return atl_fail(err, ATL_E_ABSENT, "rename", "%s '%s' does not exist", word_of(part), rename);
     if (other != NULL && other != section)
         return atl_fail(err, ATL_E_EXISTS, name_key(part), "%s '%s' already exists", word_of(part), name);
     if (section == NULL)
-        section = sdn_fw_section_add(request->file, part, name, request->context.arena);
+        section = atl_fw_section_add(request->file, part, name, request->context.arena);
     else if (other == NULL)
         renaming->old_name = section->header.name;
     renaming->new_name = section->header.name = name;
@@ -323,10 +323,10 @@ static enum atl_code put_section(const struct sdn_fw_request *request, struct sd
 }
 
 static enum atl_code delete_section(const struct sdn_fw_request *request,
-                                    const struct sdn_fw_section *section, struct sdn_fw_renaming *renaming,
+                                    const struct atl_fw_section *section, struct sdn_fw_renaming *renaming,
                                     struct atl_error *err)
 {
-    struct sdn_fw_file *file = request->file;
+    struct atl_fw_file *file = request->file;
     size_t at = 0;
     if (section->count > 0 && !request->params->removes_entries)
         return atl_fail(err, ATL_E_STATE, NULL, "%s '%s' is not empty", word_of(section->part),
@@ -334,13 +334,13 @@ static enum atl_code delete_section(const struct sdn_fw_request *request,
     while (file->sections[at] != section)
         at++;
     memmove(file->sections + at, file->sections + at + 1, (--file->count - at) * sizeof(void *));
-    renaming->may_be_in_use = section->part == SDN_FW_SET && section->count == 0;
+    renaming->may_be_in_use = section->part == ATL_FW_SET && section->count == 0;
     renaming->old_name = section->header.name;
     return ATL_OK;
 }
 
 static enum atl_code edit_entry(struct sdn_fw_request *request, enum atl_verb verb, uint32_t random,
-                                struct sdn_fw_section *section, struct sdn_fw_renaming *renaming,
+                                struct atl_fw_section *section, struct sdn_fw_renaming *renaming,
                                 struct atl_error *err)
 {
     size_t at = section->count;
@@ -348,7 +348,7 @@ static enum atl_code edit_entry(struct sdn_fw_request *request, enum atl_verb ve
         ATL_TRY(sdn_fw_request_entry(request, section, &at, err));
     if (verb == ATL_DELETE) {
         renaming->old_name = request->params->subject == SDN_FW_OF_ALIAS ? section->entries[at].name : NULL;
-        sdn_fw_entry_remove(section, at, request->context.arena);
+        atl_fw_entry_remove(section, at, request->context.arena);
         return ATL_OK;
     }
     if (request->params->subject == SDN_FW_OF_RULE)
@@ -363,7 +363,7 @@ enum atl_code sdn_fw_edit(struct sdn_fw_request *request, enum atl_verb verb, ui
 {
     const bool is_of_section =
         request->params->subject == SDN_FW_OF_SET || request->params->subject == SDN_FW_OF_GROUP;
-    struct sdn_fw_section *section = NULL;
+    struct atl_fw_section *section = NULL;
     *ret_renaming = (struct sdn_fw_renaming){.part = part_of(request), .scope = request->file->scope};
     if (request->file->is_unreadable)
         return atl_fail(err, ATL_E_STATE, NULL,
@@ -374,7 +374,7 @@ enum atl_code sdn_fw_edit(struct sdn_fw_request *request, enum atl_verb verb, ui
         return put_section(request, ret_renaming, err);
     ATL_TRY(sdn_fw_request_section(request, &section, err));
     if (section == NULL)
-        section = sdn_fw_section_add(request->file, part_of(request), NULL, request->context.arena);
+        section = atl_fw_section_add(request->file, part_of(request), NULL, request->context.arena);
     if (is_of_section)
         return delete_section(request, section, ret_renaming, err);
     return request->params->subject == SDN_FW_OF_OPTIONS

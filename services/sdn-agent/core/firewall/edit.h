@@ -19,7 +19,7 @@ enum sdn_fw_subject {
 /* The parameters of a request. A member is NULL or false if the request lacks it. */
 struct sdn_fw_params {
     enum sdn_fw_subject subject;
-    enum sdn_fw_scope scope;
+    enum atl_fw_scope scope;
     const char *owner; /* of the file: a node, a guest's id or a vnet */
     bool is_container;
 
@@ -37,7 +37,7 @@ struct sdn_fw_params {
     bool moves;
     uint32_t move_to;
     const Atoll__Firewall__V1__Rule *rule;
-    const ProtobufCMessage *options; /* of sdn_fw_options_table() */
+    const ProtobufCMessage *options; /* of atl_fw_options_table() */
     const Atoll__Firewall__V1__Guard *guard;
 
     const char *ref_type;
@@ -48,7 +48,7 @@ struct sdn_fw_params {
 /* A request and the file that it concerns. */
 struct sdn_fw_request {
     struct sdn_fw_context context;
-    struct sdn_fw_file *file;
+    struct atl_fw_file *file;
     const struct sdn_fw_params *params;
     bool is_command; /* it comes from the program atoll, and not over REST */
 };
@@ -56,20 +56,20 @@ struct sdn_fw_request {
 /* Returns a parameter without its outer blanks, or NULL if it is missing or empty. */
 const char *sdn_fw_trim(const struct sdn_fw_request *request, const char *text);
 /* Returns a part of the request's rule as it was given, or NULL. */
-const char *sdn_fw_given_part(const struct sdn_fw_params *params, enum sdn_fw_key key);
+const char *sdn_fw_given_part(const struct sdn_fw_params *params, enum atl_fw_key key);
 /* Finds the section with the request's rules, aliases or entries. Errors: ATL_E_ABSENT a set or group. */
 ATL_MUST_CHECK enum atl_code sdn_fw_request_section(const struct sdn_fw_request *request,
-                                                    struct sdn_fw_section **ret_section,
+                                                    struct atl_fw_section **ret_section,
                                                     struct atl_error *err);
 /* Finds the rule, alias or entry that it names. The section may be NULL. Errors: ATL_E_ABSENT. */
 ATL_MUST_CHECK enum atl_code sdn_fw_request_entry(const struct sdn_fw_request *request,
-                                                  const struct sdn_fw_section *section, size_t *ret_at,
+                                                  const struct atl_fw_section *section, size_t *ret_at,
                                                   struct atl_error *err);
 
 /* An alias, set or group that an edit has renamed or removed. */
 struct sdn_fw_renaming {
-    enum sdn_fw_part part;
-    enum sdn_fw_scope scope;
+    enum atl_fw_part part;
+    enum atl_fw_scope scope;
     const char *old_name; /* NULL: there is none */
     const char *new_name; /* NULL: it was removed */
     bool may_be_in_use;   /* an empty set was removed; Terraform replaces a set that way */
@@ -84,7 +84,7 @@ ATL_MUST_CHECK enum atl_code sdn_fw_edit(struct sdn_fw_request *request, enum at
 
 /* Gives the file's references the new name, if there is one. Returns the line of the first, or 0 (users.c).
  */
-uint32_t sdn_fw_rename_users(struct sdn_fw_file *file, const struct sdn_fw_renaming *renaming,
+uint32_t sdn_fw_rename_users(struct atl_fw_file *file, const struct sdn_fw_renaming *renaming,
                              struct atl_arena *arena);
 
 #endif

@@ -48,18 +48,18 @@ const char *sdn_fw_origin_to_text(const struct sdn_fw_origin *origin, struct atl
         return origin->reason;
     return atl_arena_format(arena, "rule %zu of %s%s (%s)", origin->position,
                             origin->group != NULL ? "group " : "", origin->group ?: origin->path,
-                            sdn_fw_rule_to_text(origin->entry, arena));
+                            atl_fw_rule_to_text(origin->entry, arena));
 }
 
-const char *sdn_fw_why_open(const struct sdn_fw_file *cluster, const struct sdn_fw_file *own,
+const char *sdn_fw_why_open(const struct atl_fw_file *cluster, const struct atl_fw_file *own,
                             const struct sdn_port *port)
 {
-    static const char *const texts[SDN_FW_SCOPES] = {
+    static const char *const texts[ATL_FW_SCOPES] = {
         "the firewall of the cluster is off", "the firewall of the node is off",
         "the firewall of the guest is off", "the firewall of the vnet is off"};
-    if (!sdn_fw_is_on(cluster, "enable"))
-        return texts[SDN_FW_CLUSTER];
-    if (!sdn_fw_is_on(own, "enable"))
+    if (!atl_fw_is_on(cluster, "enable"))
+        return texts[ATL_FW_CLUSTER];
+    if (!atl_fw_is_on(own, "enable"))
         return texts[own->scope];
     return port != NULL && !port->has_firewall ? "the interface lacks firewall=1" : NULL;
 }
@@ -182,7 +182,7 @@ static void add_step(struct way *way, const char *place, const char *why_open,
         pb_firewall_step_set_pos(step, (uint32_t)line->origin.position);
 }
 
-static const char *why_open_at(const struct sdn_fw_end *end, const struct sdn_fw_file *own,
+static const char *why_open_at(const struct sdn_fw_end *end, const struct atl_fw_file *own,
                                const struct sdn_port *port)
 {
     return end->is_suspended ? "the firewall is suspended on the node"
@@ -213,16 +213,16 @@ static bool is_routed(const struct way *way, const struct sdn_fw_end *end, const
 }
 
 /* Returns the filter between the guest and the other end, or NULL. */
-static const struct sdn_fw_file *pass_network(struct way *way, const struct sdn_fw_end *end,
+static const struct atl_fw_file *pass_network(struct way *way, const struct sdn_fw_end *end,
                                               const struct sdn_fw_end *other,
-                                              const struct sdn_fw_file *passed)
+                                              const struct atl_fw_file *passed)
 {
     struct sdn_fw_context context = {.input = end->input, .arena = way->arena};
     struct sdn_fw_packet packet = way->packet;
     const bool routes = is_routed(way, end, other);
     if (end->vnet == NULL && !routes)
         return NULL;
-    const struct sdn_fw_file *file = routes ? end->node : end->vnet;
+    const struct atl_fw_file *file = routes ? end->node : end->vnet;
     if (passed != NULL && strcmp(passed->path, file->path) == 0)
         return file;
     packet.iface = end == way->ends ? end->port->bridge : packet.iface;
@@ -351,7 +351,7 @@ enum atl_code sdn_fw_explain(const Atoll__Firewall__V1__ExplainRequest *request,
     pass_end(&way, &ends[0], SDN_FW_OUT);
     pass_barrier(&way);
     end_at_gap(&way, sdn_fw_path_find_gap(ends, answer->dest, arena));
-    const struct sdn_fw_file *passed = pass_network(&way, &ends[0], &ends[1], NULL);
+    const struct atl_fw_file *passed = pass_network(&way, &ends[0], &ends[1], NULL);
     pass_nat(&way);
     (void)pass_network(&way, &ends[1], &ends[0], passed);
     pass_end(&way, &ends[1], SDN_FW_IN);

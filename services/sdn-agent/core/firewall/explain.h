@@ -28,16 +28,16 @@ struct sdn_fw_end {
     const char *addresses;          /* a list, or NULL */
     const char *node_name;          /* NULL: it is outside the cluster, and the rest is NULL too */
     struct sdn_fw_input *input;     /* of that node */
-    const struct sdn_fw_file *node; /* that node's file */
+    const struct atl_fw_file *node; /* that node's file */
     bool is_suspended;
-    const struct sdn_fw_file *guest; /* NULL: it is the node itself */
+    const struct atl_fw_file *guest; /* NULL: it is the node itself */
     const struct sdn_port *port;
     bool differs_from_file;         /* the running port has another bridge or flag than the guest's file */
-    const struct sdn_fw_file *vnet; /* of the port's bridge, or NULL */
+    const struct atl_fw_file *vnet; /* of the port's bridge, or NULL */
 };
 
 /* Names the switch that leaves a guest's port or the node unfiltered, or returns NULL. `port` may be NULL. */
-const char *sdn_fw_why_open(const struct sdn_fw_file *cluster, const struct sdn_fw_file *own,
+const char *sdn_fw_why_open(const struct atl_fw_file *cluster, const struct atl_fw_file *own,
                             const struct sdn_port *port);
 
 /* The message lacks the notes. Errors: ATL_E_INVALID the packet is not fully described. */

@@ -49,10 +49,10 @@ static const char *name_in(const char *ref, const char *scope)
                                                                                                  : NULL;
 }
 
-static const struct sdn_fw_entry *find_alias(const struct sdn_fw_file *file, const char *name)
+static const struct atl_fw_entry *find_alias(const struct atl_fw_file *file, const char *name)
 {
     return file != NULL && name != NULL
-               ? sdn_fw_entry_find(sdn_fw_section_find(file, SDN_FW_ALIASES, NULL), name)
+               ? atl_fw_entry_find(atl_fw_section_find(file, ATL_FW_ALIASES, NULL), name)
                : NULL;
 }
 
@@ -62,7 +62,7 @@ bool sdn_fw_address_find(const struct sdn_fw_context *context, const char *text,
     if (add_text(set, text, is_excluded))
         return true;
     const char *shared = name_in(text, "dc");
-    const struct sdn_fw_entry *alias = find_alias(context->guest, name_in(text, "guest"));
+    const struct atl_fw_entry *alias = find_alias(context->guest, name_in(text, "guest"));
     if (alias == NULL)
         alias = find_alias(context->input->cluster, shared);
     if (alias != NULL)
@@ -75,16 +75,16 @@ bool sdn_fw_address_find(const struct sdn_fw_context *context, const char *text,
     return true;
 }
 
-static void fill_set(const struct sdn_fw_context *context, const struct sdn_fw_section *section,
+static void fill_set(const struct sdn_fw_context *context, const struct atl_fw_section *section,
                      struct sdn_fw_set *set)
 {
     for (size_t i = 0; section != NULL && i < section->count; i++) {
-        const struct sdn_fw_entry *entry = &section->entries[i];
+        const struct atl_fw_entry *entry = &section->entries[i];
         if (sdn_fw_address_find(context, entry->value, set, entry->is_off))
             continue;
         set->exceeds |= entry->is_off;
         if (set->fault.text == NULL)
-            set->fault = (struct sdn_fw_fault){
+            set->fault = (struct atl_fw_fault){
                 .word = set->ref,
                 .text = atl_arena_format(set->arena, "line %" PRIu32 " of the set is faulty", entry->line)};
     }
@@ -110,8 +110,8 @@ static struct sdn_fw_set *keep_set(struct sdn_fw_set **list, struct sdn_fw_set *
 
 static struct sdn_fw_set *find_guest_set(struct sdn_fw_context *context, const char *name)
 {
-    const struct sdn_fw_section *section =
-        context->guest != NULL && name != NULL ? sdn_fw_section_find(context->guest, SDN_FW_SET, name) : NULL;
+    const struct atl_fw_section *section =
+        context->guest != NULL && name != NULL ? atl_fw_section_find(context->guest, ATL_FW_SET, name) : NULL;
     if (section == NULL)
         return NULL;
     const char *ref = atl_text_lower(atl_arena_format(context->arena, "guest/%s", name));
@@ -129,7 +129,7 @@ static struct sdn_fw_set *find_guest_set(struct sdn_fw_context *context, const c
 static bool fill_cluster_set(struct sdn_fw_input *input, const char *name, struct sdn_fw_set *set)
 {
     const struct sdn_fw_context context = {.input = input, .arena = input->arena};
-    const struct sdn_fw_section *section = sdn_fw_section_find(input->cluster, SDN_FW_SET, name);
+    const struct atl_fw_section *section = atl_fw_section_find(input->cluster, ATL_FW_SET, name);
     const bool is_management = strcasecmp(name, "management") == 0;
     if (is_management && !sdn_fw_address_find(&context, "local_network", set, false))
         sdn_fw_set_add_list(set, input->local_networks, false);
@@ -149,7 +149,7 @@ struct sdn_fw_set *sdn_fw_set_find(struct sdn_fw_context *context, const char *r
         ref = atl_text_lower(atl_arena_format(context->arena, "dc/%s", name));
     set = find_resolved(input->sets, ref);
     if (set != NULL || (name != NULL && strcmp(ref, "dc/management") != 0 &&
-                        sdn_fw_section_find(input->cluster, SDN_FW_SET, name) == NULL))
+                        atl_fw_section_find(input->cluster, ATL_FW_SET, name) == NULL))
         return set;
     /* Tags and pools have characters that nftables does not allow in a name. */
     set = sdn_fw_set_new(
@@ -162,12 +162,12 @@ struct sdn_fw_set *sdn_fw_set_find(struct sdn_fw_context *context, const char *r
 }
 
 struct sdn_fw_set *sdn_fw_addresses_find(struct sdn_fw_context *context, const char *text,
-                                         struct sdn_fw_fault *ret_fault)
+                                         struct atl_fw_fault *ret_fault)
 {
     struct sdn_fw_set *set =
         text[0] == '+' ? sdn_fw_set_find(context, text + 1) : sdn_fw_set_new(NULL, context->arena);
     if (set == NULL)
-        *ret_fault = (struct sdn_fw_fault){
+        *ret_fault = (struct atl_fw_fault){
             .word = text,
             .text = strchr(text, ',') != NULL ? "a set cannot be part of a list" : "there is no such set"};
     if (text[0] == '+')
@@ -176,7 +176,7 @@ struct sdn_fw_set *sdn_fw_addresses_find(struct sdn_fw_context *context, const c
     for (const char *item; (item = strsep(&rest, ",")) != NULL;) {
         if (sdn_fw_address_find(context, item, set, false))
             continue;
-        *ret_fault = (struct sdn_fw_fault){
+        *ret_fault = (struct atl_fw_fault){
             .word = item, .text = "expected an address, a network, a range, a valid alias or +SET"};
         return NULL;
     }

@@ -31,7 +31,7 @@ struct sdn_fw_member sdn_fw_member_read(const char *text, int nic, struct atl_ar
 struct sdn_fw_set {
     const char *name; /* in nftables; NULL: the rule has the addresses itself */
     struct sdn_fw_ranges of[ATL_IP_FAMILIES];
-    struct sdn_fw_fault fault;             /* of its first faulty entry */
+    struct atl_fw_fault fault;             /* of its first faulty entry */
     bool exceeds;                          /* an exclusion is faulty, so the set has too much */
     struct atl_arena *arena;               /* that it lives in */
     const char *elements[ATL_IP_FAMILIES]; /* objects.c keeps their text here */
@@ -44,13 +44,13 @@ struct sdn_fw_set {
 struct sdn_fw_peer {
     const char *name; /* NULL ends a list */
     const char *site; /* its management addresses, and the words of site.h */
-    const struct sdn_fw_file *file;
+    const struct atl_fw_file *file;
     bool is_suspended;
 };
 
 /* The compiler input. It caches the sets that it has resolved, so make a new one when any part changes. */
 struct sdn_fw_input {
-    const struct sdn_fw_file *cluster;
+    const struct atl_fw_file *cluster;
     const struct sdn_config *zones;
     struct sdn_fw_names names;
     const char *local_networks; /* list of the node's management addresses, with their prefixes */
@@ -75,14 +75,14 @@ struct sdn_fw_input {
 /* The place from which names are looked up. */
 struct sdn_fw_context {
     struct sdn_fw_input *input;
-    const struct sdn_fw_file *guest; /* NULL: only the cluster's names are visible */
+    const struct atl_fw_file *guest; /* NULL: only the cluster's names are visible */
     struct atl_arena *arena;
     struct sdn_fw_set *sets; /* of the guest */
 };
 
 /* Resolves the source or destination of a rule. Returns NULL, and fills the fault, if it is not valid. */
 struct sdn_fw_set *sdn_fw_addresses_find(struct sdn_fw_context *context, const char *text,
-                                         struct sdn_fw_fault *ret_fault);
+                                         struct atl_fw_fault *ret_fault);
 /* Resolves "dc/admins" or "admins". Returns NULL if there is no such set. */
 struct sdn_fw_set *sdn_fw_set_find(struct sdn_fw_context *context, const char *ref);
 /* Resolves an address, a network, a range or an alias. */

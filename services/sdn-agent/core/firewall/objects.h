@@ -53,13 +53,13 @@ struct sdn_fw_objects sdn_fw_objects_copy(const struct sdn_fw_objects *objects, 
 
 /* Returns the fault of one of its chains, or NULL. */
 const char *sdn_fw_objects_add_port(struct sdn_fw_objects *objects, struct sdn_fw_context *context,
-                                    const struct sdn_fw_file *node, const struct sdn_port *port);
+                                    const struct atl_fw_file *node, const struct sdn_port *port);
 void sdn_fw_objects_add_node(struct sdn_fw_objects *objects, struct sdn_fw_context *context,
-                             const struct sdn_fw_file *node);
+                             const struct atl_fw_file *node);
 /* Applies the rules of the other nodes to the guests behind NAT; see nat.h. */
 void sdn_fw_objects_add_peers(struct sdn_fw_objects *objects, struct sdn_fw_context *context);
 void sdn_fw_objects_add_vnet(struct sdn_fw_objects *objects, struct sdn_fw_context *context,
-                             const struct sdn_fw_file *file, const char *vnet);
+                             const struct atl_fw_file *file, const char *vnet);
 /* The number under which a vnet without a gateway tracks its connections. */
 uint16_t sdn_fw_zone_number(const char *vnet);
 /* Tracks the connections of a vnet apart from all others. The node must have no address on it. */

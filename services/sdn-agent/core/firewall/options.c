@@ -18,22 +18,22 @@ static bool exceeds_kernel(const char *name, const char *value)
            seconds > ESTABLISHED_MAX_S;
 }
 
-static struct sdn_fw_sysctl read_sysctl(const struct sdn_fw_file *node, const char *name)
+static struct sdn_fw_sysctl read_sysctl(const struct atl_fw_file *node, const char *name)
 {
-    const char *value = sdn_fw_option(node, name);
+    const char *value = atl_fw_option(node, name);
     return (struct sdn_fw_sysctl){
         .name = name,
         .value = exceeds_kernel(name, value) ? ESTABLISHED_MAX_TEXT : value,
-        .is_given = sdn_fw_entry_find(sdn_fw_section_find(node, SDN_FW_OPTIONS, NULL), name) != NULL};
+        .is_given = atl_fw_entry_find(atl_fw_section_find(node, ATL_FW_OPTIONS, NULL), name) != NULL};
 }
 
-struct sdn_fw_kernel sdn_fw_kernel_of(const struct sdn_fw_file *node)
+struct sdn_fw_kernel sdn_fw_kernel_of(const struct atl_fw_file *node)
 {
     return (struct sdn_fw_kernel){.sysctls = {read_sysctl(node, "nf_conntrack_max"),
                                               read_sysctl(node, ESTABLISHED_OPTION),
                                               read_sysctl(node, "nf_conntrack_tcp_timeout_syn_recv")},
-                                  .helpers = sdn_fw_option(node, "nf_conntrack_helpers"),
-                                  .logs_connections = sdn_fw_is_on(node, "log_nf_conntrack")};
+                                  .helpers = atl_fw_option(node, "nf_conntrack_helpers"),
+                                  .logs_connections = atl_fw_is_on(node, "log_nf_conntrack")};
 }
 
 /* Returns the option that must be on for this one to act, or NULL. */
@@ -47,11 +47,11 @@ static const char *find_switch(const char *name)
 }
 
 /* Clients send all defaults, so those get no warning. */
-static const char *find_idleness(const struct sdn_fw_file *cluster, const struct sdn_fw_file *file,
-                                 const struct sdn_fw_entry *entry, struct atl_arena *arena)
+static const char *find_idleness(const struct atl_fw_file *cluster, const struct atl_fw_file *file,
+                                 const struct atl_fw_entry *entry, struct atl_arena *arena)
 {
     const char *name = entry->name;
-    if (atl_text_is(atl_message_field(sdn_fw_options_table(file->scope), name)->fallback, entry->value) ||
+    if (atl_text_is(atl_message_field(atl_fw_options_table(file->scope), name)->fallback, entry->value) ||
         strcmp(entry->value, "nolog") == 0)
         return NULL;
     if (exceeds_kernel(name, entry->value))
@@ -62,28 +62,28 @@ static const char *find_idleness(const struct sdn_fw_file *cluster, const struct
         return "has no effect, because Atoll always uses nftables";
 
     const char *needed = find_switch(name);
-    if (needed != NULL && !sdn_fw_is_on(file, needed))
+    if (needed != NULL && !atl_fw_is_on(file, needed))
         return atl_arena_format(arena, "has no effect while %s is off", needed);
 
     const char *direction = atl_text_after(name, "log_level_");
     if (direction == NULL)
         return NULL;
     const char *policy = atl_arena_format(arena, "policy_%s", direction);
-    return strcmp(sdn_fw_option(file->scope == SDN_FW_NODE ? cluster : file, policy), "ACCEPT") == 0
+    return strcmp(atl_fw_option(file->scope == ATL_FW_NODE ? cluster : file, policy), "ACCEPT") == 0
                ? atl_arena_format(arena, "has no effect while %s is ACCEPT", policy)
                : NULL;
 }
 
-void sdn_fw_options_check(const struct sdn_fw_file *cluster, const struct sdn_fw_file *file,
+void sdn_fw_options_check(const struct atl_fw_file *cluster, const struct atl_fw_file *file,
                           struct atl_warnings *warnings)
 {
-    const struct sdn_fw_section *section = sdn_fw_section_find(file, SDN_FW_OPTIONS, NULL);
+    const struct atl_fw_section *section = atl_fw_section_find(file, ATL_FW_OPTIONS, NULL);
     warnings->file = file->path;
     for (size_t i = 0; section != NULL && i < section->count; i++) {
-        const struct sdn_fw_entry *entry = &section->entries[i];
+        const struct atl_fw_entry *entry = &section->entries[i];
         if (entry->fault.text != NULL || entry->value == NULL)
             continue;
-        const char *text = sdn_fw_entry_find(section, entry->name) == entry
+        const char *text = atl_fw_entry_find(section, entry->name) == entry
                                ? find_idleness(cluster, file, entry, warnings->arena)
                                : "has no effect, because a later line sets the option";
         if (text != NULL)

@@ -21,10 +21,10 @@ struct sdn_fw_kernel {
     bool logs_connections;
 };
 /* Borrows from the file. */
-struct sdn_fw_kernel sdn_fw_kernel_of(const struct sdn_fw_file *node);
+struct sdn_fw_kernel sdn_fw_kernel_of(const struct atl_fw_file *node);
 
 /* Adds a warning for each valid option of the file that does not have its effect. */
-void sdn_fw_options_check(const struct sdn_fw_file *cluster, const struct sdn_fw_file *file,
+void sdn_fw_options_check(const struct atl_fw_file *cluster, const struct atl_fw_file *file,
                           struct atl_warnings *warnings);
 
 #endif

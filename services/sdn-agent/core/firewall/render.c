@@ -165,9 +165,9 @@ static void write_family(struct writer *writer, const struct sdn_fw_line *line, 
         write_rule(writer, line, family, lists, choice);
 }
 
-static const char *limit_of(const struct sdn_fw_file *cluster, struct atl_arena *arena)
+static const char *limit_of(const struct atl_fw_file *cluster, struct atl_arena *arena)
 {
-    const char *text = sdn_fw_option(cluster, "log_ratelimit");
+    const char *text = atl_fw_option(cluster, "log_ratelimit");
     ProtobufCMessage *message = NULL;
     if (atl_property_decode(&atl_msg_firewall_v1_LogLimit, text ?: "1", "", arena, &message, NULL) != ATL_OK)
         return "limit rate 1/second ";
@@ -243,7 +243,7 @@ static void add_owner(struct sdn_fw_objects *objects, const struct sdn_port *por
 }
 
 const char *sdn_fw_objects_add_port(struct sdn_fw_objects *objects, struct sdn_fw_context *context,
-                                    const struct sdn_fw_file *node, const struct sdn_port *port)
+                                    const struct atl_fw_file *node, const struct sdn_port *port)
 {
     struct atl_arena *arena = context->arena;
     const char *fault = NULL;
@@ -261,7 +261,7 @@ const char *sdn_fw_objects_add_port(struct sdn_fw_objects *objects, struct sdn_f
 }
 
 void sdn_fw_objects_add_node(struct sdn_fw_objects *objects, struct sdn_fw_context *context,
-                             const struct sdn_fw_file *node)
+                             const struct atl_fw_file *node)
 {
     for (enum sdn_fw_direction direction = 0; direction < SDN_FW_DIRECTIONS; direction++) {
         const struct sdn_fw_chain chain = sdn_fw_node_chain(context, node, direction);
@@ -295,7 +295,7 @@ void sdn_fw_objects_add_peers(struct sdn_fw_objects *objects, struct sdn_fw_cont
 }
 
 void sdn_fw_objects_add_vnet(struct sdn_fw_objects *objects, struct sdn_fw_context *context,
-                             const struct sdn_fw_file *file, const char *vnet)
+                             const struct atl_fw_file *file, const char *vnet)
 {
     const struct sdn_fw_chain chain = sdn_fw_vnet_chain(context, file, vnet);
     add_chain(objects, context, &chain);
