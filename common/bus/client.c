@@ -358,25 +358,12 @@ static void apply_options(struct atl_call *call, const struct atl_call_options *
         call->task = atl_strdup(task);
 }
 
-/* These services only read and change files of the cluster. The named node comes first, because it loads a
- * change before it answers. */
-static bool has_deputies(const struct atl_service *service)
-{
-    static const char *const names[] = {"atoll.firewall.v1.Rules", "atoll.firewall.v1.Options",
-                                        "atoll.firewall.v1.Aliases", "atoll.firewall.v1.Sets",
-                                        "atoll.firewall.v1.Entries"};
-    for (size_t i = 0; i < ATL_COUNT(names); i++)
-        if (strcmp(service->name, names[i]) == 0)
-            return true;
-    return false;
-}
-
 static void find_peer(struct atl_call *call, const struct atl_call_options *options)
 {
     const char *service = options->service ?: call->rpc->service->server;
     call->any = options->node != NULL && strcmp(options->node, ATL_ANY_NODE) == 0;
     call->peer = call->any ? atl_bus_any(call, service) : atl_bus_peer(call->bus, service, options->node);
-    if (call->any || options->node == NULL || call->peer == NULL || !has_deputies(call->rpc->service))
+    if (call->any || options->node == NULL || call->peer == NULL || !call->rpc->service->has_deputies)
         return;
     call->any = true;
     call->tried[call->tried_count++] = call->peer;

@@ -170,6 +170,7 @@ struct atl_service {
     const ProtobufCServiceDescriptor *descriptor;
     const struct atl_rpc *rpcs;
     uint32_t count;
+    bool has_deputies; /* another node answers while the addressed one is down */
 };
 
 /* Every service of the contract, NULL-terminated; generated. */

@@ -189,7 +189,7 @@ def service_text(writer, service):
         f"const struct atl_service {service.symbol} = {{.name = {quoted(service.full_name)},"
         f" .server = {quoted(service.server)},",
         f"    .descriptor = &{model.c_lower(service.full_name)}__descriptor, .rpcs = {array},"
-        f" .count = {len(rows)}}};"]
+        f" .count = {len(rows)}, .has_deputies = {str(service.has_deputies).lower()}}};"]
     for method in service.methods:
         writer.lines.append(f"const struct atl_rpc *const {method.symbol}_ptr = &{array}[{method.index}];")
 

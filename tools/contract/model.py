@@ -181,6 +181,7 @@ class Service:
         self.server = option(proto.options, "server")
         if not self.server:
             raise ContractError(f"{self.full_name}: a service needs the option server")
+        self.has_deputies = bool(option(proto.options, "has_deputies"))
         self.symbol = symbol("atl_svc_", self.full_name)
         self.methods = [Method(self, m, i, messages) for i, m in enumerate(proto.method)]
 

@@ -77,7 +77,7 @@ static void list_disks(struct storage_job *job, Atoll__Cluster__V1__InspectReply
             (void)job->driver->list(job->storage, STORAGE_IMAGES, 0, add_disk, &listing, NULL);
 }
 
-/* The agent may not use netlink. Each line of an interface begins with "NAME:". */
+/* Each line of an interface begins with "NAME:". */
 static void list_links(struct atl_arena *arena, Atoll__Cluster__V1__InspectReply *reply)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
