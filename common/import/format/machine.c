@@ -106,6 +106,10 @@ static char *to_dns_name(const char *text, struct atl_arena *arena)
     char *name = atl_arena_alloc(arena, NAME_LENGTH_MAX + 1);
     size_t length = 0;
     while (text != NULL && *text != '\0' && length < NAME_LENGTH_MAX) {
+        if (text[0] == '\xcc' && text[1] != '\0') { /* an accent that macOS writes after its letter */
+            text += 2;
+            continue;
+        }
         const char letter = take_letter(&text);
         if (isalnum((unsigned char)letter))
             name[length++] = letter;
