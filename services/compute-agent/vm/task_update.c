@@ -331,7 +331,12 @@ static enum atl_code change_tablet(const struct hot *hot, struct atl_error *err)
     const bool is_wanted = !hot->guest.config->has_tablet || hot->guest.config->tablet;
     if (hot->domain == NULL || is_wanted == (strstr(hot->domain, "<input type='tablet'") != NULL))
         return ATL_OK;
-    return send_device(hot, is_wanted ? COMPUTE_ATTACH : COMPUTE_DETACH, "<input type='tablet' bus='usb'/>",
+    const bool is_on_chipset = is_wanted && compute_has_pve_hardware(hot->before->main->config) &&
+                               strstr(hot->domain, "<controller type='usb' index='1'") != NULL;
+    return send_device(hot, is_wanted ? COMPUTE_ATTACH : COMPUTE_DETACH,
+                       is_on_chipset
+                           ? "<input type='tablet' bus='usb'><address type='usb' bus='1' port='1'/></input>"
+                           : "<input type='tablet' bus='usb'/>",
                        err);
 }
 

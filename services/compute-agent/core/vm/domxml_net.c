@@ -324,8 +324,8 @@ static void write_usb(const Atoll__Qemu__V1__Config *config, struct compute_xml 
     const bool tablet = (!config->has_tablet || config->tablet) && has_screen(config);
     const bool keyboard = compute_is_arm(config) && has_screen(config); /* the machine has no PS/2 ports */
     const bool has_xhci = compute_has_pcie(config) || config->n_usb > 0;
-    const bool moves_tablet =
-        tablet && has_xhci && compute_has_pve_hardware(config) && !compute_is_arm(config);
+    const bool moves_tablet = /* also while it is off, because it can be plugged in */
+        has_screen(config) && has_xhci && compute_has_pve_hardware(config) && !compute_is_arm(config);
     const bool has_chipset =
         moves_tablet || (compute_is_q35(config) && compute_args_need_bus(config, "ehci"));
     if (tablet)
