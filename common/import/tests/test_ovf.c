@@ -53,7 +53,7 @@ static void settings_and_disks_are_read(void **state)
 {
     (void)state;
     /* clang-format off */
-    static const char text[] = ENVELOPE("a &amp; b.vmdk", "<Name> Bu\xcc\x88ro_Łódź (1.0) </Name>", UEFI
+    static const char text[] = ENVELOPE("a &amp; b.vmdk", "<Name> Büro_Ło\314\201dź (1.0) </Name>", UEFI
         "<Item ovf:configuration='x small'><ResourceType>3</ResourceType><VirtualQuantity>6</VirtualQuantity>"
         "<vmw:CoresPerSocket>2</vmw:CoresPerSocket></Item>"
         "<Item ovf:configuration='big'><ResourceType>3</ResourceType><VirtualQuantity>8</VirtualQuantity></Item>"
