@@ -309,7 +309,7 @@ static const char *const table[][2] = {
     {"POST " GUEST "/{vmid}/monitor", "PVE@(Admin|Auditor|SysAdmin)"},
     {"GET " GUEST "/{vmid}/snapshot/{snapname}", USERS},
     {"GET " GUEST "*", "PVE@(Admin|VMAdmin|VMUser|Auditor|TemplateUser)"},
-    {"POST " GUEST "/{vmid}/status/*", "PVE@(Admin|VMAdmin|VMUser)"},
+    {"POST " GUEST "/{vmid}/@(status/*|check)", "PVE@(Admin|VMAdmin|VMUser)"},
     {"* /nodes/{node}/qemu/{vmid}/@(config|cloudinit)", "PVE@(Admin|VMAdmin|VMUser)"},
     {"* " GUEST "*", "PVE@(Admin|VMAdmin)"},
     {"GET /cluster/ha/fencing/{node}/power", "PVE@(Admin|SysAdmin)"},
