@@ -132,7 +132,8 @@ void storage_job_submit(struct storage_job *job, void (*act)(struct storage_job 
         storage_read_secrets(job->agent, &job->config, &job->arena);
     is_slow = is_slow || (job->driver != NULL && job->driver->is_import_server);
     struct atl_pool *usual = is_slow ? job->agent->backup_pool : job->agent->pool;
-    if (atl_pool_add(job->pool ?: usual, &job->pool_job, &err) == ATL_OK)
+    job->pool_job.dropped = usual == NULL; /* a job may go on to its next step while the agent stops */
+    if (usual != NULL && atl_pool_add(job->pool ?: usual, &job->pool_job, &err) == ATL_OK)
         return; /* the pool now owns the job */
     job->code = err.code;
     job->err = err;
