@@ -14,4 +14,7 @@ enum { ATL_LOOP_DEVICE_PATH = 32 };
 int atl_loop_device_attach(int file, const char *name, char ret_path[ATL_LOOP_DEVICE_PATH],
                            struct atl_error *err);
 
+/* Counts the loop devices of this machine that can write to the file. */
+size_t atl_loop_device_writers(const char *path);
+
 #endif

@@ -159,6 +159,18 @@ class Containers(unittest.TestCase):
         self.ok(self.node.api("delete", self.path(110)))
         self.nothing_left(110)
 
+    def test_two_containers_never_write_to_one_image(self) -> None:
+        self.ok(self.create(171, mp0="local:0.02,mp=/srv"))
+        self.ok(self.create(172))
+        self.node.api("set", self.path(172, "config"), mp0="local:171/vm-171-disk-1.raw,mp=/srv")
+        self.ok(self.act(171, "start"))
+        self.assertIn("is already mounted for writing", self.node.task(self.act(172, "start")))
+        self.ok(self.act(171, "stop"))
+        self.ok(self.act(172, "start"))
+        self.ok(self.act(172, "stop"))
+        self.ok(self.node.api("delete", self.path(172)))
+        self.ok(self.node.api("delete", self.path(171)))
+
     def test_the_effects_of_settings(self):
         shared = os.path.join(self.node.top, "shared dir")
         os.makedirs(shared)

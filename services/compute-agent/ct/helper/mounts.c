@@ -13,6 +13,7 @@
 #include "ct/helper/helper.h"
 #include "io/fs.h"
 #include "io/loop_device.h"
+#include "io/wait.h"
 #include "tool/ext4.h"
 
 enum { PATH_BYTES = 4096 };
@@ -59,6 +60,23 @@ int compute_ct_loop_attach(const char *source, bool ro, char *device, size_t siz
     return atl_loop_device_attach(file, source, device, err);
 }
 
+/*
+ * Two loop devices that write to one image destroy its file system. `own` is 1 once the caller has attached
+ * its own. The device of a container that has just stopped may need a moment to go.
+ */
+static enum atl_code check_single_writer(const Atoll__Lxc__V1__Mount *mount_, size_t own,
+                                         struct atl_error *err)
+{
+    struct atl_wait wait = atl_wait_begin(5 * ATL_SECOND, 20 * ATL_MS);
+    while (atl_loop_device_writers(mount_->source) > own)
+        if (!atl_wait_pause(&wait))
+            return atl_fail(
+                err, ATL_E_CONFLICT, NULL,
+                "%s: the volume '%s' is already mounted for writing, probably by another container",
+                mount_->slot, mount_->source);
+    return ATL_OK;
+}
+
 static enum atl_code mount_image(const Atoll__Lxc__V1__Mount *mount_, const char *target,
                                  struct atl_error *err)
 {
@@ -71,6 +89,9 @@ static enum atl_code mount_image(const Atoll__Lxc__V1__Mount *mount_, const char
                    mount_->quota ? "usrjquota=aquota.user,grpjquota=aquota.group,jqfmt=vfsv0" : "");
     struct stat info;
     bool block = stat(mount_->source, &info) == 0 && S_ISBLK(info.st_mode);
+    const bool writes_image = !block && (flags & MS_RDONLY) == 0;
+    if (writes_image)
+        ATL_TRY(check_single_writer(mount_, 0, err));
     if ((flags & MS_RDONLY) == 0)
         compute_ct_mmp_clear(mount_->source);
     ATL_CLOSE_AT_EXIT
@@ -79,6 +100,8 @@ static enum atl_code mount_image(const Atoll__Lxc__V1__Mount *mount_, const char
               : compute_ct_loop_attach(mount_->source, (flags & MS_RDONLY) != 0, device, sizeof device, err);
     if (!block && loop < 0)
         return ATL_E_IO;
+    if (writes_image)
+        ATL_TRY(check_single_writer(mount_, 1, err)); /* another start may have passed the first check too */
     if (block)
         (void)atl_copy(device, sizeof device, mount_->source);
     int why = 0;
