@@ -103,6 +103,11 @@ static void on_txn_done(const struct atl_txn_result *result, void *user)
     atl_edits_on_cache_update(op->edits);
 }
 
+static void pass_warning(const char *text, void *request)
+{
+    atl_request_warn(request, "%s", text);
+}
+
 static void try_edit(void *user)
 {
     struct edit_op *op = user;
@@ -113,6 +118,8 @@ static void try_edit(void *user)
     op->timer = NULL;
     op->tries++;
     atl_txn_init(&txn);
+    txn.on_warning = pass_warning;
+    txn.warning_user = request;
     enum atl_code code = ATL_OK;
     if (!atl_tree_cache_ready(op->edits->tree_cache))
         code = atl_fail(&err, ATL_E_UNAVAILABLE, NULL, "the configuration is not known yet, try again");

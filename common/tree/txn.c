@@ -102,6 +102,8 @@ struct send_op {
     bool patient;
     atl_txn_fn *fn;
     void *user;
+    atl_txn_warning_fn *on_warning;
+    void *warning_user;
     struct atl_txn_result result;
 };
 
@@ -147,6 +149,8 @@ static void on_reply(const struct atl_reply *reply, void *user)
         const Atoll__Store__V1__TxnReply *done = (const void *)reply->output;
         op->result.revision = atl_revision_from_message(done->revision);
     }
+    for (size_t i = 0; op->on_warning != NULL && i < reply->warning_count; i++)
+        op->on_warning(reply->warnings[i], op->warning_user);
     finish_send(op);
 }
 
@@ -168,6 +172,8 @@ void atl_txn_send(struct atl_bus *bus, const struct atl_txn *txn, atl_ns deadlin
     op->patient = txn->patient;
     op->fn = fn;
     op->user = user;
+    op->on_warning = txn->on_warning;
+    op->warning_user = txn->warning_user;
     op->ends = atl_clock_monotonic() + (deadline > 0 ? deadline : DEADLINE_DEFAULT);
     if (txn->overflow) {
         op->result.code = atl_fail(&op->result.error, ATL_E_LIMIT, NULL,

@@ -6,6 +6,8 @@
 
 enum { ATL_TXN_OPERATIONS = 100, ATL_TXN_COMPARES = 100 };
 
+typedef void atl_txn_warning_fn(const char *text, void *user);
+
 /*
  * A transaction under construction. Embed it and call atl_txn_init(). Texts and bytes are copied. A resend
  * after a lost connection uses the same request id, so config-store applies it only once.
@@ -17,6 +19,8 @@ struct atl_txn {
     Atoll__Store__V1__Operation *operations[ATL_TXN_OPERATIONS];
     bool overflow; /* too many parts: sending fails with ATL_E_LIMIT */
     bool patient;  /* it completes work that has begun: wait for a quorum until the deadline */
+    atl_txn_warning_fn *on_warning; /* gets what a removal did to other objects; may be NULL */
+    void *warning_user;
 };
 
 /* A change is refused when the quorum is missing for this long. An election of etcd takes less. */

@@ -423,8 +423,6 @@ void storage_rpc_delete(struct storage_agent *agent, struct atl_request *request
     }
     if (storage != NULL && !shares_credential(job, storage))
         job->credential_path = credential_path_of(job, storage);
-    if (storage != NULL && in->force)
-        warn_if_used(job, storage);
     begin_edit(job, remove_storage, NULL);
 }
 

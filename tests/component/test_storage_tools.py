@@ -122,7 +122,7 @@ class RemovedStorage(unittest.TestCase):
         do("post", "vzdump", vmid=400, storage="archives")
         do("post", "qemu", 400, "snapshot", snapname="one")
         self.assertIn("is in use by VM 400 (scsi0)", shell("atoll storage delete old", check=False).stderr)
-        self.assertIn("storage 'old' has scsi0 of guest 400", shell("atoll storage delete old --force 1").stderr)
+        self.assertIn("is still named by VM 400 (scsi0)", shell("atoll storage delete old --force 1").stderr)
         self.assertIn("Add the storage 'old' again", shell("atoll cluster check", check=False).stdout)
         with self.assertRaisesRegex(TaskError, "storage 'old' does not exist"):
             do("delete", "qemu", 400, "snapshot", "one")

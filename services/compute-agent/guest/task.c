@@ -24,6 +24,11 @@ enum atl_code compute_guest_read_file(struct compute_guest_task *guest, struct a
     return code == ATL_E_ABSENT ? compute_guest_fail_absent(path, err) : code;
 }
 
+static void log_warning(const char *text, void *task)
+{
+    atl_task_warn(task, "%s", text);
+}
+
 /* text NULL: deletes the file. retired: the record of its id, or NULL. */
 static enum atl_code change_file(struct compute_guest_task *guest, const struct atl_buf *text,
                                  const char *retired, struct atl_error *err)
@@ -33,6 +38,8 @@ static enum atl_code change_file(struct compute_guest_task *guest, const struct 
     ATL_TXN_AT_EXIT struct atl_txn txn;
     atl_txn_init(&txn);
     txn.patient = guest->waits_for_quorum;
+    txn.on_warning = log_warning;
+    txn.warning_user = guest->task;
     atl_txn_compare(&txn, path, guest->file.revision);
     if (guest->lock.held)
         atl_txn_compare(&txn, guest->lock.path, guest->lock.revision);

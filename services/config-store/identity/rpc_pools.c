@@ -350,8 +350,10 @@ static bool delete_pool(struct config_edit *edit, const void *params)
         return false;
     }
     if (pool->guests.count > 0 || pool->storages.count > 0) {
-        config_refuse(edit->request, ATL_E_STATE, "poolid", "delete pool failed: pool '%s' is not empty",
-                      poolid);
+        config_refuse(edit->request, ATL_E_STATE, "poolid",
+                      "delete pool failed: pool '%s' is not empty; it contains %s %s", poolid,
+                      pool->guests.count > 0 ? "guest" : "storage",
+                      pool->guests.count > 0 ? pool->guests.items[0] : pool->storages.items[0]);
         return false;
     }
     size_t length = strlen(poolid);

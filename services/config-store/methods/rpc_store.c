@@ -389,7 +389,7 @@ static enum atl_code guard_guests(const struct config_service *config, struct co
 
 static enum atl_code build_txn(struct config_service *config, const char *service,
                                const Atoll__Store__V1__TxnRequest *message, struct atl_arena *arena,
-                               struct config_txn *txn, struct atl_error *err)
+                               struct config_txn *txn, struct atl_list *ret_notes, struct atl_error *err)
 {
     if (message->n_compare > CONFIG_TXN_COMPARES_MAX || message->n_operation > CONFIG_TXN_OPS_MAX)
         return atl_fail(err, ATL_E_LIMIT, "operation",
@@ -431,6 +431,7 @@ static enum atl_code build_txn(struct config_service *config, const char *servic
                                          message->keeps_references || strcmp(service, "config-store") == 0};
     ATL_TRY(follow_removals(config, &removal, frees_id, message->n_operation, err));
     txn->op_count = removal.op_count;
+    *ret_notes = removal.notes;
     return ATL_OK;
 }
 
@@ -439,6 +440,7 @@ struct write_op { /* lives as long as the request */
     struct atl_request *request;
     const Atoll__Store__V1__TxnRequest *input;
     struct config_retry retry;
+    struct atl_list notes;
 };
 
 /* Only the changes that config-store has added are retried. The caller handles its own conflicts. */
@@ -469,6 +471,8 @@ static void answer_txn(const struct config_store_result *result, void *user)
         config_new_revision(atl_request_arena(write_op->request),
                             config_store_revision(write_op->config->store).epoch, result->number);
     pb_store_txn_reply_set_repeated_request(&reply, result->repeated);
+    for (size_t i = 0; i < write_op->notes.count; i++)
+        atl_request_warn(write_op->request, "%s", write_op->notes.items[i]);
     atl_request_reply(write_op->request, &reply.base);
 }
 
@@ -480,7 +484,7 @@ static bool attempt_txn(void *user)
     struct config_txn txn = {.op_count = 0};
     struct atl_error error;
     enum atl_code code = build_txn(write_op->config, atl_request_principal(request)->service, write_op->input,
-                                   atl_request_arena(request), &txn, &error);
+                                   atl_request_arena(request), &txn, &write_op->notes, &error);
     if (code == ATL_OK && atl_request_remaining(request) <= 0)
         code = atl_fail(&error, ATL_E_DEADLINE, NULL, "too many changes were queued before this one");
     if (code != ATL_OK) {

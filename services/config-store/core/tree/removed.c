@@ -266,6 +266,13 @@ static enum atl_code follow_references(struct run *run, bool may_refuse, struct 
 
     for (size_t i = 0; may_refuse && i < round.gone.count; i++)
         ATL_TRY(atl_users_check(&round.users[i], round.gone.items[i].kind, round.gone.items[i].name, err));
+    for (size_t i = 0; i < round.gone.count && run->removal->notes.count < NOTES_MAX; i++)
+        if (round.users[i].count > 0)
+            atl_list_add(&run->removal->notes,
+                         atl_arena_format(run->arena, "%s '%s' is gone, but is still named by %s",
+                                          atl_object_noun(round.gone.items[i].kind), round.gone.items[i].name,
+                                          round.users[i].text),
+                         run->arena);
     return ATL_OK;
 }
 
