@@ -16,11 +16,12 @@ from typing import Any, TextIO
 from . import debian, lab_image
 from .paths import TOP
 
-# On a busy host, an emulated machine misses systemd's limits of 90 s. The security module `bpf` only slows the boot.
+# On a busy host, an emulated machine misses systemd's limits of 90 s, and udev gives up loading kvm_amd.
+# The security module `bpf` only slows the boot.
 # TCG translates a library again for each address, so random addresses double the time that a program needs to start.
 APPEND = ("root=/dev/vda rw console=ttyS0,115200 mitigations=off net.ifnames=0 quiet lsm=landlock,lockdown,yama,apparmor "
           "norandmaps init_on_alloc=0 randomize_kstack_offset=off "
-          "systemd.default_timeout_start_sec=600 systemd.default_device_timeout_sec=600")
+          "systemd.default_timeout_start_sec=600 systemd.default_device_timeout_sec=600 udev.event_timeout=900")
 CPU = "max,erms=off,la57=off"  # TCG emulates these features slowly
 FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
 
