@@ -21,6 +21,7 @@ VM, CT, QUOTA_CT = 100, 101, 102
 class KvmLab(Lab):
     """KVM nested in TCG is too slow for the boot probe, so the settings select KVM explicitly."""
     SETTINGS = Lab.SETTINGS + "COMPUTE_AGENT_OPTIONS=--accel kvm\n"
+    USES_KVM = True
     IS_PREINSTALLED = False
 
 

@@ -24,6 +24,7 @@ ps -eo comm= | grep -E 'atoll|qemu-system|dnsmasq|libvirtd|lxc' | grep -v lxc-co
 class Bare(Lab):
     """A lab without the package. Its machine has a clone with a finished build."""
     IS_PREINSTALLED = False
+    USES_KVM = True
 
     def install(self, each):
         each.run(f"mkdir -p {TREE} && cp -a /share/atoll/. {TREE}")

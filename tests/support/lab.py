@@ -33,6 +33,7 @@ class Lab:
     IMAGE = lab_image.FULL
     IS_PREINSTALLED = True  # otherwise the machines boot without Atoll, and install() follows the manual
     MEMORY_MIB = 1536
+    USES_KVM = False  # such a machine gets one processor: with two, QEMU's emulation of SVM at times crashes its kernel
     SPARE_DISKS = 0
     SLOW_CLOCK = 0.25  # with slow_clocks: seconds of a machine for each real one
     SETTINGS = "WATCHDOG_OPTIONS=--device identity:i6300ESB\n"
@@ -66,7 +67,7 @@ class Lab:
     def machines(self) -> list[Machine]:
         image = lab_image.folder_of(self.IMAGE, self.release)
         # A virtual processor spins while it waits for one that the host does not run.
-        cpus = 2 if 2 * self.state["machines"] <= len(os.sched_getaffinity(0)) else 1
+        cpus = 2 if not self.USES_KVM and 2 * self.state["machines"] <= len(os.sched_getaffinity(0)) else 1
         return [Machine(self.folder, i, self.state["port"], image, self.MEMORY_MIB, cpus, self.state.get("clock"))
                 for i in range(1, self.state["machines"] + 1)]
 
