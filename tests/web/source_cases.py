@@ -1,5 +1,4 @@
 """Checks of the page's sources and sizes. They need no browser."""
-import json
 import pathlib
 import re
 import unittest
@@ -31,14 +30,6 @@ class Sources(unittest.TestCase):
     def test_sizes_are_within_their_budgets(self) -> None:
         first = re.findall(r'"/(assets/[^"]+)"', (PAGE / "index.html").read_text(encoding="utf-8"))
         self.assertTrue(first)
-        self.assertLessEqual(sum(map(gzip_size, ["index.html", *first])), 60_000)
+        texts = max(path.stat().st_size for path in PAGE.glob("assets/*.first.api-*.gz"))  # of any language but English
+        self.assertLessEqual(sum(map(gzip_size, ["index.html", *first])) + texts, 60_000)
         self.assertEqual([path.name for path in PAGE.glob("assets/*.gz") if path.stat().st_size > 90_000], [])
-
-    def test_the_korean_help_follows_the_protos(self) -> None:
-        """A changed help text falls back to English, so this only lists such texts. It fails if the keys do not fit at all."""
-        english = pathlib.Path(BUILD, "gen", "web", "forms.api.json").read_text(encoding="utf-8")
-        korean = json.loads((SOURCE / "words" / "ko.api.json").read_text(encoding="utf-8"))
-        stale = [text for text in korean if json.dumps(text) not in english]
-        for text in stale:
-            print(f"words/ko.api.json translates a text that no proto has: {text}")
-        self.assertLess(len(stale), len(korean))

@@ -15,6 +15,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+sys.dont_write_bytecode = True
+import catalogues  # noqa: E402
+
 SOURCE = Path(__file__).resolve().parent
 SCRIPT_TAG = re.compile(r'<script type="module" src="([\w./-]+\.tsx?)"></script>')
 FORMS = "forms.api.json"  # an entry point, so that it keeps a chunk of its own
@@ -79,6 +82,17 @@ def pack_forms(stage: Path) -> None:
                             for name, field in method["fields"].items()}
     forms["fields"] = [json.loads(field) for field in positions]
     (stage / "forms.api.json").write_text(json.dumps(forms, separators=(",", ":")), encoding="utf-8")
+
+
+def write_texts(stage: Path) -> None:
+    try:
+        files = catalogues.make_files(SOURCE)
+    except catalogues.BadCatalogue as error:
+        sys.exit(f"error: {error}")
+    shutil.rmtree(stage / "texts", ignore_errors=True)
+    (stage / "texts").mkdir()
+    for name, text in files.items():
+        (stage / "texts" / name).write_text(text, encoding="utf-8")
 
 
 def fingerprint(folders: list[Path], settings: str) -> str:
@@ -188,6 +202,7 @@ def build_page(build: Path, stage: Path, modules: Path, fake: bool) -> None:
     if (out / "index.html").exists() and stamp.exists() and stamp.read_text(encoding="utf-8") == current:
         return
     pack_forms(stage)
+    write_texts(stage)
     publish(bundle(stage, fake), out)
     (build / "web-notices.txt").write_text(licence_notices(modules), encoding="utf-8")
     stamp.write_text(current, encoding="utf-8")
@@ -198,6 +213,7 @@ def check_types(stage: Path, modules: Path) -> None:
     if not compiler.exists():
         raise MissingTool(f"{modules} has no package typescript")
     pack_forms(stage)
+    write_texts(stage)
     sys.exit(subprocess.run(["node", compiler, "--project", "tsconfig.json"], cwd=stage, check=False).returncode)
 
 

@@ -6,8 +6,9 @@ import { startRouter } from './app/router';
 import { keepSession } from './app/session';
 import { App } from './frame/app';
 import { makeUpCluster } from './tests/fake';
+import { textsArrived } from './words/words';
 
 if (FAKE) makeUpCluster();
 startRouter();
 keepSession();
-render(<App />, document.getElementById('app')!);
+void textsArrived().then(() => render(<App />, document.getElementById('app')!));

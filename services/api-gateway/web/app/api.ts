@@ -1,7 +1,7 @@
 // The client of the REST API.
 import { encodeRequest, type Params } from '../core/request';
 import type { Api, Method } from '../gen/api';
-import { t } from '../words/common';
+import { t } from '../texts/common';
 import { stored } from './settings';
 
 const TIMEOUT_MS = 90_000;

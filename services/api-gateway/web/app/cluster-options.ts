@@ -1,11 +1,11 @@
 // The options of the cluster that change the page: consent text, language, notes and tag colours.
 import { computed, signal } from '@preact/signals';
 import { decodeConsent } from '../core/consent';
+import { matchLanguage } from '../core/language';
 import { parseTagStyle } from '../core/tag-style';
+import { catalogues } from '../texts/languages';
 import { call, request } from './api';
-import { language } from './settings';
-
-const LANGUAGES: Record<string, 'en' | 'ko' | undefined> = { en: 'en', kr: 'ko' };
+import { chosenLanguage } from './settings';
 
 const options = signal<{ description?: string; 'tag-style'?: unknown }>({});
 
@@ -18,7 +18,7 @@ export async function readLoginOptions(): Promise<void> {
     const answer = await call('GET /cluster/login-options', {}).catch(() => undefined);
     if (!answer) return;
     consentText.value = decodeConsent(answer['consent-text'] ?? '');
-    language.suggest(LANGUAGES[answer.language ?? '']);
+    chosenLanguage.suggest(matchLanguage([answer.language ?? ''], Object.keys(catalogues)));
 }
 
 /** Never throws. */

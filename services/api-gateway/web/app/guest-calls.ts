@@ -5,7 +5,7 @@ import type { Params } from '../core/request';
 import type { Guest } from '../core/resource';
 import { parseUpid, placeOfTask } from '../core/task';
 import { notify } from '../ui/notices';
-import { t } from '../words/guest-actions';
+import { t } from '../texts/guest-actions';
 import { beginActivity } from './activities';
 import { describeError, request } from './api';
 import { connection, refresh } from './live';

@@ -3,7 +3,7 @@ import type { Params } from '../core/request';
 import type { Guest } from '../core/resource';
 import { confirm } from '../ui/dialog';
 import { GuestNames } from '../ui/guest-names';
-import { t } from '../words/guest-actions';
+import { t } from '../texts/guest-actions';
 import { runOnServer, type BulkAction } from './guest-bulk';
 import { nameGuests, noteOverruled, requestGuest, runForGuests } from './guest-calls';
 

@@ -1,5 +1,5 @@
 // Leaves the page for an OpenID provider, and completes the login after the return.
-import { t } from '../words/factors';
+import { t } from '../texts/factors';
 import { call } from './api';
 import { go, query } from './router';
 import { logIn, OPENID_VISIT, type Challenge } from './session';

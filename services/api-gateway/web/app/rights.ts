@@ -1,7 +1,7 @@
 // The privileges of the user.
 import { computed, signal } from '@preact/signals';
 import { allows, allowsAnywhere, allowsBelow, type Permissions } from '../core/rights';
-import { t } from '../words/common';
+import { t } from '../texts/common';
 import { request } from './api';
 
 export const permissions = signal<Permissions | null>(null);

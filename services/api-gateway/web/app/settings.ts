@@ -1,5 +1,7 @@
 // The user's choices. They live in the browser's local storage.
 import { effect, signal, type Signal } from '@preact/signals';
+import { matchLanguage } from '../core/language';
+import { catalogues } from '../texts/languages';
 
 function read<T>(key: string, fallback: T): T {
     try {
@@ -36,7 +38,10 @@ function matches(condition: string): Signal<boolean> {
     return value;
 }
 
-export const language = stored<'en' | 'ko'>('language', navigator.language.startsWith('ko') ? 'ko' : 'en');
+const browserLanguage = matchLanguage(navigator.languages, Object.keys(catalogues));
+
+/** To follow the language, read `language` of words/words.ts instead. */
+export const chosenLanguage = stored('language', browserLanguage ?? 'en');
 export const theme = stored<'auto' | 'light' | 'dark'>('theme', 'auto');
 export const density = stored<'compact' | 'roomy'>('density', 'compact');
 /** The page logs out after so many minutes without input; 0 means never. */
@@ -48,7 +53,6 @@ export const systemIsDark = matches('(prefers-color-scheme: dark)');
 
 effect(() => {
     const root = document.documentElement;
-    root.lang = language.value;
     root.dataset.theme = theme.value;
     root.dataset.density = density.value;
 });

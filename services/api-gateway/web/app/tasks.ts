@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals';
 import { mergeTasks, outcomeOf, parseUpid, placeOfTask, type Task } from '../core/task';
 import { notify, notifyError, type NoticeOptions } from '../ui/notices';
-import { t } from '../words/common';
+import { t } from '../texts/common';
 import { ApiError, request, TaskError } from './api';
 import { refresh } from './live';
 

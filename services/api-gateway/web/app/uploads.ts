@@ -1,9 +1,9 @@
 // Uploads files to storages. The foot shows each upload, wherever the user goes.
 import { encodeRequest } from '../core/request';
 import { notify } from '../ui/notices';
-import { t as common } from '../words/common';
+import { t as common } from '../texts/common';
 import { formatBytes } from '../words/format';
-import { t } from '../words/upload';
+import { t } from '../texts/upload';
 import { beginActivity } from './activities';
 import { ApiError, describeError, session, type Answer } from './api';
 import { runTask } from './tasks';

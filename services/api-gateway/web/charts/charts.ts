@@ -1,6 +1,6 @@
 // The charts of each kind of object, and the figures of rrddata that they show.
 import { formatBytes, formatNumber, formatPercent } from '../words/format';
-import { t } from '../words/metrics';
+import { t } from '../texts/metrics';
 
 export type Kind = 'node' | 'qemu' | 'lxc' | 'storage';
 export type Row = { time: number } & Partial<Record<string, number>>;

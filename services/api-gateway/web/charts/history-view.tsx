@@ -2,7 +2,7 @@
 import { stored } from '../app/settings';
 import { useApi } from '../app/use-api';
 import { Card, Loaded } from '../ui/parts';
-import { t } from '../words/metrics';
+import { t } from '../texts/metrics';
 import { chartsOf, valuesOf, type Kind, type Row } from './charts';
 import './charts.css';
 import { Plot } from './plot';

@@ -2,9 +2,10 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import uPlot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
-import { language, systemIsDark, theme } from '../app/settings';
+import { systemIsDark, theme } from '../app/settings';
 import { formatTime } from '../words/format';
-import { t } from '../words/metrics';
+import { t } from '../texts/metrics';
+import { language } from '../words/words';
 import { valuesOf, type Chart, type Row, type Unit } from './charts';
 
 const HEIGHT = 150;

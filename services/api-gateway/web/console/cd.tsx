@@ -4,7 +4,7 @@ import { runTask } from '../app/tasks';
 import { cdDrives, mediumOf, withMedium } from '../core/console';
 import { ask } from '../ui/dialog';
 import { notifyError } from '../ui/notices';
-import { t } from '../words/console';
+import { t } from '../texts/console';
 import { readConfig, target, targetPath, type config } from './guest';
 
 type Config = NonNullable<typeof config.value>;

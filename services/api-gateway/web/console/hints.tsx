@@ -10,7 +10,7 @@ import { parseUpid } from '../core/task';
 import { Button } from '../ui/button';
 import { confirm } from '../ui/dialog';
 import { describeTask } from '../ui/tasks';
-import { t } from '../words/console';
+import { t } from '../texts/console';
 import { formatTime } from '../words/format';
 import { sessionTask, state, viewer } from './connection';
 import { config, guest, isVm, readConfig } from './guest';

@@ -17,7 +17,8 @@ import { DialogHost } from '../ui/dialog';
 import { StateIcon } from '../ui/icon';
 import { Menu, MenuHost } from '../ui/menu';
 import { NoticeHost, notifyError } from '../ui/notices';
-import { t } from '../words/console';
+import { t } from '../texts/console';
+import { textsArrived } from '../words/words';
 import { changeCd } from './cd';
 import {
     connect,
@@ -174,4 +175,4 @@ function Console() {
 
 if (isFramed) watchInput();
 else keepSession();
-render(<Console />, document.getElementById('app')!);
+void textsArrived().then(() => render(<Console />, document.getElementById('app')!));

@@ -5,7 +5,7 @@ import { strokeFor, type Layout, type Stroke } from '../core/typing';
 import { ask } from '../ui/dialog';
 import type { MenuItem } from '../ui/menu';
 import { notify, notifyError } from '../ui/notices';
-import { t } from '../words/console';
+import { t } from '../texts/console';
 import { disconnect, state, view, viewer } from './connection';
 import { target, targetPath } from './guest';
 

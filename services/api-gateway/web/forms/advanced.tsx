@@ -2,7 +2,7 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { searchOptions, type Option } from '../core/choice';
-import { t } from '../words/forms';
+import { t } from '../texts/forms';
 
 const FILTER_FROM = 5;
 

@@ -3,9 +3,9 @@ import type { ComponentChildren } from 'preact';
 import { isOn, toText } from '../core/schema';
 import { CopyButton } from '../ui/button';
 import { Facts, Table } from '../ui/parts';
-import { t as common } from '../words/common';
+import { t as common } from '../texts/common';
 import { formatBytes, formatTime } from '../words/format';
-import { t } from '../words/forms';
+import { t } from '../texts/forms';
 import type { Row } from './data';
 import { labelOf, wordFor } from './schema';
 

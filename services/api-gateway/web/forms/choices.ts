@@ -1,7 +1,6 @@
 // Suggests values for a parameter by its format: nodes, pools, groups, bridges and so on.
 import { call, request } from '../app/api';
 import { findGuest, resourcesOf } from '../app/resources';
-import { language } from '../app/settings';
 import { useLoad } from '../app/use-api';
 import type { Choice, Option } from '../core/choice';
 import { compareNames } from '../core/filter';
@@ -9,7 +8,8 @@ import { isMachineFile } from '../core/machine-import';
 import { splitList, toText, toValues, type Field, type Values } from '../core/schema';
 import { isHypervisor } from '../core/storage-types';
 import { formatBytes } from '../words/format';
-import { t } from '../words/forms';
+import { t } from '../texts/forms';
+import { language } from '../words/words';
 import type { Row } from './data';
 import { cpuModels, machineTypes, pciDevices, usbDevices } from './device-choices';
 import { keysOf } from './schema';

@@ -1,8 +1,8 @@
 // Shows the value of a setting in words.
 import { parseProperty } from '../core/property';
 import { isOn, splitList, toText, type Field } from '../core/schema';
-import { t as common } from '../words/common';
-import { t } from '../words/forms';
+import { t as common } from '../texts/common';
+import { t } from '../texts/forms';
 import { decode } from './input';
 import { effectiveOf, labelOf, partsOf, wordFor } from './schema';
 

@@ -1,7 +1,7 @@
 // What a node offers to a VM: processor models, machine types, and PCI and USB devices.
 import { call } from '../app/api';
 import type { Option } from '../core/choice';
-import { t } from '../words/forms';
+import { t } from '../texts/forms';
 
 const COMMON_MODELS = ['host', 'x86-64-v4', 'x86-64-v3', 'x86-64-v2-AES', 'x86-64-v2', 'kvm64'];
 const VENDORS: Record<string, string> = { GenuineIntel: 'Intel', AuthenticAMD: 'AMD' };

@@ -4,7 +4,7 @@ import { useId, useState } from 'preact/hooks';
 import { searchOptions, type Option } from '../core/choice';
 import { isOn, splitList, type Field } from '../core/schema';
 import { Picker } from '../ui/picker';
-import { t } from '../words/forms';
+import { t } from '../texts/forms';
 import { useSuggestions, type Choice } from './choices';
 import { effectiveOf, optionOf, usefulHelp } from './schema';
 

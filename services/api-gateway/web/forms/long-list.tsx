@@ -2,7 +2,7 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { Button } from '../ui/button';
-import { t } from '../words/forms';
+import { t } from '../texts/forms';
 
 const MORE_ITEMS = 200;
 

@@ -3,7 +3,7 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { setQuery } from '../app/router';
 import { Button } from '../ui/button';
-import { t } from '../words/common';
+import { t } from '../texts/common';
 import './forms.css';
 
 /** Opens one panel by its parameters in the address, and closes all others. */

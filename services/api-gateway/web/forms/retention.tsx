@@ -1,7 +1,7 @@
 // Offers the usual retentions of backups as one choice. Any other gets a number for each period.
 import { useState } from 'preact/hooks';
 import { formatProperty, parseProperty } from '../core/property';
-import { t } from '../words/forms';
+import { t } from '../texts/forms';
 import { Input, type InputProps } from './input';
 import { labelOf } from './schema';
 

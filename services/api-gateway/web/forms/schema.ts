@@ -1,14 +1,13 @@
 // Gives forms the generated description of the API, with labels and help in the user's language.
-import { signal } from '@preact/signals';
 import generated from '../forms.api.json';
-import { language } from '../app/settings';
 import type { Choice, Option } from '../core/choice';
 import { addsToLabel } from '../core/form-layout';
 import { stemOf, toText, type Field, type Fields, type MethodSchema } from '../core/schema';
 
-import { hints } from '../words/hints';
-import { labels } from '../words/labels';
-import { valueWords } from '../words/values';
+import { t as hints } from '../texts/hints';
+import { t as labels } from '../texts/labels';
+import { valueWords } from '../texts/values';
+import { translation } from '../words/words';
 
 // The build gives the files NAME.api.json as text. pack_forms() in build.py writes this one.
 const packed = JSON.parse(generated as unknown as string) as {
@@ -18,8 +17,7 @@ const packed = JSON.parse(generated as unknown as string) as {
 };
 
 const unpacked = new Map<string, MethodSchema>();
-const koreanHelp = signal<Record<string, string>>({});
-let koreanRequest: Promise<void> | undefined;
+const translatedHelp = translation('api', 'forms');
 
 export function hasForm(method: string): boolean {
     return Object.hasOwn(packed.methods, method);
@@ -56,25 +54,19 @@ export function keysOf(name: string): string[] {
     return part ? [`${stemOf(whole)}.${part}`, part] : [name, stemOf(name)];
 }
 
-function lookUp<T>(table: Record<string, T>, name: string): T | undefined {
-    return keysOf(name)
-        .filter((key) => Object.hasOwn(table, key))
-        .map((key) => table[key])[0];
-}
-
-const inLanguage = (texts: string[]) => texts[language.value === 'ko' ? 1 : 0] ?? texts[0];
+const valuesOf = (name: string) => keysOf(name).map(valueWords).find(Boolean);
 
 export function labelOf(name: string): string {
-    const texts = lookUp(labels, name);
-    if (!texts) return name.replace(/.*\./, '');
-    const isNumbered = !name.includes('.') && !Object.hasOwn(labels, name);
-    return isNumbered ? `${inLanguage(texts)} (${name})` : inLanguage(texts);
+    const key = keysOf(name).find(labels.has);
+    if (!key) return name.replace(/.*\./, '');
+    const isNumbered = !name.includes('.') && key !== name;
+    return isNumbered ? `${labels.known(key)} (${name})` : labels.known(key);
 }
 
 /** Returns a value of a parameter in words, such as "Linux" for "l26". An unknown value stays as it is. */
 export function wordFor(name: string, value: string): string {
-    const table = lookUp(valueWords, name);
-    return table && Object.hasOwn(table, value) ? inLanguage(table[value]) : value;
+    const table = valuesOf(name);
+    return table && Object.hasOwn(table, value) ? table[value] : value;
 }
 
 export function optionOf(name: string, choice: Choice): Option {
@@ -90,22 +82,14 @@ export function effectiveOf(name: string, field: Field | undefined): string {
 
 /** Returns the help of a parameter, unless it only repeats the label. */
 export function usefulHelp(name: string, field: Field): string {
-    const own = lookUp(hints, name);
-    if (own) return own.length > 0 ? inLanguage(own) : '';
-    if (field.values && lookUp(valueWords, name)) return ''; // the words of its values say it better
-    return addsToLabel(field.help ?? '', `${name} ${lookUp(labels, name)?.[0] ?? ''}`) ? helpOf(field) : '';
-}
-
-/** Only Korean users load this file. Until it arrives, or if it fails to, the help is English. */
-async function loadKoreanHelp(): Promise<void> {
-    const file = await import('../words/ko.api.json');
-    koreanHelp.value = JSON.parse(file.default as unknown as string) as Record<string, string>;
+    const hint = keysOf(name).find(hints.has);
+    if (hint) return hints.known(hint);
+    if (field.values && valuesOf(name)) return ''; // the words of its values say it better
+    const label = labels.english[keysOf(name).find(labels.has) ?? ''] ?? '';
+    return addsToLabel(field.help ?? '', `${name} ${label}`) ? helpOf(field) : '';
 }
 
 /** The translation is keyed by the English text, so a changed text falls back to English. */
-export function helpOf(field: Field): string {
-    const help = field.help ?? '';
-    if (language.value !== 'ko') return help;
-    koreanRequest ??= loadKoreanHelp().catch(console.warn);
-    return Object.hasOwn(koreanHelp.value, help) ? koreanHelp.value[help] : help;
+export function helpOf({ help = '' }: Field): string {
+    return Object.hasOwn(translatedHelp(), help) ? translatedHelp()[help]! : help;
 }

@@ -1,7 +1,7 @@
 // A second row of tabs inside a place.
 import type { ComponentChildren } from 'preact';
 import { Empty } from '../ui/parts';
-import { t } from '../words/common';
+import { t } from '../texts/common';
 import './forms.css';
 
 export interface Subtab {

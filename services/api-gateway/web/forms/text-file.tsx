@@ -1,5 +1,5 @@
 // An input for a text of several lines that the user may also take from a file.
-import { t } from '../words/certificates';
+import { t } from '../texts/certificates';
 import { Hint, type InputProps } from './input';
 
 const FILE_MAX_BYTES = 65536;

@@ -2,7 +2,7 @@
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { closeConsole, consoleSlots, noteConsole, shownConsole, type ConsoleSession } from '../app/consoles';
 import { findGuest } from '../app/resources';
-import { t } from '../words/foot';
+import { t } from '../texts/foot';
 
 export function nameConsole({ node, vmid }: ConsoleSession): string {
     return vmid ? t('consoleOf', { name: findGuest(vmid)?.name ?? vmid }) : t('shellOf', { node });

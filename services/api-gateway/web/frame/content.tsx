@@ -8,9 +8,9 @@ import { matchRoute } from '../core/route';
 import { firstRow } from '../core/tabs';
 import { addressOf, places, type Place } from '../places/places';
 import { Empty, Failure, Head, Skeleton, Tabs } from '../ui/parts';
-import { t as common } from '../words/common';
+import { t as common } from '../texts/common';
 import { formatNumber, formatTime } from '../words/format';
-import { t } from '../words/frame';
+import { t } from '../texts/frame';
 import { ConsoleHost } from './console-host';
 
 /** The places that have a name and on which the user has a right. */

@@ -5,8 +5,8 @@ import { stored } from '../app/settings';
 import { tasks, unseenFailures } from '../app/tasks';
 import { Icon, type IconName } from '../ui/icon';
 import { TaskLink, TaskResult, TaskTable } from '../ui/tasks';
-import { t as common } from '../words/common';
-import { t } from '../words/frame';
+import { t as common } from '../texts/common';
+import { t } from '../texts/frame';
 import { homeTitle } from './content';
 
 const SHOWN_TASKS = 30;

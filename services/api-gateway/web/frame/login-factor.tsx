@@ -5,8 +5,8 @@ import { askSecurityKey, type KeyOptions } from '../app/security-key';
 import { logIn, type Challenge } from '../app/session';
 import { Button } from '../ui/button';
 import { Failure } from '../ui/parts';
-import { t as common } from '../words/common';
-import { t } from '../words/factors';
+import { t as common } from '../texts/common';
+import { t } from '../texts/factors';
 
 const KINDS = ['webauthn', 'totp', 'recovery'] as const;
 

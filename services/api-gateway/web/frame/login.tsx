@@ -4,13 +4,15 @@ import { describeError, failedFor, request } from '../app/api';
 import { consentText, readLoginOptions } from '../app/cluster-options';
 import { query } from '../app/router';
 import { logIn, OPENID_VISIT, type Challenge } from '../app/session';
-import { language, stored } from '../app/settings';
+import { chosenLanguage, stored } from '../app/settings';
 import { MANUAL } from '../core/help';
 import { Button } from '../ui/button';
 import { Logo } from '../ui/icon';
 import { lazy } from '../ui/lazy';
 import { Failure } from '../ui/parts';
-import { t } from '../words/frame';
+import { t } from '../texts/frame';
+import { catalogues } from '../texts/languages';
+import { language } from '../words/words';
 
 interface Realm {
     realm: string;
@@ -22,8 +24,10 @@ interface Realm {
 const lastRealm = stored('realm', '');
 const SecondFactor = lazy(() => import('./login-factor'));
 
-export function switchLanguage(): void {
-    language.value = language.value === 'en' ? 'ko' : 'en';
+export function otherLanguages(): { label: string; run: () => void }[] {
+    return Object.entries(catalogues)
+        .filter(([code]) => code !== language.value)
+        .map(([code, { name }]) => ({ label: name, run: () => (chosenLanguage.value = code) }));
 }
 
 function RealmField({ realms, chosen }: { realms: Realm[]; chosen: string }) {
@@ -145,9 +149,11 @@ export function Login({ previousUser }: { previousUser?: string }) {
                 <Button kind="main" submit busy={busy}>
                     {t('logIn')}
                 </Button>
-                <Button kind="bare" onClick={switchLanguage}>
-                    {t('otherLanguage')}
-                </Button>
+                {otherLanguages().map(({ label, run }) => (
+                    <Button key={label} kind="bare" onClick={run}>
+                        {label}
+                    </Button>
+                ))}
                 <a class="btn bare" href={MANUAL} target="_blank">
                     {t('manual')}
                 </a>

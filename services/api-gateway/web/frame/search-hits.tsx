@@ -11,8 +11,8 @@ import { guestTabs } from '../places/guest-tabs';
 import { GuestIcons } from '../ui/guest-marks';
 import { Icon, StateIcon } from '../ui/icon';
 import { notify } from '../ui/notices';
-import { t as frame } from '../words/frame';
-import { t } from '../words/search';
+import { t as frame } from '../texts/frame';
+import { t } from '../texts/search';
 import { listDestinations, type Destination } from './search-places';
 
 const MAX_RESOURCES = 8;

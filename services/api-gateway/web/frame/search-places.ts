@@ -6,7 +6,7 @@ import type { Resource } from '../core/resource';
 import help from '../places/help.json';
 import { tabsOfNode } from '../places/node-tabs';
 import { addressOf, places } from '../places/places';
-import { t } from '../words/search';
+import { t } from '../texts/search';
 import { listedPlaces } from './content';
 
 const UPLOADED = ['iso', 'vztmpl', 'import'];

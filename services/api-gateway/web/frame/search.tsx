@@ -5,7 +5,7 @@ import { go } from '../app/router';
 import { Icon } from '../ui/icon';
 import { useKeys } from '../ui/keys';
 import { notifyStalePage } from '../ui/notices';
-import { t } from '../words/frame';
+import { t } from '../texts/frame';
 import type { Hit } from './search-hits';
 
 const finder = signal<((text: string) => Hit[]) | undefined>(undefined);

@@ -9,11 +9,11 @@ import { addressOf } from '../places/places';
 import { Icon, Logo } from '../ui/icon';
 import { Menu, type MenuItem } from '../ui/menu';
 import { notifyError } from '../ui/notices';
-import { t as common } from '../words/common';
-import { t } from '../words/frame';
-import { t as placeNames } from '../words/places';
+import { t as common } from '../texts/common';
+import { t } from '../texts/frame';
+import { t as placeNames } from '../texts/places';
 import { listedPlaces } from './content';
-import { switchLanguage } from './login';
+import { otherLanguages } from './login';
 import { Search } from './search';
 
 function switchTheme(): void {
@@ -25,7 +25,7 @@ function accountItems(): MenuItem[] {
     return [
         { icon: 'user', label: placeNames('me'), run: () => go('/me') },
         { icon: 'moon', label: t('switchTheme'), run: switchTheme },
-        { icon: 'globe', label: t('otherLanguage'), run: switchLanguage },
+        ...otherLanguages().map((item) => ({ icon: 'globe' as const, ...item })),
         { icon: 'keyboard', label: placeNames('keys'), run: () => go('/keys') },
         { icon: 'book', label: t('manual'), run: () => void open(MANUAL, '_blank', 'noopener') },
         {

@@ -13,9 +13,9 @@ import { Icon, StateIcon } from '../ui/icon';
 import { openMenu } from '../ui/menu';
 import { rowHeight, Rows } from '../ui/rows';
 import { TreeTags } from '../ui/tags';
-import { t as common } from '../words/common';
+import { t as common } from '../texts/common';
 import { formatNumber } from '../words/format';
-import { t } from '../words/frame';
+import { t } from '../texts/frame';
 import { homeTitle } from './content';
 
 /** With more resources, the groups start closed. */

@@ -15,8 +15,8 @@ import { Button } from '../ui/button';
 import { confirm } from '../ui/dialog';
 import { Icon } from '../ui/icon';
 import { describeTask, stopTask } from '../ui/tasks';
-import { t as common } from '../words/common';
-import { t } from '../words/foot';
+import { t as common } from '../texts/common';
+import { t } from '../texts/foot';
 import { nameConsole } from './console-host';
 
 async function endConsole(open: ConsoleSession): Promise<void> {

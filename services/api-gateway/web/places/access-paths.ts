@@ -1,12 +1,12 @@
 // The paths that a permission can have, in words.
 import { call } from '../app/api';
 import { resourcesOf } from '../app/resources';
-import { language } from '../app/settings';
 import { useLoad } from '../app/use-api';
 import { LOCAL_ZONE, readAppliedVnets } from '../app/vnets';
 import type { Option } from '../core/choice';
 import type { Resource } from '../core/resource';
-import { t } from '../words/access';
+import { t } from '../texts/access';
+import { language } from '../words/words';
 
 const BRANCHES = [
     '/',

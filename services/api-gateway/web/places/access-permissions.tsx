@@ -6,8 +6,8 @@ import type { Row } from '../forms/data';
 import { labelOf, wordFor } from '../forms/schema';
 import { Section } from '../forms/section';
 import type { FormSpec } from '../forms/use-form';
-import { t as access } from '../words/access';
-import { t } from '../words/sections';
+import { t as access } from '../texts/access';
+import { t } from '../texts/sections';
 import { usePathChoices } from './access-paths';
 
 const SUBJECTS: Record<string, string> = { user: 'users', group: 'groups', token: 'tokens' };

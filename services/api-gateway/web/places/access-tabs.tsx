@@ -1,8 +1,8 @@
 // The second row of tabs in the access control of the datacenter.
 import { may, mayAnywhere } from '../app/rights';
 import { SubtabLinks } from '../forms/subtabs';
-import { t as eventWords } from '../words/event-keys';
-import { t } from '../words/sections';
+import { t as eventWords } from '../texts/event-keys';
+import { t } from '../texts/sections';
 import { ACCESS_NEEDS } from './places';
 
 export function AccessTabs({ current }: { current: string }) {

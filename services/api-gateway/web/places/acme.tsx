@@ -9,7 +9,7 @@ import { Section } from '../forms/section';
 import type { FormSpec } from '../forms/use-form';
 import { Button } from '../ui/button';
 import { Facts, Failure, Loaded } from '../ui/parts';
-import { certificateTexts, t } from '../words/certificates';
+import { certificateTexts, t } from '../texts/certificates';
 import type { PlaceProps } from './places';
 import { SettingsTabs } from './settings-tabs';
 

@@ -8,8 +8,8 @@ import type { Api } from '../gen/api';
 import { Button } from '../ui/button';
 import { Note } from '../ui/note';
 import { Card, Loaded, Table, type Column } from '../ui/parts';
-import { t } from '../words/audit-log';
-import { t as common } from '../words/common';
+import { t } from '../texts/audit-log';
+import { t as common } from '../texts/common';
 import { formatTime } from '../words/format';
 
 type Entry = Api['GET /access/audit']['out'][number];

@@ -9,7 +9,7 @@ import { formatValue } from '../forms/answer';
 import { Button } from '../ui/button';
 import { Icon } from '../ui/icon';
 import { Loaded, Table, type Column } from '../ui/parts';
-import { t } from '../words/backup-files';
+import { t } from '../texts/backup-files';
 import './timeline.css';
 
 const FILES = '/nodes/{node}/storage/{storage}/file-restore';

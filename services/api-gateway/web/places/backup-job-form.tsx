@@ -4,7 +4,7 @@ import { isOn, type Values } from '../core/schema';
 import { storageNames } from '../forms/choices';
 import { Input } from '../forms/input';
 import type { FormNote, FormSpec } from '../forms/use-form';
-import { t } from '../words/backup-jobs';
+import { t } from '../texts/backup-jobs';
 import { SchedulePreview } from './schedule-preview';
 
 /** The parameters that belong to each way to select guests. */

@@ -5,8 +5,8 @@ import { placeOfTask } from '../core/task';
 import { noteChange } from '../forms/data';
 import type { Api } from '../gen/api';
 import { notify, notifyError } from '../ui/notices';
-import { t } from '../words/backup-jobs';
-import { t as common } from '../words/common';
+import { t } from '../texts/backup-jobs';
+import { t as common } from '../texts/common';
 
 type Run = Api['GET /cluster/backup-info/runs']['out'][number];
 

@@ -7,8 +7,8 @@ import { FormPanel } from '../forms/form';
 import { closePanel } from '../forms/panel';
 import { Button } from '../ui/button';
 import { confirm } from '../ui/dialog';
-import { t as jobs } from '../words/backup-jobs';
-import { t } from '../words/backups';
+import { t as jobs } from '../texts/backup-jobs';
+import { t } from '../texts/backups';
 
 const PRUNE = '/nodes/{node}/storage/{storage}/prunebackups';
 const LISTED_MAX = 20;

@@ -18,9 +18,9 @@ import { Radios } from '../forms/radios';
 import type { FormNote, FormSpec } from '../forms/use-form';
 import { confirm } from '../ui/dialog';
 import { Facts, Loaded } from '../ui/parts';
-import { t } from '../words/backups';
-import { t as common } from '../words/common';
-import { t as hardware } from '../words/hardware';
+import { t } from '../texts/backups';
+import { t as common } from '../texts/common';
+import { t as hardware } from '../texts/hardware';
 import { describeDevice, describeMemory, describeProcessor } from './guest-describe';
 
 export interface BackupProps {

@@ -1,8 +1,8 @@
 // The second row of tabs in the backups of the datacenter.
 import { mayAnywhere } from '../app/rights';
 import { SubtabLinks } from '../forms/subtabs';
-import { t } from '../words/backup-jobs';
-import { t as places } from '../words/places';
+import { t } from '../texts/backup-jobs';
+import { t as places } from '../texts/places';
 
 export function BackupTabs({ current }: { current: string }) {
     const names = mayAnywhere('Sys.Audit') ? (['jobs', 'runs', 'uncovered', 'tests'] as const) : [];

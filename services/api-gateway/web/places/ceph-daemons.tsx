@@ -9,7 +9,7 @@ import { closePanel, openPanel } from '../forms/panel';
 import { Section, type RowAction } from '../forms/section';
 import { Button } from '../ui/button';
 import { Note } from '../ui/note';
-import { t } from '../words/ceph';
+import { t } from '../texts/ceph';
 import { CEPH, NEEDS, anyNode } from './ceph-shared';
 
 const ID_PARAMETERS = { mon: 'monid', mgr: 'id', mds: 'name' };

@@ -10,7 +10,7 @@ import type { FormSpec } from '../forms/use-form';
 import { Icon } from '../ui/icon';
 import { Loaded } from '../ui/parts';
 import { BytesMeter } from '../ui/usage';
-import { t } from '../words/ceph';
+import { t } from '../texts/ceph';
 import { formatBytes } from '../words/format';
 import { RollingButton, Safety, powerActions, rollingPanel } from './ceph-daemons';
 import { CEPH, NEEDS, anyNode, lacksDisks } from './ceph-shared';

@@ -4,8 +4,8 @@ import type { Row } from '../forms/data';
 import { Note } from '../ui/note';
 import { Card, Facts, Loaded, Meter } from '../ui/parts';
 import { Gauge } from '../ui/usage';
-import { t } from '../words/ceph';
-import { formatBytes, formatNumber, formatPercent } from '../words/format';
+import { t } from '../texts/ceph';
+import { formatBytes, formatPercent } from '../words/format';
 import { Hosts } from './ceph-osds';
 import { LIVE_MS, type Overview } from './ceph-shared';
 
@@ -91,9 +91,7 @@ function Rate({ title, bytes = 0, count }: { title: string; bytes?: number; coun
         <div class="gauge">
             <span class="muted">{title}</span>
             <span class="figure">{t('rate', { size: formatBytes(bytes) })}</span>
-            {count !== undefined && (
-                <span class="muted">{t('operations', { count: formatNumber(count) })}</span>
-            )}
+            {count !== undefined && <span class="muted">{t('operations', { count })}</span>}
         </div>
     );
 }

@@ -6,7 +6,7 @@ import { useFreshApi, type Row } from '../forms/data';
 import { Section, type RowAction } from '../forms/section';
 import type { FormSpec } from '../forms/use-form';
 import { Meter } from '../ui/parts';
-import { t } from '../words/ceph';
+import { t } from '../texts/ceph';
 import { formatBytes } from '../words/format';
 import { CEPH, NEEDS, anyNode, mayEditStorages } from './ceph-shared';
 

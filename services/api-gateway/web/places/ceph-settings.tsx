@@ -8,7 +8,7 @@ import { Section } from '../forms/section';
 import { SubtabLinks } from '../forms/subtabs';
 import { confirm } from '../ui/dialog';
 import { Card, Loaded } from '../ui/parts';
-import { t } from '../words/ceph';
+import { t } from '../texts/ceph';
 import { CEPH, LIVE_MS, NEEDS, anyNode } from './ceph-shared';
 
 const DATABASE = `${CEPH}/cfg/db`;

@@ -9,7 +9,7 @@ import type { InputProps } from '../forms/input';
 import type { Api } from '../gen/api';
 import { Note } from '../ui/note';
 import { Card, Loaded } from '../ui/parts';
-import { t } from '../words/ceph';
+import { t } from '../texts/ceph';
 import { formatBytes } from '../words/format';
 import { lacksDisks } from './ceph-shared';
 

@@ -2,7 +2,7 @@
 import { useFreshApi } from '../forms/data';
 import { Subtabs } from '../forms/subtabs';
 import { Loaded } from '../ui/parts';
-import { t } from '../words/ceph';
+import { t } from '../texts/ceph';
 import { Daemons } from './ceph-daemons';
 import { Osds } from './ceph-osds';
 import { CephOverview } from './ceph-overview';

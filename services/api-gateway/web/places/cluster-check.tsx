@@ -7,7 +7,7 @@ import { closePanel, openPanel, Split } from '../forms/panel';
 import { Button, CopyButton } from '../ui/button';
 import { confirm } from '../ui/dialog';
 import { Card, Facts, Loaded } from '../ui/parts';
-import { t } from '../words/cluster';
+import { t } from '../texts/cluster';
 import { lacksClusterRights, otherNodes } from './node-actions';
 
 type Report = Result<'GET /cluster/check'>;

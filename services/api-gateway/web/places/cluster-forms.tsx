@@ -6,9 +6,9 @@ import { closePanel } from '../forms/panel';
 import type { FormSpec } from '../forms/use-form';
 import { CopyButton } from '../ui/button';
 import { Note } from '../ui/note';
-import { t } from '../words/cluster';
-import { t as common } from '../words/common';
-import { t as nodes } from '../words/nodes';
+import { t } from '../texts/cluster';
+import { t as common } from '../texts/common';
+import { t as nodes } from '../texts/nodes';
 
 type ClusterForm = FormSpec & { warning?: string };
 

@@ -4,10 +4,10 @@ import { useApi } from '../app/use-api';
 import { parseUpid } from '../core/task';
 import { Card, Head, Loaded, Table, type Column } from '../ui/parts';
 import { describeTask } from '../ui/tasks';
-import { t as common } from '../words/common';
+import { t as common } from '../texts/common';
 import { formatTime } from '../words/format';
-import { t as placeNames } from '../words/places';
-import { t } from '../words/tasks';
+import { t as placeNames } from '../texts/places';
+import { t } from '../texts/tasks';
 
 const MAX_ENTRIES = 500;
 const SYSLOG_ERROR = 3;

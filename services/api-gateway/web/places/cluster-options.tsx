@@ -8,7 +8,9 @@ import { partsOf, schemaOf } from '../forms/schema';
 import { Settings } from '../forms/settings';
 import { Note } from '../ui/note';
 import { Loaded } from '../ui/parts';
-import { t } from '../words/sections';
+import { matchLanguage } from '../core/language';
+import { catalogues } from '../texts/languages';
+import { t } from '../texts/sections';
 import { SettingsTabs } from './settings-tabs';
 
 const METHOD = 'PUT /cluster/options';
@@ -41,6 +43,14 @@ async function readWarnings(): Promise<string[]> {
     return (await requestAnswer<Row>('GET /cluster/options')).warnings ?? [];
 }
 
+/** The option has the codes of Proxmox VE. The form offers those that have a catalogue. */
+function languageChoices() {
+    return schemaOf('PUT /cluster/options').fields.language.values!.flatMap((value) => {
+        const code = matchLanguage([value], Object.keys(catalogues));
+        return code ? [{ value, label: catalogues[code].name }] : [];
+    });
+}
+
 export default function ClusterOptions() {
     const warnings = useFresh('option-warnings', readWarnings);
     const names = Object.entries(schemaOf(METHOD).fields)
@@ -60,7 +70,9 @@ export default function ClusterOptions() {
                         method={METHOD}
                         names={[...FIRST, ...names.filter((name) => !FIRST.includes(name))]}
                         first={FIRST}
-                        form={(name) => (name === 'language' ? { choices: { language: ['en', 'kr'] } } : {})}
+                        form={(name) =>
+                            name === 'language' ? { choices: { language: languageChoices() } } : {}
+                        }
                         values={toValues(options)}
                         reread={readOptions}
                         refusal={lacks('/', 'Sys.Modify')}

@@ -10,9 +10,9 @@ import { Button } from '../ui/button';
 import { confirm } from '../ui/dialog';
 import { Card, Facts, Loaded } from '../ui/parts';
 import { BytesMeter } from '../ui/usage';
-import { t } from '../words/cluster';
-import { t as common } from '../words/common';
-import { t as nodes } from '../words/nodes';
+import { t } from '../texts/cluster';
+import { t as common } from '../texts/common';
+import { t as nodes } from '../texts/nodes';
 import { clusterPanel, showToken } from './cluster-forms';
 import { lacksClusterRights } from './node-actions';
 

@@ -27,7 +27,7 @@ import type { FormNote, FormState } from '../forms/use-form';
 import type { Api } from '../gen/api';
 import { Note } from '../ui/note';
 import { Loaded } from '../ui/parts';
-import { t } from '../words/gallery';
+import { t } from '../texts/gallery';
 import { storageFor, type Stock } from './create';
 import { followLaunch } from './guest-launch';
 

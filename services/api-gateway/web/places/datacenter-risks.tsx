@@ -9,8 +9,8 @@ import { Button } from '../ui/button';
 import { Icon } from '../ui/icon';
 import { Note } from '../ui/note';
 import { Card, Skeleton } from '../ui/parts';
-import { t as links } from '../words/pve-links';
-import { t } from '../words/risks';
+import { t as links } from '../texts/pve-links';
+import { t } from '../texts/risks';
 import { importCure } from './pve-links';
 
 const SHOWN_RISKS = 5;

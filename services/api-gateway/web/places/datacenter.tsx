@@ -9,9 +9,9 @@ import { Note } from '../ui/note';
 import { Card, Table, type Column } from '../ui/parts';
 import { TaskTable } from '../ui/tasks';
 import { BytesMeter, CpuMeter, Gauge, ResourceLink } from '../ui/usage';
-import { t as common } from '../words/common';
-import { t } from '../words/datacenter';
-import { t as links } from '../words/pve-links';
+import { t as common } from '../texts/common';
+import { t } from '../texts/datacenter';
+import { t as links } from '../texts/pve-links';
 import { Risks } from './datacenter-risks';
 import { importRefusal, PVE_PLACE, PveLink } from './pve-links';
 

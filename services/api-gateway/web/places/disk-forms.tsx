@@ -7,7 +7,7 @@ import { Hint, type InputProps } from '../forms/input';
 import type { RowAction } from '../forms/section';
 import type { FormSpec } from '../forms/use-form';
 import { Loaded } from '../ui/parts';
-import { t } from '../words/disks';
+import { t } from '../texts/disks';
 import { formatBytes } from '../words/format';
 
 export const DISKS = '/nodes/{node}/disks';

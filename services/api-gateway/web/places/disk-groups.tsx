@@ -4,7 +4,7 @@ import { toText } from '../core/schema';
 import type { Row } from '../forms/data';
 import { Section, type SectionProps } from '../forms/section';
 import { BytesMeter } from '../ui/usage';
-import { t } from '../words/disks';
+import { t } from '../texts/disks';
 import { DISKS, byName, creation, removal } from './disk-forms';
 
 /** The properties that the lists of all kinds share. */

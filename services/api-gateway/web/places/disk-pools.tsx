@@ -12,7 +12,7 @@ import { Icon } from '../ui/icon';
 import { Note } from '../ui/note';
 import { Card, Facts, Loaded, Meter } from '../ui/parts';
 import { BytesMeter } from '../ui/usage';
-import { t } from '../words/disks';
+import { t } from '../texts/disks';
 import { formatBytes, formatPercent, formatTime } from '../words/format';
 import { DISKS, byName, creation, diskInputs, removal } from './disk-forms';
 import { kindOf } from './disk-groups';

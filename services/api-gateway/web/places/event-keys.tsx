@@ -2,7 +2,7 @@
 import { toText } from '../core/schema';
 import { formatValue } from '../forms/answer';
 import { Section } from '../forms/section';
-import { t } from '../words/event-keys';
+import { t } from '../texts/event-keys';
 
 function showKeys(answer: unknown) {
     return (

@@ -12,8 +12,8 @@ import { Parameter } from '../forms/parameter';
 import { Note } from '../ui/note';
 import { Facts, Loaded } from '../ui/parts';
 import { QrCode } from '../ui/qr-code';
-import { t as common } from '../words/common';
-import { factorInputs, t } from '../words/factors';
+import { t as common } from '../texts/common';
+import { factorInputs, t } from '../texts/factors';
 
 const ADD = 'POST /access/tfa/{userid}';
 

@@ -7,7 +7,7 @@ import { openPanel } from '../forms/panel';
 import { labelOf } from '../forms/schema';
 import { Section, type RowAction } from '../forms/section';
 import { Button } from '../ui/button';
-import { factorInputs, t } from '../words/factors';
+import { factorInputs, t } from '../texts/factors';
 import { formatTime } from '../words/format';
 import { FACTOR_FORMS, useConfirmation } from './factor-forms';
 

@@ -5,7 +5,7 @@ import type { Values } from '../core/schema';
 import { lockOutCause } from '../core/wording';
 import type { FormSpec } from '../forms/use-form';
 import { confirm } from '../ui/dialog';
-import { t } from '../words/firewall';
+import { t } from '../texts/firewall';
 
 const NEVER_TYPED = ['force', 'client-address', 'server-address'];
 

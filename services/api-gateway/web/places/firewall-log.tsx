@@ -9,7 +9,7 @@ import { allowingRule, parseLogLine, type LogEntry } from '../core/firewall';
 import { Filter } from '../forms/section';
 import { Button } from '../ui/button';
 import { Empty, Loaded } from '../ui/parts';
-import { t } from '../words/firewall';
+import { t } from '../texts/firewall';
 import { guestScope, keyOf, read, type Scope, type ScopeProps } from './firewall-scope';
 import { outcomeOf, VerdictIcon } from './firewall-verdict';
 

@@ -5,8 +5,8 @@ import { useFresh, type Row } from '../forms/data';
 import { schemaOf } from '../forms/schema';
 import { Settings } from '../forms/settings';
 import { Loaded } from '../ui/parts';
-import { t as common } from '../words/common';
-import { t } from '../words/firewall';
+import { t as common } from '../texts/common';
+import { t } from '../texts/firewall';
 import { guarded } from './firewall-guard';
 import { keyOf, read, type ScopeProps } from './firewall-scope';
 

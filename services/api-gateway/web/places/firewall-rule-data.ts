@@ -4,8 +4,8 @@ import { movetoOf } from '../core/firewall';
 import { toValues, type Values } from '../core/schema';
 import { runChange, type Row } from '../forms/data';
 import { schemaOf } from '../forms/schema';
-import { t as common } from '../words/common';
-import { t } from '../words/firewall';
+import { t as common } from '../texts/common';
+import { t } from '../texts/firewall';
 import { change } from './firewall-guard';
 import { CLUSTER, read, seesCluster, type Scope } from './firewall-scope';
 

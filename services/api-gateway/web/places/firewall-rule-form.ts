@@ -7,8 +7,8 @@ import { isIcmp } from '../core/firewall';
 import { splitList, type Values } from '../core/schema';
 import { useFresh } from '../forms/data';
 import type { FormSpec } from '../forms/use-form';
-import { t } from '../words/firewall';
-import { ruleTexts } from '../words/firewall-inputs';
+import { t } from '../texts/firewall';
+import { ruleTexts } from '../texts/firewall-inputs';
 import { CLUSTER, keyOf, read, seesCluster, type Scope, type Status } from './firewall-scope';
 
 export interface Pickers {

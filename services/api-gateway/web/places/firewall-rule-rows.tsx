@@ -12,9 +12,9 @@ import type { RowControls } from '../forms/section';
 import { Button } from '../ui/button';
 import { Icon } from '../ui/icon';
 import { Failure, Loaded } from '../ui/parts';
-import { t as common } from '../words/common';
-import { t } from '../words/firewall';
-import { formatBytes, formatNumber } from '../words/format';
+import { t as common } from '../texts/common';
+import { t } from '../texts/firewall';
+import { formatBytes } from '../words/format';
 import { change } from './firewall-guard';
 import { listOf, moveRule, readPolicies, readRules, type RuleList } from './firewall-rule-data';
 import { CLUSTER, keyOf, readCounters, seesCluster } from './firewall-scope';
@@ -40,8 +40,8 @@ function Line(props: { rule: Values; counters: Counters; children: ComponentChil
             </div>
             {counter && (
                 <span class="fw-counter muted">
-                    {t(counter.packets === 1 ? 'onePacket' : 'packets', {
-                        count: formatNumber(counter.packets),
+                    {t('packets', {
+                        count: counter.packets,
                     })}
                     {counter.packets > 0 && ` · ${formatBytes(counter.bytes)}`}
                 </span>

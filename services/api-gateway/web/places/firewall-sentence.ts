@@ -1,6 +1,6 @@
 // Says a rule of the firewall as a sentence.
 import type { Values } from '../core/schema';
-import { t } from '../words/firewall';
+import { t } from '../texts/firewall';
 
 function serviceOf({ macro, proto, dport, sport, 'icmp-type': icmp }: Values): string {
     const words = [

@@ -8,7 +8,7 @@ import { Button } from '../ui/button';
 import { Icon } from '../ui/icon';
 import { Note } from '../ui/note';
 import { Card, Loaded } from '../ui/parts';
-import { t } from '../words/firewall';
+import { t } from '../texts/firewall';
 import { CLUSTER, keyOf, read, type Scope, type ScopeProps, type Status } from './firewall-scope';
 import { interfaceSwitch, scopeSwitch, type Switch } from './firewall-switches';
 

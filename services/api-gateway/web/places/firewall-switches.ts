@@ -8,7 +8,7 @@ import type { Values } from '../core/schema';
 import { runChange } from '../forms/data';
 import { confirm } from '../ui/dialog';
 import { notify } from '../ui/notices';
-import { t } from '../words/firewall';
+import { t } from '../texts/firewall';
 import { change } from './firewall-guard';
 import { CLUSTER, guestScope, type Scope } from './firewall-scope';
 

@@ -1,6 +1,6 @@
 // Shows a decision of the firewall.
 import { Icon } from '../ui/icon';
-import { t } from '../words/firewall';
+import { t } from '../texts/firewall';
 
 const OUTCOMES = new Map([
     ['ACCEPT', 'allowed'],

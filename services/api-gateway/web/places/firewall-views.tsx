@@ -2,9 +2,9 @@
 import { query } from '../app/router';
 import { SubtabLinks } from '../forms/subtabs';
 import { Empty } from '../ui/parts';
-import { t as common } from '../words/common';
-import { t } from '../words/firewall';
-import { t as places } from '../words/places';
+import { t as common } from '../texts/common';
+import { t } from '../texts/firewall';
+import { t as places } from '../texts/places';
 import { Explain } from './firewall-explain';
 import { Log } from './firewall-log';
 import { Aliases, IpSets } from './firewall-objects';

@@ -5,8 +5,8 @@ import { toText } from '../core/schema';
 import { useFresh } from '../forms/data';
 import { Section } from '../forms/section';
 import { Empty, Loaded } from '../ui/parts';
-import { t as common } from '../words/common';
-import { t } from '../words/firewall';
+import { t as common } from '../texts/common';
+import { t } from '../texts/firewall';
 import { CLUSTER, vnetScope } from './firewall-scope';
 import { ScopeViews } from './firewall-views';
 

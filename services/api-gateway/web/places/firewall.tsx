@@ -2,9 +2,9 @@
 import { mayAnywhere } from '../app/rights';
 import { SubtabLinks } from '../forms/subtabs';
 import { Empty } from '../ui/parts';
-import { t as common } from '../words/common';
-import { t } from '../words/firewall';
-import { t as places } from '../words/places';
+import { t as common } from '../texts/common';
+import { t } from '../texts/firewall';
+import { t as places } from '../texts/places';
 import { Groups } from './firewall-objects';
 import { CLUSTER, seesCluster } from './firewall-scope';
 import { SwitchWarning } from './firewall-status';

@@ -10,7 +10,7 @@ import { Input } from '../forms/input';
 import { helpOf, schemaOf } from '../forms/schema';
 import methods from '../gen/methods.json';
 import { Card } from '../ui/parts';
-import { t } from '../words/guest';
+import { t } from '../texts/guest';
 import { addressOf } from './guest-config';
 import type { GuestProps } from './guest-tabs';
 import { ToolTabs } from './guest-tools';

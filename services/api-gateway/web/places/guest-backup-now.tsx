@@ -4,7 +4,7 @@ import { storageType } from '../core/storage-types';
 import { storageChoices, storageNames } from '../forms/choices';
 import { FormPanel } from '../forms/form';
 import { closePanel } from '../forms/panel';
-import { t } from '../words/backup-jobs';
+import { t } from '../texts/backup-jobs';
 import { noBackupStorage } from './backup-job-form';
 import type { GuestProps } from './guest-tabs';
 

@@ -6,7 +6,7 @@ import type { Values } from '../core/schema';
 import { Hint, type InputProps } from '../forms/input';
 import type { FormSpec } from '../forms/use-form';
 import { Button } from '../ui/button';
-import { t } from '../words/hardware';
+import { t } from '../texts/hardware';
 import { describeDevice, titleOf } from './guest-describe';
 import './guest-hardware.css';
 

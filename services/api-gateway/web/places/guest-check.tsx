@@ -6,7 +6,7 @@ import { closePanel, Panel } from '../forms/panel';
 import { Button } from '../ui/button';
 import { Note } from '../ui/note';
 import { Loaded, Skeleton } from '../ui/parts';
-import { t } from '../words/guest-actions';
+import { t } from '../texts/guest-actions';
 import type { GuestProps } from './guest-tabs';
 import { useTaskLog, type Progress } from './task-log';
 

@@ -6,7 +6,7 @@ import { nodeNames, storageChoices } from '../forms/choices';
 import { FormPanel } from '../forms/form';
 import { closePanel } from '../forms/panel';
 import { Loaded } from '../ui/parts';
-import { t } from '../words/snapshots';
+import { t } from '../texts/snapshots';
 import { addressOf, methodOf } from './guest-config';
 import type { GuestProps } from './guest-tabs';
 

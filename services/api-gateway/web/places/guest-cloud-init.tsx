@@ -9,7 +9,7 @@ import { hasForm } from '../forms/schema';
 import { Button } from '../ui/button';
 import { Note } from '../ui/note';
 import { Loaded } from '../ui/parts';
-import { t } from '../words/guest';
+import { t } from '../texts/guest';
 import {
     addressOf,
     GuestSettings,

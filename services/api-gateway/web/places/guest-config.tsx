@@ -15,7 +15,7 @@ import { fieldOf, toValues, type Fields, type Values } from '../core/schema';
 import { runChange, useFresh, type Row } from '../forms/data';
 import { labelOf, schemaOf } from '../forms/schema';
 import { Settings, type SettingsProps } from '../forms/settings';
-import { t } from '../words/guest';
+import { t } from '../texts/guest';
 
 // These settings reach into the node, so they need a privilege on it too.
 const OF_THE_NODE = /^(args|hookscript|affinity|hugepages|ivshmem|(dev|parallel)\d+)$/;

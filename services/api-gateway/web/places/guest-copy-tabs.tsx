@@ -1,7 +1,7 @@
 // The second row of tabs in the snapshots and backups of a guest. A template has them all in the first row.
 import { SubtabLinks } from '../forms/subtabs';
-import { t as places } from '../words/places';
-import { t } from '../words/snapshots';
+import { t as places } from '../texts/places';
+import { t } from '../texts/snapshots';
 import type { GuestProps } from './guest-tabs';
 
 export function CopyTabs({ guest: { vmid, template }, current }: GuestProps & { current: string }) {

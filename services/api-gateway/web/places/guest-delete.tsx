@@ -12,10 +12,10 @@ import type { Row } from '../forms/data';
 import { ask } from '../ui/dialog';
 import { GuestNames } from '../ui/guest-names';
 import { notifyError } from '../ui/notices';
-import { t as common } from '../words/common';
+import { t as common } from '../texts/common';
 import { formatAge, formatBytes, formatTime } from '../words/format';
-import { t } from '../words/guest';
-import { t as dialogs } from '../words/guest-dialogs';
+import { t } from '../texts/guest';
+import { t as dialogs } from '../texts/guest-dialogs';
 
 interface Consequences {
     lost: string[];

@@ -8,8 +8,8 @@ import { describeMachine } from '../forms/device-choices';
 import { describeValue } from '../forms/describe';
 import { labelOf, partsOf, wordFor } from '../forms/schema';
 import { formatBytes } from '../words/format';
-import { t as guestWords } from '../words/guest';
-import { t } from '../words/hardware';
+import { t as guestWords } from '../texts/guest';
+import { t } from '../texts/hardware';
 import { fieldsOf } from './guest-config';
 
 const MIB = 2 ** 20;
@@ -28,10 +28,10 @@ export function titleOf(name: string, value = ''): string {
 export function describeProcessor(guest: Guest, values: Values): string {
     const { cores = '', sockets = '1', vcpus, cpulimit, cpuunits } = values;
     const isVm = guest.type === 'qemu';
-    const count = Number(cores || 1) === 1 ? t('oneCore') : t('cores', { count: cores });
+    const count = t('cores', { count: cores || 1 });
     return line(
         isVm || cores ? count : t('allCores'),
-        isVm && (Number(sockets || 1) === 1 ? t('oneSocket') : t('sockets', { count: sockets })),
+        isVm && t('sockets', { count: sockets || 1 }),
         isVm && (partsIn(guest, 'cpu', values.cpu).cputype ?? 'kvm64'),
         Number(vcpus) > 0 && t('activeCpus', { count: vcpus }),
         Number(cpulimit) > 0 && t('cpuLimit', { count: cpulimit }),

@@ -6,9 +6,9 @@ import { fieldOf, freeSlot, stemOf, type Fields, type Values } from '../core/sch
 import { storageChoices, storageNames, volumeChoice } from '../forms/choices';
 import { labelOf } from '../forms/schema';
 import type { FormSpec } from '../forms/use-form';
-import { t as common } from '../words/common';
-import { t } from '../words/guest';
-import { t as hardware } from '../words/hardware';
+import { t as common } from '../texts/common';
+import { t } from '../texts/guest';
+import { t as hardware } from '../texts/hardware';
 import { addressOf, fieldsOf, methodOf, type GuestConfig } from './guest-config';
 import { deviceInputs } from './guest-edit-forms';
 

@@ -9,7 +9,7 @@ import { describeMachine } from '../forms/device-choices';
 import { Input, type InputProps } from '../forms/input';
 import type { FormSpec } from '../forms/use-form';
 import { formatBytes } from '../words/format';
-import { t } from '../words/hardware';
+import { t } from '../texts/hardware';
 import { bootForm } from './guest-boot-order';
 import { addressOf, fieldsOf, methodOf } from './guest-config';
 import { memoryBytes, partsIn } from './guest-describe';

@@ -16,10 +16,10 @@ import { Icon, type IconName } from '../ui/icon';
 import { Menu, type MenuItem } from '../ui/menu';
 import { Note } from '../ui/note';
 import { Loaded } from '../ui/parts';
-import { t as common } from '../words/common';
-import { t as forms } from '../words/forms';
-import { t as guestWords } from '../words/guest';
-import { t } from '../words/hardware';
+import { t as common } from '../texts/common';
+import { t as forms } from '../texts/forms';
+import { t as guestWords } from '../texts/guest';
+import { t } from '../texts/hardware';
 import { configForm, revert, settingRefusal, useGuestConfig, type GuestConfig } from './guest-config';
 import {
     describeBoot,

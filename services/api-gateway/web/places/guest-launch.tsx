@@ -10,8 +10,8 @@ import { Button, CopyButton } from '../ui/button';
 import { Icon, Spinner } from '../ui/icon';
 import { notifyError } from '../ui/notices';
 import { Facts } from '../ui/parts';
-import { t as common } from '../words/common';
-import { t } from '../words/gallery';
+import { t as common } from '../texts/common';
+import { t } from '../texts/gallery';
 import './guest-launch.css';
 
 const PROGRESS_EVERY_MS = 500;

@@ -10,8 +10,8 @@ import { Form } from '../forms/form';
 import { closePanel, Panel } from '../forms/panel';
 import type { FormNote } from '../forms/use-form';
 import { Loaded } from '../ui/parts';
-import { t as common } from '../words/common';
-import { t } from '../words/guest';
+import { t as common } from '../texts/common';
+import { t } from '../texts/guest';
 import { addressOf, methodOf } from './guest-config';
 import type { GuestProps } from './guest-tabs';
 

@@ -3,7 +3,7 @@ import { go } from '../app/router';
 import { Answer } from '../forms/answer';
 import { Form } from '../forms/form';
 import { Card } from '../ui/parts';
-import { t } from '../words/guest';
+import { t } from '../texts/guest';
 import { addressOf, methodOf } from './guest-config';
 import type { GuestProps } from './guest-tabs';
 import { ToolTabs } from './guest-tools';

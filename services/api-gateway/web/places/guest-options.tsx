@@ -1,8 +1,8 @@
 // The settings of a guest that belong to no other tab.
 import type { Values } from '../core/schema';
 import { Loaded } from '../ui/parts';
-import { t as common } from '../words/common';
-import { t } from '../words/guest';
+import { t as common } from '../texts/common';
+import { t } from '../texts/guest';
 import { bootForm } from './guest-boot-order';
 import { GuestSettings, namesIn, plainNames, useGuestConfig } from './guest-config';
 import { describeBoot } from './guest-describe';

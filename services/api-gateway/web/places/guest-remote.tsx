@@ -5,8 +5,8 @@ import { FormPanel } from '../forms/form';
 import { closePanel } from '../forms/panel';
 import { hasForm } from '../forms/schema';
 import { Note } from '../ui/note';
-import { t as actions } from '../words/guest-actions';
-import { t } from '../words/remote';
+import { t as actions } from '../texts/guest-actions';
+import { t } from '../texts/remote';
 import { addressOf, methodOf } from './guest-config';
 import type { GuestProps } from './guest-tabs';
 

@@ -12,7 +12,7 @@ import { closePanel } from '../forms/panel';
 import type { FormNote } from '../forms/use-form';
 import { ask, confirm } from '../ui/dialog';
 import { formatTime } from '../words/format';
-import { t } from '../words/snapshots';
+import { t } from '../texts/snapshots';
 import { addressOf, methodOf } from './guest-config';
 import type { GuestProps } from './guest-tabs';
 
@@ -57,7 +57,7 @@ export function useSnapshotObstacle(guest: Guest): FormNote | undefined {
         setConverting(false);
     };
     const cure = { label: t('convert'), run, refusal: lacks(`/vms/${guest.vmid}`, 'VM.Config.Disk') };
-    return { text: t(disks.length === 1 ? 'rawDisk' : 'rawDisks', { names }), cure, blocks: true };
+    return { text: t('rawDisks', { names, count: disks.length }), cure, blocks: true };
 }
 
 export function TakeSnapshot({ guest, obstacle }: GuestProps & { obstacle?: FormNote }) {

@@ -4,11 +4,11 @@ import type { Guest } from '../core/resource';
 import { firstRow } from '../core/tabs';
 import { lazy } from '../ui/lazy';
 import type { Tab } from '../ui/parts';
-import { t as backups } from '../words/backups';
-import { t as common } from '../words/common';
-import { t } from '../words/guest';
-import { t as places } from '../words/places';
-import { t as snapshots } from '../words/snapshots';
+import { t as backups } from '../texts/backups';
+import { t as common } from '../texts/common';
+import { t } from '../texts/guest';
+import { t as places } from '../texts/places';
+import { t as snapshots } from '../texts/snapshots';
 
 export interface GuestProps {
     guest: Guest;

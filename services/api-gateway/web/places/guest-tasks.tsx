@@ -4,9 +4,9 @@ import { mergeTasks, placeOfTask, type Task } from '../core/task';
 import { useFreshApi } from '../forms/data';
 import { Card, Loaded, Table, type Column } from '../ui/parts';
 import { describeTask, TaskResult } from '../ui/tasks';
-import { t as common } from '../words/common';
+import { t as common } from '../texts/common';
 import { formatTime } from '../words/format';
-import { t } from '../words/guest';
+import { t } from '../texts/guest';
 import type { GuestProps } from './guest-tabs';
 
 /** Joins the history on the guest's node with the recent tasks of the cluster, which are live. */

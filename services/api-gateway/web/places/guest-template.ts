@@ -2,7 +2,7 @@
 import { nameGuests, requestGuest, runForGuests } from '../app/guest-calls';
 import type { Guest } from '../core/resource';
 import { confirm } from '../ui/dialog';
-import { t } from '../words/snapshots';
+import { t } from '../texts/snapshots';
 
 export default async function makeTemplate(guests: Guest[]): Promise<void> {
     const title = t('templateQuestion', { name: nameGuests(guests) });

@@ -1,7 +1,7 @@
 // The second row of tabs in the tools of a VM.
 import { may } from '../app/rights';
 import { SubtabLinks } from '../forms/subtabs';
-import { t } from '../words/guest';
+import { t } from '../texts/guest';
 import type { GuestProps } from './guest-tabs';
 
 const TOOLS = [

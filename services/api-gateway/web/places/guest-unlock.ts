@@ -2,7 +2,7 @@
 import { nameGuests, requestGuest, runForGuests } from '../app/guest-calls';
 import type { Guest } from '../core/resource';
 import { confirm } from '../ui/dialog';
-import { t } from '../words/guest-actions';
+import { t } from '../texts/guest-actions';
 
 function removeLock(guest: Guest): Promise<unknown> {
     return requestGuest(guest, 'PUT', '/config', {

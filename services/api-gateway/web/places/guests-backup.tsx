@@ -8,9 +8,9 @@ import type { Guest } from '../core/resource';
 import { ask } from '../ui/dialog';
 import { GuestNames } from '../ui/guest-names';
 import { notify } from '../ui/notices';
-import { t as common } from '../words/common';
-import { t as actions } from '../words/guest-actions';
-import { t } from '../words/guest-dialogs';
+import { t as common } from '../texts/common';
+import { t as actions } from '../texts/guest-actions';
+import { t } from '../texts/guest-dialogs';
 
 function commonStorages(nodes: string[]): string[] {
     const usable = resourcesOf('storage').filter(({ content }) => content?.includes('backup'));

@@ -9,10 +9,10 @@ import { addressesOf, stateOf, type Guest } from '../core/resource';
 import type { MenuItem } from '../ui/menu';
 import { Tags } from '../ui/tags';
 import { BytesMeter, CpuMeter } from '../ui/usage';
-import { t as common } from '../words/common';
+import { t as common } from '../texts/common';
 import { formatAge, formatBytes, formatDuration, formatTime } from '../words/format';
-import { t as marks } from '../words/guest-marks';
-import { t } from '../words/guests';
+import { t as marks } from '../texts/guest-marks';
+import { t } from '../texts/guests';
 
 export interface GuestColumn {
     /** Also the name of its order. */

@@ -5,8 +5,8 @@ import type { Guest } from '../core/resource';
 import { ask } from '../ui/dialog';
 import { GuestNames } from '../ui/guest-names';
 import { notifyError } from '../ui/notices';
-import { t as actions } from '../words/guest-actions';
-import { t } from '../words/guest-dialogs';
+import { t as actions } from '../texts/guest-actions';
+import { t } from '../texts/guest-dialogs';
 
 type Change = 'haOn' | 'haOff';
 

@@ -5,8 +5,8 @@ import { nameGuests, requestGuest, runForGuests } from '../app/guest-calls';
 import { resourcesOf } from '../app/resources';
 import type { Guest } from '../core/resource';
 import { ask } from '../ui/dialog';
-import { t } from '../words/guest-actions';
-import { t as nodes } from '../words/nodes';
+import { t } from '../texts/guest-actions';
+import { t as nodes } from '../texts/nodes';
 
 async function moveTo(guest: Guest, target: string): Promise<unknown> {
     if (guest.node === target) return undefined;

@@ -4,8 +4,8 @@ import { go } from '../app/router';
 import { placeOf, type Guest } from '../core/resource';
 import { ask } from '../ui/dialog';
 import { GuestNames } from '../ui/guest-names';
-import { t as actions } from '../words/guest-actions';
-import { t } from '../words/guest-dialogs';
+import { t as actions } from '../texts/guest-actions';
+import { t } from '../texts/guest-dialogs';
 
 const hasMemory = (guest: Guest) => guest.type === 'qemu' && guest.status === 'running';
 

@@ -2,8 +2,8 @@
 import { nameGuests, requestGuest, runForGuests } from '../app/guest-calls';
 import { splitTags, type Guest } from '../core/resource';
 import { ask } from '../ui/dialog';
-import { t as common } from '../words/common';
-import { t } from '../words/guest-actions';
+import { t as common } from '../texts/common';
+import { t } from '../texts/guest-actions';
 
 /** Returns the tags that the guest had before. */
 async function changeTags(guest: Guest, change: (tags: string[]) => string[]): Promise<string[]> {

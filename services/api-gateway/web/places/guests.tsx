@@ -16,9 +16,9 @@ import { Menu, openMenu } from '../ui/menu';
 import { NewGuestLink } from '../ui/new-guest-link';
 import { Empty } from '../ui/parts';
 import { rowHeight, Rows } from '../ui/rows';
-import { t as common } from '../words/common';
+import { t as common } from '../texts/common';
 import { formatNumber } from '../words/format';
-import { t } from '../words/guests';
+import { t } from '../texts/guests';
 import { columnMenu, columnStyle, mayOverflow, shownColumns } from './guests-columns';
 
 const REORDER_MS = 3000;
@@ -184,8 +184,8 @@ function SelectionBar() {
     return (
         <div class="selection" role="group" aria-label={t('selection')}>
             <span class="grow">
-                <b>{t('selected', { count: formatNumber(picked.length) })}</b>
-                {hidden > 0 && <small> {t('hidden', { count: formatNumber(hidden) })}</small>}
+                <b>{t('selected', { count: picked.length })}</b>
+                {hidden > 0 && <small> {t('hidden', { count: hidden })}</small>}
             </span>
             {guestMenu(picked, BULK_BUTTONS)
                 .slice(0, phone.value ? 1 : undefined)
@@ -254,7 +254,7 @@ export default function Guests() {
                 />
                 <span class="muted" role="status">
                     {t('shown', {
-                        count: formatNumber(ids.length),
+                        count: ids.length,
                         total: formatNumber(guests.value.length),
                     })}
                 </span>

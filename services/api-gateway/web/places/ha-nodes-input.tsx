@@ -2,7 +2,7 @@
 import { splitList } from '../core/schema';
 import { nodeNames } from '../forms/choices';
 import { Hint, type InputProps } from '../forms/input';
-import { t } from '../words/ha';
+import { t } from '../texts/ha';
 
 export function NodePriorities({ name, label, value, error, onChange }: InputProps) {
     const chosen = new Map(splitList(value).map((item) => [item.split(':')[0], item.split(':')[1] ?? '']));

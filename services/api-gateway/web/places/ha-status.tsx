@@ -15,10 +15,10 @@ import { Menu } from '../ui/menu';
 import { Note } from '../ui/note';
 import { Card, Facts, Loaded, Table, type Column } from '../ui/parts';
 import { ResourceLink } from '../ui/usage';
-import { t as common } from '../words/common';
-import { t as forms } from '../words/forms';
-import { t } from '../words/ha';
-import { t as sections } from '../words/sections';
+import { t as common } from '../texts/common';
+import { t as forms } from '../texts/forms';
+import { t } from '../texts/ha';
+import { t as sections } from '../texts/sections';
 
 type Rows = ClusterFacts['ha'];
 type Operation = keyof typeof OPERATIONS;

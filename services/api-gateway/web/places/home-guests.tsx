@@ -12,10 +12,10 @@ import { Menu } from '../ui/menu';
 import { NewGuestLink } from '../ui/new-guest-link';
 import { Empty, Facts, Tags } from '../ui/parts';
 import { BytesMeter, CpuMeter } from '../ui/usage';
-import { t as common } from '../words/common';
-import { formatBytes, formatDuration, formatNumber } from '../words/format';
-import { t as list } from '../words/guests';
-import { t } from '../words/home';
+import { t as common } from '../texts/common';
+import { formatBytes, formatDuration } from '../words/format';
+import { t as list } from '../texts/guests';
+import { t } from '../texts/home';
 
 function CardButtons({ guest }: { guest: Guest }) {
     const [power] = guestMenu([guest], ['start', 'resume', 'shutdown']);
@@ -118,9 +118,7 @@ export function OwnGuests() {
                     <GuestCard key={id} id={id} />
                 ))}
             </div>
-            {guests.length > FEW_GUESTS && (
-                <a href="/guests">{t('allGuests', { count: formatNumber(guests.length) })}</a>
-            )}
+            {guests.length > FEW_GUESTS && <a href="/guests">{t('allGuests', { count: guests.length })}</a>}
         </div>
     );
 }

@@ -4,7 +4,7 @@ import { clusterNotes } from '../app/cluster-options';
 import { seesNodes } from '../app/rights';
 import { Markdown } from '../ui/markdown';
 import { Card } from '../ui/parts';
-import { t } from '../words/home';
+import { t } from '../texts/home';
 import Datacenter from './datacenter';
 import { OwnGuests } from './home-guests';
 

@@ -3,7 +3,7 @@ import { toText, type Values } from '../core/schema';
 import type { Row } from '../forms/data';
 import { labelOf } from '../forms/schema';
 import { Section } from '../forms/section';
-import { t } from '../words/gallery';
+import { t } from '../texts/gallery';
 import { SettingsTabs } from './settings-tabs';
 
 const TYPES = ['vm', 'iso', 'templates'];

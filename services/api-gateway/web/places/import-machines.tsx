@@ -6,7 +6,7 @@ import { wordFor } from '../forms/schema';
 import { Note } from '../ui/note';
 import { Skeleton } from '../ui/parts';
 import { formatBytes } from '../words/format';
-import { t } from '../words/machine-import';
+import { t } from '../texts/machine-import';
 import type { Machine } from './import-source';
 import { Select } from './import-target';
 

@@ -10,7 +10,7 @@ import { placeOfTask } from '../core/task';
 import { Spinner } from '../ui/icon';
 import { Note } from '../ui/note';
 import { Card, Meter } from '../ui/parts';
-import { t } from '../words/machine-import';
+import { t } from '../texts/machine-import';
 import type { Selected } from './import-machines';
 
 interface Run {

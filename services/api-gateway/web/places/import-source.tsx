@@ -12,7 +12,7 @@ import { storageNames } from '../forms/choices';
 import { FormPanel } from '../forms/form';
 import { closePanel } from '../forms/panel';
 import { labelOf } from '../forms/schema';
-import { t } from '../words/machine-import';
+import { t } from '../texts/machine-import';
 import { storageFor } from './create';
 import { UploadPanel } from './storage-upload';
 

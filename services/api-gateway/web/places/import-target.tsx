@@ -7,7 +7,7 @@ import { bridgeChoices, storageChoices, storageNames } from '../forms/choices';
 import { Note } from '../ui/note';
 import { Card } from '../ui/parts';
 import { formatBytes } from '../words/format';
-import { t } from '../words/machine-import';
+import { t } from '../texts/machine-import';
 
 const LIVE_AT_ONCE = 4;
 

@@ -1,7 +1,7 @@
 // The list of keyboard shortcuts.
 import { Card, Facts, Head } from '../ui/parts';
-import { t } from '../words/frame';
-import { t as placeNames } from '../words/places';
+import { t } from '../texts/frame';
+import { t as placeNames } from '../texts/places';
 
 export default function Keys() {
     const keys = (...names: string[]) => (

@@ -8,8 +8,8 @@ import { nodeNames } from '../forms/choices';
 import { pciDevices, usbDevices } from '../forms/device-choices';
 import { Hint, Input, type InputProps } from '../forms/input';
 import { Button } from '../ui/button';
-import { t as common } from '../words/common';
-import { t } from '../words/mappings';
+import { t as common } from '../texts/common';
+import { t } from '../texts/mappings';
 
 export type MappingKind = 'pci' | 'usb' | 'dir';
 

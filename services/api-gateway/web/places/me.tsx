@@ -3,15 +3,16 @@ import type { Signal } from '@preact/signals';
 import { session } from '../app/api';
 import { permissions } from '../app/rights';
 import { query } from '../app/router';
-import { density, idleMinutes, language, theme } from '../app/settings';
+import { chosenLanguage, density, idleMinutes, theme } from '../app/settings';
 import { FormPanel } from '../forms/form';
 import { closePanel, openPanel, Split } from '../forms/panel';
 import { Section } from '../forms/section';
 import { Button, CopyButton } from '../ui/button';
 import { Card, Facts, Head, Tabs } from '../ui/parts';
 import { formatDuration } from '../words/format';
-import { t } from '../words/me';
-import { t as placeNames } from '../words/places';
+import { catalogues } from '../texts/languages';
+import { t } from '../texts/me';
+import { t as placeNames } from '../texts/places';
 import Factors from './factors';
 import type { PlaceProps } from './places';
 
@@ -61,11 +62,8 @@ function Preferences({ userid }: { userid: string }) {
                         <Choice
                             name="language"
                             label={t('language')}
-                            value={language}
-                            options={[
-                                ['en', 'English'],
-                                ['ko', '한국어'],
-                            ]}
+                            value={chosenLanguage}
+                            options={Object.entries(catalogues).map(([code, { name }]) => [code, name])}
                         />
                         <Choice
                             name="theme"

@@ -4,7 +4,7 @@ import type { Row } from '../forms/data';
 import { labelOf } from '../forms/schema';
 import { Section } from '../forms/section';
 import { formatTime } from '../words/format';
-import { t } from '../words/metrics';
+import { t } from '../texts/metrics';
 import { SettingsTabs } from './settings-tabs';
 
 const GRAPHITE = ['proto', 'path'];

@@ -6,7 +6,7 @@ import { listedPlaces } from '../frame/content';
 import { Icon } from '../ui/icon';
 import { Card, Head } from '../ui/parts';
 import { ResourceLink } from '../ui/usage';
-import { t } from '../words/common';
+import { t } from '../texts/common';
 import { addressOf } from './places';
 
 export default function More() {

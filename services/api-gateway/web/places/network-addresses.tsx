@@ -10,8 +10,8 @@ import { Section } from '../forms/section';
 import type { FormSpec } from '../forms/use-form';
 import type { Column } from '../ui/parts';
 import { ResourceLink } from '../ui/usage';
-import { addressTexts, t } from '../words/addresses';
-import { t as network } from '../words/network';
+import { addressTexts, t } from '../texts/addresses';
+import { t as network } from '../texts/network';
 import { SDN, readServerNames, useSdn, zoneOf } from './network-data';
 
 const API = `${SDN}/vnets/{vnet}/ips`;

@@ -5,10 +5,10 @@ import { splitList, type Values } from '../core/schema';
 import { kept, routeMapNames, type Sdn } from '../core/sdn';
 import { Radios } from '../forms/radios';
 import type { FormSpec } from '../forms/use-form';
-import { t as common } from '../words/common';
-import { t as network } from '../words/network';
-import { controllerTexts } from '../words/network-inputs';
-import { t } from '../words/routing';
+import { t as common } from '../texts/common';
+import { t as network } from '../texts/network';
+import { controllerTexts } from '../texts/network-inputs';
+import { t } from '../texts/routing';
 import { SDN, onlineNodes, useSdn } from './network-data';
 import { PendingSection, requiredInputs } from './network-section';
 

@@ -5,10 +5,10 @@ import { itemsOf, kept, routeMapNames, type Sdn } from '../core/sdn';
 import { ItemList } from '../forms/item-list';
 import { wordFor } from '../forms/schema';
 import type { FormSpec } from '../forms/use-form';
-import { t as common } from '../words/common';
-import { t as network } from '../words/network';
-import { filterTexts } from '../words/network-inputs';
-import { t } from '../words/routing';
+import { t as common } from '../texts/common';
+import { t as network } from '../texts/network';
+import { filterTexts } from '../texts/network-inputs';
+import { t } from '../texts/routing';
 import { SDN, useSdn } from './network-data';
 import { PendingSection, requiredInputs } from './network-section';
 

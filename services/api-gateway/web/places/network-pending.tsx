@@ -18,8 +18,8 @@ import { Diff } from '../ui/diff';
 import { Note } from '../ui/note';
 import { Card, Loaded, Table, type Column } from '../ui/parts';
 import { ResourceLink } from '../ui/usage';
-import { t as common } from '../words/common';
-import { t } from '../words/network';
+import { t as common } from '../texts/common';
+import { t } from '../texts/network';
 import { onlineNodes, useSdn } from './network-data';
 import { ChangeMark } from './network-section';
 

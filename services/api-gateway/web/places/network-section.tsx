@@ -7,7 +7,7 @@ import { schemaOf } from '../forms/schema';
 import { Section, type SectionProps } from '../forms/section';
 import type { FormSpec } from '../forms/use-form';
 import type { Column } from '../ui/parts';
-import { t } from '../words/network';
+import { t } from '../texts/network';
 import { readEntries } from './network-data';
 
 type Design = Partial<FormSpec>;

@@ -6,9 +6,9 @@ import { Radios } from '../forms/radios';
 import { Section } from '../forms/section';
 import type { FormSpec } from '../forms/use-form';
 import type { Column } from '../ui/parts';
-import { dnsTexts, ipamTexts, t } from '../words/addresses';
-import { t as common } from '../words/common';
-import { t as network } from '../words/network';
+import { dnsTexts, ipamTexts, t } from '../texts/addresses';
+import { t as common } from '../texts/common';
+import { t as network } from '../texts/network';
 import { SDN, useSdn } from './network-data';
 import { requiredInputs } from './network-section';
 

@@ -8,8 +8,8 @@ import { Input } from '../forms/input';
 import { LongList } from '../forms/long-list';
 import { Icon, Spinner } from '../ui/icon';
 import { Loaded, Table } from '../ui/parts';
-import { t as common } from '../words/common';
-import { t } from '../words/network';
+import { t as common } from '../texts/common';
+import { t } from '../texts/network';
 
 export const LIVE_MS = 5000;
 const ROWS_SHOWN = 50;

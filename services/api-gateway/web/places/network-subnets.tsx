@@ -2,9 +2,9 @@
 import { isOn, type Values } from '../core/schema';
 import { isRouted, itemsOf, proposeAddresses } from '../core/sdn';
 import type { FormSpec } from '../forms/use-form';
-import { t as common } from '../words/common';
-import { t } from '../words/network';
-import { subnetTexts } from '../words/network-inputs';
+import { t as common } from '../texts/common';
+import { t } from '../texts/network';
+import { subnetTexts } from '../texts/network-inputs';
 import { SDN, useSdn, zoneOf } from './network-data';
 import { PendingSection } from './network-section';
 

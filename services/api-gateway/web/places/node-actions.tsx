@@ -6,8 +6,8 @@ import { runTask } from '../app/tasks';
 import { ask, confirm } from '../ui/dialog';
 import type { MenuItem } from '../ui/menu';
 import { notify, notifyError } from '../ui/notices';
-import { t } from '../words/nodes';
-import { t as system } from '../words/system';
+import { t } from '../texts/nodes';
+import { t as system } from '../texts/system';
 
 /** Returns the reason why the user may not change the membership of the cluster. */
 export function lacksClusterRights(): string | undefined {

@@ -11,7 +11,7 @@ import { Section, type RowAction } from '../forms/section';
 import { Button } from '../ui/button';
 import type { IconName } from '../ui/icon';
 import { Loaded } from '../ui/parts';
-import { t } from '../words/backup-stores';
+import { t } from '../texts/backup-stores';
 import { formatBytes, formatTime } from '../words/format';
 
 const API = '/nodes/{node}/backup-stores';

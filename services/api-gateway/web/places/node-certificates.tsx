@@ -13,7 +13,7 @@ import { Button } from '../ui/button';
 import { confirm } from '../ui/dialog';
 import { Note } from '../ui/note';
 import { Card, Facts, Loaded } from '../ui/parts';
-import { certificateTexts, t } from '../words/certificates';
+import { certificateTexts, t } from '../texts/certificates';
 import { formatTime } from '../words/format';
 
 type Certificate = Api['GET /nodes/{node}/certificates/info']['out'][number];

@@ -7,7 +7,7 @@ import { Section, type RowAction } from '../forms/section';
 import { SubtabLinks } from '../forms/subtabs';
 import { Note } from '../ui/note';
 import { Facts, Loaded, Table, type Column } from '../ui/parts';
-import { t } from '../words/disks';
+import { t } from '../texts/disks';
 import { formatBytes, formatPercent } from '../words/format';
 import { DISKS, addressOf, listOf, readDisks, stablePath } from './disk-forms';
 import { Folders, Groups, ThinPools } from './disk-groups';

@@ -6,7 +6,7 @@ import { useCall, useLoad } from '../app/use-api';
 import { Button } from '../ui/button';
 import { notifyError } from '../ui/notices';
 import { Loaded } from '../ui/parts';
-import { t } from '../words/system';
+import { t } from '../texts/system';
 
 const PAGE_LINES = 200;
 const LINES_MAX = 5000;

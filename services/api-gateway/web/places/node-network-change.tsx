@@ -15,8 +15,8 @@ import { Diff } from '../ui/diff';
 import { Note } from '../ui/note';
 import { Failure, Loaded } from '../ui/parts';
 import { formatTime } from '../words/format';
-import { t } from '../words/host-network';
-import { t as network } from '../words/network';
+import { t } from '../texts/host-network';
+import { t as network } from '../texts/network';
 
 const POLL_MS = 1500;
 const SECOND_MS = 1000;

@@ -4,7 +4,7 @@ import { freeName, freePorts, portsOf } from '../core/interfaces';
 import { isOn, splitList, type Values } from '../core/schema';
 import { Input, type InputProps } from '../forms/input';
 import type { FormSpec } from '../forms/use-form';
-import { interfaceTexts, t } from '../words/host-network';
+import { interfaceTexts, t } from '../texts/host-network';
 
 const TYPES = ['bridge', 'bond', 'vlan', 'OVSBridge', 'OVSBond', 'OVSIntPort'] as const;
 const OF_OVS_PORT = ['ovs_bridge', 'ovs_tag', 'ovs_options'];

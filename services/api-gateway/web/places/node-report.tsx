@@ -4,7 +4,7 @@ import { useCall } from '../app/use-api';
 import { WidePanel } from '../forms/panel';
 import { CopyButton } from '../ui/button';
 import { Loaded } from '../ui/parts';
-import { t } from '../words/system';
+import { t } from '../texts/system';
 
 export function NodeReport({ node }: { node: string }) {
     const [hides, setHides] = useState(true);

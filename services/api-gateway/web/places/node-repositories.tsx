@@ -7,7 +7,7 @@ import { Button } from '../ui/button';
 import { Menu } from '../ui/menu';
 import { Note } from '../ui/note';
 import { Card, Loaded, Table } from '../ui/parts';
-import { t } from '../words/system';
+import { t } from '../texts/system';
 
 function Repositories({
     node,

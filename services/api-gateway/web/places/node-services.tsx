@@ -6,7 +6,7 @@ import type { Api } from '../gen/api';
 import { confirm } from '../ui/dialog';
 import { Menu, type MenuItem } from '../ui/menu';
 import { Loaded, Table, type Column } from '../ui/parts';
-import { t } from '../words/system';
+import { t } from '../texts/system';
 
 type Service = Api['GET /nodes/{node}/services']['out'][number];
 

@@ -6,10 +6,10 @@ import type { Resource } from '../core/resource';
 import type { Api } from '../gen/api';
 import { Card, Facts, Loaded, Table, type Column } from '../ui/parts';
 import { BytesMeter, Gauge, ResourceLink } from '../ui/usage';
-import { t as common } from '../words/common';
-import { t as datacenter } from '../words/datacenter';
+import { t as common } from '../texts/common';
+import { t as datacenter } from '../texts/datacenter';
 import { formatPercent } from '../words/format';
-import { t } from '../words/nodes';
+import { t } from '../texts/nodes';
 import { busiestGuests, LoadTable } from './datacenter';
 
 function Load({ status }: { status: Api['GET /nodes/{node}/status']['out'] }) {

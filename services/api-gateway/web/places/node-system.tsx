@@ -12,10 +12,10 @@ import type { FormSpec } from '../forms/use-form';
 import { Button } from '../ui/button';
 import { Markdown } from '../ui/markdown';
 import { Card, Facts, Loaded } from '../ui/parts';
-import { t as common } from '../words/common';
+import { t as common } from '../texts/common';
 import { formatTime } from '../words/format';
-import { t as nodes } from '../words/nodes';
-import { optionTexts, t } from '../words/system';
+import { t as nodes } from '../texts/nodes';
+import { optionTexts, t } from '../texts/system';
 import { NodeReport } from './node-report';
 
 async function readSettings(node: string) {

@@ -2,7 +2,7 @@
 import type { ComponentType } from 'preact';
 import { may, mayAnywhere, permissions, seesNodes } from '../app/rights';
 import { lazy } from '../ui/lazy';
-import { t } from '../words/places';
+import { t } from '../texts/places';
 
 export interface NodeTab {
     name: string;

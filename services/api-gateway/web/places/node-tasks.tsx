@@ -5,7 +5,7 @@ import type { Task } from '../core/task';
 import { Button } from '../ui/button';
 import { Card, Loaded } from '../ui/parts';
 import { TaskTable } from '../ui/tasks';
-import { t } from '../words/tasks';
+import { t } from '../texts/tasks';
 import { OnlyFailed } from './tasks';
 
 const PAGE = 50;

@@ -10,7 +10,7 @@ import { Button } from '../ui/button';
 import { confirm } from '../ui/dialog';
 import { Note } from '../ui/note';
 import { Card, Facts, Loaded, Table, type Column } from '../ui/parts';
-import { t } from '../words/system';
+import { t } from '../texts/system';
 import { NodeUpgrade } from './node-upgrade';
 
 type Package = Api['GET /nodes/{node}/apt/update']['out'][number];

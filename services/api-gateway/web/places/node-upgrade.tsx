@@ -8,7 +8,7 @@ import { Button } from '../ui/button';
 import { ask } from '../ui/dialog';
 import { Note } from '../ui/note';
 import { Card, Table } from '../ui/parts';
-import { t } from '../words/system';
+import { t } from '../texts/system';
 
 const STEPS = ['waiting', 'check', 'empty', 'install', 'restart', 'return', 'done'];
 const PRIVILEGES = ['Sys.Modify', 'Sys.PowerMgmt', 'Sys.Console', 'VM.Migrate'];

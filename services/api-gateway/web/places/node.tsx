@@ -5,7 +5,7 @@ import { MaintenanceMark } from '../ui/guest-marks';
 import { StateIcon } from '../ui/icon';
 import { Menu } from '../ui/menu';
 import { Empty, Head, Tabs } from '../ui/parts';
-import { t } from '../words/common';
+import { t } from '../texts/common';
 import { formatDuration } from '../words/format';
 import { nodeMenu } from './node-actions';
 import { tabsOfNode } from './node-tabs';

@@ -8,10 +8,10 @@ import { MaintenanceMark } from '../ui/guest-marks';
 import { Menu } from '../ui/menu';
 import { Card, Table, type Column } from '../ui/parts';
 import { BytesMeter, CpuMeter, ResourceLink } from '../ui/usage';
-import { t as cluster } from '../words/cluster';
-import { t as common } from '../words/common';
+import { t as cluster } from '../texts/cluster';
+import { t as common } from '../texts/common';
 import { formatDuration, formatNumber } from '../words/format';
-import { t } from '../words/nodes';
+import { t } from '../texts/nodes';
 import { Associates, Cluster } from './cluster';
 import { GuestCheck } from './cluster-check';
 import { nodeMenu } from './node-actions';
@@ -24,7 +24,7 @@ function NodeTable() {
         const running = own.filter((guest) => guest.status === 'running');
         return (
             <a class="ellipsis" href={`/guests?q=node:${node}`}>
-                {t('running', { count: formatNumber(running.length), total: formatNumber(own.length) })}
+                {t('running', { count: running.length, total: formatNumber(own.length) })}
             </a>
         );
     };

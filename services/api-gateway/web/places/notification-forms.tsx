@@ -5,7 +5,7 @@ import type { Choice } from '../forms/choices';
 import type { Row } from '../forms/data';
 import { Input, type InputProps } from '../forms/input';
 import type { FormSpec } from '../forms/use-form';
-import { entryTexts, t } from '../words/notifications';
+import { entryTexts, t } from '../texts/notifications';
 
 export const TARGET_TYPES = ['smtp', 'webhook', 'gotify', 'sendmail'] as const;
 

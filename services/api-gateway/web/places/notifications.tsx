@@ -13,8 +13,8 @@ import { Menu } from '../ui/menu';
 import { Note } from '../ui/note';
 import { Loaded, Table, type Column } from '../ui/parts';
 import { formatTime } from '../words/format';
-import { t as forms } from '../words/forms';
-import { t } from '../words/notifications';
+import { t as forms } from '../texts/forms';
+import { t } from '../texts/notifications';
 import {
     matcherForm,
     newTargetForm,

@@ -2,7 +2,7 @@
 import type { ComponentType } from 'preact';
 import type { RouteParams } from '../core/route';
 import { lazy } from '../ui/lazy';
-import { t } from '../words/places';
+import { t } from '../texts/places';
 
 export interface PlaceProps {
     params: RouteParams;

@@ -9,7 +9,7 @@ import { closePanel, openPanel, Split } from '../forms/panel';
 import { Button } from '../ui/button';
 import { Card, Facts, Loaded, Meter } from '../ui/parts';
 import { formatBytes, formatNumber } from '../words/format';
-import { limitInputs, t } from '../words/pool-limits';
+import { limitInputs, t } from '../texts/pool-limits';
 
 const FORMATS = {
     guests: formatNumber,

@@ -6,7 +6,7 @@ import { bytesFromBase64, bytesToBase64 } from '../core/base64';
 import { confirm } from '../ui/dialog';
 import { notifyError } from '../ui/notices';
 import { formatBytes } from '../words/format';
-import { t } from '../words/pve-import';
+import { t } from '../texts/pve-import';
 
 const PART_BYTES = 120 * 1024;
 const SAVE_MS = 60_000;

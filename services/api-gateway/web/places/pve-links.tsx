@@ -1,8 +1,8 @@
 // The links and notes that lead from other places to the import from Proxmox VE.
 import { lacks } from '../app/rights';
 import { Note, type Cure } from '../ui/note';
-import { t as places } from '../words/places';
-import { t } from '../words/pve-links';
+import { t as places } from '../texts/places';
+import { t } from '../texts/pve-links';
 
 export const PVE_PLACE = '/create/pve';
 /** The preset whole_cluster of the protos. */

@@ -19,7 +19,7 @@ import { confirm } from '../ui/dialog';
 import { notifyError } from '../ui/notices';
 import { Card } from '../ui/parts';
 import { Picker } from '../ui/picker';
-import { t } from '../words/pve-import';
+import { t } from '../texts/pve-import';
 import { activity, carryOut, choices, choose, choosing, importTask, makePlan, plan } from './pve-run';
 
 function PairInput(props: {

@@ -7,7 +7,7 @@ import { parseUpid } from '../core/task';
 import { Button } from '../ui/button';
 import { Card, Loaded } from '../ui/parts';
 import { formatNumber, formatTime } from '../words/format';
-import { t } from '../words/pve-import';
+import { t } from '../texts/pve-import';
 import { choices, choose, plan } from './pve-run';
 
 const PAGE_ENTRIES = 50;

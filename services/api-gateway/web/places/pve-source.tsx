@@ -10,8 +10,8 @@ import { Radios } from '../forms/radios';
 import { schemaOf } from '../forms/schema';
 import { Button, CopyButton } from '../ui/button';
 import { Card, Failure } from '../ui/parts';
-import { t as common } from '../words/common';
-import { clusterInputs, t } from '../words/pve-import';
+import { t as common } from '../texts/common';
+import { clusterInputs, t } from '../texts/pve-import';
 import { uploadSource } from './pve-files';
 import { IMPORT, makePlan, plan } from './pve-run';
 

@@ -6,9 +6,9 @@ import { Button } from '../ui/button';
 import { Note } from '../ui/note';
 import { Card, Loaded } from '../ui/parts';
 import { stopTask } from '../ui/tasks';
-import { t as common } from '../words/common';
-import { t } from '../words/pve-import';
-import { t as tasks } from '../words/tasks';
+import { t as common } from '../texts/common';
+import { t } from '../texts/pve-import';
+import { t as tasks } from '../texts/tasks';
 import { Log, useTaskLog } from './task-log';
 
 function Running({ task }: { task: Task }) {

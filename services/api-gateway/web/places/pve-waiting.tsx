@@ -9,8 +9,8 @@ import { Button } from '../ui/button';
 import { confirm } from '../ui/dialog';
 import { Card } from '../ui/parts';
 import { formatNumber } from '../words/format';
-import { t } from '../words/pve-import';
-import { t as tasks } from '../words/tasks';
+import { t } from '../texts/pve-import';
+import { t as tasks } from '../texts/tasks';
 import { change } from './firewall-guard';
 import { plan } from './pve-run';
 

@@ -6,7 +6,7 @@ import type { Api } from '../gen/api';
 import { Button } from '../ui/button';
 import { Note } from '../ui/note';
 import { Failure, Table } from '../ui/parts';
-import { t } from '../words/realms';
+import { t } from '../texts/realms';
 
 export type Report = Api['POST /access/domains/{realm}/sync-preview']['out'];
 type Change = NonNullable<Report['changes']>[number];

@@ -12,7 +12,7 @@ import type { FormSpec } from '../forms/use-form';
 import { confirm } from '../ui/dialog';
 import { Loaded } from '../ui/parts';
 import { formatTime } from '../words/format';
-import { syncInputs, t } from '../words/realms';
+import { syncInputs, t } from '../texts/realms';
 import { ReportView, type Report } from './realm-report';
 import { SchedulePreview } from './schedule-preview';
 

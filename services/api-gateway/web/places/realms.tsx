@@ -8,9 +8,9 @@ import type { Row } from '../forms/data';
 import { labelOf, schemaOf } from '../forms/schema';
 import { Section, type RowAction } from '../forms/section';
 import type { FormSpec } from '../forms/use-form';
-import { t as common } from '../words/common';
-import { realmInputs, t } from '../words/realms';
-import { t as sections } from '../words/sections';
+import { t as common } from '../texts/common';
+import { realmInputs, t } from '../texts/realms';
+import { t as sections } from '../texts/sections';
 import { ConnectionTest } from './realm-report';
 import { hasDirectory, SyncNow } from './realm-sync';
 

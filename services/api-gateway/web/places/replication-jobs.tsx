@@ -7,10 +7,10 @@ import { useFreshApi, type Row } from '../forms/data';
 import { Section, type RowAction } from '../forms/section';
 import type { FormSpec } from '../forms/use-form';
 import { Loaded } from '../ui/parts';
-import { t as common } from '../words/common';
+import { t as common } from '../texts/common';
 import { formatTime } from '../words/format';
-import { t } from '../words/replication';
-import { t as sections } from '../words/sections';
+import { t } from '../texts/replication';
+import { t as sections } from '../texts/sections';
 import { replicateNow } from './replication-run';
 
 const JOB = '/nodes/{node}/replication/{id}';

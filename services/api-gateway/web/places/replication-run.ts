@@ -1,6 +1,6 @@
 // Runs a replication job now, and waits for the end of that run.
 import { call } from '../app/api';
-import { t } from '../words/replication';
+import { t } from '../texts/replication';
 
 const POLL_MS = 1000;
 const MAX_IDLE_POLLS = 120;

@@ -2,7 +2,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { call, describeError } from '../app/api';
 import { useLoad } from '../app/use-api';
-import { t } from '../words/backup-jobs';
+import { t } from '../texts/backup-jobs';
 import { formatTime } from '../words/format';
 
 const TYPING_MS = 400;

@@ -1,9 +1,9 @@
 // The second row of tabs in the settings of the datacenter.
 import { mayAnywhere } from '../app/rights';
 import { SubtabLinks } from '../forms/subtabs';
-import { t as mappings } from '../words/mappings';
-import { t as places } from '../words/places';
-import { t as sections } from '../words/sections';
+import { t as mappings } from '../texts/mappings';
+import { t as places } from '../texts/places';
+import { t as sections } from '../texts/sections';
 
 const MAPPING_KINDS = ['pci', 'usb', 'dir', 'cpu'] as const;
 

@@ -12,10 +12,10 @@ import { labelOf } from '../forms/schema';
 import { Section } from '../forms/section';
 import { Button } from '../ui/button';
 import { Empty } from '../ui/parts';
-import { t as forms } from '../words/forms';
-import { t as gallery } from '../words/gallery';
-import { t as imports } from '../words/machine-import';
-import { t } from '../words/sections';
+import { t as forms } from '../texts/forms';
+import { t as gallery } from '../texts/gallery';
+import { t as imports } from '../texts/machine-import';
+import { t } from '../texts/sections';
 import { DownloadPanel, PullPanel } from './storage-download';
 import { UploadPanel, type UploadTarget } from './storage-upload';
 

@@ -7,8 +7,8 @@ import type { Values } from '../core/schema';
 import { FormPanel } from '../forms/form';
 import { closePanel } from '../forms/panel';
 import { formatBytes } from '../words/format';
-import { t } from '../words/gallery';
-import { t as sections } from '../words/sections';
+import { t } from '../texts/gallery';
+import { t as sections } from '../texts/sections';
 import type { UploadTarget } from './storage-upload';
 
 const TYPING_PAUSE_MS = 700;

@@ -2,7 +2,7 @@
 import { call } from '../app/api';
 import { useLoad } from '../app/use-api';
 import { Facts, Loaded } from '../ui/parts';
-import { t } from '../words/backups';
+import { t } from '../texts/backups';
 
 function KeyFile({
     storage,

@@ -6,7 +6,7 @@ import { splitList, toText, type Values } from '../core/schema';
 import { storageType } from '../core/storage-types';
 import { Input, type InputProps } from '../forms/input';
 import { Note } from '../ui/note';
-import { t } from '../words/sections';
+import { t } from '../texts/sections';
 
 interface Scan {
     kind: string;

@@ -13,9 +13,9 @@ import { closePanel, Panel } from '../forms/panel';
 import { Button } from '../ui/button';
 import { confirm } from '../ui/dialog';
 import { Failure } from '../ui/parts';
-import { t as common } from '../words/common';
+import { t as common } from '../texts/common';
 import { formatBytes, formatTime } from '../words/format';
-import { t } from '../words/upload';
+import { t } from '../texts/upload';
 
 const MAX_CHECKED_VMS = 200;
 const CALLS_AT_ONCE = 6;

@@ -7,8 +7,7 @@ import { useLoad, type Loading } from '../app/use-api';
 import type { Task } from '../core/task';
 import { CopyButton } from '../ui/button';
 import { Card } from '../ui/parts';
-import { formatNumber } from '../words/format';
-import { t } from '../words/tasks';
+import { t } from '../texts/tasks';
 
 const MAX_LINES = 5000;
 const FOLLOW_MS = 1000;
@@ -58,7 +57,7 @@ export function Log({ lines, skipped }: Progress) {
     };
     return (
         <Card title={t('log')} action={<CopyButton text={text} />}>
-            {skipped > 0 && <p class="muted">{t('cutLog', { count: formatNumber(lines.length) })}</p>}
+            {skipped > 0 && <p class="muted">{t('cutLog', { count: lines.length })}</p>}
             <pre class="task-log" tabIndex={0} ref={box} onScroll={onScroll}>
                 {text || t('emptyLog')}
             </pre>

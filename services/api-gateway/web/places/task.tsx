@@ -6,9 +6,9 @@ import { actionOfTask, outcomeOf, parseUpid, type Task } from '../core/task';
 import { Button } from '../ui/button';
 import { Card, Empty, Facts, Head, Loaded } from '../ui/parts';
 import { describeTask, stopTask, TaskIcon, TaskResult } from '../ui/tasks';
-import { t as common } from '../words/common';
+import { t as common } from '../texts/common';
 import { formatDuration, formatTime } from '../words/format';
-import { t } from '../words/tasks';
+import { t } from '../texts/tasks';
 import type { PlaceProps } from './places';
 import { Log, useTaskLog, type Progress } from './task-log';
 

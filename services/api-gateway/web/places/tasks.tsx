@@ -4,8 +4,8 @@ import { tasks } from '../app/tasks';
 import { outcomeOf, type Task } from '../core/task';
 import { Card, Head } from '../ui/parts';
 import { describeTask, TaskTable } from '../ui/tasks';
-import { t as placeNames } from '../words/places';
-import { t } from '../words/tasks';
+import { t as placeNames } from '../texts/places';
+import { t } from '../texts/tasks';
 import { mayAnywhere } from '../app/rights';
 
 export function OnlyFailed() {

@@ -6,9 +6,9 @@ import type { Row } from '../forms/data';
 import type { RowControls } from '../forms/section';
 import { Icon } from '../ui/icon';
 import { Note } from '../ui/note';
-import { t as common } from '../words/common';
+import { t as common } from '../texts/common';
 import { formatBytes, formatTime } from '../words/format';
-import { t } from '../words/snapshots';
+import { t } from '../texts/snapshots';
 import { BackupState, storageOf } from './backup-list';
 import './timeline.css';
 

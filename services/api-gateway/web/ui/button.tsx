@@ -1,6 +1,6 @@
 // Buttons.
 import type { ComponentChildren } from 'preact';
-import { t } from '../words/common';
+import { t } from '../texts/common';
 import { Icon, Spinner, type IconName } from './icon';
 import { notify, notifyError } from './notices';
 

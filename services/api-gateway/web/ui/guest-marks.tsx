@@ -1,8 +1,8 @@
 // The icons and marks that stand beside the name of a guest or node.
 import { busyGuests } from '../app/guest-calls';
 import type { Guest, Resource } from '../core/resource';
-import { t as common } from '../words/common';
-import { t } from '../words/guest-marks';
+import { t as common } from '../texts/common';
+import { t } from '../texts/guest-marks';
 import { Icon, Spinner, StateIcon } from './icon';
 
 const HA_TROUBLE = ['error', 'fence', 'recovery'];

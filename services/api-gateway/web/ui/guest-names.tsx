@@ -1,7 +1,7 @@
 // Names the guests of a question in a box that scrolls.
 import type { ComponentChildren } from 'preact';
 import type { Guest } from '../core/resource';
-import { t } from '../words/common';
+import { t } from '../texts/common';
 
 /** Shows nothing for one guest: the title of the question names it. */
 export function GuestNames({

@@ -3,7 +3,7 @@ import { findGuest } from '../app/resources';
 import { path, query } from '../app/router';
 import { helpAddress } from '../core/help';
 import table from '../places/help.json';
-import { t } from '../words/common';
+import { t } from '../texts/common';
 import { Icon } from './icon';
 
 export function HelpLink() {

@@ -1,7 +1,8 @@
 // Loads a component when it is first shown.
 import { signal } from '@preact/signals';
 import type { ComponentType } from 'preact';
-import { t } from '../words/common';
+import { t } from '../texts/common';
+import { textsArrived } from '../words/words';
 import { Button } from './button';
 import { Empty, Skeleton } from './parts';
 
@@ -13,7 +14,7 @@ export function lazy<Props extends object>(load: () => Promise<{ default: Compon
         if (!started) {
             started = true;
             load().then(
-                (module) => (state.value = module),
+                (module) => textsArrived().then(() => (state.value = module)),
                 (error) => {
                     console.warn(error);
                     state.value = 'failed';

@@ -1,7 +1,7 @@
 // The one menu of the page. A button or a right click opens it.
 import { signal } from '@preact/signals';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { t } from '../words/common';
+import { t } from '../texts/common';
 import { Icon, type IconName } from './icon';
 
 export interface MenuItem {

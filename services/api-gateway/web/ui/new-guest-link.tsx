@@ -1,6 +1,6 @@
 // The button of a place that has no guests yet.
 import { mayCreateGuests } from '../app/rights';
-import { t } from '../words/places';
+import { t } from '../texts/places';
 
 export function NewGuestLink() {
     if (!mayCreateGuests()) return null;

@@ -1,7 +1,7 @@
 // Short notices in the corner. An error stays until the user closes it.
 import { signal } from '@preact/signals';
 import { describeError } from '../app/api';
-import { t } from '../words/common';
+import { t } from '../texts/common';
 import { Icon } from './icon';
 
 const SHOWN_MS = 8000;

@@ -4,7 +4,7 @@ import { useEffect } from 'preact/hooks';
 import { describeError } from '../app/api';
 import type { Loading } from '../app/use-api';
 import { isFull } from '../core/health';
-import { t } from '../words/common';
+import { t } from '../texts/common';
 import { Button } from './button';
 import { HelpLink } from './help';
 

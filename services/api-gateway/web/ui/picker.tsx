@@ -1,7 +1,7 @@
 // A searchable list of values below a text input.
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { findOption, searchOptions, type Option } from '../core/choice';
-import { t } from '../words/forms';
+import { t } from '../texts/forms';
 import { Icon } from './icon';
 import './picker.css';
 

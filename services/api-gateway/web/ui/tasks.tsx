@@ -2,9 +2,9 @@
 import { request } from '../app/api';
 import { findGuest } from '../app/resources';
 import { outcomeOf, placeOfTask, type Task } from '../core/task';
-import { t as common } from '../words/common';
+import { t as common } from '../texts/common';
 import { formatDuration, formatTime } from '../words/format';
-import { t } from '../words/tasks';
+import { t } from '../texts/tasks';
 import { confirm } from './dialog';
 import { Icon, Spinner } from './icon';
 import { notifyError } from './notices';

@@ -1,7 +1,7 @@
 // Shows resources and their load.
 import { placeOf, stateOf, type Resource } from '../core/resource';
 import { share } from '../core/units';
-import { t } from '../words/common';
+import { t } from '../texts/common';
 import { formatBytes, formatNumber, formatPercent } from '../words/format';
 import { StateIcon } from './icon';
 import { Meter } from './parts';

@@ -1,7 +1,7 @@
 // Numbers, sizes and times in the user's language.
-import { language } from '../app/settings';
 import { scaleBytes, splitDuration } from '../core/units';
-import { t } from './common';
+import { t } from '../texts/common';
+import { language } from './words';
 
 const numberFormats = new Map<string, Intl.NumberFormat>();
 
