@@ -55,7 +55,7 @@ class DesignedForms(FormCase):
         page.choose("[name=type]", "graphite")
         page.gone("[name=bucket]")
         self.assertNotIn("bucket", page.find("pre", "--port 2003").text)
-        page.go("/storage?add=1")
+        page.go("/storage?add=dir")
         page.click("summary", "Advanced")
         page.find("[name=format]")
         page.fill("form [type=search]", "prealloc")

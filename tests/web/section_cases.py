@@ -34,7 +34,10 @@ class Sections(BrowserCase):
     def test_a_storage_is_added_changed_and_deleted(self) -> None:
         page = self.page
         page.go("/storage")
-        self.add(storage="paged", path="relative")
+        self.add()
+        page.click("[data-type=dir]")
+        page.fill("[name=storage]", "paged")
+        page.fill("[name=path]", "relative")
         page.click("summary", "Advanced")
         page.find("[name=preallocation]")
         self.assertEqual(page.all("[name=authsupported]"), [])
@@ -118,7 +121,7 @@ class Sections(BrowserCase):
         self.submit("Add")
         self.page.inspect("pools")
         self.page.press("paged", "#content")
-        self.page.find(".subtabs", "Members of paged")
+        self.page.find("h1", "paged")
         self.add()
         self.page.click("[name=storage] [value=local]")
         self.submit("Add")

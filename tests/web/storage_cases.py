@@ -9,9 +9,8 @@ from support.plugins import install_plugins
 class StorageForm(FormCase):
     def test_a_scan_finds_the_target_of_a_storage_without_content(self) -> None:
         page = self.page
-        page.go("/storage?add=1")
+        page.go("/storage?add=iscsi")
         page.fill("form [name=storage]", "san")
-        page.choose("form [name=type]", "iscsi")
         page.fill("form [name=portal]", iscsi.PORTAL)
         page.press("Search", "form")
         page.find("form .note-bad", "127.0.0.1")

@@ -105,8 +105,8 @@ class System(FormCase):
         page = self.page
         start_inbox(self.env)
         page.open("/notifications")
-        page.press("Add a target")
-        page.press("Webhook")
+        page.press("Add", "#content")
+        page.click("[data-type=webhook]")
         for name, text in (("name", "chat"), ("url", f"http://127.0.0.1:{inbox.HTTP}/" + "{{ secrets.key }}"),
                            ("secret", "key: chat")):
             page.fill(f"[name={name}]", text)

@@ -5,7 +5,15 @@ import { consoleLink } from '../core/route';
 export const path = signal(location.pathname);
 export const query = signal(new URLSearchParams(location.search));
 
+let moved = false;
+
+/** Tells whether the user has left the place at which the page was loaded. */
+export function hasMoved(): boolean {
+    return moved;
+}
+
 function readAddress(): void {
+    moved ||= path.peek() !== location.pathname;
     batch(() => {
         path.value = location.pathname;
         query.value = new URLSearchParams(location.search);

@@ -76,15 +76,20 @@ export async function waitForTask(answer: unknown): Promise<boolean> {
 }
 
 /** Reports work that has ended well. A notice of warnings stays until the user closes it. */
-export function notifyDone(label: string, options: NoticeOptions): void {
-    notify(t(options.warned ? 'taskWarned' : 'taskDone', { label }), options);
+export function notifyDone(label: string, options: NoticeOptions, doneText?: string): void {
+    notify(options.warned ? t('taskWarned', { label }) : (doneText ?? t('taskDone', { label })), options);
 }
 
 /**
  * Reports a call in notices: that its task has started, with a link to the log, and how it has ended.
  * Resolves to true after a success. Never throws.
  */
-export async function runTask(label: string, call: Promise<unknown>, undo?: () => void): Promise<boolean> {
+export async function runTask(
+    label: string,
+    call: Promise<unknown>,
+    undo?: () => void,
+    doneText?: string,
+): Promise<boolean> {
     let link: string | undefined;
     let dismiss = () => {};
     try {
@@ -94,7 +99,7 @@ export async function runTask(label: string, call: Promise<unknown>, undo?: () =
         if (task) dismiss = notify(t('taskStarted', { label }), { link });
         const warned = await waitForTask(answer);
         await refresh();
-        notifyDone(label, { link, undo, warned });
+        notifyDone(label, { link, undo, warned }, doneText);
         return true;
     } catch (error) {
         notifyError(error, label, link);

@@ -26,3 +26,20 @@ export function searchOptions(options: Option[], text: string): Option[] {
 export function findOption(options: Option[], text: string): Option | undefined {
     return options.find(({ value }) => value === text) ?? options.find(({ label }) => label === text);
 }
+
+/** Keeps one of the options that look alike: the chosen one, or else the first that is not a legacy number. */
+export function distinctOptions(options: Option[], value: string): Option[] {
+    const rank = (option: Option) => (option.value === value ? 2 : /^\d+$/.test(option.value) ? 0 : 1);
+    const kept = new Map<string, Option>();
+    for (const option of options) {
+        const looks = `${option.label}\n${option.detail ?? ''}`;
+        if (!kept.has(looks) || rank(option) > rank(kept.get(looks)!)) kept.set(looks, option);
+    }
+    return [...kept.values()];
+}
+
+/** Returns the option that says the same as leaving the input empty. `effective` is a value or its label. */
+export function findDefault(options: Option[], effective: string): Option | undefined {
+    const isSame = (text: string) => text.toLowerCase() === effective.toLowerCase();
+    return options.find(({ label }) => isSame(label)) ?? options.find(({ value }) => isSame(value));
+}

@@ -17,6 +17,19 @@ export function storageType(name: unknown): StorageType {
     return rows.find((row) => row.name === name) ?? UNKNOWN;
 }
 
+export type StorageGroup = 'local' | 'shared' | 'backup';
+
+/** The usual choices come first. */
+const GROUPS: Record<StorageGroup, string[]> = {
+    local: ['dir', 'zfspool', 'lvmthin', 'lvm', 'btrfs'],
+    shared: ['nfs', 'cifs', 'rbd', 'cephfs', 'iscsi', 'iscsidirect', 'zfs', 'glusterfs', 'plugin'],
+    backup: ['pbs', 'esxi'],
+};
+
+export function typesIn(group: StorageGroup): string[] {
+    return GROUPS[group];
+}
+
 /** Returns the name of the first type of a kind. */
 export function typeOfKind(kind: 'folder' | 'hypervisor'): string {
     return rows.find((row) => row.kind === kind)!.name;

@@ -11,11 +11,13 @@ interface AdvancedProps {
     inputs: Option[];
     /** These inputs have an error or a restored value. They open the fold, and no filter hides them. */
     marked?: string[];
+    /** Replaces the word "Advanced". */
+    title?: string;
     children: (name: string) => ComponentChildren;
 }
 
 /** The inputs exist only while the fold is open, so they cost no requests before. */
-export function Advanced({ inputs, marked = [], children }: AdvancedProps) {
+export function Advanced({ inputs, marked = [], title, children }: AdvancedProps) {
     const [opened, setOpened] = useState(false);
     const [filter, setFilter] = useState('');
     if (inputs.length === 0) return null;
@@ -24,7 +26,7 @@ export function Advanced({ inputs, marked = [], children }: AdvancedProps) {
     const shown = inputs.filter((input) => found.includes(input) || marked.includes(input.value));
     return (
         <details class="form-more" open={isOpen} onToggle={(event) => setOpened(event.currentTarget.open)}>
-            <summary>{t('advanced', { count: inputs.length })}</summary>
+            <summary>{title ?? t('advanced', { count: inputs.length })}</summary>
             {isOpen && (
                 <div class="stack">
                     {inputs.length >= FILTER_FROM && (

@@ -19,8 +19,13 @@ export function noteChange(): void {
 }
 
 /** Like runTask(), and then lets the lists read their data again. */
-export async function runChange(label: string, call: Promise<unknown>, undo?: () => void): Promise<boolean> {
-    const done = await runTask(label, call, undo);
+export async function runChange(
+    label: string,
+    call: Promise<unknown>,
+    undo?: () => void,
+    doneText?: string,
+): Promise<boolean> {
+    const done = await runTask(label, call, undo, doneText);
     noteChange();
     return done;
 }

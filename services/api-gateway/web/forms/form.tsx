@@ -177,6 +177,16 @@ function Buttons({ form, onCancel }: { form: FormState; onCancel: () => void }) 
     );
 }
 
+function Result({ form: { answer, spec } }: { form: FormState }) {
+    const box = useRef<HTMLDivElement>(null);
+    useEffect(() => void (answer && box.current?.scrollIntoView({ block: 'nearest' })), [answer]);
+    return (
+        <div aria-live="polite" ref={box}>
+            {answer && spec.result?.(answer.data)}
+        </div>
+    );
+}
+
 function onSubmit(form: FormState) {
     return (event: Event) => {
         event.preventDefault();
@@ -201,21 +211,23 @@ export function Form({ onClose, children, ...spec }: FormProps) {
     const [main, others] = arrange(form);
     return (
         <form class="stack" noValidate onSubmit={onSubmit(form)}>
-            <Problems form={form} />
-            <Restored form={form} />
-            {children}
-            <div class="form-inputs">
-                <Inputs form={form} names={main} />
+            <div class="stack form-body">
+                <Problems form={form} />
+                <Restored form={form} />
+                {children}
+                <div class="form-inputs">
+                    <Inputs form={form} names={main} />
+                </div>
+                {spec.preview?.(form.values)}
+                <Notes form={form} />
+                <OtherInputs form={form} names={others} />
+                <Result form={form} />
+                <details class="form-more">
+                    <summary>{t('asCommand')}</summary>
+                    <Command form={form} />
+                </details>
             </div>
-            {spec.preview?.(form.values)}
-            <Notes form={form} />
-            <OtherInputs form={form} names={others} />
             <Buttons form={form} onCancel={onClose} />
-            <div aria-live="polite">{form.answer && spec.result?.(form.answer.data)}</div>
-            <details class="form-more">
-                <summary>{t('asCommand')}</summary>
-                <Command form={form} />
-            </details>
         </form>
     );
 }

@@ -1,7 +1,7 @@
 // One labelled input for a parameter, with its help or its error.
 import type { ComponentChildren } from 'preact';
 import { useId, useState } from 'preact/hooks';
-import { searchOptions, type Option } from '../core/choice';
+import { distinctOptions, findDefault, searchOptions, type Option } from '../core/choice';
 import { isOn, splitList, type Field } from '../core/schema';
 import { Picker } from '../ui/picker';
 import { t } from '../texts/forms';
@@ -61,23 +61,39 @@ export function Hint({ id, error, children }: { id: string; error?: string; chil
     );
 }
 
-/** A short list is the browser's own. A longer one has a search. */
-function Select({ name, label, field, value, options, effective, attributes, onChange }: ControlProps) {
-    const unset = { value: '', label: effective ? t('defaultIs', { value: effective }) : t('none') };
+/** Returns each choice once, and the value of the one to show. The default stands for the empty value too. */
+function listChoices({
+    name,
+    field,
+    value,
+    options,
+    choices,
+    effective = '',
+}: ControlProps): [Option[], string] {
+    const isKnown = value === '' || options.some((option) => option.value === value);
+    const all = distinctOptions([...(isKnown ? [] : [optionOf(name, value)]), ...options], value);
+    const needsValue = field.required || (name === 'storage' && choices && !effective);
+    if (needsValue || all.some((option) => option.value === '')) return [all, value];
+    const usual = effective ? findDefault(all, effective) : undefined;
+    const label = effective ? t('defaultIs', { value: usual?.label ?? effective }) : t('notSet');
     // In the settings of a guest, the default and the same value written out mean the same.
-    const isFixed = !field.required && (name.includes('.') || field.privileges);
-    const others = options.filter(
-        (option) => !isFixed || option.label !== effective || option.value === value,
-    );
-    const known = value === '' || options.some((option) => option.value === value);
-    const all = [...(field.required ? [] : [unset]), ...(known ? [] : [{ value, label: value }]), ...others];
+    const staysEmpty = (name.includes('.') || field.privileges) && usual?.value !== value;
+    const first = { ...usual, value: staysEmpty ? '' : (usual?.value ?? ''), label };
+    return [[first, ...all.filter((option) => option !== usual)], value || first.value];
+}
+
+/** A short list is the browser's own. A longer one has a search. */
+function Select(props: ControlProps) {
+    const { label, options, attributes, onChange } = props;
+    const [all, value] = listChoices(props);
+    const unset = all.find((option) => option.value === '');
     if (options.length > SELECT_MAX) {
-        const placeholder = field.required ? t('choose') : unset.label;
+        const placeholder = unset?.label ?? t('choose');
         return <Picker {...{ label, value, placeholder, attributes, onChange }} options={all} />;
     }
     return (
         <select {...attributes} value={value} onChange={(event) => onChange(event.currentTarget.value)}>
-            {field.required && value === '' && <option value="">{t('choose')}</option>}
+            {!unset && value === '' && <option value="">{t('choose')}</option>}
             {all.map((option) => (
                 <option key={option.value} value={option.value}>
                     {option.label}

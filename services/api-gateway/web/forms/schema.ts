@@ -29,11 +29,15 @@ export function schemaOf(method: string): MethodSchema {
     return unpacked.get(method)!;
 }
 
-// The API describes these settings of guests as plain text, but they are property strings.
+// The API describes these settings as plain text, but they are property strings.
 const COUNT: Field = { type: 'integer', default: 0 };
 const MORE_PARTS: Record<string, Fields> = {
     startup: { order: { type: 'integer', defaultKey: true }, up: COUNT, down: { type: 'integer' } },
     'snapshot-schedule': { hourly: COUNT, daily: COUNT, weekly: COUNT, monthly: COUNT },
+    'user-tag-access': {
+        'user-allow': { type: 'string', values: ['none', 'list', 'existing', 'free'], default: 'free' },
+        'user-allow-list': { type: 'string' },
+    },
 };
 Object.assign(packed.parts, MORE_PARTS);
 

@@ -6,6 +6,7 @@ import { lacks } from '../app/rights';
 import { query, setQuery } from '../app/router';
 import { useLoad } from '../app/use-api';
 import { toText, toValues } from '../core/schema';
+import { t as things } from '../texts/things';
 import { Button } from '../ui/button';
 import { ask, type Question } from '../ui/dialog';
 import type { IconName } from '../ui/icon';
@@ -47,7 +48,13 @@ export interface RowControls {
     button: (row: Row, name: string) => ComponentChildren;
 }
 
+/** The area "things" of the catalogue has the texts THINGNone, and for a list with a form THINGNew and THINGAdded. */
+export type Thing = ThingOf<Parameters<typeof things>[0]>;
+type ThingOf<Key> = Key extends `${infer Name}None` ? Name : never;
+
 export interface SectionProps {
+    /** What the list holds. It names the empty list, the form for a new entry, and its notice. */
+    thing?: Thing;
     title: string;
     /** The path of the collection, such as "/cluster/ha/rules". */
     api: string;
@@ -85,6 +92,10 @@ export interface SectionProps {
     empty?: string;
     /** Changes the form for a new entry; false leaves it out. */
     add?: Partial<FormSpec> | false;
+    /** Lets the user choose a type first. While it is set, it takes the place of the form for a new entry. */
+    chooser?: ComponentChildren;
+    /** Shown above the inputs of the form for a new entry. */
+    addIntro?: ComponentChildren;
     /** Changes the form that edits an entry; false leaves it out. */
     edit?: (row: Row) => Partial<FormSpec> | false;
     /** Says what a deletion loses and keeps, and may replace its call; false leaves it out. */
@@ -105,10 +116,17 @@ const nameOf = (section: SectionProps, row: Row) => section.nameOf?.(row) ?? idO
 const refusalOf = (section: SectionProps, row?: Row) =>
     (row && section.refusal?.(row)) ?? (section.needs && lacks(...section.needs));
 
-/** Returns the parameters that name an entry. The last one in its path takes the id. */
+/** The last parameter in the path of an entry takes its id. */
+const idParameter = (section: SectionProps) => /\{([^}]+)\}$/.exec(itemOf(section))?.[1] ?? section.id;
+
+/** Returns the parameters that name an entry. */
 function addressOf(section: SectionProps, row: Row): Record<string, string | number> {
-    const name = /\{([^}]+)\}$/.exec(itemOf(section))?.[1] ?? section.id;
-    return { ...section.params, [name]: idOf(section, row) };
+    return { ...section.params, [idParameter(section)]: idOf(section, row) };
+}
+
+function textOf({ thing }: SectionProps, kind: 'None' | 'New' | 'Added', name = ''): string | undefined {
+    const key = `${thing}${kind}`;
+    return things.has(key) ? things(key as Parameters<typeof things>[0], { name }) : undefined;
 }
 
 function addForm(section: SectionProps): FormSpec | undefined {
@@ -117,7 +135,8 @@ function addForm(section: SectionProps): FormSpec | undefined {
     const method = add?.method ?? [`POST ${section.api}`, `POST ${itemOf(section)}`].find(hasForm);
     if (!method || !hasForm(method)) return undefined;
     return {
-        title: t('addTo', { title: section.title }),
+        title: textOf(section, 'New') ?? section.title,
+        done: (sent) => textOf(section, 'Added', sent[idParameter(section)] ?? sent[section.id] ?? sent.name),
         verb: common('add'),
         fixed: params,
         first,
@@ -135,7 +154,16 @@ function editForm(section: SectionProps, row: Row): FormSpec | undefined {
     const reread = async () => (hasForm(get) ? { ...row, ...(await request<Row>(get, address)) } : row);
     const type = schemaOf(method).fields.type?.required ? { type: toText(row.type) } : undefined;
     const fixed = { ...address, ...type };
-    return { title: nameOf(section, row), first: section.first, fixed, reread, ...own, method };
+    const title = nameOf(section, row);
+    return {
+        title,
+        done: () => t('saved', { name: title }),
+        first: section.first,
+        fixed,
+        reread,
+        ...own,
+        method,
+    };
 }
 
 function EditPanel({ form }: { form: FormSpec }) {
@@ -169,10 +197,9 @@ function removeItem(section: SectionProps, row: Row): MenuItem[] {
         if (!answer) return;
         const force = answer.has('force') ? { force: true } : {};
         closePanel();
-        await runChange(
-            `${own?.verb ?? common('delete')} · ${name}`,
-            own?.call?.() ?? request(method, { ...addressOf(section, row), ...force }),
-        );
+        const answered = own?.call?.() ?? request(method, { ...addressOf(section, row), ...force });
+        const done = own?.verb ? undefined : t('deleted', { name });
+        await runChange(`${own?.verb ?? common('delete')} · ${name}`, answered, undefined, done);
     };
     return [
         {
@@ -235,11 +262,12 @@ function columnsOf(section: SectionProps, rows: Row[]): Column<Row>[] {
         return { title: labelOf(column), cell: (row) => formatValue(column, row[column]), minor: index > 1 };
     });
     const name = (row: Row) => {
-        if (section.link) return <a href={section.link(row)}>{first.cell(row)}</a>;
-        if (refusalOf(section, row) || !editForm(section, row)) return first.cell(row);
+        const text = <span class="row-name">{first.cell(row)}</span>;
+        if (section.link) return <a href={section.link(row)}>{text}</a>;
+        if (refusalOf(section, row) || !editForm(section, row)) return text;
         return (
             <button type="button" class="link" onClick={() => openPanel({ edit: idOf(section, row) })}>
-                {first.cell(row)}
+                {text}
             </button>
         );
     };
@@ -252,7 +280,18 @@ function columnsOf(section: SectionProps, rows: Row[]): Column<Row>[] {
 function panelOf(section: SectionProps, rows: Row[]): ComponentChildren {
     const params = query.value;
     const adding = params.has('add') && addForm(section);
-    if (adding) return <FormPanel {...adding} onClose={closePanel} />;
+    if (adding && section.chooser)
+        return (
+            <Panel title={adding.title} wide onClose={closePanel}>
+                {section.chooser}
+            </Panel>
+        );
+    if (adding)
+        return (
+            <FormPanel {...adding} onClose={closePanel}>
+                {section.addIntro}
+            </FormPanel>
+        );
     const row = rows.find((other) => idOf(section, other) === (params.get('edit') ?? params.get('for')));
     const editing = row && params.has('edit') && editForm(section, row);
     if (editing) return <EditPanel key={idOf(section, row)} form={editing} />;
@@ -273,6 +312,23 @@ function panelOf(section: SectionProps, rows: Row[]): ComponentChildren {
     );
 }
 
+const showsEmpty = (section: SectionProps, rows?: Row[]) =>
+    rows?.length === 0 && (!section.layout || Boolean(section.empty));
+
+function AddButton({ section }: { section: SectionProps }) {
+    if (!addForm(section)) return null;
+    return (
+        <Button
+            kind="main"
+            icon="plus"
+            refusal={section.addRefusal ?? refusalOf(section)}
+            onClick={() => openPanel({ add: '1' })}
+        >
+            {common('add')}
+        </Button>
+    );
+}
+
 function List({ section, rows }: { section: SectionProps; rows: Row[] }) {
     const [limit, setLimit] = useState(PAGE_ROWS);
     const filter = (query.value.get('q') ?? '').toLowerCase();
@@ -280,8 +336,12 @@ function List({ section, rows }: { section: SectionProps; rows: Row[] }) {
     const found = rows
         .filter((row) => Object.values(row).some((value) => toText(value).toLowerCase().includes(filter)))
         .sort(section.order ?? ((a, b) => order.compare(idOf(section, a), idOf(section, b))));
-    if (rows.length === 0 && (!section.layout || section.empty))
-        return <Empty title={t('noEntries')} text={section.empty} />;
+    if (showsEmpty(section, rows))
+        return (
+            <Empty title={textOf(section, 'None') ?? t('noEntries')} text={section.empty}>
+                <AddButton section={section} />
+            </Empty>
+        );
     if (section.layout)
         return (
             <>
@@ -333,6 +393,7 @@ export function Section(section: SectionProps) {
         JSON.stringify([api, params]),
         read ?? (() => request<Row[]>(`GET ${api}`, params)),
     );
+    const isEmpty = showsEmpty(section, rows.data);
     return (
         <Split panel={panelOf(section, rows.data ?? [])}>
             <div class="page">
@@ -344,19 +405,10 @@ export function Section(section: SectionProps) {
                         › {section.title}
                     </h2>
                 )}
-                <div class="row">
-                    <Filter />
+                <div class="row section-tools">
+                    {!isEmpty && <Filter />}
                     {children}
-                    {addForm(section) && (
-                        <Button
-                            kind="main"
-                            icon="plus"
-                            refusal={section.addRefusal ?? refusalOf(section)}
-                            onClick={() => openPanel({ add: '1' })}
-                        >
-                            {common('add')}
-                        </Button>
-                    )}
+                    {!isEmpty && <AddButton section={section} />}
                 </div>
                 <Loaded from={rows}>{(data) => <List section={section} rows={data} />}</Loaded>
             </div>

@@ -135,7 +135,15 @@ export function Settings(props: SettingsProps) {
         first.includes(name) || name in pending || (Boolean(values[name]) && !MADE_BY_ATOLL.includes(name));
     const rare = names.filter((name) => !isMain(name));
     const editing = query.value.get('edit') ?? '';
-    const form = { method, fixed, reread, title: labelOf(editing), only: [editing], current: values };
+    const form = {
+        method,
+        fixed,
+        reread,
+        title: labelOf(editing),
+        only: [editing],
+        current: values,
+        done: () => t('saved', { name: labelOf(editing) }),
+    };
     const panel = names.includes(editing) && isEditable(props, editing) && (
         <FormPanel {...form} {...props.form?.(editing)} onClose={closePanel} />
     );

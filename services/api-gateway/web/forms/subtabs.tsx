@@ -2,7 +2,7 @@
 import type { ComponentChildren } from 'preact';
 import { Empty } from '../ui/parts';
 import { t } from '../texts/common';
-import './forms.css';
+import './subtabs.css';
 
 export interface Subtab {
     name: string;
@@ -10,16 +10,24 @@ export interface Subtab {
     view: (props: object) => ComponentChildren;
 }
 
+export interface SubtabLink {
+    href: string;
+    title: string;
+    /** The tab begins a group. */
+    apart?: boolean;
+}
+
 /** The row alone, for tabs that are places of their own. `current` is the address of one of them. */
-export function SubtabLinks(props: {
-    label: string;
-    links: { href: string; title: string }[];
-    current: string;
-}) {
+export function SubtabLinks(props: { label: string; links: SubtabLink[]; current: string }) {
     return (
         <nav class="subtabs" aria-label={props.label}>
-            {props.links.map(({ href, title }) => (
-                <a key={href} href={href} aria-current={href === props.current ? 'page' : undefined}>
+            {props.links.map(({ href, title, apart }, index) => (
+                <a
+                    key={href}
+                    href={href}
+                    class={apart && index > 0 ? 'apart' : undefined}
+                    aria-current={href === props.current ? 'page' : undefined}
+                >
                     {title}
                 </a>
             ))}

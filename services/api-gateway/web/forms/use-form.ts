@@ -29,6 +29,8 @@ export interface FormSpec {
     method: string;
     /** The heading, and the name of the action in notices. */
     title: string;
+    /** Returns the notice of a success, such as "Storage data added". */
+    done?: (params: Values) => string | undefined;
     /** The text of the button; by default "Save". */
     verb?: string;
     /** Parameters that the form sends but does not show. */
@@ -157,7 +159,10 @@ async function sendAll(spec: FormSpec, params: Values, values: Values): Promise<
     const next = spec.followUp?.(values);
     if (!next) return send(spec, params);
     if (hasChanges(spec, params)) await waitForTask(await send(spec, params));
-    return request(next.method, next.params);
+    const second = request(next.method, next.params);
+    const done = !spec.current && spec.done?.(params);
+    // The new entry exists now, so sending the form again could only fail.
+    return done ? second.catch((error) => notifyError(error, t('partlyDone', { done }))) : second;
 }
 
 /** The undo carries the digest of the new state, so it fails if somebody has changed the thing since. */
@@ -219,10 +224,10 @@ export function useForm(spec: FormSpec): FormState {
         const warned = spec.wait && (await waitForTask(data));
         draft.discard();
         if (task && !spec.wait) {
-            void runChange(spec.title, Promise.resolve(data));
+            void runChange(spec.title, Promise.resolve(data), undefined, spec.done?.(params));
         } else if (!spec.method.startsWith('GET')) {
             const [undo] = await Promise.all([undoOf(spec, current, values), refresh()]);
-            if (!spec.result) notifyDone(spec.title, { link, undo, warned });
+            if (!spec.result) notifyDone(spec.title, { link, undo, warned }, spec.done?.(params));
         }
         setAnswer({ data });
         if (shown.current) spec.onDone?.(data, params);

@@ -6,6 +6,7 @@ import { mayAnywhere, permissions, seesNodes } from '../app/rights';
 import { path } from '../app/router';
 import { matchRoute } from '../core/route';
 import { firstRow } from '../core/tabs';
+import { SubtabLinks } from '../forms/subtabs';
 import { addressOf, places, type Place } from '../places/places';
 import { Empty, Failure, Head, Skeleton, Tabs } from '../ui/parts';
 import { t as common } from '../texts/common';
@@ -20,6 +21,15 @@ export function listedPlaces(): Place[] {
 
 export function homeTitle(): string {
     return seesNodes() ? common('datacenter') : t('myGuests');
+}
+
+function GuestsTabs({ current }: { current: Place }) {
+    const links = listedPlaces()
+        .filter((place) => (place.under ?? place.path) === '/guests')
+        .map((place) => ({ href: addressOf(place), title: place.title!() }));
+    return links.length > 1 ? (
+        <SubtabLinks label={common('guests')} links={links} current={addressOf(current)} />
+    ) : null;
 }
 
 function DatacenterHead({ current }: { current: Place }) {
@@ -40,6 +50,7 @@ function DatacenterHead({ current }: { current: Place }) {
         <>
             <Head title={homeTitle()} detail={t(seesNodes() ? 'counts' : 'ownCounts', counts)} />
             <Tabs label={common('datacenter')} tabs={tabs} />
+            {(current.under ?? current.path) === '/guests' && <GuestsTabs current={current} />}
         </>
     );
 }
@@ -52,7 +63,7 @@ function Content() {
         if (!params) continue;
         return (
             <>
-                {place.tab && <DatacenterHead current={place} />}
+                {place.tab && !place.hasHead && <DatacenterHead current={place} />}
                 <place.view key={place.path} params={params} />
             </>
         );

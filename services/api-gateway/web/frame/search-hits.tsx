@@ -1,23 +1,30 @@
-// Finds what the search offers: resources, actions on guests, places and tabs. It makes no request.
+// Finds what the search offers: resources, actions on guests, places and tabs. search-texts.tsx adds notes and the manual.
+import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { guestActions, guestMenu } from '../app/guest-actions';
 import { findGuest, resourcesOf } from '../app/resources';
 import { may, seesNodes } from '../app/rights';
 import { go } from '../app/router';
-import { searchResources } from '../core/filter';
+import { makeFilter, searchResources } from '../core/filter';
 import { addressesOf, isGuest, placeOf, type Guest, type Resource } from '../core/resource';
-import { beginsWords, splitPhrase, wordsOf } from '../core/search';
+import { beginsWords, findEntries, splitPhrase, wordsOf } from '../core/search';
 import { guestTabs } from '../places/guest-tabs';
 import { GuestIcons } from '../ui/guest-marks';
 import { Icon, StateIcon } from '../ui/icon';
 import { notify } from '../ui/notices';
 import { t as frame } from '../texts/frame';
 import { t } from '../texts/search';
-import { listDestinations, type Destination } from './search-places';
+import { listDestinations, termsOf, type Destination } from './search-places';
+import { textHits } from './search-texts';
 
 const MAX_RESOURCES = 8;
 const MAX_OBJECTS = 4;
 const MAX_OTHERS = 8;
+
+const MAX_SETTINGS = 3;
+
+const later = signal<typeof import('./search-forms') | undefined>(undefined);
+import('./search-forms').then((module) => (later.value = module), console.warn);
 
 export interface Hit {
     icon: ComponentChildren;
@@ -56,8 +63,8 @@ function listPools(guests: Resource[]): Resource[] {
     return [...pools.values()];
 }
 
-function placeHit({ address, label, detail }: Destination): Hit {
-    return { icon: <Icon name="move" tone="off" />, label, detail, run: () => go(address) };
+function placeHit({ address, label, detail, icon = 'move', run = () => go(address) }: Destination): Hit {
+    return { icon: <Icon name={icon} tone="off" />, label, detail, run };
 }
 
 /** Returns the actions and the tabs of a guest that the words name. */
@@ -70,7 +77,7 @@ function guestHits(guest: Guest, actions: string[], verb: string[]): Hit[] {
         run: refusal ? () => void notify(refusal) : run,
     }));
     const tabs = guestTabs
-        .filter(({ name, title }) => beginsWords(verb, `${name} ${title(guest)}`))
+        .filter(({ name, title }) => beginsWords(verb, `${title(guest)} ${termsOf(`guest ${name}`)}`))
         .filter(
             ({ applies, needs }) =>
                 (applies?.(guest) ?? true) && (!needs || may(`/vms/${guest.vmid}`, needs)),
@@ -82,7 +89,10 @@ function guestHits(guest: Guest, actions: string[], verb: string[]): Hit[] {
                 detail,
             }),
         );
-    return [...items, ...tabs];
+    const settings = findEntries(later.value?.listGuestSettings(guest) ?? [], verb)
+        .slice(0, MAX_SETTINGS)
+        .map(({ address, label }) => placeHit({ address, label: `${guest.name} › ${label}`, detail }));
+    return [...items, ...tabs, ...settings];
 }
 
 /** The tab Console stands for its action, which fits only a running guest. */
@@ -112,20 +122,24 @@ function phraseHits(words: string[], guests: Resource[]): Hit[] {
 }
 
 export function findHits(text: string): Hit[] {
+    const { notes, manual } = textHits(text);
+    if (!text) return [];
     const words = wordsOf(text);
     const guests = resourcesOf('qemu', 'lxc');
     const others = [...resourcesOf('storage', seesNodes() ? 'node' : ''), ...listPools(guests)];
-    const places = listDestinations().filter(({ label, detail, terms }) =>
-        beginsWords(words, `${label} ${detail ?? ''} ${terms ?? ''}`),
+    const places = findEntries(
+        [...listDestinations(), ...(later.value?.listFormDestinations(words) ?? [])],
+        words,
     );
+    const list = {
+        icon: <Icon name="list" tone="off" />,
+        label: frame('searchGuests', { text }),
+        run: () => go(`/guests?q=${encodeURIComponent(text)}`),
+    };
     return [
         ...searchResources([...guests, ...others], text, MAX_RESOURCES).map(resourceHit),
         ...phraseHits(words, guests).slice(0, MAX_OTHERS),
         ...places.slice(0, MAX_OTHERS).map(placeHit),
-        {
-            icon: <Icon name="list" tone="off" />,
-            label: frame('searchGuests', { text }),
-            run: () => go(`/guests?q=${encodeURIComponent(text)}`),
-        },
+        ...(guests.some(makeFilter(text)) ? [list, ...notes, ...manual] : [...notes, ...manual, list]),
     ];
 }

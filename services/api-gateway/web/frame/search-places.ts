@@ -3,14 +3,16 @@ import { resourcesOf } from '../app/resources';
 import { may, seesNodes } from '../app/rights';
 import { matchRoute } from '../core/route';
 import type { Resource } from '../core/resource';
+import type { Findable } from '../core/search';
 import help from '../places/help.json';
 import { tabsOfNode } from '../places/node-tabs';
 import { addressOf, places } from '../places/places';
 import { t } from '../texts/search';
+import { t as terms } from '../texts/terms';
+import type { IconName } from '../ui/icon';
 import { listedPlaces } from './content';
 
 const UPLOADED = ['iso', 'vztmpl', 'import'];
-const MORE_TERMS: Record<string, string> = { '/create/pve': 'export 내보내기' };
 /** The table of the help has a line for each tab but the first. */
 const TABS = [
     '/access/users',
@@ -18,12 +20,17 @@ const TABS = [
     ...Object.keys(help).filter((key) => /^\/[\w-]+\/[\w-]+$/.test(key)),
 ];
 
-export interface Destination {
+export interface Destination extends Findable {
     address: string;
-    label: string;
-    detail?: string;
-    /** Further words that find it. */
-    terms?: string;
+    /** An action has these in place of an address. */
+    icon?: IconName;
+    run?: () => void;
+}
+
+/** Returns the key, and the words that administrators use for it, in English and in the user's language. */
+export function termsOf(key: string): string {
+    const name = key.replace(/^\w+ /, '');
+    return terms.has(key) ? `${name} ${terms.english[key]} ${terms.known(key)}` : name;
 }
 
 function listPlaces(): Destination[] {
@@ -31,13 +38,18 @@ function listPlaces(): Destination[] {
     const own = listed.map((place) => ({
         address: addressOf(place),
         label: place.title!(),
-        terms: `${addressOf(place)} ${MORE_TERMS[place.path] ?? ''}`,
+        terms: termsOf(addressOf(place)),
     }));
     const tabs = [...new Set(TABS)].flatMap((address) => {
         const place = places.find(({ path }) => matchRoute(path, address));
         if (!place || !listed.includes(place) || addressOf(place) === address) return [];
         return [
-            { address, label: t.known(address.replace(/.*\//, '')), detail: place.title!(), terms: address },
+            {
+                address,
+                label: t.known(address.replace(/.*\//, '')),
+                detail: place.title!(),
+                terms: termsOf(address),
+            },
         ];
     });
     return [...own, ...tabs];
@@ -48,7 +60,7 @@ function listNodeTabs({ node }: Resource): Destination[] {
         address: `/node/${node}/${name}`,
         label: title(),
         detail: node,
-        terms: name,
+        terms: termsOf(`node ${name}`),
     }));
 }
 

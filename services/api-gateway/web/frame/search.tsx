@@ -15,7 +15,7 @@ function loadFinder(): Promise<unknown> {
 }
 
 function findHits(text: string): Hit[] {
-    return (text && finder.value?.(text)) || [];
+    return finder.value?.(text) ?? [];
 }
 
 export function Search() {

@@ -1,5 +1,6 @@
 // The tree of resources at the left.
 import { computed } from '@preact/signals';
+import { useRef, useState } from 'preact/hooks';
 import { guestMenu } from '../app/guest-actions';
 import { resourcesOf, store } from '../app/resources';
 import { seesNodes } from '../app/rights';
@@ -61,16 +62,31 @@ function describeGroup({ name }: Group): { label: string; address: string } {
     return { label: t.known(name), address: name === 'storage' ? '/storage' : address };
 }
 
-function GroupLine({ group, style }: { group: Group; style: string }) {
+function setOpen(group: Group, open: boolean): void {
+    opened.value = { ...opened.value, [keyOf(group)]: open };
+}
+
+interface LineProps {
+    style: string;
+    /** Only one line is a stop for Tab. The arrows reach the others. */
+    link: { tabIndex: number; onFocus: () => void; ref?: (link: HTMLElement | null) => void };
+}
+
+function GroupLine({ group, style, link }: LineProps & { group: Group }) {
     const { label, address } = describeGroup(group);
     const node = view.value === 'node' ? store.get(`node/${group.name}`) : undefined;
-    const toggle = () => (opened.value = { ...opened.value, [keyOf(group)]: !isOpen(group) });
+    const toggle = () => setOpen(group, !isOpen(group));
     return (
         <div role="listitem" style={style}>
-            <button aria-expanded={isOpen(group)} aria-label={t('toggle', { name: label })} onClick={toggle}>
+            <button
+                tabIndex={-1}
+                aria-expanded={isOpen(group)}
+                aria-label={t('toggle', { name: label })}
+                onClick={toggle}
+            >
                 <Icon name="right" />
             </button>
-            <a href={address} aria-current={(group.name && isCurrent(address)) || undefined}>
+            <a {...link} href={address} aria-current={(group.name && isCurrent(address)) || undefined}>
                 {node && <StateIcon resource={node} />}
                 <span class="ellipsis">{label}</span>
                 <small>{formatNumber((node ? group.members.filter(isGuest) : group.members).length)}</small>
@@ -80,7 +96,7 @@ function GroupLine({ group, style }: { group: Group; style: string }) {
     );
 }
 
-function MemberLine({ id, style }: { id: string; style: string }) {
+function MemberLine({ id, style, link }: LineProps & { id: string }) {
     const resource = store.get(id);
     if (!resource) return null;
     const address = placeOf(resource);
@@ -91,6 +107,7 @@ function MemberLine({ id, style }: { id: string; style: string }) {
     return (
         <div role="listitem" class="member" style={style}>
             <a
+                {...link}
                 href={address}
                 title={common.known(stateOf(resource))}
                 aria-current={isCurrent(address) || undefined}
@@ -106,15 +123,56 @@ function MemberLine({ id, style }: { id: string; style: string }) {
     );
 }
 
+/** Returns the line that a key leads to, and folds the group for the keys left and right. */
+function followKey(key: string, from: number): number | undefined {
+    const all = lines.value;
+    const { group, id } = all[from];
+    if (key === 'ArrowLeft' && id)
+        return Math.max(
+            0,
+            all.findIndex((line) => line.group === group),
+        );
+    if (key === 'ArrowLeft' || key === 'ArrowRight') {
+        if (!id) setOpen(group, key === 'ArrowRight');
+        return from;
+    }
+    const last = all.length - 1;
+    return { ArrowDown: Math.min(last, from + 1), ArrowUp: Math.max(0, from - 1), Home: 0, End: last }[key];
+}
+
+function useCursor() {
+    const [cursor, setCursor] = useState(-1);
+    const movedByKey = useRef(false);
+    const onKeyDown = (event: KeyboardEvent) => {
+        const isInLine = (event.target as Element).closest('[role=listitem]') && !event.altKey;
+        const next = isInLine && lines.value[cursor] ? followKey(event.key, cursor) : undefined;
+        if (next === undefined) return;
+        event.preventDefault();
+        event.stopPropagation();
+        movedByKey.current = next !== cursor;
+        setCursor(next);
+    };
+    // The line may exist only after the list has scrolled to it.
+    const focusIfWanted = (link: HTMLElement | null) => {
+        if (!link || !movedByKey.current) return;
+        movedByKey.current = false;
+        queueMicrotask(() => link.focus({ preventScroll: true }));
+    };
+    return { cursor, setCursor, onKeyDown, focusIfWanted };
+}
+
 export function Tree() {
     const shown = lines.value;
-    const row = (index: number, style: string) => {
+    const { cursor, setCursor, onKeyDown, focusIfWanted } = useCursor();
+    const row = (index: number, style: string, isStop: boolean) => {
         const { group, id } = shown[index];
-        if (id) return <MemberLine key={`${keyOf(group)} ${id}`} id={id} style={style} />;
-        return <GroupLine key={keyOf(group)} group={group} style={style} />;
+        const ref = index === cursor ? focusIfWanted : undefined;
+        const link = { tabIndex: isStop ? 0 : -1, onFocus: () => setCursor(index), ref };
+        if (id) return <MemberLine key={`${keyOf(group)} ${id}`} {...{ id, style, link }} />;
+        return <GroupLine key={keyOf(group)} {...{ group, style, link }} />;
     };
     return (
-        <nav class={isFlat.value ? 'tree flat' : 'tree'} aria-label={t('tree')}>
+        <nav class={isFlat.value ? 'tree flat' : 'tree'} aria-label={t('tree')} onKeyDown={onKeyDown}>
             <select
                 aria-label={t('view')}
                 hidden={isFlat.value}
@@ -130,7 +188,14 @@ export function Tree() {
                 <Icon name="datacenter" tone="off" />
                 {homeTitle()}
             </a>
-            <Rows name="tree" label={t('tree')} count={shown.length} height={rowHeight(28)} row={row} />
+            <Rows
+                name="tree"
+                label={t('tree')}
+                count={shown.length}
+                height={rowHeight(28)}
+                row={row}
+                reveal={cursor}
+            />
         </nav>
     );
 }

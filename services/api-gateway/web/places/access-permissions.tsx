@@ -54,6 +54,7 @@ export function Permissions({ path }: { path?: string }) {
             .map((entry) => ({ ...entry, id: `${entry.path} ${entry.ugid} ${entry.roleid}` }));
     return (
         <Section
+            thing="permission"
             title={t('permissions')}
             api="/access/acl"
             id="id"

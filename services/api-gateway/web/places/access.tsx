@@ -10,14 +10,13 @@ import { labelOf } from '../forms/schema';
 import { Section, type RowAction } from '../forms/section';
 import { Subtabs } from '../forms/subtabs';
 import { Card, Facts } from '../ui/parts';
-import { t as eventWords } from '../texts/event-keys';
 import { t as factorWords } from '../texts/factors';
 import { t } from '../texts/sections';
 import { usePathChoices } from './access-paths';
 import { Permissions } from './access-permissions';
 import { AccessTabs } from './access-tabs';
+import { useNewUserForm } from './access-user-form';
 import { AuditLog } from './audit-log';
-import EventKeys from './event-keys';
 import { recoveryForm, useConfirmation } from './factor-forms';
 import Factors from './factors';
 import type { PlaceProps } from './places';
@@ -46,9 +45,11 @@ function Users() {
         note: factorWords('recoveryHint'),
         form: (row) => recoveryForm({ userid: toText(row.userid), confirmation }),
     };
+    const newUser = useNewUserForm();
     const fullName = (row: Row) => `${toText(row.firstname)} ${toText(row.lastname)}`;
     return (
         <Section
+            thing="user"
             title={t('users')}
             api="/access/users"
             id="userid"
@@ -61,8 +62,7 @@ function Users() {
                 'expire',
                 'comment',
             ]}
-            first={['userid', 'password', 'firstname', 'lastname', 'email', 'groups', 'comment', 'enable']}
-            add={{ hide: ['keys'] }}
+            add={newUser}
             edit={() => ({
                 hide: ['keys'],
                 first: ['firstname', 'lastname', 'email', 'groups', 'comment', 'enable', 'tfa-required'],
@@ -76,6 +76,7 @@ function Users() {
 function Groups() {
     return (
         <Section
+            thing="group"
             title={t('groups')}
             api="/access/groups"
             id="groupid"
@@ -91,6 +92,7 @@ function Roles() {
     const privileges = (row: Row) => <small>{splitList(toText(row.privs)).join(', ')}</small>;
     return (
         <Section
+            thing="role"
             title={t('roles')}
             api="/access/roles"
             id="roleid"
@@ -131,6 +133,7 @@ function Tokens() {
     };
     return (
         <Section
+            thing="token"
             title={t('tokens')}
             api="/access/users/{userid}/token"
             item={TOKEN}
@@ -200,7 +203,7 @@ export default function Access({ params }: PlaceProps) {
         { name: 'factors', title: t('factors'), view: Factors },
         { name: 'realms', title: t('realms'), view: Realms },
         { name: 'sync', title: t('sync'), view: SyncJobs },
-        { name: 'event-keys', title: eventWords('title'), view: EventKeys },
+
         { name: 'audit', title: t('audit'), view: AuditLog },
         { name: 'check', title: t('check'), view: Check },
     ];

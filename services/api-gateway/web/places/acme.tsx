@@ -95,6 +95,7 @@ function Accounts() {
     };
     return (
         <Section
+            thing="acmeAccount"
             title={t('accounts')}
             api="/cluster/acme/account"
             id="name"
@@ -142,6 +143,7 @@ function Plugins() {
     };
     return (
         <Section
+            thing="dnsPlugin"
             title={t('plugins')}
             api="/cluster/acme/plugins"
             id="plugin"

@@ -32,7 +32,7 @@ function columns(): Column<Entry>[] {
             title: t('action'),
             cell: (entry) => (
                 <>
-                    {entry.action} <span class="muted">{entry.details}</span>
+                    {entry.action} <code class="muted">{entry.details}</code>
                 </>
             ),
         },

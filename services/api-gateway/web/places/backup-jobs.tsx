@@ -24,6 +24,7 @@ import { BackupTabs } from './backup-tabs';
 
 type Run = Api['GET /cluster/backup-info/runs']['out'][number];
 
+const APIS = { jobs: '/cluster/backup', tests: '/cluster/jobs/restore-test' };
 const RUNS_MS = 3000;
 
 const useRuns = () => useFresh('runs', () => call('GET /cluster/backup-info/runs', {}), RUNS_MS);
@@ -49,6 +50,18 @@ function selectionOf(job: Row): string {
     if (job.pool) return t('ofPool', { pool: toText(job.pool) });
     if (job.exclude) return t('allExcept', { ids: toText(job.exclude) });
     return isOn(job.all) ? t('allGuests') : toText(job.vmid).replaceAll(',', ', ');
+}
+
+/** A job that the API has named is called by its comment, or by what it does. */
+function nameOfJob(job: Row): string {
+    if (!/^[a-z-]+-[0-9a-f]{8}[0-9a-f-]{4,}$/.test(toText(job.id))) return toText(job.id);
+    return toText(job.comment) || t('jobTo', { guests: selectionOf(job), storage: toText(job.storage) });
+}
+
+/** The names are unique among backup jobs and test restores. */
+function useJobs(): Row[] {
+    const read = (api: string) => request<Row[]>(`GET ${api}`).catch(() => []);
+    return useFresh('jobs', async () => (await Promise.all(Object.values(APIS).map(read))).flat()).data ?? [];
 }
 
 /** The API shows property strings as objects, but accepts only text. */
@@ -84,7 +97,8 @@ function Volumes({ id }: { id: string }) {
 }
 
 function Jobs({ kind }: { kind: 'jobs' | 'tests' }) {
-    const api = kind === 'jobs' ? '/cluster/backup' : '/cluster/jobs/restore-test';
+    const api = APIS[kind];
+    const taken = useJobs().map(({ id }) => toText(id));
     const runs = useRuns().data ?? [];
     const form = jobForm(kind);
     const lastRun = (job: Row) => {
@@ -100,11 +114,14 @@ function Jobs({ kind }: { kind: 'jobs' | 'tests' }) {
     const nextRun = (job: Row) => (job['next-run'] ? formatTime(Number(job['next-run'])) : t('notScheduled'));
     return (
         <Section
+            thing={kind === 'jobs' ? 'backupJob' : 'testRestore'}
             title={t(kind)}
             api={api}
             id="id"
+            nameOf={nameOfJob}
+            menuName={nameOfJob}
             columns={[
-                'id',
+                { title: t('jobName'), cell: nameOfJob },
                 { title: labelOf('schedule'), cell: (job) => forms.known(toText(job.schedule)) },
                 { title: t('nextRun'), cell: nextRun, minor: true },
                 { title: t('guests'), cell: selectionOf, minor: true },
@@ -114,7 +131,7 @@ function Jobs({ kind }: { kind: 'jobs' | 'tests' }) {
             ]}
             needs={['/', 'Sys.Modify']}
             empty={t(kind === 'jobs' ? 'noJobs' : 'noTests')}
-            add={{ ...form, initial: proposedJob(query.value.get('for') ?? '') }}
+            add={{ ...form, initial: proposedJob(kind, query.value.get('for') ?? '', taken) }}
             edit={({ id }) => ({
                 ...form,
                 reread: async () => toFormValues(await request<Row>(`GET ${api}/{id}`, { id: toText(id) })),
@@ -134,8 +151,9 @@ function Jobs({ kind }: { kind: 'jobs' | 'tests' }) {
 }
 
 function Runs() {
+    const jobs = useJobs();
     const columns: Column<Run>[] = [
-        { title: t('job'), cell: (run) => run.id },
+        { title: t('job'), cell: (run) => nameOfJob(jobs.find(({ id }) => id === run.id) ?? run) },
         { title: labelOf('node'), cell: (run) => run.node },
         { title: t('lastRun'), cell: (run) => <RunState run={run} /> },
         { title: t('ended'), cell: (run) => run.endtime && formatTime(run.endtime), minor: true },
@@ -155,6 +173,7 @@ function Runs() {
 function Uncovered() {
     return (
         <Section
+            thing="uncovered"
             title={t('uncovered')}
             api="/cluster/backup-info/not-backed-up"
             id="vmid"

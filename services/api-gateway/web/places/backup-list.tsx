@@ -73,6 +73,7 @@ function guestOf(row: Row): string {
 export function StorageBackups({ node, storage }: { node: string; storage: string }) {
     return (
         <Section
+            thing="backup"
             title={t('backups')}
             api={CONTENT}
             item={`${CONTENT}/{volume}`}

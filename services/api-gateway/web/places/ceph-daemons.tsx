@@ -102,6 +102,7 @@ export function Daemons({ kind }: { kind: Kind }) {
     };
     return (
         <Section
+            thing={kind}
             title={t(kind)}
             api={`${CEPH}/${kind}`}
             id="name"

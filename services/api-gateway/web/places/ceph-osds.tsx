@@ -169,6 +169,7 @@ export function Osds() {
     );
     return (
         <Section
+            thing="osd"
             title={t('osds')}
             api="/cluster/ceph/osds"
             id="name"

@@ -76,6 +76,7 @@ export function Pools() {
     const form = poolForm(useFreshApi<Row[]>(`GET ${CEPH}/rules`, { node }).data);
     return (
         <Section
+            thing="pool"
             title={t('pools')}
             api={`${CEPH}/pool`}
             item={`${CEPH}/pool/{name}`}
@@ -125,6 +126,7 @@ export function Pools() {
 export function FileSystems() {
     return (
         <Section
+            thing="fileSystem"
             title={t('fs')}
             api={`${CEPH}/fs`}
             id="name"

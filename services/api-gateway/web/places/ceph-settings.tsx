@@ -56,6 +56,7 @@ function Flags() {
 function Rules() {
     return (
         <Section
+            thing="rule"
             title={t('rules')}
             api={`${CEPH}/rules`}
             id="name"
@@ -87,6 +88,7 @@ function Database() {
         });
     return (
         <Section
+            thing="setting"
             title={t('database')}
             api={DATABASE}
             id="id"

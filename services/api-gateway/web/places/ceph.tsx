@@ -1,7 +1,8 @@
 // Ceph on the disks of the nodes. Without it, the place shows the setup.
+import { mayAnywhere } from '../app/rights';
 import { useFreshApi } from '../forms/data';
-import { Subtabs } from '../forms/subtabs';
-import { Loaded } from '../ui/parts';
+import { t as common } from '../texts/common';
+import { Empty, Head, Loaded, Tabs } from '../ui/parts';
 import { t } from '../texts/ceph';
 import { Daemons } from './ceph-daemons';
 import { Osds } from './ceph-osds';
@@ -11,7 +12,6 @@ import { Log, Settings } from './ceph-settings';
 import { Setup } from './ceph-setup';
 import type { Overview } from './ceph-shared';
 import type { PlaceProps } from './places';
-import { StorageTabs } from './storage-tabs';
 import './ceph.css';
 
 const VIEWS = {
@@ -27,38 +27,31 @@ const VIEWS = {
     setup: Setup,
 };
 
-function CephViews({ params }: PlaceProps) {
-    const names = [
-        'overview',
-        'osds',
-        'mon',
-        'mgr',
-        'pools',
-        'fs',
-        'mds',
-        'settings',
-        'log',
-        'setup',
-    ] as const;
-    const tabs = names.map((name) => ({ name, view: VIEWS[name], title: t.known(name) }));
+function CephTabs({ current = 'overview' }: { current?: string }) {
+    const names = Object.keys(VIEWS) as (keyof typeof VIEWS)[];
+    const name = names.find((other) => other === current);
+    const View = name && VIEWS[name];
+    const tabs = names.map((tab) => ({ href: `/ceph/${tab}`, label: t.known(tab), current: tab === name }));
     return (
-        <Loaded from={useFreshApi<Overview>('GET /cluster/ceph/overview')}>
-            {({ health }) =>
-                health === 'absent' ? (
-                    <Setup />
-                ) : (
-                    <Subtabs label={t('ceph')} base="/ceph" tabs={tabs} current={params.tab} />
-                )
-            }
-        </Loaded>
+        <>
+            <Tabs label={t('ceph')} tabs={tabs} />
+            {View ? <View key={name} /> : <Empty title={common('notFound')} />}
+        </>
     );
 }
 
 export default function Ceph({ params }: PlaceProps) {
+    const back = mayAnywhere('Datastore.') && (
+        <a class="underlined" href="/storage">
+            {common('storage')}
+        </a>
+    );
     return (
         <>
-            <StorageTabs current="/ceph" />
-            <CephViews params={params} />
+            <Head title={t('ceph')} detail={back} />
+            <Loaded from={useFreshApi<Overview>('GET /cluster/ceph/overview')}>
+                {({ health }) => (health === 'absent' ? <Setup /> : <CephTabs current={params.tab} />)}
+            </Loaded>
         </>
     );
 }

@@ -23,6 +23,7 @@ const FIRST = [
     'ha',
     'crs',
     'http_proxy',
+    'download-allow',
     'migration',
     'bwlimit',
 ];
@@ -51,12 +52,17 @@ function languageChoices() {
     });
 }
 
-export default function ClusterOptions() {
-    const warnings = useFresh('option-warnings', readWarnings);
+/** Returns the options that have an effect, the usual ones first. */
+export function optionNames(): string[] {
     const names = Object.entries(schemaOf(METHOD).fields)
         .filter(([name, field]) => !field.unbuilt && name !== 'delete' && name !== 'digest')
         .filter(([, field]) => !field.parts || Object.values(partsOf(field)).some((part) => !part.unbuilt))
         .map(([name]) => name);
+    return [...new Set([...FIRST, ...names])];
+}
+
+export default function ClusterOptions() {
+    const warnings = useFresh('option-warnings', readWarnings);
     return (
         <>
             <SettingsTabs current="/settings" />
@@ -68,7 +74,7 @@ export default function ClusterOptions() {
                     <Settings
                         title={t('options')}
                         method={METHOD}
-                        names={[...FIRST, ...names.filter((name) => !FIRST.includes(name))]}
+                        names={optionNames()}
                         first={FIRST}
                         form={(name) =>
                             name === 'language' ? { choices: { language: languageChoices() } } : {}

@@ -106,6 +106,7 @@ export function Cluster({ children }: { children: ComponentChildren }) {
 export function Associates() {
     return (
         <Section
+            thing="associate"
             title={t('associates')}
             api="/cluster/config/associates"
             item="/cluster/config/associates/{hostname}"

@@ -13,6 +13,7 @@ export function kindOf(
     kind: 'directory' | 'lvm' | 'lvmthin' | 'zfs',
 ): Omit<SectionProps, 'columns'> {
     return {
+        thing: kind,
         title: t(kind),
         api: `${DISKS}/${kind}`,
         id: 'name',

@@ -3,6 +3,7 @@ import { toText } from '../core/schema';
 import { formatValue } from '../forms/answer';
 import { Section } from '../forms/section';
 import { t } from '../texts/event-keys';
+import { SettingsTabs } from './settings-tabs';
 
 function showKeys(answer: unknown) {
     return (
@@ -13,9 +14,10 @@ function showKeys(answer: unknown) {
     );
 }
 
-export default function EventKeys() {
+function KeyList() {
     return (
         <Section
+            thing="eventKey"
             title={t('title')}
             api="/cluster/events/keys"
             id="name"
@@ -30,5 +32,14 @@ export default function EventKeys() {
             add={{ result: showKeys, labels: { 'public-key': t('publicKey') } }}
             remove={() => ({ lost: [t('lost')] })}
         />
+    );
+}
+
+export default function EventKeys() {
+    return (
+        <>
+            <SettingsTabs current="/access/event-keys" />
+            <KeyList />
+        </>
     );
 }

@@ -67,6 +67,7 @@ export default function Factors({ userid }: { userid?: string }) {
     const AddForm = adding && FACTOR_FORMS[adding];
     return (
         <Section
+            thing="factor"
             title={t('secondFactors')}
             api="/access/tfa"
             item={ITEM}

@@ -36,6 +36,7 @@ export function Aliases({ scope }: ScopeProps) {
     });
     return (
         <Section
+            thing="alias"
             title={t('aliases')}
             api={api}
             params={scope.params}
@@ -76,6 +77,7 @@ function Entries({ scope, name }: ScopeProps & { name: string }) {
     const aliases = useFresh(keyOf(scope, 'aliases'), () => readRefs(scope, { type: 'alias' }), 0).data ?? [];
     return (
         <Section
+            thing="address"
             title={t('setNamed', { name })}
             back={{ href: scope.href('ipsets'), label: t('ipsets') }}
             {...{ api, params }}
@@ -119,6 +121,7 @@ export function IpSets({ scope }: ScopeProps) {
     const names = special.map((value) => ({ value, label: value, detail: t.known(value) }));
     return (
         <Section
+            thing="ipset"
             title={t('ipsets')}
             api={api}
             params={scope.params}
@@ -145,6 +148,7 @@ export function Groups() {
     if (chosen) return <Rules key={chosen} scope={CLUSTER} group={chosen} />;
     return (
         <Section
+            thing="securityGroup"
             title={t('groups')}
             api={`${CLUSTER.api}/groups`}
             id="group"

@@ -89,6 +89,7 @@ function RuleSection({ list, pickers }: { list: RuleList; pickers: Pickers }) {
         }));
     return (
         <Section
+            thing="firewallRule"
             title={group ? t('groupNamed', { group }) : t('rules')}
             back={group ? { href: CLUSTER.href('groups'), label: t('groups') } : undefined}
             {...{ api, params, read }}

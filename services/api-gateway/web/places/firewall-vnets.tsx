@@ -39,6 +39,7 @@ export function Vnets() {
     if (chosen) return <Vnet key={chosen} name={chosen} />;
     return (
         <Section
+            thing="vnet"
             title={t('vnets')}
             api="/cluster/sdn/vnets"
             read={readVnets}

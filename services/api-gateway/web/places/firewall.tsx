@@ -1,5 +1,6 @@
 // The firewall of the cluster: the rules of all nodes, the objects that rules share, and the vnets.
 import { mayAnywhere } from '../app/rights';
+import { query } from '../app/router';
 import { SubtabLinks } from '../forms/subtabs';
 import { Empty } from '../ui/parts';
 import { t as common } from '../texts/common';
@@ -25,10 +26,13 @@ export default function Firewall({ params }: PlaceProps) {
     const current = allowed.find((name) => name === (params.tab ?? allowed[0]));
     if (!current) return <Empty title={common('notFound')} />;
     const View = { ...VIEWS, groups: Groups, vnets: Vnets }[current];
+    const showsVnet = current === 'vnets' && query.value.has('vnet'); // it has a row of its own
     const links = allowed.map((name) => ({ href: CLUSTER.href(name), title: t(name) }));
     return (
         <>
-            <SubtabLinks label={places('firewall')} links={links} current={CLUSTER.href(current)} />
+            {!showsVnet && (
+                <SubtabLinks label={places('firewall')} links={links} current={CLUSTER.href(current)} />
+            )}
             {seesCluster() && <SwitchWarning scope={CLUSTER} />}
             <View key={current} scope={CLUSTER} />
         </>

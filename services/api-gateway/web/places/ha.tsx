@@ -50,6 +50,7 @@ function resourceActions(): RowAction[] {
 function Resources() {
     return (
         <Section
+            thing="haResource"
             title={t('resources')}
             api="/cluster/ha/resources"
             id="sid"
@@ -81,6 +82,7 @@ function Rules() {
     const form = { ...NODES, labels: { resources: common('guests'), rule: labelOf('name') } };
     return (
         <Section
+            thing="rule"
             title={t('rules')}
             api="/cluster/ha/rules"
             id="rule"
@@ -105,6 +107,7 @@ function Rules() {
 function Groups() {
     return (
         <Section
+            thing="group"
             title={t('groups')}
             api="/cluster/ha/groups"
             id="group"
@@ -124,6 +127,7 @@ function Fencing() {
     );
     return (
         <Section
+            thing="fenceDevice"
             title={t('fencing')}
             api="/cluster/ha/fencing"
             id="node"

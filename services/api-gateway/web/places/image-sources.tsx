@@ -22,6 +22,7 @@ export default function ImageSources() {
         <>
             <SettingsTabs current="/settings/images" />
             <Section
+                thing="imageSource"
                 title={t('sources')}
                 api="/cluster/image-sources"
                 id="id"

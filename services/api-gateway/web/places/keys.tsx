@@ -23,6 +23,7 @@ export default function Keys() {
                             [t('keySelect'), keys('x')],
                             [t('keyRange'), keys('Shift+J', 'Shift+K')],
                             [t('keyOpen'), keys('Enter')],
+                            [t('keyTree'), keys('↓', '↑', '←', '→')],
                             [t('keyClose'), keys('Esc')],
                             [placeNames('keys'), keys('?')],
                         ]}

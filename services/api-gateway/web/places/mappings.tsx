@@ -11,8 +11,8 @@ import type { FormSpec } from '../forms/use-form';
 import { t } from '../texts/mappings';
 import { t as places } from '../texts/places';
 import { MappingEntries, type MappingKind } from './mapping-entries';
+import { NodesTabs } from './nodes-tabs';
 import type { PlaceProps } from './places';
-import { SettingsTabs } from './settings-tabs';
 
 const entriesOf = (row: Row) => (Array.isArray(row.map) ? row.map.map(toText) : []);
 const removal = () => ({ lost: [t('lostStart')] });
@@ -34,6 +34,7 @@ function Mappings({ kind }: { kind: MappingKind }) {
     };
     return (
         <Section
+            thing="mapping"
             title={t(kind)}
             api={api}
             id="id"
@@ -51,6 +52,7 @@ function Mappings({ kind }: { kind: MappingKind }) {
 function CpuModels() {
     return (
         <Section
+            thing="cpuModel"
             title={t('cpu')}
             api="/cluster/qemu/custom-cpu-models"
             id="cputype"
@@ -82,7 +84,7 @@ export default function MappingsPlace({ params }: PlaceProps) {
             base="/mappings"
             tabs={tabs}
             current={params.tab}
-            row={SettingsTabs}
+            row={NodesTabs}
         />
     );
 }

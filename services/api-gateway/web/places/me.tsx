@@ -8,7 +8,7 @@ import { FormPanel } from '../forms/form';
 import { closePanel, openPanel, Split } from '../forms/panel';
 import { Section } from '../forms/section';
 import { Button, CopyButton } from '../ui/button';
-import { Card, Facts, Head, Tabs } from '../ui/parts';
+import { Card, Head, Tabs } from '../ui/parts';
 import { formatDuration } from '../words/format';
 import { catalogues } from '../texts/languages';
 import { t } from '../texts/me';
@@ -117,6 +117,7 @@ function NewToken({ answer }: { answer: unknown }) {
 function Tokens({ userid }: { userid: string }) {
     return (
         <Section
+            thing="token"
             title={t('tokens')}
             api="/access/users/{userid}/token"
             id="tokenid"
@@ -137,12 +138,14 @@ function Privileges() {
         <div class="page">
             <Card>
                 {held.length === 0 && <p class="muted">{t('noPrivileges')}</p>}
-                <Facts
-                    facts={held.map(([path, privileges]) => [
-                        path,
-                        Object.keys(privileges).sort().join(', '),
-                    ])}
-                />
+                <div class="stack">
+                    {held.map(([path, privileges]) => (
+                        <div key={path}>
+                            <h2>{path}</h2>
+                            <p class="muted">{Object.keys(privileges).sort().join(', ')}</p>
+                        </div>
+                    ))}
+                </div>
             </Card>
         </div>
     );

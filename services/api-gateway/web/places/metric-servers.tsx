@@ -37,6 +37,7 @@ export default function MetricServers() {
         <>
             <SettingsTabs current="/settings/metrics" />
             <Section
+                thing="metricServer"
                 title={t('servers')}
                 api="/cluster/metrics/server"
                 id="id"

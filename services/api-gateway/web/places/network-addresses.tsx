@@ -124,6 +124,7 @@ export function Addresses() {
     ];
     return (
         <Section
+            thing="address"
             title={network('addresses')}
             api={API}
             item={API}

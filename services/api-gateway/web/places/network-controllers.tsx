@@ -69,6 +69,7 @@ export function Controllers() {
     );
     return (
         <PendingSection
+            thing="controller"
             kind="controllers"
             title={network('controllers')}
             addTitle={network('newController')}

@@ -115,6 +115,7 @@ function Members({ fabric }: { fabric: Values }) {
     const sdn = useSdn();
     return (
         <PendingSection
+            thing="member"
             kind="members"
             title={t('nodesOf', fabric)}
             back={{ href: '/network/fabrics', label: network('fabrics') }}
@@ -158,6 +159,7 @@ export function Fabrics() {
         );
     return (
         <PendingSection
+            thing="fabric"
             kind="fabrics"
             title={network('fabrics')}
             addTitle={t('newFabric')}

@@ -31,6 +31,7 @@ function describePrefixes({ entries }: Values) {
 export function PrefixLists() {
     return (
         <PendingSection
+            thing="prefixList"
             kind="prefixLists"
             title={network('prefix-lists')}
             addTitle={t('newPrefixList')}
@@ -87,6 +88,7 @@ export function RouteMaps() {
     const sdn = useSdn();
     return (
         <PendingSection
+            thing="routeRule"
             kind="routeRules"
             title={network('route-maps')}
             addTitle={t('newRule')}

@@ -14,7 +14,7 @@ type Design = Partial<FormSpec>;
 
 interface Props extends Pick<
     SectionProps,
-    'title' | 'api' | 'params' | 'needs' | 'addRefusal' | 'back' | 'empty' | 'actions' | 'children'
+    'thing' | 'title' | 'api' | 'params' | 'needs' | 'addRefusal' | 'back' | 'empty' | 'actions' | 'children'
 > {
     kind: Kind;
     /** The path of one entry. The entry has a value for each of its parameters. */

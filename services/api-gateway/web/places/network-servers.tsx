@@ -68,6 +68,7 @@ function dnsForm(isNew: boolean): Partial<FormSpec> {
 export function Ipams() {
     return (
         <Section
+            thing="ipam"
             title={network('ipams')}
             api={`${SDN}/ipams`}
             id="ipam"
@@ -84,6 +85,7 @@ export function Ipams() {
 export function NameServers() {
     return (
         <Section
+            thing="dnsServer"
             title={network('dns')}
             api={`${SDN}/dns`}
             id="dns"

@@ -57,6 +57,7 @@ export function Subnets({ vnet }: { vnet: Values }) {
     const zone = zoneOf(useSdn(), vnet);
     return (
         <PendingSection
+            thing="subnet"
             kind="subnets"
             title={t('subnetsOf', vnet)}
             back={{ href: '/network/vnets', label: t('vnets') }}

@@ -120,6 +120,7 @@ export function Vnets() {
     const zones = kept(sdn.zones).filter(({ zone }) => may(`/sdn/zones/${zone}`, 'SDN.Allocate'));
     return (
         <PendingSection
+            thing="vnet"
             kind="vnets"
             title={t('vnets')}
             addTitle={t('newVnet')}

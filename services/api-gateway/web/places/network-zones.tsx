@@ -163,6 +163,7 @@ export function Zones() {
     const vnetsOf = ({ zone }: Values) => sdn.vnets.filter((vnet) => vnet.zone === zone).length;
     return (
         <PendingSection
+            thing="zone"
             kind="zones"
             title={t('zones')}
             addTitle={t('newZone')}

@@ -9,6 +9,9 @@ import { notify, notifyError } from '../ui/notices';
 import { t } from '../texts/nodes';
 import { t as system } from '../texts/system';
 
+/** The search finds an action by the terms of its name. */
+type NodeAction = MenuItem & { name: string };
+
 /** Returns the reason why the user may not change the membership of the cluster. */
 export function lacksClusterRights(): string | undefined {
     return lacks('/', 'Sys.Modify') ?? lacks('/', 'Permissions.Modify');
@@ -102,12 +105,21 @@ async function remove(node: string): Promise<void> {
         await runTask(title, call('DELETE /cluster/config/nodes/{node}', { node, force: form.has('force') }));
 }
 
-function removeItem(node: string): MenuItem[] {
+function removeItem(node: string): NodeAction[] {
     const nodes = resourcesOf('node');
     if (nodes.length < 2) return [];
     const online = nodes.some((other) => other.node === node && other.status === 'online');
     const refusal = lacksClusterRights() ?? (online ? t('stillOnline') : undefined);
-    return [{ icon: 'trash', label: t('remove'), destroys: true, refusal, run: () => void remove(node) }];
+    return [
+        {
+            icon: 'trash',
+            name: 'remove',
+            label: t('remove'),
+            destroys: true,
+            refusal,
+            run: () => void remove(node),
+        },
+    ];
 }
 
 async function drain(node: string): Promise<void> {
@@ -152,11 +164,12 @@ async function power(node: string, command: 'reboot' | 'shutdown'): Promise<void
     }
 }
 
-function powerItems(node: string): MenuItem[] {
+function powerItems(node: string): NodeAction[] {
     const isOnline = store.peek(`node/${node}`)?.status === 'online';
     const refusal = lacks(`/nodes/${node}`, 'Sys.PowerMgmt') ?? (isOnline ? undefined : t('isOffline'));
-    const wake: MenuItem = {
+    const wake: NodeAction = {
         icon: 'plug',
+        name: 'wake',
         label: system('wake'),
         refusal: lacks(`/nodes/${node}`, 'Sys.PowerMgmt'),
         run: () =>
@@ -164,44 +177,66 @@ function powerItems(node: string): MenuItem[] {
     };
     return [
         ...(isOnline ? [] : [wake]),
-        { icon: 'restart', label: t('reboot'), refusal, run: () => void power(node, 'reboot') },
-        { icon: 'power', label: t('shutdown'), refusal, run: () => void power(node, 'shutdown') },
+        {
+            icon: 'restart',
+            name: 'reboot',
+            label: t('reboot'),
+            refusal,
+            run: () => void power(node, 'reboot'),
+        },
+        {
+            icon: 'power',
+            name: 'shutdown',
+            label: t('shutdown'),
+            refusal,
+            run: () => void power(node, 'shutdown'),
+        },
     ];
 }
 
-function maintenanceItem(node: string): MenuItem[] {
+function maintenanceItem(node: string): NodeAction[] {
     if (!store.peek(`node/${node}`)?.maintenance) return [];
     const label = t('endMaintenance');
     const run = () =>
         void runTask(`${label} · ${node}`, call('DELETE /cluster/ha/nodes/{node}/maintenance', { node }));
-    return [{ icon: 'wrench', label, refusal: lacks('/', 'Sys.Console'), run }];
+    return [{ icon: 'wrench', name: 'endMaintenance', label, refusal: lacks('/', 'Sys.Console'), run }];
 }
 
-export function nodeMenu(node: string): MenuItem[] {
+export function nodeMenu(node: string): NodeAction[] {
     const needs = (privilege: string) => (mayAnywhere(privilege) ? undefined : lacks('/vms', privilege));
     const alone = otherNodes(node).length ? undefined : t('noOtherNode');
     return [
         {
             icon: 'play',
+            name: 'startAll',
             label: t('startAll'),
             refusal: needs('VM.PowerMgmt'),
             run: () => void startAll(node),
         },
-        { icon: 'power', label: t('stopAll'), refusal: needs('VM.PowerMgmt'), run: () => void stopAll(node) },
+        {
+            icon: 'power',
+            name: 'stopAll',
+            label: t('stopAll'),
+            refusal: needs('VM.PowerMgmt'),
+            run: () => void stopAll(node),
+        },
         {
             icon: 'pause',
+            name: 'suspendAll',
             label: t('suspendAll'),
             refusal: needs('VM.PowerMgmt'),
             run: () => void suspendAll(node),
         },
         {
             icon: 'move',
+            name: 'migrateAll',
             label: t('migrateAll'),
             refusal: needs('VM.Migrate') ?? alone,
             run: () => void migrateAll(node),
         },
         {
             icon: 'move',
+            name: 'drain',
             label: t('drain'),
             refusal: needs('VM.Migrate') ?? alone,
             run: () => void drain(node),

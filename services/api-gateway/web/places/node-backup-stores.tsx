@@ -79,6 +79,7 @@ function storeActions(node: string): RowAction[] {
 function Stores({ node }: { node: string }) {
     return (
         <Section
+            thing="backupStore"
             title={t('stores')}
             api={API}
             id="store"
@@ -116,6 +117,7 @@ function Snapshots({ node, store }: StoreProps) {
     });
     return (
         <Section
+            thing="backup"
             title={t('snapshots')}
             api={`${API}/{store}/snapshots`}
             id="snapshot"
@@ -140,6 +142,7 @@ function Syncs({ node, store }: StoreProps) {
     const form = (row: Row) => ({ method, fixed: { node, store, id: toText(row.id) } });
     return (
         <Section
+            thing="syncJob"
             title={t('syncs')}
             api={`${API}/{store}/sync`}
             id="id"

@@ -124,6 +124,7 @@ function diskActions(node: string): RowAction[] {
 function Disks({ node }: { node: string }) {
     return (
         <Section
+            thing="disk"
             title={t('disks')}
             api={`${DISKS}/list`}
             id="devpath"

@@ -65,6 +65,7 @@ function Entries({ filter, follows }: { filter: Filter; follows: boolean }) {
         <Loaded from={loading}>
             {(lines) => (
                 <>
+                    {lines.length > 0 && <small class="muted">{t('newestFirst')}</small>}
                     {lines.length ? <pre>{lines.join('\n')}</pre> : <p class="muted">{t('noEntries')}</p>}
                     {!isComplete && lines.length >= PAGE_LINES && (
                         <div class="row">
@@ -99,7 +100,8 @@ export default function NodeJournal({ node }: { node: string }) {
     });
     return (
         <div class="page">
-            <div class="row">
+            <div class="row filters">
+                {' '}
                 <select {...bind('unit', t('service'))}>
                     <option value="">{t('allServices')}</option>
                     <option value="kernel">{t('kernel')}</option>
@@ -116,7 +118,7 @@ export default function NodeJournal({ node }: { node: string }) {
                 </select>
                 <input
                     type="search"
-                    class="filter"
+
                     placeholder={t('search')}
                     {...bind('search', t('search'))}
                     key={search}
@@ -128,7 +130,6 @@ export default function NodeJournal({ node }: { node: string }) {
                     <input type="checkbox" checked={follows} onChange={() => setFollows(!follows)} />
                     {t('follow')}
                 </label>
-                <span class="muted">{t('newestFirst')}</span>
             </div>
             <Entries key={JSON.stringify(filter)} filter={filter} follows={follows && !until} />
         </div>

@@ -73,6 +73,7 @@ function Interfaces({ node, all }: { node: string; all: Values[] }) {
         request<Row>(`GET ${API}/{iface}`, { node, iface: String(row.iface) }).then(toValues);
     return (
         <Section
+            thing="interface"
             title={sections('network')}
             api={API}
             id="iface"

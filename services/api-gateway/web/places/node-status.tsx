@@ -4,6 +4,7 @@ import { may } from '../app/rights';
 import { useCall } from '../app/use-api';
 import type { Resource } from '../core/resource';
 import type { Api } from '../gen/api';
+import { valueWords } from '../texts/values';
 import { Card, Facts, Loaded, Table, type Column } from '../ui/parts';
 import { BytesMeter, Gauge, ResourceLink } from '../ui/usage';
 import { t as common } from '../texts/common';
@@ -34,7 +35,7 @@ function Load({ status }: { status: Api['GET /nodes/{node}/status']['out'] }) {
                         [t('loadAverage'), status.loadavg?.join(' · ')],
                         [t('ioWait'), formatPercent(status.wait ?? 0, 1)],
                         [t('kernel'), status['current-kernel']?.release],
-                        [t('bootMode'), status['boot-info']?.mode],
+                        [t('bootMode'), t.known(status['boot-info']?.mode ?? '')],
                     ]}
                 />
             </Card>
@@ -53,7 +54,11 @@ function Residents({ node }: { node: string }) {
         row.maxdisk ? <BytesMeter used={row.disk} total={row.maxdisk} /> : common.known(row.status);
     const columns: Column<Resource>[] = [
         { title: common('name'), cell: (row) => <ResourceLink resource={row} /> },
-        { title: common('type'), cell: (row) => row.plugintype, minor: true },
+        {
+            title: common('type'),
+            cell: (row) => valueWords('type')?.[row.plugintype ?? ''] ?? row.plugintype,
+            minor: true,
+        },
         { title: t('usage'), cell: usage },
     ];
     return (

@@ -15,6 +15,7 @@ import { t } from '../texts/nodes';
 import { Associates, Cluster } from './cluster';
 import { GuestCheck } from './cluster-check';
 import { nodeMenu } from './node-actions';
+import { NodesTabs } from './nodes-tabs';
 import type { PlaceProps } from './places';
 
 function NodeTable() {
@@ -82,11 +83,14 @@ function Members() {
 export default function Nodes({ params }: PlaceProps) {
     if (!may('/', 'Sys.Audit')) {
         return (
-            <div class="page">
-                <Card>
-                    <NodeTable />
-                </Card>
-            </div>
+            <>
+                <NodesTabs current="/nodes/members" />
+                <div class="page">
+                    <Card>
+                        <NodeTable />
+                    </Card>
+                </div>
+            </>
         );
     }
     const tabs = [
@@ -94,5 +98,5 @@ export default function Nodes({ params }: PlaceProps) {
         { name: 'associates', title: cluster('associates'), view: Associates },
         { name: 'check', title: cluster('check'), view: GuestCheck },
     ];
-    return <Subtabs label={t('cluster')} base="/nodes" tabs={tabs} current={params.tab} />;
+    return <Subtabs label={t('cluster')} base="/nodes" tabs={tabs} current={params.tab} row={NodesTabs} />;
 }

@@ -1,15 +1,31 @@
 // The forms of notification targets and matchers. They show as plain text what the API takes in base64.
 import { fromBase64, toBase64 } from '../core/base64';
+import type { Option } from '../core/choice';
+import { eventsOf, withEvents } from '../core/matcher';
 import { isOn, splitList, toText, type Values } from '../core/schema';
+import { Advanced } from '../forms/advanced';
 import type { Choice } from '../forms/choices';
 import type { Row } from '../forms/data';
 import { Input, type InputProps } from '../forms/input';
+import type { TypeGroup } from '../forms/type-cards';
 import type { FormSpec } from '../forms/use-form';
+import { t as forms } from '../texts/forms';
 import { entryTexts, t } from '../texts/notifications';
+import { t as things } from '../texts/things';
 
-export const TARGET_TYPES = ['smtp', 'webhook', 'gotify', 'sendmail'] as const;
+const TARGET_TYPES = ['smtp', 'webhook', 'gotify', 'sendmail'] as const;
 
-const SEVERITIES = ['info', 'notice', 'warning', 'error'] as const;
+const SEVERITIES = ['info', 'notice', 'warning', 'error', 'unknown'] as const;
+const EVENTS = [
+    'vzdump',
+    'restore-test',
+    'replication',
+    'fencing',
+    'package-updates',
+    'health',
+    'upgrade',
+    'custom',
+];
 const USUAL_BODY = '{"text": "{{ title }}\\n{{ shorten message 1900 }}"}';
 const FIRST: Record<string, string[]> = {
     smtp: ['name', 'server', 'mode', 'username', 'password', 'from-address', 'mailto', 'disable'],
@@ -23,6 +39,14 @@ const RULE_STEM_MAX = 50;
 
 const wantsRule = (values: Values) => isOn(values[WITH_RULE] || '1');
 export const ruleName = (target: string) => `${target.slice(0, RULE_STEM_MAX)}-warnings`;
+
+export function targetTypes(): TypeGroup[] {
+    return [
+        { types: TARGET_TYPES.map((value) => ({ value, label: t(value), detail: t(`about ${value}`) })) },
+    ];
+}
+
+export const nameOfEvent = (type: string) => (t.has(`event ${type}`) ? t.known(`event ${type}`) : type);
 
 /** A form has one item of a list on each line. */
 export function valuesOf(entry: Row): Values {
@@ -94,10 +118,12 @@ export function ruleFor(target: string, taken: string[]) {
 }
 
 /** A target gets nothing until a rule names it, so the form adds one. */
-export function newTargetForm(type: string, taken: string[]): Partial<FormSpec> {
+export function newTargetForm({ value: type, label }: Option, taken: string[]): Partial<FormSpec> {
     const form = targetForm(type);
     return {
         ...form,
+        title: forms('newOfType', { title: things('targetNew'), type: label }),
+        method: `POST /cluster/notifications/endpoints/${type}`,
         first: [...FIRST[type].filter((name) => name !== 'disable'), WITH_RULE],
         extra: { [WITH_RULE]: { type: 'boolean', default: true } },
         labels: { ...form.labels, [WITH_RULE]: t('sendHere') },
@@ -122,9 +148,38 @@ function checkboxes(choices: Choice[], separator: string) {
     );
 }
 
+/** Offers the events as check boxes. The conditions on other fields are text, and folded away. */
+function FieldRules(input: InputProps) {
+    const events = eventsOf(input.value);
+    const hasOthers = withEvents(input.value, []) !== '';
+    return (
+        <>
+            <Input
+                name="events"
+                label={t('events')}
+                field={{ type: 'string', format: 'name-list' }}
+                choices={EVENTS.map((value) => ({ value, label: nameOfEvent(value) }))}
+                value={events.join(',')}
+                onChange={(value) => input.onChange(withEvents(input.value, splitList(value)))}
+            />
+            <div class="input-wide">
+                <Advanced
+                    inputs={[{ value: input.name, label: input.label }]}
+                    marked={hasOthers || input.error ? [input.name] : []}
+                    title={input.label}
+                >
+                    {() => <Input {...input} />}
+                </Advanced>
+            </div>
+        </>
+    );
+}
+
 export function matcherForm(targets: string[]): Partial<FormSpec> {
-    const hasRules = (values: Values) =>
-        ['match-severity', 'match-field', 'match-calendar'].some((name) => values[name]);
+    const countRules = (values: Values) =>
+        ['match-severity', 'match-field', 'match-calendar']
+            .flatMap((name) => (values[name] ?? '').split('\n'))
+            .filter(Boolean).length;
     const { labels, help } = entryTexts();
     return {
         labels: { ...labels, mode: t('ruleMode') },
@@ -137,15 +192,17 @@ export function matcherForm(targets: string[]): Partial<FormSpec> {
             ],
         },
         controls: {
+            'match-field': (input) => <FieldRules {...input} />,
             target: checkboxes(targets, '\n'),
             'match-severity': checkboxes(
                 SEVERITIES.map((value) => ({ value, label: t(value) })),
                 ',',
             ),
         },
+        absent: (values) => (countRules(values) > 1 || values.mode === 'any' ? [] : ['mode']),
         notes: (values) => [
             !values.target && { text: t('noTarget') },
-            !hasRules(values) && { text: t('takesAll'), tone: 'info' },
+            countRules(values) === 0 && { text: t('takesAll'), tone: 'info' },
         ],
     };
 }

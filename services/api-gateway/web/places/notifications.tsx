@@ -3,25 +3,29 @@ import { call, request } from '../app/api';
 import { resourcesOf } from '../app/resources';
 import { lacks } from '../app/rights';
 import { query } from '../app/router';
+import { parseFieldRule } from '../core/matcher';
+import { splitList } from '../core/schema';
 import { runChange, useFresh, type Row } from '../forms/data';
 import { FormPanel } from '../forms/form';
-import { closePanel, openPanel } from '../forms/panel';
+import { closePanel } from '../forms/panel';
 import { Section } from '../forms/section';
 import { Subtabs } from '../forms/subtabs';
+import { ChosenType, chosenType, TypeCards } from '../forms/type-cards';
 import { Button } from '../ui/button';
-import { Menu } from '../ui/menu';
 import { Note } from '../ui/note';
 import { Loaded, Table, type Column } from '../ui/parts';
 import { formatTime } from '../words/format';
 import { t as forms } from '../texts/forms';
 import { t } from '../texts/notifications';
+import { language } from '../words/words';
 import {
     matcherForm,
+    nameOfEvent,
     newTargetForm,
     ruleFor,
     ruleName,
-    TARGET_TYPES,
     targetForm,
+    targetTypes,
     valuesOf,
 } from './notification-forms';
 import type { PlaceProps } from './places';
@@ -29,6 +33,7 @@ import { SettingsTabs } from './settings-tabs';
 
 const ENDPOINTS = '/cluster/notifications/endpoints';
 const NEEDS: [string, string] = ['/mapping/notifications', 'Mapping.Modify'];
+const DAYS = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'];
 const STATE_TONES: Record<string, string> = { sent: 'ok', waiting: 'warn', dropped: 'bad' };
 
 const readTargets = () => call('GET /cluster/notifications/targets', {});
@@ -49,6 +54,7 @@ function EditTarget({ row: { name, type } }: { row: Row }) {
             {(found) => (
                 <FormPanel
                     title={fixed.name}
+                    done={() => forms('saved', fixed)}
                     method={`PUT ${path}`}
                     fixed={fixed}
                     {...targetForm(String(type), valuesOf(found))}
@@ -101,36 +107,29 @@ function Targets() {
     const taken = [...targets, ...(rules ?? [])].map(({ name }) => String(name));
     const [action, subject] = ['action', 'for'].map((name) => query.value.get(name) ?? '');
     const edited = action === 'change' && targets.find(({ name }) => name === subject);
-    const newType = action === 'new' && TARGET_TYPES.find((type) => type === subject);
+    const newType = chosenType(targetTypes());
     const test = (name: string) =>
         void runChange(
             `${t('test')} · ${name}`,
             call('POST /cluster/notifications/targets/{name}/test', { name }),
         );
-    const panel = newType ? (
-        <FormPanel
-            title={t(newType)}
-            verb={t('add')}
-            method={`POST ${ENDPOINTS}/${newType}`}
-            {...newTargetForm(newType, taken)}
-            onClose={closePanel}
-        />
-    ) : (
-        edited && <EditTarget row={edited} />
-    );
+
     return (
         <Section
+            thing="target"
             title={t('targets')}
             api="/cluster/notifications/targets"
             id="name"
             needs={NEEDS}
-            add={false}
+            chooser={!newType && <TypeCards groups={targetTypes()} />}
+            addIntro={newType && <ChosenType type={newType} />}
+            add={newType ? newTargetForm(newType, taken) : { method: `POST ${ENDPOINTS}/smtp` }}
             edit={() => false}
-            panel={panel}
+            panel={edited && <EditTarget row={edited} />}
             link={({ name }) => `/notifications?action=change&for=${name}`}
             columns={[
                 'name',
-                { title: t('type'), cell: ({ type }) => t.known(String(type)) },
+                { title: t('type'), cell: ({ type }) => t.known(String(type)), minor: true },
                 targetState(rules, taken),
                 'comment',
                 {
@@ -139,29 +138,41 @@ function Targets() {
                 },
             ]}
             remove={(row) => row.origin !== 'builtin' && removalOf(row, rules ?? [])}
-        >
-            <Menu
-                label={t('addTarget')}
-                kind="plain"
-                text
-                items={() =>
-                    TARGET_TYPES.map((type) => ({
-                        icon: 'plus',
-                        label: t(type),
-                        refusal: lacks(...NEEDS),
-                        run: () => openPanel({ action: 'new', for: type }),
-                    }))
-                }
-            />
-        </Section>
+        />
     );
 }
 
+function describeFieldRule(text: string): string {
+    const rule = parseFieldRule(text);
+    if (!rule) return text;
+    if (rule.field === 'type' && !rule.isPattern)
+        return t('eventIs', { values: rule.values.map(nameOfEvent).join(', ') });
+    const field = t.has(`field ${rule.field}`) ? t.known(`field ${rule.field}`) : rule.field;
+    return t(rule.isPattern ? 'fieldMatches' : 'fieldIs', { field, values: rule.values.join(', ') });
+}
+
+/** Shows "mon..fri 9-17" with the names of the days. 1 January 2024 was a Monday. */
+function describeSpan(span: string): string {
+    const name = (day: string) =>
+        new Date(2024, 0, 1 + DAYS.indexOf(day.toLowerCase())).toLocaleDateString(language.value, {
+            weekday: 'long',
+        });
+    return span
+        .replace(new RegExp(`\\b(${DAYS.join('|')})\\b`, 'gi'), name)
+        .replace(/\.\.|-/g, '–')
+        .replaceAll(',', ', ');
+}
+
 function describeRules(row: Row): string {
-    const rules = ['match-severity', 'match-field', 'match-calendar'].flatMap(
-        (name) => (row[name] as string[]) ?? [],
-    );
-    const text = rules.join(` ${t(row.mode === 'any' ? 'or' : 'and')} `) || t('everything');
+    const listOf = (name: string) => (row[name] as string[]) ?? [];
+    const rules = [
+        ...listOf('match-severity').map((list) =>
+            t('severityIs', { values: splitList(list).map(t.known).join(', ') }),
+        ),
+        ...listOf('match-field').map(describeFieldRule),
+        ...listOf('match-calendar').map((span) => t('timeIs', { span: describeSpan(span) })),
+    ];
+    const text = rules.join(` — ${t(row.mode === 'any' ? 'or' : 'and')} `) || t('everything');
     return row['invert-match'] ? t('except', { rules: text }) : text;
 }
 
@@ -169,6 +180,7 @@ function Matchers() {
     const form = matcherForm((useFresh('targets', readTargets).data ?? []).map(({ name = '' }) => name));
     return (
         <Section
+            thing="rule"
             title={t('matchers')}
             api="/cluster/notifications/matchers"
             id="name"
@@ -179,8 +191,12 @@ function Matchers() {
             columns={[
                 'name',
                 { title: t('takes'), cell: describeRules },
-                { title: t('targets'), cell: ({ target }) => ((target as string[]) ?? []).join(', ') },
-                stateColumn(),
+                {
+                    title: t('targets'),
+                    cell: ({ target }) => ((target as string[]) ?? []).join(', '),
+                    minor: true,
+                },
+                { ...stateColumn(), minor: true },
             ]}
         />
     );
@@ -256,9 +272,6 @@ export default function Notifications({ params: { tab } }: PlaceProps) {
         { name: 'deliveries', title: t('deliveries'), view: Deliveries },
     ];
     return (
-        <>
-            <SettingsTabs current="/notifications" />
-            <Subtabs label={t('targets')} base="/notifications" tabs={tabs} current={tab} />
-        </>
+        <Subtabs label={t('targets')} base="/notifications" tabs={tabs} current={tab} row={SettingsTabs} />
     );
 }

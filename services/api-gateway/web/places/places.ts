@@ -16,6 +16,8 @@ export interface Place {
     title?: () => string;
     /** The place is a tab of the datacenter. The frame then draws the head and the tabs. */
     tab?: boolean;
+    /** The tab has so many views that it draws a head and tabs of its own. */
+    hasHead?: boolean;
     /** The address of the tab that stands for this one in the first row. */
     under?: string;
     /** Lists the place only for users with a privilege that begins with one of these. */
@@ -36,15 +38,16 @@ export const places: Place[] = [
     { path: '/nodes/:tab?', view: lazy(() => import('./nodes')), title: () => t('nodes'), tab: true, needs: ['Sys.'] },
     // Further tabs of the datacenter
     { path: '/storage', view: lazy(() => import('./storages')), title: () => t('storage'), tab: true, needs: ['Datastore.'] },
-    { path: '/ceph/:tab?', view: lazy(() => import('./ceph')), title: () => 'Ceph', tab: true, under: '/storage', needs: ['Sys.Audit'] },
+    { path: '/ceph/:tab?', view: lazy(() => import('./ceph')), title: () => 'Ceph', tab: true, hasHead: true, under: '/storage', needs: ['Sys.Audit'] },
     { path: '/network/:tab?', view: lazy(() => import('./network')), title: () => t('network'), tab: true, needs: ['Sys.Audit', 'SDN.Audit', 'SDN.Allocate'] },
     { path: '/firewall/:tab?', view: lazy(() => import('./firewall')), title: () => t('firewall'), tab: true, needs: ['Sys.Audit', 'SDN.Audit', 'SDN.Allocate'] },
     { path: '/backup-jobs/:tab?', view: lazy(() => import('./backup-jobs')), title: () => t('backupJobs'), tab: true, needs: ['Sys.Audit'] },
-    { path: '/pools/:pool?/:tab?', view: lazy(() => import('./pools')), title: () => t('pools'), tab: true, under: '/access', needs: ['Pool.'] },
+    { path: '/pools', view: lazy(() => import('./pools')), title: () => t('pools'), tab: true, under: '/guests', needs: ['Pool.'] },
     { path: '/ha/:tab?', view: lazy(() => import('./ha')), title: () => t('ha'), tab: true, needs: ['Sys.Audit'] },
     { path: '/replication', view: lazy(() => import('./replication')), title: () => t('replication'), tab: true, under: '/backup-jobs', needs: ['VM.Replicate'] },
+    { path: '/access/event-keys', view: lazy(() => import('./event-keys')), title: () => t('eventKeys'), tab: true, under: '/settings', needs: ACCESS_NEEDS },
     { path: '/access/:tab?', view: lazy(() => import('./access')), title: () => t('access'), tab: true, needs: ACCESS_NEEDS },
-    { path: '/mappings/:tab?', view: lazy(() => import('./mappings')), title: () => t('mappings'), tab: true, under: '/settings', needs: ['Mapping.'] },
+    { path: '/mappings/:tab?', view: lazy(() => import('./mappings')), title: () => t('mappings'), tab: true, under: '/nodes', needs: ['Mapping.'] },
     { path: '/settings', view: lazy(() => import('./cluster-options')), title: () => t('settings'), tab: true, needs: ['Sys.Audit'] },
     { path: '/settings/metrics', view: lazy(() => import('./metric-servers')), title: () => t('metrics'), tab: true, under: '/settings', needs: ['Sys.Audit'] },
     { path: '/settings/acme/:tab?', view: lazy(() => import('./acme')), title: () => 'ACME', tab: true, under: '/settings', needs: ['Sys.Modify'] },
@@ -57,6 +60,7 @@ export const places: Place[] = [
     { path: '/create/ct', view: lazy(() => import('./create-container')), title: () => t('createCt'), needs: ['VM.Allocate'] },
     { path: '/create/import', view: lazy(() => import('./import')), title: () => t('importMachines'), needs: ['VM.Allocate'] },
     { path: '/create/pve', view: lazy(() => import('./pve')), title: () => t('importPve'), needs: ['Sys.Modify'] },
+    { path: '/pools/:pool/:tab?', view: lazy(() => import('./pool')) },
     { path: '/storage/:storage/:tab?', view: lazy(() => import('./storage')) },
 
     // Nodes, tasks and the user

@@ -109,6 +109,7 @@ export function SyncJobs() {
     const time = (value: unknown) => (value ? formatTime(Number(value)) : '');
     return (
         <Section
+            thing="syncJob"
             title={t('jobs')}
             api="/cluster/jobs/realm-sync"
             id="id"

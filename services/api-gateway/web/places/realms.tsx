@@ -124,6 +124,7 @@ export function Realms() {
     };
     return (
         <Section
+            thing="realm"
             title={sections('realms')}
             api="/access/domains"
             id="realm"

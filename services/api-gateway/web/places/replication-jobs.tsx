@@ -114,6 +114,7 @@ function newJob(vmid?: number): Partial<FormSpec> {
 export function ReplicationJobs({ node, vmid }: Scope) {
     return (
         <Section
+            thing="replicationJob"
             key={`${node} ${vmid}`}
             title={t('replication')}
             api="/cluster/replication"

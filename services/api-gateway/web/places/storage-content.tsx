@@ -62,6 +62,7 @@ export function StorageContent(target: UploadTarget) {
     });
     return (
         <Section
+            thing={uploads ? 'file' : 'volume'}
             title={forms.known(content)}
             api={CONTENT}
             item={`${CONTENT}/{volume}`}

@@ -1,75 +1,85 @@
-// The storages of the cluster.
-import { query } from '../app/router';
-import { splitList, toText, type Values } from '../core/schema';
-import { storageType, typeOfKind } from '../core/storage-types';
-import type { Row } from '../forms/data';
-import type { InputProps } from '../forms/input';
-import { openPanel } from '../forms/panel';
-import { Radios } from '../forms/radios';
+// The storages of the cluster, with their use and health.
+import { call } from '../app/api';
+import { figuresOf, resourcesOf } from '../app/resources';
+import { mayAnywhere } from '../app/rights';
+import { isOn, splitList, toText } from '../core/schema';
+import { healthOf } from '../core/storage-health';
+import { useFresh, type Row } from '../forms/data';
 import { labelOf, wordFor } from '../forms/schema';
 import { Section } from '../forms/section';
+import { ChosenType, chosenType, TypeCards } from '../forms/type-cards';
 import { t as backups } from '../texts/backups';
+import { t as common } from '../texts/common';
 import { t as links } from '../texts/pve-links';
-import { t } from '../texts/sections';
+import { t as sections } from '../texts/sections';
+import { t } from '../texts/storages';
+import { Icon } from '../ui/icon';
+import { BytesMeter } from '../ui/usage';
 import { PVE_PLACE } from './pve-links';
+import { storageGroups } from './storage-cards';
+import { editStorageForm, newStorageForm } from './storage-form';
 import { StorageKeys } from './storage-key';
-import { scanControls, scanSuggestions } from './storage-scan';
-import { StorageTabs } from './storage-tabs';
 
-/** What leads to the data. The form shows only the inputs that the chosen type has. */
-const WHERE = splitList(
-    'program server portal target monhost pool username password keyring export share volume ' +
-        'vgname thinpool base lio_tpg sparse blocksize fingerprint datastore encryption-key path snapshot-as-volume-chain',
-);
-const FIXED = splitList('path datastore export share volume vgname thinpool program portal target');
-const DISKS = ['images', 'rootdir'];
-const FOLDER = typeOfKind('folder');
+const TONES = {
+    disabled: 'off',
+    unknown: 'off',
+    unavailable: 'bad',
+    full: 'warn',
+    warning: 'warn',
+    available: 'ok',
+};
 
-/** Tells whether the type mounts a server's folder that can hold disks. */
-function isDiskShare(type: unknown): boolean {
-    const { kind, contents } = storageType(type);
-    return kind === 'share' && contents.includes('images');
+const onlineNodes = () =>
+    resourcesOf('node')
+        .filter(({ status }) => status === 'online')
+        .map(({ node }) => node);
+
+function healthOfRow({ storage }: Row) {
+    const online = onlineNodes();
+    return healthOf(
+        figuresOf('storage').filter(({ name, node }) => name === storage && online.includes(node)),
+    );
 }
 
-function holdsOnlyDisks(type: unknown): boolean {
-    const { contents } = storageType(type);
-    return contents.length > 0 && contents.every((content) => DISKS.includes(content));
+/** Returns for each storage one cause or warning that a node reports. A node that does not answer adds none. */
+async function readRemarks(): Promise<Map<string, string>> {
+    const read = (node: string) => call('GET /nodes/{node}/storage', { node, enabled: 1 }).catch(() => []);
+    const rows = (await Promise.all(onlineNodes().map(read))).flat();
+    const remarks = rows.map(
+        ({ storage = '', reason, warnings }) => [storage, reason ?? warnings?.[0] ?? ''] as const,
+    );
+    return new Map(remarks.filter(([, remark]) => remark));
 }
 
-function proposeContent(type: string): string {
-    const { contents } = storageType(type);
-    const among = (wanted: string[]) => wanted.filter((content) => contents.includes(content)).join(',');
-    if (!contents.includes('images')) return among(['backup', 'iso', 'vztmpl']);
-    return (query.value.get('for') === 'backup' && among(['backup'])) || among(DISKS);
+function Use({ row }: { row: Row }) {
+    const { used, total } = healthOfRow(row);
+    return <BytesMeter used={used} total={total} />;
 }
 
-function propose({ type }: Values): Values {
-    const { kind, keys } = storageType(type);
-    if (kind === 'hypervisor') return { content: 'import', username: 'root' };
-    if (kind === 'backup_server') return { content: 'backup', 'encryption-key': 'autogen' };
-    return {
-        type: FOLDER,
-        content: proposeContent(type || FOLDER),
-        ...(isDiskShare(type) && { format: 'qcow2' }),
-        ...(keys.includes('iscsiprovider') && { iscsiprovider: 'LIO', lio_tpg: 'tpg1' }),
-    };
-}
-
-/** The content "none" excludes all others. */
-function contentControl(input: InputProps, type: unknown) {
-    const { kind, contents } = storageType(type);
-    if (kind !== 'luns' || !contents.includes('none')) return undefined;
-    const options = [
-        { value: 'images', label: t('lunsAsDisks'), detail: t('lunsAsDisksDetail') },
-        { value: 'none', label: t('noContent'), detail: t('noContentDetail') },
-    ];
-    return <Radios {...input} options={options} />;
+function Health({ row, remark }: { row: Row; remark?: string }) {
+    const { state: reported, nodes } = healthOfRow(row);
+    const state = isOn(row.disable) ? 'disabled' : reported === 'available' && remark ? 'warning' : reported;
+    const tone = TONES[state];
+    return (
+        <>
+            <span class={`name ${tone}`}>
+                <Icon name={tone === 'ok' ? 'check' : tone === 'off' ? 'stop' : 'warning'} />
+                {nodes.length > 0 ? t('onNodes', { state: t(state), nodes: nodes.join(', ') }) : t(state)}
+            </span>
+            {remark && <small class="muted desktop">{remark}</small>}
+            <div class="instead-of-columns">
+                <Use row={row} />
+            </div>
+        </>
+    );
 }
 
 function showType(row: Row) {
+    const isShared =
+        resourcesOf('storage').some(({ name, shared }) => name === row.storage && shared) || isOn(row.shared);
     return (
         <>
-            {wordFor('type', toText(row.type))}{' '}
+            {wordFor('type', toText(row.type))} {isShared && <span class="tag">{t('shared')}</span>}
             {!!row.imported && (
                 <a class="mark badge warn" href={PVE_PLACE} title={links('storage')}>
                     {links('waits')}
@@ -79,53 +89,53 @@ function showType(row: Row) {
     );
 }
 
-function showKeyOfNewStorage(_: unknown, params: Values): void {
-    openPanel(params['encryption-key'] ? { action: 'key', for: params.storage } : {});
+function showLocation(row: Row) {
+    const server = row.server ?? row.portal;
+    const inner =
+        row.export ??
+        row.share ??
+        row.datastore ??
+        row.volume ??
+        row.pool ??
+        row.vgname ??
+        (server ? undefined : row.path);
+    const nodes = splitList(toText(row.nodes)).join(', ');
+    return (
+        <>
+            {[server, inner, row.thinpool].filter(Boolean).map(toText).join(' › ')}
+            {nodes && <div class="muted">{t('onlyOn', { nodes })}</div>}
+        </>
+    );
 }
 
-function StorageList() {
+export default function Storages() {
+    const remarks = useFresh('remarks', readRemarks).data;
+    const groups = storageGroups();
+    const type = chosenType(groups);
     return (
         <Section
-            title={t('storages')}
+            thing="storage"
+            title={sections('storages')}
             api="/storage"
             id="storage"
             columns={[
                 'storage',
-                { title: labelOf('type'), cell: showType },
+                {
+                    title: common('status'),
+                    cell: (row) => <Health row={row} remark={remarks?.get(toText(row.storage))} />,
+                },
+                { title: sections('usage'), cell: (row) => <Use row={row} />, minor: true },
+                { title: labelOf('type'), cell: showType, minor: true },
                 'content',
-                'path',
-                'nodes',
-                'shared',
-                'disable',
+                { title: t('where'), cell: showLocation, minor: true },
             ]}
-            first={['storage', 'type', ...WHERE, 'content', 'nodes', 'shared', 'disable']}
             link={(row) => `/storage/${encodeURIComponent(toText(row.storage))}`}
             needs={['/storage', 'Datastore.Allocate']}
-            empty={t('noStorages')}
-            add={{
-                initial: propose,
-                first: ['storage', 'type', ...WHERE, 'content', 'nodes', 'shared'],
-                controls: { ...scanControls, content: (input, { type }) => contentControl(input, type) },
-                labels: { storage: labelOf('name'), path: wordFor('type', FOLDER), target: t('iscsiTarget') },
-                suggestions: (values) => ({
-                    'encryption-key': [{ value: 'autogen', label: backups('newKey') }],
-                    pool: [], // not a pool of guests
-                    ...(holdsOnlyDisks(values.type) && {
-                        content: splitList(proposeContent(values.type)),
-                    }),
-                    ...scanSuggestions(values),
-                }),
-                effective: ({ type, storage }) => ({
-                    'encryption-key': backups('noKey'),
-                    path: storageType(type).kind === 'share' && storage ? `/mnt/pve/${storage}` : '',
-                }),
-                help: { storage: '', path: '', 'encryption-key': backups('keyHelp') },
-                onDone: showKeyOfNewStorage,
-            }}
-            edit={(row) => ({
-                hide: isDiskShare(row.type) ? [...FIXED, 'server'] : FIXED,
-                controls: { content: (input) => contentControl(input, row.type) },
-            })}
+            empty={sections('noStorages')}
+            chooser={!type && <TypeCards groups={groups} />}
+            addIntro={type && <ChosenType type={type} />}
+            add={type && newStorageForm(type)}
+            edit={editStorageForm}
             actions={[
                 {
                     name: 'key',
@@ -135,16 +145,18 @@ function StorageList() {
                     view: (row) => <StorageKeys storage={toText(row.storage)} />,
                 },
             ]}
-            remove={() => ({ lost: [t('lostStorage')], kept: [t('keptContent')], force: t('forceStorage') })}
-        />
-    );
-}
-
-export default function Storages() {
-    return (
-        <>
-            <StorageTabs current="/storage" />
-            <StorageList />
-        </>
+            remove={() => ({
+                lost: [sections('lostStorage')],
+                kept: [sections('keptContent')],
+                force: sections('forceStorage'),
+            })}
+        >
+            {mayAnywhere('Sys.Audit') && (
+                <a class="btn" href="/ceph">
+                    <Icon name="storage" />
+                    Ceph
+                </a>
+            )}
+        </Section>
     );
 }

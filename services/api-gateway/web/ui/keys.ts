@@ -1,5 +1,6 @@
 // Keyboard shortcuts. A console is another document, so they never take its keys.
 import { useLayoutEffect, useRef } from 'preact/hooks';
+import { nameOfKey } from '../core/keys';
 
 const TAKES_KEYS = 'input:not([type=checkbox]), select, textarea, dialog, [role=menu]';
 
@@ -10,7 +11,8 @@ export function useKeys(actions: Record<string, () => void>): void {
     useLayoutEffect(() => {
         const onKeyDown = (event: KeyboardEvent) => {
             const control = event.ctrlKey || event.metaKey;
-            const action = latest.current[control ? `Ctrl+${event.key}` : event.key];
+            const key = nameOfKey(event);
+            const action = latest.current[control ? `Ctrl+${key}` : key];
             if (!action || event.altKey || (!control && (event.target as Element).closest(TAKES_KEYS)))
                 return;
             event.preventDefault();

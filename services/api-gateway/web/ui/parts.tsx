@@ -1,7 +1,8 @@
 // The small parts from which places are built.
 import type { ComponentChildren } from 'preact';
-import { useEffect } from 'preact/hooks';
+import { useEffect, useRef } from 'preact/hooks';
 import { describeError } from '../app/api';
+import { hasMoved, path } from '../app/router';
 import type { Loading } from '../app/use-api';
 import { isFull } from '../core/health';
 import { t } from '../texts/common';
@@ -15,9 +16,15 @@ export function Head(
     props: { title: string; icon?: ComponentChildren; detail?: ComponentChildren } & Children,
 ) {
     useEffect(() => void (document.title = `${props.title} · Atoll`), [props.title]);
+    const heading = useRef<HTMLHeadingElement>(null);
+    // The link that led here may be gone. A screen reader then continues at the heading.
+    useEffect(() => {
+        if (hasMoved() && document.activeElement?.matches('body, #content'))
+            heading.current!.focus({ preventScroll: true });
+    }, [path.value]);
     return (
         <div class="head">
-            <h1>
+            <h1 tabIndex={-1} ref={heading}>
                 {props.icon}
                 {props.title}
             </h1>

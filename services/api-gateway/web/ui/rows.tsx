@@ -21,12 +21,12 @@ interface RowsProps {
     count: number;
     height: number;
     /** Returns an element with a key and this style. It must keep no state, because another row may reuse it. */
-    row: (index: number, style: string) => VNode;
+    row: (index: number, style: string, isNearest: boolean) => VNode;
     /** Rows with the same shape have the same elements, so one is cheap to turn into the other. */
     shape?: (index: number) => unknown;
     /** The row of column heads. It makes the list a table. */
     head?: ComponentChildren;
-    /** Scrolls to this row when the number changes. */
+    /** Scrolls to this row when the number changes. row() learns which of the existing rows is nearest to it. */
     reveal?: number;
 }
 
@@ -87,9 +87,10 @@ export function Rows({ name, label, count, height, row, shape, head, reveal = -1
     }, [reveal]);
     const first = Math.max(0, Math.floor(top / height) - SPARE_ROWS);
     const end = Math.min(count, first + Math.ceil(visible / height) + 2 * SPARE_ROWS);
+    const nearest = Math.max(first, Math.min(end - 1, reveal));
     const rows = [];
     for (let index = first; index < end; index++)
-        rows.push(row(index, `top:${index * height}px;height:${height}px`));
+        rows.push(row(index, `top:${index * height}px;height:${height}px`, index === nearest));
     const shapes = rows.map((_, at) => shape?.(first + at));
     const recycled = useRecycled(rows, shapes, body, top);
     const table = head ? ({ role: 'table', 'aria-label': label, 'aria-rowcount': count + 1 } as const) : {};
