@@ -79,6 +79,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "web.import_pve": (GATEWAY + "web/places/pve", "proto/atoll/import/", "tests/web/test_import_pve.py"),
     "web.network": (GATEWAY + "web/", "tests/web/test_network.py"),
     "web.node_network": (GATEWAY + "web/places/node-network", SDN + "host/"),
+    "web.places": (GATEWAY + "web/", "tests/support/page_rules.js", "tests/web/test_places.py"),
     "web.system": (GATEWAY + "web/places/node-", "tests/web/test_system.py"),
     "web.web": (GATEWAY + "web/", "tests/web/"),
     "component.backup_jobs": (BACKUP + "jobs/", BACKUP + "core/jobs/", "common/tool/mail"),

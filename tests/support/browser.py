@@ -1,6 +1,7 @@
 """Headless Chromium for tests of the web page. With ATL_SHOTS=DIR, inspect() and shot() save screenshots there."""
 import json
 import os
+import pathlib
 import re
 import shutil
 import unittest
@@ -25,6 +26,7 @@ SHOTS = os.environ.get("ATL_SHOTS")
 DESKTOP, PHONE = (1440, 900), (390, 844)
 REPAINTED = (StaleElementReferenceException, ElementNotInteractableException, ElementClickInterceptedException)
 CONTROLS = "a, button, summary, [role=option]"
+RULES = pathlib.Path(__file__).with_name("page_rules.js").read_text(encoding="utf-8")
 FIND = """
 const [selector, text, exact] = arguments;
 const names = (e) => [e.innerText ?? e.textContent, e.getAttribute('aria-label') ?? ''].map((name) => name.trim());
@@ -182,13 +184,18 @@ class Browser:
         if found:
             raise AssertionError(f"axe-core on {self.address()}:\n" + "\n".join(found[:10]))
 
+    def violations(self, api_values: list[str] | None = None) -> list[str]:
+        """Returns what the current view does against the rules of page_rules.js."""
+        return self.run(RULES, api_values)
+
     def shot(self, name: str) -> None:
         if SHOTS:
             os.makedirs(SHOTS, exist_ok=True)
             self.driver.save_screenshot(os.path.join(SHOTS, re.sub(r"[^\w.-]+", "-", name) + ".png"))
 
     def inspect(self, name: str, notices: bool = False) -> None:
-        """Runs axe-core on the loaded place. With ATL_SHOTS, also saves it wide, on a phone, and dark in Korean."""
+        """Checks the loaded place with axe-core and page_rules.js. With ATL_SHOTS, also saves it wide, on a phone, and
+        dark in Korean."""
         self.gone(".skeleton")
         if SHOTS:
             size = self.size
@@ -201,6 +208,8 @@ class Browser:
                 if suffix:
                     self.shot(f"{name}-{suffix}")
         self.axe(notices)
+        if found := self.violations():
+            raise AssertionError(f"{self.address()}:\n" + "\n".join(found))
 
 
 class BrowserCase(unittest.TestCase):
