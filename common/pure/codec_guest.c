@@ -1,14 +1,16 @@
-/* Guest files: `key: value` lines in sections, the description as comments at the top. */
+/* Guest files: `key: value` lines in sections, the display name and the description as comments. */
 #include <string.h>
 #include <strings.h>
 
 #include "pure/codec_text.h"
+#include "pure/guest_comments.h"
 #include "pure/number.h"
 #include "pure/text.h"
 #include "pure/url.h"
 #include "pure/utf8.h"
 
 static const char description_name[] = "description";
+static const char display_name_name[] = "display-name";
 
 /* Decodes the text after the #. Returns it unchanged if the result would not be valid text. */
 static const char *comment_text(const char *raw, struct atl_arena *arena)
@@ -58,6 +60,34 @@ static void write_comment(const char *text, struct atl_buf *out)
     }
 }
 
+/* Its letters stay readable. */
+static void write_display_name(const char *name, struct atl_buf *out)
+{
+    atl_buf_text(out, "#" ATL_DISPLAY_NAME_MARK);
+    for (const char *at = name; *at != '\0'; at++) {
+        if ((unsigned char)*at < 0x20 || *at == '%')
+            atl_buf_printf(out, "%%%02X", (unsigned char)*at);
+        else
+            atl_buf_char(out, *at);
+    }
+    atl_buf_char(out, '\n');
+}
+
+struct atl_guest_comments atl_guest_comments_read(const char *plain, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf notes = {0};
+    struct atl_guest_comments comments = {0};
+    for (const char *line = plain; line[0] == '#'; line = atl_text_next_line(line)) {
+        const char *text = comment_text(atl_arena_strndup(arena, line + 1, strcspn(line + 1, "\n")), arena);
+        if (atl_text_begins(line + 1, ATL_DISPLAY_NAME_MARK)) /* a note would have its colon escaped */
+            comments.display_name = atl_arena_strdup(arena, text + strlen(ATL_DISPLAY_NAME_MARK));
+        else
+            atl_buf_printf(&notes, "%s%s", notes.length > 0 ? "\n" : "", text);
+    }
+    comments.notes = notes.length > 0 ? atl_arena_strdup(arena, notes.data) : NULL;
+    return comments;
+}
+
 struct guest_reader {
     struct atl_codec_text_reader *text;
     struct atl_buf comment; /* for the current section */
@@ -93,12 +123,24 @@ static void add_comment(struct guest_reader *guest, const char *plain)
     guest->has_comment = true;
 }
 
+/* An earlier version that has rewritten the file has escaped the line like any note. */
+static bool parse_display_name(struct guest_reader *guest, const char *plain)
+{
+    struct atl_codec_text_reader *text = guest->text;
+    const char *name = atl_text_after(plain, ATL_DISPLAY_NAME_MARK);
+    return name != NULL && name[0] != '\0' && !guest->has_comment &&
+           atl_message_field(text->table, display_name_name) != NULL &&
+           !atl_message_given(text->table, atl_codec_text_last(text)->message, display_name_name) &&
+           atl_codec_text_fault(text, display_name_name, name) == NULL &&
+           atl_codec_text_set_field(text, display_name_name, name);
+}
+
 static void parse_comment(struct guest_reader *guest, const char *raw)
 {
     const char *plain = comment_text(raw, guest->text->arena);
     if (!has_description(guest) || !atl_utf8_valid(plain, strlen(plain)))
         atl_codec_text_unknown(guest->text, "#", raw);
-    else
+    else if (!parse_display_name(guest, plain))
         add_comment(guest, plain);
 }
 
@@ -188,22 +230,34 @@ enum atl_code atl_guest_decode(const struct atl_message *table, const char *text
     return ATL_OK;
 }
 
+/* Returns NULL if the table has no such text, or if it is not given. */
+static const char *find_text(const struct atl_message *table, ProtobufCMessage *message, const char *name)
+{
+    struct atl_codec_target target;
+    if (!atl_codec_find(table, message, name, &target) || target.holder == NULL ||
+        target.field->kind != ATL_KIND_STRING || atl_codec_count(target.holder, target.field) == 0)
+        return NULL;
+    return *(char *const *)atl_codec_item(target.holder, target.field, 0);
+}
+
 void atl_guest_encode(const struct atl_message *table, const struct atl_section *sections, size_t count,
                       struct atl_buf *out)
 {
     struct atl_codec_text_writer writer = {
-        .out = out, .before = "", .between = ": ", .skip = {description_name}};
+        .out = out, .before = "", .between = ": ", .skip = {description_name, display_name_name}};
     (void)atl_buf_reserve(out, 0);
     for (size_t i = 0; i < count; i++) {
-        struct atl_codec_target target;
+        const char *display_name = find_text(table, sections[i].message, display_name_name);
+        const char *description = find_text(table, sections[i].message, description_name);
         if (sections[i].name[0] != '\0') {
             if (out->length > 0)
                 atl_buf_char(out, '\n');
             atl_buf_printf(out, "[%s]\n", sections[i].name);
         }
-        if (atl_codec_find(table, sections[i].message, description_name, &target) && target.holder != NULL &&
-            target.field->kind == ATL_KIND_STRING && atl_codec_count(target.holder, target.field) > 0)
-            write_comment(*(char *const *)atl_codec_item(target.holder, target.field, 0), out);
+        if (display_name != NULL && display_name[0] != '\0')
+            write_display_name(display_name, out);
+        if (description != NULL)
+            write_comment(description, out);
         writer.section = &sections[i];
         atl_codec_text_write_fields(&writer, table, sections[i].message);
         atl_codec_text_write_unknown(&writer, table);

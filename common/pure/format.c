@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/letters.h"
 #include "pure/pattern.h"
 
 struct format {
@@ -18,6 +19,8 @@ struct format {
     "[A-Za-z][A-Za-z0-9._-]*[A-Za-z0-9]:(?!/|(?:.*/)?\\.\\.(?:/"                                             \
     "|$))[^\\s\\x00-\\x1f\\x7f][^\\x00-\\x1f\\x7f]*"
 
+#define PATH_RULE "an absolute path of letters, digits, inner spaces and _.@:+- without '..'"
+
 /* In the order of strcmp(), for bsearch(). */
 static const struct format formats[] = {
     {"CIDR", NULL, atl_format_cidr, "a network, such as 10.0.0.0/24"},
@@ -31,6 +34,7 @@ static const struct format formats[] = {
     {"address", NULL, atl_format_address, "an IP address or a DNS name"},
     {"bridge-pair", "1|[\\w.-]+(?::[\\w.-]+)?", NULL, "a bridge, a pair SOURCE:TARGET or 1"},
     {"disk-size", "[0-9]+(?:\\.[0-9]+)?[KMGT]?", NULL, "a size, such as 32G"},
+    {"display-name", NULL, atl_letters_are_display_name, "one line of text without a space at either end"},
     {"dns-name", NULL, atl_format_dns_name, "a DNS name"},
     {"download-target", NULL, atl_format_download_target, "an IP address, a network or the word private"},
     {"email", "[\\w+~-]+(?:\\.[\\w+~-]+)*@[A-Za-z0-9-]+(?:\\.[A-Za-z0-9-]+)*", NULL, "an email address"},
@@ -54,6 +58,8 @@ static const struct format formats[] = {
     {"pem-certificate-chain", "\\s*-----BEGIN [A-Z0-9 ]+-----[\\s\\S]*-----END [A-Z0-9 ]+-----\\s*", NULL,
      "PEM text"},
     {"pem-string", "\\s*-----BEGIN [A-Z0-9 ]+-----[\\s\\S]*-----END [A-Z0-9 ]+-----\\s*", NULL, "PEM text"},
+    {"plain-path", "(?!.*/\\.\\.(?:/|$))/[A-Za-z0-9_.@:+/-]*", NULL,
+     "an absolute path of A-Z, a-z, digits and _.@:+- without '..'"},
     {"pve-acme-alias", "(?:[A-Za-z0-9_](?:[A-Za-z0-9_-]*[A-Za-z0-9])?\\.)+[A-Za-z0-9-]+", NULL,
      "a domain name"},
     {"pve-acme-domain", "(?:\\*\\.)?(?:[A-Za-z0-9_](?:[A-Za-z0-9_-]*[A-Za-z0-9])?\\.)+[A-Za-z0-9-]+", NULL,
@@ -130,9 +136,8 @@ static const struct format formats[] = {
     {"pve-storage-id", "[A-Za-z][A-Za-z0-9._-]*[A-Za-z0-9]", NULL,
      "a storage id (at least two characters: a letter, then letters, digits, '-', '_' and '.')"},
     {"pve-storage-options", "[^\\s\\x00-\\x1f\\x7f]+", NULL, "mount options without blanks"},
-    {"pve-storage-path", "(?!.*/\\.\\.(?:/|$))/[A-Za-z0-9_.@:+/-]*", NULL, "an absolute path without '..'"},
-    {"pve-storage-path-in-property-string", "(?!.*/\\.\\.(?:/|$))/[A-Za-z0-9_.@:+/-]*", NULL,
-     "an absolute path without '..'"},
+    {"pve-storage-path", NULL, atl_letters_are_path, PATH_RULE},
+    {"pve-storage-path-in-property-string", NULL, atl_letters_are_path, PATH_RULE},
     {"pve-storage-portal-dns", NULL, atl_format_portal, "an address with or without a port"},
     {"pve-storage-server", NULL, atl_format_address, "an IP address or a DNS name"},
     {"pve-storage-vgname", "[A-Za-z0-9_+.][A-Za-z0-9_+.-]*", NULL, "the name of a volume group"},

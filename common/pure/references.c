@@ -33,6 +33,7 @@ const struct atl_link_format atl_link_formats[] = {
     {"sdn/firewall/*.fw", &atl_read_firewall, NULL, NULL, NULL, NONE, NULL},
     {"user.cfg", &atl_read_accounts, NULL, NULL, NULL, NONE, NULL},
     {"pools.cfg", SECTIONS, &atl_msg_pool_v1_PoolSection, "poolid", "limits of pool", NONE, NULL},
+    {"pool-names.cfg", SECTIONS, &atl_msg_pool_v1_PoolName, "poolid", "name of pool", NONE, NULL},
     {"domains.cfg", SECTIONS, &atl_msg_access_v1_Realm, "realm", "realm", ATL_OBJECT_REALM, "/access/realm/"},
     {"storage.cfg", SECTIONS, NULL, NULL, "storage", ATL_OBJECT_STORAGE, "/storage/"},
     {"jobs.cfg", &atl_read_jobs, &atl_msg_backup_v1_JobEntry, "id", "job", ATL_OBJECT_JOB, NULL},

@@ -5,6 +5,7 @@
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/test/v1/test.atl.h"
 #include "pure/codec.h"
+#include "pure/guest_comments.h"
 
 struct fixture {
     struct atl_arena arena;
@@ -39,6 +40,31 @@ static const char *guest(struct fixture *f, const struct atl_message *table, con
     atl_buf_reset(&f->out);
     atl_guest_encode(table, f->sections, f->count, &f->out);
     return f->out.data;
+}
+
+static void a_display_name_is_a_comment_that_earlier_versions_keep(void **state)
+{
+    static const char text[] = "#atoll-display-name: 웹 #1: 100%25\n#atoll-display-name%3A a note\ncores: 2\n"
+                               "\n[one]\n#atoll-display-name: 이전\n";
+    struct fixture *f = *state;
+    assert_string_equal(guest(f, &atl_msg_qemu_v1_File, text), text);
+    const struct atl_guest_comments comments = atl_guest_comments_read(text, &f->arena);
+    assert_string_equal(comments.display_name, "웹 #1: 100%");
+    assert_string_equal(comments.notes, "atoll-display-name: a note");
+    assert_string_equal(
+        atl_message_text(&atl_msg_qemu_v1_File, f->sections[0].message, "display-name", &f->arena),
+        comments.display_name);
+    assert_string_equal(
+        atl_message_text(&atl_msg_qemu_v1_File, f->sections[0].message, "description", &f->arena),
+        comments.notes);
+
+    /* As an earlier version rewrites it, and as a person would write it. */
+    assert_string_equal(guest(f, &atl_msg_lxc_v1_File, "#atoll-display-name%3A %EC%9B%B9\n"),
+                        "#atoll-display-name: 웹\n");
+    assert_string_equal(guest(f, &atl_msg_lxc_v1_File, "display-name: 웹 #1\n"),
+                        "#atoll-display-name: 웹 #1\n");
+    assert_string_equal(guest(f, &atl_msg_lxc_v1_File, "#atoll-display-name: a%E2%80%AEb\n"),
+                        "#atoll-display-name%3A a%E2%80%AEb\n");
 }
 
 static const char *store(struct fixture *f, const char *text)
@@ -239,10 +265,15 @@ static void section_files_keep_everything(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        CASE(a_virtual_machine_survives_and_is_canonical),  CASE(a_container_survives_with_its_raw_lines),
-        CASE(sections_comments_and_unknown_lines_are_kept), CASE(an_empty_file_is_one_empty_section),
-        CASE(a_line_break_in_a_value_makes_no_line),        CASE(a_description_keeps_its_bytes),
-        CASE(files_too_long_or_with_a_nul_are_refused),     CASE(section_files_keep_everything),
+        CASE(a_display_name_is_a_comment_that_earlier_versions_keep),
+        CASE(a_virtual_machine_survives_and_is_canonical),
+        CASE(a_container_survives_with_its_raw_lines),
+        CASE(sections_comments_and_unknown_lines_are_kept),
+        CASE(an_empty_file_is_one_empty_section),
+        CASE(a_line_break_in_a_value_makes_no_line),
+        CASE(a_description_keeps_its_bytes),
+        CASE(files_too_long_or_with_a_nul_are_refused),
+        CASE(section_files_keep_everything),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

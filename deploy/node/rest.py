@@ -149,7 +149,7 @@ class Rest:
         try:
             link.putrequest("POST", "/api2/json" + path)
             headers = {**self.headers("POST"), "Content-Type": f"multipart/form-data; boundary={BOUNDARY}",
-                       "Content-Length": str(len(head) + size + len(tail))}
+                       "Content-Length": str(len(head.encode()) + size + len(tail))}
             for key, value in headers.items():
                 link.putheader(key, value)
             link.endheaders()

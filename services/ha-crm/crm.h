@@ -222,6 +222,8 @@ void crm_rpc_relocate(struct crm *crm, struct atl_request *request, const Atoll_
 enum atl_code crm_rpc_effects(struct crm *crm, struct atl_request *request,
                               const Atoll__Ha__V1__EffectsRequest *params, struct atl_error *err);
 void crm_rpc_stop(struct crm *crm, struct atl_request *request, const Atoll__Ha__V1__StopRequest *in);
+enum atl_code crm_rpc_check_resource(struct crm *crm, struct atl_request *request,
+                                     const Atoll__Ha__V1__ResourceRequest *params, struct atl_error *err);
 enum atl_code crm_rpc_why(struct crm *crm, struct atl_request *request,
                           const Atoll__Ha__V1__ResourceRequest *params, struct atl_error *err);
 enum atl_code crm_rpc_rules(struct crm *crm, struct atl_request *request,

@@ -107,17 +107,17 @@ ATL_HANDLERS(ha_v1_Ha, struct crm, .ListResources_try = crm_rpc_resources,
              .AddResource_any = crm_rpc_change_resource, .GetResource_try = crm_rpc_resource,
              .SetResource_any = crm_rpc_change_resource, .RemoveResource_any = crm_rpc_change_resource,
              .Migrate = crm_rpc_migrate, .Relocate = crm_rpc_relocate, .Stop = crm_rpc_stop,
-             .Why_try = crm_rpc_why, .ListRules_try = crm_rpc_rules, .AddRule_any = crm_rpc_change_rule,
-             .GetRule_try = crm_rpc_rule, .SetRule_any = crm_rpc_change_rule,
-             .RemoveRule_any = crm_rpc_change_rule, .ListGroups_any = crm_rpc_groups,
-             .AddGroup_any = crm_rpc_groups, .GetGroup_any = crm_rpc_groups, .SetGroup_any = crm_rpc_groups,
-             .RemoveGroup_any = crm_rpc_groups, .ListFencing_any = crm_rpc_fencings,
-             .GetFencing_any = crm_rpc_fencings, .SetFencing_any = crm_rpc_fencings,
-             .RemoveFencing_any = crm_rpc_fencings, .TestFencing_try = crm_rpc_fencing_test,
-             .Current = crm_rpc_current, .ManagerStatus = crm_rpc_manager_status, .Arm = crm_rpc_arm,
-             .Disarm = crm_rpc_disarm, .EnableMaintenance = crm_rpc_maintenance,
-             .DisableMaintenance = crm_rpc_maintenance, .Balance = crm_rpc_balance,
-             .Simulate = crm_rpc_simulate);
+             .Why_try = crm_rpc_why, .CheckResource_try = crm_rpc_check_resource,
+             .ListRules_try = crm_rpc_rules, .AddRule_any = crm_rpc_change_rule, .GetRule_try = crm_rpc_rule,
+             .SetRule_any = crm_rpc_change_rule, .RemoveRule_any = crm_rpc_change_rule,
+             .ListGroups_any = crm_rpc_groups, .AddGroup_any = crm_rpc_groups, .GetGroup_any = crm_rpc_groups,
+             .SetGroup_any = crm_rpc_groups, .RemoveGroup_any = crm_rpc_groups,
+             .ListFencing_any = crm_rpc_fencings, .GetFencing_any = crm_rpc_fencings,
+             .SetFencing_any = crm_rpc_fencings, .RemoveFencing_any = crm_rpc_fencings,
+             .TestFencing_try = crm_rpc_fencing_test, .Current = crm_rpc_current,
+             .ManagerStatus = crm_rpc_manager_status, .Arm = crm_rpc_arm, .Disarm = crm_rpc_disarm,
+             .EnableMaintenance = crm_rpc_maintenance, .DisableMaintenance = crm_rpc_maintenance,
+             .Balance = crm_rpc_balance, .Simulate = crm_rpc_simulate);
 
 ATL_HANDLERS(ha_v1_Affinity, struct crm, .Effects_try = crm_rpc_effects);
 

@@ -111,35 +111,65 @@ static enum atl_code need_group(const struct crm *crm, const char *group, struct
 }
 
 /* A node without a watchdog cannot fence itself, so it starts no resources. */
-static enum atl_code need_watchdog(const struct crm *crm, const char *node, struct atl_arena *arena,
-                                   struct atl_error *err)
+static char *find_watchdog_fault(const struct crm *crm, const char *node, struct atl_arena *arena)
 {
     const Atoll__Ha__V1__LrmReport *report = (const void *)crm_state(
         crm, &atl_msg_ha_v1_LrmReport, atl_arena_format(arena, ATL_HA_LRM "%s", node), arena);
-    if (report == NULL || report->watchdog == NULL)
+    return report != NULL ? report->watchdog : NULL;
+}
+
+static enum atl_code need_watchdog(const struct crm *crm, const char *node, struct atl_arena *arena,
+                                   struct atl_error *err)
+{
+    const char *fault = find_watchdog_fault(crm, node, arena);
+    if (fault == NULL)
         return ATL_OK;
     return atl_fail(
         err, ATL_E_STATE, "sid",
         "node '%s' has no watchdog, which high availability needs to start guests: %s. Without a hardware "
         "watchdog, run modprobe softdog and add softdog to /etc/modules-load.d/watchdog.conf",
-        node, report->watchdog);
+        node, fault);
 }
 
 /* With local disks, another node could take over the configuration but not the data. */
-static enum atl_code need_shared_disks(const struct crm *crm, const char *sid, const char *node,
-                                       struct atl_arena *arena, struct atl_error *err)
+static char *find_local_storages(const struct crm *crm, const char *sid, const char *node,
+                                 struct atl_arena *arena)
 {
     Atoll__Ha__V1__GuestView guest = pb_ha_guest_view();
     guest.node = atl_arena_strdup(arena, node);
     const struct crm_storages storages = crm_read_storages(crm, false, arena);
     crm_disks(crm, &storages, sid, arena, &guest);
-    if (guest.disks_on == NULL || guest.n_disk_node > 1)
+    return guest.n_disk_node > 1 ? NULL : guest.disks_on;
+}
+
+static enum atl_code need_shared_disks(const struct crm *crm, const char *sid, const char *node,
+                                       struct atl_arena *arena, struct atl_error *err)
+{
+    const char *storages = find_local_storages(crm, sid, node, arena);
+    if (storages == NULL)
         return ATL_OK;
     return atl_fail(err, ATL_E_STATE, "local-disks",
                     "%s has disks on %s, which other nodes cannot access: if '%s' fails, the guest stays "
                     "down until it returns. Move them to a shared storage, replicate them, or accept that "
                     "with local-disks=1",
-                    sid, guest.disks_on, node);
+                    sid, storages, node);
+}
+
+enum atl_code crm_rpc_check_resource(struct crm *crm, struct atl_request *request,
+                                     const Atoll__Ha__V1__ResourceRequest *params, struct atl_error *err)
+{
+    struct atl_arena *arena = atl_request_arena(request);
+    Atoll__Ha__V1__CheckResourceReply reply = pb_ha_check_resource_reply();
+    const char *sid = NULL;
+    const char *node = NULL;
+    ATL_TRY(crm_sid(crm, params->sid, arena, &sid, err));
+    if (crm_guest(crm, (uint32_t)strtoul(sid + 3, NULL, 10), arena, &node) == NULL)
+        return atl_fail(err, ATL_E_ABSENT, "sid", "there is no guest %s", sid + 3);
+    if (crm->members.count > 1) {
+        reply.watchdog = find_watchdog_fault(crm, node, arena);
+        reply.local_storages = find_local_storages(crm, sid, node, arena);
+    }
+    return atl_request_reply(request, &reply.base);
 }
 
 /* Checks that the guest can become a resource, and names its section. */

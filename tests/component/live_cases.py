@@ -80,7 +80,7 @@ VM_CASES = [
           watchdog="i6300esb", hardware__version=1),
     Case("amd-sev", "std", PENDING, along={"bios": "ovmf"}),
     Case("arch", "aarch64", PENDING, along={"machine": "virt", "delete": "ide2,ide3"}),
-    *each(ELSEWHERE, autostart=1, description="notes", hookscript=HOOK, migrate_downtime=0.5, migrate_speed=10, onboot=1,
+    *each(ELSEWHERE, autostart=1, description="notes", display__name="웹 서버", hookscript=HOOK, migrate_downtime=0.5, migrate_speed=10, onboot=1,
           startup="order=2", tags="web", vmstatestorage="local"),
     *each(CLOUD_INIT, ciagent=1, cicustom="vendor=local:snippets/vendor.yaml", cipassword="a password", citype="configdrive2",
           ciupgrade=0, ciuser="ann", ipconfig0="ip=dhcp", name="other", nameserver="192.0.2.53", searchdomain="example.org",
@@ -126,7 +126,7 @@ def volume(slot: str) -> list[Case]:
 CT_CASES = [
     *each(PENDING, cmode="shell", console=0, debug=1, dev0="/dev/null", entrypoint="/bin/sh", env="A=b", features="nesting=1",
           nameserver="192.0.2.53", ostype="alpine", searchdomain="example.org", timezone="UTC", tty=1),
-    *each(ELSEWHERE, description="notes", hookscript=HOOK, onboot=1, startup="order=2", tags="web"),
+    *each(ELSEWHERE, description="notes", display__name="웹 서버", hookscript=HOOK, onboot=1, startup="order=2", tags="web"),
     *each(REFUSED, arch="i386", template=1, unprivileged=0, unused0="local:ID/subvol-ID-disk-9.subvol"),
     Case("protection", 1, ELSEWHERE), Case("protection", None, ELSEWHERE), Case("hostname", "other", LIVE),
     *each(LIVE, memory=96, swap=32, cores=2, cpulimit=0.5, cpuunits=200),

@@ -90,6 +90,32 @@ class Launch(unittest.TestCase):
                    f"qmrestore $(ls {self.folder}/dump/*.vma*) 102 --unique --start")
         self.env.wait_for_agent(102)
 
+    def test_the_first_interface_gets_a_vlan_and_an_address(self) -> None:
+        self.rest.wait(self.launch(200, image="debian-13", vlan=30, address="192.0.2.10/24", gateway="192.0.2.1"))
+        self.assertRegex(self.config(200)["net0"], "bridge=vmbr0,tag=30$")
+        self.assertEqual(self.config(200)["ipconfig0"], "ip=192.0.2.10/24,gw=192.0.2.1")
+        self.rest.wait(self.launch(201, "lxc", image="alpine", vlan=30, address="2001:db8::2/64", gateway="2001:db8::1",
+                                   rootfs="local:0"))
+        self.assertLessEqual({"tag=30", "ip6=2001:db8::2/64", "gw6=2001:db8::1"}, set(self.config(201, "lxc")["net0"].split(",")))
+        refusals: list[tuple[str, dict[str, Any]]] = [
+            ("only cloud-init can", {"address": "192.0.2.11/24"}),
+            ("net0 is given too", {"vlan": 5, "net0": "virtio,bridge=vmbr0"}),
+            ("ipconfig0 is given too", {"image": "debian-13", "address": "192.0.2.11/24", "ipconfig0": "ip=dhcp"}),
+            ("same IP version", {"image": "debian-13", "address": "192.0.2.11/24", "gateway": "2001:db8::1"})]
+        for text, params in refusals:
+            with self.assertRaisesRegex(ApiError, text):
+                self.launch(202, **params)
+
+    def test_a_preview_shows_the_settings_of_the_launch(self) -> None:
+        preview = self.rest.get(self.env.path("launch", "qemu"), image="debian-13")
+        self.assertEqual((preview.pop("drive"), self.server.count_downloads(".qcow2")), ("scsi0", 0))
+        self.rest.wait(self.launch(200, image="debian-13"))
+        config = self.config(200)
+        self.assertEqual({name for name in preview if preview[name] != config[name]}, {"scsi0", "scsi1", "net0"})
+        self.assertEqual(preview["cpu"], "x86-64-v3")
+        modes = [self.rest.get(self.env.path("launch", "lxc"), **{"with-password": given}).get("cmode") for given in (0, 1)]
+        self.assertEqual(modes, ["shell", None])
+
     def test_many_launches_download_once(self) -> None:
         with concurrent.futures.ThreadPoolExecutor() as pool:
             results = list(map(json.loads, pool.map(self.shell, ["atoll vm launch debian --start 0 --output json"] * 4)))

@@ -143,6 +143,8 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.vm_disks": VM,
     "component.vm_power": VM,
     "component.vm_settings": VM,
+    "component.letters": ("common/pure/letters.", "common/pure/codec_guest.c", CONFIG + "core/view/", OPERATION,
+                          STORAGE + "drivers/dir"),
     "component.live_settings": (*VM, *CT, SDN + "ports/", "proto/atoll/qemu/", "proto/atoll/lxc/",
                                 "tests/component/live_cases.py", "tests/support/engine_state.py"),
     "component.options": ("proto/atoll/cluster/v1/options.proto", "proto/atoll/ha/v1/ha.proto",

@@ -86,6 +86,7 @@ CASES: dict[str, Case] = {
     "pool.UpdatePoolRequest.storage STORAGE": account("pool:p{n}:::{x}:", "pool p{n}"),
     "pool.UpdatePoolRequest.vms GUEST": account("pool:p{n}::{x}::", "pool p{n}"),
     "pool.PoolSection.poolid POOL": section("pools.cfg", "pool: {x}", "limits of pool", "max-memory 256"),
+    "pool.PoolName.poolid POOL": section("pool-names.cfg", "pool: {x}", "name of pool", "display-name Team"),
 
     "storage.Config.base STORAGE": section("storage.cfg", "lvm: s{n}", "storage", "base {x}:0.0.0.lun", "disable 1",
                                            "vgname a"),

@@ -8,6 +8,7 @@
 
 #include "core/cli_units.h"
 #include "pure/array.h"
+#include "pure/letters.h"
 #include "pure/number.h"
 #include "pure/text.h"
 
@@ -33,12 +34,11 @@ struct table {
     bool is_truncated; /* at least one text was truncated */
 };
 
-/* Returns the display width: UTF-8 continuation bytes do not count. */
 static size_t text_width(const char *text)
 {
     size_t width = 0;
     for (; *text != '\0'; text++)
-        width += ((unsigned char)*text & 0xc0) != 0x80;
+        width += atl_letter_columns(text);
     return width;
 }
 
@@ -206,7 +206,7 @@ static void truncate_cell(struct atl_buf *cell, size_t width)
         return;
     size_t at = 0;
     for (size_t seen = 0; at < cell->length; at++) {
-        seen += ((unsigned char)cell->data[at] & 0xc0) != 0x80;
+        seen += atl_letter_columns(cell->data + at);
         if (seen > width - strlen(dots))
             break;
     }
@@ -392,7 +392,7 @@ static void add_wrapped(struct atl_buf *out, const char *text, size_t indent, si
     while (text_width(text) > capacity) {
         size_t end = 0;
         for (size_t i = 0, seen = 0; text[i] != '\0' && seen <= capacity; i++) {
-            seen += ((unsigned char)text[i] & 0xc0) != 0x80;
+            seen += atl_letter_columns(text + i);
             if (text[i] == ' ' && seen <= capacity + 1)
                 end = i;
         }

@@ -284,6 +284,7 @@ static enum atl_code read_info(const struct atl_file *file, struct compute_guest
     info->maxswap = (uint64_t)compute_ct_swap_bytes(config);
     info->maxdisk = config->rootfs != NULL ? compute_ct_size_bytes(config->rootfs->size) : 0;
     info->name = config->hostname != NULL ? atl_strdup(config->hostname) : NULL;
+    info->display_name = config->display_name != NULL ? atl_strdup(config->display_name) : NULL;
     info->tags = config->tags != NULL ? atl_strdup(config->tags) : NULL;
     info->lock = lock != NULL ? atl_strdup(lock) : NULL;
     for (size_t i = 0; i < config->n_net; i++)

@@ -42,6 +42,8 @@ enum atl_code compute_ct_rpc_update_snapshot(struct compute_ct_module *module, s
     if (in->description != NULL)
         compute_ct_doc_section(&doc, in->snapname)->config->description =
             in->description[0] != '\0' ? in->description : NULL;
+    if (in->display_name != NULL)
+        compute_ct_doc_section(&doc, in->snapname)->config->display_name = in->display_name;
     const struct atl_file *file = compute_guest_file(module->compute, &compute_ct_kind, in->vmid);
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     compute_ct_doc_write(&doc, &text);
@@ -59,6 +61,7 @@ enum atl_code compute_ct_rpc_create_snapshot(struct compute_ct_module *module, s
     Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in->vmid, atl_request_arena(request));
     spec->snapname = in->snapname;
     spec->description = in->description;
+    spec->display_name = in->display_name;
     compute_ct_start_task(module, request, "vzsnapshot", spec);
     return ATL_OK;
 }

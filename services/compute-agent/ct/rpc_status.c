@@ -45,6 +45,7 @@ static Atoll__Lxc__V1__GetStatusReply *build_status(struct compute_ct_module *mo
         guest = compute_ct_refresh_guest(module, info->vmid);
     pb_lxc_get_status_reply_set_status(row, guest != NULL ? "running" : "stopped");
     row->name = info->name ?: atl_arena_format(arena, "CT%" PRIu32, info->vmid);
+    row->display_name = info->display_name;
     row->tags = info->tags;
     row->lock = info->lock;
     row->has_template_ = row->template_ = info->template_;
@@ -136,6 +137,7 @@ static Atoll__Lxc__V1__Summary *build_summary(const Atoll__Lxc__V1__GetStatusRep
     entry->status = row->status;
     entry->qmpstatus = row->qmpstatus;
     entry->name = row->name;
+    entry->display_name = row->display_name;
     entry->tags = row->tags;
     entry->lock = row->lock;
     entry->has_pid = row->has_init_pid;

@@ -160,6 +160,7 @@ enum atl_code compute_ct_task_snapshot(struct atl_task *task, struct atl_error *
     ct.thaws = thaws;
     ct.op.snapname = name;
     ct.op.description = worker.spec->description;
+    ct.op.display_name = worker.spec->display_name;
     return compute_op_run(&ct.op, err);
 }
 

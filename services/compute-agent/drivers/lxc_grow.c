@@ -17,6 +17,7 @@
 #include "io/fs.h"
 #include "io/loop.h"
 #include "io/process.h"
+#include "pure/mount_table.h"
 #include "tool/ext4.h"
 
 #define EXT4_RESIZE _IOW('f', 16, uint64_t) /* EXT4_IOC_RESIZE_FS; Debian 12 has no header for it */
@@ -111,7 +112,7 @@ static const char *mounted_device(pid_t monitor, const char *mount_point, struct
     while (fgets(line, sizeof line, file) != NULL) {
         char *rest = line;
         const char *source = strsep(&rest, " ");
-        const char *target = strsep(&rest, " ");
+        const char *target = atl_mount_table_unescape(strsep(&rest, " "));
         struct stat about;
         if (target != NULL && strcmp(target, mount_point) == 0 && stat(source, &about) == 0 &&
             S_ISBLK(about.st_mode))

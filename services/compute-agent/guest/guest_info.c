@@ -26,6 +26,7 @@ static void row_free(struct compute_guest_info *row)
     if (row == NULL)
         return;
     free(row->name);
+    free(row->display_name);
     free(row->tags);
     free(row->lock);
     free(row);

@@ -16,7 +16,8 @@ struct compute_guest_info {
     uint64_t maxmem;
     uint64_t maxswap;
     uint64_t maxdisk;
-    char *name; /* these three: atl_strdup() or NULL */
+    char *name; /* these four: atl_strdup() or NULL */
+    char *display_name;
     char *tags;
     char *lock;
 };

@@ -17,6 +17,7 @@
 #include "ct/ct.h"
 #include "launch/launch.h"
 #include "pure/pack.h"
+#include "pure/text.h"
 #include "task/request.h"
 #include "vm/vm.h"
 
@@ -28,6 +29,7 @@ struct launch_op { /* lives in the arena of the request */
     struct compute_agent *compute;
     struct atl_request *request;
     const ProtobufCMessage *input;
+    enum atl_code (*finish)(struct launch_op *op); /* once all facts are known */
     struct compute_launch_facts facts;
     const Atoll__Image__V1__Resolved *resolved;
     struct atl_error error;
@@ -66,10 +68,7 @@ static enum atl_code create_vm(struct launch_op *op)
 {
     const Atoll__Qemu__V1__LaunchRequest *in = (const void *)op->input;
     Atoll__Qemu__V1__CreateRequest *create = pb_qemu_create_request_new(atl_request_arena(op->request));
-    const bool is_iso = op->resolved->content != NULL && strcmp(op->resolved->content, "iso") == 0;
     struct compute_launch_plan plan;
-    op->facts.iso = is_iso ? op->resolved->volid : NULL;
-    op->facts.disk_image = is_iso ? NULL : op->resolved->volid;
     if (apply_preset(op, in->config != NULL ? &in->config->base : NULL, &plan) != ATL_OK)
         return op->error.code;
     create->node = in->node;
@@ -105,16 +104,45 @@ static enum atl_code create_container(struct launch_op *op)
     return ATL_OK;
 }
 
+static enum atl_code preview_vm(struct launch_op *op)
+{
+    Atoll__Qemu__V1__PreviewReply reply = pb_qemu_preview_reply();
+    struct compute_launch_plan plan;
+    ATL_TRY(apply_preset(op, NULL, &plan));
+    pb_qemu_preview_reply_set_drive(&reply, plan.drive);
+    reply.config = (Atoll__Qemu__V1__Config *)plan.config;
+    return atl_request_reply(op->request, &reply.base);
+}
+
+static enum atl_code preview_container(struct launch_op *op)
+{
+    Atoll__Lxc__V1__PreviewReply reply = pb_lxc_preview_reply();
+    struct compute_launch_plan plan;
+    ATL_TRY(apply_preset(op, NULL, &plan));
+    pb_lxc_preview_reply_set_drive(&reply, plan.drive);
+    reply.config = (Atoll__Lxc__V1__Config *)plan.config;
+    return atl_request_reply(op->request, &reply.base);
+}
+
+static void take_facts(struct compute_launch_facts *facts, const Atoll__Image__V1__Resolved *resolved)
+{
+    facts->preset = facts->preset ?: resolved->preset;
+    facts->storage = resolved->storage;
+    facts->format = resolved->format;
+    facts->user = resolved->user;
+    if (atl_text_is(resolved->content, "iso"))
+        facts->iso = resolved->volid;
+    else if (strcmp(facts->kind, "vm") == 0)
+        facts->disk_image = resolved->volid;
+}
+
 static void finish_call(struct launch_op *op)
 {
     if (--op->waiting > 0)
         return;
     if (op->error.code == ATL_OK) {
-        op->facts.preset = op->facts.preset ?: op->resolved->preset;
-        op->facts.storage = op->resolved->storage;
-        op->facts.format = op->resolved->format;
-        op->facts.user = op->resolved->user;
-        if ((strcmp(op->facts.kind, "vm") == 0 ? create_vm(op) : create_container(op)) == ATL_OK)
+        take_facts(&op->facts, op->resolved);
+        if (op->finish(op) == ATL_OK)
             return;
     }
     atl_request_fail(op->request, &op->error, NULL);
@@ -134,20 +162,17 @@ static void on_resolved(const struct atl_reply *reply, void *user)
     finish_call(op);
 }
 
-static struct launch_op *begin_launch(struct compute_agent *compute, struct atl_request *request,
-                                      const ProtobufCMessage *input,
-                                      Atoll__Image__V1__ResolveRequest *resolve,
-                                      const struct compute_launch_facts *facts)
+static struct launch_op *begin_launch(const struct launch_op *begun,
+                                      Atoll__Image__V1__ResolveRequest *resolve)
 {
-    struct launch_op *op = atl_arena_new(atl_request_arena(request), struct launch_op);
+    struct launch_op *op = atl_arena_copy(atl_request_arena(begun->request), begun, sizeof *begun);
     struct atl_call_options options = {0};
-    *op = (struct launch_op){
-        .compute = compute, .request = request, .input = input, .facts = *facts, .waiting = 1};
+    op->waiting = 1;
     if (op->facts.bridge == NULL)
         op->facts.bridge = "vmbr0";
-    pb_image_resolve_request_set_kind(resolve, facts->kind);
-    options.assertion = atl_request_assertion(request, &options.assertion_size);
-    (void)atl_bus_call(compute->bus, &atl_rpc_image_v1_Catalogue_Resolve, &resolve->base, &options,
+    pb_image_resolve_request_set_kind(resolve, op->facts.kind);
+    options.assertion = atl_request_assertion(op->request, &options.assertion_size);
+    (void)atl_bus_call(op->compute->bus, &atl_rpc_image_v1_Catalogue_Resolve, &resolve->base, &options,
                        on_resolved, op);
     return op;
 }
@@ -213,12 +238,16 @@ static void handle_launch_vm(struct compute_agent *compute, struct atl_request *
     const struct compute_launch_facts facts = {.kind = "vm",
                                                .preset = in->preset,
                                                .bridge = in->bridge,
+                                               .interface = in->first_interface,
                                                .drivers = in->drivers,
                                                .disk_gib = in->disk_size};
     resolve.image = in->image;
     resolve.storage = in->storage;
     resolve.image_storage = in->image_storage;
-    struct launch_op *op = begin_launch(compute, request, &in->base, &resolve, &facts);
+    struct launch_op *op = begin_launch(
+        &(const struct launch_op){
+            .compute = compute, .request = request, .input = &in->base, .finish = create_vm, .facts = facts},
+        &resolve);
     if (in->config == NULL || !atl_message_given(&atl_msg_qemu_v1_Config, &in->config->base, "cpu"))
         ask_cpu_levels(op);
 }
@@ -230,12 +259,49 @@ static void handle_launch_container(struct compute_agent *compute, struct atl_re
     const struct compute_launch_facts facts = {.kind = "ct",
                                                .preset = in->preset,
                                                .bridge = in->bridge,
+                                               .interface = in->first_interface,
                                                .has_password = in->password != NULL,
                                                .disk_gib = in->disk_size};
     resolve.image = in->image;
     resolve.storage = in->storage;
     resolve.image_storage = in->image_storage;
-    (void)begin_launch(compute, request, &in->base, &resolve, &facts);
+    (void)begin_launch(&(const struct launch_op){.compute = compute,
+                                                 .request = request,
+                                                 .input = &in->base,
+                                                 .finish = create_container,
+                                                 .facts = facts},
+                       &resolve);
+}
+
+static void begin_preview(struct compute_agent *compute, struct atl_request *request,
+                          const Atoll__Guest__V1__PreviewRequest *in, bool is_vm)
+{
+    Atoll__Image__V1__ResolveRequest resolve = pb_image_resolve_request();
+    const struct launch_op begun = {.compute = compute,
+                                    .request = request,
+                                    .finish = is_vm ? preview_vm : preview_container,
+                                    .facts = {.kind = is_vm ? "vm" : "ct",
+                                              .preset = in->preset,
+                                              .drivers = in->drivers,
+                                              .has_password = in->with_password}};
+    resolve.image = in->image;
+    resolve.storage = in->storage;
+    resolve.image_storage = in->image_storage;
+    struct launch_op *op = begin_launch(&begun, &resolve);
+    if (is_vm)
+        ask_cpu_levels(op);
+}
+
+static void handle_preview_vm(struct compute_agent *compute, struct atl_request *request,
+                              const Atoll__Guest__V1__PreviewRequest *in)
+{
+    begin_preview(compute, request, in, true);
+}
+
+static void handle_preview_container(struct compute_agent *compute, struct atl_request *request,
+                                     const Atoll__Guest__V1__PreviewRequest *in)
+{
+    begin_preview(compute, request, in, false);
 }
 
 static void handle_presets(struct compute_agent *compute, struct atl_request *request,
@@ -245,10 +311,11 @@ static void handle_presets(struct compute_agent *compute, struct atl_request *re
     atl_request_reply(request, &compute_presets_read(compute_presets_text, atl_request_arena(request))->base);
 }
 
-ATL_HANDLERS(qemu_v1_Launcher, struct compute_agent, .Launch = handle_launch_vm,
+ATL_HANDLERS(qemu_v1_Launcher, struct compute_agent, .Launch = handle_launch_vm, .Preview = handle_preview_vm,
              .ListPresets = handle_presets, .GetCpuLevel = handle_cpu_level);
 
-ATL_HANDLERS(lxc_v1_Launcher, struct compute_agent, .Launch = handle_launch_container);
+ATL_HANDLERS(lxc_v1_Launcher, struct compute_agent, .Launch = handle_launch_container,
+             .Preview = handle_preview_container);
 
 static enum atl_code module_open(struct compute_agent *compute, void **ret_self, struct atl_error *err)
 {

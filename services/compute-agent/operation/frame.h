@@ -56,7 +56,7 @@ struct compute_op {
     void *worker;   /* struct compute_vm_task or struct compute_ct_task */
     bool is_repair; /* another worker began the operation */
     /* The request. A repair has only snapname, disk and force. */
-    const char *snapname, *description, *disk;
+    const char *snapname, *description, *display_name, *disk;
     bool force;
     char *storage, *format;
     uint64_t limit_kib_s;

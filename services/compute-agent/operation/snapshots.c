@@ -103,7 +103,9 @@ static enum atl_code check_snapshot(struct compute_op *op, struct atl_error *err
     const struct compute_snapshots snapshots = op->kind->snapshots(op);
     ATL_TRY(op->kind->snapshot_hooks->check(op, err));
     ATL_TRY(check_volumes(op, NULL, err));
-    (void)compute_snapshots_add(&snapshots, op->snapname, op->description, atl_clock_wall_seconds());
+    struct atl_section *added =
+        compute_snapshots_add(&snapshots, op->snapname, op->description, atl_clock_wall_seconds());
+    compute_snapshots_set(&snapshots, added, "display-name", op->display_name);
     return ATL_OK;
 }
 

@@ -211,6 +211,15 @@ static enum atl_code handle_check(struct replicas *replicas, struct atl_request 
     return atl_request_reply(request, &reply.base);
 }
 
+static enum atl_code handle_check_for_user(struct replicas *replicas, struct atl_request *request,
+                                           const Atoll__Replication__V1__UserCheckRequest *in,
+                                           struct atl_error *err)
+{
+    Atoll__Replication__V1__CheckGuestRequest query = pb_replication_check_guest_request();
+    query.vmid = in->vmid;
+    return handle_check(replicas, request, &query, err);
+}
+
 /* --- repairs --- */
 
 /* A killed worker may have left the guest paused or frozen, or copy jobs in QEMU. Migrations capture disks
@@ -281,7 +290,7 @@ static void on_timer(void *user)
 /* --- the module --- */
 
 ATL_HANDLERS(replication_v1_ReplicaRuns, struct replicas, .Start_try = handle_start, .Get = handle_get,
-             .Check_try = handle_check);
+             .Check_try = handle_check, .CheckForUser_try = handle_check_for_user);
 
 ATL_HANDLERS(replication_v1_Recovery, struct replicas, .Recover = handle_recover);
 

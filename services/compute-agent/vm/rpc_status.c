@@ -87,6 +87,7 @@ static Atoll__Qemu__V1__Summary *build_summary(const struct view *view, bool ful
     pb_qemu_summary_set_vmid(row, info->vmid);
     row->name = name_of(info, arena);
     row->status = atl_arena_copy_text(arena, view->state == COMPUTE_STOPPED ? "stopped" : "running");
+    row->display_name = atl_arena_copy_text(arena, info->display_name);
     row->tags = atl_arena_copy_text(arena, info->tags);
     row->lock = atl_arena_copy_text(arena, info->lock);
     row->has_template_ = row->template_ = info->template_;
@@ -229,6 +230,7 @@ static void answer_get_status(struct atl_request *request, const ProtobufCMessag
     reply.name = name_of(info, arena);
     reply.status = atl_arena_copy_text(arena, view.state == COMPUTE_STOPPED ? "stopped" : "running");
     reply.qmpstatus = atl_arena_copy_text(arena, compute_sample_qmpstatus(view.sample));
+    reply.display_name = atl_arena_copy_text(arena, info->display_name);
     reply.tags = atl_arena_copy_text(arena, info->tags);
     reply.lock = atl_arena_copy_text(arena, info->lock);
     reply.ha = atl_arena_copy_text(arena, compute_ha_json(qemu->compute, &compute_vm_kind, in->vmid, arena));

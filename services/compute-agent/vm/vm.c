@@ -290,6 +290,7 @@ static enum atl_code read_info(const struct atl_file *file, struct compute_guest
     info->maxmem = compute_memory_mib(config) << 20;
     info->maxdisk = disk_size(config, &arena);
     info->name = config->name != NULL ? atl_strdup(config->name) : NULL;
+    info->display_name = config->display_name != NULL ? atl_strdup(config->display_name) : NULL;
     info->tags = config->tags != NULL ? atl_strdup(config->tags) : NULL;
     info->lock = data.main->state->lock != NULL ? atl_strdup(data.main->state->lock) : NULL;
     return ATL_OK;

@@ -7,11 +7,13 @@
 #include "config.h"
 #include "core/identity/names.h"
 #include "core/identity/rights.h"
+#include "core/tree/pool_names.h"
 #include "identity/pool_guard.h"
 #include "pure/array.h"
 #include "pure/codec.h"
 #include "pure/pack.h"
 #include "tree/file_edit.h"
+#include "tree/objects.h"
 #include "view/view.h"
 
 /* --- reading
@@ -90,6 +92,7 @@ static enum atl_code handle_list(struct config_service *config, struct atl_reque
     atl_privs audit = atl_priv_from_text("Pool.Audit");
     const struct atl_acl *acl = subject.acl;
     const struct config_pools pools = config_pools_read(config_store_tree(config->store), acl, arena);
+    const struct atl_objects names = config_pool_names_read(pools.tree, arena);
     Atoll__Pool__V1__ListPoolsReply reply = pb_pool_list_pools_reply();
     reply.entry = atl_arena_array(arena, Atoll__Pool__V1__PoolsRow *, acl->pool_count + 1);
     for (size_t i = 0; i < acl->pool_count; i++) {
@@ -100,6 +103,7 @@ static enum atl_code handle_list(struct config_service *config, struct atl_reque
         Atoll__Pool__V1__PoolsRow *row = pb_pool_pools_row_new(arena);
         row->poolid = atl_arena_strdup(arena, pool->id);
         row->comment = comment_of(pool, arena);
+        row->display_name = config_pool_name(&names, pool->id);
         row->limits = config_pool_limits(&pools.limits, pool->id);
         if (row->limits != NULL && params->poolid != NULL)
             row->usage = config_pool_usage(&pools, pool->id);
@@ -131,6 +135,8 @@ static enum atl_code handle_get(struct config_service *config, struct atl_reques
     reply.poolid = params->poolid;
     reply.comment = comment_of(pool, arena);
     const struct config_pools pools = config_pools_read(config_store_tree(config->store), subject.acl, arena);
+    const struct atl_objects names = config_pool_names_read(pools.tree, arena);
+    reply.display_name = config_pool_name(&names, pool->id);
     reply.limits = config_pool_limits(&pools.limits, pool->id);
     if (reply.limits != NULL)
         reply.usage = config_pool_usage(&pools, pool->id);
@@ -153,6 +159,20 @@ static enum atl_code handle_get(struct config_service *config, struct atl_reques
 /* --- changing
  * ----------------------------------------------------------------------------------------------- */
 
+/* NULL keeps the name, and "" removes it. */
+static bool set_display_name(struct config_edit *edit, const char *pool, const char *name)
+{
+    struct atl_objects names =
+        config_pool_names_read(config_store_ahead(edit->config->store), atl_request_arena(edit->request));
+    struct atl_error error;
+    if (name == NULL || !config_pool_name_set(&names, pool, name))
+        return true;
+    if (atl_objects_check_readable(&names, &error) != ATL_OK)
+        return config_edit_refuse(edit, &error);
+    config_edit_objects(edit, &names, NULL);
+    return true;
+}
+
 static bool create_pool(struct config_edit *edit, const void *input)
 {
     const Atoll__Pool__V1__CreatePoolRequest *params = input;
@@ -172,7 +192,9 @@ static bool create_pool(struct config_edit *edit, const void *input)
     struct atl_pool *pool = atl_acl_add_pool(edit->acl, params->poolid);
     if (params->comment != NULL)
         pool->comment = atl_arena_strdup(arena, params->comment);
+    /* An earlier version may have removed a pool of this id, and left its name. */
     return config_pool_guard_edit(edit, params->poolid, params->limits, NULL) &&
+           set_display_name(edit, params->poolid, params->display_name ?: "") &&
            config_edit_finish_users(edit);
 }
 
@@ -189,6 +211,7 @@ struct pool_change { /* common to UpdatePool and UpdatePoolById */
     const char *vms;
     const char *storages;
     const char *comment;
+    const char *display_name;
     const Atoll__Pool__V1__PoolLimits *limits;
     bool remove;
     bool move;
@@ -303,7 +326,7 @@ static bool change_pool(struct config_edit *edit, const void *params)
     }
     return config_pool_guard_edit(edit, change->poolid, change->limits,
                                   change->remove ? NULL : change->vms) &&
-           config_edit_finish_users(edit);
+           set_display_name(edit, change->poolid, change->display_name) && config_edit_finish_users(edit);
 }
 
 static void update_pool(struct config_service *config, struct atl_request *request,
@@ -322,6 +345,7 @@ static void handle_update(struct config_service *config, struct atl_request *req
                                             .vms = params->vms,
                                             .storages = params->storage,
                                             .comment = params->comment,
+                                            .display_name = params->display_name,
                                             .limits = params->limits,
                                             .remove = params->has_delete_ && params->delete_,
                                             .move = params->has_allow_move && params->allow_move});
@@ -335,6 +359,7 @@ static void handle_update_by_id(struct config_service *config, struct atl_reques
                                             .vms = params->vms,
                                             .storages = params->storage,
                                             .comment = params->comment,
+                                            .display_name = params->display_name,
                                             .limits = params->limits,
                                             .remove = params->has_delete_ && params->delete_,
                                             .move = params->has_allow_move && params->allow_move});
@@ -364,7 +389,8 @@ static bool delete_pool(struct config_edit *edit, const void *params)
             return false;
         }
     atl_acl_remove_pool(edit->acl, poolid);
-    return config_pool_guard_forget(edit, poolid) && config_edit_finish_users(edit);
+    return config_pool_guard_forget(edit, poolid) && set_display_name(edit, poolid, "") &&
+           config_edit_finish_users(edit);
 }
 
 static void handle_delete(struct config_service *config, struct atl_request *request,

@@ -10,6 +10,7 @@
 #include "cluster/cluster.h"
 #include "config.h"
 #include "core/tree/options.h"
+#include "core/view/notes.h"
 #include "core/view/warnings.h"
 #include "pure/array.h"
 #include "pure/upid.h"
@@ -103,6 +104,7 @@ static void add_nodes(struct list_op *list_op)
 
 static void add_pools(struct list_op *list_op)
 {
+    const struct config_status *status = config_view_status(list_op->config->view);
     const struct atl_acl *acl = list_op->subject.acl;
     atl_privs audit = atl_priv_from_text("Pool.Audit");
     for (size_t i = 0; i < acl->pool_count; i++) {
@@ -113,6 +115,7 @@ static void add_pools(struct list_op *list_op)
         row->id = path;
         row->type = atl_arena_strdup(list_op->arena, "pool");
         row->pool = atl_arena_strdup(list_op->arena, acl->pools[i].id);
+        row->display_name = config_status_pool_name(status, row->pool);
         add_row(list_op, row);
     }
 }
@@ -178,6 +181,20 @@ static void handle_resources(struct config_service *config, struct atl_request *
     if (type != NULL ? strcmp(type, "sdn") == 0 : !list_op.whole)
         add_networks(&list_op);
     atl_request_reply(request, &list_op.reply.base);
+}
+
+static void handle_notes(struct config_service *config, struct atl_request *request,
+                         const Atoll__Cluster__V1__SearchNotesRequest *params)
+{
+    enum { DEFAULT_LIMIT = 50 };
+    const struct config_status *status = config_view_status(config->view);
+    struct atl_subject subject;
+    if (!config_get_subject(config, request, &subject))
+        return;
+    atl_request_reply(request, &config_notes_search(status, &subject, params->search,
+                                                    params->has_limit ? params->limit : DEFAULT_LIMIT,
+                                                    atl_request_arena(request))
+                                    ->base);
 }
 
 /* --- /nodes, /cluster/status, /cluster/tasks, /cluster/nextid
@@ -419,8 +436,8 @@ static enum atl_code handle_next_id(struct config_service *config, struct atl_re
 }
 
 ATL_HANDLERS(cluster_v1_Cluster, struct config_service, .GetVersion = handle_version,
-             .ListNodes = handle_nodes, .ListResources = handle_resources, .GetNextId_try = handle_next_id,
-             .GetStatus = handle_status, .ListTasks = handle_tasks);
+             .ListNodes = handle_nodes, .ListResources = handle_resources, .SearchNotes = handle_notes,
+             .GetNextId_try = handle_next_id, .GetStatus = handle_status, .ListTasks = handle_tasks);
 
 ATL_HANDLERS(cluster_v1_Warnings, struct config_service, .ListWarnings = handle_warnings);
 

@@ -9,6 +9,7 @@
 #include "atoll/store/v1/status.msg.h"
 #include "bus/handlers.h"
 #include "core/tree/faults.h"
+#include "core/tree/pool_names.h"
 #include "ha/paths.h"
 #include "ha/shown.h"
 #include "pure/codec.h"
@@ -113,6 +114,8 @@ static void on_change(const char *path, const struct config_file *file, void *us
         view->options = file != NULL ? atl_file_plain(path, file->bytes, file->size) : NULL;
     } else if (strcmp(path, CONFIG_USERS) == 0) {
         view->pools_changed = true;
+    } else if (strcmp(path, CONFIG_POOL_NAMES) == 0) {
+        config_status_read_pool_names(view->status, config_store_tree(view->config->store));
     } else if (atl_text_begins(path, ".state/key/")) {
         if (file != NULL)
             config_status_node(view->status, path + 11);

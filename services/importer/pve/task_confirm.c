@@ -12,9 +12,10 @@ static enum atl_code enable_network(struct importer_worker *worker, const Atoll_
     const Atoll__Import__V1__ConfirmRequest *request = worker->work->confirm;
     const Atoll__Firewall__V1__Guard guard =
         request != NULL && request->guard != NULL ? *request->guard : pb_firewall_guard();
-    const struct importer_call enable = IMPORTER_CALL(
-        ATL_PUT, "/cluster/firewall/options", {"enable", "1"}, {"force", guard.force ? "1" : NULL},
-        {"client-address", guard.client_address}, {"server-address", guard.server_address});
+    const struct importer_call enable =
+        IMPORTER_CALL(ATL_PUT, "/cluster/firewall/options", {"enable", "1"},
+                      {"force", guard.force ? "1" : NULL}, {"allow-client", guard.allow_client ? "1" : NULL},
+                      {"client-address", guard.client_address}, {"server-address", guard.server_address});
     struct atl_error error = {0};
     if (status->firewall && importer_side_call(&worker->here, enable, NULL, &error) != ATL_OK)
         return atl_fail_from(err, &error, "cannot enable the firewall: %s", error.text);

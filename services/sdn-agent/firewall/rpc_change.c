@@ -97,6 +97,22 @@ static const char *find_refusal(struct sdn_fw_input *input, const struct atl_fw_
     return line->verdict != SDN_FW_ACCEPT ? sdn_fw_origin_to_text(&line->origin, input->arena) : NULL;
 }
 
+static void allow_client(struct atl_fw_file *file, const char *client, struct atl_arena *arena)
+{
+    struct atl_fw_section *rules = atl_fw_section_add(file, ATL_FW_RULES, NULL, arena);
+    uint32_t random = 0;
+    atl_random_bytes_or_abort(&random, sizeof random);
+    const struct atl_fw_entry entry = {.name = atl_fw_new_id(rules, random, arena),
+                                       .rule = atl_arena_array(arena, const char *, ATL_FW_KEYS),
+                                       .comment = "Web page and API"};
+    entry.rule[ATL_FW_TYPE] = "in";
+    entry.rule[ATL_FW_ACTION] = "ACCEPT";
+    entry.rule[ATL_FW_SOURCE] = client;
+    entry.rule[ATL_FW_PROTO] = "tcp";
+    entry.rule[ATL_FW_DPORT] = atl_arena_format(arena, "%d", API_PORT);
+    (void)atl_fw_entry_insert(rules, 0, &entry, arena);
+}
+
 /* A change of another node's file is checked as if the caller used that node's first address. */
 static enum atl_code check_lockout(struct sdn_firewall *firewall, const struct sdn_fw_request *opened,
                                    struct atl_error *err)
@@ -135,10 +151,16 @@ static enum atl_code check_lockout(struct sdn_firewall *firewall, const struct s
     const struct atl_fw_file *node = sdn_fw_read(sdn, ATL_FW_NODE, input->node, arena);
     struct sdn_fw_input after = *input;
     after.sets = NULL; /* they were resolved before the change */
-    const char *refusal =
-        find_refusal(&after, opened->file->scope == ATL_FW_NODE ? opened->file : node, &packet);
+    const struct atl_fw_file *next = opened->file->scope == ATL_FW_NODE ? opened->file : node;
+    const char *refusal = find_refusal(&after, next, &packet);
     if (refusal == NULL ||
         find_refusal(sdn_fw_input_new(firewall, input->node, arena), node, &packet) != NULL)
+        return ATL_OK;
+    if (guard->allow_client) {
+        allow_client(opened->file, client, arena);
+        refusal = find_refusal(&after, next, &packet); /* a rule of the node, or the blacklist, comes first */
+    }
+    if (refusal == NULL)
         return ATL_OK;
     return atl_fail_for(
         err, ATL_REASON_LOCKS_OUT, NULL,

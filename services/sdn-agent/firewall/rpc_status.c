@@ -94,6 +94,14 @@ static void describe_vnet(struct report *report)
         set_state(report, "off", "The vnet is not protected", "it is not applied on this node");
 }
 
+static bool would_lack_dhcp(const struct report *report, const struct sdn_fw_guest *guest,
+                            struct sdn_port port)
+{
+    port.has_firewall = true;
+    return sdn_fw_dhcp_advice(report->firewall->sdn, guest, report->opened.file, &port, report->arena) !=
+           NULL;
+}
+
 /* A running guest has the settings of its plugged ports, which may differ from its configuration. */
 static void describe_guest(struct report *report)
 {
@@ -115,6 +123,7 @@ static void describe_guest(struct report *report)
                 sdn_fw_port_chain(&report->opened.context, node, port, direction);
             row->filtered = read_chain(report, &chain);
         }
+        pb_firewall_interface_status_set_lacks_dhcp(row, would_lack_dhcp(report, &guest, *port));
         pb_firewall_status_add_interfaces(&report->status, report->arena, NULL, row);
         const char *advice = sdn_fw_dhcp_advice(sdn, &guest, report->opened.file, port, report->arena);
         if (advice != NULL && report->status.enabled)

@@ -89,7 +89,7 @@ bool storage_folder_ok(const char *folder)
         if (length == 0 || dots)
             return false;
         for (size_t i = 0; i < length; i++) {
-            if ((unsigned char)at[i] < 0x21 || at[i] == 0x7f || at[i] == ',' || at[i] == ';')
+            if ((unsigned char)at[i] < 0x20 || at[i] == 0x7f || at[i] == ',' || at[i] == ';')
                 return false;
         }
         at += length;

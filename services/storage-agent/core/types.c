@@ -85,7 +85,8 @@ static void check_values(const struct atl_storage_type *type, const Atoll__Stora
     if (config->content != NULL)
         check_content(type, config->content, arena, errors);
     if (config->path != NULL && storage_path_plain(config->path, arena) == NULL)
-        atl_errors_add(errors, "path", "give an absolute path without spaces, '.' or '..'");
+        atl_errors_add(errors, "path",
+                       "give an absolute path below '/' of less than 200 bytes, without '.' or '..'");
     const char *dirs[STORAGE_CONTENTS] = {0};
     if (config->content_dirs != NULL && !storage_dirs_read(config->content_dirs, dirs, arena))
         atl_errors_add(errors, "content-dirs",

@@ -6,6 +6,7 @@
 
 #include "core/lun.h"
 #include "pure/archive_name.h"
+#include "pure/letters.h"
 #include "pure/text.h"
 #include "pure/utf8.h"
 
@@ -427,9 +428,13 @@ enum atl_code storage_upload_name(enum storage_content content, const char *file
     if (strpbrk(filename, "/\\") != NULL)
         return atl_fail(err, ATL_E_INVALID, "filename", "file name '%s' must not name a folder", filename);
     char clean[STORAGE_FILE_MAX] = "";
-    for (size_t i = 0; i <= length; i++) {
-        char c = filename[i];
-        clean[i] = (c == '\0' || is_letter(c) || is_digit(c) || strchr("-_.", c) != NULL) ? c : '_';
+    memset(clean, '_', length);
+    for (size_t i = 0, kept = 0; i < length; i += kept ?: 1) {
+        const char c = filename[i];
+        kept = is_letter(c) || is_digit(c) || c == '-' || c == '.'
+                   ? 1
+                   : atl_letter_size(filename + i, length - i);
+        memcpy(clean + i, filename + i, kept);
     }
     if (!file_ok(clean, length))
         return atl_fail(err, ATL_E_INVALID, "filename", "file name '%s' must not begin with '.' or '-'",

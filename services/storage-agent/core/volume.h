@@ -139,7 +139,7 @@ ATL_MUST_CHECK enum atl_code storage_volume_link(const struct storage_volume *ba
 bool storage_file_name_ok(const char *file);
 
 /*
- * Builds the volume name of an upload. All bytes except letters, digits and _.- become '_'.
+ * Builds the volume name of an upload. All bytes except letters of any script, digits and _.- become '_'.
  * Errors: ATL_E_INVALID (field "filename") the name contains a folder, is hidden, is too long, or has the
  * wrong extension for the content type.
  */

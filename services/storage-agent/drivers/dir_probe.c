@@ -18,6 +18,7 @@
 #include "io/loop.h"
 #include "io/thread.h"
 #include "pure/fnv.h"
+#include "pure/mount_table.h"
 #include "pure/text.h"
 
 enum { MOUNTS_MAX_BYTES = 16 << 20 };
@@ -70,7 +71,7 @@ static uint64_t hash_mounts(const char *path)
         const char *id = strsep(&line, " ");
         const char *place = NULL;
         for (int field = 0; field < 4; field++)
-            place = strsep(&line, " ");
+            place = atl_mount_table_unescape(strsep(&line, " "));
         if (place != NULL && atl_text_begins(path, place))
             hash = atl_fnv64_text(hash, id);
     }

@@ -181,7 +181,7 @@ static void a_storage_that_cannot_be_added_is_refused_with_every_parameter_at_fa
 static void paths_that_could_lead_elsewhere_are_refused(void **state)
 {
     static const char *const paths[] = {"/",  "",       "relative", "/a/../b", "/a/./b",
-                                        "//", "/a/../", "/a b",     "/a\nb"};
+                                        "//", "/a/../", "/a,b",     "/a\nb"};
     struct bench *bench = *state;
     char id[] = "fresh";
     char type[] = "dir";

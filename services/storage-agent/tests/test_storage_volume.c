@@ -139,6 +139,8 @@ static void an_upload_gets_a_clean_name_or_is_refused(void **state)
     struct atl_error err = {0};
     assert_atl_ok(storage_upload_name(STORAGE_ISO, "my disk (1).iso", &volume, &err), &err);
     assert_string_equal(volume.name, "iso/my_disk__1_.iso");
+    assert_atl_ok(storage_upload_name(STORAGE_ISO, "설치 디스크\xe2\x80\xa8\xff.iso", &volume, &err), &err);
+    assert_string_equal(volume.name, "iso/설치_디스크____.iso");
     assert_atl_ok(storage_upload_name(STORAGE_VZTMPL, "t.tar.zst", &volume, &err), &err);
     assert_string_equal(volume.name, "vztmpl/t.tar.zst");
     static const char *const bad[] = {"",       "../x.iso", "/etc/x.iso", "a/b.iso", "..",       ".x.iso",

@@ -187,6 +187,8 @@ static enum atl_code mount_glusterfs(struct worker_call *call, struct atl_error 
         "mount.glusterfs", atl_arena_format(call->arena, "%s:/%s", server, settings->volume),
         settings->path,    is_rdma ? "-o" : NULL,
         "transport=rdma",  NULL};
+    if (strchr(settings->path, ' ') != NULL) /* the program is a shell script, which splits the path */
+        return atl_fail(err, ATL_E_INVALID, "path", "GlusterFS cannot be mounted at a path with a space");
     ATL_TRY(worker_probe_port(server, "24007", err));
     return run_mount(call, argv, "glusterfs-client", err);
 }

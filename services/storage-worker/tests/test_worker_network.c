@@ -1,9 +1,10 @@
-/* The readers for iSCSI and Ceph. */
+/* The readers for iSCSI, Ceph and the mount table. */
 #include <string.h>
 
 #include "atl_test.h"
 #include "atoll/storage/v1/worker.msg.h"
 #include "core/iscsi.h"
+#include "core/mounts.h"
 #include "core/rbd.h"
 
 static void a_discovery_yields_no_options(void **state)
@@ -88,6 +89,15 @@ static void a_client_belongs_to_the_only_node_at_its_address(void **state)
     assert_null(worker_ceph_find_node(nodes, ATL_COUNT(nodes), "192.0.2.2"));
 }
 
+static void a_mount_is_found_at_a_path_with_spaces(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    static const char table[] = "nas:/a\\040b /mnt/내\\040자료\\0401 nfs4 rw 0 0\n";
+    assert_string_equal(worker_mounts_find(table, "/mnt/내 자료 1", &arena), "nfs4");
+    assert_null(worker_mounts_find(table, "/mnt/내", &arena));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -95,6 +105,7 @@ int main(void)
         cmocka_unit_test(a_client_belongs_to_the_only_node_at_its_address),
         cmocka_unit_test(a_discovery_yields_no_options),
         cmocka_unit_test(a_lun_has_the_id_that_udev_gives_it),
+        cmocka_unit_test(a_mount_is_found_at_a_path_with_spaces),
         cmocka_unit_test(a_serial_is_compared_whole),
         cmocka_unit_test(the_kernel_gets_one_protocol_for_all_monitors),
     };

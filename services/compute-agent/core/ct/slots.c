@@ -357,6 +357,7 @@ enum atl_code compute_ct_clone_doc(struct compute_ct_doc *source, const Atoll__L
     clone.now = (Atoll__Lxc__V1__File *)clone.sections[0].message;
     Atoll__Lxc__V1__Config *config = clone.now->config;
     config->description = request->description ?: source->now->config->description;
+    config->display_name = request->display_name;
     if (request->hostname != NULL)
         config->hostname = request->hostname;
     for (size_t i = 0; i < config->n_net; i++)

@@ -158,6 +158,8 @@ static Atoll__Guest__V1__SnapshotSummary *summarize(const struct compute_snapsho
     const char *time = compute_snapshots_get(file, section, "snaptime");
     pb_guest_snapshot_summary_copy_name(row, arena, section->name);
     pb_guest_snapshot_summary_copy_description(row, arena, description ?: "");
+    pb_guest_snapshot_summary_copy_display_name(row, arena,
+                                                compute_snapshots_get(file, section, "display-name"));
     pb_guest_snapshot_summary_copy_parent(row, arena, compute_snapshots_get(file, section, "parent"));
     pb_guest_snapshot_summary_copy_snapstate(row, arena, compute_snapshots_get(file, section, "snapstate"));
     if (time != NULL)
@@ -184,6 +186,7 @@ Atoll__Guest__V1__ListSnapshotsReply *compute_snapshots_list(const struct comput
     Atoll__Guest__V1__SnapshotSummary *current = summarize(file, *file->sections);
     pb_guest_snapshot_summary_copy_name(current, file->arena, "current");
     pb_guest_snapshot_summary_copy_description(current, file->arena, "You are here!");
+    current->display_name = NULL; /* it is that of the guest */
     pb_guest_snapshot_summary_copy_digest(current, file->arena, digest);
     pb_guest_snapshot_summary_set_running(current, running);
     pb_guest_list_snapshots_reply_add_data(reply, file->arena, &capacity, current);

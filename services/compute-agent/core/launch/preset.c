@@ -8,7 +8,7 @@
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "pure/text.h"
 
-enum { WORDS = 11 };
+enum { WORDS = 13 };
 
 Atoll__Qemu__V1__PresetsReply *compute_presets_read(const char *text, struct atl_arena *arena)
 {
@@ -91,6 +91,23 @@ static const char *find_user_of(const struct expansion *expansion, const Atoll__
     return NULL;
 }
 
+static bool is_ipv6(const char *address)
+{
+    return strchr(address, ':') != NULL;
+}
+
+/* The keys are the same for a container's interface and for cloud-init. */
+static const char *address_keys(const Atoll__Guest__V1__FirstInterface *interface, struct atl_arena *arena)
+{
+    if (interface == NULL || interface->address == NULL)
+        return "ip=dhcp";
+    const char *version = is_ipv6(interface->address) ? "6" : "";
+    const char *address = atl_arena_format(arena, "ip%s=%s", version, interface->address);
+    return interface->gateway != NULL
+               ? atl_arena_format(arena, "%s,gw%s=%s", address, version, interface->gateway)
+               : address;
+}
+
 /* The word "boot" comes last, and has no value yet. */
 static struct expansion collect_words(const struct compute_launch_facts *facts, uint32_t disk_gib,
                                       struct atl_arena *arena)
@@ -101,11 +118,15 @@ static struct expansion collect_words(const struct compute_launch_facts *facts, 
         facts->disk_image != NULL
             ? atl_arena_format(arena, "%s:0,import-from=%s%s", facts->storage, facts->disk_image, format)
             : atl_arena_format(arena, "%s:%" PRIu32 "%s", facts->storage, disk_gib, format);
+    const bool has_vlan = facts->interface != NULL && facts->interface->has_vlan;
+    const char *vlan = has_vlan ? atl_arena_format(arena, ",tag=%" PRIu32, facts->interface->vlan) : "";
     return (struct expansion){arena,
                               {{"disk", disk},
                                {"storage", facts->storage},
                                {"format", format},
                                {"bridge", facts->bridge},
+                               {"vlan", vlan},
+                               {"address", address_keys(facts->interface, arena)},
                                {"cpu", facts->cpu},
                                {"iso", facts->iso},
                                {"drivers", facts->drivers},
@@ -113,6 +134,32 @@ static struct expansion collect_words(const struct compute_launch_facts *facts, 
                                {"user", facts->user},
                                {"password", facts->has_password ? "" : NULL},
                                {"boot", NULL}}};
+}
+
+/* Refuses a VLAN or an address that the guest would not get. */
+static enum atl_code check_interface(const struct expansion *expansion, const Atoll__Qemu__V1__Preset *preset,
+                                     const Atoll__Guest__V1__FirstInterface *interface,
+                                     const struct atl_message *table, const ProtobufCMessage *given,
+                                     struct atl_error *err)
+{
+    const char *tagged = find_user_of(expansion, preset, "{vlan}");
+    const char *addressed = find_user_of(expansion, preset, "{address}");
+    if (interface->has_vlan && given != NULL && atl_message_given(table, given, tagged))
+        return atl_fail(err, ATL_E_INVALID, "vlan", "%s is given too; add tag=%" PRIu32 " to it instead",
+                        tagged, interface->vlan);
+    if (interface->address == NULL)
+        return ATL_OK;
+    if (addressed == NULL)
+        return atl_fail(
+            err, ATL_E_INVALID, "address",
+            "only cloud-init can set the address of a VM; launch a cloud image with the preset 'linux'");
+    if (given != NULL && atl_message_given(table, given, addressed))
+        return atl_fail(err, ATL_E_INVALID, "address", "%s is given too; add the address to it instead",
+                        addressed);
+    if (interface->gateway != NULL && is_ipv6(interface->gateway) != is_ipv6(interface->address))
+        return atl_fail(err, ATL_E_INVALID, "gateway",
+                        "the gateway and the address must have the same IP version");
+    return ATL_OK;
 }
 
 static const Atoll__Qemu__V1__Preset *find_preset(const Atoll__Qemu__V1__PresetsReply *presets,
@@ -177,6 +224,8 @@ enum atl_code compute_preset_apply(const Atoll__Qemu__V1__PresetsReply *presets,
         return atl_fail(err, ATL_E_INVALID, holder, "this drive holds the image; use another one");
     if (facts->drivers != NULL && find_user_of(&expansion, preset, "{drivers}") == NULL)
         return atl_fail(err, ATL_E_INVALID, "drivers", "the preset '%s' needs no drivers", preset->id);
+    if (facts->interface != NULL)
+        ATL_TRY(check_interface(&expansion, preset, facts->interface, table, given, err));
     ATL_TRY(decode_settings(&expansion, preset, table, &plan.config, err));
     if (given != NULL)
         atl_message_merge(table, plan.config, given, arena);

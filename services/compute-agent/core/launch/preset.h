@@ -17,6 +17,7 @@ struct compute_launch_facts {
     const char *iso;
     const char *drivers;
     const char *user;
+    const Atoll__Guest__V1__FirstInterface *interface; /* may be NULL */
     bool has_password;
     uint32_t disk_gib; /* 0: that of the preset */
 };
@@ -31,7 +32,8 @@ Atoll__Qemu__V1__PresetsReply *compute_presets_read(const char *text, struct atl
 
 /*
  * The settings in `given` (may be NULL) replace those of the preset.
- * Errors: ATL_E_INVALID there is no such preset, or a setting would displace the image.
+ * Errors: ATL_E_INVALID there is no such preset, a setting would displace the image, or the VLAN or the
+ * address would have no effect.
  */
 ATL_MUST_CHECK enum atl_code compute_preset_apply(const Atoll__Qemu__V1__PresetsReply *presets,
                                                   const struct compute_launch_facts *facts,

@@ -254,6 +254,7 @@ struct compute_op compute_vm_op(struct compute_vm_task *worker, const struct com
 
     op.snapname = spec->operation->snapname;
     op.description = spec->operation->description;
+    op.display_name = spec->operation->display_name;
     op.format = spec->operation->format;
     op.limit_kib_s = spec->operation->limit_kib_s;
     return op;

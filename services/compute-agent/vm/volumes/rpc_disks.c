@@ -113,6 +113,7 @@ static void reserve_clone(struct compute_vm_start *start, const Atoll__Qemu__V1_
     start->spec->storage = in->storage;
     clone->snapname = in->snapname;
     clone->description = in->description;
+    clone->display_name = in->display_name;
     clone->format = in->format;
     pb_qemu_operation_set_newid(clone, in->newid);
     pb_qemu_operation_set_limit_kib_s(
@@ -121,6 +122,7 @@ static void reserve_clone(struct compute_vm_start *start, const Atoll__Qemu__V1_
                                       compute_datacenter(start->qemu->compute, "mac_prefix", arena));
     compute_file_new(arena, &file);
     file.main->config->name = clone->name;
+    file.main->config->display_name = in->display_name;
     pb_qemu_state_copy_lock(file.main->state, arena, "clone");
     compute_file_write(&file, &text);
 

@@ -61,6 +61,8 @@ static enum atl_code rpc_update(struct compute_vm_module *qemu, struct atl_reque
 
     if (in->description != NULL)
         settings->config->description = in->description[0] != '\0' ? in->description : NULL;
+    if (in->display_name != NULL)
+        settings->config->display_name = in->display_name;
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     compute_file_write(&file, &out);
     compute_guest_write_and_reply(qemu->compute, request, text, &out);
@@ -79,6 +81,7 @@ static void rpc_snapshot(struct compute_vm_module *qemu, struct atl_request *req
         (void)!compute_snapshots_check_name(&snapshots, in->snapname, &start.error);
         start.spec->operation->snapname = in->snapname;
         start.spec->operation->description = in->description;
+        start.spec->operation->display_name = in->display_name;
         start.spec->operation->has_vmstate = start.spec->operation->vmstate = in->vmstate;
         if (in->vmstate && compute_vm_state(qemu, in->vmid) != COMPUTE_STOPPED)
             (void)compute_vm_may_allocate(&start,

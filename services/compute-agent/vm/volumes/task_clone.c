@@ -114,6 +114,7 @@ static enum atl_code plan_clone(struct clone_op *op, struct atl_error *err)
 
     compute_fill_macs(config, random + 32, op->request->mac_prefix, &worker->arena);
     config->name = op->request->name;
+    config->display_name = op->request->display_name;
     if (op->request->description != NULL)
         config->description = op->request->description;
     return find_live(op, err);

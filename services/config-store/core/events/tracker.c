@@ -9,6 +9,7 @@
 #include "atoll/events/v1/events.msg.h"
 #include "atoll/ha/v1/state.atl.h"
 #include "core/events/difference.h"
+#include "core/tree/pool_names.h"
 #include "ha/paths.h"
 #include "ha/shown.h"
 #include "pure/array.h"
@@ -261,6 +262,7 @@ static void scan_pools(struct config_tracker *tracker, const struct atl_acl *acl
         pb_cluster_resources_row_set_id(&row, path);
         pb_cluster_resources_row_set_type(&row, "pool");
         pb_cluster_resources_row_set_pool(&row, acl->pools[i].id);
+        row.display_name = config_status_pool_name(tracker->status, acl->pools[i].id);
         observe_resource(tracker, CONFIG_TOPIC_POOL, &row, path);
     }
     sweep_table(tracker, CONFIG_TOPIC_POOL);
@@ -405,6 +407,7 @@ void config_tracker_file(struct config_tracker *tracker, const char *path, const
         observe_ha_record(tracker, path + strlen(ATL_HA_RESOURCE_RECORD), file);
     else if (!config_path_below(path, ".state/"))
         publish_file(tracker, path, file);
+    tracker->users_changed |= strcmp(path, CONFIG_POOL_NAMES) == 0;
     if (strcmp(path, "user.cfg") == 0) {
         config_journal_mark_access(tracker->journal);
         tracker->users_changed = true;

@@ -7,6 +7,7 @@
 
 #include "core/identity/pool_limits.h"
 #include "core/identity/realms.h"
+#include "core/tree/pool_names.h"
 #include "pure/files.h"
 
 enum { PER_FILE = 8 };
@@ -24,7 +25,7 @@ static const struct {
     {"sdn/zones.cfg", "/sdn", "SDN.Audit"},      {"sdn/vnets.cfg", "/sdn", "SDN.Audit"},
     {"sdn/subnets.cfg", "/sdn", "SDN.Audit"},    {"sdn/controllers.cfg", "/sdn", "SDN.Audit"},
     {"sdn/fabrics.cfg", "/sdn", "SDN.Audit"},    {"sdn/prefix-lists.cfg", "/sdn", "SDN.Audit"},
-    {"sdn/route-maps.cfg", "/sdn", "SDN.Audit"},
+    {"sdn/route-maps.cfg", "/sdn", "SDN.Audit"}, {CONFIG_POOL_NAMES, "/pool", "Pool.Audit"},
 };
 
 struct lines {
@@ -63,6 +64,8 @@ bool config_file_check(const char *path, const void *bytes, size_t size, struct 
         config_realms_check(bytes, size, warnings);
     else if (strcmp(path, CONFIG_POOL_LIMITS) == 0)
         config_pool_limits_check(bytes, size, warnings);
+    else if (strcmp(path, CONFIG_POOL_NAMES) == 0)
+        (void)config_pool_names_parse(bytes, size, warnings->arena, warnings);
     else
         return false;
     return true;

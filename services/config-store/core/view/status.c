@@ -10,6 +10,8 @@
 #include "core/view/addresses.h"
 #include "core/view/status_internal.h"
 #include "pure/array.h"
+#include "pure/guest_comments.h"
+#include "pure/letters.h"
 
 struct config_status *config_status_new(void)
 {
@@ -18,10 +20,10 @@ struct config_status *config_status_new(void)
 
 static void free_row(Atoll__Cluster__V1__ResourcesRow *row)
 {
-    char *const texts[] = {row->id,         row->name,         row->node,   row->pool,
-                           row->tags,       row->lock,         row->type,   row->storage,
-                           row->plugintype, row->content,      row->status, row->hastate,
-                           row->qmpstatus,  row->pause_reason, row->ip,     row->mac};
+    char *const texts[] = {row->id,     row->name,        row->node,      row->pool,         row->tags,
+                           row->lock,   row->type,        row->storage,   row->plugintype,   row->content,
+                           row->status, row->hastate,     row->qmpstatus, row->pause_reason, row->ip,
+                           row->mac,    row->display_name};
     for (size_t i = 0; i < ATL_COUNT(texts); i++)
         free(texts[i]);
 }
@@ -30,6 +32,8 @@ static void free_guest(struct config_guest_row *guest)
 {
     free_row(&guest->row);
     free(guest->fixed_ip);
+    free(guest->notes);
+    free(guest->folded_notes);
     free(guest);
 }
 
@@ -62,6 +66,7 @@ void config_status_free(struct config_status **pointer)
         free(status->nodes[i]);
     }
     config_status_free_tasks(status);
+    atl_arena_done(&status->pool_arena);
     free(status->guests);
     free(status->storages);
     free(status);
@@ -145,6 +150,17 @@ static void read_addresses(struct config_guest_row *guest, const char *text)
         set_text(&guest->row.ip, guest->fixed_ip);
 }
 
+static void read_comments(struct config_guest_row *guest, const char *text)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct atl_guest_comments comments = atl_guest_comments_read(text, &arena);
+    set_text(&guest->row.display_name, comments.display_name);
+    set_text(&guest->notes, comments.notes);
+    if (comments.notes != NULL)
+        atl_letters_fold(comments.notes);
+    set_text(&guest->folded_notes, comments.notes);
+}
+
 void config_status_guest(struct config_status *status, const struct config_guest_path *guest,
                          const char *text)
 {
@@ -168,6 +184,7 @@ void config_status_guest(struct config_status *status, const struct config_guest
     set_text(&row->node, guest->node);
     read_config(row, text, guest->type == CONFIG_QEMU);
     read_addresses(found, text);
+    read_comments(found, text);
     config_status_node(status, guest->node);
 }
 
@@ -195,6 +212,17 @@ void config_status_storage_pools(struct config_status *status, const struct atl_
         const struct atl_pool *pool = atl_acl_pool_of(acl, true, status->storages[i]->row.storage);
         set_text(&status->storages[i]->row.pool, pool != NULL ? pool->id : NULL);
     }
+}
+
+void config_status_read_pool_names(struct config_status *status, const struct config_tree *tree)
+{
+    atl_arena_reset(&status->pool_arena);
+    status->pool_names = config_pool_names_read(tree, &status->pool_arena);
+}
+
+char *config_status_pool_name(const struct config_status *status, const char *pool)
+{
+    return status->pool_names.count > 0 ? config_pool_name(&status->pool_names, pool) : NULL;
 }
 
 #define COPY(to, from, field, as)                                                                            \

@@ -10,6 +10,7 @@
 #include "atoll/store/v1/status.pb-c.h"
 #include "core/metrics/figures.h"
 #include "core/tree/path.h"
+#include "core/tree/tree.h"
 #include "pure/acl.h"
 
 enum { CONFIG_STATUS_NODES_MAX = 64, CONFIG_TASKS_MAX = 1000, CONFIG_NAME_SIZE = 64 };
@@ -22,6 +23,8 @@ struct config_guest_row {
     struct config_figures metrics;
     char *fixed_ip; /* from its file; the row has it unless the agent reports addresses */
     bool reports_ip;
+    char *notes;        /* NULL: none */
+    char *folded_notes; /* the same in small letters */
 };
 
 struct config_storage_row {
@@ -67,6 +70,10 @@ void config_status_hastate(struct config_status *status, uint32_t vmid, const ch
 void config_status_pools(struct config_status *status, const struct atl_acl *acl);
 /* The same for the storages alone, after a push that may have added some. */
 void config_status_storage_pools(struct config_status *status, const struct atl_acl *acl);
+/* Takes the display names of the pools from the tree. */
+void config_status_read_pool_names(struct config_status *status, const struct config_tree *tree);
+/* Borrowed until the next change; NULL: none. */
+char *config_status_pool_name(const struct config_status *status, const char *pool);
 /* Adds a node if it is new, even if its agents have not pushed yet. */
 void config_status_node(struct config_status *status, const char *node);
 /* Removes a node and its storages. */

@@ -2,6 +2,7 @@
 #ifndef CONFIG_CORE_VIEW_STATUS_INTERNAL_H
 #define CONFIG_CORE_VIEW_STATUS_INTERNAL_H
 
+#include "core/tree/pool_names.h"
 #include "core/view/status.h"
 
 enum { CONFIG_SENDERS_MAX = CONFIG_STATUS_NODES_MAX * 4 };
@@ -38,6 +39,8 @@ struct config_status {
     size_t task_count;
     struct config_sender senders[CONFIG_SENDERS_MAX];
     size_t sender_count;
+    struct atl_arena pool_arena;
+    struct atl_objects pool_names;
 };
 
 void config_status_set_networks(struct config_sender *sender, const Atoll__Store__V1__PushRequest *push);

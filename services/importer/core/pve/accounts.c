@@ -591,4 +591,5 @@ void importer_accounts(struct importer_import *import)
     if (merger.is_changed && !is_ours) /* last, because it makes the secrets valid */
         importer_put_text(import, USERS, out.data);
     (void)importer_merge(import, "pools.cfg", NULL);
+    (void)importer_merge(import, "pool-names.cfg", NULL);
 }

@@ -20,6 +20,7 @@ const char *importer_part_of(const char *path)
         {"user.cfg", "accounts"},
         {"domains.cfg", "accounts"},
         {"pools.cfg", "accounts"},
+        {"pool-names.cfg", "accounts"},
         {"priv/shadow.cfg", "accounts"},
         {"priv/token.cfg", "accounts"},
         {"priv/tfa*", "accounts"},
