@@ -66,6 +66,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "clients.clients": (*HTTP_SERVER, "proto/"),
     "clients.day": ("tests/clients/", "proto/"),
     "web.ceph_setup": (GATEWAY + "web/places/ceph", "services/ceph-agent/core/setup"),
+    "web.failover": (GATEWAY + "web/places/ha", GATEWAY + "web/places/guest-failover", "tests/web/test_failover.py"),
     "web.firewall": (GATEWAY + "web/", "tests/web/test_firewall.py"),
     "web.first_day": (GATEWAY + "web/",),
     "web.identity": (GATEWAY + "web/", *IDENTITY),

@@ -15,6 +15,8 @@ class Actions(GuestCase):
         page.go("/guest/7100")
         page.press("Start", ".head")
         page.find(".notice", "Start · deaf (7100): done")
+        page.find(".facts", "Memory on the node")
+        page.find(".facts", "MiB; the VM does not report its use")
         page.press("Shut down", ".head")
         page.find("dialog", "Shut down: deaf (7100)?")
         page.press("Cancel")
@@ -32,6 +34,9 @@ class Actions(GuestCase):
         page.gone(".work")
         page.gone(".head .spinner")
         self.assertEqual(page.all(".notice.failed") + page.all(".notice", "Shut down"), [])
+        page.find("#content td", "Overruled by")
+        self.assertEqual(page.all(".foot .bad") + page.all("#content .result.bad"), [])
+        page.inspect("shutdown-overruled")
 
     def test_a_bulk_action_runs_on_the_server(self) -> None:
         page = self.page

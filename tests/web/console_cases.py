@@ -1,4 +1,5 @@
 """The consoles in the page. Guests 1600 to 1609."""
+from selenium.webdriver.common.action_chains import ActionChains
 from selenium.webdriver.common.keys import Keys
 from support.browser import BrowserCase
 from support.console import Terminal, make_echo_vm
@@ -52,6 +53,10 @@ class Consoles(BrowserCase):
         self.page.click(".xterm-screen")
         self.page.keys("echo sum$((6 * 7))", Keys.ENTER)
         self.page.find(".xterm-rows", "sum42")
+        self.page.find(".console-tools", "Ctrl+Alt+G leaves")
+        chord = ActionChains(self.page.driver).key_down(Keys.CONTROL).key_down(Keys.ALT)
+        chord.send_keys("g").key_up(Keys.ALT).key_up(Keys.CONTROL).perform()
+        self.page.find(".console-tools :focus")
         self.env.wait_restarted(self.env.kill("api-gateway"), 60)
         self.page.wait("a new prompt", lambda: self.page.text(".xterm-rows").partition("sum42")[2].count("#") > 1)
         self.page.find("[role=status]", "Connected")

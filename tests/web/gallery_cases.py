@@ -20,10 +20,9 @@ class Gallery(BrowserCase):
         self.addCleanup(lambda: self.env.rest.wait(self.env.rest.delete(self.env.path("storage", "local", "content", volume))))
 
     def create(self, vmid: int) -> dict[str, Any]:
-        self.page.click("summary", "Advanced")
         self.page.fill("[name=vmid]", str(vmid))
         self.page.click("[name=start]")
-        self.page.press("Create and start", "form")
+        self.page.press("Create", "form")
         self.page.find(".launch", "is ready")
         self.addCleanup(lambda: self.env.rest.wait(self.env.rest.delete(self.env.path("qemu", vmid))))
         return self.env.rest.get(self.env.path("qemu", vmid, "config"))
@@ -101,6 +100,26 @@ class Gallery(BrowserCase):
         self.free("local:import/house-cloud-amd64.qcow2")
         self.assertRegex(page.text(".launch"), r"User\s+ann\s+Password\s+\w{16}")
         page.inspect("launch-password")
+
+    def test_the_address_of_a_local_mirror_can_be_allowed(self) -> None:
+        page, rest = self.page, self.env.rest
+        self.server.publish_image(self.env, "arch", guests.DISK)
+        rest.put("/cluster/options", **{"download-allow": "192.0.2.1"})
+        page.go("/settings/images?add=1")
+        for name, text in (("id", "mirror"), ("url", f"{self.server.url}/arch/disk.qcow2"), ("checksums", "SHA512SUMS")):
+            page.fill(f"[name={name}]", text)
+        page.click(".side-panel [type=submit]")
+        page.find("dialog", "Allow downloads from 127.0.0.1?")
+        page.inspect("allow-mirror")
+        page.press("Allow this address")
+        page.find("td", "mirror")
+        self.addCleanup(rest.delete, "/cluster/image-sources/mirror")
+        self.assertEqual(rest.get("/cluster/options")["download-allow"], "192.0.2.1,127.0.0.1")
+        rest.put("/cluster/options", delete="download-allow")
+        page.go("/create/vm?image=mirror")
+        page.press("Allow this address")
+        page.gone(".note-bad")
+        self.assertEqual(rest.get("/cluster/options")["download-allow"], "127.0.0.1")
 
     def test_the_boxes_show_what_the_preset_gives(self) -> None:
         page = self.page

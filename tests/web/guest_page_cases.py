@@ -103,7 +103,7 @@ class Create(GuestCase):
             page.fill(f"[name={name}]", text)
         page.click("[name=start]")
         page.choose("[name=ostype]", "unmanaged")
-        page.press("Create and start", "form")
+        page.press("Create", "form")
         page.find(".launch", "paged is ready")
         self.assertIn("ip=dhcp", self.config(603, "lxc")["net0"])
         page.press("Resources", ".tabs")

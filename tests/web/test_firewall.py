@@ -300,6 +300,55 @@ class Firewall(NetworkCase):
         [rule] = page.wait("the rule", lambda: json.loads(self.env.atoll("firewall", "rule-list").stdout))
         self.assertEqual(rule["action"], "DROP")
 
+    def test_turning_on_offers_to_allow_the_own_address(self) -> None:
+        page = self.page
+        self.add_rule(f"{CLUSTER}/rules", "DROP")
+        page.go("/firewall/rules")
+        page.press("Turn on", ".fw-warning")
+        page.press("Turn on", "dialog")
+        page.find("dialog", "Lock yourself out?")
+        page.inspect("firewall-allow-me")
+        page.press("Allow my address and turn on")
+        page.gone(".fw-warning")
+        self.assertEqual([(rule["action"], rule.get("dport")) for rule in self.rest.get(f"{CLUSTER}/rules")],
+                         [("ACCEPT", "8006"), ("DROP", None)])
+        page.wait("the filter", lambda: self.connect() not in ("open", "refused"))
+        self.assertEqual(self.rest.get(f"{CLUSTER}/options")["enable"], 1)
+
+    def test_containers_with_dhcp_keep_their_addresses(self) -> None:
+        page, rest = self.page, self.rest
+        self.env.set_up_storage()
+        for vmid in (110, 111):
+            self.env.make_ct(vmid)
+            self.addCleanup(lambda path=self.env.path("lxc", vmid): [rest.wait(rest.post(f"{path}/status/stop")),
+                                                                    rest.wait(rest.delete(path))])
+        options = self.env.path("lxc", 110, "firewall", "options")
+        rest.put(f"{CLUSTER}/options", enable=1)
+        page.go("/guest/110/firewall")
+        for _ in range(2):
+            count = len(page.wait("a switch", lambda: page.all(".fw-status .btn.main")))
+            page.click(".fw-status .btn.main")
+            page.wait("the switch", lambda count=count: len(page.all(".fw-status .btn.main")) < count)
+        self.assertEqual(rest.get(options)["dhcp"], 1)
+
+        page.go("/firewall/explain")
+        self.fill(**{"from": "111", "to": "110", "dport": "22"})
+        page.wait("both addresses", lambda: all(page.find(f"[name={end}]").get_attribute("value") for end in ("source", "dest")))
+        self.press_in_form("Explain")
+        page.find(".fw-answer h2", "Dropped")
+
+        rest.put(options, dhcp=0)
+        page.go("/guest/110/firewall")
+        page.find(".note-bad", "blocks DHCP")
+        page.press("More", ".head")
+        page.press("Restart")
+        page.press("Restart", "dialog")
+        page.find(".notice", "may keep DHCP from the guest")
+        page.inspect("firewall-dhcp", notices=True)
+        self.click_clear("Allow DHCP")
+        page.gone(".note-bad")
+        self.assertEqual(rest.get(options)["dhcp"], 1)
+
     def test_a_vnet_has_rules_and_options(self) -> None:
         page = self.page
         self.rest.post("/cluster/sdn/zones", zone="lab", type="simple")

@@ -25,6 +25,8 @@ struct storage_fetcher {
     int output;            /* the file that it writes, or 0 */
     atl_ns timeout;        /* 0: none */
     struct atl_task *task; /* gets the log and the progress, and can stop it; may be NULL */
+    char *
+        *refused_address; /* may be NULL; after a failure, the address that the policy has refused, or NULL */
 };
 
 /* Blocks. ret_result, which may be NULL, lives in the arena. Errors: those of the job, and of storage_run().

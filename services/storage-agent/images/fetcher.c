@@ -117,6 +117,8 @@ enum atl_code storage_fetcher_run(const struct storage_fetcher *fetcher, struct 
     const Atoll__Image__V1__FetchEvent *result = reader.result;
     if (result == NULL)
         return atl_fail(err, ATL_E_INTERNAL, NULL, "atoll-fetch ended without a result");
+    if (result->code != ATL_OK && fetcher->refused_address != NULL)
+        *fetcher->refused_address = result->refused_address;
     if (result->code != ATL_OK)
         return atl_fail(err, (enum atl_code)result->code, result->field, "%s", result->error ?: "");
     if (ret_result != NULL)

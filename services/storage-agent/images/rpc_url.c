@@ -98,6 +98,26 @@ static void handle_query(struct storage_agent *agent, struct atl_request *reques
     storage_download_submit(job, ask_server);
 }
 
+/* Any other failure is for the download to report. */
+static void find_refused_address(struct storage_job *job)
+{
+    Atoll__Image__V1__UrlCheck *check = pb_image_url_check_new(&job->arena);
+    const struct storage_fetcher fetcher = {
+        .job = job->extra, .timeout = QUERY_TIMEOUT, .refused_address = &check->refused_address};
+    (void)!storage_fetcher_run(&fetcher, &job->arena, NULL, NULL);
+    job->output = &check->base;
+}
+
+static void handle_check_url(struct storage_agent *agent, struct atl_request *request,
+                             const Atoll__Image__V1__QueryUrlRequest *in)
+{
+    struct storage_job *job = storage_job_new(agent, request, &in->base, in->node);
+    if (job == NULL)
+        return;
+    new_query(job, "probe", in->has_verify_certificates && !in->verify_certificates)->url = in->url;
+    storage_download_submit(job, find_refused_address);
+}
+
 static void handle_tags(struct storage_agent *agent, struct atl_request *request,
                         const Atoll__Image__V1__ListTagsRequest *in)
 {
@@ -119,7 +139,8 @@ static void handle_tags(struct storage_agent *agent, struct atl_request *request
 }
 
 ATL_HANDLERS(image_v1_Downloads, struct storage_agent, .DownloadUrl = handle_download,
-             .QueryUrl = handle_query, .Pull = handle_pull, .ListTags = handle_tags);
+             .QueryUrl = handle_query, .CheckUrl = handle_check_url, .Pull = handle_pull,
+             .ListTags = handle_tags);
 
 void storage_serve_downloads(struct storage_agent *agent)
 {

@@ -13,6 +13,11 @@ export function findGuest(vmid: number | string): Guest | undefined {
     return (store.get(`qemu/${vmid}`) ?? store.get(`lxc/${vmid}`)) as Guest | undefined;
 }
 
+/** Returns the display name of a pool, or else its id. */
+export function poolTitle(id: string): string {
+    return store.get(`/pool/${id}`)?.['display-name'] ?? id;
+}
+
 /** Returns all resources of the types. The caller repaints when a name or state changes, but not for figures. */
 export function resourcesOf(...types: string[]): Resource[] {
     void store.labels.value;

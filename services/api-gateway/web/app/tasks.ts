@@ -1,6 +1,6 @@
 // The recent tasks of the cluster, and the way to start one.
 import { signal } from '@preact/signals';
-import { mergeTasks, outcomeOf, parseUpid, placeOfTask, type Task } from '../core/task';
+import { findingsOf, mergeTasks, outcomeOf, parseUpid, placeOfTask, type Task } from '../core/task';
 import { notify, notifyError, type NoticeOptions } from '../ui/notices';
 import { t } from '../texts/common';
 import { ApiError, request, TaskError } from './api';
@@ -8,6 +8,8 @@ import { refresh } from './live';
 
 const KEPT_TASKS = 200;
 const MAX_FAILED_POLLS = 60;
+const SEARCHED_LINES = 1000;
+const SHOWN_WARNINGS = 3;
 
 /** The newest task is the first. */
 export const tasks = signal<Task[]>([]);
@@ -75,9 +77,22 @@ export async function waitForTask(answer: unknown): Promise<boolean> {
     return outcomeOf(status, warned) === 'warning';
 }
 
-/** Reports work that has ended well. A notice of warnings stays until the user closes it. */
+/** Returns the first warnings of the task at an address. Never throws: the notice still has its link to the log. */
+async function readWarnings(link: string): Promise<string[]> {
+    const task = parseUpid(decodeURIComponent(link.slice(link.lastIndexOf('/') + 1)));
+    if (!task) return [];
+    const params = { node: task.node, upid: task.upid, limit: SEARCHED_LINES };
+    const log = await request<{ t: string }[]>('GET /nodes/{node}/tasks/{upid}/log', params).catch(() => []);
+    return findingsOf(log.map((line) => line.t))
+        .slice(0, SHOWN_WARNINGS)
+        .map(({ text }) => text);
+}
+
+/** Reports work that has ended well. A notice of warnings names them, and stays until the user closes it. */
 export function notifyDone(label: string, options: NoticeOptions, doneText?: string): void {
-    notify(options.warned ? t('taskWarned', { label }) : (doneText ?? t('taskDone', { label })), options);
+    const text = options.warned ? t('taskWarned', { label }) : (doneText ?? t('taskDone', { label }));
+    if (!options.warned || !options.link) notify(text, options);
+    else void readWarnings(options.link).then((details) => notify(text, { details, ...options }));
 }
 
 /**

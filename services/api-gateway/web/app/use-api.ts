@@ -48,3 +48,28 @@ export function useApi<T>(method: string, params: Params = {}, everyMs = 0): Loa
 export function useCall<M extends Method>(method: M, params: Api[M]['in'], everyMs = 0) {
     return useApi<Api[M]['out']>(method, params as Params, everyMs);
 }
+
+export interface Lookup<T> {
+    data?: T;
+    error?: unknown;
+}
+
+/**
+ * For data that depends on the inputs of a form. Returns a function that gives the answer for a key, or undefined
+ * while it is on its way. It reads each key once, and repaints the caller.
+ */
+export function useLookups<T>(read: (key: string) => Promise<T>): (key: string) => Lookup<T> | undefined {
+    const [answers] = useState(() => new Map<string, Lookup<T> | undefined>());
+    const [, setRound] = useState(0);
+    return (key) => {
+        if (answers.has(key)) return answers.get(key);
+        answers.set(key, undefined);
+        void read(key)
+            .then(
+                (data) => answers.set(key, { data }),
+                (error: unknown) => answers.set(key, { error }),
+            )
+            .then(() => setRound((round) => round + 1));
+        return undefined;
+    };
+}

@@ -33,6 +33,7 @@ import {
 } from './connection';
 import { config, followGuest, guest, isFramed, isVm, readConfig, reportToPage, target } from './guest';
 import { Hint } from './hints';
+import { watchLeaving } from './leave';
 import { keyMenu, openSpice, openWindow, typeText } from './tools';
 
 const POWER = powerActions.map(({ name }) => name);
@@ -51,6 +52,10 @@ function toggleFullScreen(): void {
         ? document.exitFullscreen()
         : document.documentElement.requestFullscreen();
     change.then(() => viewer.peek()?.focus(), notifyError);
+}
+
+function focusTools(): void {
+    document.querySelector<HTMLElement>('.console-tools :is(button, select)')?.focus();
 }
 
 function ViewChooser() {
@@ -116,6 +121,7 @@ function Tools({ reconnect }: { reconnect: () => void }) {
                 </Button>
             )}
             <p role="status">{!session.value ? t('loggedOut') : problem.value || t(state.value)}</p>
+            {isConnected && <small class="label muted">{t('leaveKeys')}</small>}
             {document.fullscreenEnabled && (
                 <Button icon="expand" label={t('fullScreen')} onClick={toggleFullScreen} />
             )}
@@ -156,6 +162,7 @@ function Console() {
         return disconnect;
     }, [user, isReady, view.value, views.value.includes(view.value)]);
     useEffect(() => void (isReady && followState(element.current!)), [status, node]);
+    useEffect(() => watchLeaving(element.current!, focusTools), []);
     usePage();
     return (
         <>

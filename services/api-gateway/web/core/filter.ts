@@ -20,6 +20,7 @@ const hasAddress: Test = ({ ip = '', mac = '' }, word) =>
 
 const hasText: Test = (resource, word) =>
     resource.name.toLowerCase().includes(word) ||
+    (resource.plainName ?? resource['display-name'] ?? '').toLowerCase().includes(word) ||
     (resource.vmid > 0 && String(resource.vmid).startsWith(word)) ||
     resource.tags.toLowerCase().includes(word) ||
     hasAddress(resource, word);

@@ -74,17 +74,3 @@ export function algorithmOf(checksum: string): string {
     };
     return checksum.trim() ? (names[checksum.trim().length] ?? 'sha256') : '';
 }
-
-/**
- * Returns what a preset sets, from its lines "KEY [if WORD] VALUE". `words` has the words with a value. It leaves
- * out the lines with other words in braces, because only the node can fill them in.
- */
-export function presetValues(lines: string[], words: Record<string, string>): Record<string, string> {
-    const entries = lines.flatMap((line): [string, string][] => {
-        const [, key, test, word, text] = /^(\S+) (?:\[(if|unless) (\w+)\] )?(.*)$/.exec(line) ?? [];
-        if (!key || (test && Boolean(words[word]) !== (test === 'if'))) return [];
-        const value = text.replace(/\{(\w+)\}/g, (all, name: string) => words[name] || all);
-        return value.includes('{') ? [] : [[key, value]];
-    });
-    return Object.fromEntries(entries);
-}

@@ -9,7 +9,11 @@ export type GuestType = 'qemu' | 'lxc';
 export interface Resource {
     id: string;
     type: string;
+    /** For a guest, its display name if it has one. */
     name: string;
+    /** The name that the API calls so: for a guest, its host name. */
+    plainName?: string;
+    'display-name'?: string;
     node: string;
     status: string;
     vmid: number;
@@ -17,6 +21,8 @@ export interface Resource {
     maxcpu: number;
     mem: number;
     maxmem: number;
+    /** What the process of a VM takes on its node. */
+    memhost?: number;
     disk: number;
     maxdisk: number;
     uptime: number;
@@ -52,6 +58,10 @@ export function completeRow(row: ResourceRow): Resource {
     for (const [key, value] of Object.entries(row)) {
         if (value !== null) Object.assign(resource, { [key]: value });
     }
+    if (isGuest(resource)) {
+        resource.plainName = resource.name;
+        resource.name = resource['display-name'] ?? resource.name;
+    }
     resource.name ||= defaultName(resource);
     return resource;
 }
@@ -71,6 +81,11 @@ export function stateOf(resource: Resource): string {
     if (resource.maintenance && resource.status === 'online') return 'maintenance';
     const halted = ['paused', 'suspended', 'io-error'].includes(resource.qmpstatus ?? '');
     return ['running', 'io-error'].includes(resource.status) && halted ? 'paused' : resource.status;
+}
+
+/** Without a balloon driver in a VM, the API gives the memory of its process as `mem`, and that may exceed its size. */
+export function reportsMemory({ type, mem, memhost, maxmem }: Resource): boolean {
+    return type !== 'qemu' || (mem !== memhost && mem <= maxmem);
 }
 
 export function splitTags(tags: string): string[] {

@@ -92,7 +92,7 @@ function haRisks(resources: Resource[], { ha }: ClusterFacts): Risk[] {
             ];
         if (!reason || row.state === 'ignored') return [];
         const values = { name: names.get(sid) ?? sid, reason };
-        return [{ kind: 'noFailover', values, cure: `/guest/${sid.slice(3)}/replication` }];
+        return [{ kind: 'noFailover', values, cure: `/guest/${sid.slice(3)}?action=failover` }];
     });
 }
 

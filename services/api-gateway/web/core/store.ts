@@ -1,9 +1,21 @@
 // The resources of the cluster, with one signal each, so that a change repaints one row.
 import { batch, signal, type Signal } from '@preact/signals';
-import { completeRow, type Resource, type ResourceRow } from './resource';
+import { completeRow, isGuest, type Resource, type ResourceRow } from './resource';
 
 /** The fields by which lists filter and trees group. */
-const LABELS = ['name', 'node', 'status', 'qmpstatus', 'tags', 'pool', 'template', 'ip', 'mac'] as const;
+const LABELS = [
+    'name',
+    'plainName',
+    'display-name',
+    'node',
+    'status',
+    'qmpstatus',
+    'tags',
+    'pool',
+    'template',
+    'ip',
+    'mac',
+] as const;
 
 export class Store {
     private cells = new Map<string, Signal<Resource>>();
@@ -90,8 +102,9 @@ export class Store {
 }
 
 function merge(old: Resource | undefined, row: ResourceRow): Resource {
-    const merged = { ...old, ...row };
-    return old && !Object.values(row).includes(null) ? (merged as Resource) : completeRow(merged);
+    const isPlain = !('name' in row || 'display-name' in row || Object.values(row).includes(null));
+    if (old && isPlain) return { ...old, ...row } as Resource;
+    return completeRow({ ...old, ...(old && isGuest(old) && { name: old.plainName ?? null }), ...row });
 }
 
 function differ(a: Resource, b: Resource): boolean {

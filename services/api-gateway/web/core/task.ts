@@ -15,11 +15,15 @@ export interface Task {
     warned?: boolean | number;
 }
 
-export type Outcome = 'running' | 'ok' | 'warning' | 'failed';
+export type Outcome = 'running' | 'ok' | 'warning' | 'overruled' | 'failed';
+
+/** The status that the page gives a shutdown which a stop has ended. */
+export const OVERRULED = 'OVERRULED';
 
 export function outcomeOf(status: string | undefined, warned?: Task['warned']): Outcome {
     if (!status || status.toLowerCase() === 'running') return 'running';
     if (status === 'OK') return warned ? 'warning' : 'ok';
+    if (status === OVERRULED) return 'overruled';
     return endsWithWarnings(status) ? 'warning' : 'failed';
 }
 
@@ -49,6 +53,16 @@ export function isShutdown({ type }: Task): boolean {
     return /^(qm|vz|ha)shutdown$/.test(type);
 }
 
+/** A shutdown or a restart fails when a stop of its guest begins meanwhile. Somebody wanted that, so it is no failure. */
+export function markOverruled(tasks: Task[]): Task[] {
+    const stops = tasks.filter(({ type }) => /^(qm|vz|ha)stop$/.test(type));
+    const isOverruled = ({ type, id, status, starttime, endtime = Infinity }: Task) =>
+        /^(qm|vz|ha)(shutdown|reboot)$/.test(type) &&
+        outcomeOf(status) === 'failed' &&
+        stops.some((stop) => stop.id === id && stop.starttime >= starttime && stop.starttime <= endtime + 1);
+    return tasks.map((task) => (isOverruled(task) ? { ...task, status: OVERRULED } : task));
+}
+
 export function placeOfTask(upid: string): string {
     return `/task/${encodeURIComponent(upid)}`;
 }
@@ -62,5 +76,5 @@ export function mergeTasks(known: Task[], reports: Task[], limit: number): Task[
         if (!late) byUpid.set(report.upid, { ...old, ...report });
     }
     const newestFirst = (a: Task, b: Task) => b.starttime - a.starttime || (a.upid < b.upid ? 1 : -1);
-    return [...byUpid.values()].sort(newestFirst).slice(0, limit);
+    return markOverruled([...byUpid.values()].sort(newestFirst).slice(0, limit));
 }

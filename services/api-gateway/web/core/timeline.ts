@@ -53,3 +53,8 @@ export function layOutTimeline<T extends Moment>(moments: T[]): (T & Lanes)[] {
         return { ...moment, own, ending, passing, continues };
     });
 }
+
+/** Returns the display name of a snapshot, or else its name. */
+export function snapshotTitle(snapshot: Record<string, unknown>): string {
+    return String(snapshot['display-name'] ?? snapshot.name);
+}

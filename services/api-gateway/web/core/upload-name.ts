@@ -1,6 +1,6 @@
 // The name under which a storage keeps an upload.
 
-/** The storage replaces each byte that is not a letter, a digit, "-", "_" or ".". */
+/** The storage keeps letters of any script, digits and "-_.". macOS splits letters into parts, which this joins again. */
 export function storedName(filename: string): string {
-    return String.fromCharCode(...new TextEncoder().encode(filename)).replace(/[^\w.-]/g, '_');
+    return filename.normalize('NFC').replace(/[^\p{L}\p{M}\p{N}_.-]|\u3164/gu, '_');
 }

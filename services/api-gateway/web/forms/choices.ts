@@ -89,6 +89,17 @@ function guests(idOf: (type: string, vmid: number) => string): Source {
             .map(({ type, vmid, name }) => ({ value: idOf(type, vmid), label: `${name} (${vmid})` }));
 }
 
+async function pools(): Promise<Choice[]> {
+    const rows = await call('GET /pools', {});
+    return rows
+        .map(({ poolid = '', 'display-name': label }) => ({
+            value: poolid,
+            label: label ?? poolid,
+            detail: label && poolid,
+        }))
+        .sort((a, b) => compareNames(a.label, b.label));
+}
+
 async function privileges(): Promise<string[]> {
     const roles = await call('GET /access/roles', {});
     return [...new Set(roles.flatMap((role) => splitList(role.privs ?? '')))].sort();
@@ -131,7 +142,7 @@ const SOURCES = new Map<string, Source>([
     ['pve-userid-list', column('GET /access/users', 'userid')],
     ['pve-tokenid-list', tokens],
     ['pve-priv-list', privileges],
-    ['pve-poolid', column('GET /pools', 'poolid')],
+    ['pve-poolid', pools],
     ['sid', haResources],
     ['bridge', bridgeChoices],
     ['import-from', ofNode(async (node) => (await volumeIds(node, 'import')).map(volumeChoice))],

@@ -85,13 +85,19 @@ function Inputs({ form, names }: { form: FormState; names: string[] }) {
 }
 
 function OtherInputs({ form, names }: { form: FormState; names: string[] }) {
-    const inputs = names.map((name) => ({
+    const groups = form.spec.advancedGroups?.(names);
+    const headingOf = (name: string) => groups?.find((group) => group.names.includes(name))?.title ?? '';
+    const inputs = (groups?.flatMap((group) => group.names) ?? names).map((name) => ({
         value: name,
         label: labelIn(form, name),
         detail: helpOf(fieldOf(form.fields, name)!),
     }));
     return (
-        <Advanced inputs={inputs} marked={[...Object.keys(form.problem?.reasons ?? {}), ...form.restored]}>
+        <Advanced
+            inputs={inputs}
+            headingOf={headingOf}
+            marked={[...Object.keys(form.problem?.reasons ?? {}), ...form.restored]}
+        >
             {(name) => <FormInput key={name} form={form} name={name} advanced />}
         </Advanced>
     );
@@ -171,7 +177,7 @@ function Buttons({ form, onCancel }: { form: FormState; onCancel: () => void }) 
             {form.busy && form.log && <a href={form.log}>{common('showLog')}</a>}
             <Button onClick={cancel}>{common(form.answer ? 'close' : 'cancel')}</Button>
             <Button kind={form.spec.destroys ? 'bad' : 'main'} submit busy={form.busy} refusal={refusal}>
-                {form.spec.verb ?? common('save')}
+                {form.spec.verbFor?.(form.values) ?? form.spec.verb ?? common('save')}
             </Button>
         </div>
     );

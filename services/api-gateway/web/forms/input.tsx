@@ -2,7 +2,9 @@
 import type { ComponentChildren } from 'preact';
 import { useId, useState } from 'preact/hooks';
 import { distinctOptions, findDefault, searchOptions, type Option } from '../core/choice';
+import { brokenRule } from '../core/name-rules';
 import { isOn, splitList, type Field } from '../core/schema';
+import { t as rules } from '../texts/name-rules';
 import { Picker } from '../ui/picker';
 import { t } from '../texts/forms';
 import { useSuggestions, type Choice } from './choices';
@@ -242,7 +244,9 @@ function Control(props: ControlProps & { free: boolean }) {
 }
 
 export function Input(props: InputProps) {
-    const { name, field, error, choices } = props;
+    const { name, field, choices } = props;
+    const rule = brokenRule(field.format, props.value);
+    const error = rule ? rules(rule) : props.error;
     const id = useId();
     const found = useSuggestions(name, field, props.node, !choices && !props.suggestions && !field.values);
     const suggestions = choices ? undefined : (props.suggestions ?? found);

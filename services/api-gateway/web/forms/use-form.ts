@@ -33,6 +33,8 @@ export interface FormSpec {
     done?: (params: Values) => string | undefined;
     /** The text of the button; by default "Save". */
     verb?: string;
+    /** Replaces `verb` where it depends on the values. */
+    verbFor?: (values: Values) => string;
     /** Parameters that the form sends but does not show. */
     fixed?: Record<string, string | number>;
     /** Proposed values. */
@@ -43,6 +45,8 @@ export interface FormSpec {
     reread?: () => Promise<Row>;
     /** The inputs to show first; a form shows at most eight. The others are under "Advanced". */
     first?: string[];
+    /** Sorts the inputs under "Advanced" into groups. */
+    advancedGroups?: (names: string[]) => { title: string; names: string[] }[];
     /** The only inputs to show. With `first`, the rest of them is under "Advanced". */
     only?: string[];
     /** Parameters without an input. The form still sends their proposed values. */
@@ -74,7 +78,7 @@ export interface FormSpec {
     /** Asks before the form sends a request that loses something. */
     question?: (params: Values) => Question | undefined;
     /** Replaces the plain call of the method. */
-    send?: (params: Values) => Promise<unknown>;
+    send?: (params: Values, values: Values) => Promise<unknown>;
     /** Returns a second request that the values need. The edit then has no undo. */
     followUp?: (values: Values) => { method: string; params: FormSpec['fixed'] & object } | undefined;
     /** Keeps the form open until the task ends, and shows the task's error in it. */
@@ -135,8 +139,8 @@ function paramsOf(spec: FormSpec, current: Values | undefined, values: Values): 
     };
 }
 
-function send(spec: FormSpec, params: Values): Promise<unknown> {
-    if (spec.send) return spec.send(params);
+function send(spec: FormSpec, params: Values, values: Values = {}): Promise<unknown> {
+    if (spec.send) return spec.send(params, values);
     const { fields } = schemaOf(spec.method);
     const missing = [...spec.method.matchAll(/\{(.+?)\}/g)]
         .map((match) => match[1])
@@ -157,8 +161,8 @@ export function hasChanges(spec: FormSpec, params: Values): boolean {
 
 async function sendAll(spec: FormSpec, params: Values, values: Values): Promise<unknown> {
     const next = spec.followUp?.(values);
-    if (!next) return send(spec, params);
-    if (hasChanges(spec, params)) await waitForTask(await send(spec, params));
+    if (!next) return send(spec, params, values);
+    if (hasChanges(spec, params)) await waitForTask(await send(spec, params, values));
     const second = request(next.method, next.params);
     const done = !spec.current && spec.done?.(params);
     // The new entry exists now, so sending the form again could only fail.

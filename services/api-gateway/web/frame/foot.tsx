@@ -10,11 +10,14 @@ import { t } from '../texts/frame';
 import { homeTitle } from './content';
 
 const SHOWN_TASKS = 30;
+/** For so long, a failure stands in the place of newer tasks. */
+const FAILURE_SECONDS = 120;
 const expanded = stored('footExpanded', false);
 
 export function Foot() {
     const failures = unseenFailures();
-    const task = failures[0] ?? tasks.value[0];
+    const recent = failures.find(({ endtime = Infinity }) => Date.now() / 1000 - endtime < FAILURE_SECONDS);
+    const task = recent ?? tasks.value.at(0);
     const tone = { connecting: 'muted', live: 'ok', polling: 'muted', lost: 'bad' }[connection.value];
     return (
         <footer class="foot">
@@ -33,8 +36,10 @@ export function Foot() {
                     {common('tasks')}
                 </button>
                 {task && <TaskLink task={task} />}
-                <span class="grow ellipsis">{task && <TaskResult status={task.status} />}</span>
-                {failures.length > 1 && (
+                <span class="grow ellipsis">
+                    {task && <TaskResult status={task.status} warned={task.warned} />}
+                </span>
+                {failures.some((one) => one !== task) && (
                     <a class="bad" href="/tasks?failed=1">
                         {t('failedTasks', { count: failures.length })}
                     </a>

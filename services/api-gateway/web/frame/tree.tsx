@@ -2,7 +2,7 @@
 import { computed } from '@preact/signals';
 import { useRef, useState } from 'preact/hooks';
 import { guestMenu } from '../app/guest-actions';
-import { resourcesOf, store } from '../app/resources';
+import { poolTitle, resourcesOf, store } from '../app/resources';
 import { seesNodes } from '../app/rights';
 import { path, query } from '../app/router';
 import { stored } from '../app/settings';
@@ -57,7 +57,7 @@ function describeGroup({ name }: Group): { label: string; address: string } {
     if (view.value === 'node') return { label: name, address: `/node/${encodeURIComponent(name)}` };
     if (!name) return { label: t('ungrouped'), address: '/guests' };
     const address = `/guests?q=${view.value}:${encodeURIComponent(name)}`;
-    if (view.value !== 'type') return { label: name, address };
+    if (view.value !== 'type') return { label: view.value === 'pool' ? poolTitle(name) : name, address };
     if (name === 'node') return { label: common('nodes'), address: '/nodes' };
     return { label: t.known(name), address: name === 'storage' ? '/storage' : address };
 }

@@ -1,6 +1,6 @@
 // The paths that a permission can have, in words.
 import { call } from '../app/api';
-import { resourcesOf } from '../app/resources';
+import { poolTitle, resourcesOf } from '../app/resources';
 import { useLoad } from '../app/use-api';
 import { LOCAL_ZONE, readAppliedVnets } from '../app/vnets';
 import type { Option } from '../core/choice';
@@ -25,7 +25,7 @@ const BRANCHES = [
 function optionOf({ type, vmid, name, node, pool }: Resource): Option {
     if (type === 'storage') return { value: `/storage/${name}`, label: t('storage', { name }) };
     if (type === 'node') return { value: `/nodes/${node}`, label: t('node', { name }) };
-    if (type === 'pool') return { value: `/pool/${pool}`, label: t('pool', { name }) };
+    if (type === 'pool') return { value: `/pool/${pool}`, label: t('pool', { name: poolTitle(pool) }) };
     return { value: `/vms/${vmid}`, label: t('guest', { name, vmid }) };
 }
 

@@ -1,6 +1,6 @@
 // Backup jobs, test restores, their last runs, and the guests that no job covers.
 import { call, request } from '../app/api';
-import { findGuest } from '../app/resources';
+import { findGuest, poolTitle } from '../app/resources';
 import { lacks } from '../app/rights';
 import { query } from '../app/router';
 import { useCall } from '../app/use-api';
@@ -47,7 +47,7 @@ function RunState({ run }: { run: Run }) {
 }
 
 function selectionOf(job: Row): string {
-    if (job.pool) return t('ofPool', { pool: toText(job.pool) });
+    if (job.pool) return t('ofPool', { pool: poolTitle(toText(job.pool)) });
     if (job.exclude) return t('allExcept', { ids: toText(job.exclude) });
     return isOn(job.all) ? t('allGuests') : toText(job.vmid).replaceAll(',', ', ');
 }

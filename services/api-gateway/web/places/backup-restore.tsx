@@ -36,7 +36,7 @@ interface Plan extends BackupProps {
     original?: Guest;
 }
 
-const OF_NEW_GUEST = ['vmid', 'name', 'hostname', 'unique', 'pool'];
+const OF_NEW_GUEST = ['vmid', 'name', 'hostname', 'display-name', 'unique', 'pool'];
 const INPUTS = [
     'how',
     ...OF_NEW_GUEST,
@@ -112,7 +112,7 @@ function SavedFacts({ backup, saved }: Plan) {
     return (
         <Facts
             facts={[
-                [common('name'), saved.name ?? saved.hostname],
+                [common('name'), saved['display-name'] ?? saved.name ?? saved.hostname],
                 [hardware('processor'), describeProcessor(guest, saved)],
                 [hardware('memory'), describeMemory(guest, saved)],
                 [hardware('disks'), disks.length > 0 && disks],
@@ -145,7 +145,7 @@ function RestoreForm(plan: Plan) {
                 ...(!isVm && { unprivileged: { type: 'boolean', default: isOn(saved.unprivileged) } }),
             }}
             initial={{ how: 'new', vmid: freeId, unique: '1', storage }}
-            first={['how', 'vmid', 'name', 'hostname', 'storage', 'start']}
+            first={['how', 'vmid', 'name', 'hostname', 'display-name', 'storage', 'start']}
             only={INPUTS}
             labels={{ how: t('restore'), vmid: t('restoreAs'), storage: t('restoreTo') }}
             help={{ vmid: '', storage: '', start: '' }}

@@ -1,37 +1,51 @@
 // The form that launches a guest from the chosen image. The node applies the preset.
+import { useRef } from 'preact/hooks';
 import { call, describeError, request } from '../app/api';
 import { refresh } from '../app/live';
+import { resourcesOf } from '../app/resources';
 import { may, permissions } from '../app/rights';
 import { go } from '../app/router';
 import { stored } from '../app/settings';
 import { useCall, useLoad } from '../app/use-api';
-import {
-    fileOf,
-    isDriverIso,
-    kindOfImage,
-    passwordOf,
-    presetOfIso,
-    presetValues,
-    proposeName,
-} from '../core/gallery';
+import { fileOf, isDriverIso, kindOfImage, passwordOf, presetOfIso, proposeName } from '../core/gallery';
 import type { GuestKind, ImageKind } from '../core/gallery';
-import { isOn, toText, type Values } from '../core/schema';
+import { isFolderType } from '../core/guest-config';
+import { refusedSettings } from '../core/interfaces';
+import { furtherDisks, furtherInterfaces, readRows } from '../core/launch';
+import { isOn, type Values } from '../core/schema';
 import type { Option } from '../core/choice';
-import { bridgeChoices, storageChoices, volumeChoice } from '../forms/choices';
+import { bridgeChoices, readBridges, storageChoices, volumeChoice } from '../forms/choices';
 import { runChange } from '../forms/data';
 import { FormPage, type FormGroup } from '../forms/form';
 import { Input, type InputProps } from '../forms/input';
 import { openPanel } from '../forms/panel';
-import { schemaOf } from '../forms/schema';
-import type { FormNote, FormState } from '../forms/use-form';
+import { labelOf, schemaOf } from '../forms/schema';
+import type { FormNote, FormSpec, FormState } from '../forms/use-form';
 import type { Api } from '../gen/api';
 import { Note } from '../ui/note';
-import { Loaded } from '../ui/parts';
+import { Loaded, Skeleton } from '../ui/parts';
 import { t } from '../texts/gallery';
 import { storageFor, type Stock } from './create';
+import { Further, type Part } from './create-further';
+import {
+    advancedGroups,
+    impliedValues,
+    launchMethod,
+    NOT_FOR_NEW_GUESTS,
+    usePreviews,
+    withoutImplied,
+    type Previews,
+} from './create-preset';
+import { findRefusedSource, refusalNote } from './download-allow';
 import { followLaunch } from './guest-launch';
 
 const PASSWORD_LENGTH = 16;
+const WITHOUT_HELP =
+    'name hostname vmid pool preset drivers disk-size storage bridge vlan gateway cores memory start onboot ha-managed unprivileged cpu.cputype machine.type'.split(
+        ' ',
+    );
+const CLOUD_INIT = /^(ci[a-z]+|nameserver|searchdomain)$/;
+const SLOTS = 10;
 const sshKey = stored('sshKey', '');
 
 interface Choice {
@@ -48,13 +62,18 @@ interface Facts extends Choice {
     presets: Api['GET /nodes/{node}/launch/presets']['out'];
     vmid: string;
     bridges: Option[];
+    /** The bridges and vnets that take no VLAN. */
+    untagged: string[];
+    previews: Previews;
     /** Why the node cannot download the image. */
     offline?: unknown;
+    /** Offers to allow the address of the image's server. */
+    refusal?: FormNote;
 }
 
 const nameInput = ({ kind }: Choice) => (kind === 'vm' ? 'name' : 'hostname');
 const keyInput = ({ kind }: Choice) => (kind === 'vm' ? 'sshkeys' : 'ssh-public-keys');
-const methodOf = ({ kind }: Choice) => `POST /nodes/{node}/launch/${kind === 'vm' ? 'qemu' : 'lxc'}`;
+const starts = (values: Values) => isOn(values.start || '1');
 const isWindows = (values: Values) => values.preset?.startsWith('windows') ?? false;
 
 /** A user who may create guests only in pools gets the first of them. */
@@ -91,15 +110,8 @@ function propose(facts: Facts, edits: Values): Values {
     };
 }
 
-/** The values that the guest gets for the inputs that the request leaves out. */
 function implied(facts: Facts, values: Values): Values {
-    const preset = facts.presets.find(({ type, id }) => type === facts.kind && id === values.preset);
-    const { storage, drivers, password } = values;
-    const cloudinit = facts.imageKind === 'iso' ? '' : '1';
-    const all = presetValues(preset?.settings ?? [], { storage, drivers, password, cloudinit });
-    if ((values.ostype || all.ostype)?.startsWith('w')) all.localtime = '1';
-    const { fields } = schemaOf(methodOf(facts));
-    return Object.fromEntries(Object.entries(all).filter(([name]) => Object.hasOwn(fields, name)));
+    return impliedValues(facts.kind, facts.previews(values)?.data, values);
 }
 
 function initialOf(facts: Facts, edits: Values): Values {
@@ -107,14 +119,20 @@ function initialOf(facts: Facts, edits: Values): Values {
     return { ...implied(facts, { ...proposed, ...edits }), ...proposed };
 }
 
-/** The node applies the preset, so the request has only what differs. An emptied input means the API's default. */
-function withoutImplied(facts: Facts, values: Values): Values {
-    const { fields } = schemaOf(methodOf(facts));
-    const differences = Object.entries(implied(facts, values)).map(([name, value]) => {
-        const wanted = values[name] || toText(fields[name].default);
-        return [name, wanted === value ? '' : wanted];
-    });
-    return { ...values, ...Object.fromEntries(differences) };
+function requestOf(facts: Facts, values: Values): Values {
+    const preset = facts.previews(values)?.data;
+    const isFolder = (storage: string) =>
+        resourcesOf('storage').some(({ name, plugintype }) => name === storage && isFolderType(plugintype));
+    return {
+        ...withoutImplied(facts.kind, implied(facts, values), values),
+        ...(preset && furtherDisks(preset, readRows(values.disks), isFolder)),
+        ...(preset && furtherInterfaces(preset, readRows(values.interfaces))),
+    };
+}
+
+/** Only cloud-init can give a VM its address. */
+function takesAddress(facts: Facts, values: Values): boolean {
+    return facts.kind === 'ct' || Boolean(facts.previews(values)?.data?.ipconfig0);
 }
 
 function storageOptions({ kind, stock }: Choice) {
@@ -126,32 +144,92 @@ function storagesOf(facts: Facts): string[] {
 }
 
 function groupsOf(facts: Facts): FormGroup[] {
-    const size = ['cores', 'memory', 'disk-size', 'storage'];
-    const pool = neededPool(facts.vmid) ? ['pool'] : [];
-    if (facts.imageKind === 'iso') {
-        return [
-            { title: t('general'), names: ['name', ...pool, 'image', 'preset', 'drivers'] },
-            { title: t('size'), names: size },
-        ];
-    }
-    const general = {
-        title: t('general'),
-        names: [nameInput(facts), ...pool, ...(facts.imageKind === 'oci' ? ['image'] : [])],
-    };
-    const login = {
-        title: t('login'),
-        names: [keyInput(facts), ...(facts.kind === 'ct' ? ['password'] : [])],
-    };
+    const { imageKind, kind } = facts;
+    const image = { iso: ['image', 'preset', 'drivers'], oci: ['image'] }[imageKind as string] ?? [];
+    const login = { title: t('login'), names: [keyInput(facts), ...(kind === 'ct' ? ['password'] : [])] };
     return [
-        general,
-        { title: t('size'), names: [...size, 'bridge'] },
-        ...(facts.imageKind === 'oci' ? [] : [login]),
+        { title: t('general'), names: [nameInput(facts), 'display-name', 'vmid', ...image, 'pool', 'tags'] },
+        { title: t('size'), names: ['cores', 'memory', 'disk-size', 'storage', 'disks'] },
+        { title: t('network'), names: ['bridge', 'vlan', 'address', 'gateway', 'interfaces'] },
+        ...(image.length > 0 ? [] : [login]),
+        { title: t('starting'), names: ['start', 'onboot', 'ha-managed'] },
     ];
 }
 
 function absentOf(facts: Facts, values: Values): string[] {
     const hasNoLogin = facts.imageKind === 'iso' || facts.imageKind === 'oci';
-    return [...(isWindows(values) ? [] : ['drivers']), ...(hasNoLogin ? [keyInput(facts)] : [])];
+    const cloudInit = Object.keys(schemaOf(launchMethod(facts.kind)).fields).filter((name) =>
+        CLOUD_INIT.test(name),
+    );
+    return [
+        ...(isWindows(values) ? [] : ['drivers']),
+        ...(hasNoLogin ? [keyInput(facts)] : []),
+        ...(facts.imageKind === 'iso' ? cloudInit : []),
+        ...(takesAddress(facts, values) ? [] : ['address', 'gateway']),
+        ...(facts.untagged.includes(values.bridge) ? ['vlan'] : []),
+        ...(may('/', 'Sys.Console') ? [] : ['ha-managed']),
+    ];
+}
+
+function furtherInputs(
+    facts: Facts,
+): Pick<FormSpec, 'extra' | 'errorsAt'> & Required<Pick<FormSpec, 'controls'>> {
+    const text = { type: 'string', required: true } as const;
+    const disk: Part[] = [
+        { name: 'size', label: t('diskSize'), field: { type: 'number', required: true } },
+        { name: 'storage', label: t('disksOn'), field: text, choices: storageOptions(facts) },
+        ...(facts.kind === 'ct' ? [{ name: 'path', label: labelOf('mp.mp'), field: text }] : []),
+    ];
+    const link: Part[] = [
+        {
+            name: 'bridge',
+            label: t('network'),
+            field: text,
+            choices: facts.bridges.length > 0 ? facts.bridges : undefined,
+        },
+        { name: 'vlan', label: labelOf('vlan'), field: { type: 'integer' }, effective: t('noVlan') },
+    ];
+    const address: Part = {
+        name: 'address',
+        label: t('address'),
+        field: { type: 'string' },
+        effective: 'DHCP',
+    };
+    const slots = (stems: string[], input: string) =>
+        stems.flatMap((stem) => Array.from({ length: SLOTS }, (_, index) => [stem + index, input]));
+    return {
+        extra: { disks: { type: 'string' }, interfaces: { type: 'string' } },
+        controls: {
+            disks: (input, { storage }) => (
+                <Further
+                    {...input}
+                    parts={disk}
+                    verb={t('addDisk')}
+                    fresh={{ size: '8', storage, path: '' }}
+                />
+            ),
+            interfaces: (input, values) => (
+                <Further
+                    {...input}
+                    parts={takesAddress(facts, values) ? [...link, address] : link}
+                    verb={t('addInterface')}
+                    fresh={{ bridge: values.bridge }}
+                />
+            ),
+        },
+        errorsAt: {
+            ...Object.fromEntries([
+                ...slots(['scsi', 'sata', 'mp'], 'disks'),
+                ...slots(['net', 'ipconfig'], 'interfaces'),
+            ]),
+            scsi0: 'disk-size',
+            sata0: 'disk-size',
+            rootfs: 'disk-size',
+            net0: 'bridge',
+            ipconfig0: 'address',
+            ostemplate: 'image',
+        },
+    };
 }
 
 function driverNote({ stock: { node, images } }: Facts, values: Values): FormNote {
@@ -190,12 +268,15 @@ function notesOf(facts: Facts, values: Values, set: FormState['set']): (FormNote
         facts.kind === 'vm' ? upload(t('uploadDisk'), 'import') : upload(t('uploadTemplate'), 'vztmpl');
     const isPrivileged = facts.kind === 'ct' && !isOn(values.unprivileged);
     const about = t.known(`preset ${values.preset}`);
+    const { error } = facts.previews(values) ?? {};
     return [
-        facts.offline !== undefined && {
-            tone: 'bad',
-            text: t('offline', { reason: describeError(facts.offline) }),
-            cure: ownImage,
-        },
+        error !== undefined && facts.offline === undefined && { tone: 'bad', text: describeError(error) },
+        facts.refusal ??
+            (facts.offline !== undefined && {
+                tone: 'bad',
+                text: t('offline', { reason: describeError(facts.offline) }),
+                cure: ownImage,
+            }),
         isWindows(values) &&
             !values.image && {
                 tone: 'bad',
@@ -234,9 +315,53 @@ function titleOf({ image, preset, imageKind, listed }: Facts): string {
     return imageKind === 'oci' ? t('oci') : t(preset === 'windows-11' ? 'windows' : 'otherIso');
 }
 
-function Form(facts: Facts) {
-    const { kind, stock, imageKind } = facts;
-    const method = methodOf(facts);
+function textsOf(facts: Facts): Pick<FormSpec, 'labels' | 'help' | 'effective'> {
+    const { kind, imageKind } = facts;
+    const fromImage = Object.fromEntries(
+        ['ostype', 'arch', 'entrypoint'].map((name) => [name, t('fromImage')]),
+    );
+    return {
+        labels: {
+            [nameInput(facts)]: t('name'),
+            [keyInput(facts)]: t('key'),
+            image: t(imageKind === 'oci' ? 'reference' : 'medium'),
+            preset: t('system'),
+            drivers: t('drivers'),
+            'disk-size': t('diskSize'),
+            storage: t('disksOn'),
+            disks: t('furtherDisks'),
+            bridge: t('network'),
+            address: t('address'),
+            interfaces: t('furtherInterfaces'),
+            password: t('rootPassword'),
+            start: t('startNow'),
+        },
+        help: {
+            ...Object.fromEntries(WITHOUT_HELP.map((name) => [name, ''])),
+            image: imageKind === 'oci' ? t('referenceHelp') : '',
+            address: t('addressHelp'),
+            tags: t('tagsHelp'),
+            [keyInput(facts)]: t(kind === 'vm' ? 'keyOrPassword' : 'keyHelp'),
+            password: t('rootPasswordHelp'),
+        },
+        effective: {
+            vlan: t('noVlan'),
+            address: 'DHCP',
+            pool: t('noPool'),
+            ...(imageKind === 'iso' && { image: t('noMedium'), drivers: t('noMedium') }),
+            ...(kind === 'ct' && fromImage),
+        },
+    };
+}
+
+function Form(given: Omit<Facts, 'previews'>) {
+    const { kind, stock, imageKind } = given;
+    const facts = { ...given, previews: usePreviews(kind, stock.node) };
+    const hasPreset = useRef(false);
+    hasPreset.current ||= facts.previews(propose(facts, {})) !== undefined;
+    if (!hasPreset.current) return <Skeleton />;
+    const method = launchMethod(kind);
+    const further = furtherInputs(facts);
     const isos = (wantsDrivers: boolean) =>
         stock.isos.filter((iso) => isDriverIso(iso) === wantsDrivers).map(volumeChoice);
     const named = facts.listed ? [{ value: facts.image, label: facts.listed.title! }] : [];
@@ -245,52 +370,27 @@ function Form(facts: Facts) {
         <FormPage
             method={method}
             title={t('newOf', { title: titleOf(facts) })}
-            verb={t('launch')}
+            verbFor={(values) => t(starts(values) ? 'launch' : 'createOnly')}
             fixed={{ node: stock.node }}
             groups={groupsOf(facts)}
             initial={(edits) => initialOf(facts, edits)}
-            toRequest={(values) => withoutImplied(facts, values)}
+            toRequest={(values) => requestOf(facts, values)}
+            spread={kind === 'vm' ? ['cpu', 'machine', 'boot'] : []}
+            advancedGroups={(names) => advancedGroups(kind, names)}
             absent={(values) => absentOf(facts, values)}
-            hide={imageKind === 'iso' || imageKind === 'oci' ? [] : ['image']}
+            hide={[...NOT_FOR_NEW_GUESTS, ...(imageKind === 'iso' || imageKind === 'oci' ? [] : ['image'])]}
             choices={{
-                preset: presets.map(({ id, title }) => ({ value: id!, label: title! })),
+                preset: presets.map(({ id, title }) => ({
+                    value: id!,
+                    label: t.has(`title ${id}`) ? t.known(`title ${id}`) : title!,
+                })),
                 storage: storageOptions(facts),
                 ...(facts.bridges.length > 0 && { bridge: facts.bridges }),
                 ...(imageKind === 'iso' && { image: [...named, ...isos(false)], drivers: isos(true) }),
             }}
-            labels={{
-                [nameInput(facts)]: t('name'),
-                [keyInput(facts)]: t('key'),
-                image: t(imageKind === 'oci' ? 'reference' : 'medium'),
-                preset: t('system'),
-                drivers: t('drivers'),
-                'disk-size': t('diskSize'),
-                storage: t('disksOn'),
-                bridge: t('network'),
-                password: t('rootPassword'),
-            }}
-            help={{
-                ...Object.fromEntries(
-                    [
-                        'name',
-                        'hostname',
-                        'preset',
-                        'drivers',
-                        'disk-size',
-                        'storage',
-                        'bridge',
-                        'cores',
-                        'memory',
-                    ].map((name) => [name, '']),
-                ),
-                image: imageKind === 'oci' ? t('referenceHelp') : '',
-                [keyInput(facts)]: t(kind === 'vm' ? 'keyOrPassword' : 'keyHelp'),
-                password: t('rootPasswordHelp'),
-                unprivileged: '',
-            }}
-            effective={imageKind === 'iso' ? { image: t('noMedium'), drivers: t('noMedium') } : {}}
-            controls={{ unprivileged: unprivilegedBox }}
-            errorsAt={{ net0: 'bridge', ostemplate: 'image' }}
+            {...textsOf(facts)}
+            {...further}
+            controls={{ ...further.controls, unprivileged: unprivilegedBox }}
             notes={(values, set) => notesOf(facts, values, set)}
             send={(params) => launch(facts, method, params)}
             result={() => null} // the guest's page reports the end, not a notice
@@ -310,16 +410,25 @@ export function LaunchForm(choice: Choice) {
         `${node} ${needsDownload}`,
         async () => needsDownload && call('GET /nodes/{node}/images/check', question),
     );
+    const isOffline = check.error !== undefined;
+    const refused = useLoad(
+        `${node} ${isOffline}`,
+        async () => isOffline && findRefusedSource(node, image, kind === 'ct'),
+    ).data;
     const presets = useCall('GET /nodes/{node}/launch/presets', { node });
     const vmid = String(useCall('GET /cluster/nextid', {}).data ?? '');
     const bridges = useLoad(node, () => bridgeChoices(node)).data ?? [];
+    const untagged = (useLoad(node, () => readBridges(node)).data ?? [])
+        .filter((bridge) => refusedSettings(bridge).includes('tag'))
+        .map(({ iface }) => iface);
     return (
         <Loaded from={presets}>
             {(found) => (
                 <Form
-                    {...{ ...choice, imageKind, listed, vmid, bridges }}
+                    {...{ ...choice, imageKind, listed, vmid, bridges, untagged }}
                     presets={found}
                     offline={check.error}
+                    refusal={refused ? refusalNote(refused, check.reload) : undefined}
                 />
             )}
         </Loaded>

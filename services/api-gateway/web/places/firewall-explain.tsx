@@ -1,10 +1,12 @@
 // Asks the firewall what it does with a new connection, and shows each filter on the way.
 import { useState } from 'preact/hooks';
 import type { Result } from '../app/methods';
-import { resourcesOf } from '../app/resources';
+import { findGuest, resourcesOf } from '../app/resources';
 import { may } from '../app/rights';
 import type { Option } from '../core/choice';
 import { addressOfRule, isIcmp } from '../core/firewall';
+import { addressesOf } from '../core/resource';
+import type { Values } from '../core/schema';
 import { Form } from '../forms/form';
 import { t as common } from '../texts/common';
 import { t } from '../texts/firewall';
@@ -28,6 +30,27 @@ function listEnds(): Option[] {
 
 function isAddress(end = ''): boolean {
     return /^\d+(\.\d+){3}$|:/.test(end);
+}
+
+/** Returns undefined unless the end is a whole guest. Its row does not tell which interface has which address. */
+function knownAddresses(end = ''): string[] | undefined {
+    const guest = findGuest(end);
+    return guest && addressesOf(guest);
+}
+
+/** Proposes the known addresses of guests, in the IP version of the other end. */
+function proposeAddresses(values: Values): Values {
+    const needsIpv6 =
+        [values.from, values.to, values.source, values.dest].some((end) => end?.includes(':')) ||
+        /v6/.test(values.proto ?? '');
+    const choose = (end: string) => knownAddresses(end)?.find((one) => one.includes(':') === needsIpv6) ?? '';
+    return { source: choose(values.from), dest: choose(values.to) };
+}
+
+function missingAddresses(values: Values): string[] {
+    const lacks = (end: string, given: string) =>
+        !given && knownAddresses(end)?.length === 0 ? findGuest(end)!.name : [];
+    return [lacks(values.from, values.source), lacks(values.to, values.dest)].flat();
 }
 
 function Answer({ verdict, message = '', source = '', dest = '', steps = [], notes = [] }: Explanation) {
@@ -67,6 +90,7 @@ function Answer({ verdict, message = '', source = '', dest = '', steps = [], not
 export function Explain({ scope }: ScopeProps) {
     const [round, setRound] = useState(0);
     const ends = listEnds();
+    const to = String(scope.params.vmid ?? scope.params.node ?? '');
     return (
         <div class="page">
             <div class="card fw-explain">
@@ -77,7 +101,11 @@ export function Explain({ scope }: ScopeProps) {
                     title={t('explain')}
                     verb={t('explain')}
                     first={['from', 'to', 'proto', 'dport', 'icmp-type', 'source', 'dest']}
-                    initial={{ to: String(scope.params.vmid ?? scope.params.node ?? ''), proto: 'tcp' }}
+                    initial={(edits) => ({ to, proto: 'tcp', ...proposeAddresses({ to, ...edits }) })}
+                    notes={(values) => {
+                        const names = missingAddresses(values).join(', ');
+                        return [names !== '' && { text: t('needsAddresses', { names }), tone: 'info' }];
+                    }}
                     suggestions={{ from: ends, to: ends, proto: PROTOCOLS }}
                     absent={({ from, to, proto }) => [
                         ...(isIcmp(proto) ? ['dport', 'sport'] : ['icmp-type']),

@@ -2,6 +2,7 @@
 import { query } from '../app/router';
 import { isOn, toText } from '../core/schema';
 import { useFresh, type Row } from '../forms/data';
+import { Input, type InputProps } from '../forms/input';
 import { Section } from '../forms/section';
 import type { FormSpec } from '../forms/use-form';
 import type { Column } from '../ui/parts';
@@ -23,12 +24,19 @@ function addressColumn(): Column<Row> {
     return { title: t('address'), cell };
 }
 
+/** The API checks these names with a pattern, which is that of a format. */
+const nameInput = (input: InputProps) => (
+    <Input {...input} field={{ ...input.field, format: 'pve-configid' }} />
+);
+const controls = { name: nameInput, rename: nameInput, group: nameInput };
+
 export function Aliases({ scope }: ScopeProps) {
     const api = `${scope.api}/aliases`;
     const edit = (row: Row): Partial<FormSpec> => ({
         ...aliasTexts(),
         ...guarded(`PUT ${api}/{name}`, [], { cidr: toText(row.cidr), comment: toText(row.comment) }),
         first: ['rename', 'cidr', 'comment'],
+        controls,
         reread: async () => ({
             ...(await read<Row>(scope, 'aliases/{name}', { name: toText(row.name) })),
             rename: row.name,
@@ -44,7 +52,7 @@ export function Aliases({ scope }: ScopeProps) {
             columns={['name', addressColumn(), 'comment']}
             needs={scope.needs}
             empty={t('noAliases')}
-            add={{ ...aliasTexts(), ...guarded(`POST ${api}`), title: t('newAlias') }}
+            add={{ ...aliasTexts(), ...guarded(`POST ${api}`), title: t('newAlias'), controls }}
             edit={edit}
             remove={({ name, cidr }) => ({
                 lost: [toText(cidr)],
@@ -65,6 +73,7 @@ function renameForm(scope: Scope, below: string, key: string, row: Row): Partial
     return {
         ...guarded(`POST ${scope.api}/${below}`, [], { [key]: name, comment: toText(row.comment) }),
         fixed: { ...scope.params, rename: name },
+        controls,
         labels: { [key]: common('name') },
         help: { [key]: t('usersFollow') },
         reread,
@@ -133,6 +142,7 @@ export function IpSets({ scope }: ScopeProps) {
             add={{
                 ...guarded(`POST ${api}`, ['rename']),
                 title: t('newSet'),
+                controls,
                 suggestions: { name: names },
                 effective: { name: t('anyName') },
                 help: { name: '' },
@@ -159,6 +169,7 @@ export function Groups() {
             add={{
                 method: `POST ${CLUSTER.api}/groups`,
                 title: t('newGroup'),
+                controls,
                 hide: ['rename'],
                 labels: { group: common('name') },
                 help: { group: '' },

@@ -10,7 +10,7 @@ import { Note } from '../ui/note';
 import { Card, Loaded } from '../ui/parts';
 import { t } from '../texts/firewall';
 import { CLUSTER, keyOf, read, type Scope, type ScopeProps, type Status } from './firewall-scope';
-import { interfaceSwitch, scopeSwitch, type Switch } from './firewall-switches';
+import { allowDhcp, interfaceSwitch, scopeSwitch, type Switch } from './firewall-switches';
 
 const STATUS_MS = 5000;
 
@@ -18,14 +18,34 @@ function useStatus(scope: Scope) {
     return useFresh(keyOf(scope, 'status'), () => read<Status>(scope, 'status'), STATUS_MS);
 }
 
+/** Returns the interfaces that use DHCP, while the option for it is off. */
+function lackingDhcp({ interfaces = [] }: Status) {
+    return interfaces.filter((one) => isOn(one['lacks-dhcp']));
+}
+
+/** Returns the names of those whose DHCP the guest's firewall blocks. */
+function blockedDhcp(status: Status): string[] {
+    return lackingDhcp(status).flatMap(({ name = '', firewall }) =>
+        isOn(status.enabled) && isOn(firewall) ? name : [],
+    );
+}
+
+function DhcpNote({ scope, status }: ScopeProps & { status: Status }) {
+    const names = blockedDhcp(status).join(', ');
+    const run = () => void runChange(t('allowDhcp'), allowDhcp(scope));
+    const cure = { label: t('allowDhcp'), refusal: lacks(...scope.needs), run };
+    return names ? <Note tone="bad" text={t('blocksDhcp', { names })} cure={cure} /> : null;
+}
+
 function switchesOf(scope: Scope, status: Status): Switch[] {
     const guest = scope.kind === 'guest' && findGuest(String(scope.params.vmid));
-    const interfaces = (status.interfaces ?? []).flatMap(({ name = '', firewall }) =>
-        guest ? interfaceSwitch(guest, name, isOn(firewall)) : [],
+    const interfaces = (status.interfaces ?? []).flatMap(
+        ({ name = '', firewall, 'lacks-dhcp': lacksDhcp }) =>
+            guest ? interfaceSwitch(guest, name, isOn(firewall), isOn(lacksDhcp)) : [],
     );
     return [
         scopeSwitch(CLUSTER, isOn(status['cluster-enabled'])),
-        scopeSwitch(scope, isOn(status.enabled)),
+        scopeSwitch(scope, isOn(status.enabled), lackingDhcp(status).length > 0),
         ...interfaces,
     ];
 }
@@ -63,7 +83,11 @@ function SwitchRow({ label, on, refusal, flip }: Switch) {
 }
 
 function Report({ scope, status }: ScopeProps & { status: Status }) {
-    const { state, faults = [], 'local-networks': networks = [] } = status;
+    const { state, 'local-networks': networks = [] } = status;
+    // The list repeats the advice on DHCP, after the name of the interface.
+    const faults = (status.faults ?? []).filter(
+        (fault) => !blockedDhcp(status).includes(fault.split(':')[0]),
+    );
     const resume = () =>
         runChange(
             t('resume'),
@@ -71,6 +95,7 @@ function Report({ scope, status }: ScopeProps & { status: Status }) {
         );
     return (
         <>
+            <DhcpNote {...{ scope, status }} />
             <section class="card fw-status">
                 <h2>
                     {state === 'protected' ? (
@@ -119,11 +144,14 @@ export function StatusView({ scope }: ScopeProps) {
 /** Stands above the other views of a node or guest while its rules are not all in force. */
 export function StatusWarning({ scope }: ScopeProps) {
     const status = useStatus(scope).data;
-    if (!status || status.state === 'protected') return null;
+    if (!status || (status.state === 'protected' && blockedDhcp(status).length === 0)) return null;
     const text = `${headlineOf(scope, status)}. ${causeOf(scope, status)}`;
     return (
         <div class="fw-warning">
-            <Note text={text} cure={{ label: t('showStatus'), href: scope.href('status') }} />
+            {status.state !== 'protected' && (
+                <Note text={text} cure={{ label: t('showStatus'), href: scope.href('status') }} />
+            )}
+            <DhcpNote {...{ scope, status }} />
         </div>
     );
 }

@@ -41,16 +41,26 @@ function makeSwitch(
     return { owner, label, on, refusal: lacks(...scope.needs), flip };
 }
 
-export function scopeSwitch(scope: Scope, on: boolean): Switch {
+export function allowDhcp(scope: Scope): Promise<unknown> {
+    return change(`PUT ${scope.api}/options`, { ...scope.params, dhcp: 1 });
+}
+
+/** With `needsDhcp`, turning it on also lets DHCP pass. */
+export function scopeSwitch(scope: Scope, on: boolean, needsDhcp = false): Switch {
     return makeSwitch(t(`${scope.kind}Name`), on, scope, (enable) =>
-        change(`PUT ${scope.api}/options`, { ...scope.params, enable }),
+        change(`PUT ${scope.api}/options`, {
+            ...scope.params,
+            enable,
+            dhcp: (enable && needsDhcp) || undefined,
+        }),
     );
 }
 
-export function interfaceSwitch(guest: Guest, name: string, on: boolean): Switch {
+export function interfaceSwitch(guest: Guest, name: string, on: boolean, needsDhcp: boolean): Switch {
     return makeSwitch(t('interfaceName', { name }), on, guestScope(guest), async (value) => {
         const { digest, [name]: setting } = await requestGuest<Values>(guest, 'GET', '/config');
         if (!setting) throw new Error(t('interfaceGone', { name }));
+        if (value && needsDhcp) await allowDhcp(guestScope(guest));
         await requestGuest(guest, 'PUT', '/config', { digest, [name]: withFirewall(setting, value) });
         const rows = await requestGuest<PendingRow[]>(guest, 'GET', '/pending');
         if (rows.some((row) => row.key === name && row.pending !== undefined))

@@ -2,7 +2,9 @@
 import { call } from '../app/methods';
 import { useApi, useLoad } from '../app/use-api';
 import { isOn } from '../core/schema';
+import { snapshotTitle } from '../core/timeline';
 import { nodeNames, storageChoices } from '../forms/choices';
+import type { Row } from '../forms/data';
 import { FormPanel } from '../forms/form';
 import { closePanel } from '../forms/panel';
 import { Loaded } from '../ui/parts';
@@ -12,8 +14,10 @@ import type { GuestProps } from './guest-tabs';
 
 export default function GuestClone({ guest }: GuestProps) {
     const content = guest.type === 'qemu' ? 'images' : 'rootdir';
-    const rows = useApi<{ name: string }[]>(methodOf(guest, 'GET', '/snapshot'), addressOf(guest)).data ?? [];
-    const snapshots = rows.map(({ name }) => name).filter((name) => name !== 'current');
+    const rows = useApi<Row[]>(methodOf(guest, 'GET', '/snapshot'), addressOf(guest)).data ?? [];
+    const snapshots = rows
+        .filter(({ name }) => name !== 'current')
+        .map((row) => ({ value: String(row.name), label: snapshotTitle(row) }));
     return (
         <Loaded from={useLoad('newid', () => call('GET /cluster/nextid', {}))}>
             {(newid) => (
@@ -23,7 +27,16 @@ export default function GuestClone({ guest }: GuestProps) {
                     method={methodOf(guest, 'POST', '/clone')}
                     fixed={addressOf(guest)}
                     initial={{ newid: String(newid) }}
-                    first={['name', 'hostname', 'newid', 'snapname', 'full', 'storage', 'target']}
+                    first={[
+                        'name',
+                        'hostname',
+                        'display-name',
+                        'newid',
+                        'snapname',
+                        'full',
+                        'storage',
+                        'target',
+                    ]}
                     absent={({ full }) => [
                         ...(guest.template ? [] : ['full']),
                         ...(guest.template && !isOn(full) ? ['storage', 'format', 'bwlimit'] : []),

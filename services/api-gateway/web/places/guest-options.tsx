@@ -11,6 +11,7 @@ import type { GuestProps } from './guest-tabs';
 const FIRST = [
     'name',
     'hostname',
+    'display-name',
     'onboot',
     'startup',
     'ostype',

@@ -8,6 +8,7 @@ export const guestPanels = new Map<string, ComponentType<GuestProps>>([
     ['backup', lazy(() => import('./guest-backup-now'))],
     ['check', lazy(() => import('./guest-check'))],
     ['clone', lazy(() => import('./guest-clone'))],
+    ['failover', lazy(() => import('./guest-failover'))],
     ['migrate', lazy(() => import('./guest-migrate'))],
     ['remote', lazy(() => import('./guest-remote'))],
 ]);

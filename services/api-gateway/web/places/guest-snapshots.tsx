@@ -6,6 +6,7 @@ import { waitForTask } from '../app/tasks';
 import { formatOfDisk, isUnused, ownDisks, type Disk } from '../core/guest-config';
 import type { Guest } from '../core/resource';
 import { toValues, type Values } from '../core/schema';
+import { snapshotTitle } from '../core/timeline';
 import { runChange, useFresh, type Row } from '../forms/data';
 import { FormPanel } from '../forms/form';
 import { closePanel } from '../forms/panel';
@@ -71,7 +72,7 @@ export function TakeSnapshot({ guest, obstacle }: GuestProps & { obstacle?: Form
             method={methodOf(guest, 'POST', '/snapshot')}
             fixed={addressOf(guest)}
             initial={{ snapname }}
-            first={['snapname', 'vmstate', 'description']}
+            first={['snapname', 'display-name', 'vmstate', 'description']}
             absent={() => (guest.status === 'running' ? [] : ['vmstate'])}
             labels={{ snapname: t('name') }}
             help={{ snapname: '', vmstate: t('memoryHelp') }}
@@ -83,7 +84,7 @@ export function TakeSnapshot({ guest, obstacle }: GuestProps & { obstacle?: Form
 }
 
 export async function rollBack(guest: Guest, snapshot: Row): Promise<void> {
-    const name = String(snapshot.name);
+    const name = snapshotTitle(snapshot);
     const runs = guest.status !== 'stopped';
     const answer = await ask({
         title: t('rollBackQuestion', { guest: guest.name, name }),
@@ -99,7 +100,7 @@ export async function rollBack(guest: Guest, snapshot: Row): Promise<void> {
         ),
     });
     if (!answer) return;
-    const params = { snapname: name, start: answer.has('start') ? 1 : undefined };
+    const params = { snapname: String(snapshot.name), start: answer.has('start') ? 1 : undefined };
     await runChange(
         `${t('rollBack')} · ${name}`,
         requestGuest(guest, 'POST', '/snapshot/{snapname}/rollback', params),

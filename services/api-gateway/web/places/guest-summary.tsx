@@ -1,12 +1,13 @@
 // The summary of a guest: load, configuration, addresses, notes, tags and the last tasks.
 import type { ComponentChildren } from 'preact';
 import { requestGuest } from '../app/guest-calls';
+import { poolTitle } from '../app/resources';
 import { lacks } from '../app/rights';
 import { query } from '../app/router';
 import { useLoad } from '../app/use-api';
 import { History } from '../charts/history';
 import { ownDisks } from '../core/guest-config';
-import { stateOf, type Guest } from '../core/resource';
+import { reportsMemory, stateOf, type Guest } from '../core/resource';
 import { isOn, type Values } from '../core/schema';
 import { share } from '../core/units';
 import { readPause } from '../core/wording';
@@ -58,14 +59,22 @@ function Status({ guest, values }: GuestProps & { values: Values }) {
             common('cpu'),
             <Meter share={guest.cpu}>{`${formatPercent(guest.cpu, 1)} / ${guest.maxcpu}`}</Meter>,
         ],
-        [common('memory'), <Meter share={share(guest.mem, guest.maxmem)}>{memory}</Meter>],
+        [
+            common('memory'),
+            reportsMemory(guest) ? (
+                <Meter share={share(guest.mem, guest.maxmem)}>{memory}</Meter>
+            ) : (
+                t('memoryUnreported', { size: formatBytes(guest.maxmem) })
+            ),
+        ],
+        [t('memoryOnNode'), guest.type === 'qemu' && guest.memhost ? formatBytes(guest.memhost) : ''],
         [
             t('addresses'),
             runs &&
                 (knowsAddresses ? <Addresses guest={guest} /> : <span class="muted">{t('noAgent')}</span>),
         ],
         [labelOf('ha'), ha.known(guest.hastate ?? '')],
-        [labelOf('pool'), guest.pool],
+        [labelOf('pool'), poolTitle(guest.pool)],
         [labelOf('onboot'), common(isOn(values.onboot) ? 'yes' : 'no')],
     ];
     return (

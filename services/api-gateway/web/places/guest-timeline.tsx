@@ -5,6 +5,7 @@ import { lacks, may } from '../app/rights';
 import { query } from '../app/router';
 import type { Guest } from '../core/resource';
 import { toText } from '../core/schema';
+import { snapshotTitle } from '../core/timeline';
 import { storageNames } from '../forms/choices';
 import type { Row } from '../forms/data';
 import { openPanel } from '../forms/panel';
@@ -34,7 +35,10 @@ async function readBackups({ node, vmid }: Guest): Promise<Row[]> {
                 { kind: 'problem', id: backups('unreadable', { storage, reason: describeError(error) }) },
             ],
         );
-    const storages = may(`/vms/${vmid}`, 'VM.Backup') ? storageNames(node, 'backup') : [];
+    if (!may(`/vms/${vmid}`, 'VM.Backup')) return [{ kind: 'problem', id: t('backupsNeedGuestRight') }];
+    const storages = storageNames(node, 'backup');
+    if (storages.length === 0 && !may('/storage', 'Datastore.Audit'))
+        return [{ kind: 'problem', id: t('backupsNeedStorageRight') }];
     return (await Promise.all(storages.map(read))).flat();
 }
 
@@ -71,6 +75,7 @@ function TimelineSection({ guest }: GuestProps) {
     const editSnapshot = (row: Row) => ({
         method: methodOf(guest, 'PUT', '/snapshot/{snapname}/config'),
         fixed: snapshot(row),
+        first: ['display-name', 'description'],
         reread: async () => row,
     });
     const removeSnapshot = (row: Row) => ({
@@ -85,7 +90,7 @@ function TimelineSection({ guest }: GuestProps) {
             item={`${CONTENT}/{volume}`}
             params={addressOf(guest)}
             id="id"
-            nameOf={(row) => (isBackup(row) ? nameOfBackup(row) : toText(row.name))}
+            nameOf={(row) => (isBackup(row) ? nameOfBackup(row) : snapshotTitle(row))}
             read={() => readRows(guest)}
             columns={[]}
             layout={(rows, controls) => (

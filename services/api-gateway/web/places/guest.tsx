@@ -34,6 +34,7 @@ function Detail({ guest }: GuestProps) {
     return (
         <>
             {guest.type === 'qemu' ? 'VM' : 'CT'} {guest.vmid} ·{' '}
+            {guest['display-name'] && guest.plainName && `${guest.plainName} · `}
             {seesNodes() && (
                 <>
                     <a class="underlined" href={`/node/${guest.node}`}>

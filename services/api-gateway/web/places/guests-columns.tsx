@@ -3,12 +3,13 @@ import { computed } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { busyGuests } from '../app/guest-calls';
 import { lastBackups, WEEK_SECONDS } from '../app/last-backups';
+import { poolTitle } from '../app/resources';
 import { seesNodes } from '../app/rights';
 import { narrow, phone, stored } from '../app/settings';
 import { addressesOf, stateOf, type Guest } from '../core/resource';
 import type { MenuItem } from '../ui/menu';
 import { Tags } from '../ui/tags';
-import { BytesMeter, CpuMeter } from '../ui/usage';
+import { CpuMeter, GuestMemory } from '../ui/usage';
 import { t as common } from '../texts/common';
 import { formatAge, formatBytes, formatDuration, formatTime } from '../words/format';
 import { t as marks } from '../texts/guest-marks';
@@ -36,7 +37,7 @@ function showLoad(guest: Guest): ComponentChildren {
 }
 
 function showMemory(guest: Guest): ComponentChildren {
-    if (runs(guest)) return <BytesMeter used={guest.mem} total={guest.maxmem} />;
+    if (runs(guest)) return <GuestMemory guest={guest} />;
     return guest.maxmem > 0 && formatBytes(guest.maxmem);
 }
 
@@ -61,7 +62,7 @@ const COLUMNS: GuestColumn[] = [
     { name: 'vmid', title: () => common('id'), width: 48, cell: (guest) => guest.vmid },
     { name: 'type', title: () => common('type'), width: 76, cell: (guest) => t(guest.type) },
     { name: 'node', title: () => common('node'), width: 60, grow: 0.4, cell: (guest) => guest.node },
-    { name: 'pool', title: () => t('pool'), width: 70, grow: 0.4, cell: (guest) => guest.pool },
+    { name: 'pool', title: () => t('pool'), width: 70, grow: 0.4, cell: (guest) => poolTitle(guest.pool) },
     { name: 'cpu', title: () => common('cpu'), width: 104, cell: showLoad },
     { name: 'mem', title: () => common('memory'), width: 190, cell: showMemory },
     { name: 'maxdisk', title: () => t('disk'), width: 66, cell: (guest) => guest.maxdisk > 0 && formatBytes(guest.maxdisk), hint: describeDisk },

@@ -37,6 +37,11 @@ function Fields({ guests }: { guests: Guest[] }) {
                     autocomplete="off"
                     defaultValue={proposeName()}
                 />
+                <small>{t('nameRule')}</small>
+            </label>
+            <label class="field">
+                {t('displayName')}
+                <input name="display-name" maxLength={80} autocomplete="off" />
             </label>
             <label class="field">
                 {t('description')}
@@ -64,6 +69,7 @@ export default async function takeSnapshots(guests: Guest[]): Promise<void> {
     await runForGuests(verb, guests, (guest) =>
         requestGuest(guest, 'POST', '/snapshot', {
             snapname: form.get('snapname'),
+            'display-name': String(form.get('display-name')).trim() || undefined,
             description: form.get('description') || undefined,
             vmstate: (form.has('vmstate') && hasMemory(guest)) || undefined,
         }),

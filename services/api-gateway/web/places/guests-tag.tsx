@@ -5,6 +5,8 @@ import { ask } from '../ui/dialog';
 import { t as common } from '../texts/common';
 import { t } from '../texts/guest-actions';
 
+const TAGS = String.raw`[;, ]*(\w[\w+.\-]*([;, ]+|$))*`;
+
 /** Returns the tags that the guest had before. */
 async function changeTags(guest: Guest, change: (tags: string[]) => string[]): Promise<string[]> {
     const config = await requestGuest<{ tags?: string; digest: string }>(guest, 'GET', '/config');
@@ -21,7 +23,8 @@ export default async function tagGuests(guests: Guest[]): Promise<void> {
     const fields = (['addTags', 'removeTags'] as const).map((name) => (
         <label class="field">
             {t(name)}
-            <input name={name} autocomplete="off" autocapitalize="none" />
+            <input name={name} pattern={TAGS} title={t('tagRule')} autocomplete="off" autocapitalize="none" />
+            {name === 'addTags' && <small>{t('tagRule')}</small>}
         </label>
     ));
     const form = await ask({

@@ -1,5 +1,7 @@
 // High availability: status, resources, rules, groups and fence devices.
+import { resourcesOf } from '../app/resources';
 import { query } from '../app/router';
+import type { Guest } from '../core/resource';
 import { splitList, toText } from '../core/schema';
 import { Answer } from '../forms/answer';
 import { nameOfResource, nodeNames } from '../forms/choices';
@@ -7,21 +9,26 @@ import { useFreshApi, type Row } from '../forms/data';
 import { labelOf } from '../forms/schema';
 import { Section, type RowAction } from '../forms/section';
 import { Subtabs } from '../forms/subtabs';
-import type { FormSpec } from '../forms/use-form';
 import type { IconName } from '../ui/icon';
 import { Loaded } from '../ui/parts';
 import { t as common } from '../texts/common';
 import { t as ha } from '../texts/ha';
 import { t } from '../texts/sections';
-import { NodePriorities } from './ha-nodes-input';
+import {
+    describeFenceAgent,
+    fenceForm,
+    fenceOptions,
+    groupForm,
+    newResourceForm,
+    resourceForm,
+    ruleForm,
+} from './ha-forms';
+import { sidOf, useRemedies } from './ha-remedies';
 import { HaStatus } from './ha-status';
 import type { PlaceProps } from './places';
 
 const NEEDS: [string, string] = ['/', 'Sys.Console'];
 const RESOURCE = '/cluster/ha/resources/{sid}';
-
-const NODES: Partial<FormSpec> = { controls: { nodes: (input) => <NodePriorities {...input} /> } };
-const FENCE_AGENTS = ['fence_ipmilan', 'fence_redfish', 'fence_idrac', 'fence_ilo5', 'fence_apc_snmp'];
 
 function Reading({ method, params }: { method: string; params: Row }) {
     return <Loaded from={useFreshApi(method, params, 0)}>{(data) => <Answer data={data} />}</Loaded>;
@@ -48,6 +55,8 @@ function resourceActions(): RowAction[] {
 }
 
 function Resources() {
+    const remedies = useRemedies();
+    const managed = (resourcesOf('qemu', 'lxc') as Guest[]).filter(({ hastate }) => hastate).map(sidOf);
     return (
         <Section
             thing="haResource"
@@ -62,24 +71,30 @@ function Resources() {
                 'max_relocate',
                 'comment',
             ]}
-            first={['sid', 'state', 'comment']}
             needs={NEEDS}
             empty={t('noResources')}
-            add={{
-                hide: ['type'],
-                labels: { sid: t('guest') },
-                help: { sid: '' },
-                initial: { sid: query.value.get('for') ?? '' },
-            }}
+            add={newResourceForm(remedies, query.value.get('for') ?? '', managed)}
+            edit={resourceForm}
             remove={() => ({ lost: [t('lostHa')], kept: [t('keptGuest')] })}
             actions={resourceActions()}
         />
     );
 }
 
+function nodesColumn() {
+    const describe = (item: string) => {
+        const [node, priority] = item.split(':');
+        return priority ? ha('nodeWithPriority', { node, priority }) : node;
+    };
+    return {
+        title: labelOf('nodes'),
+        cell: (row: Row) => splitList(toText(row.nodes)).map(describe).join(', '),
+    };
+}
+
 function Rules() {
     const guestsOf = (row: Row) => splitList(toText(row.resources)).map(nameOfResource).join(', ');
-    const form = { ...NODES, labels: { resources: common('guests'), rule: labelOf('name') } };
+    const form = ruleForm();
     return (
         <Section
             thing="rule"
@@ -90,7 +105,7 @@ function Rules() {
                 'rule',
                 'type',
                 { title: common('guests'), cell: guestsOf, minor: true },
-                'nodes',
+                nodesColumn(),
                 'affinity',
                 'disable',
                 'errors',
@@ -111,17 +126,16 @@ function Groups() {
             title={t('groups')}
             api="/cluster/ha/groups"
             id="group"
-            columns={['group', 'nodes', 'restricted', 'nofailback', 'comment']}
+            columns={['group', nodesColumn(), 'restricted', 'nofailback', 'comment']}
             needs={NEEDS}
             empty={t('noHaGroups')}
-            add={{ ...NODES, hide: ['type'] }}
-            edit={() => NODES}
+            add={{ ...groupForm(), hide: ['type'] }}
+            edit={groupForm}
         />
     );
 }
 
 function Fencing() {
-    const form = { labels: { agent: ha('fenceAgent') }, suggestions: { agent: FENCE_AGENTS } };
     const power = (row: Row) => (
         <Reading method="GET /cluster/ha/fencing/{node}/power" params={{ node: row.node }} />
     );
@@ -133,8 +147,11 @@ function Fencing() {
             id="node"
             columns={[
                 'node',
-                { title: ha('fenceAgent'), cell: (row) => toText(row.agent) },
-                'options',
+                { title: ha('fenceAgent'), cell: (row) => describeFenceAgent(toText(row.agent)) },
+                {
+                    title: ha('deviceAddress'),
+                    cell: (row) => fenceOptions(toText(row.options))['device-address'],
+                },
                 'disable',
                 'comment',
             ]}
@@ -142,9 +159,9 @@ function Fencing() {
             add={{
                 method: 'PUT /cluster/ha/fencing/{node}',
                 choices: { node: nodeNames() },
-                ...form,
+                ...fenceForm(),
             }}
-            edit={() => form}
+            edit={fenceForm}
             actions={[{ name: 'test', icon: 'power', label: t('testDevice'), view: power }]}
         />
     );

@@ -11,7 +11,7 @@ import { GuestIcons, GuestMarks } from '../ui/guest-marks';
 import { Menu } from '../ui/menu';
 import { NewGuestLink } from '../ui/new-guest-link';
 import { Empty, Facts, Tags } from '../ui/parts';
-import { BytesMeter, CpuMeter } from '../ui/usage';
+import { CpuMeter, GuestMemory } from '../ui/usage';
 import { t as common } from '../texts/common';
 import { formatBytes, formatDuration } from '../words/format';
 import { t as list } from '../texts/guests';
@@ -81,14 +81,7 @@ function GuestCard({ id }: { id: string }) {
                         common('cpu'),
                         runs ? <CpuMeter resource={guest} /> : t('cores', { count: guest.maxcpu }),
                     ],
-                    [
-                        common('memory'),
-                        runs ? (
-                            <BytesMeter used={guest.mem} total={guest.maxmem} />
-                        ) : (
-                            formatBytes(guest.maxmem)
-                        ),
-                    ],
+                    [common('memory'), runs ? <GuestMemory guest={guest} /> : formatBytes(guest.maxmem)],
                     [list('disk'), guest.maxdisk > 0 && formatBytes(guest.maxdisk)],
                     [list('address'), addressesOf(guest)[0]],
                 ]}

@@ -1,17 +1,19 @@
 // The replication jobs of the datacenter, a node or a guest, with their status.
-import { request } from '../app/api';
+import { call, request } from '../app/api';
 import { findGuest, resourcesOf } from '../app/resources';
+import { useLookups } from '../app/use-api';
 import { toText } from '../core/schema';
 import { nodeNames } from '../forms/choices';
 import { useFreshApi, type Row } from '../forms/data';
 import { Section, type RowAction } from '../forms/section';
 import type { FormSpec } from '../forms/use-form';
+import { t as ha } from '../texts/ha';
 import { Loaded } from '../ui/parts';
 import { t as common } from '../texts/common';
 import { formatTime } from '../words/format';
 import { t } from '../texts/replication';
 import { t as sections } from '../texts/sections';
-import { replicateNow } from './replication-run';
+import { proposeJobId, replicateNow } from './replication-run';
 
 const JOB = '/nodes/{node}/replication/{id}';
 const LOG_REFRESH_MS = 2000;
@@ -83,12 +85,18 @@ function actions(): RowAction[] {
     ];
 }
 
-/** The number is that of the target among the nodes, so the jobs of a guest get different ids. */
-function proposeId(vmid: string, target: unknown): string {
-    return `${vmid}-${Math.max(0, nodeNames().indexOf(toText(target)))}`;
+async function readObstacle(vmid: string): Promise<string | undefined> {
+    const guest = findGuest(vmid);
+    return (
+        guest &&
+        (await call('GET /nodes/{node}/replication-check', { node: guest.node, vmid: guest.vmid })).obstacle
+    );
 }
 
-function newJob(vmid?: number): Partial<FormSpec> {
+function newJob(
+    vmid: number | undefined,
+    obstacleOf: (vmid: string) => string | undefined,
+): Partial<FormSpec> {
     const guests = resourcesOf('qemu', 'lxc').filter((guest) => !guest.template);
     const targetsOf = (guest = String(vmid)) => nodeNames().filter((node) => node !== findGuest(guest)?.node);
     const cure = { label: common('nodes'), href: '/nodes' };
@@ -103,15 +111,27 @@ function newJob(vmid?: number): Partial<FormSpec> {
             target: targetsOf(guest),
         }),
         errorsAt: { id: vmid ? 'target' : 'guest' },
-        notes: () => [nodeNames().length < 2 && { text: t('needsNode'), cure, blocks: true }],
+        notes: ({ guest = String(vmid) }) => {
+            if (nodeNames().length < 2) return [{ text: t('needsNode'), cure, blocks: true }];
+            const reason = obstacleOf(guest);
+            const disks = { label: ha('showDisks'), href: `/guest/${guest}/hardware` };
+            return [
+                reason !== undefined && {
+                    text: ha('cannotReplicate', { reason }),
+                    cure: disks,
+                    blocks: true,
+                },
+            ];
+        },
         toRequest: (values) => ({
             ...values,
-            id: proposeId(values.guest ?? String(vmid ?? ''), values.target),
+            id: proposeJobId(values.guest ?? String(vmid ?? ''), values.target ?? ''),
         }),
     };
 }
 
 export function ReplicationJobs({ node, vmid }: Scope) {
+    const obstacles = useLookups(readObstacle);
     return (
         <Section
             thing="replicationJob"
@@ -132,7 +152,7 @@ export function ReplicationJobs({ node, vmid }: Scope) {
             first={['guest', 'target', 'schedule', 'rate', 'comment', 'disable']}
             needs={vmid ? [`/vms/${vmid}`, 'VM.Replicate'] : undefined}
             empty={t('noJobs')}
-            add={newJob(vmid)}
+            add={newJob(vmid, (guest) => obstacles(guest)?.data)}
             edit={() => ({ hide: ['source', 'remove_job'] })}
             remove={(row) => ({
                 lost: [t('lostReplica', { node: toText(row.target) })],

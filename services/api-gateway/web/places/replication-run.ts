@@ -1,5 +1,6 @@
 // Runs a replication job now, and waits for the end of that run.
 import { call } from '../app/api';
+import { nodeNames } from '../forms/choices';
 import { t } from '../texts/replication';
 
 const POLL_MS = 1000;
@@ -19,4 +20,9 @@ export async function replicateNow(job: { node: string; id: string }): Promise<v
         else return;
     }
     throw new Error(t('notStarted'));
+}
+
+/** The number is that of the target among the nodes, so the jobs of a guest get different ids. */
+export function proposeJobId(vmid: string, target: string): string {
+    return `${vmid}-${Math.max(0, nodeNames().indexOf(target))}`;
 }

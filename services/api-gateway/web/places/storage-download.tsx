@@ -9,6 +9,7 @@ import { closePanel } from '../forms/panel';
 import { formatBytes } from '../words/format';
 import { t } from '../texts/gallery';
 import { t as sections } from '../texts/sections';
+import { findRefused, refusalNote } from './download-allow';
 import type { UploadTarget } from './storage-upload';
 
 const TYPING_PAUSE_MS = 700;
@@ -26,9 +27,11 @@ export function DownloadPanel({ target }: { target: UploadTarget }) {
     const { node, storage, content } = target;
     const [url, setUrl] = useState('');
     const hasPath = /^https?:\/\/[^/]+\/./.test(url);
-    const { data, error } = useLoad(url, async () =>
+    const { data, error, reload } = useLoad(url, async () =>
         hasPath ? call('GET /nodes/{node}/query-url-metadata', { node, url }) : undefined,
     );
+    const hasFailed = error !== undefined;
+    const refused = useLoad(`${url} ${hasFailed}`, async () => hasFailed && findRefused(node, url)).data;
     const facts = [data?.size && formatBytes(data.size), data?.mimetype].filter(Boolean).join(', ');
     const propose = (edits: Values): Values => {
         const name =
@@ -54,7 +57,9 @@ export function DownloadPanel({ target }: { target: UploadTarget }) {
             initial={propose}
             preview={(values) => <Settled text={values.url ?? ''} onSettled={setUrl} />}
             notes={(values) => [
-                values.url === url && error !== undefined && { text: describeError(error) },
+                values.url === url &&
+                    hasFailed &&
+                    (refused ? refusalNote(refused, reload) : { text: describeError(error) }),
                 values.url === url && facts !== '' && { tone: 'info', text: t('found', { facts }) },
             ]}
             onClose={closePanel}

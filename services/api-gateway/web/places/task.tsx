@@ -1,8 +1,9 @@
 // One task, with a log that follows it.
 import { guestMenu } from '../app/guest-actions';
 import { findGuest } from '../app/resources';
+import { tasks } from '../app/tasks';
 import { placeOf } from '../core/resource';
-import { actionOfTask, outcomeOf, parseUpid, type Task } from '../core/task';
+import { actionOfTask, outcomeOf, OVERRULED, parseUpid, type Task } from '../core/task';
 import { Button } from '../ui/button';
 import { Card, Empty, Facts, Head, Loaded } from '../ui/parts';
 import { describeTask, stopTask, TaskIcon, TaskResult } from '../ui/tasks';
@@ -45,7 +46,8 @@ function Again({ task }: { task: Task }) {
 
 function FollowedTask({ task }: { task: Task }) {
     const progress = useTaskLog(task);
-    const status = progress.data?.exitstatus;
+    const isOverruled = tasks.value.some((one) => one.upid === task.upid && one.status === OVERRULED);
+    const status = isOverruled ? OVERRULED : progress.data?.exitstatus;
     return (
         <>
             <Head
@@ -63,7 +65,7 @@ function FollowedTask({ task }: { task: Task }) {
                 <Loaded from={progress}>
                     {(data) => (
                         <>
-                            <TaskFacts task={task} progress={data} />
+                            <TaskFacts task={task} progress={{ ...data, exitstatus: status }} />
                             <Log {...data} />
                         </>
                     )}

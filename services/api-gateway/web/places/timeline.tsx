@@ -1,7 +1,7 @@
 // Draws the rows of a guest's time line, with the branches of its snapshots at the left.
 import { stateOf, type Guest } from '../core/resource';
 import { toText } from '../core/schema';
-import { layOutTimeline, type Lanes } from '../core/timeline';
+import { layOutTimeline, snapshotTitle, type Lanes } from '../core/timeline';
 import type { Row } from '../forms/data';
 import type { RowControls } from '../forms/section';
 import { Icon } from '../ui/icon';
@@ -33,8 +33,8 @@ function Branches({ own, ending, passing, continues, count }: Lanes & { count: n
     );
 }
 
-function Entry({ guest, row }: { guest: Guest; row: Row }) {
-    const basis = row.parent ? t('basedOn', { name: toText(row.parent) }) : '';
+function Entry({ guest, row, parent }: { guest: Guest; row: Row; parent?: Row }) {
+    const basis = parent ? t('basedOn', { name: snapshotTitle(parent) }) : '';
     const line = (...items: unknown[]) => items.filter(Boolean).join(' · ');
     if (row.kind === 'now') {
         return (
@@ -47,12 +47,14 @@ function Entry({ guest, row }: { guest: Guest; row: Row }) {
     const isBackup = row.kind === 'backup';
     const time = Number(row.ctime ?? row.snaptime ?? 0);
     const notes = toText(row.notes ?? row.description).trim();
-    const facts = isBackup ? [formatBytes(Number(row.size ?? 0))] : [row.vmstate && t('withMemory'), basis];
+    const facts = isBackup
+        ? [formatBytes(Number(row.size ?? 0))]
+        : [row['display-name'] && row.name, row.vmstate && t('withMemory'), basis];
     return (
         <div class="grow">
             <span class="name">
                 <Icon name={isBackup ? 'storage' : 'snapshot'} tone="off" />
-                <b>{isBackup ? t('backupOn', { storage: storageOf(row) }) : toText(row.name)}</b>
+                <b>{isBackup ? t('backupOn', { storage: storageOf(row) }) : snapshotTitle(row)}</b>
                 {Boolean(row.snapstate) && <span class="warn">{t('incomplete')}</span>}
             </span>
             <p class="muted">
@@ -82,13 +84,19 @@ export function Timeline({ guest, rows, controls }: { guest: Guest; rows: Row[];
                 {placed.map(({ row, id, ...lanes }) => (
                     <li key={id} class={`timeline-${toText(row.kind)}`} data-id={id}>
                         <Branches {...lanes} count={count} />
-                        <Entry guest={guest} row={row} />
+                        <Entry
+                            guest={guest}
+                            row={row}
+                            parent={rows.find((other) => row.parent && other.id === row.parent)}
+                        />
                         {controls.button(row, row.kind === 'backup' ? 'restore' : 'rollback')}
                         {controls.menu(row)}
                     </li>
                 ))}
             </ol>
-            {placed.every(({ row }) => row.kind === 'now') && <p class="muted">{t('none')}</p>}
+            {placed.every(({ row }) => row.kind === 'now') && (
+                <p class="muted">{t(moments.length < rows.length ? 'noSnapshot' : 'none')}</p>
+            )}
         </>
     );
 }

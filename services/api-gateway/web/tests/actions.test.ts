@@ -61,7 +61,8 @@ test('a consent text is plain or base64', () => {
 });
 
 test('an upload has the name that the storage gives it', () => {
-    equal(storedName('my disc (ü).iso'), 'my_disc_____.iso');
+    equal(storedName('my disc (ü).iso'), 'my_disc__ü_.iso');
+    equal(storedName('설치 디스크.iso'.normalize('NFD')), '설치_디스크.iso');
 });
 
 test('the search finds addresses, the exact one first', () => {

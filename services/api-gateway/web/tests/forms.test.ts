@@ -1,6 +1,5 @@
 // Tests of the pure code behind forms and the page of a guest.
 import { changes, commandText, opposite, withoutSecrets } from '../core/form-request';
-import { presetValues } from '../core/gallery';
 import { groupOf, newDisk, ownDisks, pendingValues, sizeBytes } from '../core/guest-config';
 import { formatProperty, parseProperty } from '../core/property';
 import { fieldOf, freeSlot, type Fields } from '../core/schema';
@@ -95,20 +94,4 @@ test('settings belong to tabs, and may be pending', () => {
         { key: 'd', pending: 2 },
     ];
     equal(pendingValues(rows), { b: '1', c: 'x', d: '' });
-});
-
-test('a preset shows the lines that hold and that need no word of the node', () => {
-    const lines = [
-        'unprivileged 1',
-        'cpu {cpu}',
-        'efidisk0 {storage}:1',
-        'agent [if drivers] 1',
-        'cmode [unless password] shell',
-    ];
-    equal(presetValues(lines, { storage: 'local', drivers: '' }), {
-        unprivileged: '1',
-        efidisk0: 'local:1',
-        cmode: 'shell',
-    });
-    equal(presetValues(lines, { drivers: 'a.iso', password: 'x' }), { unprivileged: '1', agent: '1' });
 });

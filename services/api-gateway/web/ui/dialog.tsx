@@ -8,6 +8,8 @@ export interface Question {
     title: string;
     /** The text of the button that agrees. */
     verb: string;
+    /** The text of a red button after it. The answer then has the value "other". */
+    otherVerb?: string;
     text?: string;
     lost?: string[];
     kept?: string[];
@@ -53,7 +55,7 @@ export function DialogHost() {
         element.current?.showModal();
     }, [current]);
     if (!current) return null;
-    const { title, verb, text, lost, kept, typeName, fields, harmless } = current.question;
+    const { title, verb, otherVerb, text, lost, kept, typeName, fields, harmless } = current.question;
     const finish = (values: FormData | null) => {
         element.current?.close();
         pending.value = null;
@@ -61,7 +63,7 @@ export function DialogHost() {
     };
     const submit = (event: Event) => {
         event.preventDefault();
-        finish(new FormData(event.currentTarget as HTMLFormElement));
+        finish(new FormData(event.currentTarget as HTMLFormElement, (event as SubmitEvent).submitter));
     };
     return (
         <dialog ref={element} aria-labelledby="dialog-title" onCancel={() => finish(null)}>
@@ -87,6 +89,11 @@ export function DialogHost() {
                     >
                         {verb}
                     </button>
+                    {otherVerb && (
+                        <button class="btn bad" name="other">
+                            {otherVerb}
+                        </button>
+                    )}
                 </div>
             </form>
         </dialog>

@@ -1,7 +1,7 @@
 // Shows tasks.
 import { request } from '../app/api';
 import { findGuest } from '../app/resources';
-import { outcomeOf, placeOfTask, type Task } from '../core/task';
+import { markOverruled, outcomeOf, placeOfTask, type Task } from '../core/task';
 import { t as common } from '../texts/common';
 import { formatDuration, formatTime } from '../words/format';
 import { t } from '../texts/tasks';
@@ -30,6 +30,7 @@ export function TaskIcon({ status, warned }: Pick<Task, 'status' | 'warned'>) {
     const outcome = outcomeOf(status, warned);
     if (outcome === 'running') return <Spinner />;
     if (outcome === 'ok') return <Icon name="check" tone="ok" />;
+    if (outcome === 'overruled') return <Icon name="stop" tone="off" />;
     return <Icon name="warning" tone={outcome === 'failed' ? 'bad' : 'warn'} />;
 }
 
@@ -44,7 +45,8 @@ export function TaskLink({ task }: { task: Task }) {
 
 export function TaskResult({ status, warned }: Pick<Task, 'status' | 'warned'>) {
     const outcome = outcomeOf(status, warned);
-    const tone = { running: 'muted', ok: 'ok', warning: 'warn', failed: 'bad' }[outcome];
+    const tone = { running: 'muted', ok: 'ok', warning: 'warn', overruled: 'muted', failed: 'bad' }[outcome];
+    if (outcome === 'overruled') return <span class={`result ${tone}`}>{t('overruled')}</span>;
     const text = warned && status === 'OK' ? t('okWithWarnings') : status;
     return <span class={`result ${tone}`}>{outcome === 'running' ? common('running') : text}</span>;
 }
@@ -66,5 +68,7 @@ export function TaskTable({ tasks, brief }: { tasks: Task[]; brief?: boolean }) 
             minor: true,
         },
     ];
-    return <Table label={common('tasks')} columns={columns} rows={tasks} empty={t('noTasks')} />;
+    return (
+        <Table label={common('tasks')} columns={columns} rows={markOverruled(tasks)} empty={t('noTasks')} />
+    );
 }

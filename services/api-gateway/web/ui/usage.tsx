@@ -1,5 +1,5 @@
 // Shows resources and their load.
-import { placeOf, stateOf, type Resource } from '../core/resource';
+import { placeOf, reportsMemory, stateOf, type Resource } from '../core/resource';
 import { share } from '../core/units';
 import { t } from '../texts/common';
 import { formatBytes, formatNumber, formatPercent } from '../words/format';
@@ -28,6 +28,16 @@ export function BytesMeter({ used, total }: { used: number; total: number }) {
             {formatBytes(used)}
             <span class="muted desktop">/ {formatBytes(total)}</span>
         </Meter>
+    );
+}
+
+/** The memory of a running guest. A VM that does not report its use shows only its size. */
+export function GuestMemory({ guest }: { guest: Resource }) {
+    if (reportsMemory(guest)) return <BytesMeter used={guest.mem} total={guest.maxmem} />;
+    return (
+        <span title={t('memoryOnNode', { size: formatBytes(guest.memhost ?? guest.mem) })}>
+            {formatBytes(guest.maxmem)}
+        </span>
     );
 }
 

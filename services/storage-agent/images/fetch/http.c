@@ -45,10 +45,14 @@ static bool is_own_address(const struct atl_ip *address)
 
 static enum atl_code check_address(const struct atl_ip *address, void *user, struct atl_error *err)
 {
-    const struct storage_fetch *fetch = user;
+    struct storage_fetch *fetch = user;
     char text[ATL_IP_TEXT_MAX];
     atl_ip_to_text(address, text);
-    return storage_address_check(text, is_own_address(address), fetch->job->policy->allow, err);
+    const enum atl_code code =
+        storage_address_check(text, is_own_address(address), fetch->job->policy->allow, err);
+    if (code != ATL_OK)
+        fetch->result.refused_address = atl_arena_strdup(&fetch->arena, text);
+    return code;
 }
 
 struct atl_http_client *storage_fetch_open_client(struct storage_fetch *fetch)
