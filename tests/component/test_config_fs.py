@@ -7,6 +7,7 @@ import unittest
 from typing import cast
 
 import support_path  # noqa: F401
+from support.manual import blocks
 from support.node import NodeEnv
 from support.paths import BUILD
 from support.skips import require_programs
@@ -58,6 +59,13 @@ class Files(unittest.TestCase):
         for script in ("chmod 644 user.cfg", "chown nobody user.cfg", "rm local", "rmdir ha", "mkdir .state", "ln -s a b",
                        "echo >.vmlist", "cp user.cfg corosync.conf", "ls .state"):
             shell(script, fails=True)
+
+    def test_the_guide_restores_the_whole_folder(self) -> None:
+        shell("echo 'cores: 1' >lxc/450.conf; mkdir priv/lock/old; cp -a . $T/copy; rmdir priv/lock/old")
+        shell("tar -C $T/copy -czf $T/pve.tar.gz .")
+        shell("rm lxc/450.conf; atoll pool delete web; cd $T\n" + blocks("etc-pve", "Restoring the whole folder")[0])
+        self.assertEqual(shell("cat lxc/450.conf; rm lxc/450.conf; test ! -e priv/lock/old"), "cores: 1\n")
+        wait_for("the pool", 30, lambda: "web" in [pool["poolid"] for pool in env.rest.get("/pools")])
 
     def test_tools_that_copy_and_append(self) -> None:
         shell("echo a >made; chmod 600 made; mv made moved; chown nobody moved; mkdir new; chmod 700 new; rm -r moved new")

@@ -63,6 +63,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "api.gateway_load": (*HTTP_SERVER, GATEWAY + "core/"),
     "api.gateway_site": (GATEWAY,),
     "api.manual_browser": ("tools/manual/", GATEWAY + "site.c", GATEWAY + "core/static.c"),
+    "clients.automation": ("tests/clients/", "docs/guides/automation.md"),
     "clients.clients": (*HTTP_SERVER, "proto/"),
     "clients.day": ("tests/clients/", "proto/"),
     "web.ceph_setup": (GATEWAY + "web/places/ceph", "services/ceph-agent/core/setup"),

@@ -1,4 +1,4 @@
-"""The command blocks (```sh) of docs/guides/installation.md, which the lab runs unchanged."""
+"""The code blocks of the guides, which tests run unchanged."""
 import pathlib
 import re
 import shlex
@@ -7,14 +7,19 @@ from .lab_machine import Machine
 from .paths import TOP
 
 
-def script(heading: str) -> str:
-    """The blocks between a heading and the next one."""
-    text = pathlib.Path(TOP, "docs", "guides", "installation.md").read_text(encoding="utf-8")
+def blocks(guide: str, heading: str, language: str = "sh") -> list[str]:
+    """The blocks of a language between a heading of docs/guides/GUIDE.md and the next one."""
+    text = pathlib.Path(TOP, "docs", "guides", f"{guide}.md").read_text(encoding="utf-8")
     section = re.search(rf"^##+ {re.escape(heading)}\n(.*?)(?=^##+ |\Z)", text, re.M | re.S)
-    blocks = re.findall(r"^```sh\n(.*?)^```", section[1] if section else "", re.M | re.S)
-    if not blocks:
-        raise LookupError(f"docs/guides/installation.md has no commands under the heading '{heading}'")
-    return "".join(blocks)
+    found = re.findall(rf"^```{language}\n(.*?)^```", section[1] if section else "", re.M | re.S)
+    if not found:
+        raise LookupError(f"docs/guides/{guide}.md has no block of {language} under the heading '{heading}'")
+    return found
+
+
+def script(heading: str) -> str:
+    """The commands of a section of docs/guides/installation.md."""
+    return "".join(blocks("installation", heading))
 
 
 def command(heading: str) -> str:
