@@ -1,10 +1,11 @@
-"""Finds broken links, broken anchors, and pages that the navigation does not reach."""
+"""Finds broken links, broken anchors, pages that the navigation does not reach, and outdated translations."""
 from collections.abc import Iterator
 from pathlib import Path
 
 from .book import FRONT, Book, folder_of_children
 from .document import Document, Link
 from .reference.facts import TOP_PAGES
+from .translations import check_translations
 
 GENERATED = [f"docs/{name}" for name in TOP_PAGES]
 
@@ -44,3 +45,4 @@ def check_book(book: Book, top: Path) -> Iterator[str]:
             yield f"{path}:1: {FRONT} does not link this page below a `##` heading"
         if [heading for heading in page.headings if heading.level == 1] != page.headings[:1] or not page.headings:
             yield f"{path}:1: a page needs one `#` heading, before all others"
+    yield from check_translations(book)

@@ -6,6 +6,7 @@ from string import Template
 from .addresses import relative_address
 from .book import FRONT, Book, Entry
 from .document import Document
+from .translations import language_of
 
 DEEP_CONTENTS_MAX = 60  # with more headings, the table of contents lists only the second level
 PATH_LENGTH_MAX = 24
@@ -64,4 +65,5 @@ def render(template: str, page: Document, book: Book, content: str) -> str:
     root = posixpath.dirname(relative_address(page.path, FRONT))
     title = page.title if page.path == FRONT else f"{page.title} · Atoll manual"
     return Template(template).substitute(title=escape(title), root=root and root + "/", sidebar=sidebar(book, page.path),
-                                         contents=contents(page), content=content, neighbours=neighbours(book, page.path))
+                                         contents=contents(page), content=content, neighbours=neighbours(book, page.path),
+                                         language=language_of(page.path))

@@ -57,6 +57,27 @@ class Checks(unittest.TestCase):
         self.assertIn("gone.md is broken", "".join(findings("[a](../reference/rest/gone.md)", **built)))
 
 
+class Translations(unittest.TestCase):
+    ENGLISH = "# A\n\n    atoll vm list\n\nOr `qm list`, with `qm`.\n"
+
+    def findings(self, text: str, name: str = "a") -> str:
+        book = book_with("", **{"tutorial/a.md": self.ENGLISH, f"tutorial/ko/{name}.md": text})
+        return "\n".join(finding for finding in check.check_book(book, TOP) if "does not link" not in finding)
+
+    def test_a_translation_has_the_commands_of_its_original(self) -> None:
+        korean = "# 가\n\n    atoll vm list\n\n또는 `qm list`.\n"
+        self.assertEqual(self.findings(korean), "")
+        self.assertRegex(self.findings(korean.replace("atoll vm", "atoll ct")), "ko/a.md:3: .* differs from .*/a.md:3")
+        self.assertRegex(self.findings(korean.replace("    atoll vm list", "")), "differs")
+        self.assertRegex(self.findings(korean.replace("qm list", "pct list")), "`qm list` must be")
+        self.assertRegex(self.findings(korean, "b"), "ko/a.md is missing")
+
+    def test_a_page_names_its_language(self) -> None:
+        book = book_with("", **{"tutorial/ko/a.md": "# 가"})
+        self.assertEqual([layout.render("$language", book.pages[f"docs/{folder}/a.md"], book, "")
+                          for folder in ("guides", "tutorial/ko")], ["en", "ko"])
+
+
 class Navigation(unittest.TestCase):
     def test_sub_pages_show_only_near_their_parent(self) -> None:
         book = book_with("[B](a/b.md)", **{"guides/a/b.md": "# B"})
