@@ -17,7 +17,7 @@ from support.testbed import Testbed
 from support.trial_disks import attach_trial_disk
 
 IMAGES = pathlib.Path(TOP, "docs", "images")
-WINDOW = (1280, 720)
+WINDOW = (1360, 850)
 # id, node, name, network, tags
 CONTAINERS = ((101, "n1", "web1", "front", "web"), (102, "n2", "web2", "front", "web"), (103, "n3", "proxy", "front", "web"),
               (104, "n2", "db1", "back", "database"), (105, "n3", "db2", "back", "database"))
@@ -47,6 +47,8 @@ def add_ceph(bed: Testbed, cleanups: contextlib.ExitStack) -> None:
         attach_trial_disk(bed.node(node), "first", "6G", cleanups.callback)
     rest = bed.rest(1)
     rest.wait(rest.post("/cluster/ceph/setup"), 900)
+    # The monitors share the disk of this machine, which may be fuller than Ceph likes.
+    bed.atoll(1, "ceph", "config", "set", "--section", "mon", "--name", "mon_data_avail_warn", "--value", "1")
 
 
 def take(page: Browser, name: str, address: str, selector: str, text: str) -> None:
@@ -66,7 +68,7 @@ def main() -> None:
         bed.make_cluster("demo")
         add_guests(bed)
         add_ceph(bed, cleanups)
-        page = Browser(bed.node(1).url)
+        page = Browser(bed.node(1).url, "--hide-scrollbars")
         cleanups.callback(page.quit)
         page.log_in(ADMIN, bed.state["password"])
         page.resize(WINDOW)
