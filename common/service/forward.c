@@ -8,6 +8,7 @@
 #include "io/log.h"
 #include "io/process.h"
 #include "pure/pack.h"
+#include "tree/txn_author.h"
 
 /* Users cannot take the last processes, which the services need. */
 enum { RUNNING_MAX = 32, RUNNING_FOR_USERS_MAX = 24, CALLS_MAX = 288, CALLS_OF_USERS_MAX = 256 };
@@ -65,6 +66,7 @@ static enum atl_code start_task(struct call *call, const Atoll__Bus__V1__Oneshot
     const struct atl_forwarder_options *options = &call->forwarder->options;
     struct atl_task_start start = {
         .type = answer->task_type, .id = answer->task_id ?: "", .spec = &call->message.base};
+    call->message.has_assertion = false; /* the specification is stored */
     call->message.has_task_data = answer->has_task_data;
     call->message.task_data = answer->task_data;
 
@@ -192,6 +194,8 @@ static void add_call(const struct call *wanted, const ProtobufCMessage *input)
     pb_bus_oneshot_call_set_node(&call->message, options->node);
     pb_bus_oneshot_call_set_run_dir(&call->message, options->run_dir);
     pb_bus_oneshot_call_set_state_dir(&call->message, options->state_dir);
+    call->message.assertion = atl_txn_author_of(call->request).assertion;
+    call->message.has_assertion = call->message.assertion.len > 0;
     options->grant(call->request, &call->message, options->user);
 
     TAILQ_INSERT_TAIL(&forwarder->calls, call, link);

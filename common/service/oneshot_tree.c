@@ -6,6 +6,7 @@
 #include "pure/array.h"
 #include "pure/pack.h"
 #include "service/oneshot.h"
+#include "tree/txn_author.h"
 
 #define CALL_TIMEOUT (15 * ATL_SECOND)
 
@@ -157,7 +158,9 @@ enum atl_code atl_oneshot_commit(struct atl_oneshot *call, const struct atl_txn 
 {
     struct atl_revision revision;
     ATL_TRY(open_bus(call, err));
-    enum atl_code code = atl_txn_send_wait(call->bus, txn, CALL_TIMEOUT, &revision, err);
+    const struct atl_txn_author author = {.assertion = call->request != NULL ? call->request->assertion
+                                                                             : (ProtobufCBinaryData){0}};
+    enum atl_code code = atl_txn_send_wait_as(call->bus, author, txn, CALL_TIMEOUT, &revision, err);
     call->lost_race = code == ATL_E_CONFLICT;
     return code;
 }

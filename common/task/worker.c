@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "bus/directory.h"
+#include "io/current_task.h"
 #include "io/log.h"
 #include "io/process.h"
 #include "pure/array.h"
@@ -425,6 +426,7 @@ int atl_task_main(int argc, char **argv, const struct atl_task_type *types, size
     atl_log_open(&(const struct atl_log_options){.identifier = identifier, .node = task.node});
     (void)atl_copy(task.info.upid, sizeof task.info.upid, atl_spool_name(task.dir));
     enum atl_code code = atl_upid_from_text(task.info.upid, &task.info.parts, &err);
+    atl_current_task_set(task.info.upid);
     set_signals();
     task.info.state = ATL_TASK_RUNNING;
     task.info.pid = getpid();

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "tree/txn.h"
+#include "tree/txn_author.h"
 
 enum { TRIES_MAX = 20 };
 #define RETRY_DELAY (50 * ATL_MS)
@@ -130,7 +131,8 @@ static void try_edit(void *user)
     } else if (txn.request.n_operation == 0) {
         finish_edit(op, NULL, NULL);
     } else {
-        atl_txn_send(op->edits->bus, &txn, atl_request_remaining(request), on_txn_done, op);
+        atl_txn_send_as(op->edits->bus, atl_txn_author_of(request), &txn, atl_request_remaining(request),
+                        on_txn_done, op);
     }
 }
 

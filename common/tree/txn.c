@@ -4,10 +4,13 @@
 #include <sys/queue.h>
 
 #include "atoll/store/v1/store.msg.h"
+#include "io/current_task.h"
 #include "io/loop.h"
 #include "io/random.h"
+#include "pure/buf.h"
 #include "tree/cache.h"
 #include "tree/txn.h"
+#include "tree/txn_author.h"
 
 #define DEADLINE_DEFAULT (30 * ATL_SECOND)
 #define RETRY_AFTER      (50 * ATL_MS)
@@ -96,6 +99,8 @@ struct send_op {
     struct atl_bus *bus;
     uint8_t *packed;
     size_t size;
+    struct atl_buf assertion;
+    char *task;
     uint8_t request_id[ATL_REQUEST_ID_SIZE];
     atl_ns ends;
     atl_ns refused_at; /* time of the first "no quorum" reply; 0: none */
@@ -118,6 +123,8 @@ static void finish_send(void *user)
     LIST_REMOVE(op, link);
     op->fn(&op->result, op->user);
     free(op->packed);
+    atl_buf_done(&op->assertion);
+    free(op->task);
     free(op);
 }
 
@@ -159,15 +166,38 @@ static void try_send(void *user)
     struct send_op *op = user;
     atl_ns remaining = op->ends - atl_clock_monotonic();
     struct atl_call_options options = {.deadline = remaining > ATL_MS ? remaining : ATL_MS,
+                                       .assertion = (const uint8_t *)op->assertion.data,
+                                       .assertion_size = op->assertion.length,
+                                       .task = op->task ?: atl_current_task(),
                                        .request_id = op->request_id};
     (void)atl_bus_call_packed(op->bus, &atl_rpc_store_v1_Store_Txn, op->packed, op->size, &options, on_reply,
                               op); /* never cancelled; ends at its deadline */
 }
 
+struct atl_txn_author atl_txn_author_of(const struct atl_request *request)
+{
+    struct atl_txn_author author = {0};
+    if (request == NULL)
+        return author;
+    /* protobuf-c's bytes are not const */
+    author.assertion.data = (uint8_t *)(uintptr_t)atl_request_assertion(request, &author.assertion.len);
+    author.task = atl_request_principal(request)->task;
+    return author;
+}
+
 void atl_txn_send(struct atl_bus *bus, const struct atl_txn *txn, atl_ns deadline, atl_txn_fn *fn, void *user)
+{
+    atl_txn_send_as(bus, (struct atl_txn_author){0}, txn, deadline, fn, user);
+}
+
+void atl_txn_send_as(struct atl_bus *bus, struct atl_txn_author author, const struct atl_txn *txn,
+                     atl_ns deadline, atl_txn_fn *fn, void *user)
 {
     struct send_op *op = atl_new0(struct send_op);
     LIST_INSERT_HEAD(&pending, op, link);
+    if (author.assertion.len > 0)
+        atl_buf_add(&op->assertion, author.assertion.data, author.assertion.len);
+    op->task = author.task != NULL ? atl_strdup(author.task) : NULL;
     op->bus = bus;
     op->patient = txn->patient;
     op->fn = fn;
@@ -204,8 +234,15 @@ static void on_done(const struct atl_txn_result *result, void *user)
 enum atl_code atl_txn_send_wait(struct atl_bus *bus, const struct atl_txn *txn, atl_ns deadline,
                                 struct atl_revision *ret_revision, struct atl_error *err)
 {
+    return atl_txn_send_wait_as(bus, (struct atl_txn_author){0}, txn, deadline, ret_revision, err);
+}
+
+enum atl_code atl_txn_send_wait_as(struct atl_bus *bus, struct atl_txn_author author,
+                                   const struct atl_txn *txn, atl_ns deadline,
+                                   struct atl_revision *ret_revision, struct atl_error *err)
+{
     struct wait_op op = {.done = false};
-    atl_txn_send(bus, txn, deadline, on_done, &op);
+    atl_txn_send_as(bus, author, txn, deadline, on_done, &op);
     (void)atl_loop_wait(atl_bus_loop(bus), &op.done, ATL_NO_TIMEOUT);
     if (op.result.code != ATL_OK) {
         if (err != NULL)

@@ -22,6 +22,7 @@
 #include "node/push.h"
 #include "pure/tags.h"
 #include "tree/txn.h"
+#include "tree/txn_author.h"
 
 enum { VOLUMES_MAX = 257 };
 
@@ -244,8 +245,8 @@ static void commit_config(struct update_op *update_op)
     atl_txn_init(&txn);
     atl_txn_compare(&txn, file->path, file->revision);
     atl_txn_put(&txn, file->path, text.data, text.length);
-    atl_txn_send(module->compute->bus, &txn, atl_request_remaining(update_op->request), on_committed,
-                 update_op);
+    atl_txn_send_as(module->compute->bus, atl_txn_author_of(update_op->request), &txn,
+                    atl_request_remaining(update_op->request), on_committed, update_op);
 }
 
 /* --- new volumes, one after the other --- */

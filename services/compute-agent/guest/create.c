@@ -8,6 +8,7 @@
 #include "pure/firewall_path.h"
 #include "pure/retired.h"
 #include "tree/txn.h"
+#include "tree/txn_author.h"
 
 struct reserve_op { /* in the request's arena */
     struct compute_guest_create_options options;
@@ -32,7 +33,8 @@ static void release_id(struct reserve_op *op, struct atl_revision reserved)
     atl_txn_compare(&txn, op->path, reserved);
     atl_txn_delete(&txn, op->path);
     txn.patient = true;
-    atl_txn_send(op->options.compute->bus, &txn, COMPUTE_GUEST_RESERVE_S * ATL_SECOND, on_released, op);
+    atl_txn_send_as(op->options.compute->bus, atl_txn_author_of(op->options.request), &txn,
+                    COMPUTE_GUEST_RESERVE_S * ATL_SECOND, on_released, op);
 }
 
 static void start_task(struct reserve_op *op, struct atl_revision reserved)
@@ -143,7 +145,8 @@ static void reserve_id(struct reserve_op *op)
     atl_txn_absent(&txn, op->path);
     atl_txn_put_guest(&txn, op->path, op->text, strlen(op->text), options->pool);
     copy_firewall(options, &txn);
-    atl_txn_send(options->compute->bus, &txn, COMPUTE_GUEST_RESERVE_S * ATL_SECOND, on_reserved, op);
+    atl_txn_send_as(options->compute->bus, atl_txn_author_of(options->request), &txn,
+                    COMPUTE_GUEST_RESERVE_S * ATL_SECOND, on_reserved, op);
 }
 
 /* Checks that the caller may have what the id has on these storages. An empty list stands for all storages.

@@ -7,6 +7,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "io/log.h"
 #include "tree/txn.h"
+#include "tree/txn_author.h"
 
 const struct atl_file *compute_guest_require_file(const struct compute_agent *compute,
                                                   const struct compute_guest_kind *kind, uint32_t vmid,
@@ -94,5 +95,6 @@ void compute_guest_write_and_reply(const struct compute_agent *compute, struct a
     atl_txn_init(&txn);
     atl_txn_compare(&txn, file->path, file->revision);
     atl_txn_put(&txn, file->path, text->data, text->length);
-    atl_txn_send(compute->bus, &txn, atl_request_remaining(request), on_written, request);
+    atl_txn_send_as(compute->bus, atl_txn_author_of(request), &txn, atl_request_remaining(request),
+                    on_written, request);
 }

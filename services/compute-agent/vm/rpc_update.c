@@ -14,6 +14,7 @@
 #include "pure/tags.h"
 #include "tree/treelock.h"
 #include "tree/txn.h"
+#include "tree/txn_author.h"
 #include "vm/vm.h"
 
 enum { LOCK_TTL_MS = 30000 };
@@ -252,7 +253,8 @@ static void write_change(struct update *update)
     atl_txn_compare(&txn, text->path, text->revision);
     atl_txn_compare(&txn, update->lock.path, update->lock.revision);
     atl_txn_put(&txn, text->path, out.data, out.length);
-    atl_txn_send(update->qemu->compute->bus, &txn, 10 * ATL_SECOND, on_written, update);
+    atl_txn_send_as(update->qemu->compute->bus, atl_txn_author_of(update->request), &txn, 10 * ATL_SECOND,
+                    on_written, update);
 }
 
 static void on_locked(struct atl_treelock *lock, const struct atl_error *err, void *user)
