@@ -26,7 +26,7 @@ target_include_directories(config_store_shell PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}
 atl_service(config-store main.c LIBS config_store_shell)
 
 # Each folder adds its own files to these targets.
-foreach(subject tree identity view events metrics cluster mount import)
+foreach(subject tree identity view events changes metrics cluster mount import)
   add_subdirectory(core/${subject})
   add_subdirectory(${subject})
 endforeach()

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "changes/changes.h"
 #include "cluster/cluster.h"
 #include "cluster/crash.h"
 #include "events/events.h"
@@ -58,6 +59,7 @@ static enum atl_code open_store(struct config_service *config, struct config_bac
     ATL_TRY(config_cluster_begin(start, config->loop, &backend, err));
     ATL_TRY(config_backend_choose(&backend, config->loop, &chosen, err));
     const struct config_store_options store = {.loop = config->loop,
+                                               .node = config->program->node,
                                                .driver = chosen.driver,
                                                .backend = {.state_dir = config->program->state_dir},
                                                .shared = chosen.shared,
@@ -108,6 +110,7 @@ static enum atl_code open_modules(struct config_service *config, const struct co
     config->authorizer = atl_authorizer_new(config->bus, NULL);
     atl_authorizer_on_frozen(config->authorizer, is_frozen, config);
     config_store_on_commit(config->store, update_authorizer, advance_authorizer, config);
+    config->changes = config_changes_new(config);
     char *helper ATL_FREE_AT_EXIT = options->pam_helper != NULL ? atl_strdup(options->pam_helper)
                                                                 : atl_process_sibling_dup("atoll-pam-helper");
     ATL_TRY(config_identity_open(config, helper, &config->identity, err));
@@ -181,6 +184,7 @@ void config_service_free(struct config_service **pointer)
     config_identity_free(&config->identity); /* early, because its callbacks use the other modules */
     config_imports_free(&config->imports);
     config_metrics_free(&config->metrics);
+    config_changes_free(&config->changes);
     config_audit_free(&config->audit);
     config_watchers_free(&config->watchers);
     config_locks_free(&config->locks);

@@ -18,6 +18,7 @@ struct config_watchers;
 struct config_locks;
 struct config_identity;
 struct config_audit;
+struct config_changes;
 struct config_view;
 struct config_events;
 struct config_status_relay;
@@ -35,6 +36,7 @@ struct config_service {
     struct config_locks *locks;
     struct config_identity *identity;
     struct config_audit *audit;
+    struct config_changes *changes;
     struct config_metrics *metrics;
     struct config_view *view;
     struct config_events *events;

@@ -105,10 +105,18 @@ class Released(unittest.TestCase):
                 rest.wait(rest.post(f"{path}/snapshot", snapname="refused"), LIMIT_S)
             self.testbed.atoll(node, "ct", "unlock", str(200 + node))
 
+    def test_4_the_record_has_the_changes_of_both_releases(self) -> None:
+        for node, has_user in ((OLD, False), (NEW, True)):
+            self.testbed.rest(node).put(f"/nodes/n{node}/qemu/{100 + node}/config", description="recorded")
+            entry = self.get(NEW, f"/cluster/changes?object=guest/{100 + node}")[0]
+            self.assertEqual((entry["summary"], "user" in entry), ("+description: recorded", has_user))
+        wait_for_api("no gap", 60, lambda: all(row["action"] != "gap" for row in self.get(NEW, "/cluster/changes?limit=5000")))
+
     def test_5_the_upgrade_of_the_others_disturbs_no_guest(self) -> None:
         for node in (2, 3):
             self.upgrade(node)
         self.assertEqual(self.vm.run(OLD, BOOT_ID), self.boot)
+        wait_for_api("the same changes", 60, lambda: self.get(3, "/cluster/changes") == self.get(NEW, "/cluster/changes"))
         wait_for_api("all guests", 30, lambda: [row["status"] for row in self.get(3, "/cluster/resources?type=vm")]
                      == ["running"] * 8)
         self.vm.task(OLD, "migrate", target="n3", online=1, **{"with-local-disks": 1})

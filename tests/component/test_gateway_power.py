@@ -96,6 +96,8 @@ class GatewayPower(unittest.TestCase):
             values["node"] = self.env.name
         if "/replication" in row["path"] and "id" in values:
             values["id"] = "100-0"
+        if row["path"].startswith("/cluster/changes/"):
+            values["id"] = "1-1-0"
         if "realm" in values:
             values |= {"realm": "corp", **({"type": "ldap"} if "type" in values else {})}
         if row["path"] == "/access/tfa/{userid}" and "type" in values:

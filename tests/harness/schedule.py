@@ -45,6 +45,7 @@ BTRFS = (WORKER + "drivers/btrfs", WORKER + "core/subvolume", STORAGE + "drivers
 CHAINS = (STORAGE + "drivers/chain", STORAGE + "drivers/group")
 TRANSFERS = (STORAGE + "transfer/", STORAGE + "tools/", STORAGE + "volumes/rpc_move.c")
 REFERENCES = ("common/pure/marks", "common/pure/reference", CONFIG + "core/tree/", "tests/support/references.py")
+CHANGES = (CONFIG + "changes/", CONFIG + "core/changes/", "common/tree/txn")
 LIVES = ("tests/life/",)
 # A change of a file that begins with one of these paths selects the test. So does a change of the test itself.
 FOLDERS: dict[str, tuple[str, ...]] = {
@@ -75,6 +76,8 @@ FOLDERS: dict[str, tuple[str, ...]] = {
                           "services/config-store/core/tree/removed", SDN + "zones/", SDN + "firewall/rpc"),
     "component.references": (*REFERENCES, "proto/"),
     "testbed.references": (*REFERENCES, CONFIG + "cluster/rpc_remove.c"),
+    "component.changes": CHANGES,
+    "testbed.changes": (*CHANGES, CONFIG + "tree/", CONFIG + "cluster/start.c"),
     "component.pool_limits": IDENTITY,
     "component.identity": IDENTITY,
     "component.active_directory": (*IDENTITY, "tests/support/samba.py"),

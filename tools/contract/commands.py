@@ -11,7 +11,7 @@ VERBS = set("""list show create set delete
     in init install issue join launch leave lock login logout migrate monitor mount move open order out ping power
     preview prune pull purge push put read reboot receive recover refresh regenerate reload relocate renew repair
     replace rescan reset resize restart restore resume retry revoke rollback run scan scrub send setup shell shutdown
-    simulate start stop suspend sync template test thaw transact unlink unlock unmount upgrade upload verify wake watch
+    simulate start stop suspend sync template test thaw transact undo unlink unlock unmount upgrade upload verify wake watch
     wipe write""".split())
 VERBS |= {"pve"}  # in `import pve` and `export pve`, the noun is the verb
 SYNONYMS = {"add": "create", "new": "create", "get": "show", "update": "set", "change": "set", "modify": "set",

@@ -217,6 +217,16 @@ static bool read_follow(struct reader *r, const char *name)
     return is_flag && args->command == follow;
 }
 
+/* "atoll changes" means "atoll changes list". */
+static void assume_list(struct reader *r)
+{
+    struct cli_args *args = r->args;
+    if (args->command != NULL || args->noun == NULL || strcmp(args->noun, "changes") != 0)
+        return;
+    args->command = cli_commands_find(r->commands, "changes", "list");
+    args->verb = args->command->verb;
+}
+
 static enum atl_code read_link_option(struct reader *r, const struct cli_link_option *option,
                                       const char *inline_value)
 {
@@ -253,6 +263,7 @@ static enum atl_code read_named_option(struct reader *r, const char *name, const
         return atl_fail(
             r->err, ATL_E_INVALID, "token",
             "a token is not accepted on the command line: set ATOLL_TOKEN, or use --token-file FILE");
+    assume_list(r);
     if (r->args->command == NULL)
         return atl_fail(r->err, ATL_E_INVALID, name, "unknown option --%s; see atoll --help", name);
     return read_parameter(r, name, inline_value);
@@ -575,6 +586,7 @@ static enum atl_code check_complete(struct reader *r)
     struct cli_args *args = r->args;
     if (args->help || args->version || args->noun == NULL || args->link.form == CLI_FORM_CHILDREN)
         return ATL_OK;
+    assume_list(r);
     if (args->command == NULL && strcmp(args->noun, "doctor") == 0)
         args->command = cli_commands_find(r->commands, "doctor", NULL);
     if (args->command != NULL && args->command->rpc == &atl_rpc_node_v1_NodeUpgrades_Upgrade)

@@ -13,6 +13,7 @@ static const struct {
     {"backup", "backups of guests, backup jobs and test restores"},
     {"ceph", "the Ceph cluster on the nodes' disks"},
     {"certificate", "certificates of the nodes; ACME accounts and plugins"},
+    {"changes", "who changed which setting, and when; undoing a change"},
     {"cluster", "nodes, resources and tasks of the whole cluster"},
     {"datastore", "backup stores of a node, their server and their sync jobs"},
     {"doctor", "check this node, also while its services are down (root on this node only)"},

@@ -7,6 +7,7 @@
 #include "pure/array.h"
 #include "pure/foreign.h"
 #include "pure/text.h"
+#include "tree/request_author.h"
 
 #define CALL_TIMEOUT (5 * ATL_SECOND)
 
@@ -147,6 +148,7 @@ static void remove_from_tree(struct removal *removal)
         atl_request_fail(removal->request, &error, NULL);
         return;
     }
+    txn = config_txn_of_request(&txn, removal->request);
     config_store_txn(removal->cluster->config->store, &txn, atl_request_id(removal->request), on_stored,
                      removal);
 }

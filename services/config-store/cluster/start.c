@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "changes/changes.h"
 #include "cluster/cluster.h"
 #include "cluster/crash.h"
 #include "cluster/daemons.h"
@@ -393,6 +394,18 @@ static enum atl_code check_removed(struct config_service *config, const struct c
     return atl_fail(err, ATL_E_STATE, NULL, "%s; it is standalone now", why);
 }
 
+/* The standalone record of changes has the same ids as the cluster's, which this node fetches instead. */
+static void archive_changes(const struct config_node_files *node_files, const char *folder)
+{
+    static const char *const names[] = {CONFIG_CHANGES_FILE "-wal", CONFIG_CHANGES_FILE};
+    for (size_t i = 0; i < ATL_COUNT(names); i++) {
+        char *old ATL_FREE_AT_EXIT = atl_format("%s/%s", node_files->dir, names[i]);
+        char *new ATL_FREE_AT_EXIT = atl_format("%s/%s/%s", node_files->dir, folder, names[i]);
+        if (rename(old, new) != 0)
+            (void)unlink(old); /* it is usually missing then */
+    }
+}
+
 enum atl_code config_cluster_finish(struct config_service *config, struct config_cluster_start *start,
                                     struct atl_error *err)
 {
@@ -415,6 +428,7 @@ enum atl_code config_cluster_finish(struct config_service *config, struct config
         enum atl_code leave_code = config_node_files_leave(&start->node_files, why.text, err);
         return leave_code != ATL_OK ? leave_code : atl_fail(err, code, NULL, "join failed: %s", why.text);
     }
+    archive_changes(&start->node_files, import_op.folder);
     start->conf.state = CONFIG_MEMBER;
     code = config_node_files_set_conf(&start->node_files, &start->conf, err);
     config_crash_at(&start->node_files, "bring-member");

@@ -223,6 +223,7 @@ static const char *const table[][2] = {
     {"PUT /access/acl", USERS},
     {"GET /@(version|nodes|pools|storage|cluster/@(options|resources|nextid|tasks|ha/status))", USERS},
     {"GET /cluster/events", USERS},
+    {"* /cluster/changes*", USERS},
     {"POST /nodes/{node}/replication/{id}/recover", ""},
     {"* /@(cluster|nodes/{node})/replication*", USERS},
     {"GET /cluster/jobs?(/schedule-analyze)", USERS},

@@ -1,6 +1,8 @@
 /* The edit-and-retry loop of config-store. */
 #include "tree/retry.h"
 
+#include "tree/request_author.h"
+
 static void end_turn(const struct config_retry *retry)
 {
     if (retry->has_turn)
@@ -56,5 +58,6 @@ static void on_written(const struct config_store_result *result, void *user)
 void config_retry_submit(struct config_retry *retry, const struct config_txn *txn)
 {
     const uint8_t *request_id = retry->is_idempotent ? NULL : atl_request_id(retry->request);
-    config_store_txn(retry->store, txn, request_id, on_written, retry);
+    const struct config_txn signed_txn = config_txn_of_request(txn, retry->request);
+    config_store_txn(retry->store, &signed_txn, request_id, on_written, retry);
 }

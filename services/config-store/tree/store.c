@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/tree/author.h"
 #include "io/log.h"
 
 static void flush_queue(struct config_store *store);
@@ -35,6 +36,7 @@ enum atl_code config_store_open(const struct config_store_options *options, stru
 {
     struct config_store *store = atl_new0(struct config_store);
     store->loop = options->loop;
+    store->node = options->node;
     store->driver = options->driver;
     config_reply_cache_init(&store->replies);
     if (options->shared != NULL) {
@@ -127,6 +129,30 @@ void config_store_notify(struct config_store *store)
             store->hooks[k].end(store->hooks[k].user);
 }
 
+char *config_store_note_of(const struct config_store *store, const struct config_txn *txn)
+{
+    if (!config_txn_needs_author(txn))
+        return NULL;
+    struct config_author author =
+        txn->author != NULL ? *txn->author : (struct config_author){.service = "config-store"};
+    author.time = atl_clock_wall_seconds();
+    author.node = author.node ?: store->node;
+    return config_author_to_note(&author);
+}
+
+/* The batch has the changes of all queued transactions, in their order. */
+static void observe_queue(const struct config_store *store)
+{
+    for (size_t i = 0, at = 0; store->observer != NULL && i < store->queue_count; i++) {
+        struct config_store_commit commit = {.revision = {store->tree.epoch, store->queue[i].number},
+                                             .changes = &store->batch.changes[at],
+                                             .note = store->queue[i].note};
+        for (; at < store->batch.count && store->batch.changes[at].number == commit.revision.number; at++)
+            commit.count++;
+        store->observer(&commit, store->observer_user);
+    }
+}
+
 static void answer_queued(const struct config_queued *queued, const struct config_store_result *result)
 {
     if (queued->fn != NULL)
@@ -142,6 +168,8 @@ struct detached {
 static void detach_queue(struct config_store *store, struct detached *detached)
 {
     detached->count = store->queue_count;
+    for (size_t i = 0; i < store->queue_count; i++)
+        free(ATL_STEAL(store->queue[i].note));
     memcpy(detached->queue, store->queue, detached->count * sizeof detached->queue[0]);
     store->queue_count = 0;
     store->request_count = 0;
@@ -183,6 +211,7 @@ static void flush_queue(struct config_store *store)
     int64_t now = atl_clock_wall_seconds();
     for (size_t i = 0; i < store->request_count; i++)
         config_reply_cache_add(&store->replies, store->requests[i].id, store->requests[i].number, now);
+    observe_queue(store);
     detach_queue(store, &detached);
     config_store_notify(store);
     answer_all(&detached, ATL_OK, NULL);
@@ -217,8 +246,8 @@ static bool done_before(struct config_store *store, const uint8_t *request_id,
     return true;
 }
 
-static void enqueue_txn(struct config_store *store, const uint8_t *request_id, config_store_done_fn *fn,
-                        void *user)
+static void enqueue_txn(struct config_store *store, const struct config_txn *txn, const uint8_t *request_id,
+                        config_store_done_fn *fn, void *user)
 {
     if (request_id != NULL) {
         struct config_backend_request *request = &store->requests[store->request_count++];
@@ -226,8 +255,8 @@ static void enqueue_txn(struct config_store *store, const uint8_t *request_id, c
         request->number = store->tree.number;
         request->at = atl_clock_wall_seconds();
     }
-    store->queue[store->queue_count++] =
-        (struct config_queued){.fn = fn, .user = user, .number = store->tree.number};
+    store->queue[store->queue_count++] = (struct config_queued){
+        .fn = fn, .user = user, .number = store->tree.number, .note = config_store_note_of(store, txn)};
     if (store->flush_timer == NULL)
         store->flush_timer = atl_loop_timer(store->loop, 0, 0, on_flush, store);
 }
@@ -257,7 +286,7 @@ void config_store_txn(struct config_store *store, const struct config_txn *txn, 
         fn(&result, user);
         return;
     }
-    enqueue_txn(store, request_id, fn, user);
+    enqueue_txn(store, txn, request_id, fn, user);
 }
 
 const struct config_tree *config_store_tree(struct config_store *store)
@@ -299,4 +328,10 @@ void config_store_on_commit(struct config_store *store, config_store_change_fn *
 {
     atl_assert(store->hook_count < CONFIG_HOOKS_MAX);
     store->hooks[store->hook_count++] = (struct config_hook){.change = change, .end = end, .user = user};
+}
+
+void config_store_observe(struct config_store *store, config_store_observer_fn *fn, void *user)
+{
+    store->observer = fn;
+    store->observer_user = user;
 }

@@ -18,6 +18,7 @@ struct config_store;
 
 struct config_store_options {
     struct atl_loop *loop;
+    const char *node; /* for the notes of commits; borrowed, may be NULL */
     const struct config_backend_driver *driver;
     struct config_backend_options backend;
     /* A shared backend, used instead of `driver`; NULL: none. */
@@ -111,5 +112,17 @@ typedef void config_store_change_fn(const char *path, const struct config_file *
 typedef void config_store_commit_fn(void *user);
 void config_store_on_commit(struct config_store *store, config_store_change_fn *change,
                             config_store_commit_fn *end, void *user);
+
+/* One transaction, or the differences of a listing. All of it is borrowed during the call. */
+struct config_store_commit {
+    struct atl_revision revision;
+    const struct config_change *changes;
+    size_t count;
+    const char *note; /* see core/tree/author.h; NULL: none came with it */
+    bool is_listing;  /* the tree was loaded again, so the revisions since the last call are unknown */
+};
+typedef void config_store_observer_fn(const struct config_store_commit *commit, void *user);
+/* Sets the one function that sees each revision with its old files, before the hooks. NULL: none. */
+void config_store_observe(struct config_store *store, config_store_observer_fn *fn, void *user);
 
 #endif

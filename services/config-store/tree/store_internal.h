@@ -11,6 +11,7 @@ struct config_queued { /* a transaction that was applied and waits for the commi
     config_store_done_fn *fn;
     void *user;
     uint64_t number;
+    char *note; /* may be NULL */
 };
 
 struct config_hook {
@@ -35,6 +36,9 @@ struct config_store {
     struct atl_timer *flush_timer;
     struct config_hook hooks[CONFIG_HOOKS_MAX];
     size_t hook_count;
+    const char *node;
+    config_store_observer_fn *observer;
+    void *observer_user;
     /* shared backend; NULL with a local one */
     const struct config_shared_driver *shared;
     void *shared_backend;
@@ -45,6 +49,7 @@ struct config_store {
     struct config_pending *pending; /* transactions sent to the backend */
     size_t pending_count;
     struct config_tree fresh; /* the listing in progress */
+    char *note;               /* of the revision that is arriving */
     bool is_listing;
     bool no_quorum; /* in corosync, independently of the backend */
     bool loaded;    /* the backend has delivered its tree */
@@ -52,6 +57,8 @@ struct config_store {
 
 struct config_pending;
 
+/* Returns the note for a transaction, or NULL if it needs none. The caller frees it. */
+char *config_store_note_of(const struct config_store *store, const struct config_txn *txn);
 /* Adds the committed batch to the ring and calls the hooks. */
 void config_store_notify(struct config_store *store);
 

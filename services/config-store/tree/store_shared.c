@@ -66,6 +66,13 @@ static void on_request(void *user, const uint8_t id[CONFIG_REQUEST_ID_SIZE], uin
         config_reply_cache_add(&store->replies, id, number, atl_clock_wall_seconds());
 }
 
+static void on_note(void *user, const char *note, size_t size)
+{
+    struct config_store *store = user;
+    free(store->note);
+    store->note = store->is_listing ? NULL : atl_format("%.*s", (int)size, note);
+}
+
 /* Also compares the content, because the old file may come from the disk cache, which is not trusted. */
 static bool is_same(const struct config_file *old, const struct config_file *new)
 {
@@ -108,7 +115,9 @@ static void apply_listing(struct config_store *store, uint64_t number)
 static void on_changed(void *user, uint64_t number)
 {
     struct config_store *store = user;
-    if (store->is_listing)
+    char *note ATL_FREE_AT_EXIT = ATL_STEAL(store->note);
+    const bool is_listing = store->is_listing;
+    if (is_listing)
         apply_listing(store, number);
     store->loaded = true;
     store->tree.number = number;
@@ -118,6 +127,13 @@ static void on_changed(void *user, uint64_t number)
         config_disk_cache_mark_dirty(store->disk_cache,
                                      change->new != NULL ? change->new->path : change->old->path);
     }
+    if (store->observer != NULL)
+        store->observer(&(const struct config_store_commit){.revision = config_store_revision(store),
+                                                            .changes = store->batch.changes,
+                                                            .count = store->batch.count,
+                                                            .note = note,
+                                                            .is_listing = is_listing},
+                        store->observer_user);
     config_store_notify(store);
     /* the backend's records expire by themselves */
     (void)config_reply_cache_forget(&store->replies, atl_clock_wall_seconds());
@@ -160,8 +176,12 @@ static enum atl_code open_disk_cache(struct config_store *store, const struct co
 enum atl_code config_shared_open(struct config_store *store, const struct config_store_options *options,
                                  struct atl_error *err)
 {
-    const struct config_shared_feed feed = {
-        .user = store, .listing = on_listing, .file = on_file, .request = on_request, .changed = on_changed};
+    const struct config_shared_feed feed = {.user = store,
+                                            .listing = on_listing,
+                                            .file = on_file,
+                                            .request = on_request,
+                                            .note = on_note,
+                                            .changed = on_changed};
     store->shared = options->shared;
     store->change_queue = config_change_queue_new(store->loop);
     config_tree_init(&store->tree, 0);
@@ -214,6 +234,7 @@ void config_shared_close(struct config_store *store)
     atl_timer_free(store->copy_timer);
     config_disk_cache_close(&store->disk_cache);
     config_tree_done(&store->fresh);
+    free(store->note);
 }
 
 struct config_change_queue *config_store_change_queue(const struct config_store *store)
@@ -332,6 +353,7 @@ static void handle_lost_race(struct config_pending *pending)
         return;
     }
     pending->tries++;
+    pending->plan.note = pending->first.note;
     store->shared->submit(store->shared_backend, &pending->plan, pending->id, on_done, pending);
 }
 
@@ -425,6 +447,8 @@ void config_shared_txn(struct config_store *store, const struct config_txn *txn,
         return;
     }
     config_txn_copy(txn, &pending->arena, &pending->txn);
+    char *note ATL_FREE_AT_EXIT = config_store_note_of(store, txn);
+    pending->plan.note = atl_arena_copy_text(&pending->arena, note);
     pending->first = pending->plan;
     if (request_id != NULL)
         memcpy(pending->id, request_id, sizeof pending->id);

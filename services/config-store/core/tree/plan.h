@@ -37,7 +37,8 @@ struct config_plan {
     size_t no_file_count;
     const char **no_folders; /* new files: no file may exist below these paths */
     size_t no_folder_count;
-    bool only_state; /* only deletes, or writes below .state/: allowed when space is low */
+    bool only_state;  /* only deletes, or writes below .state/: allowed when space is low */
+    const char *note; /* the store sets it; see author.h. May be NULL */
 };
 
 /*

@@ -77,11 +77,13 @@ struct config_op {
     size_t size;
 };
 
+struct config_author;
 struct config_txn {
     const struct config_compare *compares;
     size_t compare_count;
     const struct config_op *ops;
     size_t op_count;
+    const struct config_author *author; /* without time and node; NULL: config-store itself */
 };
 
 /* An empty tree is all zero except for its epoch and bytes_max. */

@@ -71,6 +71,10 @@ static bool apply_key(struct config_etcd_backend *backend, const Etcd__KeyValue 
                     memcmp(kv->value.data, CONFIG_ETCD_NEVER, kv->value.len) != 0;
         if (!is_deleted && done)
             backend->feed.request(backend->feed.user, key.id, (uint64_t)kv->mod_revision);
+        const size_t start = strlen(CONFIG_ETCD_DONE " ");
+        if (!is_deleted && done && kv->value.len > start)
+            backend->feed.note(backend->feed.user, (const char *)kv->value.data + start,
+                               kv->value.len - start);
         return false;
     }
     if (key.kind != CONFIG_ETCD_FILE)

@@ -213,7 +213,9 @@ void config_etcd_txn_plan(struct config_etcd_txn *txn, const struct config_etcd_
         else
             config_etcd_txn_delete(txn, key);
     }
+    const char *done = plan->note != NULL ? atl_arena_format(txn->arena, CONFIG_ETCD_DONE " %s", plan->note)
+                                          : CONFIG_ETCD_DONE;
     if (plan->change_count > 0)
-        config_etcd_txn_put(txn, request, config_etcd_text("done"), write->lease);
+        config_etcd_txn_put(txn, request, config_etcd_text(done), write->lease);
     config_etcd_txn_else_read(txn, request);
 }

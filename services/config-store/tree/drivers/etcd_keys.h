@@ -4,7 +4,8 @@
  *   /atoll/root            the current tree: "EPOCH SHA256", with the digest from its initial load
  *   /atoll/t/EPOCH/f/PATH  a file, encrypted below priv/ (seal.h); its revision is etcd's mod_revision
  *   /atoll/t/EPOCH/i/VMID  a guest id in use; the value is the path of the guest's file
- *   /atoll/t/EPOCH/r/ID    a completed request, or "never" if late attempts must fail
+ *   /atoll/t/EPOCH/r/ID    a completed request: "done", and a blank and the note of its author if it has one;
+ *                          or "never" if late attempts must fail
  *
  * Only Atoll may write to this etcd. Otherwise readers wait for revisions that they never see.
  */
@@ -18,6 +19,7 @@
 
 #define CONFIG_ETCD_ROOT  "/atoll/root"
 #define CONFIG_ETCD_NEVER "never"
+#define CONFIG_ETCD_DONE  "done"
 enum {
     CONFIG_ETCD_PREFIX_MAX = 32,
     CONFIG_ETCD_KEY_MAX = CONFIG_ETCD_PREFIX_MAX + CONFIG_PATH_MAX + 4,

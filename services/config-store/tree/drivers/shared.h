@@ -32,6 +32,7 @@ struct config_shared_feed {
     void (*listing)(void *user, uint64_t epoch);
     void (*file)(void *user, const struct config_backend_change *file);
     void (*request)(void *user, const uint8_t id[CONFIG_REQUEST_ID_SIZE], uint64_t number);
+    void (*note)(void *user, const char *note, size_t size); /* of the plan that made this revision */
     void (*changed)(void *user, uint64_t number);
 };
 

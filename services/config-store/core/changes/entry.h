@@ -1,0 +1,29 @@
+/* The ids of entries, and their summaries. */
+#ifndef CONFIG_CORE_CHANGES_ENTRY_H
+#define CONFIG_CORE_CHANGES_ENTRY_H
+
+#include "atoll/changes/v1/changes.atl.h"
+#include "pure/arena.h"
+#include "pure/revision.h"
+
+#define CONFIG_PART_RULES "firewall/rules"
+/* The index of a gap, which comes after all entries of its last revision. */
+#define CONFIG_CHANGE_GAP UINT32_MAX
+
+/* As text: "EPOCH-REVISION-INDEX". Every node derives the same ids from a commit. */
+struct config_change_id {
+    struct atl_revision revision;
+    uint32_t index;
+};
+
+bool config_change_id_from_text(const char *text, struct config_change_id *ret_id);
+char *config_change_id_to_text(struct config_change_id id, struct atl_arena *arena);
+int config_change_id_compare(struct config_change_id left, struct config_change_id right);
+
+/* Returns a line such as "cores: 1 -> 2, -onboot, +name: web". */
+char *config_change_summary(const Atoll__Changes__V1__Entry *entry, struct atl_arena *arena);
+/* Returns whether the entry passes the filters of the request, apart from `object` and `deleted`. */
+bool config_change_matches(const Atoll__Changes__V1__Entry *entry,
+                           const Atoll__Changes__V1__ListRequest *request);
+
+#endif

@@ -1,0 +1,168 @@
+/*
+ * Reads user.cfg and the files of secrets onto sheets. It reads single lines and not the whole file, as acl.h
+ * would, because user.cfg may have 7 MiB.
+ */
+#include <string.h>
+
+#include "core/changes/sheets.h"
+#include "pure/array.h"
+#include "pure/lines.h"
+#include "pure/text.h"
+#include "pure/url.h"
+
+enum { LINE_PARTS_MAX = 10 };
+
+/* The parts after the id. "*PREFIX" is a list with a key for each item, and "!NAME" is secret. */
+static const struct account_line {
+    const char *kind;
+    const char *keys[LINE_PARTS_MAX - 2];
+} account_lines[] = {
+    {"user", {"enable", "expire", "firstname", "lastname", "email", "comment", "!keys"}},
+    {"token", {"expire", "privsep", "comment"}},
+    {"group", {"*user/", "comment"}},
+    {"pool", {"comment", "*guest/", "*storage/"}},
+    {"role", {"*"}},
+};
+
+static bool is_any_line(const char *line, const void *user)
+{
+    (void)line;
+    (void)user;
+    return true;
+}
+
+static void write_part(struct config_sheet *sheet, enum config_side side, const char *key, char *text)
+{
+    if (key[0] != '*') {
+        if (text[0] != '\0')
+            config_sheet_put(sheet, side, key + (key[0] == '!'), atl_url_unescape(text))->is_secret =
+                key[0] == '!' && strcmp(text, "x") != 0;
+        return;
+    }
+    for (const char *item; (item = atl_text_item(&text, ",;")) != NULL;)
+        (void)config_sheet_put(sheet, side, atl_arena_format(sheet->arena, "%s%s", key + 1, item),
+                               key[1] != '\0' ? "member" : "granted");
+}
+
+/* "acl:PROPAGATE:PATHS:SUBJECTS:ROLES". Each path is an object, and each subject a key with its roles. */
+static void write_permissions(struct config_sheets *sheets, enum config_side side, char **parts)
+{
+    enum { PAIRS_MAX = 100000 };
+    struct atl_arena *arena = sheets->arena;
+    const struct atl_list paths = atl_list_from_text(parts[2], arena);
+    const struct atl_list subjects = atl_list_from_text(parts[3], arena);
+    const struct atl_list roles = atl_list_from_text(parts[4], arena);
+    const char *value = strcmp(parts[1], "0") == 0 ? "granted without propagation" : "granted";
+    size_t left = PAIRS_MAX;
+    for (size_t i = 0; i < paths.count; i++) {
+        const char *path = paths.items[i] + (paths.items[i][0] == '/');
+        struct config_sheet *sheet =
+            config_sheet_of(sheets, atl_arena_format(arena, "permission/%.255s", path), NULL);
+        for (size_t k = 0; k < subjects.count * roles.count && left > 0; k++, left--)
+            (void)config_sheet_put(sheet, side,
+                                   atl_arena_format(arena, "%.128s %.128s", subjects.items[k / roles.count],
+                                                    roles.items[k % roles.count]),
+                                   value);
+    }
+}
+
+static void write_account(struct config_sheets *sheets, enum config_side side, char *line)
+{
+    char *parts[LINE_PARTS_MAX];
+    const char *whole = atl_arena_strdup(sheets->arena, line);
+    for (size_t i = 0; i < LINE_PARTS_MAX; i++)
+        parts[i] = atl_text_trim(strsep(&line, ":") ?: atl_arena_strdup(sheets->arena, ""));
+    const struct account_line *form =
+        ATL_FIND(account_lines, ATL_COUNT(account_lines), kind, atl_text_lower(parts[0]));
+    if (strcmp(parts[0], "acl") == 0) {
+        write_permissions(sheets, side, parts);
+        return;
+    }
+    if (form == NULL || parts[1][0] == '\0') {
+        config_sheet_put(config_sheet_of(sheets, "file/user.cfg", NULL), side, CONFIG_OTHER_LINES, whole)
+            ->is_secret = true;
+        return;
+    }
+
+    struct config_sheet *sheet =
+        config_sheet_of(sheets, atl_arena_format(sheets->arena, "%s/%.255s", form->kind, parts[1]), NULL);
+    sheet->exists[side] = true;
+    for (size_t i = 0; form->keys[i] != NULL; i++)
+        write_part(sheet, side, form->keys[i], parts[i + 2]);
+}
+
+/* "NAME:HASH:" in priv/shadow.cfg, and "TOKEN HASH" in priv/token.cfg. A line without a name is skipped. */
+static void write_password(struct config_sheets *sheets, enum config_side side, char *line)
+{
+    const size_t length = strcspn(line, ":");
+    const char *user = atl_arena_format(sheets->arena, "user/%.*s@pve", (int)length, line);
+    if (line[length] != '\0' && atl_userid_valid(user + strlen("user/")))
+        config_sheet_put(config_sheet_of(sheets, user, NULL), side, "password", line)->is_secret = true;
+}
+
+static void write_token_secret(struct config_sheets *sheets, enum config_side side, char *line)
+{
+    const char *token = atl_arena_format(sheets->arena, "token/%.*s", (int)strcspn(line, " \t"), line);
+    if (atl_tokenid_valid(token + strlen("token/")))
+        config_sheet_put(config_sheet_of(sheets, token, NULL), side, "secret", line)->is_secret = true;
+}
+
+bool config_read_accounts(struct config_sheets *sheets, const struct config_changed_file *file)
+{
+    static const struct line_file {
+        const char *path;
+        void (*write)(struct config_sheets *sheets, enum config_side side, char *line);
+    } files[] = {{"user.cfg", write_account},
+                 {"priv/shadow.cfg", write_password},
+                 {"priv/token.cfg", write_token_secret}};
+    const struct line_file *found = ATL_FIND(files, ATL_COUNT(files), path, file->path);
+    char *texts[CONFIG_SIDES];
+    if (found == NULL)
+        return false;
+
+    config_texts_of(file, texts, sheets->arena);
+    config_texts_trim(texts, is_any_line, NULL);
+    struct atl_map lines[CONFIG_SIDES] = {0};
+    for (enum config_side side = CONFIG_BEFORE; side < CONFIG_SIDES; side++)
+        for (char *line; (line = strsep(&texts[side], "\n")) != NULL;)
+            atl_map_put(&lines[side], line, line, sheets->arena);
+
+    for (enum config_side side = CONFIG_BEFORE; side < CONFIG_SIDES; side++) {
+        for (size_t i = 0; i < lines[side].count; i++) {
+            const char *line = lines[side].items[i].key;
+            if (line[0] != '\0' && atl_map_get(&lines[CONFIG_AFTER - side], line) == NULL)
+                found->write(sheets, side, atl_arena_strdup(sheets->arena, line));
+        }
+    }
+    return true;
+}
+
+bool config_read_secrets(struct config_sheets *sheets, const struct config_changed_file *file)
+{
+    static const struct {
+        const char *prefix;
+        const char *suffix;
+        const char *kind;
+        const char *key;
+    } secrets[] = {
+        {"priv/storage/", ".pw", "storage", "password"},
+        {"priv/storage/", ".enc", "storage", "encryption-key"},
+        {"priv/ceph/", ".keyring", "storage", "keyring"},
+        {"priv/ceph/", ".secret", "storage", "keyring"},
+        {"priv/realm/", ".pw", "realm", "password"},
+        {"priv/metricserver/", ".pw", "metric-server", "token"},
+        {"priv/ha/", ".pw", "fence-device", "password"},
+        {"priv/sdn/ipam-", ".token", "ipam", "token"},
+        {"priv/sdn/dns-", ".key", "dns", "key"},
+    };
+    for (size_t i = 0; i < ATL_COUNT(secrets); i++) {
+        const char *name = atl_text_after(file->path, secrets[i].prefix);
+        if (name == NULL || strchr(name, '/') != NULL || !atl_text_ends(name, secrets[i].suffix))
+            continue;
+        const char *object = atl_arena_format(sheets->arena, "%s/%.*s", secrets[i].kind,
+                                              (int)(strlen(name) - strlen(secrets[i].suffix)), name);
+        config_sheet_put_file(config_sheet_of(sheets, object, NULL), secrets[i].key, file);
+        return true;
+    }
+    return false;
+}
