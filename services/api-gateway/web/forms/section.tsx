@@ -16,6 +16,7 @@ import { Empty, Loaded, Table, type Column } from '../ui/parts';
 import { t as common } from '../texts/common';
 import { t } from '../texts/forms';
 import { formatValue } from './answer';
+import { changesAction } from './changes-action';
 import { runChange, useFresh, type Row } from './data';
 import { Form, FormPanel } from './form';
 import { closePanel, openPanel, Panel, Split } from './panel';
@@ -111,6 +112,7 @@ export interface SectionProps {
 }
 
 const itemOf = (section: SectionProps) => section.item ?? `${section.api}/{${section.id}}`;
+const actionsOf = (section: SectionProps) => [...(section.actions ?? []), ...changesAction(section)];
 const idOf = (section: SectionProps, row: Row) => toText(row[section.id]);
 const nameOf = (section: SectionProps, row: Row) => section.nameOf?.(row) ?? idOf(section, row);
 const refusalOf = (section: SectionProps, row?: Row) =>
@@ -227,7 +229,7 @@ function menuOf(section: SectionProps, row: Row): MenuItem[] {
         refusal,
         run: () => openPanel({ edit: id }),
     };
-    const actions = (section.actions ?? [])
+    const actions = actionsOf(section)
         .filter((action) => action.applies?.(row) ?? true)
         .map((action) => itemOfAction(section, action, row));
     return [...(editForm(section, row) ? [edit] : []), ...actions, ...removeItem(section, row)];
@@ -295,7 +297,7 @@ function panelOf(section: SectionProps, rows: Row[]): ComponentChildren {
     const row = rows.find((other) => idOf(section, other) === (params.get('edit') ?? params.get('for')));
     const editing = row && params.has('edit') && editForm(section, row);
     if (editing) return <EditPanel key={idOf(section, row)} form={editing} />;
-    const action = section.actions?.find(({ name }) => name === params.get('action'));
+    const action = actionsOf(section).find(({ name }) => name === params.get('action'));
     if (!row || !action) return section.panel;
     const title = `${action.label} · ${nameOf(section, row)}`;
     if (action.form) {

@@ -6,6 +6,7 @@ import { Empty } from '../ui/parts';
 import { t as common } from '../texts/common';
 import { t } from '../texts/firewall';
 import { t as places } from '../texts/places';
+import ChangesTab from './changes-list';
 import { Groups } from './firewall-objects';
 import { CLUSTER, seesCluster } from './firewall-scope';
 import { SwitchWarning } from './firewall-status';
@@ -13,7 +14,8 @@ import { VIEWS } from './firewall-views';
 import { Vnets } from './firewall-vnets';
 import type { PlaceProps } from './places';
 
-const names = ['rules', 'groups', 'aliases', 'ipsets', 'vnets', 'options', 'explain'] as const;
+const names = ['rules', 'groups', 'aliases', 'ipsets', 'vnets', 'options', 'explain', 'changes'] as const;
+const Changes = () => <ChangesTab kind="firewall,security-group,ipset,alias" />;
 
 function isAllowed(name: string): boolean {
     return (
@@ -25,7 +27,7 @@ export default function Firewall({ params }: PlaceProps) {
     const allowed = names.filter(isAllowed);
     const current = allowed.find((name) => name === (params.tab ?? allowed[0]));
     if (!current) return <Empty title={common('notFound')} />;
-    const View = { ...VIEWS, groups: Groups, vnets: Vnets }[current];
+    const View = { ...VIEWS, groups: Groups, vnets: Vnets, changes: Changes }[current];
     const showsVnet = current === 'vnets' && query.value.has('vnet'); // it has a row of its own
     const links = allowed.map((name) => ({ href: CLUSTER.href(name), title: t(name) }));
     return (

@@ -49,6 +49,7 @@ export const guestTabs: GuestTab[] = [
 
     // History, access and tools
     { name: 'tasks', title: () => t('tasks'), view: lazy(() => import('./guest-tasks')) },
+    { name: 'changes', title: () => places('changes'), view: lazy(() => import('./guest-changes')), under: 'tasks' },
     { name: 'replication', title: () => places('replication'), view: lazy(() => import('./guest-replication')), under: 'snapshots' },
     { name: 'permissions', title: () => t('permissions'), view: lazy(() => import('./guest-permissions')) },
     { name: 'agent', title: () => t('tools'), view: lazy(() => import('./guest-agent')), applies: isRealVm, needs: 'VM.GuestAgent.Audit' },

@@ -2,11 +2,13 @@
 import { tasks } from '../app/tasks';
 import { mergeTasks, placeOfTask, type Task } from '../core/task';
 import { useFreshApi } from '../forms/data';
+import { SubtabLinks } from '../forms/subtabs';
 import { Card, Loaded, Table, type Column } from '../ui/parts';
 import { describeTask, TaskResult } from '../ui/tasks';
 import { t as common } from '../texts/common';
 import { formatTime } from '../words/format';
 import { t } from '../texts/guest';
+import { t as places } from '../texts/places';
 import type { GuestProps } from './guest-tabs';
 
 /** Joins the history on the guest's node with the recent tasks of the cluster, which are live. */
@@ -36,12 +38,24 @@ export function GuestTaskList({ guest: { node, vmid }, limit }: GuestProps & { l
     );
 }
 
+/** The second row of tabs, for the tasks and the changes. */
+export function HistoryTabs({ guest: { vmid }, current }: GuestProps & { current: string }) {
+    const links = [
+        { href: `/guest/${vmid}/tasks`, title: t('tasks') },
+        { href: `/guest/${vmid}/changes`, title: places('changes') },
+    ];
+    return <SubtabLinks label={t('tasks')} links={links} current={`/guest/${vmid}/${current}`} />;
+}
+
 export default function GuestTasks({ guest }: GuestProps) {
     return (
-        <div class="page">
-            <Card>
-                <GuestTaskList guest={guest} limit={200} />
-            </Card>
-        </div>
+        <>
+            <HistoryTabs guest={guest} current="tasks" />
+            <div class="page">
+                <Card>
+                    <GuestTaskList guest={guest} limit={200} />
+                </Card>
+            </div>
+        </>
     );
 }

@@ -46,4 +46,5 @@ export const nodeTabs: NodeTab[] = [
     { name: 'backup-stores', title: () => t('backupStores'), view: lazy(() => import('./node-backup-stores')), allows: seesBackupStores },
     { name: 'replication', title: () => t('replication'), view: lazy(() => import('./node-replication')), allows: () => seesNodes() || mayAnywhere('VM.Replicate') },
     { name: 'tasks', title: () => t('tasks'), view: lazy(() => import('./node-tasks')) },
+    { name: 'changes', title: () => t('changes'), view: lazy(() => import('./node-changes')), needs: 'Sys.Audit' },
 ];

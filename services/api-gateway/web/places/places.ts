@@ -53,6 +53,7 @@ export const places: Place[] = [
     { path: '/settings/acme/:tab?', view: lazy(() => import('./acme')), title: () => 'ACME', tab: true, under: '/settings', needs: ['Sys.Modify'] },
     { path: '/notifications/:tab?', view: lazy(() => import('./notifications')), title: () => t('notifications'), tab: true, under: '/settings', needs: ['Mapping.'] },
     { path: '/settings/images', view: lazy(() => import('./image-sources')), title: () => t('imageSources'), tab: true, under: '/settings', needs: ['Sys.Audit'] },
+    { path: '/changes', view: lazy(() => import('./changes')), title: () => t('changes'), tab: true, under: '/settings', needs: ['Sys.Audit'] },
 
     // Guests and storages
     { path: '/guest/:vmid/:tab?', view: lazy(() => import('./guest')) },

@@ -6,10 +6,12 @@ import type { Row } from '../forms/data';
 import { labelOf } from '../forms/schema';
 import { Section } from '../forms/section';
 import { t as common } from '../texts/common';
+import { t as places } from '../texts/places';
 import { t as limitWords } from '../texts/pool-limits';
 import { t } from '../texts/sections';
 import { Empty, Head, Tabs } from '../ui/parts';
 import { Permissions } from './access-permissions';
+import ChangesTab from './changes-list';
 import type { PlaceProps } from './places';
 import { PoolLimits } from './pool-limits';
 
@@ -56,6 +58,7 @@ export default function Pool({ params: { pool: poolid, tab = 'members' } }: Plac
         { name: 'members', label: t('members'), view: <Members poolid={poolid} /> },
         { name: 'permissions', label: t('permissions'), view: <Permissions path={`/pool/${poolid}`} /> },
         { name: 'limits', label: limitWords('limits'), view: <PoolLimits poolid={poolid} /> },
+        { name: 'changes', label: places('changes'), view: <ChangesTab object={`pool/${poolid}`} /> },
     ];
     const tabs = views.map(({ name, label }) => ({
         href: `${placeOfPool(poolid)}/${name}`,

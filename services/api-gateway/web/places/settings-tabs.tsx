@@ -16,6 +16,7 @@ export function SettingsTabs({ current }: { current: string }) {
         { href: '/access/event-keys', title: places('eventKeys'), needs: ACCESS_NEEDS },
         { href: '/settings/acme', title: 'ACME', needs: ['Sys.Modify'], apart: true },
         { href: '/settings/acme/dns', title: places('acmeDns'), needs: ['Sys.Modify'] },
+        { href: '/changes', title: places('changes'), needs: ['Sys.Audit'], apart: true },
     ];
     const listed = links.filter(({ needs }) => mayAnywhere(...needs));
     return <SubtabLinks label={places('settings')} links={listed} current={current} />;

@@ -16,9 +16,11 @@ import { Card, Empty, Facts, Head, Meter, Table, Tabs, type Column } from '../ui
 import { t as common } from '../texts/common';
 import { formatBytes } from '../words/format';
 import { t as forms } from '../texts/forms';
+import { t as places } from '../texts/places';
 import { t } from '../texts/sections';
 import { Permissions } from './access-permissions';
 import { StorageBackups } from './backup-list';
+import ChangesTab from './changes-list';
 import type { PlaceProps } from './places';
 import { ImportedNote } from './pve-links';
 import { StorageContent } from './storage-content';
@@ -106,11 +108,13 @@ export default function StoragePlace({ params: { storage: name, tab = 'summary' 
     }
     const contents = CONTENT_TYPES.filter((type) => splitList(storage.content ?? '').includes(type));
     const names = [['summary', common('summary')], ...contents.map((type) => [type, forms.known(type)])];
-    const tabs = [...names, ['permissions', t('permissions')]].map(([id, label]) => ({
-        href: `/storage/${encodeURIComponent(name)}/${id}?node=${storage.node}`,
-        label,
-        current: id === tab,
-    }));
+    const tabs = [...names, ['permissions', t('permissions')], ['changes', places('changes')]].map(
+        ([id, label]) => ({
+            href: `/storage/${encodeURIComponent(name)}/${id}?node=${storage.node}`,
+            label,
+            current: id === tab,
+        }),
+    );
     return (
         <>
             <Head
@@ -124,6 +128,8 @@ export default function StoragePlace({ params: { storage: name, tab = 'summary' 
             <ImportState name={name} />
             {tab === 'permissions' ? (
                 <Permissions path={`/storage/${name}`} />
+            ) : tab === 'changes' ? (
+                <ChangesTab object={`storage/${name}`} />
             ) : tab === 'backup' && contents.includes(tab) ? (
                 <StorageBackups key={storage.id} node={storage.node} storage={name} />
             ) : contents.includes(tab) ? (
