@@ -231,10 +231,12 @@ class Changes(unittest.TestCase):
         self.env.atoll("store", "put", f"nodes/{self.env.name}/lxc/140.conf", "-",
                        text_in="memory: 64\nostype: unmanaged\nrootfs: local:140/vm-140-disk-0.raw\nunprivileged: 1\n")
         container = self.env.path("lxc", 140)
-        admin.put(f"{container}/config", memory=128)
+        admin.put(f"{container}/config", **{"display-name": "가게 100%", "description": "a: b\n둘째 줄"})
+        names = admin.get(f"{container}/config")
+        admin.put(f"{container}/config", memory=128, delete="display-name,description")
         self.assertEqual(self.last("guest/140")["user"], TOKEN)
         self.undo(self.last("guest/140"))
-        self.assertEqual(admin.get(f"{container}/config")["memory"], 64)
+        self.assertEqual(admin.get(f"{container}/config"), names)
 
         admin.post("/cluster/firewall/groups", group="Web")
         admin.post("/cluster/sdn/zones", zone="fw", type="simple")
@@ -245,6 +247,14 @@ class Changes(unittest.TestCase):
         for name, path in lists.items():
             with self.subTest(name):
                 self.check_rules(name, path, "forward" if name == "vnet/fw" else "in")
+
+    def test_an_undo_does_not_lock_its_caller_out(self) -> None:
+        self.admin.post("/cluster/firewall/rules", type="in", action="DROP", proto="tcp", dport=8006, enable=1)
+        self.admin.delete("/cluster/firewall/rules/0")
+        removal = self.last("firewall/cluster")
+        self.admin.put("/cluster/firewall/options", enable=1)
+        self.addCleanup(self.admin.put, "/cluster/firewall/options", enable=0)
+        self.assert_refused(removal, "would cut .* off")
 
     def check_rules(self, name: str, path: str, direction: str) -> None:
         def rules() -> list[Entry]:

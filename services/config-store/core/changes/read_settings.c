@@ -250,11 +250,11 @@ struct section_file {
 static struct section_file section_file_of(const char *path)
 {
     const bool is_private = strcmp(path, NOTIFICATION_SECRETS) == 0;
-    const bool is_limits = strcmp(path, "pools.cfg") == 0;
+    const bool is_of_pools = strcmp(path, "pools.cfg") == 0 || strcmp(path, "pool-names.cfg") == 0;
     const char *home = is_private ? "notifications.cfg" : path;
     const struct config_change_kind *kind =
-        is_limits ? config_change_kind_of("pool") : config_change_kind_in(home);
-    struct section_file file = {.secret = is_private ? NULL : "", .defines = !is_private && !is_limits};
+        is_of_pools ? config_change_kind_of("pool") : config_change_kind_in(home);
+    struct section_file file = {.secret = is_private ? NULL : "", .defines = !is_private && !is_of_pools};
     if (kind == NULL)
         return file;
 
