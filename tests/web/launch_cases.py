@@ -83,6 +83,8 @@ class NewGuest(FormCase):
         page.press("Summary", ".tabs")
         page.find("h1", "웹 서버")
         page.find(".facts", "개발팀")
+        page.go("/pools/launched")
+        page.find("h1", "개발팀")
 
     def test_windows_shows_its_firmware(self) -> None:
         page = self.page

@@ -2,6 +2,7 @@
 import pathlib
 
 from action_base import ROW, GuestCase
+from selenium.webdriver.common.keys import Keys
 
 
 class Names(GuestCase):
@@ -23,6 +24,18 @@ class Names(GuestCase):
         page.find(".timeline-now", "based on 업그레이드 전")
         rest.put(self.env.path("qemu", 7810, "config"), delete="display-name")
         page.find("h1", "payments")
+
+    def test_a_tag_in_another_script_is_not_sent(self) -> None:
+        page = self.page
+        self.add_vm(7812, "tagged")
+        page.go("/guests?q=tagged")
+        page.press("Actions: tagged")
+        page.press("Tags")
+        page.fill("[name=addTags]", "웹" + Keys.ENTER)
+        page.find("dialog :invalid")
+        page.find("dialog", "Tags take A–Z")
+        page.fill("[name=addTags]", "web v1.2" + Keys.ENTER)
+        page.wait("the tags", lambda: self.config(7812).get("tags") == "v1.2;web")
 
     def test_an_upload_keeps_its_letters(self) -> None:
         page, rest = self.page, self.env.rest

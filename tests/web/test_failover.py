@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The page offers only those remedies for local disks that can work. Two nodes; the guests never start."""
+"""The forms of high availability, and the remedies for local disks. Two nodes; the guests never start."""
 import os
 import unittest
 
@@ -62,6 +62,20 @@ class Failover(NetworkCase):
         self.assertEqual([config[name].split(":")[0] for name in ("scsi0", "ide2")], ["pool", "pool"])
         self.assertEqual(self.resources(), ["vm:100", "vm:101", "vm:102"])
         self.cure_a_folder()
+
+    def test_a_fence_device_has_an_address_and_a_user(self) -> None:
+        page, rest = self.page, self.bed.rest(1)
+        page.log_in(ADMIN, self.bed.state["password"])
+        page.go("/ha/fencing?add=1")
+        page.choose("[name=node]", "n2")
+        page.choose("[name=agent]", "fence_ipmilan")
+        self.fill(password="secret", **{"device-address": "127.0.0.1", "device-user": "atoll", "more-options": "lanplus=1"})
+        self.submit("Add", "ha-fence-device")
+        self.addCleanup(rest.delete, "/cluster/ha/fencing/n2")
+        page.press("n2", "#content")
+        self.fill(**{"device-user": "other", "password": "secret"})
+        self.submit("Save")
+        self.assertEqual(rest.get("/cluster/ha/fencing/n2")["options"], "ip=127.0.0.1,username=other,lanplus=1")
 
     def cure_a_folder(self) -> None:
         """The root of this container is a folder, which a folder storage cannot replicate."""

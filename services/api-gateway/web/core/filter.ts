@@ -18,9 +18,12 @@ const hasAddress: Test = ({ ip = '', mac = '' }, word) =>
     (/[.:]/.test(word) && ip.toLowerCase().includes(word)) ||
     (/^[0-9a-f]{2}[:-][0-9a-f]/.test(word) && mac.toLowerCase().includes(word.replaceAll('-', ':')));
 
+/** The host name of a guest, or the display name of a pool. */
+const otherName = (resource: Resource) => resource.plainName ?? resource['display-name'] ?? '';
+
 const hasText: Test = (resource, word) =>
     resource.name.toLowerCase().includes(word) ||
-    (resource.plainName ?? resource['display-name'] ?? '').toLowerCase().includes(word) ||
+    otherName(resource).toLowerCase().includes(word) ||
     (resource.vmid > 0 && String(resource.vmid).startsWith(word)) ||
     resource.tags.toLowerCase().includes(word) ||
     hasAddress(resource, word);
@@ -90,10 +93,12 @@ export function searchResources(resources: Resource[], text: string, limit: numb
     const word = text.trim().toLowerCase();
     const ranks: Resource[][] = [[], [], []];
     for (const resource of resources.filter(makeFilter(text))) {
-        const name = resource.name.toLowerCase();
+        const names = [resource.name, otherName(resource)].map((name) => name.toLowerCase());
         const exact =
-            name === word || String(resource.vmid) === word || resource.ip?.split(',').includes(word);
-        ranks[exact ? 0 : name.startsWith(word) ? 1 : 2].push(resource);
+            (word !== '' && names.includes(word)) ||
+            String(resource.vmid) === word ||
+            resource.ip?.split(',').includes(word);
+        ranks[exact ? 0 : names.some((name) => name.startsWith(word)) ? 1 : 2].push(resource);
     }
     return ranks.flat().slice(0, limit);
 }

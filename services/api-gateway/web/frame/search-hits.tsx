@@ -34,7 +34,7 @@ export interface Hit {
 }
 
 function resourceHit(resource: Resource): Hit {
-    const hit = { label: resource.name, run: () => go(placeOf(resource)) };
+    const hit = { label: resource['display-name'] ?? resource.name, run: () => go(placeOf(resource)) };
     if (resource.type === 'pool') return { ...hit, icon: <Icon name="list" tone="off" />, detail: t('pool') };
     const details = [
         resource.vmid,

@@ -1,5 +1,6 @@
 // One pool: its members, permissions and limits.
 import { call } from '../app/api';
+import { poolTitle } from '../app/resources';
 import { completeRow, placeOf, type ResourceRow } from '../core/resource';
 import { toText } from '../core/schema';
 import type { Row } from '../forms/data';
@@ -25,7 +26,7 @@ export async function readPool(poolid: string) {
 function Members({ poolid }: { poolid: string }) {
     const resource = (row: Row) => completeRow(row as ResourceRow);
     const removal = (row: Row) => ({
-        title: t('removeMember', { name: resource(row).name, pool: poolid }),
+        title: t('removeMember', { name: resource(row).name, pool: poolTitle(poolid) }),
         verb: t('remove'),
         lost: [],
         call: () => {
@@ -37,7 +38,7 @@ function Members({ poolid }: { poolid: string }) {
     return (
         <Section
             thing="member"
-            title={poolid}
+            title={poolTitle(poolid)}
             api="/pools"
             id="id"
             params={{ poolid }}
@@ -68,14 +69,14 @@ export default function Pool({ params: { pool: poolid, tab = 'members' } }: Plac
     return (
         <>
             <Head
-                title={poolid}
+                title={poolTitle(poolid)}
                 detail={
                     <a class="underlined" href="/pools">
                         {t('pools')}
                     </a>
                 }
             />
-            <Tabs label={poolid} tabs={tabs} />
+            <Tabs label={poolTitle(poolid)} tabs={tabs} />
             {views.find(({ name }) => name === tab)?.view ?? <Empty title={common('notFound')} />}
         </>
     );

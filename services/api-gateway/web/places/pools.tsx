@@ -13,12 +13,15 @@ export default function Pools() {
             api="/pools"
             item="/pools"
             id="poolid"
-            columns={['poolid', 'comment']}
-            first={['poolid', 'comment']}
+            columns={['poolid', 'display-name', 'comment']}
+            first={['poolid', 'display-name', 'comment']}
             link={(row) => placeOfPool(toText(row.poolid))}
             empty={t('noPools')}
             add={{ suggestions: { poolid: [] }, labels: limitInputs().labels }}
-            edit={(row) => ({ only: ['comment'], reread: () => readPool(toText(row.poolid)) })}
+            edit={(row) => ({
+                only: ['display-name', 'comment'],
+                reread: () => readPool(toText(row.poolid)),
+            })}
             remove={() => ({ lost: [t('lostPermissions')] })}
         />
     );
