@@ -96,7 +96,8 @@ class Launch(unittest.TestCase):
         self.assertEqual(self.config(200)["ipconfig0"], "ip=192.0.2.10/24,gw=192.0.2.1")
         self.rest.wait(self.launch(201, "lxc", image="alpine", vlan=30, address="2001:db8::2/64", gateway="2001:db8::1",
                                    rootfs="local:0"))
-        self.assertLessEqual({"tag=30", "ip6=2001:db8::2/64", "gw6=2001:db8::1"}, set(self.config(201, "lxc")["net0"].split(",")))
+        self.assertLessEqual({"tag=30", "ip6=2001:db8::2/64", "gw6=2001:db8::1"},
+                             set(self.config(201, "lxc")["net0"].split(",")))
         refusals: list[tuple[str, dict[str, Any]]] = [
             ("only cloud-init can", {"address": "192.0.2.11/24"}),
             ("net0 is given too", {"vlan": 5, "net0": "virtio,bridge=vmbr0"}),

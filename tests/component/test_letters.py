@@ -37,8 +37,9 @@ class Letters(unittest.TestCase):
 
     def name_of(self, kind: str, vmid: int) -> str | None:
         """Returns the display name, which must be the same wherever the guest appears."""
-        rows = [self.rest.get(self.env.path(kind, vmid, "config")), self.rest.get(self.env.path(kind, vmid, "status", "current")),
-                *(row for row in self.rest.get(self.env.path(kind)) + self.rest.get("/cluster/resources") if row.get("vmid") == vmid)]
+        listed = self.rest.get(self.env.path(kind)) + self.rest.get("/cluster/resources")
+        rows = [self.rest.get(self.env.path(kind, vmid, below)) for below in ("config", "status/current")]
+        rows += [row for row in listed if row.get("vmid") == vmid]
         self.assertEqual([row.get("display-name") for row in rows[1:]], [rows[0].get("display-name")] * 3)
         return rows[0].get("display-name")
 

@@ -81,6 +81,7 @@ class Create(GuestCase):
         self.assertIn("--cipassword ••••••", page.text("pre"))
         self.assertNotIn("very-secret", page.text() + page.run("return JSON.stringify([sessionStorage, localStorage])"))
         page.driver.refresh()
+        page.click("summary", "Advanced")
         self.assertEqual([page.find(f"[name={name}]").get_attribute("value") for name in ("name", "cores", "cipassword")],
                          ["not a name", "3", ""])
         self.assertNotIn(601, self.vmids())

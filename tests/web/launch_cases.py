@@ -52,7 +52,8 @@ class NewGuest(FormCase):
         devices = ("scsi", "sata", "ide", "net", "ipconfig", "serial", "mp", "rootfs")
         got = {part: text for name, value in config.items() if name.rstrip("0123456789") not in devices
                for part, text in parts_of(name, value).items() if part not in GENERATED and not part.endswith(".size")}
-        wanted = {name: value for name, value in shown.items() if name in got or value not in ("", "0") and name not in ON_BY_DEFAULT}
+        wanted = {name: value for name, value in shown.items()
+                  if name in got or value not in ("", "0") and name not in ON_BY_DEFAULT}
         for name in ("efidisk0.file", "tpmstate0.file"):  # a size has become a volume
             if name in got:
                 got[name] = got[name].split(":")[0] + ":1"

@@ -1,5 +1,6 @@
 """Display names, files in any script, and what the page cannot know. Guest ids 7810 to 7819."""
 import pathlib
+from urllib.parse import quote
 
 from action_base import ROW, GuestCase
 from selenium.webdriver.common.keys import Keys
@@ -30,7 +31,7 @@ class Names(GuestCase):
         self.add_vm(7812, "tagged")
         page.go("/guests?q=tagged")
         page.press("Actions: tagged")
-        page.press("Tags")
+        page.press("Change tags")
         page.fill("[name=addTags]", "웹" + Keys.ENTER)
         page.find("dialog :invalid")
         page.find("dialog", "Tags take A–Z")
@@ -46,7 +47,7 @@ class Names(GuestCase):
         page.find("[name=file]").send_keys(str(file))
         page.press("Upload", ".side-panel")
         page.find("td", "설치_디스크.iso")
-        rest.wait(rest.delete(self.env.path("storage", "local", "content", "local:iso/%EC%84%A4%EC%B9%98_%EB%94%94%EC%8A%A4%ED%81%AC.iso")))
+        rest.wait(rest.delete(self.env.path("storage", "local", "content", quote("local:iso/설치_디스크.iso"))))
 
     def test_a_user_learns_why_no_backups_are_listed(self) -> None:
         page, rest = self.page, self.env.rest

@@ -320,8 +320,7 @@ class Firewall(NetworkCase):
         self.env.set_up_storage()
         for vmid in (110, 111):
             self.env.make_ct(vmid)
-            self.addCleanup(lambda path=self.env.path("lxc", vmid): [rest.wait(rest.post(f"{path}/status/stop")),
-                                                                    rest.wait(rest.delete(path))])
+            self.addCleanup(lambda path=self.env.path("lxc", vmid): rest.wait(rest.delete(path, force=1)))
         options = self.env.path("lxc", 110, "firewall", "options")
         rest.put(f"{CLUSTER}/options", enable=1)
         page.go("/guest/110/firewall")
@@ -333,7 +332,8 @@ class Firewall(NetworkCase):
 
         page.go("/firewall/explain")
         self.fill(**{"from": "111", "to": "110", "dport": "22"})
-        page.wait("both addresses", lambda: all(page.find(f"[name={end}]").get_attribute("value") for end in ("source", "dest")))
+        page.wait("both addresses",
+                  lambda: all(page.find(f"[name={end}]").get_attribute("value") for end in ("source", "dest")))
         self.press_in_form("Explain")
         page.find(".fw-answer h2", "Dropped")
 

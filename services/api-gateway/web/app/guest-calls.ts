@@ -1,5 +1,4 @@
 // Runs an action for one guest or many, and reports the result.
-import { signal } from '@preact/signals';
 import { runEach, type Failed } from '../core/bulk';
 import type { Params } from '../core/request';
 import type { Guest } from '../core/resource';
@@ -8,14 +7,12 @@ import { notify } from '../ui/notices';
 import { t } from '../texts/guest-actions';
 import { beginActivity } from './activities';
 import { describeError, request } from './api';
+import { busyGuests } from './busy-guests';
 import { connection, refresh } from './live';
 import { store } from './resources';
 import { notifyDone, waitForTask } from './tasks';
 
 const CALLS_AT_ONCE = 4;
-
-/** The running action, by the id of the guest. Only the server changes a guest's state. */
-export const busyGuests = signal<ReadonlyMap<string, string>>(new Map());
 
 export function markBusy(guests: Guest[], label: string): void {
     busyGuests.value = new Map([...busyGuests.peek(), ...guests.map(({ id }) => [id, label] as const)]);

@@ -1,8 +1,9 @@
 // The line above a console that shows nothing: the guest has stopped, or its terminal is silent.
 import { useEffect, useState } from 'preact/hooks';
 import { call } from '../app/api';
+import { busyGuests } from '../app/busy-guests';
 import { guestMenu } from '../app/guest-actions';
-import { busyGuests, requestGuest, runForGuests } from '../app/guest-calls';
+import { requestGuest, runForGuests } from '../app/guest-calls';
 import { lacks } from '../app/rights';
 import { useLoad } from '../app/use-api';
 import type { Guest } from '../core/resource';

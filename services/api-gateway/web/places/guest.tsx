@@ -1,6 +1,6 @@
 // The head and the tabs of a guest.
+import { busyGuests } from '../app/busy-guests';
 import { guestMenu } from '../app/guest-actions';
-import { busyGuests } from '../app/guest-calls';
 import { findGuest } from '../app/resources';
 import { may, seesNodes } from '../app/rights';
 import { query } from '../app/router';

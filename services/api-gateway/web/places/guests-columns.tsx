@@ -1,7 +1,7 @@
 // The columns of the list of guests, and the user's choice among them.
 import { computed } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
-import { busyGuests } from '../app/guest-calls';
+import { busyGuests } from '../app/busy-guests';
 import { lastBackups, WEEK_SECONDS } from '../app/last-backups';
 import { poolTitle } from '../app/resources';
 import { seesNodes } from '../app/rights';

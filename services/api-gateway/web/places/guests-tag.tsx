@@ -1,6 +1,7 @@
 // Adds and removes tags of guests.
 import { nameGuests, requestGuest, runForGuests } from '../app/guest-calls';
 import { splitTags, type Guest } from '../core/resource';
+import { t as dialogs } from '../texts/guest-dialogs';
 import { ask } from '../ui/dialog';
 import { t as common } from '../texts/common';
 import { t } from '../texts/guest-actions';
@@ -23,8 +24,14 @@ export default async function tagGuests(guests: Guest[]): Promise<void> {
     const fields = (['addTags', 'removeTags'] as const).map((name) => (
         <label class="field">
             {t(name)}
-            <input name={name} pattern={TAGS} title={t('tagRule')} autocomplete="off" autocapitalize="none" />
-            {name === 'addTags' && <small>{t('tagRule')}</small>}
+            <input
+                name={name}
+                pattern={TAGS}
+                title={dialogs('tagRule')}
+                autocomplete="off"
+                autocapitalize="none"
+            />
+            {name === 'addTags' && <small>{dialogs('tagRule')}</small>}
         </label>
     ));
     const form = await ask({

@@ -1,6 +1,6 @@
 // The guests of a user who owns a few, as cards.
+import { busyGuests } from '../app/busy-guests';
 import { guestMenu } from '../app/guest-actions';
-import { busyGuests } from '../app/guest-calls';
 import { resourcesOf, store } from '../app/resources';
 import { lacks } from '../app/rights';
 import { go } from '../app/router';

@@ -1,5 +1,5 @@
 // The icons and marks that stand beside the name of a guest or node.
-import { busyGuests } from '../app/guest-calls';
+import { busyGuests } from '../app/busy-guests';
 import type { Guest, Resource } from '../core/resource';
 import { t as common } from '../texts/common';
 import { t } from '../texts/guest-marks';

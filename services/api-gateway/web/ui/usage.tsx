@@ -2,6 +2,7 @@
 import { placeOf, reportsMemory, stateOf, type Resource } from '../core/resource';
 import { share } from '../core/units';
 import { t } from '../texts/common';
+import { t as guests } from '../texts/guests';
 import { formatBytes, formatNumber, formatPercent } from '../words/format';
 import { StateIcon } from './icon';
 import { Meter } from './parts';
@@ -35,7 +36,7 @@ export function BytesMeter({ used, total }: { used: number; total: number }) {
 export function GuestMemory({ guest }: { guest: Resource }) {
     if (reportsMemory(guest)) return <BytesMeter used={guest.mem} total={guest.maxmem} />;
     return (
-        <span title={t('memoryOnNode', { size: formatBytes(guest.memhost ?? guest.mem) })}>
+        <span title={guests('memoryOnNode', { size: formatBytes(guest.memhost ?? guest.mem) })}>
             {formatBytes(guest.maxmem)}
         </span>
     );
