@@ -6,7 +6,7 @@ from support.rest import Rest
 
 PASSWORD = "a long password"
 MARKUP = "<b>front</b>"
-VISIBLE_INPUTS = ".side-panel > form > .form-inputs > .input"
+VISIBLE_INPUTS = ".side-panel > form > .form-body > .form-inputs > .input"
 
 
 class NetworkCase(unittest.TestCase):

@@ -262,10 +262,10 @@ static void copy_debug_log(struct compute_ct_task *worker)
 static void copy_port_warnings(struct compute_ct_task *worker)
 {
     const char *folder = compute_ct_folder(&worker->host, worker->vmid, &worker->arena);
-    const char *text = compute_read_optional_file(
+    char *rest = compute_read_optional_file(
         atl_arena_format(&worker->arena, "%s/" COMPUTE_CT_PORTS_WARNINGS, folder), &worker->arena);
-    if (text[0] != '\0')
-        atl_task_log(worker->task, "%s", text);
+    while (rest != NULL && *rest != '\0')
+        atl_task_warn(worker->task, "%s", strsep(&rest, "\n"));
 }
 
 enum atl_code compute_ct_start_guest(struct compute_ct_task *worker, struct atl_error *err)

@@ -117,7 +117,7 @@ static enum atl_code plug_ports(struct plugger *plugger, struct atl_error *err)
     const enum atl_code code = call_ports(plugger, &atl_rpc_network_v1_Ports_Plug, err);
     const Atoll__Network__V1__PortsReply *reply = (const void *)plugger->reply;
     for (size_t i = 0; code == ATL_OK && i < reply->n_warning; i++)
-        atl_buf_printf(&lines, "%sWARN: %s", i > 0 ? "\n" : "", reply->warning[i]);
+        atl_buf_printf(&lines, "%s%s", i > 0 ? "\n" : "", reply->warning[i]);
     if (lines.length > 0)
         (void)write_result(plugger, COMPUTE_CT_PORTS_WARNINGS, lines.data); /* the start goes on */
     return code;

@@ -122,6 +122,8 @@ void compute_ct_ports_log(struct atl_task *task, const Atoll__Lxc__V1__StartSpec
     ATL_FREE_AT_EXIT char *path = atl_format("%s/" COMPUTE_CT_PORTS_WARNINGS, spec->folder);
     char text[2048];
     if (atl_fs_read_text(path, text, sizeof text, &(const struct atl_fs_read_options){.truncate = true},
-                         NULL) == ATL_OK)
-        atl_task_log(task, "%s", text);
+                         NULL) != ATL_OK)
+        return;
+    for (char *rest = text; rest != NULL && *rest != '\0';)
+        atl_task_warn(task, "%s", strsep(&rest, "\n"));
 }
