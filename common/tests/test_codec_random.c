@@ -309,6 +309,9 @@ static void through_property(struct maker *maker, const struct atl_message *tabl
 static ProtobufCMessage *valid_message(struct maker *maker, const struct atl_message *table)
 {
     ProtobufCMessage *message = random_message(maker, table, 0);
+    const char *display_name = atl_message_text(table, message, "display-name", maker->arena);
+    if (display_name != NULL && display_name[0] == '\0') /* that means none */
+        (void)atl_message_clear(table, message, "display-name");
     for (;;) {
         struct atl_errors errors = {0};
         bool cleared = false;

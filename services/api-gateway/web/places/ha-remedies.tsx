@@ -13,6 +13,7 @@ import type { Row } from '../forms/data';
 import { Radios } from '../forms/radios';
 import type { FormNote, FormSpec } from '../forms/use-form';
 import { t } from '../texts/ha';
+import { language } from '../words/words';
 import { proposeJobId } from './replication-run';
 
 export const REMEDY_INPUTS = ['remedy', 'shared-storage', 'replica-node'];
@@ -155,7 +156,8 @@ export interface Remedies {
 /** Checks the guest of a form, and offers the remedies that can work. One that is under HA has nothing to accept. */
 export function useRemedies(sid?: string, isManaged = false): Remedies {
     const lookUp = useLookups(readCheck);
-    const checkOf = (values: Values) => lookUp(sid ?? values.sid ?? '');
+    // The answer has texts, so the key begins with their language.
+    const checkOf = (values: Values) => lookUp(`${language.value}:${sid ?? values.sid ?? ''}`);
     const findingsOf = (values: Values) => checkOf(values)?.data?.findings;
     const offered = (values: Values) =>
         (['move', 'replicate', 'accept'] as const).filter(
