@@ -97,7 +97,7 @@ class Everyday(FormCase):
         self.submit("Add")
         self.addCleanup(self.env.rest.delete, rule)
         self.assertEqual(self.env.rest.get(rule)["match-field"], ["exact:type=vzdump,fencing"])
-        for words in ("Severity: Error", "About: Backups, Fencing", "Time: Saturday, Sunday"):
+        for words in ("Severity: Error", "Event: Backups, Fencing", "Time: Saturday, Sunday"):
             page.find("td", words)
         page.inspect("notification-rules")
 

@@ -1,6 +1,6 @@
 // A second row of tabs inside a place.
 import type { ComponentChildren } from 'preact';
-import { Empty } from '../ui/parts';
+import { Empty, useTabRow } from '../ui/parts';
 import { t } from '../texts/common';
 import './subtabs.css';
 
@@ -19,8 +19,9 @@ export interface SubtabLink {
 
 /** The row alone, for tabs that are places of their own. `current` is the address of one of them. */
 export function SubtabLinks(props: { label: string; links: SubtabLink[]; current: string }) {
+    const row = useTabRow(props.current);
     return (
-        <nav class="subtabs" aria-label={props.label}>
+        <nav class="subtabs" aria-label={props.label} ref={row}>
             {props.links.map(({ href, title, apart }, index) => (
                 <a
                     key={href}

@@ -12,11 +12,12 @@ const OWN_REALM = 'pve';
 const USUAL_ROLES = ['PVEVMUser', 'PVEVMAdmin', 'PVEAuditor', 'PVEAdmin', 'Administrator'];
 
 async function readOffers() {
-    const [realms, roles] = await Promise.all([
+    const [realms, roles, groups] = await Promise.all([
         call('GET /access/domains', {}),
         call('GET /access/roles', {}),
+        call('GET /access/groups', {}),
     ]);
-    return { realms, roles: roles.map(({ roleid = '' }) => roleid).sort() };
+    return { realms, hasGroups: groups.length > 0, roles: roles.map(({ roleid = '' }) => roleid).sort() };
 }
 
 function roleChoices(roles: string[]): Option[] {
@@ -30,7 +31,7 @@ function roleChoices(roles: string[]): Option[] {
 
 export function useNewUserForm(): Partial<FormSpec> {
     const paths = usePathChoices();
-    const { realms = [], roles = [] } = useLoad('offers', readOffers).data ?? {};
+    const { realms = [], roles = [], hasGroups } = useLoad('offers', readOffers).data ?? {};
     // A name may be an email address, so only a known realm after its last "@" counts as one.
     const typedRealm = ({ userid = '' }: Values) =>
         [OWN_REALM, ...realms.map(({ realm }) => realm)].find((realm) => userid.endsWith(`@${realm}`));
@@ -50,6 +51,7 @@ export function useNewUserForm(): Partial<FormSpec> {
             ...(typedRealm(values) ? ['realm'] : []),
             ...(realmOf(values) === OWN_REALM ? [] : ['password']),
             ...(values.role ? [] : ['path']),
+            ...(hasGroups ? [] : ['groups']),
         ],
         choices: {
             realm: realms.map(({ realm = '', type = '' }) => ({

@@ -163,7 +163,7 @@ function describeSpan(span: string): string {
         .replaceAll(',', ', ');
 }
 
-function describeRules(row: Row): string {
+function Conditions({ row }: { row: Row }) {
     const listOf = (name: string) => (row[name] as string[]) ?? [];
     const rules = [
         ...listOf('match-severity').map((list) =>
@@ -172,8 +172,18 @@ function describeRules(row: Row): string {
         ...listOf('match-field').map(describeFieldRule),
         ...listOf('match-calendar').map((span) => t('timeIs', { span: describeSpan(span) })),
     ];
-    const text = rules.join(` — ${t(row.mode === 'any' ? 'or' : 'and')} `) || t('everything');
-    return row['invert-match'] ? t('except', { rules: text }) : text;
+    const joined = rules.map((rule, index) =>
+        index > 0 ? `${t(row.mode === 'any' ? 'or' : 'and')} ${rule}` : rule,
+    );
+    const [first = t('everything'), ...others] = joined;
+    const lines = [row['invert-match'] ? t('except', { rules: first }) : first, ...others];
+    return (
+        <>
+            {lines.map((line) => (
+                <div key={line}>{line}</div>
+            ))}
+        </>
+    );
 }
 
 function Matchers() {
@@ -190,7 +200,7 @@ function Matchers() {
             remove={({ origin }) => origin !== 'builtin' && {}}
             columns={[
                 'name',
-                { title: t('takes'), cell: describeRules },
+                { title: t('takes'), cell: (row) => <Conditions row={row} /> },
                 {
                     title: t('targets'),
                     cell: ({ target }) => ((target as string[]) ?? []).join(', '),

@@ -3,6 +3,7 @@ import { query } from '../app/router';
 import type { Option } from '../core/choice';
 import { splitList, type Values } from '../core/schema';
 import { storageType, typeOfKind, typesIn } from '../core/storage-types';
+import { CONTENT_TYPES } from '../forms/choices';
 import type { Row } from '../forms/data';
 import type { InputProps } from '../forms/input';
 import { openPanel } from '../forms/panel';
@@ -29,6 +30,16 @@ const FOLDER = typeOfKind('folder');
 function isDiskShare(type: unknown): boolean {
     const { kind, contents } = storageType(type);
     return kind === 'share' && contents.includes('images');
+}
+
+function contentsOf(type: unknown): string[] {
+    return CONTENT_TYPES.filter((content) => storageType(type).contents.includes(content));
+}
+
+/** The mount point of a share and its kind of snapshots are rarely changed. */
+function whereOf(type: unknown): string[] {
+    const rare = storageType(type).kind === 'share' ? ['path', 'snapshot-as-volume-chain'] : [];
+    return WHERE.filter((name) => !rare.includes(name));
 }
 
 function proposeContent(type: string): string {
@@ -73,7 +84,7 @@ export function newStorageForm({ value: type, label }: Option): Partial<FormSpec
         initial: { ...propose(type), type },
         first: [
             'storage',
-            ...WHERE,
+            ...whereOf(type),
             'content',
             ...(isLocal ? ['nodes'] : []),
             ...(canBeShared ? ['shared'] : []),
@@ -84,7 +95,7 @@ export function newStorageForm({ value: type, label }: Option): Partial<FormSpec
         suggestions: (values) => ({
             'encryption-key': [{ value: 'autogen', label: backups('newKey') }],
             pool: [], // not a pool of guests
-            content: storageType(type).contents.filter((content) => content !== 'none'),
+            content: contentsOf(type),
             ...scanSuggestions(values),
         }),
         effective: ({ storage }) => ({
@@ -98,11 +109,11 @@ export function newStorageForm({ value: type, label }: Option): Partial<FormSpec
 
 export function editStorageForm({ type }: Row): Partial<FormSpec> {
     return {
-        first: [...WHERE, 'content', 'nodes', 'shared', 'disable'],
+        first: [...whereOf(type), 'content', 'nodes', 'shared', 'disable'],
         hide: [...FIXED, ...(isDiskShare(type) ? ['server'] : [])],
         suggestions: {
             pool: [],
-            content: storageType(type).contents.filter((content) => content !== 'none'),
+            content: contentsOf(type),
         },
         controls: { content: (input) => contentControl(input, type) },
     };

@@ -41,15 +41,21 @@ export interface Tab {
     current: boolean;
 }
 
+/** Scrolls a row of tabs to its current one, whenever that changes. */
+export function useTabRow(current: string | undefined) {
+    const row = useRef<HTMLElement>(null);
+    useEffect(() => {
+        const link = row.current!.querySelector<HTMLElement>('[aria-current]');
+        if (link)
+            row.current!.scrollLeft = link.offsetLeft - (row.current!.clientWidth - link.offsetWidth) / 2;
+    }, [current]);
+    return row;
+}
+
 export function Tabs({ label, tabs }: { label: string; tabs: Tab[] }) {
-    const reveal = (link: HTMLElement | null) => {
-        const bar = link?.parentElement;
-        if (link && bar) bar.scrollLeft = link.offsetLeft - (bar.clientWidth - link.offsetWidth) / 2;
-    };
-    const current = tabs.find((tab) => tab.current)?.href;
-    useEffect(() => reveal(document.querySelector(`.tabs [href="${CSS.escape(current ?? '')}"]`)), [current]);
+    const row = useTabRow(tabs.find((tab) => tab.current)?.href);
     return (
-        <nav class="tabs" aria-label={label}>
+        <nav class="tabs" aria-label={label} ref={row}>
             {tabs.map((tab) => (
                 <a key={tab.href} href={tab.href} aria-current={tab.current ? 'page' : undefined}>
                     {tab.label}
