@@ -39,7 +39,7 @@ OPENERS = ".split-main :is(.section-tools > .main, .empty > .main, .settings-lis
 CARDS = "return [...document.querySelectorAll('.type-cards a')].map((card) => card.getAttribute('href'))"
 # Consoles are another document, and the firewall of a container has the views of that of a VM.
 LEFT_OUT = f"/(console|shell|{CONTAINER}/firewall)$"
-TITLES = ("New ", "Put a ", "Register", "Reserve")
+TITLES = ("New ", "Put a ", "Take a ", "Register", "Reserve")
 TYPES = "form input[type=radio][name=type], form select[name=type] option:not([value=''])"
 
 
@@ -95,7 +95,9 @@ class Places(unittest.TestCase):
     def places(self) -> Iterator[str]:
         """Shows each place that a tab leads to, and those that have no tab."""
         found = ["/", f"/guest/{VM}", f"/guest/{CONTAINER}", f"/node/{self.env.name}", "/storage/local", "/storage/vault",
-                 "/pools/accounting", "/ceph", "/me", "/tasks", "/log", "/keys", "/create/vm", "/create/import", "/create/pve"]
+                 "/pools/accounting", "/ceph", "/me", "/tasks", "/log", "/keys", "/create/vm", "/create/import", "/create/pve",
+                 *(f"/guest/{VM}/hardware?{form}" for form in ("edit=scsi0", "edit=net0", "add=hostpci")),
+                 f"/guest/{CONTAINER}/hardware?add=mp"]
         for address in found:
             self.visit(address)
             found += [tab for tab in self.page.run(TABS) if tab not in found and not re.search(LEFT_OUT, tab)]

@@ -1,6 +1,6 @@
 // Finds words in the notes of the guests and in the manual. The hits appear when their answers arrive.
 import { signal } from '@preact/signals';
-import { request } from '../app/api';
+import { call } from '../app/api';
 import { go } from '../app/router';
 import { MANUAL } from '../core/help';
 import { searchManual, sectionsOf, type ManualIndex, type ManualSection } from '../core/manual-search';
@@ -46,7 +46,7 @@ async function findInManual(text: string): Promise<Hit[]> {
 }
 
 async function findInNotes(search: string): Promise<Hit[]> {
-    const rows = await request<Record<string, string>[]>('GET /cluster/notes', {
+    const rows = await call('GET /cluster/notes', {
         search,
         limit: MAX_NOTES,
     }).catch(() => []);

@@ -68,7 +68,7 @@ function Repositories({
                             label={path}
                             rows={repositories}
                             columns={[
-                                { title: t('address'), cell: (row) => row.URIs?.join(' ') },
+                                { title: t('address'), cell: (row) => <code>{row.URIs?.join(' ')}</code> },
                                 { title: t('suites'), cell: (row) => row.Suites?.join(' ') },
                                 {
                                     title: t('components'),

@@ -102,6 +102,10 @@ export function targetForm(type: string, current?: Values): Partial<FormSpec> {
         ...entryTexts(),
         first: FIRST[type],
         current,
+        choices: {
+            mode: (['tls', 'starttls', 'insecure'] as const).map((value) => ({ value, label: t(value) })),
+            method: ['post', 'put', 'get'].map((value) => ({ value, label: value.toUpperCase() })),
+        },
         notes: ({ mode, username }) => [
             mode === 'insecure' && Boolean(username) && { text: t('plainPassword') },
         ],
