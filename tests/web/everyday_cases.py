@@ -104,8 +104,9 @@ class Everyday(FormCase):
     def test_the_search_knows_the_words_of_administrators(self) -> None:
         page, node = self.page, self.env.name
         self.make_vm(7901, name="ledger", description="Ask Minji before a restart", **{"display-name": "회계 서버"})
-        for text, hit in (("totp", "Second factors"), ("2fa", "Second factors"), ("ldap", "Realms"), ("nfs", "New storage: NFS"),
-                          ("zfs", "New storage: ZFS"), ("vlan", "Zones"), ("sdn", "Network"), ("smart", "Disks"),
+        for text, hit in (("totp", "Second factors"), ("2fa", "Second factors"), ("ldap", "Realms"),
+                          ("nfs", "New storage: NFS"), ("zfs", "New storage: ZFS"), ("vlan", "Zones"),
+                          ("sdn", "Network"), ("smart", "Disks"),
                           ("syslog", "Journal"), ("apt", "Updates"), ("mail", "Notifications"), ("proxy", "HTTP proxy"),
                           ("password", "My account"), ("language", "Language"), ("join", "Nodes"),
                           ("download-allow", "Local addresses"), ("ledger onboot", "Start with the node"),
