@@ -54,5 +54,7 @@ def read_roles(source: str) -> tuple[list[str], dict[str, list[str]]]:
 
 def read_formats(source: str) -> dict[str, str]:
     """Returns the description of each format, as error messages give it."""
+    for name, text in re.findall(rf"^#define (\w+) ({STRING})$", source, flags=re.M):
+        source = source.replace(f", {name}}}", f", {text}}}")
     rows = re.findall(rf'^    \{{"([\w-]+)",(?:{STRING}|[^"}}])*?,\s*((?:{STRING}\s*)+)\}},', source, flags=re.M)
     return {name: ast.literal_eval(f"({literal})") for name, literal in rows}
