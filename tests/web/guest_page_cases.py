@@ -189,7 +189,8 @@ class Change(GuestCase):
 
     def test_the_other_tabs(self) -> None:
         self.make_empty_vm(615)
-        for tab, text in (("cloudinit", "SSH keys"), ("tasks", "Started"), ("permissions", "No permissions yet"), ("agent", "Request"),
+        for tab, text in (("cloudinit", "SSH keys"), ("tasks", "Started"), ("permissions", "No permissions yet"),
+                          ("agent", "Request"),
                           ("summary?action=migrate", "Target node")):
             self.page.go(f"/guest/615/{tab}")
             self.page.find("#content", text)

@@ -19,15 +19,13 @@ export function storageType(name: unknown): StorageType {
 
 export type StorageGroup = 'local' | 'shared' | 'backup';
 
-/** The usual choices come first. */
-const GROUPS: Record<StorageGroup, string[]> = {
-    local: ['dir', 'zfspool', 'lvmthin', 'lvm', 'btrfs'],
-    shared: ['nfs', 'cifs', 'rbd', 'cephfs', 'iscsi', 'iscsidirect', 'zfs', 'glusterfs', 'plugin'],
-    backup: ['pbs', 'esxi'],
-};
+function groupOf({ kind, keys }: StorageType): StorageGroup {
+    if (kind === 'backup_server' || kind === 'hypervisor') return 'backup';
+    return keys.some((key) => ['server', 'portal', 'monhost'].includes(key)) ? 'shared' : 'local';
+}
 
 export function typesIn(group: StorageGroup): string[] {
-    return GROUPS[group];
+    return rows.filter((row) => groupOf(row) === group).map(({ name }) => name);
 }
 
 /** Returns the name of the first type of a kind. */

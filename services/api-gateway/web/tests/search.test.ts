@@ -71,9 +71,10 @@ test('of choices with the same words, the chosen one stays', () => {
     );
 });
 
-test('each storage type has exactly one card', () => {
-    const grouped = [...typesIn('local'), ...typesIn('shared'), ...typesIn('backup')];
-    equal(grouped.sort(), storageTypes.map(({ name }) => name).sort());
+test('a storage type with a server is shared, unless it holds only backups or imports', () => {
+    equal(typesIn('local').sort(), ['btrfs', 'dir', 'lvm', 'lvmthin', 'zfspool']);
+    equal(typesIn('backup').sort(), ['esxi', 'pbs']);
+    equal(typesIn('shared').length, storageTypes.length - 7);
 });
 
 test('a storage names the nodes on which it is full or unavailable, and shared space counts once', () => {
