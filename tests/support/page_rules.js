@@ -73,7 +73,8 @@ function rawValues() {
         ...cells.map((node) => node.data.trim()).filter(isRaw).map((text) => `the API's value "${text}" stands in a cell`),
         ...choices.filter(([, label]) => isRaw(label)).map(([name, label]) => `${name} offers the API's value "${label}"`),
         ...labels.map((label) => label.innerText.trim()).filter(isName).map((text) => `the API's name "${text}" is a label`),
-        ...textNodes().filter((node) => /\[object |^undefined$|^NaN\b/.test(node.data)).map((node) => `"${node.data}" is no text`),
+        ...textNodes().filter((node) => /\[object |^undefined$|^NaN\b/.test(node.data))
+            .map((node) => `"${node.data}" is no text`),
     ];
 }
 
