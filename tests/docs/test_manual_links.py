@@ -60,8 +60,10 @@ def tabs_of(view: str) -> list[str]:
     if view == "storage":
         return ["summary", *words(re.search(r"CONTENT_TYPES = \[(.*?)\]", read("../forms/choices"), re.S)[1]), "permissions"]
     source = read(f"{view}-tabs" if view in ("guest", "node") else view)
-    if named := re.findall(r"\{\s*name: '([\w-]+)',\s*title:", source):
+    if named := re.findall(r"\{\s*name: '([\w-]+)',\s*(?:title|label):", source):
         return named
+    if views := re.search(r"^const VIEWS = \{\n(.*?)^\}", source, re.S | re.M):
+        return re.findall(r"^    (\w+):", views[1], re.M)
     return words(re.search(r"const (?:tabs|names) = \(?\[(.*?)\] as const", source, re.S)[1])
 
 

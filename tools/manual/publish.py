@@ -2,7 +2,7 @@
 import gzip
 from pathlib import Path
 
-COMPRESS_FROM_BYTES = 16384
+COMPRESS_FROM_BYTES = 65536  # the gateway holds both forms of such a file in memory
 LAST = "index.html"  # the gateway reads the folder again when this file changes
 
 

@@ -34,4 +34,4 @@ def render(book: Book) -> str:
               [(anchor, title, [numbers.setdefault(passage, len(numbers)) for passage in passages])
                for anchor, title, passages in sections(book.pages[path])]] for path in paths]
     index = {"passages": list(numbers), "pages": pages}
-    return f"window.manualIndex = {json.dumps(index, separators=(',', ':'))};\n"
+    return f"window.manualIndex = {json.dumps(index, separators=(',', ':'), ensure_ascii=False)};\n"

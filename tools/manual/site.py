@@ -25,8 +25,10 @@ def colours(page_style: str) -> str:
 
 
 def shorten(html: str) -> str:
-    """Leaves out the most frequent end tags that HTML does not need, because the gateway holds the manual in memory."""
-    return re.sub(r"</(?:td|tr|li)>", "", html)
+    """Leaves out end tags, line ends and quotes that HTML does not need, because the gateway holds the manual in memory."""
+    html = re.sub(r"</(?:td|th|tr|li|thead|tbody)>\n?", "", html)
+    html = re.sub(r"(<(?:tr|table|thead|tbody)>)\n", r"\1", html)
+    return re.sub(r' (href|class|id|tabindex)="([\w./#-]+)"(?=[ >])', r" \1=\2", html)
 
 
 def render(book: Book, images: dict[str, bytes], colour_rules: str) -> dict[str, bytes]:
