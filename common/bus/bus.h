@@ -190,6 +190,8 @@ void atl_request_hold(struct atl_request *request, atl_ns timeout_ns, atl_hold_f
  * cleaned like that of atl_fail(). A repeated text is kept once. If there are more than
  * ATL_REPLY_WARNINGS_MAX, the last entry says how many were left out. */
 ATL_PRINTF(2, 3) void atl_request_warn(struct atl_request *request, const char *format, ...);
+/* Sends the coding of a text in the answer along, so that a client can translate the text. */
+void atl_request_explain(struct atl_request *request, const char *text, const char *coding);
 
 /* Both functions free the request. The first returns ATL_OK, so that a handler can end with it. */
 enum atl_code atl_request_reply(struct atl_request *request, const ProtobufCMessage *output);
@@ -210,6 +212,7 @@ struct atl_reply {
     size_t packed_size;
     char *const *warnings; /* from atl_request_warn(); for the callback only */
     size_t warning_count;
+    struct atl_coded_texts coded; /* from atl_request_explain(); for the callback only */
 };
 
 typedef void atl_reply_fn(const struct atl_reply *reply, void *user);

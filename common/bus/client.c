@@ -168,7 +168,7 @@ static void fill_errors(struct atl_reply *reply, const struct atl_rpc *rpc, cons
 {
     char newer[ATL_NEWER_MAX];
     if (header->message != NULL)
-        (void)atl_fail(&reply->error, reply->code, header->field, "%s", header->message);
+        (void)atl_fail_as(&reply->error, reply->code, header->field, header->message, header->coding);
     else
         (void)atl_fail(&reply->error, reply->code, header->field, "%s", atl_code_to_text(reply->code));
     reply->error.reason = header->has_reason ? atl_reason_from_number(header->reason)
@@ -180,8 +180,17 @@ static void fill_errors(struct atl_reply *reply, const struct atl_rpc *rpc, cons
     struct atl_errors *errors = atl_arena_new(reply->arena, struct atl_errors);
     for (size_t i = 0; i < header->n_errors; i++)
         if (header->errors[i]->field != NULL && header->errors[i]->text != NULL)
-            atl_errors_add(errors, header->errors[i]->field, "%s", header->errors[i]->text);
+            atl_errors_add_as(errors, header->errors[i]->field, header->errors[i]->text,
+                              header->errors[i]->coding);
     reply->errors = errors;
+}
+
+static struct atl_coded_texts read_coded_texts(const atl_bus_header *header, struct atl_arena *arena)
+{
+    struct atl_coded_texts coded = {0};
+    for (size_t i = 0; i < header->n_coded; i++)
+        atl_coded_texts_add(&coded, header->coded[i]->text, header->coded[i]->coding, arena);
+    return coded;
 }
 
 /* Saves the error and retries. The saved error is reported if the retry cannot be sent. */
@@ -189,8 +198,8 @@ static bool retry_after_unavailable(struct atl_call *call, const atl_bus_header 
 {
     free(call->failed);
     call->failed = atl_new0(struct atl_error);
-    (void)atl_fail(call->failed, ATL_E_UNAVAILABLE, header->field, "%s",
-                   header->message ?: atl_code_to_text(ATL_E_UNAVAILABLE));
+    (void)atl_fail_as(call->failed, ATL_E_UNAVAILABLE, header->field,
+                      header->message ?: atl_code_to_text(ATL_E_UNAVAILABLE), header->coding);
     return try_next_instance(call, not_executed) || (not_executed && atl_bus_call_retry(call, true));
 }
 
@@ -230,6 +239,7 @@ void atl_bus_call_answered(struct atl_call *call, const atl_bus_header *header, 
     reply.warnings = header->warnings;
     reply.warning_count =
         header->n_warnings < ATL_REPLY_WARNINGS_MAX ? header->n_warnings : ATL_REPLY_WARNINGS_MAX;
+    reply.coded = read_coded_texts(header, arena);
     reply.revision = atl_revision_from_message(header->revision);
     if (reply.code != ATL_OK) {
         fill_errors(&reply, call->rpc, header);

@@ -202,7 +202,8 @@ struct atl_request {
     struct atl_call *children;
     char **warnings;      /* NULL until the first one */
     size_t warning_count; /* includes those that were left out */
-    bool *is_freed;       /* set to true if the request is freed during its cancellation */
+    struct atl_coded_texts coded;
+    bool *is_freed; /* set to true if the request is freed during its cancellation */
     enum atl_bus_request_state state;
     bool cancelled;
 };

@@ -39,6 +39,13 @@ static void reply_init(atl_bus_header *reply, const atl_bus_header *request, enu
 
 static void set_warnings(const struct atl_request *request, atl_bus_header *reply)
 {
+    for (size_t i = 0; i < request->coded.count; i++) {
+        Atoll__Bus__V1__CodedText *coded = pb_bus_coded_text_new(request->arena);
+        pb_bus_coded_text_set_text(coded, request->coded.items[i].text);
+        pb_bus_coded_text_set_coding(coded, request->coded.items[i].coding);
+        pb_bus_header_add_coded(reply, request->arena, NULL, coded);
+    }
+
     reply->warnings = request->warnings;
     reply->n_warnings = request->warning_count;
     if (request->warning_count <= ATL_REPLY_WARNINGS_MAX)
@@ -60,12 +67,14 @@ static void pack_error(struct atl_bus *bus, const atl_bus_header *start, const s
     set_revision(bus, &reply, &revision);
     pb_bus_header_set_field(&reply, error->field[0] != '\0' ? error->field : NULL);
     pb_bus_header_set_message(&reply, error->text);
+    pb_bus_header_set_coding(&reply, error->coding[0] != '\0' ? error->coding : NULL);
     pb_bus_header_set_reason(&reply, error->reason);
     reply.has_not_executed = reply.not_executed;
     for (size_t i = 0; fields != NULL && i < fields->count; i++) {
         items[i] = pb_bus_field_error();
         pb_bus_field_error_set_field(&items[i], fields->items[i].field);
         pb_bus_field_error_set_text(&items[i], fields->items[i].text);
+        pb_bus_field_error_set_coding(&items[i], fields->items[i].coding);
         pointers[i] = &items[i];
         reply.n_errors = i + 1;
         reply.errors = pointers;
@@ -109,14 +118,20 @@ static void send_reply(struct atl_request *request, enum atl_code code, zmq_msg_
     atl_bus_request_free(request);
 }
 
+void atl_request_explain(struct atl_request *request, const char *text, const char *coding)
+{
+    atl_coded_texts_add(&request->coded, text, coding, request->arena);
+}
+
 void atl_request_warn(struct atl_request *request, const char *format, ...)
 {
     struct atl_error line;
     va_list args;
     va_start(args, format);
-    (void)vsnprintf(line.text, sizeof line.text, format, args);
+    atl_coded_vformat(line.text, sizeof line.text, line.coding, format, args);
     va_end(args);
-    (void)atl_fail(&line, ATL_E_UNKNOWN, NULL, "%s", line.text); /* replaces control bytes */
+    (void)atl_fail_as(&line, ATL_E_UNKNOWN, NULL, line.text, line.coding); /* replaces control bytes */
+    atl_request_explain(request, line.text, line.coding);
     if (request->warnings == NULL)
         request->warnings = atl_arena_array(request->arena, char *, ATL_REPLY_WARNINGS_MAX);
     for (size_t i = 0; i < request->warning_count && i < ATL_REPLY_WARNINGS_MAX; i++)
@@ -365,8 +380,9 @@ static enum atl_code authorize_or_wait(struct atl_request *request, struct atl_e
     if (code != ATL_E_CONFLICT || guard->frozen == NULL || !guard->frozen(guard->self))
         return code;
     if (request->method->rpc->verb != ATL_GET)
-        return atl_fail_for(err, ATL_REASON_NO_QUORUM, NULL,
-                            "the cluster has no quorum: the configuration can be read, not changed");
+        return atl_fail_for(
+            err, ATL_REASON_NO_QUORUM, NULL,
+            ATL_CODED("no-quorum", "the cluster has no quorum: the configuration can be read, not changed"));
     code = authorize_request(request, err);
     if (code != ATL_E_CONFLICT)
         return code;

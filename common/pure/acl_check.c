@@ -175,9 +175,11 @@ enum atl_code atl_subject_init(struct atl_subject *subject, const struct atl_acl
     const struct atl_user *entry = atl_acl_user(acl, user);
     if (strcmp(user, "root@pam") != 0) {
         if (entry == NULL)
-            return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL, "no such user ('%s')", user);
+            return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL, ATL_CODED("user-absent", "no such user ('%s')"),
+                            user);
         if (!entry->enabled || (entry->expire != 0 && entry->expire <= now))
-            return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL, "user '%s' is disabled or has expired", user);
+            return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL,
+                            ATL_CODED("user-disabled", "user '%s' is disabled or has expired"), user);
     }
     if (token != NULL) {
         const struct atl_token *found = atl_acl_token(acl, id);
@@ -354,7 +356,8 @@ static enum atl_code fail_denied(struct atl_error *err, const char *path, const 
 {
     char text[256];
     join_names(text, sizeof text, names, between);
-    return atl_fail(err, ATL_E_DENIED, NULL, "Permission check failed (%s, %s)", path, text);
+    return atl_fail(err, ATL_E_DENIED, NULL, ATL_CODED("denied", "Permission check failed (%s, %s)"), path,
+                    text);
 }
 
 enum atl_code atl_subject_need(struct atl_subject *subject, const char *path, const char *const *any,
@@ -490,8 +493,9 @@ static enum verdict check_self(const struct check *check, const char *name)
     /* A token with separate privileges must not act as its user. */
     if (value != NULL && !check->subject->separate && strcmp(value, check->subject->user) == 0)
         return HOLDS;
-    (void)atl_fail(check->err, ATL_E_DENIED, NULL,
-                   "Permission check failed (allowed only for your own user)");
+    (void)atl_fail(
+        check->err, ATL_E_DENIED, NULL,
+        ATL_CODED("denied-other-user", "Permission check failed (allowed only for your own user)"));
     return FAILS;
 }
 

@@ -95,10 +95,15 @@ static enum atl_code parse_list(const char *text, const struct unit *unit, uint6
     if (unit == &weekday_unit)
         return atl_fail(
             err, ATL_E_INVALID, "schedule",
-            "invalid weekday '%s': use mon to sun, lists such as sat,sun, or ranges such as mon..fri", text);
-    return atl_fail(err, ATL_E_INVALID, "schedule",
-                    "invalid %s '%s': use numbers from %d to %d, *, A,B, FIRST..LAST or FIRST/STEP",
-                    unit->name, text, unit->min, unit->max);
+            ATL_CODED(
+                "schedule-weekday",
+                "invalid weekday '%s': use mon to sun, lists such as sat,sun, or ranges such as mon..fri"),
+            text);
+    return atl_fail(
+        err, ATL_E_INVALID, "schedule",
+        ATL_CODED("schedule-number",
+                  "invalid %s '%s': use numbers from %d to %d, *, A,B, FIRST..LAST or FIRST/STEP"),
+        unit->name, text, unit->min, unit->max);
 }
 
 /* Splits a word in place. Returns the number of parts, or 4 if there are more than 3. */
@@ -122,7 +127,8 @@ static enum atl_code parse_date(char *word, struct atl_calendar *calendar, struc
     const char *parts[3] = {"", "", ""};
     size_t count = split(word, '-', parts);
     if (count < 2 || count > 3)
-        return atl_fail(err, ATL_E_INVALID, "schedule", "a date must be MONTH-DAY or YEAR-MONTH-DAY");
+        return atl_fail(err, ATL_E_INVALID, "schedule",
+                        ATL_CODED("schedule-date", "a date must be MONTH-DAY or YEAR-MONTH-DAY"));
     ATL_TRY(parse_list(count == 3 ? parts[0] : "*", &year_unit, calendar->years, err));
     ATL_TRY(parse_list(parts[count - 2], &month_unit, &calendar->months, err));
     return parse_list(parts[count - 1], &day_unit, &calendar->days, err);
@@ -133,8 +139,9 @@ static enum atl_code parse_time(char *word, struct atl_calendar *calendar, struc
     const char *parts[3] = {"", "", "0"};
     size_t count = split(word, ':', parts);
     if (count > 3)
-        return atl_fail(err, ATL_E_INVALID, "schedule",
-                        "a time must be MINUTE, HOUR:MINUTE or HOUR:MINUTE:SECOND");
+        return atl_fail(
+            err, ATL_E_INVALID, "schedule",
+            ATL_CODED("schedule-time", "a time must be MINUTE, HOUR:MINUTE or HOUR:MINUTE:SECOND"));
     ATL_TRY(parse_list(count == 1 ? "*" : parts[0], &hour_unit, &calendar->hours, err));
     ATL_TRY(parse_list(parts[count == 1 ? 0 : 1], &minute_unit, &calendar->minutes, err));
     return parse_list(parts[2], &second_unit, &calendar->seconds, err);
@@ -163,8 +170,11 @@ static enum atl_code parse_words(char *const *words, struct atl_calendar *calend
     char *date = *words != NULL && strchr(*words, '-') != NULL ? *words++ : every_day;
     char *time = *words != NULL ? *words++ : midnight;
     if (*words != NULL)
-        return atl_fail(err, ATL_E_INVALID, "schedule",
-                        "unexpected '%s': the order is WEEKDAYS DATE TIME, and lists have no blanks", *words);
+        return atl_fail(
+            err, ATL_E_INVALID, "schedule",
+            ATL_CODED("schedule-order",
+                      "unexpected '%s': the order is WEEKDAYS DATE TIME, and lists have no blanks"),
+            *words);
     ATL_TRY(parse_list(weekdays, &weekday_unit, &calendar->weekdays, err));
     ATL_TRY(parse_date(date, calendar, err));
     return parse_time(time, calendar, err);
@@ -186,7 +196,7 @@ enum atl_code atl_calendar_parse(const char *text, struct atl_calendar *ret_cale
     if (calendar.utc)
         words[--count] = NULL;
     if (count == 0)
-        return atl_fail(err, ATL_E_INVALID, "schedule", "the schedule is empty");
+        return atl_fail(err, ATL_E_INVALID, "schedule", ATL_CODED("schedule-empty", "the schedule is empty"));
     const char *long_form = count == 1 ? expand(words[0]) : NULL;
     if (long_form != NULL) {
         (void)atl_copy(copy, sizeof copy, long_form);

@@ -26,19 +26,24 @@ static bool is_error_dropped(struct atl_errors *errors, const char *field)
 void atl_codec_fault(struct atl_codec_faults *faults, const char *name, const char *format, ...)
 {
     char text[ATL_TEXT_MAX];
+    char coding[ATL_CODING_MAX];
     faults->count++;
     if (is_error_dropped(faults->errors, faults->outer == NULL ? name : faults->outer))
         return;
     va_list args;
     va_start(args, format);
-    (void)vsnprintf(text, sizeof text, format, args);
+    atl_coded_vformat(text, sizeof text, coding, format, args);
     va_end(args);
-    if (faults->outer == NULL)
-        atl_errors_add(faults->errors, name, "%s", text);
-    else if (name[0] == '\0')
-        atl_errors_add(faults->errors, faults->outer, "invalid format - %s", text);
-    else
-        atl_errors_add(faults->errors, faults->outer, "invalid format - %s: %s", name, text);
+    if (faults->outer == NULL) {
+        atl_errors_add_as(faults->errors, name, text, coding);
+        return;
+    }
+
+    static const char start[] = "invalid format - ";
+    char whole[2 * ATL_TEXT_MAX];
+    (void)snprintf(whole, sizeof whole, "%s%s%s%s", start, name, name[0] != '\0' ? ": " : "", text);
+    atl_coding_keep(coding, whole, strlen(start), text, coding);
+    atl_errors_add_as(faults->errors, faults->outer, whole, coding);
 }
 
 struct atl_codec_quote atl_codec_quoted(const struct atl_field *field, const char *text)

@@ -137,15 +137,18 @@ static enum atl_code collect_value(struct collector *to, const char *name, json_
 {
     const char *text = NULL;
     if (to->count == ATL_CODEC_PARAMS_MAX)
-        return atl_fail(to->err, ATL_E_LIMIT, NULL, "there are more than %d parameters",
+        return atl_fail(to->err, ATL_E_LIMIT, NULL,
+                        ATL_CODED("parameters-max", "there are more than %d parameters"),
                         ATL_CODEC_PARAMS_MAX);
     if (value != NULL) {
         bool is_string = json_object_is_type(value, json_type_string);
         if (json_object_is_type(value, json_type_int) && is_saturated(value))
-            return atl_fail(to->err, ATL_E_INVALID, name, "the number is too large");
+            return atl_fail(to->err, ATL_E_INVALID, name,
+                            ATL_CODED("number-too-large", "the number is too large"));
         text = is_string ? string_text(value, to->arena) : json_object_to_json_string(value);
         if (strlen(text) > ATL_CODEC_VALUE_MAX)
-            return atl_fail(to->err, ATL_E_LIMIT, name, "value is longer than %d bytes", ATL_CODEC_VALUE_MAX);
+            return atl_fail(to->err, ATL_E_LIMIT, name,
+                            ATL_CODED("value-bytes", "value is longer than %d bytes"), ATL_CODEC_VALUE_MAX);
         text = atl_arena_strdup(to->arena, text);
     }
     ATL_APPEND(to->arena, to->params, to->count, &to->capacity,
@@ -388,7 +391,8 @@ enum atl_code atl_json_decode(const struct atl_message *table, const char *text,
     struct atl_codec_reader reader = {.arena = arena, .faults = {.errors = &errors}};
     ProtobufCMessage *message = read_message(&reader, table, json, "data");
     if (reader.faults.count > 0)
-        return atl_fail(err, ATL_E_INVALID, errors.items[0].field, "%s", errors.items[0].text);
+        return atl_fail_as(err, ATL_E_INVALID, errors.items[0].field, errors.items[0].text,
+                           errors.items[0].coding);
     *ret_message = message;
     return ATL_OK;
 }

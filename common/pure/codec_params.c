@@ -52,9 +52,10 @@ static enum atl_code form_pair(const char *pair, size_t length, struct atl_arena
     if (value == NULL || strlen(value) != plain_length)
         return atl_fail(err, ATL_E_INVALID, name, "value is not properly URL-encoded, or holds a NUL");
     if (!atl_utf8_valid(value, plain_length))
-        return atl_fail(err, ATL_E_INVALID, name, "value is not valid UTF-8");
+        return atl_fail(err, ATL_E_INVALID, name, ATL_CODED("not-utf8", "value is not valid UTF-8"));
     if (plain_length > ATL_CODEC_VALUE_MAX)
-        return atl_fail(err, ATL_E_LIMIT, name, "value is longer than %d bytes", ATL_CODEC_VALUE_MAX);
+        return atl_fail(err, ATL_E_LIMIT, name, ATL_CODED("value-bytes", "value is longer than %d bytes"),
+                        ATL_CODEC_VALUE_MAX);
     *ret_param = (struct atl_param){.name = name, .value = value};
     return ATL_OK;
 }
@@ -75,7 +76,8 @@ enum atl_code atl_form_params(const char *text, size_t length, struct atl_arena 
         if (pair_length == 0)
             continue;
         if (count == ATL_CODEC_PARAMS_MAX)
-            return atl_fail(err, ATL_E_LIMIT, NULL, "there are more than %d parameters",
+            return atl_fail(err, ATL_E_LIMIT, NULL,
+                            ATL_CODED("parameters-max", "there are more than %d parameters"),
                             ATL_CODEC_PARAMS_MAX);
         params = atl_arena_grow(arena, params, count, &capacity, sizeof *params);
         ATL_TRY(form_pair(pair, pair_length, arena, &params[count], err));
@@ -258,7 +260,8 @@ static void parse_joined(struct atl_codec_reader *reader, const struct atl_codec
         atl_buf_text(&text, params[i].value);
     }
     if (text.length > ATL_CODEC_VALUE_MAX)
-        atl_codec_fault(&reader->faults, name, "value is longer than %d bytes", ATL_CODEC_VALUE_MAX);
+        atl_codec_fault(&reader->faults, name, ATL_CODED("value-bytes", "value is longer than %d bytes"),
+                        ATL_CODEC_VALUE_MAX);
     else
         atl_codec_parse_field(reader, target, name, text.length > 0 ? text.data : "");
 }
@@ -279,9 +282,12 @@ static void parse_params(struct atl_codec_reader *reader, const struct atl_messa
         if (!known)
             atl_codec_fault(
                 &reader->faults, name,
-                "property is not defined in schema and the schema does not allow additional properties");
+                ATL_CODED(
+                    "unknown-parameter",
+                    "property is not defined in schema and the schema does not allow additional properties"));
         else if (strnlen(params[i].value, ATL_CODEC_VALUE_MAX + 1) > ATL_CODEC_VALUE_MAX)
-            atl_codec_fault(&reader->faults, name, "value is longer than %d bytes", ATL_CODEC_VALUE_MAX);
+            atl_codec_fault(&reader->faults, name, ATL_CODED("value-bytes", "value is longer than %d bytes"),
+                            ATL_CODEC_VALUE_MAX);
         else if (list_separator(target.field) != '\0')
             parse_joined(reader, &target, params, count, i);
         else if (params[i].value != atl_codec_empty_array)
@@ -297,7 +303,8 @@ enum atl_code atl_params_decode(const struct atl_message *table, const struct at
     ProtobufCMessage *message = atl_codec_new(table, arena);
     *ret_message = NULL;
     if (count > ATL_CODEC_PARAMS_MAX)
-        atl_codec_fault(&reader.faults, "", "there are more than %d parameters", ATL_CODEC_PARAMS_MAX);
+        atl_codec_fault(&reader.faults, "", ATL_CODED("parameters-max", "there are more than %d parameters"),
+                        ATL_CODEC_PARAMS_MAX);
     else
         parse_params(&reader, table, message, params, count);
     atl_codec_check_required(&reader, table, message);

@@ -5,9 +5,6 @@
 #include "pure/codec_fields.h"
 #include "pure/lines.h"
 
-static const char *const not_defined =
-    "property is not defined in schema and the schema does not allow additional properties";
-
 /* A required number or boolean has no sign of presence in memory. */
 static bool needs_mark(const ProtobufCMessage *message, const struct atl_field *field)
 {
@@ -74,7 +71,8 @@ static void parse_value(struct atl_codec_reader *reader, ProtobufCMessage *messa
         text = atl_codec_lenient_value(field, text, reader->arena);
     const char *wrong = atl_codec_value_from_text(fd, text, reader->arena, &value);
     if (wrong != NULL) {
-        atl_codec_fault(&reader->faults, name, "%s - got %s", wrong, atl_codec_quoted(field, text).text);
+        atl_codec_fault(&reader->faults, name, ATL_CODED("wrong-type", "%s - got %s"), wrong,
+                        atl_codec_quoted(field, text).text);
         return;
     }
     size_t size = fd->type == PROTOBUF_C_TYPE_BYTES ? sizeof value.bytes : 8;
@@ -92,7 +90,8 @@ static void parse_list(struct atl_codec_reader *reader, ProtobufCMessage *messag
     char *copy = atl_arena_strdup(reader->arena, text);
     for (char *at = copy; *at != '\0';) {
         if (atl_codec_count(message, field) == ATL_CODEC_ITEMS_MAX) {
-            atl_codec_fault(&reader->faults, name, "the list has more than %d items", ATL_CODEC_ITEMS_MAX);
+            atl_codec_fault(&reader->faults, name, ATL_CODED("items-max", "the list has more than %d items"),
+                            ATL_CODEC_ITEMS_MAX);
             return;
         }
         char *item = at;
@@ -113,7 +112,7 @@ static void parse_slot(struct atl_codec_reader *reader, const struct atl_codec_t
 {
     const struct atl_field *numbered = target->field;
     if (atl_codec_slot_find(target->holder, numbered, target->slot) != NULL) {
-        atl_codec_fault(&reader->faults, name, "duplicate parameter");
+        atl_codec_fault(&reader->faults, name, ATL_CODED("repeated", "duplicate parameter"));
         return;
     }
     ProtobufCMessage *slot = atl_codec_new(numbered->sub, reader->arena);
@@ -137,7 +136,7 @@ void atl_codec_parse_field(struct atl_codec_reader *reader, const struct atl_cod
     if ((field->flags & ATL_F_NUMBERED) != 0)
         parse_slot(reader, target, name, text);
     else if (!atl_codec_is_list(field) && is_given(reader, target->holder, field))
-        atl_codec_fault(&reader->faults, name, "duplicate parameter");
+        atl_codec_fault(&reader->faults, name, ATL_CODED("repeated", "duplicate parameter"));
     else if (atl_codec_is_list(field) && field->separator != '\0')
         parse_list(reader, target->holder, field, name, text);
     else
@@ -154,7 +153,8 @@ void atl_codec_check_required(struct atl_codec_reader *reader, const struct atl_
             if (inner != NULL)
                 atl_codec_check_required(reader, field->sub, inner);
         } else if ((field->flags & ATL_F_REQUIRED) != 0 && !is_given(reader, message, field)) {
-            atl_codec_fault(&reader->faults, field->name, "property is missing and it is not optional");
+            atl_codec_fault(&reader->faults, field->name,
+                            ATL_CODED("missing", "property is missing and it is not optional"));
         }
     }
 }
@@ -234,11 +234,17 @@ static const char *parse_part(struct atl_codec_reader *reader, const struct atl_
         if (atl_codec_find(table, message, key, &target))
             atl_codec_parse_field(reader, &target, key, value);
         else if (!parse_key_alias(reader, table, message, key, value))
-            atl_codec_fault(&reader->faults, atl_codec_quoted(NULL, key).text, "%s", not_defined);
+            atl_codec_fault(
+                &reader->faults, atl_codec_quoted(NULL, key).text,
+                ATL_CODED(
+                    "unknown-parameter",
+                    "property is not defined in schema and the schema does not allow additional properties"));
     } else if (find_default_key(table, message, &target)) {
         atl_codec_parse_field(reader, &target, target.field->name, part);
     } else {
-        atl_codec_fault(&reader->faults, "", "value without key, but schema does not define a default key");
+        atl_codec_fault(
+            &reader->faults, "",
+            ATL_CODED("key-missing", "value without key, but schema does not define a default key"));
     }
     return key;
 }
@@ -251,7 +257,8 @@ ProtobufCMessage *atl_codec_property_read(struct atl_codec_reader *reader, const
     ATL_BUF_AT_EXIT struct atl_buf keys = {0};
     for (size_t parts = 0; part != NULL; parts++) {
         if (parts == ATL_CODEC_PARTS_MAX) {
-            atl_codec_fault(&reader->faults, "", "there are more than %d parts", ATL_CODEC_PARTS_MAX);
+            atl_codec_fault(&reader->faults, "", ATL_CODED("parts-max", "there are more than %d parts"),
+                            ATL_CODEC_PARTS_MAX);
             break;
         }
         char *comma = strchr(part, ',');

@@ -35,11 +35,14 @@ static void check_range(const struct checker *checker, const struct atl_field *f
     if ((field->flags & ATL_F_SECRET) != 0)
         (void)snprintf(got, sizeof got, "a secret value");
     if (has_min && has_max)
-        atl_codec_fault(checker->faults, name, "must be between %s and %s, got %s", min, max, got);
+        atl_codec_fault(checker->faults, name, ATL_CODED("range", "must be between %s and %s, got %s"), min,
+                        max, got);
     else if (has_min)
-        atl_codec_fault(checker->faults, name, "value must have a minimum value of %s, got %s", min, got);
+        atl_codec_fault(checker->faults, name,
+                        ATL_CODED("minimum", "value must have a minimum value of %s, got %s"), min, got);
     else
-        atl_codec_fault(checker->faults, name, "value must have a maximum value of %s, got %s", max, got);
+        atl_codec_fault(checker->faults, name,
+                        ATL_CODED("maximum", "value must have a maximum value of %s, got %s"), max, got);
 }
 
 /* A long pattern does not fit into the message, and a part of it helps nobody. */
@@ -48,10 +51,12 @@ static void report_mismatch(const struct checker *checker, const struct atl_fiel
 {
     enum { SHOWN_PATTERN_MAX = 80 };
     if (strlen(field->pattern) > SHOWN_PATTERN_MAX && field->summary != NULL)
-        atl_codec_fault(checker->faults, name, "value does not match the regex pattern, got %s. %s",
+        atl_codec_fault(checker->faults, name,
+                        ATL_CODED("pattern-summary", "value does not match the regex pattern, got %s. %s"),
                         atl_codec_quoted(field, value).text, field->summary);
     else
-        atl_codec_fault(checker->faults, name, "value does not match the regex pattern '%.80s', got %s",
+        atl_codec_fault(checker->faults, name,
+                        ATL_CODED("pattern", "value does not match the regex pattern '%.80s', got %s"),
                         field->pattern, atl_codec_quoted(field, value).text);
 }
 
@@ -64,7 +69,8 @@ static void report_not_in_set(const struct checker *checker, const struct atl_fi
         int length = snprintf(list + used, sizeof list - used, "%s%s", used == 0 ? "" : ", ", *known);
         used += length < 0 ? 0 : (size_t)length;
     }
-    atl_codec_fault(checker->faults, name, "value %s does not have a value in the enumeration '%s'",
+    atl_codec_fault(checker->faults, name,
+                    ATL_CODED("enumeration", "value %s does not have a value in the enumeration '%s'"),
                     atl_codec_quoted(field, value).text, list);
 }
 
@@ -75,10 +81,12 @@ static void check_length(const struct checker *checker, const struct atl_field *
         return;
     size_t length = atl_utf8_length(value, bytes);
     if (length < field->min_length)
-        atl_codec_fault(checker->faults, name, "value must be at least %u characters long, got %zu",
+        atl_codec_fault(checker->faults, name,
+                        ATL_CODED("too-short", "value must be at least %u characters long, got %zu"),
                         field->min_length, length);
     else if (field->max_length != 0 && length > field->max_length)
-        atl_codec_fault(checker->faults, name, "value may only be %u characters long, got %zu",
+        atl_codec_fault(checker->faults, name,
+                        ATL_CODED("too-long", "value may only be %u characters long, got %zu"),
                         field->max_length, length);
 }
 
@@ -96,19 +104,23 @@ static void check_text(const struct checker *checker, const struct atl_field *fi
     size_t length = strlen(value);
     const char *expected = NULL;
     if (length > ATL_CODEC_VALUE_MAX)
-        atl_codec_fault(checker->faults, name, "value is longer than %d bytes", ATL_CODEC_VALUE_MAX);
+        atl_codec_fault(checker->faults, name, ATL_CODED("value-bytes", "value is longer than %d bytes"),
+                        ATL_CODEC_VALUE_MAX);
     else if (!atl_utf8_valid(value, length))
-        atl_codec_fault(checker->faults, name, "value is not valid UTF-8");
+        atl_codec_fault(checker->faults, name, ATL_CODED("not-utf8", "value is not valid UTF-8"));
     else if (field->separator != '\0' && (length == 0 || contains_separator(value)))
-        atl_codec_fault(checker->faults, name,
-                        "an item of this list must not be empty or contain ',', ';' or a blank");
+        atl_codec_fault(
+            checker->faults, name,
+            ATL_CODED("list-item", "an item of this list must not be empty or contain ',', ';' or a blank"));
     else if (checker->in_property && memchr(value, ',', length) != NULL)
-        atl_codec_fault(checker->faults, name, "a value in a property string must not contain ','");
+        atl_codec_fault(checker->faults, name,
+                        ATL_CODED("comma", "a value in a property string must not contain ','"));
     else if (field->values != NULL && !atl_codec_in_set(field, value))
         report_not_in_set(checker, field, name, value);
     else if (field->format != NULL && !atl_format_matches(field->format, value, length, &expected))
-        atl_codec_fault(checker->faults, name, "invalid format - value does not look like %s, got %s",
-                        expected, atl_codec_quoted(field, value).text);
+        atl_codec_fault(checker->faults, name,
+                        ATL_CODED("format", "invalid format - value does not look like %s, got %s"), expected,
+                        atl_codec_quoted(field, value).text);
     else if (field->pattern != NULL && !atl_pattern_matches(field->pattern, value, length))
         report_mismatch(checker, field, name, value);
     else
@@ -185,7 +197,8 @@ static void check_implemented(const struct checker *checker, const struct atl_fi
         return;
     (*checker->not_implemented)++;
     size_t count = checker->faults->count;
-    atl_codec_fault(checker->faults, name, "this parameter is known but not implemented");
+    atl_codec_fault(checker->faults, name,
+                    ATL_CODED("not-implemented", "this parameter is known but not implemented"));
     checker->faults->count = count; /* counted separately */
 }
 
@@ -201,11 +214,14 @@ static void check_slots(const struct checker *checker, const struct atl_field *f
         size_t length = strnlen(field->name, sizeof name - ATL_NUMBER_MAX);
         (void)atl_uint_to_text(index, (char *)memcpy(name, field->name, length) + length);
         if (index > field->max_index)
-            atl_codec_fault(checker->faults, name, "the number must be between 0 and %u", field->max_index);
+            atl_codec_fault(checker->faults, name,
+                            ATL_CODED("index-range", "the number must be between 0 and %u"),
+                            field->max_index);
         else if (atl_codec_slot_find(message, field, index) != slot)
-            atl_codec_fault(checker->faults, name, "duplicate parameter");
+            atl_codec_fault(checker->faults, name, ATL_CODED("repeated", "duplicate parameter"));
         else if (atl_codec_count(slot, value) == 0)
-            atl_codec_fault(checker->faults, name, "property is missing and it is not optional");
+            atl_codec_fault(checker->faults, name,
+                            ATL_CODED("missing", "property is missing and it is not optional"));
         else {
             check_implemented(checker, field, message, name);
             check_value(checker, value, slot, 0, name);
@@ -225,7 +241,8 @@ static void check_needs(const struct checker *checker, const struct atl_field *f
     if (field->needs == NULL || !atl_codec_find(checker->root, checker->message, field->needs, &other))
         return;
     if (other.holder == NULL || atl_codec_count(other.holder, other.field) == 0)
-        atl_codec_fault(checker->faults, field->needs, "missing property - '%s' requires this property",
+        atl_codec_fault(checker->faults, field->needs,
+                        ATL_CODED("required-by", "missing property - '%s' requires this property"),
                         field->name);
 }
 
@@ -235,7 +252,8 @@ static void check_field(const struct checker *checker, const struct atl_field *f
     size_t count = atl_codec_count(message, field);
     if (count == 0) {
         if ((field->flags & ATL_F_REQUIRED) != 0)
-            atl_codec_fault(checker->faults, field->name, "property is missing and it is not optional");
+            atl_codec_fault(checker->faults, field->name,
+                            ATL_CODED("missing", "property is missing and it is not optional"));
         return;
     }
     check_needs(checker, field);

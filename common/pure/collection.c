@@ -101,7 +101,8 @@ void atl_collection_report_absent(const struct atl_collection *collection, const
     if (collection->absent != NULL)
         (void)atl_fail(err, ATL_E_ABSENT, field, "%s '%s'", collection->absent, id);
     else
-        (void)atl_fail(err, ATL_E_ABSENT, field, "%s '%s' does not exist", collection->noun, id);
+        (void)atl_fail(err, ATL_E_ABSENT, field, ATL_CODED("object-absent", "%s '%s' does not exist"),
+                       collection->noun, id);
 }
 
 enum atl_code atl_objects_require(const struct atl_objects *objects, const char *id,

@@ -34,11 +34,14 @@ static bool is_setting(const struct atl_collection *collection, const char *name
 enum atl_code atl_deletion_check(struct atl_deletion deletion, struct atl_error *err)
 {
     if (deletion.is_required)
-        return atl_fail(err, ATL_E_INVALID, "delete", "unable to delete required option '%s'", deletion.name);
+        return atl_fail(err, ATL_E_INVALID, "delete",
+                        ATL_CODED("option-required", "unable to delete required option '%s'"), deletion.name);
     if (!deletion.is_known)
-        return atl_fail(err, ATL_E_INVALID, "delete", "unknown option '%s'", deletion.name);
+        return atl_fail(err, ATL_E_INVALID, "delete", ATL_CODED("unknown-option", "unknown option '%s'"),
+                        deletion.name);
     if (deletion.is_set)
-        return atl_fail(err, ATL_E_INVALID, "delete", "cannot set and delete '%s' at once", deletion.name);
+        return atl_fail(err, ATL_E_INVALID, "delete",
+                        ATL_CODED("set-and-delete", "cannot set and delete '%s' at once"), deletion.name);
     return ATL_OK;
 }
 
@@ -101,7 +104,8 @@ static enum atl_code set_settings(const struct atl_objects *objects, struct atl_
         if (!is_secret && !is_setting(collection, param->name))
             continue;
         if (collection->refuses_line_breaks && strpbrk(param->value, "\r\n") != NULL)
-            return atl_fail(err, ATL_E_INVALID, param->name, "%s must not contain a line break", param->name);
+            return atl_fail(err, ATL_E_INVALID, param->name,
+                            ATL_CODED("line-break", "%s must not contain a line break"), param->name);
         (void)atl_section_remove(change->section, param->name);
         (void)atl_message_clear(collection->table, change->after, param->name);
         if (is_secret)
@@ -113,7 +117,8 @@ static enum atl_code set_settings(const struct atl_objects *objects, struct atl_
     struct atl_errors *errors = atl_arena_new(arena, struct atl_errors);
     ProtobufCMessage *given = NULL;
     if (atl_params_decode(collection->table, params, count, arena, &given, errors) != ATL_OK)
-        return atl_fail(err, ATL_E_INVALID, errors->items[0].field, "%s", errors->items[0].text);
+        return atl_fail_as(err, ATL_E_INVALID, errors->items[0].field, errors->items[0].text,
+                           errors->items[0].coding);
     atl_message_merge(collection->table, change->after, given, arena);
     change->given = given;
     return ATL_OK;
@@ -139,10 +144,11 @@ static enum atl_code add_section(struct atl_objects *objects, struct atl_change 
 {
     const struct atl_collection *collection = objects->collection;
     if (atl_objects_find(objects, change->id) != NULL)
-        return atl_fail(err, ATL_E_EXISTS, field, "%s '%s' %s", collection->noun, change->id,
-                        collection->exists ?: "already exists");
+        return atl_fail(err, ATL_E_EXISTS, field, ATL_CODED("object-defined", "%s '%s' %s"), collection->noun,
+                        change->id, collection->exists ?: "already exists");
     if (collection->count_max > 0 && objects->count >= collection->count_max)
-        return atl_fail(err, ATL_E_LIMIT, NULL, "%s has at most %zu entries; remove one first",
+        return atl_fail(err, ATL_E_LIMIT, NULL,
+                        ATL_CODED("entries-max", "%s has at most %zu entries; remove one first"),
                         collection->path, collection->count_max);
 
     change->type = change->type ?: collection->type ?: read_parameter(objects, change, "type");
@@ -177,7 +183,8 @@ static enum atl_code remove_object(struct atl_objects *objects, struct atl_chang
 {
     const struct atl_collection *collection = objects->collection;
     if (atl_text_is(change->id, collection->builtin))
-        return atl_fail(err, ATL_E_INVALID, field, "%s '%s' is built in and cannot be removed",
+        return atl_fail(err, ATL_E_INVALID, field,
+                        ATL_CODED("object-built-in", "%s '%s' is built in and cannot be removed"),
                         collection->noun, change->id);
 
     atl_objects_remove(objects, ATL_STEAL(change->section));

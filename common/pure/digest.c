@@ -23,6 +23,8 @@ enum atl_code atl_digest_check(const char *digest, const char *expected, struct 
 {
     if (expected == NULL || expected[0] == '\0' || strcasecmp(expected, digest) == 0)
         return ATL_OK;
-    return atl_fail_for(err, ATL_REASON_DIGEST_CHANGED, "digest",
-                        "detected modified configuration - file changed by other user? Try again.");
+    return atl_fail_for(
+        err, ATL_REASON_DIGEST_CHANGED, "digest",
+        ATL_CODED("changed-meanwhile",
+                  "detected modified configuration - file changed by other user? Try again."));
 }

@@ -2,7 +2,6 @@
 #include "pure/error.h"
 
 #include <stdarg.h>
-#include <stdio.h>
 #include <string.h>
 
 static const char *const code_names[ATL_CODES] = {
@@ -74,7 +73,7 @@ static enum atl_code fill_error(struct atl_error *err, struct cause cause, const
     struct atl_error result = {.code = cause.code, .reason = cause.reason};
     if (field != NULL)
         (void)atl_copy(result.field, sizeof result.field, field);
-    (void)vsnprintf(result.text, sizeof result.text, format, args);
+    atl_coded_vformat(result.text, sizeof result.text, result.coding, format, args);
     replace_control_bytes(result.text);
     *err = result; /* only now: format arguments may point into *err */
     return cause.code;
@@ -83,6 +82,7 @@ static enum atl_code fill_error(struct atl_error *err, struct cause cause, const
 /* These are macros in the path analyses. */
 #undef atl_fail
 #undef atl_fail_for
+#undef atl_fail_as
 
 enum atl_code atl_fail(struct atl_error *err, enum atl_code code, const char *field, const char *format, ...)
 {
@@ -106,12 +106,26 @@ enum atl_code atl_fail_for(struct atl_error *err, enum atl_reason reason, const 
 
 enum atl_code atl_fail_from(struct atl_error *err, const struct atl_error *cause, const char *format, ...)
 {
+    const struct atl_error inner = *cause;
     va_list args;
     va_start(args, format);
     const enum atl_code result =
-        fill_error(err, (struct cause){cause->code, cause->reason}, NULL, format, args);
+        fill_error(err, (struct cause){inner.code, inner.reason}, NULL, format, args);
     va_end(args);
+    if (err != NULL)
+        atl_coding_keep(err->coding, err->text, 0, inner.text, inner.coding);
     return result;
+}
+
+enum atl_code atl_fail_as(struct atl_error *err, enum atl_code code, const char *field, const char *text,
+                          const char *coding)
+{
+    struct atl_error result;
+    (void)atl_fail(&result, code, field, "%s", text);
+    atl_coding_keep(result.coding, result.text, 0, result.text, coding);
+    if (err != NULL)
+        *err = result;
+    return code;
 }
 
 enum atl_code atl_reason_code(enum atl_reason reason)
@@ -147,8 +161,18 @@ void atl_errors_add(struct atl_errors *errors, const char *field, const char *fo
     char *text = errors->items[errors->count].text;
     va_list args;
     va_start(args, format);
-    (void)vsnprintf(text, sizeof errors->items[0].text, format, args);
+    atl_coded_vformat(text, sizeof errors->items[0].text, errors->items[errors->count].coding, format, args);
     va_end(args);
     replace_control_bytes(text);
     errors->count++;
+}
+
+void atl_errors_add_as(struct atl_errors *errors, const char *field, const char *text, const char *coding)
+{
+    if (errors == NULL)
+        return;
+    const size_t at = errors->count;
+    atl_errors_add(errors, field, "%s", text);
+    if (errors->count > at)
+        atl_coding_keep(errors->items[at].coding, errors->items[at].text, 0, errors->items[at].text, coding);
 }

@@ -3,6 +3,7 @@
 #define ATL_PURE_ERROR_H
 
 #include "pure/base.h"
+#include "pure/coded.h"
 
 /* The canonical codes of gRPC, under our names; their numbers travel on the bus. */
 enum atl_code {
@@ -63,8 +64,9 @@ enum { ATL_FIELD_MAX = 64, ATL_TEXT_MAX = 512 };
 struct atl_error {
     enum atl_code code;
     enum atl_reason reason;
-    char field[ATL_FIELD_MAX]; /* external name of the parameter at fault, or empty */
-    char text[ATL_TEXT_MAX];   /* one sentence, no newline, no final stop needed */
+    char field[ATL_FIELD_MAX];   /* external name of the parameter at fault, or empty */
+    char text[ATL_TEXT_MAX];     /* one sentence, no newline, no final stop needed */
+    char coding[ATL_CODING_MAX]; /* of the text, or empty */
 };
 
 /*
@@ -82,6 +84,10 @@ enum atl_code atl_fail_for(struct atl_error *err, enum atl_reason reason, const 
 /* Gives a failure a new text, and keeps its code and reason. It names no parameter. cause may be err. */
 ATL_PRINTF(3, 4)
 enum atl_code atl_fail_from(struct atl_error *err, const struct atl_error *cause, const char *format, ...);
+
+/* Like atl_fail() with the text of another error, whose coding it keeps. Both may be those of *err. */
+enum atl_code atl_fail_as(struct atl_error *err, enum atl_code code, const char *field, const char *text,
+                          const char *coding);
 
 enum atl_code atl_reason_code(enum atl_reason reason);
 /* A newer program may send a number that this one does not know. That gives ATL_REASON_NONE. */
@@ -109,10 +115,13 @@ struct atl_errors {
     struct {
         char field[ATL_FIELD_MAX];
         char text[192];
+        char coding[ATL_CODING_MAX];
     } items[ATL_ERRORS_MAX];
 };
 
 /* Adds one parameter's error; the first error of a parameter stays. errors may be NULL. */
 ATL_PRINTF(3, 4) void atl_errors_add(struct atl_errors *errors, const char *field, const char *format, ...);
+/* The same with a text that exists already, and its coding, which may be NULL. */
+void atl_errors_add_as(struct atl_errors *errors, const char *field, const char *text, const char *coding);
 
 #endif

@@ -267,6 +267,6 @@ enum atl_code atl_users_check(const struct atl_users *users, enum atl_object_kin
 {
     if (users->count == 0)
         return ATL_OK;
-    return atl_fail(err, ATL_E_STATE, NULL, "%s '%s' is in use by %s", atl_object_noun(kind), name,
-                    users->text);
+    return atl_fail(err, ATL_E_STATE, NULL, ATL_CODED("object-in-use", "%s '%s' is in use by %s"),
+                    atl_object_noun(kind), name, users->text);
 }

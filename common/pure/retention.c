@@ -46,13 +46,15 @@ enum atl_code atl_retention_parse(const char *text, struct atl_retention *ret_re
          at += strspn(at, ", ")) {
         size_t length = strcspn(at, ",");
         if (!parse_item(at, length, counts))
-            return atl_fail(err, ATL_E_INVALID, "prune-backups", "'%.*s' is not a rule such as keep-daily=7",
+            return atl_fail(err, ATL_E_INVALID, "prune-backups",
+                            ATL_CODED("retention-form", "'%.*s' is not a rule such as keep-daily=7"),
                             (int)length, at);
         at += length;
     }
     memcpy(ret_retention->keep, counts, sizeof ret_retention->keep);
     if (counts[ATL_KEEP_RULES] != 0 && !atl_retention_keeps_all(ret_retention))
-        return atl_fail(err, ATL_E_INVALID, "prune-backups", "keep-all cannot be combined with other rules");
+        return atl_fail(err, ATL_E_INVALID, "prune-backups",
+                        ATL_CODED("keep-all-alone", "keep-all cannot be combined with other rules"));
     return ATL_OK;
 }
 

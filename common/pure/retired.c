@@ -94,7 +94,8 @@ enum atl_code atl_retired_check(const struct atl_retired *retired, uint32_t vmid
     if (path == NULL)
         return ATL_OK;
     return atl_fail(err, ATL_E_DENIED, "vmid",
-                    "Permission check failed (%s, Datastore.Allocate) for id %" PRIu32
-                    ", which has backups, volumes or jobs that are not yours; choose another id",
+                    ATL_CODED("denied-id",
+                              "Permission check failed (%s, Datastore.Allocate) for id %" PRIu32
+                              ", which has backups, volumes or jobs that are not yours; choose another id"),
                     path, vmid);
 }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "pure/error.h"
 #include "pure/utf8.h"
 
 enum { WORD_MAX = 64, REASON_MAX = 256 };
@@ -32,6 +33,17 @@ static const char *format_location(const struct atl_warnings *warnings, uint32_t
     return atl_arena_format(warnings->arena, "%s:%u: ", warnings->file, line);
 }
 
+/* A reason without a code of its own is the value of a general one. */
+static const char *code_whole_text(const char *text, const char *reason, const char *coding,
+                                   struct atl_arena *arena)
+{
+    struct atl_error general;
+    (void)atl_fail(&general, ATL_E_INVALID, NULL, ATL_CODED("file-fault", "%s"), reason);
+    char whole[ATL_CODING_MAX];
+    atl_coding_keep(whole, text, 0, reason, coding[0] != '\0' ? coding : general.coding);
+    return atl_arena_strdup(arena, whole);
+}
+
 void atl_warnings_add(struct atl_warnings *warnings, uint32_t line, const char *word, const char *format, ...)
 {
     if (warnings == NULL)
@@ -41,9 +53,10 @@ void atl_warnings_add(struct atl_warnings *warnings, uint32_t line, const char *
         return;
     }
     char reason[REASON_MAX];
+    char coding[ATL_CODING_MAX];
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(reason, sizeof reason, format, arguments);
+    atl_coded_vformat(reason, sizeof reason, coding, format, arguments);
     va_end(arguments);
     struct atl_arena *arena = warnings->arena;
     const char *shown =
@@ -54,10 +67,8 @@ void atl_warnings_add(struct atl_warnings *warnings, uint32_t line, const char *
                        warnings->user);
         return;
     }
+    const char *text =
+        atl_text_sanitize(atl_arena_format(arena, "%s%s%s", format_location(warnings, line), quoted, reason));
     warnings->items[warnings->count++] = (struct atl_warning){
-        .line = line,
-        .word = shown,
-        .text = atl_text_sanitize(
-            atl_arena_format(arena, "%s%s%s", format_location(warnings, line), quoted, reason)),
-    };
+        .line = line, .word = shown, .text = text, .coding = code_whole_text(text, reason, coding, arena)};
 }

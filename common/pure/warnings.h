@@ -7,9 +7,10 @@
 enum { ATL_FILE_WARNINGS_MAX = 32 };
 
 struct atl_warning {
-    uint32_t line;    /* from 1; 0 means the whole file */
-    const char *word; /* "" if there is none */
-    const char *text; /* the whole message: "storage.cfg:7: 'contnet': unknown key" */
+    uint32_t line;      /* from 1; 0 means the whole file */
+    const char *word;   /* "" if there is none */
+    const char *text;   /* the whole message: "storage.cfg:7: 'contnet': unknown key" */
+    const char *coding; /* of the text; see pure/coded.h */
 };
 
 /* Start with {.arena = arena, .file = "storage.cfg"}. All texts live in the arena. */

@@ -87,7 +87,7 @@ static enum atl_code use_answer(struct call *call, const Atoll__Bus__V1__Oneshot
         options->on_next_method(answer->next_method, options->user);
 
     if (answer->code != ATL_OK) {
-        (void)atl_fail(err, (enum atl_code)answer->code, answer->field, "%s", answer->text);
+        (void)atl_fail_as(err, (enum atl_code)answer->code, answer->field, answer->text, answer->coding);
         err->reason = atl_reason_from_number(answer->reason);
         return err->code;
     }

@@ -89,6 +89,7 @@ static bool write_answer(struct atl_oneshot *call, enum atl_code code, const str
     pb_bus_oneshot_answer_set_reason(answer, error->reason);
     pb_bus_oneshot_answer_set_field(answer, error->field);
     pb_bus_oneshot_answer_set_text(answer, error->text);
+    pb_bus_oneshot_answer_set_coding(answer, error->coding);
     pb_bus_oneshot_answer_set_next_method(answer, call->next_method != NULL ? call->next_method->name : NULL);
     if (code == ATL_OK)
         add_results(call, answer);

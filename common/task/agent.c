@@ -484,7 +484,7 @@ static enum atl_code create_task_folder(const struct atl_tasks *tasks, const str
                         "cannot start the task: No space left on device that holds '%s'; "
                         "remove a volume or a guest to free some",
                         tasks->state_dir);
-    return atl_fail(err, ATL_E_IO, NULL, "%s", error.text);
+    return atl_fail_as(err, ATL_E_IO, NULL, error.text, error.coding);
 }
 
 /* If user is NULL, any user matches. */

@@ -82,6 +82,8 @@ enum atl_code atl_spool_status_write(const char *dir, const struct atl_task_info
     if (info->state == ATL_TASK_STOPPED)
         atl_buf_printf(&text, "ended %" PRId64 "\nexit %s\noutcome %s\nreason %u\n", info->ended, info->exit,
                        outcome_names[info->outcome], info->reason);
+    if (info->state == ATL_TASK_STOPPED && info->coding[0] != '\0')
+        atl_buf_printf(&text, "coding %s\n", info->coding);
     enum atl_code code = atl_spool_write(dir, "status", text.data, text.length, 0640, err);
     if (code != ATL_OK && info->state == ATL_TASK_STOPPED && reuse_block(dir, &text))
         return ATL_OK;
@@ -117,6 +119,8 @@ static void parse_line(const char *key, const char *value, struct atl_task_info 
                 info->outcome = (enum atl_outcome)i;
     } else if (strcmp(key, "reason") == 0) {
         info->reason = atl_reason_from_number(strtoull(value, NULL, 10));
+    } else if (strcmp(key, "coding") == 0) {
+        (void)atl_copy(info->coding, sizeof info->coding, value);
     } else if (strcmp(key, "progress") == 0) {
         parse_progress(value, info);
     }
@@ -158,7 +162,7 @@ void atl_spool_status_read(const char *dir, struct atl_task_info *info)
     info->state = ATL_TASK_QUEUED;
     info->pid = info->pstart = info->ended = 0;
     info->progress = -1;
-    info->progress_text[0] = info->exit[0] = '\0';
+    info->progress_text[0] = info->exit[0] = info->coding[0] = '\0';
     info->outcome = ATL_OUTCOME_NONE;
     info->reason = ATL_REASON_NONE;
     if (atl_spool_read(dir, "status", STATUS_MAX, &text))

@@ -46,6 +46,7 @@ struct atl_task_info {
     enum atl_outcome outcome;
     enum atl_reason reason;       /* of a failure */
     char exit[ATL_TASK_EXIT_MAX]; /* for users: "OK", "WARNINGS: 2" or the error message; "" before the end */
+    char coding[ATL_CODING_MAX];  /* of the error message */
 };
 
 /* --- the agent

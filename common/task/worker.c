@@ -404,6 +404,7 @@ static void record_result(struct atl_task *task, enum atl_code code, const struc
     char count[16];
     if (code != ATL_OK) {
         task->info.reason = err->reason;
+        (void)atl_copy(task->info.coding, sizeof task->info.coding, err->coding);
         atl_spool_finish(task->dir, &task->info, ATL_OUTCOME_FAILED,
                          err->text[0] != '\0' ? err->text : atl_code_to_text(code));
     } else if (task->warnings > 0) {

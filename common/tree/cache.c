@@ -110,8 +110,10 @@ const char *atl_tree_cache_plain(const struct atl_file *file)
 
 void atl_request_warn_all(struct atl_request *request, const struct atl_warnings *warnings)
 {
-    for (size_t i = 0; i < warnings->count; i++)
+    for (size_t i = 0; i < warnings->count; i++) {
         atl_request_warn(request, "%s", warnings->items[i].text);
+        atl_request_explain(request, warnings->items[i].text, warnings->items[i].coding);
+    }
     if (warnings->dropped > 0)
         atl_request_warn(request, "%s: %zu more warnings", warnings->file, warnings->dropped);
 }

@@ -39,10 +39,13 @@ static void init_lock(struct atl_treelock *lock, const char *name, const char *o
 static void fail_timeout(const struct atl_treelock *lock, struct atl_error *err)
 {
     if (atl_text_begins(lock->name, "guest-"))
-        (void)atl_fail(err, ATL_E_CONFLICT, NULL,
-                       "can't lock file '/var/lock/qemu-server/lock-%s.conf' - got timeout", lock->name + 6);
+        (void)atl_fail(
+            err, ATL_E_CONFLICT, NULL,
+            ATL_CODED("guest-busy", "can't lock file '/var/lock/qemu-server/lock-%s.conf' - got timeout"),
+            lock->name + 6);
     else
-        (void)atl_fail(err, ATL_E_CONFLICT, NULL, "can't lock '%s' - got timeout", lock->name);
+        (void)atl_fail(err, ATL_E_CONFLICT, NULL, ATL_CODED("lock-timeout", "can't lock '%s' - got timeout"),
+                       lock->name);
 }
 
 static void finish_acquire(struct acquire_op *acquire_op, const struct atl_error *err)

@@ -50,7 +50,7 @@ static enum atl_code load_certificate(struct gateway_cert_watch *watch, struct a
             "link into a folder of root",
             why.text);
     if (code != ATL_OK)
-        return atl_fail(err, code, why.field, "%s", why.text);
+        return atl_fail_as(err, code, why.field, why.text, why.coding);
 
     watch->tries_left = 0;
     atl_log(ATL_INFO, "certificate-loaded", "using the certificate '%s'", watch->cert_file);
@@ -86,7 +86,7 @@ enum atl_code gateway_cert_watch_init(struct gateway_cert_watch *watch, struct a
     if (load_certificate(watch, &why) != ATL_OK) {
         if (atl_http_server_load_certificate(watch->http, watch->last_good_file, watch->last_good_file,
                                              NULL) != ATL_OK)
-            return atl_fail(err, why.code, NULL, "%s", why.text);
+            return atl_fail_as(err, why.code, NULL, why.text, why.coding);
         log_load_failure(watch, &why);
     }
     watch->timer = atl_loop_timer(watch->loop, PERIOD, PERIOD, on_timer, watch);

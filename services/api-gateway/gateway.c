@@ -70,10 +70,40 @@ static void finish_call(struct gateway_call *call, int status, const char *reaso
                                            .close = is_upload});
 }
 
+static bool asks_for_codes(const struct gateway_call *call)
+{
+    return atl_http_head_find(&call->request->head, "atoll-codes") != NULL;
+}
+
+static struct gateway_warnings warnings_of(const struct gateway_call *call, const struct atl_reply *reply)
+{
+    return (struct gateway_warnings){.texts = reply->warnings,
+                                     .count = reply->warning_count,
+                                     .coded = asks_for_codes(call) ? &reply->coded : NULL};
+}
+
+static struct atl_coded_texts list_coded_texts(const struct gateway_failure *failure, struct atl_arena *arena)
+{
+    struct atl_coded_texts all = {0};
+    const struct atl_coded_texts *others = failure->warnings.coded;
+    atl_coded_texts_add(&all, failure->text, failure->coding, arena);
+    for (size_t i = 0; failure->errors != NULL && i < failure->errors->count; i++)
+        atl_coded_texts_add(&all, failure->errors->items[i].text, failure->errors->items[i].coding, arena);
+    for (size_t i = 0; others != NULL && i < others->count; i++)
+        atl_coded_texts_add(&all, others->items[i].text, others->items[i].coding, arena);
+    return all;
+}
+
 static void fail_now(struct gateway_call *call, const struct gateway_failure *failure)
 {
+    struct gateway_failure shown = *failure;
+    struct atl_coded_texts coded = {0};
+    if (asks_for_codes(call))
+        coded = list_coded_texts(failure, &call->request->arena);
+    shown.warnings.coded = &coded;
+
     struct atl_buf body = {0};
-    gateway_answer_failure(call->form, failure, &body);
+    gateway_answer_failure(call->form, &shown, &body);
     finish_call(call, failure->status, failure->sentence, &body);
     atl_buf_done(&body);
 }
@@ -101,8 +131,10 @@ static void fail_later(struct gateway_call *call, const struct gateway_failure *
     call->failure = *failure;
     call->failure.errors = NULL;
     call->failure.field = NULL;
-    call->failure.warnings.count = 0;
+    call->failure.warnings = (struct gateway_warnings){0};
     call->failure.sentence = atl_arena_strdup(&call->request->arena, failure->sentence);
+    call->failure.text = call->failure.sentence;
+    call->failure.coding = atl_arena_strdup(&call->request->arena, failure->coding ?: "");
     call->delay = atl_loop_timer(gateway->options.loop, gateway->options.refusal_delay, 0, on_delayed, call);
 }
 
@@ -117,11 +149,13 @@ void gateway_fail(struct gateway_call *call, const struct gateway_failure *failu
 void gateway_fail_text(struct gateway_call *call, int status, const char *format, ...)
 {
     char sentence[ATL_TEXT_MAX];
+    char coding[ATL_CODING_MAX];
     va_list args;
     va_start(args, format);
-    (void)vsnprintf(sentence, sizeof sentence, format, args); /* cut when too long */
+    atl_coded_vformat(sentence, sizeof sentence, coding, format, args); /* cut when too long */
     va_end(args);
-    gateway_fail(call, &(struct gateway_failure){.status = status, .sentence = sentence});
+    gateway_fail(call, &(struct gateway_failure){
+                           .status = status, .sentence = sentence, .text = sentence, .coding = coding});
 }
 
 void gateway_fail_reply(struct gateway_call *call, const struct atl_reply *reply)
@@ -140,8 +174,9 @@ void gateway_fail_reply(struct gateway_call *call, const struct atl_reply *reply
                                            .sentence = gateway_status_sentence(&reply->error, has_errors),
                                            .field = reply->error.field,
                                            .text = reply->error.text,
+                                           .coding = reply->error.coding,
                                            .errors = reply->errors,
-                                           .warnings = {reply->warnings, reply->warning_count}});
+                                           .warnings = warnings_of(call, reply)});
 }
 
 void atl_http_answer(struct gateway_call *call, const struct atl_rpc *rpc, const struct atl_reply *reply)
@@ -152,7 +187,7 @@ void atl_http_answer(struct gateway_call *call, const struct atl_rpc *rpc, const
         gateway_console_write_file(output, &body);
     else
         gateway_answer_data(call->form, rpc->output, gateway_cookie_take_ticket(call, output),
-                            (struct gateway_warnings){reply->warnings, reply->warning_count}, &body);
+                            warnings_of(call, reply), &body);
     gateway_lane_answered(call, body.length);
     finish_call(call, 200, NULL, &body);
     atl_buf_done(&body);
@@ -274,7 +309,7 @@ static void on_list(struct gateway_call *call, const struct atl_reply *reply)
     ATL_BUF_AT_EXIT struct atl_buf body = {0};
     gateway_propagate_revision(call, reply);
     if (!gateway_answer_packed(call->form, rpc->output, reply->packed, reply->packed_size,
-                               (struct gateway_warnings){reply->warnings, reply->warning_count}, &body)) {
+                               warnings_of(call, reply), &body)) {
         gateway_fail_text(call, 500, "%s sent an invalid reply to %s", rpc->service->server, rpc->name);
         return;
     }
@@ -303,8 +338,10 @@ static void call_login(struct gateway_call *call)
     struct gateway *gateway = call->gateway;
     const atl_ns now = atl_loop_now(gateway->options.loop);
     if (atl_throttle_blocks(&gateway->throttle, call->request->client, call->user, now)) {
-        gateway_fail_text(call, 401,
-                          "too many failed logins from this address or for this user, try again in a minute");
+        gateway_fail_text(
+            call, 401,
+            ATL_CODED("too-many-logins",
+                      "too many failed logins from this address or for this user, try again in a minute"));
         return;
     }
     atl_throttle_failed(&gateway->throttle, call->request->client, call->user, now);
@@ -349,7 +386,7 @@ bool gateway_resolve_node(struct gateway_call *call)
             call->node = param->value;
             continue;
         }
-        gateway_fail_text(call, 595, "no such cluster node '%s'", param->value);
+        gateway_fail_text(call, 595, ATL_CODED("no-such-node", "no such cluster node '%s'"), param->value);
         return false;
     }
     return true;
@@ -479,7 +516,8 @@ static bool reserve_share(struct gateway_call *call)
 {
     if (atl_http_request_hold(call->request, ATL_HTTP_POOL_WORKING, 1))
         return true;
-    gateway_fail_text(call, 503, "too many requests are in progress, try again later");
+    gateway_fail_text(call, 503,
+                      ATL_CODED("too-many-requests", "too many requests are in progress, try again later"));
     return false;
 }
 

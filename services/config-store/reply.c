@@ -9,13 +9,12 @@
 void config_refuse(struct atl_request *request, enum atl_code code, const char *field, const char *format,
                    ...)
 {
-    char text[ATL_TEXT_MAX];
+    struct atl_error error;
     va_list args;
     va_start(args, format);
-    (void)vsnprintf(text, sizeof text, format, args);
+    atl_coded_vformat(error.text, sizeof error.text, error.coding, format, args);
     va_end(args);
-    struct atl_error error;
-    (void)atl_fail(&error, code, field, "%s", text);
+    (void)atl_fail_as(&error, code, field, error.text, error.coding);
     atl_request_fail(request, &error, NULL);
 }
 

@@ -24,12 +24,14 @@ enum atl_code crm_sid(const struct crm *crm, const char *given, struct atl_arena
     char *end = NULL;
     unsigned long vmid = strtoul(colon != NULL ? colon + 1 : given, &end, 10);
     if (colon != NULL && !vm && !atl_text_begins(given, "ct:"))
-        return atl_fail(err, ATL_E_INVALID, "sid", "'%s' is not a resource id: use vm:ID or ct:ID", given);
+        return atl_fail(err, ATL_E_INVALID, "sid",
+                        ATL_CODED("resource-id-form", "'%s' is not a resource id: use vm:ID or ct:ID"),
+                        given);
     if (*end != '\0' || vmid < 100 || vmid > 999999999)
         return atl_fail(err, ATL_E_INVALID, "sid", "'%s': the guest id must be from 100 to 999999999", given);
     const char *type = crm_guest(crm, (uint32_t)vmid, arena, &node);
     if (colon == NULL && type == NULL)
-        return atl_fail(err, ATL_E_ABSENT, "sid", "there is no guest %lu", vmid);
+        return atl_fail(err, ATL_E_ABSENT, "sid", ATL_CODED("no-guest-of-id", "there is no guest %lu"), vmid);
     if (colon != NULL && type != NULL && strncmp(given, type, 2) != 0)
         return atl_fail(err, ATL_E_INVALID, "sid", "guest %lu is a %s: its resource is %s:%lu", vmid,
                         strcmp(type, "vm") == 0 ? "virtual machine" : "container", type, vmid);
@@ -76,7 +78,7 @@ enum atl_code crm_need_node(const struct crm *crm, const char *node, struct atl_
     for (size_t i = 0; i < crm->members.count; i++)
         if (strcmp(crm->members.nodes[i], node) == 0)
             return ATL_OK;
-    return atl_fail(err, ATL_E_INVALID, "node", "no such cluster node '%s'", node);
+    return atl_fail(err, ATL_E_INVALID, "node", ATL_CODED("no-such-node", "no such cluster node '%s'"), node);
 }
 
 static void write_message(struct atl_txn *txn, const char *path, const ProtobufCMessage *message,

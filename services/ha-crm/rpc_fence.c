@@ -17,7 +17,7 @@ static enum atl_code check_device(const struct crm *crm, const Atoll__Ha__V1__Se
     if (params->password != NULL && strpbrk(params->password, "\r\n") != NULL)
         atl_errors_add(errors, "password", "the password must be a single line");
     if (code == ATL_OK && errors->count > 0)
-        return atl_fail(err, ATL_E_INVALID, NULL, "%s", errors->items[0].text);
+        return atl_fail_as(err, ATL_E_INVALID, NULL, errors->items[0].text, errors->items[0].coding);
     return code;
 }
 

@@ -83,7 +83,8 @@ static enum atl_code rpc_get(struct sdn *sdn, struct atl_request *request,
         if (strcmp(all[i]->iface, params->iface) == 0)
             return atl_request_reply(request, &all[i]->base);
     }
-    return atl_fail(err, ATL_E_ABSENT, "iface", "interface '%s' does not exist", params->iface);
+    return atl_fail(err, ATL_E_ABSENT, "iface",
+                    ATL_CODED("no-such-interface", "interface '%s' does not exist"), params->iface);
 }
 
 /* --- leases --- */

@@ -229,9 +229,11 @@ const struct storage_use *storage_job_find_use(struct storage_job *job, bool wit
 
 void storage_job_in_use(struct storage_job *job, const struct storage_use *use)
 {
-    job->code = atl_fail(&job->err, ATL_E_STATE, NULL,
-                         "cannot remove '%s': guest %u uses it, remove %s from its configuration first",
-                         storage_volume_to_text(&job->volume, &job->arena), use->guest->vmid, use->key);
+    job->code =
+        atl_fail(&job->err, ATL_E_STATE, NULL,
+                 ATL_CODED("volume-in-use",
+                           "cannot remove '%s': guest %u uses it, remove %s from its configuration first"),
+                 storage_volume_to_text(&job->volume, &job->arena), use->guest->vmid, use->key);
 }
 
 struct containers {

@@ -198,8 +198,8 @@ static enum atl_code check_server_change(struct storage_job *job, const struct s
         return ATL_OK;
     for (size_t i = 0; i < ATL_COUNT(names); i++)
         if (changes_setting(job, storage, update->config, update->delete_, names[i]))
-            return atl_fail(&job->err, ATL_E_INVALID, "password", "give the password again to change %s",
-                            names[i]);
+            return atl_fail(&job->err, ATL_E_INVALID, "password",
+                            ATL_CODED("password-again", "give the password again to change %s"), names[i]);
     return ATL_OK;
 }
 
@@ -216,7 +216,8 @@ static void warn_of_unknown_nodes(struct storage_job *job, const Atoll__Storage_
     for (size_t i = 0; i < names.count; i++)
         if (strcmp(names.items[i], job->agent->node) != 0 &&
             atl_directory_node(job->agent->program->directory, names.items[i]) == NULL)
-            atl_request_warn(job->request, "nodes: the cluster has no node '%s'", names.items[i]);
+            atl_request_warn(job->request, ATL_CODED("nodes-absent", "nodes: the cluster has no node '%s'"),
+                             names.items[i]);
 }
 
 /* --- create --- */
@@ -257,7 +258,7 @@ static void prepare_new_server(struct storage_job *job)
     if (job->code == ATL_OK && (change->settings->server == NULL || change->secrets.password == NULL))
         job->code =
             atl_fail(&job->err, ATL_E_INVALID, change->settings->server == NULL ? "server" : "password",
-                     "property is missing and it is not optional");
+                     ATL_CODED("missing", "property is missing and it is not optional"));
 }
 
 static void prepare_new_credential(struct storage_job *job)

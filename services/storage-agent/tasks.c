@@ -106,7 +106,8 @@ enum atl_code storage_task_check_sum(struct atl_task *task, int fd, const char *
     for (unsigned int i = 0; i < length; i++)
         (void)snprintf(text + (size_t)i * 2, 3, "%02x", sum[i]);
     if (code == ATL_OK && strcasecmp(text, checksum) != 0)
-        code = atl_fail(err, ATL_E_INVALID, "checksum", "checksum mismatch: got '%s', expected '%s'", text,
+        code = atl_fail(err, ATL_E_INVALID, "checksum",
+                        ATL_CODED("checksum-mismatch", "checksum mismatch: got '%s', expected '%s'"), text,
                         checksum);
     if (code == ATL_OK)
         atl_task_log(task, "OK, checksum verified");

@@ -6,6 +6,34 @@
 #include "pure/codec_rows.h"
 #include "pure/json_write.h"
 
+static void add_code(const struct atl_coded_text *item, struct atl_buf *out)
+{
+    struct atl_coded coded;
+    const bool is_valid = atl_coding_read(item->coding, item->text, &coded);
+    atl_assert(is_valid);
+
+    atl_json_string(out, item->text, strlen(item->text));
+    atl_buf_printf(out, ":{\"code\":\"%s\",\"before\":", coded.code);
+    atl_json_string(out, item->text + coded.before.at, coded.before.length);
+    atl_buf_text(out, ",\"values\":[");
+    for (size_t i = 0; i < coded.count; i++) {
+        atl_buf_text(out, i > 0 ? "," : "");
+        atl_json_string(out, item->text + coded.values[i].at, coded.values[i].length);
+    }
+    atl_buf_text(out, "]}");
+}
+
+static void add_codes(const struct atl_coded_texts *coded, struct atl_buf *out)
+{
+    if (coded == NULL || coded->count == 0)
+        return;
+    for (size_t i = 0; i < coded->count; i++) {
+        atl_buf_text(out, i == 0 ? ",\"codes\":{" : ",");
+        add_code(&coded->items[i], out);
+    }
+    atl_buf_char(out, '}');
+}
+
 static void add_warnings(struct gateway_warnings warnings, struct atl_buf *out)
 {
     for (size_t i = 0; i < warnings.count; i++) {
@@ -14,6 +42,7 @@ static void add_warnings(struct gateway_warnings warnings, struct atl_buf *out)
     }
     if (warnings.count > 0)
         atl_buf_char(out, ']');
+    add_codes(warnings.coded, out);
 }
 
 static void close_answer(enum gateway_form form, struct gateway_warnings warnings, struct atl_buf *out)

@@ -9,6 +9,8 @@
 struct gateway_warnings {
     char *const *texts;
     size_t count;
+    const struct atl_coded_texts
+        *coded; /* of all texts in the answer; NULL unless the client asks for codes */
 };
 
 /* Writes {"data":...} and its sibling fields (total, and any warnings); extjs adds "success":1. */
@@ -24,6 +26,7 @@ struct gateway_failure {
     const char *sentence; /* the reason phrase and `message` */
     const char *field;    /* the one parameter at fault with its text, or NULL */
     const char *text;
+    const char *coding;              /* of the text, or NULL */
     const struct atl_errors *errors; /* several, or NULL */
     struct gateway_warnings warnings;
 };

@@ -126,12 +126,14 @@ enum atl_code backup_jobs_check_names(const struct backup_agent *agent,
                               ? backup_jobs_storage_option(agent, options->storage, "content", &arena)
                               : "";
     if (content == NULL)
-        return atl_fail(err, ATL_E_INVALID, "storage", "storage '%s' does not exist", options->storage);
+        return atl_fail(err, ATL_E_INVALID, "storage",
+                        ATL_CODED("no-such-storage", "storage '%s' does not exist"), options->storage);
     if (content[0] != '\0' && strstr(content, "backup") == NULL)
         return atl_fail(err, ATL_E_INVALID, "storage",
                         "storage '%s' does not accept backups; add backup to its content", options->storage);
     if (options->pool != NULL && atl_acl_pool(atl_authorizer_acl(agent->authorizer), options->pool) == NULL)
-        return atl_fail(err, ATL_E_INVALID, "pool", "pool '%s' does not exist", options->pool);
+        return atl_fail(err, ATL_E_INVALID, "pool", ATL_CODED("no-such-pool", "pool '%s' does not exist"),
+                        options->pool);
     return ATL_OK;
 }
 

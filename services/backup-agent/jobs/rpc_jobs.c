@@ -33,7 +33,8 @@ static enum atl_code check_storages(const struct atl_objects *file, struct atl_c
         ATL_TRY(backup_jobs_permit(agent, change->request, "/storage/", name, "Datastore.Allocate", err));
         if (backup_job_is_enabled(job) &&
             backup_jobs_storage_option(agent, name, "content", file->arena) == NULL)
-            return atl_fail(err, ATL_E_INVALID, storages[i].name, "storage '%s' does not exist", name);
+            return atl_fail(err, ATL_E_INVALID, storages[i].name,
+                            ATL_CODED("no-such-storage", "storage '%s' does not exist"), name);
     }
     return backup_job_is_enabled(job) ? backup_jobs_check_names(agent, settings->options, err) : ATL_OK;
 }
@@ -127,7 +128,8 @@ static enum atl_code run_job(struct atl_request *request, const ProtobufCMessage
         pb_backup_node_run_copy_user(schedule.state->run[i], arena, atl_task_owner(request));
     }
     if (!is_pending)
-        return atl_fail(err, ATL_E_STATE, "id", "job '%s' selects no guest", id);
+        return atl_fail(err, ATL_E_STATE, "id", ATL_CODED("job-selects-none", "job '%s' selects no guest"),
+                        id);
     backup_scheduler_store(agent, &schedule, txn);
     return ATL_OK;
 }

@@ -108,7 +108,7 @@ static enum atl_code add_guest(const struct vzdump_op *op, const struct backup_g
     if (code != ATL_OK)
         return code == ATL_E_DENIED && !is_named ? ATL_OK : code;
     if (guest->node == NULL)
-        return atl_fail(err, ATL_E_ABSENT, "vmid", "guest %s does not exist", id);
+        return atl_fail(err, ATL_E_ABSENT, "vmid", ATL_CODED("guest-absent", "guest %s does not exist"), id);
     if (strcmp(guest->node, op->agent->node) == 0)
         op->spec->vmid[op->spec->n_vmid++] = guest->vmid;
     else if (is_named)
@@ -122,7 +122,8 @@ static enum atl_code select_guests(const struct vzdump_op *op, struct atl_error 
 {
     const Atoll__Backup__V1__VzdumpOptions *options = op->spec->settings->options;
     if (!backup_selection_given(options) && !options->stop)
-        return atl_fail(err, ATL_E_INVALID, "vmid", "select guests with vmid, all or pool");
+        return atl_fail(err, ATL_E_INVALID, "vmid",
+                        ATL_CODED("job-needs-guests", "select guests with vmid, all or pool"));
     const struct backup_guests guests = backup_jobs_select(op->agent, options, op->arena);
     op->spec->vmid = atl_arena_array(op->arena, uint32_t, guests.count + 1);
     for (size_t i = 0; i < guests.count; i++)

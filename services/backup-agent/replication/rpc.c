@@ -27,7 +27,8 @@ static struct backup_replication_job *open_job(struct backup_agent *agent, struc
         return NULL;
     struct backup_replication_job *job = backup_replication_find(&view->config, id);
     if (job == NULL)
-        (void)atl_fail(err, ATL_E_ABSENT, "id", "no such replication job '%s'", id);
+        (void)atl_fail(err, ATL_E_ABSENT, "id",
+                       ATL_CODED("no-such-replication", "no such replication job '%s'"), id);
     return job;
 }
 
@@ -104,9 +105,11 @@ static enum atl_code create_job(struct atl_request *request, const ProtobufCMess
     ATL_TRY(backup_replication_view_read(user, atl_request_arena(request), &view, err));
     const struct backup_replication_guest *guest = backup_replication_guest(&view, vmid);
     if (guest == NULL)
-        return atl_fail(err, ATL_E_INVALID, "id", "guest %" PRIu32 " does not exist", vmid);
+        return atl_fail(err, ATL_E_INVALID, "id",
+                        ATL_CODED("guest-id-absent", "guest %" PRIu32 " does not exist"), vmid);
     if (!backup_replication_is_member(&view, params->target))
-        return atl_fail(err, ATL_E_INVALID, "target", "node '%s' is not in the cluster", params->target);
+        return atl_fail(err, ATL_E_INVALID, "target",
+                        ATL_CODED("node-not-in-cluster", "node '%s' is not in the cluster"), params->target);
     ATL_TRY(backup_replication_add(&view.config, params, guest->node, err));
     backup_replication_put_config(&view, txn);
     return ATL_OK;

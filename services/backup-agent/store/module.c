@@ -66,7 +66,7 @@ static enum atl_code write_file(const struct backup_stores *stores,
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     const struct atl_fs_replace_options options = {.sync = true, .sync_folder = true};
     if (stores->file_error.code != ATL_OK)
-        return atl_fail(err, ATL_E_STATE, NULL, "%s", stores->file_error.text);
+        return atl_fail_as(err, ATL_E_STATE, NULL, stores->file_error.text, stores->file_error.coding);
     atl_json_encode(&atl_msg_datastore_v1_StoresFile, &file->base, &text, NULL);
     atl_buf_char(&text, '\n');
     return atl_fs_replace(path, text.data, text.length, &options, err);

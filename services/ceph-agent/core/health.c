@@ -94,15 +94,28 @@ static Atoll__Ceph__V1__Finding *add(struct examiner *examiner, const char *summ
     Atoll__Ceph__V1__Finding *finding = pb_ceph_finding_new(examiner->arena);
     pb_ceph_finding_set_severity(finding, "warning");
     pb_ceph_finding_copy_summary(finding, examiner->arena, summary);
-    pb_ceph_finding_copy_code(finding, examiner->arena, advice->codes);
+    finding->code = atl_arena_strndup(examiner->arena, advice->codes, strcspn(advice->codes, ","));
+    finding->advice = advice->meaning != NULL ? finding->code : NULL;
     pb_ceph_finding_set_meaning(finding, advice->meaning);
     pb_ceph_finding_set_remedy(finding, advice->remedy);
     pb_ceph_findings_add_entry(examiner->findings, examiner->arena, &examiner->capacity, finding);
     return finding;
 }
 
+/* `second` may be NULL. */
+static void add_values(Atoll__Ceph__V1__Finding *finding, const char *first, const char *second,
+                       struct atl_arena *arena)
+{
+    pb_ceph_finding_add_values(finding, arena, NULL, first);
+    if (second != NULL)
+        pb_ceph_finding_add_values(finding, arena, NULL, second);
+}
+
 static void add_check(struct examiner *examiner, const char *code, json_object *check, const char *severity)
 {
+    static const struct advice over_quota = {
+        "POOL_QUOTA", "Guests cannot write, and stand still.",
+        "The pool has reached its quota. Delete disks, or raise it with 'ceph osd pool set-quota'."};
     struct advice advice = {code, NULL, "See this code under \"Health checks\" in the manual of Ceph."};
     json_object *detail = NULL;
     if (atl_json_number(check, "muted") != 0 || strcmp(atl_json_text(check, "severity"), severity) != 0)
@@ -110,15 +123,15 @@ static void add_check(struct examiner *examiner, const char *code, json_object *
 
     for (size_t i = 0; i < ATL_COUNT(advices); i++)
         if (ceph_has_word(advices[i].codes, code))
-            advice = (struct advice){code, advices[i].meaning, advices[i].remedy};
+            advice = advices[i];
     /* Ceph reports a pool at its quota with the same code as one on a full OSD. */
     json_object *all = atl_json_member(examiner->state->reports[CEPH_HEALTH], "checks", json_type_object);
     if (strcmp(code, "POOL_FULL") == 0 && atl_json_get(all, "OSD_FULL") == NULL)
-        advice.remedy =
-            "The pool has reached its quota. Delete disks, or raise it with 'ceph osd pool set-quota'.";
+        advice = over_quota;
 
     Atoll__Ceph__V1__Finding *finding =
         add(examiner, atl_json_text(atl_json_get(check, "summary"), "message"), &advice);
+    pb_ceph_finding_copy_code(finding, examiner->arena, code);
     if (strcmp(severity, "HEALTH_ERR") == 0)
         pb_ceph_finding_set_severity(finding, "error");
     for (size_t i = 0; i < DETAILS_MAX && (detail = atl_json_item(check, "detail", i)) != NULL; i++)
@@ -143,10 +156,13 @@ static void check_monitors(struct examiner *examiner)
                                        "They survive no more failures than one monitor fewer.",
                                        "Add a monitor, or destroy one."};
     const size_t count = atl_json_length(ceph_state_get(examiner->state, CEPH_MON_MAP, "mons"));
-    if (count < 3 || count % 2 == 0)
-        (void)add(examiner,
-                  atl_arena_format(examiner->arena, "Ceph has %zu monitor%s", count, count == 1 ? "" : "s"),
-                  count < 3 ? &few : &even);
+    if (count >= 3 && count % 2 == 1)
+        return;
+
+    const char *summary =
+        atl_arena_format(examiner->arena, "Ceph has %zu monitor%s", count, count == 1 ? "" : "s");
+    add_values(add(examiner, summary, count < 3 ? &few : &even),
+               atl_arena_format(examiner->arena, "%zu", count), NULL, examiner->arena);
 }
 
 static void check_space(struct examiner *examiner)
@@ -164,18 +180,20 @@ static void check_space(struct examiner *examiner)
         if (osds->entry[i]->percent_used >= (fullest != NULL ? fullest->percent_used : FULLEST_PERCENT))
             fullest = osds->entry[i];
 
-    if (fullest != NULL)
-        (void)add(
-            examiner,
-            atl_arena_format(examiner->arena, "%s is %.0f %% full", fullest->name, fullest->percent_used),
-            &full);
+    struct atl_arena *arena = examiner->arena;
+    if (fullest != NULL) {
+        const char *percent = atl_arena_format(arena, "%.0f", fullest->percent_used);
+        const char *summary = atl_arena_format(arena, "%s is %s %% full", fullest->name, percent);
+        add_values(add(examiner, summary, &full), fullest->name, percent, arena);
+    }
 
     const double share = ceph_share_without_host(examiner->state, osds, &host);
-    if (share > CEPH_NEAR_FULL)
-        (void)add(examiner,
-                  atl_arena_format(examiner->arena, "without node %s, the OSDs would be %.0f %% full", host,
-                                   share * 100),
-                  &tight);
+    if (share > CEPH_NEAR_FULL) {
+        const char *percent = atl_arena_format(arena, "%.0f", share * 100);
+        const char *summary =
+            atl_arena_format(arena, "without node %s, the OSDs would be %s %% full", host, percent);
+        add_values(add(examiner, summary, &tight), host, percent, arena);
+    }
 }
 
 void *ceph_view_health(const struct ceph_state *state, const void *input, struct atl_error *err)

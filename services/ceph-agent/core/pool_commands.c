@@ -195,7 +195,7 @@ static enum atl_code fail_absent(const struct ceph_state *state, const char *nam
 {
     const struct ceph_pool_names coded = coded_names(name, state->arena);
     if (ceph_find_pool(state, coded.data) == NULL)
-        return atl_fail(err, ATL_E_ABSENT, NULL, "pool '%s' does not exist", name);
+        return atl_fail(err, ATL_E_ABSENT, NULL, ATL_CODED("no-such-pool", "pool '%s' does not exist"), name);
     return atl_fail(err, ATL_E_ABSENT, NULL,
                     "pool '%s' does not exist; with erasure coding, the pools are '%s' and '%s'", name,
                     coded.data, coded.metadata);

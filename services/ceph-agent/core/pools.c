@@ -96,7 +96,8 @@ void *ceph_view_pool(const struct ceph_state *state, const void *input, struct a
     struct atl_arena *arena = state->arena;
     json_object *pool = ceph_find_pool(state, request->name);
     if (pool == NULL) {
-        (void)atl_fail(err, ATL_E_ABSENT, NULL, "pool '%s' does not exist", request->name);
+        (void)atl_fail(err, ATL_E_ABSENT, NULL, ATL_CODED("no-such-pool", "pool '%s' does not exist"),
+                       request->name);
         return NULL;
     }
 

@@ -124,7 +124,7 @@ static enum atl_code check_destroyable(struct ceph_op *op, const Atoll__Ceph__V1
                         "the data of %s has nowhere to go: %s; add an OSD, use 'atoll ceph "
                         "osd replace', or give force",
                         osd->name, stuck);
-    return atl_fail(err, cause.code, NULL, "%s", cause.text);
+    return atl_fail_as(err, cause.code, NULL, cause.text, cause.coding);
 }
 
 /* Logs the disks that will be wiped. If the node does not answer, the removal itself reports that. */

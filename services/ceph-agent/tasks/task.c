@@ -171,7 +171,7 @@ enum atl_code ceph_clean_up_node(struct ceph_op *op, const char *node, Atoll__Ce
     struct atl_error cause = {0};
     const enum atl_code code = ceph_run_on_node(op, node, job, NULL, &cause);
     if (code != ATL_E_UNAVAILABLE)
-        return code == ATL_OK ? code : atl_fail(err, code, NULL, "%s", cause.text);
+        return code == ATL_OK ? code : atl_fail_as(err, code, NULL, cause.text, cause.coding);
     atl_task_warn_undone(op->task, "%s.%s is still on its node; destroy it again when that is back (%s)",
                          job->kind, job->name, cause.text);
     return ATL_OK;

@@ -185,7 +185,9 @@ static void on_contents(const Atoll__Backup__V1__FilesContents *contents, void *
         require_privilege(op, guest_path(op, op->create.vmid), "VM.Config.Network", NULL) == ATL_OK)
         op->spec->firewall = contents->firewall;
     else if (contents->firewall != NULL)
-        atl_request_warn(op->request, "the firewall rules are not restored without VM.Config.Network");
+        atl_request_warn(
+            op->request,
+            ATL_CODED("rules-not-restored", "the firewall rules are not restored without VM.Config.Network"));
     Atoll__Storage__V1__ListOfGuestRequest list = pb_storage_list_of_guest_request();
     list.vmid = op->create.vmid;
     call_storage(op, &atl_rpc_storage_v1_Volumes_ListOfGuest, &list.base, on_volume_list);
@@ -223,9 +225,9 @@ static void on_place(const struct atl_reply *reply, void *user)
 {
     struct restore_op *op = user;
     const Atoll__Backup__V1__BackupPlace *place = (const void *)reply->output;
-    enum atl_code code = reply->code == ATL_OK
-                             ? check_place(op, place, &op->error)
-                             : atl_fail(&op->error, reply->code, "ostemplate", "%s", reply->error.text);
+    enum atl_code code = reply->code == ATL_OK ? check_place(op, place, &op->error)
+                                               : atl_fail_as(&op->error, reply->code, "ostemplate",
+                                                             reply->error.text, reply->error.coding);
     if (code != ATL_OK) {
         fail_request(op);
         return;

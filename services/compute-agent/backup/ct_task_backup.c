@@ -365,7 +365,7 @@ static enum atl_code write_backup(struct backup_op *op, struct atl_error *err)
         code = read_files(op, &error);
     }
     if (code != ATL_OK)
-        return atl_fail(err, code, error.field, "%s", error.text);
+        return atl_fail_as(err, code, error.field, error.text, error.coding);
     compute_crash_at_step(worker->task, "ct-backup-written");
     return place->repository == NULL ? compute_archive_commit(&op->archive, place->path, err) : ATL_OK;
 }

@@ -243,7 +243,7 @@ enum atl_code compute_scratch_open(struct compute_scratch *scratch, uint64_t dat
     if (code == ATL_OK || scratch->is_chosen)
         return code;
     if (code == ATL_E_CANCELLED)
-        return atl_fail(err, code, NULL, "%s", error.text);
+        return atl_fail_as(err, code, NULL, error.text, error.coding);
     compute_scratch_log_root_disk(scratch->guest, scratch->storage, error.text); /* a server may deny root */
     scratch->storage = scratch->path = NULL;
     scratch->is_device = false;

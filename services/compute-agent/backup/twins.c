@@ -38,11 +38,10 @@ void compute_backup_warn_about_mac(const struct compute_agent *compute, struct a
 {
     if (mac == NULL || compute_backup_find_twin(compute, vmid, mac) == 0)
         return;
-    atl_request_warn(
-        request,
-        "net%" PRIu32
-        ": another guest has the MAC address %s; do not run both in one network, or restore with 'unique'",
-        index, mac);
+    atl_request_warn(request,
+                     ATL_CODED("mac-used", "net%" PRIu32 ": another guest has the MAC address %s; do not run "
+                                                         "both in one network, or restore with 'unique'"),
+                     index, mac);
 }
 
 bool compute_backup_revives(const Atoll__Backup__V1__BackupPlace *place, uint32_t vmid)

@@ -117,7 +117,7 @@ static void on_located(const struct atl_reply *reply, void *user)
     struct contents_op *op = user;
     struct atl_arena *arena = atl_request_arena(op->request);
     if (reply->code != ATL_OK) {
-        (void)atl_fail(&op->error, reply->code, op->field, "%s", reply->error.text);
+        (void)atl_fail_as(&op->error, reply->code, op->field, reply->error.text, reply->error.coding);
         fail_request(op);
         return;
     }

@@ -102,7 +102,7 @@ enum atl_code compute_vm_export_begin(struct compute_vm_task *worker, struct atl
     enum atl_code code = compute_qmp_start_nbd(worker, compute_vm_socket_path(worker, "nbd.sock"), &error);
     if (code == ATL_OK || atl_foreign_says(error.text, ATL_QEMU_NBD_SERVER_RUNS))
         return ATL_OK;
-    return atl_fail(err, code, NULL, "%s", error.text);
+    return atl_fail_as(err, code, NULL, error.text, error.coding);
 }
 
 /* Each disk needs its own set: QEMU does not close the descriptors of a set while the guest is paused. */

@@ -156,7 +156,7 @@ static enum atl_code step_server(void *user, struct atl_error *err)
 {
     struct server *server = user;
     if (atl_loop_wait_for(atl_task_loop(server->worker->task), has_ended, server, 100 * ATL_MS))
-        return atl_fail(err, ATL_E_IO, NULL, "%s", server->error.text);
+        return atl_fail_as(err, ATL_E_IO, NULL, server->error.text, server->error.coding);
     if (atl_task_stopped(server->worker->task))
         return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
     return ATL_OK;
@@ -200,7 +200,9 @@ static enum atl_code run_guest(struct server *server, const struct compute_vm_li
         return compute_vm_live_fill(&live, err);
     if (server->process != NULL) /* its error explains that of QEMU */
         (void)atl_loop_wait_for(atl_task_loop(worker->task), has_ended, server, 100 * ATL_MS);
-    return server->error.code != ATL_OK ? atl_fail(err, ATL_E_IO, NULL, "%s", server->error.text) : code;
+    return server->error.code != ATL_OK
+               ? atl_fail_as(err, ATL_E_IO, NULL, server->error.text, server->error.coding)
+               : code;
 }
 
 enum atl_code compute_vm_run_live_import(struct compute_vm_task *worker,

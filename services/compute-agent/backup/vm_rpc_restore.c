@@ -52,7 +52,8 @@ static void check_firewall(const struct restore_op *op)
         require_privilege(op, "VM.Config.Network", NULL) == ATL_OK)
         return;
     op->plan.restore->firewall = NULL;
-    atl_request_warn(op->request, "the firewall rules are not restored without VM.Config.Network");
+    atl_request_warn(op->request, ATL_CODED("rules-not-restored",
+                                            "the firewall rules are not restored without VM.Config.Network"));
 }
 
 static enum atl_code check_present(struct restore_op *op, struct atl_error *err)
@@ -129,7 +130,9 @@ static void avoid_uuid_conflict(const struct restore_op *op)
         return;
     smbios->uuid = NULL;
     atl_request_warn(op->request,
-                     "smbios1: the VM gets a new UUID, because VM %" PRIu32 " has that of the backup", twin);
+                     ATL_CODED("new-uuid", "smbios1: the VM gets a new UUID, because VM %" PRIu32
+                                           " has that of the backup"),
+                     twin);
 }
 
 static void warn_about_macs(const struct restore_op *op)
@@ -220,8 +223,10 @@ static void on_contents(const Atoll__Backup__V1__BackupPlace *place,
         return;
     }
     if (op->plan.omitted[0] != '\0')
-        atl_request_warn(op->request, "the backup has no data of these drives, so they are left out: %s",
-                         op->plan.omitted);
+        atl_request_warn(
+            op->request,
+            ATL_CODED("drives-left-out", "the backup has no data of these drives, so they are left out: %s"),
+            op->plan.omitted);
     if (op->present != NULL && op->in->pool != NULL)
         atl_request_warn(op->request, "pool: has no effect: an existing VM stays in its pool");
     check_firewall(op);

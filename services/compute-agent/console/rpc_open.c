@@ -30,7 +30,8 @@ static const Atoll__Qemu__V1__Config *require_vm(const struct compute_vm_module 
     if (compute_vm_load_config(qemu, vmid, atl_request_arena(request), &file, NULL, &error) == ATL_OK) {
         if (compute_vm_guest_find(qemu, vmid) != NULL)
             return file.main->config;
-        (void)atl_fail(&error, ATL_E_STATE, NULL, "VM %" PRIu32 " not running", vmid);
+        (void)atl_fail(&error, ATL_E_STATE, NULL, ATL_CODED("vm-stopped", "VM %" PRIu32 " not running"),
+                       vmid);
     }
     atl_request_fail(request, &error, NULL);
     return NULL;

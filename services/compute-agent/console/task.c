@@ -165,7 +165,7 @@ static enum atl_code run_session(struct atl_task *task, const Atoll__Console__V1
     }
     close_worker(&worker);
     if (code == ATL_OK && worker.error.code != ATL_OK)
-        return atl_fail(err, worker.error.code, NULL, "%s", worker.error.text);
+        return atl_fail_as(err, worker.error.code, NULL, worker.error.text, worker.error.coding);
     return code;
 }
 

@@ -54,7 +54,8 @@ enum atl_code compute_ct_check_values(const Atoll__Lxc__V1__Config *config, stru
         const char *field = atl_arena_format(arena, "mp%" PRIu32, config->mp[i]->index);
         const Atoll__Lxc__V1__Mp *mp = config->mp[i]->value;
         if (mp == NULL || mp->volume == NULL)
-            return atl_fail(err, ATL_E_INVALID, field, "volume: a value is required");
+            return atl_fail(err, ATL_E_INVALID, field,
+                            ATL_CODED("volume-missing", "volume: a value is required"));
         ATL_TRY(check_volume(field, mp->volume, err));
     }
     return ATL_OK;

@@ -58,7 +58,7 @@ static bool require_running(struct compute_ct_module *module, struct atl_request
         return false;
     if (compute_ct_refresh_guest(module, vmid) != NULL)
         return true;
-    (void)atl_fail(&error, ATL_E_STATE, NULL, "CT %" PRIu32 " not running", vmid);
+    (void)atl_fail(&error, ATL_E_STATE, NULL, ATL_CODED("ct-stopped", "CT %" PRIu32 " not running"), vmid);
     atl_request_fail(request, &error, NULL);
     return false;
 }
@@ -197,13 +197,16 @@ enum atl_code compute_ct_rpc_delete(struct compute_ct_module *module, struct atl
     ATL_TRY(compute_ha_check_removal(module->compute, &compute_ct_kind, in->vmid, in->has_purge && in->purge,
                                      &forget, err));
     if (doc.now->config->has_protection && doc.now->config->protection)
-        ATL_TRY(atl_fail_for(err, ATL_REASON_GUEST_IS_PROTECTED, NULL,
-                             "can't remove CT %" PRIu32 " - protection mode enabled", in->vmid));
+        ATL_TRY(atl_fail_for(
+            err, ATL_REASON_GUEST_IS_PROTECTED, NULL,
+            ATL_CODED("ct-protected", "can't remove CT %" PRIu32 " - protection mode enabled"), in->vmid));
     if (!compute_guest_lock_is(lock, "destroyed"))
         ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, lock, err));
     if (!force && compute_ct_refresh_guest(module, in->vmid) != NULL)
-        ATL_TRY(atl_fail_for(err, ATL_REASON_CT_RUNS, NULL,
-                             "unable to destroy CT %" PRIu32 " - container is running", in->vmid));
+        ATL_TRY(atl_fail_for(
+            err, ATL_REASON_CT_RUNS, NULL,
+            ATL_CODED("ct-destroy-running", "unable to destroy CT %" PRIu32 " - container is running"),
+            in->vmid));
     Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in->vmid, atl_request_arena(request));
     Atoll__Lxc__V1__DeleteRequest copy = *in;
     copy.has_purge = copy.purge = forget;

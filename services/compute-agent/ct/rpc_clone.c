@@ -76,7 +76,8 @@ static enum atl_code check_request(struct clone_op *op, struct atl_error *err)
     struct compute_ct_doc source;
     if (target != NULL && strcmp(target, compute->options.node) != 0 &&
         atl_directory_node(compute->program->directory, target) == NULL)
-        return atl_fail(err, ATL_E_INVALID, "target", "no such cluster node '%s'", target);
+        return atl_fail(err, ATL_E_INVALID, "target", ATL_CODED("no-such-node", "no such cluster node '%s'"),
+                        target);
     ATL_TRY(compute_ct_load_doc(op->module, op->in.vmid, atl_request_arena(op->request), &source, err));
     const Atoll__Lxc__V1__CloneRequest request = op->in;
     bool running = compute_ct_refresh_guest(op->module, request.vmid) != NULL;

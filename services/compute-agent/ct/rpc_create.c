@@ -114,9 +114,10 @@ static void on_template_reply(const struct atl_reply *reply, void *user)
         return;
     }
     if (reply->code != ATL_OK)
-        (void)atl_fail(error, reply->code, "ostemplate", "%s", reply->error.text);
+        (void)atl_fail_as(error, reply->code, "ostemplate", reply->error.text, reply->error.coding);
     else if (strcmp(info->content, "vztmpl") != 0)
-        (void)atl_fail(error, ATL_E_INVALID, "ostemplate", "volume '%s' is not a container template",
+        (void)atl_fail(error, ATL_E_INVALID, "ostemplate",
+                       ATL_CODED("not-a-template", "volume '%s' is not a container template"),
                        create_op->create.ostemplate);
     else
         create_op->template_path = atl_arena_strdup(atl_request_arena(create_op->request), info->path);
@@ -152,9 +153,10 @@ static void on_storage_reply(const struct atl_reply *reply, void *user)
         return;
     }
     if (reply->code != ATL_OK)
-        (void)atl_fail(error, reply->code, check->field, "%s", reply->error.text);
+        (void)atl_fail_as(error, reply->code, check->field, reply->error.text, reply->error.coding);
     else if (!info->exists)
-        (void)atl_fail(error, ATL_E_ABSENT, check->field, "storage '%s' does not exist", check->store);
+        (void)atl_fail(error, ATL_E_ABSENT, check->field,
+                       ATL_CODED("no-such-storage", "storage '%s' does not exist"), check->store);
     else if (!info->enabled || !info->on_node || !info->active || !info->takes_content)
         (void)atl_fail(error, ATL_E_STATE, check->field, "%s",
                        info->reason ?: "the storage cannot be used for containers");
@@ -241,8 +243,9 @@ static enum atl_code fill_defaults(struct create_op *create_op, struct atl_error
         config->rootfs->volume =
             atl_arena_format(arena, "%s:%s", create_op->create.storage ?: "local", volume);
     if (compute_ct_volume_kind(config->rootfs->volume) != COMPUTE_CT_VOLUME_NEW)
-        return atl_fail(err, ATL_E_INVALID, "rootfs",
-                        "a new container needs a new root volume, such as local:8");
+        return atl_fail(
+            err, ATL_E_INVALID, "rootfs",
+            ATL_CODED("ct-needs-root", "a new container needs a new root volume, such as local:8"));
     for (size_t i = 0; i < config->n_net; i++)
         if (config->net[i]->value != NULL && config->net[i]->value->type == NULL)
             config->net[i]->value->type = atl_arena_strdup(arena, "veth");
@@ -286,7 +289,8 @@ static enum atl_code check_id_free(struct create_op *create_op, struct atl_error
     if (compute_guest_file(compute, &compute_ct_kind, vmid) != NULL)
         return compute_guest_fail_exists(&compute_ct_kind, compute->options.node, vmid, "vmid", err);
     if (compute_guest_file(compute, &compute_vm_kind, vmid) != NULL)
-        return atl_fail(err, ATL_E_EXISTS, "vmid", "VM %" PRIu32 " already exists on node '%s'", vmid,
+        return atl_fail(err, ATL_E_EXISTS, "vmid",
+                        ATL_CODED("id-used-on-node", "VM %" PRIu32 " already exists on node '%s'"), vmid,
                         compute->options.node);
     return ATL_OK;
 }

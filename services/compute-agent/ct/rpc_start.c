@@ -278,7 +278,8 @@ void compute_ct_prepare_start(struct compute_ct_module *module, struct atl_reque
     start_op->debug = debug;
     init_spec(start_op, vmid);
     if (doc->now->config->has_template_ && doc->now->config->template_)
-        (void)atl_fail(&start_op->error, ATL_E_STATE, NULL, "you can't start a CT if it's a template");
+        (void)atl_fail(&start_op->error, ATL_E_STATE, NULL,
+                       ATL_CODED("ct-template-start", "you can't start a CT if it's a template"));
     if (start_op->error.code != ATL_OK ||
         compute_ct_check_volumes_idle(module, vmid, &start_op->error) != ATL_OK) {
         start_task(start_op);

@@ -214,7 +214,8 @@ enum atl_code compute_ct_rpc_get_config(struct compute_ct_module *module, struct
     if (in->snapshot != NULL && strcmp(in->snapshot, "current") != 0) {
         file = compute_ct_doc_section(&doc, in->snapshot);
         if (file == NULL)
-            return atl_fail(err, ATL_E_ABSENT, "snapshot", "snapshot '%s' does not exist", in->snapshot);
+            return atl_fail(err, ATL_E_ABSENT, "snapshot",
+                            ATL_CODED("no-such-snapshot", "snapshot '%s' does not exist"), in->snapshot);
         reply.config = file->config;
         for (size_t i = 0; i < doc.count; i++) /* for its raw lines */
             if (doc.sections[i].message == &file->base)
@@ -254,7 +255,8 @@ enum atl_code compute_ct_rpc_get_interfaces(struct compute_ct_module *module, st
     Atoll__Lxc__V1__GetInterfacesReply reply = pb_lxc_get_interfaces_reply();
     const struct compute_ct_guest *guest = compute_ct_refresh_guest(module, in->vmid);
     if (guest == NULL)
-        return atl_fail(err, ATL_E_STATE, NULL, "CT %" PRIu32 " not running", in->vmid);
+        return atl_fail(err, ATL_E_STATE, NULL, ATL_CODED("ct-stopped", "CT %" PRIu32 " not running"),
+                        in->vmid);
     else
         ATL_TRY(module->driver->interfaces(&guest->run, atl_request_arena(request), &reply, err));
     return atl_request_reply(request, &reply.base);

@@ -131,8 +131,10 @@ static void on_committed(const struct atl_txn_result *result, void *user)
     if (result->code != ATL_OK) {
         update_op->error = result->error;
         if (result->code == ATL_E_CONFLICT)
-            (void)atl_fail_for(&update_op->error, ATL_REASON_DIGEST_CHANGED, NULL,
-                               "detected modified configuration - file changed by other user? Try again.");
+            (void)atl_fail_for(
+                &update_op->error, ATL_REASON_DIGEST_CHANGED, NULL,
+                ATL_CODED("changed-meanwhile",
+                          "detected modified configuration - file changed by other user? Try again."));
         bool answer_lost = result->code == ATL_E_DEADLINE || result->code == ATL_E_UNAVAILABLE;
         if (answer_lost && result->error.reason != ATL_REASON_NO_QUORUM && update_op->created_count > 0) {
             (void)atl_fail(&update_op->error, result->code, NULL,
@@ -147,8 +149,10 @@ static void on_committed(const struct atl_txn_result *result, void *user)
         if (compute_ct_volume_owned(update_op->change.freed[i], update_op->in->vmid))
             free_volume(update_op, update_op->change.freed[i]);
         else
-            atl_request_warn(update_op->request, "volume '%s' is kept: it does not belong to this container",
-                             update_op->change.freed[i]);
+            atl_request_warn(
+                update_op->request,
+                ATL_CODED("volume-kept", "volume '%s' is kept: it does not belong to this container"),
+                update_op->change.freed[i]);
     compute_push_soon(module->compute->push);
     if (update_op->in->config != NULL) {
         Atoll__Lxc__V1__Config set = *update_op->in->config;
@@ -347,7 +351,8 @@ static void next_volume(struct update_op *update_op)
     enum atl_code code = compute_ct_volume_new(set->mp[update_op->next_mp]->value->volume, field, arena,
                                                &store, &bytes, &update_op->error);
     if (code == ATL_OK && bytes == 0)
-        code = atl_fail(&update_op->error, ATL_E_INVALID, field, "a new mount point needs a size");
+        code = atl_fail(&update_op->error, ATL_E_INVALID, field,
+                        ATL_CODED("mount-needs-size", "a new mount point needs a size"));
     if (code == ATL_OK && update_op->created_count >= VOLUMES_MAX)
         code = atl_fail(&update_op->error, ATL_E_LIMIT, field, "more than %d volumes", VOLUMES_MAX);
     if (code != ATL_OK) {
@@ -376,8 +381,9 @@ static enum atl_code check_rootfs(struct update_op *update_op)
         return ATL_OK;
     if (set->rootfs->volume == NULL || now->rootfs == NULL ||
         strcmp(set->rootfs->volume, now->rootfs->volume) != 0)
-        return atl_fail(&update_op->error, ATL_E_INVALID, "rootfs",
-                        "the root volume cannot be replaced; its options can change");
+        return atl_fail(
+            &update_op->error, ATL_E_INVALID, "rootfs",
+            ATL_CODED("root-fixed", "the root volume cannot be replaced; its options can change"));
     set->rootfs->size = now->rootfs->size;
     return ATL_OK;
 }

@@ -116,7 +116,8 @@ enum atl_code compute_ct_check_start(struct compute_ct_task *worker, struct comp
     compute_guest_check_start_lock(&worker->guest, compute_ct_doc_lock(&worker->doc));
     const enum atl_code code =
         worker->doc.now->config->template_ && !check->is_import
-            ? atl_fail(err, ATL_E_STATE, NULL, "you can't start a CT if it's a template")
+            ? atl_fail(err, ATL_E_STATE, NULL,
+                       ATL_CODED("ct-template-start", "you can't start a CT if it's a template"))
             : compute_ct_start_guest(worker, err);
     return compute_guest_pass(&worker->guest, code, err);
 }

@@ -237,8 +237,9 @@ static enum atl_code fill_container(struct create_op *create_op, struct atl_erro
     create_op->map = compute_ct_map_build(create_op->config, NULL, 0, &host_info, &worker->arena);
     enum atl_code code = create_volumes(create_op, err);
     if (code == ATL_OK && create_op->root.source == NULL)
-        code = atl_fail(err, ATL_E_INVALID, "rootfs",
-                        "a new container needs a new root volume, such as local:8");
+        code =
+            atl_fail(err, ATL_E_INVALID, "rootfs",
+                     ATL_CODED("ct-needs-root", "a new container needs a new root volume, such as local:8"));
     if (code == ATL_OK)
         code = compute_ct_compile(create_op->config, NULL, 0, &host_info, &worker->arena, &plan, err);
     if (code == ATL_OK) {

@@ -133,7 +133,8 @@ static enum atl_code set_frozen(struct atl_task *task, bool frozen, struct atl_e
     struct compute_ct_run run;
     ATL_TRY(compute_ct_task_init(&worker, task, err));
     if (!worker.driver->running(&worker.host, worker.vmid, &run))
-        return atl_fail(err, ATL_E_STATE, NULL, "CT %" PRIu32 " not running", worker.vmid);
+        return atl_fail(err, ATL_E_STATE, NULL, ATL_CODED("ct-stopped", "CT %" PRIu32 " not running"),
+                        worker.vmid);
     return worker.driver->freeze(&worker.host, worker.vmid, frozen, err);
 }
 

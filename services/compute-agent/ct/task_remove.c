@@ -65,7 +65,7 @@ static enum atl_code check_no_clones(struct compute_ct_task *worker, struct atl_
         struct atl_error cause = {0};
         if (compute_ct_volume_owned(volumes[i], worker->vmid) &&
             compute_guest_check_no_clones(&worker->guest, volumes[i], &cause) == ATL_E_EXISTS)
-            return atl_fail(err, ATL_E_STATE, NULL, "%s", cause.text);
+            return atl_fail_as(err, ATL_E_STATE, NULL, cause.text, cause.coding);
     }
     return ATL_OK;
 }
@@ -79,13 +79,16 @@ static enum atl_code check_and_stop(struct compute_ct_task *worker, bool force, 
     if (!is_retry)
         ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, lock, err));
     if (config->has_protection && config->protection)
-        return atl_fail_for(err, ATL_REASON_GUEST_IS_PROTECTED, NULL,
-                            "can't remove CT %" PRIu32 " - protection mode enabled", worker->vmid);
+        return atl_fail_for(
+            err, ATL_REASON_GUEST_IS_PROTECTED, NULL,
+            ATL_CODED("ct-protected", "can't remove CT %" PRIu32 " - protection mode enabled"), worker->vmid);
     if (!worker->driver->running(&worker->host, worker->vmid, &run))
         return config->template_ && !is_retry ? check_no_clones(worker, err) : ATL_OK;
     if (!force)
-        return atl_fail_for(err, ATL_REASON_CT_RUNS, NULL,
-                            "unable to destroy CT %" PRIu32 " - container is running", worker->vmid);
+        return atl_fail_for(
+            err, ATL_REASON_CT_RUNS, NULL,
+            ATL_CODED("ct-destroy-running", "unable to destroy CT %" PRIu32 " - container is running"),
+            worker->vmid);
     return compute_ct_stop_guest(worker, config->hookscript, err);
 }
 

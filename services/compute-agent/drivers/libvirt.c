@@ -182,7 +182,7 @@ static enum atl_code find_domain(struct libvirt *libvirt, uint32_t vmid, virDoma
     }
     virErrorPtr last = virGetLastError();
     if (last != NULL && last->code == VIR_ERR_NO_DOMAIN)
-        return atl_fail(err, ATL_E_ABSENT, NULL, "VM %" PRIu32 " not running", vmid);
+        return atl_fail(err, ATL_E_ABSENT, NULL, ATL_CODED("vm-stopped", "VM %" PRIu32 " not running"), vmid);
     return libvirt_fail(err, "cannot look up the guest in libvirt");
 }
 
@@ -236,11 +236,11 @@ static enum atl_code libvirt_state(void *self, uint32_t vmid, enum compute_state
         return ATL_OK;
     }
     if (code != ATL_OK)
-        return atl_fail(err, code, NULL, "%s", error.text);
+        return atl_fail_as(err, code, NULL, error.text, error.coding);
     if (virDomainGetState(domain, &state, &reason, 0) < 0) {
         code = libvirt_fail(&error, "cannot read the state of the guest");
         if (code != ATL_E_ABSENT) /* ATL_E_ABSENT: the guest stopped between the two calls */
-            return atl_fail(err, code, NULL, "%s", error.text);
+            return atl_fail_as(err, code, NULL, error.text, error.coding);
         state = VIR_DOMAIN_SHUTOFF;
     }
     *ret_state = from_libvirt(state);
@@ -433,7 +433,7 @@ static enum atl_code libvirt_shutdown(void *self, uint32_t vmid, bool agent, str
         code = compute_serial_agent_wait(path, "{\"execute\":\"guest-shutdown\"}", 2, &answer, &error);
     if (path != NULL && (code == ATL_OK || code == ATL_E_DEADLINE))
         return ATL_OK;
-    return atl_fail(err, code, NULL, "%s", error.text);
+    return atl_fail_as(err, code, NULL, error.text, error.coding);
 }
 
 static enum atl_code libvirt_reset(void *self, uint32_t vmid, struct atl_error *err)
@@ -468,7 +468,7 @@ static enum atl_code libvirt_agent(void *self, uint32_t vmid, const char *comman
     enum atl_code code = libvirt_fail(&error, "guest agent");
     const char *path = find_serial_agent(domain, &arena);
     return path != NULL ? compute_serial_agent_wait(path, command, timeout_s, ret_answer, err)
-                        : atl_fail(err, code, NULL, "%s", error.text);
+                        : atl_fail_as(err, code, NULL, error.text, error.coding);
 }
 
 static enum atl_code monitor_command(void *self, uint32_t vmid, const char *command, unsigned int flags,

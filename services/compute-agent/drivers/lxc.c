@@ -174,7 +174,7 @@ enum atl_code compute_ct_hotplug_wait(const struct compute_ct_host *host, uint32
     ATL_BUF_AT_EXIT struct atl_buf errors = {0};
     struct compute_ct_run run;
     if (!compute_ct_running(host, vmid, &run))
-        return atl_fail(err, ATL_E_STATE, NULL, "CT %" PRIu32 " not running", vmid);
+        return atl_fail(err, ATL_E_STATE, NULL, ATL_CODED("ct-stopped", "CT %" PRIu32 " not running"), vmid);
     Atoll__Lxc__V1__HotplugSpec filled = *spec;
     filled.folder = compute_ct_folder(host, vmid, &arena);
     filled.init = run.init;

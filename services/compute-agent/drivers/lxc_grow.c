@@ -57,7 +57,7 @@ static enum atl_code check_file_system(const char *path, enum atl_ext4_check che
             err, code, NULL,
             "the file system check failed; with the container stopped, repair it with 'e2fsck -f %s' (%s)",
             path, cause.text);
-    return code == ATL_OK ? code : atl_fail(err, code, NULL, "%s", cause.text);
+    return code == ATL_OK ? code : atl_fail_as(err, code, NULL, cause.text, cause.coding);
 }
 
 enum atl_code compute_ct_grow_check_wait(const char *path, uint64_t growth, bool running,

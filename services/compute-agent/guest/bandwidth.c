@@ -12,7 +12,10 @@ double compute_choose_bandwidth(const struct compute_agent *compute, struct atl_
         atl_authorizer_require(compute->authorizer, atl_request_principal(request), "/", modify, NULL) ==
             ATL_OK)
         return wanted_kib_s;
-    atl_request_warn(request,
-                     "bwlimit: the cluster's limit of %.0f KiB/s applies; more needs Sys.Modify on /", limit);
+    atl_request_warn(
+        request,
+        ATL_CODED("bwlimit-applies",
+                  "bwlimit: the cluster's limit of %.0f KiB/s applies; more needs Sys.Modify on /"),
+        limit);
     return limit;
 }

@@ -53,9 +53,13 @@ enum atl_code compute_check_claims(const struct compute_agent *compute, struct a
         if (claim->kind != COMPUTE_CLAIM_NAME)
             return atl_fail(
                 err, ATL_E_DENIED, claim->field,
-                "another guest has %s on vnet '%s'; sharing it needs VM.Config.Network on that guest",
+                ATL_CODED(
+                    "address-of-other",
+                    "another guest has %s on vnet '%s'; sharing it needs VM.Config.Network on that guest"),
                 claim->value, claim->bridge);
-        atl_request_warn(request, "%s: another guest on vnet '%s' has the name '%s', and keeps it in DNS",
+        atl_request_warn(request,
+                         ATL_CODED("dns-name-used",
+                                   "%s: another guest on vnet '%s' has the name '%s', and keeps it in DNS"),
                          claim->field, claim->bridge, claim->value);
     }
     return ATL_OK;

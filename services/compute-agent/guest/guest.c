@@ -59,7 +59,8 @@ enum atl_code compute_guest_check_lock_stale(const struct compute_agent *compute
     const struct atl_task_info *tasks = compute_guest_active_tasks(compute, vmid, &arena, &count);
     if (count == 0)
         return ATL_OK;
-    return atl_fail(err, ATL_E_STATE, NULL, "cannot unlock %s %" PRIu32 " while task %s is running",
+    return atl_fail(err, ATL_E_STATE, NULL,
+                    ATL_CODED("unlock-busy", "cannot unlock %s %" PRIu32 " while task %s is running"),
                     kind->label, vmid, tasks[0].upid);
 }
 

@@ -54,8 +54,9 @@ void compute_ha_warn_local(const struct compute_agent *compute, struct atl_reque
                      : volid[0] == '/';
     if (local)
         atl_request_warn(request,
-                         "%s: '%s' is not on a shared storage, so HA cannot recover guest %" PRIu32
-                         " on another node",
+                         ATL_CODED("ha-not-shared",
+                                   "%s: '%s' is not on a shared storage, so HA cannot recover guest %" PRIu32
+                                   " on another node"),
                          name, volid, vmid);
 }
 
@@ -84,9 +85,10 @@ enum atl_code compute_ha_check_removal(const struct compute_agent *compute,
     if (!used || purge)
         return ATL_OK;
     return atl_fail(err, ATL_E_STATE, NULL,
-                    "unable to remove %s %" PRIu32
-                    " - used in HA resources; first: atoll ha resource delete %s:%" PRIu32
-                    ", or add --purge 1",
+                    ATL_CODED("delete-under-ha",
+                              "unable to remove %s %" PRIu32
+                              " - used in HA resources; first: atoll ha resource delete %s:%" PRIu32
+                              ", or add --purge 1"),
                     kind->label, vmid, kind->ha_type, vmid);
 }
 
@@ -196,7 +198,8 @@ static enum atl_code request_migration(struct atl_task *task, const Atoll__Ha__V
         atl_task_log(task, "%s also migrates: an affinity rule keeps them together",
                      reply->comigrated_resources[i]);
     if (reply->n_blocking_resources > 0)
-        return atl_fail(err, ATL_E_STATE, NULL, "%s is on %s, and a rule keeps %s apart from it",
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        ATL_CODED("rule-keeps-apart", "%s is on %s, and a rule keeps %s apart from it"),
                         reply->blocking_resources[0]->sid, params->target, params->sid);
     return ATL_OK;
 }

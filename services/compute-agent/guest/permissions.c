@@ -21,7 +21,7 @@ enum atl_code compute_check_needs(const struct compute_agent *compute, const str
         if (code != ATL_OK && need->reason != NULL)
             return atl_fail(err, code, need->field, "%s for %s", cause.text, need->reason);
         if (code != ATL_OK)
-            return atl_fail(err, code, NULL, "%s", cause.text);
+            return atl_fail_as(err, code, NULL, cause.text, cause.coding);
     }
     return ATL_OK;
 }

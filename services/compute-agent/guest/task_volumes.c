@@ -98,8 +98,9 @@ enum atl_code compute_guest_check_no_clones(struct compute_guest_task *guest, co
     if (user == 0)
         return code;
     return atl_fail(err, ATL_E_EXISTS, NULL,
-                    "volume '%s' is still in use by guest %" PRIu32 ", as a linked clone or a disk", volid,
-                    user);
+                    ATL_CODED("volume-has-clones", "volume '%s' is still in use by guest %" PRIu32
+                                                   ", as a linked clone or a disk"),
+                    volid, user);
 }
 
 bool compute_guest_lacks_volume(struct compute_guest_task *guest, const char *value)

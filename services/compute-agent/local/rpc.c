@@ -34,7 +34,8 @@ static void reply_entrance(struct compute_agent *compute, struct atl_request *re
         return;
     const struct compute_ct_guest *guest = compute_ct_refresh_guest(module, vmid);
     if (guest == NULL)
-        (void)atl_fail(&error, ATL_E_STATE, NULL, "CT %" PRIu32 " not running", vmid);
+        (void)atl_fail(&error, ATL_E_STATE, NULL, ATL_CODED("ct-stopped", "CT %" PRIu32 " not running"),
+                       vmid);
     else if (module->driver != &compute_ct_real_driver)
         (void)atl_fail(&error, ATL_E_STATE, NULL, "a simulated container has no processes and no files");
     else if (runs_program && compute_ct_is_frozen(&module->host, vmid))

@@ -78,7 +78,7 @@ static enum atl_code rescan_all(struct atl_task *task, rescan_fn *fn, struct atl
         if (code == ATL_OK)
             continue;
         if (work->rescan->has_vmid || (code != ATL_E_STATE && code != ATL_E_CONFLICT && code != ATL_E_ABSENT))
-            return atl_fail(err, code, NULL, "%s", error.text);
+            return atl_fail_as(err, code, NULL, error.text, error.coding);
         atl_task_warn_undone(task, "guest %" PRIu32 " was skipped: %s", op.vmid, error.text);
     }
     return ATL_OK;

@@ -47,15 +47,19 @@ static enum atl_code check_migrate(struct compute_ct_module *module, struct atl_
     struct compute_ct_doc doc;
     ATL_TRY(compute_ct_load_doc(module, in->vmid, atl_request_arena(request), &doc, err));
     if (strcmp(in->target, module->compute->options.node) == 0)
-        return atl_fail(err, ATL_E_INVALID, "target", "the container is already on node '%s'", in->target);
+        return atl_fail(err, ATL_E_INVALID, "target",
+                        ATL_CODED("ct-there", "the container is already on node '%s'"), in->target);
     if (atl_directory_node(directory_of(module), in->target) == NULL)
-        return atl_fail(err, ATL_E_INVALID, "target", "no such cluster node '%s'", in->target);
+        return atl_fail(err, ATL_E_INVALID, "target", ATL_CODED("no-such-node", "no such cluster node '%s'"),
+                        in->target);
 
     ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&doc), err));
     bool running = compute_ct_refresh_guest(module, in->vmid) != NULL;
     if (running && !(in->has_restart && in->restart))
         return atl_fail(err, ATL_E_STATE, in->has_online && in->online ? "online" : "restart",
-                        "CT %" PRIu32 " is running; add --restart 1 to migrate it with a restart", in->vmid);
+                        ATL_CODED("ct-migrate-running",
+                                  "CT %" PRIu32 " is running; add --restart 1 to migrate it with a restart"),
+                        in->vmid);
     return check_storage_permissions(module, request, in->target_storage, err);
 }
 

@@ -30,9 +30,9 @@ static enum atl_code check_maps(const Atoll__Remote__V1__Target *target, struct 
     struct atl_errors *errors = atl_arena_new(arena, struct atl_errors);
     atl_storage_map_check(target->storage, "target-storage", errors);
     atl_storage_map_check(target->bridge, "target-bridge", errors);
-    return errors->count == 0
-               ? ATL_OK
-               : atl_fail(err, ATL_E_INVALID, errors->items[0].field, "%s", errors->items[0].text);
+    return errors->count == 0 ? ATL_OK
+                              : atl_fail_as(err, ATL_E_INVALID, errors->items[0].field, errors->items[0].text,
+                                            errors->items[0].coding);
 }
 
 static enum atl_code check_outgoing(struct compute_agent *compute, struct atl_request *request,
@@ -76,7 +76,8 @@ static void answer_send_vm(struct atl_request *request, const ProtobufCMessage *
     enum atl_code code =
         check_outgoing(qemu->compute, request, &compute_vm_kind, in->vmid, in->target, &error);
     if (code == ATL_OK && compute_vm_state(qemu, in->vmid) != COMPUTE_STOPPED && !in->online)
-        code = atl_fail(&error, ATL_E_STATE, "online", "can't migrate running VM without --online");
+        code = atl_fail(&error, ATL_E_STATE, "online",
+                        ATL_CODED("vm-migrate-running", "can't migrate running VM without --online"));
     if (code != ATL_OK) {
         atl_request_fail(request, &error, NULL);
         return;
@@ -110,7 +111,9 @@ static enum atl_code send_ct(struct compute_ct_module *module, struct atl_reques
     ATL_TRY(check_outgoing(module->compute, request, &compute_ct_kind, in->vmid, in->target, err));
     if (!in->restart && compute_ct_refresh_guest(module, in->vmid) != NULL)
         return atl_fail(err, ATL_E_STATE, "restart",
-                        "CT %" PRIu32 " is running; add --restart 1 to migrate it with a restart", in->vmid);
+                        ATL_CODED("ct-migrate-running",
+                                  "CT %" PRIu32 " is running; add --restart 1 to migrate it with a restart"),
+                        in->vmid);
 
     Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in->vmid, arena);
     pb_lxc_task_spec_set_timeout_s(spec, in->has_timeout ? in->timeout : SHUTDOWN_S);
@@ -261,7 +264,7 @@ static void answer_state(struct compute_agent *compute, const struct compute_gue
     struct atl_error error = {0};
     enum atl_code code = atl_task_status(compute->reader, in->upid, &info, &error);
     if (code == ATL_OK && strcmp(info.parts.user, atl_task_owner(request)) != 0)
-        code = atl_fail(&error, ATL_E_ABSENT, "upid", "no such task");
+        code = atl_fail(&error, ATL_E_ABSENT, "upid", ATL_CODED("no-such-task", "no such task"));
     if (code != ATL_OK) {
         atl_request_fail(request, &error, NULL);
         return;

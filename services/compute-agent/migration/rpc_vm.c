@@ -37,9 +37,10 @@ static enum atl_code check_target(const struct compute_vm_module *qemu, const ch
                                   struct atl_error *err)
 {
     if (strcmp(target, qemu->compute->options.node) == 0)
-        return atl_fail(err, ATL_E_INVALID, "target", "target is local node.");
+        return atl_fail(err, ATL_E_INVALID, "target", ATL_CODED("target-is-local", "target is local node."));
     if (atl_directory_node(node_directory(qemu), target) == NULL)
-        return atl_fail(err, ATL_E_INVALID, "target", "no such cluster node '%s'", target);
+        return atl_fail(err, ATL_E_INVALID, "target", ATL_CODED("no-such-node", "no such cluster node '%s'"),
+                        target);
     return ATL_OK;
 }
 
@@ -56,7 +57,7 @@ static enum atl_code check_storage_permissions(struct compute_vm_module *qemu, s
     const char **storages = atl_storage_map_targets(map, arena);
     atl_storage_map_check(map, "targetstorage", &errors);
     if (errors.count > 0)
-        return atl_fail(err, ATL_E_INVALID, "targetstorage", "%s", errors.items[0].text);
+        return atl_fail_as(err, ATL_E_INVALID, "targetstorage", errors.items[0].text, errors.items[0].coding);
 
     for (size_t i = 0; storages[i] != NULL; i++)
         ATL_TRY(atl_authorizer_require(qemu->compute->authorizer, atl_request_principal(request),
@@ -98,7 +99,8 @@ static enum atl_code check_migrate(struct compute_vm_module *qemu, struct atl_re
     ATL_TRY(compute_vm_load_config(qemu, in->vmid, arena, &file, NULL, err));
     ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err));
     if (running && !(in->has_online && in->online))
-        return atl_fail(err, ATL_E_STATE, "online", "can't migrate running VM without --online");
+        return atl_fail(err, ATL_E_STATE, "online",
+                        ATL_CODED("vm-migrate-running", "can't migrate running VM without --online"));
 
     if (in->migration_type != NULL && strcmp(in->migration_type, "insecure") == 0)
         atl_request_warn(request, "migration_type=insecure works like secure: the data is always encrypted");
@@ -424,12 +426,12 @@ static enum atl_code own_address(const struct compute_vm_module *qemu, const cha
     const struct atl_directory_node *own =
         atl_directory_node(node_directory(qemu), qemu->compute->options.node);
     if (own == NULL)
-        return atl_fail(err, ATL_E_STATE, "target", "the node is not in a cluster");
+        return atl_fail(err, ATL_E_STATE, "target", ATL_CODED("no-cluster", "the node is not in a cluster"));
     (void)atl_copy(address, 64, own->address);
     struct atl_error cause = {0};
     if (network == NULL || atl_stream_address_in(network, address, &cause) == ATL_OK)
         return ATL_OK;
-    return atl_fail(err, cause.code, "migration_network", "%s", cause.text);
+    return atl_fail_as(err, cause.code, "migration_network", cause.text, cause.coding);
 }
 
 static enum atl_code handle_receive(struct compute_vm_module *qemu, struct atl_request *request,

@@ -467,9 +467,10 @@ static enum atl_code check_and_lock(struct compute_ct_move_op *move_op, struct a
         code = compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&worker->doc), err);
     move_op->was_running = code == ATL_OK && worker->driver->running(&worker->host, worker->vmid, &run);
     if (move_op->was_running && !(move_op->spec->has_restart && move_op->spec->restart))
-        code =
-            atl_fail(err, ATL_E_STATE, "restart",
-                     "CT %" PRIu32 " is running; add --restart 1 to migrate it with a restart", worker->vmid);
+        code = atl_fail(err, ATL_E_STATE, "restart",
+                        ATL_CODED("ct-migrate-running",
+                                  "CT %" PRIu32 " is running; add --restart 1 to migrate it with a restart"),
+                        worker->vmid);
     if (code == ATL_OK)
         code = plan_migration(move_op, err);
     if (code == ATL_OK)

@@ -413,7 +413,8 @@ enum atl_code compute_vm_task_remote(struct atl_task *task, struct atl_error *er
 
     bool is_live = state != COMPUTE_STOPPED;
     if (code == ATL_OK && is_live && (worker->spec->move == NULL || !worker->spec->move->online))
-        code = atl_fail(err, ATL_E_STATE, "online", "can't migrate running VM without --online");
+        code = atl_fail(err, ATL_E_STATE, "online",
+                        ATL_CODED("vm-migrate-running", "can't migrate running VM without --online"));
     if (code == ATL_OK)
         code = check_guest(&source, err);
     if (code == ATL_OK)

@@ -110,7 +110,7 @@ enum atl_code compute_move_retry(struct compute_vm_task *worker, compute_move_ac
         if (code == ATL_OK)
             return code;
         if (!atl_wait_pause(&wait))
-            return atl_fail(err, code, NULL, "%s", error.text);
+            return atl_fail_as(err, code, NULL, error.text, error.coding);
         if (!has_warned)
             atl_task_warn(worker->task, "a migration step failed, retrying: %s", error.text);
         has_warned = true;

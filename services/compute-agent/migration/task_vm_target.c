@@ -491,7 +491,7 @@ static enum atl_code hand_over(struct target *target, const Atoll__Qemu__V1__Mig
         code = compute_handover_commit(&target->handover, locked, &text, &error);
     if (code == ATL_OK || compute_handover_resolve(&target->handover) == COMPUTE_SIDE_TARGET)
         return ATL_OK;
-    return atl_fail(err, code, NULL, "%s", error.text);
+    return atl_fail_as(err, code, NULL, error.text, error.coding);
 }
 
 /*

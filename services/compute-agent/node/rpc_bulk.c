@@ -94,9 +94,13 @@ static enum atl_code check_named_guests(const struct selection *selection, struc
             compute_guest_file(selection->compute, &compute_ct_kind, vmid) != NULL ? &compute_ct_kind
                                                                                    : &compute_vm_kind;
         if (code == ATL_OK && compute_guest_file(selection->compute, kind, vmid) == NULL)
-            atl_request_warn(selection->request, "guest %s is skipped: it is not on this node", id);
+            atl_request_warn(selection->request,
+                             ATL_CODED("skipped-elsewhere", "guest %s is skipped: it is not on this node"),
+                             id);
         else if (code == ATL_OK && selection->skips_ha && compute_ha_managed(selection->compute, kind, vmid))
-            atl_request_warn(selection->request, "guest %s is skipped: high availability manages it", id);
+            atl_request_warn(selection->request,
+                             ATL_CODED("skipped-ha", "guest %s is skipped: high availability manages it"),
+                             id);
     }
     return code;
 }
@@ -324,7 +328,8 @@ static enum atl_code check_target(const struct selection *selection, const char 
     if (strcmp(target, selection->compute->options.node) == 0)
         return atl_fail(err, ATL_E_INVALID, "target", "the guests are already on node '%s'", target);
     if (atl_directory_node(selection->compute->program->directory, target) == NULL)
-        return atl_fail(err, ATL_E_INVALID, "target", "no such cluster node '%s'", target);
+        return atl_fail(err, ATL_E_INVALID, "target", ATL_CODED("no-such-node", "no such cluster node '%s'"),
+                        target);
     return ATL_OK;
 }
 

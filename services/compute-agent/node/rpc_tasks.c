@@ -35,8 +35,9 @@ static enum atl_code check_task_permission(struct compute_agent *compute, struct
     ATL_TRY(atl_upid_from_text(upid, &parts, err));
     if (atl_upid_owned_by(parts.user, atl_task_owner(request)) || has_node_privilege(compute, request, privs))
         return ATL_OK;
-    return atl_fail(err, ATL_E_DENIED, NULL, "Permission check failed (/nodes/%s, %s)", compute->options.node,
-                    privs[0]);
+    return atl_fail(err, ATL_E_DENIED, NULL,
+                    ATL_CODED("denied-on-node", "Permission check failed (/nodes/%s, %s)"),
+                    compute->options.node, privs[0]);
 }
 
 /* Cuts the token's name off a task's owner and returns it; NULL if the owner is a user. */
@@ -123,6 +124,7 @@ static void reply_status(struct atl_request *request, struct atl_task_info *info
     pb_task_get_status_reply_set_status(&reply, info->state == ATL_TASK_STOPPED ? "stopped" : "running");
     if (info->state == ATL_TASK_STOPPED) {
         reply.exitstatus = info->exit;
+        atl_request_explain(request, info->exit, info->coding);
         reply.has_warned = reply.warned = info->outcome == ATL_OUTCOME_WARNINGS;
         pb_task_get_status_reply_set_reason(&reply, atl_reason_to_text(info->reason));
         pb_task_get_status_reply_set_endtime(&reply, info->ended);

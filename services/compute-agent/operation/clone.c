@@ -25,8 +25,10 @@ enum atl_code compute_clone_check_shared(struct compute_clone *clone,
         return ATL_OK;
     return atl_fail(
         err, ATL_E_STATE, "target",
-        "can't clone to node '%s': %s: storage '%s' is not shared with node '%s'; clone on this node, "
-        "then migrate",
+        ATL_CODED(
+            "clone-not-shared",
+            "can't clone to node '%s': %s: storage '%s' is not shared with node '%s'; clone on this node, "
+            "then migrate"),
         clone->target, volume->name, storage, clone->target);
 }
 
@@ -40,7 +42,7 @@ static enum atl_code check_target(struct compute_clone *clone, const struct comp
         code = compute_clone_check_shared(clone, volume, &cause);
     if (code == ATL_E_STATE && clone->hooks->use_replica != NULL)
         return clone->hooks->use_replica(clone, &cause, err);
-    return code == ATL_OK ? code : atl_fail(err, code, cause.field, "%s", cause.text);
+    return code == ATL_OK ? code : atl_fail_as(err, code, cause.field, cause.text, cause.coding);
 }
 
 static enum atl_code add_volume(struct compute_clone *clone, const struct compute_clone_volume *volume,

@@ -50,8 +50,9 @@ enum atl_code compute_op_settle(struct compute_op *op, struct atl_error *err)
     while ((code == ATL_E_UNAVAILABLE || code == ATL_E_CONFLICT) && atl_wait_pause(&wait))
         code = settle_once(op, &error);
     if (code == ATL_OK)
-        return op->failure.code == ATL_OK ? code
-                                          : atl_fail(err, op->failure.code, NULL, "%s", op->failure.text);
+        return op->failure.code == ATL_OK
+                   ? code
+                   : atl_fail_as(err, op->failure.code, NULL, op->failure.text, op->failure.coding);
     const char *command = op->kind->repair_command;
     return atl_fail(err, code, NULL, "%s; %s %" PRIu32 " stays locked (%s)%s", error.text, guest->kind->label,
                     guest->vmid, op->operation->lock,

@@ -150,7 +150,7 @@ static enum atl_code count_volumes(struct compute_guest_task *guest,
         struct atl_error error = {0};
         const enum atl_code code = compute_replica_describe(guest, *volid, &info, &error);
         if (is_replica && code != ATL_OK && code != ATL_E_ABSENT)
-            return atl_fail(err, code, NULL, "%s", error.text);
+            return atl_fail_as(err, code, NULL, error.text, error.coding);
         if (code == ATL_E_ABSENT && strstr(*volid, "-state-") != NULL)
             ret_survivors->lacks_memory = true;
         else if (code == ATL_E_ABSENT || (is_replica && (is_newer || !has_snapshot(info, name))))

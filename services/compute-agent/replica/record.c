@@ -14,7 +14,7 @@ enum atl_code compute_replica_read_record(struct compute_guest_task *guest,
     if (code == ATL_OK)
         code = atl_store_get_wait(bus, path, guest->arena, &file, &error);
     if (code != ATL_OK && code != ATL_E_ABSENT)
-        return atl_fail(err, code, NULL, "%s", error.text);
+        return atl_fail_as(err, code, NULL, error.text, error.coding);
     *ret_record = (struct compute_replica_record){.exists = code == ATL_OK, .revision = file.revision};
     if (ret_record->exists)
         ret_record->data = atl_replica_read(file.bytes, file.size, guest->arena);

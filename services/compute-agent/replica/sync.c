@@ -29,7 +29,7 @@ static enum atl_code verify_replica(struct compute_replica_sync *sync, struct at
         if (code == ATL_OK)
             continue;
         if (code != ATL_E_ABSENT)
-            return atl_fail(err, code, NULL, "%s", error.text);
+            return atl_fail_as(err, code, NULL, error.text, error.coding);
         atl_task_log(sync->guest->task, "node '%s' has lost the replica of '%s'", sync->target, disk->volid);
         disk->generation = NULL;
         replica->complete = false;

@@ -69,7 +69,7 @@ static enum atl_code remove_replica(struct compute_replica_sync *sync, bool dele
     if (code == ATL_OK && sync->vm != NULL)
         code = compute_replica_prune_bitmaps(sync, &error);
     if (code != ATL_OK && sync->postponed)
-        return atl_fail(err, code, NULL, "%s", error.text);
+        return atl_fail_as(err, code, NULL, error.text, error.coding);
     if (code != ATL_OK) /* a disk that cannot be replicated must not keep the job alive */
         atl_task_warn(guest->task, "cannot remove the dirty bitmaps or snapshots: %s", error.text);
     return ATL_OK;
@@ -120,7 +120,7 @@ enum atl_code compute_replica_task_run(struct atl_task *task, struct atl_error *
         return atl_fail_for(err, ATL_REASON_POSTPONED, NULL, "postponed: another operation needs the guest");
     if (sync.postponed)
         return atl_fail_for(err, ATL_REASON_POSTPONED, NULL, "postponed: %s", error.text);
-    return atl_fail(err, code, NULL, "%s", error.text);
+    return atl_fail_as(err, code, NULL, error.text, error.coding);
 }
 
 static enum atl_code clean_capture(struct compute_replica_sync *sync, struct atl_error *err)

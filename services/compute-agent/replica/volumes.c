@@ -19,7 +19,7 @@ static enum atl_code call_storage(struct compute_guest_task *guest, struct atl_t
         atl_task_call_at(guest->task, &call, arena, (const ProtobufCMessage **)(uintptr_t)ret_output, &error);
     if (code != ATL_OK && call.node != NULL)
         return atl_fail(err, code, NULL, "node '%s': %s", call.node, error.text);
-    return code == ATL_OK ? code : atl_fail(err, code, NULL, "%s", error.text);
+    return code == ATL_OK ? code : atl_fail_as(err, code, NULL, error.text, error.coding);
 }
 
 /* Only a job that lacks something gives ATL_E_ABSENT, not one that a restarted agent has forgotten. */

@@ -172,7 +172,7 @@ enum atl_code compute_qmp_run_watched(struct compute_vm_task *worker, const char
     free(ATL_STEAL(watched.text));
     ATL_FREE_AT_EXIT char *text = ATL_STEAL(watched.answer);
     if (watched.code != ATL_OK)
-        return atl_fail(err, watched.code, NULL, "%s", watched.error.text);
+        return atl_fail_as(err, watched.code, NULL, watched.error.text, watched.error.coding);
     COMPUTE_JSON_AT_EXIT struct json_object *answer = json_tokener_parse(text);
     return atl_qmp_check(answer, command, err);
 }

@@ -67,7 +67,8 @@ static void on_query_done(struct compute_job *job)
 {
     const struct compute_query *query = (struct compute_query *)job;
     if (job->code == ATL_E_ABSENT)
-        (void)atl_fail(&job->error, ATL_E_STATE, NULL, "VM %" PRIu32 " is not running", job->guest);
+        (void)atl_fail(&job->error, ATL_E_STATE, NULL,
+                       ATL_CODED("vm-is-stopped", "VM %" PRIu32 " is not running"), job->guest);
     if (query->request != NULL && job->code != ATL_OK)
         atl_request_fail(query->request, &job->error, NULL);
     else if (query->request != NULL)
@@ -94,10 +95,12 @@ static enum atl_code check_guest(const struct compute_vm_module *qemu, struct at
     ATL_TRY(compute_vm_load_config(qemu, vmid, atl_request_arena(request), &file, NULL, err));
     const Atoll__Qemu__V1__AgentOptions *agent = file.main->config->agent;
     if (needs_agent && (agent == NULL || !agent->has_enabled || !agent->enabled))
-        return atl_fail_for(err, ATL_REASON_NO_GUEST_AGENT, NULL, "No QEMU guest agent configured");
+        return atl_fail_for(err, ATL_REASON_NO_GUEST_AGENT, NULL,
+                            ATL_CODED("no-guest-agent", "No QEMU guest agent configured"));
     const struct compute_vm_guest *vm = compute_vm_guest_find(qemu, vmid);
     if (vm != NULL && vm->sample.unresponsive)
-        return atl_fail(err, ATL_E_STATE, NULL, "VM %" PRIu32 " is not responding: its QEMU process hangs",
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        ATL_CODED("vm-hangs", "VM %" PRIu32 " is not responding: its QEMU process hangs"),
                         vmid);
     return ATL_OK;
 }

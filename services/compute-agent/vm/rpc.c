@@ -141,12 +141,14 @@ static enum atl_code build_command_spec(struct compute_vm_module *qemu, struct a
     if (command->needs_running && !wakes && qemu->up && qemu->known &&
         compute_vm_state(qemu, command->vmid) == COMPUTE_STOPPED &&
         !compute_guest_has_active_task(qemu->compute, command->vmid))
-        return atl_fail(err, ATL_E_STATE, NULL, "VM %" PRIu32 " not running", command->vmid);
+        return atl_fail(err, ATL_E_STATE, NULL, ATL_CODED("vm-stopped", "VM %" PRIu32 " not running"),
+                        command->vmid);
     const Atoll__Qemu__V1__Config *config = file.main->config;
     if (strcmp(command->type, "qmstart") == 0 && compute_vm_emulates(qemu) &&
         (!config->has_kvm || config->kvm))
         atl_request_warn(request,
-                         "node %s does not use KVM: VM %" PRIu32 " is emulated and runs many times slower",
+                         ATL_CODED("no-kvm", "node %s does not use KVM: VM %" PRIu32
+                                             " is emulated and runs many times slower"),
                          qemu->compute->options.node, command->vmid);
     *ret_spec = compute_vm_task_spec_new(qemu, request, command->vmid, arena);
     return ATL_OK;

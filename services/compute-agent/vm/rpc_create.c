@@ -105,16 +105,18 @@ static void on_storage_reply(const struct atl_reply *reply, void *user)
     }
     const Atoll__Storage__V1__CheckReply *check = (const Atoll__Storage__V1__CheckReply *)reply->output;
     if (!check->exists)
-        (void)atl_fail(&error, ATL_E_ABSENT, call->field, "storage '%s' does not exist", call->storage);
+        (void)atl_fail(&error, ATL_E_ABSENT, call->field,
+                       ATL_CODED("no-such-storage", "storage '%s' does not exist"), call->storage);
     else if (check->reason != NULL && atl_reason_has_phrase(check->reason, ATL_PHRASE_NAMES_STORAGE))
         (void)atl_fail(&error, ATL_E_STATE, call->field, "%s", check->reason);
     else if (check->reason != NULL)
         (void)atl_fail(&error, ATL_E_STATE, call->field, "storage '%s': %s", call->storage, check->reason);
     else if (check->has_takes_content && !check->takes_content)
         (void)atl_fail(&error, ATL_E_INVALID, call->field,
-                       "storage '%s' does not support content-type 'images'", call->storage);
+                       ATL_CODED("storage-no-images", "storage '%s' does not support content-type 'images'"),
+                       call->storage);
     if (error.code == ATL_E_INVALID)
-        atl_errors_add(create_op->errors, call->field, "%s", error.text);
+        atl_errors_add_as(create_op->errors, call->field, error.text, error.coding);
     finish_call(call, error.code != ATL_OK ? &error : NULL);
 }
 
@@ -186,7 +188,8 @@ static void check_bridges(const struct create_op *create_op)
             continue;
         (void)snprintf(name, sizeof name, "net%" PRIu32, create_op->config->net[i]->index);
         if (if_nametoindex(net->bridge) == 0)
-            atl_errors_add(create_op->errors, name, "bridge '%s' does not exist", net->bridge);
+            atl_errors_add(create_op->errors, name, ATL_CODED("no-such-bridge", "bridge '%s' does not exist"),
+                           net->bridge);
     }
 }
 
@@ -196,7 +199,8 @@ static enum atl_code check_live_import(const struct create_op *create_op, struct
     const struct compute_drive *drives =
         compute_drives(create_op->config, atl_request_arena(create_op->request), &count);
     if (create_op->config->template_)
-        return atl_fail(err, ATL_E_INVALID, "live-restore", "a template cannot be started");
+        return atl_fail(err, ATL_E_INVALID, "live-restore",
+                        ATL_CODED("template-start", "a template cannot be started"));
     for (size_t i = 0; i < count; i++)
         if (drives[i].drive->import_from != NULL)
             return ATL_OK;
@@ -315,12 +319,14 @@ static enum atl_code check_delete(struct compute_vm_module *qemu, struct atl_req
                                      &forget, err));
     const Atoll__Qemu__V1__Config *config = file.main->config;
     if (config->has_protection && config->protection)
-        return atl_fail_for(err, ATL_REASON_GUEST_IS_PROTECTED, NULL,
-                            "can't remove VM %" PRIu32 " - protection mode enabled", in->vmid);
+        return atl_fail_for(
+            err, ATL_REASON_GUEST_IS_PROTECTED, NULL,
+            ATL_CODED("vm-protected", "can't remove VM %" PRIu32 " - protection mode enabled"), in->vmid);
     if (compute_guest_lock_binds(file.main->state->lock, skiplock))
         ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err));
     if (compute_vm_state(qemu, in->vmid) != COMPUTE_STOPPED)
-        return atl_fail_for(err, ATL_REASON_VM_RUNS, NULL, "VM %" PRIu32 " is running - destroy failed",
+        return atl_fail_for(err, ATL_REASON_VM_RUNS, NULL,
+                            ATL_CODED("vm-destroy-running", "VM %" PRIu32 " is running - destroy failed"),
                             in->vmid);
     *ret_spec = compute_vm_task_spec_new(qemu, request, in->vmid, arena);
     (*ret_spec)->has_skiplock = skiplock;
@@ -367,9 +373,10 @@ static enum atl_code check_resize(struct compute_vm_module *qemu, struct atl_req
     if (compute_guest_lock_binds(file.main->state->lock, skiplock))
         ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err));
     if (strcmp(in->disk, "efidisk0") == 0 || strcmp(in->disk, "tpmstate0") == 0)
-        return atl_fail(err, ATL_E_STATE, "disk", "'%s' has a fixed size", in->disk);
+        return atl_fail(err, ATL_E_STATE, "disk", ATL_CODED("fixed-size", "'%s' has a fixed size"), in->disk);
     if (drive == NULL)
-        return atl_fail(err, ATL_E_ABSENT, "disk", "disk '%s' does not exist", in->disk);
+        return atl_fail(err, ATL_E_ABSENT, "disk", ATL_CODED("no-such-disk", "disk '%s' does not exist"),
+                        in->disk);
     ATL_TRY(compute_check_needs(qemu->compute, request,
                                 compute_volume_needs(&compute_vm_kind, in->vmid, "disk", drive->file, arena),
                                 err));

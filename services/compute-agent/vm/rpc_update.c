@@ -143,7 +143,9 @@ static void warn_about_change(const struct update *update, const struct compute_
         const Atoll__Qemu__V1__Net *net = set->net[i]->value;
         if (net != NULL && net->bridge != NULL && if_nametoindex(net->bridge) == 0)
             atl_request_warn(update->request,
-                             "net%" PRIu32 ": bridge '%s' does not exist; the VM cannot start without it",
+                             ATL_CODED("bridge-absent-start",
+                                       "net%" PRIu32
+                                       ": bridge '%s' does not exist; the VM cannot start without it"),
                              set->net[i]->index, net->bridge);
     }
     size_t count = 0;

@@ -203,12 +203,15 @@ static enum atl_code check_destroy(struct compute_vm_task *worker, struct atl_er
     const Atoll__Qemu__V1__Config *config = worker->file.main->config;
     enum compute_state state = COMPUTE_STOPPED;
     if (config->has_protection && config->protection)
-        return atl_fail_for(err, ATL_REASON_GUEST_IS_PROTECTED, NULL,
-                            "can't remove VM %" PRIu32 " - protection mode enabled", worker->spec->vmid);
+        return atl_fail_for(
+            err, ATL_REASON_GUEST_IS_PROTECTED, NULL,
+            ATL_CODED("vm-protected", "can't remove VM %" PRIu32 " - protection mode enabled"),
+            worker->spec->vmid);
     ATL_TRY(worker->driver->state(worker->hypervisor, worker->spec->vmid, &state, err));
     if (state == COMPUTE_STOPPED)
         return ATL_OK;
-    return atl_fail_for(err, ATL_REASON_VM_RUNS, NULL, "VM %" PRIu32 " is running - destroy failed",
+    return atl_fail_for(err, ATL_REASON_VM_RUNS, NULL,
+                        ATL_CODED("vm-destroy-running", "VM %" PRIu32 " is running - destroy failed"),
                         worker->spec->vmid);
 }
 

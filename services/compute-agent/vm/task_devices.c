@@ -276,7 +276,7 @@ enum atl_code compute_vm_find_devices(struct compute_vm_task *worker, const Atol
     if (slots > 0)
         ATL_TRY(check_slots(worker, config, err));
     if (find_slots(&search, config, &error) != ATL_OK)
-        return atl_fail(err, error.code, error.field, "%s", error.text);
+        return atl_fail_as(err, error.code, error.field, error.text, error.coding);
     ATL_TRY(find_custom_cpu(worker, config, machine, err));
     compute_vm_find_models(worker, config, machine);
     machine->devices = search.devices;

@@ -561,7 +561,7 @@ static enum atl_code power_down(struct compute_vm_task *worker, int64_t seconds,
             worker, atl_arena_format(&worker->arena, "it did not shut down within %" PRId64 " s", seconds),
             err);
     if (code != ATL_OK && error.text[0] != '\0')
-        return atl_fail(err, code, NULL, "%s", error.text);
+        return atl_fail_as(err, code, NULL, error.text, error.coding);
     return code;
 }
 

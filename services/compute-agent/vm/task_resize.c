@@ -60,7 +60,7 @@ static enum atl_code grow_volume(struct compute_vm_task *worker, char *volid,
     struct atl_error cause = {0};
     code = worker->driver->resize(worker->hypervisor, worker->spec->vmid, target, *size_bytes, &cause);
     if (code == ATL_OK || !info->grows_outside || strcmp(info->format, "raw") != 0)
-        return code == ATL_OK ? code : atl_fail(err, code, NULL, "%s", cause.text);
+        return code == ATL_OK ? code : atl_fail_as(err, code, NULL, cause.text, cause.coding);
     atl_task_warn(worker->task, "the volume has grown, but the guest sees that only after its next start: %s",
                   cause.text);
     return ATL_OK;
@@ -89,7 +89,8 @@ static enum atl_code find_disk(struct compute_resize *resize, struct atl_error *
     struct compute_vm_task *worker = ((struct resize_op *)resize)->worker;
     const Atoll__Qemu__V1__Drive *drive = ((struct resize_op *)resize)->drive;
     if (drive == NULL)
-        return atl_fail(err, ATL_E_ABSENT, "disk", "disk '%s' does not exist", worker->spec->disk);
+        return atl_fail(err, ATL_E_ABSENT, "disk", ATL_CODED("no-such-disk", "disk '%s' does not exist"),
+                        worker->spec->disk);
     if (compute_drive_is_cdrom(drive) || !compute_drive_has_volume(drive))
         return atl_fail(err, ATL_E_INVALID, "disk", "can't resize '%s': it is a CD drive or has no volume",
                         worker->spec->disk);

@@ -216,7 +216,7 @@ static enum atl_code regenerate_cloudinit(struct hot *hot, struct atl_error *err
     ATL_TRY(send_device(hot, COMPUTE_CHANGE, empty.out.data, err));
     enum atl_code written = compute_vm_write_cloudinit(hot->worker, &hot->machine, &error);
     enum atl_code code = send_device(hot, COMPUTE_CHANGE, loaded.out.data, err);
-    return written == ATL_OK ? code : atl_fail(err, written, NULL, "%s", error.text);
+    return written == ATL_OK ? code : atl_fail_as(err, written, NULL, error.text, error.coding);
 }
 
 static const struct compute_drive *find_drive(const struct hot *hot, const char *name)

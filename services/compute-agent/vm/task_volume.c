@@ -353,7 +353,7 @@ static enum atl_code volume_info(struct compute_vm_task *worker, const struct co
         worker, &request, !is_cdrom && !compute_drive_is_content(drive), volume, &cause);
     if (code == ATL_E_ABSENT && is_cdrom)
         return atl_fail(err, code, NULL, "%s; eject it from the CD drive %s", cause.text, item->name);
-    return code == ATL_OK ? code : atl_fail(err, code, cause.field, "%s", cause.text);
+    return code == ATL_OK ? code : atl_fail_as(err, code, cause.field, cause.text, cause.coding);
 }
 
 const char *compute_vm_create_run_dir(struct compute_vm_task *worker, uint32_t vmid)

@@ -99,7 +99,7 @@ enum atl_code config_node_files_conf(const struct config_node_files *node_files,
         return ATL_OK;
     }
     if (code != ATL_OK)
-        return atl_fail(err, code, NULL, "%s", error.text);
+        return atl_fail_as(err, code, NULL, error.text, error.coding);
     return config_cluster_conf_read(text.data ?: "", ret_conf, err);
 }
 

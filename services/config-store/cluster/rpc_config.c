@@ -313,7 +313,8 @@ static enum atl_code handle_join_info(struct config_service *config, struct atl_
     ATL_TRY(config_cluster_conf(config->cluster, arena, &conf, err));
     const char *preferred = params->node ?: config->program->node;
     if (config_corosync_find(&conf, preferred) == NULL)
-        return atl_fail(err, ATL_E_INVALID, "node", "node '%s' is not in the cluster", preferred);
+        return atl_fail(err, ATL_E_INVALID, "node",
+                        ATL_CODED("node-not-in-cluster", "node '%s' is not in the cluster"), preferred);
     reply.preferred_node = atl_arena_strdup(arena, preferred);
     reply.config_digest =
         digest_of(config_tree_get(config_store_ahead(config->store), CONFIG_COROSYNC_CONF), arena);

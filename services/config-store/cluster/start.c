@@ -241,7 +241,9 @@ static enum atl_code commit_and_wait(struct config_service *config, const struct
     struct config_store_result result = {.code = ATL_E_UNAVAILABLE};
     config_store_txn(config->store, txn, NULL, on_stored, &result);
     config_store_wait_idle(config->store);
-    return result.code == ATL_OK ? ATL_OK : atl_fail(err, result.code, NULL, "%s", result.error.text);
+    return result.code == ATL_OK
+               ? ATL_OK
+               : atl_fail_as(err, result.code, NULL, result.error.text, result.error.coding);
 }
 
 static bool is_imported(const struct config_service *config, const struct config_file *file)
@@ -422,7 +424,7 @@ enum atl_code config_cluster_finish(struct config_service *config, struct config
     config_crash_at(&start->node_files, "bring-stored");
     config_tree_done(&import_op.old);
     if (code == ATL_E_UNAVAILABLE) /* no quorum now: the next start tries again */
-        return atl_fail(err, code, NULL, "%s", why.text);
+        return atl_fail_as(err, code, NULL, why.text, why.coding);
     if (code != ATL_OK) {
         remove_self(config, start);
         enum atl_code leave_code = config_node_files_leave(&start->node_files, why.text, err);

@@ -93,7 +93,8 @@ static enum atl_code check_exit(const struct atl_process_end *end, struct atl_er
     if (code == RIGHT)
         return ATL_OK;
     if (code == WRONG)
-        return atl_fail_for(err, ATL_REASON_WRONG_PASSWORD, NULL, "authentication failure");
+        return atl_fail_for(err, ATL_REASON_WRONG_PASSWORD, NULL,
+                            ATL_CODED("login-failed", "authentication failure"));
     if (code == NO_RIGHTS)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL,
                         "realm 'pam' cannot check passwords: its helper needs root privileges");
@@ -129,8 +130,9 @@ static enum atl_code run_pam_helper(struct job *job)
     struct atl_error cause = {0};
     enum atl_code code = atl_process_wait(&options, on_helper_ended, &job->result, &cause);
     explicit_bzero(input, sizeof input);
-    return code == ATL_OK ? job->result.code
-                          : atl_fail(&job->result.error, ATL_E_UNAVAILABLE, NULL, "%s", cause.text);
+    return code == ATL_OK
+               ? job->result.code
+               : atl_fail_as(&job->result.error, ATL_E_UNAVAILABLE, NULL, cause.text, cause.coding);
 }
 
 /* --- jobs
@@ -144,7 +146,8 @@ static enum atl_code check_stored_hash(struct job *job)
     bool old = false;
     bool matches = config_password_matches(job->has_hash ? job->hash : nobody, job->password, &old);
     if (!matches || !job->has_hash)
-        return atl_fail_for(&job->result.error, ATL_REASON_WRONG_PASSWORD, NULL, "authentication failure");
+        return atl_fail_for(&job->result.error, ATL_REASON_WRONG_PASSWORD, NULL,
+                            ATL_CODED("login-failed", "authentication failure"));
     if (old && !job->needs_hash)
         old = config_password_hash(job->password, job->result.hash, NULL) ==
               ATL_OK; /* on failure, keep the old hash */

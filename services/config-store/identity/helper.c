@@ -143,7 +143,7 @@ enum atl_code config_helper_wait(const Atoll__Access__V1__HelperRequest *input, 
     ATL_TRY(config_realm_check_complete(input->realm, err));
     ATL_TRY(atl_process_wait(&options, read_reply, &call, err));
     if (call.reply == NULL)
-        return atl_fail(err, call.error.code, call.error.field, "%s", call.error.text);
+        return atl_fail_as(err, call.error.code, call.error.field, call.error.text, call.error.coding);
     *ret_reply = call.reply;
     return ATL_OK;
 }

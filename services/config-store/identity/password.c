@@ -20,7 +20,7 @@ static void on_directory(const Atoll__Access__V1__HelperReply *reply, const stru
     const struct directory_op *op = user;
     struct config_check_result result = {.code = reply != NULL ? ATL_OK : error->code, .error = *error};
     if (result.code != ATL_OK && result.code != ATL_E_UNAUTHENTICATED)
-        result.code = atl_fail(&result.error, ATL_E_UNAVAILABLE, NULL, "%s", error->text);
+        result.code = atl_fail_as(&result.error, ATL_E_UNAVAILABLE, NULL, error->text, error->coding);
     op->fn(&result, op->user);
 }
 

@@ -166,11 +166,11 @@ static enum atl_code check_subject(const struct atl_acl *acl, enum atl_subject_k
                                    struct atl_error *err)
 {
     if (kind == ATL_SUBJECT_GROUP && atl_acl_group(acl, name) == NULL)
-        return atl_fail(err, ATL_E_INVALID, "groups", "no such group '%s'", name);
+        return atl_fail(err, ATL_E_INVALID, "groups", ATL_CODED("no-such-group", "no such group '%s'"), name);
     if (kind == ATL_SUBJECT_TOKEN && atl_acl_token(acl, name) == NULL)
-        return atl_fail(err, ATL_E_INVALID, "tokens", "no such token '%s'", name);
+        return atl_fail(err, ATL_E_INVALID, "tokens", ATL_CODED("no-such-token", "no such token '%s'"), name);
     if (kind == ATL_SUBJECT_USER && atl_acl_user(acl, name) == NULL)
-        return atl_fail(err, ATL_E_INVALID, "users", "no such user '%s'", name);
+        return atl_fail(err, ATL_E_INVALID, "users", ATL_CODED("no-such-user", "no such user '%s'"), name);
     return ATL_OK;
 }
 
@@ -191,9 +191,11 @@ static enum atl_code change_one(struct rule_change *change, enum atl_subject_kin
         if (change->remove && atl_acl_remove_rule(acl, &rule))
             continue;
         if (config_name_has_dots(rule.path))
-            return atl_fail(err, ATL_E_INVALID, "path", "invalid ACL path '%s'", rule.path);
+            return atl_fail(err, ATL_E_INVALID, "path", ATL_CODED("acl-path", "invalid ACL path '%s'"),
+                            rule.path);
         else if (atl_builtin_role(role) == NULL && atl_acl_role(acl, role) == NULL)
-            return atl_fail(err, ATL_E_INVALID, "roles", "no such role '%s'", role);
+            return atl_fail(err, ATL_E_INVALID, "roles", ATL_CODED("no-such-role", "no such role '%s'"),
+                            role);
         else if (!change->remove)
             atl_acl_add_rule(acl, &rule);
     }
@@ -238,13 +240,15 @@ static enum atl_code handle_update_acl(struct config_service *config, struct atl
     change.remove = params->has_delete_ && params->delete_;
     change.path = atl_acl_path(params->path, arena);
     if (change.path == NULL)
-        return atl_fail(err, ATL_E_INVALID, "path", "invalid ACL path '%s'", params->path);
+        return atl_fail(err, ATL_E_INVALID, "path", ATL_CODED("acl-path", "invalid ACL path '%s'"),
+                        params->path);
     struct atl_subject caller;
     if (!config_get_subject(config, request, &caller))
         return ATL_OK;
     ATL_TRY(config_rights_check_path(&caller, change.path, err));
     if (params->users == NULL && params->groups == NULL && params->tokens == NULL)
-        return atl_fail(err, ATL_E_INVALID, "users", "give at least one of users, groups, tokens");
+        return atl_fail(err, ATL_E_INVALID, "users",
+                        ATL_CODED("acl-needs-subject", "give at least one of users, groups, tokens"));
     config_edit_run(config, request, change_rules, atl_arena_copy(arena, &change, sizeof change));
     return ATL_OK;
 }

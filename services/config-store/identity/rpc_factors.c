@@ -32,7 +32,7 @@ static bool check_user(struct atl_request *request, const struct atl_acl *acl, c
 {
     if (atl_acl_user(acl, userid) != NULL || strcmp(userid, "root@pam") == 0)
         return true;
-    config_refuse(request, ATL_E_ABSENT, "userid", "no such user ('%s')", userid);
+    config_refuse(request, ATL_E_ABSENT, "userid", ATL_CODED("user-absent", "no such user ('%s')"), userid);
     return false;
 }
 
@@ -157,7 +157,8 @@ void config_factors_confirm(struct config_service *config, struct atl_request *r
     if (strcmp(caller, "root@pam") == 0 || (realm != NULL && config_realm_is_openid(realm)))
         then(user);
     else if (password == NULL)
-        config_refuse(request, ATL_E_INVALID, "password", "is required: give your current password");
+        config_refuse(request, ATL_E_INVALID, "password",
+                      ATL_CODED("password-required", "is required: give your current password"));
     else
         config_password_confirm(config, request, "password", password, then, user);
 }
@@ -182,11 +183,13 @@ static bool check_still_possible(struct config_edit *edit, const char *userid,
         return true;
     if (caller->session != 0 && strcmp(caller->user, userid) == 0) {
         config_refuse(edit->request, ATL_E_STATE, "id",
-                      "you need a second factor to log in; add another one first");
+                      ATL_CODED("last-factor", "you need a second factor to log in; add another one first"));
         return false;
     }
-    atl_request_warn(edit->request, "%s needs a second factor and cannot log in now; create recovery keys",
-                     userid);
+    atl_request_warn(
+        edit->request,
+        ATL_CODED("needs-factor-now", "%s needs a second factor and cannot log in now; create recovery keys"),
+        userid);
     return true;
 }
 

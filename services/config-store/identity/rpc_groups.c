@@ -9,7 +9,8 @@ static struct atl_group *find_group(struct atl_request *request, const struct at
 {
     struct atl_group *group = atl_acl_group(acl, id);
     if (group == NULL)
-        config_refuse(request, ATL_E_ABSENT, "groupid", "group '%s' does not exist", id);
+        config_refuse(request, ATL_E_ABSENT, "groupid",
+                      ATL_CODED("group-absent", "group '%s' does not exist"), id);
     return group;
 }
 

@@ -36,7 +36,8 @@ static enum atl_code check_user(const struct config_service *config, const char 
 {
     const struct atl_acl *acl = atl_authorizer_acl(config->authorizer);
     if (config_rights_locked_out(acl, user, atl_clock_wall_seconds()))
-        return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL, "authentication failure");
+        return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL,
+                        ATL_CODED("login-failed", "authentication failure"));
     struct atl_subject subject;
     return atl_subject_init(&subject, acl, user, token, atl_clock_wall_seconds(), arena, err);
 }
@@ -134,7 +135,8 @@ static bool store_password(struct config_edit *edit, const void *params)
     const Atoll__Store__V1__SetPasswordRequest *input = set_op->input;
     if (atl_acl_user(edit->acl, input->userid) == NULL) {
         if (!input->has_create || !input->create) {
-            config_refuse(edit->request, ATL_E_ABSENT, "userid", "no such user ('%s')", input->userid);
+            config_refuse(edit->request, ATL_E_ABSENT, "userid",
+                          ATL_CODED("user-absent", "no such user ('%s')"), input->userid);
             return false;
         }
         struct atl_error error;

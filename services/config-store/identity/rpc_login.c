@@ -28,7 +28,8 @@ void config_login_refuse(const struct config_login *login, const char *why)
     struct atl_error error;
     log_failure(login, why);
     /* One reason for all causes, so that the answer tells nothing about the account. */
-    (void)atl_fail_for(&error, ATL_REASON_WRONG_PASSWORD, NULL, "authentication failure");
+    (void)atl_fail_for(&error, ATL_REASON_WRONG_PASSWORD, NULL,
+                       ATL_CODED("login-failed", "authentication failure"));
     atl_request_fail(login->request, &error, NULL);
 }
 
@@ -144,8 +145,8 @@ void config_login_finish(const struct config_login *login)
     if (login->path != NULL && login->privs != NULL) {
         atl_privs requested = privs_of_list(login->privs, arena);
         if (requested == 0 || !atl_subject_may(&subject, login->path, 0, requested)) {
-            config_refuse(login->request, ATL_E_DENIED, NULL, "Permission check failed (%s, %s)", login->path,
-                          login->privs);
+            config_refuse(login->request, ATL_E_DENIED, NULL,
+                          ATL_CODED("denied", "Permission check failed (%s, %s)"), login->path, login->privs);
             return;
         }
         atl_request_reply(login->request, &reply.base);

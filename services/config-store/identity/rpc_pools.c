@@ -116,7 +116,8 @@ static enum atl_code handle_list(struct config_service *config, struct atl_reque
         reply.entry[reply.n_entry++] = row;
     }
     if (params->poolid != NULL && reply.n_entry == 0)
-        return atl_fail(err, ATL_E_ABSENT, "poolid", "pool '%s' does not exist", params->poolid);
+        return atl_fail(err, ATL_E_ABSENT, "poolid", ATL_CODED("no-such-pool", "pool '%s' does not exist"),
+                        params->poolid);
     return atl_request_reply(request, &reply.base);
 }
 
@@ -129,7 +130,8 @@ static enum atl_code handle_get(struct config_service *config, struct atl_reques
         return ATL_OK;
     const struct atl_pool *pool = atl_acl_pool(subject.acl, params->poolid);
     if (pool == NULL)
-        return atl_fail(err, ATL_E_ABSENT, "poolid", "pool '%s' does not exist", params->poolid);
+        return atl_fail(err, ATL_E_ABSENT, "poolid", ATL_CODED("no-such-pool", "pool '%s' does not exist"),
+                        params->poolid);
     struct members members = find_members(config, &subject, pool, params->type, arena);
     Atoll__Pool__V1__GetPoolReply reply = pb_pool_get_pool_reply();
     reply.poolid = params->poolid;
@@ -186,7 +188,8 @@ static bool create_pool(struct config_edit *edit, const void *input)
     const char *parent =
         slash == NULL ? NULL : atl_arena_strndup(arena, params->poolid, (size_t)(slash - params->poolid));
     if (parent != NULL && atl_acl_pool(edit->acl, parent) == NULL) {
-        config_refuse(edit->request, ATL_E_INVALID, "poolid", "parent pool '%s' does not exist", parent);
+        config_refuse(edit->request, ATL_E_INVALID, "poolid",
+                      ATL_CODED("no-parent-pool", "parent pool '%s' does not exist"), parent);
         return false;
     }
     struct atl_pool *pool = atl_acl_add_pool(edit->acl, params->poolid);
@@ -260,20 +263,23 @@ static enum atl_code change_guest(struct update_op *update_op, const char *id, s
     if (update_op->params->remove)
         return remove_from_pool(&pool->guests, id)
                    ? ATL_OK
-                   : atl_fail(err, ATL_E_INVALID, "vms", "VM %s is not a pool member", id);
+                   : atl_fail(err, ATL_E_INVALID, "vms",
+                              ATL_CODED("not-in-pool", "VM %s is not a pool member"), id);
     char *end = NULL;
     unsigned long vmid = strtoul(id, &end, 10);
     if (*end != '\0' || vmid > CONFIG_VMID_MAX ||
         config_tree_guest(config_store_ahead(update_op->config->store), (uint32_t)vmid) == NULL)
-        return atl_fail(err, ATL_E_INVALID, "vms", "VM %s does not exist", id);
+        return atl_fail(err, ATL_E_INVALID, "vms", ATL_CODED("vm-absent", "VM %s does not exist"), id);
     enum atl_code code = ATL_OK;
     for (size_t i = 0; i < acl->pool_count && code == ATL_OK; i++) {
         struct atl_pool *other = &acl->pools[i];
         if (other == pool || !atl_list_has(&other->guests, id))
             continue;
         if (!update_op->params->move)
-            return atl_fail(err, ATL_E_STATE, "vms",
-                            "VM %s belongs already to pool '%s' and 'allow-move' is not set", id, other->id);
+            return atl_fail(
+                err, ATL_E_STATE, "vms",
+                ATL_CODED("in-other-pool", "VM %s belongs already to pool '%s' and 'allow-move' is not set"),
+                id, other->id);
         code = require_privilege(update_op, "/pool/", other->id, "Pool.Allocate", err);
         atl_list_remove(&other->guests, id);
     }
@@ -311,7 +317,8 @@ static bool change_pool(struct config_edit *edit, const void *params)
     update_op.caller = config_edit_caller(edit, atl_authorizer_acl(edit->config->authorizer));
     update_op.pool = atl_acl_pool(edit->acl, change->poolid);
     if (update_op.pool == NULL) {
-        config_refuse(edit->request, ATL_E_ABSENT, "poolid", "pool '%s' does not exist", change->poolid);
+        config_refuse(edit->request, ATL_E_ABSENT, "poolid",
+                      ATL_CODED("no-such-pool", "pool '%s' does not exist"), change->poolid);
         return false;
     }
     if (change->comment != NULL)
@@ -375,17 +382,19 @@ static bool delete_pool(struct config_edit *edit, const void *params)
         return false;
     }
     if (pool->guests.count > 0 || pool->storages.count > 0) {
-        config_refuse(edit->request, ATL_E_STATE, "poolid",
-                      "delete pool failed: pool '%s' is not empty; it contains %s %s", poolid,
-                      pool->guests.count > 0 ? "guest" : "storage",
-                      pool->guests.count > 0 ? pool->guests.items[0] : pool->storages.items[0]);
+        config_refuse(
+            edit->request, ATL_E_STATE, "poolid",
+            ATL_CODED("pool-not-empty", "delete pool failed: pool '%s' is not empty; it contains %s %s"),
+            poolid, pool->guests.count > 0 ? "guest" : "storage",
+            pool->guests.count > 0 ? pool->guests.items[0] : pool->storages.items[0]);
         return false;
     }
     size_t length = strlen(poolid);
     for (size_t i = 0; i < edit->acl->pool_count; i++)
         if (strncmp(edit->acl->pools[i].id, poolid, length) == 0 && edit->acl->pools[i].id[length] == '/') {
             config_refuse(edit->request, ATL_E_STATE, "poolid",
-                          "delete pool failed: pool '%s' holds pool '%s'", poolid, edit->acl->pools[i].id);
+                          ATL_CODED("pool-has-pool", "delete pool failed: pool '%s' holds pool '%s'"), poolid,
+                          edit->acl->pools[i].id);
             return false;
         }
     atl_acl_remove_pool(edit->acl, poolid);

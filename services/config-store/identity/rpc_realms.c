@@ -53,7 +53,8 @@ enum atl_code config_handle_get_domain(struct config_service *config, struct atl
         atl_request_warn(request, "%s", warnings.items[i].text);
     const Atoll__Access__V1__Realm *realm = config_realms_find(&realms, params->realm);
     if (realm == NULL)
-        return atl_fail(err, ATL_E_ABSENT, "realm", "domain '%s' does not exist", params->realm);
+        return atl_fail(err, ATL_E_ABSENT, "realm", ATL_CODED("no-such-realm", "domain '%s' does not exist"),
+                        params->realm);
     Atoll__Access__V1__GetDomainReply reply = pb_access_get_domain_reply();
     reply.type = realm->type;
     reply.comment = realm->settings->comment;
@@ -100,7 +101,8 @@ static enum atl_code check_server_change(const struct realm_op *op, const struct
         const char *before = atl_message_text(table, &former->settings->server->base, names[i], arena);
         const char *after = atl_message_text(table, &draft->realm->settings->server->base, names[i], arena);
         if (after != NULL && (before == NULL || strcmp(before, after) != 0))
-            return atl_fail(err, ATL_E_INVALID, secret_name, "give it again to change %s", names[i]);
+            return atl_fail(err, ATL_E_INVALID, secret_name,
+                            ATL_CODED("secret-again", "give it again to change %s"), names[i]);
     }
     return ATL_OK;
 }
@@ -112,7 +114,8 @@ static enum atl_code draft_realm(const struct realm_op *op, struct draft *draft,
     draft->change = config_change_of(op->request, op->input);
     draft->change.verb = op->verb;
     if (op->verb == ATL_DELETE && atl_object_is_builtin(ATL_OBJECT_REALM, op->name))
-        return atl_fail(err, ATL_E_INVALID, "realm", "a built-in realm cannot be removed");
+        return atl_fail(err, ATL_E_INVALID, "realm",
+                        ATL_CODED("realm-built-in", "a built-in realm cannot be removed"));
     ATL_TRY(atl_objects_change(&draft->realms, &draft->change, err));
 
     draft->realm = draft->change.after;
@@ -143,8 +146,9 @@ static bool check_enforcement(struct config_edit *edit, const struct realm_op *o
         return true;
     if (caller->session != 0 && strcmp(strrchr(caller->user, '@') + 1, op->name) == 0 &&
         !config_factors_usable(config_factors_load(edit->config, edit->acl, caller->user, arena), NULL)) {
-        config_refuse(edit->request, ATL_E_INVALID, "tfa",
-                      "you could not log in any more; add a second factor first");
+        config_refuse(
+            edit->request, ATL_E_INVALID, "tfa",
+            ATL_CODED("would-need-factor", "you could not log in any more; add a second factor first"));
         return false;
     }
     size_t count = 0;
@@ -152,8 +156,11 @@ static bool check_enforcement(struct config_edit *edit, const struct realm_op *o
         count += edit->acl->users[i].keys[0] == '\0' &&
                  strcmp(strrchr(edit->acl->users[i].id, '@') + 1, op->name) == 0;
     if (count > 0)
-        atl_request_warn(edit->request,
-                         "users of the realm who cannot log in until they have a second factor: %zu", count);
+        atl_request_warn(
+            edit->request,
+            ATL_CODED("users-need-factor",
+                      "users of the realm who cannot log in until they have a second factor: %zu"),
+            count);
     return true;
 }
 

@@ -24,10 +24,11 @@ static struct atl_role *find_custom(struct atl_request *request, const struct at
     if (role != NULL)
         return role;
     if (atl_builtin_role(id) != NULL)
-        config_refuse(request, ATL_E_INVALID, "roleid", "built-in role '%s' cannot be changed or removed",
-                      id);
+        config_refuse(request, ATL_E_INVALID, "roleid",
+                      ATL_CODED("role-built-in", "built-in role '%s' cannot be changed or removed"), id);
     else
-        config_refuse(request, ATL_E_ABSENT, "roleid", "role '%s' does not exist", id);
+        config_refuse(request, ATL_E_ABSENT, "roleid", ATL_CODED("role-absent", "role '%s' does not exist"),
+                      id);
     return NULL;
 }
 
@@ -93,7 +94,8 @@ static bool finish_role(struct config_edit *edit, struct atl_role *role, const c
                 edit->request,
                 "VM.Monitor is obsolete and was left out; the guest agent needs VM.GuestAgent.*");
         } else {
-            config_refuse(edit->request, ATL_E_INVALID, "privs", "invalid privilege '%s'", name);
+            config_refuse(edit->request, ATL_E_INVALID, "privs",
+                          ATL_CODED("unknown-privilege", "invalid privilege '%s'"), name);
             return false;
         }
     }
@@ -114,7 +116,8 @@ static bool create_role(struct config_edit *edit, const void *input)
     }
     if (strncasecmp(id, "PVE", 3) == 0 || atl_builtin_role(id) != NULL) {
         config_refuse(edit->request, ATL_E_INVALID, "roleid",
-                      "Administrator, NoAccess and names that begin with PVE are reserved");
+                      ATL_CODED("role-name-reserved",
+                                "Administrator, NoAccess and names that begin with PVE are reserved"));
         return false;
     }
     return finish_role(edit, atl_acl_add_role(edit->acl, id), params->privs);

@@ -17,7 +17,8 @@ enum atl_code config_sync_prepare(const struct config_service *config, const cha
     const struct atl_objects realms = config_current_realms(config, arena);
     Atoll__Access__V1__Realm *realm = config_realms_find(&realms, name);
     if (realm == NULL)
-        return atl_fail(err, ATL_E_ABSENT, "realm", "domain '%s' does not exist", name);
+        return atl_fail(err, ATL_E_ABSENT, "realm", ATL_CODED("no-such-realm", "domain '%s' does not exist"),
+                        name);
     Atoll__Access__V1__SyncWork *work = pb_access_sync_work_new(arena);
     ATL_TRY(config_sync_options(realm, options, arena, &work->options, err));
     work->helper = config_helper_request(config, "ldap-list", realm, arena);

@@ -37,7 +37,8 @@ static enum atl_code check_job(const struct config_edit *edit, const Atoll__Acce
     struct atl_calendar calendar;
     Atoll__Access__V1__SyncWork *work = NULL;
     if (job->realm == NULL || job->settings->schedule == NULL)
-        return atl_fail(err, ATL_E_INVALID, job->realm == NULL ? "realm" : "schedule", "is required");
+        return atl_fail(err, ATL_E_INVALID, job->realm == NULL ? "realm" : "schedule",
+                        ATL_CODED("is-required", "is required"));
     ATL_TRY(atl_subject_need(&caller, atl_arena_format(arena, "/access/realm/%s", job->realm),
                              (const char *const[]){"Realm.AllocateUser", NULL}, err));
     ATL_TRY(atl_calendar_parse(job->settings->schedule, &calendar, err));

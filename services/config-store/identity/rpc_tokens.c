@@ -22,7 +22,7 @@ static const char *full_id(struct atl_request *request, const char *userid, cons
 
 static void no_such_token(struct atl_request *request, const char *id)
 {
-    config_refuse(request, ATL_E_ABSENT, "tokenid", "no such token '%s'", id);
+    config_refuse(request, ATL_E_ABSENT, "tokenid", ATL_CODED("no-such-token", "no such token '%s'"), id);
 }
 
 enum atl_code config_handle_list_tokens(struct config_service *config, struct atl_request *request,
@@ -33,7 +33,8 @@ enum atl_code config_handle_list_tokens(struct config_service *config, struct at
     (void)config_store_tree(config->store);
     const struct atl_acl *acl = atl_authorizer_acl(config->authorizer);
     if (atl_acl_user(acl, params->userid) == NULL && strcmp(params->userid, "root@pam") != 0)
-        return atl_fail(err, ATL_E_ABSENT, "userid", "no such user ('%s')", params->userid);
+        return atl_fail(err, ATL_E_ABSENT, "userid", ATL_CODED("user-absent", "no such user ('%s')"),
+                        params->userid);
     const char *prefix = full_id(request, params->userid, "");
     Atoll__Access__V1__ListTokensReply reply = pb_access_list_tokens_reply();
     reply.entry = atl_arena_array(arena, Atoll__Access__V1__TokensRow *, acl->token_count + 1);
@@ -77,7 +78,8 @@ static bool may_write(struct config_edit *edit, const struct atl_token *token)
     const char *id = full_id(edit->request, principal->user, principal->token);
     const struct atl_token *own = atl_acl_token(atl_authorizer_acl(edit->config->authorizer), id);
     if (own == NULL) {
-        config_refuse(edit->request, ATL_E_UNAUTHENTICATED, NULL, "no such token '%s'", id);
+        config_refuse(edit->request, ATL_E_UNAUTHENTICATED, NULL,
+                      ATL_CODED("no-such-token", "no such token '%s'"), id);
         return false;
     }
     struct atl_error error;
@@ -149,16 +151,18 @@ static bool create_token(struct config_edit *edit, const void *input)
     struct atl_request *request = edit->request;
     const char *id = full_id(request, params->userid, params->tokenid);
     if (atl_acl_user(edit->acl, params->userid) == NULL) {
-        config_refuse(request, ATL_E_ABSENT, "userid", "no such user ('%s')", params->userid);
+        config_refuse(request, ATL_E_ABSENT, "userid", ATL_CODED("user-absent", "no such user ('%s')"),
+                      params->userid);
         return false;
     }
     if (!atl_tokenid_valid(id)) {
         config_refuse(request, ATL_E_INVALID, "tokenid",
-                      "must begin with a letter and have 2 to 32 letters, digits, ., _, -");
+                      ATL_CODED("token-name-form",
+                                "must begin with a letter and have 2 to 32 letters, digits, ., _, -"));
         return false;
     }
     if (atl_acl_token(edit->acl, id) != NULL) {
-        config_refuse(request, ATL_E_EXISTS, "tokenid", "Token already exists.");
+        config_refuse(request, ATL_E_EXISTS, "tokenid", ATL_CODED("token-exists", "Token already exists."));
         return false;
     }
     struct atl_token *token = atl_acl_add_token(edit->acl, id);

@@ -185,7 +185,8 @@ enum atl_code config_handle_get_user(struct config_service *config, struct atl_r
     const struct atl_acl *acl = atl_authorizer_acl(config->authorizer);
     const struct atl_user *found = atl_acl_user(acl, params->userid);
     if (found == NULL)
-        return atl_fail(err, ATL_E_ABSENT, "userid", "no such user ('%s')", params->userid);
+        return atl_fail(err, ATL_E_ABSENT, "userid", ATL_CODED("user-absent", "no such user ('%s')"),
+                        params->userid);
     Atoll__Access__V1__GetUserReply reply = pb_access_get_user_reply();
     pb_access_get_user_reply_set_enable(&reply, found->enabled);
     pb_access_get_user_reply_set_expire(&reply, found->expire);
@@ -219,7 +220,8 @@ static bool set_groups(struct config_edit *edit, const char *userid, const char 
     struct atl_error error;
     for (size_t i = 0; i < requested.count; i++)
         if (atl_acl_group(acl, requested.items[i]) == NULL) {
-            config_refuse(edit->request, ATL_E_INVALID, "groups", "no such group '%s'", requested.items[i]);
+            config_refuse(edit->request, ATL_E_INVALID, "groups",
+                          ATL_CODED("no-such-group", "no such group '%s'"), requested.items[i]);
             return false;
         }
     for (size_t i = 0; i < acl->group_count; i++) {
@@ -267,12 +269,15 @@ static bool set_keys(struct config_edit *edit, struct atl_user *user, const char
         config_factors_usable(factors, NULL))
         return true;
     if (caller->session != 0 && strcmp(caller->user, user->id) == 0) {
-        config_refuse(edit->request, ATL_E_INVALID, required != NULL ? "tfa-required" : "keys",
-                      "you could not log in any more; add a second factor first");
+        config_refuse(
+            edit->request, ATL_E_INVALID, required != NULL ? "tfa-required" : "keys",
+            ATL_CODED("would-need-factor", "you could not log in any more; add a second factor first"));
         return false;
     }
-    atl_request_warn(edit->request, "%s needs a second factor and cannot log in yet; create recovery keys",
-                     user->id);
+    atl_request_warn(
+        edit->request,
+        ATL_CODED("needs-factor-yet", "%s needs a second factor and cannot log in yet; create recovery keys"),
+        user->id);
     return true;
 }
 
@@ -335,7 +340,8 @@ enum atl_code config_handle_create_user(struct config_service *config, struct at
     const char *realm = strrchr(params->userid, '@');
     const struct atl_objects realms = config_current_realms(config, atl_request_arena(request));
     if (realm == NULL || config_realms_find(&realms, realm + 1) == NULL)
-        return atl_fail(err, ATL_E_INVALID, "userid", "'%s' is not NAME@REALM of a realm that exists",
+        return atl_fail(err, ATL_E_INVALID, "userid",
+                        ATL_CODED("user-realm-absent", "'%s' is not NAME@REALM of a realm that exists"),
                         params->userid);
     ATL_TRY(config_name_check_user(params->userid, err));
     if (params->password == NULL) {
@@ -343,7 +349,8 @@ enum atl_code config_handle_create_user(struct config_service *config, struct at
         return ATL_OK;
     }
     if (strcmp(realm, "@pve") != 0)
-        return atl_fail(err, ATL_E_INVALID, "password", "realm '%s' manages its own passwords", realm + 1);
+        return atl_fail(err, ATL_E_INVALID, "password",
+                        ATL_CODED("realm-own-passwords", "realm '%s' manages its own passwords"), realm + 1);
     const struct config_check check = {.user = params->userid, .hash_new = params->password};
     return config_checker_run(config_identity_checker(config->identity), &check, on_created_hash, create_op,
                               err);
@@ -406,7 +413,8 @@ enum atl_code config_handle_delete_user(struct config_service *config, struct at
                                         struct atl_error *err)
 {
     if (strcmp(params->userid, "root@pam") == 0)
-        return atl_fail(err, ATL_E_STATE, "userid", "delete user failed: root@pam cannot be deleted");
+        return atl_fail(err, ATL_E_STATE, "userid",
+                        ATL_CODED("root-stays", "delete user failed: root@pam cannot be deleted"));
     config_edit_run(config, request, delete_user, params);
     return ATL_OK;
 }
@@ -427,7 +435,8 @@ static bool change_password(struct config_edit *edit, const void *params)
 {
     const struct update_op *update_op = params;
     if (strcmp(update_op->userid, "root@pam") != 0 && atl_acl_user(edit->acl, update_op->userid) == NULL) {
-        config_refuse(edit->request, ATL_E_ABSENT, "userid", "no such user ('%s')", update_op->userid);
+        config_refuse(edit->request, ATL_E_ABSENT, "userid", ATL_CODED("user-absent", "no such user ('%s')"),
+                      update_op->userid);
         return false;
     }
     if (!config_edit_may_manage(edit, update_op->userid))
@@ -478,9 +487,9 @@ static bool may_change_by_pam(struct atl_request *request,
 {
     const char *caller = atl_request_principal(request)->user;
     if (caller == NULL || strcmp(caller, params->userid) != 0) {
-        config_refuse(
-            request, ATL_E_DENIED, "userid",
-            "only its owner can change a password of realm pam; root can set it on the node with passwd");
+        config_refuse(request, ATL_E_DENIED, "userid",
+                      ATL_CODED("pam-password-owner", "only its owner can change a password of realm pam; "
+                                                      "root can set it on the node with passwd"));
         return false;
     }
     return true;
@@ -505,7 +514,7 @@ enum atl_code config_handle_change_password(struct config_service *config, struc
     bool own = caller != NULL && strcmp(caller, params->userid) == 0;
     if (own && params->confirmation_password == NULL)
         return atl_fail(err, ATL_E_INVALID, "confirmation-password",
-                        "is required: give your current password");
+                        ATL_CODED("password-required", "is required: give your current password"));
     if (update_op->by_pam)
         run_checker(update_op, &(const struct config_check){.user = caller,
                                                             .password = params->confirmation_password,

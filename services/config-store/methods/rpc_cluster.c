@@ -428,7 +428,8 @@ static enum atl_code handle_next_id(struct config_service *config, struct atl_re
     Atoll__Cluster__V1__GetNextIdReply reply = pb_cluster_get_next_id_reply();
     enum atl_code code = config_next_id(config_store_tree(config->store), params->vmid, &reply.vmid, err);
     if (code == ATL_E_EXISTS) /* this endpoint reports it as a parameter error (400) */
-        code = atl_fail(err, ATL_E_INVALID, "vmid", "VM %u already exists", params->vmid);
+        code =
+            atl_fail(err, ATL_E_INVALID, "vmid", ATL_CODED("id-used", "VM %u already exists"), params->vmid);
     if (code != ATL_OK)
         return code;
     reply.has_vmid = 1;

@@ -240,7 +240,8 @@ static enum atl_code join_pool(struct atl_acl *acl, const Atoll__Store__V1__Oper
     if (strcmp(put->kind, "put") != 0 || created.type == CONFIG_NO_GUEST)
         return atl_fail(err, ATL_E_INVALID, "pool", "only a guest's new file can join a pool");
     if (pool == NULL)
-        return atl_fail(err, ATL_E_ABSENT, "pool", "pool '%s' does not exist", put->pool);
+        return atl_fail(err, ATL_E_ABSENT, "pool", ATL_CODED("no-such-pool", "pool '%s' does not exist"),
+                        put->pool);
     (void)snprintf(id, sizeof id, "%u", created.vmid);
     if (!atl_list_has(&pool->guests, id))
         atl_list_add(&pool->guests, id, arena);

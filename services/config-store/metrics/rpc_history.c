@@ -131,7 +131,8 @@ static enum atl_code find_object(struct read_op *op, const ProtobufCMessage *inp
     const char *vmid_text = get_param(op->request, input, "vmid");
     uint32_t vmid = vmid_text != NULL ? (uint32_t)strtoul(vmid_text, NULL, 10) : 0;
     if (!has_node(status, node))
-        return atl_fail(err, ATL_E_ABSENT, NULL, "no such cluster node '%s'", node);
+        return atl_fail(err, ATL_E_ABSENT, NULL, ATL_CODED("no-such-node", "no such cluster node '%s'"),
+                        node);
     if (vmid != 0) {
         const struct config_guest_row *guest = config_status_find_guest(status, vmid);
         bool is_vm = strstr(atl_request_rpc(op->request)->path, "/qemu/") != NULL;

@@ -80,7 +80,8 @@ static struct atl_request *finish_waiting(struct waiter *waiter)
 static void fail_with_timeout(struct waiter *waiter)
 {
     const char *name = waiter->input->name; /* lives as long as the request */
-    config_refuse(finish_waiting(waiter), ATL_E_CONFLICT, "name", "can't lock '%s' - got timeout", name);
+    config_refuse(finish_waiting(waiter), ATL_E_CONFLICT, "name",
+                  ATL_CODED("lock-timeout", "can't lock '%s' - got timeout"), name);
 }
 
 static void on_hold_end(struct atl_request *request, bool cancelled, void *user)

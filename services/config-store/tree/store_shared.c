@@ -408,8 +408,9 @@ static enum atl_code check_can_submit(const struct config_store *store, const st
 {
     bool renewal = is_ha_renewal(txn);
     if (!store->loaded || (store->no_quorum && !renewal))
-        return atl_fail_for(err, ATL_REASON_NO_QUORUM, NULL,
-                            "the cluster has no quorum: the configuration can be read, not changed");
+        return atl_fail_for(
+            err, ATL_REASON_NO_QUORUM, NULL,
+            ATL_CODED("no-quorum", "the cluster has no quorum: the configuration can be read, not changed"));
     if (renewal && is_behind(store, txn))
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL,
                         "this node's copy of the tree is older than the compared revision");

@@ -148,18 +148,22 @@ enum atl_code crm_rule_complete(const Atoll__Ha__V1__Rule *rule, struct atl_erro
 {
     bool nodes = strcmp(rule->type, "node-affinity") == 0;
     if (rule->resources == NULL || rule->resources[0] == '\0')
-        atl_errors_add(errors, "resources", "a rule needs at least one resource");
+        atl_errors_add(errors, "resources",
+                       ATL_CODED("rule-needs-resource", "a rule needs at least one resource"));
     if (nodes && (rule->nodes == NULL || rule->nodes[0] == '\0'))
-        atl_errors_add(errors, "nodes", "missing: a node-affinity rule needs a list of nodes");
+        atl_errors_add(errors, "nodes",
+                       ATL_CODED("rule-needs-nodes", "missing: a node-affinity rule needs a list of nodes"));
     if (nodes && rule->affinity != NULL)
         atl_errors_add(errors, "affinity", "not allowed in a node-affinity rule");
     if (!nodes && rule->affinity == NULL)
-        atl_errors_add(errors, "affinity", "missing: positive (same node) or negative (separate nodes)");
+        atl_errors_add(
+            errors, "affinity",
+            ATL_CODED("rule-needs-affinity", "missing: positive (same node) or negative (separate nodes)"));
     if (!nodes && rule->nodes != NULL)
         atl_errors_add(errors, "nodes", "not allowed in a resource-affinity rule");
     if (!nodes && rule->has_strict)
         atl_errors_add(errors, "strict", "a rule of type resource-affinity is always strict");
     if (errors->count > 0)
-        return atl_fail(err, ATL_E_INVALID, NULL, "%s", errors->items[0].text);
+        return atl_fail_as(err, ATL_E_INVALID, NULL, errors->items[0].text, errors->items[0].coding);
     return ATL_OK;
 }

@@ -9,6 +9,7 @@
 
 /* In the texts, {node} is this node, {limit} is `warn_at`, and {1} to {4} are the `words` of a finding. */
 struct node_check {
+    const char *code; /* the key of its text in the area `warnings` of the page's catalogues */
     const char *kind; /* the id of its warnings begins with it */
     int64_t warn_at;
     int64_t error_at;
@@ -19,6 +20,7 @@ struct node_check {
 };
 
 static const struct node_check node_backup_old = {
+    .code = "backup-old",
     .kind = "backup",
     .warn_at = 8, /* days */
     .text = "Guests of node {node} have no backup from the last {limit} days: {1}.",
@@ -27,6 +29,7 @@ static const struct node_check node_backup_old = {
 };
 
 static const struct node_check node_certificate_expiring = {
+    .code = "certificate-expiring",
     .kind = "certificate",
     .warn_at = 30, /* days left */
     .error_at = 3,
@@ -36,12 +39,14 @@ static const struct node_check node_certificate_expiring = {
 };
 
 static const struct node_check node_certificate_unused = {
+    .code = "certificate-unused",
     .kind = "certificate",
     .text = "The gateway of node {node} does not use /etc/pve/nodes/{node}/{1}.",
     .remedy = "Install the file with 'atoll certificate upload', or remove it.",
 };
 
 static const struct node_check node_clock_drifting = {
+    .code = "clock-drifting",
     .kind = "clock",
     .warn_at = 500, /* milliseconds */
     .must_last = true,
@@ -50,6 +55,7 @@ static const struct node_check node_clock_drifting = {
 };
 
 static const struct node_check node_clock_unsynchronized = {
+    .code = "clock-unsynchronized",
     .kind = "clock",
     .must_last = true,
     .text = "The clock of node {node} follows no time server.",
@@ -57,12 +63,14 @@ static const struct node_check node_clock_unsynchronized = {
 };
 
 static const struct node_check node_disk_failing = {
+    .code = "disk-failing",
     .kind = "disk",
     .text = "Disk {1} of node {node} may fail: {2}.",
     .remedy = "Check that its data has a backup, and replace the disk.",
 };
 
 static const struct node_check node_memory_full = {
+    .code = "memory-full",
     .kind = "memory",
     .warn_at = 90, /* percent */
     .must_last = true,
@@ -71,6 +79,7 @@ static const struct node_check node_memory_full = {
 };
 
 static const struct node_check node_notification_stuck = {
+    .code = "notification-stuck",
     .kind = "notification",
     .warn_at = 3, /* failed tries */
     .text = "Node {node} cannot send notifications to {1}: {2}.",
@@ -78,6 +87,7 @@ static const struct node_check node_notification_stuck = {
 };
 
 static const struct node_check node_quorum_at_risk = {
+    .code = "quorum-at-risk",
     .kind = "quorum",
     .text = "The cluster {1}: {2} of {3} votes are present.",
     .remedy = "Add a witness or a third node.",
@@ -93,12 +103,14 @@ static const struct node_check node_replica_old = {
 };
 
 static const struct node_check node_repository_unsafe = {
+    .code = "repository-unsafe",
     .kind = "repository",
     .text = "{1} of node {node} is not safe for updates.{2}",
     .remedy = "Disable or correct these entries before the next update, unless you are upgrading Debian.",
 };
 
 static const struct node_check node_service_down = {
+    .code = "service-down",
     .kind = "service",
     .must_last = true,
     .text = "Service {1} of node {node} does not run.",
@@ -106,6 +118,7 @@ static const struct node_check node_service_down = {
 };
 
 static const struct node_check node_storage_filling = {
+    .code = "storage-filling",
     .kind = "storage",
     .warn_at = 7, /* days left */
     .text = "{1} will be full within {2} days at its present growth.",
@@ -113,6 +126,7 @@ static const struct node_check node_storage_filling = {
 };
 
 static const struct node_check node_storage_full = {
+    .code = "storage-full",
     .kind = "storage",
     .warn_at = 90, /* percent */
     .error_at = 95,
@@ -121,6 +135,7 @@ static const struct node_check node_storage_full = {
 };
 
 static const struct node_check node_storage_risky = {
+    .code = "storage-risky",
     .kind = "storage",
     .text = "Storage {1} of node {node}: {2}.",
     .remedy = "If it lacks space, add some or move disks away. Otherwise repair its disks or paths.",

@@ -102,7 +102,7 @@ static enum atl_code render_setting(const char *field, const char *template, con
         return atl_fail(err, ATL_E_INVALID, field, "the value must be text in base64");
     return node_render(template, values, context, arena, ret_text, &why) == ATL_OK
                ? ATL_OK
-               : atl_fail(err, ATL_E_INVALID, field, "%s", why.text);
+               : atl_fail_as(err, ATL_E_INVALID, field, why.text, why.coding);
 }
 
 static enum atl_code write_body(const Atoll__Notification__V1__Entry *target,

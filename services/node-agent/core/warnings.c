@@ -51,6 +51,20 @@ static char *fill_text(const struct node_findings *findings, const struct node_f
     return atl_arena_strdup(findings->arena, out.data ?: "");
 }
 
+static void set_codes(Atoll__Cluster__V1__Warning *warning, const struct node_finding *finding,
+                      struct atl_arena *arena)
+{
+    const char *code = finding->check->code;
+    warning->code = finding->variant != NULL ? atl_arena_format(arena, "%s-%s", code, finding->variant)
+                                             : atl_arena_strdup(arena, code);
+    warning->remedy_code =
+        atl_arena_format(arena, "%s-%sremedy", code, finding->has_other_cause ? "other-" : "");
+    for (size_t i = 0; i < ATL_COUNT(finding->words); i++)
+        pb_cluster_warning_add_values(warning, arena, NULL, atl_arena_strdup(arena, finding->words[i] ?: ""));
+    pb_cluster_warning_add_values(warning, arena, NULL,
+                                  atl_arena_format(arena, "%" PRId64, finding->check->warn_at));
+}
+
 void node_add_finding(struct node_findings *findings, const struct node_finding *finding)
 {
     const struct node_check *check = finding->check;
@@ -61,6 +75,7 @@ void node_add_finding(struct node_findings *findings, const struct node_finding 
     warning->id = node_warning_id(findings, check->kind, finding->subject);
     warning->text = fill_text(findings, finding, check->text);
     warning->remedy = fill_text(findings, finding, remedy);
+    set_codes(warning, finding, findings->arena);
     pb_cluster_warning_set_kind(warning, check->kind);
     pb_cluster_warning_set_severity(warning, finding->is_error ? "error" : "warning");
     pb_cluster_warning_set_node(warning, findings->node);
@@ -96,11 +111,12 @@ void node_judge_certificate(struct node_findings *findings, int64_t not_before, 
     if (left_s >= check->warn_at * DAY_S || left_s >= (not_after - not_before) / 4)
         return;
 
-    const char *when = left_s <= 0 ? "has expired"
-                                   : atl_arena_format(findings->arena, "expires within %" PRId64 " days",
-                                                      left_s / DAY_S + 1);
+    const char *days = atl_arena_format(findings->arena, "%" PRId64, left_s / DAY_S + 1);
+    const char *when =
+        left_s <= 0 ? "has expired" : atl_arena_format(findings->arena, "expires within %s days", days);
     node_add_finding(findings, &(struct node_finding){.check = check,
-                                                      .words = {when},
+                                                      .words = {when, days},
+                                                      .variant = left_s <= 0 ? "expired" : NULL,
                                                       .is_error = left_s < check->error_at * DAY_S,
                                                       .has_other_cause = strcmp(origin, "acme") == 0});
 }
@@ -132,6 +148,7 @@ void node_judge_quorum(struct node_findings *findings, const Atoll__Cluster__V1_
                                          .words = {is_lost ? "has no quorum" : "cannot lose another node",
                                                    atl_arena_format(findings->arena, "%" PRId64, present),
                                                    atl_arena_format(findings->arena, "%" PRId64, votes)},
+                                         .variant = is_lost ? "lost" : NULL,
                                          .is_error = is_lost,
                                          .has_other_cause = present < votes};
     node_add_finding(findings, &finding);
@@ -213,7 +230,8 @@ void node_judge_space(struct node_findings *findings, const struct node_space *s
     double percent = 100 * (double)space->used / total;
     double daily_growth = DAY_S * find_growth(space->history, findings->now - WEEK_S, TREND_MIN_S, arena);
     struct node_finding finding = {.subject = space->subject,
-                                   .words = {space->label},
+                                   .words = {space->label, NULL, space->subject},
+                                   .variant = space->variant,
                                    .is_error = percent >= (double)node_storage_full.error_at};
     if (!finding.is_error && space->free >= 0 &&
         daily_growth * (double)node_storage_filling.warn_at > (double)space->free) {
@@ -268,7 +286,8 @@ void node_judge_clocks(struct node_findings *findings, const struct node_clock *
             .subject = atl_arena_format(findings->arena, "%s/drift", clocks[i].node),
             .words = {clocks[i].node,
                       atl_arena_format(findings->arena, "%.1f", (double)distance(drift_ms) / 1000),
-                      drift_ms > 0 ? "ahead of" : "behind", clocks[best].node}};
+                      drift_ms > 0 ? "ahead of" : "behind", clocks[best].node},
+            .variant = drift_ms > 0 ? NULL : "behind"};
         node_add_finding(findings, &finding);
     }
 }

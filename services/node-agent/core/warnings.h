@@ -27,8 +27,10 @@ char *node_warning_id(const struct node_findings *findings, const char *kind, co
 /* A risk that one of the checks has found. The texts are borrowed. */
 struct node_finding {
     const struct node_check *check;
-    const char *subject; /* the last part of its id, or NULL */
-    const char *words[4];
+    const char *subject;  /* the last part of its id, or NULL */
+    const char *words[4]; /* the texts may leave out those that only translations need */
+    const char *
+        variant; /* ends the code if a word is English, so that a translation has a whole sentence; or NULL */
     bool is_error;
     bool has_other_cause;
 };
@@ -51,6 +53,7 @@ struct node_space {
     int64_t used;
     int64_t free;
     const char *history;
+    const char *variant; /* "shared" or "system"; NULL for a local storage */
 };
 void node_judge_space(struct node_findings *findings, const struct node_space *space);
 

@@ -82,15 +82,16 @@ enum atl_code node_check_backups(struct atl_oneshot *call, struct node_checks *c
     if (lacking.count == 0)
         return ATL_OK;
 
-    const char *more = lacking.count > NAMED_MAX
-                           ? atl_arena_format(call->arena, " and %zu more", lacking.count - NAMED_MAX)
-                           : "";
-    lacking.count = lacking.count > NAMED_MAX ? NAMED_MAX : lacking.count;
+    const bool is_cut = lacking.count > NAMED_MAX;
+    const char *more = atl_arena_format(call->arena, "%zu", is_cut ? lacking.count - NAMED_MAX : 0);
+    lacking.count = is_cut ? NAMED_MAX : lacking.count;
+    const char *named = atl_list_to_text(&lacking, call->arena);
 
     const struct node_finding finding = {
         .check = &node_backup_old,
-        .words = {atl_arena_format(call->arena, "%s%s", atl_list_to_text(&lacking, call->arena), more),
-                  atl_list_to_text(&unread, call->arena)},
+        .words = {is_cut ? atl_arena_format(call->arena, "%s and %s more", named, more) : named,
+                  atl_list_to_text(&unread, call->arena), named, more},
+        .variant = is_cut ? "many" : NULL,
         .has_other_cause = unread.count > 0};
     node_add_finding(&checks->own, &finding);
     return ATL_OK;

@@ -112,6 +112,7 @@ static enum atl_code check_storages(struct atl_oneshot *call, struct node_checks
     bool is_own_disk_covered = statvfs(call->state_dir, &disk) != 0;
     const struct node_space own = {
         .subject = "@system",
+        .variant = "system",
         .label = atl_arena_format(call->arena, "The system disk of node %s", call->node),
         .used = (int64_t)((disk.f_blocks - disk.f_bfree) * disk.f_frsize),
         .free = (int64_t)(disk.f_bavail * disk.f_frsize)};
@@ -125,8 +126,11 @@ static enum atl_code check_storages(struct atl_oneshot *call, struct node_checks
                         : atl_arena_format(call->arena, "Storage %s of node %s", row->storage, call->node);
         if (row->active)
             check_space(call, findings,
-                        (struct node_space){
-                            .subject = row->storage, .label = label, .used = row->used, .free = row->avail});
+                        (struct node_space){.subject = row->storage,
+                                            .label = label,
+                                            .used = row->used,
+                                            .free = row->avail,
+                                            .variant = row->shared ? "shared" : NULL});
         else
             atl_list_add(&findings->unknown, node_warning_id(findings, "storage", row->storage), call->arena);
         check_risks(&checks->own, row);

@@ -84,7 +84,7 @@ static void storages_and_memory_are_full_from_their_thresholds(void **state)
     (void)state;
     struct node_findings findings = {.arena = &arena, .node = "n1", .now = NOW};
     for (int64_t used = 89; used <= 95; used += used == 90 ? 5 : 1)
-        node_judge_space(&findings, &(struct node_space){"s", "{node}", used, 100 - used, ""});
+        node_judge_space(&findings, &(struct node_space){"s", "{node}", used, 100 - used, "", NULL});
     node_judge_memory(&findings, 89, 100);
     node_judge_memory(&findings, 0, 0);
     node_judge_memory(&findings, 90, 100);

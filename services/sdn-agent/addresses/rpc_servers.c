@@ -66,8 +66,8 @@ static enum atl_code check_reference(struct sdn_addresses *addresses, struct atl
     if (name == NULL || name[0] == '\0' || atl_text_is(reference->old, name))
         return ATL_OK;
     if (sdn_servers_find(servers, reference->file, name) == NULL)
-        return atl_fail(err, ATL_E_INVALID, reference->setting, "%s '%s' does not exist",
-                        kind->collection.noun, name);
+        return atl_fail(err, ATL_E_INVALID, reference->setting,
+                        ATL_CODED("object-absent", "%s '%s' does not exist"), kind->collection.noun, name);
     if (reference->file == SDN_IPAMS && !sdn_servers_is_outside_ipam(servers, name))
         return ATL_OK;
     return atl_authorizer_require(addresses->sdn->authorizer, atl_request_principal(request),

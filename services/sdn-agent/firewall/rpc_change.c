@@ -76,13 +76,15 @@ static enum atl_code update_users(const struct change_op *op, const struct sdn_f
         atl_request_warn(op->request, "the rules that name '%s' are faulty until the set exists again: %s%s",
                          renaming->old_name, walk.users.data, walk.count > USERS_NAMED ? " and more" : "");
     else if (walk.count > 0 && renaming->new_name == NULL)
-        (void)atl_fail(&walk.error, ATL_E_STATE, NULL, "'%s' is in use by %s%s", renaming->old_name,
-                       walk.users.data, walk.count > USERS_NAMED ? " and more" : "");
+        (void)atl_fail(&walk.error, ATL_E_STATE, NULL, ATL_CODED("name-in-use", "'%s' is in use by %s%s"),
+                       renaming->old_name, walk.users.data, walk.count > USERS_NAMED ? " and more" : "");
     else if (walk.count >= ATL_TXN_OPERATIONS - 1)
         (void)atl_fail(&walk.error, ATL_E_LIMIT, NULL, "%zu files use '%s'; a renaming can change at most %d",
                        walk.count, renaming->old_name, ATL_TXN_OPERATIONS - 2);
     atl_buf_done(&walk.users);
-    return walk.error.code == ATL_OK ? ATL_OK : atl_fail(err, walk.error.code, NULL, "%s", walk.error.text);
+    return walk.error.code == ATL_OK
+               ? ATL_OK
+               : atl_fail_as(err, walk.error.code, NULL, walk.error.text, walk.error.coding);
 }
 
 /* Returns why a new connection to the API would be refused, or NULL. */
@@ -164,8 +166,9 @@ static enum atl_code check_lockout(struct sdn_firewall *firewall, const struct s
         return ATL_OK;
     return atl_fail_for(
         err, ATL_REASON_LOCKS_OUT, NULL,
-        "the change would cut %s off from node %s: %s. Allow that address first, or give force=1", client,
-        input->node, refusal);
+        ATL_CODED("locks-out",
+                  "the change would cut %s off from node %s: %s. Allow that address first, or give force=1"),
+        client, input->node, refusal);
 }
 
 /* The rule is valid, because guests come and go. But the name may be mistyped. */
@@ -173,9 +176,11 @@ static void warn_of_empty_set(struct atl_request *request, struct sdn_fw_request
 {
     const char *text = sdn_fw_trim(opened, sdn_fw_given_part(opened->params, key));
     if (text != NULL && text[0] == '+' && sdn_fw_set_lacks_guests(opened->context.input, text + 1))
-        atl_request_warn(request,
-                         "%s: no guest belongs to %s, so the rule matches nothing yet; check the name",
-                         atl_fw_keys[key], text);
+        atl_request_warn(
+            request,
+            ATL_CODED("rule-matches-nothing",
+                      "%s: no guest belongs to %s, so the rule matches nothing yet; check the name"),
+            atl_fw_keys[key], text);
 }
 
 /* A rule may keep a set that another user has put there. */
@@ -266,7 +271,8 @@ enum atl_code sdn_fw_rpc_change(struct sdn_firewall *firewall, struct atl_reques
     (void)err;
     if (params->subject == SDN_FW_OF_RULE && atl_request_rpc(request)->verb == ATL_POST &&
         (params->rule == NULL || !params->rule->has_enable))
-        atl_request_warn(request, "a new rule is disabled unless you give enable=1");
+        atl_request_warn(request,
+                         ATL_CODED("rule-disabled", "a new rule is disabled unless you give enable=1"));
 
     struct change_op *op = atl_arena_new(atl_request_arena(request), struct change_op);
     *op = (struct change_op){.firewall = firewall, .request = request, .params = params};

@@ -43,7 +43,8 @@ static enum atl_code find_guest(const struct query *query, const char *text, str
     const struct sdn_fw_guest guest = sdn_fw_guest_find(sdn, vmid, query->arena);
     ATL_TRY(require(query, "/vms/", vmid, "VM.Audit", err));
     if (guest.file == NULL)
-        return atl_fail(err, ATL_E_INVALID, query->field, "guest %s does not exist", vmid);
+        return atl_fail(err, ATL_E_INVALID, query->field,
+                        ATL_CODED("guest-absent", "guest %s does not exist"), vmid);
     const struct sdn_ports ports = sdn_fw_guest_ports(&guest, query->arena);
     struct sdn_port *port = NULL;
     for (size_t i = 0; i < ports.count && port == NULL; i++)
@@ -99,7 +100,8 @@ static enum atl_code find_end(const struct query *query, const char *text, struc
         return require(query, "/nodes/", text, "Sys.Audit", err);
     }
     if (strspn(text, "0123456789") == 0 || strspn(text, "0123456789") != strcspn(text, "/"))
-        return atl_fail(err, ATL_E_INVALID, query->field, "'%s' is neither a guest, a node nor an address",
+        return atl_fail(err, ATL_E_INVALID, query->field,
+                        ATL_CODED("unknown-endpoint", "'%s' is neither a guest, a node nor an address"),
                         text);
     return find_guest(query, text, end, err);
 }
@@ -150,7 +152,9 @@ enum atl_code sdn_fw_rpc_explain(struct sdn_firewall *firewall, struct atl_reque
     query.address = question->dest;
     ATL_TRY(find_end(&query, question->to, &ends[1], err));
     if (ends[0].node_name == NULL && ends[1].node_name == NULL)
-        return atl_fail(err, ATL_E_INVALID, "to", "name a guest or a node as the sender or the receiver");
+        return atl_fail(
+            err, ATL_E_INVALID, "to",
+            ATL_CODED("endpoint-required", "name a guest or a node as the sender or the receiver"));
     if (ends[0].guest != NULL && ends[1].node_name == NULL && question->dest == NULL)
         resolve_receiver(&query, question->to, ends);
 

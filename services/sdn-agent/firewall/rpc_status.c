@@ -10,6 +10,7 @@
 
 struct report {
     struct sdn_firewall *firewall;
+    struct atl_request *request;
     struct sdn_fw_request opened;
     struct atl_arena *arena;
     Atoll__Firewall__V1__Status status;
@@ -51,12 +52,26 @@ static bool read_chain(struct report *report, const struct sdn_fw_chain *chain)
     return true;
 }
 
+static void add_warnings_as_faults(struct report *report, const struct atl_warnings *warnings)
+{
+    for (size_t i = 0; i < warnings->count; i++) {
+        pb_firewall_status_add_faults(&report->status, report->arena, NULL, warnings->items[i].text);
+        atl_request_explain(report->request, warnings->items[i].text, warnings->items[i].coding);
+    }
+}
+
 static void add_faults(struct report *report, const struct atl_fw_file *file)
 {
     struct atl_warnings warnings = {.arena = report->arena};
     sdn_fw_file_check(report->opened.context.input, file, &warnings);
-    for (size_t i = 0; i < warnings.count; i++)
-        pb_firewall_status_add_faults(&report->status, report->arena, NULL, warnings.items[i].text);
+    add_warnings_as_faults(report, &warnings);
+}
+
+static void add_advice(struct report *report, const char *interface, const char *advice)
+{
+    struct atl_warnings warnings = {.arena = report->arena, .file = interface};
+    atl_warnings_add(&warnings, 0, NULL, "%s", advice);
+    add_warnings_as_faults(report, &warnings);
 }
 
 static void set_state(struct report *report, const char *state, const char *sentence, const char *cause)
@@ -127,8 +142,7 @@ static void describe_guest(struct report *report)
         pb_firewall_status_add_interfaces(&report->status, report->arena, NULL, row);
         const char *advice = sdn_fw_dhcp_advice(sdn, &guest, report->opened.file, port, report->arena);
         if (advice != NULL && report->status.enabled)
-            pb_firewall_status_add_faults(&report->status, report->arena, NULL,
-                                          atl_arena_format(report->arena, "%s: %s", row->name, advice));
+            add_advice(report, row->name, advice);
         filtered += port->has_firewall;
         open = open == NULL && !port->has_firewall
                    ? atl_arena_format(report->arena, "%s lacks firewall=1", row->name)
@@ -145,8 +159,10 @@ enum atl_code sdn_fw_rpc_status(struct sdn_firewall *firewall, struct atl_reques
                                 const struct sdn_fw_params *params, struct atl_error *err)
 {
     static const char *const words[ATL_FW_SCOPES] = {"cluster", "node", "guest", "vnet"};
-    struct report report = {
-        .firewall = firewall, .arena = atl_request_arena(request), .status = pb_firewall_status()};
+    struct report report = {.firewall = firewall,
+                            .request = request,
+                            .arena = atl_request_arena(request),
+                            .status = pb_firewall_status()};
     ATL_TRY(sdn_fw_request_open(firewall, request, params, &report.opened, err));
 
     const struct atl_fw_file *cluster = report.opened.context.input->cluster;

@@ -133,7 +133,8 @@ static enum atl_code require_unused(const struct sdn *sdn, const char *bridge, s
     atl_tree_cache_each(sdn->tree_cache, "sdn/zones.cfg", find_bridge_users, &search);
     if (search.users.count == 0)
         return ATL_OK;
-    return atl_fail(err, ATL_E_STATE, "iface", "cannot remove %s: it is used by %s", bridge,
+    return atl_fail(err, ATL_E_STATE, "iface",
+                    ATL_CODED("interface-in-use", "cannot remove %s: it is used by %s"), bridge,
                     search.users.text);
 }
 

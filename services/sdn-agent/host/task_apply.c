@@ -67,5 +67,6 @@ enum atl_code sdn_host_task_apply(struct atl_task *task, struct atl_error *err)
     }
     if (follower.error.code == ATL_OK)
         return ATL_OK;
-    return atl_fail(err, follower.error.code, follower.error.field, "%s", follower.error.text);
+    return atl_fail_as(err, follower.error.code, follower.error.field, follower.error.text,
+                       follower.error.coding);
 }

@@ -301,7 +301,7 @@ static bool waits_for_address(struct sdn_port_op *op, bool may_wait)
         if (code != ATL_E_STATE && may_wait)
             return true;
         op->port_at = i;
-        (void)atl_fail(&op->error, ATL_E_STATE, NULL, "%s", error.text);
+        (void)atl_fail_as(&op->error, ATL_E_STATE, NULL, error.text, error.coding);
         break;
     }
     return false;

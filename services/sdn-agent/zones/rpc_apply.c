@@ -141,7 +141,8 @@ static enum atl_code make_lock(struct atl_request *request, const ProtobufCMessa
     if (sdn_file_compare(op->zones, SDN_LOCK_PATH, txn) != NULL)
         return atl_fail(err, ATL_E_STATE, NULL, "the configuration is already locked");
     if (!params->allow_pending && sdn_config_differs(sdn_zones_running(sdn), sdn_zones_pending(sdn)))
-        return atl_fail(err, ATL_E_STATE, "allow-pending", "the configuration has pending changes");
+        return atl_fail(err, ATL_E_STATE, "allow-pending",
+                        ATL_CODED("pending-changes", "the configuration has pending changes"));
     sdn_files_compare(op->zones, SDN_FILES_FOLDER, txn);
     atl_digest(op->token, strlen(op->token), digest);
     atl_txn_put(txn, SDN_LOCK_PATH, digest, strlen(digest));

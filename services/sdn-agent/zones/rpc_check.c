@@ -108,7 +108,8 @@ enum atl_code sdn_rpc_check(struct sdn_zones *zones, struct atl_request *request
                             .silent = ""};
     op->probe.vnet = in->vnet;
     if (op->probe.vnet != NULL && sdn_config_vnet(sdn_zones_running(zones->sdn), op->probe.vnet) == NULL)
-        return atl_fail(err, ATL_E_ABSENT, "vnet", "vnet '%s' does not exist, or is not applied yet",
+        return atl_fail(err, ATL_E_ABSENT, "vnet",
+                        ATL_CODED("vnet-not-applied", "vnet '%s' does not exist, or is not applied yet"),
                         op->probe.vnet);
     atl_random_bytes_or_abort(&op->probe.token, sizeof op->probe.token);
     for (const char *const *node = sdn_node_names(zones->sdn, arena); *node != NULL; node++)

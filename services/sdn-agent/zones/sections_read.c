@@ -127,8 +127,8 @@ static enum atl_code find_row(const struct sdn_section_request *query, const Pro
                                       ? sdn_view_row(&view, name, query->arena)
                                       : NULL;
     if (row == NULL) {
-        (void)atl_fail(err, ATL_E_ABSENT, NULL, "%s '%s' does not exist", sdn_file_kinds[view.file].noun,
-                       name);
+        (void)atl_fail(err, ATL_E_ABSENT, NULL, ATL_CODED("object-absent", "%s '%s' does not exist"),
+                       sdn_file_kinds[view.file].noun, name);
         return ATL_E_ABSENT;
     }
     warn_of_row(query, &view, name);

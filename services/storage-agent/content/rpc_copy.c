@@ -21,8 +21,9 @@ enum atl_code storage_check_new_disk(const struct storage_definition *storage,
     if ((volume->format != STORAGE_SUBVOL && storage_supports_content(storage, STORAGE_IMAGES)) ||
         (fits_container && storage_supports_content(storage, STORAGE_ROOTDIR)))
         return ATL_OK;
-    return atl_fail(err, ATL_E_INVALID, field, "storage '%s' does not support content type '%s'", storage->id,
-                    storage_content_to_text(volume->content));
+    return atl_fail(err, ATL_E_INVALID, field,
+                    ATL_CODED("storage-content", "storage '%s' does not support content type '%s'"),
+                    storage->id, storage_content_to_text(volume->content));
 }
 
 static enum atl_code require_privilege(struct storage_job *job, const char *storage, const char *privilege)
@@ -102,9 +103,11 @@ void storage_rpc_copy_volume(struct storage_agent *agent, struct atl_request *re
     const struct storage_use *use =
         is_disk(&job->volume) && !job->volume.base ? storage_job_find_use(job, true) : NULL;
     if (use != NULL)
-        atl_request_warn(request,
-                         "'%s' is %s of guest %u; the copy is consistent only while that guest is stopped",
-                         spec.volid, use->key, use->guest->vmid);
+        atl_request_warn(
+            request,
+            ATL_CODED("copy-while-stopped",
+                      "'%s' is %s of guest %u; the copy is consistent only while that guest is stopped"),
+            spec.volid, use->key, use->guest->vmid);
     storage_task_reply(job->agent, request, "volcopy", job->volume.storage, &spec.base);
     storage_job_free(job);
 }

@@ -196,7 +196,8 @@ static void rpc_get_status(struct storage_agent *agent, struct atl_request *requ
     if (job->storage == NULL) /* clients match this text */
         job->code = atl_fail(&job->err, ATL_E_INVALID, "storage", "No such storage.");
     else if (!storage_is_on_node(job->storage, job->agent->node))
-        job->code = atl_fail(&job->err, ATL_E_STATE, NULL, "storage '%s' is not available on node '%s'",
+        job->code = atl_fail(&job->err, ATL_E_STATE, NULL,
+                             ATL_CODED("storage-not-on-node", "storage '%s' is not available on node '%s'"),
                              get->storage, job->agent->node);
     if (job->code != ATL_OK)
         storage_job_fail(job);
@@ -592,8 +593,9 @@ static void rpc_delete_volume(struct storage_agent *agent, struct atl_request *r
     const struct storage_use *use = job->code == ATL_OK ? storage_job_find_use(job, true) : NULL;
     /* Clients replace an ISO image by deleting and uploading it, also while it is in a drive. */
     if (use != NULL && job->volume.content == STORAGE_ISO)
-        atl_request_warn(request, "'%s' is %s of guest %u, which cannot start without it", volid, use->key,
-                         use->guest->vmid);
+        atl_request_warn(
+            request, ATL_CODED("guest-needs-volume", "'%s' is %s of guest %u, which cannot start without it"),
+            volid, use->key, use->guest->vmid);
     else if (use != NULL)
         storage_job_in_use(job, use);
     if (job->code != ATL_OK) {

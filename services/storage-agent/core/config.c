@@ -263,7 +263,8 @@ enum atl_code storage_config_require(const struct storage_config *config, const 
 {
     const struct storage_definition *storage = storage_config_find(config, id);
     if (storage == NULL)
-        return atl_fail(err, ATL_E_ABSENT, NULL, "storage '%s' does not exist", id);
+        return atl_fail(err, ATL_E_ABSENT, NULL, ATL_CODED("no-such-storage", "storage '%s' does not exist"),
+                        id);
     *ret_storage = storage;
     return ATL_OK;
 }
@@ -342,10 +343,12 @@ enum atl_code storage_check_usable(const struct storage_definition *storage, con
                                    enum storage_content content, const char *field, struct atl_error *err)
 {
     if (storage->disabled)
-        return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' is disabled", storage->id);
+        return atl_fail(err, ATL_E_STATE, NULL, ATL_CODED("storage-disabled", "storage '%s' is disabled"),
+                        storage->id);
     if (!storage_is_on_node(storage, node))
-        return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' is not available on node '%s'", storage->id,
-                        node);
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        ATL_CODED("storage-not-on-node", "storage '%s' is not available on node '%s'"),
+                        storage->id, node);
     if (storage->type == NULL)
         return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL, "storage '%s': there is no driver for type '%s'",
                         storage->id, storage->type_name);
@@ -354,7 +357,8 @@ enum atl_code storage_check_usable(const struct storage_definition *storage, con
     if (obstacle != NULL)
         return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL, "storage '%s': %s", storage->id, obstacle);
     if (content != STORAGE_CONTENTS && !storage_supports_content(storage, content))
-        return atl_fail(err, ATL_E_INVALID, field, "storage '%s' does not support content type '%s'",
+        return atl_fail(err, ATL_E_INVALID, field,
+                        ATL_CODED("storage-content", "storage '%s' does not support content type '%s'"),
                         storage->id, storage_content_to_text(content));
     return ATL_OK;
 }

@@ -99,7 +99,8 @@ enum atl_code storage_place_check_unused(const struct storage_place *place, cons
                 ? holds_storage(place, use->storage, uses->arena)
                 : is_below(use->volid, folder) || (has_datasets(place) && is_below(use->volid, zvols));
         if (reaches && lies_there)
-            return atl_fail(err, ATL_E_STATE, NULL, "'%s' is in use: guest %" PRIu32 " has '%s' as %s",
+            return atl_fail(err, ATL_E_STATE, NULL,
+                            ATL_CODED("file-in-use", "'%s' is in use: guest %" PRIu32 " has '%s' as %s"),
                             place->name, use->guest->vmid, use->volid, use->key);
     }
     for (size_t i = 0; i < uses->config->count; i++) {
@@ -159,7 +160,8 @@ enum atl_code storage_place_plan_add(const struct storage_place *place, const st
         return ATL_OK;
     }
     if (!is_own_storage(place, storage, arena) || storage->shared)
-        return atl_fail(err, ATL_E_EXISTS, "name", "storage '%s' already exists with other settings",
+        return atl_fail(err, ATL_E_EXISTS, "name",
+                        ATL_CODED("storage-exists", "storage '%s' already exists with other settings"),
                         place->name);
     if (storage_is_on_node(storage, place->node))
         return ATL_OK;

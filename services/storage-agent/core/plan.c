@@ -48,7 +48,8 @@ static enum atl_code choose_format(const struct storage_definition *storage,
                         "give a size, such as %s:8",
                         storage->id, storage->id);
     if ((formats & 1U << format) == 0)
-        return atl_fail(err, ATL_E_INVALID, "format", "storage '%s' cannot create volumes of format '%s'",
+        return atl_fail(err, ATL_E_INVALID, "format",
+                        ATL_CODED("storage-format", "storage '%s' cannot create volumes of format '%s'"),
                         storage->id, storage_format_to_text(format));
     if (format == STORAGE_SUBVOL && options->purpose != STORAGE_FOR_ROOTDIR)
         return atl_fail(err, ATL_E_INVALID, "format",

@@ -107,12 +107,14 @@ static enum atl_code check_raw(const struct storage_ends *ends, const char *name
         return ATL_OK;
     bool has_ending = storage_format_of_name(STORAGE_IMPORT, name, &named);
     if (has_ending && named != STORAGE_RAW)
+        return atl_fail(err, ATL_E_INVALID, NULL,
+                        ATL_CODED("content-mismatch", "the file name indicates %s, but the content does not "
+                                                      "match; if it is a raw disk, name it .raw"),
+                        storage_format_to_text(named));
+    if (!has_ending && memcmp(ends->head + STORAGE_SECTOR - 2, "\x55\xaa", 2) != 0)
         return atl_fail(
             err, ATL_E_INVALID, NULL,
-            "the file name indicates %s, but the content does not match; if it is a raw disk, name it .raw",
-            storage_format_to_text(named));
-    if (!has_ending && memcmp(ends->head + STORAGE_SECTOR - 2, "\x55\xaa", 2) != 0)
-        return atl_fail(err, ATL_E_INVALID, NULL, "the format is unknown; if it is a raw disk, name it .raw");
+            ATL_CODED("unknown-format", "the format is unknown; if it is a raw disk, name it .raw"));
     return ATL_OK;
 }
 

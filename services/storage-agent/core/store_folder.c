@@ -47,7 +47,9 @@ enum atl_code storage_check_store_folder(const struct storage_store_rules *rules
         return atl_fail(err, ATL_E_INVALID, "path", "a store cannot lie in a hidden folder");
     const char *folder = find_system_folder(rules, path, &arena);
     if (folder != NULL)
-        return atl_fail(err, ATL_E_INVALID, "path",
-                        "a store cannot lie in %s; choose a folder such as /srv/backup", folder);
+        return atl_fail(
+            err, ATL_E_INVALID, "path",
+            ATL_CODED("store-folder", "a store cannot lie in %s; choose a folder such as /srv/backup"),
+            folder);
     return ATL_OK;
 }

@@ -40,7 +40,9 @@ static void check_keys(const struct atl_storage_type *type, const Atoll__Storage
     for (uint32_t i = 0; i < table->count; i++) {
         const char *name = table->fields[i].name;
         if (atl_message_given(table, base_of(config), name) && !is_listed(type->keys, name))
-            atl_errors_add(errors, name, "a storage of type '%s' has no such setting", type->name);
+            atl_errors_add(errors, name,
+                           ATL_CODED("storage-lacks-setting", "a storage of type '%s' has no such setting"),
+                           type->name);
     }
 }
 
@@ -52,12 +54,14 @@ static void check_content(const struct atl_storage_type *type, const char *conte
     if (wrong != NULL)
         atl_errors_add(errors, "content", "'%s' is not a content type", wrong);
     else if (bits == 0)
-        atl_errors_add(errors, "content", "name at least one content type, or 'none'");
+        atl_errors_add(errors, "content",
+                       ATL_CODED("content-required", "name at least one content type, or 'none'"));
     else if ((bits & BIT(STORAGE_NO_CONTENT)) != 0 && bits != BIT(STORAGE_NO_CONTENT))
         atl_errors_add(errors, "content", "'none' cannot be combined with other content types");
     for (uint32_t i = 0; i < STORAGE_CONTENTS; i++) {
         if ((bits & BIT(i) & ~storage_contents_of(type->contents)) != 0)
-            atl_errors_add(errors, "content", "storage type '%s' does not support content type '%s'",
+            atl_errors_add(errors, "content",
+                           ATL_CODED("type-content", "storage type '%s' does not support content type '%s'"),
                            type->name, storage_content_to_text(i));
     }
 }
@@ -94,21 +98,23 @@ static void check_values(const struct atl_storage_type *type, const Atoll__Stora
     enum storage_format format;
     if (config->format != NULL && (!storage_format_from_text(config->format, &format) ||
                                    (storage_formats_of(type->formats) & BIT(format)) == 0))
-        atl_errors_add(errors, "format", "storage type '%s' cannot create volumes of format '%s'", type->name,
-                       config->format);
+        atl_errors_add(errors, "format",
+                       ATL_CODED("type-format", "storage type '%s' cannot create volumes of format '%s'"),
+                       type->name, config->format);
     if (config->namespace_ != NULL && strcmp(config->namespace_, "/") != 0 &&
         !atl_pbs_namespace_valid(config->namespace_))
         atl_errors_add(errors, "namespace",
                        "give up to seven names of letters, digits and _.-, separated by slashes");
     if (config->datastore != NULL && !atl_pbs_name_valid(config->datastore))
-        atl_errors_add(errors, "datastore", "a name has only letters, digits and _.-");
+        atl_errors_add(errors, "datastore",
+                       ATL_CODED("name-letters", "a name has only letters, digits and _.-"));
     uint64_t rate = 0;
     if (!atl_wipe_rate_from_text(config->saferemove_throughput, &rate))
         atl_errors_add(errors, "saferemove_throughput", "give bytes per second, such as 104857600 or 100M");
     struct atl_retention retention;
     struct atl_error error = {0};
     if (atl_retention_parse(storage_retention_text(config, NULL, arena), &retention, &error) != ATL_OK)
-        atl_errors_add(errors, "prune-backups", "%s", error.text);
+        atl_errors_add_as(errors, "prune-backups", error.text, error.coding);
     const char *mountpoint = NULL;
     bool clear = config->is_mountpoint == NULL ||
                  storage_mountpoint_read(config->is_mountpoint, NULL, arena, &mountpoint);
@@ -180,7 +186,8 @@ enum atl_code storage_config_add(const struct storage_config *config,
     const Atoll__Storage__V1__Config *settings = ((const Atoll__Storage__V1__Entry *)addition.after)->config;
     for (const char *const *key = type->fixed; *key != NULL; key++) {
         if (!atl_message_given(&atl_msg_storage_v1_Config, base_of(settings), *key))
-            atl_errors_add(change->errors, *key, "property is missing and it is not optional");
+            atl_errors_add(change->errors, *key,
+                           ATL_CODED("missing", "property is missing and it is not optional"));
     }
     check_values(type, settings, arena, change->errors);
     return write_if_valid(&file, change);
@@ -194,7 +201,9 @@ static void check_update(const struct atl_storage_type *type,
     if (request->config != NULL) {
         for (const char *const *key = type->fixed; *key != NULL; key++) {
             if (atl_message_given(&atl_msg_storage_v1_Config, base_of(request->config), *key))
-                atl_errors_add(errors, *key, "can't change value of fixed parameter '%s'", *key);
+                atl_errors_add(errors, *key,
+                               ATL_CODED("fixed-setting", "can't change value of fixed parameter '%s'"),
+                               *key);
         }
         check_values(type, request->config, arena, errors);
     }
@@ -206,7 +215,7 @@ static void check_update(const struct atl_storage_type *type,
                                               .is_required = is_listed(type->fixed, names.items[i])};
         struct atl_error error;
         if (atl_deletion_check(deletion, &error) != ATL_OK)
-            atl_errors_add(errors, error.field, "%s", error.text);
+            atl_errors_add_as(errors, error.field, error.text, error.coding);
     }
 }
 

@@ -378,7 +378,8 @@ enum atl_code storage_volume_parse(const char *text, const char *field, struct s
 {
     const char *colon = strchr(text, ':');
     if (colon == NULL || !storage_id_ok(text, (size_t)(colon - text)))
-        return atl_fail(err, ATL_E_INVALID, field, "unable to parse volume ID '%s', expected STORAGE:NAME",
+        return atl_fail(err, ATL_E_INVALID, field,
+                        ATL_CODED("volume-id-form", "unable to parse volume ID '%s', expected STORAGE:NAME"),
                         text);
     struct storage_volume volume;
     ATL_TRY(storage_volume_parse_name(colon + 1, field, &volume, err));
@@ -400,7 +401,8 @@ enum atl_code storage_volume_as_base(const struct storage_volume *volume, struct
     const char *rest = strchr(volume->file, '-');
     if (volume->parent[0] != '\0')
         return atl_fail(err, ATL_E_INVALID, NULL,
-                        "'%s' is a linked clone; move the disk first, which makes it independent",
+                        ATL_CODED("linked-clone",
+                                  "'%s' is a linked clone; move the disk first, which makes it independent"),
                         volume->name);
     const char *folder = volume->is_plain ? "" : atl_arena_format(&arena, "%u/", volume->vmid);
     const char *volid =
@@ -423,10 +425,12 @@ enum atl_code storage_upload_name(enum storage_content content, const char *file
 {
     size_t length = strnlen(filename, STORAGE_FILE_MAX);
     if (length == 0 || length >= STORAGE_FILE_MAX)
-        return atl_fail(err, ATL_E_INVALID, "filename", "file name must have 1 to %d bytes",
+        return atl_fail(err, ATL_E_INVALID, "filename",
+                        ATL_CODED("file-name-length", "file name must have 1 to %d bytes"),
                         STORAGE_FILE_MAX - 1);
     if (strpbrk(filename, "/\\") != NULL)
-        return atl_fail(err, ATL_E_INVALID, "filename", "file name '%s' must not name a folder", filename);
+        return atl_fail(err, ATL_E_INVALID, "filename",
+                        ATL_CODED("file-name-folder", "file name '%s' must not name a folder"), filename);
     char clean[STORAGE_FILE_MAX] = "";
     memset(clean, '_', length);
     for (size_t i = 0, kept = 0; i < length; i += kept ?: 1) {
@@ -437,11 +441,13 @@ enum atl_code storage_upload_name(enum storage_content content, const char *file
         memcpy(clean + i, filename + i, kept);
     }
     if (!file_ok(clean, length))
-        return atl_fail(err, ATL_E_INVALID, "filename", "file name '%s' must not begin with '.' or '-'",
+        return atl_fail(err, ATL_E_INVALID, "filename",
+                        ATL_CODED("file-name-start", "file name '%s' must not begin with '.' or '-'"),
                         filename);
     if (!storage_volume_of_file(content, 0, clean, ret_volume))
-        return atl_fail(err, ATL_E_INVALID, "filename",
-                        "wrong file extension: '%s' is not valid for content type '%s'", filename,
-                        storage_content_to_text(content));
+        return atl_fail(
+            err, ATL_E_INVALID, "filename",
+            ATL_CODED("file-extension", "wrong file extension: '%s' is not valid for content type '%s'"),
+            filename, storage_content_to_text(content));
     return ATL_OK;
 }

@@ -174,7 +174,7 @@ static void handle_schedule(struct storage_agent *agent, struct atl_request *req
     ask->name = in->name;
     ask->schedule = strcmp(in->scrub_schedule, "default") != 0 ? in->scrub_schedule : NULL;
     if (ask->schedule != NULL && atl_calendar_parse(ask->schedule, &calendar, &cause) != ATL_OK)
-        job->code = atl_fail(&job->err, ATL_E_INVALID, "scrub-schedule", "%s", cause.text);
+        job->code = atl_fail_as(&job->err, ATL_E_INVALID, "scrub-schedule", cause.text, cause.coding);
     submit(job);
 }
 

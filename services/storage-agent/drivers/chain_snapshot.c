@@ -39,7 +39,7 @@ static enum atl_code reserve_layer(const struct storage_snapshot *snapshot, cons
         const struct storage_plan plan = {.volume = layer.device, .size_bytes = size_bytes};
         code = driver_of(chain)->reserve(snapshot->storage, &plan, ret_slot, &cause);
     }
-    return code == ATL_OK ? code : atl_fail(err, code, NULL, "%s", cause.text);
+    return code == ATL_OK ? code : atl_fail_as(err, code, NULL, cause.text, cause.coding);
 }
 
 /* An empty layer changes nothing, so a running guest may go on writing to the one below. */
@@ -207,7 +207,7 @@ enum atl_code chain_delete_snapshot(const struct storage_snapshot *snapshot, str
     bool existed = false;
     enum atl_code code = chain_read(snapshot->storage, snapshot->volume, &chain, &cause);
     if (code != ATL_OK)
-        return code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", cause.text);
+        return code == ATL_E_ABSENT ? ATL_OK : atl_fail_as(err, code, NULL, cause.text, cause.coding);
     const size_t at = chain_find(&chain, snapshot->name);
     if (at == 0)
         return ATL_OK;

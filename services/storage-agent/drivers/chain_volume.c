@@ -185,7 +185,7 @@ static enum atl_code chain_remove(const struct storage_definition *storage,
     struct atl_error cause = {0};
     enum atl_code code = has_layers(storage, volume) ? chain_read(storage, volume, &chain, &cause) : ATL_OK;
     if (code != ATL_OK && code != ATL_E_ABSENT)
-        return atl_fail(err, code, NULL, "%s", cause.text);
+        return atl_fail_as(err, code, NULL, cause.text, cause.coding);
     code = chain_evict(&chain, err);
     for (size_t i = chain.count; code == ATL_OK && i > 1; i--)
         code = storage_group_remove(storage, &chain.links[i - 1].layer.device, ret_existed, err);
@@ -245,7 +245,7 @@ static enum atl_code check_no_layers(const struct storage_definition *storage,
     const enum atl_code code =
         has_layers(storage, volume) ? chain_read(storage, volume, &chain, &cause) : ATL_OK;
     if (code != ATL_OK && code != ATL_E_ABSENT)
-        return atl_fail(err, code, NULL, "%s", cause.text);
+        return atl_fail_as(err, code, NULL, cause.text, cause.coding);
     return chain.count > 1
                ? atl_fail(err, ATL_E_STATE, NULL, "'%s' has snapshots; delete them first", volume->name)
                : ATL_OK;

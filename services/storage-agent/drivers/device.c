@@ -89,7 +89,7 @@ enum atl_code device_describe(const struct storage_definition *storage, const ch
     if (code == ATL_E_ABSENT)
         return atl_fail(err, code, NULL, "volume '%s:%s' does not exist", storage->id, name);
     if (code != ATL_OK)
-        return atl_fail(err, code, NULL, "%s", cause.text);
+        return atl_fail_as(err, code, NULL, cause.text, cause.coding);
     if (call.reply->n_volumes != 1)
         return atl_fail(err, ATL_E_IO, NULL, "the driver of storage '%s' does not describe '%s'", storage->id,
                         name);
@@ -185,7 +185,8 @@ static enum atl_code device_remove(const struct storage_definition *storage,
     *ret_existed = code == ATL_OK;
     if (code == ATL_OK)
         device_forget_replica(storage, volume);
-    return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", cause.text);
+    return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK
+                                                  : atl_fail_as(err, code, NULL, cause.text, cause.coding);
 }
 
 static enum atl_code device_grow(const struct storage_definition *storage,
@@ -221,7 +222,7 @@ static enum atl_code device_rename(const struct storage_definition *storage,
     if (code == ATL_E_ABSENT && device_describe(storage, to->file, &arena, &found, NULL) == ATL_OK)
         return ATL_OK;
     if (code != ATL_OK)
-        return atl_fail(err, code, NULL, "%s", cause.text);
+        return atl_fail_as(err, code, NULL, cause.text, cause.coding);
     if (strcmp(volume->file, to->file) == 0)
         return ATL_OK;
     atl_assert(found != NULL);
@@ -304,7 +305,7 @@ static enum atl_code device_delete_snapshot(const struct storage_snapshot *snaps
     if (code == ATL_OK)
         code = storage_worker_call(snapshot->storage, &call, &cause);
     const bool is_gone = code == ATL_OK || code == ATL_E_ABSENT || code == ATL_E_UNIMPLEMENTED;
-    return is_gone ? ATL_OK : atl_fail(err, code, NULL, "%s", cause.text);
+    return is_gone ? ATL_OK : atl_fail_as(err, code, NULL, cause.text, cause.coding);
 }
 
 enum atl_code device_drop_snapshot(const struct storage_definition *storage, const char *volume,
@@ -313,7 +314,8 @@ enum atl_code device_drop_snapshot(const struct storage_definition *storage, con
     struct storage_worker_call call = {.verb = ATL_VERB_DELETE_SNAPSHOT, .volume = volume, .snapshot = name};
     struct atl_error cause = {0};
     const enum atl_code code = storage_worker_call(storage, &call, &cause);
-    return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", cause.text);
+    return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK
+                                                  : atl_fail_as(err, code, NULL, cause.text, cause.coding);
 }
 
 /* --- the rest --- */

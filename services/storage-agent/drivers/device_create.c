@@ -117,7 +117,7 @@ static enum atl_code make_named(const struct storage_definition *storage, struct
         storage_plan_name(plan, disk);
         code = claim_and_make(storage, plan, make, user, ret_claim, &cause);
         if (code != ATL_E_EXISTS)
-            return code == ATL_OK ? code : atl_fail(err, code, NULL, "%s", cause.text);
+            return code == ATL_OK ? code : atl_fail_as(err, code, NULL, cause.text, cause.coding);
     }
     return ATL_E_LIMIT;
 }
@@ -141,7 +141,8 @@ static enum atl_code remove_draft(const struct storage_definition *storage, cons
     struct atl_error cause = {0};
     const enum atl_code code = storage_worker_call(
         storage, &(struct storage_worker_call){.verb = ATL_VERB_REMOVE, .volume = name}, &cause);
-    return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", cause.text);
+    return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK
+                                                  : atl_fail_as(err, code, NULL, cause.text, cause.coding);
 }
 
 /* Another caller may have committed this name since the listing. */
@@ -364,7 +365,7 @@ static enum atl_code alloc_empty(const struct storage_definition *storage, struc
         drop_claim(&plan->volume, &claim);
     /* The list tells whether the name belongs to this storage. */
     if (code == ATL_E_EXISTS && read_names(storage, plan, &(struct storage_disks){0}, &cause) == code)
-        return atl_fail(err, code, NULL, "%s", cause.text);
+        return atl_fail_as(err, code, NULL, cause.text, cause.coding);
     return code;
 }
 

@@ -126,7 +126,8 @@ static enum atl_code look_up(struct marked *marked, const char *name,
     struct atl_error cause = {0};
     *ret_found = NULL;
     const enum atl_code code = device_describe(marked->storage, name, &marked->arena, ret_found, &cause);
-    return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", cause.text);
+    return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK
+                                                  : atl_fail_as(err, code, NULL, cause.text, cause.coding);
 }
 
 static bool has_snapshot(const Atoll__Storage__V1__WorkerVolume *found, const char *name)
@@ -151,7 +152,8 @@ static enum atl_code remove_named(const struct storage_definition *storage, cons
     if (code == ATL_OK)
         code = storage_worker_call(
             storage, &(struct storage_worker_call){.verb = ATL_VERB_REMOVE, .volume = name}, &cause);
-    return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", cause.text);
+    return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK
+                                                  : atl_fail_as(err, code, NULL, cause.text, cause.coding);
 }
 
 static enum atl_code rename_to(const struct storage_definition *storage, const char *name, const char *to,

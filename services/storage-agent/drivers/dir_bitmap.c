@@ -34,7 +34,7 @@ static enum atl_code remove_bitmap(const int *fds, const char *name, struct atl_
     if (code == ATL_OK ||
         atl_foreign_says(cause.text, ATL_QEMU_IMG_LACKS_BITMAP)) /* the name was that of a snapshot */
         return ATL_OK;
-    return atl_fail(err, code, NULL, "%s", cause.text);
+    return atl_fail_as(err, code, NULL, cause.text, cause.coding);
 }
 
 /* fds: the target and the source. */

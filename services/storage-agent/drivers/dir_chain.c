@@ -30,7 +30,7 @@ static enum atl_code read_chain(const struct storage_definition *storage, const 
         return ATL_OK;
     const enum atl_code code = chain_read(storage, volume, chain, &cause);
     if (code != ATL_OK && code != ATL_E_ABSENT)
-        return atl_fail(err, code, NULL, "%s", cause.text);
+        return atl_fail_as(err, code, NULL, cause.text, cause.coding);
     if (code == ATL_E_ABSENT || (chain->count == 1 && (!storage_settings(storage)->snapshot_as_volume_chain ||
                                                        has_internal_snapshots(storage, volume))))
         chain->count = 0;

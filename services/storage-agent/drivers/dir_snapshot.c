@@ -90,7 +90,7 @@ static enum atl_code delete_internal(const struct storage_snapshot *snapshot, st
     enum atl_code code = run_internal(snapshot, ATL_IMG_DELETE_SNAPSHOT, &cause);
     if (code == ATL_OK || code == ATL_E_ABSENT || atl_foreign_says(cause.text, ATL_QEMU_IMG_LACKS_SNAPSHOT))
         return ATL_OK;
-    return atl_fail(err, code, NULL, "%s", cause.text);
+    return atl_fail_as(err, code, NULL, cause.text, cause.coding);
 }
 
 static uint64_t read_big_endian(const uint8_t *bytes, size_t size)

@@ -144,7 +144,8 @@ enum atl_code storage_esxi_try(const struct storage_definition *storage, struct 
         run_unless_refused(storage, storage_esxi_job(storage, "login", &arena), &arena, &result, &cause);
     if (code == ATL_OK)
         return code;
-    return atl_fail(err, code == ATL_E_DENIED ? ATL_E_INVALID : code, cause.field, "%s", cause.text);
+    return atl_fail_as(err, code == ATL_E_DENIED ? ATL_E_INVALID : code, cause.field, cause.text,
+                       cause.coding);
 }
 
 /* --- the status --- */

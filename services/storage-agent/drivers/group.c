@@ -22,7 +22,7 @@ enum atl_code storage_group_remove(const struct storage_definition *storage,
         code = storage_worker_call(
             storage, &(struct storage_worker_call){.verb = ATL_VERB_WIPE, .volume = volume->file}, &cause);
     if (code != ATL_OK && code != ATL_E_ABSENT)
-        return atl_fail(err, code, NULL, "%s", cause.text);
+        return atl_fail_as(err, code, NULL, cause.text, cause.coding);
     return storage_driver_device.remove(storage, volume, ret_existed, err);
 }
 

@@ -175,5 +175,5 @@ enum atl_code files_ask_for_code(struct files_call *call, struct atl_error *err)
 {
     if (files_ask(call) && call->error.code == ATL_OK)
         return ATL_OK;
-    return atl_fail(err, call->error.code, NULL, "%s", call->error.text);
+    return atl_fail_as(err, call->error.code, NULL, call->error.text, call->error.coding);
 }

@@ -29,8 +29,9 @@ static enum atl_code try_storage(struct storage_job *job, const struct storage_d
 {
     const struct storage_driver *driver = NULL;
     if (!wish->is_allowed[storage - job->config.storages])
-        return atl_fail(err, ATL_E_DENIED, NULL, "Permission check failed (/storage/%s, %s)", storage->id,
-                        wish->privilege);
+        return atl_fail(err, ATL_E_DENIED, NULL,
+                        ATL_CODED("denied-on-storage", "Permission check failed (/storage/%s, %s)"),
+                        storage->id, wish->privilege);
     ATL_TRY(storage_check_usable(storage, job->agent->node, wish->content, wish->field, err));
     ATL_TRY(storage_driver_require(storage, &driver, err));
     return driver->activate(storage, err);

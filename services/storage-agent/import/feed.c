@@ -98,5 +98,5 @@ enum atl_code storage_feed_finish(struct storage_feed *feed, enum atl_code code,
         atomic_fetch_sub(feed->turn, 1);
     if (feed->error.code == ATL_OK || feed->error.code == ATL_E_CANCELLED)
         return code;
-    return atl_fail(err, feed->error.code, NULL, "%s", feed->error.text);
+    return atl_fail_as(err, feed->error.code, NULL, feed->error.text, feed->error.coding);
 }

@@ -206,7 +206,7 @@ static enum atl_code open_disk(const struct package *package, const Atoll__Stora
     disk->member = described->volid;
     enum atl_code code = open_file(package, disk, &fd, &cause);
     if (code != ATL_OK)
-        return atl_fail(err, code == ATL_E_ABSENT ? ATL_E_INVALID : code, NULL, "%s", cause.text);
+        return atl_fail_as(err, code == ATL_E_ABSENT ? ATL_E_INVALID : code, NULL, cause.text, cause.coding);
     const struct storage_part part = {fd, disk->offset, disk->length};
     code = storage_source_probe_part(&part, disk->member, &disk->format, &disk->size_bytes, &cause);
     if (code != ATL_OK)
@@ -225,7 +225,7 @@ static enum atl_code name_package(const struct storage_foreign *origin, const st
                                   struct atl_error *err)
 {
     if (cause->code == ATL_E_ABSENT)
-        return atl_fail(err, cause->code, NULL, "%s", cause->text);
+        return atl_fail_as(err, cause->code, NULL, cause->text, cause->coding);
     return atl_fail(err, cause->code, cause->field, "%s: %s",
                     storage_volume_to_text(&origin->package, origin->arena), cause->text);
 }

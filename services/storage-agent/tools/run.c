@@ -194,7 +194,8 @@ static enum atl_code run_program(const struct storage_run *run, struct atl_error
     const enum atl_code code = files_need_helper() ? run_in_helper(&op, &arena, &cause)
                                                    : atl_process_wait(&options, on_end, &op, &cause);
     if (code != ATL_OK)
-        return atl_fail(err, code == ATL_E_ABSENT ? ATL_E_UNAVAILABLE : code, NULL, "%s", cause.text);
+        return atl_fail_as(err, code == ATL_E_ABSENT ? ATL_E_UNAVAILABLE : code, NULL, cause.text,
+                           cause.coding);
     return op.code;
 }
 

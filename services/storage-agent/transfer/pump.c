@@ -41,5 +41,5 @@ enum atl_code storage_pump_end(struct storage_pump *pump, enum atl_code code, bo
     (void)pthread_join(pump->thread, NULL);
     if (pump->err.code == ATL_OK || (code != ATL_OK && !is_cause))
         return code;
-    return atl_fail(err, ATL_E_IO, NULL, "%s", pump->err.text);
+    return atl_fail_as(err, ATL_E_IO, NULL, pump->err.text, pump->err.coding);
 }

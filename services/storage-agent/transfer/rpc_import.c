@@ -93,7 +93,7 @@ static enum atl_code check_complete(struct storage_copy *copy, struct atl_error 
     if (code == ATL_OK)
         return ATL_OK;
     if (code != ATL_E_IO)
-        return atl_fail(err, code, NULL, "%s", cause.text);
+        return atl_fail_as(err, code, NULL, cause.text, cause.coding);
     return atl_fail(err, code, NULL, "'%s': the image is damaged, truncated or in use: %s", copy->probed_name,
                     cause.text);
 }

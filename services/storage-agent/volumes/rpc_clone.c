@@ -351,8 +351,8 @@ static void link_volume(struct storage_job *job)
     if (job->driver->locate(job->storage, &job->volume, &job->arena).linkable)
         job->code = job->driver->link(job->storage, &job->volume, params->vmid, &clone, &info, &job->err);
     else
-        job->code =
-            atl_fail(&job->err, ATL_E_INVALID, "volid", "'%s' cannot have linked clones", params->volid);
+        job->code = atl_fail(&job->err, ATL_E_INVALID, "volid",
+                             ATL_CODED("no-linked-clones", "'%s' cannot have linked clones"), params->volid);
     if (job->code == ATL_OK)
         job->output = &storage_volume_info_new(&job->arena, job->storage, &clone, &info, false)->base;
 }

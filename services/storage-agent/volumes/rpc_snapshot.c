@@ -47,7 +47,8 @@ static void start_action(struct storage_agent *agent, struct atl_request *reques
     /* Only the driver of a device knows that, once its storage is active. */
     if (action != DELETE && !storage_manages(job->storage, &job->volume) &&
         job->driver->locate(job->storage, &job->volume, &job->arena).snapshots == NULL)
-        (void)atl_fail(&job->err, ATL_E_INVALID, "volid", "'%s' cannot have snapshots", params->volid);
+        (void)atl_fail(&job->err, ATL_E_INVALID, "volid",
+                       ATL_CODED("no-snapshots", "'%s' cannot have snapshots"), params->volid);
     else
         copy = storage_copy_new(agent, job->volume.storage, &job->err);
     if (copy == NULL) {

@@ -213,7 +213,7 @@ static enum atl_code deactivate(const struct storage_definition *storage, const 
     call.snapshot = snapshot;
     const enum atl_code code = storage_worker_call(storage, &call, &cause);
     if (code != ATL_OK && code != ATL_E_ABSENT)
-        return atl_fail(err, code, NULL, "%s", cause.text);
+        return atl_fail_as(err, code, NULL, cause.text, cause.coding);
     (void)unlink(path); /* a record that stays only causes another deactivation */
     return ATL_OK;
 }

@@ -145,7 +145,7 @@ static enum atl_code commit(struct attempt *attempt, struct atl_error *err)
 {
     struct atl_revision revision;
     if (attempt->error.code != ATL_OK)
-        return atl_fail(err, attempt->error.code, NULL, "%s", attempt->error.text);
+        return atl_fail_as(err, attempt->error.code, NULL, attempt->error.text, attempt->error.coding);
     return atl_txn_send_wait(attempt->bus, &attempt->txn, TXN_TIMEOUT, &revision, err);
 }
 

@@ -177,7 +177,7 @@ static enum atl_code unmount_folder(struct worker_disks *disks, const char *path
     } while (atl_wait_pause(&wait));
     const long pid = find_process(path);
     if (pid == 0)
-        return atl_fail(err, cause.code, NULL, "%s", cause.text);
+        return atl_fail_as(err, cause.code, NULL, cause.text, cause.coding);
     return atl_fail(
         err, ATL_E_CONFLICT, NULL, "cannot unmount '%s': process %ld (%s) uses it", path, pid,
         worker_read_attribute(disks->call, atl_arena_format(disks->arena, "/proc/%ld", pid), "comm"));

@@ -44,7 +44,7 @@ static enum atl_code read_status(struct worker_disks *disks, const char *flags, 
     char *report = NULL;
     if (has_zfs() && worker_disks_ask_zfs(disks, tool, &report, &cause) != ATL_OK &&
         !atl_foreign_says(cause.text, ATL_ZFS_LACKS_POOL))
-        return atl_fail(err, ATL_E_IO, NULL, "%s", cause.text);
+        return atl_fail_as(err, ATL_E_IO, NULL, cause.text, cause.coding);
     disks->report->pool = worker_pool_status_read(&report, disks->arena);
     return disks->report->pool != NULL
                ? ATL_OK
@@ -86,7 +86,7 @@ static enum atl_code run_on_claimed(struct worker_disks *disks, const char *cons
             return code;
         if (!atl_foreign_says(cause.text, ATL_ZFS_LACKS_DEVICE) ||
             worker_disks_wipe_noted(disks, NULL) != ATL_OK || tries == TRIES_MAX)
-            return atl_fail(err, code, NULL, "%s", cause.text);
+            return atl_fail_as(err, code, NULL, cause.text, cause.coding);
     }
 }
 

@@ -97,7 +97,7 @@ enum atl_code worker_run(struct worker_call *call, const struct atl_tool *tool, 
     worker_expect(tool->timeout != 0 ? tool->timeout : INT64_MAX / 4);
     const enum atl_code code = atl_tool_run(&own, call->arena, ret_output, &cause);
     worker_expect(0);
-    return code == ATL_OK ? code : atl_fail(err, ATL_E_IO, NULL, "%s", cause.text);
+    return code == ATL_OK ? code : atl_fail_as(err, ATL_E_IO, NULL, cause.text, cause.coding);
 }
 
 enum atl_code worker_scan(struct worker_call *call, const struct atl_tool *tool, enum worker_listing listing,

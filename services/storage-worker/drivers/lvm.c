@@ -70,7 +70,7 @@ enum atl_code worker_lvm_read(struct worker_call *call, struct worker_lvs *ret_l
         return atl_fail(err, code, "vgname", "lvm does not find the volume group '%s'",
                         call->settings->vgname);
     if (code != ATL_OK)
-        return atl_fail(err, code, NULL, "%s", cause.text);
+        return atl_fail_as(err, code, NULL, cause.text, cause.coding);
     *ret_lvs = worker_lvs_read(report, call->arena);
     return ATL_OK;
 }
@@ -183,7 +183,8 @@ static enum atl_code find_target(struct worker_call *call, const struct worker_l
     *ret_lv = worker_lvs_find(&lvs, worker_lvm_snapshot_name(call, call->in->snapshot));
     return *ret_lv != NULL
                ? ATL_OK
-               : atl_fail(err, ATL_E_ABSENT, NULL, "snapshot '%s' does not exist", call->in->snapshot);
+               : atl_fail(err, ATL_E_ABSENT, NULL,
+                          ATL_CODED("no-such-snapshot", "snapshot '%s' does not exist"), call->in->snapshot);
 }
 
 /* Device mapper doubles the hyphens of a name. */

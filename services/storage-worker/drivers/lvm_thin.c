@@ -115,7 +115,8 @@ static enum atl_code thin_rollback(struct worker_call *call, struct atl_error *e
     const char *next = atl_arena_format(call->arena, "rollback_%s", call->in->volume);
     ATL_TRY(worker_lvm_read(call, &lvs, err));
     if (worker_lvs_find(&lvs, snapshot) == NULL)
-        return atl_fail(err, ATL_E_ABSENT, NULL, "snapshot '%s' does not exist", call->in->snapshot);
+        return atl_fail(err, ATL_E_ABSENT, NULL,
+                        ATL_CODED("no-such-snapshot", "snapshot '%s' does not exist"), call->in->snapshot);
     ATL_TRY(remove_if_listed(call, &lvs, next, err));
     ATL_TRY(derive(call, snapshot, next, err));
     enum atl_code code = remove_if_listed(call, &lvs, call->in->volume, err);

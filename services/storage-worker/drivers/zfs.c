@@ -27,7 +27,7 @@ enum atl_code worker_zfs_run(struct worker_call *call, const struct atl_tool *to
         if (code == ATL_OK)
             return ATL_OK;
         if (tool->timeout == 0 || !atl_foreign_says(error.text, ATL_ZFS_IS_BUSY) || !atl_wait_pause(&wait))
-            return atl_fail(err, atl_foreign_zfs_code(error.text), NULL, "%s", error.text);
+            return atl_fail_as(err, atl_foreign_zfs_code(error.text), NULL, error.text, error.coding);
         worker_progress(0);
     }
 }
@@ -235,7 +235,8 @@ static enum atl_code destroy_view(struct worker_call *call, const char *snapshot
     struct atl_error error = {0};
     const enum atl_code code =
         WORKER_ZFS(call, &error, "destroy", worker_zfs_name(call, worker_zfs_view(call, snapshot), NULL));
-    return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", error.text);
+    return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK
+                                                  : atl_fail_as(err, code, NULL, error.text, error.coding);
 }
 
 /* Never with -R, which would destroy linked clones. */
@@ -254,7 +255,8 @@ enum atl_code worker_zfs_protect(struct worker_call *call, struct atl_error *err
     struct atl_error error = {0};
     const enum atl_code code =
         WORKER_ZFS(call, &error, "snapshot", worker_zfs_name(call, call->in->volume, BASE));
-    return code == ATL_OK || code == ATL_E_EXISTS ? ATL_OK : atl_fail(err, code, NULL, "%s", error.text);
+    return code == ATL_OK || code == ATL_E_EXISTS ? ATL_OK
+                                                  : atl_fail_as(err, code, NULL, error.text, error.coding);
 }
 
 /* A clone inherits its properties from the pool, not from its origin. */
@@ -292,7 +294,8 @@ static enum atl_code find_snapshot(struct worker_call *call, struct worker_datas
     for (*ret_index = 1; *ret_index < ret_datasets->count; ++*ret_index)
         if (strcmp(ret_datasets->items[*ret_index].snapshot, call->in->snapshot) == 0)
             return ATL_OK;
-    return atl_fail(err, ATL_E_ABSENT, NULL, "snapshot '%s' does not exist", call->in->snapshot);
+    return atl_fail(err, ATL_E_ABSENT, NULL, ATL_CODED("no-such-snapshot", "snapshot '%s' does not exist"),
+                    call->in->snapshot);
 }
 
 static enum atl_code open_view(struct worker_call *call, struct atl_error *err)
@@ -304,7 +307,8 @@ static enum atl_code open_view(struct worker_call *call, struct atl_error *err)
     if (code == ATL_OK)
         code = make_clone(call, &datasets.items[0], call->in->snapshot,
                           worker_zfs_view(call, call->in->snapshot), &error);
-    return code == ATL_OK || code == ATL_E_EXISTS ? ATL_OK : atl_fail(err, code, NULL, "%s", error.text);
+    return code == ATL_OK || code == ATL_E_EXISTS ? ATL_OK
+                                                  : atl_fail_as(err, code, NULL, error.text, error.coding);
 }
 
 enum atl_code worker_zfs_open(struct worker_call *call, const struct worker_dataset **ret_dataset,
@@ -344,7 +348,7 @@ enum atl_code worker_zfs_snapshot(struct worker_call *call, struct atl_error *er
         return atl_fail(err, code, NULL, "%s; without `sparse`, a snapshot reserves the volume's space again",
                         error.text);
     if (code != ATL_E_EXISTS)
-        return code == ATL_OK ? code : atl_fail(err, code, NULL, "%s", error.text);
+        return code == ATL_OK ? code : atl_fail_as(err, code, NULL, error.text, error.coding);
     code = worker_zfs_delete_snapshot(call, err);
     return code == ATL_OK ? WORKER_ZFS(call, err, "snapshot", name) : code;
 }

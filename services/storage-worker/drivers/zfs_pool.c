@@ -37,7 +37,7 @@ static enum atl_code pool_status(struct worker_call *call, struct atl_error *err
         code = code == ATL_OK ? worker_zfs_status(call, &guid, &error) : code;
     }
     if (code != ATL_OK)
-        return atl_fail(err, code, NULL, "%s", error.text);
+        return atl_fail_as(err, code, NULL, error.text, error.coding);
 
     const char *key = NULL;
     ATL_TRY(read_key_status(call, call->settings->pool, &key, err));

@@ -108,7 +108,8 @@ enum atl_code backup_job_check(const struct atl_section *section, struct atl_err
     if (job->timing->schedule == NULL)
         return atl_fail(err, ATL_E_INVALID, "schedule", "a job needs a schedule");
     if (!backup_selection_given(job->settings->options))
-        return atl_fail(err, ATL_E_INVALID, "vmid", "select guests with vmid, all or pool");
+        return atl_fail(err, ATL_E_INVALID, "vmid",
+                        ATL_CODED("job-needs-guests", "select guests with vmid, all or pool"));
     if (strcmp(job->type, BACKUP_JOB_TEST) == 0 && job->settings->options->storage == NULL)
         return atl_fail(err, ATL_E_INVALID, "storage", "name the storage that holds the backups");
     ATL_TRY(atl_calendar_parse(job->timing->schedule, &calendar, err));

@@ -49,7 +49,7 @@ static enum atl_code check_schedule(const char *text, const char *field, struct 
     struct atl_error why = {0};
     if (text == NULL || atl_calendar_parse(text, &calendar, &why) == ATL_OK)
         return ATL_OK;
-    return atl_fail(err, ATL_E_INVALID, field, "%s", why.text);
+    return atl_fail_as(err, ATL_E_INVALID, field, why.text, why.coding);
 }
 
 enum atl_code backup_check_settings(const Atoll__Datastore__V1__Settings *settings, struct atl_error *err)

@@ -72,6 +72,6 @@ enum atl_code backup_image_stream_close(struct backup_image_stream *stream, stru
     (void)atl_loop_wait(stream->loop, &stream->has_ended, ATL_NO_TIMEOUT);
     atl_loop_free(ATL_STEAL(stream->loop));
     if (stream->error.code != ATL_OK)
-        return atl_fail(err, stream->error.code, NULL, "%s", stream->error.text);
+        return atl_fail_as(err, stream->error.code, NULL, stream->error.text, stream->error.coding);
     return ATL_OK;
 }

@@ -44,7 +44,8 @@ bool backup_snapshot_is_protected(const struct backup_store *store, const struct
 
 static enum atl_code fail_absent(const char *path, struct atl_error *err)
 {
-    return atl_fail(err, ATL_E_ABSENT, NULL, "snapshot '%s' does not exist", path);
+    return atl_fail(err, ATL_E_ABSENT, NULL, ATL_CODED("no-such-snapshot", "snapshot '%s' does not exist"),
+                    path);
 }
 
 enum atl_code backup_snapshot_hold(const struct backup_store *store, const struct backup_ref *ref,

@@ -294,7 +294,7 @@ static enum atl_code keep_failure(struct backup_writer *writer, enum atl_code co
                                   const struct atl_error *why, struct atl_error *err)
 {
     if (code != ATL_OK && writer->failure.code == ATL_OK)
-        atl_fail(&writer->failure, ATL_E_IO, NULL, "%s", why->text);
+        atl_fail_as(&writer->failure, ATL_E_IO, NULL, why->text, why->coding);
     if (writer->failure.code != ATL_OK && err != NULL)
         *err = writer->failure;
     return writer->failure.code;
@@ -368,7 +368,7 @@ static enum atl_code refuse_forgery(struct backup_writer *writer, struct atl_err
     pthread_mutex_lock(&writer->mutex);
     (void)keep_failure(writer, why.code, &why, NULL);
     pthread_mutex_unlock(&writer->mutex);
-    return atl_fail(err, why.code, "digest", "%s", why.text);
+    return atl_fail_as(err, why.code, "digest", why.text, why.coding);
 }
 
 static enum atl_code take_chunk(struct backup_writer *writer, const struct atl_pbs_digest *digest,

@@ -64,7 +64,8 @@ static enum atl_code change_owner(const struct backup_work *work,
     ATL_TRY(atl_pbs_snapshot_init(&group.snapshot, type, id, 1, err));
     ATL_FREE_AT_EXIT char *path = backup_group_path(&group, NULL);
     if (!backup_path_exists(work->store->fd, path))
-        return atl_fail(err, ATL_E_ABSENT, "group", "group '%s' does not exist", path);
+        return atl_fail(err, ATL_E_ABSENT, "group", ATL_CODED("group-absent", "group '%s' does not exist"),
+                        path);
     backup_work_log(work, "changing the owner of %s from '%s' to '%s'", path,
                     backup_group_read(work->store, &group, "owner", arena), params->owner);
     return backup_group_write(work->store, &group, "owner", params->owner, err);

@@ -155,9 +155,11 @@ enum atl_code backup_access_find(const struct backup_access *access, struct back
     if (has_group && !backup_access_allows(access, ret_ref, right))
         return atl_fail(&call->error, ATL_E_DENIED, NULL, "the group '%s' belongs to another user", group);
     if (with_time && !backup_path_exists(access->store.fd, snapshot))
-        return atl_fail(&call->error, ATL_E_ABSENT, NULL, "snapshot '%s' does not exist", snapshot);
+        return atl_fail(&call->error, ATL_E_ABSENT, NULL,
+                        ATL_CODED("no-such-snapshot", "snapshot '%s' does not exist"), snapshot);
     return has_group ? ATL_OK
-                     : atl_fail(&call->error, ATL_E_ABSENT, NULL, "group '%s' does not exist", group);
+                     : atl_fail(&call->error, ATL_E_ABSENT, NULL,
+                                ATL_CODED("group-absent", "group '%s' does not exist"), group);
 }
 
 enum atl_code backup_access_start_job(const struct backup_access *access,

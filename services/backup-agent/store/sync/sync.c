@@ -274,7 +274,7 @@ static enum atl_code sync_namespaces(struct run *run, struct atl_error *err)
         struct atl_error why = {0};
         code = sync_namespace(&pair, &why);
         if (code != ATL_OK && i == 0) /* the top: without it, all others would seem to have vanished */
-            return atl_fail(err, code, NULL, "%s", why.text);
+            return atl_fail_as(err, code, NULL, why.text, why.coding);
         if (code != ATL_OK)
             code =
                 note_failure(run, atl_arena_format(&run->arena, "namespace %s", pair.name), code, &why, err);

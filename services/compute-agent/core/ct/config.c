@@ -241,7 +241,8 @@ enum atl_code compute_ct_compile(const Atoll__Lxc__V1__Config *config, const str
     struct compute_ct_build build = {.arena = arena, .config = config, .host_info = host_info, .err = err};
     build.plan.unprivileged = config->has_unprivileged && config->unprivileged;
     if (config->rootfs == NULL || config->rootfs->volume == NULL)
-        return atl_fail(err, ATL_E_INVALID, "rootfs", "the container has no root volume");
+        return atl_fail(err, ATL_E_INVALID, "rootfs",
+                        ATL_CODED("no-root-volume", "the container has no root volume"));
     build.map = compute_ct_map_build(config, raw, raw_count, host_info, arena);
     build.plan.debug = config->debug;
     add_identity(&build);

@@ -19,7 +19,8 @@ static enum atl_code check_device(const struct compute_ct_build *build, const ch
                         "uid and gid must be below %" PRId64 ", the number of ids of the container", ids);
     for (size_t i = 0; i < build->plan.device_count; i++)
         if (strcmp(build->plan.devices[i]->path, dev->path) == 0)
-            return atl_fail(build->err, ATL_E_INVALID, slot, "path: '%s' is already used by %s", dev->path,
+            return atl_fail(build->err, ATL_E_INVALID, slot,
+                            ATL_CODED("device-path-used", "path: '%s' is already used by %s"), dev->path,
                             build->plan.devices[i]->slot);
     return ATL_OK;
 }

@@ -33,7 +33,8 @@ static enum atl_code add_mount(struct compute_ct_build *build, struct compute_ct
     struct compute_ct_plan *plan = &build->plan;
     bool is_folder = mount->bind && !is_device(mount);
     if (mount->quota && build->map != NULL)
-        return atl_fail(build->err, ATL_E_INVALID, mount->slot, "quota: the container must be privileged");
+        return atl_fail(build->err, ATL_E_INVALID, mount->slot,
+                        ATL_CODED("quota-unprivileged", "quota: the container must be privileged"));
     if (is_folder && (mount->quota || mount->keepattrs))
         return atl_fail(build->err, ATL_E_INVALID, mount->slot, "%s: not possible for a folder of the host",
                         mount->quota ? "quota" : "keepattrs");
@@ -60,15 +61,18 @@ char *compute_ct_escape_path(struct atl_arena *arena, const char *path)
 static enum atl_code check_target(struct compute_ct_build *build, const char *field, const char *target)
 {
     if (target == NULL)
-        return atl_fail(build->err, ATL_E_INVALID, field, "mp: the path inside the container is required");
+        return atl_fail(build->err, ATL_E_INVALID, field,
+                        ATL_CODED("mount-path-missing", "mp: the path inside the container is required"));
     if (!compute_ct_path_is_clean(target))
-        return atl_fail(build->err, ATL_E_INVALID, field, "mp: '%s' must be a path without '.' and '..'",
-                        target);
+        return atl_fail(build->err, ATL_E_INVALID, field,
+                        ATL_CODED("mount-path-dots", "mp: '%s' must be a path without '.' and '..'"), target);
     if (strcmp(target, "/") == 0)
-        return atl_fail(build->err, ATL_E_INVALID, field, "mp: '/' is reserved for rootfs");
+        return atl_fail(build->err, ATL_E_INVALID, field,
+                        ATL_CODED("mount-path-root", "mp: '/' is reserved for rootfs"));
     for (size_t i = 0; i < build->plan.mount_count; i++)
         if (strcmp(build->plan.mounts[i].target, target) == 0)
-            return atl_fail(build->err, ATL_E_INVALID, field, "mp: '%s' is already used by %s", target,
+            return atl_fail(build->err, ATL_E_INVALID, field,
+                            ATL_CODED("mount-path-used", "mp: '%s' is already used by %s"), target,
                             build->plan.mounts[i].slot);
     return ATL_OK;
 }
@@ -93,8 +97,9 @@ static enum atl_code check_once(struct compute_ct_build *build, const char *fiel
     for (size_t i = 0; i < build->plan.mount_count; i++) {
         const struct compute_ct_mount *other = &build->plan.mounts[i];
         if (other->volume != NULL && strcmp(other->volume, mp->volume) == 0 && !(other->ro && mp->ro))
-            return atl_fail(build->err, ATL_E_INVALID, field, "volume: '%s' is already mounted by %s",
-                            mp->volume, other->slot);
+            return atl_fail(build->err, ATL_E_INVALID, field,
+                            ATL_CODED("volume-mounted", "volume: '%s' is already mounted by %s"), mp->volume,
+                            other->slot);
     }
     return ATL_OK;
 }
@@ -105,7 +110,8 @@ static enum atl_code add_mp(struct compute_ct_build *build, uint32_t index, cons
     const char *target = mp->mp != NULL ? compute_ct_path_tidy(mp->mp, build->arena) : NULL;
     ATL_TRY(check_target(build, slot, target));
     if (mp->volume == NULL)
-        return atl_fail(build->err, ATL_E_INVALID, slot, "volume: a value is required");
+        return atl_fail(build->err, ATL_E_INVALID, slot,
+                        ATL_CODED("volume-missing", "volume: a value is required"));
     bool bind = compute_ct_volume_kind(mp->volume) == COMPUTE_CT_HOST_PATH;
     const char *volume = bind ? compute_ct_path_tidy(mp->volume, build->arena) : mp->volume;
     if (bind && !compute_ct_path_is_clean(volume))

@@ -44,9 +44,11 @@ static enum atl_code add_net(struct compute_ct_build *build, uint32_t index, con
 {
     const char *field = atl_arena_format(build->arena, "net%" PRIu32, index);
     if (net->rate != 0 && !(net->rate >= 0.001 && net->rate <= 1e6))
-        return atl_fail(build->err, ATL_E_INVALID, field, "rate: give 0, or 0.001 to 1000000 MB/s");
+        return atl_fail(build->err, ATL_E_INVALID, field,
+                        ATL_CODED("rate-range", "rate: give 0, or 0.001 to 1000000 MB/s"));
     if (!compute_trunks_ok(net->trunks))
-        return atl_fail(build->err, ATL_E_INVALID, field, "trunks: give VLANs from 1 to 4094");
+        return atl_fail(build->err, ATL_E_INVALID, field,
+                        ATL_CODED("ct-trunks-range", "trunks: give VLANs from 1 to 4094"));
     add_net_key(build, index, "type", "veth");
     add_net_key(build, index, "flags", "up");
     add_net_key(build, index, "veth.pair", compute_ct_veth(build->host_info->vmid, index, build->arena));
@@ -71,11 +73,13 @@ enum atl_code compute_ct_build_net(struct compute_ct_build *build)
             continue;
         const char *field = atl_arena_format(build->arena, "net%" PRIu32, slot->index);
         if (slot->value->name == NULL)
-            return atl_fail(build->err, ATL_E_INVALID, field, "name: a value such as eth0 is required");
+            return atl_fail(build->err, ATL_E_INVALID, field,
+                            ATL_CODED("nic-name-missing", "name: a value such as eth0 is required"));
         for (size_t other = 0; other < i; other++)
             if (config->net[other]->value != NULL &&
                 strcmp(config->net[other]->value->name, slot->value->name) == 0)
-                return atl_fail(build->err, ATL_E_INVALID, field, "name: '%s' is used by net%" PRIu32 " too",
+                return atl_fail(build->err, ATL_E_INVALID, field,
+                                ATL_CODED("nic-name-used", "name: '%s' is used by net%" PRIu32 " too"),
                                 slot->value->name, config->net[other]->index);
         ATL_TRY(add_net(build, slot->index, slot->value));
     }

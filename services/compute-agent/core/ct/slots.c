@@ -188,8 +188,9 @@ void compute_ct_remove_snapshot(struct compute_ct_doc *doc, const char *name, ui
 static enum atl_code check_changeable(const struct compute_ct_doc *doc, struct atl_error *err)
 {
     if (doc->now->config->template_)
-        return atl_fail(err, ATL_E_STATE, NULL,
-                        "the volumes of a template cannot be changed; clone it first");
+        return atl_fail(
+            err, ATL_E_STATE, NULL,
+            ATL_CODED("template-volumes", "the volumes of a template cannot be changed; clone it first"));
     return compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(doc), err);
 }
 
@@ -197,7 +198,8 @@ static enum atl_code check_owned(const char *name, const char *volume, uint32_t 
 {
     if (compute_ct_volume_owned(volume, vmid))
         return ATL_OK;
-    return atl_fail(err, ATL_E_STATE, NULL, "%s: volume '%s' belongs to another guest", name, volume);
+    return atl_fail(err, ATL_E_STATE, NULL,
+                    ATL_CODED("volume-of-other", "%s: volume '%s' belongs to another guest"), name, volume);
 }
 
 static enum atl_code check_root_is_volume(const struct compute_ct_doc *doc, struct atl_error *err)
@@ -248,9 +250,13 @@ enum atl_code compute_ct_check_template(struct compute_ct_doc *doc, uint32_t vmi
 {
     const struct compute_snapshots file = compute_ct_snapshots(doc);
     if (running)
-        return atl_fail(err, ATL_E_STATE, NULL, "you can't convert a CT to template if the CT is running");
+        return atl_fail(
+            err, ATL_E_STATE, NULL,
+            ATL_CODED("template-running-ct", "you can't convert a CT to template if the CT is running"));
     if (compute_snapshots_count(&file) > 0)
-        return atl_fail(err, ATL_E_STATE, NULL, "a container with snapshots cannot become a template");
+        return atl_fail(
+            err, ATL_E_STATE, NULL,
+            ATL_CODED("template-snapshots", "a container with snapshots cannot become a template"));
     ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(doc), err));
     return check_all_owned(doc, vmid, err);
 }
@@ -325,14 +331,17 @@ enum atl_code compute_ct_check_move(const struct compute_ct_doc *doc, const stru
     ATL_TRY(check_owned(request->volume, volume, request->vmid, err));
     const char *snapshot = compute_ct_snapshot_of_volume(doc, volume);
     if (running && !is_unused(request->volume))
-        return atl_fail(err, ATL_E_STATE, NULL, "cannot move volumes of a running container");
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        ATL_CODED("move-running-ct", "cannot move volumes of a running container"));
     if (snapshot != NULL && (request->delete_ || target != NULL))
-        return atl_fail(err, ATL_E_STATE, NULL, "snapshot '%s' needs the volume '%s'", snapshot, volume);
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        ATL_CODED("snapshot-needs-volume", "snapshot '%s' needs the volume '%s'"), snapshot,
+                        volume);
     if (target != NULL)
         return check_give(doc, target, request, err);
     if (strcmp(compute_ct_volume_store(volume, doc->arena), request->storage) == 0)
-        return atl_fail(err, ATL_E_INVALID, "storage", "the volume is already on storage '%s'",
-                        request->storage);
+        return atl_fail(err, ATL_E_INVALID, "storage",
+                        ATL_CODED("volume-there", "the volume is already on storage '%s'"), request->storage);
     return ATL_OK;
 }
 
@@ -350,7 +359,9 @@ enum atl_code compute_ct_clone_doc(struct compute_ct_doc *source, const Atoll__L
     else
         ATL_TRY(find_snapshot(source, request->snapname, true, &section, err));
     if (running && request->snapname == NULL)
-        return atl_fail(err, ATL_E_STATE, NULL, "a running container can be cloned only from a snapshot");
+        return atl_fail(
+            err, ATL_E_STATE, NULL,
+            ATL_CODED("clone-running-ct", "a running container can be cloned only from a snapshot"));
     struct compute_ct_doc clone;
     compute_ct_doc_new(NULL, source->arena, &clone);
     clone.sections[0] = compute_snapshots_copy_settings(&file, section, ATL_S_NOT_IN_CLONE);
@@ -401,9 +412,12 @@ enum atl_code compute_ct_check_replace(const struct compute_ct_doc *doc, uint32_
                                        struct atl_error *err)
 {
     if (running)
-        return atl_fail(err, ATL_E_STATE, "force", "CT %" PRIu32 " is running; stop it first", vmid);
+        return atl_fail(err, ATL_E_STATE, "force",
+                        ATL_CODED("ct-runs", "CT %" PRIu32 " is running; stop it first"), vmid);
     if (doc->now->config->protection)
-        return atl_fail_for(err, ATL_REASON_GUEST_IS_PROTECTED, "force",
-                            "can't overwrite CT %" PRIu32 " - protection mode enabled", vmid);
+        return atl_fail_for(
+            err, ATL_REASON_GUEST_IS_PROTECTED, "force",
+            ATL_CODED("ct-overwrite-protected", "can't overwrite CT %" PRIu32 " - protection mode enabled"),
+            vmid);
     return compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(doc), err);
 }

@@ -229,10 +229,12 @@ static enum atl_code remove_setting(struct compute_ct_doc *doc, const struct com
 {
     Atoll__Lxc__V1__Config *now = doc->now->config;
     if (atl_message_field(config_table, name) == NULL)
-        return atl_fail(err, ATL_E_INVALID, "delete", "unknown setting '%s'", name);
+        return atl_fail(err, ATL_E_INVALID, "delete", ATL_CODED("unknown-setting", "unknown setting '%s'"),
+                        name);
     if (strcmp(name, "rootfs") == 0 || strcmp(name, "unprivileged") == 0 || strcmp(name, "arch") == 0 ||
         strcmp(name, "ostype") == 0)
-        return atl_fail(err, ATL_E_INVALID, "delete", "unable to delete required option '%s'", name);
+        return atl_fail(err, ATL_E_INVALID, "delete",
+                        ATL_CODED("option-required", "unable to delete required option '%s'"), name);
     if (update->set != NULL && atl_message_given(config_table, &update->set->base, name)) {
         char field[ATL_FIELD_MAX];
         copy_name(field, name);
@@ -269,7 +271,8 @@ static enum atl_code check_settable(const struct compute_ct_doc *doc, const char
     if (compute_ct_same_effect(doc->now->config, name, value, doc->arena))
         return ATL_OK;
     if (strcmp(name, "unprivileged") == 0 || strcmp(name, "arch") == 0)
-        return atl_fail(err, ATL_E_INVALID, field, "Unable to modify read-only option: '%s'", name);
+        return atl_fail(err, ATL_E_INVALID, field,
+                        ATL_CODED("option-read-only", "Unable to modify read-only option: '%s'"), name);
     if (atl_text_begins(name, "unused"))
         return atl_fail(err, ATL_E_INVALID, field, "unused volumes can be deleted or used, but not set");
     return ATL_OK;
@@ -282,8 +285,9 @@ static enum atl_code apply_settings(struct compute_ct_doc *doc, const struct com
     struct atl_param *params = NULL;
     size_t count = 0;
     if (update->running && update->set->template_ && !doc->now->config->template_)
-        return atl_fail(err, ATL_E_INVALID, "template",
-                        "a running container cannot become a template; stop it first");
+        return atl_fail(
+            err, ATL_E_INVALID, "template",
+            ATL_CODED("template-stop-ct", "a running container cannot become a template; stop it first"));
     atl_params_encode(config_table, &update->set->base, doc->arena, &params, &count);
     struct atl_param *live = atl_arena_array(doc->arena, struct atl_param, count + 1);
     struct atl_param *later = atl_arena_array(doc->arena, struct atl_param, count + 1);
@@ -368,8 +372,9 @@ static enum atl_code check_freed(const struct compute_ct_doc *doc, struct comput
         if (!is_needed(doc, change->freed[i]))
             freed[count++] = change->freed[i];
     if (count > 0 && doc->now->config->has_protection && doc->now->config->protection)
-        return atl_fail_for(err, ATL_REASON_GUEST_IS_PROTECTED, NULL,
-                            "can't remove volume '%s' - protection mode enabled", freed[0]);
+        return atl_fail_for(
+            err, ATL_REASON_GUEST_IS_PROTECTED, NULL,
+            ATL_CODED("volume-protected", "can't remove volume '%s' - protection mode enabled"), freed[0]);
     change->freed = freed;
     change->freed_count = count;
     return ATL_OK;
@@ -431,7 +436,8 @@ enum atl_code compute_ct_doc_update(struct compute_ct_doc *doc, const struct com
     const char **old_pending = pending_volumes(doc);
     for (const char *at = update->revert; compute_ct_next_name(&at, name);) {
         if (atl_message_field(config_table, name) == NULL)
-            return atl_fail(err, ATL_E_INVALID, "revert", "unknown setting '%s'", name);
+            return atl_fail(err, ATL_E_INVALID, "revert",
+                            ATL_CODED("unknown-setting", "unknown setting '%s'"), name);
         if (doc->pending != NULL)
             (void)atl_message_clear(config_table, &doc->pending->config->base, name); /* may be unset */
         cancel_pending_delete(doc, name);

@@ -28,7 +28,9 @@ enum atl_code compute_ct_volume_new(const char *volume, const char *field, struc
                                     const char **ret_store, uint64_t *ret_bytes, struct atl_error *err)
 {
     if (compute_ct_volume_kind(volume) != COMPUTE_CT_VOLUME_NEW)
-        return atl_fail(err, ATL_E_INVALID, field, "'%s' is not STORAGE:SIZE with the size in GiB", volume);
+        return atl_fail(err, ATL_E_INVALID, field,
+                        ATL_CODED("new-volume-form", "'%s' is not STORAGE:SIZE with the size in GiB"),
+                        volume);
     const char *colon = strchr(volume, ':');
     double gib = strtod(colon + 1, NULL);
     if (gib > 131072)
@@ -97,10 +99,12 @@ char *compute_ct_size_text(uint64_t bytes, struct atl_arena *arena)
 static enum atl_code refuse_shrinking(uint64_t now_bytes, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    return atl_fail(err, ATL_E_INVALID, "size",
-                    "unable to shrink disk size: the volume has %s; if the configuration says otherwise, run "
-                    "'pct rescan'",
-                    compute_ct_size_text(now_bytes, &arena));
+    return atl_fail(
+        err, ATL_E_INVALID, "size",
+        ATL_CODED("ct-shrink",
+                  "unable to shrink disk size: the volume has %s; if the configuration says otherwise, run "
+                  "'pct rescan'"),
+        compute_ct_size_text(now_bytes, &arena));
 }
 
 enum atl_code compute_ct_resize_bytes(const char *text, uint64_t now_bytes, uint64_t *ret_bytes,
@@ -109,7 +113,8 @@ enum atl_code compute_ct_resize_bytes(const char *text, uint64_t now_bytes, uint
     bool more = text[0] == '+';
     uint64_t bytes = compute_ct_size_bytes(text + (more ? 1 : 0));
     if (bytes == 0)
-        return atl_fail(err, ATL_E_INVALID, "size", "'%s' is not a size such as 10G or +2G", text);
+        return atl_fail(err, ATL_E_INVALID, "size",
+                        ATL_CODED("size-change-form", "'%s' is not a size such as 10G or +2G"), text);
     if (more)
         bytes += now_bytes;
     if (bytes < now_bytes)

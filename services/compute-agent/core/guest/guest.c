@@ -77,7 +77,8 @@ enum atl_code compute_guest_check_unlocked(const struct compute_guest_kind *kind
 {
     if (lock == NULL)
         return ATL_OK;
-    return atl_fail_for(err, lock_reason(kind, lock), NULL, "%s is locked (%s)%s", kind->label, lock,
+    return atl_fail_for(err, lock_reason(kind, lock), NULL, ATL_CODED("guest-locked", "%s is locked (%s)%s"),
+                        kind->label, lock,
                         compute_guest_lock_is(lock, ATL_IMPORT_LOCK) ? "; " ATL_IMPORT_ADVICE : "");
 }
 
@@ -88,7 +89,8 @@ bool compute_guest_lock_binds(const char *lock, bool skiplock)
 
 enum atl_code compute_guest_fail_absent(const char *path, struct atl_error *err)
 {
-    return atl_fail_for(err, ATL_REASON_NO_SUCH_GUEST, NULL, "Configuration file '%s' does not exist", path);
+    return atl_fail_for(err, ATL_REASON_NO_SUCH_GUEST, NULL,
+                        ATL_CODED("no-such-guest", "Configuration file '%s' does not exist"), path);
 }
 
 enum atl_code compute_guest_fail_exists(const struct compute_guest_kind *kind, const char *node,
@@ -97,6 +99,7 @@ enum atl_code compute_guest_fail_exists(const struct compute_guest_kind *kind, c
     char prefix[48] = "";
     if (kind == &compute_vm_kind)
         (void)snprintf(prefix, sizeof prefix, "unable to create VM %" PRIu32 " - ", vmid);
-    return atl_fail(err, ATL_E_EXISTS, field, "%s%s %" PRIu32 " already exists on node '%s'", prefix,
+    return atl_fail(err, ATL_E_EXISTS, field,
+                    ATL_CODED("guest-exists", "%s%s %" PRIu32 " already exists on node '%s'"), prefix,
                     kind->label, vmid, node);
 }

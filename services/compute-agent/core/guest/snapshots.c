@@ -38,13 +38,16 @@ struct atl_section *compute_snapshots_require(const struct compute_snapshots *fi
 {
     struct atl_section *section = compute_snapshots_find(file, name);
     if (section == NULL) {
-        (void)atl_fail(err, ATL_E_ABSENT, NULL, "snapshot '%s' does not exist", name);
+        (void)atl_fail(err, ATL_E_ABSENT, NULL, ATL_CODED("no-such-snapshot", "snapshot '%s' does not exist"),
+                       name);
         return NULL;
     }
     const char *state = compute_snapshots_get(file, section, "snapstate");
     if (!complete || state == NULL)
         return section;
-    (void)atl_fail(err, ATL_E_STATE, NULL, "snapshot '%s' is incomplete (%s); delete it", name, state);
+    (void)atl_fail(err, ATL_E_STATE, NULL,
+                   ATL_CODED("snapshot-incomplete", "snapshot '%s' is incomplete (%s); delete it"), name,
+                   state);
     return NULL;
 }
 
@@ -81,9 +84,11 @@ enum atl_code compute_snapshots_check_name(const struct compute_snapshots *file,
                                            struct atl_error *err)
 {
     if (strcmp(name, "current") == 0 || strcasecmp(name, "pending") == 0)
-        return atl_fail(err, ATL_E_INVALID, "snapname", "the snapshot name '%s' is reserved", name);
+        return atl_fail(err, ATL_E_INVALID, "snapname",
+                        ATL_CODED("snapshot-name-reserved", "the snapshot name '%s' is reserved"), name);
     if (compute_snapshots_find(file, name) != NULL)
-        return atl_fail(err, ATL_E_EXISTS, NULL, "snapshot name '%s' already used", name);
+        return atl_fail(err, ATL_E_EXISTS, NULL,
+                        ATL_CODED("snapshot-name-used", "snapshot name '%s' already used"), name);
     return ATL_OK;
 }
 

@@ -117,7 +117,7 @@ struct compute_catalog_entry *compute_catalog_find(const struct compute_catalog 
     for (size_t i = 0; i < catalog->count; i++)
         if (strcmp(catalog->entries[i].id, compute_catalog_id(catalog->kind, name)) == 0)
             return &catalog->entries[i];
-    (void)atl_fail(err, ATL_E_ABSENT, NULL, "%s '%s' does not exist",
+    (void)atl_fail(err, ATL_E_ABSENT, NULL, ATL_CODED("object-absent", "%s '%s' does not exist"),
                    compute_catalog_type(catalog->kind)->title, name);
     return NULL;
 }
@@ -253,7 +253,7 @@ enum atl_code compute_catalog_change(struct compute_catalog *catalog, enum atl_v
     bool creates = verb == ATL_POST;
     struct compute_catalog_entry *entry = compute_catalog_find(catalog, name, creates ? NULL : err);
     if (creates && entry != NULL)
-        return atl_fail(err, ATL_E_EXISTS, field, "%s '%s' already exists",
+        return atl_fail(err, ATL_E_EXISTS, field, ATL_CODED("object-exists", "%s '%s' already exists"),
                         compute_catalog_type(catalog->kind)->title, name);
     if (creates && catalog->kind != COMPUTE_CPU_MODELS && find_value(params, count, "map") == NULL)
         return atl_fail(err, ATL_E_INVALID, "map", "a mapping needs at least one entry");

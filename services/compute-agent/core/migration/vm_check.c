@@ -323,7 +323,8 @@ void compute_move_check(const struct compute_move_input *input, struct atl_error
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     if (input->running && !input->online)
-        atl_errors_add(errors, "online", "can't migrate running VM without --online");
+        atl_errors_add(errors, "online",
+                       ATL_CODED("vm-migrate-running", "can't migrate running VM without --online"));
     if (input->no_quorum)
         atl_errors_add(errors, "target", "the target has no quorum");
     if (input->runs_on_target)

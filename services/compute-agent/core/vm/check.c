@@ -11,7 +11,8 @@ static void reject_drive_option(struct atl_errors *errors, const struct compute_
                                 const char *option)
 {
     if (given)
-        atl_errors_add(errors, item->name, "'%s' is not supported on the %s bus; remove it", option,
+        atl_errors_add(errors, item->name,
+                       ATL_CODED("bus-option", "'%s' is not supported on the %s bus; remove it"), option,
                        compute_bus_to_text(item->bus));
 }
 
@@ -48,7 +49,9 @@ static void check_limits(const struct compute_drive *item, struct atl_errors *er
     bool operations = has_mixed_limits(d->has_iops && d->iops > 0, d->has_iops_rd && d->iops_rd > 0,
                                        d->has_iops_wr && d->iops_wr > 0);
     if (bytes || operations)
-        atl_errors_add(errors, item->name, "a total limit cannot be combined with a read or write limit");
+        atl_errors_add(
+            errors, item->name,
+            ATL_CODED("limit-total", "a total limit cannot be combined with a read or write limit"));
     const double rates[] = {d->mbps, d->mbps_rd, d->mbps_wr, d->mbps_max, d->mbps_rd_max, d->mbps_wr_max};
     for (size_t i = 0; i < ATL_COUNT(rates); i++)
         if (rates[i] < 0 || rates[i] > 1e9)
@@ -70,7 +73,8 @@ static void check_drive(const struct compute_drive *item, struct atl_errors *err
     struct compute_new_volume fresh = {0};
     if (drive->file == NULL) {
         atl_errors_add(errors, item->name,
-                       "no volume given; write STORAGE:SIZE, a volume id, or none,media=cdrom");
+                       ATL_CODED("drive-no-volume",
+                                 "no volume given; write STORAGE:SIZE, a volume id, or none,media=cdrom"));
         return;
     }
     check_bus(item, errors);
@@ -82,18 +86,22 @@ static void check_drive(const struct compute_drive *item, struct atl_errors *err
     bool direct =
         drive->cache == NULL || strcmp(drive->cache, "none") == 0 || strcmp(drive->cache, "directsync") == 0;
     if (drive->aio != NULL && strcmp(drive->aio, "native") == 0 && !direct)
-        atl_errors_add(errors, item->name, "aio=native needs cache=none or cache=directsync");
+        atl_errors_add(errors, item->name,
+                       ATL_CODED("aio-native", "aio=native needs cache=none or cache=directsync"));
     bool is_new = compute_drive_is_new(drive, &fresh);
     if (drive->import_from != NULL && (!is_new || fresh.size_bytes != 0 || fresh.cloudinit))
         atl_errors_add(errors, item->name,
                        "import-from needs a new volume of size 0, as in STORAGE:0,import-from=X");
     if (is_new && fresh.size_bytes == 0 && !fresh.cloudinit && drive->import_from == NULL)
-        atl_errors_add(errors, item->name, "the size of a new volume must be larger than 0");
+        atl_errors_add(errors, item->name,
+                       ATL_CODED("volume-size-zero", "the size of a new volume must be larger than 0"));
     if (is_new && !fresh.cloudinit && compute_drive_is_cdrom(drive))
-        atl_errors_add(errors, item->name, "a CD drive needs an image, not a new volume");
+        atl_errors_add(errors, item->name,
+                       ATL_CODED("cd-needs-image", "a CD drive needs an image, not a new volume"));
     if (drive->serial != NULL && !is_valid_serial(drive->serial))
         atl_errors_add(errors, item->name,
-                       "a serial number may contain only letters, digits, spaces and _ . + -");
+                       ATL_CODED("serial-letters",
+                                 "a serial number may contain only letters, digits, spaces and _ . + -"));
     if (drive->scsiblock && !atl_text_begins(drive->file, "/dev/"))
         atl_errors_add(errors, item->name, "scsiblock needs a SCSI device of the host, such as /dev/sdb");
 }
@@ -109,7 +117,8 @@ static void check_drives(const Atoll__Qemu__V1__Config *config, struct atl_error
         if (!compute_drive_is_cloudinit(drives[i].drive))
             continue;
         if (++cloudinit > 1)
-            atl_errors_add(errors, drives[i].name, "only one cloud-init drive is allowed");
+            atl_errors_add(errors, drives[i].name,
+                           ATL_CODED("one-cloud-init", "only one cloud-init drive is allowed"));
     }
 }
 
@@ -117,18 +126,23 @@ static void check_net(const Atoll__Qemu__V1__Net *net, const char *name, struct 
 {
     bool virtio = strcmp(net->model, "virtio") == 0;
     if (net->has_mtu && !virtio)
-        atl_errors_add(errors, name, "mtu requires the model virtio");
+        atl_errors_add(errors, name, ATL_CODED("mtu-virtio", "mtu requires the model virtio"));
     if (net->has_mtu && net->mtu != 1 && (net->mtu < 576 || net->mtu > 65520))
-        atl_errors_add(errors, name, "mtu must be 1 (use the MTU of the bridge) or between 576 and 65520");
+        atl_errors_add(
+            errors, name,
+            ATL_CODED("mtu-range", "mtu must be 1 (use the MTU of the bridge) or between 576 and 65520"));
     if (!compute_trunks_ok(net->trunks))
-        atl_errors_add(errors, name, "trunks must be VLANs from 1 to 4094, such as 10;20-29");
+        atl_errors_add(errors, name,
+                       ATL_CODED("vm-trunks-range", "trunks must be VLANs from 1 to 4094, such as 10;20-29"));
     if (net->has_queues && net->queues > 1 && !virtio)
-        atl_errors_add(errors, name, "queues requires the model virtio");
+        atl_errors_add(errors, name, ATL_CODED("queues-virtio", "queues requires the model virtio"));
     if (net->host_tunnel && !virtio)
         atl_errors_add(errors, name, "host-tunnel requires the model virtio");
     unsigned int first = 0;
     if (net->macaddr != NULL && sscanf(net->macaddr, "%2x", &first) == 1 && (first & 1) != 0)
-        atl_errors_add(errors, name, "'%s' is a multicast address; use a unicast address", net->macaddr);
+        atl_errors_add(errors, name,
+                       ATL_CODED("mac-multicast", "'%s' is a multicast address; use a unicast address"),
+                       net->macaddr);
 }
 
 static void check_nets(const Atoll__Qemu__V1__Config *config, struct atl_errors *errors)
@@ -154,7 +168,9 @@ void compute_config_check_boot(const Atoll__Qemu__V1__Config *config, struct atl
         const char *name = atl_arena_strndup(&arena, at, length);
         bool other = atl_text_begins(name, "usb") || atl_text_begins(name, "hostpci");
         if (length > 0 && !other && !compute_setting_given(config, name))
-            atl_errors_add(errors, "boot", "invalid bootorder: device '%s' does not exist", name);
+            atl_errors_add(errors, "boot",
+                           ATL_CODED("boot-device-absent", "invalid bootorder: device '%s' does not exist"),
+                           name);
         at += length;
         at += strspn(at, ";, ");
     }
@@ -166,15 +182,19 @@ static void check_sizes(const Atoll__Qemu__V1__Config *config, struct atl_errors
     if (memory > 16 * 1024 * 1024)
         atl_errors_add(errors, "memory", "must be at most 16777216 MiB");
     if (config->has_balloon && config->balloon > memory)
-        atl_errors_add(errors, "balloon", "value must be no more than the memory (%" PRId64 " MiB)", memory);
+        atl_errors_add(errors, "balloon",
+                       ATL_CODED("balloon-range", "value must be no more than the memory (%" PRId64 " MiB)"),
+                       memory);
     int64_t sockets = config->has_sockets ? config->sockets : 1;
     int64_t cores = config->has_cores ? config->cores : 1;
     if (sockets > 64)
         atl_errors_add(errors, "sockets", "must be between 1 and 64");
     if (cores > 4096 || sockets * cores > 4096)
-        atl_errors_add(errors, "cores", "sockets times cores must be at most 4096");
+        atl_errors_add(errors, "cores",
+                       ATL_CODED("cpu-count-max", "sockets times cores must be at most 4096"));
     else if (config->has_vcpus && config->vcpus > sockets * cores)
-        atl_errors_add(errors, "vcpus", "must be no more than sockets times cores (%" PRId64 ")",
+        atl_errors_add(errors, "vcpus",
+                       ATL_CODED("vcpus-range", "must be no more than sockets times cores (%" PRId64 ")"),
                        sockets * cores);
 }
 
@@ -196,7 +216,9 @@ static void check_numa(const Atoll__Qemu__V1__Config *config, struct atl_errors 
             sum += config->numa_node[i]->value->memory;
     bool on = config->has_numa && config->numa && config->n_numa_node > 0;
     if (on && sum != (double)compute_memory_mib(config))
-        atl_errors_add(errors, "numa", "the memory of the NUMA nodes must add up to the memory of the guest");
+        atl_errors_add(
+            errors, "numa",
+            ATL_CODED("numa-memory", "the memory of the NUMA nodes must add up to the memory of the guest"));
 }
 
 enum atl_code compute_config_check(const Atoll__Qemu__V1__Config *config, struct atl_errors *errors)

@@ -149,9 +149,11 @@ enum atl_code compute_file_take_disk(struct compute_file *file, const char *name
     struct atl_arena *arena = file->arena;
     struct atl_errors errors = {0};
     if (file->main->config->template_)
-        return atl_fail(err, ATL_E_INVALID, "target-vmid", "a template cannot get a disk");
+        return atl_fail(err, ATL_E_INVALID, "target-vmid",
+                        ATL_CODED("template-disk", "a template cannot get a disk"));
     if (compute_setting_given(file->main->config, name) || compute_setting_given(file->pending->config, name))
-        return atl_fail(err, ATL_E_INVALID, "target-disk", "the target already has %s", name);
+        return atl_fail(err, ATL_E_INVALID, "target-disk",
+                        ATL_CODED("target-has-disk", "the target already has %s"), name);
     Atoll__Qemu__V1__Config *config =
         running && !is_unused_name(name) ? file->pending->config : file->main->config;
     const char *value = is_unused_name(name) ? volid : compute_setting_get(from, from_name, arena);

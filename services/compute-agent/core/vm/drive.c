@@ -258,7 +258,8 @@ enum atl_code compute_size_parse(const char *text, const char *field, uint64_t *
     int shift = text[used] == '\0' ? 0 : unit_shift(text[used]);
     bool rest = shift > 0 ? text[used + 1] != '\0' : text[used] != '\0';
     if (whole == 0 || whole > 18 || shift < 0 || rest)
-        return atl_fail(err, ATL_E_INVALID, field, "'%s' is not a size; write it as 32G or 512M", text);
+        return atl_fail(err, ATL_E_INVALID, field,
+                        ATL_CODED("size-form", "'%s' is not a size; write it as 32G or 512M"), text);
     double value = strtod(text, NULL) * (double)(UINT64_C(1) << shift);
     if (!(value >= 0) || value > 1152921504606846976.0)
         return atl_fail(err, ATL_E_RANGE, field, "size '%s' is larger than 1 EiB", text);

@@ -25,7 +25,8 @@ static void check_size_unit(const struct compute_drive *item, struct atl_errors 
     const char *end = size + strspn(size, "0123456789.");
     const char *unit = end > size && *end != '\0' ? strchr(units, toupper((unsigned char)*end)) : NULL;
     if (unit != NULL && end[1 + strspn(end + 1, "iBb")] == '\0')
-        atl_errors_add(errors, item->name, "give the size of a new disk in GiB, without a unit: %s:%.10g",
+        atl_errors_add(errors, item->name,
+                       ATL_CODED("size-unit", "give the size of a new disk in GiB, without a unit: %s:%.10g"),
                        storage, strtod(size, NULL) * gib[unit - units]);
 }
 
@@ -43,7 +44,7 @@ static void check_keys(const char *keys, const char *stored, struct atl_errors *
     struct atl_error error = {0};
     if (keys != NULL && !atl_text_is(stored, keys) &&
         atl_ssh_keys_check("sshkeys", keys, true, &error) != ATL_OK)
-        atl_errors_add(errors, "sshkeys", "%s", error.text);
+        atl_errors_add_as(errors, "sshkeys", error.text, error.coding);
 }
 
 static void check_snippet(const char *name, const char *volid, struct atl_errors *errors)

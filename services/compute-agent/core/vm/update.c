@@ -598,13 +598,14 @@ static enum atl_code check_name(const struct update *update, const char *field, 
     bool slot = known != NULL && (known->flags & ATL_F_NUMBERED) != 0;
     bool digit = isdigit((unsigned char)name[strlen(name) - 1]) != 0;
     if (known == NULL || (slot && !digit))
-        return atl_fail(err, ATL_E_INVALID, field, "unknown option '%s'", name);
+        return atl_fail(err, ATL_E_INVALID, field, ATL_CODED("unknown-option", "unknown option '%s'"), name);
     bool disk = find_disk(update, update->main, name) != NULL || is_slot_of(name, "unused") ||
                 (update->change->force && find_disk(update, update->pending, name) != NULL);
     bool guarded = update->main->has_protection && update->main->protection;
     if (disk && guarded && strcmp(field, "delete") == 0)
         return atl_fail_for(err, ATL_REASON_GUEST_IS_PROTECTED, field,
-                            "can't remove disk '%s' - protection mode enabled", name);
+                            ATL_CODED("disk-protected", "can't remove disk '%s' - protection mode enabled"),
+                            name);
     return ATL_OK;
 }
 
@@ -699,7 +700,8 @@ enum atl_code compute_update(struct compute_file *file, const struct compute_cha
     if (change->set != NULL)
         compute_request_check(change->set, update.main, change->vmid, errors);
     if (change->running && change->set != NULL && change->set->template_ && !update.main->template_)
-        atl_errors_add(errors, "template", "a running VM cannot become a template; stop it first");
+        atl_errors_add(errors, "template",
+                       ATL_CODED("template-stop-vm", "a running VM cannot become a template; stop it first"));
     if (errors->count > 0)
         return atl_fail(err, ATL_E_INVALID, NULL, "Parameter verification failed.");
     const char *cloudinit = change->running && compute_hotplug_has(update.main, "cloudinit")

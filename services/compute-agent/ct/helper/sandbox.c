@@ -148,7 +148,7 @@ static enum atl_code supervise_child(pid_t pid, const Atoll__Lxc__V1__IdMap *map
         return code;
     error.text[sizeof error.text - 1] = '\0';
     if (got == (ssize_t)sizeof error && error.code > ATL_OK && error.code < ATL_CODES)
-        return atl_fail(err, error.code, NULL, "%s", error.text);
+        return atl_fail_as(err, error.code, NULL, error.text, error.coding);
     return atl_fail(err, ATL_E_INTERNAL, NULL,
                     "the helper inside the container's root ended unexpectedly (%s %d)",
                     WIFSIGNALED(status) ? "signal" : "code",

@@ -106,8 +106,8 @@ static enum atl_code receive_files(struct compute_ct_live *live, int socket_fd, 
             return got == 0 ? ATL_OK : fail_call("receive a file", err);
         notice.error.text[sizeof notice.error.text - 1] = '\0';
         if (passed.count == 0)
-            return atl_fail(err, notice.error.code == ATL_E_UNAVAILABLE ? ATL_E_UNAVAILABLE : ATL_E_IO, NULL,
-                            "%s", notice.error.text);
+            return atl_fail_as(err, notice.error.code == ATL_E_UNAVAILABLE ? ATL_E_UNAVAILABLE : ATL_E_IO,
+                               NULL, notice.error.text, notice.error.coding);
         ATL_TRY(add_file(live, passed.fds[0], &notice, err));
     }
     return ATL_OK;

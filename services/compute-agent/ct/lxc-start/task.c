@@ -64,7 +64,7 @@ static enum atl_code start_in_child(const Atoll__Lxc__V1__StartSpec *spec, struc
         return ATL_OK;
     error.text[sizeof error.text - 1] = '\0';
     if (got == (ssize_t)sizeof error && error.code > ATL_OK && error.code < ATL_CODES)
-        return atl_fail(err, error.code, NULL, "%s", error.text);
+        return atl_fail_as(err, error.code, NULL, error.text, error.coding);
     return atl_fail(err, ATL_E_INTERNAL, NULL, "the start helper ended unexpectedly (%s %d)",
                     WIFSIGNALED(status) ? "signal" : "code",
                     WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));

@@ -79,7 +79,7 @@ static enum atl_code build_change(struct atl_request *request, const ProtobufCMe
     if (code == ATL_OK)
         code = compute_catalog_change(&catalog, atl_request_rpc(request)->verb, params, count, err);
     if (code == ATL_E_INVALID)
-        atl_errors_add(errors, err->field, "%s", err->text);
+        atl_errors_add_as(errors, err->field, err->text, err->coding);
     if (code != ATL_OK)
         return code;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};

@@ -182,7 +182,8 @@ static bool check_move(struct compute_vm_start *start, const Atoll__Qemu__V1__Mo
             : !compute_vm_may_allocate(start, in->storage))
         return false;
     if (compute_disk_find(start->file.main->config, in->disk, arena) == NULL) {
-        (void)atl_fail(&start->error, ATL_E_ABSENT, "disk", "disk '%s' does not exist", in->disk);
+        (void)atl_fail(&start->error, ATL_E_ABSENT, "disk",
+                       ATL_CODED("no-such-disk", "disk '%s' does not exist"), in->disk);
         return false;
     }
     return !in->has_target_vmid || compute_guest_require_file(start->qemu->compute, &compute_vm_kind,

@@ -57,7 +57,7 @@ static enum atl_code find_chain(struct compute_vm_task *worker, const char *voli
     enum atl_code code = compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volid,
                                                    &chain->info, &cause);
     if (code != ATL_OK)
-        return code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", cause.text);
+        return code == ATL_E_ABSENT ? ATL_OK : atl_fail_as(err, code, NULL, cause.text, cause.coding);
     if (chain->info->snapshots == NULL || strcmp(chain->info->snapshots, "chain") != 0)
         return ATL_OK;
 
@@ -143,7 +143,7 @@ static enum atl_code wait_for_job(struct compute_vm_task *worker, const char *ta
         if (code == ATL_E_ABSENT || (code == ATL_OK && is_top && done >= 1))
             return ATL_OK;
         if (code != ATL_OK)
-            return atl_fail(err, code, NULL, "%s", cause.text);
+            return atl_fail_as(err, code, NULL, cause.text, cause.coding);
         atl_task_progress(worker->task, done, "merging the snapshot");
         (void)atl_wait_sleep(POLL_PERIOD, NULL);
     }
@@ -159,7 +159,7 @@ static enum atl_code pivot(struct compute_vm_task *worker, const char *target, s
             worker->driver->volumes->end_mirror(worker->hypervisor, worker->spec->vmid, target, true, &cause);
     while (code != ATL_OK && atl_foreign_says(cause.text, ATL_LIBVIRT_JOB_IS_NOT_READY) &&
            atl_wait_pause(&wait));
-    return code == ATL_OK ? code : atl_fail(err, code, NULL, "%s", cause.text);
+    return code == ATL_OK ? code : atl_fail_as(err, code, NULL, cause.text, cause.coding);
 }
 
 /*

@@ -192,7 +192,7 @@ static enum atl_code link_disk(struct clone_op *op, const struct compute_disk *d
         const enum atl_code code =
             compute_guest_link_volume(&worker->guest, disk->volid, op->request->newid, ret_volid, &cause);
         if (code != ATL_E_INVALID)
-            return code == ATL_OK ? code : atl_fail(err, code, cause.field, "%s", cause.text);
+            return code == ATL_OK ? code : atl_fail_as(err, code, cause.field, cause.text, cause.coding);
     }
 
     ATL_TRY(compute_vm_volume_info(worker, disk->volid, &info, err));
@@ -302,7 +302,7 @@ static enum atl_code use_replica(struct compute_clone *clone, const struct atl_e
     struct clone_op *op = (struct clone_op *)clone;
     struct compute_vm_task *worker = op->worker;
     if (!worker->file.main->config->template_)
-        return atl_fail(err, cause->code, cause->field, "%s", cause->text);
+        return atl_fail_as(err, cause->code, cause->field, cause->text, cause->coding);
     for (const struct compute_clone_volume *volume = list_volumes(clone); volume->name != NULL; volume++)
         ATL_TRY(check_replica(op, volume, err));
     atl_task_log(worker->task, "node '%s' copies the disks from its replica of the template", clone->target);

@@ -219,7 +219,8 @@ static enum atl_code check_hibernation(struct compute_op *op, struct atl_error *
 {
     struct compute_vm_task *worker = op->worker;
     if (!compute_vm_is_active(worker))
-        return atl_fail(err, ATL_E_STATE, NULL, "VM %" PRIu32 " not running", worker->spec->vmid);
+        return atl_fail(err, ATL_E_STATE, NULL, ATL_CODED("vm-stopped", "VM %" PRIu32 " not running"),
+                        worker->spec->vmid);
     const char *const old[] = {worker->file.main->state->vmstate, NULL};
     worker->file.main->state->vmstate = NULL;
     ATL_TRY(compute_vm_check_live_support(worker, err));

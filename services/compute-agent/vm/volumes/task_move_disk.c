@@ -46,7 +46,8 @@ static enum atl_code check_disk(struct compute_vm_task *worker, const struct com
 
 static enum atl_code fail_absent(const struct compute_vm_task *worker, struct atl_error *err)
 {
-    return atl_fail(err, ATL_E_ABSENT, "disk", "disk '%s' does not exist", worker->spec->disk);
+    return atl_fail(err, ATL_E_ABSENT, "disk", ATL_CODED("no-such-disk", "disk '%s' does not exist"),
+                    worker->spec->disk);
 }
 
 /* --- to another storage --- */

@@ -67,7 +67,7 @@ static enum atl_code delete_on_disk(struct compute_vm_task *worker, const char *
     enum atl_code code = run_in_qemu(worker, "blockdev-snapshot-delete-internal-sync", node, &error);
     if (code == ATL_OK || atl_foreign_says(error.text, ATL_QEMU_LACKS_SNAPSHOT))
         return ATL_OK;
-    return atl_fail(err, code, NULL, "%s", error.text);
+    return atl_fail_as(err, code, NULL, error.text, error.coding);
 }
 
 /*

@@ -11,7 +11,8 @@ enum atl_code compute_vm_check_template(struct compute_op *op, struct atl_error 
     if (compute_vm_is_active(worker))
         return atl_fail(err, ATL_E_STATE, NULL, "you can't convert a running VM to a template");
     if (worker->spec->disk != NULL && compute_disk_find(config, worker->spec->disk, &worker->arena) == NULL)
-        return atl_fail(err, ATL_E_ABSENT, "disk", "disk '%s' does not exist", worker->spec->disk);
+        return atl_fail(err, ATL_E_ABSENT, "disk", ATL_CODED("no-such-disk", "disk '%s' does not exist"),
+                        worker->spec->disk);
     config->has_template_ = config->template_ = true; /* the repair of an earlier release does not set it */
     return ATL_OK;
 }

@@ -250,7 +250,7 @@ static void answer_failed(struct admission *admission, const struct atl_etcd_ans
         answer_busy(admission, busy ? "another node is joining" : answer->error.text);
         return;
     }
-    (void)atl_fail(&error, ATL_E_STATE, NULL, "%s", answer->error.text);
+    (void)atl_fail_as(&error, ATL_E_STATE, NULL, answer->error.text, answer->error.coding);
     refuse_admission(admission, &error);
 }
 

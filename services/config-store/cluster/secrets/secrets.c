@@ -126,7 +126,8 @@ enum atl_code config_secrets_read(const struct config_node_files *node_files, bo
     ATL_TRY(config_node_files_read(node_files, next ? "next/priv.key" : CONFIG_SEAL_FILE,
                                    &ret_secrets->priv_key, err));
     enum atl_code code = config_node_files_read(node_files, authority->key, &ret_secrets->ca_key, &why);
-    return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK : atl_fail(err, code, NULL, "%s", why.text);
+    return code == ATL_OK || code == ATL_E_ABSENT ? ATL_OK
+                                                  : atl_fail_as(err, code, NULL, why.text, why.coding);
 }
 
 /* --- activation --- */

@@ -174,7 +174,7 @@ static enum atl_code load_config(struct serve_op *serve_op, struct atl_error *er
     if (code == ATL_OK)
         code = config_witness_conf_read(text.data ?: "", &serve_op->conf, &why);
     if (code != ATL_OK)
-        return atl_fail(err, code, NULL, "%s", why.text);
+        return atl_fail_as(err, code, NULL, why.text, why.coding);
     serve_op->has_conf = true;
     atl_log(ATL_NOTICE, "witness", "witness of cluster '%s', at %s", serve_op->conf.cluster,
             serve_op->conf.address);

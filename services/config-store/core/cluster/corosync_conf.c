@@ -313,7 +313,8 @@ enum atl_code config_corosync_remove(struct config_corosync *conf, const char *n
 {
     struct config_corosync_node *node = config_corosync_find(conf, name);
     if (node == NULL)
-        return atl_fail(err, ATL_E_ABSENT, "node", "node '%s' is not in the cluster", name);
+        return atl_fail(err, ATL_E_ABSENT, "node",
+                        ATL_CODED("node-not-in-cluster", "node '%s' is not in the cluster"), name);
     if (conf->count == 1)
         return atl_fail(err, ATL_E_STATE, "node", "'%s' is the last node of the cluster", name);
     bool voted = node->votes > 0;

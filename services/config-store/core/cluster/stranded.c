@@ -105,7 +105,8 @@ enum atl_code config_stranded_move(const struct config_stranded *guest, const ch
     if (row == NULL)
         return atl_fail(err, ATL_E_ABSENT, "vmid", "guest %u does not exist", guest->vmid);
     if (!is_member(guest, target))
-        return atl_fail(err, ATL_E_INVALID, "target", "node '%s' is not in the cluster", target);
+        return atl_fail(err, ATL_E_INVALID, "target",
+                        ATL_CODED("node-not-in-cluster", "node '%s' is not in the cluster"), target);
     if (atl_text_is(row->node, target))
         return atl_fail(err, ATL_E_INVALID, "target", "guest %u is already on node '%s'", guest->vmid,
                         target);

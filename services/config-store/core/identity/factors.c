@@ -103,14 +103,18 @@ enum atl_code config_factors_add(Atoll__Access__V1__StoredFactors *factors,
                                  struct atl_error *err)
 {
     if (factors->n_factor >= CONFIG_FACTORS_MAX)
-        return atl_fail(err, ATL_E_INVALID, "userid", "a user has at most %d factors; remove one first",
+        return atl_fail(err, ATL_E_INVALID, "userid",
+                        ATL_CODED("factors-max", "a user has at most %d factors; remove one first"),
                         CONFIG_FACTORS_MAX);
     if (config_factors_find(factors, factor->info->id) != NULL)
-        return atl_fail(err, ATL_E_EXISTS, "type", "the user already has recovery keys; remove them first");
+        return atl_fail(
+            err, ATL_E_EXISTS, "type",
+            ATL_CODED("has-recovery-keys", "the user already has recovery keys; remove them first"));
     for (size_t i = 0; i < factors->n_factor; i++)
         if (same_text(factors->factor[i]->totp, factor->totp) ||
             same_text(factors->factor[i]->credential, factor->credential))
-            return atl_fail(err, ATL_E_EXISTS, "value", "the user already has this factor, as '%s'",
+            return atl_fail(err, ATL_E_EXISTS, "value",
+                            ATL_CODED("has-factor", "the user already has this factor, as '%s'"),
                             factors->factor[i]->info->id);
     pb_access_stored_factors_add_factor(factors, arena, NULL, factor);
     return ATL_OK;
@@ -245,14 +249,17 @@ enum atl_code config_factors_answer(Atoll__Access__V1__StoredFactors *factors,
     bool is_totp = atl_text_begins(answer->text, totp);
     if (factors->locked_until > answer->now)
         return atl_fail(err, ATL_E_STATE, NULL,
-                        "the second factors are locked for an hour after too many wrong answers");
+                        ATL_CODED("factors-locked",
+                                  "the second factors are locked for an hour after too many wrong answers"));
     if (is_totp && config_factors_totp_locked(factors))
         return atl_fail(err, ATL_E_STATE, NULL,
-                        "TOTP is locked after too many wrong codes; use a recovery key, or ask an "
-                        "administrator to unlock it");
+                        ATL_CODED("totp-locked",
+                                  "TOTP is locked after too many wrong codes; use a recovery key, or ask an "
+                                  "administrator to unlock it"));
     if (!(is_totp ? answer_totp(factors, answer->text + sizeof totp - 1, answer->now)
                   : answer_other(factors, answer)))
-        return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL, "the second factor is wrong or was already used");
+        return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL,
+                        ATL_CODED("factor-wrong", "the second factor is wrong or was already used"));
     pb_access_stored_factors_set_logins(factors, factors->logins + 1);
     return ATL_OK;
 }

@@ -22,9 +22,11 @@ bool config_name_has_dots(const char *name)
 enum atl_code config_name_check(const char *field, const char *name, struct atl_error *err)
 {
     if (strlen(name) > NAME_BYTES_MAX)
-        return atl_fail(err, ATL_E_INVALID, field, "a name may have at most %d characters", NAME_BYTES_MAX);
+        return atl_fail(err, ATL_E_INVALID, field,
+                        ATL_CODED("name-too-long", "a name may have at most %d characters"), NAME_BYTES_MAX);
     if (config_name_has_dots(name))
-        return atl_fail(err, ATL_E_INVALID, field, "'.' and '..' cannot be used as names");
+        return atl_fail(err, ATL_E_INVALID, field,
+                        ATL_CODED("name-dots", "'.' and '..' cannot be used as names"));
     return ATL_OK;
 }
 
@@ -41,9 +43,11 @@ enum atl_code config_name_check_user(const char *id, struct atl_error *err)
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
     const char *realm = strrchr(id, '@');
     if (realm == NULL || !atl_userid_valid(id) || id[0] == '@' || !reads_back(id, &arena))
-        return atl_fail(err, ATL_E_INVALID, "userid",
-                        "a user id has at most %d bytes, does not begin with @, and has no blanks and none "
-                        "of : / , ; ! %%",
-                        ATL_USERID_MAX);
+        return atl_fail(
+            err, ATL_E_INVALID, "userid",
+            ATL_CODED("user-id-form",
+                      "a user id has at most %d bytes, does not begin with @, and has no blanks and none "
+                      "of : / , ; ! %%"),
+            ATL_USERID_MAX);
     return config_name_check("userid", atl_arena_strndup(&arena, id, (size_t)(realm - id)), err);
 }

@@ -237,8 +237,8 @@ enum atl_code config_realm_check_complete(const Atoll__Access__V1__Realm *realm,
     const struct atl_list required = atl_list_from_text(type_of(realm)->required, &arena);
     for (size_t i = 0; i < required.count; i++)
         if (!atl_message_given(&atl_msg_access_v1_ServerSettings, &server->base, required.items[i]))
-            return atl_fail(err, ATL_E_INVALID, required.items[i], "is required for a realm of type %s",
-                            realm->type);
+            return atl_fail(err, ATL_E_INVALID, required.items[i],
+                            ATL_CODED("realm-needs", "is required for a realm of type %s"), realm->type);
     if ((server->cert == NULL) != (server->certkey == NULL))
         return atl_fail(err, ATL_E_INVALID, "certkey", "give both cert and certkey, or neither");
     return ATL_OK;
@@ -253,10 +253,12 @@ static enum atl_code check_request(const Atoll__Access__V1__Realm *realm, const 
     for (size_t i = 0; i < server->count; i++) {
         const char *name = server->fields[i].name;
         if (atl_message_given(table, request, name) && !atl_list_has(&allowed, name))
-            return atl_fail(err, ATL_E_INVALID, name, "does not apply to a realm of type %s", realm->type);
+            return atl_fail(err, ATL_E_INVALID, name,
+                            ATL_CODED("realm-lacks", "does not apply to a realm of type %s"), realm->type);
     }
     if (atl_message_given(table, request, "password") && !config_realm_is_directory(realm))
-        return atl_fail(err, ATL_E_INVALID, "password", "does not apply to a realm of type %s", realm->type);
+        return atl_fail(err, ATL_E_INVALID, "password",
+                        ATL_CODED("realm-lacks", "does not apply to a realm of type %s"), realm->type);
     const char *factor = atl_message_text(table, request, "tfa", &arena);
     if (factor != NULL && strstr(factor, "type=yubico") != NULL)
         return atl_fail(err, ATL_E_UNIMPLEMENTED, "tfa",

@@ -52,9 +52,11 @@ enum atl_code config_rights_check_rule(struct atl_subject *caller, const struct 
     atl_privs lacking = atl_acl_role_privs(caller->acl, rule->role) & ~held;
     if (lacking == 0 || (held & modify_privilege()) != 0)
         return ATL_OK;
-    return atl_fail(err, ATL_E_DENIED, NULL,
-                    "Permission check failed (%s, %s): role '%s' has this privilege and you do not",
-                    rule->path, first_name(lacking), rule->role);
+    return atl_fail(
+        err, ATL_E_DENIED, NULL,
+        ATL_CODED("denied-role",
+                  "Permission check failed (%s, %s): role '%s' has this privilege and you do not"),
+        rule->path, first_name(lacking), rule->role);
 }
 
 /* --- the paths on which privileges can differ --- */
@@ -114,7 +116,8 @@ enum atl_code config_rights_check_account(struct atl_subject *caller, const char
     if (caller->root && caller->token == NULL)
         return ATL_OK;
     if (strcmp(user, "root@pam") == 0)
-        return atl_fail(err, ATL_E_DENIED, NULL, "Permission check failed (only root@pam changes root@pam)");
+        return atl_fail(err, ATL_E_DENIED, NULL,
+                        ATL_CODED("denied-root", "Permission check failed (only root@pam changes root@pam)"));
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
     struct atl_subject account;
     atl_subject_assume(&account, caller->acl, user, &arena);
@@ -125,9 +128,11 @@ enum atl_code config_rights_check_account(struct atl_subject *caller, const char
         atl_privs lacking =
             atl_subject_granted(&account, path).privs & ~atl_subject_granted(caller, path).privs;
         if (lacking != 0)
-            return atl_fail(err, ATL_E_DENIED, NULL,
-                            "Permission check failed (%s, %s): '%s' has this privilege and you do not", path,
-                            first_name(lacking), user);
+            return atl_fail(
+                err, ATL_E_DENIED, NULL,
+                ATL_CODED("denied-user",
+                          "Permission check failed (%s, %s): '%s' has this privilege and you do not"),
+                path, first_name(lacking), user);
     }
     return ATL_OK;
 }
@@ -273,8 +278,9 @@ enum atl_code config_rights_check_member(struct atl_subject *caller, const char 
     if (gained == 0 || (held & modify_privilege()) != 0)
         return ATL_OK;
     return atl_fail(err, ATL_E_DENIED, NULL,
-                    "Permission check failed (%s, %s): you would gain this privilege through %s", member,
-                    first_name(gained), pool);
+                    ATL_CODED("denied-gain",
+                              "Permission check failed (%s, %s): you would gain this privilege through %s"),
+                    member, first_name(gained), pool);
 }
 
 enum atl_code config_rights_check_token(const struct atl_token *own, const struct atl_token *token,

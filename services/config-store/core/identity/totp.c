@@ -83,7 +83,8 @@ enum atl_code config_totp_check(const char *uri, const char *code, int64_t now, 
     if (strlen(code) != totp.digits ||
         oath_totp_validate4(secret, size, now, (unsigned int)totp.period_s, 0, 1, NULL, ret_step,
                             flags_of(totp.algorithm), code) < 0)
-        return atl_fail(err, ATL_E_INVALID, "value",
-                        "is not the current code; check the clocks of the device and the node");
+        return atl_fail(
+            err, ATL_E_INVALID, "value",
+            ATL_CODED("totp-wrong", "is not the current code; check the clocks of the device and the node"));
     return ATL_OK;
 }

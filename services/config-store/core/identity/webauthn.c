@@ -36,9 +36,11 @@ enum atl_code config_ceremony_init(struct config_ceremony *ceremony, const char 
     const Atoll__Cluster__V1__WebauthnOptions *options =
         config_datacenter_read(datacenter, size, arena)->webauthn;
     if (options == NULL || (options->id == NULL && options->origin == NULL))
-        return atl_fail(err, ATL_E_STATE, NULL,
-                        "WebAuthn needs the DNS name of the web page; set the cluster option webauthn to "
-                        "id=NAME");
+        return atl_fail(
+            err, ATL_E_STATE, NULL,
+            ATL_CODED("webauthn-needs-name",
+                      "WebAuthn needs the DNS name of the web page; set the cluster option webauthn to "
+                      "id=NAME"));
     *ceremony = (struct config_ceremony){
         .site_name = options->rp ?: "Atoll",
         .origin = options->origin != NULL ? authority_of(options->origin, arena) : NULL,

@@ -44,7 +44,7 @@ static void delete_options(struct atl_section *section, const char *list, struct
             continue;
         bool unread = atl_section_remove(section, name) != NULL;
         if (!unread && atl_message_field(table, name) == NULL)
-            atl_errors_add(errors, "delete", "unknown option '%s'", name);
+            atl_errors_add(errors, "delete", ATL_CODED("unknown-option", "unknown option '%s'"), name);
         else
             (void)atl_message_clear(table, section->message, name);
     }
@@ -85,7 +85,7 @@ enum atl_code config_datacenter_change(const char *text, size_t size,
     const Atoll__Cluster__V1__Datacenter *given = params->options;
     const enum atl_code code = given != NULL ? atl_cluster_options_check(given, errors) : ATL_OK;
     if (code != ATL_OK)
-        return atl_fail(err, code, errors->items[0].field, "%s", errors->items[0].text);
+        return atl_fail_as(err, code, errors->items[0].field, errors->items[0].text, errors->items[0].coding);
     if (params->delete_ != NULL)
         delete_options(section, params->delete_, arena, errors);
     if (given != NULL && given->user_tag_access != NULL)
@@ -96,7 +96,7 @@ enum atl_code config_datacenter_change(const char *text, size_t size,
     }
     check_id_range((const Atoll__Cluster__V1__Datacenter *)section->message, errors);
     if (errors->count > 0)
-        return atl_fail(err, ATL_E_INVALID, NULL, "%s", errors->items[0].text);
+        return atl_fail_as(err, ATL_E_INVALID, NULL, errors->items[0].text, errors->items[0].coding);
     atl_guest_encode(table, section, count, out);
     return ATL_OK;
 }

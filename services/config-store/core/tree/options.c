@@ -40,7 +40,8 @@ enum atl_code config_next_id(const struct config_tree *tree, uint32_t requested_
     if (requested_id != 0) {
         const struct config_file *holder = config_tree_guest(tree, requested_id);
         if (holder != NULL)
-            return atl_fail(err, ATL_E_EXISTS, "vmid", "VM %u already exists", requested_id);
+            return atl_fail(err, ATL_E_EXISTS, "vmid", ATL_CODED("id-used", "VM %u already exists"),
+                            requested_id);
         *ret_vmid = requested_id;
         return ATL_OK;
     }

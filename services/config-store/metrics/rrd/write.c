@@ -115,7 +115,7 @@ enum atl_code config_rrd_write(char *batch, struct config_rrd_clock clock, struc
         const char *file = atl_arena_format(&arena, "%s.rrd", line.name);
         ATL_APPEND(&arena, files, count, &capacity, file);
         if (line.values != NULL && update_file(file, &line, clock, &error) != ATL_OK)
-            result = atl_fail(err, error.code, NULL, "%s", error.text);
+            result = atl_fail_as(err, error.code, NULL, error.text, error.coding);
     }
     if (count > 0)
         remove_unlisted(files, count, clock.time_s);

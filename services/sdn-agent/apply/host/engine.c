@@ -102,7 +102,7 @@ static enum atl_code run_command(struct sdn_call *call, const char *const *argv,
         return ATL_OK;
     if (code == ATL_E_STATE && cause[0] != '\0')
         return atl_fail(err, code, NULL, "%s failed: %s", argv[0], cause);
-    return atl_fail(err, ATL_E_STATE, NULL, "%s", failure.text);
+    return atl_fail_as(err, ATL_E_STATE, NULL, failure.text, failure.coding);
 }
 
 /* The engine reads a copy beside the live file, so that relative `source` lines work. */

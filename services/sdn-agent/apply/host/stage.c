@@ -174,7 +174,8 @@ enum atl_code sdn_stage_uplink(const struct sdn_call *call, const struct sdn_hos
     ATL_TRY(sdn_probe_state(call->arena, &state, err));
     const struct sdn_link *link = sdn_links_find(&state->links, plan->uplink);
     if (link == NULL)
-        return atl_fail(err, ATL_E_ABSENT, "uplink", "interface '%s' does not exist", plan->uplink);
+        return atl_fail(err, ATL_E_ABSENT, "uplink",
+                        ATL_CODED("no-such-interface", "interface '%s' does not exist"), plan->uplink);
     const struct sdn_uplink_move move = {
         .uplink = link->name, .bridge = plan->bridge, .mac = read_mac(call, link->name)};
     enum atl_code code = sdn_engine_require_link(link, &manager, err);

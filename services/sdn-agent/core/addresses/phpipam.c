@@ -12,7 +12,8 @@ static enum atl_code call(const struct sdn_api *api, struct sdn_api_request requ
     const bool is_search = strcmp(request.method, "GET") == 0;
     const enum atl_code code = sdn_api_call(api, request, ret_answer, &error);
     if (code != ATL_OK)
-        return code == ATL_E_ABSENT && is_search ? ATL_OK : atl_fail(err, code, NULL, "%s", error.text);
+        return code == ATL_E_ABSENT && is_search ? ATL_OK
+                                                 : atl_fail_as(err, code, NULL, error.text, error.coding);
     json_object *body = atl_json_get(*ret_answer, "body");
     if (atl_json_get(body, "success") == NULL || (!is_search && atl_json_number(body, "success") == 0))
         return atl_fail(err, ATL_E_STATE, NULL, "%s %s had no success: %.200s", request.method, request.path,

@@ -173,13 +173,15 @@ static enum atl_code set_parts(const struct sdn_fw_request *request, struct atl_
         const char *given = sdn_fw_given_part(request->params, key);
         const char *value = sdn_fw_trim(request, given);
         if (value != NULL && !is_word(value))
-            return atl_fail(err, ATL_E_INVALID, atl_fw_keys[key],
-                            "the value must be one word; separate the items of a list with commas");
+            return atl_fail(
+                err, ATL_E_INVALID, atl_fw_keys[key],
+                ATL_CODED("one-word",
+                          "the value must be one word; separate the items of a list with commas"));
         if (given != NULL)
             entry->rule[key] = value;
         if (key <= ATL_FW_ACTION && entry->rule[key] == NULL)
             return atl_fail(err, ATL_E_INVALID, atl_fw_keys[key],
-                            "property is missing and it is not optional");
+                            ATL_CODED("missing", "property is missing and it is not optional"));
     }
     if (entry->rule[ATL_FW_MACRO] != NULL && sdn_fw_macro_find(entry->rule[ATL_FW_MACRO]) != NULL)
         entry->rule[ATL_FW_MACRO] = sdn_fw_macro_find(entry->rule[ATL_FW_MACRO])->name;
@@ -264,8 +266,8 @@ static enum atl_code put_alias(const struct sdn_fw_request *request, struct atl_
                                  .comment = sdn_fw_trim(request, request->params->comment)};
     const struct atl_fw_entry *other = atl_fw_entry_find(section, entry.name);
     if (other != NULL && (at == section->count || strcasecmp(other->name, section->entries[at].name) != 0))
-        return atl_fail(err, ATL_E_EXISTS, rename != NULL ? "rename" : "name", "alias '%s' already exists",
-                        entry.name);
+        return atl_fail(err, ATL_E_EXISTS, rename != NULL ? "rename" : "name",
+                        ATL_CODED("alias-exists", "alias '%s' already exists"), entry.name);
     if (at == section->count) {
         (void)atl_fw_entry_insert(section, at, &entry, request->context.arena);
         return ATL_OK;
@@ -287,10 +289,12 @@ static enum atl_code put_address(const struct sdn_fw_request *request, struct at
     size_t other = 0;
     if (!sdn_fw_address_find(&request->context, entry.value, sdn_fw_set_new(NULL, request->context.arena),
                              false))
-        return atl_fail(err, ATL_E_INVALID, "cidr", "'%s' is neither an address, a network nor an alias",
+        return atl_fail(err, ATL_E_INVALID, "cidr",
+                        ATL_CODED("not-an-address", "'%s' is neither an address, a network nor an alias"),
                         entry.value);
     if (at == section->count && sdn_fw_request_entry(request, section, &other, NULL) == ATL_OK)
-        return atl_fail(err, ATL_E_EXISTS, "cidr", "address '%s' already exists", entry.value);
+        return atl_fail(err, ATL_E_EXISTS, "cidr", ATL_CODED("address-exists", "address '%s' already exists"),
+                        entry.value);
     if (at == section->count)
         (void)atl_fw_entry_insert(section, at, &entry, request->context.arena);
     entry.before = section->entries[at].before;
@@ -308,9 +312,11 @@ static enum atl_code put_section(const struct sdn_fw_request *request, struct sd
     struct atl_fw_section *other = atl_fw_section_find(request->file, part, name);
     struct atl_fw_section *section = rename != NULL ? atl_fw_section_find(request->file, part, rename) : NULL;
     if (rename != NULL && section == NULL)
-        return atl_fail(err, ATL_E_ABSENT, "rename", "%s '%s' does not exist", word_of(part), rename);
+        return atl_fail(err, ATL_E_ABSENT, "rename", ATL_CODED("object-absent", "%s '%s' does not exist"),
+                        word_of(part), rename);
     if (other != NULL && other != section)
-        return atl_fail(err, ATL_E_EXISTS, name_key(part), "%s '%s' already exists", word_of(part), name);
+        return atl_fail(err, ATL_E_EXISTS, name_key(part),
+                        ATL_CODED("object-exists", "%s '%s' already exists"), word_of(part), name);
     if (section == NULL)
         section = atl_fw_section_add(request->file, part, name, request->context.arena);
     else if (other == NULL)
@@ -329,8 +335,8 @@ static enum atl_code delete_section(const struct sdn_fw_request *request,
     struct atl_fw_file *file = request->file;
     size_t at = 0;
     if (section->count > 0 && !request->params->removes_entries)
-        return atl_fail(err, ATL_E_STATE, NULL, "%s '%s' is not empty", word_of(section->part),
-                        section->header.name);
+        return atl_fail(err, ATL_E_STATE, NULL, ATL_CODED("object-not-empty", "%s '%s' is not empty"),
+                        word_of(section->part), section->header.name);
     while (file->sections[at] != section)
         at++;
     memmove(file->sections + at, file->sections + at + 1, (--file->count - at) * sizeof(void *));

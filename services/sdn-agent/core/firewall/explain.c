@@ -103,7 +103,8 @@ static enum atl_code choose_addresses(const Atoll__Firewall__V1__ExplainRequest 
             packet->protocol = SDN_FW_ICMP6;
         return ATL_OK;
     }
-    return atl_fail(err, ATL_E_INVALID, "dest", "%s and %s have no addresses of the same version",
+    return atl_fail(err, ATL_E_INVALID, "dest",
+                    ATL_CODED("address-versions", "%s and %s have no addresses of the same version"),
                     ends[0].label, ends[1].label);
 }
 
@@ -113,8 +114,9 @@ static enum atl_code read_port(const struct sdn_fw_names *names, const char *fie
     struct sdn_fw_ranges ports = {0};
     if (text == NULL || !sdn_fw_ports_read(names, text, &ports, arena) || ports.count != 1 ||
         ports.items[0].first != ports.items[0].last)
-        return atl_fail(err, ATL_E_INVALID, field,
-                        "the protocol needs one port, as a number or the name of a service");
+        return atl_fail(
+            err, ATL_E_INVALID, field,
+            ATL_CODED("port-required", "the protocol needs one port, as a number or the name of a service"));
     *ret_port = (uint16_t)ports.items[0].first;
     return ATL_OK;
 }
@@ -126,7 +128,8 @@ static enum atl_code read_service(const Atoll__Firewall__V1__ExplainRequest *req
     if (packet->protocol == SDN_FW_ICMP || packet->protocol == SDN_FW_ICMP6) {
         if (!sdn_fw_icmp_read(packet->protocol, request->icmp_type ?: "echo-request", &packet->icmp) ||
             packet->icmp.type == SDN_FW_ANY)
-            return atl_fail(err, ATL_E_INVALID, "icmp-type", "unknown ICMP type");
+            return atl_fail(err, ATL_E_INVALID, "icmp-type",
+                            ATL_CODED("unknown-icmp-type", "unknown ICMP type"));
         packet->icmp.code = packet->icmp.code == SDN_FW_ANY ? 0 : packet->icmp.code;
     }
     if (!sdn_fw_has_ports(packet->protocol))
@@ -341,7 +344,7 @@ enum atl_code sdn_fw_explain(const Atoll__Firewall__V1__ExplainRequest *request,
                                  .icmp = {SDN_FW_ANY, SDN_FW_ANY},
                                  .protocol = sdn_fw_protocol_read(names, request->proto ?: "tcp")}};
     if (way.packet.protocol == SDN_FW_ANY)
-        return atl_fail(err, ATL_E_INVALID, "proto", "unknown protocol");
+        return atl_fail(err, ATL_E_INVALID, "proto", ATL_CODED("unknown-protocol", "unknown protocol"));
     ATL_TRY(choose_addresses(request, ends, arena, &way.packet, answer, err));
     ATL_TRY(read_service(request, names, arena, &way.packet, err));
     for (int i = 0; i < 2 && way.packet.iface == NULL; i++)

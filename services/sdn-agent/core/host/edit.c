@@ -166,15 +166,18 @@ static enum atl_code read_address(const struct editor *editor, const struct fami
         return atl_fail(err, ATL_E_INVALID, names->address, "give either %s or %s", names->cidr,
                         names->address);
     if (sdn_address_parse(cidr ?: plain, get_value(editor, names->netmask), &address, NULL) != ATL_OK)
-        return atl_fail(err, ATL_E_INVALID, field,
-                        "expected an address and its network, such as 10.0.0.1/24");
+        return atl_fail(
+            err, ATL_E_INVALID, field,
+            ATL_CODED("address-form", "expected an address and its network, such as 10.0.0.1/24"));
     if (address.family == ATL_IPV4 && address.prefix < 31) {
         const uint32_t hosts = UINT32_MAX >> address.prefix;
         const uint32_t host = (uint32_t)atl_big_endian_get(atl_cidr_bytes(&address), 4) & hosts;
         if (host == 0 || host == hosts)
-            return atl_fail(err, ATL_E_INVALID, field,
-                            "%s is the first or last address of its network, which no host can have",
-                            address.text);
+            return atl_fail(
+                err, ATL_E_INVALID, field,
+                ATL_CODED("address-not-host",
+                          "%s is the first or last address of its network, which no host can have"),
+                address.text);
     }
     *ret_cidr = atl_arena_format(editor->arena, "%s/%u", address.text, address.prefix);
     return ATL_OK;
@@ -269,7 +272,8 @@ static enum atl_code edit_bridge(struct editor *editor, struct atl_error *err)
         is_changed(editor, "bridge_vlan_aware") ? editor->settings->bridge_vlan_aware : was_aware;
     for (size_t i = 0; i < vids.count; i++) {
         if (!is_vlan_range(vids.items[i]))
-            return atl_fail(err, ATL_E_INVALID, "bridge_vids", "'%s' is not a VLAN or a range from 1 to %d",
+            return atl_fail(err, ATL_E_INVALID, "bridge_vids",
+                            ATL_CODED("vlan-range", "'%s' is not a VLAN or a range from 1 to %d"),
                             vids.items[i], VLAN_MAX);
     }
     if (vids.count > 0 && !is_aware && !is_changed(editor, "bridge_vlan_aware"))
@@ -300,7 +304,8 @@ static enum atl_code edit_bond(struct editor *editor, struct atl_error *err)
     if (mode != NULL && is_ovs_bond_mode(mode))
         return atl_fail(err, ATL_E_INVALID, "bond_mode", "only a bond of type OVSBond has the mode %s", mode);
     if (ports == NULL && (editor->iface == NULL || is_changed(editor, "slaves")))
-        return atl_fail(err, ATL_E_INVALID, "slaves", "a bond needs at least one port");
+        return atl_fail(err, ATL_E_INVALID, "slaves",
+                        ATL_CODED("bond-needs-port", "a bond needs at least one port"));
     if (ports != NULL)
         set_key(editor, get_old(editor, "slaves") != NULL ? "slaves" : "bond-slaves", ports);
     if (editor->iface == NULL)
@@ -339,7 +344,8 @@ static enum atl_code edit_vlan(struct editor *editor, struct atl_error *err)
 {
     const char *tag = find_tag_in_name(editor->name);
     if (tag != NULL && !is_vlan_range(tag))
-        return atl_fail(err, ATL_E_INVALID, "iface", "the tag of a VLAN must be 1 to %d", VLAN_MAX);
+        return atl_fail(err, ATL_E_INVALID, "iface",
+                        ATL_CODED("vlan-tag-range", "the tag of a VLAN must be 1 to %d"), VLAN_MAX);
     ATL_TRY(
         edit_vlan_key(editor, "vlan-raw-device", sdn_host_parent(editor->name, NULL, editor->arena), err));
     return edit_vlan_key(editor, "vlan-id", tag, err);
@@ -374,7 +380,8 @@ static enum atl_code join_ovs_bridge(struct editor *editor, const char *name, st
 {
     const struct sdn_iface *port = sdn_host_find(&editor->config->file, name);
     if (port == NULL && sdn_links_find(editor->links, name) == NULL)
-        return atl_fail(err, ATL_E_INVALID, "ovs_ports", "port %s of %s does not exist", name, editor->name);
+        return atl_fail(err, ATL_E_INVALID, "ovs_ports",
+                        ATL_CODED("no-such-port", "port %s of %s does not exist"), name, editor->name);
     ATL_TRY(sdn_host_require_main_file(editor->config, port, editor->arena, err));
     (void)sdn_document_provide(&editor->document, name, ATL_IP_FAMILIES);
     if (port == NULL || sdn_iface_get(port, "ovs-type") == NULL)
@@ -630,17 +637,21 @@ static enum atl_code check_new(const struct editor *editor, struct atl_error *er
         return atl_fail(err, ATL_E_INVALID, "type",
                         "a %s belongs to the cluster; create it below /cluster/sdn", editor->type);
     if (editor->iface != NULL || (has_link && !is_card_type(editor->type)))
-        return atl_fail(err, ATL_E_EXISTS, "iface", "interface '%s' already exists", name);
+        return atl_fail(err, ATL_E_EXISTS, "iface",
+                        ATL_CODED("interface-exists", "interface '%s' already exists"), name);
     if (!sdn_name_ok(name, strlen(name)))
-        return atl_fail(err, ATL_E_INVALID, "iface", "the name of an interface has at most %d characters",
-                        SDN_NAME_MAX - 1);
+        return atl_fail(
+            err, ATL_E_INVALID, "iface",
+            ATL_CODED("interface-name-length", "the name of an interface has at most %d characters"),
+            SDN_NAME_MAX - 1);
     if (is_type(editor, "alias") != (strchr(name, ':') != NULL))
         return atl_fail(err, ATL_E_INVALID, "iface",
                         "a name with ':', such as eno1:0, needs type=alias, and an alias needs such a name");
     if (strchr(name, '.') != NULL && !is_type(editor, "vlan"))
         return atl_fail(err, ATL_E_INVALID, "iface", "only a VLAN has a name with a dot");
     if (is_card_type(editor->type) && !has_link)
-        return atl_fail(err, ATL_E_ABSENT, "iface", "the node has no network card '%s'", name);
+        return atl_fail(err, ATL_E_ABSENT, "iface",
+                        ATL_CODED("no-such-card", "the node has no network card '%s'"), name);
     return ATL_OK;
 }
 
@@ -649,7 +660,8 @@ static enum atl_code check_existing(const struct editor *editor, struct atl_erro
     const struct sdn_link *link = sdn_links_find(editor->links, editor->name);
     const char *type = sdn_show_type(editor->name, editor->iface, link);
     if (strcmp(editor->name, "lo") == 0 || (editor->iface == NULL && (link == NULL || !is_card_type(type))))
-        return atl_fail(err, ATL_E_ABSENT, "iface", "interface '%s' does not exist", editor->name);
+        return atl_fail(err, ATL_E_ABSENT, "iface",
+                        ATL_CODED("no-such-interface", "interface '%s' does not exist"), editor->name);
     const bool joins_ovs = is_card_type(type) && is_type(editor, "OVSPort");
     if (!is_type(editor, type) && !joins_ovs && !(strcmp(type, "unknown") == 0 && is_type(editor, "eth")))
         return atl_fail(err, ATL_E_INVALID, "type",
@@ -662,7 +674,8 @@ static enum atl_code remove_iface(struct editor *editor, struct atl_error *err)
     const struct sdn_file *file = &editor->config->file;
     struct sdn_name_list users = {0};
     if (editor->iface == NULL || strcmp(editor->name, "lo") == 0)
-        return atl_fail(err, ATL_E_ABSENT, "iface", "interface '%s' does not exist", editor->name);
+        return atl_fail(err, ATL_E_ABSENT, "iface",
+                        ATL_CODED("no-such-interface", "interface '%s' does not exist"), editor->name);
     for (size_t i = 0; i < file->count; i++) {
         const struct sdn_name_list lowers = sdn_host_lowers(&file->ifaces[i], editor->arena);
         const bool is_released =
@@ -671,7 +684,8 @@ static enum atl_code remove_iface(struct editor *editor, struct atl_error *err)
             sdn_name_list_add(&users, file->ifaces[i].name, editor->arena);
     }
     if (users.count > 0)
-        return atl_fail(err, ATL_E_STATE, "iface", "cannot remove %s: it is used by %s", editor->name,
+        return atl_fail(err, ATL_E_STATE, "iface",
+                        ATL_CODED("interface-in-use", "cannot remove %s: it is used by %s"), editor->name,
                         sdn_name_list_join(&users, ", ", editor->arena));
     const enum atl_code code = sdn_host_is(editor->iface, "OVSBridge") ? edit_ovs_ports(editor, NULL, err)
                                                                        : move_ovs_port(editor, NULL, err);

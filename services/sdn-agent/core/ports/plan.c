@@ -131,7 +131,8 @@ enum atl_code sdn_port_check(const struct sdn_port *port, const struct sdn_port_
     const struct sdn_link *bridge = sdn_links_find(facts->links, port->bridge);
     ATL_TRY(check_vnet(port, &facts->vnet, bridge, err));
     if (bridge == NULL)
-        return atl_fail(err, ATL_E_ABSENT, NULL, "bridge '%s' does not exist", port->bridge);
+        return atl_fail(err, ATL_E_ABSENT, NULL, ATL_CODED("no-such-bridge", "bridge '%s' does not exist"),
+                        port->bridge);
     if (!is_kind(bridge, "bridge") && !is_kind(bridge, "openvswitch") &&
         (!is_kind(bridge, "tun") || sdn_is_port_name(bridge->name)))
         return atl_fail(err, ATL_E_STATE, NULL, "'%s' is not a bridge", port->bridge);

@@ -165,9 +165,12 @@ enum atl_code sdn_port_from_request(const Atoll__Network__V1__PortsRequest *requ
     if (!set_name(&port, request->container))
         return atl_fail(err, ATL_E_INVALID, NULL, "the guest's id is too long for the name of its link");
     if (nic->bridge != NULL && !set_bridge(&port, nic->bridge))
-        return atl_fail(err, ATL_E_INVALID, NULL, "bridge '%s' does not exist", nic->bridge);
+        return atl_fail(err, ATL_E_INVALID, NULL, ATL_CODED("no-such-bridge", "bridge '%s' does not exist"),
+                        nic->bridge);
     if (nic->trunks != NULL && !sdn_vlans_read(nic->trunks, &vlans))
-        return atl_fail(err, ATL_E_INVALID, NULL, "trunks must be VLANs from 1 to 4094, such as 10;20-29");
+        return atl_fail(
+            err, ATL_E_INVALID, NULL,
+            ATL_CODED("vm-trunks-range", "trunks must be VLANs from 1 to 4094, such as 10;20-29"));
     *ret_port = port;
     return ATL_OK;
 }

@@ -57,7 +57,8 @@ static enum atl_code check_settings(enum sdn_config_file file, const ProtobufCMe
         return atl_fail(err, ATL_E_UNIMPLEMENTED, "type", "the type '%s' is not implemented", type);
     for (const char *const *key = sdn_list_split(rule->required, arena); *key != NULL; key++)
         if (!atl_message_given(table, message, *key))
-            return atl_fail(err, ATL_E_INVALID, *key, "the type '%s' needs this setting", type);
+            return atl_fail(err, ATL_E_INVALID, *key,
+                            ATL_CODED("type-needs-setting", "the type '%s' needs this setting"), type);
     if (rule->optional == NULL)
         return ATL_OK;
     struct atl_param *params = NULL;
@@ -67,7 +68,9 @@ static enum atl_code check_settings(enum sdn_config_file file, const ProtobufCMe
         const char *key = params[i].name;
         if (!sdn_list_has("id type", key) && !sdn_list_has(rule->required, key) &&
             !sdn_list_has(rule->optional, key))
-            return atl_fail(err, ATL_E_INVALID, key, "the type '%s' does not have this setting", type);
+            return atl_fail(err, ATL_E_INVALID, key,
+                            ATL_CODED("type-lacks-setting", "the type '%s' does not have this setting"),
+                            type);
     }
     return ATL_OK;
 }
@@ -76,11 +79,13 @@ static enum atl_code check_peers(const char *peers, const char *fabric, struct a
                                  struct atl_error *err)
 {
     if (peers != NULL && fabric != NULL)
-        return atl_fail(err, ATL_E_INVALID, "peers", "give either peers or a fabric, not both");
+        return atl_fail(err, ATL_E_INVALID, "peers",
+                        ATL_CODED("peers-or-fabric", "give either peers or a fabric, not both"));
     const char *const *items = sdn_list_split(peers, arena);
     for (size_t i = 0; items[i] != NULL; i++)
         if (atl_cidr_of(items[i]).family != atl_cidr_of(items[0]).family)
-            return atl_fail(err, ATL_E_INVALID, "peers", "the peers must be all IPv4 or all IPv6");
+            return atl_fail(err, ATL_E_INVALID, "peers",
+                            ATL_CODED("peers-version", "the peers must be all IPv4 or all IPv6"));
     return ATL_OK;
 }
 
@@ -108,11 +113,13 @@ static enum atl_code check_zone(const struct sdn_config *config, const Atoll__Sd
     if (sdn_zone_is(zone, "evpn"))
         return check_evpn_zone(config, zone, arena, err);
     if (sdn_zone_is(zone, "qinq") && settings->tag == 0)
-        return atl_fail(err, ATL_E_INVALID, "tag", "a VLAN id lies between 1 and %d", VLAN_MAX);
+        return atl_fail(err, ATL_E_INVALID, "tag",
+                        ATL_CODED("vlan-id-range", "a VLAN id lies between 1 and %d"), VLAN_MAX);
     if ((settings->dns != NULL || settings->reversedns != NULL) && settings->dnszone == NULL)
         return atl_fail(err, ATL_E_INVALID, "dnszone", "dns and reversedns need dnszone");
     if (settings->dhcp != NULL && !sdn_zone_holds_gateways(zone))
-        return atl_fail(err, ATL_E_INVALID, "dhcp", "DHCP in a VXLAN zone needs local-gateway");
+        return atl_fail(err, ATL_E_INVALID, "dhcp",
+                        ATL_CODED("dhcp-needs-gateway", "DHCP in a VXLAN zone needs local-gateway"));
     if (sdn_config_vnet(config, settings->bridge) != NULL)
         return atl_fail(err, ATL_E_INVALID, "bridge", "'%s' is a vnet; give a bridge of the nodes",
                         settings->bridge);
@@ -126,12 +133,15 @@ static enum atl_code check_vnet(const struct sdn_config *config, const Atoll__Sd
     const uint32_t tag = vnet->settings->tag;
     const bool has_vlans = sdn_zone_is(zone, "vlan") || sdn_zone_is(zone, "qinq");
     if (sdn_zone_is(zone, "simple") && tag != 0)
-        return atl_fail(err, ATL_E_INVALID, "tag", "the vnets of a simple zone have no tag");
+        return atl_fail(err, ATL_E_INVALID, "tag",
+                        ATL_CODED("simple-no-tag", "the vnets of a simple zone have no tag"));
     if (tag == 0 && !sdn_zone_is(zone, "simple") && !sdn_zone_is(zone, "qinq"))
-        return atl_fail(err, ATL_E_INVALID, "tag", "the vnets of a zone of the type %s need a tag",
+        return atl_fail(err, ATL_E_INVALID, "tag",
+                        ATL_CODED("vnet-needs-tag", "the vnets of a zone of the type %s need a tag"),
                         zone->type);
     if (has_vlans && tag > VLAN_MAX)
-        return atl_fail(err, ATL_E_INVALID, "tag", "a VLAN id lies between 1 and %d", VLAN_MAX);
+        return atl_fail(err, ATL_E_INVALID, "tag",
+                        ATL_CODED("vlan-id-range", "a VLAN id lies between 1 and %d"), VLAN_MAX);
     if (vnet->settings->vlanaware && sdn_zone_is(zone, "evpn"))
         return atl_fail(err, ATL_E_INVALID, "vlanaware", "the vnets of an EVPN zone cannot be VLAN-aware");
     return ATL_OK;
@@ -143,11 +153,12 @@ static enum atl_code check_host_address(const struct atl_cidr *network, const ch
     const struct atl_cidr address = atl_cidr_of(text);
     const struct atl_cidr last = atl_cidr_last(network, 0);
     if (!atl_cidr_contains(network, &address))
-        return atl_fail(err, ATL_E_INVALID, setting, "%s lies outside %s/%u", text, network->text,
-                        network->prefix);
+        return atl_fail(err, ATL_E_INVALID, setting, ATL_CODED("outside-network", "%s lies outside %s/%u"),
+                        text, network->text, network->prefix);
     if (network->family == ATL_IPV4 && network->prefix < 31 &&
         (atl_cidr_order(&address, network) == 0 || atl_cidr_order(&address, &last) == 0))
-        return atl_fail(err, ATL_E_INVALID, setting, "%s is the network or broadcast address of %s/%u", text,
+        return atl_fail(err, ATL_E_INVALID, setting,
+                        ATL_CODED("network-address", "%s is the network or broadcast address of %s/%u"), text,
                         network->text, network->prefix);
     return ATL_OK;
 }
@@ -159,17 +170,20 @@ static enum atl_code check_range(const struct atl_cidr *network,
     const struct atl_cidr first = atl_cidr_of(settings->dhcp_range[i]->start_address);
     const struct atl_cidr last = atl_cidr_of(settings->dhcp_range[i]->end_address);
     if (!atl_cidr_contains(network, &first) || !atl_cidr_contains(network, &last))
-        return atl_fail(err, ATL_E_INVALID, "dhcp-range", "%s to %s lies outside %s/%u", first.text,
-                        last.text, network->text, network->prefix);
+        return atl_fail(err, ATL_E_INVALID, "dhcp-range",
+                        ATL_CODED("range-outside", "%s to %s lies outside %s/%u"), first.text, last.text,
+                        network->text, network->prefix);
     if (atl_cidr_order(&first, &last) > 0)
-        return atl_fail(err, ATL_E_INVALID, "dhcp-range", "the start %s lies after the end %s", first.text,
+        return atl_fail(err, ATL_E_INVALID, "dhcp-range",
+                        ATL_CODED("range-reversed", "the start %s lies after the end %s"), first.text,
                         last.text);
     for (size_t k = 0; k < i; k++) {
         const struct atl_cidr start = atl_cidr_of(settings->dhcp_range[k]->start_address);
         const struct atl_cidr end = atl_cidr_of(settings->dhcp_range[k]->end_address);
         if (atl_cidr_order(&first, &end) <= 0 && atl_cidr_order(&start, &last) <= 0)
-            return atl_fail(err, ATL_E_INVALID, "dhcp-range", "the ranges from %s and from %s overlap",
-                            start.text, first.text);
+            return atl_fail(err, ATL_E_INVALID, "dhcp-range",
+                            ATL_CODED("ranges-overlap", "the ranges from %s and from %s overlap"), start.text,
+                            first.text);
     }
     return ATL_OK;
 }
@@ -184,7 +198,8 @@ static enum atl_code check_subnet(const struct sdn_config *config, const Atoll__
         return atl_fail(err, ATL_E_INVALID, "subnet", "expected an id such as ZONE-10.0.0.0-24");
     const struct atl_cidr first = atl_cidr_first(&network, 0);
     if (atl_cidr_order(&first, &network) != 0)
-        return atl_fail(err, ATL_E_INVALID, "subnet", "%s is the address of a host; the network is %s",
+        return atl_fail(err, ATL_E_INVALID, "subnet",
+                        ATL_CODED("host-address", "%s is the address of a host; the network is %s"),
                         atl_cidr_to_text(&network, arena), atl_cidr_to_text(&first, arena));
     if (strcmp(subnet->id, sdn_subnet_id(vnet->zone, &network, arena)) != 0)
         return atl_fail(err, ATL_E_INVALID, "subnet",
@@ -194,7 +209,8 @@ static enum atl_code check_subnet(const struct sdn_config *config, const Atoll__
         return atl_fail(err, ATL_E_INVALID, "vnet", "the VLAN-aware vnet '%s' cannot have a subnet",
                         vnet->id);
     if (settings->snat && settings->gateway == NULL)
-        return atl_fail(err, ATL_E_INVALID, "gateway", "snat needs a gateway");
+        return atl_fail(err, ATL_E_INVALID, "gateway",
+                        ATL_CODED("nat-needs-gateway", "snat needs a gateway"));
     if (settings->gateway != NULL && !sdn_subnet_is_routed_host(&network, settings->gateway))
         ATL_TRY(check_host_address(&network, "gateway", settings->gateway, err));
     for (size_t i = 0; i < settings->n_dhcp_range; i++)
@@ -335,14 +351,14 @@ static enum atl_code check_section(const struct sdn_config *config, enum sdn_con
     errors.count = errors.dropped = 0;
     enum atl_code code = atl_validate(sdn_file_kinds[file].table, section->message, &errors);
     if (code != ATL_OK)
-        return atl_fail(err, code, errors.items[0].field, "%s", errors.items[0].text);
+        return atl_fail_as(err, code, errors.items[0].field, errors.items[0].text, errors.items[0].coding);
     ATL_TRY(check_settings(file, section->message, arena, err));
     for (const struct sdn_reference *to = sdn_section_references(file, section, arena); to->name != NULL;
          to++)
         if (!sdn_reference_holds(config, to))
-            return atl_fail(err, ATL_E_INVALID, to->setting, "%s '%s' does not exist",
-                            to->file == SDN_ROUTE_RULES ? "route map" : sdn_file_kinds[to->file].noun,
-                            to->name);
+            return atl_fail(
+                err, ATL_E_INVALID, to->setting, ATL_CODED("object-absent", "%s '%s' does not exist"),
+                to->file == SDN_ROUTE_RULES ? "route map" : sdn_file_kinds[to->file].noun, to->name);
     return check_meaning(config, file, section->message, arena, err);
 }
 

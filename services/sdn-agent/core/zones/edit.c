@@ -89,7 +89,7 @@ static enum atl_code check_unused(const struct sdn_config *after, enum sdn_confi
     const char *users =
         sdn_reference_holds(after, &gone) ? NULL : sdn_config_users(after, file, gone.name, arena);
     if (users != NULL)
-        return atl_fail(err, ATL_E_STATE, NULL, "%s '%s' is in use by %s",
+        return atl_fail(err, ATL_E_STATE, NULL, ATL_CODED("object-in-use", "%s '%s' is in use by %s"),
                         is_rule ? "route map" : sdn_file_kinds[file].noun, gone.name, users);
     return ATL_OK;
 }

@@ -14,21 +14,25 @@ static enum atl_code check_range(const struct sdn_private_edit *edit, const stru
 {
     const struct atl_cidr first = atl_cidr_first(network, 0);
     if (network->prefix > (network->family == ATL_IPV4 ? 29 : 120))
-        return atl_fail(err, ATL_E_INVALID, "cidr", "the network is too small; use /29 or /120 at least");
+        return atl_fail(err, ATL_E_INVALID, "cidr",
+                        ATL_CODED("network-too-small", "the network is too small; use /29 or /120 at least"));
     if (atl_cidr_order(&first, network) != 0)
-        return atl_fail(err, ATL_E_INVALID, "cidr", "%s is the address of a host; the network is %s",
+        return atl_fail(err, ATL_E_INVALID, "cidr",
+                        ATL_CODED("host-address", "%s is the address of a host; the network is %s"),
                         atl_cidr_to_text(network, edit->arena), atl_cidr_to_text(&first, edit->arena));
     for (size_t k = 0; k < ATL_COUNT(edit->configs); k++) {
         for (size_t i = 0; i < edit->configs[k]->files[SDN_SUBNETS].count; i++) {
             const Atoll__Sdn__V1__Subnet *subnet = sdn_config_at(edit->configs[k], SDN_SUBNETS, i);
             struct atl_cidr other;
             if (sdn_subnet_network(subnet->id, &other) && atl_cidr_overlaps(network, &other))
-                return atl_fail(err, ATL_E_INVALID, "cidr", "the network overlaps subnet %s", subnet->id);
+                return atl_fail(err, ATL_E_INVALID, "cidr",
+                                ATL_CODED("overlaps-subnet", "the network overlaps subnet %s"), subnet->id);
         }
     }
     for (size_t i = 0; i < edit->taken_count; i++)
         if (atl_cidr_overlaps(network, &edit->taken[i]))
-            return atl_fail(err, ATL_E_INVALID, "cidr", "the network overlaps %s, an address of a node",
+            return atl_fail(err, ATL_E_INVALID, "cidr",
+                            ATL_CODED("overlaps-node", "the network overlaps %s, an address of a node"),
                             atl_cidr_to_text(&edit->taken[i], edit->arena));
     return ATL_OK;
 }
@@ -104,7 +108,8 @@ enum atl_code sdn_private_create(const struct sdn_private_edit *edit,
         {NULL, NULL}};
     const struct sdn_config *files = edit->configs[0];
     if (sdn_config_zone(files, request->name) != NULL || sdn_config_vnet(files, request->name) != NULL)
-        return atl_fail(err, ATL_E_EXISTS, "name", "a zone or vnet '%s' already exists", request->name);
+        return atl_fail(err, ATL_E_EXISTS, "name",
+                        ATL_CODED("network-exists", "a zone or vnet '%s' already exists"), request->name);
     ATL_TRY(check_range(edit, &network, err));
 
     const char *name = request->name;
@@ -139,7 +144,8 @@ static enum atl_code remove_network(struct sdn_config *config, const char *name,
         remove_section(config, SDN_VNETS, name, arena);
     const char *users = sdn_config_users(config, SDN_ZONES, name, arena);
     if (users != NULL)
-        return atl_fail(err, ATL_E_STATE, "name", "zone '%s' is in use by %s", name, users);
+        return atl_fail(err, ATL_E_STATE, "name", ATL_CODED("zone-in-use", "zone '%s' is in use by %s"), name,
+                        users);
     const struct sdn_range subnets = sdn_config_subnets(config, name);
     for (size_t i = 0; i < subnets.count; i++)
         remove_section(config, SDN_SUBNETS, subnets.items[i]->name, arena);

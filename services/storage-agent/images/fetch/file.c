@@ -127,7 +127,8 @@ static enum atl_code check_file(struct storage_fetch *fetch, const char *url, co
         read_checksum(fetch, url, &expected, err) != ATL_OK)
         return err->code;
     if (strcasecmp(got, expected) != 0)
-        return atl_fail(err, ATL_E_INVALID, "checksum", "checksum mismatch: got '%s', expected '%s'", got,
+        return atl_fail(err, ATL_E_INVALID, "checksum",
+                        ATL_CODED("checksum-mismatch", "checksum mismatch: got '%s', expected '%s'"), got,
                         expected);
     storage_fetch_log(fetch, "OK, checksum verified");
     return ATL_OK;

@@ -144,7 +144,7 @@ static enum atl_code explain_failure(const struct exchange *exchange, const stru
     const char *server = storage_url_origin(exchange->response->url, &fetch->arena);
     const char *cause = atl_http_client_reply(fetch->client)->detail;
     if (exchange->has_failed)
-        return atl_fail(err, why->code, why->field, "%s", why->text);
+        return atl_fail_as(err, why->code, why->field, why->text, why->coding);
     if (why->code == ATL_E_DENIED)
         return atl_fail(err, ATL_E_DENIED, NULL, "downloads may not reach %s: %s", server, why->text);
     if (why->code == ATL_E_UNAUTHENTICATED)

@@ -149,7 +149,7 @@ static enum atl_code run_attempts(struct transfer *transfer, struct atl_error *e
         if (attempt(transfer, &may_retry, &cause) == ATL_OK)
             return ATL_OK;
         if (!may_retry)
-            return atl_fail(err, cause.code, cause.field, "%s", cause.text);
+            return atl_fail_as(err, cause.code, cause.field, cause.text, cause.coding);
         fruitless = transfer->done_bytes > most_bytes ? 0 : fruitless + 1;
         most_bytes = transfer->done_bytes > most_bytes ? transfer->done_bytes : most_bytes;
         if (fruitless == FRUITLESS_MAX || attempts == ATTEMPTS_MAX)
