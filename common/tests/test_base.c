@@ -16,6 +16,54 @@ static void an_error_keeps_its_first_text_when_it_quotes_itself(void **state)
     assert_string_equal(err.field, "");
 }
 
+static void assert_span(const char *text, struct atl_coded_span span, const char *expected)
+{
+    assert_int_equal(span.length, strlen(expected));
+    assert_memory_equal(text + span.at, expected, span.length);
+}
+
+static void a_code_and_its_values_survive_a_longer_text(void **state)
+{
+    (void)state;
+    struct atl_error err;
+    struct atl_coded coded;
+    (void)atl_fail(&err, ATL_E_STATE, NULL, ATL_CODED("full", "'%.*s' is 95%% full: %zu%s"), 4, "a%s\nb",
+                   (size_t)12, "");
+    (void)atl_fail_from(&err, &err, "scsi0: %s", err.text);
+    (void)atl_fail_as(&err, ATL_E_INVALID, "scsi0", err.text, err.coding);
+    assert_string_equal(err.text, "scsi0: 'a%s?' is 95% full: 12");
+    assert_true(atl_coding_read(err.coding, err.text, &coded));
+    assert_string_equal(coded.code, "full");
+    assert_int_equal(coded.count, 3);
+    assert_span(err.text, coded.before, "scsi0: ");
+    assert_span(err.text, coded.values[0], "a%s?");
+    assert_span(err.text, coded.values[1], "12");
+
+    (void)atl_fail_from(&err, &err, "%s; try again", err.text);
+    assert_string_equal(err.coding, "");
+    (void)atl_fail(&err, ATL_E_STATE, NULL, ATL_CODED("cut", "%600d"), 1);
+    assert_string_equal(err.coding, "");
+}
+
+static void a_coding_must_fit_its_text(void **state)
+{
+    (void)state;
+    struct atl_coded coded;
+    static const char *const bad[] = {"",
+                                      "a",
+                                      "a 4 0 0",
+                                      "a 3 0 4",
+                                      "a 3 0 0 2 2",
+                                      "a 3 0 0 4 0",
+                                      "a 3 0 0 1",
+                                      "a\" 3 0 0",
+                                      "a 3 0 0 1 18446744073709551615",
+                                      "a 3 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0"};
+    assert_true(atl_coding_read("a 3 0 0 2 1", "abc", &coded));
+    for (size_t i = 0; i < ATL_COUNT(bad); i++)
+        assert_false(atl_coding_read(bad[i], "abc", &coded));
+}
+
 static void control_bytes_in_errors_become_question_marks(void **state)
 {
     (void)state;
@@ -128,6 +176,8 @@ int main(void)
         cmocka_unit_test(revisions_are_ordered_by_epoch_then_by_number),
         cmocka_unit_test(a_revision_converts_to_a_message_and_back),
         cmocka_unit_test(an_error_keeps_its_first_text_when_it_quotes_itself),
+        cmocka_unit_test(a_code_and_its_values_survive_a_longer_text),
+        cmocka_unit_test(a_coding_must_fit_its_text),
         cmocka_unit_test(control_bytes_in_errors_become_question_marks),
         cmocka_unit_test(the_error_list_is_bounded_and_keeps_the_first_per_parameter),
         cmocka_unit_test(an_arena_formats_short_and_long_texts),

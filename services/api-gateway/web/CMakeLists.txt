@@ -28,3 +28,6 @@ if(ATL_WEB)
   install(DIRECTORY ${CMAKE_BINARY_DIR}/web DESTINATION share/atoll OPTIONAL COMPONENT associate)
   install(FILES ${CMAKE_BINARY_DIR}/web-notices.txt DESTINATION share/doc/atoll-associate OPTIONAL COMPONENT associate)
 endif()
+
+add_test(NAME unit.web_catalogues COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/tests/test_catalogues.py)
+set_tests_properties(unit.web_catalogues PROPERTIES LABELS unit TIMEOUT 600 ENVIRONMENT ATL_BUILD_DIR=${CMAKE_BINARY_DIR})

@@ -12,9 +12,10 @@ Catalogue = dict[str, Any]
 
 PARTS = ("first", "places", "forms", "messages")
 FORM_AREAS = ("api", "hints", "labels", "values")
+SERVER_AREAS = ("ceph-findings", "messages", "terms", "warnings")  # the server sends their English texts itself
 STATIC_IMPORT = re.compile(r"^(?:import|export) (?!type )(?:[^;']*? from )?'(\.[^']+)';", re.M)
 LANGUAGE_TAG = re.compile(r"[a-z]{2,3}(-[A-Za-z0-9]{2,8})*")
-PLACEHOLDER = re.compile(r"\{\{(\w+)\}\}")
+PLACEHOLDER = re.compile(r"\{\{(\w+)(?:, term)?\}\}")
 PLURAL_SUFFIX = re.compile(r"_(zero|one|two|few|many|other)$")
 
 
@@ -96,7 +97,7 @@ def first_areas(source: Path) -> set[str]:
 
 
 def part_of(area: str, first: set[str]) -> str:
-    return "first" if area in first else "forms" if area in FORM_AREAS else "messages" if area == "messages" else "places"
+    return "first" if area in first else "forms" if area in FORM_AREAS else "messages" if area in SERVER_AREAS else "places"
 
 
 def module_of(area: str, part: str, texts: Catalogue) -> str:
@@ -128,7 +129,8 @@ def make_files(source: Path) -> dict[str, str]:
     """Returns the content of the folder texts by file name."""
     catalogues = {path.stem: read(path) for path in sorted((source / "words").glob("*.json"))}
     english, first = catalogues["en"], first_areas(source)
-    files = {f"{area}.ts": module_of(area, part_of(area, first), texts) for area, texts in english.items()}
+    files = {f"{area}.ts": module_of(area, part_of(area, first), texts) for area, texts in english.items()
+             if area not in SERVER_AREAS}
     for code in catalogues.keys() - {"en"}:
         usable = usable_texts(code, catalogues[code], english)
         for part in PARTS:

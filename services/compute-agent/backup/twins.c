@@ -40,7 +40,7 @@ void compute_backup_warn_about_mac(const struct compute_agent *compute, struct a
         return;
     atl_request_warn(request,
                      ATL_CODED("mac-used", "net%" PRIu32 ": another guest has the MAC address %s; do not run "
-                                                         "both in one network, or restore with 'unique'"),
+                                           "both in one network, or restore with 'unique'"),
                      index, mac);
 }
 

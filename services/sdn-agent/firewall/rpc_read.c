@@ -24,9 +24,15 @@ static void put(struct row *row, const char *name, const char *value)
         row->params[row->count++] = (struct atl_param){.name = name, .value = value};
 }
 
-static const char *fault_to_text(struct atl_fw_fault fault, struct atl_arena *arena)
+static void put_fault(struct sdn_fw_request *opened, struct row *row, struct atl_fw_fault fault)
 {
-    return fault.text != NULL ? atl_arena_format(arena, "'%.64s': %s", fault.word, fault.text) : NULL;
+    if (fault.text == NULL)
+        return;
+    struct atl_error said;
+    (void)atl_fail(&said, ATL_E_INVALID, NULL, ATL_CODED("line-fault", "'%.64s': %s"), fault.word,
+                   fault.text);
+    atl_coded_texts_add(&opened->faults, said.text, said.coding, opened->context.arena);
+    put(row, "fault", atl_arena_strdup(opened->context.arena, said.text));
 }
 
 static void describe_rule(struct sdn_fw_request *opened, const struct atl_fw_section *section, size_t at,
@@ -42,11 +48,10 @@ static void describe_rule(struct sdn_fw_request *opened, const struct atl_fw_sec
     for (enum atl_fw_key key = 0; key < ATL_FW_KEYS; key++)
         put(row, atl_fw_keys[key], entry->rule[key]);
     put(row, "ipversion", version != 0 ? atl_arena_format(arena, "%" PRIu32, version) : NULL);
-    put(row, "fault", fault_to_text(fault, arena));
+    put_fault(opened, row, fault);
 }
 
-static void describe_address(const struct sdn_fw_request *opened, const struct atl_fw_entry *entry,
-                             struct row *row)
+static void describe_address(struct sdn_fw_request *opened, const struct atl_fw_entry *entry, struct row *row)
 {
     struct atl_arena *arena = opened->context.arena;
     struct atl_ip_range range;
@@ -54,7 +59,7 @@ static void describe_address(const struct sdn_fw_request *opened, const struct a
     put(row, "cidr", entry->value ?: "");
     if (opened->params->subject == SDN_FW_OF_ALIAS) {
         put(row, "name", entry->name);
-        put(row, "fault", fault_to_text(entry->fault, arena));
+        put_fault(opened, row, entry->fault);
         if (is_plain)
             put(row, "ipversion", range.family == ATL_IPV4 ? "4" : "6");
         return;
@@ -128,6 +133,8 @@ static enum atl_code reply(struct atl_request *request, const struct sdn_fw_requ
     if (opened->params->subject != SDN_FW_OF_GROUP)
         sdn_fw_file_check(opened->context.input, opened->file, &warnings);
     atl_request_warn_all(request, &warnings);
+    for (size_t i = 0; i < opened->faults.count; i++)
+        atl_request_explain(request, opened->faults.items[i].text, opened->faults.items[i].coding);
     if (opened->params->subject == SDN_FW_OF_OPTIONS)
         sdn_fw_warn_of_options(request, opened);
     return atl_request_reply(request, answer);

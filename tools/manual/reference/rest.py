@@ -20,6 +20,8 @@ CONVENTIONS = f"""## Requests and answers
 | answer | a JSON object; its member `data` holds the answer that these pages describe |
 | error | an HTTP status of 400 or more; the member `message` names the cause |
 | code of an error | if a service has failed, the header `Atoll-Error` has a code such as `NOT_FOUND`, and at times a reason |
+| codes of texts | if the request has the header `Atoll-Codes`, the member `codes` maps common errors and warnings to \
+their `code`, their `values`, and a text to show `before` a translation |
 
 {markup.link("Settings", REST, SETTINGS, "Notation")} explains the notation of parameters."""
 

@@ -2,6 +2,8 @@
 import { encodeRequest, type Params } from '../core/request';
 import type { Api, Method } from '../gen/api';
 import { t } from '../texts/common';
+import { language } from '../words/words';
+import { learnCodes, say, type Coded } from './messages';
 import { stored } from './settings';
 
 const TIMEOUT_MS = 90_000;
@@ -23,11 +25,16 @@ export class ApiError extends Error {
     readonly fields: Record<string, string>;
     /** The words of the header Atoll-Error: a code such as NOT_FOUND, and for some errors a reason. */
     readonly codes: string[];
+    /** The server's own words, for a search on the web. The message and the reasons are translated. */
+    readonly english: string;
 
     constructor(status: number, message: string, fields: Record<string, string> = {}, codes = '') {
-        super(message);
+        const reasons = Object.entries(fields);
+        const blamesInput = status === 400 && reasons.length > 0 && language.peek() !== 'en';
+        super(blamesInput ? t('invalidParameters') : say(message));
         this.status = status;
-        this.fields = fields;
+        this.fields = Object.fromEntries(reasons.map(([name, reason]) => [name, say(reason)]));
+        this.english = [message, ...reasons.map((pair) => pair.join(': '))].join(' ');
         this.codes = codes.split(' ');
     }
 }
@@ -35,9 +42,11 @@ export class ApiError extends Error {
 /** A task has ended with this error. */
 export class TaskError extends Error {
     readonly codes: string[];
+    readonly english: string;
 
     constructor(message: string, reason = '') {
-        super(message);
+        super(say(message));
+        this.english = message;
         this.codes = [reason];
     }
 }
@@ -62,13 +71,18 @@ export interface Answer<T> {
     message?: string;
     warnings?: string[];
     errors?: Record<string, string>;
+    codes?: Record<string, Coded>;
 }
 
 /** Like request(), but returns the whole answer, with "total" and the other keys beside "data". */
 export async function requestAnswer<T>(method: string, params: Params = {}, options: RequestOptions = {}) {
     const { verb, url, body } = encodeRequest(method, params);
     const used = session.peek();
-    const headers = { ...(used && { CSRFPreventionToken: used.csrf }), ...options.headers };
+    const headers = {
+        'Atoll-Codes': '1',
+        ...(used && { CSRFPreventionToken: used.csrf }),
+        ...options.headers,
+    };
     const signal = options.signal ?? AbortSignal.timeout(TIMEOUT_MS);
     let response: Response;
     let answer: Answer<T>;
@@ -78,7 +92,8 @@ export async function requestAnswer<T>(method: string, params: Params = {}, opti
     } catch {
         throw new ApiError(0, t('noAnswer'));
     }
-    if (response.ok) return answer;
+    await learnCodes(answer.codes);
+    if (response.ok) return { ...answer, warnings: answer.warnings?.map(say) };
     if (response.status === 401 && session.peek() === used) session.value = null;
     const message = answer.message?.trim() || response.statusText || `HTTP ${response.status}`;
     throw new ApiError(response.status, message, answer.errors, response.headers.get('atoll-error') ?? '');
@@ -102,4 +117,12 @@ export function describeError(error: unknown): string {
         error.status === 595 ? `${t('nodeUnreachable')} ${error.message}` : error.message,
         ...reasons,
     ].join(' ');
+}
+
+/** Returns the server's words if the page shows others, because people search the web for them. */
+export function englishOf(error: unknown): string | undefined {
+    if (!(error instanceof ApiError || error instanceof TaskError)) return undefined;
+    return describeError(error).includes(error.english) || language.peek() === 'en'
+        ? undefined
+        : error.english;
 }

@@ -5,6 +5,7 @@ import { t as common } from '../texts/common';
 import { formatBytes } from '../words/format';
 import { t } from '../texts/upload';
 import { beginActivity } from './activities';
+import { learnCodes } from './messages';
 import { ApiError, describeError, session, type Answer } from './api';
 import { runTask } from './tasks';
 
@@ -26,11 +27,14 @@ function send(request: XMLHttpRequest, { file, filename, params }: Upload): Prom
             const answer: Partial<Answer<unknown>> = request.response ?? {};
             if (request.status === 200) return resolve(answer.data);
             const fallback = request.status === 0 ? common('noAnswer') : `HTTP ${request.status}`;
-            reject(new ApiError(request.status, answer.message ?? fallback, answer.errors));
+            void learnCodes(answer.codes).then(() =>
+                reject(new ApiError(request.status, answer.message ?? fallback, answer.errors)),
+            );
         };
         request.open('POST', url);
         request.responseType = 'json';
         request.setRequestHeader('CSRFPreventionToken', session.peek()?.csrf ?? '');
+        request.setRequestHeader('Atoll-Codes', '1');
         request.send(form);
     });
 }

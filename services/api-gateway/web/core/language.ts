@@ -23,8 +23,17 @@ export function findText(
     return texts[`${key}_${pluralForm(language, count)}`] ?? texts[`${key}_other`];
 }
 
-export function fillIn(text: string, values: Values): string {
-    return text.replace(/\{\{(\w+)\}\}/g, (mark, name) => String(values[name] ?? mark));
+/** A value in the place of {{name, term}} is an English phrase, which sayTerm() translates. */
+export function fillIn(text: string, values: Values, sayTerm = (english: string) => english): string {
+    return text.replace(/\{\{(\w+)(, term)?\}\}/g, (mark, name, isTerm) => {
+        const value = String(values[name] ?? mark);
+        return isTerm ? sayTerm(value) : value;
+    });
+}
+
+/** The server's values have the names 1, 2, and so on. */
+export function numberValues(values: string[]): Values {
+    return Object.fromEntries(values.map((value, index) => [index + 1, value]));
 }
 
 /** Returns the first wish that has a catalogue. A wish is a browser's tag, or a value of the cluster's option. */

@@ -6,6 +6,7 @@ import { commandText } from '../core/form-request';
 import { fieldOf, toValues, typesOf } from '../core/schema';
 import { Button, CopyButton } from '../ui/button';
 import { Note } from '../ui/note';
+import { InEnglish } from '../ui/notices';
 import { Card, Head } from '../ui/parts';
 import { t as common } from '../texts/common';
 import { t } from '../texts/forms';
@@ -143,6 +144,7 @@ function Problems({ form }: { form: FormState }) {
                     : {reason}
                 </p>
             ))}
+            <InEnglish text={form.problem.english} />
         </div>
     );
 }

@@ -1,7 +1,7 @@
 // The state of a form: its values, the request that they make, and the result of sending it.
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { ApiError, describeError, request } from '../app/api';
+import { ApiError, describeError, englishOf, request } from '../app/api';
 import { refresh } from '../app/live';
 import { notifyDone, waitForTask } from '../app/tasks';
 import { changes, filled, opposite, restoring } from '../core/form-request';
@@ -93,6 +93,8 @@ export interface FormSpec {
 }
 
 export interface Problem {
+    /** The server's words, if the page shows a translation. */
+    english?: string;
     message: string;
     /** The reasons by the name of the input. */
     reasons: Record<string, string>;
@@ -249,7 +251,7 @@ export function useForm(spec: FormSpec): FormState {
             setProblem(undefined);
         } catch (error) {
             if (!shown.current) notifyError(error, spec.title);
-            setProblem(problemOf(spec, error));
+            setProblem({ ...problemOf(spec, error), english: englishOf(error) });
             setFailures((count) => count + 1);
         }
         setBusy(false);

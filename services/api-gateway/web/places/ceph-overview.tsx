@@ -6,6 +6,7 @@ import { Card, Facts, Loaded, Meter } from '../ui/parts';
 import { Gauge } from '../ui/usage';
 import { t } from '../texts/ceph';
 import { formatBytes, formatPercent } from '../words/format';
+import { translateFinding } from './ceph-finding';
 import { Hosts } from './ceph-osds';
 import { LIVE_MS, type Overview } from './ceph-shared';
 
@@ -70,7 +71,7 @@ function Health({ view }: { view: Overview }) {
             <div class="stack">
                 <span class={`figure ${TONES[health] ?? 'bad'}`}>{t.known(health)}</span>
                 {findings.map((finding) => (
-                    <Finding key={finding.code} {...finding} />
+                    <Finding key={finding.code} {...translateFinding(finding)} />
                 ))}
                 {monitors > 0 && (
                     <Facts

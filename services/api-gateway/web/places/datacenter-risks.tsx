@@ -1,16 +1,19 @@
 // "Needs attention": the risks of the cluster, each with its cure.
 import { useState } from 'preact/hooks';
 import { call } from '../app/api';
+import { sayCoded } from '../app/messages';
 import { may } from '../app/rights';
 import type { Resource } from '../core/resource';
 import { findRisks, isWarnedOf, placeOfWarning, type ClusterFacts } from '../core/risks';
 import { useFresh } from '../forms/data';
+import type { Api } from '../gen/api';
 import { Button } from '../ui/button';
 import { Icon } from '../ui/icon';
 import { Note } from '../ui/note';
 import { Card, Skeleton } from '../ui/parts';
 import { t as links } from '../texts/pve-links';
 import { t } from '../texts/risks';
+import { translateFinding } from './ceph-finding';
 import { importCure } from './pve-links';
 
 const SHOWN_RISKS = 5;
@@ -36,17 +39,24 @@ async function readFacts() {
     return { status, ha, runs, uncovered, ceph, warnings, imports, incomplete };
 }
 
+function describeWarning(warning: Api['GET /cluster/warnings']['out'][number]): string {
+    const say = (code = '') => sayCoded('warnings', { code, values: warning.values }, warning.node);
+    return `${say(warning.code) ?? warning.text} ${say(warning['remedy-code']) ?? warning.remedy}`;
+}
+
 export function Risks({ resources }: { resources: Resource[] }) {
     const [showsAll, setShowsAll] = useState(false);
     const { data: facts, reload } = useFresh('risks', readFacts);
-    const known: ClusterFacts = facts ?? { status: [], ha: [], runs: [], uncovered: [] };
+    const known: ClusterFacts = facts
+        ? { ...facts, ceph: facts.ceph.map(translateFinding) }
+        : { status: [], ha: [], runs: [], uncovered: [] };
     const warnings = facts?.warnings ?? [];
     const notes = [
         ...(facts?.imports[0]?.waiting
             ? [{ text: links('cluster'), urgent: false, cure: importCure() }]
             : []),
         ...warnings.map((warning) => ({
-            text: `${warning.text} ${warning.remedy}`,
+            text: describeWarning(warning),
             urgent: warning.severity === 'error',
             cure: { label: t('open'), href: placeOfWarning(warning) },
         })),

@@ -1,5 +1,6 @@
 // The aliases, IP sets and security groups that firewall rules refer to.
 import { query } from '../app/router';
+import { say, sayTerm } from '../app/messages';
 import { isOn, toText } from '../core/schema';
 import { useFresh, type Row } from '../forms/data';
 import { Input, type InputProps } from '../forms/input';
@@ -18,7 +19,9 @@ function addressColumn(): Column<Row> {
     const cell = ({ cidr, nomatch, fault }: Row) => (
         <>
             {toText(cidr)} {isOn(nomatch) && <span class="tag">{t('excluded')}</span>}
-            {Boolean(fault) && <div class="bad">{t('notInForce', { fault: toText(fault) })}</div>}
+            {Boolean(fault) && (
+                <div class="bad">{t('notInForce', { fault: sayTerm(say(toText(fault))) })}</div>
+            )}
         </>
     );
     return { title: t('address'), cell };

@@ -2,6 +2,7 @@
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { lacks } from '../app/rights';
+import { say } from '../app/messages';
 import { query } from '../app/router';
 import type { Counter } from '../core/firewall';
 import { isOn, type Values } from '../core/schema';
@@ -36,7 +37,7 @@ function Line(props: { rule: Values; counters: Counters; children: ComponentChil
                 {props.children} {!isOn(enable) && <span class="tag">{t('off')}</span>}
                 {log !== 'nolog' && <span class="tag">{t('logged')}</span>}
                 {comment && <small class="muted">{comment}</small>}
-                {fault && <small class="bad">{t('notInForce', { fault })}</small>}
+                {fault && <small class="bad">{t('notInForce', { fault: say(fault) })}</small>}
             </div>
             {counter && (
                 <span class="fw-counter muted">

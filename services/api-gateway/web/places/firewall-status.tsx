@@ -1,5 +1,6 @@
 // Says whether a node or guest is protected, and which switch is off.
 import { call } from '../app/api';
+import { say } from '../app/messages';
 import { findGuest } from '../app/resources';
 import { lacks } from '../app/rights';
 import { isOn } from '../core/schema';
@@ -124,7 +125,7 @@ function Report({ scope, status }: ScopeProps & { status: Status }) {
                 <Card title={t('faults')}>
                     <div class="stack">
                         {faults.map((fault) => (
-                            <Note key={fault} tone="bad" text={fault} />
+                            <Note key={fault} tone="bad" text={say(fault)} />
                         ))}
                     </div>
                 </Card>

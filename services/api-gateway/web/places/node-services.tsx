@@ -1,5 +1,6 @@
 // The services of a node, with their states and actions.
 import { call } from '../app/api';
+import { sayTerm } from '../app/messages';
 import { lacks } from '../app/rights';
 import { runChange, useFresh } from '../forms/data';
 import type { Api } from '../gen/api';
@@ -45,7 +46,7 @@ export default function NodeServices({ node }: { node: string }) {
             title: t('service'),
             cell: ({ service }) => <a href={`/node/${node}/journal?unit=${service}`}>{service}</a>,
         },
-        { title: t('purpose'), cell: ({ desc }) => desc, minor: true },
+        { title: t('purpose'), cell: ({ desc = '' }) => sayTerm(desc), minor: true },
         { title: t('state'), cell: (row) => <State state={row['active-state'] ?? ''} /> },
         {
             title: t('actions'),

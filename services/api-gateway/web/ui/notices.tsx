@@ -1,6 +1,6 @@
 // Short notices in the corner. An error stays until the user closes it.
 import { signal } from '@preact/signals';
-import { describeError } from '../app/api';
+import { describeError, englishOf } from '../app/api';
 import { t } from '../texts/common';
 import { Icon } from './icon';
 
@@ -16,6 +16,8 @@ export interface NoticeOptions {
     /** The work has ended with warnings. */
     warned?: boolean;
     details?: string[];
+    /** The server's words for a translated error. */
+    english?: string;
 }
 
 interface Notice extends NoticeOptions {
@@ -39,12 +41,26 @@ export function notify(text: string, options: NoticeOptions = {}): () => void {
 }
 
 export function notifyError(error: unknown, label?: string, link?: string): void {
-    notify(label ? `${label}: ${describeError(error)}` : describeError(error), { failed: true, link });
+    notify(label ? `${label}: ${describeError(error)}` : describeError(error), {
+        failed: true,
+        link,
+        english: englishOf(error),
+    });
 }
 
 /** After an upgrade, an old page asks for files that are gone. */
 export function notifyStalePage(): void {
     notify(t('stalePage'), { failed: true, retry: () => location.reload() });
+}
+
+export function InEnglish({ text }: { text?: string }) {
+    if (!text) return null;
+    return (
+        <details class="in-english">
+            <summary>{t('inEnglish')}</summary>
+            <span lang="en">{text}</span>
+        </details>
+    );
 }
 
 function NoticeBox({ notice }: { notice: Notice }) {
@@ -57,6 +73,7 @@ function NoticeBox({ notice }: { notice: Notice }) {
             {(notice.failed || notice.warned) && <Icon name="warning" />}
             <div class="grow">
                 {notice.text}
+                <InEnglish text={notice.english} />
                 {notice.details && (
                     <ul tabIndex={0}>
                         {notice.details.map((line) => (

@@ -1,5 +1,6 @@
 // Shows tasks.
 import { request } from '../app/api';
+import { say } from '../app/messages';
 import { findGuest } from '../app/resources';
 import { markOverruled, outcomeOf, placeOfTask, type Task } from '../core/task';
 import { t as common } from '../texts/common';
@@ -47,7 +48,7 @@ export function TaskResult({ status, warned }: Pick<Task, 'status' | 'warned'>) 
     const outcome = outcomeOf(status, warned);
     const tone = { running: 'muted', ok: 'ok', warning: 'warn', overruled: 'muted', failed: 'bad' }[outcome];
     if (outcome === 'overruled') return <span class={`result ${tone}`}>{t('overruled')}</span>;
-    const text = warned && status === 'OK' ? t('okWithWarnings') : status;
+    const text = warned && status === 'OK' ? t('okWithWarnings') : say(status ?? '');
     return <span class={`result ${tone}`}>{outcome === 'running' ? common('running') : text}</span>;
 }
 

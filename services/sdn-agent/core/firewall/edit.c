@@ -205,7 +205,7 @@ static enum atl_code check_rule(struct sdn_fw_request *request, enum atl_fw_part
             (field == NULL && (key == ATL_FW_SOURCE || key == ATL_FW_DEST) &&
              sdn_list_has(entry->rule[key], fault.word)))
             field = atl_fw_keys[key];
-    return atl_fail(err, ATL_E_INVALID, field, "'%s': %s", fault.word, fault.text);
+    return atl_fail(err, ATL_E_INVALID, field, ATL_CODED("line-fault", "'%s': %s"), fault.word, fault.text);
 }
 
 /* Proxmox VE ignores a number, and its clients move the rule from the top afterwards. */

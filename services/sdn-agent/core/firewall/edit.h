@@ -50,7 +50,8 @@ struct sdn_fw_request {
     struct sdn_fw_context context;
     struct atl_fw_file *file;
     const struct sdn_fw_params *params;
-    bool is_command; /* it comes from the program atoll, and not over REST */
+    bool is_command;               /* it comes from the program atoll, and not over REST */
+    struct atl_coded_texts faults; /* of the rows of its answer */
 };
 
 /* Returns a parameter without its outer blanks, or NULL if it is missing or empty. */
