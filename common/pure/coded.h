@@ -60,6 +60,8 @@ struct atl_coded_texts {
 };
 
 struct atl_arena;
+/* Prints a text of at most 511 bytes, and its coding, into the arena. */
+ATL_PRINTF(2, 3) struct atl_coded_text atl_coded_format(struct atl_arena *arena, const char *format, ...);
 /* Copies both. Leaves out a text without a valid coding, a repeated one, and those past the limit. */
 void atl_coded_texts_add(struct atl_coded_texts *texts, const char *text, const char *coding,
                          struct atl_arena *arena);

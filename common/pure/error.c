@@ -83,6 +83,7 @@ static enum atl_code fill_error(struct atl_error *err, struct cause cause, const
 #undef atl_fail
 #undef atl_fail_for
 #undef atl_fail_as
+#undef atl_fail_at
 
 enum atl_code atl_fail(struct atl_error *err, enum atl_code code, const char *field, const char *format, ...)
 {
@@ -123,6 +124,17 @@ enum atl_code atl_fail_as(struct atl_error *err, enum atl_code code, const char 
     struct atl_error result;
     (void)atl_fail(&result, code, field, "%s", text);
     atl_coding_keep(result.coding, result.text, 0, result.text, coding);
+    if (err != NULL)
+        *err = result;
+    return code;
+}
+
+enum atl_code atl_fail_at(struct atl_error *err, enum atl_code code, const char *field, const char *name,
+                          const char *text, const char *coding)
+{
+    struct atl_error result;
+    (void)atl_fail(&result, code, field, "%s: %s", name, text);
+    atl_coding_keep(result.coding, result.text, 0, text, coding);
     if (err != NULL)
         *err = result;
     return code;

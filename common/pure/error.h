@@ -89,6 +89,10 @@ enum atl_code atl_fail_from(struct atl_error *err, const struct atl_error *cause
 enum atl_code atl_fail_as(struct atl_error *err, enum atl_code code, const char *field, const char *text,
                           const char *coding);
 
+/* The same, but the text follows a name and a colon, as in "net0: ...". */
+enum atl_code atl_fail_at(struct atl_error *err, enum atl_code code, const char *field, const char *name,
+                          const char *text, const char *coding);
+
 enum atl_code atl_reason_code(enum atl_reason reason);
 /* A newer program may send a number that this one does not know. That gives ATL_REASON_NONE. */
 enum atl_reason atl_reason_from_number(uint64_t number);

@@ -2,18 +2,14 @@
  * return ATL_OK. */
 #include "pure/error.h"
 
-#define atl_fail(err, code, ...)                                                                             \
+#define ATL_KNOWN_FAILURE(function, err, code, ...)                                                          \
     __extension__({                                                                                          \
         const enum atl_code failure_ = (code);                                                               \
-        (void)atl_fail(err, failure_, __VA_ARGS__);                                                          \
+        (void)function(err, failure_, __VA_ARGS__);                                                          \
         failure_;                                                                                            \
     })
 
-#define atl_fail_as(err, code, ...)                                                                          \
-    __extension__({                                                                                          \
-        const enum atl_code failure_ = (code);                                                               \
-        (void)atl_fail_as(err, failure_, __VA_ARGS__);                                                       \
-        failure_;                                                                                            \
-    })
-
+#define atl_fail(...)     ATL_KNOWN_FAILURE(atl_fail, __VA_ARGS__)
+#define atl_fail_as(...)  ATL_KNOWN_FAILURE(atl_fail_as, __VA_ARGS__)
+#define atl_fail_at(...)  ATL_KNOWN_FAILURE(atl_fail_at, __VA_ARGS__)
 #define atl_fail_for(...) ((void)atl_fail_for(__VA_ARGS__), ATL_E_UNKNOWN)

@@ -26,13 +26,12 @@ class Korean(FormCase):
         address = "/api2/json" + self.env.path("qemu", 7960)
         csrf = {"CSRFPreventionToken": page.run("return JSON.parse(localStorage['atoll.session']).csrf")}
         plain, coded = page.run(ask, address, csrf), page.run(ask, address, {**csrf, "Atoll-Codes": "1"})
-        self.assertEqual(coded, {**plain, "codes": {plain["message"]: {"code": "vm-protected", "before": "", "values": ["7960"]}}})
-        self.assertNotIn("codes", plain)
+        self.assertEqual(coded.pop("codes"), {plain["message"]: {"code": "vm-protected", "before": "", "values": ["7960"]}})
+        self.assertEqual(coded, plain)
 
     def test_the_failure_of_a_task(self):
-        rest = self.env.rest
-        self.make_vm(7961, net0="virtio,bridge=nowhere")
-        rest.wait(rest.post(self.env.path("qemu", 7961, "snapshot"), snapname="one"))
+        self.make_vm(7961)
+        self.env.rest.put(self.env.path("qemu", 7961, "config"), net0="virtio,bridge=nowhere")
         self.page.go("/guest/7961")
         self.page.press("시작", "#content")
         self.page.find(".notice.failed", "'nowhere' 브리지가 없습니다")
@@ -42,7 +41,7 @@ class Korean(FormCase):
         page, node = self.page, self.env.name
         self.store(f"nodes/{node}/pveproxy-ssl.pem", "no certificate\n")
         self.addCleanup(self.env.rest.post, self.env.path("warnings"))
-        self.addCleanup(self.env.atoll, "store", "delete", f"nodes/{node}/pveproxy-ssl.pem")
+        self.addCleanup(self.store, f"nodes/{node}/pveproxy-ssl.pem", "")
         self.env.rest.post(self.env.path("warnings"))
         page.open("/")
         page.find(".risks", f"{node} 노드의 게이트웨이는 /etc/pve/nodes/{node}/pveproxy-ssl.pem 파일을 사용하지 않습니다. 'atoll")

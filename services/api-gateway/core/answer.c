@@ -13,7 +13,7 @@ static void add_code(const struct atl_coded_text *item, struct atl_buf *out)
     atl_assert(is_valid);
 
     atl_json_string(out, item->text, strlen(item->text));
-    atl_buf_printf(out, ":{\"code\":\"%s\",\"before\":", coded.code);
+    atl_json_add(out, ":{'code':'%s','before':", coded.code);
     atl_json_string(out, item->text + coded.before.at, coded.before.length);
     atl_buf_text(out, ",\"values\":[");
     for (size_t i = 0; i < coded.count; i++) {

@@ -33,7 +33,8 @@ static enum atl_code decode_arguments(json_object *arguments, struct atl_arena *
         atl_params_decode(table, command->params.items, command->params.count, arena, &input, &errors) !=
             ATL_OK ||
         atl_validate(table, input, &errors) != ATL_OK)
-        return atl_fail(err, ATL_E_INVALID, NULL, "%s: %s", errors.items[0].field, errors.items[0].text);
+        return atl_fail_at(err, ATL_E_INVALID, NULL, errors.items[0].field, errors.items[0].text,
+                           errors.items[0].coding);
     command->input = input;
     return ATL_OK;
 }

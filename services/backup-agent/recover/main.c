@@ -60,7 +60,7 @@ static enum atl_code read_keys(struct backup_recover *recover, const char *path,
     ATL_TRY(atl_fs_read(path, KEY_FILE_BYTES_MAX, NULL, &text, err));
     enum atl_code code = atl_pbs_key_texts_each(text.data, add_key, recover, &cause);
     explicit_bzero(text.data, text.length);
-    return code == ATL_OK ? ATL_OK : atl_fail(err, code, NULL, "%s: %s", path, cause.text);
+    return code == ATL_OK ? ATL_OK : atl_fail_at(err, code, NULL, path, cause.text, cause.coding);
 }
 
 static enum atl_code run_command(const struct command *command, char **operands,

@@ -245,7 +245,7 @@ static enum atl_code first_error(const struct compute_vm_mover *mover, struct at
             error = &mover->servers[i].error;
     if (error->code == ATL_OK)
         return ATL_OK;
-    return atl_fail(err, error->code, NULL, "%s: %s", mover->job->place->volid, error->text);
+    return atl_fail_at(err, error->code, NULL, mover->job->place->volid, error->text, error->coding);
 }
 
 enum atl_code compute_vm_mover_step(struct compute_vm_mover *mover, struct atl_error *err)

@@ -103,8 +103,10 @@ static void handle_list(struct compute_agent *compute, struct atl_request *reque
         atl_request_warn(request, "the list is limited to %d tasks; use 'start' to get the rest", ROWS_MAX);
     Atoll__Task__V1__ListReply reply = pb_task_list_reply();
     reply.entry = atl_arena_array(arena, Atoll__Task__V1__Summary *, count + 1);
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         reply.entry[reply.n_entry++] = build_summary(&infos[i], arena);
+        atl_request_explain(request, infos[i].exit, infos[i].coding);
+    }
     pb_task_list_reply_set_total(&reply, (int64_t)total);
     atl_request_reply(request, &reply.base);
 }

@@ -31,7 +31,7 @@ static enum atl_code fail_removal(struct compute_op *op, const struct compute_op
                                   const struct atl_error *cause, struct atl_error *err)
 {
     if (!op->kind->snapshot_hooks->unlocks_after_failure)
-        return atl_fail(err, cause->code, NULL, "%s: %s", volume->name, cause->text);
+        return atl_fail_at(err, cause->code, NULL, volume->name, cause->text, cause->coding);
     (void)atl_fail(&op->failure, cause->code, NULL, "snapshot '%s' is incomplete; delete it again: %s",
                    op->snapname, cause->text);
     return ATL_OK;

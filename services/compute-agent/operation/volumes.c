@@ -26,7 +26,7 @@ static enum atl_code convert_volume(struct compute_op *op, const struct compute_
         return ATL_OK;
     }
     if (code != ATL_OK)
-        return atl_fail(err, code, NULL, "%s: %s", volume->name, error.text);
+        return atl_fail_at(err, code, NULL, volume->name, error.text, error.coding);
     op->kind->volume_hooks->set_volume(op, volume, base->volid);
     atl_task_log(op->guest->task, "%s: the volume is now '%s'", volume->name, base->volid);
     return ATL_OK;

@@ -58,7 +58,7 @@ static enum atl_code make_base_volumes(struct compute_vm_task *worker,
             continue;
         }
         if (code != ATL_OK)
-            return atl_fail(err, code, NULL, "%s: %s", disk->name, error.text);
+            return atl_fail_at(err, code, NULL, disk->name, error.text, error.coding);
         created->volumes[at] = base->volid;
         compute_disk_set_volume(disk, base->volid, &worker->arena);
     }

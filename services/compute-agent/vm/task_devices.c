@@ -143,7 +143,7 @@ static enum atl_code end_slot(const struct search *search, enum atl_code code, s
     if (code == ATL_OK || compute_guest_assumes(&search->worker->guest, search->name))
         return ATL_OK;
     const struct atl_error cause = *err;
-    (void)atl_fail(err, code, search->name, "%s: %s", search->name, cause.text);
+    (void)atl_fail_at(err, code, search->name, search->name, cause.text, cause.coding);
     return compute_guest_pass(&search->worker->guest, code, err);
 }
 
@@ -262,8 +262,8 @@ static enum atl_code check_slots(struct compute_vm_task *worker, const Atoll__Qe
     compute_config_check_devices(config, errors);
     if (errors->count == 0)
         return ATL_OK;
-    return atl_fail(err, ATL_E_INVALID, errors->items[0].field, "%s: %s", errors->items[0].field,
-                    errors->items[0].text);
+    return atl_fail_at(err, ATL_E_INVALID, errors->items[0].field, errors->items[0].field,
+                       errors->items[0].text, errors->items[0].coding);
 }
 
 enum atl_code compute_vm_find_devices(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *config,

@@ -466,8 +466,8 @@ static enum atl_code update_file(struct compute_vm_task *worker, struct compute_
     if (code == ATL_OK)
         code = compute_update(&worker->file, change, plan, errors, err);
     if (code != ATL_OK && errors->count > 0)
-        return atl_fail(err, code, errors->items[0].field, "%s: %s", errors->items[0].field,
-                        errors->items[0].text);
+        return atl_fail_at(err, code, errors->items[0].field, errors->items[0].field, errors->items[0].text,
+                           errors->items[0].coding);
     return code;
 }
 

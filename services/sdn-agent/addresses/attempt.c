@@ -156,8 +156,8 @@ void sdn_address_attempt_run(struct sdn_address_attempt *attempt)
         server->until = until;
         const enum atl_code code = server->label != NULL ? do_role(attempt, order[i], &cause) : ATL_OK;
         if (code != ATL_OK) /* the server has refused the node, not the user */
-            (void)atl_fail(&attempt->error, code == ATL_E_DENIED ? ATL_E_STATE : code, NULL, "%s: %s",
-                           server->label, cause.text);
+            (void)atl_fail_at(&attempt->error, code == ATL_E_DENIED ? ATL_E_STATE : code, NULL, server->label,
+                              cause.text, cause.coding);
         atl_peer_free(&server->peer);
     }
 }

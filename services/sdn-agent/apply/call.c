@@ -92,8 +92,8 @@ static enum atl_code run_request(struct sdn_call *call, struct atl_error *err)
                         "atoll-network-apply expects a request with one known verb");
     struct atl_errors *errors = atl_arena_new(call->arena, struct atl_errors);
     if (atl_validate(&atl_msg_network_v1_RootRequest, request, errors) != ATL_OK)
-        return atl_fail(err, ATL_E_INVALID, errors->items[0].field, "%s: %s", errors->items[0].field,
-                        errors->items[0].text);
+        return atl_fail_at(err, ATL_E_INVALID, errors->items[0].field, errors->items[0].field,
+                           errors->items[0].text, errors->items[0].coding);
     ATL_CLOSE_AT_EXIT int lock = -1;
     if (verb->lock != NULL)
         ATL_TRY(sdn_call_lock(call, verb->lock, LOCK_TIMEOUT, &lock, err));

@@ -248,7 +248,7 @@ static void answer_request(struct sdn_port_op *op)
         (void)!sdn_linux_run_port_step(op->keeper->sdn->host, &step, NULL, NULL);
     }
     const char *field = atl_arena_format(&op->arena, "net%" PRIu32, current_port(op)->nic);
-    (void)atl_fail(&error, op->error.code, field, "%s: %s", field, op->error.text);
+    (void)atl_fail_at(&error, op->error.code, field, field, op->error.text, op->error.coding);
     atl_request_fail(op->request, &error, NULL);
 }
 

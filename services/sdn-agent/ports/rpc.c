@@ -21,7 +21,7 @@ static void begin_job(struct sdn_port_keeper *keeper, enum sdn_port_job job, str
         if (sdn_port_from_request(params, i, &ports.ports[i], &cause) == ATL_OK)
             continue;
         const char *field = atl_arena_format(arena, "net%" PRIu32, params->nic[i]->index);
-        (void)atl_fail(&error, cause.code, field, "%s: %s", field, cause.text);
+        (void)atl_fail_at(&error, cause.code, field, field, cause.text, cause.coding);
         atl_request_fail(request, &error, NULL);
         return;
     }

@@ -62,7 +62,7 @@ enum atl_code sdn_check_files(struct sdn *sdn, const char *outcome, struct atl_a
     struct atl_error cause = {0};
     return sdn_config_check(sdn_zones_pending(sdn), true, &cause) == ATL_OK
                ? ATL_OK
-               : atl_fail(err, ATL_E_STATE, NULL, "%s: %s", outcome, cause.text);
+               : atl_fail_at(err, ATL_E_STATE, NULL, outcome, cause.text, cause.coding);
 }
 
 /* Guests may have begun to use a vnet since it was removed from the files. */

@@ -208,7 +208,7 @@ enum atl_code storage_update_task(struct atl_task *task, struct atl_error *err)
             continue;
         }
         if (++failed == job->n_source || cause.code == ATL_E_CANCELLED)
-            return atl_fail(err, cause.code, NULL, "%s: %s", job->source[i]->id, cause.text);
+            return atl_fail_at(err, cause.code, NULL, job->source[i]->id, cause.text, cause.coding);
         atl_task_warn_undone(task, "%s: %s", job->source[i]->id, cause.text);
     }
     return ATL_OK;

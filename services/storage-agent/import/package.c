@@ -226,8 +226,8 @@ static enum atl_code name_package(const struct storage_foreign *origin, const st
 {
     if (cause->code == ATL_E_ABSENT)
         return atl_fail_as(err, cause->code, NULL, cause->text, cause->coding);
-    return atl_fail(err, cause->code, cause->field, "%s: %s",
-                    storage_volume_to_text(&origin->package, origin->arena), cause->text);
+    return atl_fail_at(err, cause->code, cause->field,
+                       storage_volume_to_text(&origin->package, origin->arena), cause->text, cause->coding);
 }
 
 static enum atl_code open_named_disk(const struct package *package, struct storage_foreign *disk, int *ret_fd,

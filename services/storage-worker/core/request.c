@@ -124,7 +124,8 @@ enum atl_code worker_request_read(const char *text, size_t length, struct atl_ar
         request->settings = pb_storage_config_new(arena);
     struct atl_errors *errors = atl_arena_new(arena, struct atl_errors);
     if (atl_validate(&atl_msg_storage_v1_Config, &request->settings->base, errors) != ATL_OK)
-        return atl_fail(err, ATL_E_INVALID, NULL, "%s: %s", errors->items[0].field, errors->items[0].text);
+        return atl_fail_at(err, ATL_E_INVALID, NULL, errors->items[0].field, errors->items[0].text,
+                           errors->items[0].coding);
     *ret_request = request;
     return check_names(request, verb_needs[verb], err);
 }

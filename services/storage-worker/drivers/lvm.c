@@ -53,7 +53,7 @@ enum atl_code worker_lvm_run(struct worker_call *call, const char *const *words,
     struct atl_error error = {0};
     if (worker_run(call, &tool, ret_output, &error) == ATL_OK)
         return ATL_OK;
-    return atl_fail(err, atl_foreign_lvm_code(error.text), NULL, "%s: %s", words[0], error.text);
+    return atl_fail_at(err, atl_foreign_lvm_code(error.text), NULL, words[0], error.text, error.coding);
 }
 
 enum atl_code worker_lvm_read(struct worker_call *call, struct worker_lvs *ret_lvs, struct atl_error *err)

@@ -43,7 +43,8 @@ def enclosing_call(source, position):
 
 
 def coded_formats():
-    for path in (path for folder in ("common", "services") for path in (TOP / folder).rglob("*.c") if "tests" not in path.parts):
+    paths = [*(TOP / "common").rglob("*.c"), *(TOP / "services").rglob("*.c")]
+    for path in (path for path in paths if "tests" not in path.relative_to(TOP).parts):
         source = path.read_text(encoding="utf-8")
         for found in re.finditer(rf'ATL_CODED\(\s*"([^"]*)",({TEXT})\)', source):
             yield path.name, enclosing_call(source, found.start()), found[1], numbered(join(found[2]))
@@ -74,14 +75,18 @@ class Catalogues(unittest.TestCase):
     def test_each_code_has_its_sentence(self):
         formats = list(coded_formats())
         self.assertEqual([(name, call) for name, call, _, _ in formats if call not in CODING_FUNCTIONS], [])
-        self.assertEqual([code for _, _, code, text in formats if not re.fullmatch(r"[a-z0-9-]{1,39}", code) or "{{7}}" in text], [])
+        self.assertEqual([code for _, _, code, _ in formats if not re.fullmatch(r"[a-z0-9-]{1,39}", code)], [])
+        self.assertEqual([code for _, _, code, text in formats if "{{7}}" in text], [], "a coding has at most six values")
         sentences = {(code, text.replace(", term}}", "}}")) for code, text in self.english["messages"].items()}
         self.assertEqual({(code, text) for _, _, code, text in formats}, sentences)
 
     def test_each_warning_and_format_has_its_text(self):
-        checks = re.findall(r'\.code = "([^"]+)"', (TOP / "services/node-agent/core/check_table.h").read_text(encoding="utf-8"))
-        advices = re.findall(rf'\{{\s*"([A-Z_]+)[^"]*"(?:\s*{LITERAL})*,\s*"', (TOP / "services/ceph-agent/core/health.c").read_text())
-        table = re.search(r"formats\[\] = \{.*?\n\};", (TOP / "common/pure/format.c").read_text(encoding="utf-8"), re.S)[0]
+        def find(pattern, path):
+            return re.findall(pattern, (TOP / path).read_text(encoding="utf-8"), re.S)
+
+        checks = find(r'\.code = "([^"]+)"', "services/node-agent/core/check_table.h")
+        advices = find(rf'\{{\s*"([A-Z_]+)[^"]*"(?:\s*{LITERAL})*,\s*"', "services/ceph-agent/core/health.c")
+        [table] = find(r"formats\[\] = \{.*?\n\};", "common/pure/format.c")
         formats = [join(text) for text in re.findall(rf",({TEXT})\}},", table)]
         self.assertTrue(checks and advices and formats)
         self.assertEqual({code + end for code in checks for end in ("", "-remedy")} - set(self.english["warnings"]), set())

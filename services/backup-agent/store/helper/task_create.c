@@ -39,7 +39,8 @@ static enum atl_code call_as_user(struct setup *setup, const struct atl_rpc *rpc
     ProtobufCMessage *input = NULL;
     struct atl_bus *bus = NULL;
     if (atl_params_decode(rpc->input, params, count, setup->arena, &input, errors) != ATL_OK)
-        return atl_fail(err, ATL_E_INVALID, NULL, "%s: %s", errors->items[0].field, errors->items[0].text);
+        return atl_fail_at(err, ATL_E_INVALID, NULL, errors->items[0].field, errors->items[0].text,
+                           errors->items[0].coding);
     ATL_TRY(atl_task_bus(setup->task, &bus, err));
     return atl_bus_call_wait(bus, rpc, input, &options, setup->arena, &setup->output, err);
 }

@@ -130,7 +130,7 @@ static enum atl_code note_failure(struct run *run, const char *what, enum atl_co
                                   const struct atl_error *why, struct atl_error *err)
 {
     if (code == ATL_E_CANCELLED || code == ATL_E_UNAVAILABLE || code == ATL_E_UNAUTHENTICATED)
-        return atl_fail(err, code, NULL, "%s: %s", what, why->text);
+        return atl_fail_at(err, code, NULL, what, why->text, why->coding);
     backup_work_warn(run->work, "%s: %s", what, why->text);
     run->failed++;
     return ATL_OK;

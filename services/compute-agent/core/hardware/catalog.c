@@ -146,7 +146,8 @@ static enum atl_code read_place(const struct compute_catalog *catalog, const cha
     const struct atl_message *table = tables[catalog->kind];
     if (atl_property_decode(table, text, "map", catalog->arena, &message, &errors) != ATL_OK ||
         atl_validate(table, message, &errors) != ATL_OK)
-        return atl_fail(err, ATL_E_INVALID, "map", "%s: %s", errors.items[0].field, errors.items[0].text);
+        return atl_fail_at(err, ATL_E_INVALID, "map", errors.items[0].field, errors.items[0].text,
+                           errors.items[0].coding);
     *ret_place = (struct compute_place){.node = atl_message_text(table, message, "node", catalog->arena),
                                         .path = atl_message_text(table, message, "path", catalog->arena),
                                         .iommu_group = -1};

@@ -197,8 +197,8 @@ static enum atl_code decode_settings(const struct expansion *expansion, const At
     }
     if (atl_params_decode(table, params, count, arena, ret_config, errors) != ATL_OK ||
         atl_validate(table, *ret_config, errors) != ATL_OK)
-        return atl_fail(err, ATL_E_INVALID, "preset", "%s: %s", errors->items[0].field,
-                        errors->items[0].text);
+        return atl_fail_at(err, ATL_E_INVALID, "preset", errors->items[0].field, errors->items[0].text,
+                           errors->items[0].coding);
     return ATL_OK;
 }
 

@@ -162,7 +162,8 @@ enum atl_code compute_file_take_disk(struct compute_file *file, const char *name
     (void)!compute_config_check(compute_config_next(file, arena), &errors); /* older faults do not count */
     for (size_t i = 0; i < errors.count; i++) {
         if (atl_text_begins(errors.items[i].field, name))
-            return atl_fail(err, ATL_E_INVALID, "target-disk", "%s: %s", name, errors.items[i].text);
+            return atl_fail_at(err, ATL_E_INVALID, "target-disk", name, errors.items[i].text,
+                               errors.items[i].coding);
     }
     return ATL_OK;
 }

@@ -102,7 +102,7 @@ enum atl_code compute_vm_end_mirror(struct compute_vm_task *worker, const char *
                                                 &error) == ATL_OK)
             return ATL_OK;
     } while (atl_foreign_says(error.text, ATL_LIBVIRT_JOB_IS_NOT_READY) && atl_wait_pause(&wait));
-    return atl_fail(err, error.code, NULL, "%s: %s", drive, error.text);
+    return atl_fail_at(err, error.code, NULL, drive, error.text, error.coding);
 }
 
 enum atl_code compute_vm_cancel_mirrors(struct compute_vm_task *worker, struct atl_error *err)
