@@ -130,6 +130,17 @@ void atl_coding_keep(char ret_coding[ATL_CODING_MAX], const char *text, size_t f
     write_coding(ret_coding, &coded, length);
 }
 
+struct atl_coded_text atl_coded_format(struct atl_arena *arena, const char *format, ...)
+{
+    char text[CODED_FORMAT_MAX];
+    char coding[ATL_CODING_MAX];
+    va_list args;
+    va_start(args, format);
+    atl_coded_vformat(text, sizeof text, coding, format, args);
+    va_end(args);
+    return (struct atl_coded_text){atl_arena_strdup(arena, text), atl_arena_strdup(arena, coding)};
+}
+
 void atl_coded_texts_add(struct atl_coded_texts *texts, const char *text, const char *coding,
                          struct atl_arena *arena)
 {

@@ -50,12 +50,14 @@ bool atl_coding_read(const char *coding, const char *text, struct atl_coded *ret
 
 enum { ATL_CODED_TEXTS_MAX = 128 };
 
+struct atl_coded_text {
+    char *text;
+    char *coding;
+};
+
 /* The texts of one answer that have a coding. Starts as {0}. */
 struct atl_coded_texts {
-    struct atl_coded_text {
-        const char *text;
-        const char *coding;
-    } * items;
+    struct atl_coded_text *items;
     size_t count;
 };
 

@@ -219,19 +219,21 @@ bool atl_ties_has_host_device(const char *config)
     return find_host_device(config) != NULL;
 }
 
-char *atl_ties_describe(const struct atl_ties *ties, const char *sid, const char *config, const char *node,
-                        struct atl_arena *arena)
+struct atl_coded_text atl_ties_describe(const struct atl_ties *ties, const char *sid, const char *config,
+                                        const char *node, struct atl_arena *arena)
 {
     const char *device = find_host_device(config);
     if (device != NULL)
-        return atl_arena_format(arena, "%.*s is a device of the host", (int)strcspn(device, ":"), device);
+        return atl_coded_format(arena, ATL_CODED("tie-device", "%.*s is a device of the host"),
+                                (int)strcspn(device, ":"), device);
     for (const struct atl_vnet_tie *tie = atl_ties_find_vnets(ties, config, arena); tie->key != NULL; tie++)
         if (tie->nodes.count == 1 && atl_list_has(&tie->nodes, node))
-            return atl_arena_format(arena, "%s is on vnet '%s', which no other node has", tie->key,
-                                    tie->vnet);
+            return atl_coded_format(arena,
+                                    ATL_CODED("tie-vnet", "%s is on vnet '%s', which no other node has"),
+                                    tie->key, tie->vnet);
     if (atl_list_has(&ties->pinned, sid))
-        return atl_arena_strdup(arena, "a strict rule allows only one node");
+        return atl_coded_format(arena, ATL_CODED("tie-rule", "a strict rule allows only one node"));
     if (atl_list_has(&ties->restricted, sid))
-        return atl_arena_strdup(arena, "its restricted group allows only one node");
-    return NULL;
+        return atl_coded_format(arena, ATL_CODED("tie-group", "its restricted group allows only one node"));
+    return (struct atl_coded_text){0};
 }

@@ -7,6 +7,7 @@
 #define ATL_PURE_TIES_H
 
 #include "pure/acl.h"
+#include "pure/coded.h"
 
 #define ATL_TIES_ZONES     "sdn/running/zones.cfg"
 #define ATL_TIES_VNETS     "sdn/running/vnets.cfg"
@@ -48,9 +49,9 @@ const struct atl_vnet_tie *atl_ties_find_vnets(const struct atl_ties *ties, cons
 /* True if the configuration passes a host device to the guest: PCI, USB or a device file. */
 bool atl_ties_has_host_device(const char *config);
 
-/* Says why no node besides `node` may run the guest, or returns NULL. */
-char *atl_ties_describe(const struct atl_ties *ties, const char *sid, const char *config, const char *node,
-                        struct atl_arena *arena);
+/* Says why no node besides `node` may run the guest. The text is NULL if another may. */
+struct atl_coded_text atl_ties_describe(const struct atl_ties *ties, const char *sid, const char *config,
+                                        const char *node, struct atl_arena *arena);
 
 /* True if the first `length` bytes of the line are one of the names and a number: "scsi0". */
 bool atl_key_is_numbered(const char *line, size_t length, const char *const *names);

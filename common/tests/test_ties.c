@@ -32,7 +32,7 @@ static void each_tie_is_named(void **state)
     const struct atl_ties ties =
         atl_ties_read(&(struct atl_ties_files){.zones = zones, .vnets = vnets, .rules = rules}, &arena);
     for (size_t i = 0; i < ATL_COUNT(rows); i++) {
-        const char *cause = atl_ties_describe(&ties, rows[i].sid, rows[i].config, "n1", &arena);
+        const char *cause = atl_ties_describe(&ties, rows[i].sid, rows[i].config, "n1", &arena).text;
         assert_string_equal(cause != NULL ? cause : "-", rows[i].cause);
     }
 }
@@ -51,9 +51,9 @@ static void a_restricted_group_of_one_node_ties_resources_without_a_node_rule(vo
     const struct atl_ties ties = atl_ties_read(
         &(struct atl_ties_files){.rules = rules, .groups = groups, .resources = resources}, &arena);
     assert_string_equal(atl_list_to_text(&ties.restricted, &arena), "ct:200,vm:105");
-    assert_string_equal(atl_ties_describe(&ties, "ct:200", "", "n1", &arena),
+    assert_string_equal(atl_ties_describe(&ties, "ct:200", "", "n1", &arena).text,
                         "its restricted group allows only one node");
-    assert_null(atl_ties_describe(&ties, "vm:104", "", "n1", &arena));
+    assert_null(atl_ties_describe(&ties, "vm:104", "", "n1", &arena).text);
 }
 
 static void only_vnets_of_limited_zones_are_listed(void **state)

@@ -67,7 +67,8 @@ static enum atl_code find_resource(struct crm *crm, struct atl_request *request,
     ATL_TRY(crm_read(crm, CRM_RESOURCES, arena, ret_config, err));
     *ret_resource = crm_resource(ret_config, sid);
     if (*ret_resource == NULL)
-        return atl_fail(err, ATL_E_ABSENT, "sid", "no such resource '%s'", sid);
+        return atl_fail(err, ATL_E_ABSENT, "sid", ATL_CODED("no-such-resource", "no such resource '%s'"),
+                        sid);
     return ATL_OK;
 }
 
@@ -106,7 +107,7 @@ static enum atl_code need_group(const struct crm *crm, const char *group, struct
         return ATL_OK;
     ATL_TRY(crm_read(crm, CRM_GROUPS, arena, &groups, err));
     if (atl_objects_get(&groups, group) == NULL)
-        return atl_fail(err, ATL_E_ABSENT, "group", "no such group '%s'", group);
+        return atl_fail(err, ATL_E_ABSENT, "group", ATL_CODED("no-such-group", "no such group '%s'"), group);
     return ATL_OK;
 }
 
@@ -126,8 +127,10 @@ static enum atl_code need_watchdog(const struct crm *crm, const char *node, stru
         return ATL_OK;
     return atl_fail(
         err, ATL_E_STATE, "sid",
-        "node '%s' has no watchdog, which high availability needs to start guests: %s. Without a hardware "
-        "watchdog, run modprobe softdog and add softdog to /etc/modules-load.d/watchdog.conf",
+        ATL_CODED(
+            "no-watchdog",
+            "node '%s' has no watchdog, which high availability needs to start guests: %s. Without a "
+            "hardware watchdog, run modprobe softdog and add softdog to /etc/modules-load.d/watchdog.conf"),
         node, fault);
 }
 
@@ -148,11 +151,13 @@ static enum atl_code need_shared_disks(const struct crm *crm, const char *sid, c
     const char *storages = find_local_storages(crm, sid, node, arena);
     if (storages == NULL)
         return ATL_OK;
-    return atl_fail(err, ATL_E_STATE, "local-disks",
-                    "%s has disks on %s, which other nodes cannot access: if '%s' fails, the guest stays "
-                    "down until it returns. Move them to a shared storage, replicate them, or accept that "
-                    "with local-disks=1",
-                    sid, storages, node);
+    return atl_fail(
+        err, ATL_E_STATE, "local-disks",
+        ATL_CODED(
+            "ha-local-disks",
+            "%s has disks on %s, which other nodes cannot access: if '%s' fails, the guest stays down until "
+            "it returns. Move them to a shared storage, replicate them, or accept that with local-disks=1"),
+        sid, storages, node);
 }
 
 enum atl_code crm_rpc_check_resource(struct crm *crm, struct atl_request *request,

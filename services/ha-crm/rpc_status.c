@@ -16,6 +16,7 @@
 
 struct show_op {
     struct crm *crm;
+    struct atl_request *request;
     struct atl_arena *arena;
     Atoll__Ha__V1__CurrentReply *reply;
     size_t capacity;
@@ -159,10 +160,12 @@ static char *why_no_failover(const struct show_op *show_op, const char *sid, con
         return NULL;
     guest.node = atl_arena_strdup(&arena, node);
     crm_disks(show_op->crm, &show_op->storages, sid, &arena, &guest);
-    if (guest.disks_cause != NULL)
-        return atl_arena_strdup(show_op->arena, guest.disks_cause);
+    struct atl_coded_text cause = {guest.disks_cause, guest.disks_coding};
     const char *config = atl_tree_cache_plain(crm_guest_file(show_op->crm, sid, node, &arena));
-    return config != NULL ? atl_ties_describe(&show_op->ties, sid, config, node, show_op->arena) : NULL;
+    if (cause.text == NULL && config != NULL)
+        cause = atl_ties_describe(&show_op->ties, sid, config, node, &arena);
+    atl_request_explain(show_op->request, cause.text, cause.coding);
+    return atl_arena_copy_text(show_op->arena, cause.text);
 }
 
 static void warn_about_failover(struct atl_request *request, const Atoll__Ha__V1__CurrentReply *reply)
@@ -253,6 +256,7 @@ void crm_rpc_current(struct crm *crm, struct atl_request *request,
     crm_warn(request, crm);
     Atoll__Ha__V1__CurrentReply reply = pb_ha_current_reply();
     struct show_op show_op = {.crm = crm,
+                              .request = request,
                               .arena = atl_request_arena(request),
                               .reply = &reply,
                               .verbose = params->has_verbose && params->verbose};

@@ -114,12 +114,10 @@ static enum atl_code claim_id(const struct compute_guest_create_options *options
         atl_txn_exists(txn, path);
         atl_txn_put(txn, path, text, strlen(text));
     } else if (code == ATL_OK && retired.storages.count > 0) {
-        atl_request_warn(
-            options->request,
-            ATL_CODED("id-has-leftovers",
-                      "vmid: this id may already have backups or volumes on %s; the users of the new "
-                      "guest can read them"),
-            atl_list_to_text(&retired.storages, arena));
+        atl_request_warn(options->request,
+                         ATL_CODED("id-has-leftovers", "vmid: this id may already have backups or volumes on "
+                                                       "%s; the users of the new guest can read them"),
+                         atl_list_to_text(&retired.storages, arena));
     }
     return code;
 }

@@ -23,13 +23,10 @@ enum atl_code compute_clone_check_shared(struct compute_clone *clone,
     ATL_TRY(compute_guest_check_storage(clone->guest, storage, clone->target, &status, err));
     if (status->shared && status->reason == NULL)
         return ATL_OK;
-    return atl_fail(
-        err, ATL_E_STATE, "target",
-        ATL_CODED(
-            "clone-not-shared",
-            "can't clone to node '%s': %s: storage '%s' is not shared with node '%s'; clone on this node, "
-            "then migrate"),
-        clone->target, volume->name, storage, clone->target);
+    return atl_fail(err, ATL_E_STATE, "target",
+                    ATL_CODED("clone-not-shared", "can't clone to node '%s': %s: storage '%s' is not shared "
+                                                  "with node '%s'; clone on this node, then migrate"),
+                    clone->target, volume->name, storage, clone->target);
 }
 
 static enum atl_code check_target(struct compute_clone *clone, const struct compute_clone_volume *volumes,

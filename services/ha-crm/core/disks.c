@@ -7,6 +7,7 @@
 #include "atoll/storage/v1/storage.pb-c.h"
 #include "core/config.h"
 #include "pure/array.h"
+#include "pure/coded.h"
 #include "pure/lines.h"
 #include "pure/storage_types.h"
 #include "pure/ties.h"
@@ -78,7 +79,8 @@ static bool has_volume(const struct lookup_op *lookup_op, const char *node, cons
     return strcmp(node, lookup_op->guest->node) == 0 || atl_replica_serves(replicas, node, volume);
 }
 
-static char *describe_cause(const struct lookup_op *lookup_op, const char *list, const char *volume)
+static struct atl_coded_text describe_cause(const struct lookup_op *lookup_op, const char *list,
+                                            const char *volume)
 {
     const char *state = "is a path of the host without shared=1";
     if (lookup_op->is_inactive)
@@ -88,7 +90,8 @@ static char *describe_cause(const struct lookup_op *lookup_op, const char *list,
     else if (volume[0] != '/')
         state = atl_replica_why_unserved(lookup_op->storages->replicas, volume,
                                          crm_list_has(lookup_op->value, "replicate=0"));
-    return atl_arena_format(lookup_op->arena, "%s (%s) %s", lookup_op->key, volume, state);
+    return atl_coded_format(lookup_op->arena, ATL_CODED("tie-disk", "%s (%s) %s"), lookup_op->key, volume,
+                            state);
 }
 
 /* Keeps only the nodes in `list`; NULL keeps the nodes that have the local volume. */
@@ -104,8 +107,11 @@ static void restrict_nodes(struct lookup_op *lookup_op, const char *storage, con
     if (kept < guest->n_disk_node)
         guest->disks_on = atl_arena_format(lookup_op->arena, "'%s'", storage);
     const bool has_no_other = kept == 0 || (kept == 1 && strcmp(guest->disk_node[0], guest->node) == 0);
-    if (kept < guest->n_disk_node && has_no_other && guest->disks_cause == NULL)
-        guest->disks_cause = describe_cause(lookup_op, list, volume);
+    if (kept < guest->n_disk_node && has_no_other && guest->disks_cause == NULL) {
+        const struct atl_coded_text cause = describe_cause(lookup_op, list, volume);
+        guest->disks_cause = cause.text;
+        guest->disks_coding = cause.coding;
+    }
     guest->n_disk_node = kept;
 }
 

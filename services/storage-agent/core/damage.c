@@ -96,7 +96,7 @@ void storage_damage_read_ties(struct storage_damage *damage, const struct storag
         return;
     const char *sid =
         atl_arena_format(damage->arena, "%s:%" PRIu32, guest->container ? "ct" : "vm", guest->vmid);
-    damage->guests[guest->index].tie = atl_ties_describe(ties, sid, config, guest->node, damage->arena);
+    damage->guests[guest->index].tie = atl_ties_describe(ties, sid, config, guest->node, damage->arena).text;
 }
 
 void storage_damage_read_replicas(struct storage_damage *damage, const struct storage_guest *guest,

@@ -20,7 +20,7 @@ LITERAL = r'"(?:[^"\\]|\\.)*"'
 TEXT = rf"(?:\s*(?:{LITERAL}|PRI\w+))+"
 # The functions that take a format of ATL_CODED().
 CODING_FUNCTIONS = {"atl_fail", "atl_fail_for", "atl_errors_add", "atl_codec_fault", "atl_request_warn", "atl_warnings_add",
-                    "config_refuse", "gateway_fail_text"}
+                    "atl_coded_format", "config_refuse", "gateway_fail_text"}
 
 
 def join(literals):

@@ -99,12 +99,10 @@ char *compute_ct_size_text(uint64_t bytes, struct atl_arena *arena)
 static enum atl_code refuse_shrinking(uint64_t now_bytes, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    return atl_fail(
-        err, ATL_E_INVALID, "size",
-        ATL_CODED("ct-shrink",
-                  "unable to shrink disk size: the volume has %s; if the configuration says otherwise, run "
-                  "'pct rescan'"),
-        compute_ct_size_text(now_bytes, &arena));
+    return atl_fail(err, ATL_E_INVALID, "size",
+                    ATL_CODED("ct-shrink", "unable to shrink disk size: the volume has %s; if the "
+                                           "configuration says otherwise, run 'pct rescan'"),
+                    compute_ct_size_text(now_bytes, &arena));
 }
 
 enum atl_code compute_ct_resize_bytes(const char *text, uint64_t now_bytes, uint64_t *ret_bytes,

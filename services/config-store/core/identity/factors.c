@@ -253,9 +253,8 @@ enum atl_code config_factors_answer(Atoll__Access__V1__StoredFactors *factors,
                                   "the second factors are locked for an hour after too many wrong answers"));
     if (is_totp && config_factors_totp_locked(factors))
         return atl_fail(err, ATL_E_STATE, NULL,
-                        ATL_CODED("totp-locked",
-                                  "TOTP is locked after too many wrong codes; use a recovery key, or ask an "
-                                  "administrator to unlock it"));
+                        ATL_CODED("totp-locked", "TOTP is locked after too many wrong codes; use a recovery "
+                                                 "key, or ask an administrator to unlock it"));
     if (!(is_totp ? answer_totp(factors, answer->text + sizeof totp - 1, answer->now)
                   : answer_other(factors, answer)))
         return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL,

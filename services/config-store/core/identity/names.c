@@ -43,11 +43,9 @@ enum atl_code config_name_check_user(const char *id, struct atl_error *err)
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
     const char *realm = strrchr(id, '@');
     if (realm == NULL || !atl_userid_valid(id) || id[0] == '@' || !reads_back(id, &arena))
-        return atl_fail(
-            err, ATL_E_INVALID, "userid",
-            ATL_CODED("user-id-form",
-                      "a user id has at most %d bytes, does not begin with @, and has no blanks and none "
-                      "of : / , ; ! %%"),
-            ATL_USERID_MAX);
+        return atl_fail(err, ATL_E_INVALID, "userid",
+                        ATL_CODED("user-id-form", "a user id has at most %d bytes, does not begin with @, "
+                                                  "and has no blanks and none of : / , ; ! %%"),
+                        ATL_USERID_MAX);
     return config_name_check("userid", atl_arena_strndup(&arena, id, (size_t)(realm - id)), err);
 }

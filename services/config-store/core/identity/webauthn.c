@@ -38,9 +38,9 @@ enum atl_code config_ceremony_init(struct config_ceremony *ceremony, const char 
     if (options == NULL || (options->id == NULL && options->origin == NULL))
         return atl_fail(
             err, ATL_E_STATE, NULL,
-            ATL_CODED("webauthn-needs-name",
-                      "WebAuthn needs the DNS name of the web page; set the cluster option webauthn to "
-                      "id=NAME"));
+            ATL_CODED(
+                "webauthn-needs-name",
+                "WebAuthn needs the DNS name of the web page; set the cluster option webauthn to id=NAME"));
     *ceremony = (struct config_ceremony){
         .site_name = options->rp ?: "Atoll",
         .origin = options->origin != NULL ? authority_of(options->origin, arena) : NULL,
