@@ -1,7 +1,7 @@
 // "Needs attention": the risks of the cluster, each with its cure.
 import { useState } from 'preact/hooks';
 import { call } from '../app/api';
-import { sayCoded } from '../app/messages';
+import { say, sayCoded } from '../app/messages';
 import { may } from '../app/rights';
 import type { Resource } from '../core/resource';
 import { findRisks, isWarnedOf, placeOfWarning, type ClusterFacts } from '../core/risks';
@@ -39,16 +39,21 @@ async function readFacts() {
     return { status, ha, runs, uncovered, ceph, warnings, imports, incomplete };
 }
 
+function translateFacts(facts: ClusterFacts): ClusterFacts {
+    const ha = facts.ha.map((row) => ({ ...row, 'no-failover': say(row['no-failover'] ?? '') }));
+    return { ...facts, ha, ceph: facts.ceph?.map(translateFinding) };
+}
+
 function describeWarning(warning: Api['GET /cluster/warnings']['out'][number]): string {
-    const say = (code = '') => sayCoded('warnings', { code, values: warning.values }, warning.node);
-    return `${say(warning.code) ?? warning.text} ${say(warning['remedy-code']) ?? warning.remedy}`;
+    const find = (code = '') => sayCoded('warnings', { code, values: warning.values }, warning.node);
+    return `${find(warning.code) ?? warning.text} ${find(warning['remedy-code']) ?? warning.remedy}`;
 }
 
 export function Risks({ resources }: { resources: Resource[] }) {
     const [showsAll, setShowsAll] = useState(false);
     const { data: facts, reload } = useFresh('risks', readFacts);
     const known: ClusterFacts = facts
-        ? { ...facts, ceph: facts.ceph.map(translateFinding) }
+        ? translateFacts(facts)
         : { status: [], ha: [], runs: [], uncovered: [] };
     const warnings = facts?.warnings ?? [];
     const notes = [

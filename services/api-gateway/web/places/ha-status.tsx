@@ -1,4 +1,5 @@
 // The state of high availability: the manager, and tables of the guests and the nodes.
+import { say } from '../app/messages';
 import { findGuest, resourcesOf } from '../app/resources';
 import { lacks } from '../app/rights';
 import { query } from '../app/router';
@@ -50,7 +51,7 @@ function Guests({ rows }: { rows: Rows }) {
         {
             title: t('remark'),
             cell: ({ why, 'no-failover': reason }) =>
-                reason ? <span class="warn">{t('noFailover', { reason })}</span> : why,
+                reason ? <span class="warn">{t('noFailover', { reason: say(reason) })}</span> : why,
             minor: true,
         },
     ];
