@@ -12,7 +12,7 @@ Catalogue = dict[str, Any]
 
 PARTS = ("first", "places", "forms", "messages")
 FORM_AREAS = ("api", "hints", "labels", "values")
-SERVER_AREAS = ("ceph-findings", "messages", "terms", "warnings")  # the server sends their English texts itself
+SERVER_AREAS = ("ceph-findings", "messages", "phrases", "warnings")  # the server sends their English texts itself
 STATIC_IMPORT = re.compile(r"^(?:import|export) (?!type )(?:[^;']*? from )?'(\.[^']+)';", re.M)
 LANGUAGE_TAG = re.compile(r"[a-z]{2,3}(-[A-Za-z0-9]{2,8})*")
 PLACEHOLDER = re.compile(r"\{\{(\w+)(?:, term)?\}\}")

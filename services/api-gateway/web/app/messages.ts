@@ -26,8 +26,8 @@ export async function learnCodes(codes: Record<string, Coded> | undefined): Prom
 
 /** Translates a fixed English word or phrase of the server, such as the name of a kind of object. */
 export function sayTerm(english: string): string {
-    const terms = areaOf('terms');
-    return Object.hasOwn(terms, english) ? terms[english]! : english;
+    const phrases = areaOf('phrases');
+    return Object.hasOwn(phrases, english) ? phrases[english]! : english;
 }
 
 /** Returns undefined if the language lacks the code; English always does, because the server's text is at hand. */

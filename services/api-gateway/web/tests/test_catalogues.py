@@ -91,7 +91,7 @@ class Catalogues(unittest.TestCase):
         self.assertTrue(checks and advices and formats)
         self.assertEqual({code + end for code in checks for end in ("", "-remedy")} - set(self.english["warnings"]), set())
         self.assertEqual({f"{code}-remedy" for code in advices} - set(self.english["ceph-findings"]), set())
-        self.assertEqual(set(formats) - set(self.english["terms"]), set())
+        self.assertEqual(set(formats) - set(self.english["phrases"]), set())
 
 
 class NewLanguage(unittest.TestCase):
