@@ -58,12 +58,13 @@ def words(listing: str) -> list[str]:
 def tabs_of(view: str) -> list[str]:
     """Finds the names of a place's tabs in its source. The first is the default."""
     if view == "storage":
-        return ["summary", *words(re.search(r"CONTENT_TYPES = \[(.*?)\]", read("../forms/choices"), re.S)[1]), "permissions"]
+        return ["summary", *words(re.search(r"CONTENT_TYPES = \[(.*?)\]", read("../forms/choices"), re.S)[1]),
+                "permissions", "changes"]
     source = read(f"{view}-tabs" if view in ("guest", "node") else view)
     if named := re.findall(r"\{\s*name: '([\w-]+)',\s*(?:title|label):", source):
         return named
     if views := re.search(r"^const VIEWS = \{\n(.*?)^\}", source, re.S | re.M):
-        return re.findall(r"^    (\w+):", views[1], re.M)
+        return re.findall(r"^    '?([\w-]+)'?:", views[1], re.M)
     return words(re.search(r"const (?:tabs|names) = \(?\[(.*?)\] as const", source, re.S)[1])
 
 
