@@ -193,21 +193,25 @@ static enum atl_code handle_check(struct replicas *replicas, struct atl_request 
     size_t count = 0;
     size_t storage_count = 0;
     bool has_local = false;
+    struct atl_coded_text obstacle = {0};
     ATL_TRY(list_disks(replicas, vmid, arena, &disks, &count, err));
     const struct atl_file *file = atl_tree_cache_get(replicas->compute->tree_cache, "storage.cfg");
     const struct compute_move_storage_config *storages =
         compute_move_storage_configs(file != NULL ? atl_tree_cache_plain(file) : "", arena, &storage_count);
-    for (size_t i = 0; reply.obstacle == NULL && i < count; i++) {
+    for (size_t i = 0; obstacle.text == NULL && i < count; i++) {
         const char *storage = atl_arena_strndup(arena, disks[i].volid, strcspn(disks[i].volid, ":"));
         if (compute_move_shared(storages, storage_count, storage))
             continue;
         has_local = true;
         const struct compute_move_volume volume = {.volid = disks[i].volid, .storage = storage};
         disks[i].has_streams = compute_move_stream(storages, storage_count, &volume) != NULL;
-        reply.obstacle = compute_replica_obstacle(&disks[i], vmid, arena);
+        obstacle = compute_replica_obstacle(&disks[i], vmid, arena);
     }
     if (!has_local)
-        reply.obstacle = atl_arena_strdup(arena, "it has no local disk that replication includes");
+        obstacle = atl_coded_format(
+            arena, ATL_CODED("no-local-disk", "it has no local disk that replication includes"));
+    reply.obstacle = obstacle.text;
+    atl_request_explain(request, obstacle.text, obstacle.coding);
     return atl_request_reply(request, &reply.base);
 }
 

@@ -103,9 +103,9 @@ static enum atl_code list_disks(struct compute_replica_sync *sync, struct atl_er
         if (info->shared || !is_selected(sync, disk.volid))
             continue;
         disk.has_streams = info->stream != NULL;
-        const char *obstacle = compute_replica_obstacle(&disk, guest->vmid, guest->arena);
-        if (obstacle != NULL)
-            return atl_fail(err, ATL_E_INVALID, NULL, "%s", obstacle);
+        const struct atl_coded_text obstacle = compute_replica_obstacle(&disk, guest->vmid, guest->arena);
+        if (obstacle.text != NULL)
+            return atl_fail_as(err, ATL_E_INVALID, NULL, obstacle.text, obstacle.coding);
         disk.is_device = info->grows_outside && !disk.has_streams;
         if (is_chain(&disk, info))
             return atl_fail(
@@ -360,7 +360,8 @@ enum atl_code compute_replica_sync(struct compute_replica_sync *sync, struct atl
     ATL_TRY(compute_replica_ping(guest, sync->target, err));
     ATL_TRY(compute_replica_lock_disks(sync, err));
     if (sync->disk_count == 0)
-        return atl_fail(err, ATL_E_INVALID, NULL, "guest %" PRIu32 " has no local disk to replicate",
+        return atl_fail(err, ATL_E_INVALID, NULL,
+                        ATL_CODED("nothing-to-replicate", "guest %" PRIu32 " has no local disk to replicate"),
                         guest->vmid);
     ATL_TRY(check_replaceable(sync, err));
     hold_volumes(sync);

@@ -198,7 +198,8 @@ static void end_find(void *user)
         op->fn(op->reader.changes, op->reader.request, &op->found, op->input);
     else
         config_refuse(op->reader.request, ATL_E_ABSENT, "id",
-                      "change '%s' does not exist, or you may not read it", op->id);
+                      ATL_CODED("no-such-change", "change '%s' does not exist, or you may not read it"),
+                      op->id);
 }
 
 static void start_find(enum atl_code code, const struct atl_error *error, void *user)

@@ -72,7 +72,8 @@ static bool check_later_entry(const struct config_found_change *found, void *use
 {
     struct undo_op *op = user;
     if (found->is_former || strcmp(found->stored->entry->action, "create") == 0)
-        (void)atl_fail(&op->refusal, ATL_E_STATE, NULL, "cannot undo the change: its object was deleted");
+        (void)atl_fail(&op->refusal, ATL_E_STATE, NULL,
+                       ATL_CODED("undo-object-deleted", "cannot undo the change: its object was deleted"));
     return op->refusal.code == ATL_OK &&
            config_undo_check_later(&op->undo, found->stored, &op->refusal) == ATL_OK;
 }
@@ -94,9 +95,11 @@ static enum atl_code plan_undo(struct undo_op *op, const struct config_found_cha
     struct config_store *store = op->changes->config->store;
     const Atoll__Changes__V1__Entry *entry = found->stored->entry;
     if (entry->deleted)
-        return atl_fail(err, ATL_E_STATE, NULL, "cannot undo the change: its object was deleted");
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        ATL_CODED("undo-object-deleted", "cannot undo the change: its object was deleted"));
     if (config_gaps_follow(&op->changes->gaps, entry->object, found->id.revision))
-        return atl_fail(err, ATL_E_STATE, NULL, "cannot undo the change: the record has a gap after it");
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        ATL_CODED("undo-gap", "cannot undo the change: the record has a gap after it"));
     ATL_TRY(config_undo_plan(&op->undo, config_store_tree(store), err));
     op->planned_at = config_store_revision(store);
     return ATL_OK;

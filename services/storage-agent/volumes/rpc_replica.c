@@ -53,8 +53,9 @@ static enum atl_code check_volume(struct storage_job *job)
     else if (volume->content != STORAGE_IMAGES && storage_stream_of(job->storage, volume) == NULL)
         reason = "it is not a disk image";
     if (reason != NULL)
-        job->code = atl_fail(&job->err, ATL_E_INVALID, "volid", "cannot replicate '%s:%s': %s",
-                             volume->storage, volume->name, reason);
+        job->code = atl_fail(&job->err, ATL_E_INVALID, "volid",
+                             ATL_CODED("cannot-replicate", "cannot replicate '%s:%s': %s"), volume->storage,
+                             volume->name, reason);
     return job->code;
 }
 

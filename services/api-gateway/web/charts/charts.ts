@@ -25,8 +25,15 @@ const bytes: Unit = { format: formatBytes, least: 1024, base: 2 };
 const rate: Unit = { format: (value) => `${formatBytes(value)}/s`, least: 1024, base: 2 };
 const plain: Unit = { format: (value) => formatNumber(value, 2), least: 1, base: 10 };
 
+/** A VM that does not report its use has the node's figure in `mem` too. */
+function guestMemory(kind: Kind, rows: Row[]): Chart['series'] {
+    const onNode: Chart['series'] = [['memhost', t('onNode')]];
+    if (kind !== 'qemu' || valuesOf(rows, 'memhost').length === 0) return [['mem', t('used')]];
+    return rows.every(({ mem, memhost }) => mem === memhost) ? onNode : [['mem', t('used')], ...onNode];
+}
+
 // prettier-ignore
-export function chartsOf(kind: Kind): Chart[] {
+export function chartsOf(kind: Kind, rows: Row[]): Chart[] {
     if (kind === 'storage') return [{ title: t('space'), unit: bytes, series: [['used', t('used')], ['total', t('total')]] }];
     const network: Chart = { title: t('network'), unit: rate, series: [['netin', t('received')], ['netout', t('sent')]] };
     const pressure: Chart = {
@@ -45,7 +52,7 @@ export function chartsOf(kind: Kind): Chart[] {
     }
     return [
         { title: t('cpu'), unit: share, series: [['cpu', t('used')]] },
-        { title: t('memory'), unit: bytes, series: [['mem', t('used')], ['maxmem', t('total')]] },
+        { title: t('memory'), unit: bytes, series: [...guestMemory(kind, rows), ['maxmem', t('total')]] },
         network,
         { title: t('diskIo'), unit: rate, series: [['diskread', t('read')], ['diskwrite', t('written')]] },
         pressure,

@@ -42,7 +42,7 @@ function Choices() {
 }
 
 function Charts({ kind, rows }: { kind: Kind; rows: Row[] }) {
-    const charts = chartsOf(kind).filter(({ series }) => valuesOf(rows, series[0][0]).length > 0);
+    const charts = chartsOf(kind, rows).filter(({ series }) => valuesOf(rows, series[0][0]).length > 0);
     if (!charts.length) return <p class="muted">{t('noData')}</p>;
     return (
         <div class="charts">

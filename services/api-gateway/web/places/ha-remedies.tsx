@@ -1,5 +1,6 @@
 // The ways out for a guest whose disks no other node has: move them, replicate them, or accept that.
 import { call } from '../app/api';
+import { say } from '../app/messages';
 import { requestGuest } from '../app/guest-calls';
 import { findGuest, resourcesOf } from '../app/resources';
 import { may } from '../app/rights';
@@ -76,7 +77,7 @@ async function replicationObstacle({ node, vmid }: Guest, targets: string[]): Pr
         call('GET /nodes/{node}/replication-check', { node, vmid }),
         call('GET /cluster/replication', {}),
     ]);
-    if (obstacle) return { text: t('cannotReplicate', { reason: obstacle }) };
+    if (obstacle) return { text: t('cannotReplicate', { reason: say(obstacle) }) };
     if (jobs.some((job) => Number(job.guest) === vmid))
         return {
             text: t('replicaIncomplete'),

@@ -1,5 +1,6 @@
 // The replication jobs of the datacenter, a node or a guest, with their status.
 import { call, request } from '../app/api';
+import { say } from '../app/messages';
 import { findGuest, resourcesOf } from '../app/resources';
 import { useLookups } from '../app/use-api';
 import { toText } from '../core/schema';
@@ -117,7 +118,7 @@ function newJob(
             const disks = { label: ha('showDisks'), href: `/guest/${guest}/hardware` };
             return [
                 reason !== undefined && {
-                    text: ha('cannotReplicate', { reason }),
+                    text: ha('cannotReplicate', { reason: say(reason) }),
                     cure: disks,
                     blocks: true,
                 },

@@ -108,8 +108,10 @@ enum atl_code backup_replication_add(struct backup_replication_config *config,
     ATL_TRY(atl_objects_change(&file, &change, err));
 
     if (strcmp(params->target, guest_node) == 0)
-        return atl_fail(err, ATL_E_INVALID, "target",
-                        "guest %" PRIu32 " is on node '%s'; choose another target", job.vmid, guest_node);
+        return atl_fail(
+            err, ATL_E_INVALID, "target",
+            ATL_CODED("target-has-guest", "guest %" PRIu32 " is on node '%s'; choose another target"),
+            job.vmid, guest_node);
     for (size_t i = 0; i < config->count; i++)
         if (config->jobs[i].vmid == job.vmid && strcmp(config->jobs[i].section->target, params->target) == 0)
             return atl_fail(err, ATL_E_EXISTS, "target", "job '%s' already replicates the guest to node '%s'",

@@ -152,13 +152,16 @@ static enum atl_code check_interface(const struct expansion *expansion, const At
     if (addressed == NULL)
         return atl_fail(
             err, ATL_E_INVALID, "address",
-            "only cloud-init can set the address of a VM; launch a cloud image with the preset 'linux'");
+            ATL_CODED(
+                "address-needs-cloud-init",
+                "only cloud-init can set the address of a VM; launch a cloud image with the preset 'linux'"));
     if (given != NULL && atl_message_given(table, given, addressed))
         return atl_fail(err, ATL_E_INVALID, "address", "%s is given too; add the address to it instead",
                         addressed);
     if (interface->gateway != NULL && is_ipv6(interface->gateway) != is_ipv6(interface->address))
-        return atl_fail(err, ATL_E_INVALID, "gateway",
-                        "the gateway and the address must have the same IP version");
+        return atl_fail(
+            err, ATL_E_INVALID, "gateway",
+            ATL_CODED("gateway-version", "the gateway and the address must have the same IP version"));
     return ATL_OK;
 }
 

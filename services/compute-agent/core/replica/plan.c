@@ -85,8 +85,8 @@ struct compute_replica_disk *compute_replica_ct_disks(const Atoll__Lxc__V1__Conf
     return disks;
 }
 
-char *compute_replica_obstacle(const struct compute_replica_disk *disk, uint32_t vmid,
-                               struct atl_arena *arena)
+struct atl_coded_text compute_replica_obstacle(const struct compute_replica_disk *disk, uint32_t vmid,
+                                               struct atl_arena *arena)
 {
     const char *reason = NULL;
     if (atl_volid_owner(disk->volid) != vmid)
@@ -94,7 +94,10 @@ char *compute_replica_obstacle(const struct compute_replica_disk *disk, uint32_t
     else if (atl_volid_is_folder(disk->volid) && !disk->has_streams)
         reason = "is a folder, which only ZFS and btrfs can replicate; use a volume with a size, or set "
                  "replicate=0";
-    return reason != NULL ? atl_arena_format(arena, "%s: '%s' %s", disk->name, disk->volid, reason) : NULL;
+    if (reason == NULL)
+        return (struct atl_coded_text){0};
+    return atl_coded_format(arena, ATL_CODED("disk-not-replicable", "%s: '%s' %s"), disk->name, disk->volid,
+                            reason);
 }
 
 char *compute_replica_since(const struct compute_replica_disk *disk)

@@ -57,9 +57,10 @@ struct compute_replica_disk *compute_replica_disks(const Atoll__Qemu__V1__Config
 
 struct compute_replica_disk *compute_replica_ct_disks(const Atoll__Lxc__V1__Config *config,
                                                       struct atl_arena *arena, size_t *ret_count);
-/* Explains why this local volume of the guest cannot be replicated, in the arena. Returns NULL if it can. */
-char *compute_replica_obstacle(const struct compute_replica_disk *disk, uint32_t vmid,
-                               struct atl_arena *arena);
+/* Explains why this local volume of the guest cannot be replicated, in the arena. The text is NULL if it can.
+ */
+struct atl_coded_text compute_replica_obstacle(const struct compute_replica_disk *disk, uint32_t vmid,
+                                               struct atl_arena *arena);
 
 /* Returns the generation from which the run sends the difference, or NULL. */
 char *compute_replica_since(const struct compute_replica_disk *disk);

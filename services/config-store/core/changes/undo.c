@@ -17,7 +17,9 @@ void config_undo_add(struct config_undo *undo, const char *name, const char *val
 
 enum atl_code config_undo_fail_for_disk(const char *volume, struct atl_error *err)
 {
-    return atl_fail(err, ATL_E_STATE, NULL, "cannot undo the change: the disk %s was deleted", volume);
+    return atl_fail(err, ATL_E_STATE, NULL,
+                    ATL_CODED("undo-disk-deleted", "cannot undo the change: the disk %s was deleted"),
+                    volume);
 }
 
 /* Atoll sets and removes unusedN when a disk is detached or attached. */
@@ -33,11 +35,14 @@ static enum atl_code check_settings(const Atoll__Changes__V1__Entry *entry, stru
         const char *key = entry->difference[i]->key;
         if (atl_message_field(&atl_msg_qemu_v1_Config, key) == NULL &&
             atl_message_field(&atl_msg_lxc_v1_Config, key) == NULL)
-            return atl_fail(err, ATL_E_STATE, NULL, "cannot undo the change: no method sets '%s'", key);
+            return atl_fail(err, ATL_E_STATE, NULL,
+                            ATL_CODED("undo-no-method", "cannot undo the change: no method sets '%s'"), key);
         has_setting = has_setting || !is_side_effect(key);
     }
-    return has_setting ? ATL_OK
-                       : atl_fail(err, ATL_E_STATE, NULL, "cannot undo the change: it has only unused disks");
+    return has_setting
+               ? ATL_OK
+               : atl_fail(err, ATL_E_STATE, NULL,
+                          ATL_CODED("undo-unused", "cannot undo the change: it has only unused disks"));
 }
 
 /* Other tasks also change the data on the disks, and the old settings would not fit that. */
@@ -47,7 +52,8 @@ static enum atl_code check_task(const char *task, struct atl_error *err)
     if (task == NULL || atl_upid_from_text(task, &upid, NULL) != ATL_OK ||
         strcmp(upid.type, "qmconfig") == 0 || strcmp(upid.type, "vzhotplug") == 0)
         return ATL_OK;
-    return atl_fail(err, ATL_E_STATE, NULL, "cannot undo the change: it is part of the task %s", upid.type);
+    return atl_fail(err, ATL_E_STATE, NULL,
+                    ATL_CODED("undo-task", "cannot undo the change: it is part of the task %s"), upid.type);
 }
 
 enum atl_code config_undo_check_kind(const Atoll__Changes__V1__Entry *entry, struct atl_error *err)
@@ -56,16 +62,21 @@ enum atl_code config_undo_check_kind(const Atoll__Changes__V1__Entry *entry, str
     if (strcmp(entry->action, "change") != 0 ||
         (!is_rule && (entry->part != NULL || !atl_text_begins(entry->object, "guest/"))))
         return atl_fail(err, ATL_E_STATE, NULL,
-                        "only a change of a guest's settings or of a firewall rule can be undone");
+                        ATL_CODED("undo-kind",
+                                  "only a change of a guest's settings or of a firewall rule can be undone"));
     ATL_TRY(check_task(entry->task, err));
     if (entry->truncated || (is_rule && entry->n_difference != 1))
-        return atl_fail(err, ATL_E_STATE, NULL, "cannot undo the change: it has too many parts for one call");
+        return atl_fail(
+            err, ATL_E_STATE, NULL,
+            ATL_CODED("undo-too-large", "cannot undo the change: it has too many parts for one call"));
 
     for (size_t i = 0; i < entry->n_difference; i++)
         if (entry->difference[i]->hidden && entry->difference[i]->before != NULL)
-            return atl_fail(err, ATL_E_STATE, NULL,
-                            "cannot undo the change: the record does not keep the old value of '%s'",
-                            entry->difference[i]->key);
+            return atl_fail(
+                err, ATL_E_STATE, NULL,
+                ATL_CODED("undo-secret",
+                          "cannot undo the change: the record does not keep the old value of '%s'"),
+                entry->difference[i]->key);
     return is_rule ? ATL_OK : check_settings(entry, err);
 }
 
@@ -94,10 +105,12 @@ enum atl_code config_undo_check_later(const struct config_undo *undo, const Atol
         const char *key = entry->difference[i]->key;
         if (!is_side_effect(key) &&
             ATL_FIND_POINTER(later->entry->difference, later->entry->n_difference, key, key) != NULL)
-            return atl_fail(
-                err, ATL_E_STATE, NULL, "cannot undo the change: %s '%s' was changed again%s%s, in %s",
-                entry->part != NULL ? "the rule" : "the setting", key,
-                later->entry->user != NULL ? " by " : "", later->entry->user ?: "", later->entry->id);
+            return atl_fail(err, ATL_E_STATE, NULL,
+                            ATL_CODED("undo-changed-later",
+                                      "cannot undo the change: %s '%s' was changed again%s%s, in %s"),
+                            entry->part != NULL ? "the rule" : "the setting", key,
+                            later->entry->user != NULL ? " by " : "", later->entry->user ?: "",
+                            later->entry->id);
     }
     return ATL_OK;
 }

@@ -46,15 +46,19 @@ static enum atl_code check_disk(const struct guest_undo *guest, const Atoll__Cha
         return config_undo_fail_for_disk(volume, err);
     if (atl_text_is(volume, volume_in(guest, change->key, change->after)) &&
         !atl_text_is(size_in(change->before, undo->arena), size_in(change->after, undo->arena)))
-        return atl_fail(err, ATL_E_STATE, NULL, "cannot undo the change: the disk %s was resized", volume);
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        ATL_CODED("undo-disk-resized", "cannot undo the change: the disk %s was resized"),
+                        volume);
 
     for (size_t i = 0; i < guest->now->values.count; i++) {
         const char *other = guest->now->values.items[i].key;
         if (!atl_text_begins(other, "unused") &&
             ATL_FIND_POINTER(entry->difference, entry->n_difference, key, other) == NULL &&
             atl_text_is(volume, volume_in(guest, other, value_now(guest, other))))
-            return atl_fail(err, ATL_E_STATE, NULL,
-                            "cannot undo the change: the disk %s is now attached as %s", volume, other);
+            return atl_fail(
+                err, ATL_E_STATE, NULL,
+                ATL_CODED("undo-disk-attached", "cannot undo the change: the disk %s is now attached as %s"),
+                volume, other);
     }
     atl_list_add(&undo->volumes, volume, undo->arena);
     return ATL_OK;
@@ -66,8 +70,10 @@ static enum atl_code restore_setting(const struct guest_undo *guest,
 {
     const char *now = value_now(guest, change->key);
     if (change->hidden ? now == NULL : !atl_text_is(now, change->after))
-        return atl_fail(err, ATL_E_STATE, NULL, "cannot undo the change: the setting '%s' was changed again",
-                        change->key);
+        return atl_fail(
+            err, ATL_E_STATE, NULL,
+            ATL_CODED("undo-setting-changed", "cannot undo the change: the setting '%s' was changed again"),
+            change->key);
     ATL_TRY(check_disk(guest, change, err));
     if (change->before != NULL)
         config_undo_add(guest->undo, change->key, change->before);
@@ -82,7 +88,8 @@ enum atl_code config_undo_plan_guest(struct config_undo *undo, const struct conf
     const Atoll__Changes__V1__Entry *entry = undo->stored->entry;
     const struct config_file *file = config_changes_guest_file(tree, entry->object);
     if (file == NULL)
-        return atl_fail(err, ATL_E_STATE, NULL, "cannot undo the change: the guest was deleted");
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        ATL_CODED("undo-guest-deleted", "cannot undo the change: the guest was deleted"));
 
     const struct config_guest_path path = config_guest_path(file->path);
     const struct config_changed_file whole = {file->path,

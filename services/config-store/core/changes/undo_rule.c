@@ -65,7 +65,8 @@ static enum atl_code add_former_parts(struct config_undo *undo, const char *path
         atl_fw_section_find(atl_fw_file_read(path, text, strlen(text), undo->arena), ATL_FW_RULES, NULL);
     struct atl_list removed = {0};
     if (section == NULL || section->count != 1 || section->entries[0].fault.text != NULL)
-        return atl_fail(err, ATL_E_STATE, NULL, "cannot undo the change: the former rule was faulty");
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        ATL_CODED("undo-rule-faulty", "cannot undo the change: the former rule was faulty"));
 
     const struct atl_fw_entry *former = &section->entries[0];
     for (enum atl_fw_key key = 0; key < ATL_FW_KEYS; key++) {
@@ -101,8 +102,10 @@ static enum atl_code restore_rule(struct config_undo *undo, const struct rule_li
     const Atoll__Changes__V1__Difference *change = undo->stored->entry->difference[0];
     for (size_t i = 0; i < rules->count; i++)
         if (strcmp(config_rule_line(&rules->entries[i], undo->arena), change->before) == 0)
-            return atl_fail(err, ATL_E_STATE, NULL,
-                            "cannot undo the change: the same rule exists at position %zu", i);
+            return atl_fail(
+                err, ATL_E_STATE, NULL,
+                ATL_CODED("undo-rule-exists", "cannot undo the change: the same rule exists at position %zu"),
+                i);
     undo->rpc = list->methods.create;
     config_undo_add(undo, "pos", atl_arena_format(undo->arena, "at:%zu", find_former_place(change, rules)));
     return add_former_parts(undo, list->path, NULL, err);
@@ -114,8 +117,10 @@ static enum atl_code revert_rule(struct config_undo *undo, const struct rule_lis
     const Atoll__Changes__V1__Difference *change = undo->stored->entry->difference[0];
     const struct atl_fw_entry *now = atl_fw_entry_find(rules, change->key);
     if (now == NULL || (!change->hidden && strcmp(config_rule_line(now, undo->arena), change->after) != 0))
-        return atl_fail(err, ATL_E_STATE, NULL, "cannot undo the change: the rule '%s' was changed again",
-                        change->key);
+        return atl_fail(
+            err, ATL_E_STATE, NULL,
+            ATL_CODED("undo-rule-changed", "cannot undo the change: the rule '%s' was changed again"),
+            change->key);
 
     config_undo_add(undo, "pos", change->key);
     undo->rpc = change->before == NULL ? list->methods.remove : list->methods.update;
@@ -127,7 +132,9 @@ static enum atl_code revert_rule(struct config_undo *undo, const struct rule_lis
         return ATL_OK;
     }
     if (change->old_pos != change->new_pos) /* an editor has also moved it */
-        return atl_fail(err, ATL_E_STATE, NULL, "cannot undo the change: it has too many parts for one call");
+        return atl_fail(
+            err, ATL_E_STATE, NULL,
+            ATL_CODED("undo-too-large", "cannot undo the change: it has too many parts for one call"));
     return add_former_parts(undo, list->path, now, err);
 }
 
@@ -138,7 +145,8 @@ enum atl_code config_undo_plan_rule(struct config_undo *undo, const struct confi
     const Atoll__Changes__V1__Difference *change = undo->stored->entry->difference[0];
     const struct rule_list list = find_rule_list(undo, tree);
     if (list.path == NULL)
-        return atl_fail(err, ATL_E_STATE, NULL, "cannot undo the change: the guest was deleted");
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        ATL_CODED("undo-guest-deleted", "cannot undo the change: the guest was deleted"));
 
     const struct config_file *stored = config_tree_get(tree, list.path);
     const struct atl_fw_file *file =
