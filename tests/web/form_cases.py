@@ -3,7 +3,7 @@ from selenium.webdriver.common.keys import Keys
 from support.forms import FormCase
 
 PASSWORD = "a password of tests"
-VISIBLE_INPUTS = "return [...document.querySelectorAll('form > .form-inputs > .input')].length"
+VISIBLE_INPUTS = "return [...document.querySelectorAll('form > .form-body > .form-inputs > .input')].length"
 
 
 class DesignedForms(FormCase):
