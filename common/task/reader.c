@@ -23,6 +23,7 @@ enum { CACHE_SLOTS = 16384, CACHE_MAX = 8192 };
 struct ended {
     char *upid;
     char *exit;
+    char *coding; /* NULL: none */
     enum atl_outcome outcome;
     enum atl_reason reason;
     int64_t ended;
@@ -50,6 +51,7 @@ static void empty_cache(struct atl_task_reader *reader)
     for (size_t i = 0; i < CACHE_SLOTS; i++) {
         free(reader->cache[i].upid);
         free(reader->cache[i].exit);
+        free(reader->cache[i].coding);
         reader->cache[i] = (struct ended){0};
     }
     reader->cached = 0;
@@ -90,6 +92,7 @@ static void read_info(struct atl_task_reader *reader, const char *dir, struct at
         info->outcome = slot->outcome;
         info->reason = slot->reason;
         (void)atl_copy(info->exit, sizeof info->exit, slot->exit);
+        (void)atl_copy(info->coding, sizeof info->coding, slot->coding ?: "");
         return;
     }
     bool locked = atl_spool_locked(dir); /* check first: a worker writes its status before it unlocks */
@@ -109,6 +112,7 @@ static void read_info(struct atl_task_reader *reader, const char *dir, struct at
     reader->cached++;
     *slot = (struct ended){.upid = atl_strdup(info->upid),
                            .exit = atl_strdup(info->exit),
+                           .coding = info->coding[0] != '\0' ? atl_strdup(info->coding) : NULL,
                            .outcome = info->outcome,
                            .reason = info->reason,
                            .ended = info->ended,

@@ -128,6 +128,7 @@ static void parse_line(const char *key, const char *value, struct atl_task_info 
 
 void atl_spool_read_exit(struct atl_task_info *info)
 {
+    info->coding[0] = '\0';
     info->outcome = atl_outcome_from_text(info->exit);
     info->reason = atl_reason_from_text(ATL_E_UNKNOWN, info->exit);
 }

@@ -356,7 +356,7 @@ class Firewall(NetworkCase):
         self.rest.wait(self.rest.put("/cluster/sdn"))
         page.open("/network/vnets")
         self.use_menu("lab1", "Firewall")
-        page.press("Turn on", ".subtabs + .fw-warning ~ .fw-warning")
+        page.press("Turn on", "h2.fw-warning ~ .fw-warning")
         page.gone(".note", "of this vnet")
         self.add()
         page.choose("[name=dest]", "+sdn/lab1-gateway")

@@ -321,7 +321,7 @@ class ClusterNetwork(ClusterCase):
         subnets = "".join(f"subnet: big-10.{100 + n // 250}.{n % 250}.0-24\n\tvnet v{n}\n\n" for n in range(MANY))
         for name, text in (("vnets", vnets), ("subnets", subnets)):
             self.bed.atoll(1, "store", "put", f"sdn/{name}.cfg", "-", text_in=text)
-        page.find(".net-bar", f"and {2 * MANY - 2} more")
+        page.find(".net-bar", f"and {2 * MANY - 2:,} more")
         page.find("button", f"Show more ({MANY - 39} left)")
         self.assertLess(page.run("return document.querySelectorAll('*').length"), 2500)
         page.inspect("network-many")
