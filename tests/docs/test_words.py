@@ -11,7 +11,7 @@ import tempfile
 import unittest
 
 TOP = os.path.realpath(os.path.join(os.path.dirname(__file__), "..", ".."))
-ATOLL = os.path.join(os.environ.get("ATL_BUILD_DIR", os.path.join(TOP, "build", "dev")), "bin", "atoll")
+ATOLL = os.path.join(TOP, "build", "release", "bin", "atoll")  # with sanitizers, a thousand starts take minutes
 FOLDERS = ("*.md", "docs/*/*.md", "docs/internals/decisions/*.md", "deploy/*.md", "services/*/README.md", "tests/*.md")
 LINE = re.compile(r"^    (?:testbed exec n\d )?(atoll [a-z].*)$")  # blocks of ```sh are run by test_documents.py
 INLINE = re.compile(r"`(atoll [a-z][^`]*)`")
@@ -71,7 +71,7 @@ class Words(unittest.TestCase):
     def test_every_command_that_is_shown(self):
         found = list(self.found())
         self.assertGreater(len(found), 60)
-        with tempfile.TemporaryDirectory() as folder, concurrent.futures.ThreadPoolExecutor(16) as pool:
+        with tempfile.TemporaryDirectory() as folder, concurrent.futures.ThreadPoolExecutor(96) as pool:
             for name, text in FILES.items():
                 with open(os.path.join(folder, name), "w", encoding="utf-8") as key:
                     key.write(text)

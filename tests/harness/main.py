@@ -47,8 +47,8 @@ Logs are in build/logs. tests/bench/run runs the benchmarks."""
 
 
 def prepare_level(report: Report, level: str) -> bool:
-    """The random simulations and the lives of guests run the release."""
-    if level in ("sim", "testbed") and not build(report, "release", targets=["programs"]):
+    """The random simulations, the lives of guests and the documents' commands run the release."""
+    if level in ("sim", "testbed", "docs") and not build(report, "release", targets=["programs"]):
         return False
     return level in ("bus", "sim") or make_guest_images(report)
 
