@@ -1,10 +1,12 @@
 """A small client of the REST API that needs only the standard library."""
+import contextlib
 import http.client
 import json
 import os
 import ssl
 import time
 import urllib.parse
+from typing import Any
 
 BOUNDARY = "----atoll-quickstart-4f1c"
 
@@ -106,22 +108,33 @@ class Rest:
 
     # --- tasks ---
 
+    def poll(self, link: http.client.HTTPSConnection, path: str) -> Any:
+        """Reads over a connection that stays open, because a TLS handshake costs more than the request.
+        If the gateway has closed it, an ordinary request follows."""
+        with contextlib.suppress(ConnectionError, ssl.SSLError, http.client.HTTPException):
+            link.request("GET", "/api2/json" + path, headers=self.headers("GET"))
+            answer = link.getresponse()
+            body = answer.read()
+            if answer.status != 200:
+                raise ApiError("GET", path, answer.status, answer.reason, body)
+            return json.loads(body)["data"]
+        link.close()
+        return self.get(path)
+
     def wait(self, upid, seconds=120, progress=None):
         """Waits for a task. Raises TaskError unless it ended with OK or with warnings."""
         node = upid.split(":")[1]
         path = f"/nodes/{node}/tasks/{urllib.parse.quote(upid, safe='')}"
         end = time.monotonic() + seconds
         pause = 0.02
-        while True:
-            status = self.get(path + "/status")
-            if status["status"] == "stopped":
-                break
-            if time.monotonic() > end:
-                raise TaskError(upid, f"still running after {seconds} s", self.log_of(path))
-            if progress:
-                progress(status)
-            time.sleep(pause)
-            pause = min(pause * 1.5, 0.5)
+        with contextlib.closing(self.connect()) as link:
+            while (status := self.poll(link, path + "/status"))["status"] != "stopped":
+                if time.monotonic() > end:
+                    raise TaskError(upid, f"still running after {seconds} s", self.log_of(path))
+                if progress:
+                    progress(status)
+                time.sleep(pause)
+                pause = min(pause * 1.5, 0.5)
         exitstatus = status.get("exitstatus", "")
         if exitstatus != "OK" and not exitstatus.startswith("WARNINGS"):
             raise TaskError(upid, exitstatus or "ended without an exit status", self.log_of(path))

@@ -17,6 +17,9 @@ class KeptRest(Rest):
         super().__init__(plain.url, token=plain.token, timeout=120)
         self.link, self.used_at = self.connect(), 0.0
 
+    def poll(self, _link: Any, path: str) -> Any:
+        return self.get(path)
+
     def raw(self, method: str, path: str, body: Any = None, headers: Any = None, timeout: Any = None) -> Any:
         if time.monotonic() - self.used_at > 5:  # the gateway closes idle connections
             self.link.close()
