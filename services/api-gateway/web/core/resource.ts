@@ -105,3 +105,8 @@ export function placeOf(resource: Resource): string {
     if (resource.type === 'pool') return `/guests?q=pool:${name}`;
     return `/node/${encodeURIComponent(resource.node)}`;
 }
+
+/** Whether the API has chosen the name of a job. Such a name tells the user nothing. */
+export function isGeneratedName(id: string): boolean {
+    return /^[a-z-]+-[0-9a-f]{8}[0-9a-f-]{4,}$/.test(id);
+}

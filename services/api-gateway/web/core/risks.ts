@@ -1,6 +1,6 @@
 // Finds the risks of a cluster. Each has the address of its cure.
 import { findTrouble, holdsBackups, type Trouble } from './health';
-import { isGuest, placeOf, type Resource } from './resource';
+import { isGeneratedName, isGuest, placeOf, type Resource } from './resource';
 import { placeOfTask } from './task';
 import type { Api } from '../gen/api';
 import { agentInMaintenance, failedReplications } from './wording';
@@ -37,6 +37,7 @@ export interface ClusterFacts {
     runs: Api['GET /cluster/backup-info/runs']['out'];
     uncovered: Api['GET /cluster/backup-info/not-backed-up']['out'];
     ceph?: Api['GET /cluster/ceph/health']['out'];
+    jobs?: Api['GET /cluster/backup']['out'];
 }
 
 const NAMED_MAX = 3;
@@ -107,14 +108,20 @@ function cephRisk({ ceph: [first] = [] }: ClusterFacts): Risk | false {
     };
 }
 
-function jobRisks({ status, runs }: ClusterFacts): Risk[] {
+function nameOfRun(id: string, jobs: ClusterFacts['jobs']): string {
+    const job = isGeneratedName(id) && jobs?.find((each) => each.id === id);
+    if (!job) return id;
+    return job.comment || `(${[job.storage, job.schedule].filter(Boolean).join(', ')})`;
+}
+
+function jobRisks({ status, runs, jobs }: ClusterFacts): Risk[] {
     const backups = runs.flatMap(({ id = '', node = '', result, upid }): Risk[] => {
         if (result !== 'failed' && result !== 'missed') return [];
         const cure = result === 'failed' && upid ? placeOfTask(upid) : '/backup-jobs/runs';
         return [
             {
                 kind: result === 'failed' ? 'backupFailed' : 'backupMissed',
-                values: { id, node },
+                values: { id: nameOfRun(id, jobs), node },
                 cure,
                 urgent: true,
             },

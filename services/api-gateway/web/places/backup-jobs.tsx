@@ -4,6 +4,7 @@ import { findGuest, poolTitle } from '../app/resources';
 import { lacks } from '../app/rights';
 import { query } from '../app/router';
 import { useCall } from '../app/use-api';
+import { isGeneratedName } from '../core/resource';
 import { isOn, toText } from '../core/schema';
 import { placeOfTask } from '../core/task';
 import { useFresh, type Row } from '../forms/data';
@@ -54,7 +55,7 @@ function selectionOf(job: Row): string {
 
 /** A job that the API has named is called by its comment, or by what it does. */
 function nameOfJob(job: Row): string {
-    if (!/^[a-z-]+-[0-9a-f]{8}[0-9a-f-]{4,}$/.test(toText(job.id))) return toText(job.id);
+    if (!isGeneratedName(toText(job.id))) return toText(job.id);
     return toText(job.comment) || t('jobTo', { guests: selectionOf(job), storage: toText(job.storage) });
 }
 

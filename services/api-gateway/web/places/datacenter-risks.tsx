@@ -27,7 +27,7 @@ async function readFacts() {
         incomplete ||= rows === undefined;
         return rows ?? [];
     };
-    const [status, ha, runs, uncovered, ceph, warnings, imports] = await Promise.all([
+    const [status, ha, runs, uncovered, ceph, warnings, imports, jobs] = await Promise.all([
         read(() => call('GET /cluster/status', {})),
         read(() => call('GET /cluster/ha/status/current', { verbose: 1 })),
         read(() => call('GET /cluster/backup-info/runs', {})),
@@ -35,8 +35,9 @@ async function readFacts() {
         read(async () => (await call('GET /cluster/ceph/overview', {})).findings ?? []),
         read(() => call('GET /cluster/warnings', {})),
         read(async () => [await call('GET /cluster/import/pve', {})]),
+        read(() => call('GET /cluster/backup', {})),
     ]);
-    return { status, ha, runs, uncovered, ceph, warnings, imports, incomplete };
+    return { status, ha, runs, uncovered, ceph, warnings, imports, jobs, incomplete };
 }
 
 function translateFacts(facts: ClusterFacts): ClusterFacts {

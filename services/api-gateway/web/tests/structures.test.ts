@@ -135,6 +135,14 @@ test('failed jobs come before guests without a job, and a template needs none', 
     equal(risks({ uncovered }, RESOURCES.slice(0, 4)), ['noBackupStorage /storage?add=1&for=backup']);
 });
 
+test('a failed job is not called by the name that the API chose', () => {
+    const id = 'backup-16d99e49fc6534dd';
+    const facts = { status: [], ha: [], uncovered: [], runs: [{ id, result: 'failed' }] };
+    const nameWith = (job: object) => findRisks([], { ...facts, jobs: [{ id, ...job }] })[0].values.id;
+    equal(nameWith({ comment: 'Nightly' }), 'Nightly');
+    equal(nameWith({ storage: 'local', schedule: '21:00' }), '(local, 21:00)');
+});
+
 test('the space for guests leaves out that for backups, and one file system counts once', () => {
     const twin = completeRow({ id: 'storage/n1/twin', ...STORAGE, content: 'rootdir' });
     const { storage, backups } = totalUsage([...RESOURCES, twin]);
