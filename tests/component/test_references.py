@@ -160,6 +160,15 @@ class References(unittest.TestCase):
         self.rest.delete("/storage/gone", force=1)
         self.assertIn("VM 900, unused0: storage 'gone' does not exist", self.env.atoll("cluster", "check").stdout)
 
+    def test_the_log_of_a_deletion_names_no_other_guest(self) -> None:
+        case = fill(CASES["firewall.Rule.source GUEST"], 98765, "902", self.env.name)
+        self.rest.wait(self.rest.post(self.env.path("qemu"), vmid=902))
+        self.tree.add(case)
+        self.addCleanup(self.tree.write, case.path, "")
+        done = self.env.atoll("api", "delete", self.env.path("qemu/902"))
+        self.assertIn("a firewall rule of another guest was removed with guest '902'", done.stdout + done.stderr)
+        self.assertNotIn("98765", done.stdout + done.stderr)
+
     def test_a_realm_takes_its_users_along(self) -> None:
         realm = Mark("", "REALM", "", False, "", False)
         self.create(realm, 0, "corp")

@@ -5,6 +5,7 @@
 
 #include "pure/array.h"
 #include "pure/files.h"
+#include "pure/firewall_file.h"
 #include "pure/map.h"
 #include "pure/text.h"
 
@@ -178,11 +179,19 @@ static bool may_name_any(const struct round *round, struct text text)
     return round->gone.count > SEARCHED_NAMES_MAX || memchr(text.bytes, '\0', text.size) != NULL;
 }
 
-static void add_note(struct run *run, const struct atl_use *use, bool is_forgotten)
+/* A tenant who deletes a guest must not learn the ids of other tenants' guests. */
+static const char *describe_user(const char *path, const struct atl_use *use, struct atl_arena *arena)
+{
+    if (use->to.mark->kind == ATL_OBJECT_GUEST && atl_fw_scope_of(path) == ATL_FW_GUEST)
+        return "a firewall rule of another guest";
+    return atl_use_describe(use, arena);
+}
+
+static void add_note(struct run *run, const char *path, const struct atl_use *use, bool is_forgotten)
 {
     const struct atl_mark *mark = use->to.mark;
     const char *object = atl_arena_format(run->arena, "%s '%s'", atl_object_noun(mark->kind), use->to.name);
-    const char *user = atl_use_describe(use, run->arena);
+    const char *user = describe_user(path, use, run->arena);
     const char *note = NULL;
     if (use->by->is_removed)
         note = atl_arena_format(run->arena, "%s was removed with %s", user, object);
@@ -209,7 +218,7 @@ static void follow_file(struct run *run, const struct round *round, const char *
         if (object != NULL && use->to.mark->on_removal == ATL_ON_REMOVAL_REFUSE)
             atl_users_add(&round->users[object - round->gone.items], use, run->arena);
         else if (object != NULL)
-            add_note(run, use, atl_linked_file_forget(file, use));
+            add_note(run, path, use, atl_linked_file_forget(file, use));
     }
     if (file == NULL || !atl_linked_file_is_changed(file))
         return;
