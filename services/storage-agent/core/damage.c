@@ -492,6 +492,8 @@ static bool can_open(const struct storage_damage *damage, const struct storage_u
 static const struct storage_use *find_obstacle(const struct storage_damage *damage,
                                                const struct storage_guest *guest)
 {
+    if (guest->use_count == 0)
+        return NULL;
     const struct storage_use *uses = &damage->uses->items[guest->first_use];
     const struct storage_use *obstacle = NULL;
     for (size_t n = 0; n < damage->node_count; n++) {
