@@ -283,7 +283,7 @@ class WitnessCase(WriteProbe, unittest.TestCase):
 
     def test_20_its_certificates_change_with_those_of_the_nodes(self):
         kept = self.save()
-        self.assertEqual(len(self.speaks_to_etcd(kept)), 6)
+        self.assertTrue(wait_until(30, lambda: len(self.speaks_to_etcd(kept)) == 6))  # an election may follow the last case
         self.join_third("--votes", "0")
         self.leave_third()
         self.wait_secrets()
