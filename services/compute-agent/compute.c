@@ -326,6 +326,19 @@ bool compute_task_succeeded(const struct atl_task_info *info)
     return atl_outcome_is_success(info->outcome);
 }
 
+void compute_task_pass_warnings(const struct compute_agent *compute, const char *upid,
+                                struct atl_request *request)
+{
+    enum { LINES_MAX = 1000 };
+    struct atl_task_log_part log = {.limit = LINES_MAX};
+    if (atl_task_read_log(compute->reader, upid, atl_request_arena(request), &log, NULL) != ATL_OK)
+        return; /* the exit status still tells the result */
+    const char *text = NULL;
+    for (size_t i = 0; i < log.count; i++)
+        if (atl_log_line_read(log.lines[i], &text) == ATL_LINE_WARNING)
+            atl_request_warn(request, "%s", text);
+}
+
 /* The list orders tasks by their second. Within one second, the start of the worker decides. */
 static bool is_newer_task(const struct atl_task_info *task, const struct atl_task_info *other)
 {

@@ -80,6 +80,9 @@ bool compute_task_is_of(const struct atl_task_info *info, const char *types);
 const char *compute_task_cleanup_type(const struct atl_task_info *info, struct atl_arena *arena);
 /* Returns whether the task has ended with OK or with warnings. */
 bool compute_task_succeeded(const struct atl_task_info *info);
+/* Adds the warnings in a task's log to the answer of a request that has waited for the task. */
+void compute_task_pass_warnings(const struct compute_agent *compute, const char *upid,
+                                struct atl_request *request);
 
 /* True for the task of a console session, which changes nothing and delays no other task. */
 bool compute_task_is_console(const char *type);

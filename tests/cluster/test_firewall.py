@@ -19,7 +19,7 @@ import support_path  # noqa: F401
 from support.commands import run
 from support.deploy import guests
 from support.paths import binary
-from support.rest import ApiError, Rest
+from support.rest import ApiError, Rest, warnings_of
 from support.skips import require_programs, require_root
 from support.testbed_guests import Container, Vm, run_task
 from support.vnets import SDN, VnetCase
@@ -400,6 +400,9 @@ class Firewall(VnetCase):
         self.assertTrue(self.rest.get(f"{place}/log"))
         self.replace_rules_behind_the_agent(204)
         self.assertEqual(self.rest.get(f"{place}/log"), [])
+        self.assertIn("option dhcp", warnings_of(self.rest, "PUT", "/nodes/n1/lxc/204/config",
+                                                 net1="name=eth1,bridge=lab,ip=dhcp,firewall=1"))
+        self.rest.put("/nodes/n1/lxc/204/config", delete="net1")
         self.assertFalse(self.reaches(205, answer["dest"]))
         self.assertTrue(self.rest.get(f"{place}/log"))
         self.rest.wait(self.rest.delete("/nodes/n1/lxc/204", force=1))

@@ -97,6 +97,7 @@ static void answer_waiting_request(struct compute_ct_module *module, const struc
         return;
     *link = wait->next;
     struct atl_error error = {0};
+    compute_task_pass_warnings(module->compute, info->upid, wait->request);
     if (wait->only_warns && !compute_task_succeeded(info))
         atl_request_warn(wait->request, "%s", info->exit);
     if (wait->only_warns || compute_task_succeeded(info)) {

@@ -7,8 +7,6 @@
 #include "core/vm/update.h"
 #include "vm/vm.h"
 
-enum { LOG_LINES_MAX = 1000 };
-
 struct compute_vm_wait {
     struct compute_vm_wait *next;
     struct compute_vm_module *qemu;
@@ -59,23 +57,11 @@ void compute_vm_start_task_and_wait(struct compute_vm_module *qemu, struct atl_r
     qemu->waits = wait;
 }
 
-static void pass_warnings(const struct compute_vm_wait *wait)
-{
-    struct atl_arena *arena = atl_request_arena(wait->request);
-    struct atl_task_log_part log = {.limit = LOG_LINES_MAX};
-    if (atl_task_read_log(wait->qemu->compute->reader, wait->upid, arena, &log, NULL) != ATL_OK)
-        return; /* the exit status still tells the result */
-    const char *text = NULL;
-    for (size_t i = 0; i < log.count; i++)
-        if (atl_log_line_read(log.lines[i], &text) == ATL_LINE_WARNING)
-            atl_request_warn(wait->request, "%s", text);
-}
-
 static void answer_end(const struct compute_vm_wait *wait, const struct atl_task_info *info)
 {
     struct atl_errors *errors = atl_arena_new(atl_request_arena(wait->request), struct atl_errors);
     struct atl_error error = {0};
-    pass_warnings(wait);
+    compute_task_pass_warnings(wait->qemu->compute, wait->upid, wait->request);
     if (info->reason == ATL_REASON_HOTPLUG_REFUSED)
         atl_task_read_errors(wait->qemu->compute->reader, wait->upid, errors);
     if (compute_task_succeeded(info)) {
