@@ -10,6 +10,7 @@
 #include "core/vm/disk_source.h"
 #include "core/vm/xml.h"
 #include "io/log.h"
+#include "io/wait.h"
 
 static void free_domain(virDomainPtr *domain)
 {
@@ -58,6 +59,22 @@ static enum atl_code libvirt_mirror(void *self, uint32_t vmid, const struct comp
     return ATL_OK;
 }
 
+static bool is_active(virDomainPtr domain)
+{
+    int state = VIR_DOMAIN_NOSTATE;
+    return virDomainGetState(domain, &state, NULL, 0) == 0 && state != VIR_DOMAIN_SHUTOFF;
+}
+
+/* When QEMU ends, libvirt first reports a broken monitor, and a little later the stopped domain. */
+static enum atl_code fail_progress(virDomainPtr domain, struct atl_error *err)
+{
+    const enum atl_code code = compute_libvirt_fail(err, "cannot read the state of the mirror");
+    for (struct atl_wait wait = atl_wait_begin(3 * ATL_SECOND, 100 * ATL_MS); is_active(domain);)
+        if (!atl_wait_pause(&wait))
+            return code;
+    return atl_fail(err, code, NULL, "the copy has ended, because the VM is not running");
+}
+
 /* libvirt keeps `cur` below `end` until the mirror is ready. */
 static enum atl_code libvirt_mirror_progress(void *self, uint32_t vmid, const char *target, double *ret_done,
                                              struct atl_error *err)
@@ -67,7 +84,7 @@ static enum atl_code libvirt_mirror_progress(void *self, uint32_t vmid, const ch
     ATL_TRY(compute_libvirt_find(self, vmid, &domain, err));
     int result = virDomainGetBlockJobInfo(domain, target, &info, 0);
     if (result < 0)
-        return compute_libvirt_fail(err, "cannot read the state of the mirror");
+        return fail_progress(domain, err);
     if (result == 0)
         return atl_fail(err, ATL_E_ABSENT, NULL, "the mirror has failed; check the free space of the target");
     *ret_done = info.end > 0 ? (double)info.cur / (double)info.end : 0;
