@@ -92,6 +92,14 @@ class Warnings(unittest.TestCase):
         file.write_text("# " + file.read_text())
         self.assertNotIn("foreign.list", self.env.atoll("doctor", check=False).stdout)
 
+    def test_a_suspended_firewall_gets_a_warning(self) -> None:
+        self.env.atoll("firewall", "suspend")
+        self.assertEqual(self.check(), [])
+        self.rest.put("/cluster/firewall/options", enable=1, policy_in="ACCEPT")
+        self.assertEqual(self.check(), ["firewall"])
+        self.env.atoll("firewall", "suspend", "--suspended", "0")
+        self.assertEqual(self.check(), [])
+
     def test_the_doctor_needs_no_service(self) -> None:
         env = self.env
         doctor = ("doctor", "--state-dir", env.node.state_dir)

@@ -69,6 +69,13 @@ static const struct node_check node_disk_failing = {
     .remedy = "Check that its data has a backup, and replace the disk.",
 };
 
+static const struct node_check node_firewall_suspended = {
+    .code = "firewall-suspended",
+    .kind = "firewall",
+    .text = "The firewall of node {node} is suspended, so the node and its guests are not protected.",
+    .remedy = "Correct the rules, and run 'atoll firewall suspend --suspended 0' on the node.",
+};
+
 static const struct node_check node_memory_full = {
     .code = "memory-full",
     .kind = "memory",

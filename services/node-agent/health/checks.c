@@ -5,6 +5,8 @@
 #include <sys/timex.h>
 #include <time.h>
 
+#include "atoll/firewall/v1/common.msg.h"
+#include "atoll/firewall/v1/firewall.atl.h"
 #include "atoll/node/v1/care.atl.h"
 #include "atoll/node/v1/node.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
@@ -300,6 +302,19 @@ static enum atl_code check_repositories(struct atl_oneshot *call, struct node_ch
     return ATL_OK;
 }
 
+static enum atl_code check_firewall(struct atl_oneshot *call, struct node_checks *checks,
+                                    struct atl_error *err)
+{
+    Atoll__Firewall__V1__NodeRequest request = pb_firewall_node_request();
+    const void *output = NULL;
+    pb_firewall_node_request_set_node(&request, call->node);
+    ATL_TRY(atl_oneshot_call(call, &atl_rpc_firewall_v1_Firewall_GetStatusNode, &request.base, &output, err));
+    const Atoll__Firewall__V1__Status *status = output;
+    if (status->suspended && status->cluster_enabled)
+        node_add_finding(&checks->own, &(struct node_finding){.check = &node_firewall_suspended});
+    return ATL_OK;
+}
+
 struct node_checks node_run_checks(struct atl_oneshot *call, bool is_thorough)
 {
     static const struct {
@@ -314,6 +329,7 @@ struct node_checks node_run_checks(struct atl_oneshot *call, bool is_thorough)
         {"certificate", false, check_certificate},
         {"notification", false, check_notifications},
         {"repository", false, check_repositories},
+        {"firewall", false, check_firewall},
         {"clock", true, check_clock},
         {"disk", true, check_disks},
         {"backup", true, node_check_backups},
