@@ -81,6 +81,46 @@ class DesignedForms(FormCase):
         page.find("td", "/vms/7401")
         page.inspect("acl-list")
 
+    def test_an_edit_outlasts_another_change_but_does_not_overwrite_it(self) -> None:
+        page, path = self.page, self.env.path("qemu", 7402, "config")
+        self.make_vm(7402)
+        page.open("/guest/7402/options?edit=name")
+        page.fill("[name=name]", "mine")
+        self.env.rest.put(path, description="theirs")
+        page.press("Save", "form")
+        page.find(".form-problems", "Save again")
+        self.submit()
+        self.assertEqual([self.config(7402)[key].strip() for key in ("name", "description")], ["mine", "theirs"])
+        page.open("/guest/7402/options?edit=name")
+        page.fill("[name=name]", "late")
+        self.env.rest.put(path, name="theirs")
+        for _ in range(2):
+            page.press("Save", "form")
+            page.find(".form-problems", "has changed this meanwhile: Name")
+        self.assertEqual(self.config(7402)["name"], "theirs")
+
+    def test_slips_get_plain_words_and_enter_in_a_picker_sends_nothing(self) -> None:
+        rest, page = self.env.rest, self.page
+        rest.post("/pools", poolid="slips")
+        self.addCleanup(rest.delete, "/pools/slips")
+        self.make_vm(7403, scsi0="local:0.001")
+        page.open("/backup-jobs?add=1")
+        page.choose("[name=selection]", "pool")
+        page.press("Add", "form")
+        page.find(".form-problems", "Pool: enter a value")
+        page.fill("[name=pool]", "slips" + Keys.ENTER)
+        page.press("Cancel", "form")
+        page.go("/guest/7403/hardware?edit=cores")
+        page.fill("[name=cores]", "0.5")
+        page.press("Save", "form")
+        page.find(".form-problems", "enter a whole number")
+        page.go("/storage")
+        self.act_on("local", "Delete")
+        page.find("dialog", "is in use by")
+        page.inspect("storage-in-use")
+        page.press("Cancel", "dialog")
+        self.assertNotIn("slips", [job.get("pool") for job in rest.get("/cluster/backup")])
+
 
 class Hardware(FormCase):
     def test_pickers_set_the_processor_the_machine_and_the_boot_order(self) -> None:

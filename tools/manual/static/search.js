@@ -3,6 +3,7 @@
 (() => {
     const RESULTS_MAX = 30;
     const EXCERPT_LENGTH = 150;
+    const FILLERS = ['how', 'i', 'me', 'my', 'myself', 'our', 'we', 'why']; // a question has them, and its answer does not
     const base = document.currentScript.src;
     const form = document.querySelector('.search');
     const field = form.querySelector('input');
@@ -48,7 +49,9 @@
     }
 
     function parseQuery(typed) {
-        const patterns = typed.toLowerCase().split(/\s+/).map((word) => patternOf(word.replace(/^--(?=.)/, '')));
+        const all = typed.toLowerCase().replace(/\w+n['’]t\b/g, 'not').split(/\s+/);
+        const telling = all.filter((word) => !FILLERS.includes(word));
+        const patterns = (telling.length > 0 ? telling : all).map((word) => patternOf(word.replace(/^--(?=.)/, '')));
         return {
             words: patterns.map((pattern) => new RegExp(pattern)),
             phrase: new RegExp(`${patterns.join(' ')}(?:s|ing)?(?![a-z])`, 'g'),

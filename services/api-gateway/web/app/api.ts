@@ -54,7 +54,7 @@ export class TaskError extends Error {
 /** Tells the cause of a failed request or task. The wording of its message may change. */
 export function failedFor(
     error: unknown,
-    code: 'NOT_FOUND' | 'locks-out' | 'wrong-password',
+    code: 'ABORTED' | 'NOT_FOUND' | 'locks-out' | 'wrong-password',
 ): error is Error {
     return (error instanceof ApiError || error instanceof TaskError) && error.codes.includes(code);
 }

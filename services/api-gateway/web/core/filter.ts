@@ -23,6 +23,7 @@ const otherName = (resource: Resource) => resource.plainName ?? resource['displa
 
 const hasText: Test = (resource, word) =>
     resource.name.toLowerCase().includes(word) ||
+    (word > '\u007f' && resource.name.replaceAll(' ', '').includes(word)) || // Korean spacing varies
     otherName(resource).toLowerCase().includes(word) ||
     (resource.vmid > 0 && String(resource.vmid).startsWith(word)) ||
     resource.tags.toLowerCase().includes(word) ||

@@ -39,6 +39,22 @@ export function restoring(fields: Fields, before: Values, now: Values): Values |
     return opposite(fields, before, Object.fromEntries(names.map((name) => [name, now[name] ?? ''])));
 }
 
+/** Returns the settings that a request changes, and that are no longer as the user saw them. */
+export function overtaken(request: Values, seen: Values, now: Values): string[] {
+    const { digest: _, delete: deleted, ...set } = request;
+    const names = [...Object.keys(set), ...(deleted?.split(',') ?? [])];
+    return names.filter((name) => (seen[name] ?? '') !== (now[name] ?? ''));
+}
+
+/** Returns the inputs for numbers whose text is none. */
+export function badNumbers(fields: Fields, request: Values): string[] {
+    const forms: Record<string, RegExp> = { integer: /^\s*[-+]?\d*\s*$/, number: /^[-+\d.eE\s]*$/ };
+    return Object.keys(request).filter((name) => {
+        const field = fieldOf(fields, name);
+        return field && !field.list && forms[field.type]?.test(request[name]) === false;
+    });
+}
+
 /** Returns the values that a draft may store. */
 export function withoutSecrets(fields: Fields, values: Values): Values {
     const isSecret = (name: string) => fieldOf(fields, name)?.secret || /password|secret|token$/.test(name);

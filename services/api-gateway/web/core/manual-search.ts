@@ -15,6 +15,8 @@ export interface ManualSection {
 }
 
 const MENTIONS_MAX = 5;
+/** A question has these words, and its answer does not. */
+const FILLERS = ['how', 'i', 'me', 'my', 'myself', 'our', 'we', 'why'];
 
 const normalize = (text: string) => ` ${text.toLowerCase().replace(/[^\p{L}\p{N}]+/gu, ' ')}`;
 
@@ -43,7 +45,8 @@ function rank({ address, heading, text }: ManualSection, words: string[]): numbe
 
 /** Each word must begin a word of the section. Headings and guides rank first. */
 export function searchManual(sections: ManualSection[], text: string): ManualSection[] {
-    const words = normalize(text).match(/ \S+/g) ?? [];
+    const all = normalize(text.replace(/\w+n['’]t\b/gi, 'not')).match(/ \S+/g) ?? [];
+    const words = all.filter((word) => !FILLERS.includes(word.trim()));
     if (words.length === 0) return [];
     const ranked = sections.map((section) => ({ section, rank: rank(section, words) }));
     return ranked

@@ -43,3 +43,13 @@ export function formatProperty(values: Values, parts: Fields): string {
         })
         .join(',');
 }
+
+/** Shortens two property strings to the parts in which they differ. Other texts stay as they are. */
+export function differingParts(before?: string, after?: string): (string | undefined)[] {
+    const sides = [before, after].map((text) =>
+        /^\S+,[\w-]+=\S*$/.test(text ?? '') ? text!.split(',') : [],
+    );
+    const own = sides.map((parts, side) => parts.filter((part) => !sides[1 - side].includes(part)));
+    if (own[0].length === sides[0].length || own.flat().length === 0) return [before, after];
+    return own.map((parts) => ['…', ...parts].join(','));
+}

@@ -171,6 +171,7 @@ export function placeOfWarning({ kind = '', node }: Api['GET /cluster/warnings']
         certificate: 'certificates',
         clock: 'system',
         disk: 'disks',
+        firewall: 'firewall',
         repository: 'repositories',
         service: 'services',
     }[kind];

@@ -1,7 +1,7 @@
 // A collection of the API as a list with a side panel. Its forms follow from the schema.
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { request } from '../app/api';
+import { describeError, request } from '../app/api';
 import { lacks } from '../app/rights';
 import { query, setQuery } from '../app/router';
 import { useLoad } from '../app/use-api';
@@ -53,6 +53,14 @@ export interface RowControls {
 export type Thing = ThingOf<Parameters<typeof things>[0]>;
 type ThingOf<Key> = Key extends `${infer Name}None` ? Name : never;
 
+interface Removal extends Partial<Question> {
+    call?: () => Promise<unknown>;
+    /** Labels a box that sends the parameter `force`. */
+    force?: string;
+    /** Tries the deletion without effect. The question then shows why it would be refused. */
+    dryRun?: () => Promise<unknown>;
+}
+
 export interface SectionProps {
     /** What the list holds. It names the empty list, the form for a new entry, and its notice. */
     thing?: Thing;
@@ -100,8 +108,7 @@ export interface SectionProps {
     /** Changes the form that edits an entry; false leaves it out. */
     edit?: (row: Row) => Partial<FormSpec> | false;
     /** Says what a deletion loses and keeps, and may replace its call; false leaves it out. */
-    /** `force` labels a box that sends that parameter. */
-    remove?: (row: Row) => (Partial<Question> & { call?: () => Promise<unknown>; force?: string }) | false;
+    remove?: (row: Row) => Removal | false;
     actions?: RowAction[];
     /** The address that the first column leads to, instead of the panel. */
     link?: (row: Row) => string;
@@ -188,6 +195,7 @@ function removeItem(section: SectionProps, row: Row): MenuItem[] {
         const question = {
             title: t('deleteQuestion', { name }),
             verb: common('delete'),
+            text: await own?.dryRun?.().then(() => undefined, describeError),
             lost: [t('itsSettings')],
             fields: own?.force && (
                 <label class="check">

@@ -1,10 +1,10 @@
 // The state of a form: its values, the request that they make, and the result of sending it.
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { ApiError, describeError, englishOf, request } from '../app/api';
+import { ApiError, describeError, englishOf, failedFor, request } from '../app/api';
 import { refresh } from '../app/live';
 import { notifyDone, waitForTask } from '../app/tasks';
-import { changes, filled, opposite, restoring } from '../core/form-request';
+import { badNumbers, changes, filled, opposite, overtaken, restoring } from '../core/form-request';
 import { fieldOf, toText, toValues, type Fields, type Values } from '../core/schema';
 import { parseUpid, placeOfTask } from '../core/task';
 import { confirm, type Question } from '../ui/dialog';
@@ -17,7 +17,7 @@ import { noteChange, runChange, type Row } from './data';
 import { useDraft } from './draft';
 import { contentOf, derive, inputsOf, type Derived } from './form-values';
 import type { InputProps } from './input';
-import { schemaOf } from './schema';
+import { labelOf, schemaOf } from './schema';
 
 export interface FormNote extends NoteProps {
     /** The form cannot be sent while it has this note. */
@@ -75,6 +75,8 @@ export interface FormSpec {
     toRequest?: (values: Values) => Values;
     /** The input that shows the error of a parameter, where their names differ. */
     errorsAt?: Record<string, string>;
+    /** Returns the inputs that these values need, although the method does not. */
+    needed?: (values: Values) => string[];
     /** Asks before the form sends a request that loses something. */
     question?: (params: Values) => Question | undefined;
     /** Replaces the plain call of the method. */
@@ -161,7 +163,21 @@ export function hasChanges(spec: FormSpec, params: Values): boolean {
     return Object.keys(params).some((name) => name !== 'digest' && !Object.hasOwn(spec.fixed ?? {}, name));
 }
 
+/** Refuses the usual slips in plain words. The server's words for them are fixed by its clients. */
+function checkInputs(spec: FormSpec, params: Values, values: Values): void {
+    const { fields } = schemaOf(spec.method);
+    const missing = spec.needed?.(values).filter((name) => !values[name]) ?? [];
+    const numberText = (name: string) =>
+        t(fieldOf(fields, name)?.type === 'integer' ? 'needsInteger' : 'needsNumber');
+    const reasons = [
+        ...missing.map((name) => [name, t('valueMissing')]),
+        ...badNumbers(fields, params).map((name) => [name, numberText(name)]),
+    ];
+    if (reasons.length > 0) throw new ApiError(400, t('checkInputs'), Object.fromEntries(reasons));
+}
+
 async function sendAll(spec: FormSpec, params: Values, values: Values): Promise<unknown> {
+    checkInputs(spec, params, values);
     const next = spec.followUp?.(values);
     if (!next) return send(spec, params, values);
     if (hasChanges(spec, params)) await waitForTask(await send(spec, params, values));
@@ -202,6 +218,16 @@ function problemOf(spec: FormSpec, error: unknown): Problem {
     return { message, reasons: Object.fromEntries(reasons) };
 }
 
+/** After somebody else's change, the next attempt gets the new digest, unless it would overwrite that change. */
+async function conflictOf(spec: FormSpec, seen: Values | undefined, params: Values, error: unknown) {
+    if (!seen || !params.digest || !failedFor(error, 'ABORTED')) return undefined;
+    const now = toValues((await spec.reread?.().catch(() => undefined)) ?? {});
+    if (!now.digest || now.digest === params.digest) return undefined;
+    const names = overtaken(params, seen, now).filter((name) => !Object.hasOwn(spec.fixed ?? {}, name));
+    if (names.length === 0) return { message: t('othersChanged'), digest: now.digest };
+    return { message: t('sameChanged', { names: names.map(labelOf).join(', ') }) };
+}
+
 /** A task may end after the user has left its form. Its end must not close or open anything then. */
 function useShown(): { current: boolean } {
     const shown = useRef(true);
@@ -213,7 +239,9 @@ export function useForm(spec: FormSpec): FormState {
     const fields = inputsOf(spec);
     const draft = useDraft(JSON.stringify([spec.method, spec.fixed, spec.only]), fields);
     const shown = useShown();
-    const [current] = useState(spec.current); // an edit refers to the state that the user saw
+    const [seen] = useState(spec.current); // an edit refers to the state that the user saw
+    const [digest, setDigest] = useState<string>(); // of a later state, which an undo must not take back
+    const current = seen && digest ? { ...seen, digest } : seen;
     const [problem, setProblem] = useState<Problem>();
     const [failures, setFailures] = useState(0);
     const [busy, setBusy] = useState(false);
@@ -232,7 +260,7 @@ export function useForm(spec: FormSpec): FormState {
         if (task && !spec.wait) {
             void runChange(spec.title, Promise.resolve(data), undefined, spec.done?.(params));
         } else if (!spec.method.startsWith('GET')) {
-            const [undo] = await Promise.all([undoOf(spec, current, values), refresh()]);
+            const [undo] = await Promise.all([undoOf(spec, digest ? undefined : seen, values), refresh()]);
             if (!spec.result) notifyDone(spec.title, { link, undo, warned }, spec.done?.(params));
         }
         setAnswer({ data });
@@ -251,7 +279,13 @@ export function useForm(spec: FormSpec): FormState {
             setProblem(undefined);
         } catch (error) {
             if (!shown.current) notifyError(error, spec.title);
-            setProblem({ ...problemOf(spec, error), english: englishOf(error) });
+            const conflict = await conflictOf(spec, seen, params, error);
+            if (conflict?.digest) setDigest(conflict.digest);
+            setProblem(
+                conflict
+                    ? { message: conflict.message, reasons: {} }
+                    : { ...problemOf(spec, error), english: englishOf(error) },
+            );
             setFailures((count) => count + 1);
         }
         setBusy(false);

@@ -54,6 +54,7 @@ export function jobForm(kind: 'jobs' | 'tests'): Partial<FormSpec> {
         hide: ['all', 'starttime', 'dow'],
         absent: ({ selection }) =>
             Object.entries(SELECTIONS).flatMap(([way, names]) => (way === selection ? [] : names)),
+        needed: ({ selection }) => (selection === 'all' ? [] : [selection]),
         choices: {
             storage: storages,
             selection: Object.entries(ways).map(([value, label]) => ({ value, label })),

@@ -3,6 +3,7 @@ import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { requestAnswer } from '../app/api';
 import { findGuest } from '../app/resources';
+import { differingParts } from '../core/property';
 import { isOn } from '../core/schema';
 import { parseUpid, placeOfTask } from '../core/task';
 import { formatValue } from '../forms/answer';
@@ -36,7 +37,11 @@ export interface ChangeFilter {
 const PAGE_ENTRIES = 50;
 const MOST_ENTRIES = 5000;
 const FIRST_DIFFERENCES = 6;
-const GUEST_METHODS = ['PUT /nodes/{node}/qemu/{vmid}/config', 'PUT /nodes/{node}/lxc/{vmid}/config'];
+const METHODS_WITH_SWITCHES = [
+    'PUT /nodes/{node}/qemu/{vmid}/config',
+    'PUT /nodes/{node}/lxc/{vmid}/config',
+    'PUT /nodes/{node}/qemu/{vmid}/firewall/options',
+];
 const MASK = '**********';
 const PLACES: Record<string, string> = {
     guest: '/guest',
@@ -87,7 +92,7 @@ function keyOf(one: Difference): string {
 }
 
 function isSwitch(key: string): boolean {
-    return GUEST_METHODS.some((method) => schemaOf(method).fields[key]?.type === 'boolean');
+    return METHODS_WITH_SWITCHES.some((method) => schemaOf(method).fields[key]?.type === 'boolean');
 }
 
 /** A value without words stands as the file has it. */
@@ -115,8 +120,9 @@ function Values({ one, action }: { one: Difference; action?: string }) {
         );
     }
     const unset = <span class="muted">{t('unset')}</span>;
-    const before = one.before === undefined ? unset : <del>{valueOf(one, one.before)}</del>;
-    const after = one.after === undefined ? unset : <ins>{valueOf(one, one.after)}</ins>;
+    const [old, now] = differingParts(one.before, one.after);
+    const before = old === undefined ? unset : <del title={one.before}>{valueOf(one, old)}</del>;
+    const after = now === undefined ? unset : <ins title={one.after}>{valueOf(one, now)}</ins>;
     if (action !== 'change') return action === 'create' ? after : before;
     return (
         <>

@@ -1,6 +1,6 @@
 // The form that launches a guest from the chosen image. The node applies the preset.
 import { useRef } from 'preact/hooks';
-import { call, describeError, request } from '../app/api';
+import { ApiError, call, describeError, request } from '../app/api';
 import { refresh } from '../app/live';
 import { resourcesOf } from '../app/resources';
 import { may, permissions } from '../app/rights';
@@ -24,6 +24,7 @@ import type { FormNote, FormSpec, FormState } from '../forms/use-form';
 import type { Api } from '../gen/api';
 import { Note } from '../ui/note';
 import { Loaded, Skeleton } from '../ui/parts';
+import { t as forms } from '../texts/forms';
 import { t } from '../texts/gallery';
 import { storageFor, type Stock } from './create';
 import { Further, type Part } from './create-further';
@@ -290,7 +291,9 @@ function notesOf(facts: Facts, values: Values, set: FormState['set']): (FormNote
 }
 
 /** A cloud image without a key or a password would let nobody in. */
-async function launch(facts: Facts, method: string, params: Values): Promise<void> {
+async function launch(facts: Facts, method: string, params: Values, values: Values): Promise<void> {
+    if (facts.kind === 'ct' && readRows(values.disks).some(({ path }) => !path))
+        throw new ApiError(400, forms('incomplete'), { disks: t('needsPath') });
     const hasCloudInit = facts.kind === 'vm' && facts.imageKind !== 'iso';
     const needsPassword = hasCloudInit && !params.sshkeys && !params.cipassword && !params.cicustom;
     const password = needsPassword
@@ -343,6 +346,8 @@ function textsOf(facts: Facts): Pick<FormSpec, 'labels' | 'help' | 'effective'> 
             tags: t('tagsHelp'),
             [keyInput(facts)]: t(kind === 'vm' ? 'keyOrPassword' : 'keyHelp'),
             password: t('rootPasswordHelp'),
+            efidisk0: t('firmwareVolumeHelp'),
+            tpmstate0: t('firmwareVolumeHelp'),
         },
         effective: {
             vlan: t('noVlan'),
@@ -392,7 +397,7 @@ function Form(given: Omit<Facts, 'previews'>) {
             {...further}
             controls={{ ...further.controls, unprivileged: unprivilegedBox }}
             notes={(values, set) => notesOf(facts, values, set)}
-            send={(params) => launch(facts, method, params)}
+            send={(params, values) => launch(facts, method, params, values)}
             result={() => null} // the guest's page reports the end, not a notice
             onCancel={() => go(`/create/${kind}?node=${stock.node}`)}
         />

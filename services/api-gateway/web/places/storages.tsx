@@ -145,7 +145,8 @@ export default function Storages() {
                     view: (row) => <StorageKeys storage={toText(row.storage)} />,
                 },
             ]}
-            remove={() => ({
+            remove={({ storage }) => ({
+                dryRun: () => call('DELETE /storage/{storage}', { storage: toText(storage), 'dry-run': 1 }),
                 lost: [sections('lostStorage')],
                 kept: [sections('keptContent')],
                 force: sections('forceStorage'),

@@ -1,7 +1,7 @@
 // Tests of the pure code behind forms and the page of a guest.
 import { changes, commandText, opposite, withoutSecrets } from '../core/form-request';
 import { groupOf, newDisk, ownDisks, pendingValues, sizeBytes } from '../core/guest-config';
-import { formatProperty, parseProperty } from '../core/property';
+import { differingParts, formatProperty, parseProperty } from '../core/property';
 import { fieldOf, freeSlot, type Fields } from '../core/schema';
 import { equal, test } from './check';
 
@@ -94,4 +94,13 @@ test('settings belong to tabs, and may be pending', () => {
         { key: 'd', pending: 2 },
     ];
     equal(pendingValues(rows), { b: '1', c: 'x', d: '' });
+});
+
+test('a change of a property string shows only the parts that differ', () => {
+    equal(differingParts('name=eth0,bridge=a', 'name=eth0,bridge=b,tag=5'), [
+        '…,bridge=a',
+        '…,bridge=b,tag=5',
+    ]);
+    equal(differingParts('a,b=1', 'c,d=1'), ['a,b=1', 'c,d=1']);
+    equal(differingParts(undefined, 'a,b=1'), [undefined, 'a,b=1']);
 });

@@ -43,6 +43,7 @@ test('the manual is searched by the beginnings of words, headings first', () => 
         ['guides/a.html#vlans', 'guides/a.html'],
     );
     equal(searchManual(sections, '(*'), []);
+    equal(searchManual(sections, 'how I set my VLAN').length, 1);
 });
 
 test('a key of another script counts by its position, and a Latin key by its letter', () => {

@@ -91,6 +91,7 @@ function usePicker({ options, value, free, onChange }: PickerProps) {
         else if (step) open();
         else if (event.key === 'Enter' && isOpen && found[active]) pick(found[active]);
         else if (event.key === 'Escape' && isOpen) close();
+        else if (event.key === 'Enter' && typed && findOption(options, typed)) close();
         else if (event.key !== 'Enter' || free || !typed || found.length > 0) return;
         event.preventDefault();
         event.stopPropagation();
