@@ -252,6 +252,10 @@ class WitnessCase(WriteProbe, unittest.TestCase):
     def wait_secrets(self):
         self.assertTrue(wait_until(90, lambda: self.cluster(1)["secrets"] == "done", 0.3), self.cluster(1))
 
+    def log_tails(self) -> str:
+        return "\n".join(f"== n{which} {name}\n" + open_text(self.testbed.node(which).log_dir, f"{name}/current")[-2500:]
+                         for which in (1, 2, 3) for name in ("etcd", "atoll-config-store"))
+
     def join_third(self, *more):
         self.atoll(3, "cluster", "join", self.testbed.address(1), "--token", self.testbed.join_token(), *more)
 
@@ -310,7 +314,7 @@ class WitnessCase(WriteProbe, unittest.TestCase):
         kept = self.save()
         self.join_third()
         self.assertTrue(wait_until(60, lambda: self.members(1) == {"n1": False, "n2": False, "n3": False}, 0.3),
-                        self.members(1))
+                        f"{self.members(1)}\n{self.log_tails()}")
         self.wait_secrets()
         self.assertEqual(self.rest(2).get("/cluster/config/qdevice"), {})
         self.assertEqual(self.speaks_to_etcd(kept), [])
