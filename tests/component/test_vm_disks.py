@@ -2,6 +2,7 @@
 """Disks and configuration changes of virtual machines, through REST and with a real QEMU."""
 import json
 import os
+import time
 import unittest
 import urllib.parse
 from typing import Any
@@ -227,6 +228,15 @@ class Disks(unittest.TestCase):
         self.rest.put(self.url(280), net1=self.rest.get(self.url(280))["net1"])
         self.assertEqual(self.pending(280), {})
         self.env.run("ip", "link", "show", "tap280i1")
+
+    def test_a_change_waits_for_the_conversion_to_a_template(self) -> None:
+        for vmid in range(291, 297):
+            self.create(vmid, scsi0="local:0.01,format=qcow2")
+            conversion = self.rest.post(self.url(vmid, "template"))
+            time.sleep((vmid - 291) * 0.015)  # each change meets another step of it
+            self.rest.wait(self.rest.post(self.url(vmid), name="golden"))
+            self.rest.wait(conversion)
+            self.assertLessEqual({"name": "golden", "template": 1}.items(), self.rest.get(self.url(vmid)).items())
 
     def test_background_delay_answers_the_task_if_it_takes_longer(self) -> None:
         self.create(290)

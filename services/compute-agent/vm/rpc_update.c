@@ -34,6 +34,7 @@ struct update { /* lives in the arena of the request */
     bool as_task; /* the method returns a UPID */
     atl_ns delay; /* time to wait for the task first */
     bool by_worker;
+    bool has_waited; /* for the conversion to a template */
     int tries;
 };
 
@@ -298,23 +299,23 @@ static void on_volumes_found(void *user)
 }
 
 /* Checks the rights, the settings and the volumes, in this order; then makes the change. */
-static void begin_update(const struct update *from)
+static void check_and_change(void *user)
 {
-    struct atl_arena *arena = atl_request_arena(from->request);
-    struct update *update = atl_arena_new(arena, struct update);
+    struct update *update = user;
+    struct atl_arena *arena = atl_request_arena(update->request);
     struct compute_file file = {0};
     struct compute_update_plan plan = {0};
     const struct atl_file *text = NULL;
     struct atl_error error = {0};
     struct atl_errors *errors = atl_arena_new(arena, struct atl_errors);
-    *update = *from;
-    compute_request_normalize(update->set, arena);
-    compute_vm_fill_macs(update->qemu, update->set, arena);
-    compute_vm_normalize_tags(update->qemu, update->set, arena);
-    fill_vmgenid(update->set, arena);
     if (check_permissions(update, &error) != ATL_OK ||
         preview_change(update, &file, &text, &plan, errors, &error) != ATL_OK) {
-        atl_request_fail(update->request, &error, errors);
+        /* Packer renames a template without waiting for its conversion. */
+        const bool may_wait = error.reason == ATL_REASON_VM_IS_LOCKED && !update->has_waited;
+        update->has_waited = true;
+        if (!may_wait || !compute_vm_wait_for_conversion(update->qemu, update->request, update->vmid,
+                                                         check_and_change, update))
+            atl_request_fail(update->request, &error, errors);
         return;
     }
     warn_about_change(update, &file);
@@ -323,6 +324,18 @@ static void begin_update(const struct update *from)
     bool is_read = compute_vm_load_config(update->qemu, update->vmid, arena, &before, &text, NULL) == ATL_OK;
     compute_vm_look_up_changed_volumes(update->qemu, update->request, is_read ? before.main->config : NULL,
                                        update->set, on_volumes_found, update);
+}
+
+static void begin_update(const struct update *from)
+{
+    struct atl_arena *arena = atl_request_arena(from->request);
+    struct update *update = atl_arena_new(arena, struct update);
+    *update = *from;
+    compute_request_normalize(update->set, arena);
+    compute_vm_fill_macs(update->qemu, update->set, arena);
+    compute_vm_normalize_tags(update->qemu, update->set, arena);
+    fill_vmgenid(update->set, arena);
+    check_and_change(update);
 }
 
 static void answer_update(struct atl_request *request, const ProtobufCMessage *input, void *user)

@@ -1,11 +1,14 @@
-/* Requests that wait for the task that changes a configuration, and answer with its result. */
+/* Changes of a configuration that wait for a task: their own, or the conversion to a template. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "atoll/task/v1/common.msg.h"
 #include "core/vm/update.h"
+#include "guest/guest.h"
 #include "vm/vm.h"
+
+#define CONVERSION_WAIT (10 * ATL_SECOND)
 
 struct compute_vm_wait {
     struct compute_vm_wait *next;
@@ -13,6 +16,8 @@ struct compute_vm_wait {
     struct atl_request *request;
     struct atl_timer *timer; /* NULL: waits until the task ends */
     char upid[ATL_UPID_MAX];
+    void (*retry)(void *user); /* NULL: the task is the request's own */
+    void *user;
 };
 
 static void wait_free(struct compute_vm_wait *wait)
@@ -57,6 +62,40 @@ void compute_vm_start_task_and_wait(struct compute_vm_module *qemu, struct atl_r
     qemu->waits = wait;
 }
 
+static void retry_request(struct compute_vm_wait *wait)
+{
+    const struct compute_vm_wait ended = *wait;
+    wait_free(wait);
+    ended.retry(ended.user);
+}
+
+static void conversion_takes_long(void *user)
+{
+    struct compute_vm_wait *wait = user;
+    wait->timer = NULL;
+    retry_request(wait);
+}
+
+bool compute_vm_wait_for_conversion(struct compute_vm_module *qemu, struct atl_request *request,
+                                    uint32_t vmid, void (*retry)(void *user), void *user)
+{
+    size_t count = 0;
+    const struct atl_task_info *tasks =
+        compute_guest_active_tasks(qemu->compute, vmid, atl_request_arena(request), &count);
+    size_t i = 0;
+    while (i < count && strcmp(tasks[i].parts.type, "qmtemplate") != 0)
+        i++;
+    if (i == count)
+        return false;
+    struct compute_vm_wait *wait = atl_new0(struct compute_vm_wait);
+    *wait = (struct compute_vm_wait){
+        .next = qemu->waits, .qemu = qemu, .request = request, .retry = retry, .user = user};
+    (void)atl_copy(wait->upid, sizeof wait->upid, tasks[i].upid);
+    wait->timer = atl_loop_timer(qemu->compute->loop, CONVERSION_WAIT, 0, conversion_takes_long, wait);
+    qemu->waits = wait;
+    return true;
+}
+
 static void answer_end(const struct compute_vm_wait *wait, const struct atl_task_info *info)
 {
     struct atl_errors *errors = atl_arena_new(atl_request_arena(wait->request), struct atl_errors);
@@ -82,13 +121,17 @@ static void answer_end(const struct compute_vm_wait *wait, const struct atl_task
 
 void compute_vm_wait_ended(struct compute_vm_module *qemu, const struct atl_task_info *info)
 {
-    struct compute_vm_wait *wait = qemu->waits;
-    while (wait != NULL && strcmp(wait->upid, info->upid) != 0)
-        wait = wait->next;
-    if (wait == NULL)
-        return;
-    answer_end(wait, info);
-    wait_free(wait);
+    for (struct compute_vm_wait *wait = qemu->waits, *next = NULL; wait != NULL; wait = next) {
+        next = wait->next;
+        if (strcmp(wait->upid, info->upid) != 0)
+            continue;
+        if (wait->retry != NULL) {
+            retry_request(wait);
+            continue;
+        }
+        answer_end(wait, info);
+        wait_free(wait);
+    }
 }
 
 void compute_vm_waits_free(struct compute_vm_module *qemu)

@@ -153,6 +153,10 @@ void compute_vm_addresses_close(struct compute_vm_addresses **addresses); /* clo
  * its error. delay, unless 0: the method answers TaskRef, with the id if the task takes longer than this. */
 void compute_vm_start_task_and_wait(struct compute_vm_module *qemu, struct atl_request *request,
                                     const Atoll__Qemu__V1__Work *spec, atl_ns delay);
+/* Returns false unless the VM is becoming a template. Otherwise calls `retry` afterwards, or in ten seconds.
+ */
+bool compute_vm_wait_for_conversion(struct compute_vm_module *qemu, struct atl_request *request,
+                                    uint32_t vmid, void (*retry)(void *user), void *user);
 void compute_vm_wait_ended(struct compute_vm_module *qemu, const struct atl_task_info *info);
 void compute_vm_waits_free(struct compute_vm_module *qemu);
 
