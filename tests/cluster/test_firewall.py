@@ -335,7 +335,7 @@ class Firewall(VnetCase):
                 connect(1)
                 guest.task(1, "migrate", target="n2", online=1, **{"with-local-disks": 1})
                 self.assertEqual(self.rest.get(place.replace("n1", "n2") + "/status")["interfaces"],
-                                 [{"name": "net0", "firewall": 1, "filtered": 1}])
+                                 [{"name": "net0", "firewall": 1, "filtered": 1, "lacks-dhcp": 0}])
                 send(2, 2_000_000)
                 connect(2)
                 # The first node has an outdated entry for one connection, and none for the other.
