@@ -30,7 +30,7 @@ class Restores(BrowserCase):
         rest.put("/storage/restores", **{"prune-backups": "keep-last=1"})
         page.go("/storage/restores/backup?action=prune")
         page.press("Preview", ".side-panel")
-        page.find(".side-panel p", "removes 1 of 2")
+        page.find(".side-panel p", "removes 1 backup of 2")
         page.inspect("prune")
         page.press("Prune", ".side-panel")
         page.find("dialog")
