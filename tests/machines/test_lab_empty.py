@@ -21,6 +21,7 @@ from test_lab import KvmLab
 
 OLDEST = "90462f1"
 PACKAGES_MAX = 240  # the most packages that the installation may add
+FIRST_GUESTS = manual.script("Start the first guests")
 RUNNING = {100: ("l1", "running"), 101: ("l1", "running")}
 
 
@@ -77,18 +78,18 @@ class Old(KvmLab):
 
 
 class Installation(unittest.TestCase):
-    def first_guests(self, lab: Lab) -> Machine:
+    def first_guests(self, lab: Lab, script: str) -> Machine:
         self.addCleanup(lab.down)
         lab.up(1, lambda text: print(text, file=sys.stderr, flush=True))
         machine = lab.machine(1)
         manual.follow(machine, "Add a bridge")
-        manual.follow(machine, "Start the first guests", timeout=1200)
+        manual.run(machine, script, timeout=1200)
         self.assertTrue(wait_until(60, lambda: guests_of(lab) == RUNNING, 1), guests_of(lab))
         return machine
 
     def test_from_an_empty_machine_to_running_guests(self) -> None:
         lab = Empty(f"labe{os.getpid()}")
-        machine = self.first_guests(lab)
+        machine = self.first_guests(lab, FIRST_GUESTS)
         self.assertEqual(machine.run("systemctl is-active lxcfs", check=False), "active\n")
         print(f"the installation added {lab.added} packages", file=sys.stderr)
         self.assertIn(lab.added, range(50, PACKAGES_MAX))
@@ -96,7 +97,7 @@ class Installation(unittest.TestCase):
 
     def test_an_upgrade_keeps_everything_and_finds_the_name_of_a_renamed_host(self) -> None:
         lab = Old(f"labo{os.getpid()}", os.environ.get("ATL_LAB_BUILD_DIR"))
-        machine = self.first_guests(lab)
+        machine = self.first_guests(lab, FIRST_GUESTS.replace("cluster resource list", "cluster resources"))  # its old name
         rest = lab.rest(machine)
         processes = "pgrep -f '[q]emu-system-x86_64.*guest=|^.[l]xc monitor'"
         before = machine.run(processes)

@@ -22,11 +22,19 @@ def script(heading: str) -> str:
     return "".join(blocks("installation", heading))
 
 
+def strictly(commands: str) -> str:
+    """A shell command that runs the commands and stops at the first failure."""
+    return f"DEBIAN_FRONTEND=noninteractive bash -e -o pipefail -c {shlex.quote(commands)} 2>&1"
+
+
 def command(heading: str) -> str:
-    """A shell command that runs the blocks and stops at the first failure."""
-    return f"DEBIAN_FRONTEND=noninteractive bash -e -o pipefail -c {shlex.quote(script(heading))} 2>&1"
+    return strictly(script(heading))
+
+
+def run(machine: Machine, commands: str, timeout: int = 600) -> str:
+    """Runs the commands in the folder that holds the files of the build, and returns their output."""
+    return machine.run(f"cd /share && {strictly(commands)}", timeout=timeout)
 
 
 def follow(machine: Machine, heading: str, timeout: int = 600) -> str:
-    """Runs the blocks in the folder that holds the files of the build, and returns their output."""
-    return machine.run(f"cd /share && {command(heading)}", timeout=timeout)
+    return run(machine, script(heading), timeout)
