@@ -5,6 +5,7 @@
 
 #include "atoll/storage/v1/storage.msg.h"
 #include "pure/codec.h"
+#include "pure/lines.h"
 #include "pure/storage_types.h"
 #include "pure/text.h"
 

@@ -72,7 +72,9 @@ static enum atl_code run_disk_action(struct worker_call *call, struct atl_error 
 {
     struct worker_disks disks = {.call = call, .arena = call->arena, .job = call->in->disks};
     disks.report = call->out->disks = pb_disk_report_new(call->arena);
-    return find_action(disks.job)->fn(&disks, err);
+    const struct action *action = find_action(disks.job);
+    atl_assert(action != NULL); /* worker_serve_disks() has checked the job */
+    return action->fn(&disks, err);
 }
 
 enum atl_code worker_disks_run_locked(struct worker_call *call, worker_verb_fn *fn, struct atl_error *err)

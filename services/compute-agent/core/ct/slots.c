@@ -298,6 +298,7 @@ static enum atl_code check_give(const struct compute_ct_doc *doc, const struct c
 {
     const char *name = request->target_volume ?: request->volume;
     const char *volume = compute_ct_slot_volume(doc, request->volume);
+    atl_assert(volume != NULL); /* the caller has found it */
     if (request->target_vmid == request->vmid)
         return atl_fail(err, ATL_E_INVALID, "target-vmid", "the volume already belongs to this container");
     if (strcmp(request->volume, "rootfs") == 0)

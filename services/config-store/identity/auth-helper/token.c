@@ -45,11 +45,12 @@ static enum atl_code read_key_type(const char *token, struct atl_arena *arena, c
         return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL, "the provider sent no signed ID token");
     if (atl_json_get(header, "enc") != NULL)
         return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL, "the provider must not encrypt ID tokens");
-    if (key_type_of(algorithm) == NULL)
+    const char *type = key_type_of(algorithm);
+    if (type == NULL)
         return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL,
                         "the provider must sign ID tokens with RSA or ECDSA, such as RS256, not with '%.20s'",
                         algorithm);
-    *ret_type = key_type_of(algorithm);
+    *ret_type = type;
     return ATL_OK;
 }
 
