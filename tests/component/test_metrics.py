@@ -1,8 +1,12 @@
 #!/usr/bin/python3
 """History, /metrics, the export, the cluster log and metric servers on one node, with steps of one second."""
+import base64
 import concurrent.futures
 import ctypes
+import gzip
+import http.client
 import http.server
+import json
 import os
 import queue
 import re
@@ -10,11 +14,15 @@ import socket
 import socketserver
 import ssl
 import threading
+import time
 import unittest
 from pathlib import Path
 from typing import Any, Callable, TypeVar
 
+from google.protobuf import descriptor_pb2, json_format, message_factory
+
 import support_path  # noqa: F401
+from support import debian
 from support.commands import run
 from support.deploy import guests
 from support.node import NodeEnv
@@ -26,6 +34,10 @@ LIMIT_S = 60
 CLONE_NEWNET = 0x40000000
 SERVERS = "/cluster/metrics/server"
 SAMPLE = re.compile(r'atoll_\w+\{id="[^"]+"(,\w+="[^"]*")*\} \d+(\.\d+)?')
+
+
+def encode_json(value: object) -> str:
+    return base64.b64encode(json.dumps(value).encode()).decode()
 
 
 class Metrics(unittest.TestCase):
@@ -231,6 +243,52 @@ class Metrics(unittest.TestCase):
         self.rest.put(f"{SERVERS}/secure", delete="token")
         self.wait_for_state("secure", lambda row: "HTTP status 401" in row.get("error", ""))
 
+    def load_otlp_request(self) -> Any:
+        """Returns an empty request, made from OpenTelemetry's own definitions."""
+        root, described = debian.unpack(13, "opentelemetry-proto") + "/usr/include", Path(self.env.folder, "otlp.pb")
+        run("protoc", f"-I{root}", "--include_imports", f"-o{described}",
+            "opentelemetry/proto/collector/metrics/v1/metrics_service.proto")
+        classes = message_factory.GetMessages(descriptor_pb2.FileDescriptorSet.FromString(described.read_bytes()).file)
+        return classes["opentelemetry.proto.collector.metrics.v1.ExportMetricsServiceRequest"]()
+
+    def receive_post(self, sink: socket.socket) -> tuple[http.client.HTTPMessage, bytes]:
+        with sink.accept()[0] as link, link.makefile("rb") as request:
+            self.assertEqual(request.readline(), b"POST /v1/metrics HTTP/1.1\r\n")
+            head = http.client.parse_headers(request)
+            return head, request.read(int(head["Content-Length"]))
+
+    def test_opentelemetry_gets_the_figures_in_its_schema(self) -> None:
+        def read_attributes(owner: Any) -> list[tuple[str, str]]:
+            return [(item.key, item.value.string_value) for item in owner.attributes]
+
+        self.rows_with("netin", "qemu", 100)
+        sink, request = self.open_sink(socket.SOCK_STREAM), self.load_otlp_request()
+        self.add_server("otel", sink.getsockname()[1], type="opentelemetry", **{
+            "otel-protocol": "http", "otel-resource-attributes": encode_json({"site": 'Zürich "1"', "host.name": "other"})})
+        head, body = self.receive_post(sink)
+        self.assertEqual((head["Content-Type"], head["Content-Encoding"]), ("application/json", "gzip"))
+        json_format.Parse(gzip.decompress(body), request)
+        self.assertEqual(read_attributes(request.resource_metrics[0].resource), [
+            ("service.name", "atoll"), ("service.instance.id", self.env.name), ("site", 'Zürich "1"'), ("host.name", "other")])
+        metrics = {metric.name: metric for part in request.resource_metrics for metric in part.scope_metrics[0].metrics}
+        size = metrics["atoll_guest_memory_size_bytes"].gauge.data_points[0]
+        self.assertEqual((size.as_double, read_attributes(size)), (64 << 20, [("id", "qemu/100")]))
+        self.assertAlmostEqual(size.time_unix_nano / 1e9, time.time(), delta=LIMIT_S)
+        self.assertTrue(metrics["atoll_guest_network_receive_bytes_total"].sum.is_monotonic)
+        self.assertIn(("name", "vm100"), read_attributes(metrics["atoll_guest_info"].gauge.data_points[0]))
+
+    def test_opentelemetry_sends_its_headers_and_never_shows_them(self) -> None:
+        self.rows_with("cpu")
+        sink, headers = self.open_sink(socket.SOCK_STREAM), encode_json({"Authorization": "Bearer s3cret"})
+        self.add_server("plain", sink.getsockname()[1], type="opentelemetry", **{
+            "otel-protocol": "http", "otel-compression": "none", "otel-headers": headers, "otel-max-body-size": 1024})
+        self.rest.put(f"{SERVERS}/plain", **{"otel-timeout": 10})
+        head, body = self.receive_post(sink)
+        self.assertEqual((head["Authorization"], len(json.loads(body)["resourceMetrics"])), ("Bearer s3cret", 1))
+        changes = self.rest.get("/cluster/changes")
+        self.assertIn("otel-protocol", str(changes))
+        self.assertNotIn(headers, str([self.rest.get(f"{SERVERS}/plain"), changes]) + self.env.log_text("api-gateway"))
+
     def test_settings_of_servers_are_checked(self) -> None:
         path = f"{SERVERS}/off"
         self.add_server("off", 2003, type="graphite", disable=1, path="lab")
@@ -245,7 +303,10 @@ class Metrics(unittest.TestCase):
         self.refused(400, "token", lambda: self.rest.put(path, token="a\r\nHost: b"))
         again = {"server": "127.0.0.1", "port": 1, "disable": 1}
         self.refused(500, "already exists", lambda: self.rest.post(path, type="graphite", **again))
-        self.refused(501, "opentelemetry", lambda: self.rest.post(path + "2", type="opentelemetry", **again))
+        self.refused(400, "no setting 'otel-path'", lambda: self.rest.put(path, **{"otel-path": "/a"}))
+        for headers in ("{}", encode_json(["a"]), encode_json({"a": "b\r\nHost: c"}), encode_json({"a b": "c"})):
+            self.refused(400, "otel-headers",
+                         lambda: self.rest.post(path + "2", type="opentelemetry", **again, **{"otel-headers": headers}))
         self.refused(500, "does not exist", lambda: self.rest.delete(path + "2"))
 
 

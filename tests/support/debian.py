@@ -1,4 +1,5 @@
 """The supported releases of Debian, and root file systems of them in which Atoll builds and runs on any host."""
+import fcntl
 import glob
 import hashlib
 import json
@@ -7,6 +8,7 @@ import platform
 import re
 import shutil
 import subprocess
+import tempfile
 from typing import Any
 
 from .paths import TOP
@@ -86,6 +88,28 @@ def bootstrap(release: int, target: str, *arguments: str, components: str = "mai
         "--dpkgopt=force-unsafe-io", "--dpkgopt=path-exclude=/usr/share/doc/*", "--dpkgopt=path-exclude=/usr/share/locale/*",
         f"--keyring={KEYRING}", *arguments, CODENAMES[release], target, "-", input=sources(release, components),
         env={**os.environ, "DEBIAN_FRONTEND": "noninteractive"})
+
+
+def unpack(release: int, *names: str) -> str:
+    """Returns a folder with the files of packages that the host's release may lack. It does not install them."""
+    folder = os.path.join(TOP, "build", f"packages-{release}")
+    root = os.path.join(folder, "+".join(names))
+    os.makedirs(os.path.join(folder, "lists", "partial"), exist_ok=True)
+    with open(os.path.join(folder, "sources.list"), "a+", encoding="utf-8") as lines:
+        fcntl.flock(lines, fcntl.LOCK_EX)
+        if os.path.isdir(root):
+            return root
+        lines.truncate(0)
+        print(sources(release), file=lines, flush=True)
+        settings = [f"-oDir::Etc::SourceList={lines.name}", "-oDir::Etc::SourceParts=-", f"-oDir::State::Lists={folder}/lists",
+                    f"-oDir::Cache={folder}", "-oDir::State::Status=/dev/null", "-oAcquire::Languages=none"]
+        run("apt-get", *settings, "update")
+        with tempfile.TemporaryDirectory(dir=folder) as work:
+            run("apt-get", *settings, "download", *names, cwd=work)
+            for package in glob.glob(os.path.join(work, "*.deb")):
+                run("dpkg-deb", "--extract", package, os.path.join(work, "root"))
+            os.rename(os.path.join(work, "root"), root)
+    return root
 
 
 def remove(root: str) -> None:

@@ -6,8 +6,9 @@ pkg_check_modules(RRD REQUIRED IMPORTED_TARGET librrd)
 add_executable(atoll-rrd rrd/main.c rrd/read.c rrd/write.c)
 target_link_libraries(atoll-rrd PRIVATE config_store_core atl_os PkgConfig::RRD atl_flags)
 
+pkg_check_modules(METRICS_DEFLATE REQUIRED IMPORTED_TARGET libdeflate)
 add_executable(atoll-send-metrics send/main.c)
-target_link_libraries(atoll-send-metrics PRIVATE config_store_core atl_http_client atl_flags)
+target_link_libraries(atoll-send-metrics PRIVATE config_store_core atl_http_client PkgConfig::METRICS_DEFLATE atl_flags)
 
 foreach(helper atoll-rrd atoll-send-metrics)
   atl_program(${helper})

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "atoll/metrics/v1/metrics.msg.h"
-#include "core/metrics/formats.h"
+#include "core/metrics/otlp.h"
 #include "core/metrics/servers.h"
 #include "io/log.h"
 #include "io/process.h"
@@ -63,15 +63,31 @@ static void on_sent(const struct atl_process_end *end, void *user)
     sender->sent_s = atl_clock_wall_seconds();
 }
 
-/* The first line is the token, which must not appear in the arguments. */
-static void write_input(struct config_service *config, const Atoll__Metrics__V1__Server *server,
-                        int64_t now_s, struct atl_buf *out)
+static enum atl_code write_otlp(const Atoll__Metrics__V1__OpenTelemetry *otlp, struct config_samples *samples,
+                                int64_t now_s, struct atl_buf *out, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const struct config_file *token =
-        config_tree_get(config_store_tree(config->store), config_server_token_path(server->id, &arena));
+    struct config_otlp_pairs attributes;
+    struct atl_error cause = {0};
+    if (config_otlp_read_attributes(otlp->otel_resource_attributes, &arena, &attributes, &cause) != ATL_OK)
+        return atl_fail_from(err, &cause, "otel-resource-attributes: %s", cause.text);
+    atl_buf_printf(out, "%s\n", otlp->otel_headers ?: "");
+    config_otlp_write(samples, &attributes, now_s, out);
+    return ATL_OK;
+}
+
+/* The first line is the token or the headers, which must not appear in the arguments. */
+static enum atl_code write_input(struct config_service *config, const Atoll__Metrics__V1__Server *server,
+                                 int64_t now_s, struct atl_buf *out, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct config_samples samples = {.status = config_view_status(config->view),
                                      .node = config->program->node};
+    if (config_server_is_otlp(server))
+        return write_otlp(server->open_telemetry, &samples, now_s, out, err);
+
+    const struct config_file *token =
+        config_tree_get(config_store_tree(config->store), config_server_token_path(server->id, &arena));
     if (token != NULL)
         atl_buf_add(out, token->bytes, strcspn((const char *)token->bytes, "\r\n"));
     atl_buf_char(out, '\n');
@@ -79,6 +95,7 @@ static void write_input(struct config_service *config, const Atoll__Metrics__V1_
         config_graphite_write(&samples, server->settings->path ?: "proxmox", now_s, out);
     else
         config_influx_write(&samples, now_s, out);
+    return ATL_OK;
 }
 
 static void send_to(struct config_senders *senders, const Atoll__Metrics__V1__Server *server, int64_t now_s,
@@ -97,16 +114,19 @@ static void send_to(struct config_senders *senders, const Atoll__Metrics__V1__Se
     ATL_BUF_AT_EXIT struct atl_buf input = {0};
     const char **argv = config_server_arguments(server, arena);
     argv[0] = senders->program;
-    write_input(senders->config, server, now_s, &input);
+    struct atl_error error;
+    if (write_input(senders->config, server, now_s, &input, &error) != ATL_OK) {
+        record_failure(sender, &error);
+        return;
+    }
     const char *const env[] = {config_proxy_variable(senders->config, arena), NULL};
     const struct atl_process_options options = {.argv = argv,
                                                 .env = env,
                                                 .input = input.data,
                                                 .input_size = input.length,
                                                 .capture = 4096,
-                                                .timeout =
-                                                    server->settings->timeout * ATL_SECOND + send_margin};
-    struct atl_error error;
+                                                .timeout = config_server_timeout_s(server) * ATL_SECOND +
+                                                           send_margin};
     if (atl_process_start(senders->config->loop, &options, on_sent, sender, &sender->process, &error) !=
         ATL_OK)
         record_failure(sender, &error);

@@ -269,7 +269,7 @@ static void unknown_servers_are_kept_but_not_used(void **state)
     (void)state;
     static const char text[] =
         "influxdb: one\n\tserver ::1\n\tport 8086\n\tinfluxdbproto https\n\tbucket a&b c\n"
-        "\tapi-path-prefix /x/y/\n\nopentelemetry: two\n\tserver ::1\n\tport 1\n";
+        "\tapi-path-prefix /x/y/\n\nstatsd: two\n\tserver ::1\n\tport 1\n";
     struct atl_objects servers = {.collection = &config_metric_servers, .arena = &arena};
     assert_int_equal(atl_objects_read(&servers, text, sizeof text - 1, NULL), ATL_OK);
     assert_int_equal(servers.count, 2);
@@ -279,7 +279,7 @@ static void unknown_servers_are_kept_but_not_used(void **state)
     assert_string_equal(arguments[7], "verify");
     atl_objects_remove(&servers, atl_objects_find(&servers, "one"));
     atl_objects_write(&servers, &out);
-    expect_part("opentelemetry: two\n");
+    expect_part("statsd: two\n");
 }
 
 #define METRICS(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)

@@ -7,6 +7,19 @@
 /* Appends the objects that the subject may audit. A NULL subject sees all. */
 void config_prometheus_write(struct config_samples *samples, struct atl_subject *subject,
                              struct atl_buf *out);
+
+/* Each object has these two metrics besides its figures. The second has the labels that describe it. */
+extern const struct config_metric config_metric_up, config_metric_info;
+enum { CONFIG_INFO_LABELS = 10 };
+struct config_label {
+    const char *name;
+    const char *value; /* NULL: the object has no such label */
+};
+void config_prometheus_describe(const struct config_sample *sample,
+                                struct config_label ret_labels[CONFIG_INFO_LABELS]);
+/* Returns a known figure in the unit of its name. */
+double config_prometheus_value(const struct config_sample *sample, enum config_figure figure);
+
 /* Appends a label to a list of labels, with its value escaped. A NULL value adds nothing. */
 void config_prometheus_label(struct atl_buf *out, const char *name, const char *value);
 /* Appends the lines of one metric, and frees their buffer. */

@@ -3,6 +3,10 @@
 
 #include "core/metrics/formats.h"
 
+const struct config_metric config_metric_up = {.prometheus = "up",
+                                               .help = "1 if online, running or available."};
+const struct config_metric config_metric_info = {.prometheus = "info", .help = "Names and state, as labels."};
+
 /* The format requires all lines of a metric to be adjacent, so each metric collects them in a buffer. */
 struct families {
     struct atl_buf info;
@@ -47,34 +51,49 @@ static void write_line(struct atl_buf *out, const char *kind, const struct confi
     atl_buf_char(out, '\n');
 }
 
+void config_prometheus_describe(const struct config_sample *sample,
+                                struct config_label ret_labels[CONFIG_INFO_LABELS])
+{
+    const Atoll__Cluster__V1__ResourcesRow *row = sample->row;
+    const struct config_label labels[CONFIG_INFO_LABELS] = {
+        {"node", row->node},
+        {"name", row->name},
+        {"storage", row->storage},
+        {"type", sample->kind == CONFIG_KIND_STORAGE ? row->plugintype : row->type},
+        {"status", row->status},
+        {"pool", row->pool},
+        {"tags", row->tags},
+        {"lock", row->lock},
+        {"hastate", row->hastate},
+        {"template", row->has_template_ && row->template_ ? "1" : NULL},
+    };
+    memcpy(ret_labels, labels, sizeof labels);
+}
+
+double config_prometheus_value(const struct config_sample *sample, enum config_figure figure)
+{
+    const bool is_percent = figure >= CONFIG_CPU_SOME && figure <= CONFIG_MEMORY_FULL;
+    return sample->value[figure] / (is_percent ? 100 : 1);
+}
+
 static void add_sample(struct families *families, const struct config_sample *sample, struct atl_buf *labels)
 {
-    static const struct config_metric up = {.prometheus = "up", .help = "1 if online, running or available."};
-    static const struct config_metric info = {.prometheus = "info", .help = "Names and state, as labels."};
     const struct config_metrics_of_kind *table = &config_kinds[sample->kind];
-    const Atoll__Cluster__V1__ResourcesRow *row = sample->row;
+    struct config_label described[CONFIG_INFO_LABELS];
     atl_buf_reset(labels);
-    config_prometheus_label(labels, "id", row->id);
-    write_line(&families->up, table->name, &up, labels, sample->up ? 1 : 0);
+    config_prometheus_label(labels, "id", sample->row->id);
+    write_line(&families->up, table->name, &config_metric_up, labels, sample->up ? 1 : 0);
     for (size_t i = 0; i < table->count; i++) {
         enum config_figure figure = table->metrics[i].figure;
-        bool percent = figure >= CONFIG_CPU_SOME && figure <= CONFIG_MEMORY_FULL;
         if (config_value_known(sample->value[figure]))
             write_line(&families->figures[figure], table->name, &table->metrics[i], labels,
-                       sample->value[figure] / (percent ? 100 : 1));
+                       config_prometheus_value(sample, figure));
     }
-    config_prometheus_label(labels, "node", row->node);
-    config_prometheus_label(labels, "name", row->name);
-    config_prometheus_label(labels, "storage", row->storage);
-    config_prometheus_label(labels, "type",
-                            sample->kind == CONFIG_KIND_STORAGE ? row->plugintype : row->type);
-    config_prometheus_label(labels, "status", row->status);
-    config_prometheus_label(labels, "pool", row->pool);
-    config_prometheus_label(labels, "tags", row->tags);
-    config_prometheus_label(labels, "lock", row->lock);
-    config_prometheus_label(labels, "hastate", row->hastate);
-    config_prometheus_label(labels, "template", row->has_template_ && row->template_ ? "1" : NULL);
-    write_line(&families->info, table->name, &info, labels, 1);
+
+    config_prometheus_describe(sample, described);
+    for (size_t i = 0; i < ATL_COUNT(described); i++)
+        config_prometheus_label(labels, described[i].name, described[i].value);
+    write_line(&families->info, table->name, &config_metric_info, labels, 1);
 }
 
 void config_prometheus_move(struct atl_buf *family, struct atl_buf *out)

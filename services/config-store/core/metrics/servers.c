@@ -5,10 +5,13 @@
 #include <string.h>
 
 #include "atoll/metrics/v1/metrics.msg.h"
+#include "core/metrics/otlp.h"
 #include "pure/lines.h"
+#include "pure/text.h"
 #include "pure/url.h"
 
 enum { MTU_DEFAULT = 1500, UDP_HEADERS_BYTES = 48, BODY_DEFAULT_BYTES = 25000000 };
+enum { OTLP_BODY_DEFAULT_BYTES = 10000000, OTLP_TIMEOUT_DEFAULT_S = 5 };
 
 static bool is_complete(const struct atl_section *section)
 {
@@ -27,24 +30,36 @@ static bool is_graphite(const char *type)
     return strcmp(type, "graphite") == 0;
 }
 
-/* Refuses the settings of the other type. */
+bool config_server_is_otlp(const Atoll__Metrics__V1__Server *server)
+{
+    return strcmp(server->type, "opentelemetry") == 0;
+}
+
+/* Refuses the settings of the other types. */
 static enum atl_code check_server(struct atl_objects *servers, struct atl_change *change,
                                   struct atl_error *err)
 {
-    (void)servers;
-    static const char *const graphite[] = {"path", "proto", NULL};
-    static const char *const influx[] = {"influxdbproto", "organization",       "bucket", "api-path-prefix",
-                                         "max-body-size", "verify-certificate", "token",  NULL};
-    const char *type = ((const Atoll__Metrics__V1__Server *)change->after)->type;
-    if (strcmp(type, "opentelemetry") == 0)
-        return atl_fail(err, ATL_E_UNIMPLEMENTED, "type",
-                        "servers of type 'opentelemetry' are not implemented");
+    static const char *const owners[][2] = {
+        {"graphite", "path proto"},
+        {"influxdb",
+         "influxdbproto organization bucket api-path-prefix max-body-size verify-certificate token"},
+        {"graphite influxdb", "mtu timeout"},
+        {"opentelemetry", "otel-compression otel-headers otel-max-body-size otel-path otel-protocol "
+                          "otel-resource-attributes otel-timeout otel-verify-ssl"},
+    };
+    const Atoll__Metrics__V1__Server *server = change->after;
+    for (size_t i = 0; i < ATL_COUNT(owners); i++) {
+        char *rest = atl_arena_strdup(servers->arena, strstr(owners[i][0], server->type) ? "" : owners[i][1]);
+        for (const char *name = NULL; (name = atl_text_item(&rest, "")) != NULL;)
+            if (atl_message_given(change->table, change->input, name))
+                return atl_fail(err, ATL_E_INVALID, name, "a server of type '%s' has no setting '%s'",
+                                server->type, name);
+    }
 
-    for (const char *const *name = is_graphite(type) ? influx : graphite; *name != NULL; name++)
-        if (atl_message_given(change->table, change->input, *name))
-            return atl_fail(err, ATL_E_INVALID, *name, "a server of type '%s' has no setting '%s'", type,
-                            *name);
-    return ATL_OK;
+    struct config_otlp_pairs pairs;
+    const Atoll__Metrics__V1__OpenTelemetry *otlp = server->open_telemetry;
+    ATL_TRY(config_otlp_read_headers(otlp->otel_headers, servers->arena, &pairs, err));
+    return config_otlp_read_attributes(otlp->otel_resource_attributes, servers->arena, &pairs, err);
 }
 
 const struct atl_collection config_metric_servers = {
@@ -81,24 +96,63 @@ static char *write_path(const Atoll__Metrics__V1__Settings *settings, struct atl
     return atl_arena_strdup(arena, path.data);
 }
 
-const char **config_server_arguments(const Atoll__Metrics__V1__Server *server, struct atl_arena *arena)
+/* The arguments of atoll-send-metrics that depend on the type. */
+struct route {
+    const char *protocol;
+    uint64_t limit_bytes;
+    const char *path;
+    bool verifies;
+    const char *body;
+};
+
+static struct route choose_line_route(const Atoll__Metrics__V1__Server *server, struct atl_arena *arena)
 {
     const Atoll__Metrics__V1__Settings *settings = server->settings;
-    const char *protocol = is_graphite(server->type) ? settings->proto : settings->influxdbproto;
-    uint64_t limit_bytes = settings->has_max_body_size ? settings->max_body_size : BODY_DEFAULT_BYTES;
-    if (protocol == NULL)
-        protocol = "udp";
-    if (strcmp(protocol, "udp") == 0)
-        limit_bytes = (settings->has_mtu ? settings->mtu : MTU_DEFAULT) - UDP_HEADERS_BYTES;
+    struct route route = {
+        .protocol = (is_graphite(server->type) ? settings->proto : settings->influxdbproto) ?: "udp",
+        .limit_bytes = settings->has_max_body_size ? settings->max_body_size : BODY_DEFAULT_BYTES,
+        .path = write_path(settings, arena),
+        .verifies = !settings->has_verify_certificate || settings->verify_certificate,
+        .body = "lines"};
+    if (strcmp(route.protocol, "udp") == 0)
+        route.limit_bytes = (settings->has_mtu ? settings->mtu : MTU_DEFAULT) - UDP_HEADERS_BYTES;
+    return route;
+}
+
+static struct route choose_otlp_route(const Atoll__Metrics__V1__OpenTelemetry *otlp, struct atl_arena *arena)
+{
+    const char *path = otlp->otel_path ?: "/v1/metrics";
+    const uint64_t body_bytes =
+        otlp->has_otel_max_body_size ? otlp->otel_max_body_size : OTLP_BODY_DEFAULT_BYTES;
+    return (struct route){.protocol = otlp->otel_protocol ?: "https",
+                          .limit_bytes = body_bytes - CONFIG_OTLP_FRAME_BYTES,
+                          .path = atl_arena_format(arena, "/%s", path + strspn(path, "/")),
+                          .verifies = !otlp->has_otel_verify_ssl || otlp->otel_verify_ssl,
+                          .body = atl_text_is(otlp->otel_compression, "none") ? "otlp" : "otlp-gzip"};
+}
+
+uint32_t config_server_timeout_s(const Atoll__Metrics__V1__Server *server)
+{
+    if (config_server_is_otlp(server))
+        return server->open_telemetry->otel_timeout ?: OTLP_TIMEOUT_DEFAULT_S;
+    return server->settings->timeout ?: 1;
+}
+
+const char **config_server_arguments(const Atoll__Metrics__V1__Server *server, struct atl_arena *arena)
+{
+    const struct route route = config_server_is_otlp(server)
+                                   ? choose_otlp_route(server->open_telemetry, arena)
+                                   : choose_line_route(server, arena);
     const char *arguments[] = {
         NULL,
-        protocol,
+        route.protocol,
         server->server,
         atl_arena_format(arena, "%" PRIu32, server->port),
-        atl_arena_format(arena, "%" PRIu32, settings->timeout > 0 ? settings->timeout : 1),
-        atl_arena_format(arena, "%" PRIu64, limit_bytes),
-        write_path(settings, arena),
-        settings->has_verify_certificate && !settings->verify_certificate ? "no-verify" : "verify",
+        atl_arena_format(arena, "%" PRIu32, config_server_timeout_s(server)),
+        atl_arena_format(arena, "%" PRIu64, route.limit_bytes),
+        route.path,
+        route.verifies ? "verify" : "no-verify",
+        route.body,
         NULL,
     };
     return atl_arena_copy(arena, arguments, sizeof arguments);

@@ -2,11 +2,13 @@
  * atoll-send-metrics: sends one batch of lines to a metric server, for config-store.
  *
  *   atoll-send-metrics udp|tcp|http|https HOST PORT TIMEOUT_S LIMIT_BYTES PATH verify|no-verify
+ * lines|otlp|otlp-gzip
  *
- * The first line of stdin is the token, or empty. ATOLL_PROXY may name the cluster's proxy. On failure,
- * stderr has the reason.
+ * The first line of stdin is the token or the setting otel-headers, or empty. ATOLL_PROXY may name the
+ * cluster's proxy. On failure, stderr has the reason.
  */
 #include <errno.h>
+#include <libdeflate.h>
 #include <netdb.h>
 #include <signal.h>
 #include <stdio.h>
@@ -16,7 +18,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "core/metrics/formats.h"
+#include "core/metrics/otlp.h"
 #include "http/client.h"
 #include "io/fs.h"
 #include "pure/number.h"
@@ -33,6 +35,8 @@ struct job {
     int64_t timeout_s;
     uint64_t limit_bytes;
     bool verify;
+    bool is_otlp;
+    bool compresses;
     const char *lines;
     size_t size;
 };
@@ -107,14 +111,62 @@ static enum atl_code post_lines(struct atl_http_client *client, const struct atl
     return ATL_OK;
 }
 
+/* Returns a list that ends with NULL. */
+static enum atl_code list_headers(const struct job *job, struct atl_arena *arena, const char ***ret_headers,
+                                  struct atl_error *err)
+{
+    struct config_otlp_pairs own = {0};
+    struct atl_error cause = {0};
+    if (job->is_otlp && config_otlp_read_headers(job->token, arena, &own, &cause) != ATL_OK)
+        return atl_fail_from(err, &cause, "otel-headers: %s", cause.text);
+
+    const char **headers = atl_arena_array(arena, const char *, own.count + 4);
+    size_t count = 0;
+    headers[count++] =
+        job->is_otlp ? "Content-Type: application/json" : "Content-Type: text/plain; charset=utf-8";
+    headers[count++] = "Expect:";
+    if (job->compresses)
+        headers[count++] = "Content-Encoding: gzip";
+    else if (!job->is_otlp && job->token[0] != '\0')
+        headers[count++] = atl_arena_format(arena, "Authorization: Token %s", job->token);
+    for (size_t i = 0; i < own.count; i++)
+        headers[count++] = atl_arena_format(arena, "%s: %s", own.items[i].name, own.items[i].value);
+    *ret_headers = headers;
+    return ATL_OK;
+}
+
+static void compress_body(struct atl_buf *body)
+{
+    struct libdeflate_compressor *compressor = libdeflate_alloc_compressor(1);
+    atl_assert(compressor != NULL);
+    const size_t bound = libdeflate_gzip_compress_bound(compressor, body->length);
+    ATL_FREE_AT_EXIT char *packed = atl_alloc0(bound);
+    const size_t size = libdeflate_gzip_compress(compressor, body->data, body->length, packed, bound);
+    libdeflate_free_compressor(compressor);
+    atl_buf_reset(body);
+    atl_buf_add(body, packed, size);
+}
+
+static void write_body(const struct job *job, const char *lines, size_t size, struct atl_buf *body)
+{
+    atl_buf_reset(body);
+    if (job->is_otlp)
+        config_otlp_frame(lines, size, body);
+    else
+        atl_buf_add(body, lines, size);
+    if (job->compresses)
+        compress_body(body);
+}
+
 static enum atl_code send_http(const struct job *job, struct atl_error *err)
 {
     bool brackets = strchr(job->host, ':') != NULL && job->host[0] != '[';
     ATL_FREE_AT_EXIT char *url = atl_format("%s://%s%s%s:%s%s", job->protocol, brackets ? "[" : "", job->host,
                                             brackets ? "]" : "", job->port, job->path);
-    ATL_FREE_AT_EXIT char *authorization = atl_format("Authorization: Token %s", job->token);
-    const char *const headers[] = {"Content-Type: text/plain; charset=utf-8",
-                                   "Expect:", job->token[0] != '\0' ? authorization : NULL, NULL};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    ATL_BUF_AT_EXIT struct atl_buf body = {0};
+    const char **headers = NULL;
+    ATL_TRY(list_headers(job, &arena, &headers, err));
     const struct atl_http_policy policy = {.trusts_anyone = !job->verify,
                                            .allows_plain_http = true,
                                            .proxy = getenv("ATOLL_PROXY"),
@@ -123,9 +175,11 @@ static enum atl_code send_http(const struct job *job, struct atl_error *err)
     ATL_HTTP_CLIENT_AT_EXIT struct atl_http_client *client = atl_http_client_new(&policy);
 
     struct atl_http_call call = {.url = url, .headers = headers, .consume = discard_body};
-    for (size_t at = 0; at < job->size; at += call.body_size) {
-        call.body = job->lines + at;
-        call.body_size = config_lines_packet_size(call.body, job->size - at, job->limit_bytes);
+    for (size_t at = 0, size = 0; at < job->size; at += size) {
+        size = config_lines_packet_size(job->lines + at, job->size - at, job->limit_bytes);
+        write_body(job, job->lines + at, size, &body);
+        call.body = body.data;
+        call.body_size = body.length;
         ATL_TRY(post_lines(client, &call, job, err));
     }
     return ATL_OK;
@@ -135,7 +189,8 @@ static enum atl_code run(int argc, char *const *argv, struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf input = {0};
     struct job job = {0};
-    if (argc != 8 || !atl_int_from_text(argv[4], &job.timeout_s) ||
+    /* During an upgrade, an older config-store leaves the last argument out. */
+    if (argc < 8 || argc > 9 || !atl_int_from_text(argv[4], &job.timeout_s) ||
         !atl_uint_from_text(argv[5], &job.limit_bytes))
         return atl_fail(err, ATL_E_INVALID, NULL, "invalid arguments; only config-store runs this program");
     bool has_input = atl_fs_read_fd(STDIN_FILENO, INPUT_MAX_BYTES, &input) && input.length > 0;
@@ -148,6 +203,8 @@ static enum atl_code run(int argc, char *const *argv, struct atl_error *err)
     job.port = argv[3];
     job.path = argv[6];
     job.verify = strcmp(argv[7], "no-verify") != 0;
+    job.is_otlp = argc > 8 && atl_text_begins(argv[8], "otlp");
+    job.compresses = argc > 8 && strcmp(argv[8], "otlp-gzip") == 0;
     job.token = input.data;
     job.lines = token_end + 1;
     job.size = input.length - (size_t)(job.lines - input.data);
