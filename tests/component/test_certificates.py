@@ -7,7 +7,8 @@ from pathlib import Path
 from typing import Any
 
 import support_path  # noqa: F401
-from support.servers import DIRECTORY, NSUPDATE, SECRET, count_proofs, make_pair, start_acme
+from support import debian
+from support.servers import DIRECTORY, NSUPDATE, POWERDNS, SECRET, count_proofs, make_pair, start_acme
 from support.host import HostEnv
 from support.paths import binary
 from support.rest import ApiError, Rest, TaskError, warnings_of
@@ -147,6 +148,23 @@ class Certificates(unittest.TestCase):
         self.assertGreater(self.active()["notafter"], first["notafter"])
         self.rest.wait(self.rest.delete(path))
         self.assertEqual(self.active(), own)
+
+    def test_f_an_installed_acme_sh_offers_its_providers(self) -> None:
+        plugin = {"id": "pdns", "type": "dns", "api": "pdns", "data": encode(POWERDNS), "validation-delay": "0"}
+        self.assertIn("install acme.sh", warnings_of(self.rest, "POST", "/cluster/acme/plugins", **plugin))
+        self.env.run("mount", "--bind", debian.unpack(13, "acme.sh") + "/usr/share", "/usr/local/share")
+        apis = {row["id"]: row for row in self.rest.get("/cluster/acme/challenge-schema")}
+        self.assertGreater(len(apis), 150)
+        self.assertEqual({name: field.get("optional") for name, field in apis["pdns"]["schema"]["fields"].items()},
+                         {"PDNS_Url": None, "PDNS_ServerId": None, "PDNS_Token": None, "PDNS_Ttl": 1})
+        self.assertEqual((apis["cf"]["name"], apis["nsupdate"]["name"]), ("CloudFlare", "DNS update (RFC 2136)"))
+
+        self.order(acmedomain0="example.test,plugin=pdns", acmedomain1="*.example.test,plugin=pdns")
+        self.assertEqual((sorted(self.active()["san"]), count_proofs(self.env)), (["*.example.test", "example.test"], 0))
+        self.assertEqual(self.env.run("grep", "-rl", SECRET, f"{self.env.node.state_dir}/compute-agent", check=False).stdout, "")
+        self.rest.put("/cluster/acme/plugins/pdns", data=encode(POWERDNS.replace("PDNS_Token", "Other")))
+        with self.assertRaisesRegex(TaskError, "the DNS API pdns cannot add .* token"):
+            self.order(acmedomain0="new.example.test,plugin=pdns")
 
 
 if __name__ == "__main__":

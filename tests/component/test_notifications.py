@@ -2,8 +2,11 @@
 """Targets, matchers, templates and the queue, against real SMTP and HTTP servers inside the node."""
 import base64
 import email
+import email.message
 import email.policy
+import email.utils
 import json
+import mailbox
 import time
 import unittest
 from pathlib import Path
@@ -57,6 +60,48 @@ class Notifications(unittest.TestCase):
 
     def waiting(self) -> list[dict[str, Any]]:
         return [row for row in self.rest.get(self.env.path("notifications")) if row["state"] == "waiting"]
+
+    def test_new_mail_to_root_is_forwarded_once(self) -> None:
+        def forward(*mails: email.message.EmailMessage) -> None:
+            for mail in mails:
+                box.add(mail)
+            box.flush()
+            self.rest.post(self.env.path("notifications/retry"))
+
+        def write_mail(subject: str, text: str = "", **options: str) -> email.message.EmailMessage:
+            mail = email.message.EmailMessage()
+            mail["Subject"], mail["Message-ID"] = subject, email.utils.make_msgid(domain=options.pop("domain", "node"))
+            mail.set_content(text, **options)
+            return mail
+
+        folder = Path(self.env.folder, "mail")
+        folder.mkdir()
+        box = mailbox.mbox(folder / "root")
+        self.addCleanup(box.close)
+        self.env.run("mount", "--bind", str(folder), "/var/mail")
+        self.addCleanup(self.env.run, "umount", "/var/mail")
+        self.add_hook("first")
+        self.send("a pass of the queue takes the first look")
+        self.received("/first", 1)
+        self.rest.delete(f"{TOP}/matchers/to-first")
+        self.add_hook("root", **{"match-field": "exact:type=system-mail"})
+        self.rest.put(f"{TOP}/endpoints/webhook/root", body=encode("{{ title }}|{{ message }}"))
+        self.rest.put(f"{TOP}/matchers/default-matcher", delete="disable", target="mail-to-root")
+        attached = write_mail("ZFS " + "풀 오류 " * 20 + "tank", "Grüße", cte="base64")
+        attached.add_attachment(b"\0\1", "application", "octet-stream")
+        forward(write_mail("SMART error", "Gerät /dev/sda", charset="latin-1", cte="quoted-printable"), attached,
+                write_mail("our own", domain="atoll.invalid"))
+        self.assertEqual(self.titles("root", 2), ["SMART error|Gerät /dev/sda", f"{attached['Subject']}|Grüße"])
+
+        box.remove(0)
+        read = box[1]
+        read.set_flags("RO")
+        box[1] = read
+        forward(*(write_mail(f"cron {number}") for number in range(53)))
+        self.assertEqual([text.split("|")[0] for text in self.titles("root", 53)[2:]],
+                         [*(f"cron {number}" for number in range(50)), "3 more mails to root"])
+        rows = self.rest.get(self.env.path("notifications"))
+        self.assertEqual({row.get("target") for row in rows if row["severity"] == "unknown"}, {"root"})
 
     def test_the_connection_belongs_to_nobody(self) -> None:
         server = ("import socket, subprocess, sys; server = socket.create_server(('127.0.0.1', 8099)); server.settimeout(60); "

@@ -62,7 +62,19 @@ struct node_responder {
 ATL_MUST_CHECK enum atl_code node_start_responder(struct node_responder *responder, struct atl_error *err);
 void node_stop_responder(struct node_responder *responder);
 
-#define NODE_DNS_SCRIPTS "/etc/atoll/acme-dns"
+/* --- dns_scripts.c --- */
+
+struct node_dns_script {
+    const char *path;    /* NULL: the node has no script for the API */
+    const char *library; /* the shell reads it first; NULL: none */
+};
+/* Prefers a script in NODE_DNS_SCRIPTS to that of an installed acme.sh. */
+struct node_dns_script node_find_dns_script(struct atl_oneshot *call, const char *api);
+/* Lists the APIs that have a script. */
+struct atl_list node_list_dns_apis(struct atl_oneshot *call);
+
+/* --- dns01.c --- */
+
 ATL_MUST_CHECK enum atl_code node_change_record(struct atl_oneshot *call,
                                                 const Atoll__Certificate__V1__PluginSettings *plugin,
                                                 bool adds, const char *record, const char *value,

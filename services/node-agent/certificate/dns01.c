@@ -2,22 +2,47 @@
 #include <unistd.h>
 
 #include "certificate/acme.h"
+#include "core/dns_api.h"
 #include "core/text.h"
 #include "io/process.h"
 #include "io/search_path.h"
 #include "pure/lines.h"
 
 #define TIMEOUT (2 * ATL_MINUTE)
-#define LIBRARY NODE_DNS_SCRIPTS "/library.sh"
 
 enum { OUTPUT_MAX_BYTES = 65536, SECRET_MIN_LENGTH = 6, CAUSE_LINES = 3, CAUSE_MAX_BYTES = 300 };
 
-/* The arguments are the script, its function, the record and the value. acme.sh as the library would run
- * them. */
-static const char call_script[] = "atoll_call=(\"$@\")\n"
+/*
+ * The arguments are the script, the library or "", the stem of the scratch files, the function, the record
+ * and the value. acme.sh would run them, so it gets none.
+ */
+static const char call_script[] = "umask 077\n"
+                                  "atoll_library=$1\n"
+                                  "atoll_call=(\"${@:3}\")\n"
+                                  ": \"${ACCOUNT_CONF_PATH:=$2.account}\" \"${DOMAIN_CONF:=$2.domain}\"\n"
+                                  ": \"${HTTP_HEADER:=$2.header}\"\n"
                                   "set --\n"
-                                  "[ ! -e " LIBRARY " ] || . " LIBRARY " >/dev/null\n"
+                                  "[ -z \"$atoll_library\" ] || . \"$atoll_library\" >/dev/null\n"
                                   ". \"$0\" && \"${atoll_call[@]}\"";
+
+static const char *const nsupdate[] = {"setpriv",
+                                       "--reuid=65534",
+                                       "--regid=65534",
+                                       "--clear-groups",
+                                       "--no-new-privs",
+                                       "nsupdate",
+                                       "-v",
+                                       "-t",
+                                       "30",
+                                       NULL};
+
+/* The scripts of acme.sh save credentials and the ids of records. They need these only until the deletion. */
+static void remove_scratch(const char *stem, struct atl_arena *arena)
+{
+    static const char *const endings[] = {"account", "domain", "header"};
+    for (size_t i = 0; i < ATL_COUNT(endings); i++)
+        (void)unlink(atl_arena_format(arena, "%s.%s", stem, endings[i]));
+}
 
 /* Joins the last lines, where scripts name the cause of a failure. */
 static const char *join_last_lines(char *text, struct atl_arena *arena)
@@ -53,25 +78,24 @@ enum atl_code node_change_record(struct atl_oneshot *call,
             atl_list_add(&secrets, secret, call->arena);
     }
 
+    const struct node_dns_script found = node_find_dns_script(call, plugin->api);
+    if (found.path == NULL && strcmp(plugin->api, "nsupdate") != 0)
+        return atl_fail(err, ATL_E_STATE, NULL, "%s",
+                        node_name_missing_script(call->node, plugin->api, call->arena));
+    const char *scratch = node_state_path(call, "acme-dns");
+    if (adds)
+        remove_scratch(scratch, call->arena);
     const char *const script[] = {
         "bash",
         "-c",
         call_script,
-        atl_arena_format(call->arena, NODE_DNS_SCRIPTS "/dns_%s.sh", plugin->api),
+        found.path,
+        found.library ?: "",
+        scratch,
         atl_arena_format(call->arena, "dns_%s_%s", plugin->api, adds ? "add" : "rm"),
         record,
         value,
         NULL};
-    static const char *const nsupdate[] = {"setpriv",
-                                           "--reuid=65534",
-                                           "--regid=65534",
-                                           "--clear-groups",
-                                           "--no-new-privs",
-                                           "nsupdate",
-                                           "-v",
-                                           "-t",
-                                           "30",
-                                           NULL};
     struct atl_process_options options = {
         .argv = script, .env = env, .capture = OUTPUT_MAX_BYTES, .timeout = TIMEOUT};
     if (strcmp(plugin->api, "nsupdate") == 0) {
@@ -83,6 +107,8 @@ enum atl_code node_change_record(struct atl_oneshot *call,
 
     ATL_BUF_AT_EXIT struct atl_buf errors = {0};
     enum atl_code code = atl_process_run(&options, NULL, &errors, &why);
+    if (!adds || code != ATL_OK)
+        remove_scratch(scratch, call->arena);
     if (code == ATL_OK)
         return ATL_OK;
     if (options.argv == nsupdate && !atl_search_path_has("nsupdate"))

@@ -1,9 +1,7 @@
 /* The ACME plugins in priv/acme/plugins.cfg. */
-#include <fnmatch.h>
-#include <unistd.h>
-
 #include "atoll/certificate/v1/certificate.msg.h"
 #include "certificate/acme.h"
+#include "core/dns_api.h"
 #include "core/text.h"
 #include "pure/collection.h"
 #include "pure/text.h"
@@ -34,12 +32,8 @@ static enum atl_code check_plugin(struct atl_oneshot *call, const Atoll__Certifi
     if (strcmp(settings->api, "nsupdate") == 0)
         return node_write_update(&variables, true, "", "", call->arena, &update, err);
 
-    const char *script = atl_arena_format(call->arena, NODE_DNS_SCRIPTS "/dns_%s.sh", settings->api);
-    if (access(script, F_OK) != 0)
-        atl_oneshot_warn(call,
-                         atl_arena_format(call->arena,
-                                          "node %s lacks %s; install it on each node that uses the plugin",
-                                          call->node, script));
+    if (node_find_dns_script(call, settings->api).path == NULL)
+        atl_oneshot_warn(call, node_name_missing_script(call->node, settings->api, call->arena));
     return ATL_OK;
 }
 
@@ -143,15 +137,16 @@ static enum atl_code list_challenges(struct atl_oneshot *call,
     (void)in;
     (void)err;
     Atoll__Certificate__V1__ChallengeList *list = pb_certificate_challenge_list_new(call->arena);
-    const struct atl_list scripts = node_list_folder(call, NODE_DNS_SCRIPTS);
+    const struct atl_list apis = node_list_dns_apis(call);
     add_challenge(call, list, "nsupdate", "DNS update (RFC 2136)", nsupdate_schema);
-    for (size_t i = 0; i < scripts.count; i++) {
-        if (fnmatch("dns_?*.sh", scripts.items[i], 0) != 0)
+    for (size_t i = 0; i < apis.count; i++) {
+        const char *id = apis.items[i];
+        const char *path = node_find_dns_script(call, id).path;
+        if (path == NULL || strcmp(id, "nsupdate") == 0)
             continue;
-        const char *id = atl_arena_strndup(call->arena, scripts.items[i] + strlen("dns_"),
-                                           strlen(scripts.items[i]) - strlen("dns_.sh"));
-        if (strcmp(id, "nsupdate") != 0)
-            add_challenge(call, list, id, id, "{}");
+        const struct node_dns_api api =
+            node_describe_dns_api(id, node_read_optional(call, path), call->arena);
+        add_challenge(call, list, id, api.name, api.schema);
     }
     call->output = &list->base;
     return ATL_OK;

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "core/mailbox.h"
 #include "core/text.h"
 #include "pure/base64.h"
 #include "pure/utf8.h"
@@ -81,7 +82,7 @@ char *node_write_mail(const struct node_mail *mail, struct atl_arena *arena)
 
     const char *const headers[] = {"",
                                    atl_arena_format(arena, "Date: %s", mail->date),
-                                   atl_arena_format(arena, "Message-ID: <%s@atoll.invalid>", mail->id),
+                                   atl_arena_format(arena, "Message-ID: <%s@" NODE_MAIL_DOMAIN ">", mail->id),
                                    "Auto-Submitted: auto-generated",
                                    "MIME-Version: 1.0",
                                    "Content-Type: text/plain; charset=UTF-8",

@@ -4,6 +4,7 @@
 
 #include "atoll/node/v1/chores.atl.h"
 #include "atoll/notification/v1/notification.msg.h"
+#include "core/mailbox.h"
 #include "core/matcher.h"
 #include "core/template.h"
 #include "io/fs.h"
@@ -119,9 +120,12 @@ static enum atl_code match_message(struct atl_oneshot *call, const struct pass *
         message->title = atl_arena_format(call->arena, "%.2000s", title);
     if (body != NULL)
         pb_notification_message_set_body(message, body, strnlen(body, 1 << 17));
+    const bool is_in_mailbox = strcmp(message->type, NODE_SYSTEM_MAIL) == 0;
     for (size_t i = 0; i < targets.count; i++)
-        pb_notification_queued_add_delivery(queued->content, call->arena, NULL,
-                                            node_new_delivery(call, message, targets.items[i]));
+        if (!is_in_mailbox ||
+            !node_reaches_only_root(call, atl_objects_get(&pass->entries.sections, targets.items[i])))
+            pb_notification_queued_add_delivery(queued->content, call->arena, NULL,
+                                                node_new_delivery(call, message, targets.items[i]));
     pb_notification_queued_set_matched(queued->content, true);
     return node_save_queued(call, queued, err);
 }
@@ -276,9 +280,11 @@ static enum atl_code deliver(struct atl_oneshot *call, const Atoll__Node__V1__Ho
     pass.ignores_pauses = unlink(node_state_path(call, NODE_RETRY)) == 0;
     pass.pool =
         atl_pool_new(&(const struct atl_pool_options){.threads = SENDERS_MAX, .queue_max = SENDERS_MAX});
+    const enum atl_code queued =
+        node_queue_root_mail(call, err); /* its failure must not hold back the others */
     const enum atl_code code = run_pass(&pass, err);
     (void)atl_pool_free(&pass.pool);
-    return code;
+    return code != ATL_OK ? code : queued;
 }
 
 ATL_ONESHOT(node_v1_HostChores_DeliverNotifications) = {.answer = deliver};

@@ -47,6 +47,11 @@ bool node_is_waiting(const Atoll__Notification__V1__Delivery *delivery);
 ATL_MUST_CHECK enum atl_code node_notify(struct atl_oneshot *call, Atoll__Notification__V1__Message *message,
                                          const char *body, struct atl_error *err);
 
+/* --- root_mail.c --- */
+
+/* Queues the mails that have reached root's mailbox since the last call. */
+ATL_MUST_CHECK enum atl_code node_queue_root_mail(struct atl_oneshot *call, struct atl_error *err);
+
 /* --- deliver.c --- */
 
 #define NODE_RETRY "retry-notifications" /* this file makes the next pass ignore the pauses */
@@ -64,6 +69,8 @@ struct node_sending {
     struct atl_list secrets;
 };
 
+/* True if the target only writes to root's mailbox on this node. */
+bool node_reaches_only_root(struct atl_oneshot *call, const Atoll__Notification__V1__Entry *target);
 ATL_MUST_CHECK enum atl_code node_prepare_sending(struct atl_oneshot *call,
                                                   const Atoll__Notification__V1__Entry *target,
                                                   const Atoll__Notification__V1__Message *message,

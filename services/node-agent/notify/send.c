@@ -37,6 +37,14 @@ static enum atl_code list_recipients(struct atl_oneshot *call, const Atoll__Noti
                : atl_fail(err, ATL_E_STATE, NULL, "none of the target's users has an email address");
 }
 
+bool node_reaches_only_root(struct atl_oneshot *call, const Atoll__Notification__V1__Entry *target)
+{
+    struct atl_list recipients = {0};
+    return target != NULL && strcmp(target->type, "sendmail") == 0 &&
+           list_recipients(call, target, &recipients, NULL) == ATL_OK && recipients.count == 1 &&
+           atl_list_has(&recipients, "root");
+}
+
 static enum atl_code prepare_mail(struct atl_oneshot *call, const Atoll__Notification__V1__Entry *target,
                                   const Atoll__Notification__V1__Message *message, struct node_mail *mail,
                                   struct atl_error *err)

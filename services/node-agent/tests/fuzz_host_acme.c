@@ -1,9 +1,11 @@
-/* Any text can be the answer of an ACME server or the data of a plugin. */
+/* Any text can be the answer of an ACME server, the data of a plugin, or the description in a script. */
 #include <string.h>
 
 #include "core/acme.h"
+#include "core/dns_api.h"
 #include "core/text.h"
 #include "pure/base64.h"
+#include "pure/json_read.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -18,6 +20,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     char *update = NULL;
     atl_assert(found.http.url == NULL || strpbrk(found.http.token, "/. \n") == NULL);
     (void)node_describe_problem(text, &arena);
+    const char *script = atl_arena_format(&arena, "\ndns_a_info='%s", text);
+    const char *schema = node_describe_dns_api("a", script, &arena).schema;
+    ATL_JSON_AT_EXIT json_object *parsed = atl_json_parse(schema, strlen(schema));
+    atl_assert(parsed != NULL);
     if (node_parse_variables(atl_base64_encode(text, strlen(text), &arena), &arena, &variables, NULL) !=
         ATL_OK)
         return 0;

@@ -113,33 +113,52 @@ function Accounts() {
     );
 }
 
-/** The variables of nsupdate have inputs of their own. Empty inputs keep the stored variables. */
-function toPlugin(values: Values): Values {
+type Variables = Record<string, { description?: string }>;
+
+/** The variables that an API describes have inputs of their own. Empty inputs keep the stored variables. */
+function toPlugin(values: Values, variables: string[]): Values {
     const { data = '', ...rest } = Object.fromEntries(
-        Object.entries(values).filter(([name]) => !NSUPDATE.includes(name)),
+        Object.entries(values).filter(([name]) => !variables.includes(name)),
     );
-    const text =
-        data ||
-        NSUPDATE.filter((name) => values[name])
-            .map((name) => `${name}=${values[name]}\n`)
-            .join('');
+    const lines = variables.filter((name) => values[name]).map((name) => `${name}=${values[name]}\n`);
+    const text = lines.join('') + data;
     return text ? { ...rest, data: toBase64(text) } : rest;
 }
 
-function unusedInputs({ api }: Values): string[] {
-    return api === 'nsupdate' ? ['data'] : NSUPDATE;
+/** A variable in lower case could have the name of a parameter, so it stays in the free text. */
+function variablesOf(schema: unknown): Variables {
+    const { fields = {} } = (schema ?? {}) as { fields?: Variables };
+    return Object.fromEntries(Object.entries(fields).filter(([name]) => /[A-Z]/.test(name)));
 }
 
 function Plugins() {
     const apis = useCall('GET /cluster/acme/challenge-schema', {}).data ?? [];
+    const all: Variables = Object.assign({}, ...apis.map(({ schema }) => variablesOf(schema)));
+    const ofScripts = Object.keys(all).filter((name) => !NSUPDATE.includes(name));
+    const names = [...NSUPDATE, ...ofScripts];
+    const unusedInputs = ({ api }: Values) => {
+        if (api === 'nsupdate') return ['data', ...ofScripts];
+        const own = variablesOf(apis.find(({ id }) => id === api)?.schema);
+        return names.filter((name) => !(name in own));
+    };
+    const { labels, help } = certificateTexts();
     const form: Partial<FormSpec> = {
-        ...certificateTexts(),
+        labels: { ...Object.fromEntries(ofScripts.map((name) => [name, name])), ...labels },
+        help: {
+            ...Object.fromEntries(ofScripts.map((name) => [name, all[name].description ?? ''])),
+            ...help,
+        },
         extra: Object.fromEntries(
-            NSUPDATE.map((name) => [name, { type: 'string', secret: name.endsWith('SECRET') }]),
+            names.map((name) => [name, { type: 'string', secret: /token|key$|secret|pass/i.test(name) }]),
         ),
-        choices: { api: apis.map(({ id = '', name = '' }) => ({ value: id, label: name })) },
+        choices: {
+            api: apis.map(({ id = '', name = '' }) => ({
+                value: id,
+                label: id === 'nsupdate' || name === id ? name : `${name} (${id})`,
+            })),
+        },
         absent: unusedInputs,
-        toRequest: toPlugin,
+        toRequest: (values) => toPlugin(values, names),
     };
     return (
         <Section
@@ -155,7 +174,7 @@ function Plugins() {
                 'nodes',
                 'disable',
             ]}
-            first={['id', 'api', 'data', ...NSUPDATE.slice(0, 3), 'validation-delay']}
+            first={['id', 'api', ...NSUPDATE.slice(0, 3), ...ofScripts, 'data', 'validation-delay']}
             needs={['/', 'Sys.Modify']}
             empty={t('noPlugins')}
             add={{ ...form, fixed: { type: 'dns' }, initial: { api: 'nsupdate' } }}

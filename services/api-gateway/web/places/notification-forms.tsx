@@ -24,6 +24,7 @@ const EVENTS = [
     'package-updates',
     'health',
     'upgrade',
+    'system-mail',
     'custom',
 ];
 const USUAL_BODY = '{"text": "{{ title }}\\n{{ shorten message 1900 }}"}';
