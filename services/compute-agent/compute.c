@@ -9,12 +9,14 @@
 
 #include "atoll/bus/v1/oneshot.atl.h"
 #include "atoll/lxc/v1/helper.atl.h"
+#include "atoll/node/v1/host.msg.h"
 #include "atoll/qemu/v1/work.atl.h"
 #include "atoll/start/v1/check.atl.h"
 #include "backup/backup.h"
 #include "backup/file_restore.h"
 #include "check/module.h"
 #include "core/ct/helper_spec.h"
+#include "core/node/host_info.h"
 #include "core/vm/config.h"
 #include "guest/boot.h"
 #include "guest/tags.h"
@@ -60,9 +62,9 @@ static const char *const urgent_tasks[] = {"qmstop",     "qmshutdown",       "qm
 
 /* Tasks that move data take long, and all types that no lane names count as such. */
 enum { DATA_TASKS_MAX = 64 };
-static const char *const quick_tasks[] = {"qmstop",   "qmstopped", "qmreset",          "qmpause",
-                                          "qmresume", "qmconfig",  "vzstop",           "vzsuspend",
-                                          "vzresume", "vzhotplug", "qmconfig-cleanup", NULL};
+static const char *const quick_tasks[] = {
+    "qmstop",    "qmstopped", "qmreset",   "qmpause",          "qmresume", "qmconfig",  "vzstop",
+    "vzsuspend", "vzresume",  "vzhotplug", "qmconfig-cleanup", "qmusb",    "qmefikeys", NULL};
 static const char *const start_tasks[] = {"qmstart", "vzstart", NULL};
 static const char *const check_tasks[] = {"qmcheck", "vzcheck", "startcheck", NULL};
 /* These wait for the guest's operating system. */
@@ -374,6 +376,25 @@ const ProtobufCMessage *compute_task_spec(const struct compute_agent *compute, c
     if (atl_fs_read(path, SPEC_MAX, NULL, &bytes, NULL) != ATL_OK || bytes.length == 0)
         return NULL;
     return atl_unpack(type, (const uint8_t *)bytes.data, bytes.length, arena);
+}
+
+const Atoll__Node__V1__NodeConfig *compute_node_config(const struct compute_agent *compute,
+                                                       struct atl_arena *arena)
+{
+    const struct atl_file *file = atl_tree_cache_get(
+        compute->tree_cache, atl_arena_format(arena, "nodes/%s/config", compute->options.node));
+    struct atl_section *sections = NULL;
+    size_t count = 0;
+    if (file == NULL || atl_guest_decode(&atl_msg_node_v1_NodeConfig, file->bytes, file->size, arena,
+                                         &sections, &count, NULL) != ATL_OK)
+        return pb_node_node_config_new(arena);
+    return (const void *)sections[0].message;
+}
+
+uint64_t compute_available_memory(const char *meminfo, struct atl_arena *arena)
+{
+    return compute_node_available_memory(meminfo,
+                                         compute_read_optional_file("/proc/spl/kstat/zfs/arcstats", arena));
 }
 
 char *compute_read_optional_file(const char *path, struct atl_arena *arena)

@@ -9,6 +9,7 @@
 #ifndef COMPUTE_H
 #define COMPUTE_H
 
+#include "atoll/node/v1/host.pb-c.h"
 #include "atoll/store/v1/status.pb-c.h"
 #include "atoll/task/v1/common.pb-c.h"
 #include "bus/bus.h"
@@ -141,6 +142,12 @@ const char *compute_datacenter(const struct compute_agent *compute, const char *
                                struct atl_arena *arena);
 /* Returns the text of datacenter.cfg, borrowed until the tree cache changes, or NULL. */
 const char *compute_datacenter_text(const struct compute_agent *compute);
+
+/* Returns the settings of this node. They are empty if the file is missing or unreadable. */
+const Atoll__Node__V1__NodeConfig *compute_node_config(const struct compute_agent *compute,
+                                                       struct atl_arena *arena);
+/* Returns the bytes that guests can still get. meminfo: the text of /proc/meminfo. */
+uint64_t compute_available_memory(const char *meminfo, struct atl_arena *arena);
 
 /* Returns a text file of the host, in the arena. Returns "" if it is missing, or after a logged error. */
 char *compute_read_optional_file(const char *path, struct atl_arena *arena);

@@ -9,6 +9,7 @@ import unittest
 from typing import Any
 
 import support_path  # noqa: F401
+from support import debian
 from support.node import NodeEnv
 from support.paths import binary
 from support.rest import ApiError, Rest, TaskError
@@ -237,6 +238,42 @@ class Devices(unittest.TestCase):
         self.assertEqual(self.rest.get(self.url(120))["unused0"], config["tpmstate0"].split(",")[0])
         self.rest.wait(self.rest.delete(self.env.path("qemu", 120)))
         self.assertEqual(self.rest.get(self.env.path("storage", "local", "content"), vmid=120), [])
+
+    def test_the_certificates_of_2023_come_from_the_firmware(self) -> None:
+        def edit_store(path: str, *options: str) -> str:
+            return self.env.run("env", f"PYTHONPATH={tools}", "/usr/bin/python3", "-m", "virt.firmware.vars", "--input", path,
+                                *options).stdout
+
+        def enroll() -> None:
+            self.rest.wait(self.rest.post(self.url(123, "enroll-efi-keys")))
+
+        tools = debian.unpack(13, "python3-virt-firmware", "python3-importlib-resources") + "/usr/lib/python3/dist-packages"
+        template, newer = "/usr/share/OVMF/OVMF_VARS_4M.ms.fd", f"{self.env.folder}/newer.fd"
+        self.create(123, memory=256, bios="ovmf", machine="q35", efidisk0="local:1,pre-enrolled-keys=1", serial0="socket")
+        efi = self.rest.get(self.env.path("storage/local/content/local:123/vm-123-disk-0.raw"))["path"]
+        self.start(123)
+        with self.assertRaisesRegex(TaskError, "shut it down first"):
+            enroll()
+        wait_for_api("the firmware's own variables", 90, lambda: "BootOrder" in edit_store(efi, "--print"), 2)
+        self.power(123, "stop")
+        with self.assertRaisesRegex(TaskError, "lacks the certificate 'Microsoft Corporation KEK 2K CA 2023'"):
+            enroll()
+
+        edit_store(template, "--enroll-redhat", "--output", newer)
+        self.env.run("mount", "--bind", newer, template)
+        self.addCleanup(self.env.run, "umount", template)
+        self.assertIn("added the certificate 'Windows UEFI CA 2023'",
+                      self.env.run(binary("qm"), "enroll-efi-keys", "123", "--run-dir", self.env.node.run_dir).stdout)
+        enroll()
+        self.assertIn("ms-cert=2023k", self.rest.get(self.url(123))["efidisk0"])
+        before = self.env.run("cksum", efi).stdout
+        self.power(123, "start")
+        wait_for_api("the firmware to write", 90, lambda: self.env.run("cksum", efi).stdout != before, 1)
+        self.power(123, "stop")
+        variables = edit_store(efi, "--print", "--verbose")
+        for name in ("Microsoft Corporation KEK 2K CA 2023", "Microsoft UEFI CA 2023", "Windows UEFI CA 2023",
+                     "Microsoft Windows Production PCA 2011", "name=BootOrder"):
+            self.assertEqual(variables.count(name), 1, name)
 
     def test_an_efi_disk_that_was_rounded_up_to_8_mib_keeps_its_keys(self) -> None:
         self.create(122, bios="ovmf", machine="q35", efidisk0="local:1,efitype=4m,pre-enrolled-keys=1")

@@ -187,7 +187,7 @@ class Disks(unittest.TestCase):
         self.rest.wait(answer["data"])
         log = [row["t"] for row in self.rest.get(self.env.path("tasks", answer["data"], "log"))]
         self.assertEqual(log, ["WARN: " + answer["warnings"][0], "TASK OK"])
-        idle = {"balloon": 128, "shares": 5, "hotplug": "memory", "bootdisk": "scsi0", "net1": "virtio,rate=1"}
+        idle = {"shares": 5, "hotplug": "memory", "bootdisk": "scsi0", "net1": "virtio,rate=1"}
         self.assertEqual({text.split(":")[0] for text in self.answer("PUT", self.url(260), **idle)["warnings"]}, set(idle))
         self.assertEqual(self.answer("POST", self.url(260), vmgenid=1, background_delay=30), {"data": None})
         self.assertEqual(len(self.rest.get(self.url(260))["vmgenid"]), 36)

@@ -3,9 +3,10 @@
 import unittest
 
 import support_path  # noqa: F401
-from support import inbox
+from support import debian, inbox
 from support.servers import DIRECTORY, NSUPDATE, SECRET, make_pair, start_acme, start_inbox
 from support.browser import Browser
+from support.deploy import guests
 from support.forms import FormCase
 from support.host import HostEnv
 from support.namespaces import isolate
@@ -100,6 +101,61 @@ class System(FormCase):
         self.submit("Upload")
         page.find(".card", "CN=mine")
         page.inspect("certificates")
+
+    def test_the_providers_of_acme_sh_have_their_own_inputs(self) -> None:
+        page = self.page
+        self.env.run("mount", "--bind", debian.unpack(13, "acme.sh") + "/usr/share", "/usr/local/share")
+        self.addCleanup(self.env.run, "umount", "/usr/local/share")
+        page.open("/settings/acme/dns?add=1")
+        page.fill("[name=id]", "power")
+        page.choose("[name=api]", "pdns")
+        page.fill("[name=PDNS_Url]", "http://ns.example.test")
+        page.fill("[name=PDNS_Token][type=password]", "s3cret")
+        page.inspect("dns-plugin-provider")
+        self.submit("Add")
+        self.addCleanup(self.env.rest.delete, "/cluster/acme/plugins/power")
+        self.assertEqual(self.env.rest.get("/cluster/acme/plugins/power")["data"],
+                         "PDNS_Url=http://ns.example.test\nPDNS_Token=s3cret\n")
+
+    def test_memory_settings_and_the_certificates_of_2023(self) -> None:
+        page, rest, path = self.page, self.env.rest, self.env.path
+        self.open("system")
+        page.press("Edit Options")
+        page.fill("[name=ballooning-target]", "85")
+        page.inspect("node-memory-options")
+        self.submit("Save")
+        page.find(".card", "85 %")
+
+        guests.make_storage(rest, self.env.node, self.env.quiet)
+        rest.wait(rest.post(path("qemu"), vmid=700, bios="ovmf", machine="q35", efidisk0="local:1,pre-enrolled-keys=1"))
+        page.open("/guest/700/hardware?edit=memory")
+        page.fill("[name=balloon]", "256")
+        page.fill("[name=shares]", "3000")
+        page.inspect("vm-memory")
+        self.submit("Save")
+        config = rest.get(path("qemu", 700, "config"))
+        self.assertEqual((config["balloon"], config["shares"], "allow-ksm" in config), (256, 3000, False))
+        page.click("[data-name=efidisk0] [aria-haspopup]")
+        page.press("Add the certificates of 2023")
+        page.inspect("efi-keys")
+        page.press("Add", "dialog")
+        page.find("body", "install a newer package ovmf")
+
+    def test_an_opentelemetry_server_takes_plain_json(self) -> None:
+        page, path = self.page, "/cluster/metrics/server/otel"
+        page.open("/settings/metrics?add=1")
+        page.fill("[name=id]", "otel")
+        page.choose("[name=type]", "opentelemetry")
+        page.fill("[name=server]", "127.0.0.1")
+        page.fill("[name=otel-headers]", '{"Authorization": "Bearer a"}')
+        page.click("[name=disable]")
+        page.click("form summary")
+        page.fill("[name=otel-resource-attributes]", '{"a": "b"}')
+        page.inspect("metric-server-otel")
+        self.submit("Add")
+        self.addCleanup(self.env.rest.delete, path)
+        self.assertEqual([self.env.rest.get(path)[name] for name in ("port", "otel-resource-attributes")],
+                         [4318, "eyJhIjogImIifQ=="])
 
     def test_notifications(self) -> None:
         page = self.page

@@ -7,7 +7,7 @@ from errors import ContractError
 # Each meaning has one verb. Add a verb only for a new kind of action.
 VERBS = set("""list show create set delete
     admit apply arm attach authorize backup cancel check clone compile confirm connect console copy deactivate disable
-    disarm discard download drain dump edit enable exec explain export extend follow forget freeze fsck fstrim gc import
+    disarm discard download drain dump edit enable enroll exec explain export extend follow forget freeze fsck fstrim gc import
     in init install issue join launch leave lock login logout migrate monitor mount move open order out ping power
     preview prune pull purge push put read reboot receive recover refresh regenerate reload relocate renew repair
     replace rescan reset resize restart restore resume retry revoke rollback run scan scrub send setup shell shutdown

@@ -69,10 +69,7 @@ static const struct alias {
     {"qm", "disk rescan", "qemu rescan", "", 0},
     {"qm", "importovf", "qemu create", "vmid manifest storage", CLI_FORM_OVF},
     {"qm", "import", "qemu create", "vmid source", CLI_FORM_MACHINE},
-    {"qm", "enroll-efi-keys", NULL,
-     "enrol new certificates from inside the guest; a new efidisk0 with pre-enrolled-keys=1 gets those of "
-     "the package ovmf",
-     0},
+    {"qm", "enroll-efi-keys", "qemu efi-key enroll", "vmid", 0},
     {"qm", "cleanup", NULL, INTERNAL, 0},
     {"qm", "nbdstop", NULL, INTERNAL, 0},
     {"qm", "mtunnel", NULL, INTERNAL, 0},

@@ -105,6 +105,8 @@ struct compute_driver {
                                  const struct compute_disk_limit *limits, struct atl_error *err);
     /* Plugs or unplugs processors, and waits up to 5 s for the guest to release them. */
     enum atl_code (*set_vcpus)(void *self, uint32_t vmid, uint32_t count, struct atl_error *err);
+    /* Asks the guest to use only so much of its memory. NULL if the driver has no domains. */
+    enum atl_code (*set_balloon)(void *self, uint32_t vmid, uint64_t size_bytes, struct atl_error *err);
     /* limit_percent: percent of one CPU, 0 for no limit. units: 0 keeps the current value. */
     enum atl_code (*cpu_limits)(void *self, uint32_t vmid, uint64_t limit_percent, uint64_t units,
                                 struct atl_error *err);

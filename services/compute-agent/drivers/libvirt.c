@@ -596,6 +596,16 @@ static enum atl_code libvirt_set_vcpus(void *self, uint32_t vmid, uint32_t count
                                                                              : ATL_OK;
 }
 
+static enum atl_code libvirt_set_balloon(void *self, uint32_t vmid, uint64_t size_bytes,
+                                         struct atl_error *err)
+{
+    DOMAIN_FREE_AT_EXIT virDomainPtr domain = NULL;
+    ATL_TRY(find_domain(self, vmid, &domain, err));
+    return virDomainSetMemoryFlags(domain, size_bytes >> 10, VIR_DOMAIN_AFFECT_LIVE) < 0
+               ? libvirt_fail(err, NULL)
+               : ATL_OK;
+}
+
 /* --- statistics --- */
 
 static uint64_t parameter_number(const virTypedParameter *parameter)
@@ -758,6 +768,7 @@ const struct compute_driver compute_libvirt_driver = {
     .add_iothread = libvirt_add_iothread,
     .disk_limits = libvirt_disk_limits,
     .set_vcpus = libvirt_set_vcpus,
+    .set_balloon = libvirt_set_balloon,
     .cpu_limits = libvirt_cpu_limits,
     .sample = libvirt_sample,
     .wait = libvirt_wait,

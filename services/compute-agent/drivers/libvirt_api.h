@@ -56,6 +56,7 @@
 #define virDomainRestoreFlags                ATL_LAZY(LIBVIRT, virDomainRestoreFlags)
 #define virDomainResume                      ATL_LAZY(LIBVIRT, virDomainResume)
 #define virDomainSetBlockIoTune              ATL_LAZY(LIBVIRT, virDomainSetBlockIoTune)
+#define virDomainSetMemoryFlags              ATL_LAZY(LIBVIRT, virDomainSetMemoryFlags)
 #define virDomainSetSchedulerParametersFlags ATL_LAZY(LIBVIRT, virDomainSetSchedulerParametersFlags)
 #define virDomainSetVcpusFlags               ATL_LAZY(LIBVIRT, virDomainSetVcpusFlags)
 #define virDomainShutdownFlags               ATL_LAZY(LIBVIRT, virDomainShutdownFlags)

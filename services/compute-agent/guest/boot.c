@@ -224,15 +224,7 @@ static void continue_round(struct compute_boot *boot)
 static atl_ns read_boot_delay(const struct compute_agent *compute)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const struct atl_file *file = atl_tree_cache_get(
-        compute->tree_cache, atl_arena_format(&arena, "nodes/%s/config", compute->options.node));
-    struct atl_section *sections = NULL;
-    size_t count = 0;
-    if (file == NULL || atl_guest_decode(&atl_msg_node_v1_NodeConfig, file->bytes, file->size, &arena,
-                                         &sections, &count, NULL) != ATL_OK)
-        return ATL_MS;
-    const Atoll__Node__V1__NodeConfig *config = (const void *)sections[0].message;
-    int64_t seconds = config->startall_onboot_delay;
+    int64_t seconds = compute_node_config(compute, &arena)->startall_onboot_delay;
     return seconds > 0 && seconds <= DELAY_MAX_S ? seconds * ATL_SECOND : ATL_MS;
 }
 

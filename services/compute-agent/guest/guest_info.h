@@ -14,6 +14,9 @@ struct compute_guest_info {
     double cpus;   /* 0: all host CPUs */
     uint64_t nets; /* containers: bit n is set if net[n] exists */
     uint64_t maxmem;
+    uint64_t minmem; /* virtual machines: the node may shrink it to this size; 0: it may not */
+    uint32_t shares;
+    bool has_usb; /* virtual machines: it has a USB device, or one that is absent */
     uint64_t maxswap;
     uint64_t maxdisk;
     char *name; /* these four: atl_strdup() or NULL */

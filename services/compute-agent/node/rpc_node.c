@@ -63,17 +63,11 @@ static int64_t read_uptime(void)
 
 /* --- status --- */
 
-static uint64_t read_available_memory(const char *meminfo, struct atl_arena *arena)
-{
-    return compute_node_available_memory(meminfo,
-                                         compute_read_optional_file("/proc/spl/kstat/zfs/arcstats", arena));
-}
-
 static void fill_memory(Atoll__Node__V1__GetStatusReply *reply, struct atl_arena *arena)
 {
     const char *text = compute_read_optional_file("/proc/meminfo", arena);
     uint64_t total = compute_node_parse_meminfo(text, "MemTotal");
-    uint64_t available = read_available_memory(text, arena);
+    uint64_t available = compute_available_memory(text, arena);
     uint64_t swap_total = compute_node_parse_meminfo(text, "SwapTotal");
     uint64_t swap_free = compute_node_parse_meminfo(text, "SwapFree");
     reply->memory = pb_node_get_status_reply_memory_new(arena);
@@ -286,7 +280,7 @@ static void module_status(void *self, struct compute_status *status)
     pb_store_node_status_set_cpu(node, module->cpu);
     pb_store_node_status_set_maxcpu(node, cpus > 0 ? (uint32_t)cpus : 1);
     pb_store_node_status_set_maxmem(node, compute_node_parse_meminfo(memory, "MemTotal"));
-    pb_store_node_status_set_mem(node, node->maxmem - read_available_memory(memory, arena));
+    pb_store_node_status_set_mem(node, node->maxmem - compute_available_memory(memory, arena));
     pb_store_node_status_set_uptime(node, (uint64_t)read_uptime());
     pb_store_node_status_set_iowait(node, module->wait);
     compute_node_add_figures(node, memory, arena);

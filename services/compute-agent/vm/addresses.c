@@ -25,12 +25,6 @@ struct compute_vm_addresses {
     struct compute_addresses found;
 };
 
-static struct compute_vm_guest *find_vm(struct compute_vm_module *qemu, uint32_t vmid)
-{
-    const struct compute_vm_guest *vm = compute_vm_guest_find(qemu, vmid);
-    return vm != NULL ? &qemu->vms[vm - qemu->vms] : NULL;
-}
-
 static uint64_t uptime_s(const struct compute_vm_guest *vm)
 {
     return compute_sample_uptime_s(&vm->sample, atl_clock_boot() / ATL_MS);
@@ -39,7 +33,7 @@ static uint64_t uptime_s(const struct compute_vm_guest *vm)
 /* A guest that has not answered keeps its last addresses. */
 static void finish_question(struct compute_vm_addresses *self)
 {
-    struct compute_vm_guest *vm = find_vm(self->qemu, self->vmid);
+    struct compute_vm_guest *vm = compute_vm_guest_edit(self->qemu, self->vmid);
     self->vmid = 0;
     if (vm == NULL)
         return;

@@ -265,6 +265,17 @@ static enum atl_code handle_check_start(struct compute_vm_module *qemu, struct a
     return ATL_OK;
 }
 
+static enum atl_code handle_efi_keys(struct compute_vm_module *qemu, struct atl_request *request,
+                                     const Atoll__Qemu__V1__EnrollEfiKeysRequest *in, struct atl_error *err)
+{
+    struct atl_arena *arena = atl_request_arena(request);
+    if (compute_guest_require_file(qemu->compute, &compute_vm_kind, in->vmid, err) == NULL)
+        return ATL_E_ABSENT;
+    compute_task_reply(qemu->compute, request, "qmefikeys", atl_arena_format(arena, "%" PRIu32, in->vmid),
+                       &compute_vm_task_spec_new(qemu, request, in->vmid, arena)->base);
+    return ATL_OK;
+}
+
 /* The node does not own the guest, so there is no file, no lock and no hook script. */
 static void stop_leftover(struct compute_vm_module *qemu, struct atl_request *request,
                           const Atoll__Qemu__V1__StopRequest *in)
@@ -437,7 +448,8 @@ ATL_HANDLERS(qemu_v1_Qemu, struct compute_vm_module, .List = compute_vm_list, .C
              .AgentPing_any = compute_vm_agent, .AgentNetworkGetInterfaces_any = compute_vm_agent,
              .AgentExec = compute_vm_agent_exec, .AgentExecStatus = compute_vm_agent_exec_status,
              .AgentGetOsinfo_any = compute_vm_agent, .AgentShutdown_any = compute_vm_agent,
-             .Monitor_try = compute_vm_monitor, .CheckStart_try = handle_check_start);
+             .Monitor_try = compute_vm_monitor, .CheckStart_try = handle_check_start,
+             .EnrollEfiKeys_try = handle_efi_keys);
 
 void compute_vm_rpc_serve(struct compute_vm_module *qemu)
 {

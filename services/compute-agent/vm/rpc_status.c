@@ -16,8 +16,6 @@
 #include "pure/text.h"
 #include "vm/vm.h"
 
-enum { SHARES_DEFAULT = 1000 };
-
 struct view { /* shared by list and status */
     enum compute_state state;
     const struct compute_vm_guest *vm;
@@ -244,7 +242,7 @@ static void answer_get_status(struct atl_request *request, const ProtobufCMessag
     reply.spice = reply.has_spice;
     reply.has_balloon_min = reply.has_shares = config->has_balloon && config->balloon > 0;
     reply.balloon_min = (int64_t)((uint64_t)config->balloon << 20);
-    reply.shares = config->has_shares ? config->shares : SHARES_DEFAULT;
+    reply.shares = compute_balloon_shares(config);
     status_counters(&view, &reply);
     if (view.state != COMPUTE_STOPPED)
         status_running(view.sample, config, arena, &reply);

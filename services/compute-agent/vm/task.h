@@ -8,6 +8,7 @@
 #include "atoll/qemu/v1/work.pb-c.h"
 #include "atoll/storage/v1/import.pb-c.h"
 #include "atoll/storage/v1/volume.pb-c.h"
+#include "core/hardware/catalog.h"
 #include "core/vm/cloudinit.h"
 #include "core/vm/config.h"
 #include "core/vm/domxml.h"
@@ -175,6 +176,14 @@ ATL_MUST_CHECK enum atl_code compute_vm_add_net(struct compute_vm_task *worker, 
 ATL_MUST_CHECK enum atl_code compute_vm_find_devices(struct compute_vm_task *worker,
                                                      const Atoll__Qemu__V1__Config *config,
                                                      struct compute_machine *machine, struct atl_error *err);
+/* Reads a file of mappings or CPU models from the tree. A missing file is empty. */
+ATL_MUST_CHECK enum atl_code compute_vm_read_catalog(struct compute_vm_task *worker,
+                                                     enum compute_catalog_kind kind,
+                                                     struct compute_catalog *ret_catalog,
+                                                     struct atl_error *err);
+/* Gives a new EFI disk the firmware's variables, and moves those of a disk that has grown to its end. */
+ATL_MUST_CHECK enum atl_code compute_vm_fill_efi_disk(const struct compute_machine *machine,
+                                                      struct atl_error *err);
 /* The first step of compute_vm_prepare_devices(), which changes nothing. */
 ATL_MUST_CHECK enum atl_code compute_vm_check_devices(struct compute_vm_task *worker,
                                                       const struct compute_machine *machine,
@@ -226,7 +235,7 @@ void compute_vm_remove_run_dir(const struct compute_vm_task *worker);
 /* The tasks, by type. */
 atl_task_fn compute_vm_task_start, compute_vm_task_stop, compute_vm_task_shutdown, compute_vm_task_reboot,
     compute_vm_task_reset, compute_vm_task_suspend, compute_vm_task_resume;
-atl_task_fn compute_vm_task_check;
+atl_task_fn compute_vm_task_check, compute_vm_task_efi_keys, compute_vm_task_usb;
 atl_task_fn compute_vm_task_stopped; /* after a guest has stopped by itself */
 atl_task_fn compute_vm_task_create, compute_vm_task_config, compute_vm_task_destroy, compute_vm_task_resize;
 

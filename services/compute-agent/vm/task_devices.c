@@ -15,8 +15,6 @@
 #include "vm/hardware/host.h"
 #include "vm/task.h"
 
-enum { EFI_DISK_MAX = 64 << 20 };
-
 char *compute_vm_note_path(const char *run_dir, uint32_t vmid, const char *name, struct atl_arena *arena)
 {
     return atl_arena_format(arena, "%s/qemu/%" PRIu32 ".%s", run_dir, vmid, name);
@@ -31,8 +29,8 @@ struct search {
     const char *name; /* the setting that is being looked up */
 };
 
-static enum atl_code read_catalog(struct compute_vm_task *worker, enum compute_catalog_kind kind,
-                                  struct compute_catalog *ret_catalog, struct atl_error *err)
+enum atl_code compute_vm_read_catalog(struct compute_vm_task *worker, enum compute_catalog_kind kind,
+                                      struct compute_catalog *ret_catalog, struct atl_error *err)
 {
     struct atl_file file = {0};
     enum atl_code code =
@@ -70,7 +68,7 @@ static enum atl_code find_mapped(const struct search *search, enum compute_catal
 {
     struct compute_vm_task *worker = search->worker;
     struct compute_catalog catalog;
-    ATL_TRY(read_catalog(worker, kind, &catalog, err));
+    ATL_TRY(compute_vm_read_catalog(worker, kind, &catalog, err));
     const struct compute_catalog_entry *entry = compute_catalog_find(&catalog, id, err);
     if (entry == NULL)
         return ATL_E_ABSENT;
@@ -113,19 +111,16 @@ static enum atl_code find_pci(const struct search *search, const Atoll__Qemu__V1
 static enum atl_code find_usb(const struct search *search, const Atoll__Qemu__V1__Usb *usb,
                               const char **ret_found, struct atl_error *err)
 {
-    struct atl_arena *arena = &search->worker->arena;
+    struct compute_vm_task *worker = search->worker;
+    struct compute_catalog mappings = {.kind = COMPUTE_USB, .arena = &worker->arena};
     if (usb->mapping != NULL)
-        return find_mapped(search, COMPUTE_USB, usb->mapping, NULL, ret_found, err);
-    const char *colon = strchr(usb->host, ':');
-    /* Both halves have four digits, and may start with "0x". */
-    const char *id =
-        colon != NULL ? atl_arena_format(arena, "%.4s:%s", colon - 4, colon + strlen(colon) - 4) : NULL;
-    const enum atl_code code =
-        compute_host_find_usb(id, id == NULL ? usb->host : NULL, arena, ret_found, err);
+        ATL_TRY(compute_vm_read_catalog(worker, COMPUTE_USB, &mappings, err));
+    const enum atl_code code = compute_host_find_usb_of(usb, &mappings, worker->spec->node, ret_found, err);
     if (code != ATL_E_ABSENT || !search->worker->is_starting)
         return code;
-    compute_guest_notice(&search->worker->guest, "%s: %s, so the VM starts without it", search->name,
-                         err->text);
+    compute_guest_notice(&search->worker->guest,
+                         "%s: %s, so the VM starts without it, and gets it when it is plugged in",
+                         search->name, err->text);
     return ATL_OK;
 }
 
@@ -180,7 +175,7 @@ static enum atl_code find_custom_cpu(struct compute_vm_task *worker, const Atoll
         machine->custom_cpu = pb_qemu_cpu_new(&worker->arena);
         return ATL_OK;
     }
-    enum atl_code code = read_catalog(worker, COMPUTE_CPU_MODELS, &models, &error);
+    enum atl_code code = compute_vm_read_catalog(worker, COMPUTE_CPU_MODELS, &models, &error);
     if (code == ATL_OK)
         code = compute_cpu_resolve(&models, config->cpu, &machine->custom_cpu, &error);
     return code == ATL_OK ? ATL_OK : atl_fail(err, code, "cpu", "cpu: %s", error.text);
@@ -297,15 +292,15 @@ static enum atl_code check_efi_disk(const struct compute_machine *machine, struc
     return atl_fail(err, ATL_E_STATE, "efidisk0", "efidisk0: the volume is too small for its efitype");
 }
 
-static enum atl_code fill_efi_disk(const struct compute_machine *machine, struct atl_error *err)
+enum atl_code compute_vm_fill_efi_disk(const struct compute_machine *machine, struct atl_error *err)
 {
     const struct compute_volume *volume = compute_machine_volume(machine, "efidisk0");
     ATL_BUF_AT_EXIT struct atl_buf disk = {0};
     ATL_BUF_AT_EXIT struct atl_buf store = {0};
     if (volume == NULL || machine->ovmf_vars == NULL)
         return ATL_OK;
-    ATL_TRY(atl_fs_read(volume->path, EFI_DISK_MAX, NULL, &disk, err));
-    ATL_TRY(atl_fs_read(machine->ovmf_vars, EFI_DISK_MAX, NULL, &store, err));
+    ATL_TRY(atl_fs_read(volume->path, COMPUTE_EFI_DISK_MAX, NULL, &disk, err));
+    ATL_TRY(atl_fs_read(machine->ovmf_vars, COMPUTE_EFI_DISK_MAX, NULL, &store, err));
     if (disk.length < store.length || store.length == 0)
         return atl_fail(err, ATL_E_STATE, "efidisk0", "efidisk0: the volume is too small for its efitype");
     if (!compute_efi_store_place((uint8_t *)disk.data, disk.length, (const uint8_t *)store.data,
@@ -463,7 +458,7 @@ enum atl_code compute_vm_prepare_devices(struct compute_vm_task *worker,
     compute_vm_release_devices(worker); /* an earlier start may have been interrupted */
     ATL_TRY(compute_vm_check_devices(worker, machine, err));
     remove_old_overlays(worker, machine);
-    ATL_TRY(fill_efi_disk(machine, err));
+    ATL_TRY(compute_vm_fill_efi_disk(machine, err));
     for (size_t i = 0; i < config->n_hostpci; i++)
         ATL_TRY(config->hostpci[i]->value->mdev != NULL
                     ? create_mdev(worker, machine, config->hostpci[i], err)

@@ -29,6 +29,12 @@ const struct compute_vm_guest *compute_vm_guest_find(const struct compute_vm_mod
     return low < qemu->vm_count && qemu->vms[low].sample.vmid == vmid ? &qemu->vms[low] : NULL;
 }
 
+struct compute_vm_guest *compute_vm_guest_edit(struct compute_vm_module *qemu, uint32_t vmid)
+{
+    const struct compute_vm_guest *vm = compute_vm_guest_find(qemu, vmid);
+    return vm != NULL ? &qemu->vms[vm - qemu->vms] : NULL;
+}
+
 enum compute_state compute_vm_state(const struct compute_vm_module *qemu, uint32_t vmid)
 {
     const struct compute_vm_guest *vm = compute_vm_guest_find(qemu, vmid);
@@ -148,6 +154,7 @@ static void merge_sample(const struct compute_vm_guest *before, const struct com
     if (same) {
         vm->addresses = before->addresses;
         vm->addresses_due = before->addresses_due;
+        vm->kept = before->kept;
     }
     if (same && now->memhost == 0 && before->sample.memhost > 0)
         reuse_counters(&before->sample, &vm->sample);
@@ -288,6 +295,9 @@ static enum atl_code read_info(const struct atl_file *file, struct compute_guest
     info->serial = config->n_serial > 0;
     info->cpus = compute_vcpus_now(config);
     info->maxmem = compute_memory_mib(config) << 20;
+    info->minmem = compute_balloon_minimum_mib(config) << 20;
+    info->shares = compute_balloon_shares(config);
+    info->has_usb = config->n_usb > 0;
     info->maxdisk = disk_size(config, &arena);
     info->name = config->name != NULL ? atl_strdup(config->name) : NULL;
     info->display_name = config->display_name != NULL ? atl_strdup(config->display_name) : NULL;
@@ -464,6 +474,8 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
     qemu->unplugs = compute_vm_unplugs_open(qemu, prefix);
     qemu->addresses = compute_vm_addresses_open(qemu);
     qemu->hardware = compute_hardware_open(compute, qemu->hypervisor);
+    qemu->memory = compute_vm_memory_open(qemu);
+    qemu->usb = compute_vm_usb_open(qemu);
     compute_vm_rpc_serve(qemu);
     return ATL_OK;
 }
@@ -477,6 +489,8 @@ static void module_close(void *self)
     compute_hypervisor_close(&qemu->hypervisor);
     compute_vm_unplugs_close(&qemu->unplugs);
     compute_vm_addresses_close(&qemu->addresses);
+    compute_vm_memory_close(&qemu->memory);
+    compute_vm_usb_close(&qemu->usb);
     compute_hardware_close(&qemu->hardware);
     compute_vm_waits_free(qemu);
     compute_vm_exits_free(qemu);
@@ -505,13 +519,14 @@ static void task_changed(void *self, const struct atl_task_info *info)
 }
 
 static const struct atl_task_type task_types[] = {
-    {"qmstopped", compute_vm_task_stopped}, {"qmstart", compute_vm_task_start},
-    {"qmstop", compute_vm_task_stop},       {"qmshutdown", compute_vm_task_shutdown},
-    {"qmreboot", compute_vm_task_reboot},   {"qmreset", compute_vm_task_reset},
-    {"qmpause", compute_vm_task_suspend},   {"qmresume", compute_vm_task_resume},
-    {"qmcreate", compute_vm_task_create},   {"qmconfig", compute_vm_task_config},
-    {"qmdestroy", compute_vm_task_destroy}, {"resize", compute_vm_task_resize},
-    {"qmcheck", compute_vm_task_check},
+    {"qmstopped", compute_vm_task_stopped},  {"qmstart", compute_vm_task_start},
+    {"qmstop", compute_vm_task_stop},        {"qmshutdown", compute_vm_task_shutdown},
+    {"qmreboot", compute_vm_task_reboot},    {"qmreset", compute_vm_task_reset},
+    {"qmpause", compute_vm_task_suspend},    {"qmresume", compute_vm_task_resume},
+    {"qmcreate", compute_vm_task_create},    {"qmconfig", compute_vm_task_config},
+    {"qmdestroy", compute_vm_task_destroy},  {"resize", compute_vm_task_resize},
+    {"qmcheck", compute_vm_task_check},      {"qmusb", compute_vm_task_usb},
+    {"qmefikeys", compute_vm_task_efi_keys},
 };
 
 static void on_result_read(struct atl_request *request, const ProtobufCMessage *input, void *user)

@@ -23,6 +23,11 @@ struct compute_vm_guest {
     uint64_t net_before, disk_before;
     struct compute_addresses addresses;
     atl_ns addresses_due; /* time of the next question for them */
+    struct {
+        bool has_balloon_job;
+        bool was_ballooned;   /* the node has taken memory from it, and has not given all back */
+        uint64_t usb_devices; /* a hash of the node's devices when they were last compared with its own */
+    } kept;                   /* as long as its process lives */
 };
 
 struct compute_vm_wait;
@@ -49,11 +54,14 @@ struct compute_vm_module {
     atl_ns powered_until;
     struct compute_vm_receive *receives; /* requests that wait until a task listens */
     struct compute_vm_addresses *addresses;
+    struct compute_vm_memory *memory;
+    struct compute_vm_usb *usb;
 };
 
 /* --- state --- */
 
 const struct compute_vm_guest *compute_vm_guest_find(const struct compute_vm_module *qemu, uint32_t vmid);
+struct compute_vm_guest *compute_vm_guest_edit(struct compute_vm_module *qemu, uint32_t vmid);
 enum compute_state compute_vm_state(const struct compute_vm_module *qemu, uint32_t vmid);
 /* Replaces the list of running guests and publishes state changes. */
 void compute_vm_store_samples(const struct compute_sample *samples, size_t count, void *qemu);
@@ -148,6 +156,14 @@ void compute_vm_unplugs_close(struct compute_vm_unplugs **unplugs); /* close the
 /* Keeps the addresses of the running guests current. */
 struct compute_vm_addresses *compute_vm_addresses_open(struct compute_vm_module *qemu);
 void compute_vm_addresses_close(struct compute_vm_addresses **addresses); /* close the hypervisor first */
+
+/* Sets the balloons, and runs KSM. */
+struct compute_vm_memory *compute_vm_memory_open(struct compute_vm_module *qemu);
+void compute_vm_memory_close(struct compute_vm_memory **memory); /* close the hypervisor first */
+
+/* Attaches USB devices that appear or return. */
+struct compute_vm_usb *compute_vm_usb_open(struct compute_vm_module *qemu);
+void compute_vm_usb_close(struct compute_vm_usb **usb); /* close the hypervisor first */
 
 /* Starts a task that changes the configuration. When it ends, the request is answered with no data or with
  * its error. delay, unless 0: the method answers TaskRef, with the id if the task takes longer than this. */

@@ -6,7 +6,8 @@ export type SettingGroup = 'hardware' | 'cloudinit' | 'options' | 'hidden';
 
 const DISK = /^((ide|sata|scsi|virtio|mp|efidisk|tpmstate|unused)\d+|rootfs)$/;
 const DEVICE = /^(net|usb|hostpci|serial|parallel|audio|rng|virtiofs|dev|numa)\d+$|^(watchdog|ivshmem)$/;
-const MACHINE = /^(memory|balloon|swap|cores|sockets|vcpus|cpu|cpulimit|cpuunits|bios|machine|vga|scsihw)$/;
+const MACHINE =
+    /^(memory|balloon|shares|allow-ksm|swap|cores|sockets|vcpus|cpu|cpulimit|cpuunits|bios|machine|vga|scsihw)$/;
 const CLOUD_INIT = /^(ci[a-z]+|sshkeys|ipconfig\d+|nameserver|searchdomain)$/;
 // Parameters of the request, settings of other tabs, and state that Atoll keeps itself.
 const HIDDEN =
@@ -60,7 +61,7 @@ export function cardOf(name: string, value = ''): HardwareCard {
     if (/^(efidisk|tpmstate)\d$/.test(name)) return 'system';
     if (isDisk(name)) return isCd(value) || isCloudInit(value) ? 'drives' : 'disks';
     if (isDevice(name)) return stemOf(name) === 'net' ? 'network' : 'devices';
-    if (/^(memory|balloon|swap)$/.test(name)) return 'memory';
+    if (/^(memory|balloon|shares|allow-ksm|swap)$/.test(name)) return 'memory';
     return /^(cores|sockets|vcpus|cpu\w*)$/.test(name) ? 'processor' : 'system';
 }
 

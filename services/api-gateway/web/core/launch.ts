@@ -61,7 +61,7 @@ export type LaunchGroup = HardwareCard | 'cloudinit' | 'options';
 export function launchGroupOf(type: string, input: string): LaunchGroup {
     const [name] = input.split('.');
     if (name === 'affinity') return 'processor';
-    if (/^(hugepages|allow-ksm)$/.test(name)) return 'memory';
+    if (name === 'hugepages') return 'memory';
     if (/^(preset|ostype|boot|agent|arch|kvm|acpi|smbios1|amd-sev|unprivileged|features)$/.test(name))
         return 'system';
     if (type === 'lxc' && /^(nameserver|searchdomain)$/.test(name)) return 'network';

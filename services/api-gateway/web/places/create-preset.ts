@@ -21,7 +21,6 @@ export const NOT_FOR_NEW_GUESTS = [
     'keephugepages',
     'pci-layout',
     'rootfs',
-    'shares',
     'smp',
     'spice_enhancements',
     'tdf',

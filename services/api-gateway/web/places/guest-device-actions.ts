@@ -75,6 +75,13 @@ async function removeDevice(guest: Guest, config: Values, name: string, verb: st
     await runChange(label, remove(), isUndoable ? undo : undefined);
 }
 
+async function enrollKeys(guest: Guest): Promise<void> {
+    const label = hardware('enrollKeys');
+    if (!(await confirm({ title: `${label}?`, verb: common('add'), text: hardware('enrollKeysRisk') })))
+        return;
+    await runChange(label, requestGuest(guest, 'POST', '/enroll-efi-keys'));
+}
+
 export function deviceMenu(guest: Guest, { values }: GuestConfig, name: string): MenuItem[] {
     const value = values[name];
     if (!value || !isDevice(name)) return [];
@@ -95,7 +102,15 @@ export function deviceMenu(guest: Guest, { values }: GuestConfig, name: string):
     const hasData = ownDisks({ [name]: value }).length > 0;
     const label = t(hasData ? 'detach' : 'remove');
     const run = () => removeDevice(guest, values, name, label);
+    const lacksNewKeys = value.includes('pre-enrolled-keys=1') && !value.includes('ms-cert=2023k');
+    const enroll: MenuItem = {
+        icon: 'plus',
+        label: hardware('enrollKeys'),
+        refusal: refusal ?? (guest.status === 'running' ? hardware('enrollKeysStopped') : undefined),
+        run: () => enrollKeys(guest),
+    };
     return [
+        ...(lacksNewKeys ? [enroll] : []),
         ...(isCd(value) ? [opens('medium', 'cd')] : []),
         ...(hasData && !/^(efidisk|tpmstate)/.test(name) ? [opens('grow', 'expand')] : []),
         ...(hasData

@@ -17,7 +17,7 @@ import { memoryBytes, partsIn } from './guest-describe';
 type Design = Partial<FormSpec>;
 
 export const PROCESSOR = ['cores', 'sockets', 'cpu', 'vcpus', 'cpulimit', 'cpuunits'];
-export const MEMORY = ['memory', 'balloon', 'swap'];
+export const MEMORY = ['memory', 'balloon', 'shares', 'allow-ksm', 'swap'];
 
 /** The parts that a form shows first, by the stem of the setting. */
 const FIRST_PARTS: Record<string, string[]> = {
@@ -77,7 +77,7 @@ function memoryForm(guest: Guest): Design {
     const text = t('tooMuchMemory', { node: guest.node, size: formatBytes(max) });
     return {
         only: MEMORY,
-        help: { memory: '' },
+        help: { memory: '', balloon: t('balloonHelp'), shares: t('sharesHelp') },
         notes: ({ memory }) => [max > 0 && memoryBytes(memory) > max && { text }],
     };
 }

@@ -64,8 +64,15 @@ function formsOf(
             current: toValues(config ?? {}),
             reread: () => call('GET /nodes/{node}/config', { node }),
             spread: ['wakeonlan', 'location'],
-            only: ['description', 'startall-onboot-delay', 'wakeonlan', 'location'],
-            first: ['description', 'startall-onboot-delay', 'wakeonlan.mac'],
+            only: [
+                'description',
+                'startall-onboot-delay',
+                'ballooning-target',
+                'ksm',
+                'wakeonlan',
+                'location',
+            ],
+            first: ['description', 'startall-onboot-delay', 'ballooning-target', 'ksm', 'wakeonlan.mac'],
             ...optionTexts(),
         },
     };
@@ -159,6 +166,7 @@ export default function NodeSystem({ node }: { node: string }) {
                                         t('bootDelay'),
                                         t('seconds', { count: config['startall-onboot-delay'] ?? 0 }),
                                     ],
+                                    [t('memoryTarget'), `${config['ballooning-target'] ?? 80} %`],
                                     [t('wakeOnLan'), config.wakeonlan ?? t('noMac')],
                                     [t('location'), config.location],
                                 ]}

@@ -78,3 +78,19 @@ void compute_fill_defaults(struct compute_file *file, const struct compute_defau
     pb_qemu_meta_property_set_ctime(meta, defaults->now);
     file->main->state->meta = meta;
 }
+
+uint64_t compute_balloon_minimum_mib(const Atoll__Qemu__V1__Config *config)
+{
+    const bool is_pinned = config->n_hostpci > 0 || config->hugepages != NULL || config->amd_sev != NULL;
+    return !is_pinned && config->balloon > 0 && (uint64_t)config->balloon < compute_memory_mib(config)
+               ? (uint64_t)config->balloon
+               : 0;
+}
+
+uint32_t compute_balloon_shares(const Atoll__Qemu__V1__Config *config)
+{
+    enum { SHARES_DEFAULT = 1000, SHARES_MAX = 50000 };
+    return config->has_shares && config->shares >= 0 && config->shares <= SHARES_MAX
+               ? (uint32_t)config->shares
+               : SHARES_DEFAULT;
+}

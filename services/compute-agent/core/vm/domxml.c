@@ -3,6 +3,7 @@
 
 #include <openssl/evp.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum { NAMED_UUID = 37 };
@@ -149,6 +150,16 @@ static void domain_vcpu(const struct compute_guest *guest, struct compute_xml *x
 /* --- small devices ----------------------------------------------------------------------------------------
  */
 
+/* A VM that is fixed to an older machine version keeps the balloon of that time. */
+static bool reports_free_pages(const Atoll__Qemu__V1__Config *config)
+{
+    const char *type = config->machine != NULL ? config->machine->type : NULL;
+    const char *version = type != NULL ? strrchr(type, '-') : NULL;
+    char *rest = NULL;
+    const unsigned long major = version != NULL ? strtoul(version + 1, &rest, 10) : 0;
+    return major == 0 || major > 6 || (major == 6 && rest[0] == '.' && strtoul(rest + 1, NULL, 10) >= 2);
+}
+
 static void domain_balloon(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml)
 {
     if (config->has_balloon && config->balloon == 0) {
@@ -157,6 +168,7 @@ static void domain_balloon(const Atoll__Qemu__V1__Config *config, struct compute
     }
     compute_xml_begin(xml, "memballoon");
     compute_xml_attr(xml, "model", "virtio");
+    compute_xml_attr(xml, "freePageReporting", reports_free_pages(config) ? "on" : NULL);
     compute_xml_empty(xml, "stats", "period", "2", NULL);
     compute_xml_pci_address(config, COMPUTE_PCI_BALLOON, 0, xml);
     compute_xml_end(xml);

@@ -137,6 +137,8 @@ const Atoll__Qemu__V1__Cpu *compute_guest_cpu(const struct compute_guest *guest)
 
 /* Write one device, for hotplug. A memory module is named after the memory below it: "dimm2048". */
 void compute_usb_xml(const struct compute_guest *guest, const char *name, struct compute_xml *xml);
+/* True if the device of that name in a running domain is the one at "BUS/DEVICE". */
+bool compute_domain_has_usb(const char *xml, const char *name, const char *address);
 void compute_dimm_xml(uint64_t below_mib, uint64_t size_mib, struct compute_xml *xml);
 /* The memory of a running domain in MiB, and the start of its highest module; 0: it has none. */
 uint64_t compute_domain_memory_mib(const char *xml);
@@ -230,6 +232,10 @@ bool compute_is_windows(const Atoll__Qemu__V1__Config *config);
 uint32_t compute_vcpus_max(const Atoll__Qemu__V1__Config *config);
 uint32_t compute_vcpus_now(const Atoll__Qemu__V1__Config *config);
 uint64_t compute_memory_mib(const Atoll__Qemu__V1__Config *config);
+/* The size to which the node may shrink the VM. 0: it may not, because the VM has no minimum or its memory is
+ * pinned. */
+uint64_t compute_balloon_minimum_mib(const Atoll__Qemu__V1__Config *config);
+uint32_t compute_balloon_shares(const Atoll__Qemu__V1__Config *config);
 bool compute_hotplug_has(const Atoll__Qemu__V1__Config *config, const char *kind);
 bool compute_uses_kvm(const Atoll__Qemu__V1__Config *config, const struct compute_machine *machine);
 /* Turns %XX into bytes; the result lives in the arena. */

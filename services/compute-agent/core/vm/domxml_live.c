@@ -27,6 +27,20 @@ static const char *find_alias(const char *xml, const char *name)
     return strstr(xml, alias);
 }
 
+bool compute_domain_has_usb(const char *xml, const char *name, const char *address)
+{
+    const char *alias = find_alias(xml, name);
+    const char *begin = alias;
+    const char *slash = strchr(address, '/');
+    while (begin != NULL && begin > xml && !atl_text_begins(begin, "<hostdev "))
+        begin--;
+    if (begin == NULL || slash == NULL)
+        return false;
+    ATL_FREE_AT_EXIT char *source =
+        atl_format("<address bus='%.*s' device='%s'/>", (int)(slash - address), address, slash + 1);
+    return memmem(begin, (size_t)(alias - begin), source, strlen(source)) != NULL;
+}
+
 static bool is_block_device(const char *domain, const char *name)
 {
     const char *at = domain != NULL ? find_alias(domain, name) : NULL;

@@ -4,6 +4,8 @@
 
 #include "pure/base.h"
 
+enum { COMPUTE_EFI_DISK_MAX = 64 << 20 };
+
 /*
  * The firmware needs the store at the end of the disk. A new disk is all zeros and gets `template`. A disk
  * that a storage has rounded up has its store further ahead. Returns true if it has changed the disk.

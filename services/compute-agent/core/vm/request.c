@@ -185,13 +185,14 @@ static void warn_about_addresses(struct warnings *warnings, const Atoll__Qemu__V
 static void warn_about_options(struct warnings *warnings, const Atoll__Qemu__V1__Config *set,
                                const Atoll__Qemu__V1__Config *whole)
 {
-    static const char no_ballooning[] = "has no effect: the node does not take memory back from guests";
+    const bool shrinks = compute_balloon_minimum_mib(whole) > 0;
     const Atoll__Qemu__V1__Cpu *cpu = set->cpu;
     bool hyperv = cpu != NULL &&
                   (cpu->hv_vendor_id != NULL || (cpu->flags != NULL && strstr(cpu->flags, "+hv-") != NULL));
-    warn_if(warnings, set->balloon > 0 && (uint64_t)set->balloon < compute_memory_mib(whole), "balloon",
-            no_ballooning);
-    warn_if(warnings, set->shares > 0 && set->shares != 1000, "shares", no_ballooning);
+    warn_if(warnings, set->balloon > 0 && (uint64_t)set->balloon < compute_memory_mib(whole) && !shrinks,
+            "balloon", "has no effect: the memory of a VM with hostpci, hugepages or amd-sev cannot shrink");
+    warn_if(warnings, set->shares > 0 && set->shares != 1000 && !shrinks, "shares",
+            "has no effect unless balloon is below memory");
     warn_if(warnings, compute_hotplug_has(set, "memory") && !compute_can_hotplug_memory(whole), "hotplug",
             "memory has no effect without numa=1, or with explicit NUMA nodes");
     warn_if(warnings, set->agent != NULL && set->agent->fstrim_cloned_disks, "agent",
@@ -217,8 +218,9 @@ static void warn_about_devices(struct warnings *warnings, const Atoll__Qemu__V1_
         warn_if(warnings, !compute_uses_ovmf(whole), "efidisk0", "has no effect without bios=ovmf");
         warn_if(warnings, efi->pre_enrolled_keys && !compute_can_secure_boot(whole), "efidisk0",
                 "pre-enrolled-keys has no effect: secure boot needs bios=ovmf, machine=q35 and efitype=4m");
-        warn_if(warnings, efi->ms_cert != NULL && !atl_text_is(efi->ms_cert, "2011"), "efidisk0",
-                "ms-cert has no effect: the package ovmf determines the certificates");
+        warn_if(
+            warnings, efi->ms_cert != NULL && !atl_text_is(efi->ms_cert, "2011"), "efidisk0",
+            "ms-cert has no effect: it records the certificates that 'atoll vm efi-key enroll' has added");
     }
     warn_if(warnings, set->spice_enhancements != NULL && !compute_has_spice(whole), "spice_enhancements",
             "has no effect without a SPICE display");

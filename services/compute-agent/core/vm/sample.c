@@ -205,11 +205,16 @@ char *compute_sample_blockstat(const struct compute_sample *sample, struct atl_a
     return devices_json(sample, false, arena);
 }
 
+bool compute_sample_has_balloon_driver(const struct compute_sample *sample)
+{
+    return sample->balloon_report[BALLOON_TOTAL] > 0;
+}
+
 char *compute_sample_ballooninfo(const struct compute_sample *sample, struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     atl_json_add(&out, "{'actual':%" PRIu64 ",'max_mem':%" PRIu64, sample->balloon, sample->maxmem);
-    if (sample->balloon_report[BALLOON_TOTAL] > 0) { /* the guest has loaded its driver */
+    if (compute_sample_has_balloon_driver(sample)) {
         atl_buf_char(&out, ',');
         counters_json(balloon_counters, sample->balloon_report, &out);
     }

@@ -70,6 +70,7 @@ struct compute_statistic {
 void compute_sample_read(const struct compute_statistic *list, size_t count, struct atl_arena *arena,
                          struct compute_sample *sample);
 
+bool compute_sample_has_balloon_driver(const struct compute_sample *sample);
 uint64_t compute_sample_uptime_s(const struct compute_sample *sample, int64_t boot_clock_ms);
 /* The state as QEMU names it: "stopped", "running", "paused", "io-error", "watchdog", "suspended". It is
  * "not-responding" while QEMU hangs. */

@@ -9,7 +9,9 @@
 #include <unistd.h>
 
 #include "core/vm/config.h"
+#include "core/vm/domxml.h"
 #include "io/fs.h"
+#include "pure/fnv.h"
 #include "pure/lines.h"
 #include "pure/text.h"
 
@@ -148,6 +150,69 @@ enum atl_code compute_host_find_usb(const char *id, const char *port, struct atl
     }
     return atl_fail(err, ATL_E_ABSENT, NULL, "this node has no USB device%s%s%s%s", id != NULL ? " " : "",
                     id ?: "", port != NULL ? " on port " : "", port ?: "");
+}
+
+static enum atl_code find_mapped_usb(const char *id, const struct compute_catalog *mappings, const char *node,
+                                     const char **ret_address, struct atl_error *err)
+{
+    struct atl_error cause = {0};
+    const struct compute_catalog_entry *entry = compute_catalog_find(mappings, id, &cause);
+    if (entry == NULL)
+        return atl_fail_as(err, ATL_E_STATE, NULL, cause.text, cause.coding);
+    size_t count = 0;
+    const struct compute_place *places = compute_catalog_places(mappings, entry, node, &count);
+    if (count == 0)
+        return atl_fail(err, ATL_E_STATE, NULL, "USB mapping '%s' has no entry for node '%s'", id, node);
+
+    enum atl_code code = ATL_E_ABSENT;
+    for (size_t i = 0; i < count && code != ATL_OK; i++)
+        code = compute_host_find_usb(places[i].id, places[i].path, mappings->arena, ret_address, err);
+    return code;
+}
+
+enum atl_code compute_host_find_usb_of(const Atoll__Qemu__V1__Usb *usb,
+                                       const struct compute_catalog *mappings, const char *node,
+                                       const char **ret_address, struct atl_error *err)
+{
+    if (usb->mapping != NULL)
+        return find_mapped_usb(usb->mapping, mappings, node, ret_address, err);
+    const char *host = usb->host ?: "";
+    const char *colon = strchr(host, ':');
+    /* Both halves have four digits, and may start with "0x". */
+    const bool is_id = colon != NULL && colon - host >= 4 && strlen(colon) > 4;
+    const char *id =
+        is_id ? atl_arena_format(mappings->arena, "%.4s:%s", colon - 4, colon + strlen(colon) - 4) : NULL;
+    return compute_host_find_usb(id, is_id ? NULL : host, mappings->arena, ret_address, err);
+}
+
+const struct compute_usb_arrival *compute_host_list_usb_arrivals(const Atoll__Qemu__V1__Config *config,
+                                                                 const struct compute_catalog *mappings,
+                                                                 const char *node, const char *domain)
+{
+    struct compute_usb_arrival *list =
+        atl_arena_array(mappings->arena, struct compute_usb_arrival, config->n_usb + 1);
+    size_t count = 0;
+    for (size_t i = 0; i < config->n_usb; i++) {
+        const Atoll__Qemu__V1__Usb *usb = config->usb[i]->value;
+        struct compute_usb_arrival found = {
+            atl_arena_format(mappings->arena, "usb%" PRIu32, config->usb[i]->index), ""};
+        if (usb != NULL && !compute_usb_is_spice(usb) &&
+            compute_host_find_usb_of(usb, mappings, node, &found.address, NULL) == ATL_OK &&
+            !compute_domain_has_usb(domain, found.name, found.address))
+            list[count++] = found;
+    }
+    return list;
+}
+
+uint64_t compute_host_hash_usb(void)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    uint64_t hash = ATL_FNV64_INIT;
+    for (const char **name = compute_host_list(COMPUTE_USB_DEVICES, &arena); *name != NULL; name++)
+        if (strchr(*name, ':') == NULL) /* the others are interfaces, which come and go with their drivers */
+            hash = atl_fnv64_text(atl_fnv64_text(hash, *name),
+                                  compute_host_read(COMPUTE_USB_DEVICES, *name, "devnum", &arena));
+    return hash;
 }
 
 enum atl_code compute_host_find_place(enum compute_catalog_kind kind, const struct compute_place *place,

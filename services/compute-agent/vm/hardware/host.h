@@ -30,6 +30,25 @@ ATL_MUST_CHECK enum atl_code compute_host_find_pci(const char *addresses, struct
 ATL_MUST_CHECK enum atl_code compute_host_find_usb(const char *id, const char *port, struct atl_arena *arena,
                                                    const char **ret_address, struct atl_error *err);
 /*
+ * The same for the setting usbN, whose mapping is in `mappings`.
+ * Errors: ATL_E_ABSENT the device is not plugged in; ATL_E_STATE the mapping or its entry is missing.
+ */
+ATL_MUST_CHECK enum atl_code compute_host_find_usb_of(const Atoll__Qemu__V1__Usb *usb,
+                                                      const struct compute_catalog *mappings,
+                                                      const char *node, const char **ret_address,
+                                                      struct atl_error *err);
+
+struct compute_usb_arrival {
+    const char *name;    /* "usb0"; NULL ends a list */
+    const char *address; /* "BUS/DEVICE" */
+};
+/* Lists the USB devices of a VM that the node has, but that its running domain lacks. */
+const struct compute_usb_arrival *compute_host_list_usb_arrivals(const Atoll__Qemu__V1__Config *config,
+                                                                 const struct compute_catalog *mappings,
+                                                                 const char *node, const char *domain);
+/* Returns a hash that changes when a USB device comes, goes or gets another number. */
+uint64_t compute_host_hash_usb(void);
+/*
  * Checks that the hardware still matches an entry of a mapping. Returns the result of the two functions
  * above, or the folder. Errors: ATL_E_ABSENT; ATL_E_STATE another device is in its place.
  */

@@ -56,7 +56,7 @@
     <video>
       <model type='vga'/>
     </video>
-    <memballoon model='virtio'>
+    <memballoon model='virtio' freePageReporting='on'>
       <stats period='2'/>
       <address type='pci' bus='6' slot='3' function='0'/>
     </memballoon>

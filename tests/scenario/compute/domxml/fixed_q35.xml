@@ -125,7 +125,7 @@
     <controller type='virtio-serial' index='0'>
       <address type='pci' bus='6' slot='8' function='0'/>
     </controller>
-    <memballoon model='virtio'>
+    <memballoon model='virtio' freePageReporting='on'>
       <stats period='2'/>
       <address type='pci' bus='6' slot='3' function='0'/>
     </memballoon>

@@ -53,7 +53,7 @@
     <video>
       <model type='vga'/>
     </video>
-    <memballoon model='virtio'>
+    <memballoon model='virtio' freePageReporting='on'>
       <stats period='2'/>
     </memballoon>
   </devices>

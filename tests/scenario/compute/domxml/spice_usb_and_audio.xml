@@ -32,7 +32,7 @@
     <video>
       <model type='qxl' heads='1'/>
     </video>
-    <memballoon model='virtio'>
+    <memballoon model='virtio' freePageReporting='on'>
       <stats period='2'/>
     </memballoon>
     <redirdev bus='usb' type='spicevmc'>

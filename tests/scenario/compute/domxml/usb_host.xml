@@ -25,7 +25,7 @@
     <video>
       <model type='vga'/>
     </video>
-    <memballoon model='virtio'>
+    <memballoon model='virtio' freePageReporting='on'>
       <stats period='2'/>
     </memballoon>
     <hostdev mode='subsystem' type='usb'>

@@ -32,7 +32,7 @@
     <video>
       <model type='qxl' ram='262144' vgamem='131072' heads='1'/>
     </video>
-    <memballoon model='virtio'>
+    <memballoon model='virtio' freePageReporting='on'>
       <stats period='2'/>
     </memballoon>
   </devices>

@@ -33,7 +33,7 @@
     <video>
       <model type='qxl' vgamem='32768' heads='2'/>
     </video>
-    <memballoon model='virtio'>
+    <memballoon model='virtio' freePageReporting='on'>
       <stats period='2'/>
     </memballoon>
   </devices>

@@ -29,7 +29,7 @@
     <video>
       <model type='none'/>
     </video>
-    <memballoon model='virtio'>
+    <memballoon model='virtio' freePageReporting='on'>
       <stats period='2'/>
     </memballoon>
   </devices>

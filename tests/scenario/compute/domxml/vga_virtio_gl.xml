@@ -30,7 +30,7 @@
         <acceleration accel3d='yes'/>
       </model>
     </video>
-    <memballoon model='virtio'>
+    <memballoon model='virtio' freePageReporting='on'>
       <stats period='2'/>
     </memballoon>
   </devices>
