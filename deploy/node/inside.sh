@@ -113,6 +113,8 @@ if [ "$NODE_ISOLATED" = 1 ]; then
     mount --rbind /sys/fs/cgroup "$NODE_PRIVATE/cgroup"
     mount -t sysfs sysfs /sys
     mount --rbind "$NODE_PRIVATE/cgroup" /sys/fs/cgroup
+    # KSM has no namespace, so the node must not start it.
+    [ ! -d /sys/kernel/mm/ksm ] || mount --bind -o ro /sys/kernel/mm/ksm /sys/kernel/mm/ksm
     own_cgroup
 fi
 

@@ -76,7 +76,6 @@ class Memory(unittest.TestCase):
             wait_for_api(f"run={run}", LIMIT_S, lambda: (self.ksm / "run").read_text() == run + "\n")
 
         self.use_memory(78)
-        self.env.rest.put(self.env.path("config"), ksm=1)
         wait_for_ksm("1")
         self.assertGreaterEqual(int((self.ksm / "pages_to_scan").read_text()), 300)
         self.env.wait_restarted(self.env.kill("compute-agent"))

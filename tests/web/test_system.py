@@ -122,6 +122,7 @@ class System(FormCase):
         self.open("system")
         page.press("Edit Options")
         page.fill("[name=ballooning-target]", "85")
+        self.assertTrue(page.find("[name=ksm]").is_selected())
         page.inspect("node-memory-options")
         self.submit("Save")
         page.find(".card", "85 %")

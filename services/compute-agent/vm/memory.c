@@ -21,7 +21,6 @@ struct compute_vm_memory {
     struct compute_vm_module *qemu;
     struct atl_timer *timer;
     size_t job_count;
-    bool is_installed; /* other nodes do not change their host unless a setting says so */
     bool has_ksm_failed;
 };
 
@@ -136,9 +135,11 @@ static enum atl_code switch_ksm(const char *note, bool runs, struct atl_error *e
 {
     if (runs)
         ATL_TRY(atl_fs_write(note, "", 0, &(const struct atl_fs_write_options){.open_flags = O_CREAT}, err));
-    ATL_TRY(write_ksm(KSM "run", runs, err));
-    if (!runs)
+    const enum atl_code code = write_ksm(KSM "run", runs, err);
+    if (runs != (code == ATL_OK))
         (void)unlink(note);
+    if (code != ATL_OK)
+        return code;
     atl_log(ATL_NOTICE, runs ? "ksm-started" : "ksm-stopped",
             "the kernel %s looking for identical memory pages", runs ? "has started" : "has stopped");
     return ATL_OK;
@@ -189,19 +190,15 @@ static void on_tick(void *user)
         .available = compute_available_memory(meminfo, &arena),
         .target_percent = has_target ? (uint32_t)config->ballooning_target : TARGET_DEFAULT_PERCENT};
     adjust_balloons(memory, &node, &arena);
-    adjust_ksm(memory, &node, qemu->vm_count > 0 && (config->has_ksm ? config->ksm : memory->is_installed),
-               &arena);
+    adjust_ksm(memory, &node, qemu->vm_count > 0 && (!config->has_ksm || config->ksm), &arena);
 }
 
 struct compute_vm_memory *compute_vm_memory_open(struct compute_vm_module *qemu)
 {
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     if (qemu->driver->set_balloon == NULL)
         return NULL;
     struct compute_vm_memory *memory = atl_new0(struct compute_vm_memory);
     memory->qemu = qemu;
-    memory->is_installed = strstr(compute_read_optional_file("/proc/self/cgroup", &arena),
-                                  "/atoll-compute-agent.service") != NULL;
     memory->timer = atl_loop_timer(qemu->compute->loop, PERIOD, PERIOD, on_tick, memory);
     return memory;
 }
