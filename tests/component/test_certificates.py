@@ -161,7 +161,8 @@ class Certificates(unittest.TestCase):
 
         self.order(acmedomain0="example.test,plugin=pdns", acmedomain1="*.example.test,plugin=pdns")
         self.assertEqual((sorted(self.active()["san"]), count_proofs(self.env)), (["*.example.test", "example.test"], 0))
-        self.assertEqual(self.env.run("grep", "-rl", SECRET, f"{self.env.node.state_dir}/compute-agent", check=False).stdout, "")
+        copies = self.env.run("grep", "-rl", SECRET, f"{self.env.node.state_dir}/compute-agent", check=False)
+        self.assertEqual(copies.stdout, "")
         self.rest.put("/cluster/acme/plugins/pdns", data=encode(POWERDNS.replace("PDNS_Token", "Other")))
         with self.assertRaisesRegex(TaskError, "the DNS API pdns cannot add .* token"):
             self.order(acmedomain0="new.example.test,plugin=pdns")
