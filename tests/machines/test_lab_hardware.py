@@ -2,6 +2,7 @@
 """What needs a kernel of the node's own: a USB device that comes and goes, and KSM."""
 import os
 import sys
+import time
 import unittest
 from typing import Any
 
@@ -41,18 +42,25 @@ class Hardware(unittest.TestCase):
         wait_for_api("the VM's USB devices", LIMIT_S,
                      lambda: ("QEMU USB Mouse" in self.rest.post(VM + "/monitor", command="info usb")) == is_there, 1)
 
+    def list_results(self) -> list[str | None]:
+        return [row.get("status") for row in self.rest.get("/nodes/l1/tasks", typefilter="qmusb", source="all")]
+
     def test_a_usb_device_is_attached_when_it_appears_and_when_it_returns(self) -> None:
         self.wait_for_mouse(False)
-        self.change_machine("device_add", driver="usb-mouse", id="mouse")
+        self.change_machine("device_add", driver="usb-mouse", id="mouse", port="2")
         self.wait_for_mouse(True)
         self.change_machine("device_del", id="mouse")
         self.wait_for_mouse(False)
         self.machine.run("systemctl stop atoll-compute-agent")
-        self.change_machine("device_add", driver="usb-mouse", id="mouse")
+        self.change_machine("device_add", driver="usb-mouse", id="mouse", port="2")
         self.machine.run("systemctl start atoll-compute-agent")
         self.wait_for_mouse(True)
-        wait_for_api("two tasks", LIMIT_S, lambda: [row.get("status") for row in self.rest.get(
-            "/nodes/l1/tasks", typefilter="qmusb")] == ["OK", "OK"], 1)
+        wait_for_api("two tasks", LIMIT_S, lambda: self.list_results() == ["OK", "OK"], 1)
+
+        self.change_machine("device_add", driver="usb-tablet", id="twin", port="1")  # it has the same id
+        wait_for_api("the twin", LIMIT_S, lambda: "Tablet" in str(self.rest.get("/nodes/l1/hardware/usb")), 1)
+        time.sleep(10)
+        self.assertEqual(self.list_results(), ["OK", "OK"])
 
     def test_ksm_merges_pages_while_memory_is_short(self) -> None:
         self.assertEqual(self.machine.run("cat /sys/kernel/mm/ksm/run"), "0\n")

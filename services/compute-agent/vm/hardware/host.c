@@ -135,6 +135,13 @@ static enum atl_code check_pci_identity(const struct compute_place *place, struc
 
 /* --- USB --- */
 
+static const char *read_usb_address(const char *device, struct atl_arena *arena)
+{
+    return atl_arena_format(arena, "%" PRId64 "/%" PRId64,
+                            compute_host_number(COMPUTE_USB_DEVICES, device, "busnum"),
+                            compute_host_number(COMPUTE_USB_DEVICES, device, "devnum"));
+}
+
 enum atl_code compute_host_find_usb(const char *id, const char *port, struct atl_arena *arena,
                                     const char **ret_address, struct atl_error *err)
 {
@@ -143,9 +150,7 @@ enum atl_code compute_host_find_usb(const char *id, const char *port, struct atl
         if (found[0] == '\0' || (port != NULL && strcmp(port, *name) != 0) ||
             (id != NULL && strcasecmp(id, found) != 0))
             continue;
-        *ret_address = atl_arena_format(arena, "%" PRId64 "/%" PRId64,
-                                        compute_host_number(COMPUTE_USB_DEVICES, *name, "busnum"),
-                                        compute_host_number(COMPUTE_USB_DEVICES, *name, "devnum"));
+        *ret_address = read_usb_address(*name, arena);
         return ATL_OK;
     }
     return atl_fail(err, ATL_E_ABSENT, NULL, "this node has no USB device%s%s%s%s", id != NULL ? " " : "",
@@ -185,6 +190,15 @@ enum atl_code compute_host_find_usb_of(const Atoll__Qemu__V1__Usb *usb,
     return compute_host_find_usb(id, is_id ? NULL : host, mappings->arena, ret_address, err);
 }
 
+/* A VM keeps its device when a second one of the same kind appears. */
+static bool is_still_plugged(const char *domain, const char *name, struct atl_arena *arena)
+{
+    for (const char **device = compute_host_list(COMPUTE_USB_DEVICES, arena); *device != NULL; device++)
+        if (compute_domain_has_usb(domain, name, read_usb_address(*device, arena)))
+            return true;
+    return false;
+}
+
 const struct compute_usb_arrival *compute_host_list_usb_arrivals(const Atoll__Qemu__V1__Config *config,
                                                                  const struct compute_catalog *mappings,
                                                                  const char *node, const char *domain)
@@ -198,7 +212,7 @@ const struct compute_usb_arrival *compute_host_list_usb_arrivals(const Atoll__Qe
             atl_arena_format(mappings->arena, "usb%" PRIu32, config->usb[i]->index), ""};
         if (usb != NULL && !compute_usb_is_spice(usb) &&
             compute_host_find_usb_of(usb, mappings, node, &found.address, NULL) == ATL_OK &&
-            !compute_domain_has_usb(domain, found.name, found.address))
+            !is_still_plugged(domain, found.name, mappings->arena))
             list[count++] = found;
     }
     return list;
