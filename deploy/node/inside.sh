@@ -113,8 +113,12 @@ if [ "$NODE_ISOLATED" = 1 ]; then
     mount --rbind /sys/fs/cgroup "$NODE_PRIVATE/cgroup"
     mount -t sysfs sysfs /sys
     mount --rbind "$NODE_PRIVATE/cgroup" /sys/fs/cgroup
-    # KSM has no namespace, so the node must not start it.
-    [ ! -d /sys/kernel/mm/ksm ] || mount --bind -o ro /sys/kernel/mm/ksm /sys/kernel/mm/ksm
+    # KSM has no namespace, so the node must not start it. Unprivileged containers can mount sysfs only while
+    # a mount of it without covered parts exists.
+    if [ -d /sys/kernel/mm/ksm ]; then
+        mount --mkdir -t sysfs sysfs "$NODE_PRIVATE/sys"
+        mount --bind -o ro /sys/kernel/mm/ksm /sys/kernel/mm/ksm
+    fi
     own_cgroup
 fi
 

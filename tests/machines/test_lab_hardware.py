@@ -38,29 +38,35 @@ class Hardware(unittest.TestCase):
         finally:
             monitor.close()
 
-    def wait_for_mouse(self, is_there: bool) -> None:
-        wait_for_api("the VM's USB devices", LIMIT_S,
-                     lambda: ("QEMU USB Mouse" in self.rest.post(VM + "/monitor", command="info usb")) == is_there, 1)
+    def wait_for_device(self, name: str, is_there: bool) -> None:
+        wait_for_api("the node's USB devices", LIMIT_S,
+                     lambda: (name in str(self.rest.get("/nodes/l1/hardware/usb"))) == is_there, 1)
+
+    def assert_attached(self, times: int) -> None:
+        wait_for_api("the task", LIMIT_S, lambda: len(set(self.list_results()) & {None, "RUNNING"}) == 0
+                     and len(self.list_results()) >= times, 1)
+        self.assertEqual(self.list_results(), ["OK"] * times, self.machine.run("journalctl -n 20 -u libvirtd"))
+        self.assertEqual(self.rest.post(VM + "/monitor", command="info usb").count("QEMU USB Mouse"), 1)
+        number = self.machine.run("cat $(dirname $(grep -l Mouse /sys/bus/usb/devices/*/product))/devnum").strip()
+        self.assertIn(f" device='{number}'/>", self.machine.run("virsh dumpxml atoll-100"))
 
     def list_results(self) -> list[str | None]:
         return [row.get("status") for row in self.rest.get("/nodes/l1/tasks", typefilter="qmusb", source="all")]
 
     def test_a_usb_device_is_attached_when_it_appears_and_when_it_returns(self) -> None:
-        self.wait_for_mouse(False)
         self.change_machine("device_add", driver="usb-mouse", id="mouse", port="2")
-        self.wait_for_mouse(True)
+        self.assert_attached(1)
         self.change_machine("device_del", id="mouse")
-        self.wait_for_mouse(False)
+        self.wait_for_device("Mouse", False)
         self.machine.run("systemctl stop atoll-compute-agent")
         self.change_machine("device_add", driver="usb-mouse", id="mouse", port="2")
         self.machine.run("systemctl start atoll-compute-agent")
-        self.wait_for_mouse(True)
-        wait_for_api("two tasks", LIMIT_S, lambda: self.list_results() == ["OK", "OK"], 1)
+        self.assert_attached(2)
 
         self.change_machine("device_add", driver="usb-tablet", id="twin", port="1")  # it has the same id
-        wait_for_api("the twin", LIMIT_S, lambda: "Tablet" in str(self.rest.get("/nodes/l1/hardware/usb")), 1)
+        self.wait_for_device("Tablet", True)
         time.sleep(10)
-        self.assertEqual(self.list_results(), ["OK", "OK"])
+        self.assert_attached(2)
 
     def test_ksm_merges_pages_while_memory_is_short(self) -> None:
         self.assertEqual(self.machine.run("cat /sys/kernel/mm/ksm/run"), "0\n")
