@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "certificate/acme.h"
+#include "core/dns_api.h"
 
 /* The folders of Debian's package, and of acme.sh's own installer. */
 static const char *const acme_homes[] = {"/usr/share/acme.sh", "/usr/local/share/acme.sh", "/root/.acme.sh"};
