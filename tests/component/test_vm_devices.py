@@ -276,21 +276,21 @@ class Devices(unittest.TestCase):
             self.assertEqual(variables.count(name), 1, name)
 
     def test_an_efi_disk_that_was_rounded_up_to_8_mib_keeps_its_keys(self) -> None:
-        self.create(122, bios="ovmf", machine="q35", efidisk0="local:1,efitype=4m,pre-enrolled-keys=1")
-        volid = self.rest.get(self.url(122))["efidisk0"].split(",")[0]
+        self.create(126, bios="ovmf", machine="q35", efidisk0="local:1,efitype=4m,pre-enrolled-keys=1")
+        volid = self.rest.get(self.url(126))["efidisk0"].split(",")[0]
         efi = self.rest.get(self.env.path("storage", "local", "content", volid))
-        self.start(122)
-        self.power(122, "stop")
+        self.start(126)
+        self.power(126, "stop")
         self.env.run("truncate", "-s", "8M", efi["path"])
-        self.rest.wait(self.rest.post(self.url(122, "check")))
-        self.power(122, "start")
+        self.rest.wait(self.rest.post(self.url(126, "check")))
+        self.power(126, "start")
         code = int(self.env.run("stat", "-Lc", "%s", "/usr/share/OVMF/OVMF_CODE_4M.secboot.fd").stdout)
         store = (1 << 32) - code - (528 << 10)  # where the firmware looks for its variables
-        self.assertIn("0x4856465f", self.monitor(122, f"xp /1wx {store + 40:#x}"))  # "_FVH"
-        self.power(122, "stop")
+        self.assertIn("0x4856465f", self.monitor(126, f"xp /1wx {store + 40:#x}"))  # "_FVH"
+        self.power(126, "stop")
         self.env.run("truncate", "-s", "16M", efi["path"])
         with self.assertRaisesRegex(TaskError, "efidisk0: a volume of 16 MiB is too large"):
-            self.rest.wait(self.rest.post(self.url(122, "check")))
+            self.rest.wait(self.rest.post(self.url(126, "check")))
 
     def test_efi_and_tpm_state_follow_a_rollback(self) -> None:
         self.create(121, memory=64, bios="ovmf", efidisk0="local:1,efitype=4m", tpmstate0="local:1,version=v2.0", freeze=1)
@@ -376,8 +376,10 @@ class Devices(unittest.TestCase):
                          ['"Nehalem-x86_64-cpu"', "true", "13"])
         self.assertEqual(self.rest.get(self.url(130, "migrate"))["mapped-resources"], ["virtiofs0"])
         self.power(130, "stop")
+        self.refused(500, "in use by VM 130", self.rest.delete, models + "/custom-mine")
+        self.rest.put(self.url(130), cpu="custom-absent")
         self.rest.delete(models + "/custom-mine")
-        with self.assertRaisesRegex(TaskError, "CPU model 'custom-mine' does not exist"):
+        with self.assertRaisesRegex(TaskError, "CPU model 'custom-absent' does not exist"):
             self.power(130, "start")
         self.rest.wait(self.rest.delete(self.env.path("qemu", 130)))
 

@@ -10,7 +10,7 @@ from .wait import wait_for
 DIRECTORY = "https://127.0.0.1:14000/dir"
 SECRET = base64.b64encode(b"a key of at least thirty-two bytes").decode()  # for DNS updates and account binding
 NSUPDATE = f"NSUPDATE_SERVER=127.0.0.1\nNSUPDATE_SERVER_PORT=5300\nNSUPDATE_KEY_NAME=acme\nNSUPDATE_KEY_SECRET={SECRET}\n"
-POWERDNS = f"PDNS_Url=http://127.0.0.1:8081\nPDNS_ServerId=localhost\nPDNS_Token={SECRET}\n"
+POWERDNS = f"PDNS_Url=http://127.0.0.1:5380\nPDNS_ServerId=localhost\nPDNS_Token={SECRET}\n"
 ZONE = f"""
 insert into domains (id, name, type) values (1, 'example.test', 'NATIVE');
 insert into records (domain_id, name, type, content, ttl) values
@@ -46,7 +46,7 @@ def start_acme(env: HostEnv, lifetime_s: int) -> None:
         database.executescript(Path("/usr/share/pdns-backend-sqlite3/schema/schema.sqlite3.sql").read_text() + ZONE)
     env.spawn("pdns_server", "--no-config", "--launch=gsqlite3", f"--gsqlite3-database={folder}/zone.db",
               f"--socket-dir={folder}", "--local-address=127.0.0.1", "--local-port=5300", "--dnsupdate=yes",
-              "--api=yes", f"--api-key={SECRET}", "--webserver-address=127.0.0.1", "--webserver-port=8081",
+              "--api=yes", f"--api-key={SECRET}", "--webserver-address=127.0.0.1", "--webserver-port=5380",
               "--security-poll-suffix=", "--cache-ttl=0", "--query-cache-ttl=0", "--negquery-cache-ttl=0")
     trust(env, make_pair(env, "pebble")[0])
     Path(folder, "pebble.json").write_text(json.dumps({"pebble": {
