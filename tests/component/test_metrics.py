@@ -270,7 +270,8 @@ class Metrics(unittest.TestCase):
         json_format.Parse(gzip.decompress(body), request)
         self.assertEqual(read_attributes(request.resource_metrics[0].resource), [
             ("service.name", "atoll"), ("service.instance.id", self.env.name), ("site", 'Zürich "1"'), ("host.name", "other")])
-        metrics = {metric.name: metric for part in request.resource_metrics for metric in part.scope_metrics[0].metrics}
+        (guest,) = (part for part in request.resource_metrics if '"qemu/100"' in str(part))
+        metrics = {metric.name: metric for metric in guest.scope_metrics[0].metrics}
         size = metrics["atoll_guest_memory_size_bytes"].gauge.data_points[0]
         self.assertEqual((size.as_double, read_attributes(size)), (64 << 20, [("id", "qemu/100")]))
         self.assertAlmostEqual(size.time_unix_nano / 1e9, time.time(), delta=LIMIT_S)

@@ -245,17 +245,17 @@ class Devices(unittest.TestCase):
                                 *options).stdout
 
         def enroll() -> None:
-            self.rest.wait(self.rest.post(self.url(123, "enroll-efi-keys")))
+            self.rest.wait(self.rest.post(self.url(125, "enroll-efi-keys")))
 
         tools = debian.unpack(13, "python3-virt-firmware", "python3-importlib-resources") + "/usr/lib/python3/dist-packages"
         template, newer = "/usr/share/OVMF/OVMF_VARS_4M.ms.fd", f"{self.env.folder}/newer.fd"
-        self.create(123, memory=256, bios="ovmf", machine="q35", efidisk0="local:1,pre-enrolled-keys=1", serial0="socket")
-        efi = self.rest.get(self.env.path("storage/local/content/local:123/vm-123-disk-0.raw"))["path"]
-        self.start(123)
+        self.create(125, memory=256, bios="ovmf", machine="q35", efidisk0="local:1,pre-enrolled-keys=1", serial0="socket")
+        efi = self.rest.get(self.env.path("storage/local/content/local:125/vm-125-disk-0.raw"))["path"]
+        self.start(125)
         with self.assertRaisesRegex(TaskError, "shut it down first"):
             enroll()
         wait_for_api("the firmware's own variables", 90, lambda: "BootOrder" in edit_store(efi, "--print"), 2)
-        self.power(123, "stop")
+        self.power(125, "stop")
         with self.assertRaisesRegex(TaskError, "lacks the certificate 'Microsoft Corporation KEK 2K CA 2023'"):
             enroll()
 
@@ -263,13 +263,13 @@ class Devices(unittest.TestCase):
         self.env.run("mount", "--bind", newer, template)
         self.addCleanup(self.env.run, "umount", template)
         self.assertIn("added the certificate 'Windows UEFI CA 2023'",
-                      self.env.run(binary("qm"), "enroll-efi-keys", "123", "--run-dir", self.env.node.run_dir).stdout)
+                      self.env.run(binary("qm"), "enroll-efi-keys", "125", "--run-dir", self.env.node.run_dir).stdout)
         enroll()
-        self.assertIn("ms-cert=2023k", self.rest.get(self.url(123))["efidisk0"])
+        self.assertIn("ms-cert=2023k", self.rest.get(self.url(125))["efidisk0"])
         before = self.env.run("cksum", efi).stdout
-        self.power(123, "start")
+        self.power(125, "start")
         wait_for_api("the firmware to write", 90, lambda: self.env.run("cksum", efi).stdout != before, 1)
-        self.power(123, "stop")
+        self.power(125, "stop")
         variables = edit_store(efi, "--print", "--verbose")
         for name in ("Microsoft Corporation KEK 2K CA 2023", "Microsoft UEFI CA 2023", "Windows UEFI CA 2023",
                      "Microsoft Windows Production PCA 2011", "name=BootOrder"):
