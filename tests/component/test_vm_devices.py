@@ -244,6 +244,16 @@ class Devices(unittest.TestCase):
             return self.env.run("env", f"PYTHONPATH={tools}", "/usr/bin/python3", "-m", "virt.firmware.vars", "--input", path,
                                 *options).stdout
 
+        def stop_after_writes(before: str) -> None:
+            """virt-fw-vars cannot read a variable that was written in part."""
+            sums = [before]
+
+            def has_settled() -> bool:
+                sums.append(self.env.run("cksum", efi).stdout)
+                return sums[-1] != before and sums[-4:] == [sums[-1]] * 4
+            wait_for_api("the firmware's writes", 120, has_settled, 2)
+            self.power(125, "stop")
+
         def enroll() -> None:
             self.rest.wait(self.rest.post(self.url(125, "enroll-efi-keys")))
 
@@ -254,22 +264,23 @@ class Devices(unittest.TestCase):
         self.start(125)
         with self.assertRaisesRegex(TaskError, "shut it down first"):
             enroll()
-        wait_for_api("the firmware's own variables", 90, lambda: "BootOrder" in edit_store(efi, "--print"), 2)
-        self.power(125, "stop")
+        wait_for_api("the firmware's own variables", 90, lambda: self.env.run(
+            "grep", "-qaP", r"B\0o\0o\0t\0O\0r\0d", efi, check=False).returncode == 0, 2)
+        stop_after_writes("")
         with self.assertRaisesRegex(TaskError, "lacks the certificate 'Microsoft Corporation KEK 2K CA 2023'"):
             enroll()
 
         edit_store(template, "--enroll-redhat", "--output", newer)
         self.env.run("mount", "--bind", newer, template)
         self.addCleanup(self.env.run, "umount", template)
-        self.assertIn("added the certificate 'Windows UEFI CA 2023'",
-                      self.env.run(binary("qm"), "enroll-efi-keys", "125", "--run-dir", self.env.node.run_dir).stdout)
+        done = self.env.run(binary("qm"), "enroll-efi-keys", "125", "--run-dir", self.env.node.run_dir, check=False)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.assertIn("added the certificate 'Windows UEFI CA 2023'", done.stdout)
         enroll()
         self.assertIn("ms-cert=2023k", self.rest.get(self.url(125))["efidisk0"])
         before = self.env.run("cksum", efi).stdout
         self.power(125, "start")
-        wait_for_api("the firmware to write", 90, lambda: self.env.run("cksum", efi).stdout != before, 1)
-        self.power(125, "stop")
+        stop_after_writes(before)
         variables = edit_store(efi, "--print", "--verbose")
         for name in ("Microsoft Corporation KEK 2K CA 2023", "Microsoft UEFI CA 2023", "Windows UEFI CA 2023",
                      "Microsoft Windows Production PCA 2011", "name=BootOrder"):

@@ -7,7 +7,14 @@
 
 /* Offsets in the headers of the volume, the store, a variable and a list of signatures. */
 enum { VOLUME_LENGTH_AT = 48, STORE_SIZE_AT = 16, STORE_BYTES = 28, GUID_BYTES = 16 };
-enum { STATE_AT = 2, NAME_SIZE_AT = 36, DATA_SIZE_AT = 40, VENDOR_AT = 44, VARIABLE_BYTES = 60 };
+enum {
+    STATE_AT = 2,
+    ATTRIBUTES_AT = 4,
+    NAME_SIZE_AT = 36,
+    DATA_SIZE_AT = 40,
+    VENDOR_AT = 44,
+    VARIABLE_BYTES = 60
+};
 enum { LIST_SIZE_AT = 16, LIST_BYTES = 28 };
 /* A state only loses bits, as flash memory does. */
 enum { START_ID = 0x55aa, ADDED = 0x3f, BEING_REPLACED = 0x3e, DELETED = 0x3c, ERASED = 0xff };
@@ -66,15 +73,23 @@ static struct walk begin_walk(const uint8_t *store, size_t size)
     return (struct walk){.store = store, .at = header + STORE_BYTES, .end = end <= size ? end : 0};
 }
 
+/* A VM that was stopped while it wrote a header has left it without a name and data. */
+static size_t measure_variable(const uint8_t *header)
+{
+    const size_t name_bytes = read_number(header + NAME_SIZE_AT, 4);
+    const size_t data_bytes = read_number(header + DATA_SIZE_AT, 4);
+    const bool is_torn = header[STATE_AT] == ERASED || read_number(header + ATTRIBUTES_AT, 4) == UINT32_MAX ||
+                         name_bytes == UINT32_MAX || data_bytes == UINT32_MAX;
+    return VARIABLE_BYTES + (is_torn ? 0 : name_bytes + data_bytes);
+}
+
 static bool next_variable(struct walk *walk)
 {
     walk->at = align_variable(walk->at + walk->size);
     walk->size = 0;
     if (walk->at + VARIABLE_BYTES > walk->end || read_number(walk->store + walk->at, 2) != START_ID)
         return false;
-    const uint8_t *header = walk->store + walk->at;
-    const size_t size =
-        VARIABLE_BYTES + read_number(header + NAME_SIZE_AT, 4) + read_number(header + DATA_SIZE_AT, 4);
+    const size_t size = measure_variable(walk->store + walk->at);
     walk->size = size <= walk->end - walk->at ? size : 0;
     return walk->size > 0;
 }
@@ -87,7 +102,7 @@ static size_t name_size(const struct key_variable *variable)
 static bool is_version_of(const struct walk *walk, const struct key_variable *variable)
 {
     const uint8_t *header = walk->store + walk->at;
-    return (header[STATE_AT] == ADDED || header[STATE_AT] == BEING_REPLACED) &&
+    return walk->size > VARIABLE_BYTES && (header[STATE_AT] == ADDED || header[STATE_AT] == BEING_REPLACED) &&
            read_number(header + NAME_SIZE_AT, 4) == name_size(variable) &&
            memcmp(header + VENDOR_AT, variable->vendor, GUID_BYTES) == 0 &&
            memcmp(header + VARIABLE_BYTES, variable->wide_name, name_size(variable)) == 0;
