@@ -135,11 +135,11 @@ function Plugins() {
     const apis = useCall('GET /cluster/acme/challenge-schema', {}).data ?? [];
     const all: Variables = Object.assign({}, ...apis.map(({ schema }) => variablesOf(schema)));
     const ofScripts = Object.keys(all).filter((name) => !NSUPDATE.includes(name));
-    const names = [...NSUPDATE, ...ofScripts];
+    const variables = [...NSUPDATE, ...ofScripts];
     const unusedInputs = ({ api }: Values) => {
         if (api === 'nsupdate') return ['data', ...ofScripts];
         const own = variablesOf(apis.find(({ id }) => id === api)?.schema);
-        return names.filter((name) => !(name in own));
+        return variables.filter((name) => !(name in own));
     };
     const { labels, help } = certificateTexts();
     const form: Partial<FormSpec> = {
@@ -149,7 +149,7 @@ function Plugins() {
             ...help,
         },
         extra: Object.fromEntries(
-            names.map((name) => [name, { type: 'string', secret: /token|key$|secret|pass/i.test(name) }]),
+            variables.map((name) => [name, { type: 'string', secret: /token|key$|secret|pass/i.test(name) }]),
         ),
         choices: {
             api: apis.map(({ id = '', name = '' }) => ({
@@ -158,7 +158,7 @@ function Plugins() {
             })),
         },
         absent: unusedInputs,
-        toRequest: (values) => toPlugin(values, names),
+        toRequest: (values) => toPlugin(values, variables),
     };
     return (
         <Section
