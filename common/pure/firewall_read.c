@@ -6,6 +6,7 @@
 #include "pure/fnv.h"
 #include "pure/ip.h"
 #include "pure/lines.h"
+#include "pure/map.h"
 #include "pure/number.h"
 #include "pure/text.h"
 
@@ -15,6 +16,8 @@ struct reader {
     struct atl_fw_file *file;
     struct atl_fw_section *section;
     struct atl_arena *arena;
+    struct atl_arena *scratch;
+    struct atl_map ids; /* of the rules so far, each with the line of its section's header */
 };
 
 static void set_fault(struct atl_fw_entry *entry, const char *word, const char *text)
@@ -194,8 +197,29 @@ static void read_parts(char *text, struct atl_fw_entry *entry)
     }
 }
 
+/* Returns false if another rule of the section has the id. */
+static bool claim_id(struct reader *reader, const char *id)
+{
+    const size_t count = reader->ids.count;
+    const char *key = atl_arena_format(reader->scratch, "%" PRIu32 "%s", reader->section->header.line, id);
+    atl_map_put(&reader->ids, key, reader->section, reader->scratch);
+    return reader->ids.count > count;
+}
+
+/* A search of the section for each rule would take quadratic time, so only a repeated id causes one. */
+static const char *choose_id(struct reader *reader, uint32_t seed)
+{
+    static const struct atl_fw_section empty;
+    const char *id = atl_fw_new_id(&empty, seed, reader->arena);
+    if (claim_id(reader, id))
+        return id;
+    id = atl_fw_new_id(reader->section, seed, reader->arena);
+    (void)claim_id(reader, id);
+    return id;
+}
+
 /* A rule without an id gets one from its text. The first change of the rule stores that id. */
-static void read_rule(const struct reader *reader, char *text, char *comment, struct atl_fw_entry *entry)
+static void read_rule(struct reader *reader, char *text, char *comment, struct atl_fw_entry *entry)
 {
     const size_t marked = strlen("[id=]") + ID_LENGTH;
     char *mark = comment != NULL && strlen(comment) >= marked ? comment + strlen(comment) - marked : NULL;
@@ -208,7 +232,7 @@ static void read_rule(const struct reader *reader, char *text, char *comment, st
         *mark = '\0';
         entry->comment = *atl_text_trim(comment) != '\0' ? comment : NULL;
     }
-    entry->name = atl_fw_new_id(reader->section, seed, reader->arena);
+    entry->name = choose_id(reader, seed);
     entry->is_off = *text == '|';
     entry->rule = atl_arena_array(reader->arena, const char *, ATL_FW_KEYS);
     read_parts(text + entry->is_off, entry);
@@ -255,7 +279,8 @@ struct atl_fw_file *atl_fw_file_read(const char *path, const char *bytes, size_t
                                      struct atl_arena *arena)
 {
     struct atl_fw_file *file = atl_arena_new(arena, struct atl_fw_file);
-    struct reader reader = {.file = file, .arena = arena};
+    ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
+    struct reader reader = {.file = file, .arena = arena, .scratch = &scratch};
     ATL_BUF_AT_EXIT struct atl_buf before = {0};
     struct atl_lines lines;
     *file = (struct atl_fw_file){.scope = atl_fw_scope_of(path), .path = atl_arena_strdup(arena, path)};

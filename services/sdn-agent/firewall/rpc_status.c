@@ -6,6 +6,7 @@
 #include "core/firewall/log_line.h"
 #include "drivers/port_links.h"
 #include "firewall/state.h"
+#include "pure/map.h"
 #include "zones/state.h"
 
 struct report {
@@ -14,25 +15,23 @@ struct report {
     struct sdn_fw_request opened;
     struct atl_arena *arena;
     Atoll__Firewall__V1__Status status;
-    size_t capacity; /* of the counters */
+    size_t capacity;         /* of the counters */
+    struct atl_map counters; /* by their ids */
     const char *chain_fault;
 };
 
 static void add_counter(const char *id, uint64_t packets, uint64_t bytes, void *user)
 {
     struct report *report = user;
-    Atoll__Firewall__V1__Status *status = &report->status;
-    size_t at = status->n_counters;
-    while (at > 0 && strcmp(status->counters[at - 1]->id, id) != 0)
-        at--;
-    if (at == 0) {
-        pb_firewall_status_add_counters(status, report->arena, &report->capacity,
-                                        pb_firewall_counter_new(report->arena));
-        at = status->n_counters;
-        pb_firewall_counter_copy_id(status->counters[at - 1], report->arena, id);
+    Atoll__Firewall__V1__Counter *counter = atl_map_get(&report->counters, id);
+    if (counter == NULL) {
+        counter = pb_firewall_counter_new(report->arena);
+        pb_firewall_counter_copy_id(counter, report->arena, id);
+        pb_firewall_status_add_counters(&report->status, report->arena, &report->capacity, counter);
+        atl_map_put(&report->counters, counter->id, counter, report->arena);
     }
-    status->counters[at - 1]->packets += packets;
-    status->counters[at - 1]->bytes += bytes;
+    counter->packets += packets;
+    counter->bytes += bytes;
 }
 
 /* Returns true if the kernel has the chain. */

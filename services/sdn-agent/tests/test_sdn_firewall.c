@@ -240,12 +240,28 @@ static void test_connections_end_with_their_holder(void **state)
     }
 }
 
+static void test_ids_are_unique_within_each_section(void **state)
+{
+    static const char text[] = "[RULES]\nIN DROP # [id=r0000001]\nIN DROP # [id=r0000001]\n"
+                               "[group web]\nIN DROP # [id=r0000001]\n"
+                               "[RULES]\nIN DROP # [id=r0000002]\n";
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct atl_fw_file *file = atl_fw_file_read(ATL_FW_CLUSTER_PATH, text, strlen(text), &arena);
+    const struct atl_fw_entry *rules = atl_fw_section_find(file, ATL_FW_RULES, NULL)->entries;
+    (void)state;
+    assert_string_equal(rules[0].name, "r0000001");
+    assert_string_equal(rules[1].name, "r0000002");
+    assert_string_equal(rules[2].name, "r0000003");
+    assert_string_equal(atl_fw_section_find(file, ATL_FW_GROUP, "web")->entries[0].name, "r0000001");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_connections_end_with_their_holder),
         cmocka_unit_test(test_a_rule_follows_its_card_into_the_bridge),
         cmocka_unit_test(test_a_guest_behind_nat_is_neither_node_nor_management),
+        cmocka_unit_test(test_ids_are_unique_within_each_section),
         cmocka_unit_test(test_files_compile_as_recorded),
         cmocka_unit_test(test_a_rule_repeats_and_extends_its_macro),
         cmocka_unit_test(test_a_fault_is_named_and_opens_nothing),

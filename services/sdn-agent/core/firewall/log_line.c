@@ -70,13 +70,17 @@ void sdn_fw_counters_read(const char *listing,
 {
     static const char start[] = "counter packets ";
     static const char comment[] = " comment \"";
-    for (const char *at = listing; (at = strstr(at, start)) != NULL;) {
+    for (const char *line = listing; *line != '\0'; line += strspn(line, "\n")) {
+        const size_t length = strcspn(line, "\n");
+        const char *at = memmem(line, length, start, strlen(start));
+        line += length;
+        if (at == NULL)
+            continue;
         char *end = NULL;
         char id[16] = "";
         const uint64_t packets = strtoull(at + strlen(start), &end, 10);
         const uint64_t bytes = strtoull(end + strcspn(end, "0123456789\n"), NULL, 10);
         const char *name = memmem(end, strcspn(end, "\n"), comment, strlen(comment));
-        at = end;
         if (name == NULL || strcspn(name + strlen(comment), "\"") >= sizeof id)
             continue;
         memcpy(id, name + strlen(comment), strcspn(name + strlen(comment), "\""));
