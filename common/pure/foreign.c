@@ -98,6 +98,7 @@ static const struct message zfs[] = {
     {"dependent clones", .cause = ATL_ZFS_HAS_CLONES, .code = ATL_E_CONFLICT},
     {"no such pool", .cause = ATL_ZFS_LACKS_POOL},
     {"devices is currently unavailable", .cause = ATL_ZFS_LACKS_DEVICE},
+    {"cannot label '", .cause = ATL_ZFS_LACKS_DEVICE},
     {"cannot receive refquota", .cause = ATL_ZFS_DATA_EXCEEDS_QUOTA},
     {"No known data errors", .cause = ATL_ZFS_DATA_IS_INTACT},
     {0},

@@ -20,6 +20,13 @@ test "$1" = create || exec /sbin/zpool "$@"
 rm "$0"; sgdisk --new=1 {DISKS[0]}
 echo "cannot create 'wide': one or more devices is currently unavailable" >&2; exit 1
 """
+# udev handles no event during the first try, so zpool cannot label the first disk.
+STOPPED_UDEV = """#!/bin/sh
+test "$1" = create || exec /sbin/zpool "$@"
+rm "$0"; udevadm control --stop-exec-queue
+/sbin/zpool "$@" 2>/srv/zpool-errors; status=$?
+udevadm control --start-exec-queue; cat /srv/zpool-errors >&2; exit $status
+"""
 
 
 class DiskLab(Lab):
@@ -117,8 +124,10 @@ class Disks(unittest.TestCase):
         do("delete", "disks/zfs/vault", **CLEAN)
 
     def test_a_wide_pool_has_its_layout(self) -> None:
+        lab.machine(1).run("install /dev/stdin /usr/local/sbin/zpool", text_in=STOPPED_UDEV)
         do("post", "disks/zfs", name="wide", raidlevel="draid", devices=",".join(DISKS[:4]),
            **{"draid-config": "data=2,spares=1"})
+        self.assertIn("cannot label", shell("cat /srv/zpool-errors"))
         self.assertEqual(groups_of("wide")["draid1:2d:4c:1s-0"], DISKS[:4])
         do("delete", "disks/zfs/wide", **CLEAN)
         lab.machine(1).run("install /dev/stdin /usr/local/sbin/zpool", text_in=LATE_UDEV)

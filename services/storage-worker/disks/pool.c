@@ -74,7 +74,8 @@ enum atl_code worker_disks_pool_users(struct worker_disks *disks, struct worker_
 
 /*
  * zpool partitions the claimed disks, and then opens the partitions by their links. That fails while udev
- * renews a link. The disks were empty, so they are wiped for the next try.
+ * renews a link, holds a disk open, or is 30 s late. The disks were empty, so they are wiped for the next
+ * try, which also waits for udev.
  */
 static enum atl_code run_on_claimed(struct worker_disks *disks, const char *const *words,
                                     struct atl_error *err)
