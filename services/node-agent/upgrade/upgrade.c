@@ -4,6 +4,8 @@
  */
 #include "upgrade/upgrade.h"
 
+#include <unistd.h>
+
 #include "atoll/ceph/v1/job.atl.h"
 #include "atoll/node/v1/care.msg.h"
 #include "atoll/node/v1/host.msg.h"
@@ -98,6 +100,18 @@ static bool awaits_restart(struct atl_oneshot *call, const Atoll__Node__V1__Upgr
 
 /* --- the steps --- */
 
+/* Only a node from the installer image has the program. It knows which file systems have snapshots. */
+static enum atl_code snapshot_system(struct atl_oneshot *call, struct atl_error *err)
+{
+    const char *const argv[] = {"/usr/sbin/atoll-snapshot", "before-upgrade", NULL};
+    char *output = NULL;
+    if (!node_is_installed(call) || access(argv[0], X_OK) != 0)
+        return ATL_OK;
+    ATL_TRY(node_run(call, argv, 5 * ATL_MINUTE, &output, err));
+    atl_task_log(call->task, "%.*s", (int)strcspn(output, "\n"), output);
+    return ATL_OK;
+}
+
 static enum atl_code check_node(struct atl_oneshot *call, Atoll__Node__V1__UpgradeNode *record,
                                 struct atl_error *err)
 {
@@ -105,6 +119,7 @@ static enum atl_code check_node(struct atl_oneshot *call, Atoll__Node__V1__Upgra
         return atl_fail(err, ATL_E_STATE, NULL,
                         "systemd does not run this node, so it cannot restart itself; use --restart manual");
     ATL_TRY(node_refresh_packages(call, false, err));
+    ATL_TRY(snapshot_system(call, err));
     return node_note_guests(call, record, err);
 }
 
