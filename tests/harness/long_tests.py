@@ -141,7 +141,7 @@ class Run:
 
 def run(report: Report, plan: Plan, files: list[str]) -> None:
     report.say(f"== {plan.describe()}")
-    if not plan.names or not install_packages(report, "long"):
+    if not plan.names or not install_packages(report, "long", "image"):
         return
     if not (build(report, "dev") and build(report, "release", targets=["programs"]) and make_guest_images(report)):
         return

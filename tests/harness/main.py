@@ -59,7 +59,7 @@ def run_ctest_level(report: Report, level: str, folder: str) -> None:
         report.add(level, False, 0, why=f"no test has the label {level}")
     elif level in QUICK_LEVELS:
         ctests.run_quick_tests(report, folder, names)
-    elif install_packages(report, "long") and prepare_level(report, level):
+    elif install_packages(report, "long", "image") and prepare_level(report, level):
         ctests.run_node_tests(report, folder, names)
 
 

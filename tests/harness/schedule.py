@@ -26,7 +26,8 @@ MOVE = (COMPUTE + "migration/", COMPUTE + "core/migration/", "common/stream/")
 MOUNT = ("services/config-fs/", CONFIG + "mount/", CONFIG + "core/mount/")
 DOWNLOAD = (STORAGE + "images/", STORAGE + "core/images/")
 CEPH = (STORAGE + "ceph/", "services/ceph-agent/", "services/storage-worker/ceph/")
-FIREWALL = ("services/sdn-agent/firewall/", "services/sdn-agent/core/firewall/", "services/sdn-agent/ports/")
+FIREWALL = ("services/sdn-agent/firewall/", "services/sdn-agent/core/firewall/", "services/sdn-agent/ports/",
+            "common/pure/firewall_")
 ZONES = ("services/sdn-agent/zones/", "services/sdn-agent/core/zones/")
 HOST = ("services/compute-agent/host/", "services/node-agent/")
 IDENTITY = (CONFIG + "identity/", CONFIG + "core/identity/", "tests/support/identity.py")
@@ -46,6 +47,7 @@ CHAINS = (STORAGE + "drivers/chain", STORAGE + "drivers/group")
 TRANSFERS = (STORAGE + "transfer/", STORAGE + "tools/", STORAGE + "volumes/rpc_move.c")
 REFERENCES = ("common/pure/marks", "common/pure/reference", CONFIG + "core/tree/", "tests/support/references.py")
 CHANGES = (CONFIG + "changes/", CONFIG + "core/changes/", "common/tree/txn")
+INSTALLER = ("deploy/image/", "tests/support/installer_")
 LIVES = ("tests/life/",)
 # A change of a file that begins with one of these paths selects the test. So does a change of the test itself.
 FOLDERS: dict[str, tuple[str, ...]] = {
@@ -214,6 +216,10 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "debian13.gate": ("deploy/packages.txt", "tests/harness/", "tools/cmake/", ".clang-"),
     "lab.lab": (PACKAGE, "docs/guides/installation.md"),
     "lab.lab_empty": ("deploy/packages.txt", "deploy/CMakeLists.txt", "docs/guides/installation.md"),
+    "lab.lab_install_cluster": INSTALLER,
+    "lab.lab_install_questions": INSTALLER,
+    "lab.lab_install_xfs": INSTALLER,
+    "lab.lab_install_zfs": (*INSTALLER, PACKAGE + "repository", "services/node-agent/upgrade/upgrade.c"),
     "lab.lab_quickstart": ("deploy/quickstart", "deploy/node/quickstart.py", "deploy/node/systemd.py"),
     "lab.lab_upgrade": ("services/node-agent/upgrade/", "services/node-agent/system/"),
     "lab.lab_debian13": (COMPUTE + "drivers/libvirt", PACKAGE + "node/apparmor"),
@@ -234,7 +240,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "lab.lab_storage_faults": (*ZFS, *LVM, *SHARES, STORAGE + "worker/health.c"),
     "lab.lab_moves": (*TRANSFERS, STORAGE + "drivers/device_create.c"),
     "lab.lab_iscsi": (*ISCSI, WORKER + "drivers/rbd_kernel.c"),
-    "lab.lab_disks": (STORAGE + "disks/", WORKER + "disks/", WORKER + "core/disks/", "common/tool/disk"),
+    "lab.lab_disks": (STORAGE + "disks/", WORKER + "disks/", WORKER + "core/disks/", "common/tool/disk", "common/pure/foreign"),
     "lab.lab_guest_disks": (*ZFS, *LVM, PACKAGE + "node/guest-", COMPUTE + "core/vm/domxml_host.c"),
     "lab.lab_zfs": (*ZFS, "common/tool/disk", "common/pure/foreign"),
     "lab.lab_san": (*LVM, *CHAINS),

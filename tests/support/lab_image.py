@@ -11,7 +11,7 @@ import shutil
 from collections.abc import Callable
 from typing import Any
 
-from .debian import bootstrap, packages_of, remove, run
+from .debian import bootstrap, packages_of, related_packages, remove, run
 from .paths import TOP
 
 FULL, EMPTY, STORAGE = "lab", "lab-empty", "lab-storage"
@@ -35,15 +35,6 @@ NETWORK = {
 
 def folder_of(kind: str, release: int) -> str:
     return os.path.join(TOP, "build", f"{kind}-{release}")
-
-
-def packages(deb: str, *fields: str) -> list[str]:
-    """The packages that these fields of the package name."""
-    names = set()
-    for field in fields:
-        for choice in run("dpkg-deb", "-f", deb, field).split(","):
-            names.add(choice.split("|")[0].split("(")[0].strip())
-    return sorted(names - {""})
 
 
 def stamp(wanted: Any) -> str:
@@ -98,9 +89,10 @@ def make(folder: str, release: int, installed: list[str], cached: list[str], log
 def contents(deb: str, kind: str, release: int) -> tuple[list[str], list[str]]:
     """The packages that are installed in an image, and those in apt's cache."""
     if kind == EMPTY:
-        return SYSTEM, packages(deb, "Depends")
+        return SYSTEM, related_packages(deb, "Depends")
     extra = FOR_STORAGE if kind == STORAGE else FOR_TESTS
-    return sorted({*packages(deb, "Depends", "Recommends"), *SYSTEM, *packages_of(release, "guest", "witness"), *extra}), []
+    needed = related_packages(deb, "Depends", "Recommends")
+    return sorted({*needed, *SYSTEM, *packages_of(release, "guest", "witness"), *extra}), []
 
 
 def ready(deb: str, kind: str, release: int, log: Callable[[str], None] = print) -> None:

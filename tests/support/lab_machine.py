@@ -19,9 +19,9 @@ from .paths import TOP
 # On a busy host, an emulated machine misses systemd's limits of 90 s, and udev gives up loading kvm_amd.
 # The security module `bpf` only slows the boot.
 # TCG translates a library again for each address, so random addresses double the time that a program needs to start.
-APPEND = ("root=/dev/vda rw console=ttyS0,115200 mitigations=off net.ifnames=0 quiet lsm=landlock,lockdown,yama,apparmor "
-          "norandmaps init_on_alloc=0 randomize_kstack_offset=off "
-          "systemd.default_timeout_start_sec=600 systemd.default_device_timeout_sec=600 udev.event_timeout=900")
+FOR_EMULATION = ("mitigations=off lsm=landlock,lockdown,yama,apparmor norandmaps init_on_alloc=0 randomize_kstack_offset=off "
+                 "systemd.default_timeout_start_sec=600 systemd.default_device_timeout_sec=600 udev.event_timeout=900")
+APPEND = f"root=/dev/vda rw console=ttyS0,115200 net.ifnames=0 quiet {FOR_EMULATION}"
 CPU = "max,erms=off,la57=off"  # TCG emulates these features slowly
 FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
 
@@ -37,6 +37,15 @@ mount -t proc proc root/proc; mount -t tmpfs tmpfs root/run; mount --bind /dev r
 cp "$2" root/run/atoll.deb
 chroot root env -i PATH=/usr/sbin:/usr/bin DEBIAN_FRONTEND=noninteractive sh -c "$3"
 """
+
+
+def clock_settings(clock: tuple[float, float] | None) -> dict[str, str]:
+    """Slows all of QEMU's timers down. A machine that starts later gets the time that the others have."""
+    if clock is None:
+        return {}
+    began, speed = clock
+    lag = (time.time() - began) * (1 - speed)
+    return {"LD_PRELOAD": FAKETIME, "FAKETIME": f"-{lag:.3f} x{speed}", "FAKETIME_CACHE_DURATION": "1000000"}
 
 
 class MachineError(Exception):
@@ -212,15 +221,7 @@ class Machine:
                 "-device", "virtserialport,chardev=ga,name=org.qemu.guest_agent.0", "-pidfile", self.path("pid"), "-daemonize"]
 
     def power_on(self) -> None:
-        lab_image.run(*self.command(), env={**os.environ, **self.clock_settings()})
-
-    def clock_settings(self) -> dict[str, str]:
-        """Slows all of QEMU's timers down. A machine that starts later gets the time that the others have."""
-        if self.clock is None:
-            return {}
-        began, speed = self.clock
-        lag = (time.time() - began) * (1 - speed)
-        return {"LD_PRELOAD": FAKETIME, "FAKETIME": f"-{lag:.3f} x{speed}", "FAKETIME_CACHE_DURATION": "1000000"}
+        lab_image.run(*self.command(), env={**os.environ, **clock_settings(self.clock)})
 
     def pid(self) -> int | None:
         """Returns QEMU's pid, or None if the machine is off."""

@@ -238,6 +238,8 @@ def run(options: argparse.Namespace) -> None:
     if options.action in ("page", "fake") and not shutil.which("esbuild"):
         raise MissingTool("esbuild is missing")
     modules = Path(os.path.abspath(options.modules)) if options.modules else fetch_packages(options.packages.resolve())
+    if options.action == "fetch":
+        return
     stage = build / "web-stage"
     with locked(stage):
         link_stage(stage, build, modules)
@@ -256,7 +258,7 @@ def main() -> None:
     parser.add_argument("--build-dir", type=Path, required=True)
     parser.add_argument("--packages", type=Path, required=True, help="the folder in which npm installs the packages")
     parser.add_argument("--modules", help="an existing node_modules folder; npm is then not used")
-    parser.add_argument("action", choices=["page", "fake", "types", "lint", "archive"])
+    parser.add_argument("action", choices=["page", "fake", "types", "lint", "archive", "fetch"])
     options = parser.parse_args()
     try:
         run(options)

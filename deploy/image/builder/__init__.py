@@ -1,0 +1,1 @@
+"""Builds the installer image, and prepares copies of it."""

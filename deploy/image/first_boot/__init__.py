@@ -1,0 +1,1 @@
+"""Completes an installation on the running node. The package atoll-system has these modules."""

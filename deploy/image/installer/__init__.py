@@ -1,0 +1,1 @@
+"""The installer, which runs in the live system of the image."""

@@ -1,0 +1,1 @@
+"""The decisions of the installer. These modules do no I/O."""

@@ -1,0 +1,111 @@
+"""Gathers the facts about the machine. It changes nothing."""
+import json
+import os
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from .commands import run
+from .core import medium
+from .core.machine import Card, Disk, Lease, Machine
+
+LEASES = Path("/run/atoll-leases")
+SECURE_BOOT = Path("/sys/firmware/efi/efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c")
+KINDS = {"LVM2_member": "LVM group", "zfs_member": "ZFS pool", "linux_raid_member": "RAID", "crypto_LUKS": "LUKS"}
+
+
+def read_text(path: Path) -> str:
+    """Many files of sysfs are optional, or fail in some states of a device."""
+    try:
+        return path.read_text(encoding="utf-8", errors="replace").strip()
+    except OSError:
+        return ""
+
+
+def printable(text: str | None) -> str:
+    return "".join(letter if letter.isprintable() and letter != "\\" else "?" for letter in (text or "").strip())
+
+
+def split_settings(lines: list[str]) -> dict[str, str]:
+    return {name: value for name, _, value in (line.partition("=") for line in lines)}
+
+
+def read_properties(device: str) -> dict[str, str]:
+    return split_settings(run("udevadm", "info", "--query=property", device).splitlines())
+
+
+def walk(device: dict[str, Any]) -> Iterator[dict[str, Any]]:
+    yield device
+    for child in device.get("children", []):
+        yield from walk(child)
+
+
+def list_devices(*paths: str) -> list[dict[str, Any]]:
+    columns = "NAME,PATH,TYPE,SIZE,MODEL,SERIAL,LOG-SEC,RM,TRAN,FSTYPE,LABEL,MOUNTPOINT"
+    return list(json.loads(run("lsblk", "--json", "--bytes", "--output", columns, *paths))["blockdevices"])
+
+
+def read_disk(device: dict[str, Any], groups: dict[str, str], settings: medium.Settings) -> Disk:
+    parts = list(walk(device))
+    found = [(part["fstype"], printable(groups.get(part["path"], part["label"])))
+             for part in sorted(parts, key=lambda part: -int(part["size"])) if part["fstype"]]
+    contents = [KINDS.get(kind, kind) + (f" '{name}'" if name else "") for kind, name in found]
+    is_medium = ("iso9660", medium.LABEL) in found or any(name.upper() in (*settings.answer_labels(), "VTOYEFI")
+                                                          for _, name in found)
+    return Disk(device["name"], device["size"], printable(device["model"]), printable(device["serial"]), device["log-sec"],
+                tuple(dict.fromkeys(contents or ["unknown partitions"] * len(parts[1:]))),
+                tuple(name for kind, name in found if kind in ("LVM2_member", "zfs_member")),
+                is_medium or any(part["mountpoint"] for part in parts), device["rm"] or device["tran"] == "usb",
+                read_properties(device["path"]))
+
+
+def read_disks(settings: medium.Settings) -> tuple[Disk, ...]:
+    rows = run("pvs", "--readonly", "--foreign", "--shared", "--noheadings", "--options", "pv_name,vg_name", may_fail=True)
+    groups = {row[0]: row[1] for row in map(str.split, rows.splitlines()) if len(row) == 2}
+    return tuple(read_disk(device, groups, settings) for device in list_devices()
+                 if device["type"] == "disk" and device["size"] and not re.match(r"zram|zd|fd|mmcblk\d+boot", device["name"]))
+
+
+def read_lease(card: str) -> Lease:
+    found = split_settings([line for path in sorted(LEASES.glob(f"{card}.*")) for line in read_text(path).split("\0")])
+
+    def first(*names: str) -> str:
+        return next((word for name in names for word in found.get(name, "").split()), "")
+
+    address, assigned = first("new_ip_address"), first("new_dhcp6_ia_na1_ia_addr1")
+    servers = " ".join(found.get(name, "")
+                       for name in ("new_domain_name_servers", "nd1_rdnss1_servers", "new_dhcp6_name_servers"))
+    return Lease(address and f"{address}/{first('new_subnet_cidr')}", first("new_routers"),
+                 f"{assigned}/{first('nd1_prefix_information1_length') or 64}" if assigned else first("nd1_addr1"),
+                 first("nd1_from") if first("nd1_lifetime") != "0" else "",
+                 tuple(dict.fromkeys(server.split("%")[0] for server in servers.split()))[:3], first("new_host_name"),
+                 first("new_domain_name", "nd1_dnssl1_search"), first("new_answer_url"), first("new_answer_fingerprint"))
+
+
+def list_cards() -> list[Path]:
+    """Returns the wired cards, in the order of their slots."""
+    cards = (path for path in Path("/sys/class/net").iterdir()
+             if (path / "device").exists() and read_text(path / "type") == "1")
+    return sorted((path for path in cards if not (path / "wireless").exists()), key=Path.resolve)
+
+
+def has_link(card: Path) -> bool:
+    return read_text(card / "carrier") == "1"
+
+
+def read_cards() -> tuple[Card, ...]:
+    return tuple(Card(path.name, read_text(path / "bonding_slave/perm_hwaddr") or read_text(path / "address"), has_link(path),
+                      read_lease(path.name), {"ID_NET_NAME": path.name, **read_properties(str(path))}) for path in list_cards())
+
+
+def read_machine(settings: medium.Settings) -> Machine:
+    return Machine(read_disks(settings), read_cards(), os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE"),
+                   Path("/sys/firmware/efi").exists(), read_text(SECURE_BOOT).endswith("\x01"))
+
+
+def read_dmi() -> dict[str, dict[str, str]]:
+    parts = {"system": ("product", "name serial uuid sku"), "baseboard": ("board", "name serial asset_tag"),
+             "chassis": ("chassis", "serial asset_tag")}
+    return {part: {name: read_text(Path(f"/sys/class/dmi/id/{prefix}_{name}")) for name in names.split()}
+            for part, (prefix, names) in parts.items()}

@@ -1,0 +1,193 @@
+#!/usr/bin/python3
+"""The pure parts of the installer: the reader of answers, the planner of disks, and the files of the new node."""
+import ast
+import json
+import os
+import random
+import re
+import sys
+import tomllib
+import unittest
+from dataclasses import replace
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE.parent))
+
+from first_boot import storages  # noqa: E402
+from installer.core import answers, disks, medium, node  # noqa: E402
+from installer.core.disks import Layout, Volumes  # noqa: E402
+from installer.core.machine import GIB, MIB, Card, Disk, Lease, Machine, Refusal  # noqa: E402
+from installer.core.resolve import resolve  # noqa: E402
+
+ZONES = ("UTC", "Europe/Vienna")
+CLUSTER = (HERE / "answer.toml").read_text(encoding="utf-8")
+SINGLE = """[global]
+fqdn = "one.example.org"
+root_password = "a long password"
+[network]
+source = "from-dhcp"
+[disk-setup]
+filesystem = "ext4"
+disk_list = ["sdb"]
+"""
+SSD = {"ID_MODEL": "SSD_870"}
+MACHINE = Machine(
+    (Disk("sda", 16 * GIB, is_medium=True, properties=SSD), Disk("sdb", 500 * GIB, properties=SSD),
+     Disk("nvme0n1", 480 * GIB, properties=SSD), Disk("sdc", 900 * GIB, contents=("LVM group 'pve'",), volume_names=("pve",))),
+    (Card("eno1", "52:54:00:aa:00:01", properties={"ID_NET_NAME_MAC": "enx525400aa0001"}),
+     Card("eno2", "52:54:00:aa:00:02", True, Lease("192.0.2.77/24", "192.0.2.1", dns=("192.0.2.2",), host_name="leased"),
+          {"ID_NET_NAME_MAC": "enx525400aa0002"})), 64 * GIB)
+
+
+def install(text: str, machine: Machine = MACHINE) -> node.Node:
+    return resolve(answers.read(text.encode(), ZONES), machine)
+
+
+def plan(layout: Layout, *gib: float) -> disks.Plan:
+    chosen = tuple(Disk(f"sd{letter}", int(size * GIB)) for letter, size in zip("abcdef", gib))
+    return disks.plan(layout, chosen, replace(MACHINE, disks=chosen))
+
+
+class Answers(unittest.TestCase):
+    def test_a_machine_finds_its_entry_and_spares_the_stick(self) -> None:
+        found = install(CLUSTER)
+        self.assertEqual(found.plan.partitions(3), ["/dev/sdb3", "/dev/nvme0n1p3"])
+        self.assertEqual((found.basics.password, list(found.card_names.values())), ("grüne Insel #1", ["nic0", "lan"]))
+        files = node.public_files(found)
+        self.assertIn("192.0.2.12 n2.example.org n2\n", files["etc/hosts"])
+        self.assertIn("address 192.0.2.12/24\n\tgateway 192.0.2.1\n\tbridge-ports lan\n", files["etc/network/interfaces"])
+        self.assertNotRegex(f"{files} {found} {node.summarize(found)}", "Insel|0123456789abcdef")
+
+    def test_a_lease_becomes_a_fixed_address(self) -> None:
+        found = install(SINGLE.replace('fqdn = "one.example.org"', 'fqdn = { source = "from-dhcp", domain = "lan" }'))
+        self.assertEqual((found.basics.fqdn, found.network.page_url()), ("leased.lan", "https://192.0.2.77:8006"))
+        self.assertIn("bridge-ports eno2", node.public_files(found)["etc/network/interfaces"])
+
+    def test_a_bond_carries_a_vlan_with_ipv6(self) -> None:
+        found = install(SINGLE.replace('"from-dhcp"', '"from-answer"\ncidr = "2001:DB8::5/64"\ngateway = "fe80::1"\nvlan = 7\n'
+                                       'bond-mode = "802.3ad"\nfilter.ID_NET_NAME_MAC = "*AA000[12]"'))
+        self.assertRegex(node.public_files(found)["etc/network/interfaces"],
+                         r"(?s)bond-slaves eno1 eno2.*bridge-ports bond0.*vmbr0.7 inet6 static\s+address 2001:db8::5/64")
+
+    def test_a_file_means_the_same_however_it_was_saved(self) -> None:
+        for data in (CLUSTER.encode("utf-8-sig"), CLUSTER.replace("\n", "\r\n").encode("utf-16"),
+                     CLUSTER.replace("\n", "\r").encode(), b"# gr\xfcn\n" + CLUSTER.encode(),
+                     json.dumps(tomllib.loads(CLUSTER)).encode()):
+            self.assertEqual(answers.read(data, ZONES), answers.read(CLUSTER.encode(), ZONES))
+        with self.assertRaisesRegex(Refusal, "line 8: global.root-password: .*UTF-8"):
+            answers.read(CLUSTER.encode("latin-1"), ZONES)
+
+    def test_an_error_names_the_line_and_the_key(self) -> None:
+        for old, new, expected in (
+                ("timezone", "timzone", "7: global.timzone: unknown key; did you mean 'timezone'"),
+                ('"de"', "de", "3: keyboard: not valid TOML"), ("grüne Insel #1", "Insel", "8: global.root-password: "),
+                ("AAAA ann", " ann", "9: global.root-ssh-keys: "), ("from-answer", "from-dhcp", "15: network.gateway: "),
+                ('"lan"', '"vmbr0"', "20: network.interface-name-pinning.mapping.52:54:00:AA:00:02: "),
+                ("2048", '"2048"', "25: disk-setup.zfs.arc-max: "), ('"zfs"', '"ext4"', "24: disk-setup.zfs: not allowed"),
+                ("SSD*", "HDD*", "26: disk-setup.filter: no disk"), ("RAID1", "raidz-1", "22: disk-setup: .* 3 or more"),
+                ("0.2.12/24", "0.2.11/25", "40: cluster.nodes.cidr: .*n1"), ('name = "n2"', "", "37: cluster.nodes.name: "),
+                ("AA-00-02", "AA-00-03", "32: cluster.nodes: no entry")):
+            with self.subTest(new), self.assertRaisesRegex(Refusal, f"^line {expected}(?!.*Insel)"):
+                install(CLUSTER.replace(old, new))
+
+    def test_only_the_file_allows_erasing_data(self) -> None:
+        with self.assertRaisesRegex(Refusal, r"(?s)overwrite = true.*sdc.*'pve'"):
+            install(SINGLE.replace("sdb", "sdc"))
+        self.assertEqual(install(SINGLE.replace("sdb", "sdc") + "overwrite = true").plan.name, "pve")
+        with self.assertRaisesRegex(Refusal, "sda holds the installer"):
+            install(SINGLE.replace("sdb", "sda") + "overwrite = true")
+
+    def test_the_examples_of_the_manual_are_valid(self) -> None:
+        guide = (HERE.parents[2] / "docs/guides/unattended.md").read_text(encoding="utf-8")
+        single, cluster = re.findall(r"(?s)```toml\n(.*?)```", guide)
+        self.assertEqual(answers.read(single.encode(), ZONES).disks.names, ("sda",))
+        with self.assertRaisesRegex(Refusal, "cluster.secret"):
+            install(cluster)
+        cluster = cluster.replace("SECRET", "s" * 16)
+        self.assertEqual(len(answers.read(cluster.encode(), ZONES).cluster.members), 3)
+        with self.assertRaisesRegex(Refusal, "line 21: cluster.nodes.name"):
+            install(cluster.replace("n3", "n1"))
+
+    def test_random_changes_are_accepted_or_refused(self) -> None:
+        chance, accepted = random.Random(int(os.environ.get("ATL_SEED", 1))), 0
+        odd = ['""', "nan", "-1", "1e999", "true", "[]", "[[1]]", "{}", "{a=1}", "1979-05-27", '"\\u0000"', '"::/0"', "\n"]
+        for _ in range(1500):
+            words = re.findall(r'"[^"]*"|[\w-]+|\W', chance.choice([CLUSTER, SINGLE]))
+            at = chance.choices(range(len(words)), list(map(len, words)))[0]
+            words[at] = chance.choice([chance.choice(odd), chance.choice(words), chr(chance.randrange(300))])
+            try:
+                accepted += bool(node.public_files(install("".join(words))))
+            except Refusal as refusal:
+                self.assertRegex(str(refusal), r"^line \d+: |the section is missing|NUL")
+        self.assertGreater(accepted, 20)
+
+
+class Disks(unittest.TestCase):
+    def test_the_default_sizes(self) -> None:
+        self.assertEqual(plan(Layout(), 1000).volumes, Volumes(8192, 98304, 882028, 9000))
+        self.assertEqual(plan(Layout(), 32).volumes, Volumes(4096, 16384, 7356, 128))
+        self.assertEqual([plan(Layout(), size).esp_mib for size in (93, 94)], [512, 1024])
+
+    def test_without_a_thin_pool_the_guests_lie_in_local(self) -> None:
+        for found in (plan(Layout(), 16), plan(Layout(maxvz=0), 500)):
+            self.assertEqual([("images" in one["content"], one["storage"]) for one in found.storages()], [(True, "local")])
+
+    def test_the_volumes_fit_and_keep_their_limits(self) -> None:
+        chance = random.Random(2)
+        for _ in range(2000):
+            size = 32 * 2 ** chance.uniform(0, 11)
+            limits = {key: chance.uniform(4, size / 3) for key in ("swapsize", "maxroot", "maxvz", "minfree")
+                      if chance.random() < 0.5}
+            found = plan(Layout(**limits), size)
+            self.assertLessEqual((3 + found.esp_mib + found.data_mib[0]) * MIB, size * GIB)
+            self.assertLess(sum(found.volumes) + found.volumes.metadata + limits.get("minfree", 0) * 1024,
+                            found.data_mib[0] - 17)
+            self.assertTrue(4096 <= found.volumes.root <= limits.get("maxroot", size) * 1024)
+            self.assertLessEqual(found.volumes.data, limits.get("maxvz", size) * 1024)
+
+    def test_the_members_of_a_vdev_have_one_size(self) -> None:
+        found = plan(Layout("zfs", "raid10"), 10, 11, 30, 20)
+        self.assertEqual((found.data_mib, " ".join(found.vdevs("abcd"))), ((9725, 9725, 19965, 19965), "mirror a b mirror c d"))
+        self.assertEqual(plan(Layout("zfs", "raidz-1"), 9, 9, 9).vdevs("abc"), ["raidz1", *"abc"])
+
+    def test_a_name_on_another_disk_is_left_to_it(self) -> None:
+        self.assertEqual(install(SINGLE).plan.storages()[1]["vgname"], "pve2")
+        machine = replace(MACHINE, disks=(*MACHINE.disks, Disk("sdd", GIB, volume_names=("rpool", "rpool2"))))
+        self.assertEqual(install(CLUSTER, machine).plan.storages()[1]["pool"], "rpool3/data")
+
+    def test_a_node_that_could_not_boot_is_refused(self) -> None:
+        with self.assertRaisesRegex(Refusal, "mokutil"):
+            install(CLUSTER, replace(MACHINE, has_secure_boot=True))
+        machine = replace(MACHINE, disks=(Disk("sdb", 64 * GIB, sector_bytes=4096),))
+        with self.assertRaisesRegex(Refusal, "only UEFI"):
+            install(SINGLE, machine)
+        self.assertIn("start=512, size=131072, type=uefi", install(SINGLE, replace(machine, is_uefi=True)).plan.table_of(0))
+
+
+class Node(unittest.TestCase):
+    def test_it_inherits_only_known_kernel_arguments(self) -> None:
+        self.assertEqual(node.kernel_arguments("boot=live a=1 console=ttyS1 nomodeset rdinit=/vtoy/vtoy", "a=1"),
+                         "quiet a=1 console=ttyS1 nomodeset\n")
+
+    def test_a_script_from_windows_can_run(self) -> None:
+        self.assertEqual(medium.check_program("#!/bin/sh\r\ntrue\r\n".encode("utf-8-sig")), b"#!/bin/sh\ntrue\n")
+
+    def test_after_a_join_each_storage_is_only_where_it_exists(self) -> None:
+        lvm, zfs = plan(Layout(), 64).storages(), plan(Layout("zfs"), 64).storages()
+        self.assertEqual(storages.plan(lvm, lvm, "n2", ["n1"]), [])
+        self.assertEqual(storages.plan(zfs, lvm, "n2", ["n1"]),
+                         [("set", "/storage/local-lvm", {"nodes": "n1"}), ("create", "/storage", {**zfs[1], "nodes": "n2"})])
+        self.assertEqual(storages.plan(zfs, [zfs[0], {**zfs[1], "nodes": "n2"}], "n3", ["n1", "n2"]),
+                         [("set", "/storage/local-zfs", {"nodes": "n2,n3"})])
+
+    def test_the_core_imports_nothing_with_io(self) -> None:
+        items = [item for path in HERE.parent.glob("installer/core/*.py") for item in ast.walk(ast.parse(path.read_bytes()))]
+        used = {item.names[0].name for item in items if isinstance(item, ast.Import)}
+        used |= {item.module for item in items if isinstance(item, ast.ImportFrom) and item.level != 1}
+        self.assertEqual(used, {"base64", "codecs", "collections.abc", "dataclasses", "difflib", "fnmatch", "ipaddress",
+                                "itertools", "json", "re", "tomllib", "typing", "urllib.parse"})
+
+
+if __name__ == "__main__":
+    unittest.main()
