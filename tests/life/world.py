@@ -12,7 +12,7 @@ from storages import STORAGES, Folders
 from support.deploy import guests
 from support.rest import ApiError, Rest
 from support.testbed_guests import Container
-from support.wait import wait_for_api
+from support.wait import wait_for_api, wait_until
 
 LIMIT_S = 180  # only ends a wait that would never end
 
@@ -56,11 +56,15 @@ class World:
         if not str(upid).startswith("UPID:"):
             return ""
         end = time.monotonic() + self.TASK_LIMIT_S
-        while (status := self.rest(life).get(f"/nodes/{self.name(life.node)}/tasks/{upid}/status"))["status"] != "stopped":
+        path = f"/nodes/{self.name(life.node)}/tasks/{upid}/status"
+        while (status := self.rest(life).get(path))["status"] != "stopped":
             assert time.monotonic() < end, f"the task does not end:\n{self.read_log(life, upid)}"
             if meanwhile:
                 meanwhile()
             time.sleep(self.POLL_S)
+        if status["exitstatus"] == "interrupted: worker died":  # the agent may be about to record the signal
+            wait_until(10, lambda: self.rest(life).get(path)["exitstatus"] != status["exitstatus"], self.POLL_S)
+            status = self.rest(life).get(path)
         log = self.read_log(life, upid)
         if not re.match("OK|WARNINGS", status["exitstatus"]):
             raise Refused(f"{status['exitstatus']}\n{log}")
