@@ -13,6 +13,7 @@
 #include "core/ct/effect.h"
 #include "core/ct/slots.h"
 #include "core/ct/volume.h"
+#include "core/guest/restore.h"
 #include "ct/ct.h"
 #include "guest/bandwidth.h"
 #include "guest/create.h"
@@ -83,6 +84,7 @@ static void on_volume_list(const struct atl_reply *reply, void *user)
     struct compute_ct_doc doc;
     compute_ct_doc_new(NULL, op->arena, &doc);
     doc.now->config->hostname = op->create.config->hostname;
+    doc.now->config->tags = op->create.config->tags;
     compute_ct_doc_set_lock(&doc, "create");
     compute_ct_doc_write(&doc, &text);
     const struct compute_guest_create_options options = {.compute = op->module->compute,
@@ -241,6 +243,7 @@ static void on_place(const struct atl_reply *reply, void *user)
 static enum atl_code check_source(const struct restore_op *op, struct atl_error *err)
 {
     const char *source = op->create.ostemplate;
+    ATL_TRY(compute_restore_check_map(op->create.storage_map, op->arena, err));
     if (op->create.password != NULL || op->create.ssh_public_keys != NULL)
         return atl_fail(err, ATL_E_INVALID, op->create.password != NULL ? "password" : "ssh-public-keys",
                         "a restore keeps the logins of the backup");

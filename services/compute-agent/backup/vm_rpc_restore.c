@@ -9,6 +9,7 @@
 #include "atoll/qemu/v1/work.msg.h"
 #include "backup/twins.h"
 #include "backup/vm_backup.h"
+#include "core/guest/restore.h"
 #include "core/vm/request.h"
 #include "guest/create.h"
 #include "guest/ha.h"
@@ -186,6 +187,7 @@ static void start_task(const struct restore_op *op, const Atoll__Backup__V1__Bac
     struct compute_file file;
     compute_file_new(arena, &file);
     file.main->config->name = spec->config->name;
+    file.main->config->tags = spec->config->tags;
     file.main->state->lock = spec->operation->stale_lock = atl_arena_strdup(arena, "restore");
     compute_file_write(&file, &text);
     pb_qemu_operation_set_newid(spec->operation, in->vmid);
@@ -213,6 +215,7 @@ static void on_contents(const Atoll__Backup__V1__BackupPlace *place,
                                                 .present = op->present,
                                                 .vmid = op->in->vmid,
                                                 .storage = op->in->storage,
+                                                .storage_map = op->in->storage_map,
                                                 .unique = op->in->unique};
     if (code == ATL_OK)
         code = compute_restore_plan(&input, arena, &op->plan, &op->error);
@@ -251,7 +254,8 @@ void compute_vm_restore(struct compute_vm_module *qemu, struct atl_request *requ
     op->request = request;
     op->in = in;
     compute_request_normalize(in->config, atl_request_arena(request));
-    if (compute_check_pool_permission(qemu->compute, request, in->pool, &op->error) != ATL_OK ||
+    if (compute_restore_check_map(in->storage_map, atl_request_arena(request), &op->error) != ATL_OK ||
+        compute_check_pool_permission(qemu->compute, request, in->pool, &op->error) != ATL_OK ||
         compute_ha_check_add_permission(qemu->compute, request, in->ha_managed, &op->error) != ATL_OK ||
         check_present(op, &op->error) != ATL_OK || check_overrides(op, &op->error) != ATL_OK ||
         compute_vm_check_settings(qemu, request, in->vmid, in->config, &op->error) != ATL_OK)

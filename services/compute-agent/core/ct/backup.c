@@ -8,6 +8,7 @@
 #include "core/ct/slots.h"
 #include "core/ct/volume.h"
 #include "core/guest/cleanup.h"
+#include "core/guest/restore.h"
 #include "core/guest/traits.h"
 #include "pure/array.h"
 #include "pure/text.h"
@@ -47,11 +48,15 @@ void compute_ct_map_add_ranges(Atoll__Lxc__V1__IdMap *map, const struct compute_
 }
 
 /* Replaces a volume of the backup by a new one of its size. A folder without a limit has no size. */
-static char *renew_volume(char *volume, const char *size, const char *storage, struct atl_arena *arena)
+static char *renew_volume(char *volume, const char *size, const Atoll__Lxc__V1__CreateRequest *request,
+                          struct atl_arena *arena)
 {
     const uint64_t bytes = size != NULL ? compute_ct_size_bytes(size) : 0;
     if (volume == NULL || volume[0] == '/')
         return volume;
+    const char *origin = request->storage_map != NULL ? compute_ct_volume_store(volume, arena) : NULL;
+    const char *storage =
+        compute_restore_storage(request->storage_map, request->storage, origin ?: "local", arena);
     if (bytes == 0)
         return atl_arena_format(arena, "%s:%d", storage, strstr(volume, "subvol") != NULL ? 0 : DEFAULT_GIB);
     const uint64_t mib = (bytes - 1) / (1 << 20) + 1;
@@ -64,7 +69,6 @@ static enum atl_code choose_volumes(Atoll__Lxc__V1__Config *config,
                                     const Atoll__Lxc__V1__CreateRequest *request, struct atl_arena *arena,
                                     struct atl_error *err)
 {
-    const char *storage = request->storage ?: "local";
     if (request->config != NULL && request->config->rootfs != NULL) {
         config->rootfs = NULL;
         config->n_mp = 0;
@@ -73,11 +77,11 @@ static enum atl_code choose_volumes(Atoll__Lxc__V1__Config *config,
     if (request->config != NULL && request->config->n_mp > 0)
         return atl_fail(err, ATL_E_INVALID, "rootfs", "give rootfs too if you restore to other mount points");
     if (config->rootfs != NULL)
-        config->rootfs->volume = renew_volume(config->rootfs->volume, config->rootfs->size, storage, arena);
+        config->rootfs->volume = renew_volume(config->rootfs->volume, config->rootfs->size, request, arena);
     for (size_t i = 0; i < config->n_mp; i++) {
         Atoll__Lxc__V1__Mp *mp = config->mp[i]->value;
         if (mp != NULL)
-            mp->volume = renew_volume(mp->volume, mp->size, storage, arena);
+            mp->volume = renew_volume(mp->volume, mp->size, request, arena);
     }
     return ATL_OK;
 }

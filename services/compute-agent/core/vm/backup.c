@@ -7,6 +7,7 @@
 
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/qemu/v1/work.msg.h"
+#include "core/guest/restore.h"
 #include "core/guest/traits.h"
 #include "core/vm/update.h"
 #include "pure/array.h"
@@ -243,11 +244,10 @@ static char *choose_storage(const struct planner *planner, const struct compute_
 {
     char storage[STORAGE_SIZE];
     const char *mapped = map_field(planner, disk->name, 1);
-    if (planner->input->storage != NULL)
-        return atl_arena_strdup(planner->arena, planner->input->storage);
     const char *volid = mapped != NULL ? atl_arena_format(planner->arena, "%s:1", mapped) : disk->volid;
-    return atl_arena_strdup(planner->arena,
-                            compute_volume_storage(volid, storage, sizeof storage) ? storage : "local");
+    return compute_restore_storage(planner->input->storage_map, planner->input->storage,
+                                   compute_volume_storage(volid, storage, sizeof storage) ? storage : "local",
+                                   planner->arena);
 }
 
 static enum atl_code plan_data(struct planner *planner, struct compute_disk *disk,

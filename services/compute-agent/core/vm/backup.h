@@ -52,7 +52,8 @@ struct compute_restore_input {
     const Atoll__Qemu__V1__Config *overrides;         /* or NULL */
     const Atoll__Qemu__V1__Config *present;           /* of the guest that is overwritten, or NULL */
     uint32_t vmid;
-    const char *storage; /* NULL: each disk returns to its storage */
+    const char *storage;     /* NULL: each disk returns to its storage */
+    const char *storage_map; /* or NULL; it has precedence */
     bool unique;
 };
 
