@@ -59,6 +59,7 @@ struct atl_pbs_restore {
      * at once in the order of the store's disk, and equal chunks are fetched once.
      */
     bool in_order;
+    const bool *wanted;              /* for each chunk, unless in_order; NULL: all */
     uint64_t limit_bytes_per_second; /* holes do not count; 0: none */
     unsigned threads;                /* 0: by the number of cores */
     atl_pbs_progress_fn *progress;   /* may be NULL */

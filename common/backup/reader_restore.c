@@ -30,12 +30,17 @@ struct restore_op {
     struct atl_pbs_transfer transfer;
 };
 
+static bool is_wanted(const struct restore_op *op, size_t position)
+{
+    return op->restore->wanted == NULL || op->restore->wanted[position];
+}
+
 static void link_equal_chunks(struct restore_op *op)
 {
     const struct atl_pbs_index *index = &op->archive.index;
     struct atl_pbs_digest_map last = {0};
     for (size_t i = 0; i < index->count; i++) {
-        if (atl_pbs_archive_is_hole(&op->archive, i))
+        if (!is_wanted(op, i) || atl_pbs_archive_is_hole(&op->archive, i))
             continue;
         uint32_t before = atl_pbs_digest_map_get(&last, &index->digests[i]);
         if (before && atl_pbs_index_length(index, before - 1) == atl_pbs_index_length(index, i)) {
@@ -137,8 +142,10 @@ static enum atl_code restore_batches(struct restore_op *op, struct atl_error *er
     for (size_t position = 0; position < op->archive.index.count;) {
         op->batch_count = 0;
         for (; position < op->archive.index.count && op->batch_count < ATL_PBS_LOCATE_MAX; position++)
-            if (!op->links[position].is_repeat)
+            if (is_wanted(op, position) && !op->links[position].is_repeat)
                 op->batch[op->batch_count++].position = position;
+        if (op->batch_count == 0)
+            break;
         if (op->sorts && op->batch_count > 1)
             sort_batch(op);
         const struct atl_pbs_pipeline pipeline = {.count = op->batch_count,
@@ -157,12 +164,15 @@ enum atl_code atl_pbs_reader_restore(struct atl_pbs_reader *reader, const struct
                                      struct atl_pbs_progress *ret_progress, struct atl_error *err)
 {
     struct restore_op op = {.restore = restore, .throttle.bytes_per_second = restore->limit_bytes_per_second};
+    atl_assert(restore->wanted == NULL || !restore->in_order);
     ATL_TRY(atl_pbs_archive_init(&op.archive, reader, restore->name, err));
     op.links = atl_alloc0((op.archive.index.count + 1) * sizeof *op.links);
     if (!restore->in_order)
         link_equal_chunks(&op);
     atl_pbs_transfer_init(&op.transfer, restore->progress, restore->context);
-    op.transfer.progress.total_bytes = op.archive.index.size;
+    for (size_t i = 0; i < op.archive.index.count; i++)
+        if (is_wanted(&op, i))
+            op.transfer.progress.total_bytes += atl_pbs_index_length(&op.archive.index, i);
     op.sorts = !restore->in_order && reader->source.locate != NULL;
     op.batch = atl_alloc0(ATL_PBS_LOCATE_MAX * sizeof *op.batch);
     enum atl_code code = restore_batches(&op, err);

@@ -54,6 +54,7 @@ atl_script_test(component vm_memory test_vm_memory.py 600)
 atl_script_test(component vm_settings test_vm_settings.py 900)
 atl_script_test(component vm_snapshots test_vm_snapshots.py 900)
 atl_script_test(component vm_backup test_vm_backup.py 900)
+atl_script_test(component vm_restore test_vm_restore.py 900)
 atl_script_test(component device_backup test_device_backup.py 900)
 atl_script_test(component vm test_vm.py 900)
 

@@ -149,6 +149,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.tenants": (COMPUTE, STORAGE, "common/task/"),
     "component.vm": VM,
     "component.vm_backup": (COMPUTE + "backup/", BACKUP + "mover/image/", "common/backup/", "common/tool/qemu"),
+    "component.vm_restore": (COMPUTE + "backup/vm_", COMPUTE + "core/vm/restore", BACKUP + "mover/image/", "common/backup/reader"),
     "component.vm_devices": VM,
     "component.vm_disks": VM,
     "component.vm_power": VM,

@@ -26,6 +26,8 @@ void compute_backup_task_reply(struct compute_agent *compute, struct atl_request
 
 /* The progress text of a backup during the shutdown of its guest. JobAssist.Follow reports it. */
 #define COMPUTE_BACKUP_SHUTDOWN_TEXT "waiting for the guest to shut down"
+/* The log has this text and a reason if a restore cannot obey `in-place`. */
+#define COMPUTE_BACKUP_NOT_IN_PLACE "cannot restore in place, using new volumes: "
 
 /* --- for workers --- */
 

@@ -36,6 +36,9 @@ typedef void compute_vm_contents_fn(const Atoll__Backup__V1__BackupPlace *place,
 void compute_vm_read_contents(struct compute_agent *compute, struct atl_request *request,
                               uint32_t restored_id, const char *archive, compute_vm_contents_fn *fn,
                               void *user);
+/* The same check for `in-place-base`. fn gets no contents, and no place if the backup cannot be found. */
+void compute_vm_locate_base(struct compute_agent *compute, struct atl_request *request, uint32_t restored_id,
+                            const char *volid, compute_vm_contents_fn *fn, void *user);
 void compute_vm_extract_config(struct compute_agent *compute, struct atl_request *request,
                                const Atoll__Backup__V1__ExtractConfigRequest *in);
 
@@ -87,6 +90,9 @@ ATL_MUST_CHECK enum atl_code compute_vm_mover_step(struct compute_vm_mover *move
 ATL_MUST_CHECK enum atl_code compute_vm_mover_close_images(struct compute_vm_mover *mover,
                                                            struct atl_error *err);
 
+/* Starts the helper of a restore, and waits until all images are complete and closed. */
+ATL_MUST_CHECK enum atl_code compute_vm_mover_fill(struct compute_vm_mover *mover, struct atl_error *err);
+
 /* A socket in the guest's run folder. AppArmor lets QEMU use "nbd.sock" and "nbd-out.sock". */
 const char *compute_vm_socket_path(struct compute_vm_task *worker, const char *name);
 
@@ -132,6 +138,11 @@ ATL_MUST_CHECK enum atl_code compute_vm_inspect_image(struct compute_vm_task *wo
                                                       struct atl_error *err);
 /* Replaces the bitmap of such an image after a complete backup. A failure is a warning. */
 void compute_vm_renew_bitmap(struct compute_vm_task *worker, const struct compute_vm_source *source);
+/* Removes all bitmaps of such an image, also those of replication. The source needs only its path and format.
+ */
+ATL_MUST_CHECK enum atl_code compute_vm_drop_bitmaps(struct compute_vm_task *worker,
+                                                     const struct compute_vm_source *source,
+                                                     struct atl_error *err);
 
 /* vm_export.c: the disks of a running guest, as they were at one moment. */
 
@@ -172,6 +183,7 @@ struct compute_vm_live {
     size_t overlay_count;
     const char *source; /* for the log: "the backup" */
     uint64_t limit_bytes_s;
+    bool keeps_writes;
     /* Waits briefly. Errors: the server has ended; ATL_E_CANCELLED. */
     enum atl_code (*step)(void *user, struct atl_error *err);
     void *user;
@@ -218,12 +230,27 @@ struct compute_vm_live_drives {
     const char *names;
     struct compute_vm_overlay *overlays;
     size_t overlay_count;
+    compute_vm_step_fn *before_start; /* runs when all other drives are complete; may be NULL */
 };
 
 /* Starts the guest on the backup, and copies the drives. The mover's job has all disks. */
 ATL_MUST_CHECK enum atl_code compute_vm_restore_live(struct compute_vm_mover *mover,
                                                      const struct compute_vm_live_drives *drives,
                                                      struct atl_error *err);
+
+/* --- vm_in_place.c --- */
+
+/*
+ * Returns a volume for each disk of the restore; it is NULL for firmware. Also marks worker->file as
+ * unfinished. Logs the reason and returns NULL if the restore needs new volumes.
+ */
+const Atoll__Storage__V1__VolumeInfo **compute_vm_plan_in_place(struct compute_vm_task *worker);
+/* Writes the differences into these volumes, and puts them into the new settings. was_unfinished: before the
+ * plan. */
+ATL_MUST_CHECK enum atl_code compute_vm_restore_in_place(struct compute_vm_task *worker,
+                                                         const Atoll__Backup__V1__BackupPlace *place,
+                                                         const Atoll__Storage__V1__VolumeInfo *const *volumes,
+                                                         bool was_unfinished, struct atl_error *err);
 
 /* The part of the method Create that restores a backup. */
 void compute_vm_restore(struct compute_vm_module *qemu, struct atl_request *request,

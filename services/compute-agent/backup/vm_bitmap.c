@@ -120,3 +120,18 @@ void compute_vm_renew_bitmap(struct compute_vm_task *worker, const struct comput
         atl_task_warn(worker->task, "%s: the next backup reads the whole disk: %s", source->disk->name,
                       error.text);
 }
+
+enum atl_code compute_vm_drop_bitmaps(struct compute_vm_task *worker, const struct compute_vm_source *source,
+                                      struct atl_error *err)
+{
+    COMPUTE_JSON_AT_EXIT struct json_object *info = NULL;
+    ATL_TRY(read_info(worker, source, &info, err));
+    struct json_object *bitmaps = bitmaps_of(info);
+    for (size_t i = 0; i < compute_json_count(bitmaps); i++) {
+        const struct atl_qemu_img removal = {
+            .command = ATL_IMG_REMOVE_BITMAP,
+            .name = compute_json_text(json_object_array_get_idx(bitmaps, i), "name")};
+        ATL_TRY(run_qemu_img(worker, source, removal, NULL, err));
+    }
+    return ATL_OK;
+}

@@ -17,6 +17,7 @@ struct contents_op { /* in the request's arena */
     struct atl_request *request;
     const char *field;
     uint32_t restored_id; /* 0: no restore */
+    bool only_locates;
     const Atoll__Backup__V1__BackupPlace *place;
     struct atl_process *process;
     compute_vm_contents_fn *fn;
@@ -65,6 +66,10 @@ static enum atl_code start_reader(struct contents_op *op, struct atl_error *err)
 {
     struct atl_arena *arena = atl_request_arena(op->request);
     bool is_vm = op->place->kind != NULL && strcmp(op->place->kind, "qemu") == 0;
+    if (op->only_locates) {
+        op->fn(op->place, NULL, op->user);
+        return ATL_OK;
+    }
     if (!is_vm && op->container_fn != NULL) {
         compute_ct_backup_describe(op->compute, op->request, op->place, op->container_fn, op->user);
         return ATL_OK;
@@ -116,6 +121,10 @@ static void on_located(const struct atl_reply *reply, void *user)
 {
     struct contents_op *op = user;
     struct atl_arena *arena = atl_request_arena(op->request);
+    if (reply->code != ATL_OK && op->only_locates) {
+        op->fn(NULL, NULL, op->user);
+        return;
+    }
     if (reply->code != ATL_OK) {
         (void)atl_fail_as(&op->error, reply->code, op->field, reply->error.text, reply->error.coding);
         fail_request(op);
@@ -179,6 +188,19 @@ void compute_vm_read_contents(struct compute_agent *compute, struct atl_request 
                                    .fn = fn,
                                    .user = user};
     read_contents(&op, archive);
+}
+
+void compute_vm_locate_base(struct compute_agent *compute, struct atl_request *request, uint32_t restored_id,
+                            const char *volid, compute_vm_contents_fn *fn, void *user)
+{
+    const struct contents_op op = {.compute = compute,
+                                   .request = request,
+                                   .field = "in-place-base",
+                                   .restored_id = restored_id,
+                                   .only_locates = true,
+                                   .fn = fn,
+                                   .user = user};
+    read_contents(&op, volid);
 }
 
 static void reply_for_vm(const Atoll__Backup__V1__BackupPlace *place,

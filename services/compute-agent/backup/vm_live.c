@@ -114,7 +114,7 @@ enum atl_code compute_vm_live_start(const struct compute_vm_live *live, struct a
     for (size_t i = 0; i < live->overlay_count; i++)
         images[i] = live->overlays[i].image;
     const struct compute_backing backing = {compute_vm_socket_path(worker, "nbd-out.sock"), live->drives,
-                                            images, live->overlay_count};
+                                            images, live->overlay_count, live->keeps_writes};
     worker->backing = &backing;
     const enum atl_code code = compute_vm_start_guest(worker, err);
     worker->backing = NULL;

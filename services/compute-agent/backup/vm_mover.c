@@ -9,6 +9,7 @@
 
 #include "atoll/backup/v1/image.msg.h"
 #include "backup/vm_backup.h"
+#include "guest/crash.h"
 #include "io/confine.h"
 #include "io/fs.h"
 #include "pure/pack.h"
@@ -133,7 +134,8 @@ static enum atl_code start_server(struct compute_vm_mover *mover, Atoll__Backup_
     const char *bitmap = disk->bitmap != NULL ? atl_arena_format(arena, "--bitmap=%s", disk->bitmap) : NULL;
     const char *const *words = ATL_ARGS(atl_arena_format(arena, "--format=%s", format),
                                         atl_arena_format(arena, "--export-name=%s", disk->device),
-                                        writes ? write_option(mover, path) : "--read-only", path, bitmap);
+                                        writes ? write_option(mover, path) : "--read-only", path,
+                                        mover->job->in_place ? "--discard=unmap" : bitmap);
     struct atl_tool tool = atl_qemu_nbd(listener, words, arena);
     tool.grants[0] = (struct atl_tool_grant){atl_confine_option(format, writes), path};
     tool.death_signal = "KILL";
@@ -156,7 +158,8 @@ enum atl_code compute_vm_mover_open_image(struct compute_vm_mover *mover, Atoll_
     bool writes = strcmp(mover->job->action, "backup") != 0;
     if (strcmp(format, "raw") != 0)
         return start_server(mover, disk, path, format, writes, err);
-    int fd = open(path, (writes ? O_WRONLY : O_RDONLY) | O_CLOEXEC);
+    const int write_mode = mover->job->in_place ? O_RDWR : O_WRONLY;
+    int fd = open(path, (writes ? write_mode : O_RDONLY) | O_CLOEXEC);
     if (fd < 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s': %s", path, strerror(errno));
     pb_backup_image_disk_set_fd(disk, compute_vm_mover_pass(mover, fd));
@@ -273,4 +276,15 @@ enum atl_code compute_vm_mover_close_images(struct compute_vm_mover *mover, stru
     if (!atl_loop_wait_for(atl_task_loop(mover->worker->task), are_images_closed, mover, 10 * ATL_MINUTE))
         return atl_fail(err, ATL_E_DEADLINE, NULL, "qemu-nbd does not exit");
     return first_error(mover, err);
+}
+
+enum atl_code compute_vm_mover_fill(struct compute_vm_mover *mover, struct atl_error *err)
+{
+    ATL_TRY(compute_vm_mover_start(mover, err));
+    enum atl_code code = ATL_OK;
+    while (code == ATL_OK && mover->main.process != NULL) {
+        code = compute_vm_mover_step(mover, err);
+        compute_crash_at_step(mover->worker->task, "vm-restore-moving");
+    }
+    return code == ATL_OK ? compute_vm_mover_close_images(mover, err) : code;
 }

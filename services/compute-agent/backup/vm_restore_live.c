@@ -23,10 +23,12 @@ enum atl_code compute_vm_restore_live(struct compute_vm_mover *mover,
                                          .overlay_count = drives->overlay_count,
                                          .source = "the backup",
                                          .limit_bytes_s = mover->job->limit_kib_s * 1024,
+                                         .keeps_writes = worker->spec->restore->keeps_writes,
                                          .step = step_server,
                                          .user = mover};
     int listener = -1;
-    atl_task_log(worker->task, "the VM starts now; if the restore fails, the guest's changes are lost");
+    atl_task_log(worker->task, "the VM starts now; if the restore fails, the guest's changes are %s",
+                 live.keeps_writes ? "kept" : "lost");
     mover->job->action = atl_arena_strdup(&worker->arena, "serve");
     ATL_TRY(compute_vm_offer_socket(worker, &listener, err));
     pb_backup_image_job_set_listener(mover->job, compute_vm_mover_pass(mover, listener));
@@ -35,6 +37,8 @@ enum atl_code compute_vm_restore_live(struct compute_vm_mover *mover,
         code = step_server(mover, err);
     if (code == ATL_OK)
         code = compute_vm_mover_close_images(mover, err);
+    if (code == ATL_OK && drives->before_start != NULL)
+        code = drives->before_start(worker, err);
     if (code == ATL_OK)
         code = compute_vm_live_start(&live, err);
     if (code == ATL_OK)

@@ -11,6 +11,7 @@
 #include "backup/vm_backup.h"
 #include "core/guest/restore.h"
 #include "core/vm/request.h"
+#include "core/vm/restore.h"
 #include "guest/create.h"
 #include "guest/ha.h"
 #include "pure/cluster_options.h"
@@ -20,6 +21,9 @@ struct restore_op { /* in the request's arena */
     struct atl_request *request;
     const Atoll__Qemu__V1__CreateRequest *in;
     const Atoll__Qemu__V1__Config *present; /* NULL: the id is free */
+    char *passed_lock;                      /* of the present guest */
+    bool resumes;                           /* an interrupted restore with keep-writes */
+    bool has_base;                          /* the caller may read in-place-base */
     struct compute_restore_plan plan;
     struct atl_errors errors;
     struct atl_error error;
@@ -63,15 +67,24 @@ static enum atl_code check_present(struct restore_op *op, struct atl_error *err)
     uint32_t vmid = op->in->vmid;
     struct compute_file file;
     op->present = NULL;
+    op->resumes = false;
     if (compute_guest_file(compute, &compute_vm_kind, vmid) == NULL)
         return check_allocate(op, err);
-    if (!op->in->force)
+    const bool keeps_writes = op->in->live_restore && op->in->keep_writes;
+    const enum atl_code loaded =
+        compute_vm_load_config(op->qemu, vmid, atl_request_arena(op->request), &file, NULL, err);
+    op->resumes = keeps_writes && loaded == ATL_OK && compute_restore_can_resume(&file, op->in->archive);
+    if (!op->in->force && !op->resumes)
         return compute_guest_fail_exists(&compute_vm_kind, compute->options.node, vmid, NULL, err);
     ATL_TRY(compute_check_overwrite(compute, op->request, vmid,
                                     op->in->config != NULL ? &op->in->config->base : NULL,
                                     op->in->start || op->in->live_restore, err));
-    ATL_TRY(compute_vm_load_config(op->qemu, vmid, atl_request_arena(op->request), &file, NULL, err));
-    ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err));
+    ATL_TRY(loaded);
+    const Atoll__Qemu__V1__State *state = file.main->state;
+    if (!compute_restore_passes_lock(state->lock, state->unfinished_restore, op->in->in_place) ||
+        !op->qemu->swept || compute_guest_has_active_task(compute, vmid))
+        ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, state->lock, err));
+    op->passed_lock = state->lock;
     op->present = file.main->config;
     return ATL_OK;
 }
@@ -165,6 +178,22 @@ static uint64_t choose_limit(const struct restore_op *op, const Atoll__Backup__V
     return limit;
 }
 
+static void plan_in_place(const struct restore_op *op)
+{
+    struct atl_arena *arena = atl_request_arena(op->request);
+    Atoll__Qemu__V1__Restore *restore = op->plan.restore;
+    pb_qemu_restore_set_in_place(restore, true);
+    if (op->has_base)
+        restore->in_place_base = op->in->in_place_base;
+    else if (op->in->in_place_base != NULL)
+        pb_qemu_restore_add_remark(restore, arena, NULL,
+                                   atl_arena_strdup(arena, "ignoring in-place-base: no backup store has it"));
+    if (op->present != NULL)
+        restore->interim_tags = compute_restore_interim_tags(
+            op->present->tags, op->in->config != NULL ? op->in->config->tags : NULL,
+            compute_datacenter(op->qemu->compute, "tag-style", arena), arena);
+}
+
 static void start_task(const struct restore_op *op, const Atoll__Backup__V1__BackupPlace *place)
 {
     const Atoll__Qemu__V1__CreateRequest *in = op->in;
@@ -175,10 +204,15 @@ static void start_task(const struct restore_op *op, const Atoll__Backup__V1__Bac
     spec->restore->archive = in->archive;
     spec->operation = pb_qemu_operation_new(arena);
     pb_qemu_restore_set_live(spec->restore, in->live_restore);
+    pb_qemu_restore_set_keeps_writes(spec->restore, in->keep_writes);
+    pb_qemu_restore_set_resumes(spec->restore, op->resumes);
+    if (in->in_place)
+        plan_in_place(op);
     pb_qemu_operation_set_limit_kib_s(spec->operation, choose_limit(op, place));
     pb_qemu_work_set_start(spec, in->start || in->live_restore);
     pb_qemu_work_set_ha_managed(spec, in->ha_managed);
     if (op->present != NULL) {
+        spec->operation->stale_lock = op->passed_lock;
         compute_task_reply(op->qemu->compute, op->request, "qmrestore",
                            atl_arena_format(arena, "%" PRIu32, in->vmid), &spec->base);
         return;
@@ -230,7 +264,7 @@ static void on_contents(const Atoll__Backup__V1__BackupPlace *place,
             op->request,
             ATL_CODED("drives-left-out", "the backup has no data of these drives, so they are left out: %s"),
             op->plan.omitted);
-    if (op->present != NULL && op->in->pool != NULL)
+    if (op->present != NULL && !op->resumes && op->in->pool != NULL)
         atl_request_warn(op->request, "pool: has no effect: an existing VM stays in its pool");
     check_firewall(op);
     avoid_uuid_conflict(op);
@@ -240,10 +274,22 @@ static void on_contents(const Atoll__Backup__V1__BackupPlace *place,
     start_task(op, place);
 }
 
+static void on_base(const Atoll__Backup__V1__BackupPlace *place,
+                    ATL_UNUSED const Atoll__Backup__V1__ImageContents *contents, void *user)
+{
+    struct restore_op *op = user;
+    op->has_base = place != NULL && place->repository != NULL;
+    compute_vm_read_contents(op->qemu->compute, op->request, op->in->vmid, op->in->archive, on_contents, op);
+}
+
 static void read_backup(void *user)
 {
     struct restore_op *op = user;
-    compute_vm_read_contents(op->qemu->compute, op->request, op->in->vmid, op->in->archive, on_contents, op);
+    if (op->in->in_place_base != NULL)
+        compute_vm_locate_base(op->qemu->compute, op->request, op->in->vmid, op->in->in_place_base, on_base,
+                               op);
+    else
+        on_base(NULL, NULL, op);
 }
 
 void compute_vm_restore(struct compute_vm_module *qemu, struct atl_request *request,

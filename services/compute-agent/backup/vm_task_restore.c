@@ -2,6 +2,9 @@
  * The task that restores a VM. It is an operation (vm/volumes/operation.h) with the lock `restore`. It fills
  * new volumes, and then one write replaces the guest's file. A live restore writes the file before the guest
  * starts; the note "previous" then has the text that returns if the note "complete" is missing.
+ *
+ * With in-place or keep-writes, nothing returns: the file names incomplete volumes, and has the setting
+ * `unfinished-restore` (core/guest/restore.h). The next restore needs only that file, and no notes.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -12,6 +15,7 @@
 #include "atoll/backup/v1/image.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "backup/vm_backup.h"
+#include "core/vm/restore.h"
 #include "guest/crash.h"
 #include "guest/ha.h"
 #include "io/fs.h"
@@ -22,6 +26,13 @@
 #include "task/undone.h"
 #include "tree/txn.h"
 #include "vm/qmp.h"
+
+struct restore_task {
+    struct compute_vm_task worker;                   /* must be the first member */
+    const Atoll__Storage__V1__VolumeInfo **in_place; /* NULL: all disks get new volumes */
+    bool was_unfinished;
+    struct compute_vm_live_drives live;
+};
 
 static bool is_new_guest(const struct compute_vm_task *worker)
 {
@@ -34,14 +45,14 @@ static bool holds_reservation(const struct compute_vm_task *worker)
            atl_revision_equal(worker->guest.file.revision, atl_revision_from_message(worker->spec->reserved));
 }
 
-static enum atl_code check_restore(struct compute_op *op, struct atl_error *err)
+static enum atl_code check_replaced(struct compute_op *op, struct atl_error *err)
 {
     struct compute_vm_task *worker = op->worker;
     uint32_t vmid = worker->spec->vmid;
     if (is_new_guest(worker) && !holds_reservation(worker))
         return atl_fail(err, ATL_E_CONFLICT, NULL, "VM %" PRIu32 " was changed while it was being created",
                         vmid);
-    if (worker->file.main->config->protection)
+    if (worker->file.main->config->protection && !worker->spec->restore->resumes)
         return atl_fail_for(err, ATL_REASON_GUEST_IS_PROTECTED, NULL,
                             "unable to restore VM %" PRIu32 " - protection mode enabled", vmid);
     if (compute_vm_is_active(worker))
@@ -55,6 +66,25 @@ static enum atl_code check_restore(struct compute_op *op, struct atl_error *err)
     if (code == ATL_OK && snapshots[0] != '\0')
         code = compute_vm_write_note(worker, "snapshots", snapshots, err);
     return code == ATL_OK ? compute_vm_note_dropped(worker, volumes, err) : code;
+}
+
+static enum atl_code check_restore(struct compute_op *op, struct atl_error *err)
+{
+    struct restore_task *task = op->worker;
+    struct compute_vm_task *worker = &task->worker;
+    const Atoll__Qemu__V1__Restore *restore = worker->spec->restore;
+    ATL_TRY(check_replaced(op, err));
+    if (restore->resumes && !compute_restore_can_resume(&worker->file, restore->archive))
+        return atl_fail(err, ATL_E_CONFLICT, NULL, "VM %" PRIu32 " was changed since the request",
+                        worker->spec->vmid);
+    if (restore->resumes)
+        return compute_unfinished_drives_read(&worker->file, restore, &task->live.names, err);
+    if (compute_guest_lock_is(worker->file.main->state->lock, "migrate"))
+        ATL_TRY(compute_vm_write_note(worker, "old-lock", "migrate", err));
+    task->was_unfinished = worker->file.main->state->unfinished_restore != NULL;
+    if (restore->in_place)
+        task->in_place = compute_vm_plan_in_place(worker);
+    return ATL_OK;
 }
 
 /* --- volumes --- */
@@ -108,10 +138,11 @@ static enum atl_code add_volume(struct compute_vm_mover *mover, const Atoll__Qem
     const Atoll__Storage__V1__VolumeInfo *info = NULL;
     atl_assert(disk != NULL);
     Atoll__Backup__V1__ImageDisk *image = compute_vm_mover_add_disk(mover, disk->name, restored->size_bytes);
-    const bool can_wait = live != NULL && disk->drive != NULL && !disk->drive->ro && !disk->drive->snapshot;
-    char *format = can_wait ? compute_vm_offered_format(worker, restored->storage, "qcow2") : NULL;
-    const bool is_pulled = format != NULL;
-    if (can_wait && !is_pulled && !disk->drive->scsiblock) /* SCSI commands would bypass an overlay */
+    char *format = live != NULL ? compute_vm_offered_format(worker, restored->storage, "qcow2") : NULL;
+    const enum compute_live_method method =
+        live != NULL ? compute_live_method_of(disk, format != NULL) : COMPUTE_LIVE_BEFORE_START;
+    const bool is_pulled = method == COMPUTE_LIVE_PULL;
+    if (method == COMPUTE_LIVE_OVERLAY)
         return add_overlay(worker, restored, &live->overlays[live->overlay_count++], err);
     if (!is_pulled)
         format = compute_vm_offered_format(worker, restored->storage, restored->format);
@@ -120,17 +151,6 @@ static enum atl_code add_volume(struct compute_vm_mover *mover, const Atoll__Qem
         return compute_vm_mover_open_image(mover, image, info->path, info->format, err);
     live->names = compute_list_add(live->names, disk->name, &worker->arena);
     return compute_vm_remove_preallocation(worker, info, err);
-}
-
-static enum atl_code fill_volumes(struct compute_vm_mover *mover, struct atl_error *err)
-{
-    ATL_TRY(compute_vm_mover_start(mover, err));
-    enum atl_code code = ATL_OK;
-    while (code == ATL_OK && mover->main.process != NULL) {
-        code = compute_vm_mover_step(mover, err);
-        compute_crash_at_step(mover->worker->task, "vm-restore-moving");
-    }
-    return code == ATL_OK ? compute_vm_mover_close_images(mover, err) : code;
 }
 
 /* A disk that cannot become a base volume stays as it is. */
@@ -152,7 +172,9 @@ static void make_base_volumes(struct compute_vm_task *worker)
 
 /* --- the files --- */
 
-static enum atl_code replace_config(struct compute_vm_task *worker, struct atl_error *err)
+/* unfinished: NULL, or the drives that a later restore can complete. */
+static enum atl_code replace_config(struct compute_vm_task *worker, const char *unfinished,
+                                    struct atl_error *err)
 {
     Atoll__Qemu__V1__Config *config = worker->spec->config;
     const Atoll__Qemu__V1__Config backed_up = *config;
@@ -164,6 +186,10 @@ static enum atl_code replace_config(struct compute_vm_task *worker, struct atl_e
     compute_file_new(&worker->arena, &file);
     file.main->config = config;
     file.main->state->lock = worker->file.main->state->lock;
+    if (unfinished != NULL) {
+        file.main->state->unfinished_restore = worker->spec->restore->archive;
+        file.main->unfinished_drives = compute_unfinished_drives_to_text(config, unfinished, &worker->arena);
+    }
     const struct compute_defaults defaults = {
         .random = random, .now = (int64_t)time(NULL), .qemu_version = version ?: "0.0"};
     compute_fill_defaults(&file, &defaults);
@@ -251,6 +277,78 @@ static void delete_old_snapshots(struct compute_vm_task *worker)
     }
 }
 
+/* --- keep-writes --- */
+
+static bool can_keep_writes(struct compute_vm_task *worker)
+{
+    const Atoll__Qemu__V1__Restore *restore = worker->spec->restore;
+    for (size_t i = 0; i < restore->n_disk; i++) {
+        const Atoll__Qemu__V1__RestoredDisk *restored = restore->disk[i];
+        const char *obstacle = compute_keep_writes_obstacle(
+            compute_disk_find(worker->spec->config, restored->drive, &worker->arena),
+            compute_vm_offered_format(worker, restored->storage, "qcow2") != NULL);
+        if (obstacle != NULL) {
+            atl_task_log(worker->task, "keep-writes: the VM starts after the whole restore; %s: %s",
+                         restored->drive, obstacle);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* From here on, no failure removes the guest or its volumes. */
+static enum atl_code keep_guest(struct compute_vm_task *worker, struct atl_error *err)
+{
+    const struct restore_task *task = (const void *)worker;
+    if (!worker->spec->restore->resumes)
+        ATL_TRY(replace_config(worker, task->live.names, err));
+    compute_crash_at_step(worker->task, "vm-restore-kept");
+    write_firewall(worker);
+    return ATL_OK;
+}
+
+static enum atl_code restore_keeping(struct compute_vm_mover *mover, struct compute_vm_live_drives *drives,
+                                     struct atl_error *err)
+{
+    struct compute_vm_task *worker = mover->worker;
+    if (drives->overlay_count > 0)
+        return atl_fail(err, ATL_E_STATE, NULL, "a storage no longer offers qcow2; try again");
+    drives->before_start = keep_guest;
+    ATL_TRY(compute_vm_restore_live(mover, drives, err));
+    compute_crash_at_step(worker->task, "vm-restore-pulled");
+    ATL_TRY(compute_vm_read_config(worker, err));
+    worker->file.main->state->unfinished_restore = worker->file.main->unfinished_drives = NULL;
+    return compute_vm_write_config(worker, err);
+}
+
+/* QEMU copies only the clusters that an image lacks, so the backup never replaces a write or a discard of the
+ * guest. */
+static enum atl_code resume_restore(struct compute_vm_mover *mover, struct compute_vm_live_drives *drives,
+                                    struct atl_error *err)
+{
+    const Atoll__Qemu__V1__Restore *restore = mover->worker->spec->restore;
+    ATL_TRY(compute_vm_check_live_support(mover->worker, err));
+    atl_task_log(mover->worker->task,
+                 "continuing the interrupted restore, with the present settings of the VM");
+    for (size_t i = 0; i < restore->n_disk; i++)
+        if (compute_list_has(drives->names, restore->disk[i]->drive))
+            (void)compute_vm_mover_add_disk(mover, restore->disk[i]->drive, restore->disk[i]->size_bytes);
+    return restore_keeping(mover, drives, err);
+}
+
+static enum atl_code stop_unfinished(struct compute_vm_task *worker, struct atl_error *err)
+{
+    atl_task_log(worker->task, "the VM stays locked; repeat the restore to complete its disks");
+    if (worker->file.main->unfinished_drives == NULL)
+        return ATL_OK;
+    /* Unlike the kill, this lets QEMU flush the disks. */
+    (void)worker->driver->stop(worker->hypervisor, worker->spec->vmid, NULL);
+    ATL_TRY(compute_vm_kill_qemu(worker, err));
+    compute_vm_release_devices(worker);
+    (void)unlink(compute_vm_socket_path(worker, "nbd-out.sock"));
+    return ATL_OK;
+}
+
 /* --- the operation --- */
 
 static bool can_run_live(struct compute_vm_task *worker, const Atoll__Backup__V1__BackupPlace *place)
@@ -258,7 +356,7 @@ static bool can_run_live(struct compute_vm_task *worker, const Atoll__Backup__V1
     if (!worker->spec->restore->live || worker->spec->config->template_ || worker->driver->volumes == NULL)
         return false;
     if (place->repository != NULL || strcmp(place->format, "vma") == 0)
-        return true;
+        return !worker->spec->restore->keeps_writes || can_keep_writes(worker);
     atl_task_log(worker->task, "a compressed archive can only be read from its beginning to its end, so the "
                                "VM starts after the whole archive has been read");
     return false;
@@ -271,43 +369,56 @@ static enum atl_code restore_running(struct compute_vm_mover *mover,
     ATL_BUF_AT_EXIT struct atl_buf previous = {0};
     compute_file_write(&worker->file, &previous);
     ATL_TRY(write_durable_note(worker, "previous", previous.data, err));
-    ATL_TRY(replace_config(worker, err));
+    ATL_TRY(replace_config(worker, NULL, err));
     ATL_TRY(compute_vm_restore_live(mover, drives, err));
     return write_durable_note(worker, "complete", "1", err);
 }
 
 static enum atl_code restore_stopped(struct compute_vm_mover *mover, struct atl_error *err)
 {
-    ATL_TRY(fill_volumes(mover, err));
+    if (mover->job->contents->n_disk > 0 || mover->job->place->repository == NULL)
+        ATL_TRY(compute_vm_mover_fill(mover, err));
     make_base_volumes(mover->worker);
     compute_crash_at_step(mover->worker->task, "vm-restore-filled");
-    return replace_config(mover->worker, err);
+    return replace_config(mover->worker, NULL, err);
+}
+
+static enum atl_code add_volumes(struct restore_task *task, struct compute_vm_mover *mover,
+                                 struct atl_error *err)
+{
+    struct compute_vm_task *worker = &task->worker;
+    const Atoll__Qemu__V1__Restore *restore = worker->spec->restore;
+    struct compute_vm_created_volumes created = {0}; /* the operation frees them after a failure */
+    const bool is_live = task->in_place == NULL && can_run_live(worker, mover->job->place);
+    task->live.overlays = atl_arena_array(&worker->arena, struct compute_vm_overlay, restore->n_disk + 1);
+    for (size_t i = 0; i < restore->n_disk; i++)
+        if (task->in_place == NULL || task->in_place[i] == NULL)
+            ATL_TRY(add_volume(mover, restore->disk[i], is_live ? &task->live : NULL, err));
+    return compute_vm_create_volumes(worker, worker->spec->config, &created, err);
 }
 
 static enum atl_code restore_guest(struct compute_op *op, struct atl_error *err)
 {
-    struct compute_vm_task *worker = op->worker;
+    struct restore_task *task = op->worker;
+    struct compute_vm_task *worker = &task->worker;
     const Atoll__Qemu__V1__Restore *restore = worker->spec->restore;
     const Atoll__Backup__V1__BackupPlace *place = NULL;
     COMPUTE_VM_MOVER_AT_EXIT struct compute_vm_mover mover = {0};
-    struct compute_vm_created_volumes created = {0}; /* the operation frees them after a failure */
     ATL_TRY(compute_backup_locate(worker->task, restore->archive, &worker->arena, &place, err));
     atl_task_log(worker->task, "restoring '%s'", place->volid);
-    for (size_t i = 0; i < restore->n_remark; i++)
-        atl_task_log(worker->task, "%s", restore->remark[i]);
-    const bool is_live = can_run_live(worker, place);
-    struct compute_vm_live_drives live = {
-        .names = "",
-        .overlays = atl_arena_array(&worker->arena, struct compute_vm_overlay, restore->n_disk + 1)};
     compute_vm_mover_init(&mover, worker, "restore", place);
     pb_backup_image_job_set_limit_kib_s(mover.job, worker->spec->operation->limit_kib_s);
-    for (size_t i = 0; i < restore->n_disk; i++)
-        ATL_TRY(add_volume(&mover, restore->disk[i], is_live ? &live : NULL, err));
-    ATL_TRY(compute_vm_create_volumes(worker, worker->spec->config, &created, err));
-    if (live.names[0] != '\0' || live.overlay_count > 0)
-        ATL_TRY(restore_running(&mover, &live, err));
-    else
-        ATL_TRY(restore_stopped(&mover, err));
+    if (restore->resumes)
+        return resume_restore(&mover, &task->live, err);
+    for (size_t i = 0; i < restore->n_remark; i++)
+        atl_task_log(worker->task, "%s", restore->remark[i]);
+    if (task->in_place != NULL)
+        ATL_TRY(compute_vm_restore_in_place(worker, place, task->in_place, task->was_unfinished, err));
+    ATL_TRY(add_volumes(task, &mover, err));
+    const bool runs = task->live.names[0] != '\0' || task->live.overlay_count > 0;
+    if (runs && restore->keeps_writes)
+        return restore_keeping(&mover, &task->live, err);
+    ATL_TRY(runs ? restore_running(&mover, &task->live, err) : restore_stopped(&mover, err));
     write_firewall(worker);
     return ATL_OK;
 }
@@ -326,6 +437,8 @@ static enum atl_code settle_restore(struct compute_op *op, struct atl_error *err
     }
     if (code != ATL_OK)
         return code;
+    if (worker->file.main->state->unfinished_restore != NULL)
+        ATL_TRY(stop_unfinished(worker, err));
     compute_vm_free_scratch(worker);
     delete_old_snapshots(worker);
     /* Only a restored file has `meta`. The agent removes a file with this lock if the task cannot. */
@@ -361,6 +474,11 @@ static enum atl_code start_restored(struct compute_vm_task *worker, struct atl_e
     return compute_vm_start_guest(worker, err);
 }
 
+static void restore_task_done(struct restore_task *task)
+{
+    compute_vm_task_done(&task->worker);
+}
+
 enum atl_code compute_vm_task_restore(struct atl_task *task, struct atl_error *err)
 {
     static const struct compute_operation operation = {.name = "restore",
@@ -369,11 +487,12 @@ enum atl_code compute_vm_task_restore(struct atl_task *task, struct atl_error *e
                                                        .work = restore_guest,
                                                        .settle = settle_restore,
                                                        .creates_volumes = true};
-    COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
-    ATL_TRY(compute_vm_task_init(&worker, task, err));
-    enum atl_code code = compute_vm_operate(&worker, &operation, err);
-    if (code == ATL_OK && worker.spec->upid == NULL)
-        return start_restored(&worker, err);
-    release_id(&worker);
+    ATL_CLEANUP(restore_task_done) struct restore_task state = {.live.names = ""};
+    struct compute_vm_task *worker = &state.worker;
+    ATL_TRY(compute_vm_task_init(worker, task, err));
+    enum atl_code code = compute_vm_operate(worker, &operation, err);
+    if (code == ATL_OK && worker->spec->upid == NULL)
+        return start_restored(worker, err);
+    release_id(worker);
     return code;
 }

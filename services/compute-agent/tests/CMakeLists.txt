@@ -6,6 +6,7 @@ foreach(name config update guest guest_states sample migrate ha_list cleanup add
 endforeach()
 atl_fuzzer(fuzz_console_client fuzz_console_client.c LIBS compute_core)
 atl_unit_test(test_compute_figures test_figures.c LIBS compute_core atl_proto)
+atl_unit_test(test_compute_restore test_restore.c LIBS compute_core atl_proto)
 atl_unit_test(test_compute_catalog test_catalog.c LIBS compute_core atl_proto)
 atl_fuzzer(fuzz_domxml fuzz_domxml.c LIBS compute_core atl_proto PkgConfig::VM_XML)
 atl_fuzzer(fuzz_efi_keys fuzz_efi_keys.c LIBS compute_core)

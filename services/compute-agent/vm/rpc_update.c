@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "atoll/task/v1/common.msg.h"
+#include "core/guest/restore.h"
 #include "core/vm/domxml.h"
 #include "core/vm/request.h"
 #include "core/vm/update.h"
@@ -80,6 +81,8 @@ static enum atl_code preview_change(struct update *update, struct compute_file *
     bool replaces_lock = update->set_lock != NULL && ret_file->main->state->lock != NULL;
     if (replaces_lock || (update->remove != NULL && compute_list_has(update->remove, "lock"))) {
         ATL_TRY(check_unlock(update, err));
+        ATL_TRY(
+            compute_restore_check_finished(&compute_vm_kind, ret_file->main->state->unfinished_restore, err));
         update->digest = atl_arena_strdup(arena, digest); /* a lock that is set after this check must stay */
     }
     const struct compute_change change = {.vmid = update->vmid,

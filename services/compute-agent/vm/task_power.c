@@ -6,6 +6,7 @@
 
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
+#include "core/guest/restore.h"
 #include "core/vm/disks.h"
 #include "drivers/libvirt_start.h"
 #include "guest/hook.h"
@@ -291,6 +292,9 @@ static enum atl_code prepare_start(struct compute_vm_task *worker, struct comput
                                    struct atl_error *err)
 {
     struct compute_machine *machine = atl_arena_new(&worker->arena, struct compute_machine);
+    if (worker->backing == NULL)
+        ATL_TRY(compute_restore_check_finished(&compute_vm_kind, worker->file.main->state->unfinished_restore,
+                                               err));
     ATL_TRY(apply_pending(worker, err));
     ATL_TRY(convert_firmware(worker, err));
     ATL_TRY(replace_lost_cloudinit(worker, err));

@@ -20,6 +20,7 @@
 
 enum { RANGE_MAX = 1 << 30, SPARSE_BLOCK = 65536, VIEW_CLUSTER = 65536, REPLY_WAIT_MS = 5 };
 
+static _Alignas(ATL_FS_ALIGNMENT) const uint8_t zeros[SPARSE_BLOCK];
 static pthread_mutex_t nbd_lock = PTHREAD_MUTEX_INITIALIZER;
 static atomic_bool is_halting;
 
@@ -320,7 +321,6 @@ static bool write_range(const struct backup_image_disk *disk, uint64_t offset, c
 enum atl_code backup_image_disk_write(const struct backup_image_disk *disk, uint64_t offset,
                                       const uint8_t *data, size_t size, struct atl_error *err)
 {
-    static const uint8_t zeros[SPARSE_BLOCK];
     size_t start = 0;
     for (size_t at = 0; at < size; at += SPARSE_BLOCK) {
         size_t part = size - at < SPARSE_BLOCK ? size - at : SPARSE_BLOCK;
@@ -332,6 +332,46 @@ enum atl_code backup_image_disk_write(const struct backup_image_disk *disk, uint
     }
     return write_range(disk, offset + start, data + start, size - start) ? ATL_OK
                                                                          : fail_disk(disk, "write", err);
+}
+
+static size_t block_length(size_t at, size_t size)
+{
+    return size - at < SPARSE_BLOCK ? size - at : SPARSE_BLOCK;
+}
+
+/* A device accepts the hole only if it then reads as zeros. */
+static bool erase_range(const struct backup_image_disk *disk, uint64_t offset, size_t size)
+{
+    if (disk->nbd != NULL) {
+        begin_request();
+        return end_request(nbd_zero(disk->nbd, size, offset, 0));
+    }
+    if (fallocate(disk->spec->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)offset, (off_t)size) ==
+        0)
+        return true;
+    for (size_t at = 0; at < size; at += SPARSE_BLOCK)
+        if (!write_range(disk, offset + at, zeros, block_length(at, size)))
+            return false;
+    return true;
+}
+
+static bool is_zero_block(const uint8_t *data, size_t at, size_t size)
+{
+    return data == NULL || memcmp(data + at, zeros, block_length(at, size)) == 0;
+}
+
+enum atl_code backup_image_disk_overwrite(const struct backup_image_disk *disk, uint64_t offset,
+                                          const uint8_t *data, size_t size, struct atl_error *err)
+{
+    for (size_t start = 0, end = 0; start < size; start = end) {
+        const bool is_zero = is_zero_block(data, start, size);
+        while (end < size && is_zero_block(data, end, size) == is_zero)
+            end += block_length(end, size);
+        if (is_zero ? !erase_range(disk, offset + start, end - start)
+                    : !write_range(disk, offset + start, data + start, end - start))
+            return fail_disk(disk, "write", err);
+    }
+    return ATL_OK;
 }
 
 enum atl_code backup_image_disk_flush(const struct backup_image_disk *disk, struct atl_error *err)

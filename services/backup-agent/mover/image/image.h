@@ -64,6 +64,10 @@ ATL_MUST_CHECK enum atl_code backup_image_disk_release(const struct backup_image
 /* The disk must be new: zeros are not written. */
 ATL_MUST_CHECK enum atl_code backup_image_disk_write(const struct backup_image_disk *disk, uint64_t offset,
                                                      const uint8_t *data, size_t size, struct atl_error *err);
+/* For a disk that has data. data NULL: zeros. Blocks of zeros become holes where the disk allows it. */
+ATL_MUST_CHECK enum atl_code backup_image_disk_overwrite(const struct backup_image_disk *disk,
+                                                         uint64_t offset, const uint8_t *data, size_t size,
+                                                         struct atl_error *err);
 ATL_MUST_CHECK enum atl_code backup_image_disk_flush(const struct backup_image_disk *disk,
                                                      struct atl_error *err);
 /* Waits for the running NBD request and blocks all later ones. An unread reply would stall QEMU. */

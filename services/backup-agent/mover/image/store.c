@@ -1,7 +1,9 @@
 /* Writes, describes, restores and serves a snapshot in a store. */
+#include <fcntl.h>
 #include <string.h>
 
 #include "atoll/backup/v1/image.msg.h"
+#include "backup/compare.h"
 #include "backup/place.h"
 #include "backup/reader.h"
 #include "backup/writer.h"
@@ -17,7 +19,8 @@ _Static_assert((int)BACKUP_IMAGE_CHUNK == (int)ATL_PBS_CHUNK_BYTES, "the flags o
 struct transfer {
     const struct backup_image_job *job;
     const struct backup_image_disk *disk;
-    uint64_t before_bytes; /* of the disks that are complete */
+    uint64_t before_bytes;           /* of the disks that are complete */
+    double first_share, later_share; /* of the disk's work: before and after this pass */
     _Atomic uint64_t written_bytes;
 };
 
@@ -31,6 +34,7 @@ static bool on_progress(void *context, const struct atl_pbs_progress *progress)
     const struct transfer *transfer = context;
     double share =
         progress->total_bytes > 0 ? (double)progress->done_bytes / (double)progress->total_bytes : 1;
+    share = transfer->first_share + share * (1 - transfer->first_share - transfer->later_share);
     backup_image_progress(transfer->before_bytes +
                               (uint64_t)(share * (double)transfer->disk->spec->size_bytes),
                           transfer->job->total_bytes);
@@ -234,35 +238,107 @@ static enum atl_code write_chunk(void *context, uint64_t offset, const void *dat
     const struct backup_image_disk *disk = transfer->disk;
     if (offset + size > disk->spec->size_bytes)
         return atl_fail(err, ATL_E_INVALID, NULL, "%s is larger than the manifest says", disk->spec->device);
-    if (data == NULL)
-        return ATL_OK;
-    ATL_TRY(backup_image_disk_write(disk, offset, data, size, err));
-    if (atl_fs_is_flush_due(&transfer->written_bytes, size))
+    if (transfer->job->spec->in_place)
+        ATL_TRY(backup_image_disk_overwrite(disk, offset, data, size, err));
+    else if (data != NULL)
+        ATL_TRY(backup_image_disk_write(disk, offset, data, size, err));
+    if (data != NULL && atl_fs_is_flush_due(&transfer->written_bytes, size))
         ATL_TRY(backup_image_disk_flush(disk, err));
+    return ATL_OK;
+}
+
+/* The snapshot of another program may have chunks of another size. */
+static enum atl_code read_present(void *context, uint64_t offset, void *data, size_t size, bool *ret_zero,
+                                  struct atl_error *err)
+{
+    const struct backup_image_disk *disk = ((const struct transfer *)context)->disk;
+    if (offset + size > disk->spec->size_bytes)
+        return atl_fail(err, ATL_E_INVALID, NULL, "%s is larger than the manifest says", disk->spec->device);
+    *ret_zero = offset % BACKUP_IMAGE_CHUNK + size <= BACKUP_IMAGE_CHUNK &&
+                !disk->has_data[offset / BACKUP_IMAGE_CHUNK];
+    if (*ret_zero)
+        return ATL_OK;
+    ATL_TRY(backup_image_disk_peek(disk, offset, data, size, err));
+    if (disk->nbd == NULL)
+        (void)posix_fadvise(disk->spec->fd, (off_t)offset, (off_t)size, POSIX_FADV_DONTNEED);
+    const uint8_t *bytes = data; /* a device reports no holes, and this test is faster than a digest */
+    *ret_zero = bytes[0] == 0 && memcmp(bytes, bytes + 1, size - 1) == 0;
+    return ATL_OK;
+}
+
+static enum atl_code compare_with_base(const struct backup_image_job *job, struct atl_pbs_reader *reader,
+                                       const char *name, bool **ret_differs, struct atl_error *err)
+{
+    ATL_PBS_PLACE_AT_EXIT struct atl_pbs_place place = {0};
+    struct atl_pbs_reader *present = NULL;
+    ATL_TRY(atl_pbs_place_init(&place, job->spec->present, err));
+    ATL_TRY(atl_pbs_reader_open(place.client, &place.snapshot, place.key, &present, err));
+    const enum atl_code code = atl_pbs_compare_snapshots(reader, present, name, ret_differs, err);
+    atl_pbs_reader_free(present);
+    return code;
+}
+
+static enum atl_code find_differences(struct backup_image_job *job, struct atl_pbs_reader *reader,
+                                      struct backup_image_disk *disk, struct transfer *transfer,
+                                      bool **ret_differs, struct atl_error *err)
+{
+    const struct atl_pbs_comparison comparison = {
+        .name = index_name(job, disk), .read = read_present, .progress = on_progress, .context = transfer};
+    if (job->spec->present != NULL) {
+        struct atl_error error = {0};
+        if (compare_with_base(job, reader, comparison.name, ret_differs, &error) == ATL_OK) {
+            backup_image_log("%s: compared the backup with '%s'", disk->spec->device,
+                             job->spec->present->volid);
+            return ATL_OK;
+        }
+        backup_image_log("%s: ignoring in-place-base: %s", disk->spec->device, error.text);
+    }
+    backup_image_log("%s: comparing the disk with the backup", disk->spec->device);
+    if (disk->nbd == NULL) /* another node may have written to a shared disk */
+        (void)posix_fadvise(disk->spec->fd, 0, 0, POSIX_FADV_DONTNEED);
+    transfer->later_share = 0.5;
+    ATL_TRY(backup_image_disk_map(disk, &job->arena, err));
+    ATL_TRY(atl_pbs_compare_disk(reader, &comparison, ret_differs, err));
+    transfer->first_share = 0.5;
+    transfer->later_share = 0;
+    return ATL_OK;
+}
+
+static enum atl_code restore_image(struct backup_image_job *job, struct atl_pbs_reader *reader,
+                                   struct backup_image_disk *disk, uint64_t before_bytes,
+                                   struct atl_error *err)
+{
+    struct transfer transfer = {.job = job, .disk = disk, .before_bytes = before_bytes};
+    struct atl_pbs_progress progress = {0};
+    ATL_FREE_AT_EXIT bool *differs = NULL;
+    if (job->spec->in_place)
+        ATL_TRY(find_differences(job, reader, disk, &transfer, &differs, err));
+    const struct atl_pbs_restore restore = {.name = index_name(job, disk),
+                                            .write = write_chunk,
+                                            .wanted = differs,
+                                            .limit_bytes_per_second = job->spec->limit_kib_s * 1024,
+                                            .progress = on_progress,
+                                            .context = &transfer};
+    if (disk->nbd == NULL)
+        atl_fs_bypass_cache(disk->spec->fd);
+    ATL_TRY(atl_pbs_reader_restore(reader, &restore, &progress, err));
+    ATL_TRY(backup_image_disk_flush(disk, err));
+    backup_image_log("%s: fetched %" PRIu64 " bytes of %" PRIu64 " (%" PRIu64 " as stored)",
+                     disk->spec->device, progress.done_bytes - progress.zero_bytes - progress.reused_bytes,
+                     disk->spec->size_bytes, progress.transferred_bytes);
     return ATL_OK;
 }
 
 enum atl_code backup_image_store_restore(struct backup_image_job *job, struct atl_error *err)
 {
     struct atl_pbs_reader *reader = NULL;
-    struct transfer transfer = {.job = job};
+    uint64_t done_bytes = 0;
     ATL_TRY(open_reader(job, &reader, err));
-    enum atl_code code = ATL_OK;
-    for (size_t i = 0; code == ATL_OK && i < job->disk_count; i++) {
-        transfer.disk = &job->disks[i];
-        const struct atl_pbs_restore restore = {.name = index_name(job, transfer.disk),
-                                                .write = write_chunk,
-                                                .limit_bytes_per_second = job->spec->limit_kib_s * 1024,
-                                                .progress = on_progress,
-                                                .context = &transfer};
-        if (transfer.disk->nbd == NULL)
-            atl_fs_bypass_cache(transfer.disk->spec->fd);
-        code = atl_pbs_reader_restore(reader, &restore, NULL, err);
-        if (code == ATL_OK)
-            code = backup_image_disk_flush(transfer.disk, err);
-        transfer.before_bytes += transfer.disk->spec->size_bytes;
+    for (size_t i = 0; i < job->disk_count; i++) {
+        ATL_TRY(restore_image(job, reader, &job->disks[i], done_bytes, err));
+        done_bytes += job->disks[i].spec->size_bytes;
     }
-    return code;
+    return ATL_OK;
 }
 
 static enum atl_code read_view(void *context, size_t disk, uint64_t offset, void *data, size_t size,

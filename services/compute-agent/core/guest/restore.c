@@ -2,6 +2,7 @@
 #include "core/guest/restore.h"
 
 #include "pure/storage_map.h"
+#include "pure/tags.h"
 
 enum atl_code compute_restore_check_map(const char *map, struct atl_arena *arena, struct atl_error *err)
 {
@@ -17,4 +18,29 @@ char *compute_restore_storage(const char *map, const char *storage, const char *
     /* The last entry without a source counts. */
     const char *whole = atl_arena_format(arena, "%s,%s", storage ?: "", map ?: "");
     return atl_arena_strdup(arena, atl_storage_map(whole, origin, arena));
+}
+
+enum atl_code compute_restore_check_finished(const struct compute_guest_kind *kind, const char *unfinished,
+                                             struct atl_error *err)
+{
+    if (unfinished == NULL)
+        return ATL_OK;
+    return atl_fail(err, ATL_E_STATE, NULL, "the restore of '%s' is unfinished; repeat it, or delete the %s",
+                    unfinished, kind->label);
+}
+
+bool compute_restore_passes_lock(const char *lock, const char *unfinished, bool is_in_place)
+{
+    if (compute_guest_lock_is(lock, "migrate"))
+        return is_in_place;
+    return unfinished != NULL &&
+           (compute_guest_lock_is(lock, "restore") || compute_guest_lock_is(lock, "disk"));
+}
+
+char *compute_restore_interim_tags(const char *present, const char *given, const char *style,
+                                   struct atl_arena *arena)
+{
+    if (given == NULL || given[0] == '\0')
+        return atl_arena_copy_text(arena, present);
+    return atl_tags_normalize(atl_arena_format(arena, "%s;%s", present ?: "", given), style, arena);
 }

@@ -44,6 +44,7 @@ struct compute_backing {
     /* Further such drives. Each runs on this image instead of its volume. */
     const struct compute_volume *overlays;
     size_t overlay_count;
+    bool pauses_on_error; /* the guest outlives the server, so it must not see its failure */
 };
 
 /* Properties of the host that runs the guest. All pointers are borrowed. */

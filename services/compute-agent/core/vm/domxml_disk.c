@@ -167,6 +167,9 @@ static void disk_driver(const struct compute_guest *guest, const struct compute_
     if (werror != NULL && strcmp(werror, "enospc") == 0)
         werror = "enospace";
     const char *rerror = drive->rerror;
+    const struct compute_backing *backing = guest->machine->backing;
+    if (backing != NULL && backing->pauses_on_error && compute_list_has(backing->drives, item->name))
+        werror = rerror = "stop";
     /* A server reports a full pool as any other error, for which QEMU would not pause the guest. */
     if (werror == NULL && volume->network != NULL && strcmp(volume->network->protocol, "iscsi") == 0) {
         werror = "stop";

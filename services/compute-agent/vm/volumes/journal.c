@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "atoll/qemu/v1/work.msg.h"
+#include "pure/array.h"
 #include "pure/text.h"
 #include "vm/hooks.h"
 #include "vm/query.h"
@@ -53,6 +54,7 @@ void compute_vm_journal_begin(struct compute_vm_task *worker, const char *name, 
     pb_qemu_journal_set_force(&journal, spec->force);
     add_note(worker, &journal, "volumes");
     add_note(worker, &journal, "dropped");
+    add_note(worker, &journal, "old-lock");
     store_journal(worker, &journal);
 }
 
@@ -66,6 +68,16 @@ enum atl_code compute_vm_journal_note(struct compute_vm_task *worker, const char
     add_note(worker, journal, name);
     store_journal(worker, journal);
     return compute_vm_write_config(worker, err);
+}
+
+char *compute_vm_journal_next_lock(const struct compute_file *file)
+{
+    if (file->main->state->unfinished_restore != NULL)
+        return atl_arena_strdup(file->arena, "restore");
+    const Atoll__Qemu__V1__Journal *journal = compute_vm_journal_read(file);
+    const Atoll__Qemu__V1__JournalNote *note =
+        journal != NULL ? ATL_FIND_POINTER(journal->note, journal->n_note, name, "old-lock") : NULL;
+    return note != NULL ? note->text : NULL;
 }
 
 /* --- on another node --- */

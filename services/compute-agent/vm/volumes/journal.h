@@ -20,6 +20,12 @@ void compute_vm_journal_begin(struct compute_vm_task *worker, const char *name, 
 ATL_MUST_CHECK enum atl_code compute_vm_journal_note(struct compute_vm_task *worker, const char *name,
                                                      const char *text, struct atl_error *err);
 
+/*
+ * Returns the lock that outlasts the operation, or NULL. An unfinished restore keeps its lock. The note
+ * "old-lock" returns, unless a restore has replaced the file.
+ */
+char *compute_vm_journal_next_lock(const struct compute_file *file);
+
 /* The task "qmrepair" settles an operation of another node. */
 atl_task_fn compute_vm_task_repair;
 

@@ -182,7 +182,7 @@ static enum atl_code unlock_guest(struct compute_op *op, struct atl_error *err)
     ATL_TRY(compute_vm_free_leftovers(worker, text.data, op->operation->creates_volumes, err));
     compute_op_crash_at(op, "freed");
     if (compute_guest_lock_is(worker->file.main->state->lock, op->operation->lock))
-        worker->file.main->state->lock = NULL;
+        worker->file.main->state->lock = compute_vm_journal_next_lock(&worker->file);
     worker->file.main->journal = NULL;
     return compute_vm_write_config(worker, err);
 }

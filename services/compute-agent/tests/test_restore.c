@@ -1,0 +1,107 @@
+/* The decisions of restores: storages, locks, and the use of present volumes. */
+#include "atl_test.h"
+
+#include "atoll/backup/v1/image.msg.h"
+#include "core/guest/restore.h"
+#include "core/vm/restore.h"
+
+#define OWN "local:100/vm-100-disk-0.qcow2"
+
+static void a_pair_goes_before_the_common_storage_and_the_origin(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    static const struct {
+        const char *map, *storage, *target;
+    } rows[] = {{NULL, NULL, "a"},   {NULL, "s", "s"},  {"c,a:b", "s", "b"}, {"a:a", "s", "a"},
+                {"x:y,c", "s", "c"}, {"x:y", "s", "s"}, {"x:y", NULL, "a"},  {"1", NULL, "a"}};
+    for (size_t i = 0; i < ATL_COUNT(rows); i++)
+        assert_string_equal(compute_restore_storage(rows[i].map, rows[i].storage, "a", &arena),
+                            rows[i].target);
+    assert_int_equal(compute_restore_check_map("a:b,a:c", &arena, NULL), ATL_E_INVALID);
+}
+
+static void a_restore_passes_only_its_own_lock_and_that_of_a_move(void **state)
+{
+    (void)state;
+    assert_true(compute_restore_passes_lock("migrate", NULL, true));
+    assert_true(compute_restore_passes_lock("restore", "s:backup/x", false));
+    assert_false(compute_restore_passes_lock("migrate", NULL, false));
+    assert_false(compute_restore_passes_lock("restore", NULL, true));
+    assert_false(compute_restore_passes_lock("import", "s:backup/x", true));
+}
+
+static struct compute_restore_plan plan_one_disk(struct atl_arena *arena)
+{
+    Atoll__Backup__V1__ImageContents contents = pb_backup_image_contents();
+    Atoll__Backup__V1__ImageDisk *disk = pb_backup_image_disk_new(arena);
+    const struct compute_restore_input input = {
+        .contents = &contents, .vmid = 100, .storage_map = "far:local"};
+    struct compute_restore_plan plan;
+    disk->device = compute_backup_device("scsi0", arena);
+    disk->size_bytes = 1 << 20;
+    contents.config = atl_arena_strdup(arena, "scsi0: far:vm-500-disk-0\n");
+    pb_backup_image_contents_add_disk(&contents, arena, NULL, disk);
+    assert_int_equal(compute_restore_plan(&input, arena, &plan, NULL), ATL_OK);
+    return plan;
+}
+
+static struct compute_file read_vm(const char *text, struct atl_arena *arena)
+{
+    struct compute_file file;
+    assert_int_equal(compute_file_read(text, strlen(text), arena, &file, NULL), ATL_OK);
+    return file;
+}
+
+static void only_private_volumes_of_a_vm_are_overwritten(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    static const char *const rows[][2] = {
+        {"scsi0: " OWN "\nscsi1: local:100/vm-100-disk-1.raw\n", "none"},
+        {"scsi1: " OWN "\n", "no such disk"},
+        {"scsi0: local:101/vm-101-disk-0.raw\n", "does not belong"},
+        {"scsi0: /dev/sdb\n", "does not belong"},
+        {"scsi0: local:900/base-900-disk-0.qcow2/100/vm-100-disk-0.qcow2\n", "linked clone"},
+        {"scsi0: " OWN "\nscsi1: " OWN "\n", "another drive"},
+        {"scsi0: local2:vm-100-disk-0\n", "not on storage"},
+        {"scsi0: " OWN "\ntemplate: 1\n", "template"},
+        {"scsi0: " OWN "\n\n[one]\nscsi0: " OWN "\n", "snapshots"}};
+    const struct compute_restore_plan plan = plan_one_disk(&arena);
+    for (size_t i = 0; i < ATL_COUNT(rows); i++) {
+        const struct compute_file file = read_vm(rows[i][0], &arena);
+        assert_non_null(
+            strstr(compute_in_place_obstacle(&file, 100, plan.config, plan.restore) ?: "none", rows[i][1]));
+    }
+}
+
+static void a_restore_continues_only_with_its_backup_and_its_volumes(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct compute_restore_plan plan = plan_one_disk(&arena);
+    struct compute_file file =
+        read_vm("scsi0: " OWN ",cache=unsafe\nunfinished-restore: s:backup/x\n", &arena);
+    struct compute_disk *disk = compute_disk_find(file.main->config, "scsi0", &arena);
+    const char *names = NULL;
+    assert_non_null(compute_keep_writes_obstacle(disk, true));
+    assert_false(compute_restore_can_resume(&file, "s:backup/x"));
+    file.main->unfinished_drives = compute_unfinished_drives_to_text(file.main->config, "scsi0", &arena);
+    assert_true(compute_restore_can_resume(&file, "s:backup/x"));
+    assert_false(compute_restore_can_resume(&file, "s:backup/y"));
+    assert_int_equal(compute_unfinished_drives_read(&file, plan.restore, &names, NULL), ATL_OK);
+    assert_string_equal(names, "scsi0");
+    compute_disk_set_volume(disk, "local:100/vm-100-disk-1.qcow2", &arena);
+    assert_int_equal(compute_unfinished_drives_read(&file, plan.restore, &names, NULL), ATL_E_STATE);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_pair_goes_before_the_common_storage_and_the_origin),
+        cmocka_unit_test(a_restore_passes_only_its_own_lock_and_that_of_a_move),
+        cmocka_unit_test(only_private_volumes_of_a_vm_are_overwritten),
+        cmocka_unit_test(a_restore_continues_only_with_its_backup_and_its_volumes),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
