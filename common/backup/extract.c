@@ -199,7 +199,10 @@ static bool create_entry(struct atl_extractor *extractor, const struct atl_pxar_
     const int parent = extractor->parent_fd;
     if (entry->kind == ATL_PXAR_FILE) {
         const int flags = extractor->options.is_update ? O_RDWR | O_NOFOLLOW : O_WRONLY | O_EXCL;
-        extractor->file_fd = openat(parent, name, flags | O_CREAT | O_CLOEXEC, 0600);
+        if (entry->is_reference && extractor->options.reuse_file != NULL)
+            extractor->file_fd = extractor->options.reuse_file(entry, parent, extractor->options.user);
+        if (extractor->file_fd < 0)
+            extractor->file_fd = openat(parent, name, flags | O_CREAT | O_CLOEXEC, 0600);
         return extractor->file_fd >= 0;
     }
     if (entry->kind == ATL_PXAR_FOLDER)

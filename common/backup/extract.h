@@ -31,6 +31,11 @@ struct atl_extract_options {
      * borrows the file's descriptor, and returns false with errno to fail.
      */
     bool (*on_reference)(const struct atl_pxar_entry *entry, int fd, void *user);
+    /*
+     * May move an old file to the name of a reference, in parent_fd. Returns it, open for writing, or -1 to
+     * get an empty file. May be NULL.
+     */
+    int (*reuse_file)(const struct atl_pxar_entry *entry, int parent_fd, void *user);
     void *user;
     const char *advice_if_full; /* borrowed; follows the error of a full disk or quota; may be NULL */
 };

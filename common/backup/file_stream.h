@@ -8,6 +8,10 @@
  *
  * In a live restore, the pxar archive has references instead of most contents. After its end, atoll-lxc-files
  * sends requests for these contents, and the mover answers each with the bytes.
+ *
+ * A restore in place has references too. After the archive, atoll-lxc-files sends one byte. For each chunk of
+ * the payload stream, the mover then sends an atl_file_chunk, and gets the bytes that the present files would
+ * give that chunk. It answers with the byte 0 if their digest is right, or with 1 and the chunk.
  */
 #ifndef ATL_BACKUP_FILE_STREAM_H
 #define ATL_BACKUP_FILE_STREAM_H
@@ -31,6 +35,13 @@ struct atl_file_request {
     uint64_t position;  /* in the file */
     uint32_t size;      /* at most ATL_FILE_STREAM_PIECE_BYTES */
     uint32_t is_urgent; /* 0: the next part of a pass over all files */
+};
+
+enum { ATL_FILE_STREAM_CHUNK_MAX = 16 << 20, ATL_FILE_STREAM_COMPARED_MAX = 10000000 /* files */ };
+
+struct atl_file_chunk {
+    uint32_t size; /* at most ATL_FILE_STREAM_CHUNK_MAX */
+    uint32_t is_last;
 };
 
 /* A stream is used for one direction. Free it with free(). */

@@ -215,7 +215,7 @@ class Restores(VmCase):
         self.shell("echo kept > /mark; sync", 161)
         (self.top / "compute-agent" / "crash-at").write_text("vm-restore-moving hold\n")
         self.env.rest.post(self.env.path("qemu"), vmid=162, archive=snapshot, **IN_PLACE)
-        wait_for("the lock", 60, lambda: "lock" in self.config(162), 0.2)
+        wait_for("the held worker", 120, lambda: self.env.run("pgrep", "-r", "T", "-f", ":qmrestore:162:", check=False).stdout, 0.2)
         self.env.node.power_off()
         self.env.node.up()
         self.env.node.wait_ready(120)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "atoll/backup/v1/place.msg.h"
+#include "atoll/lxc/v1/helper.msg.h"
 #include "atoll/lxc/v1/lxc.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "backup/ct_backup.h"
@@ -178,6 +179,11 @@ static void on_contents(const Atoll__Backup__V1__FilesContents *contents, void *
     struct restore_op *op = user;
     op->spec = compute_ct_task_spec_new(op->module, op->create.vmid, op->arena);
     op->spec->create = &op->create;
+    pb_lxc_task_spec_set_is_split(op->spec, contents->is_split);
+    if (op->replaces)
+        op->spec->interim_tags = compute_restore_interim_tags(
+            op->present.now->config->tags, op->create.config != NULL ? op->create.config->tags : NULL,
+            compute_datacenter(op->module->compute, "tag-style", op->arena), op->arena);
     if (build_config(op, contents->config, &op->error) != ATL_OK) {
         fail_request(op);
         return;
@@ -273,8 +279,12 @@ static enum atl_code check_target(struct restore_op *op, struct atl_error *err)
     ATL_TRY(compute_ct_load_doc(op->module, vmid, op->arena, &op->present, err));
     if (op->create.pool != NULL)
         atl_request_warn(op->request, "pool: an existing container stays in its pool");
+    const Atoll__Lxc__V1__State *state = op->present.now->state;
+    const bool passes_lock =
+        compute_restore_passes_lock(state->lock, state->unfinished_restore, op->create.in_place) &&
+        op->module->swept && !compute_guest_has_active_task(compute, vmid);
     return compute_ct_check_replace(&op->present, vmid, compute_ct_refresh_guest(op->module, vmid) != NULL,
-                                    err);
+                                    passes_lock, err);
 }
 
 void compute_ct_start_restore(struct compute_ct_module *module, struct atl_request *request,

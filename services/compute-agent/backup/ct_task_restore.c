@@ -3,6 +3,7 @@
  * existing container, the journal's step "undo-copy" then removes the volumes that the file does not name:
  * the new ones after a failure, and the old ones after a success. A creation with `force` replaces a
  * container in the same way. A live restore writes the file earlier; see ct_restore_live.c.
+ * A restore in place first marks the file as unfinished; see core/guest/restore.h.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -19,6 +20,8 @@
 #include "core/ct/update.h"
 #include "core/ct/volume.h"
 #include "core/guest/cleanup.h"
+#include "core/guest/restore.h"
+#include "ct/hooks.h"
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
 #include "io/fs.h"
@@ -71,6 +74,7 @@ static enum atl_code unpack_backup(struct compute_ct_task *worker, const Atoll__
     Atoll__Backup__V1__FilesJob job = pb_backup_files_job();
     pb_backup_files_job_set_action(&job, "restore");
     job.place = &copy;
+    pb_backup_files_job_set_in_place(&job, spec->in_place);
     spec->restore = true;
     spec->pxar = place->repository != NULL;
     pb_lxc_files_spec_set_limit_kib_s(spec, limit_of(create, place));
@@ -84,8 +88,10 @@ static enum atl_code unpack_backup(struct compute_ct_task *worker, const Atoll__
         atl_task_log(worker->task, "%s", worker->spec->remark[i]);
     struct compute_ct_transfer transfer = {
         .spec = spec, .job = &job, .archive_fd = fd, .total_bytes = place->size};
-    return create->live_restore ? compute_ct_restore_live(worker, checked, &transfer, err)
-                                : compute_ct_transfer_wait(worker, &transfer, err);
+    if (create->live_restore && spec->in_place)
+        atl_task_log(worker->task, "the container starts after the restore in place");
+    return create->live_restore && !spec->in_place ? compute_ct_restore_live(worker, checked, &transfer, err)
+                                                   : compute_ct_transfer_wait(worker, &transfer, err);
 }
 
 /* No backup has the data of these mount points, so their volumes stay. */
@@ -126,18 +132,22 @@ static enum atl_code fit_quotas(struct compute_ct_task *worker, const Atoll__Lxc
     return ATL_OK;
 }
 
-/* Replaces worker->doc by the restored configuration, and creates and fills its volumes. old may be NULL. */
+/* Replaces worker->doc by the restored configuration, and creates and fills its volumes. old may be NULL.
+ * in_place: NULL, or that configuration with the old volumes. */
 static enum atl_code fill_volumes(struct compute_ct_task *worker, const Atoll__Lxc__V1__Config *old,
-                                  struct atl_error *err)
+                                  const struct compute_ct_doc *in_place, struct atl_error *err)
 {
     struct compute_ct_doc checked;
     Atoll__Lxc__V1__FilesSpec *spec = NULL;
     ATL_TRY(read_checked(worker, &checked, err));
     ATL_TRY(read_checked(worker, &worker->doc, err));
+    if (in_place != NULL)
+        worker->doc = *in_place;
     ATL_TRY(compute_ct_create_volumes(worker, err));
     if (old != NULL)
         ATL_TRY(keep_unsaved(worker, old, err));
     ATL_TRY(compute_ct_files_spec(worker, is_new_volume, checked.now->config, &spec, err));
+    pb_lxc_files_spec_set_in_place(spec, in_place != NULL);
     compute_crash_at_step(worker->task, "ct-restore-allocated");
     enum atl_code code = unpack_backup(worker, checked.now->config, spec, err);
     compute_crash_at_step(worker->task, "ct-restore-unpacked");
@@ -166,7 +176,9 @@ static enum atl_code commit_files(struct compute_ct_task *worker, struct atl_err
 
 enum atl_code compute_ct_restore_new(struct compute_ct_task *worker, struct atl_error *err)
 {
-    enum atl_code code = fill_volumes(worker, NULL, err);
+    if (worker->spec->create->in_place)
+        atl_task_log(worker->task, COMPUTE_BACKUP_NOT_IN_PLACE "the container is new");
+    enum atl_code code = fill_volumes(worker, NULL, NULL, err);
     if (code != ATL_OK) {
         struct atl_error error = {0};
         if (!atl_task_stopped(worker->task) &&
@@ -221,19 +233,74 @@ static char *build_last_journal(struct compute_ct_task *worker, const struct com
     return atl_arena_format(&worker->arena, "end-restore %zu%s%s", count, snapshots, foreign);
 }
 
+static enum atl_code reuse_volumes(struct compute_ct_task *worker, struct compute_ct_doc *next,
+                                   struct atl_error *err)
+{
+    if (!worker->spec->is_split)
+        return atl_fail(err, ATL_E_STATE, NULL, "the backup is an archive file, or has the mode legacy");
+    ATL_TRY(compute_ct_hooks.adopt_replica(worker, err));
+    ATL_TRY(read_checked(worker, next, err));
+    const char *obstacle = compute_ct_reuse_volumes(&worker->doc, worker->vmid, next);
+    return obstacle == NULL ? ATL_OK : atl_fail(err, ATL_E_STATE, NULL, "%s", obstacle);
+}
+
+/* Returns the restored configuration with the old volumes, and marks worker->doc. NULL: use new volumes. */
+static const struct compute_ct_doc *plan_reuse(struct compute_ct_task *worker)
+{
+    struct compute_ct_doc *next = atl_arena_new(&worker->arena, struct compute_ct_doc);
+    struct atl_error error = {0};
+    if (reuse_volumes(worker, next, &error) != ATL_OK) {
+        atl_task_log(worker->task, COMPUTE_BACKUP_NOT_IN_PLACE "%s", error.text);
+        return NULL;
+    }
+    atl_task_log(worker->task, "restoring in place");
+    worker->doc.now->state->unfinished_restore = worker->spec->create->ostemplate;
+    worker->doc.now->config->tags = worker->spec->interim_tags;
+    return next;
+}
+
+/* Only the attempt shows if the old file system is damaged, too full, or has files that cannot be removed. */
+static enum atl_code refill_volumes(struct compute_ct_task *worker, const Atoll__Lxc__V1__Config *old,
+                                    const struct compute_ct_doc *in_place, struct atl_error *err)
+{
+    struct atl_error error = {0};
+    if (in_place == NULL)
+        return fill_volumes(worker, old, NULL, err);
+    if (fill_volumes(worker, old, in_place, &error) == ATL_OK)
+        return ATL_OK;
+    if (atl_task_stopped(worker->task))
+        return atl_fail_as(err, error.code, NULL, error.text, error.coding);
+    atl_task_log(worker->task, COMPUTE_BACKUP_NOT_IN_PLACE "%s", error.text);
+    return fill_volumes(worker, old, NULL, err);
+}
+
+/* A failure must not unlock a container that is half written, or that was locked before. */
+static char *build_first_journal(struct compute_ct_task *worker, const char *foreign)
+{
+    const Atoll__Lxc__V1__State *state = worker->doc.now->state;
+    const char *lock = state->unfinished_restore != NULL ? "disk" : state->lock;
+    if (lock == NULL)
+        return atl_arena_format(&worker->arena, "undo-copy%s", foreign);
+    return atl_arena_format(&worker->arena, "stay-locked %s%s", lock, foreign);
+}
+
 enum atl_code compute_ct_task_restore(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
     ATL_TRY(compute_ct_task_open(&worker, task, err));
-    ATL_TRY(compute_ct_check_replace(&worker.doc, worker.vmid,
-                                     compute_ct_task_is_running(&worker, worker.vmid), err));
-    const char *foreign = list_foreign_volumes(&worker);
-    enum atl_code code = compute_ct_journal_write(
-        &worker, "disk", atl_arena_format(&worker.arena, "undo-copy%s", foreign), err);
-    const struct compute_ct_doc old = worker.doc;
+    const Atoll__Lxc__V1__State *state = worker.doc.now->state;
     const bool restores = worker.spec->create->restore;
+    const bool wants_in_place = restores && worker.spec->create->in_place;
+    ATL_TRY(compute_ct_check_replace(
+        &worker.doc, worker.vmid, compute_ct_task_is_running(&worker, worker.vmid),
+        compute_restore_passes_lock(state->lock, state->unfinished_restore, wants_in_place), err));
+    const struct compute_ct_doc *in_place = wants_in_place ? plan_reuse(&worker) : NULL;
+    const char *foreign = list_foreign_volumes(&worker);
+    enum atl_code code =
+        compute_ct_journal_write(&worker, "disk", build_first_journal(&worker, foreign), err);
+    const struct compute_ct_doc old = worker.doc;
     if (code == ATL_OK)
-        code = restores ? fill_volumes(&worker, old.now->config, err)
+        code = restores ? refill_volumes(&worker, old.now->config, in_place, err)
                         : compute_ct_fill_from_template(&worker, err);
     if (code == ATL_OK) {
         compute_ct_doc_set_lock(&worker.doc, "disk");

@@ -22,6 +22,7 @@ struct restore_op { /* in the request's arena */
     const Atoll__Qemu__V1__CreateRequest *in;
     const Atoll__Qemu__V1__Config *present; /* NULL: the id is free */
     char *passed_lock;                      /* of the present guest */
+    bool is_unfinished;                     /* likewise */
     bool resumes;                           /* an interrupted restore with keep-writes */
     bool has_base;                          /* the caller may read in-place-base */
     struct compute_restore_plan plan;
@@ -85,6 +86,7 @@ static enum atl_code check_present(struct restore_op *op, struct atl_error *err)
         !op->qemu->swept || compute_guest_has_active_task(compute, vmid))
         ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, state->lock, err));
     op->passed_lock = state->lock;
+    op->is_unfinished = state->unfinished_restore != NULL;
     op->present = file.main->config;
     return ATL_OK;
 }
@@ -247,6 +249,7 @@ static void on_contents(const Atoll__Backup__V1__BackupPlace *place,
     const struct compute_restore_input input = {.contents = contents,
                                                 .overrides = op->in->config,
                                                 .present = op->present,
+                                                .is_unfinished = op->is_unfinished,
                                                 .vmid = op->in->vmid,
                                                 .storage = op->in->storage,
                                                 .storage_map = op->in->storage_map,

@@ -54,6 +54,7 @@ compute_ct_step_fn compute_ct_step_delete_snapshot; /* delete-snapshot NAME forc
 compute_ct_step_fn compute_ct_step_roll_back;       /* rollback NAME */
 compute_ct_step_fn compute_ct_step_template;        /* template */
 compute_ct_step_fn compute_ct_step_undo_copy;       /* undo-copy KEEP...: see compute_cleanup_keeps() */
+compute_ct_step_fn compute_ct_step_stay_locked;     /* stay-locked LOCK KEEP...: the same, but sets LOCK */
 compute_ct_step_fn compute_ct_step_free;            /* free VOLUME */
 compute_ct_step_fn compute_ct_step_resize;          /* resize SLOT BYTES */
 compute_ct_step_fn compute_ct_step_give;            /* give SLOT TARGET_VMID TARGET_SLOT NEW_VOLUME */

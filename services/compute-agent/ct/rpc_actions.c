@@ -200,7 +200,9 @@ enum atl_code compute_ct_rpc_delete(struct compute_ct_module *module, struct atl
         ATL_TRY(atl_fail_for(
             err, ATL_REASON_GUEST_IS_PROTECTED, NULL,
             ATL_CODED("ct-protected", "can't remove CT %" PRIu32 " - protection mode enabled"), in->vmid));
-    if (!compute_guest_lock_is(lock, "destroyed"))
+    const bool is_given_up = doc.now->state->unfinished_restore != NULL &&
+                             !compute_guest_has_active_task(module->compute, in->vmid);
+    if (!compute_guest_lock_is(lock, "destroyed") && !is_given_up)
         ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, lock, err));
     if (!force && compute_ct_refresh_guest(module, in->vmid) != NULL)
         ATL_TRY(atl_fail_for(

@@ -277,7 +277,7 @@ static enum atl_code check_overwrite(struct create_op *create_op, struct atl_err
     ATL_TRY(compute_ha_check_removal(compute, &compute_ct_kind, vmid, false, &is_managed, err));
     ATL_TRY(compute_ct_load_doc(create_op->module, vmid, atl_request_arena(create_op->request), &doc, err));
     return compute_ct_check_replace(&doc, vmid, compute_ct_refresh_guest(create_op->module, vmid) != NULL,
-                                    err);
+                                    false, err);
 }
 
 static enum atl_code check_id_free(struct create_op *create_op, struct atl_error *err)
@@ -366,6 +366,8 @@ static enum atl_code check_request(struct create_op *create_op, struct atl_error
     struct compute_ct_host_info host_info =
         compute_ct_read_host_info(create_op->module, create_op->create.vmid, arena);
     struct compute_ct_plan plan;
+    if (create_op->create.in_place)
+        return atl_fail(err, ATL_E_INVALID, "in-place", "it needs restore");
     ATL_TRY(check_template(create_op, err));
     ATL_TRY(
         compute_ct_check_create(create_op->module, create_op->request, &create_op->create, NULL, NULL, err));

@@ -13,6 +13,7 @@
 #include "atoll/store/v1/store.msg.h"
 #include "core/ct/effect.h"
 #include "core/guest/ports.h"
+#include "core/guest/restore.h"
 #include "ct/ct.h"
 #include "io/log.h"
 #include "pure/replica_record.h"
@@ -281,6 +282,8 @@ void compute_ct_prepare_start(struct compute_ct_module *module, struct atl_reque
         (void)atl_fail(&start_op->error, ATL_E_STATE, NULL,
                        ATL_CODED("ct-template-start", "you can't start a CT if it's a template"));
     if (start_op->error.code != ATL_OK ||
+        compute_restore_check_finished(&compute_ct_kind, doc->now->state->unfinished_restore,
+                                       &start_op->error) != ATL_OK ||
         compute_ct_check_volumes_idle(module, vmid, &start_op->error) != ATL_OK) {
         start_task(start_op);
         return;

@@ -12,6 +12,7 @@
 #include "core/ct/mount_map.h"
 #include "core/ct/update.h"
 #include "core/ct/volume.h"
+#include "core/guest/restore.h"
 #include "ct/ct.h"
 #include "drivers/lxc_mounted.h"
 #include "guest/file_warnings.h"
@@ -193,6 +194,8 @@ static enum atl_code remove_lock(struct update_op *update_op)
     ATL_TRY(compute_guest_check_lock_stale(update_op->module->compute, &compute_ct_kind, update_op->in->vmid,
                                            err));
     ATL_TRY(compute_ct_check_unmounted(&update_op->module->host, update_op->in->vmid, err));
+    ATL_TRY(
+        compute_restore_check_finished(&compute_ct_kind, update_op->doc.now->state->unfinished_restore, err));
     compute_ct_doc_set_lock(&update_op->doc, NULL);
     return ATL_OK;
 }

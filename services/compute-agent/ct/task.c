@@ -12,6 +12,7 @@
 #include "compute.h"
 #include "core/ct/effect.h"
 #include "core/guest/ports.h"
+#include "core/guest/restore.h"
 #include "ct/ct.h"
 #include "ct/hooks.h"
 #include "guest/hook.h"
@@ -270,6 +271,8 @@ static void copy_port_warnings(struct compute_ct_task *worker)
 
 enum atl_code compute_ct_start_guest(struct compute_ct_task *worker, struct atl_error *err)
 {
+    ATL_TRY(
+        compute_restore_check_finished(&compute_ct_kind, worker->doc.now->state->unfinished_restore, err));
     ATL_TRY(apply_pending(worker, err));
     Atoll__Lxc__V1__Config *config = worker->doc.now->config;
     if (worker->spec->start != NULL && worker->spec->start->debug)

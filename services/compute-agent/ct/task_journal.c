@@ -3,6 +3,7 @@
 
 #include "ct/hooks.h"
 #include "ct/journal.h"
+#include "pure/text.h"
 
 static const struct compute_ct_step steps[] = {
     {"undo-snapshot", 2, compute_ct_step_undo_snapshot},
@@ -10,6 +11,7 @@ static const struct compute_ct_step steps[] = {
     {"rollback", 1, compute_ct_step_roll_back},
     {"template", 0, compute_ct_step_template},
     {"undo-copy", 0, compute_ct_step_undo_copy},
+    {"stay-locked", 1, compute_ct_step_stay_locked},
     {"free", 1, compute_ct_step_free},
     {"resize", 2, compute_ct_step_resize},
     {"give", 4, compute_ct_step_give},
@@ -74,5 +76,7 @@ enum atl_code compute_ct_task_repair(struct atl_task *task, struct atl_error *er
     const char *journal = worker.doc.now->journal;
     atl_task_log(task, "interrupted step: %s", journal ?: "none");
     ATL_TRY(compute_ct_journal_run(&worker, err));
+    if (journal != NULL && atl_text_begins(journal, "stay-locked "))
+        return ATL_OK;
     return compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&worker.doc), err);
 }

@@ -76,7 +76,7 @@ static enum atl_code check_and_stop(struct compute_ct_task *worker, bool force, 
     const Atoll__Lxc__V1__Config *config = worker->doc.now->config;
     const char *lock = compute_ct_doc_lock(&worker->doc);
     bool is_retry = compute_guest_lock_is(lock, "destroyed");
-    if (!is_retry)
+    if (!is_retry && worker->doc.now->state->unfinished_restore == NULL)
         ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, lock, err));
     if (config->has_protection && config->protection)
         return atl_fail_for(

@@ -69,8 +69,8 @@ static enum atl_code describe_undo(struct compute_ct_task *worker, const char **
     return ATL_OK;
 }
 
-enum atl_code compute_ct_step_undo_copy(struct compute_ct_task *worker, char *const *words,
-                                        struct atl_error *err)
+static enum atl_code free_copies(struct compute_ct_task *worker, const char *lock, char *const *words,
+                                 struct atl_error *err)
 {
     size_t count = 0;
     size_t listed = 0;
@@ -87,7 +87,19 @@ enum atl_code compute_ct_step_undo_copy(struct compute_ct_task *worker, char *co
     ATL_TRY(compute_guest_free_unreferenced(&worker->guest, &complete, err));
     if (!complete)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the copy of the volume cannot be removed yet");
-    return compute_ct_journal_write(worker, NULL, NULL, err);
+    return compute_ct_journal_write(worker, lock, NULL, err);
+}
+
+enum atl_code compute_ct_step_undo_copy(struct compute_ct_task *worker, char *const *words,
+                                        struct atl_error *err)
+{
+    return free_copies(worker, NULL, words, err);
+}
+
+enum atl_code compute_ct_step_stay_locked(struct compute_ct_task *worker, char *const *words,
+                                          struct atl_error *err)
+{
+    return free_copies(worker, words[0], words + 1, err);
 }
 
 /* The volume is listed as unused until it is gone. */

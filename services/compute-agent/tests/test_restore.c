@@ -2,6 +2,7 @@
 #include "atl_test.h"
 
 #include "atoll/backup/v1/image.msg.h"
+#include "core/ct/backup.h"
 #include "core/guest/restore.h"
 #include "core/vm/restore.h"
 
@@ -95,6 +96,47 @@ static void a_restore_continues_only_with_its_backup_and_its_volumes(void **stat
     assert_int_equal(compute_unfinished_drives_read(&file, plan.restore, &names, NULL), ATL_E_STATE);
 }
 
+static void a_half_written_disk_does_not_stay_attached(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    Atoll__Backup__V1__ImageContents contents = pb_backup_image_contents();
+    contents.config =
+        atl_arena_strdup(&arena, "scsi0: " OWN ",backup=0\nscsi1: lvm:vm-100-disk-1,backup=0\n");
+    const struct compute_file file = read_vm("scsi0: " OWN "\nscsi1: lvm:vm-100-disk-1,backup=0\n", &arena);
+    const struct compute_restore_input input = {
+        .contents = &contents, .present = file.main->config, .vmid = 100, .is_unfinished = true};
+    struct compute_restore_plan plan;
+    assert_int_equal(compute_restore_plan(&input, &arena, &plan, NULL), ATL_OK);
+    assert_string_equal(plan.omitted, "scsi0");
+}
+
+static void only_equal_private_volumes_of_a_container_are_reused(void **state)
+{
+    (void)state;
+#define ROOT "rootfs: st:vm-100-disk-0,size=1G\n"
+    static const char wanted[] = "rootfs: st:1\nmp0: st:0,mp=/a,backup=1\nmp1: st:1,mp=/b\n";
+    static const char *const rows[][2] = {
+        {ROOT "mp0: st:subvol-100-disk-1,mp=/a,backup=1\n", "none"},
+        {ROOT "mp0: st:subvol-100-disk-1,mp=/a\n", "mp0: the container has no such"},
+        {ROOT "mp0: st:subvol-101-disk-1,mp=/a,backup=1\n", "no such"},
+        {ROOT "mp0: /srv,mp=/a,backup=1\n", "no such"},
+        {ROOT "mp0: st:vm-100-disk-0,mp=/a,backup=1\n", "another mount point"},
+        {ROOT "unprivileged: 1\n", "unprivileged"},
+        {ROOT "\n[one]\n" ROOT, "snapshots"},
+        {"rootfs: st:base-900-disk-0/vm-100-disk-0,size=1G\n", "linked clone"},
+        {"rootfs: st:vm-100-disk-0,size=1G,quota=1\n", "quota"},
+        {"rootfs: far:vm-100-disk-0,size=1G\n", "another storage"},
+        {"rootfs: st:vm-100-disk-0,size=2G\n", "another size"}};
+    for (size_t i = 0; i < ATL_COUNT(rows); i++) {
+        ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+        struct compute_ct_doc present, next;
+        assert_int_equal(compute_ct_doc_read(rows[i][0], strlen(rows[i][0]), &arena, &present, NULL), ATL_OK);
+        assert_int_equal(compute_ct_doc_read(wanted, strlen(wanted), &arena, &next, NULL), ATL_OK);
+        assert_non_null(strstr(compute_ct_reuse_volumes(&present, 100, &next) ?: "none", rows[i][1]));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -102,6 +144,8 @@ int main(void)
         cmocka_unit_test(a_restore_passes_only_its_own_lock_and_that_of_a_move),
         cmocka_unit_test(only_private_volumes_of_a_vm_are_overwritten),
         cmocka_unit_test(a_restore_continues_only_with_its_backup_and_its_volumes),
+        cmocka_unit_test(a_half_written_disk_does_not_stay_attached),
+        cmocka_unit_test(only_equal_private_volumes_of_a_container_are_reused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -34,10 +34,13 @@ ATL_MUST_CHECK enum atl_code backup_files_describe_archive(int archive_fd, struc
 
 ATL_MUST_CHECK enum atl_code backup_files_describe_snapshot(const struct atl_pbs_place *place,
                                                             struct atl_buf *config, struct atl_buf *firewall,
-                                                            struct atl_error *err);
+                                                            bool *ret_is_split, struct atl_error *err);
 /* is_live: sends references, and then answers requests until the stream ends. */
 ATL_MUST_CHECK enum atl_code backup_files_read_snapshot(const struct atl_pbs_place *place, bool is_live,
                                                         int stream_fd, struct atl_error *err);
+/* For a restore in place of a split archive; see backup/file_stream.h. */
+ATL_MUST_CHECK enum atl_code backup_files_send_differences(const struct atl_pbs_place *place, int stream_fd,
+                                                           struct atl_error *err);
 /* Sets *has_reused if the snapshot relies on the previous one, also on failure. */
 ATL_MUST_CHECK enum atl_code backup_files_write_snapshot(const Atoll__Backup__V1__FilesJob *job,
                                                          const struct atl_pbs_place *place, int stream_fd,

@@ -33,8 +33,9 @@ static enum atl_code describe_backup(const struct atl_pbs_place *place, struct a
 {
     ATL_BUF_AT_EXIT struct atl_buf config = {0};
     ATL_BUF_AT_EXIT struct atl_buf firewall = {0};
+    bool is_split = false;
     if (place != NULL)
-        ATL_TRY(backup_files_describe_snapshot(place, &config, &firewall, err));
+        ATL_TRY(backup_files_describe_snapshot(place, &config, &firewall, &is_split, err));
     else
         ATL_TRY(backup_files_describe_archive(FIRST_FD, &config, &firewall, err));
     if (config.data == NULL)
@@ -44,6 +45,7 @@ static enum atl_code describe_backup(const struct atl_pbs_place *place, struct a
     Atoll__Backup__V1__FilesContents contents = pb_backup_files_contents();
     contents.config = config.data;
     contents.firewall = firewall.data;
+    pb_backup_files_contents_set_is_split(&contents, is_split);
     ATL_FREE_AT_EXIT uint8_t *packed = atl_alloc0(protobuf_c_message_get_packed_size(&contents.base));
     return atl_write_all(STDOUT_FILENO, packed, protobuf_c_message_pack(&contents.base, packed))
                ? ATL_OK
@@ -64,6 +66,8 @@ static enum atl_code run_job(const Atoll__Backup__V1__FilesJob *job, bool *has_r
     ATL_TRY(atl_pbs_place_init(&place, job->place, err));
     if (is_backup)
         return backup_files_write_snapshot(job, &place, FIRST_FD, has_reused, err);
+    if (is_restore && job->in_place)
+        return backup_files_send_differences(&place, FIRST_FD, err);
     return is_restore ? backup_files_read_snapshot(&place, job->live, FIRST_FD, err)
                       : describe_backup(&place, err);
 }

@@ -1,4 +1,5 @@
 /* Reads the snapshot of a container from a backup server. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -29,7 +30,8 @@ static bool has_file(const struct read_op *op, const char *name)
 }
 
 enum atl_code backup_files_describe_snapshot(const struct atl_pbs_place *place, struct atl_buf *config,
-                                             struct atl_buf *firewall, struct atl_error *err)
+                                             struct atl_buf *firewall, bool *ret_is_split,
+                                             struct atl_error *err)
 {
     ATL_CLEANUP(read_op_done) struct read_op op = {0};
     ATL_TRY(atl_pbs_reader_open(place->client, &place->snapshot, place->key, &op.reader, err));
@@ -37,6 +39,7 @@ enum atl_code backup_files_describe_snapshot(const struct atl_pbs_place *place, 
         ATL_TRY(atl_pbs_reader_get_blob(op.reader, BACKUP_FILES_CONFIG, config, err));
     if (has_file(&op, BACKUP_FILES_FIREWALL))
         ATL_TRY(atl_pbs_reader_get_blob(op.reader, BACKUP_FILES_FIREWALL, firewall, err));
+    *ret_is_split = has_file(&op, BACKUP_FILES_METADATA);
     return ATL_OK;
 }
 
@@ -161,4 +164,66 @@ enum atl_code backup_files_read_snapshot(const struct atl_pbs_place *place, bool
         ATL_TRY(atl_pbs_reader_restore(op.reader, &plain, NULL, err));
     ATL_TRY(atl_file_stream_flush(op.out, err));
     return is_live ? answer_requests(&op, stream_fd, err) : ATL_OK;
+}
+
+/* --- in place --- */
+
+struct difference_op {
+    int stream_fd;
+    struct atl_pbs_view *payload;
+    const struct atl_pbs_key *key; /* of the digests */
+    uint8_t *buffer;
+    uint64_t fetched_bytes;
+};
+
+static enum atl_code check_stream(bool is_good, struct atl_error *err)
+{
+    return is_good ? ATL_OK : atl_fail_for(err, ATL_REASON_STREAM_ENDED, NULL, ATL_FILE_STREAM_ENDED);
+}
+
+static enum atl_code offer_chunk(struct difference_op *op, size_t position, struct atl_error *err)
+{
+    const struct atl_pbs_index *index = atl_pbs_view_index(op->payload);
+    const size_t size = atl_pbs_index_length(index, position);
+    const struct atl_file_chunk chunk = {.size = (uint32_t)size, .is_last = position + 1 == index->count};
+    if (size > ATL_FILE_STREAM_CHUNK_MAX)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "a chunk of the archive is too large");
+    ATL_TRY(check_stream(atl_write_all(op->stream_fd, &chunk, sizeof chunk) &&
+                             atl_read_all(op->stream_fd, op->buffer, size) == (ssize_t)size,
+                         err));
+    const struct atl_pbs_digest digest = atl_pbs_digest_of(op->key, op->buffer, size);
+    const uint8_t differs = !atl_pbs_digest_equal(&digest, &index->digests[position]);
+    ATL_TRY(check_stream(atl_write_all(op->stream_fd, &differs, 1), err));
+    if (!differs)
+        return ATL_OK;
+    ATL_TRY(atl_pbs_view_read(op->payload, atl_pbs_index_start(index, position), op->buffer, size, err));
+    op->fetched_bytes += size;
+    return check_stream(atl_write_all(op->stream_fd, op->buffer, size), err);
+}
+
+enum atl_code backup_files_send_differences(const struct atl_pbs_place *place, int stream_fd,
+                                            struct atl_error *err)
+{
+    ATL_CLEANUP(read_op_done)
+    struct read_op op = {.out = atl_file_stream_new(stream_fd),
+                         .references_left = ATL_FILE_STREAM_COMPARED_MAX};
+    ATL_FREE_AT_EXIT uint8_t *buffer = atl_realloc(NULL, ATL_FILE_STREAM_CHUNK_MAX);
+    ATL_TRY(atl_pbs_reader_open(place->client, &place->snapshot, place->key, &op.reader, err));
+    ATL_TRY(atl_pbs_view_open(op.reader, BACKUP_FILES_PAYLOAD,
+                              &(struct atl_pbs_view_options){.cache_chunks = 4}, &op.urgent, err));
+    ATL_TRY(send_entries(&op, err));
+    ATL_TRY(atl_file_stream_flush(op.out, err));
+    ATL_TRY(check_stream(atl_read_all(stream_fd, buffer, 1) == 1, err));
+
+    const struct atl_pbs_file *file =
+        atl_pbs_manifest_find(atl_pbs_reader_manifest(op.reader), BACKUP_FILES_PAYLOAD);
+    struct difference_op difference = {.stream_fd = stream_fd,
+                                       .payload = op.urgent,
+                                       .key = file->crypt_mode == ATL_PBS_CRYPT_ENCRYPT ? place->key : NULL,
+                                       .buffer = buffer};
+    for (size_t i = 0; i < atl_pbs_view_index(op.urgent)->count; i++)
+        ATL_TRY(offer_chunk(&difference, i, err));
+    (void)printf("contents of files: fetched %" PRIu64 " bytes of %" PRIu64 "\n", difference.fetched_bytes,
+                 file->size);
+    return ATL_OK;
 }

@@ -12,6 +12,7 @@
 #include "core/guest/traits.h"
 #include "pure/array.h"
 #include "pure/text.h"
+#include "pure/volid.h"
 
 enum { DEFAULT_GIB = 4 };
 
@@ -221,4 +222,74 @@ const char *compute_ct_live_restore_obstacle(const Atoll__Lxc__V1__Config *confi
     if (features != NULL && (features->nesting || features->mount != NULL) && hides_overlay_opens(kernel))
         return "the features nesting and mount need Linux 6.5";
     return NULL;
+}
+
+/* --- in place --- */
+
+/* The sandbox can neither remove the files of a quota, nor files with other ids. */
+static bool has_quota_or_idmap(const Atoll__Lxc__V1__Config *config, const char *slot)
+{
+    const Atoll__Lxc__V1__Mp *mp = compute_ct_find_mp(config, slot);
+    return mp != NULL ? mp->quota || mp->idmap != NULL
+                      : config->rootfs->quota || config->rootfs->idmap != NULL;
+}
+
+static size_t count_slots_with(const struct compute_ct_doc *doc, const char *volume)
+{
+    size_t count = 0;
+    for (const struct compute_ct_slot *slot = compute_ct_slots(doc->now->config, doc->arena);
+         slot->name != NULL; slot++)
+        count += atl_volid_same(*slot->volume, volume);
+    return count;
+}
+
+/* volume: the setting of `next`, STORAGE:SIZE. */
+static const char *reuse_volume(const struct compute_ct_doc *present, uint32_t vmid,
+                                const struct compute_ct_doc *next, const char *slot, char **volume)
+{
+    const Atoll__Lxc__V1__Config *config = present->now->config;
+    const Atoll__Lxc__V1__Mp *mp = compute_ct_find_mp(config, slot);
+    char *old = compute_ct_slot_volume(present, slot);
+    const char *storage = NULL;
+    uint64_t bytes = 0;
+    if (old == NULL || atl_volid_owner(old) != vmid || (mp != NULL && !mp->backup))
+        return "the container has no such volume that backups include";
+    if (strstr(old, ":base") != NULL || strstr(old, "/base") != NULL)
+        return "the volume is a linked clone, or the base of one";
+    if (count_slots_with(present, old) + count_slots_with(next, old) > 1)
+        return "another mount point uses the volume too";
+    if (has_quota_or_idmap(config, slot) || has_quota_or_idmap(next->now->config, slot))
+        return "the volume has the option quota or idmap";
+    if (compute_ct_volume_new(*volume, slot, next->arena, &storage, &bytes, NULL) != ATL_OK ||
+        !atl_text_is(compute_ct_volume_store(old, next->arena), storage))
+        return "the volume is on another storage";
+    if (compute_ct_size_bytes((mp != NULL ? mp->size : config->rootfs->size) ?: "0") != bytes)
+        return "the volume has another size";
+    if (compute_ct_snapshot_of_volume(present, old) != NULL)
+        return "the volume has snapshots";
+    *volume = old;
+    return NULL;
+}
+
+const char *compute_ct_reuse_volumes(const struct compute_ct_doc *present, uint32_t vmid,
+                                     struct compute_ct_doc *next)
+{
+    Atoll__Lxc__V1__Config *config = next->now->config;
+    if (present->now->config->template_ || config->template_)
+        return "the volumes of a template are read-only";
+    if (present->now->config->unprivileged != config->unprivileged)
+        return "the setting unprivileged changes";
+    const char *slot = "rootfs";
+    const char *obstacle = reuse_volume(present, vmid, next, slot, &config->rootfs->volume);
+    for (size_t i = 0; obstacle == NULL && i < config->n_mp; i++) {
+        Atoll__Lxc__V1__Mp *mp = config->mp[i]->value;
+        if (mp == NULL || compute_ct_volume_kind(mp->volume) != COMPUTE_CT_VOLUME_NEW)
+            continue;
+        slot = atl_arena_format(next->arena, "mp%" PRIu32, config->mp[i]->index);
+        if (mp->backup)
+            obstacle = reuse_volume(present, vmid, next, slot, &mp->volume);
+        else if (mp->idmap != NULL)
+            obstacle = "the volume has the option idmap";
+    }
+    return obstacle != NULL ? atl_arena_format(next->arena, "%s: %s", slot, obstacle) : NULL;
 }

@@ -43,4 +43,11 @@ const char *compute_ct_orphaned_snapshots(const struct compute_ct_doc *old, cons
  */
 const char *compute_ct_live_restore_obstacle(const Atoll__Lxc__V1__Config *config, const char *kernel);
 
+/*
+ * Gives `next`, from compute_ct_restore_doc(), the volumes of `present` for all slots that have files in the
+ * backup. Returns NULL, or why that is not possible; `next` is then of no use.
+ */
+const char *compute_ct_reuse_volumes(const struct compute_ct_doc *present, uint32_t vmid,
+                                     struct compute_ct_doc *next);
+
 #endif

@@ -410,7 +410,7 @@ void compute_ct_give_volume(struct compute_ct_doc *doc, const char *name, struct
 }
 
 enum atl_code compute_ct_check_replace(const struct compute_ct_doc *doc, uint32_t vmid, bool running,
-                                       struct atl_error *err)
+                                       bool passes_lock, struct atl_error *err)
 {
     if (running)
         return atl_fail(err, ATL_E_STATE, "force",
@@ -420,5 +420,6 @@ enum atl_code compute_ct_check_replace(const struct compute_ct_doc *doc, uint32_
             err, ATL_REASON_GUEST_IS_PROTECTED, "force",
             ATL_CODED("ct-overwrite-protected", "can't overwrite CT %" PRIu32 " - protection mode enabled"),
             vmid);
-    return compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(doc), err);
+    return passes_lock ? ATL_OK
+                       : compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(doc), err);
 }

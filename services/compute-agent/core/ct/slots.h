@@ -71,6 +71,6 @@ void compute_ct_give_volume(struct compute_ct_doc *doc, const char *name, struct
 
 /* Checks that a restore or a creation may replace a container. Errors: ATL_E_STATE. */
 ATL_MUST_CHECK enum atl_code compute_ct_check_replace(const struct compute_ct_doc *doc, uint32_t vmid,
-                                                      bool running, struct atl_error *err);
+                                                      bool running, bool passes_lock, struct atl_error *err);
 
 #endif

@@ -277,7 +277,8 @@ static bool is_still_attached(const struct planner *planner, const struct comput
 {
     const struct compute_disk *present =
         compute_disk_find(planner->input->present, disk->name, planner->arena);
-    return present != NULL && strcmp(present->volid, disk->volid) == 0;
+    return present != NULL && strcmp(present->volid, disk->volid) == 0 &&
+           !(planner->input->is_unfinished && compute_backup_includes(present));
 }
 
 static enum atl_code plan_disk(struct planner *planner, struct compute_disk *disk, struct atl_error *err)

@@ -1,9 +1,10 @@
-/* Writes the files of the stream to the new volumes, which are mounted at the root. */
+/* Writes the files of the stream to the volumes, which are mounted at the root. */
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "backup/extract.h"
+#include "ct/lxc-files/in_place.h"
 #include "ct/lxc-files/live.h"
 #include "io/fs.h"
 
@@ -12,6 +13,10 @@ enum { REPORTS_MAX = 20 };
 struct restore_op {
     struct compute_ct_meter meter;
     uint64_t skipped;
+    /* In place: */
+    const Atoll__Lxc__V1__FilesSpec *spec;
+    struct atl_key_table taken;
+    struct compute_ct_unchecked unchecked;
 };
 
 static void on_skipped(const char *reason, void *user)
@@ -47,10 +52,38 @@ static enum atl_code extract_pxar(int root, const struct atl_extract_options *op
     return atl_pxar_extract(reader, root, options, err);
 }
 
+static int reuse_file(const struct atl_pxar_entry *entry, int parent_fd, void *user)
+{
+    struct restore_op *op = user;
+    compute_ct_meter_add(&op->meter, 0); /* notices the end of the worker */
+    return compute_ct_stash_take(op->spec, entry->path, parent_fd, &op->taken);
+}
+
+static bool on_unchecked(const struct atl_pxar_entry *entry, int fd, void *user)
+{
+    return compute_ct_unchecked_add(&((struct restore_op *)user)->unchecked, entry, fd);
+}
+
+static enum atl_code extract_in_place(int root, struct atl_extract_options options, struct atl_error *err)
+{
+    struct restore_op *op = options.user;
+    options.ignore_errors = false; /* a skipped file could keep its old content */
+    options.reuse_file = reuse_file;
+    options.on_reference = on_unchecked;
+    enum atl_code code = extract_pxar(root, &options, err);
+    if (code == ATL_OK)
+        code = compute_ct_stash_remove(op->spec, err);
+    if (code == ATL_OK)
+        code = compute_ct_unchecked_correct(&op->unchecked, &op->meter, err);
+    atl_key_table_done(&op->taken);
+    atl_arena_done(&op->unchecked.arena);
+    return code;
+}
+
 enum atl_code compute_ct_files_restore(const Atoll__Lxc__V1__FilesSpec *spec,
                                        const struct atl_tar_options *names, struct atl_error *err)
 {
-    struct restore_op op = {.meter = {.label = "restoring", .limit_kib_s = spec->limit_kib_s}};
+    struct restore_op op = {.meter = {.label = "restoring", .limit_kib_s = spec->limit_kib_s}, .spec = spec};
     const struct atl_extract_options options = {
         .ignore_errors = spec->ignore_errors,
         .advice_if_full = "free space on the storage, or give larger volumes with rootfs and mpN",
@@ -59,7 +92,9 @@ enum atl_code compute_ct_files_restore(const Atoll__Lxc__V1__FilesSpec *spec,
         .on_reference = spec->live ? compute_ct_defer_file : NULL,
         .user = &op};
     ATL_CLOSE_AT_EXIT int root = open("/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (spec->pxar)
+    if (spec->in_place)
+        ATL_TRY(extract_in_place(root, options, err));
+    else if (spec->pxar)
         ATL_TRY(extract_pxar(root, &options, err));
     else
         ATL_TRY(extract_tar(root, &options, names, err));

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "ct/lxc-files/files.h"
+#include "ct/lxc-files/in_place.h"
 #include "io/fs.h"
 
 static enum atl_code fail_mount(const char *what, struct atl_error *err)
@@ -62,7 +63,7 @@ static enum atl_code mount_volumes(const Atoll__Lxc__V1__FilesSpec *spec, struct
     return ATL_OK;
 }
 
-/* The volumes are new, so no link lies on the way. */
+/* The volumes are new or emptied, so no link lies on the way. */
 static enum atl_code attach_volume(const Atoll__Lxc__V1__FilesSpec *spec,
                                    const Atoll__Lxc__V1__FilesVolume *volume, struct atl_error *err)
 {
@@ -99,6 +100,8 @@ enum atl_code compute_ct_files_mount(const Atoll__Lxc__V1__FilesSpec *spec, stru
         ATL_TRY(share_volumes(spec, err));
     else
         ATL_TRY(mount_volumes(spec, err));
+    if (spec->in_place)
+        ATL_TRY(compute_ct_stash_fill(spec, err));
     for (size_t i = 1; spec->restore && i < spec->n_volume; i++)
         ATL_TRY(attach_volume(spec, spec->volume[i], err));
     if (mount_setattr(AT_FDCWD, spec->folder, AT_RECURSIVE, &attributes, sizeof attributes) != 0)
