@@ -30,7 +30,8 @@ class Restores(VmCase):
         install_plugins(str(cls.top))
         (cls.top / "thin").mkdir()
         cls.addClassCleanup(detach_devices, str(cls.top / "thin"))
-        cls.env.rest.post("/storage", storage="thin", type="plugin", program="loop", path=str(cls.top / "thin"), content="images")
+        cls.env.rest.post("/storage", storage="thin", type="plugin", program="loop", path=str(cls.top / "thin"),
+                          content="images")
 
     def save(self, vmid: int, storage: str) -> str:
         self.back_up(vmid, storage)
@@ -215,7 +216,8 @@ class Restores(VmCase):
         self.shell("echo kept > /mark; sync", 161)
         (self.top / "compute-agent" / "crash-at").write_text("vm-restore-moving hold\n")
         self.env.rest.post(self.env.path("qemu"), vmid=162, archive=snapshot, **IN_PLACE)
-        wait_for("the held worker", 120, lambda: self.env.run("pgrep", "-r", "T", "-f", ":qmrestore:162:", check=False).stdout, 0.2)
+        wait_for("the held worker", 120,
+                 lambda: self.env.run("pgrep", "-r", "T", "-f", ":qmrestore:162:", check=False).stdout, 0.2)
         self.env.node.power_off()
         self.env.node.up()
         self.env.node.wait_ready(120)
