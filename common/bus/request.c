@@ -6,6 +6,7 @@
 
 #include "atoll/bus/v1/bus.msg.h"
 #include "bus/internal.h"
+#include "bus/packed.h"
 #include "io/log.h"
 #include "pure/codec_rows.h"
 #include "pure/newer.h"
@@ -155,13 +156,12 @@ static void move_to_frame(struct atl_buf *bytes, zmq_msg_t *ret_frame)
     atl_assert(rc == 0); /* fails only when out of memory */
 }
 
-enum atl_code atl_request_reply(struct atl_request *request, const ProtobufCMessage *output)
+/* output NULL: `rows` has its bytes. */
+static enum atl_code send_output(struct atl_request *request, const ProtobufCMessage *output,
+                                 struct atl_buf *rows)
 {
     atl_assert(request->state != ATL_BUS_WAITING);
-    atl_assert(output->descriptor == request->method->rpc->output->descriptor);
-    ATL_BUF_AT_EXIT struct atl_buf rows = {0};
-    const bool has_rows = atl_rows_pack(request->method->rpc->output, output, &rows);
-    const size_t size = has_rows ? rows.length : protobuf_c_message_get_packed_size(output);
+    const size_t size = output == NULL ? rows->length : protobuf_c_message_get_packed_size(output);
     if (size > ATL_BUS_MESSAGE_MAX) {
         struct atl_error error;
         (void)atl_fail(&error, ATL_E_LIMIT, NULL, "the answer is larger than %d bytes", ATL_BUS_MESSAGE_MAX);
@@ -176,12 +176,25 @@ enum atl_code atl_request_reply(struct atl_request *request, const ProtobufCMess
     set_warnings(request, &reply);
     set_revision(request->port->bus, &reply, &revision);
     atl_bus_header_pack(&reply, &header);
-    if (has_rows)
-        move_to_frame(&rows, &payload);
+    if (output == NULL)
+        move_to_frame(rows, &payload);
     else
         atl_bus_message_pack_sized(output, size, &payload);
     send_reply(request, ATL_OK, &header, &payload);
     return ATL_OK;
+}
+
+enum atl_code atl_request_reply(struct atl_request *request, const ProtobufCMessage *output)
+{
+    atl_assert(output->descriptor == request->method->rpc->output->descriptor);
+    ATL_BUF_AT_EXIT struct atl_buf rows = {0};
+    return send_output(request, atl_rows_pack(request->method->rpc->output, output, &rows) ? NULL : output,
+                       &rows);
+}
+
+void atl_request_reply_packed(struct atl_request *request, struct atl_buf *packed)
+{
+    (void)send_output(request, NULL, packed);
 }
 
 void atl_request_fail(struct atl_request *request, const struct atl_error *error,
@@ -312,6 +325,7 @@ static enum atl_code check_caller(const struct atl_request *request, struct atl_
     const char *caller = request->port->caller;
     bool is_listed_caller = is_listed(rpc->callers, caller);
     bool speaks_for_users = strcmp(caller, "api-gateway") == 0 || strcmp(caller, "cli") == 0;
+    bool signs_for_users = strcmp(caller, "config-store") == 0;
     if (request->header->assertion.len == 0) {
         if (is_listed_caller || (speaks_for_users && rpc->perm != NULL && rpc->perm->world))
             return ATL_OK;
@@ -322,7 +336,7 @@ static enum atl_code check_caller(const struct atl_request *request, struct atl_
     if (request->header->assertion.len > ATL_BUS_ASSERTION_MAX)
         return atl_fail(err, ATL_E_UNAUTHENTICATED, NULL, "the assertion is larger than %d bytes",
                         ATL_BUS_ASSERTION_MAX);
-    if (!speaks_for_users && !is_listed_caller && request->header->on_behalf_task == NULL)
+    if (!speaks_for_users && !signs_for_users && !is_listed_caller && request->header->on_behalf_task == NULL)
         return atl_fail(err, ATL_E_DENIED, NULL, "%s may not call %s for a user", caller, rpc->name);
     return ATL_OK;
 }

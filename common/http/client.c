@@ -51,6 +51,7 @@ struct atl_http_client *atl_http_client_new(const struct atl_http_policy *policy
     struct atl_http_client *client = atl_new0(struct atl_http_client);
     client->policy = *policy;
     client->policy.fingerprint = copy_setting(policy->fingerprint, &client->arena);
+    client->policy.own_authority = copy_setting(policy->own_authority, &client->arena);
     client->policy.authorities = copy_setting(policy->authorities, &client->arena);
     client->policy.proxy = copy_setting(policy->proxy, &client->arena);
     client->policy.agent = copy_setting(policy->agent, &client->arena);
@@ -105,6 +106,16 @@ static void set_trust(struct atl_http_client *client)
     SET(client, SSL_CTX_DATA, client);
     SET(client, SSL_VERIFYPEER, is_pinned || !policy->trusts_anyone ? 1L : 0L);
     SET(client, SSL_VERIFYHOST, is_pinned || policy->trusts_anyone ? 0L : 2L);
+
+    if (policy->own_authority != NULL) {
+        ATL_FREE_AT_EXIT char *text = atl_strdup(policy->own_authority);
+        struct curl_blob blob = {text, strlen(text), CURL_BLOB_COPY};
+        SET(client, CAINFO, NULL);
+        SET(client, CAPATH, NULL);
+        SET(client, CAINFO_BLOB, &blob);
+        SET(client, SSL_VERIFYHOST, 0L);
+        return;
+    }
 
     struct stat status;
     if (policy->authorities == NULL)
@@ -438,6 +449,13 @@ static curl_mime *make_form(struct atl_http_client *client, const struct atl_htt
     return form;
 }
 
+static size_t on_body_wanted(char *bytes, size_t size, size_t count, void *user)
+{
+    const struct atl_http_call *call = ((const struct atl_http_client *)user)->call;
+    const ssize_t length = call->produce(bytes, size * count, call->user);
+    return length > 0 ? (size_t)length : CURL_READFUNC_ABORT;
+}
+
 static enum atl_code send_request(struct atl_http_client *client, const struct atl_http_call *call,
                                   struct atl_error *err)
 {
@@ -451,6 +469,11 @@ static enum atl_code send_request(struct atl_http_client *client, const struct a
     curl_mime *form = call->upload != NULL ? make_form(client, call->upload) : NULL;
     if (form != NULL) {
         SET(client, MIMEPOST, form);
+    } else if (call->produce != NULL) {
+        SET(client, POST, 1L);
+        SET(client, POSTFIELDSIZE_LARGE, (curl_off_t)call->body_size);
+        SET(client, READFUNCTION, on_body_wanted);
+        SET(client, READDATA, client);
     } else if (call->body != NULL) {
         SET(client, POSTFIELDSIZE_LARGE, (curl_off_t)(call->body_size ?: strlen(call->body)));
         SET(client, POSTFIELDS, call->body);

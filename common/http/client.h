@@ -25,10 +25,11 @@ struct atl_http_limits {
 
 /* All zero: only https, trust in the system's authorities, no proxy, any address. */
 struct atl_http_policy {
-    /* Trust. The first of these three that is set decides. */
+    /* Trust. The first of these four that is set decides. */
     const char *fingerprint; /* SHA-256 of the only certificate to trust, as AA:BB:... */
     bool trusts_anyone;
-    const char *authorities; /* a PEM file, or a folder of them */
+    const char *own_authority; /* PEM text of an authority that signs only this server, under any name */
+    const char *authorities;   /* a PEM file, or a folder of them */
     bool allows_plain_http;
 
     /* The proxy. */
@@ -86,11 +87,13 @@ struct atl_http_call {
     const char *body;           /* NULL: none */
     size_t body_size;           /* 0: the body is a text */
     const struct atl_http_upload *upload;
+    /* Instead of `body`: supplies body_size bytes, piece by piece. A result below 1 ends the call. */
+    ssize_t (*produce)(void *bytes, size_t size, void *user);
     bool accepts_gzip;
     const struct atl_http_limits *limits; /* NULL: those of the policy */
     /* Gets the pieces of the body, whatever the status is. An error ends the call. NULL: collect the body. */
     enum atl_code (*consume)(const void *bytes, size_t size, void *user, struct atl_error *err);
-    void *user; /* for consume and progress */
+    void *user; /* for produce, consume and progress */
 };
 
 /*

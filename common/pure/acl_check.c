@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "pure/acl.h"
+#include "pure/acl_site.h"
 #include "pure/codec.h"
 #include "pure/fnv.h"
 #include "pure/text.h"
@@ -32,8 +33,9 @@ struct atl_acl_index {
     size_t node_count;
     uint64_t path_lengths; /* one bit for each length, modulo 64, that a path with rules has */
     bool has_guests;
-    atl_privs *rule_privs; /* privileges of each rule's role */
-    bool *rule_none;       /* the rule's role is NoAccess */
+    atl_privs *rule_privs;  /* privileges of each rule's role */
+    bool *rule_none;        /* the rule's role is NoAccess */
+    bool *rule_administers; /* it is Administrator */
 };
 
 static uint32_t hash_text(const char *text, size_t length)
@@ -71,6 +73,7 @@ static void index_rules(struct atl_acl *acl, struct atl_acl_index *index)
 {
     index->rule_privs = atl_arena_array(acl->arena, atl_privs, acl->rule_count + 1);
     index->rule_none = atl_arena_array(acl->arena, bool, acl->rule_count + 1);
+    index->rule_administers = atl_arena_array(acl->arena, bool, acl->rule_count + 1);
     index->nodes = atl_arena_array(acl->arena, struct node, acl->rule_count + 1);
     index->paths = table_new(acl->arena, acl->rule_count, &index->path_mask);
     atl_privs *role_privs = atl_arena_array(acl->arena, atl_privs, acl->role_count + 1);
@@ -83,6 +86,7 @@ static void index_rules(struct atl_acl *acl, struct atl_acl_index *index)
         if (builtin != NULL) {
             index->rule_privs[i] = builtin->privs;
             index->rule_none[i] = builtin->no_access;
+            index->rule_administers[i] = strcmp(builtin->name, "Administrator") == 0;
         } else if (own != NULL) {
             index->rule_privs[i] = role_privs[own - acl->roles];
         }
@@ -139,8 +143,9 @@ const struct atl_pool *atl_acl_pool_of(const struct atl_acl *acl, bool storage, 
 
 struct outcome { /* result of one path's rules for one subject */
     struct atl_granted granted;
-    bool hit;  /* a rule matches the subject */
-    bool none; /* NoAccess is among them */
+    bool hit;         /* a rule matches the subject */
+    bool none;        /* NoAccess is among them */
+    bool administers; /* Administrator is among them */
 };
 
 struct atl_subject_memo { /* two per path: for the user, for the token */
@@ -194,6 +199,7 @@ static void add_rule(struct outcome *outcome, const struct atl_acl_index *index,
 {
     outcome->hit = true;
     outcome->none = outcome->none || index->rule_none[rule];
+    outcome->administers = outcome->administers || index->rule_administers[rule];
     outcome->granted.privs |= index->rule_privs[rule];
     if (propagate)
         outcome->granted.propagate |= index->rule_privs[rule];
@@ -249,7 +255,7 @@ static const struct atl_subject_memo *evaluate_node(struct atl_subject *subject,
     return memo;
 }
 
-/* Walks from "/" down to the path; the deepest rules win. */
+/* Walks from "/" down to the path; the deepest rules win. From "/", only Administrator reaches the sites. */
 static struct outcome evaluate_path(struct atl_subject *subject, const char *path, bool token)
 {
     struct outcome result = {0};
@@ -263,7 +269,7 @@ static struct outcome evaluate_path(struct atl_subject *subject, const char *pat
         if (slot != NULL && slot->key != NULL) {
             const struct atl_subject_memo *memo = evaluate_node(subject, slot->value, token);
             const struct outcome *here = length == whole ? &memo->exact : &memo->below;
-            if (here->hit)
+            if (here->hit && (length > 1 || here->administers || !atl_text_begins(path, "/sites")))
                 result = *here;
         }
         if (length >= whole)
@@ -323,6 +329,29 @@ struct atl_granted atl_subject_granted(struct atl_subject *subject, const char *
         granted.propagate &= own.propagate;
     }
     return granted;
+}
+
+static atl_privs granted_with_pool(struct atl_subject *subject, const char *path, const char *pool_path,
+                                   bool token)
+{
+    const struct outcome own = evaluate_path(subject, path, token);
+    if (own.none || pool_path == NULL)
+        return own.granted.privs;
+    return own.granted.privs | evaluate_path(subject, pool_path, token).granted.privs;
+}
+
+atl_privs atl_subject_granted_at_site(struct atl_subject *subject, const char *path, const char *pool_path)
+{
+    const atl_privs privs =
+        subject->root ? atl_privs_all() : granted_with_pool(subject, path, pool_path, false);
+    return subject->token != NULL && subject->separate
+               ? privs & granted_with_pool(subject, path, pool_path, true)
+               : privs;
+}
+
+bool atl_subject_administers(struct atl_subject *subject, const char *path)
+{
+    return atl_subject_granted(subject, path).propagate == atl_privs_all();
 }
 
 bool atl_subject_may(struct atl_subject *subject, const char *path, atl_privs any, atl_privs all)

@@ -9,8 +9,10 @@
 #include "atoll/image/v1/catalogue.atl.h"
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
+#include "atoll/recovery/v1/recovery.atl.h"
 #include "atoll/sdn/v1/address.atl.h"
 #include "atoll/sdn/v1/config.atl.h"
+#include "atoll/site/v1/site.atl.h"
 #include "atoll/storage/v1/storage.atl.h"
 #include "pure/array.h"
 #include "pure/cluster_options.h"
@@ -45,6 +47,8 @@ static const struct kind {
     {"sdn/fabrics.cfg", &atl_msg_sdn_v1_Fabric, "id", NULL, false},
     {"sdn/prefix-lists.cfg", &atl_msg_sdn_v1_PrefixList, "id", NULL, false},
     {"sdn/route-maps.cfg", &atl_msg_sdn_v1_RouteRule, "id", NULL, false},
+    {"sites.cfg", &atl_msg_site_v1_Site, "site", NULL, false},
+    {"recovery.cfg", &atl_msg_recovery_v1_Plan, "plan", NULL, false},
 };
 
 bool atl_path_matches(const char *pattern, const char *path)

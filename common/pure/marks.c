@@ -45,6 +45,7 @@ static const struct {
     [ATL_OBJECT_JOB] = {"job", {NULL}},
     [ATL_OBJECT_ACME_ACCOUNT] = {"ACME account", {NULL}},
     [ATL_OBJECT_ACME_PLUGIN] = {"ACME plugin", {"standalone"}},
+    [ATL_OBJECT_SITE] = {"site", {NULL}},
 };
 
 const char *atl_object_noun(enum atl_object_kind kind)

@@ -40,6 +40,7 @@ enum atl_object_kind { /* as Reference.Object in options.proto */
                        ATL_OBJECT_JOB,
                        ATL_OBJECT_ACME_ACCOUNT,
                        ATL_OBJECT_ACME_PLUGIN,
+                       ATL_OBJECT_SITE,
                        ATL_OBJECT_NONE, /* nothing can name the object */
 };
 

@@ -66,6 +66,8 @@ const struct atl_link_format atl_link_formats[] = {
     {"sdn/route-maps.cfg", SECTIONS, NULL, NULL, "route map entry", ATL_OBJECT_ROUTE_MAP, "/sdn/route-maps/"},
     {"sdn/ipams.cfg", SECTIONS, NULL, NULL, "IPAM", ATL_OBJECT_IPAM, "/sdn/ipams/"},
     {"sdn/dns.cfg", SECTIONS, NULL, NULL, "DNS server", ATL_OBJECT_DNS_SERVER, "/sdn/dns/"},
+    {"sites.cfg", SECTIONS, NULL, NULL, "site", ATL_OBJECT_SITE, "/sites/"},
+    {"recovery.cfg", SECTIONS, NULL, NULL, "recovery plan", NONE, NULL},
     {0},
 };
 

@@ -196,7 +196,8 @@ static void add_call(const struct call *wanted, const ProtobufCMessage *input)
     pb_bus_oneshot_call_set_state_dir(&call->message, options->state_dir);
     call->message.assertion = atl_txn_author_of(call->request).assertion;
     call->message.has_assertion = call->message.assertion.len > 0;
-    options->grant(call->request, &call->message, options->user);
+    if (options->grant != NULL)
+        options->grant(call->request, &call->message, options->user);
 
     TAILQ_INSERT_TAIL(&forwarder->calls, call, link);
     forwarder->count++;

@@ -18,7 +18,7 @@ struct atl_forwarder_options {
     const char *run_dir;
     const char *state_dir;
     const struct atl_service *const *services; /* NULL-terminated */
-    /* Sets the rights of the caller. request NULL: the service itself calls. */
+    /* Sets the rights of the caller. request NULL: the service itself calls. May be NULL. */
     void (*grant)(const struct atl_request *request, Atoll__Bus__V1__OneshotCall *call, void *user);
     /* Starts a task, and answers the request unless that is NULL. */
     enum atl_code (*start_task)(struct atl_request *request, const struct atl_task_start *start, void *user,

@@ -31,11 +31,17 @@ def write(node):
     write_daemon(node, "etcd", "replicated state of the cluster", etcd)
     write_daemon(node, "corosync", "membership and quorum of the cluster", corosync)
     write_daemon(node, "qdevice", "the witness's vote in corosync", qdevice)
+    for name in layout.ON_DEMAND:
+        leave_to_config_store(os.path.join(node.service_dir, "atoll-" + name))
 
 
 def write_daemon(node, name, comment, command):
     folder = os.path.join(node.service_dir, name)
     supervisor.write_service(folder, comment, command, os.path.join(node.log_dir, name))
+    leave_to_config_store(folder)
+
+
+def leave_to_config_store(folder: str) -> None:
     with open(os.path.join(folder, "down"), "w", encoding="utf-8"):
         pass
     grant_control(os.path.join(folder, "supervise"))

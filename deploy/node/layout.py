@@ -32,6 +32,8 @@ def read_services():
 
 
 SERVICES = read_services()
+ON_DEMAND = ("site-agent",)  # config-store starts and stops these
+RESIDENT = [service for service in SERVICES if service.name not in ON_DEMAND]
 USERS = {service.name: service.user for service in SERVICES}
 
 
@@ -104,6 +106,7 @@ def each_run_path(run_dir, folder, file):
         file(os.path.join(run_dir, service.name + ".ready"), service.user, 0o644)
     folder(os.path.join(run_dir, "stream", "storage-agent"), "atoll-storage", "atoll-gateway", 0o2750)
     folder(os.path.join(run_dir, "stream", "compute-agent"), "root", "atoll-gateway", 0o2750)
+    folder(os.path.join(run_dir, "stream", "site-agent"), "atoll-site", "atoll-gateway", 0o2750)
     for service in SERVICES:
         folder(os.path.join(run_dir, service.name), service.user, group_of(service.name), 0o755)
 
@@ -112,7 +115,7 @@ def each_run_path(run_dir, folder, file):
 STATE_FOLDERS = {"config-store": "config-store", "api-gateway": "gateway", "storage-agent": "storage-agent",
                  "sdn-agent": "sdn-agent", "compute-agent": "compute-agent", "watchdog": "watchdog", "ha-lrm": "ha-lrm",
                  "ha-crm": "ha-crm", "backup-agent": "backup-agent", "storage-worker": "storage-worker",
-                 "network-apply": "network-apply", "config-fs": "config-fs"}
+                 "network-apply": "network-apply", "config-fs": "config-fs", "site-agent": "site-agent"}
 
 
 def each_state_path(state_dir, folder):

@@ -143,10 +143,11 @@ class Node:
         return rows
 
     def service_names(self):
-        names = ["atoll-" + s.name for s in layout.SERVICES]
+        names = ["atoll-" + s.name for s in layout.RESIDENT]
         if os.path.isdir(os.path.join(self.service_dir, "libvirtd")):
             names.append("libvirtd")
-        return names + [name for name in daemons.NAMES if supervisor.is_enabled(self.service_dir, name)]
+        on_demand = [*daemons.NAMES, *("atoll-" + name for name in layout.ON_DEMAND)]
+        return names + [name for name in on_demand if supervisor.is_enabled(self.service_dir, name)]
 
     def options_of(self, service):
         options = list(self.extra.get(service, []))
@@ -186,7 +187,7 @@ class Node:
     # --- up ---
 
     def prepare(self):
-        missing = [s.name for s in layout.SERVICES if not os.access(self.program("atoll-" + s.name), os.X_OK)]
+        missing = [s.name for s in layout.RESIDENT if not os.access(self.program("atoll-" + s.name), os.X_OK)]
         if missing:
             raise NodeError("start the services", f"atoll-{missing[0]} is not in {self.bin_dir}", "build first")
         layout.make_users()

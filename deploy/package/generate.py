@@ -21,12 +21,13 @@ WITNESS_USER = "atoll-witness"
 NAME_FILE = f"{STATE}/node-name"  # written by node-name
 # After five starts in ten seconds a service pauses, and then atoll-retry@.service starts it again.
 START_LIMIT = ["StartLimitIntervalSec=10s", "StartLimitBurst=5", "OnFailure=atoll-retry@%N.service"]
-MEMORY_MAX = {"api-gateway": "2G"}
+MEMORY_MAX = {"api-gateway": "2G", "site-agent": "2G"}
 DESCRIPTIONS = {"config-store": "state and identity", "compute-agent": "virtual machines and containers",
                 "storage-agent": "storages and volumes", "sdn-agent": "networks", "watchdog": "feeds the machine's watchdog",
                 "ha-lrm": "local high availability agent", "ha-crm": "high availability manager",
                 "backup-agent": "backups and replication", "api-gateway": "REST API", "config-fs": "the folder /etc/pve",
-                "storage-worker": "storage drivers that need root", "network-apply": "network changes that need root"}
+                "storage-worker": "storage drivers that need root", "network-apply": "network changes that need root",
+                "site-agent": "links to other sites"}
 # Services that leave processes behind when they stop: tasks, monitors, dnsmasq, DHCP clients, FUSE servers.
 KEEPS_CHILDREN = {"config-store", "compute-agent", "storage-agent", "storage-worker", "sdn-agent", "backup-agent",
                   "network-apply"}
@@ -52,6 +53,7 @@ def without(*prefixes):
 
 SANDBOX = {
     "api-gateway": [*HARDENING, f"ReadWritePaths={RUN} {STATE}/gateway {STATE}/tasks"],
+    "site-agent": [*HARDENING, f"ReadWritePaths={RUN}"],
     "config-store": ["ProtectSystem=yes", "ProtectHome=yes", "PrivateTmp=yes"],
     # The host must see its mount, so it has no setting that makes a mount namespace. setpriv drops these capabilities.
     "config-fs": [*without("Protect", "Private", "RestrictAddressFamilies"), "SystemCallFilter=@mount",
@@ -160,6 +162,8 @@ def unit(service, libexec, share, associate=False):
     if service.name in KEEPS_CHILDREN:
         lines += ["KillMode=process", "Delegate=yes"]
     lines += capabilities(service) + SANDBOX[service.name]
+    if service.name in layout.ON_DEMAND:
+        return "\n".join([*lines, ""])
     return "\n".join([*lines, "", "[Install]", f"WantedBy={'multi-user' if associate else 'atoll'}.target", ""])
 
 
@@ -253,7 +257,7 @@ def retry(libexec):
 
 
 def service_units():
-    return " ".join(f"atoll-{service.name}.service" for service in layout.SERVICES)
+    return " ".join(f"atoll-{service.name}.service" for service in layout.RESIDENT)
 
 
 def target():
@@ -303,9 +307,10 @@ def tmpfiles(services):
 
 
 def polkit():
-    """config-store may start and stop etcd, corosync and corosync-qdevice, and nothing else."""
+    """config-store may start and stop etcd, corosync, corosync-qdevice and the services on demand, and nothing else."""
+    units = [*QUORUM, *(f"atoll-{name}.service" for name in layout.ON_DEMAND)]
     return ('polkit.addRule(function(action, subject) {\n'
-            f'    var units = {json.dumps(QUORUM)};\n'
+            f'    var units = {json.dumps(units)};\n'
             f'    if (action.id == "org.freedesktop.systemd1.manage-units" && subject.user == "{daemons.USER}" &&\n'
             '        units.indexOf(action.lookup("unit")) >= 0)\n'
             '        return polkit.Result.YES;\n'

@@ -6,6 +6,7 @@
 #include "http/core/h1.h"
 #include "io/log.h"
 #include "pure/audit.h"
+#include "pure/url.h"
 
 #define RECORD_DEADLINE (10 * ATL_SECOND)
 
@@ -62,6 +63,17 @@ static void on_recorded(const struct atl_reply *reply, void *user)
     ((struct gateway *)user)->audit_calls--;
 }
 
+/* Another site names the person for whom it uses its token. Returns NULL for other requests. */
+static char *find_person(const struct gateway_call *call)
+{
+    const char *header = atl_http_head_find(&call->request->head, "atoll-person");
+    if (header == NULL || call->credential.kind != GATEWAY_TOKEN || call->user == NULL)
+        return NULL;
+    char *person = atl_url_unescape(atl_arena_strdup(&call->request->arena, header));
+    (void)sanitize_text(person, person, GATEWAY_USER_MAX);
+    return person;
+}
+
 /* Sends the entry to config-store. Strangers get half of the room, so that a flood hides no change. */
 static void record(const struct gateway_call *call, int status, const char *path)
 {
@@ -78,9 +90,11 @@ static void record(const struct gateway_call *call, int status, const char *path
         .address = call->request->peer,
         .result = is_stranger ? "refused" : result_of(call, status)};
     const struct atl_call_options options = {.deadline = RECORD_DEADLINE, .node = ATL_ANY_NODE};
+    Atoll__Access__V1__AuditEntry *entry = atl_audit_entry(&request, &arena);
+    entry->person = find_person(call);
     gateway->audit_calls++;
-    (void)atl_bus_call(gateway->options.bus, &atl_rpc_access_v1_Audit_AddAuditEntry,
-                       &atl_audit_entry(&request, &arena)->base, &options, on_recorded, gateway);
+    (void)atl_bus_call(gateway->options.bus, &atl_rpc_access_v1_Audit_AddAuditEntry, &entry->base, &options,
+                       on_recorded, gateway);
 }
 
 void gateway_audit(const struct gateway_call *call, int status, const char *reason)

@@ -176,32 +176,49 @@ static void accept_client(struct gateway_call *call, struct atl_console session)
     update_watch(console);
 }
 
-static void on_offer(struct gateway_call *call, const struct atl_reply *reply)
+void gateway_console_open(struct gateway_call *call, const Atoll__Console__V1__Offer *offer)
 {
     struct atl_console session = {.fd = -1};
     struct atl_error error = {0};
-    if (reply->code != ATL_OK)
-        gateway_fail_reply(call, reply);
-    else if (atl_console_connect((const void *)reply->output, &session, &error) != ATL_OK)
+    if (atl_console_connect(offer, &session, &error) != ATL_OK)
         gateway_fail_text(call, 500, "%s", error.text);
     else
         accept_client(call, session);
 }
 
-bool gateway_console_upgrade(struct gateway_call *call)
+static void on_offer(struct gateway_call *call, const struct atl_reply *reply)
+{
+    if (reply->code != ATL_OK)
+        gateway_fail_reply(call, reply);
+    else
+        gateway_console_open(call, (const void *)reply->output);
+}
+
+bool gateway_console_is_wanted(const struct gateway_call *call)
 {
     const struct atl_http_head *head = &call->request->head;
+    return call->match.rpc->output == &atl_msg_console_v1_WebsocketReply &&
+           strcmp(head->method, "GET") == 0 &&
+           (head->http2 ? head->connect : atl_http_list_has(header_of(call, "upgrade"), "websocket"));
+}
+
+bool gateway_console_check_handshake(struct gateway_call *call)
+{
     char accept[ATL_WS_ACCEPT_SIZE + 1];
-    if (call->match.rpc->output != &atl_msg_console_v1_WebsocketReply || strcmp(head->method, "GET") != 0 ||
-        !(head->http2 ? head->connect : atl_http_list_has(header_of(call, "upgrade"), "websocket")))
+    if (strcmp(header_of(call, "sec-websocket-version"), "13") == 0 &&
+        (call->request->head.connect || atl_ws_accept(header_of(call, "sec-websocket-key"), accept)))
+        return true;
+    gateway_fail_text(call, 400, "a WebSocket needs Sec-WebSocket-Version 13 and a valid Sec-WebSocket-Key");
+    return false;
+}
+
+bool gateway_console_upgrade(struct gateway_call *call)
+{
+    if (!gateway_console_is_wanted(call))
         return false;
     gateway_lane_leave(call);
-    if (strcmp(header_of(call, "sec-websocket-version"), "13") != 0 ||
-        (!head->connect && !atl_ws_accept(header_of(call, "sec-websocket-key"), accept))) {
-        gateway_fail_text(call, 400,
-                          "a WebSocket needs Sec-WebSocket-Version 13 and a valid Sec-WebSocket-Key");
+    if (!gateway_console_check_handshake(call))
         return true;
-    }
     Atoll__Console__V1__AttachRequest input = pb_console_attach_request();
     pb_console_attach_request_set_node(&input, call->node ?: call->gateway->options.node);
     pb_console_attach_request_set_vncticket(&input, gateway_params_find(&call->params, "vncticket"));

@@ -70,21 +70,19 @@ static const char *make_disposition(const char *name, struct atl_arena *arena)
     return atl_arena_strdup(arena, text.data);
 }
 
-bool gateway_download_begin(struct gateway_call *call, const struct atl_reply *reply)
+void gateway_download_open(struct gateway_call *call, const Atoll__Console__V1__Offer *offer,
+                           const char *filename)
 {
     static const struct atl_http_answer_writer writer = {.drained = on_drained, .drops_on_stop = true};
-    if (call->match.rpc->output != &atl_msg_backup_v1_FileDownloadReply)
-        return false;
-    const Atoll__Backup__V1__FileDownloadReply *output = (const void *)reply->output;
     struct atl_console source = {.fd = -1};
     struct atl_error error = {0};
     gateway_lane_leave(call);
-    if (atl_console_connect(output->offer, &source, &error) != ATL_OK) {
+    if (atl_console_connect(offer, &source, &error) != ATL_OK) {
         gateway_fail_text(call, 500, "cannot start the download: %s", error.text);
-        return true;
+        return;
     }
     const struct atl_http_header headers[] = {
-        {"content-disposition", make_disposition(output->filename, &call->request->arena)},
+        {"content-disposition", make_disposition(filename, &call->request->arena)},
         {"x-accel-buffering", "no"}, /* for nginx */
     };
     const struct atl_http_answer answer = {.status = 200,
@@ -94,11 +92,19 @@ bool gateway_download_begin(struct gateway_call *call, const struct atl_reply *r
     if (strcmp(call->request->head.method, "HEAD") == 0) {
         atl_console_done(&source);
         atl_http_request_reply(call->request, &answer);
-        return true;
+        return;
     }
     call->download = atl_new0(struct gateway_download);
     *call->download = (struct gateway_download){.call = call, .source = source};
     if (atl_http_request_open(call->request, &answer, &writer)) /* otherwise on_gone has freed the download */
         on_drained(call->request);
+}
+
+bool gateway_download_begin(struct gateway_call *call, const struct atl_reply *reply)
+{
+    if (call->match.rpc->output != &atl_msg_backup_v1_FileDownloadReply)
+        return false;
+    const Atoll__Backup__V1__FileDownloadReply *output = (const void *)reply->output;
+    gateway_download_open(call, output->offer, output->filename);
     return true;
 }

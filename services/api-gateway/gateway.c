@@ -12,7 +12,7 @@
 #include "pure/reason.h"
 #include "pure/text.h"
 
-static const char json_type[] = "application/json;charset=UTF-8";
+static const char json_media_type[] = "application/json;charset=UTF-8";
 static const char text_type[] = "text/plain; version=0.0.4; charset=utf-8"; /* as Prometheus expects it */
 
 /* --- answers --- */
@@ -40,15 +40,15 @@ static void release_call(struct gateway_call *call)
     atl_timer_free(ATL_STEAL(call->delay));
     gateway_console_free(call);
     gateway_download_free(call);
+    gateway_forward_free(call);
 }
 
-/* Frees the call's resources and sends the answer, which returns the request to the server. */
-static void finish_call(struct gateway_call *call, int status, const char *reason, struct atl_buf *body)
+void gateway_finish(struct gateway_call *call, int status, const char *reason, struct atl_buf *body)
 {
     struct atl_http_request *request = call->request;
     if (call->failure.status == 0) /* a delayed refusal is in the log already */
         gateway_audit(call, status, reason);
-    bool is_upload = call->upload != NULL;
+    bool is_upload = call->upload != NULL || call->forwarded_upload != NULL;
     bool is_viewer_file = call->form == GATEWAY_FORM_SPICE && status == 200;
     struct atl_http_header headers[2];
     size_t count = 0;
@@ -57,7 +57,7 @@ static void finish_call(struct gateway_call *call, int status, const char *reaso
     if (call->error_codes != NULL)
         headers[count++] = (struct atl_http_header){.name = "atoll-error", .value = call->error_codes};
 
-    const char *type = call->form == GATEWAY_FORM_TEXT && status == 200 ? text_type : json_type;
+    const char *type = call->form == GATEWAY_FORM_TEXT && status == 200 ? text_type : json_media_type;
     release_call(call);
     request->user = NULL;
     atl_http_request_reply(
@@ -104,7 +104,7 @@ static void fail_now(struct gateway_call *call, const struct gateway_failure *fa
 
     struct atl_buf body = {0};
     gateway_answer_failure(call->form, &shown, &body);
-    finish_call(call, failure->status, failure->sentence, &body);
+    gateway_finish(call, failure->status, failure->sentence, &body);
     atl_buf_done(&body);
 }
 
@@ -189,7 +189,7 @@ void atl_http_answer(struct gateway_call *call, const struct atl_rpc *rpc, const
         gateway_answer_data(call->form, rpc->output, gateway_cookie_take_ticket(call, output),
                             warnings_of(call, reply), &body);
     gateway_lane_answered(call, body.length);
-    finish_call(call, 200, NULL, &body);
+    gateway_finish(call, 200, NULL, &body);
     atl_buf_done(&body);
 }
 
@@ -314,7 +314,7 @@ static void on_list(struct gateway_call *call, const struct atl_reply *reply)
         return;
     }
     gateway_lane_answered(call, body.length);
-    finish_call(call, 200, NULL, &body);
+    gateway_finish(call, 200, NULL, &body);
 }
 
 /* A long list costs less than half if it goes from the packed bytes straight to JSON. */
@@ -531,12 +531,12 @@ static void on_head(void *self, struct atl_http_request *request)
     struct gateway_call *call = create_call(gateway, request);
     call->form = form;
     call->api_path = rest;
-    if (form != GATEWAY_FORM_UNKNOWN)
+    if (form != GATEWAY_FORM_UNKNOWN && !gateway_forward_route(call))
         gateway_router_find(gateway->router, call->verb, rest, &request->arena, &call->match);
     if (refuse_early(call))
         return;
     if ((call->match.rpc->flags & ATL_R_UPLOAD) && reserve_share(call))
-        gateway_upload_begin(call);
+        (call->site != NULL ? gateway_forward_upload : gateway_upload_begin)(call);
 }
 
 static void on_ready(void *self, struct atl_http_request *request)
@@ -550,7 +550,7 @@ static void on_ready(void *self, struct atl_http_request *request)
     if (request->head.content_length < 0 && request->body.length > 0 && refuse_early(call))
         return;
     if (reserve_share(call) && gateway_collect_params(call, NULL))
-        gateway_authenticate(call, gateway_dispatch);
+        gateway_authenticate(call, call->site != NULL ? gateway_forward : gateway_dispatch);
 }
 
 struct atl_http_server_handler gateway_handler(struct gateway *gateway)

@@ -4,6 +4,7 @@
 
 #include <sys/queue.h>
 
+#include "atoll/console/v1/console.pb-c.h"
 #include "bus/bus.h"
 #include "bus/directory.h"
 #include "core/answer.h"
@@ -75,9 +76,11 @@ struct gateway_call {
     enum gateway_form form;
     enum atl_verb verb;
     struct gateway_match match;
-    const char *api_path; /* the path after the prefix */
-    const char *node;     /* the target node; NULL: this one */
-    const char *user;     /* for the audit log: "admin@pve", "admin@pve!token", or the name that logs in */
+    const char *api_path;  /* the path after the prefix */
+    const char *site;      /* the request is for this other cluster; NULL: for this one */
+    const char *site_path; /* its path there */
+    const char *node;      /* the target node; NULL: this one */
+    const char *user;      /* for the audit log: "admin@pve", "admin@pve!token", or the name that logs in */
     struct gateway_credential credential;
     uint8_t key[GATEWAY_DIGEST_SIZE]; /* hash of the credential */
     const uint8_t *assertion;
@@ -89,6 +92,7 @@ struct gateway_call {
     struct gateway_pending *pending;         /* the call on the bus */
     struct atl_timer *delay;
     struct gateway_upload *upload;
+    struct gateway_forwarded_upload *forwarded_upload;
     struct gateway_params params;
     struct gateway_console *console;
     struct gateway_download *download;
@@ -161,6 +165,8 @@ bool gateway_collect_params(struct gateway_call *call, const struct gateway_para
 /* Resolves the node in the path; "localhost" is this node. Answers and returns false for an unknown node. */
 bool gateway_resolve_node(struct gateway_call *call);
 
+/* Frees the call's resources and sends the answer, which returns the request to the server. */
+void gateway_finish(struct gateway_call *call, int status, const char *reason, struct atl_buf *body);
 void gateway_fail(struct gateway_call *call, const struct gateway_failure *failure);
 ATL_PRINTF(3, 4) void gateway_fail_text(struct gateway_call *call, int status, const char *format, ...);
 void gateway_fail_reply(struct gateway_call *call, const struct atl_reply *reply);
@@ -170,6 +176,10 @@ void atl_http_answer(struct gateway_call *call, const struct atl_rpc *rpc, const
 bool gateway_events_begin(struct gateway_call *call);
 /* After the method has succeeded: opens the WebSocket and returns true, if the request asks for one. */
 bool gateway_console_upgrade(struct gateway_call *call);
+/* The steps of that. The second answers and returns false if the request is faulty. */
+bool gateway_console_is_wanted(const struct gateway_call *call);
+bool gateway_console_check_handshake(struct gateway_call *call);
+void gateway_console_open(struct gateway_call *call, const Atoll__Console__V1__Offer *offer);
 void gateway_console_free(struct gateway_call *call); /* does nothing without a console */
 /* In the answer of spiceproxy, names this gateway as the proxy unless the request named one. */
 const ProtobufCMessage *gateway_console_name_proxy(struct gateway_call *call, const ProtobufCMessage *output);
@@ -179,10 +189,19 @@ void gateway_console_write_file(const ProtobufCMessage *output, struct atl_buf *
 /* After the method has succeeded: streams the file of its reply and returns true, if the method is a
  * download. */
 bool gateway_download_begin(struct gateway_call *call, const struct atl_reply *reply);
+void gateway_download_open(struct gateway_call *call, const Atoll__Console__V1__Offer *offer,
+                           const char *filename);
 void gateway_download_free(struct gateway_call *call); /* does nothing without a download */
 
 /* After the method has succeeded: makes the calls of a batch and returns true, if the method is one. */
 bool gateway_batch_begin(struct gateway_call *call);
+
+/* Finds the site and the method of a request for another cluster. Returns false for other requests. */
+bool gateway_forward_route(struct gateway_call *call);
+/* These two take the place of gateway_dispatch() and gateway_upload_begin() for such a request. */
+void gateway_forward(struct gateway_call *call);
+void gateway_forward_upload(struct gateway_call *call);
+void gateway_forward_free(struct gateway_call *call);
 
 /* Starts streaming a multipart body. Called when the head of an upload request has arrived. */
 void gateway_upload_begin(struct gateway_call *call);

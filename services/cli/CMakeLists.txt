@@ -10,8 +10,8 @@ add_executable(atoll main.c cli_backup.c cli_care.c
   cli_ceph.c cli_certificate.c cli_channel.c cli_console.c cli_download.c cli_events.c cli_exec.c
   cli_import.c cli_input.c cli_journal.c cli_live.c cli_local.c cli_nodes.c cli_pages.c cli_remote.c cli_run.c
   cli_keygen.c cli_steps.c cli_store.c cli_upload.c cli_container.c cli_copy.c cli_import_machine.c cli_launch.c cli_root.c cli_vm.c
-  cli_proof.c cli_pve.c cli_volume.c)
-target_link_libraries(atoll PRIVATE cli_core atl_http_client atl_http_core atl_import atl_console atl_stream atl_io atl_proto atl_pure PkgConfig::JSONC atl_flags)
+  cli_proof.c cli_pve.c cli_recovery.c cli_site.c cli_volume.c)
+target_link_libraries(atoll PRIVATE cli_core atl_websocket atl_import atl_console atl_stream atl_io atl_proto atl_pure PkgConfig::JSONC atl_flags)
 target_compile_definitions(atoll PRIVATE ATL_VERSION="${PROJECT_VERSION}")
 target_include_directories(atoll PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
 atl_program(atoll)

@@ -51,6 +51,22 @@ ATL_MUST_CHECK enum atl_code cli_local_open(const struct cli_args *args, struct 
 /* Errors: ATL_E_UNAUTHENTICATED no token was given. The first call opens the connection. */
 ATL_MUST_CHECK enum atl_code cli_remote_open(const struct cli_args *args, struct cli_transport *ret_transport,
                                              struct atl_error *err);
+/* The transport for --site without --host. Errors: those of cli_local_open(). */
+ATL_MUST_CHECK enum atl_code cli_site_open(const struct cli_args *args, struct cli_transport *ret_transport,
+                                           struct atl_error *err);
+/* Sends a message over a transport of cli_local_open(), with root's assertion. */
+ATL_MUST_CHECK enum atl_code cli_local_call_as_root(const struct cli_transport *transport,
+                                                    const struct atl_rpc *rpc, const ProtobufCMessage *input,
+                                                    struct atl_arena *arena,
+                                                    const ProtobufCMessage **ret_output,
+                                                    struct atl_error *err);
+/* Appends the data of a REST answer, or returns its failure. body may be NULL. */
+ATL_MUST_CHECK enum atl_code cli_remote_read_answer(const char *body, long status, struct atl_buf *ret_json,
+                                                    struct atl_errors *errors, struct atl_error *err);
+/* True if the command is for another machine: with --host or --site. */
+bool cli_is_remote(const struct cli_args *args);
+/* On a terminal, asks for the confirmation of `atoll recovery recover`, and adds it to the parameters. */
+ATL_MUST_CHECK enum atl_code cli_recovery_confirm(struct cli_args *args, struct atl_error *err);
 
 /* Prints a warning to standard error, only once even if several calls return it. */
 void cli_warn(const char *text);

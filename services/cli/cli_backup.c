@@ -59,7 +59,7 @@ static enum atl_code make_folder(const struct cli_args *args, const char *parent
                                  struct atl_error *err)
 {
     char name[PATH_MAX];
-    if (args->host != NULL || args->no_follow)
+    if (cli_is_remote(args) || args->no_follow)
         return atl_fail(
             err, ATL_E_INVALID, field,
             "an archive on standard input or output works only on the node, and not with --no-follow, "
@@ -150,7 +150,7 @@ static enum atl_code resolve_archive(struct cli_args *args, struct atl_param *ar
         archive->value = file;
         return code == ATL_OK ? store_input(format, archive->name, err) : code;
     }
-    if (args->host != NULL || value[0] == '/' || value[0] == '@' || value[strcspn(value, ":/")] == ':')
+    if (cli_is_remote(args) || value[0] == '/' || value[0] == '@' || value[strcspn(value, ":/")] == ':')
         return ATL_OK;
     /* The agent does not know the working folder. */
     if (realpath(value, absolute) == NULL)

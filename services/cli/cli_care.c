@@ -111,7 +111,7 @@ static enum atl_code ask_host(struct cli_args *args, struct atl_arena *arena,
     Atoll__Bus__V1__OneshotCall call = pb_bus_oneshot_call();
     ATL_BUF_AT_EXIT struct atl_buf output = {0};
     cli_find_folders(args);
-    if (args->host != NULL)
+    if (cli_is_remote(args))
         return atl_fail(err, ATL_E_INVALID, "host",
                         "atoll doctor checks only this machine; use 'atoll node check' for another");
     if (access(args->run_dir, F_OK) != 0)

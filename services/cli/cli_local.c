@@ -381,10 +381,27 @@ enum atl_code cli_local_open(const struct cli_args *args, struct cli_transport *
     return ATL_OK;
 }
 
+enum atl_code cli_local_call_as_root(const struct cli_transport *transport, const struct atl_rpc *rpc,
+                                     const ProtobufCMessage *input, struct atl_arena *arena,
+                                     const ProtobufCMessage **ret_output, struct atl_error *err)
+{
+    struct local *local = transport->self;
+    ATL_TRY(renew_assertion(local, err));
+    const struct atl_call_options options = {.assertion = local->assertion,
+                                             .assertion_size = local->assertion_size};
+    const enum atl_code code = atl_bus_call_wait(local->bus, rpc, input, &options, arena, ret_output, err);
+    if ((rpc->flags & ATL_R_IDEMPOTENT) == 0)
+        record_change(local, rpc, input, code);
+    return code;
+}
+
 enum atl_code cli_local_send(const struct cli_args *args, const struct atl_rpc *rpc,
                              const ProtobufCMessage *input, struct atl_arena *arena,
                              const ProtobufCMessage **ret_output, struct atl_error *err)
 {
+    if (args->site != NULL)
+        return atl_fail(err, ATL_E_INVALID, "site",
+                        "this command works only as root on the node itself, without --site");
     struct cli_transport transport = {0};
     ATL_TRY(cli_local_open(args, &transport, err));
     struct local *local = transport.self;

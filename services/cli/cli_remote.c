@@ -131,10 +131,10 @@ static void print_warnings(json_object *answer)
             cli_warn(json_object_get_string(json_object_array_get_idx(list, i)));
 }
 
-static enum atl_code read_answer(struct remote *remote, long status, struct atl_buf *ret_json,
-                                 struct atl_errors *errors, struct atl_error *err)
+enum atl_code cli_remote_read_answer(const char *body, long status, struct atl_buf *ret_json,
+                                     struct atl_errors *errors, struct atl_error *err)
 {
-    json_object *answer = remote->answer.data != NULL ? json_tokener_parse(remote->answer.data) : NULL;
+    json_object *answer = body != NULL ? json_tokener_parse(body) : NULL;
     json_object *member = NULL;
     print_warnings(answer);
     if (status == 200 && json_object_is_type(answer, json_type_object)) {
@@ -172,7 +172,9 @@ static enum atl_code send_call(struct remote *remote, struct atl_http_call call,
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s: %s", remote->base, why.text);
 
     const long status = atl_http_client_reply(remote->client)->status;
-    return remote->is_download && status == 200 ? ATL_OK : read_answer(remote, status, ret_json, errors, err);
+    return remote->is_download && status == 200
+               ? ATL_OK
+               : cli_remote_read_answer(remote->answer.data, status, ret_json, errors, err);
 }
 
 static void on_progress(uint64_t sent_bytes, void *user)
@@ -290,7 +292,11 @@ enum atl_code cli_remote_open(const struct cli_args *args, struct cli_transport 
     ATL_TRY(cli_token_read(args, &token, err));
     atl_assert(token != NULL);
     struct remote *remote = atl_new0(struct remote);
-    remote->base = base_of(args->host);
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    ATL_FREE_AT_EXIT char *base = base_of(args->host);
+    remote->base = args->site != NULL
+                       ? atl_format("%s/sites/%s/api", base, atl_url_escape(args->site, &arena))
+                       : ATL_STEAL(base);
     remote->authorization = atl_format("Authorization: PVEAPIToken=%s", token);
     explicit_bzero(token, strlen(token));
 

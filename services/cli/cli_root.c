@@ -58,6 +58,9 @@ static enum atl_code refuse_host(const struct cli_args *args, struct atl_error *
 enum atl_code cli_root_open(const struct cli_args *args, const struct cli_transport *transport,
                             struct cli_transport *ret_local, struct atl_error *err)
 {
+    if (args->site != NULL)
+        return atl_fail(err, ATL_E_INVALID, "site",
+                        "this command works only as root on the node itself, without --site");
     if (args->host == NULL) {
         *ret_local = *transport;
         ret_local->close = keep_open;

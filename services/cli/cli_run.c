@@ -128,6 +128,8 @@ static enum atl_code call_command(struct cli_args *args, const struct cli_transp
     if (code == ATL_OK)
         code = cli_ceph_confirm(args, transport, arena, errors, err);
     if (code == ATL_OK)
+        code = cli_recovery_confirm(args, err);
+    if (code == ATL_OK)
         code = cli_proof_confirm(args, transport, arena, errors, err);
     if (code == ATL_OK)
         code = transport->call(transport->self, args->command->rpc, args->params, args->count, ret_json,

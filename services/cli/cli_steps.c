@@ -22,6 +22,11 @@ void cli_find_folders(struct cli_args *args)
         args->state_dir = getenv("ATOLL_STATE_DIR");
 }
 
+bool cli_is_remote(const struct cli_args *args)
+{
+    return args->host != NULL || args->site != NULL;
+}
+
 enum atl_code cli_open(struct cli_args *args, struct cli_transport *ret_transport, struct atl_error *err)
 {
     if (args->host == NULL) {
@@ -29,6 +34,8 @@ enum atl_code cli_open(struct cli_args *args, struct cli_transport *ret_transpor
         args->host_is_inherited = true;
     }
     cli_find_folders(args);
+    if (args->host == NULL && args->site != NULL)
+        return cli_site_open(args, ret_transport, err);
     return args->host != NULL ? cli_remote_open(args, ret_transport, err)
                               : cli_local_open(args, ret_transport, err);
 }

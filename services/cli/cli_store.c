@@ -226,8 +226,9 @@ static enum atl_code edit_file(const struct cli_args *args, const Atoll__Store__
 bool cli_store_handles(const struct cli_args *args)
 {
     const struct atl_rpc *rpc = args->command->rpc;
-    return args->host == NULL && (rpc == &atl_rpc_store_v1_Store_Show || rpc == &atl_rpc_store_v1_Store_Put ||
-                                  rpc == &atl_rpc_store_v1_Store_Edit);
+    return !cli_is_remote(args) &&
+           (rpc == &atl_rpc_store_v1_Store_Show || rpc == &atl_rpc_store_v1_Store_Put ||
+            rpc == &atl_rpc_store_v1_Store_Edit);
 }
 
 enum atl_code cli_store_run(const struct cli_args *args, struct atl_arena *arena, struct atl_errors *errors,

@@ -17,6 +17,7 @@
 #include "io/process.h"
 #include "metrics/metrics.h"
 #include "mount/mount.h"
+#include "sites/sites.h"
 #include "tree/drivers/backend_options.h"
 #include "view/status_relay.h"
 #include "view/view.h"
@@ -134,6 +135,7 @@ static enum atl_code open_modules(struct config_service *config, const struct co
     config_serve_wake(config->bus);
     config->metrics = config_metrics_new(config, options->history_step_s);
     config->imports = config_imports_new(config);
+    config->sites = config_sites_new(config, options);
     return open_cluster(config, options->tasks_dir, start, err);
 }
 
@@ -144,7 +146,7 @@ struct atl_tasks *config_task_runner(const struct config_service *config)
 
 const char *config_task_program(const struct config_service *config, const char *type)
 {
-    return config_imports_program(config->imports, type);
+    return config_imports_program(config->imports, type) ?: config_sites_program(config->sites, type);
 }
 
 const struct atl_membership *config_membership(const struct config_service *config)
@@ -182,6 +184,7 @@ void config_service_free(struct config_service **pointer)
         return;
     config_cluster_close(&config->cluster);
     config_identity_free(&config->identity); /* early, because its callbacks use the other modules */
+    config_sites_free(&config->sites);
     config_imports_free(&config->imports);
     config_metrics_free(&config->metrics);
     config_changes_free(&config->changes);

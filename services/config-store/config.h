@@ -25,6 +25,7 @@ struct config_status_relay;
 struct config_cluster;
 struct config_metrics;
 struct config_imports;
+struct config_sites;
 
 struct config_service {
     const struct atl_program *program;
@@ -43,6 +44,7 @@ struct config_service {
     struct config_status_relay *status_relay;
     struct config_cluster *cluster;
     struct config_imports *imports;
+    struct config_sites *sites;
 };
 
 struct config_service_options {
@@ -84,6 +86,9 @@ const char *config_proxy_variable(const struct config_service *config, struct at
 struct atl_tasks *config_task_runner(const struct config_service *config);
 /* NULL-terminated. One of these tasks runs at a time. */
 extern const char *const config_import_task_types[];
+/* NULL-terminated: the actions across sites, and the runs of recovery plans. */
+extern const char *const config_site_task_types[];
+extern const char *const config_recovery_task_types[];
 /* Returns the separate program for a type of task, or NULL. */
 const char *config_task_program(const struct config_service *config, const char *type);
 /* Returns NULL outside a cluster. */

@@ -18,6 +18,7 @@ ATL_ONESHOT_DISPATCH(node_v1_Doctor);
 ATL_ONESHOT_DISPATCH(node_v1_HostChores);
 ATL_ONESHOT_DISPATCH(cluster_v1_Proofs);
 ATL_ONESHOT_DISPATCH(cluster_v1_ProofNodes);
+ATL_ONESHOT_DISPATCH(recovery_v1_Stage);
 ATL_ONESHOT_DISPATCH(certificate_v1_Certificates);
 ATL_ONESHOT_DISPATCH(certificate_v1_Acme);
 ATL_ONESHOT_DISPATCH(notification_v1_Notifications);
@@ -30,7 +31,7 @@ static const struct atl_oneshot_service services[] = {
     ATL_ONESHOT_SERVICE(node_v1_HostChores),     ATL_ONESHOT_SERVICE(certificate_v1_Certificates),
     ATL_ONESHOT_SERVICE(certificate_v1_Acme),    ATL_ONESHOT_SERVICE(notification_v1_Notifications),
     ATL_ONESHOT_SERVICE(notification_v1_Outbox), ATL_ONESHOT_SERVICE(cluster_v1_Proofs),
-    ATL_ONESHOT_SERVICE(cluster_v1_ProofNodes),
+    ATL_ONESHOT_SERVICE(cluster_v1_ProofNodes),  ATL_ONESHOT_SERVICE(recovery_v1_Stage),
 };
 
 /*

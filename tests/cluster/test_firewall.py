@@ -58,6 +58,7 @@ print(sent, answers)"""
 # For each line of its input, "+" accepts a connection, and a number sends that many bytes on all of them.
 FEED = """import socket, sys
 server, peers = socket.create_server(("", 9000)), []
+server.settimeout(120)
 print(flush=True)
 for line in sys.stdin:
     if line == "+\\n":

@@ -68,6 +68,7 @@ KINDS = {
     "JOB": Kind("/cluster/backup", {"id": "{x}", "all": 1, "enabled": 0, "schedule": "daily"}),
     "ACME_ACCOUNT": Kind("/cluster/acme/account", {}),
     "ACME_PLUGIN": Kind("/cluster/acme/plugins", {"id": "{x}", "type": "standalone"}),
+    "SITE": Kind("/sites", {}, "/sites/{x}"),
 }
 
 
@@ -90,6 +91,9 @@ class References(unittest.TestCase):
         kind = KINDS[mark.to]
         if mark.to == "ACME_ACCOUNT":  # a real one needs an authority
             self.tree.write(f"priv/acme/{name}", "{")
+            return
+        if mark.to == "SITE":  # a real one needs another cluster
+            self.tree.write("sites.cfg", f"atoll: {name}\n")
             return
         settings = {key: str(value).format(x=name, node=self.env.name) for key, value in kind.settings.items()}
         self.finish(self.rest.post(kind.folder.format(n=number, node=self.env.name), **settings))

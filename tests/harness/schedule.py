@@ -48,6 +48,7 @@ TRANSFERS = (STORAGE + "transfer/", STORAGE + "tools/", STORAGE + "volumes/rpc_m
 REFERENCES = ("common/pure/marks", "common/pure/reference", CONFIG + "core/tree/", "tests/support/references.py")
 CHANGES = (CONFIG + "changes/", CONFIG + "core/changes/", "common/tree/txn")
 INSTALLER = ("deploy/image/", "tests/support/installer_")
+SITES = ("services/site-agent/", CONFIG + "sites/", "tests/support/sites.py")
 LIVES = ("tests/life/",)
 # A change of a file that begins with one of these paths selects the test. So does a change of the test itself.
 FOLDERS: dict[str, tuple[str, ...]] = {
@@ -208,6 +209,8 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "testbed.transfer_networks": (*MOVE, "common/pure/cluster_options", COMPUTE + "replica/volumes.c"),
     "testbed.rbd": (STORAGE + "worker/", "services/storage-worker/", *MOVE),
     "testbed.reach": (SDN, "tests/life/reach_"),
+    "testbed.sites": (*SITES, GATEWAY + "forward.c", "services/cli/cli_site.c", "common/http/websocket."),
+    "testbed.recovery": (*SITES, COMPUTE + "backup/", "services/node-agent/proof/stage.c"),
     "testbed.remote": (*MOVE, "common/rest/"),
     "testbed.replication": (COMPUTE + "replica/", BACKUP + "replication/"),
     "testbed.config_fs": MOUNT,

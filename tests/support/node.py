@@ -22,7 +22,7 @@ from .wait import wait_for_api
 warnings.simplefilter("ignore", ResourceWarning)
 
 SERVICES = ["config-store", "compute-agent", "storage-agent", "sdn-agent", "api-gateway"]
-ALL_SERVICES = [service.name for service in layout.SERVICES]  # includes the HA services
+ALL_SERVICES = [service.name for service in layout.RESIDENT]  # includes the HA services
 # Matches the report of a sanitizer or a failed assertion in a log.
 REPORTS = re.compile(r"ERROR: AddressSanitizer|runtime error:|ERROR: LeakSanitizer|WARNING: ThreadSanitizer|"
                      r"assertion .*failed|SUMMARY: UndefinedBehavior")

@@ -45,6 +45,10 @@ def job(*lines: str, kind: str = "vzdump") -> Case:
     return section("jobs.cfg", f"{kind}: j{{n}}", "job", "schedule 2099-01-01", *lines)
 
 
+def plan(line: str) -> Case:
+    return section("recovery.cfg", "plan: p{n}", "recovery plan", line)
+
+
 def zone(kind: str, *lines: str) -> Case:
     return section("sdn/zones.cfg", f"{kind}: z{{n}}", "zone", *lines)
 
@@ -103,6 +107,11 @@ CASES: dict[str, Case] = {
     "replication.JobSection.id GUEST": section("replication.cfg", "local: {x}-0", "replication job", "target {node}",
                                                "disable 1"),
     "replication.JobSection.target NODE": section("replication.cfg", "local: 100-{n}", "replication job", "target {x}"),
+
+    "recovery.Plan.site SITE": plan("site {x}"),
+    "recovery.Plan.storage STORAGE": plan("storage {x}"),
+    "recovery.Settings.storage-map STORAGE": plan("storage-map {x}"),
+    "recovery.Settings.bridge-map BRIDGE": plan("bridge-map far:{x}"),
 
     "node.AcmeSetting.account ACME_ACCOUNT": Case("nodes/{node}/config", "acme: account={x}\n", "node {node}"),
     "node.AcmeDomain.plugin ACME_PLUGIN": Case("nodes/{node}/config", "acmedomain0: a.example.test,plugin={x}\n",

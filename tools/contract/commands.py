@@ -8,9 +8,9 @@ from errors import ContractError
 VERBS = set("""list show create set delete
     admit apply arm attach authorize backup cancel check clone compile confirm connect console copy deactivate disable
     disarm discard download drain dump edit enable enroll exec explain export extend follow forget freeze fsck fstrim gc import
-    in init install issue join launch leave lock login logout migrate monitor mount move open order out ping power
-    preview prove prune pull purge push put read reboot receive recover refresh regenerate reload relocate renew repair
-    replace rescan reset resize restart restore resume retry revoke rollback run scan scrub send setup shell shutdown
+    in init install invite issue join launch leave lock login logout migrate monitor mount move open order out ping power
+    preview prove prune pull purge push put read reboot receive recover refresh regenerate rehearse reload relocate renew repair
+    replace rescan reset resize restart restore resume retry return revoke rollback run scan scrub send setup shell shutdown
     simulate start stop suspend sync template test thaw transact undo unlink unlock unmount upgrade upload verify wake watch
     wipe write""".split())
 VERBS |= {"pve"}  # in `import pve` and `export pve`, the noun is the verb
@@ -21,6 +21,8 @@ REPORTS = set("""balance changelog config cpusets df graph health index journal 
     showcmd smart status syslog tree version why""".split())
 # The command line calls these by itself.
 INTERNAL = {"LocalAssertion", "AddAuditEntry"}
+# A site exists before this command, so nobody creates it.
+EXCEPTIONS = {"site add"}
 SHORT_NOUNS = {"qemu": "vm", "lxc": "ct"}
 
 
@@ -62,6 +64,8 @@ def for_people(command: str) -> str:
 def find_fault(command: str, may_report: bool) -> str | None:
     if not re.fullmatch(r"[a-z0-9-]+( [a-z0-9]+(-[a-z0-9]+)*){1,4}", command):
         return "it needs a noun and one to four words in lower case"
+    if command in EXCEPTIONS:
+        return None
     _, *things, verb = command.split()
     if verb in SYNONYMS:
         return f"write '{SYNONYMS[verb]}' for '{verb}'"

@@ -27,8 +27,12 @@ def entry_list(entries: list[Entry], current: str) -> str:
 
 
 def sidebar(book: Book, current: str) -> str:
-    return "\n".join(f'<p class="chapter">{escape(title)}</p>{entry_list(entries, current)}'
-                     for title, entries in book.chapters.items())
+    """A sub-page has a long list of its own, so it shows only its chapter, and a link to the others."""
+    own = {title: entries for title, entries in book.chapters.items()
+           if any(entry.path != current and contains(entry, current) for entry in entries)}
+    back = f'<ul><li><a href="{relative_address(current, FRONT)}">All pages</a></li></ul>' if own else ""
+    return back + "\n".join(f'<p class="chapter">{escape(title)}</p>{entry_list(entries, current)}'
+                            for title, entries in (own or book.chapters).items())
 
 
 def short_title(title: str) -> str:

@@ -34,13 +34,10 @@ struct global {
 };
 
 static const struct global globals[] = {
-    {"host", offsetof(struct cli_args, host)},
-    {"cacert", offsetof(struct cli_args, cacert)},
-    {"token-file", offsetof(struct cli_args, token_file)},
-    {"run-dir", offsetof(struct cli_args, run_dir)},
-    {"state-dir", offsetof(struct cli_args, state_dir)},
-    {"node", offsetof(struct cli_args, node)},
-    {"output", SIZE_MAX},
+    {"host", offsetof(struct cli_args, host)},       {"site", offsetof(struct cli_args, site)},
+    {"cacert", offsetof(struct cli_args, cacert)},   {"token-file", offsetof(struct cli_args, token_file)},
+    {"run-dir", offsetof(struct cli_args, run_dir)}, {"state-dir", offsetof(struct cli_args, state_dir)},
+    {"node", offsetof(struct cli_args, node)},       {"output", SIZE_MAX},
 };
 
 static enum atl_code read_output(struct reader *r, const char *value)
@@ -392,6 +389,8 @@ size_t cli_positionals(const struct atl_rpc *rpc, struct atl_arena *arena, const
 {
     if (rpc == &atl_rpc_node_v1_NodeUpgrades_Upgrade)
         names[0] = "nodes";
+    else if (is_required(rpc, "plan") || is_required(rpc, "site"))
+        names[0] = is_required(rpc, "plan") ? "plan" : "site";
     else if (rpc == &atl_rpc_export_v1_Pve_Export)
         names[0] = "folder"; /* atoll does not send it */
     else

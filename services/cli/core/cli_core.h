@@ -109,6 +109,7 @@ struct cli_args {
     const char *host;       /* https://HOST:8006, or NULL: local */
     bool host_is_inherited; /* it comes from ATOLL_HOST */
     const char *cacert;
+    const char *site; /* the command is for this other cluster */
     const char *token_file;
     const char *run_dir;
     const char *state_dir; /* NULL: derived from run_dir */

@@ -51,6 +51,7 @@ static const char global_help[] =
     "Options for every command:\n"
     "  --host URL         connect to https://URL:8006 instead of this machine (ATOLL_HOST)\n"
     "  --token-file FILE  file with USER@REALM!NAME=SECRET, for --host (or ATOLL_TOKEN)\n"
+    "  --site NAME        run the command at another site\n"
     "  --cacert FILE      certificate authority to trust, for --host (ATOLL_CACERT)\n"
     "  --node NAME        node to run the command on\n"
     "  --output FORM      table, json, json-pretty or yaml (default: table on a terminal, else json)\n"

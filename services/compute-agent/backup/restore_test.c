@@ -11,10 +11,10 @@
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/task/v1/common.pb-c.h"
-#include "core/guest/isolate.h"
 #include "guest/guest.h"
 #include "io/fs.h"
 #include "pure/fnv.h"
+#include "pure/isolate.h"
 #include "pure/temporary.h"
 #include "task/undone.h"
 #include "tree/txn.h"
@@ -317,7 +317,7 @@ static enum atl_code isolate_guest(struct test *test, struct guest_file *guest, 
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     ATL_TXN_AT_EXIT struct atl_txn txn;
     atl_txn_init(&txn);
-    compute_guest_isolate(test->methods.file, guest->settings, test->vmid, &test->arena);
+    atl_guest_isolate(test->methods.file, guest->settings, test->vmid, &test->arena);
     atl_guest_encode(test->methods.file, guest->settings, 1, &text);
     atl_txn_compare(&txn, guest->file.path, guest->file.revision);
     atl_txn_put(&txn, guest->file.path, text.data, text.length);

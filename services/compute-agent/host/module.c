@@ -12,6 +12,7 @@
 #include "atoll/node/v1/chores.atl.h"
 #include "atoll/node/v1/host.msg.h"
 #include "atoll/notification/v1/notification.atl.h"
+#include "atoll/recovery/v1/recovery.atl.h"
 #include "bus/index.h"
 #include "core/vm/config.h"
 #include "io/log.h"
@@ -21,12 +22,19 @@
 enum { PERIOD_S = 60 };
 
 static const struct atl_service *const services[] = {
-    &atl_svc_node_v1_NodeSettings,   &atl_svc_node_v1_NodeServices,
-    &atl_svc_node_v1_NodePackages,   &atl_svc_certificate_v1_Certificates,
-    &atl_svc_certificate_v1_Acme,    &atl_svc_notification_v1_Notifications,
-    &atl_svc_notification_v1_Outbox, &atl_svc_node_v1_NodeChecks,
-    &atl_svc_node_v1_NodeUpgrades,   &atl_svc_cluster_v1_Proofs,
-    &atl_svc_cluster_v1_ProofNodes,  NULL,
+    &atl_svc_node_v1_NodeSettings,
+    &atl_svc_node_v1_NodeServices,
+    &atl_svc_node_v1_NodePackages,
+    &atl_svc_certificate_v1_Certificates,
+    &atl_svc_certificate_v1_Acme,
+    &atl_svc_notification_v1_Notifications,
+    &atl_svc_notification_v1_Outbox,
+    &atl_svc_node_v1_NodeChecks,
+    &atl_svc_node_v1_NodeUpgrades,
+    &atl_svc_cluster_v1_Proofs,
+    &atl_svc_cluster_v1_ProofNodes,
+    &atl_svc_recovery_v1_Stage,
+    NULL,
 };
 
 static const char task_types[] = "srvstart,srvstop,srvrestart,srvreload,aptupdate,aptupgrade,acmeregister,"

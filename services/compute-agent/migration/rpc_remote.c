@@ -8,6 +8,7 @@
 #include "atoll/qemu/v1/work.msg.h"
 #include "atoll/remote/v1/remote.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
+#include "atoll/task/v1/common.msg.h"
 #include "bus/handlers.h"
 #include "core/migration/vm.h"
 #include "ct/ct.h"
@@ -60,6 +61,30 @@ static enum atl_code check_outgoing(struct compute_agent *compute, struct atl_re
                         kind->label, vmid);
     return atl_authorizer_require(compute->authorizer, atl_request_principal(request),
                                   atl_arena_format(arena, "/vms/%" PRIu32, vmid), allocate, err);
+}
+
+static enum atl_code answer_check(struct compute_agent *compute, struct atl_request *request,
+                                  const struct compute_guest_kind *kind, uint32_t vmid, bool removes,
+                                  struct atl_error *err)
+{
+    Atoll__Remote__V1__Target target = pb_remote_target();
+    pb_remote_target_set_storage(&target, "1");
+    pb_remote_target_set_bridge(&target, "1");
+    pb_remote_target_set_remove(&target, removes);
+    ATL_TRY(check_outgoing(compute, request, kind, vmid, &target, err));
+    return atl_request_reply(request, &pb_task_nothing_new(atl_request_arena(request))->base);
+}
+
+static enum atl_code check_leaving_vm(struct compute_vm_module *qemu, struct atl_request *request,
+                                      const Atoll__Qemu__V1__CheckRemoteRequest *in, struct atl_error *err)
+{
+    return answer_check(qemu->compute, request, &compute_vm_kind, in->vmid, in->remove, err);
+}
+
+static enum atl_code check_leaving_ct(struct compute_ct_module *module, struct atl_request *request,
+                                      const Atoll__Lxc__V1__CheckRemoteRequest *in, struct atl_error *err)
+{
+    return answer_check(module->compute, request, &compute_ct_kind, in->vmid, in->remove, err);
 }
 
 static uint64_t limit_kib_s(const struct compute_agent *compute, bool given, uint64_t value)
@@ -296,16 +321,16 @@ static void get_ct_state(struct compute_ct_module *module, struct atl_request *r
     answer_state(module->compute, &compute_ct_kind, request, &in->base);
 }
 
-ATL_HANDLERS(qemu_v1_Remote, struct compute_vm_module, .RemoteMigrate = send_vm, .Incoming = receive_vm,
-             .IncomingState = get_vm_state);
+ATL_HANDLERS(qemu_v1_Remote, struct compute_vm_module, .CheckRemote_try = check_leaving_vm,
+             .RemoteMigrate = send_vm, .Incoming = receive_vm, .IncomingState = get_vm_state);
 
 void compute_vm_remote_serve(struct compute_vm_module *qemu)
 {
     ATL_SERVE(qemu->compute->bus, qemu_v1_Remote, qemu);
 }
 
-ATL_HANDLERS(lxc_v1_Remote, struct compute_ct_module, .RemoteMigrate_try = send_ct, .Incoming = receive_ct,
-             .IncomingState = get_ct_state);
+ATL_HANDLERS(lxc_v1_Remote, struct compute_ct_module, .CheckRemote_try = check_leaving_ct,
+             .RemoteMigrate_try = send_ct, .Incoming = receive_ct, .IncomingState = get_ct_state);
 
 void compute_ct_remote_serve(struct compute_ct_module *module)
 {

@@ -324,7 +324,9 @@ static enum atl_code open_tasks(struct config_cluster *cluster, const char *dir,
         &atl_msg_cluster_v1_ClusterWork, &atl_msg_access_v1_SyncWork, &atl_msg_import_v1_Work, NULL};
     static const char *const sync_types[] = {CONFIG_SYNC_TASK, NULL};
     const struct atl_task_lane lanes[] = {{.types = sync_types, .running_max = 4},
-                                          {.types = config_import_task_types, .running_max = 1}};
+                                          {.types = config_import_task_types, .running_max = 1},
+                                          {.types = config_site_task_types, .running_max = 8},
+                                          {.types = config_recovery_task_types, .running_max = 16}};
     const struct atl_tasks_options options = {.loop = cluster->config->loop,
                                               .service = "config-store",
                                               .node = program->node,

@@ -69,6 +69,21 @@ enum atl_code config_daemon_set(const struct config_node_files *node_files, cons
                            "the supervisor did not carry out the command for %s in time", name);
 }
 
+enum atl_code config_service_switch(const char *supervisor, const char *name, bool is_on,
+                                    struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    if (supervisor != NULL)
+        return atl_fs_write(atl_arena_format(&arena, "%s/%s/supervise/control", supervisor, name),
+                            is_on ? "u" : "d", 1,
+                            &(const struct atl_fs_write_options){.open_flags = O_NONBLOCK}, err);
+
+    struct atl_tool tool = atl_unit_queue(is_on ? ATL_UNIT_START : ATL_UNIT_STOP,
+                                          atl_arena_format(&arena, "%s.service", name), &arena);
+    tool.timeout = DAEMON_TIMEOUT;
+    return atl_tool_run(&tool, &arena, NULL, err);
+}
+
 pid_t config_read_pid(const char *path)
 {
     char text[32];

@@ -109,6 +109,34 @@ static const struct node_check node_replica_old = {
     .kind = "replication", .warn_at = 2, /* hours */
 };
 
+static const struct node_check node_plan_failing = {
+    .code = "plan-failing",
+    .kind = "recovery",
+    .text = "Recovery plan {1} would fail: {2}.",
+    .remedy = "Correct the cause, and run 'atoll recovery check {1}'.",
+};
+
+static const struct node_check node_plan_rehearsal_failed = {
+    .code = "plan-rehearsal-failed",
+    .kind = "recovery",
+    .text = "The last rehearsal of recovery plan {1} has failed: {2}.",
+    .remedy = "Read its report, correct the cause, and rehearse again.",
+};
+
+static const struct node_check node_plan_stale = {
+    .code = "plan-stale",
+    .kind = "recovery",
+    .text = "The data of recovery plan {1} is older than its goal.",
+    .remedy = "Repair the backup job of the other site or the sync job, or run them more often.",
+};
+
+static const struct node_check node_plan_unfenced = {
+    .code = "plan-unfenced",
+    .kind = "recovery",
+    .text = "The old guests of recovery plan {1} can still start at site {2}.",
+    .remedy = "Keep that site off the guests' networks until this cluster has reached it.",
+};
+
 static const struct node_check node_repository_unsafe = {
     .code = "repository-unsafe",
     .kind = "repository",
@@ -122,6 +150,14 @@ static const struct node_check node_service_down = {
     .must_last = true,
     .text = "Service {1} of node {node} does not run.",
     .remedy = "Look for the cause in the journal, and start the service.",
+};
+
+static const struct node_check node_site_away = {
+    .code = "site-away",
+    .kind = "site",
+    .must_last = true,
+    .text = "Site {1} does not answer.",
+    .remedy = "Run 'atoll site list' to see the cause.",
 };
 
 static const struct node_check node_storage_filling = {

@@ -330,6 +330,8 @@ struct node_checks node_run_checks(struct atl_oneshot *call, bool is_thorough)
         {"notification", false, check_notifications},
         {"repository", false, check_repositories},
         {"firewall", false, check_firewall},
+        {"site", false, node_check_sites},
+        {"recovery", false, node_check_plans},
         {"clock", true, check_clock},
         {"disk", true, check_disks},
         {"backup", true, node_check_backups},

@@ -36,4 +36,9 @@ ATL_MUST_CHECK enum atl_code node_read_storages(struct atl_oneshot *call, const 
                                                 const Atoll__Storage__V1__ListOnNodeReply **ret_rows,
                                                 struct atl_error *err);
 
+ATL_MUST_CHECK enum atl_code node_check_sites(struct atl_oneshot *call, struct node_checks *checks,
+                                              struct atl_error *err);
+ATL_MUST_CHECK enum atl_code node_check_plans(struct atl_oneshot *call, struct node_checks *checks,
+                                              struct atl_error *err);
+
 #endif

@@ -13,6 +13,7 @@
 #include "atoll/node/v1/chores.atl.h"
 #include "atoll/node/v1/host.atl.h"
 #include "atoll/notification/v1/notification.atl.h"
+#include "atoll/recovery/v1/recovery.atl.h"
 #include "io/wait.h"
 #include "pure/acl.h"
 #include "pure/codec.h"
@@ -27,6 +28,7 @@ ATL_ONESHOT_DECLARE(node_v1_Doctor);
 ATL_ONESHOT_DECLARE(node_v1_HostChores);
 ATL_ONESHOT_DECLARE(cluster_v1_Proofs);
 ATL_ONESHOT_DECLARE(cluster_v1_ProofNodes);
+ATL_ONESHOT_DECLARE(recovery_v1_Stage);
 ATL_ONESHOT_DECLARE(certificate_v1_Certificates);
 ATL_ONESHOT_DECLARE(certificate_v1_Acme);
 ATL_ONESHOT_DECLARE(notification_v1_Notifications);

@@ -58,22 +58,28 @@ static enum atl_code describe_node(struct atl_oneshot *call, const Atoll__Cluste
     return ATL_OK;
 }
 
-static enum atl_code run_in_container(struct atl_oneshot *call, const Atoll__Cluster__V1__ProofScript *in,
-                                      struct atl_error *err)
+enum atl_code node_proof_run_in_container(struct atl_oneshot *call, uint32_t id, const char *script,
+                                          atl_ns timeout, char **ret_output, struct atl_error *err)
 {
-    const char *vmid = node_proof_number(call, in->vmid);
+    const char *vmid = node_proof_number(call, id);
     const void *output = NULL;
     ATL_TRY(node_proof_call(call, call->node, &atl_rpc_local_v1_Lxc_Exec, NODE_PARAMS({"vmid", vmid}),
                             &output, err));
     const struct atl_lxc_attach attach = {.lxc_path = ((const Atoll__Local__V1__Entrance *)output)->lxc_path,
                                           .name = vmid,
-                                          .program = ATL_ARGS("/bin/sh", "-c", in->script)};
+                                          .program = ATL_ARGS("/bin/sh", "-c", script)};
     struct atl_tool tool = atl_lxc_attach(&attach, call->arena);
-    Atoll__Cluster__V1__ProofOutput *reply = pb_cluster_proof_output_new(call->arena);
-    tool.timeout = TOOL_TIMEOUT;
+    tool.timeout = timeout;
     tool.input = ""; /* lxc-attach would change the owner of /dev/null */
+    return atl_tool_run(&tool, call->arena, ret_output, err);
+}
+
+static enum atl_code run_in_container(struct atl_oneshot *call, const Atoll__Cluster__V1__ProofScript *in,
+                                      struct atl_error *err)
+{
+    Atoll__Cluster__V1__ProofOutput *reply = pb_cluster_proof_output_new(call->arena);
     call->output = &reply->base;
-    return atl_tool_run(&tool, call->arena, &reply->text, err);
+    return node_proof_run_in_container(call, in->vmid, in->script, TOOL_TIMEOUT, &reply->text, err);
 }
 
 static enum atl_code run_ip(struct atl_oneshot *call, const char *const *words, struct atl_error *err)
@@ -83,14 +89,18 @@ static enum atl_code run_ip(struct atl_oneshot *call, const char *const *words, 
     return atl_tool_run(&tool, call->arena, NULL, err);
 }
 
-static enum atl_code add_bridge(struct atl_oneshot *call, const Atoll__Cluster__V1__ProofNodeRequest *in,
-                                struct atl_error *err)
+enum atl_code node_proof_add_bridge(struct atl_oneshot *call, const char *name, struct atl_error *err)
 {
-    const char *name = node_proof_bridge(call, in->vmid);
     ATL_TRY(run_ip(call, ATL_ARGS("link", "add", name, "type", "bridge"), err));
     (void)!run_ip(call, ATL_ARGS("link", "set", name, "addrgenmode", "none"),
                   &(struct atl_error){0}); /* the node may have no IPv6 */
     return run_ip(call, ATL_ARGS("link", "set", name, "up"), err);
+}
+
+static enum atl_code add_bridge(struct atl_oneshot *call, const Atoll__Cluster__V1__ProofNodeRequest *in,
+                                struct atl_error *err)
+{
+    return node_proof_add_bridge(call, node_proof_bridge(call, in->vmid), err);
 }
 
 /* The file may have the pid of a process that has ended. */

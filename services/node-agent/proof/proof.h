@@ -28,6 +28,15 @@ struct node_guest {
     bool is_vm;
 };
 
+/* --- on_node.c; the rehearsals of recovery plans use these too --- */
+
+/* The bridge has no address and no uplink. */
+ATL_MUST_CHECK enum atl_code node_proof_add_bridge(struct atl_oneshot *call, const char *name,
+                                                   struct atl_error *err);
+ATL_MUST_CHECK enum atl_code node_proof_run_in_container(struct atl_oneshot *call, uint32_t id,
+                                                         const char *script, atl_ns timeout,
+                                                         char **ret_output, struct atl_error *err);
+
 /* --- guests.c --- */
 
 /* Calls a method on a node, and adds the parameter `node` if the method has it. params and ret_output may be

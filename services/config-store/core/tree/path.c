@@ -135,6 +135,7 @@ static const struct rights table[] = {
      {"", "priv/sdn/"},
      {"priv/"},
      {"sdn/", "priv/sdn/", "firewall/", "nodes/*/host.fw", ".state/sdn/"}},
+    {"site-agent", {"", "priv/sites/"}, {"priv/"}, {NULL}},
     {"storage-agent",
      {"", "priv/storage/", "priv/ceph/", "priv/zfs/", "priv/ceph.client.admin.keyring",
       "priv/ceph.mon.keyring"},

@@ -3,7 +3,7 @@
 
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
-#include "core/guest/isolate.h"
+#include "pure/isolate.h"
 
 static void check(const struct atl_message *table, const char *kept, const char *removed)
 {
@@ -13,7 +13,7 @@ static void check(const struct atl_message *table, const char *kept, const char 
     struct atl_section *sections = NULL;
     size_t count = 0;
     assert_int_equal(atl_guest_decode(table, text, strlen(text), &arena, &sections, &count, NULL), ATL_OK);
-    compute_guest_isolate(table, sections, 900, &arena);
+    atl_guest_isolate(table, sections, 900, &arena);
     atl_guest_encode(table, sections, 1, &out);
     assert_string_equal(out.data, kept);
 }

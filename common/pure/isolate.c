@@ -1,9 +1,8 @@
 /* Cuts the copy of a guest off from the network and the host. */
-#include "core/guest/isolate.h"
+#include "pure/isolate.h"
 
 #include <string.h>
 
-#include "core/guest/traits.h"
 #include "pure/text.h"
 
 static bool owns_volume(const char *value, uint32_t vmid, struct atl_arena *arena)
@@ -20,9 +19,11 @@ static bool must_go(const struct atl_message *table, const struct atl_param *opt
 {
     if (atl_text_begins(option->name, "serial"))
         return strcmp(option->value, "socket") != 0;
-    if (compute_setting_has(table, option->name, ATL_S_HOLDS_VOLUME))
+    const struct atl_field *field = atl_message_field(table, option->name);
+    const unsigned int traits = field != NULL ? field->traits : 0;
+    if ((traits & ATL_S_HOLDS_VOLUME) != 0)
         return !owns_volume(option->value, vmid, arena);
-    return compute_setting_has(table, option->name, ATL_S_NOT_IN_TEST_RESTORE);
+    return (traits & ATL_S_NOT_IN_TEST_RESTORE) != 0;
 }
 
 static void set_boot_order(const struct atl_message *table, ProtobufCMessage *settings, const char *order,
@@ -42,8 +43,8 @@ static void set_boot_order(const struct atl_message *table, ProtobufCMessage *se
         atl_message_merge(table, settings, change, arena);
 }
 
-void compute_guest_isolate(const struct atl_message *table, struct atl_section *section, uint32_t vmid,
-                           struct atl_arena *arena)
+void atl_guest_isolate(const struct atl_message *table, struct atl_section *section, uint32_t vmid,
+                       struct atl_arena *arena)
 {
     struct atl_param *options = NULL;
     size_t count = 0;

@@ -1,0 +1,193 @@
+/* Finds the disks and networks in the settings of a guest, and maps them to those of a node. */
+#include "core/devices.h"
+
+#include <stdlib.h>
+
+#include "atoll/lxc/v1/lxc.atl.h"
+#include "atoll/qemu/v1/qemu.atl.h"
+#include "pure/acl.h"
+#include "pure/array.h"
+#include "pure/storage_map.h"
+#include "pure/text.h"
+
+const struct atl_message *site_guest_table(const char *type)
+{
+    return strcmp(type, "lxc") == 0 ? &atl_msg_lxc_v1_File : &atl_msg_qemu_v1_File;
+}
+
+json_object *site_guest_settings(const char *type, const char *file)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    json_object *settings = json_object_new_object();
+    struct atl_section *sections = NULL;
+    size_t count = 0;
+    if (atl_guest_decode(site_guest_table(type), file, strlen(file), &arena, &sections, &count, NULL) !=
+            ATL_OK ||
+        count == 0)
+        return settings;
+
+    struct atl_param *params = NULL;
+    atl_params_encode(site_guest_table(type), sections->message, &arena, &params, &count);
+    for (size_t i = 0; i < count; i++)
+        (void)json_object_object_add(settings, params[i].name, json_object_new_string(params[i].value));
+    return settings;
+}
+
+static bool is_part(const char *part, const char *key)
+{
+    return atl_text_begins(part, key) && part[strlen(key)] == '=';
+}
+
+char *site_property_get(const char *text, const char *key, struct atl_arena *arena)
+{
+    char *rest = atl_arena_strdup(arena, text);
+    for (char *part; (part = strsep(&rest, ",")) != NULL;)
+        if (is_part(part, key))
+            return part + strlen(key) + 1;
+    return NULL;
+}
+
+char *site_property_set(const char *text, const char *key, const char *value, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf out = {0};
+    char *rest = atl_arena_strdup(arena, text);
+    for (const char *part; (part = strsep(&rest, ",")) != NULL;)
+        if (!is_part(part, key))
+            atl_buf_printf(&out, ",%s", part);
+    if (value != NULL)
+        atl_buf_printf(&out, ",%s=%s", key, value);
+    return atl_arena_strdup(arena, out.length > 0 ? out.data + 1 : "");
+}
+
+/* Returns false for an empty drive. */
+static bool read_volume(struct site_device *device, struct atl_arena *arena)
+{
+    const char *volume =
+        site_property_get(device->value, "file", arena) ?: site_property_get(device->value, "volume", arena);
+    volume = volume ?: atl_arena_strndup(arena, device->value, strcspn(device->value, ","));
+    if (strcmp(volume, "none") == 0)
+        return false;
+
+    const char *backup = site_property_get(device->value, "backup", arena);
+    device->place = atl_arena_strndup(arena, volume, strcspn(volume, ":"));
+    if (atl_text_is(site_property_get(device->value, "media", arena), "cdrom")) {
+        device->kind =
+            strstr(volume, "-cloudinit") != NULL && strstr(volume, ":iso/") == NULL ? SITE_DISK : SITE_DISC;
+        return true;
+    }
+    device->kind = volume[0] == '/' ? SITE_HOST_PATH : SITE_DISK;
+    device->is_left_out = atl_text_begins(device->key, "mp")
+                              ? device->kind == SITE_HOST_PATH || !atl_text_is(backup, "1")
+                              : atl_text_is(backup, "0") || atl_text_begins(device->key, "unused");
+    return true;
+}
+
+static bool read_device(const char *type, struct site_device *device, struct atl_arena *arena)
+{
+    const struct atl_field *field = atl_message_field(site_guest_table(type), device->key);
+    if (field == NULL)
+        return false;
+    if ((field->traits & ATL_S_HOLDS_VOLUME) != 0 || strcmp(field->name, "rootfs") == 0)
+        return read_volume(device, arena);
+    device->kind = SITE_NETWORK;
+    device->place = site_property_get(device->value, "bridge", arena) ?: "";
+    return strcmp(field->name, "net") == 0;
+}
+
+struct site_devices site_devices_read(const char *type, json_object *settings, struct atl_arena *arena)
+{
+    struct site_devices devices = {0};
+    if (!json_object_is_type(settings, json_type_object))
+        return devices;
+    json_object_object_foreach(settings, key, value)
+    {
+        struct site_device device = {.key = atl_arena_strdup(arena, key),
+                                     .value = atl_arena_strdup(arena, json_object_get_string(value) ?: "")};
+        if (read_device(type, &device, arena))
+            ATL_PUSH(arena, &devices, device);
+    }
+    return devices;
+}
+
+const char *site_mapping_apply(const struct site_mapping *mapping, const struct site_device *device,
+                               struct atl_arena *arena)
+{
+    const char *map = device->kind == SITE_NETWORK ? mapping->bridges : mapping->storages;
+    const struct site_devices *originals = mapping->originals;
+    if (device->place[0] == '\0')
+        return ""; /* an interface without a bridge */
+    if (originals == NULL)
+        return atl_storage_map(map, device->place, arena);
+
+    const char *found = NULL;
+    for (size_t i = 0; i < originals->count; i++) {
+        const struct site_device *old = &originals->items[i];
+        if (old->kind == device->kind &&
+            strcmp(atl_storage_map(map, old->place, arena), device->place) == 0 &&
+            (found == NULL || strcmp(old->key, device->key) == 0))
+            found = old->place;
+    }
+    const struct atl_list pairs = atl_list_from_text(map, arena);
+    for (size_t i = 0; found == NULL && i < pairs.count; i++)
+        if (atl_text_ends(pairs.items[i], atl_arena_format(arena, ":%s", device->place)))
+            found = atl_arena_strndup(arena, pairs.items[i], strcspn(pairs.items[i], ":"));
+    return found ?: device->place;
+}
+
+char *site_mapping_pairs(const struct site_mapping *mapping, const struct site_devices *devices,
+                         enum site_device_kind kind, struct atl_arena *arena)
+{
+    struct atl_list sources = {0};
+    struct atl_list pairs = {0};
+    for (size_t i = 0; i < devices->count; i++) {
+        const struct site_device *device = &devices->items[i];
+        if (device->kind != kind || device->place[0] == '\0' || atl_list_has(&sources, device->place))
+            continue;
+        atl_list_add(&sources, device->place, arena);
+        atl_list_add(
+            &pairs,
+            atl_arena_format(arena, "%s:%s", device->place, site_mapping_apply(mapping, device, arena)),
+            arena);
+    }
+    return pairs.count > 0 ? atl_list_to_text(&pairs, arena) : atl_arena_strdup(arena, "1");
+}
+
+bool site_storage_accepts(json_object *storage, const char *content)
+{
+    if (strcmp(content, "backup") != 0)
+        content = strcmp(content, "lxc") == 0 ? "rootdir" : "images";
+    return atl_json_number(storage, "active") != 0 &&
+           strstr(atl_json_text(storage, "content"), content) != NULL;
+}
+
+const char *site_host_find_obstacle(const struct site_host *host, const char *type,
+                                    const struct site_devices *devices, const struct site_mapping *mapping,
+                                    struct atl_arena *arena)
+{
+    for (size_t i = 0; i < devices->count; i++) {
+        const struct site_device *device = &devices->items[i];
+        const char *place = site_mapping_apply(mapping, device, arena);
+        if (device->kind == SITE_DISK &&
+            !site_storage_accepts(atl_json_find(host->storages, "storage", place), type))
+            return atl_arena_format(arena, "%s: node %s has no active storage '%s' for the disks of %s",
+                                    device->key, host->node, place,
+                                    strcmp(type, "lxc") == 0 ? "containers" : "VMs");
+        if (device->kind == SITE_NETWORK && place[0] != '\0' && host->bridges != NULL &&
+            atl_json_find(host->bridges, "iface", place) == NULL)
+            return atl_arena_format(arena, "%s: node %s has no network '%s'", device->key, host->node, place);
+    }
+    return NULL;
+}
+
+static int by_free_memory(const void *one, const void *other)
+{
+    const struct site_host *left = one;
+    const struct site_host *right = other;
+    return ATL_COMPARE(right->free_memory, left->free_memory) ?: strcmp(left->node, right->node);
+}
+
+void site_hosts_sort(struct site_hosts *hosts)
+{
+    if (hosts->count > 1)
+        qsort(hosts->items, hosts->count, sizeof *hosts->items, by_free_memory);
+}

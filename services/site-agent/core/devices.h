@@ -1,0 +1,78 @@
+/* The disks and networks of a guest, and where they go at another site. */
+#ifndef SITE_CORE_DEVICES_H
+#define SITE_CORE_DEVICES_H
+
+#include "pure/codec.h"
+#include "pure/json_read.h"
+
+enum site_device_kind {
+    SITE_DISK,
+    SITE_NETWORK,
+    SITE_DISC, /* a CD image */
+    SITE_HOST_PATH,
+};
+
+struct site_device {
+    enum site_device_kind kind;
+    const char *key; /* "scsi0" */
+    const char *value;
+    const char *place; /* its storage or bridge */
+    bool is_left_out;  /* it has data that a backup lacks */
+};
+
+struct site_devices {
+    struct site_device *items;
+    size_t count;
+    size_t capacity;
+};
+
+/* type: "qemu" or "lxc". */
+const struct atl_message *site_guest_table(const char *type);
+/* Returns the current settings in a guest's file as a JSON object of texts. The caller frees it. */
+json_object *site_guest_settings(const char *type, const char *file);
+/* settings: the answer of GET .../config, or NULL. The result has copies. */
+struct site_devices site_devices_read(const char *type, json_object *settings, struct atl_arena *arena);
+
+/* Returns a part of a property string, or NULL. */
+char *site_property_get(const char *text, const char *key, struct atl_arena *arena);
+/* Returns the string with another part. value NULL removes it. */
+char *site_property_set(const char *text, const char *key, const char *value, struct atl_arena *arena);
+
+struct site_mapping {
+    const char *storages; /* as in pure/storage_map.h; may be NULL, like the next */
+    const char *bridges;
+    /* For the way back: the devices as they were. A new device follows the pairs backwards. */
+    const struct site_devices *originals;
+};
+/* Returns the storage or bridge of the device at the target. */
+const char *site_mapping_apply(const struct site_mapping *mapping, const struct site_device *device,
+                               struct atl_arena *arena);
+/* Returns one pair SOURCE:TARGET for each storage or bridge, or "1" if there is none. */
+char *site_mapping_pairs(const struct site_mapping *mapping, const struct site_devices *devices,
+                         enum site_device_kind kind, struct atl_arena *arena);
+
+/* A node that may get guests. The JSON is borrowed. */
+struct site_host {
+    const char *node;
+    int64_t free_memory;
+    json_object *storages; /* GET /nodes/NODE/storage */
+    json_object *bridges;  /* GET /nodes/NODE/network?type=any_bridge; NULL: networks do not matter */
+};
+
+struct site_hosts {
+    struct site_host *items;
+    size_t count;
+    size_t capacity;
+};
+
+/* storage is an entry of site_host.storages, or NULL. content: "qemu" or "lxc" for their disks, or "backup".
+ */
+bool site_storage_accepts(json_object *storage, const char *content);
+/* Returns why the node cannot take these devices, or NULL. */
+const char *site_host_find_obstacle(const struct site_host *host, const char *type,
+                                    const struct site_devices *devices, const struct site_mapping *mapping,
+                                    struct atl_arena *arena);
+/* Puts the node with the most free memory first. */
+void site_hosts_sort(struct site_hosts *hosts);
+
+#endif

@@ -1,0 +1,75 @@
+/* The decisions of a recovery plan: its guests, their groups, their backups, and the steps of each verb. */
+#ifndef SITE_CORE_RECOVERY_PLAN_H
+#define SITE_CORE_RECOVERY_PLAN_H
+
+#include "atoll/recovery/v1/recovery.pb-c.h"
+#include "pure/collection.h"
+#include "pure/json_read.h"
+
+#define SITE_STANDBY_TAG "standby-" /* with the plan's name: a locked copy, which the plan may overwrite */
+#define SITE_RESCUE_NOTE "Old guest before its return"
+
+enum {
+    SITE_MEMBERS_MAX = 500,
+    SITE_LAST_GROUP = 16,
+    SITE_FIRST_TEMPORARY_ID = 999000000,
+    SITE_FIRST_REHEARSAL_ID = 999900000, /* test restores use the ids before */
+};
+
+extern const struct atl_collection site_plan_collection;
+
+enum site_verb { SITE_CHECK, SITE_REHEARSE, SITE_MOVE, SITE_RECOVER, SITE_RETURN };
+extern const char *const site_verb_names[];
+
+/* In their order. Each step can be repeated, so a run that was interrupted begins again with the first. */
+enum site_step {
+    SITE_RESCUE,
+    SITE_BACKUP_AHEAD,
+    SITE_COPY_AHEAD,
+    SITE_STOP,
+    SITE_BACKUP,
+    SITE_LOCK,
+    SITE_RESTORE,
+    SITE_ISOLATE,
+    SITE_SWITCH, /* from here on, the guest belongs to the target, and no run overwrites it there */
+    SITE_LIVE_RESTORE,
+    SITE_RELEASE,
+    SITE_START,
+    SITE_VERIFY,
+    SITE_FINISH,
+    SITE_REMOVE,
+    SITE_STEPS,
+};
+extern const char *const site_step_names[SITE_STEPS];
+#define SITE_STEP(step) (1U << (step))
+
+/* Returns the steps that the guest needs, as bits. A check has those of `recover`. */
+unsigned int site_plan_steps(enum site_verb verb, const Atoll__Recovery__V1__Member *member, bool is_live);
+
+/* True if the plan or one of its groups names the guest. */
+bool site_plan_selects(const Atoll__Recovery__V1__Plan *plan, const Atoll__Recovery__V1__Member *member);
+/* Returns the ids that the plan and its groups name. */
+struct atl_list site_plan_named_ids(const Atoll__Recovery__V1__Plan *plan, struct atl_arena *arena);
+/* Returns the first group that names the guest, or NULL. */
+const Atoll__Recovery__V1__GroupSlot *site_plan_group(const Atoll__Recovery__V1__Plan *plan,
+                                                      const Atoll__Recovery__V1__Member *member);
+int64_t site_plan_goal_s(const Atoll__Recovery__V1__Plan *plan);
+
+/* backups: the content of a storage. type NULL: any. before 0: no limit. Returns NULL if none fits. */
+json_object *site_plan_choose_backup(json_object *backups, uint32_t vmid, const char *type, int64_t before);
+
+/* True if a list of tags or ids has the item. Both may be NULL. */
+bool site_list_has(const char *list, const char *item);
+/* Returns the tags with this one or without it. */
+char *site_tags_change(const char *tags, const char *tag, bool is_wanted, struct atl_arena *arena);
+
+/* True if the text of /proc/net/tcp and tcp6 has a socket that listens on the port, and not only for the
+ * guest itself. */
+bool site_sockets_listen(const char *table, uint32_t port);
+
+/* Completes the row of a plan. The reports may be NULL. */
+void site_plan_summarize(Atoll__Recovery__V1__PlanRow *row, const Atoll__Recovery__V1__State *state,
+                         const Atoll__Recovery__V1__Report *check, const Atoll__Recovery__V1__Report *last,
+                         int64_t now);
+
+#endif

@@ -1,0 +1,48 @@
+/* Checks the request for a run, and starts its task. */
+#include "pure/text.h"
+#include "recovery/run.h"
+
+static enum atl_code check_recovery(struct site_run *run, struct atl_error *err)
+{
+    if (!run->options->confirm)
+        return atl_fail(
+            err, ATL_E_INVALID, "confirm",
+            "confirm that site '%s' is lost. The guests lose what they have written since their backups, and "
+            "nothing prevents them from also starting there until the site answers again",
+            run->plan->site);
+
+    /* A recovery that was interrupted may end although the site is back. */
+    bool has_new_guests = run->state->n_members == 0;
+    for (size_t i = 0; i < run->state->n_members; i++)
+        has_new_guests |= !run->state->members[i]->is_here;
+    if (has_new_guests && !run->options->force &&
+        site_api_call(&run->there, "GET /version", NULL, NULL, NULL) == ATL_OK)
+        return atl_fail(err, ATL_E_INVALID, "force",
+                        "site '%s' answers; use 'move', which loses nothing, or add force", run->plan->site);
+    return ATL_OK;
+}
+
+static enum atl_code run_verb(struct atl_oneshot *call, const void *in, struct atl_error *err)
+{
+    SITE_RUN_AT_EXIT struct site_run run = {0};
+    while (strcmp(site_verb_names[run.verb], atl_path_name(call->rpc->path)) != 0)
+        run.verb++;
+    run.options = run.verb == SITE_RECOVER ? in : NULL;
+    call->task_id = atl_message_text(call->rpc->input, in, "plan", call->arena);
+    ATL_TRY(site_run_open(&run, call, call->task_id, err));
+    if (call->task != NULL)
+        return site_run_perform(&run, err);
+
+    ATL_TRY(site_api_require_admin(&run.there, err));
+    return run.verb == SITE_RECOVER ? check_recovery(&run, err) : ATL_OK;
+}
+
+ATL_ONESHOT(recovery_v1_Plans_Check) = {
+    .answer_any = run_verb, .task_type = "plancheck", .work_any = run_verb};
+ATL_ONESHOT(recovery_v1_Plans_Rehearse) = {
+    .answer_any = run_verb, .task_type = "planrehearse", .work_any = run_verb};
+ATL_ONESHOT(recovery_v1_Plans_Move) = {.answer_any = run_verb, .task_type = "planmove", .work_any = run_verb};
+ATL_ONESHOT(recovery_v1_Plans_Recover) = {
+    .answer_any = run_verb, .task_type = "planrecover", .work_any = run_verb};
+ATL_ONESHOT(recovery_v1_Plans_MoveBack) = {
+    .answer_any = run_verb, .task_type = "planreturn", .work_any = run_verb};

@@ -1,0 +1,188 @@
+/* One run of a recovery plan. Its state is in the tree, so any node can repeat a run that was interrupted. */
+#ifndef SITE_RECOVERY_RUN_H
+#define SITE_RECOVERY_RUN_H
+
+#include "core/recovery/plan.h"
+#include "worker/api.h"
+
+#define SITE_PLAN_FOLDER ".state/recovery/%s/"
+
+enum { SITE_REPORTS_KEPT = 20 };
+
+/* One guest in a run. Its texts are in the arena of the call. */
+struct site_passage {
+    Atoll__Recovery__V1__Member *member;
+    Atoll__Recovery__V1__GuestReport *report;
+    const Atoll__Recovery__V1__Group *group; /* NULL: none */
+    unsigned int steps;                      /* those that are left */
+
+    struct site_guest source, target;
+    bool has_copy; /* the target has a guest that the plan may overwrite */
+    struct site_devices devices;
+    struct site_mapping mapping;
+    const char *backup;      /* its volume at the target */
+    const char *copied;      /* the backup that the copy equals, or NULL */
+    const char *backup_task; /* of the last backup */
+    const char *live_task;   /* of a live restore */
+    int64_t down_since;
+
+    /* The current step. */
+    unsigned int turn; /* how often its function has run */
+    bool goes_on;      /* the function sets this to run again */
+    const struct site_api *task_api;
+    const char *task; /* the function runs again when it has ended */
+    double task_done;
+    atl_ns began;
+    atl_ns next_turn;
+    int64_t check_pid;
+};
+
+struct site_run {
+    struct atl_oneshot *call;
+    const Atoll__Recovery__V1__Plan *plan;
+    enum site_verb verb;
+    const Atoll__Recovery__V1__RecoverRequest *options; /* never NULL */
+
+    struct site_scratch scratch; /* emptied between two turns */
+    struct site_api here, there;
+    bool site_is_atoll;      /* site_run_fence() sets it */
+    bool skips_start_checks; /* they are costly, so a periodic check repeats them only after a failure */
+    const char *standby_tag;
+    const char *write_storage; /* the source backs up to it */
+    const char *read_storage;  /* the target restores from it */
+    const char *site_storage;  /* the one of them that belongs to the other site */
+
+    struct atl_file state_file;
+    Atoll__Recovery__V1__State *state;
+    bool has_lost_state; /* a save has failed, so the run must end */
+    Atoll__Recovery__V1__Report *report;
+    size_t note_capacity;
+    bool report_has_changed;
+
+    struct site_passage *passages; /* in the order of their start */
+    size_t count;
+    size_t step_count;        /* of all guests, for the progress */
+    struct atl_list networks; /* of a rehearsal; each gets a bridge */
+};
+
+/* --- state.c --- */
+
+#define SITE_RUN_AT_EXIT ATL_CLEANUP(site_run_done)
+/* Reads the plan and its state into a zeroed run. Errors: ATL_E_ABSENT. */
+ATL_MUST_CHECK enum atl_code site_run_open(struct site_run *run, struct atl_oneshot *call, const char *plan,
+                                           struct atl_error *err);
+void site_run_done(struct site_run *run);
+/* Returns the type of the task that works on the plan, or NULL. */
+const char *site_run_find_owner(struct site_run *run);
+/* Makes this task the owner. Errors: ATL_E_CONFLICT another run lasts. */
+ATL_MUST_CHECK enum atl_code site_run_claim(struct site_run *run, struct atl_error *err);
+/* Errors: ATL_E_CONFLICT another task has taken the plan over, so this one must not act any more. */
+ATL_MUST_CHECK enum atl_code site_run_save(struct site_run *run, struct atl_error *err);
+/* True if a guest is here, or on its way. */
+bool site_run_has_moved(const struct site_run *run);
+
+/* Returns NULL if there is no such report. */
+Atoll__Recovery__V1__Report *site_report_read(struct site_run *run, uint32_t number);
+void site_report_write(struct site_run *run);
+ATL_PRINTF(2, 3) void site_report_note(struct site_run *run, const char *format, ...);
+/* Ends the run for this guest. */
+void site_passage_fail(struct site_run *run, struct site_passage *passage, const char *text);
+
+/* --- members.c and needs.c --- */
+
+/* Reads the guests and what they need from the site. Without an answer, the plan keeps what it knows. */
+ATL_MUST_CHECK enum atl_code site_members_refresh(struct site_run *run, struct atl_error *err);
+/* guests: the index of the site. */
+ATL_MUST_CHECK enum atl_code site_needs_collect(struct site_run *run, json_object *guests,
+                                                struct atl_error *err);
+/* Notes the users that have permissions there, and do not exist here. */
+void site_needs_review(struct site_run *run);
+/* Creates the objects that this cluster lacks. A failure of one becomes a note. */
+ATL_MUST_CHECK enum atl_code site_needs_create(struct site_run *run, struct atl_error *err);
+/* Gives a guest that has come here its pool and its permissions. */
+void site_needs_attach(struct site_run *run, const struct site_passage *passage);
+
+/* --- survey.c --- */
+
+/* Makes the passages, with their steps. */
+void site_run_list_passages(struct site_run *run);
+/* Finds the backup and the node of each guest, or fails that guest. It changes nothing. */
+ATL_MUST_CHECK enum atl_code site_run_survey(struct site_run *run, struct atl_error *err);
+/* Returns the configuration in the guest's backup, as JSON and as the file. ret_file may be NULL. */
+ATL_MUST_CHECK enum atl_code site_passage_read_backup(const struct site_passage *passage, const char *node,
+                                                      json_object **ret_settings, const char **ret_file,
+                                                      struct atl_error *err);
+
+/* --- driver.c --- */
+
+/* A step is over when its function returns without site_passage_await() or `goes_on`. */
+typedef enum atl_code site_step_fn(struct site_run *run, struct site_passage *passage, struct atl_error *err);
+/* Calls a method of a guest that starts a task. */
+ATL_MUST_CHECK enum atl_code site_passage_await(struct site_passage *passage, const struct site_guest *guest,
+                                                const char *method, const struct atl_param *params,
+                                                struct atl_error *err);
+void site_passage_await_task(struct site_passage *passage, const struct site_api *api, json_object *upid);
+
+enum { SITE_ALL_GROUPS = -1 };
+/* Takes the guests of a group through their steps up to `last`. Only a stop of the task is an error. */
+ATL_MUST_CHECK enum atl_code site_run_advance(struct site_run *run, int group, enum site_step last,
+                                              struct atl_error *err);
+
+/* --- source.c, target.c, checks.c and rehearsal.c --- */
+
+site_step_fn site_step_rescue, site_step_backup_ahead, site_step_stop, site_step_backup, site_step_lock,
+    site_step_switch;
+site_step_fn site_step_restore, site_step_live_restore, site_step_release, site_step_start, site_step_finish;
+site_step_fn site_step_verify, site_step_isolate;
+
+/* Stops and locks the old guest at a site that was lost. guests: the index of the site. */
+ATL_MUST_CHECK enum atl_code site_member_fence(struct site_run *run, Atoll__Recovery__V1__Member *member,
+                                               json_object *guests, struct atl_error *err);
+
+/* Creates the closed bridges. */
+ATL_MUST_CHECK enum atl_code site_rehearsal_begin(struct site_run *run, struct atl_error *err);
+/* Returns the setting of an interface on its closed bridge. */
+const char *site_rehearsal_network(struct site_run *run, const struct site_device *device);
+const char *site_rehearsal_tag(struct site_run *run);
+/* Removes the copies and bridges, also those of an earlier run. */
+ATL_MUST_CHECK enum atl_code site_rehearsal_remove(struct site_run *run, struct atl_error *err);
+
+/* --- guests.c --- */
+
+bool site_guest_is_vm(const struct site_guest *guest);
+ATL_MUST_CHECK enum atl_code site_guest_runs(const struct site_guest *guest, bool *ret_runs,
+                                             struct atl_error *err);
+/* Finds a task that works on the guest. *ret_upid is NULL if there is none. */
+ATL_MUST_CHECK enum atl_code site_guest_find_task(const struct site_guest *guest, json_object **ret_upid,
+                                                  struct atl_error *err);
+/* Waits until there is none, such as one that an interrupted run has left. */
+ATL_MUST_CHECK enum atl_code site_guest_wait_idle(const struct site_guest *guest, struct atl_error *err);
+/* Locks a stopped guest, and marks it as a copy of the plan. */
+ATL_MUST_CHECK enum atl_code site_guest_hold(struct site_run *run, const struct site_guest *guest,
+                                             struct atl_error *err);
+/* Removes that lock, and returns the settings. Errors: ATL_E_CONFLICT the guest has another lock. */
+ATL_MUST_CHECK enum atl_code site_guest_unlock(struct site_run *run, const struct site_guest *guest,
+                                               json_object **ret_settings, struct atl_error *err);
+/* Returns the state that HA wants for the guest, or "" if it has no resource. */
+ATL_MUST_CHECK enum atl_code site_guest_read_ha(const struct site_guest *guest, const char **ret_state,
+                                                struct atl_error *err);
+/* Creates the resource if it is missing, except for the state "ignored". */
+ATL_MUST_CHECK enum atl_code site_guest_set_ha(const struct site_guest *guest, const char *state,
+                                               struct atl_error *err);
+
+/* --- sync.c; these do nothing for a plan without a sync job --- */
+
+/* For a return, sets the storage that leads to the other site's store. Errors: ATL_E_ABSENT. */
+ATL_MUST_CHECK enum atl_code site_sync_check(struct site_run *run, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code site_sync_pull(struct site_run *run, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code site_sync_pause(struct site_run *run, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code site_sync_resume(struct site_run *run, struct atl_error *err);
+
+/* --- verbs.c --- */
+
+/* Stops and locks all old guests that need it. Fails if the site does not answer. */
+ATL_MUST_CHECK enum atl_code site_run_fence(struct site_run *run, struct atl_error *err);
+/* Does the work of run->verb, and writes its report. Outside a task, only a check is possible. */
+ATL_MUST_CHECK enum atl_code site_run_perform(struct site_run *run, struct atl_error *err);
+
+#endif

@@ -1,0 +1,335 @@
+/* Finds what each guest needs for a run. A check is this survey without the run. */
+#include <stdlib.h>
+
+#include "atoll/recovery/v1/recovery.msg.h"
+#include "atoll/start/v1/check.msg.h"
+#include "pure/array.h"
+#include "pure/fnv.h"
+#include "pure/text.h"
+#include "recovery/run.h"
+
+struct survey {
+    struct site_run *run;
+    const struct site_api *from, *to; /* from is NULL if the guests come from their backups */
+    json_object *source_guests, *target_guests;
+    struct site_hosts hosts; /* of the target, which can read the backups */
+    json_object *backups;
+    uint32_t next_temporary_id;
+};
+
+static int by_start_order(const void *one, const void *other)
+{
+    const Atoll__Recovery__V1__GuestReport *left = ((const struct site_passage *)one)->report;
+    const Atoll__Recovery__V1__GuestReport *right = ((const struct site_passage *)other)->report;
+    return ATL_COMPARE(left->group, right->group) ?: ATL_COMPARE(left->vmid, right->vmid);
+}
+
+void site_run_list_passages(struct site_run *run)
+{
+    struct atl_arena *arena = run->call->arena;
+    run->count = run->report->n_guests = run->state->n_members;
+    run->passages = atl_arena_array(arena, struct site_passage, run->count + 1);
+    for (size_t i = 0; i < run->count; i++) {
+        Atoll__Recovery__V1__Member *member = run->state->members[i];
+        const Atoll__Recovery__V1__GroupSlot *slot = site_plan_group(run->plan, member);
+        Atoll__Recovery__V1__GuestReport *report = pb_recovery_guest_report_new(arena);
+        run->passages[i] =
+            (struct site_passage){.member = member,
+                                  .report = report,
+                                  .group = slot != NULL ? slot->value : NULL,
+                                  .steps = site_plan_steps(run->verb, member, run->options->live),
+                                  .down_since = run->report->head->started};
+
+        report->name = member->name;
+        report->type = member->type;
+        pb_recovery_guest_report_set_vmid(report, member->vmid);
+        pb_recovery_guest_report_set_local_vmid(report, member->vmid + run->plan->settings->id_offset);
+        pb_recovery_guest_report_set_group(report, slot != NULL ? slot->index : SITE_LAST_GROUP);
+        pb_recovery_guest_report_set_place(report, member->is_here ? "here" : "there");
+        pb_recovery_guest_report_set_state(report, run->passages[i].steps != 0 ? "waiting" : "skipped");
+    }
+
+    qsort(run->passages, run->count, sizeof *run->passages, by_start_order);
+    run->report->guests = atl_arena_array(arena, Atoll__Recovery__V1__GuestReport *, run->count + 1);
+    for (size_t i = 0; i < run->count; i++)
+        run->report->guests[i] = run->passages[i].report;
+}
+
+enum atl_code site_passage_read_backup(const struct site_passage *passage, const char *node,
+                                       json_object **ret_settings, const char **ret_file,
+                                       struct atl_error *err)
+{
+    const struct site_api *api = passage->target.api;
+    json_object *text = NULL;
+    if (site_api_call(api, "GET /nodes/{node}/vzdump/extractconfig",
+                      SITE_PARAMS({"node", node}, {"volume", passage->backup}), &text, err) != ATL_OK)
+        return atl_fail_from(err, err, "cannot read %s: %s", passage->backup, err->text);
+    const char *file = json_object_get_string(text) ?: "";
+    *ret_settings = site_scratch_keep(api->scratch, site_guest_settings(passage->member->type, file));
+    if (ret_file != NULL)
+        *ret_file = file;
+    return ATL_OK;
+}
+
+static enum atl_code choose_backup(const struct survey *survey, struct site_passage *passage,
+                                   json_object **ret_settings, struct atl_error *err)
+{
+    struct site_run *run = survey->run;
+    Atoll__Recovery__V1__Member *member = passage->member;
+    json_object *backup = site_plan_choose_backup(
+        survey->backups, member->vmid, member->type[0] != '\0' ? member->type : NULL, run->options->before);
+    if (backup == NULL)
+        return atl_fail(err, ATL_E_ABSENT, NULL, "storage '%s' has no usable backup of it%s",
+                        run->read_storage, run->options->has_before ? " before that time" : "");
+    pb_recovery_member_set_type(member,
+                                strcmp(atl_json_text(backup, "subtype"), "lxc") == 0 ? "lxc" : "qemu");
+    passage->report->type = member->type;
+    passage->steps = site_plan_steps(run->verb, member, run->options->live);
+    passage->backup = passage->report->backup =
+        atl_arena_strdup(run->call->arena, atl_json_text(backup, "volid"));
+
+    const int64_t age = run->report->head->started - atl_json_number(backup, "ctime");
+    pb_recovery_guest_report_set_data_age(passage->report, age > 0 ? age : 0);
+    if (age > run->report->goal)
+        site_report_note(run,
+                         "the data of guest %" PRIu32 " is %" PRId64 " minutes old, and the goal is %" PRId64,
+                         member->vmid, age / 60, run->report->goal / 60);
+    return site_passage_read_backup(passage, survey->hosts.items[0].node, ret_settings, NULL, err);
+}
+
+static enum atl_code read_source(const struct survey *survey, struct site_passage *passage,
+                                 json_object **ret_settings, struct atl_error *err)
+{
+    json_object *storages = NULL;
+    passage->source =
+        site_guest_find(survey->from, survey->source_guests,
+                        survey->from->site != NULL ? passage->member->vmid : passage->report->local_vmid);
+    ATL_TRY(site_guest_wait_idle(&passage->source, err));
+    ATL_TRY(
+        site_guest_call(&passage->source, "GET /config", SITE_PARAMS({"current", "1"}), ret_settings, err));
+    if (strcmp(passage->source.type, passage->member->type) != 0)
+        return atl_fail(err, ATL_E_STATE, NULL, "it is a template, a locked copy or another guest");
+
+    ATL_TRY(site_api_call(survey->from, "GET /nodes/{node}/storage",
+                          SITE_PARAMS({"node", passage->source.node}, {"content", "backup"}), &storages,
+                          err));
+    if (!site_storage_accepts(atl_json_find(storages, "storage", survey->run->write_storage), "backup"))
+        return atl_fail(err, ATL_E_STATE, NULL, "its node %s has no active storage '%s' for backups",
+                        passage->source.node, survey->run->write_storage);
+    return ATL_OK;
+}
+
+/* On the way here, the member keeps its devices, so that they find their places on the way back. */
+static enum atl_code read_devices(const struct survey *survey, struct site_passage *passage,
+                                  json_object *settings, struct atl_error *err)
+{
+    struct site_run *run = survey->run;
+    struct atl_arena *arena = run->call->arena;
+    Atoll__Recovery__V1__Member *member = passage->member;
+    const struct site_devices all = site_devices_read(member->type, settings, arena);
+    ATL_JSON_AT_EXIT json_object *kept = json_object_new_object();
+    for (size_t i = 0; i < all.count; i++) {
+        const struct site_device *device = &all.items[i];
+        if (device->is_left_out && survey->from != NULL)
+            return atl_fail(err, ATL_E_STATE, NULL,
+                            "%s is not part of its backups, so the move would lose it", device->key);
+        if (device->is_left_out)
+            site_report_note(run, "%s of guest %" PRIu32 " is not part of its backups", device->key,
+                             member->vmid);
+        if (atl_text_begins(device->key, "unused"))
+            continue;
+        ATL_PUSH(arena, &passage->devices, *device);
+        (void)json_object_object_add(kept, device->key, json_object_new_string(device->value));
+    }
+
+    if (!member->is_unsettled) {
+        pb_recovery_member_set_onboot(member, atl_json_number(settings, "onboot") != 0);
+        pb_recovery_member_set_protection(member, atl_json_number(settings, "protection") != 0);
+    }
+    if (run->verb != SITE_RETURN) {
+        pb_recovery_member_copy_settings(member, arena,
+                                         json_object_to_json_string_ext(kept, JSON_C_TO_STRING_PLAIN));
+        return ATL_OK;
+    }
+    ATL_JSON_AT_EXIT json_object *former = json_tokener_parse(member->settings ?: "");
+    const struct site_devices originals = site_devices_read(member->type, former, arena);
+    passage->mapping.originals = atl_arena_copy(arena, &originals, sizeof originals);
+    return ATL_OK;
+}
+
+static enum atl_code check_target_id(const struct survey *survey, struct site_passage *passage,
+                                     struct atl_error *err)
+{
+    json_object *settings = NULL;
+    if (passage->target.node == NULL)
+        return ATL_OK;
+    ATL_TRY(site_guest_call(&passage->target, "GET /config", NULL, &settings, err));
+    passage->has_copy = site_list_has(atl_json_text(settings, "tags"), survey->run->standby_tag) &&
+                        strcmp(passage->target.type, passage->member->type) == 0;
+    if (!passage->has_copy)
+        return atl_fail(err, ATL_E_EXISTS, NULL, "another guest has the id %" PRIu32 " at the target; %s",
+                        passage->target.vmid,
+                        survey->run->verb == SITE_RETURN ? "move or delete it"
+                                                         : "give the plan an id-offset");
+    return ATL_OK;
+}
+
+/* A copy stays on its node. */
+static enum atl_code choose_node(struct survey *survey, struct site_passage *passage, struct atl_error *err)
+{
+    const char *obstacle = NULL;
+    site_hosts_sort(&survey->hosts);
+    for (struct site_host *host = survey->hosts.items; host < survey->hosts.items + survey->hosts.count;
+         host++) {
+        if (passage->has_copy && strcmp(host->node, passage->target.node) != 0)
+            continue;
+        const char *found = site_host_find_obstacle(host, passage->member->type, &passage->devices,
+                                                    &passage->mapping, &survey->run->scratch.arena);
+        obstacle = obstacle ?: found;
+        if (found != NULL)
+            continue;
+
+        passage->target.node = host->node;
+        passage->target.type = passage->member->type;
+        if (survey->run->verb == SITE_REHEARSE) /* closed bridges do not span nodes */
+            survey->hosts = (struct site_hosts){.items = host, .count = 1};
+        if (!__builtin_sub_overflow(host->free_memory, passage->member->memory, &host->free_memory) &&
+            host->free_memory >= 0)
+            return ATL_OK;
+        if (survey->run->verb == SITE_REHEARSE)
+            return atl_fail(err, ATL_E_LIMIT, NULL, "node %s lacks the memory for its copy", host->node);
+        site_report_note(survey->run, "node %s has less free memory than its guests may use", host->node);
+        return ATL_OK;
+    }
+    return atl_fail(err, ATL_E_STATE, NULL, "%s",
+                    obstacle ?: "the node with its copy is offline, or cannot read the backups");
+}
+
+/* Runs the checks of a start on the settings in the backup. The survey has checked the disks and networks. */
+static enum atl_code check_start(struct site_run *run, const struct site_passage *passage,
+                                 struct atl_error *err)
+{
+    struct atl_arena *arena = &run->scratch.arena;
+    json_object *settings = NULL;
+    const char *text = NULL;
+    ATL_TRY(site_passage_read_backup(passage, passage->target.node, &settings, &text, err));
+    Atoll__Start__V1__GuestFile *file = pb_start_guest_file_new(arena);
+    file->vmid = passage->target.vmid;
+    file->is_vm = site_guest_is_vm(&passage->target);
+    pb_start_guest_file_set_text(file, text);
+    for (size_t i = 0; i < passage->devices.count; i++)
+        if (passage->devices.items[i].kind != SITE_HOST_PATH || file->is_vm)
+            pb_start_guest_file_add_assumed(file, arena, NULL, passage->devices.items[i].key);
+
+    Atoll__Start__V1__CheckRequest request = pb_start_check_request();
+    const ProtobufCMessage *output = NULL;
+    pb_start_check_request_add_guest(&request, arena, NULL, file);
+    ATL_TRY(site_api_send(&run->here, passage->target.node, &atl_rpc_start_v1_StartChecks_Check,
+                          &request.base, &output, err));
+    const Atoll__Start__V1__CheckReply *reply = (const void *)output;
+    for (size_t i = 0; i < reply->n_finding; i++)
+        if (reply->finding[i]->is_fault)
+            return atl_fail(err, ATL_E_STATE, NULL, "it could not start: %s", reply->finding[i]->text);
+    return ATL_OK;
+}
+
+static enum atl_code survey_guest(struct survey *survey, struct site_passage *passage, struct atl_error *err)
+{
+    struct site_run *run = survey->run;
+    const bool has_arrived = run->verb != SITE_REHEARSE && (passage->steps & SITE_STEP(SITE_SWITCH)) == 0;
+    passage->mapping = (struct site_mapping){.storages = run->plan->settings->storage_map,
+                                             .bridges = run->plan->settings->bridge_map};
+    if (run->verb == SITE_REHEARSE) {
+        while (atl_json_get(survey->target_guests, site_number(&run->scratch, survey->next_temporary_id)) !=
+               NULL)
+            survey->next_temporary_id++;
+        passage->report->local_vmid = survey->next_temporary_id++;
+    }
+    passage->target =
+        site_guest_find(survey->to, survey->target_guests,
+                        run->verb == SITE_RETURN ? passage->member->vmid : passage->report->local_vmid);
+    if (has_arrived && (passage->target.node != NULL || passage->member->restoring == NULL)) {
+        passage->has_copy = true;
+        return ATL_OK;
+    }
+
+    json_object *settings = NULL;
+    passage->backup = has_arrived ? passage->member->restoring : NULL;
+    if (has_arrived)
+        ATL_TRY(site_passage_read_backup(passage, survey->hosts.items[0].node, &settings, NULL, err));
+    else
+        ATL_TRY((survey->from != NULL ? read_source : choose_backup)(survey, passage, &settings, err));
+    ATL_TRY(read_devices(survey, passage, settings, err));
+    ATL_TRY(check_target_id(survey, passage, err));
+    ATL_TRY(choose_node(survey, passage, err));
+    return run->verb == SITE_CHECK && !run->skips_start_checks ? check_start(run, passage, err) : ATL_OK;
+}
+
+/* A restore that an interrupted run has left behind may still create or remove its guest. */
+static enum atl_code index_target(struct survey *survey, struct atl_error *err)
+{
+    const struct site_run *run = survey->run;
+    ATL_TRY(site_api_index_guests(survey->to, &survey->target_guests, err));
+    if (run->verb == SITE_CHECK || run->verb == SITE_REHEARSE)
+        return ATL_OK;
+    for (const struct site_passage *passage = run->passages; passage < run->passages + run->count;
+         passage++) {
+        const struct site_guest guest =
+            site_guest_find(survey->to, survey->target_guests,
+                            run->verb == SITE_RETURN ? passage->member->vmid : passage->report->local_vmid);
+        if (passage->steps != 0 && passage->member->restoring == NULL)
+            ATL_TRY(site_guest_wait_idle(&guest, err));
+    }
+    return site_api_index_guests(survey->to, &survey->target_guests, err);
+}
+
+static enum atl_code read_sites(struct survey *survey, struct atl_error *err)
+{
+    struct site_run *run = survey->run;
+    struct site_hosts all = {0};
+    ATL_TRY(index_target(survey, err));
+    ATL_TRY(site_api_list_hosts(survey->to, &all, err));
+    for (size_t i = 0; i < all.count; i++) {
+        if (run->verb == SITE_REHEARSE)
+            all.items[i].bridges = NULL;
+        if (site_storage_accepts(atl_json_find(all.items[i].storages, "storage", run->read_storage),
+                                 "backup"))
+            ATL_PUSH(&run->scratch.arena, &survey->hosts, all.items[i]);
+    }
+    if (survey->hosts.count == 0) {
+        (void)atl_fail(err, ATL_E_STATE, NULL,
+                       "no node of the target has an active storage '%s' with backups", run->read_storage);
+        return ATL_E_STATE;
+    }
+
+    if (survey->from != NULL)
+        return site_api_index_guests(survey->from, &survey->source_guests, err);
+    return site_api_call(survey->to, "GET /nodes/{node}/storage/{storage}/content",
+                         SITE_PARAMS({"node", survey->hosts.items[0].node}, {"storage", run->read_storage},
+                                     {"content", "backup"}),
+                         &survey->backups, err);
+}
+
+enum atl_code site_run_survey(struct site_run *run, struct atl_error *err)
+{
+    struct survey survey = {.run = run, .to = run->verb == SITE_RETURN ? &run->there : &run->here};
+    survey.next_temporary_id =
+        SITE_FIRST_REHEARSAL_ID + atl_fnv32_text(ATL_FNV32_INIT, run->plan->plan) % 190 * SITE_MEMBERS_MAX;
+    if (run->verb == SITE_MOVE || run->verb == SITE_RETURN)
+        survey.from = run->verb == SITE_MOVE ? &run->there : &run->here;
+    ATL_TRY(read_sites(&survey, err));
+
+    for (size_t i = 0; i < run->count; i++) {
+        struct site_passage *passage = &run->passages[i];
+        struct atl_error error = {0};
+        if (run->call->task != NULL && atl_task_stopped(run->call->task))
+            return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
+        if (run->call->task != NULL)
+            atl_task_progress(run->call->task, run->verb == SITE_CHECK ? (double)i / (double)run->count : 0,
+                              "checking guest %" PRIu32, passage->member->vmid);
+        if (passage->steps != 0 && survey_guest(&survey, passage, &error) != ATL_OK)
+            site_passage_fail(run, passage, error.text);
+        pb_recovery_guest_report_set_node(passage->report, passage->target.node);
+    }
+    return ATL_OK;
+}

@@ -1,0 +1,84 @@
+/* The sync job that pulls the backups of a plan to this site. */
+#include "pure/text.h"
+#include "recovery/run.h"
+#include "task/wait.h"
+
+#define JOBS " /nodes/{node}/backup-stores/{store}/sync"
+
+static enum atl_code call_job(struct site_run *run, const char *method, struct atl_param more,
+                              json_object **ret_data, struct atl_error *err)
+{
+    char *id = atl_arena_strdup(&run->scratch.arena, run->plan->settings->sync);
+    const char *node = strsep(&id, "/");
+    const char *store = strsep(&id, "/");
+    if (site_api_call(&run->here, method,
+                      SITE_PARAMS({"node", node}, {"store", store},
+                                  {"id", strstr(method, "{id}") != NULL ? id : NULL}, more),
+                      ret_data, err) != ATL_OK)
+        return atl_fail_from(err, err, "sync job %s: %s", run->plan->settings->sync, err->text);
+    return ATL_OK;
+}
+
+static enum atl_code read_job(struct site_run *run, json_object **ret_job, struct atl_error *err)
+{
+    json_object *jobs = NULL;
+    ATL_TRY(call_job(run, "GET" JOBS, (struct atl_param){0}, &jobs, err));
+    *ret_job = atl_json_find(jobs, "id", atl_path_name(run->plan->settings->sync));
+    if (*ret_job == NULL || strcmp(atl_json_text(*ret_job, "direction"), "push") == 0)
+        return atl_fail(err, ATL_E_ABSENT, "sync", "there is no sync job %s that pulls",
+                        run->plan->settings->sync);
+    return ATL_OK;
+}
+
+enum atl_code site_sync_check(struct site_run *run, struct atl_error *err)
+{
+    json_object *job = NULL;
+    if (run->plan->settings->sync == NULL)
+        return ATL_OK;
+    ATL_TRY(read_job(run, &job, err));
+    if (run->verb == SITE_RETURN)
+        run->write_storage = atl_arena_strdup(run->call->arena, atl_json_text(job, "remote"));
+    return ATL_OK;
+}
+
+enum atl_code site_sync_pull(struct site_run *run, struct atl_error *err)
+{
+    if (run->plan->settings->sync == NULL || run->verb != SITE_MOVE)
+        return ATL_OK;
+    /* The job refuses to start while a scheduled run of it lasts. */
+    struct atl_wait wait = atl_task_wait(run->call->task, 10 * ATL_MINUTE, 2 * ATL_SECOND);
+    json_object *upid = NULL;
+    atl_task_log(run->call->task, "pulling the backups with the sync job %s", run->plan->settings->sync);
+    while (call_job(run, "POST" JOBS "/{id}/run", (struct atl_param){0}, &upid, err) != ATL_OK)
+        if (err->code != ATL_E_CONFLICT || !atl_wait_pause(&wait))
+            return err->code;
+    return site_task_wait(&run->here, upid, err);
+}
+
+enum atl_code site_sync_pause(struct site_run *run, struct atl_error *err)
+{
+    json_object *job = NULL;
+    if (run->plan->settings->sync == NULL)
+        return ATL_OK;
+    ATL_TRY(read_job(run, &job, err));
+    if (atl_json_text(job, "schedule")[0] == '\0')
+        return ATL_OK;
+
+    run->state->paused_schedule = atl_json_trimmed(job, "schedule", run->call->arena);
+    ATL_TRY(site_run_save(run, err));
+    ATL_TRY(call_job(run, "PUT" JOBS "/{id}", (struct atl_param){"delete", "schedule"}, NULL, err));
+    atl_task_log(run->call->task, "paused the sync job %s; its schedule was '%s'", run->plan->settings->sync,
+                 run->state->paused_schedule);
+    return ATL_OK;
+}
+
+enum atl_code site_sync_resume(struct site_run *run, struct atl_error *err)
+{
+    if (run->plan->settings->sync == NULL || run->state->paused_schedule == NULL || site_run_has_moved(run))
+        return ATL_OK;
+    ATL_TRY(call_job(run, "PUT" JOBS "/{id}", (struct atl_param){"schedule", run->state->paused_schedule},
+                     NULL, err));
+    run->state->paused_schedule = NULL;
+    atl_task_log(run->call->task, "the sync job %s has its schedule again", run->plan->settings->sync);
+    return site_run_save(run, err);
+}

@@ -1,0 +1,97 @@
+/* The decisions of recovery plans. */
+#include "atl_test.h"
+
+#include "atoll/recovery/v1/recovery.msg.h"
+#include "core/devices.h"
+#include "core/recovery/plan.h"
+
+static void no_verb_overwrites_a_guest_at_its_own_site(ATL_UNUSED void **state)
+{
+    const unsigned int writes = SITE_STEP(SITE_COPY_AHEAD) | SITE_STEP(SITE_RESTORE) | SITE_STEP(SITE_SWITCH);
+    const unsigned int closes = SITE_STEP(SITE_STOP) | SITE_STEP(SITE_BACKUP) | SITE_STEP(SITE_LOCK);
+    for (unsigned int facts = 0; facts < 32; facts++) {
+        Atoll__Recovery__V1__Member member = pb_recovery_member();
+        pb_recovery_member_set_type(&member, "qemu");
+        member.is_here = (facts & 1) != 0;
+        member.is_unsettled = (facts & 2) != 0;
+        member.needs_fence = (facts & 4) != 0;
+        member.needs_rescue = (facts & 8) != 0;
+        const bool is_live = (facts & 16) != 0;
+
+        assert_int_equal(site_plan_steps(member.is_here ? SITE_MOVE : SITE_RETURN, &member, is_live) & writes,
+                         0);
+        assert_int_equal(site_plan_steps(member.is_here ? SITE_RETURN : SITE_MOVE, &member, is_live) & closes,
+                         closes);
+        assert_int_equal((site_plan_steps(SITE_RECOVER, &member, is_live) & writes) == 0, member.is_here);
+        assert_int_equal(site_plan_steps(SITE_REHEARSE, &member, is_live) &
+                             (closes | SITE_STEP(SITE_SWITCH) | SITE_STEP(SITE_RELEASE)),
+                         0);
+    }
+}
+
+static void the_newest_sound_backup_counts(ATL_UNUSED void **state)
+{
+    ATL_JSON_AT_EXIT json_object *backups = json_tokener_parse(
+        "[{'vmid':100,'subtype':'qemu','ctime':20}, {'vmid':100,'subtype':'qemu','ctime':10},"
+        "{'vmid':100,'subtype':'lxc','ctime':30}, {'vmid':101,'subtype':'qemu','ctime':40},"
+        "{'vmid':100,'subtype':'qemu','ctime':50,'verification':{'state':'failed'}},"
+        "{'vmid':100,'subtype':'qemu','ctime':60,'notes':'" SITE_RESCUE_NOTE "'}]");
+    assert_ptr_equal(site_plan_choose_backup(backups, 100, "qemu", 0), atl_json_at(backups, 0));
+    assert_int_equal(atl_json_number(site_plan_choose_backup(backups, 100, "qemu", 20), "ctime"), 10);
+    assert_null(site_plan_choose_backup(backups, 100, "qemu", 10));
+}
+
+static struct site_devices read_container(const char *file, struct atl_arena *arena)
+{
+    ATL_JSON_AT_EXIT json_object *settings = site_guest_settings("lxc", file);
+    return site_devices_read("lxc", settings, arena);
+}
+
+static void devices_find_their_places_on_the_way_back(ATL_UNUSED void **state)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct site_devices there =
+        read_container("net0: name=a,bridge=lan\nnet1: name=b,bridge=dmz\n", &arena);
+    const struct site_devices here =
+        read_container("net0: name=a,bridge=all\nnet1: name=b,bridge=all\nnet2: name=c,bridge=new\n", &arena);
+    const struct site_mapping back = {.bridges = "all,old:new", .originals = &there};
+    static const char *const wanted[] = {"lan", "dmz", "old"};
+    assert_int_equal(here.count, ATL_COUNT(wanted));
+    for (size_t i = 0; i < ATL_COUNT(wanted); i++)
+        assert_string_equal(site_mapping_apply(&back, &here.items[i], &arena), wanted[i]);
+}
+
+static void a_volume_outside_the_backup_is_noticed(ATL_UNUSED void **state)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct site_devices devices =
+        read_container("rootfs: ab:vm-1-disk-0\nmp0: ab:vm-1-disk-1,mp=/a,backup=1\nmp1: "
+                       "ab:vm-1-disk-2,mp=/b\nmp2: /srv,mp=/c\nunused0: ab:vm-1-disk-3\n",
+                       &arena);
+    assert_int_equal(devices.count, 5);
+    for (size_t i = 0; i < devices.count; i++)
+        assert_int_equal(devices.items[i].is_left_out,
+                         site_list_has("mp1,mp2,unused0", devices.items[i].key));
+}
+
+static void a_port_counts_if_others_can_reach_it(ATL_UNUSED void **state)
+{
+    const char *table =
+        "   0: 0100007F:0019 00000000:0000 0A 0\n   1: 0200000A:0050 0100000A:9C40 01 0\n"
+        "   0: 00000000000000000000000000000000:1538 00000000000000000000000000000000:0000 0A 0\n";
+    assert_true(site_sockets_listen(table, 5432));
+    assert_false(site_sockets_listen(table, 25));
+    assert_false(site_sockets_listen(table, 80));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(no_verb_overwrites_a_guest_at_its_own_site),
+        cmocka_unit_test(the_newest_sound_backup_counts),
+        cmocka_unit_test(devices_find_their_places_on_the_way_back),
+        cmocka_unit_test(a_volume_outside_the_backup_is_noticed),
+        cmocka_unit_test(a_port_counts_if_others_can_reach_it),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,189 @@
+/* Nobody gets more through the view than the same rules give in the own cluster. */
+#include "atl_test.h"
+
+#include "atoll/site/v1/view.msg.h"
+#include "core/exchange.h"
+#include "core/settings.h"
+#include "pure/site_proof.h"
+#include "pure/text.h"
+
+#define GUESTS                                                                                               \
+    "[{\"id\":\"qemu/100\",\"type\":\"qemu\",\"vmid\":100,\"pool\":\"shop\"},{\"id\":\"lxc/"                 \
+    "101\",\"type\":\"lxc\",\"vmid\":101}]"
+
+struct user {
+    struct atl_arena arena;
+    struct atl_subject subject;
+    struct site_rows *rows;
+    struct site_viewer viewer;
+};
+
+static void user_done(struct user *user)
+{
+    site_rows_free(&user->rows);
+    atl_arena_done(&user->arena);
+}
+
+static void user_init(struct user *user, const char *id, const char *rules)
+{
+    static const struct site_owners nobody;
+    const char *text = atl_arena_format(
+        &user->arena, "user:ann@pve:1:0::::::\ntoken:ann@pve!ci:0:1::\npool:shop::100::\n%s", rules);
+    ATL_JSON_AT_EXIT json_object *guests = json_tokener_parse(GUESTS);
+    atl_subject_assume(&user->subject, atl_acl_parse(text, strlen(text), &user->arena, NULL), id,
+                       &user->arena);
+    user->rows = site_rows_new("b", SITE_RESOURCES, guests);
+    user->viewer = (struct site_viewer){
+        .subject = &user->subject, .site = "b", .resources = user->rows, .owners = &nobody};
+    site_viewer_init(&user->viewer);
+}
+
+/* Returns 1 if the view lets a method of a guest pass. */
+static size_t compare_method(struct user *remote, struct user *local, const struct atl_rpc *rpc,
+                             const char *vmid)
+{
+    struct atl_param id = {"vmid", vmid};
+    const size_t count = strstr(rpc->path, "{vmid}") != NULL;
+    if (site_viewer_check(&remote->viewer, &(struct site_request){rpc, &id, count}, NULL) != ATL_OK)
+        return 0;
+
+    ProtobufCMessage *input = NULL;
+    const struct atl_message *table =
+        atl_contract_rpc("atoll.cluster.v1.Cluster.GetNextId")->input; /* it has only a vmid */
+    assert_int_equal(atl_params_decode(table, &id, count, &local->arena, &input, NULL), ATL_OK);
+    if (atl_perm_check(rpc->perm, table, input, &local->subject, &local->arena, NULL) != ATL_OK)
+        fail_msg("only the view allows %s", rpc->name);
+    if (rpc->perm->user && !site_method_is_list(rpc) &&
+        strstr("/version /access/permissions", rpc->path) == NULL)
+        fail_msg("nothing filters the answer of %s", rpc->name);
+    return count;
+}
+
+static size_t compare_methods(const char *privilege, const char *path)
+{
+    ATL_CLEANUP(user_done) struct user remote = {0};
+    ATL_CLEANUP(user_done) struct user local = {0};
+    user_init(
+        &remote, "ann@pve",
+        atl_arena_format(&remote.arena, "role:Own:%s:\nacl:1:/sites/b%s:ann@pve:Own:\n", privilege, path));
+    user_init(&local, "ann@pve",
+              atl_arena_format(&local.arena, "role:Own:%s:\nacl:1:%s:ann@pve:Own:\n", privilege, path));
+    size_t passed = 0;
+    for (const struct atl_service *const *service = atl_contract; *service != NULL; service++)
+        for (const struct atl_rpc *rpc = (*service)->rpcs; rpc < (*service)->rpcs + (*service)->count; rpc++)
+            if (rpc->path != NULL)
+                passed +=
+                    compare_method(&remote, &local, rpc, "100") + compare_method(&remote, &local, rpc, "101");
+    return passed;
+}
+
+static void no_privilege_opens_more_methods_than_at_home(ATL_UNUSED void **state)
+{
+    size_t effective = 0;
+    for (size_t i = 0; i < atl_priv_count; i++) {
+        const size_t of_pool = compare_methods(atl_priv_names[i], "/pool/shop");
+        assert_int_equal(compare_methods(atl_priv_names[i], "/"), 2 * of_pool);
+        effective += of_pool > 0;
+    }
+    assert_int_equal(effective, 6);
+}
+
+static void rules_reach_a_guest_as_the_manual_says(ATL_UNUSED void **state)
+{
+    static const struct {
+        const char *id, *rules, *parameter;
+        bool passes;
+    } cases[] = {
+        {"ann@pve", "acl:1:/:ann@pve:Administrator:\n", "skiplock", true},
+        {"ann@pve", "acl:1:/:ann@pve:PVEAdmin:\n", "timeout", false},
+        {"ann@pve", "acl:1:/vms/100:ann@pve:Administrator:\n", "timeout", false},
+        {"ann@pve", "acl:1:/sites/bb:ann@pve:Administrator:\n", "timeout", false},
+        {"ann@pve", "acl:0:/sites/b:ann@pve:Administrator:\n", "timeout", false},
+        {"ann@pve", "acl:1:/sites:ann@pve:PVEVMUser:\n", "timeout", true},
+        {"ann@pve", "acl:1:/sites/b/vms/100:ann@pve:Administrator:\n", "skiplock", false},
+        {"ann@pve", "acl:1:/:ann@pve:Administrator:\nacl:1:/sites/b/vms/100:ann@pve:NoAccess:\n", "timeout",
+         false},
+        {"ann@pve!ci", "acl:1:/:ann@pve:Administrator:\n", "timeout", false},
+        {"ann@pve!ci", "acl:1:/:ann@pve:Administrator:\nacl:1:/sites/b/pool/shop:ann@pve!ci:PVEVMUser:\n",
+         "timeout", true},
+    };
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        ATL_CLEANUP(user_done) struct user user = {0};
+        struct atl_param params[] = {{"vmid", "100"}, {cases[i].parameter, "1"}};
+        user_init(&user, cases[i].id, cases[i].rules);
+        if ((site_viewer_check(
+                 &user.viewer,
+                 &(struct site_request){atl_contract_rpc("atoll.qemu.v1.Qemu.Start"), params, 2},
+                 NULL) == ATL_OK) != cases[i].passes)
+            fail_msg("wrong verdict for %s", cases[i].rules);
+    }
+}
+
+static void a_parameter_cannot_change_the_path(ATL_UNUSED void **state)
+{
+    static const char *const nodes[] = {"n", "..", "", "n%2Fqemu", "n%252F"};
+    for (size_t i = 0; i < ATL_COUNT(nodes); i++) {
+        ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+        const char *form = atl_arena_format(&arena, "node=%s&vmid=100&vmid=101&current=1", nodes[i]);
+        Atoll__Site__V1__Call call = pb_site_call();
+        struct site_request request;
+        struct site_target target = {0};
+        pb_site_call_set_verb(&call, "GET");
+        pb_site_call_set_method(&call, "atoll.qemu.v1.Qemu.GetConfig");
+        pb_site_call_set_form(&call, form, strlen(form));
+        assert_int_equal(site_request_read(&call, &arena, &request, NULL), ATL_OK);
+        assert_int_equal(site_request_write(&call, &request, &arena, &target, NULL),
+                         i == 0 ? ATL_OK : ATL_E_INVALID);
+        assert_true(atl_text_is(target.path, i == 0 ? "/nodes/n/qemu/100/config?current=1" : NULL));
+    }
+}
+
+static void only_json_comes_back(ATL_UNUSED void **state)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    assert_int_equal(site_answer_read(200, "", "<script>", &arena)->status, 502);
+    assert_int_equal(site_answer_read(302, "", "{}", &arena)->status, 502);
+    assert_int_equal(site_answer_read(401, "", "{}", &arena)->status, SITE_STATUS_AWAY);
+    assert_string_equal(site_answer_read(500, "no such VM", "<html>", &arena)->body.data,
+                        "{\"data\":null,\"message\":\"no such VM\"}");
+}
+
+static void a_proof_holds_for_one_nonce_and_one_list(ATL_UNUSED void **state)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *secret = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAE=";
+    const char *key = atl_site_proof_public_key(secret, &arena);
+    const char *signature = atl_site_proof_sign(secret, "one", "AA", &arena);
+    assert_true(atl_site_proof_verify(key, "one", "AA", signature));
+    assert_false(atl_site_proof_verify(key, "two", "AA", signature));
+    assert_false(atl_site_proof_verify(key, "one", "AA,BB", signature));
+}
+
+static void addresses_and_tokens_work_as_people_write_them(ATL_UNUSED void **state)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    static const char *const wanted[] = {"a:8006", "b:443", "[fd00::1]:8006", "[fd00::2]:9",
+                                         "c.example.org:8006"};
+    struct site_addresses addresses;
+    assert_int_equal(site_addresses_read("a, b:443 fd00::1,[fd00::2]:9;https://c.example.org:8006/#v1:0",
+                                         &arena, &addresses, NULL),
+                     ATL_OK);
+    for (size_t i = 0; i < ATL_COUNT(wanted); i++)
+        assert_string_equal(addresses.items[i].authority, wanted[i]);
+    assert_int_equal(site_addresses_read("user@host", &arena, &addresses, NULL), ATL_E_INVALID);
+    assert_string_equal(site_token_read("\xef\xbb\xbf PVEAPIToken=a@pve!ci=1-2\r\n", &arena), "a@pve!ci=1-2");
+    assert_null(site_token_read("a@pve!ci=1\r\nHost: x", &arena));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(no_privilege_opens_more_methods_than_at_home),
+        cmocka_unit_test(rules_reach_a_guest_as_the_manual_says),
+        cmocka_unit_test(a_parameter_cannot_change_the_path),
+        cmocka_unit_test(only_json_comes_back),
+        cmocka_unit_test(a_proof_holds_for_one_nonce_and_one_list),
+        cmocka_unit_test(addresses_and_tokens_work_as_people_write_them),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
