@@ -123,7 +123,7 @@ class Recovery(unittest.TestCase):
 
     def assert_moved(self, source: int, target: int) -> None:
         self.assertEqual((self.running(source), self.running(target)), (set(), {VM, CT}))
-        self.assertEqual([self.config(source, guest)["lock"] for guest in self.guests_on(source)], ["migrate"] * 2)
+        self.assertEqual([self.config(source, guest)["lock"] for guest in self.guests_on(source)], ["standby"] * 2)
         counts = self.counts_in_guests(target)
         self.assertEqual(counts, self.counts_on_disks(source))
         self.assertGreater(min(counts), self.rounds * 1000000)
@@ -134,7 +134,7 @@ class Recovery(unittest.TestCase):
         self.start_writes(FAR)
         with self.assertRaisesRegex(TaskError, "no usable backup"):
             self.perform("check")
-        self.testbed.atoll(1, "node", "check")
+        self.testbed.atoll(1, "node", "check", "n1")
         self.assertIn("plan-failing", [row["code"] for row in self.home.get("/cluster/warnings")])
         self.back_up()
         self.assertEqual([(row["vmid"], row["state"], row["node"], row["data-age"] < LIMIT_S) for row in self.perform("check")["guests"]],
@@ -182,7 +182,7 @@ class Recovery(unittest.TestCase):
 
     def test_5_a_move_that_fails_starts_the_guests_again(self) -> None:
         self.kill_at("move", "stop")
-        self.far.put(f"/nodes/n2/lxc/{CT}/config", lock="snapshot")
+        self.far.put(f"/nodes/n2/lxc/{CT}/config", lock="fstrim")
         with self.assertRaisesRegex(TaskError, f"guest {CT}"):
             self.perform("move")
         self.far.put(f"/nodes/n2/lxc/{CT}/config", delete="lock")

@@ -44,16 +44,7 @@ class RollingUpgrade(unittest.TestCase):
     def setUp(self) -> None:
         for node in (1, 2, 3):
             if self.testbed.node(node).running():
-                self.hide_packages(node)
-
-    def hide_packages(self, node: int, sources: str = "") -> None:
-        apt = self.folder / f"apt{node}"
-        for name in ("lists/partial", "archives/partial", "apt.conf.d", "preferences.d", "sources.list.d"):
-            (apt / name).mkdir(parents=True, exist_ok=True)
-        (apt / "status").touch()
-        (apt / "sources.list").write_text(sources)
-        (apt / "apt.conf").write_text(f'Dir {{ State "{apt}"; State::status "{apt}/status"; Cache "{apt}"; Log "{apt}"; }};\n')
-        self.testbed.exec(node, "mount", "--bind", str(apt), "/etc/apt")
+                self.testbed.hide_packages(node)
 
     def places(self) -> list[tuple[str, str]]:
         return [(row["node"], row["status"]) for row in self.rest.get("/cluster/resources", type="vm")]
@@ -66,7 +57,7 @@ class RollingUpgrade(unittest.TestCase):
         return [row["title"] for row in rows if text in row["title"]]
 
     def test_1_the_first_trouble_stops_the_run(self) -> None:
-        self.hide_packages(2, "deb [trusted=yes] copy:/absent ./\n")
+        self.testbed.hide_packages(2, "deb [trusted=yes] copy:/absent ./\n")
         done = self.testbed.exec(3, "atoll", "node", "upgrade", "--all", "--restart", "never", check=False, timeout=300)
         self.assertIn("stopped at node n2, in the step check: apt-get failed", done.stderr)
         self.assertEqual((self.steps(), self.places()), (["done", "check", "waiting"], [("n1", "running")] * 2))

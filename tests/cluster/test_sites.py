@@ -22,7 +22,8 @@ from support.testbed_guests import Container
 from support.wait import wait_for, wait_for_api
 
 CT, VM, OTHER = "/nodes/n2/lxc/200", "/nodes/n2/qemu/100", "/nodes/n2/qemu/101"
-GUEST_PRIVILEGES = ("VM.Audit", "VM.PowerMgmt", "VM.Console", "VM.Snapshot", "VM.Snapshot.Rollback", "VM.GuestAgent.Audit")
+GUEST_PRIVILEGES = ("VM.Audit", "VM.PowerMgmt", "VM.Console", "VM.Snapshot", "VM.Snapshot.Rollback", "VM.GuestAgent.Audit",
+                    "VM.GuestAgent.Unrestricted")
 
 
 def make_user(rest: Rest, name: str, *rules: tuple[str, str]) -> Rest:
@@ -91,7 +92,7 @@ class Sites(unittest.TestCase):
         with Terminal(self.home, f"/sites/b/api{CT}") as terminal:
             terminal.expect("#")
             terminal.type("seq 50000 >/numbers; cat /numbers; echo $((6 * 7))done\n")
-            self.assertIn("\n49999\r\n50000\r\n", terminal.expect("42done"))
+            self.assertTrue(terminal.expect("42done").split()[-50001:-1] == [str(n + 1) for n in range(50000)])
         node = self.testbed.node(1)
         with Command(node.enter(node.program("atoll"), "--run-dir", node.run_dir, "--site", "b", "ct", "console", "200")) as shell:
             shell.expect("#")
@@ -102,7 +103,7 @@ class Sites(unittest.TestCase):
         volume = self.view.get("/nodes/n2/storage/local/content", content="backup")[0]["volid"]
         path = f"/nodes/n2/storage/local/file-restore/download?volume={volume}&filepath="
         status, _, headers, body = self.view.raw("GET", path + base64.b64encode(b"/numbers").decode())
-        self.assertEqual((status, headers["content-type"], len(body.split())), (200, "application/octet-stream", 50000))
+        self.assertEqual((status, headers["Content-Type"], len(body.split())), (200, "application/octet-stream", 50000))
         self.assertEqual(self.view.raw("GET", path + base64.b64encode(b"/no").decode())[0], 500)
 
     def test_03_own_roles_apply_to_parts_of_the_site(self) -> None:
@@ -137,7 +138,7 @@ class Sites(unittest.TestCase):
         others = set(self.home.get("/access/roles/Administrator")) - set(GUEST_PRIVILEGES)
         values = {"node": "n2", "vmid": "999", "pos": "0", "timeframe": "hour", "port": "5900", "feature": "clone"}
         for number, (top, privileges) in enumerate([*(("/vms/999", name) for name in GUEST_PRIVILEGES), ("", ",".join(others))]):
-            name = f"user{number}"
+            name = f"twin{number}"
             for rest in (self.home, self.far):
                 rest.post("/access/roles", roleid=name, privs=privileges)
             view = SiteRest(make_user(self.home, name, (f"/sites/b{top}", name)))
@@ -153,20 +154,21 @@ class Sites(unittest.TestCase):
                 answer = link.getresponse()
                 answer.read()
                 if answer.status != 403:
-                    self.assertEqual(answer.status, twin.raw(verb, path)[0], (privileges, verb, path))
+                    status = twin.raw(verb, path)[0]
+                    self.assertEqual(answer.status, 595 if status == 401 else status, (privileges, verb, path))
                     passed.append(path)
             self.assertEqual(any("/999/" in path for path in passed), bool(top), (privileges, passed))
 
     def test_05_a_renewed_certificate_keeps_the_link(self) -> None:
         old = fingerprint_of(self.far)
-        self.testbed.atoll(2, "certificate", "issue", "--force", "1")
+        self.testbed.atoll(2, "certificate", "issue")
         wait_for("the new certificate", 20, lambda: fingerprint_of(self.far) != old)
         self.testbed.kill(2, "api-gateway")
         wait_for_api("its acceptance", LIMIT_S, lambda: self.view.get("/version")
                      and self.home.get("/sites/b")["fingerprint"] == fingerprint_of(self.far))
 
     def test_06_a_site_without_events_is_polled_and_trusted_by_its_authority(self) -> None:
-        self.testbed.atoll(2, "certificate", "issue", "--force", "1")
+        self.testbed.atoll(2, "certificate", "issue")
         settings = {"site": "pve", "addresses": f"https://{self.testbed.address(2)}:8006/", "token": self.far.token}
         self.testbed.kill(2, "api-gateway")
         wait_for_api("the gateway", LIMIT_S, lambda: self.far.get("/version"))
@@ -217,7 +219,16 @@ class Sites(unittest.TestCase):
         self.testbed.heal()
         wait_for_status(self.home, "online")
 
-    def test_09_the_link_ends_on_either_side(self) -> None:
+    def test_09_the_rolling_upgrade_runs_at_the_site(self) -> None:
+        self.testbed.atoll(1, "site", "bulk", "run", "--action", "shutdown", "--guests", "b/100,b/200")
+        self.testbed.hide_packages(2, "deb [trusted=yes] copy:/absent ./\n")
+        with self.assertRaisesRegex(TaskError, "site 'b': node n2: apt-get failed"):
+            self.home.wait(self.home.post("/cluster/sites/upgrade", sites="b", restart="never"))
+        self.testbed.hide_packages(2)
+        self.home.wait(self.home.post("/cluster/sites/upgrade", sites="b", restart="never"))
+        self.assertEqual([row["step"] for row in self.far.get("/cluster/upgrade")], ["done"])
+
+    def test_10_the_link_ends_on_either_side(self) -> None:
         make_user(self.home, "bob", ("/sites/b/vms/100", "PVEVMUser"))
         self.far.delete("/access/users/site-a@pve")
         self.assertEqual(self.view.raw("GET", "/version")[0], 595)

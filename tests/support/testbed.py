@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 import time
+from pathlib import Path
 from typing import Any
 
 from .cli import atoll_command, set_password_args
@@ -273,6 +274,16 @@ class Testbed:
         if check and done.returncode != 0:
             raise NodeError(f"run {' '.join(command)} on n{which}", done.stderr.strip() or done.stdout.strip())
         return done
+
+    def hide_packages(self, which: Which, sources: str = "") -> None:
+        """Lets the node's APT work on empty lists, so that an upgrade changes nothing on this machine."""
+        apt = Path(self.node(which).state_dir, "apt")
+        for name in ("lists/partial", "archives/partial", "apt.conf.d", "preferences.d", "sources.list.d"):
+            (apt / name).mkdir(parents=True, exist_ok=True)
+        (apt / "status").touch()
+        (apt / "sources.list").write_text(sources)
+        (apt / "apt.conf").write_text(f'Dir {{ State "{apt}"; State::status "{apt}/status"; Cache "{apt}"; Log "{apt}"; }};\n')
+        self.exec(which, "mount", "--bind", str(apt), "/etc/apt")
 
     def etcdctl(self, which: Which, addresses: list[str], *args: str, check: bool = True) -> subprocess.CompletedProcess[str]:
         """Runs etcdctl on a node, with its certificates, against the etcd members at these addresses."""

@@ -79,8 +79,8 @@ static enum atl_code check_restore(struct compute_op *op, struct atl_error *err)
                         worker->spec->vmid);
     if (restore->resumes)
         return compute_unfinished_drives_read(&worker->file, restore, &task->live.names, err);
-    if (compute_guest_lock_is(worker->file.main->state->lock, "migrate"))
-        ATL_TRY(compute_vm_write_note(worker, "old-lock", "migrate", err));
+    if (compute_restore_passes_lock(worker->file.main->state->lock, NULL, true))
+        ATL_TRY(compute_vm_write_note(worker, "old-lock", worker->file.main->state->lock, err));
     task->was_unfinished = worker->file.main->state->unfinished_restore != NULL;
     if (restore->in_place)
         task->in_place = compute_vm_plan_in_place(worker);

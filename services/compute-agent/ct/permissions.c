@@ -14,9 +14,10 @@ enum atl_code compute_ct_check_lock_permission(struct compute_ct_module *module,
     if (lock == NULL)
         return ATL_OK;
     /* The agent would take these for an interrupted operation, and clean up after it. */
-    if (strcmp(lock, "backup") != 0 && strcmp(lock, "fstrim") != 0 && strcmp(lock, "mounted") != 0)
-        return atl_fail(err, ATL_E_INVALID, "lock", "only tasks set '%s'; use backup, fstrim or mounted",
-                        lock);
+    if (strcmp(lock, "backup") != 0 && strcmp(lock, "fstrim") != 0 && strcmp(lock, "mounted") != 0 &&
+        strcmp(lock, "standby") != 0)
+        return atl_fail(err, ATL_E_INVALID, "lock",
+                        "only tasks set '%s'; use backup, fstrim, mounted or standby", lock);
     return compute_require_host(module->compute, request, "lock", "setting a lock", err);
 }
 

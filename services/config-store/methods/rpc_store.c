@@ -388,10 +388,11 @@ static enum atl_code guard_guests(const struct config_service *config, struct co
     return ATL_OK;
 }
 
-static enum atl_code build_txn(struct config_service *config, const char *service,
+static enum atl_code build_txn(struct config_service *config, const struct atl_principal *caller,
                                const Atoll__Store__V1__TxnRequest *message, struct atl_arena *arena,
                                struct config_txn *txn, struct atl_list *ret_notes, struct atl_error *err)
 {
+    const char *service = caller->service;
     if (message->n_compare > CONFIG_TXN_COMPARES_MAX || message->n_operation > CONFIG_TXN_OPS_MAX)
         return atl_fail(err, ATL_E_LIMIT, "operation",
                         "a transaction may have at most %d compares and %d operations",
@@ -429,7 +430,8 @@ static enum atl_code build_txn(struct config_service *config, const char *servic
                                      .op_count = txn->op_count,
                                      .is_by_editor = is_mount || strcmp(service, "cli") == 0,
                                      .keeps_references =
-                                         message->keeps_references || strcmp(service, "config-store") == 0};
+                                         message->keeps_references ||
+                                         (strcmp(service, "config-store") == 0 && caller->task != NULL)};
     ATL_TRY(follow_removals(config, &removal, frees_id, message->n_operation, err));
     txn->op_count = removal.op_count;
     *ret_notes = removal.notes;
@@ -484,7 +486,7 @@ static bool attempt_txn(void *user)
     struct config_change_queue *queue = config_store_change_queue(write_op->config->store);
     struct config_txn txn = {.op_count = 0};
     struct atl_error error;
-    enum atl_code code = build_txn(write_op->config, atl_request_principal(request)->service, write_op->input,
+    enum atl_code code = build_txn(write_op->config, atl_request_principal(request), write_op->input,
                                    atl_request_arena(request), &txn, &write_op->notes, &error);
     if (code == ATL_OK && atl_request_remaining(request) <= 0)
         code = atl_fail(&error, ATL_E_DEADLINE, NULL, "too many changes were queued before this one");

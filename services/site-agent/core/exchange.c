@@ -108,7 +108,8 @@ Atoll__Site__V1__Answer *site_answer_read(long status, const char *reason, const
 {
     ATL_JSON_AT_EXIT json_object *parsed = atl_json_parse(body, strlen(body));
     if (status == 401) /* a client would end its own session */
-        return site_answer_failure(SITE_STATUS_AWAY, "the site refuses the token", arena);
+        return site_answer_failure(SITE_STATUS_AWAY, "the site refuses the token, or a ticket in the request",
+                                   arena);
     if (status == 200 && parsed != NULL)
         return site_answer_new(200, body, arena);
     if (status < 400 || status > 599)

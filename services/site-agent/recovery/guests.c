@@ -54,9 +54,15 @@ enum atl_code site_guest_wait_idle(const struct site_guest *guest, struct atl_er
     return ATL_OK;
 }
 
-static bool is_held(const struct site_run *run, json_object *settings)
+/* Atoll would take the lock migrate for an interrupted migration, but Proxmox VE has no better one. */
+static const char *standby_lock(const struct site_run *run, const struct site_guest *guest)
 {
-    return strcmp(atl_json_text(settings, "lock"), "migrate") == 0 &&
+    return guest->api->site == NULL || run->site_is_atoll ? "standby" : "migrate";
+}
+
+static bool is_held(const struct site_run *run, const struct site_guest *guest, json_object *settings)
+{
+    return strcmp(atl_json_text(settings, "lock"), standby_lock(run, guest)) == 0 &&
            site_list_has(atl_json_text(settings, "tags"), run->standby_tag);
 }
 
@@ -64,13 +70,14 @@ enum atl_code site_guest_hold(struct site_run *run, const struct site_guest *gue
 {
     json_object *settings = NULL;
     ATL_TRY(site_guest_call(guest, "GET /config", NULL, &settings, err));
-    if (is_held(run, settings))
+    if (is_held(run, guest, settings))
         return ATL_OK;
     const char *tags =
         site_tags_change(atl_json_text(settings, "tags"), run->standby_tag, true, &run->scratch.arena);
-    return site_guest_call(guest, "PUT /config",
-                           SITE_PARAMS({"lock", "migrate"}, {"tags", tags}, {"delete", "onboot,protection"}),
-                           NULL, err);
+    return site_guest_call(
+        guest, "PUT /config",
+        SITE_PARAMS({"lock", standby_lock(run, guest)}, {"tags", tags}, {"delete", "onboot,protection"}),
+        NULL, err);
 }
 
 enum atl_code site_guest_unlock(struct site_run *run, const struct site_guest *guest,
@@ -80,7 +87,7 @@ enum atl_code site_guest_unlock(struct site_run *run, const struct site_guest *g
     const char *lock = atl_json_text(*ret_settings, "lock");
     if (lock[0] == '\0')
         return ATL_OK;
-    if (!is_held(run, *ret_settings))
+    if (!is_held(run, guest, *ret_settings))
         return atl_fail(err, ATL_E_CONFLICT, NULL, "it is locked (%s) on node %s", lock, guest->node);
     return site_guest_call(
         guest, "PUT /config",

@@ -8,8 +8,9 @@ static enum atl_code start_backup(struct site_run *run, struct site_passage *pas
                                   const struct site_guest *guest, bool is_rescue, struct atl_error *err)
 {
     json_object *upid = NULL;
-    const char *note = atl_arena_format(&run->scratch.arena, "%s, recovery plan %s",
-                                        is_rescue ? SITE_RESCUE_NOTE : "Move", run->plan->plan);
+    const char *note =
+        atl_arena_format(&run->scratch.arena, "%s%s",
+                         is_rescue ? SITE_RESCUE_NOTE ", recovery plan " : SITE_MOVE_NOTE, run->plan->plan);
     ATL_TRY(
         site_api_call(guest->api, "POST /nodes/{node}/vzdump",
                       SITE_PARAMS({"node", guest->node}, {"vmid", site_number(&run->scratch, guest->vmid)},
@@ -110,8 +111,8 @@ static enum atl_code check_still_stopped(struct site_run *run, const struct site
                                       {"typefilter", site_guest_is_vm(source) ? "qmstart" : "vzstart"}),
                           &starts, err));
 
-    bool has_run = strcmp(atl_json_text(status, "status"), "stopped") != 0 ||
-                   strcmp(atl_json_text(status, "lock"), "migrate") != 0;
+    bool has_run =
+        strcmp(atl_json_text(status, "status"), "stopped") != 0 || atl_json_text(status, "lock")[0] == '\0';
     for (size_t i = 0; i < atl_json_length(starts); i++) {
         json_object *start = atl_json_at(starts, i);
         has_run |= atl_json_number(start, "starttime") >= backup.start &&

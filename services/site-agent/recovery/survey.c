@@ -71,6 +71,14 @@ enum atl_code site_passage_read_backup(const struct site_passage *passage, const
     return ATL_OK;
 }
 
+static bool is_member(const struct site_run *run, uint32_t vmid)
+{
+    for (size_t i = 0; i < run->state->n_members; i++)
+        if (run->state->members[i]->vmid == vmid)
+            return true;
+    return false;
+}
+
 static enum atl_code choose_backup(const struct survey *survey, struct site_passage *passage,
                                    json_object **ret_settings, struct atl_error *err)
 {
@@ -78,6 +86,13 @@ static enum atl_code choose_backup(const struct survey *survey, struct site_pass
     Atoll__Recovery__V1__Member *member = passage->member;
     json_object *backup = site_plan_choose_backup(
         survey->backups, member->vmid, member->type[0] != '\0' ? member->type : NULL, run->options->before);
+    /* A return leaves its last backup under the id that the guest had here. */
+    json_object *returned = site_plan_choose_backup(
+        survey->backups, member->vmid + run->plan->settings->id_offset, member->type, run->options->before);
+    if (atl_text_is(atl_text_after(atl_json_text(returned, "notes"), SITE_MOVE_NOTE), run->plan->plan) &&
+        atl_json_number(returned, "ctime") > atl_json_number(backup, "ctime") &&
+        !is_member(run, member->vmid + run->plan->settings->id_offset))
+        backup = returned;
     if (backup == NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL, "storage '%s' has no usable backup of it%s",
                         run->read_storage, run->options->has_before ? " before that time" : "");

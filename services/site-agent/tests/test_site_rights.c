@@ -85,7 +85,7 @@ static void no_privilege_opens_more_methods_than_at_home(ATL_UNUSED void **state
         assert_int_equal(compare_methods(atl_priv_names[i], "/"), 2 * of_pool);
         effective += of_pool > 0;
     }
-    assert_int_equal(effective, 6);
+    assert_int_equal(effective, 7); /* VM.GuestAgent.Unrestricted includes VM.GuestAgent.Audit */
 }
 
 static void rules_reach_a_guest_as_the_manual_says(ATL_UNUSED void **state)

@@ -31,7 +31,7 @@ enum atl_code compute_restore_check_finished(const struct compute_guest_kind *ki
 
 bool compute_restore_passes_lock(const char *lock, const char *unfinished, bool is_in_place)
 {
-    if (compute_guest_lock_is(lock, "migrate"))
+    if (compute_guest_lock_is(lock, "migrate") || compute_guest_lock_is(lock, "standby"))
         return is_in_place;
     return unfinished != NULL &&
            (compute_guest_lock_is(lock, "restore") || compute_guest_lock_is(lock, "disk"));
