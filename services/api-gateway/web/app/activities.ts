@@ -34,8 +34,16 @@ export function beginActivity(label: string, cancel: () => void): Reporter {
     };
 }
 
+const guards: (() => boolean)[] = [];
+
+/** Tells whether closing the page would end an upload or a shell. */
+export function holdsWork(): boolean {
+    return guards.some((isNeeded) => isNeeded());
+}
+
 /** Lets the browser ask before the page closes, while the condition holds. */
 export function guardPage(isNeeded: () => boolean): void {
+    guards.push(isNeeded);
     addEventListener('beforeunload', (event) => {
         // A browser refuses to ask a user who has not touched the page.
         if (session.peek() && navigator.userActivation.hasBeenActive && isNeeded()) event.preventDefault();

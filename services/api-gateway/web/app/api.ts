@@ -1,10 +1,12 @@
 // The client of the REST API.
 import { encodeRequest, type Params } from '../core/request';
+import { siteOfMethod } from '../core/site';
 import type { Api, Method } from '../gen/api';
 import { t } from '../texts/common';
 import { language } from '../words/words';
 import { learnCodes, say, type Coded } from './messages';
 import { stored } from './settings';
+import { currentSite } from './site';
 
 const TIMEOUT_MS = 90_000;
 
@@ -60,6 +62,8 @@ export function failedFor(
 }
 
 export interface RequestOptions {
+    /** By default the site that the page shows. */
+    site?: string;
     signal?: AbortSignal;
     headers?: Record<string, string>;
 }
@@ -76,7 +80,8 @@ export interface Answer<T> {
 
 /** Like request(), but returns the whole answer, with "total" and the other keys beside "data". */
 export async function requestAnswer<T>(method: string, params: Params = {}, options: RequestOptions = {}) {
-    const { verb, url, body } = encodeRequest(method, params);
+    const site = options.site ?? siteOfMethod(method, currentSite);
+    const { verb, url, body } = encodeRequest(method, params, site);
     const used = session.peek();
     const headers = {
         'Atoll-Codes': '1',

@@ -1,13 +1,15 @@
 // Runs an action for many guests as a task of the server, so that closing the page stops nothing.
-import { resultsOfBulkLog } from '../core/progress';
+import { resultsOfBulkLog, resultsOfSiteLog } from '../core/progress';
 import type { Params } from '../core/request';
 import type { Guest } from '../core/resource';
+import { LOCAL } from '../core/site';
 import { outcomeOf, parseUpid, placeOfTask, type Task } from '../core/task';
 import { bulkRanToEnd, bulkStoppedGuest } from '../core/wording';
 import { request, requestAnswer } from './api';
+import { refusalFor } from './guest-actions';
 import { beginRun, endRun, type Run } from './guest-calls';
-import { lacks } from './rights';
-import { followTask } from './tasks';
+import { currentSite, isLocal } from './site';
+import { followTask, waitForExit } from './tasks';
 
 /** A request takes at most 1,024 parameters. */
 const GUESTS_PER_TASK = 1000;
@@ -20,11 +22,13 @@ export interface BulkAction {
     undo?: (done: Guest[]) => void;
 }
 
-async function readLog({ node, upid }: Task): Promise<string[]> {
+async function readLog({ node, upid }: Task, site?: string): Promise<string[]> {
     const lines: string[] = [];
     for (;;) {
         const params = { node, upid, start: lines.length, limit: LINES_PER_READ };
-        const log = await requestAnswer<{ t: string }[]>('GET /nodes/{node}/tasks/{upid}/log', params);
+        const log = await requestAnswer<{ t: string }[]>('GET /nodes/{node}/tasks/{upid}/log', params, {
+            site,
+        });
         lines.push(...log.data.map((line) => line.t));
         if (!log.data.length || lines.length >= (log.total ?? 0)) return lines;
     }
@@ -47,21 +51,41 @@ async function runPart(run: Run, guests: Guest[], { verb, params }: BulkAction):
     }
 }
 
+/** The task of the local cluster works on the guests of all other sites. */
+async function runAtSites(run: Run, guests: Guest[], { verb }: BulkAction): Promise<void> {
+    const keyOf = ({ site = currentSite, vmid }: Guest) => `${site}/${vmid}`;
+    const params = { action: verb, guests: guests.map(keyOf).join(',') };
+    const task = parseUpid(await request('POST /cluster/sites/bulk', params))!;
+    run.link = placeOfTask(task.upid, LOCAL);
+    const { status } = await (isLocal ? followTask(task) : waitForExit(task, LOCAL));
+    if (outcomeOf(status) !== 'failed') return;
+    const results = resultsOfSiteLog(await readLog(task, LOCAL));
+    for (const item of guests) {
+        const error = results.get(keyOf(item)) ?? status;
+        if (error !== 'OK') run.failures.push({ item, error });
+    }
+}
+
 /** Reports like runForGuests(). */
 export async function runOnServer(action: BulkAction, guests: Guest[]): Promise<Guest[]> {
     const run = beginRun(action.label, guests);
     const privilege = action.verb === 'migrate' ? 'VM.Migrate' : 'VM.PowerMgmt';
     const allowed: Guest[] = [];
     for (const item of guests) {
-        const error = lacks(`/vms/${item.vmid}`, privilege); // one such guest would fail the whole request
+        const error = refusalFor(item, privilege); // one such guest would fail the whole request
         if (error) run.failures.push({ item, error });
         else allowed.push(item);
     }
-    for (let first = 0; first < allowed.length; first += GUESTS_PER_TASK) {
-        const part = allowed.slice(first, first + GUESTS_PER_TASK);
-        const failAll = (error: unknown) => run.failures.push(...part.map((item) => ({ item, error })));
-        if (run.skipped.length) run.skipped.push(...part);
-        else await runPart(run, part, action).catch(failAll);
-    }
+    const runParts = async (all: Guest[], runOne: typeof runPart) => {
+        for (let first = 0; first < all.length; first += GUESTS_PER_TASK) {
+            const part = all.slice(first, first + GUESTS_PER_TASK);
+            const failAll = (error: unknown) => run.failures.push(...part.map((item) => ({ item, error })));
+            if (run.skipped.length) run.skipped.push(...part);
+            else await runOne(run, part, action).catch(failAll);
+        }
+    };
+    const isFar = ({ site = currentSite }: Guest) => site !== LOCAL && action.verb !== 'migrate';
+    const [near, far] = [allowed.filter((guest) => !isFar(guest)), allowed.filter(isFar)];
+    await Promise.all([runParts(near, runPart), runParts(far, runAtSites)]);
     return endRun(run, (rest) => runOnServer(action, rest), action.undo);
 }

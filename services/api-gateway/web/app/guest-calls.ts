@@ -10,6 +10,8 @@ import { describeError, request } from './api';
 import { busyGuests } from './busy-guests';
 import { connection, refresh } from './live';
 import { store } from './resources';
+import { withSite } from './site';
+import { others, refreshSites } from './sites';
 import { notifyDone, waitForTask } from './tasks';
 
 const CALLS_AT_ONCE = 4;
@@ -27,13 +29,13 @@ export function markIdle(guests: Guest[], label: string): void {
 
 /** Calls a method below a guest: requestGuest(guest, 'POST', '/status/start'). */
 export function requestGuest<T = unknown>(guest: Guest, verb: string, below: string, params: Params = {}) {
-    const { node, type, vmid } = guest;
-    return request<T>(`${verb} /nodes/{node}/${type}/{vmid}${below}`, { node, vmid, ...params });
+    const { site, node, type, vmid } = guest;
+    return request<T>(`${verb} /nodes/{node}/${type}/{vmid}${below}`, { node, vmid, ...params }, { site });
 }
 
 export function nameGuests(guests: Guest[]): string {
     return guests.length === 1
-        ? `${guests[0].name} (${guests[0].vmid})`
+        ? `${guests[0].name} (${withSite(guests[0].vmid, guests[0].site)})`
         : t('count', { count: guests.length });
 }
 
@@ -69,6 +71,7 @@ export async function endRun(
 ): Promise<Guest[]> {
     const { label, guests, skipped, link, warned } = run;
     if (connection.peek() !== 'live' || guests.length === 1) await refresh();
+    if (guests.some(({ site }) => site)) await refreshSites(true);
     markIdle(guests, label);
     const undone = new Set([...run.failures.map(({ item }) => item), ...skipped]);
     const done = guests.filter((guest) => !undone.has(guest));
@@ -107,9 +110,10 @@ export async function runForGuests(
     run.failures = await runEach(guests, CALLS_AT_ONCE, async (guest) => {
         if (cancelled) return run.skipped.push(guest);
         try {
-            const answer = await call((store.peek(guest.id) as Guest | undefined) ?? guest); // it may have moved
-            if (total === 1 && parseUpid(answer)) run.link = placeOfTask(answer as string);
-            if (await waitForTask(answer)) run.warned = true;
+            const latest = (guest.site ? others : store).peek(guest.id); // it may have moved
+            const answer = await call((latest as Guest | undefined) ?? guest);
+            if (total === 1 && parseUpid(answer)) run.link = placeOfTask(answer as string, guest.site);
+            if (await waitForTask(answer, guest.site)) run.warned = true;
         } finally {
             if (total > 1) markIdle([guest], label);
             activity?.report(++count / total, t('progress', { count, total }));

@@ -6,6 +6,8 @@ import { GuestNames } from '../ui/guest-names';
 import { t } from '../texts/guest-actions';
 import { runOnServer, type BulkAction } from './guest-bulk';
 import { nameGuests, noteOverruled, requestGuest, runForGuests } from './guest-calls';
+import { isLocal } from './site';
+import { isLimitedAt } from './sites';
 
 export type Power = 'start' | 'resume' | 'shutdown' | 'reboot' | 'suspend' | 'hibernate' | 'reset' | 'stop';
 
@@ -18,6 +20,7 @@ const CALLS: Partial<Record<Power, [string, Params]>> = {
 function bulkActionOf(verb: Power, guests: Guest[]): Pick<BulkAction, 'verb' | 'params'> | undefined {
     if (verb === 'start') return { verb };
     if (verb === 'shutdown') return { verb, params: { 'force-stop': false } };
+    if (!isLocal || guests.some(({ site }) => site)) return undefined;
     if (verb === 'hibernate') return { verb: 'suspend', params: { 'to-disk': true } };
     return verb === 'suspend' && guests.every(({ type }) => type === 'qemu') ? { verb } : undefined;
 }
@@ -44,7 +47,13 @@ export async function setPower(verb: Power, guests: Guest[]): Promise<void> {
         await runForGuests(
             label,
             guests,
-            (guest) => requestGuest(guest, 'POST', `/status/${command}`, params),
+            (guest) =>
+                requestGuest(
+                    guest,
+                    'POST',
+                    `/status/${command}`,
+                    verb === 'stop' && isLimitedAt(guest.site) ? {} : params,
+                ),
             undo,
         );
 }

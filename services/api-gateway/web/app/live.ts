@@ -5,6 +5,7 @@ import { outcomeOf, parseUpid, type Task } from '../core/task';
 import { readClusterOptions } from './cluster-options';
 import { loadPermissions, permissions } from './rights';
 import { readResources, store } from './resources';
+import { isLocal } from './site';
 import { noteTasks, readTasks } from './tasks';
 
 const POLL_MS = 5_000;
@@ -139,7 +140,7 @@ export function follow(): () => void {
         }
         visibleAtMs = Date.now();
         if (stream && connection.peek() === 'live') return;
-        if (!stream) openStream();
+        if (!stream && isLocal) openStream(); // another site's events do not reach the page
         const large = connection.peek() === 'polling' && store.ids.peek().length > LARGE_CLUSTER;
         if (!refreshing && !(large && Date.now() - currentAtMs.peek() < LARGE_POLL_MS)) void refresh();
     };

@@ -3,6 +3,7 @@ import { signal } from '@preact/signals';
 import type { Guest, Resource, ResourceRow } from '../core/resource';
 import { Store } from '../core/store';
 import { request } from './api';
+import { isLocal } from './site';
 
 export const store = new Store();
 /** False until the first answer has arrived. */
@@ -39,6 +40,7 @@ export async function readResources(): Promise<void> {
     const rows = await request<ResourceRow[]>('GET /cluster/resources');
     if (turn < applied) return;
     applied = turn;
-    store.load(rows);
+    // A site must not pass its guests off as those of another one.
+    store.load(isLocal ? rows : rows.map((row) => ({ ...row, site: null })));
     loaded.value = true;
 }

@@ -1,10 +1,13 @@
 // The recent tasks of the cluster, and the way to start one.
-import { signal } from '@preact/signals';
+import { computed, signal } from '@preact/signals';
+import { splitAddress } from '../core/site';
 import { findingsOf, mergeTasks, outcomeOf, parseUpid, placeOfTask, type Task } from '../core/task';
 import { notify, notifyError, type NoticeOptions } from '../ui/notices';
 import { t } from '../texts/common';
 import { ApiError, request, TaskError } from './api';
 import { refresh } from './live';
+import { currentSite } from './site';
+import { otherTasks } from './sites';
 
 const KEPT_TASKS = 200;
 const MAX_FAILED_POLLS = 60;
@@ -13,6 +16,11 @@ const SHOWN_WARNINGS = 3;
 
 /** The newest task is the first. */
 export const tasks = signal<Task[]>([]);
+
+/** The same with the tasks of the other sites. */
+export const allTasks = computed(() =>
+    [...tasks.value, ...otherTasks.value].sort((a, b) => b.starttime - a.starttime),
+);
 
 export function noteTasks(reports: Task[]): void {
     tasks.value = mergeTasks(tasks.peek(), reports, KEPT_TASKS);
@@ -29,13 +37,13 @@ interface TaskEnd {
 }
 
 /** Returns undefined while the task runs. */
-async function readEnd({ node, upid }: Task): Promise<TaskEnd | undefined> {
+async function readEnd({ node, upid }: Task, site?: string): Promise<TaskEnd | undefined> {
     const { status, exitstatus, reason, warned } = await request<{
         status: string;
         exitstatus?: string;
         reason?: string;
         warned?: Task['warned'];
-    }>('GET /nodes/{node}/tasks/{upid}/status', { node, upid });
+    }>('GET /nodes/{node}/tasks/{upid}/status', { node, upid }, { site });
     return status === 'running' ? undefined : { status: exitstatus ?? 'unknown', reason, warned };
 }
 
@@ -44,11 +52,11 @@ export async function readExitStatus(task: Task): Promise<string | undefined> {
     return (await readEnd(task))?.status;
 }
 
-async function waitForExit(task: Task): Promise<TaskEnd> {
+export async function waitForExit(task: Task, site?: string): Promise<TaskEnd> {
     for (let delayMs = 200, failures = 0; ; delayMs = Math.min(2000, delayMs * 1.5)) {
         await new Promise((resolve) => setTimeout(resolve, delayMs));
         try {
-            const end = await readEnd(task);
+            const end = await readEnd(task, site);
             if (end?.status) return end;
             failures = 0;
         } catch (error) {
@@ -68,11 +76,13 @@ export async function followTask(task: Task): Promise<TaskEnd> {
 
 /**
  * Waits for the task that an answer names, and throws if it fails. Resolves to whether it has warnings.
- * Any other answer counts as "OK".
+ * Any other answer counts as "OK". `site` is set if another site has answered.
  */
-export async function waitForTask(answer: unknown): Promise<boolean> {
+export async function waitForTask(answer: unknown, site?: string): Promise<boolean> {
     const task = parseUpid(answer);
-    const { status, reason, warned }: TaskEnd = task ? await followTask(task) : { status: 'OK' };
+    const { status, reason, warned }: TaskEnd = task
+        ? await (site ? waitForExit(task, site) : followTask(task))
+        : { status: 'OK' };
     if (outcomeOf(status) === 'failed') throw new TaskError(status, reason);
     return outcomeOf(status, warned) === 'warning';
 }
@@ -82,7 +92,10 @@ async function readWarnings(link: string): Promise<string[]> {
     const task = parseUpid(decodeURIComponent(link.slice(link.lastIndexOf('/') + 1)));
     if (!task) return [];
     const params = { node: task.node, upid: task.upid, limit: SEARCHED_LINES };
-    const log = await request<{ t: string }[]>('GET /nodes/{node}/tasks/{upid}/log', params).catch(() => []);
+    const [site] = splitAddress(link, currentSite);
+    const log = await request<{ t: string }[]>('GET /nodes/{node}/tasks/{upid}/log', params, { site }).catch(
+        () => [],
+    );
     return findingsOf(log.map((line) => line.t))
         .slice(0, SHOWN_WARNINGS)
         .map(({ text }) => text);

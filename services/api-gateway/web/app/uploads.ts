@@ -7,6 +7,7 @@ import { t } from '../texts/upload';
 import { beginActivity } from './activities';
 import { learnCodes } from './messages';
 import { ApiError, describeError, session, type Answer } from './api';
+import { currentSite } from './site';
 import { runTask } from './tasks';
 
 export interface Upload {
@@ -18,7 +19,11 @@ export interface Upload {
 
 /** Uses XMLHttpRequest, because fetch() reports no progress of a request's body. Resolves to the task. */
 function send(request: XMLHttpRequest, { file, filename, params }: Upload): Promise<unknown> {
-    const { url, body = [] } = encodeRequest('POST /nodes/{node}/storage/{storage}/upload', params);
+    const { url, body = [] } = encodeRequest(
+        'POST /nodes/{node}/storage/{storage}/upload',
+        params,
+        currentSite,
+    );
     const form = new FormData();
     for (const [name, value] of body) form.append(name, value);
     form.append('filename', file, filename); // the file must be the last part

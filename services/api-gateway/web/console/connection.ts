@@ -1,7 +1,8 @@
 // Opens the session that the address names, and opens it again when it is lost.
-// The address has node, and for a guest also type and vmid. "view" is screen, or a serial port such as serial0.
+// The address has site and node, and for a guest also type and vmid. "view" is screen, or a serial port such as serial0.
 import { signal } from '@preact/signals';
 import { ApiError, describeError, request } from '../app/api';
+import { apiUrl } from '../core/site';
 import { guest, isVm, target, targetPath } from './guest';
 import type { Ticket, Viewer } from './viewer';
 
@@ -67,7 +68,10 @@ async function openSession(element: HTMLElement, own: number): Promise<void> {
     if (own !== attempt) return;
     const query = new URLSearchParams({ port: String(ticket.port), vncticket: ticket.ticket });
     const beganMs = Date.now();
-    socket = new WebSocket(`wss://${location.host}/api2/json${path}/vncwebsocket?${query}`, 'binary');
+    socket = new WebSocket(
+        `wss://${location.host}${apiUrl(target.site, path)}/vncwebsocket?${query}`,
+        'binary',
+    );
     socket.addEventListener('close', ({ code }) => {
         const mayBeBack = isScreen || (target.vmid !== '' && Date.now() - beganMs > SHORT_SESSION_MS);
         if (own === attempt) endOrRetry(element, code === NORMAL_CLOSE && !mayBeBack);

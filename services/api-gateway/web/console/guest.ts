@@ -4,6 +4,7 @@ import { request } from '../app/api';
 import { follow } from '../app/live';
 import { findGuest, store } from '../app/resources';
 import { loadPermissions } from '../app/rights';
+import { currentSite } from '../app/site';
 import type { ConsoleReport } from '../core/console';
 import type { Guest } from '../core/resource';
 
@@ -11,6 +12,7 @@ const address = new URLSearchParams(location.search);
 
 export const isFramed = parent !== window;
 export const target = {
+    site: currentSite,
     node: address.get('node') ?? '',
     vmid: address.get('vmid') ?? '',
     type: address.get('type') === 'lxc' ? 'lxc' : 'qemu',

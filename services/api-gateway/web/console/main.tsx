@@ -10,6 +10,7 @@ import { guestMenu, powerActions } from '../app/guest-actions';
 import { nameGuests } from '../app/guest-calls';
 import { lacks } from '../app/rights';
 import { keepSession, watchInput } from '../app/session';
+import { withSite } from '../app/site';
 import { cdDrives } from '../core/console';
 import type { Guest } from '../core/resource';
 import { Button } from '../ui/button';
@@ -101,7 +102,7 @@ function Tools({ reconnect }: { reconnect: () => void }) {
             <h1 class={`name ${isFramed ? 'framed' : ''}`}>
                 {guest.value && <StateIcon resource={guest.value} />}
                 <span class="ellipsis">
-                    {guest.value ? nameGuests([guest.value]) : target.vmid || target.node}
+                    {guest.value ? nameGuests([guest.value]) : withSite(target.vmid || target.node)}
                 </span>
             </h1>
             {guest.value && <GuestTools shown={guest.value} />}
@@ -148,8 +149,8 @@ function usePage(): void {
 function Console() {
     const element = useRef<HTMLDivElement>(null);
     const title = target.vmid
-        ? t('guestTitle', { name: guest.value?.name ?? target.vmid })
-        : t('nodeTitle', target);
+        ? t('guestTitle', { name: withSite(guest.value?.name ?? target.vmid) })
+        : t('nodeTitle', { node: withSite(target.node) });
     const user = session.value?.username;
     const isReady = Boolean(user && (!target.vmid || config.value));
     const { status, node } = guest.value ?? {};

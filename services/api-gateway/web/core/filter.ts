@@ -1,5 +1,6 @@
 // Filters and orders lists of resources.
 import { splitTags, stateOf, type Resource } from './resource';
+import { LOCAL } from './site';
 
 type Test = (resource: Resource, word: string) => boolean;
 
@@ -7,6 +8,7 @@ const TYPE_NAMES: Record<string, string> = { qemu: 'vm', lxc: 'ct' };
 
 const FIELDS = new Map<string, Test>([
     ['node', (resource, word) => resource.node.toLowerCase() === word],
+    ['site', (resource, word) => (resource.site ?? LOCAL) === word],
     ['pool', (resource, word) => resource.pool.toLowerCase() === word],
     ['tag', (resource, word) => splitTags(resource.tags.toLowerCase()).includes(word)],
     ['status', (resource, word) => stateOf(resource).startsWith(word)],
@@ -40,7 +42,7 @@ export function makeFilter(text: string): (resource: Resource) => boolean {
     return (resource) => tests.every((test) => test(resource));
 }
 
-const TEXTS = ['name', 'node', 'status', 'tags', 'pool', 'type', 'ip', 'mac', 'hastate'] as const;
+const TEXTS = ['name', 'site', 'node', 'status', 'tags', 'pool', 'type', 'ip', 'mac', 'hastate'] as const;
 const FIGURES = ['cpu', 'mem', 'uptime', 'maxdisk'] as const;
 
 export const compareNames = new Intl.Collator('en', { numeric: true }).compare;

@@ -1,5 +1,6 @@
 // Turns the content of a form into a request, into the request that undoes it, and into a command.
 import { fieldOf, type Fields, type MethodSchema, type Values } from './schema';
+import { LOCAL } from './site';
 
 /** Returns the values that are set. */
 export function filled(values: Values): Values {
@@ -66,7 +67,7 @@ export function shellQuote(text: string): string {
 }
 
 /** Returns the `atoll` command for a request. `mask` replaces each secret; with "-", the command reads it from its input. */
-export function commandText(method: MethodSchema, request: Values, mask = '-'): string {
+export function commandText(method: MethodSchema, request: Values, mask = '-', site = LOCAL): string {
     const options = Object.entries(request).flatMap(([name, value]) => {
         const field = fieldOf(method.fields, name);
         if (name === 'digest') return [];
@@ -76,5 +77,6 @@ export function commandText(method: MethodSchema, request: Values, mask = '-'): 
             (item) => `--${name}${/^[-@]/.test(item) ? '=' : ' '}${shellQuote(item)}`,
         );
     });
-    return [`atoll ${method.command}`, ...options].join(' \\\n  ');
+    const program = site === LOCAL ? 'atoll' : `atoll --site ${site}`;
+    return [`${program} ${method.command}`, ...options].join(' \\\n  ');
 }

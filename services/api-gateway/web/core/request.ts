@@ -1,4 +1,5 @@
 // Turns a method such as "GET /nodes/{node}/status" and its parameters into a URL and a body.
+import { apiUrl } from './site';
 
 export type Params = Record<string, unknown>;
 
@@ -9,7 +10,7 @@ export interface Encoded {
 }
 
 /** Leaves out undefined and null. A boolean becomes 1 or 0, and an array repeats its key. */
-export function encodeRequest(method: string, params: Params): Encoded {
+export function encodeRequest(method: string, params: Params, site: string): Encoded {
     const [verb, template] = method.split(' ');
     const rest = { ...params };
     const path = template.replace(/\{(.+?)\}/g, (_, name: string) => {
@@ -22,7 +23,7 @@ export function encodeRequest(method: string, params: Params): Encoded {
             form.append(name, String(typeof value === 'boolean' ? Number(value) : value));
         }
     }
-    const url = `/api2/json${path}`;
+    const url = apiUrl(site, path);
     if (verb === 'POST' || verb === 'PUT') return { verb, url, body: form };
     return { verb, url: form.size ? `${url}?${form}` : url };
 }

@@ -1,4 +1,5 @@
 // The rows of /cluster/resources, and what follows from one row.
+import { atSite } from './site';
 
 /** So many guests get a card each. */
 export const FEW_GUESTS = 24;
@@ -9,6 +10,10 @@ export type GuestType = 'qemu' | 'lxc';
 export interface Resource {
     id: string;
     type: string;
+    /** Set only if it belongs to another site than the page shows. */
+    site?: string;
+    /** Its site is away, and this is its state at that time. */
+    'away-since'?: number;
     /** For a guest, its display name if it has one. */
     name: string;
     /** The name that the API calls so: for a guest, its host name. */
@@ -99,6 +104,10 @@ export function addressesOf({ ip }: Resource): string[] {
 
 /** The address of the place that shows the resource. */
 export function placeOf(resource: Resource): string {
+    return atSite(resource.site, placeInSite(resource));
+}
+
+function placeInSite(resource: Resource): string {
     if (isGuest(resource)) return `/guest/${resource.vmid}`;
     const name = encodeURIComponent(resource.name);
     if (resource.type === 'storage') return `/storage/${name}?node=${encodeURIComponent(resource.node)}`;

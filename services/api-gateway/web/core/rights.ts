@@ -20,6 +20,7 @@ export function allowsBelow(permissions: Permissions, path: string, privilege: s
 
 /** A role on a guest may include Sys.Audit, but there it has no effect. */
 const EFFECTIVE_BELOW: Record<string, string[]> = {
+    sites: [],
     vms: ['VM', 'Permissions'],
     storage: ['Datastore', 'Permissions'],
     pool: ['VM', 'Datastore', 'Pool', 'Permissions'],

@@ -177,9 +177,13 @@ export function placeOfWarning({ kind = '', node }: Api['GET /cluster/warnings']
     }[kind];
     if (tab && node) return `/node/${node}/${tab}`;
     return (
-        { backup: '/backup-jobs/jobs', notification: '/notifications/deliveries', storage: '/storage' }[
-            kind
-        ] ?? '/nodes'
+        {
+            backup: '/backup-jobs/jobs',
+            notification: '/notifications/deliveries',
+            storage: '/storage',
+            site: '/sites',
+            recovery: '/recovery',
+        }[kind] ?? '/nodes'
     );
 }
 

@@ -1,8 +1,11 @@
 // Tasks as the API lists them.
+import { atSite } from './site';
 import { endsWithWarnings } from './wording';
 
 export interface Task {
     upid: string;
+    /** Set only if it runs at another site than the page shows. */
+    site?: string;
     node: string;
     type: string;
     id?: string;
@@ -56,15 +59,21 @@ export function isShutdown({ type }: Task): boolean {
 /** A shutdown or a restart fails when a stop of its guest begins meanwhile. Somebody wanted that, so it is no failure. */
 export function markOverruled(tasks: Task[]): Task[] {
     const stops = tasks.filter(({ type }) => /^(qm|vz|ha)stop$/.test(type));
-    const isOverruled = ({ type, id, status, starttime, endtime = Infinity }: Task) =>
+    const isOverruled = ({ site, type, id, status, starttime, endtime = Infinity }: Task) =>
         /^(qm|vz|ha)(shutdown|reboot)$/.test(type) &&
         outcomeOf(status) === 'failed' &&
-        stops.some((stop) => stop.id === id && stop.starttime >= starttime && stop.starttime <= endtime + 1);
+        stops.some(
+            (stop) =>
+                stop.site === site &&
+                stop.id === id &&
+                stop.starttime >= starttime &&
+                stop.starttime <= endtime + 1,
+        );
     return tasks.map((task) => (isOverruled(task) ? { ...task, status: OVERRULED } : task));
 }
 
-export function placeOfTask(upid: string): string {
-    return `/task/${encodeURIComponent(upid)}`;
+export function placeOfTask(upid: string, site?: string): string {
+    return atSite(site, `/task/${encodeURIComponent(upid)}`);
 }
 
 /** Puts newer reports over older ones, and keeps the newest tasks. A finished task never runs again. */

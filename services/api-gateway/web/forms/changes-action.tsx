@@ -10,6 +10,8 @@ const ChangeList = lazy(async () => ({ default: (await import('../places/changes
 /** For the path of a collection, its objects. A name in braces is a field of the row or a parameter of the path. */
 const OBJECTS: Record<string, string> = {
     '/storage': 'storage/{storage}',
+    '/sites': 'site/{site}',
+    '/cluster/recovery': 'recovery-plan/{plan}',
     '/pools': 'pool/{poolid}',
     '/access/users': 'user/{userid}',
     '/access/users/{userid}/token': 'token/{userid}!{tokenid}',

@@ -1,5 +1,6 @@
 // Keeps what was typed into a form across a reload of the tab. Leaving the form drops it. Secrets are never stored.
 import { useEffect, useState } from 'preact/hooks';
+import { withSite } from '../app/site';
 import { withoutSecrets } from '../core/form-request';
 import { toValues, type Fields, type Values } from '../core/schema';
 
@@ -31,7 +32,7 @@ function write(key: string, values: Values): void {
 }
 
 export function useDraft(name: string, fields: Fields): Draft {
-    const key = `draft:${name}`;
+    const key = `draft:${withSite(name)}`;
     const [edits, setEdits] = useState(() => read(key));
     const [restored, setRestored] = useState(Object.keys(edits));
     const discard = () => sessionStorage.removeItem(key);

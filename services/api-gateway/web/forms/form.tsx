@@ -1,9 +1,11 @@
 // Forms that follow from the schema: in a side panel, or as a whole page.
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
+import { currentSite } from '../app/site';
 import { splitInputs } from '../core/form-layout';
 import { commandText } from '../core/form-request';
 import { fieldOf, toValues, typesOf } from '../core/schema';
+import { siteOfMethod } from '../core/site';
 import { Button, CopyButton } from '../ui/button';
 import { Note } from '../ui/note';
 import { InEnglish } from '../ui/notices';
@@ -157,7 +159,16 @@ function Command({ form }: { form: FormState }) {
         ...(next ? [next] : []),
     ];
     const [text, shown] = ['-', '••••••'].map((mask) =>
-        requests.map((one) => commandText(schemaOf(one.method), toValues(one.params), mask)).join('\n'),
+        requests
+            .map((one) =>
+                commandText(
+                    schemaOf(one.method),
+                    toValues(one.params),
+                    mask,
+                    siteOfMethod(one.method, currentSite),
+                ),
+            )
+            .join('\n'),
     );
     return (
         <div class="form-command">

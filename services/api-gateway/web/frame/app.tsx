@@ -1,11 +1,18 @@
 // The frame of the page, and the login above it.
 import './frame.css';
 import './work.css';
+import { computed } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
+import { activities } from '../app/activities';
 import { session } from '../app/api';
-import { follow } from '../app/live';
+import { consoleSlots } from '../app/consoles';
+import { follow, serverChanges } from '../app/live';
 import { phone } from '../app/settings';
+import { refreshSites } from '../app/sites';
+import { tasks } from '../app/tasks';
+import { outcomeOf } from '../core/task';
 import { DialogHost } from '../ui/dialog';
+import { lazy } from '../ui/lazy';
 import { MenuHost } from '../ui/menu';
 import { NoticeHost } from '../ui/notices';
 import { Main } from './content';
@@ -13,7 +20,14 @@ import { BottomBar, Foot } from './foot';
 import { Login } from './login';
 import { Top } from './top';
 import { Tree } from './tree';
-import { Work } from './work';
+
+const Work = lazy(() => import('./work'), { quiet: true });
+const hasWork = computed(
+    () =>
+        activities.value.length > 0 ||
+        consoleSlots.value.length > 0 ||
+        tasks.value.some(({ status }) => outcomeOf(status) === 'running'),
+);
 
 export function App() {
     const user = session.value?.username;
@@ -25,6 +39,7 @@ export function App() {
         sessionStorage.clear(); // the page must not show one user's data to another
         location.reload();
     }, [user]);
+    useEffect(() => (user ? serverChanges.subscribe(() => void refreshSites()) : undefined), [user]);
     return (
         <>
             {firstUser.current && (
@@ -32,7 +47,7 @@ export function App() {
                     <Top />
                     {!phone.value && <Tree />}
                     <Main />
-                    <Work />
+                    {hasWork.value && <Work />}
                     {phone.value ? <BottomBar /> : <Foot />}
                     <NoticeHost />
                     <MenuHost />

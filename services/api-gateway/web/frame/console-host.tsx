@@ -2,6 +2,7 @@
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { closeConsole, consoleSlots, noteConsole, shownConsole, type ConsoleSession } from '../app/consoles';
 import { findGuest } from '../app/resources';
+import { currentSite } from '../app/site';
 import { t } from '../texts/foot';
 
 export function nameConsole({ node, vmid }: ConsoleSession): string {
@@ -31,7 +32,9 @@ function cover(frame: HTMLElement, place: HTMLElement): () => void {
 function ConsoleFrame({ session }: { session: ConsoleSession }) {
     const { address, node, type = '', vmid = '' } = session;
     const frame = useRef<HTMLIFrameElement>(null);
-    const [source] = useState(`/console.html?${new URLSearchParams({ node, type, vmid: String(vmid) })}`);
+    const [source] = useState(
+        `/console.html?${new URLSearchParams({ site: currentSite, node, type, vmid: String(vmid) })}`,
+    );
     const guest = vmid ? findGuest(vmid) : undefined;
     const place = shownConsole.value?.address === address ? shownConsole.value.element : undefined;
     useLayoutEffect(() => place && cover(frame.current!, place), [place]);
@@ -53,7 +56,7 @@ function Slot({ session }: { session?: ConsoleSession }) {
     return session ? <ConsoleFrame key={session.address} session={session} /> : null;
 }
 
-export function ConsoleHost() {
+export default function ConsoleHost() {
     return (
         <>
             {consoleSlots.value.map((session, index) => (

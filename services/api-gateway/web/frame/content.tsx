@@ -1,18 +1,24 @@
 // Shows the place that the address names.
 import { useLayoutEffect, useRef } from 'preact/hooks';
+import { consoleSlots } from '../app/consoles';
 import { connection, currentAtMs, refresh } from '../app/live';
 import { loaded, resourcesOf } from '../app/resources';
 import { mayAnywhere, permissions, seesNodes } from '../app/rights';
 import { path } from '../app/router';
+import { currentSite, isLocal } from '../app/site';
+import { listedGuests } from '../app/sites';
 import { matchRoute } from '../core/route';
 import { firstRow } from '../core/tabs';
 import { SubtabLinks } from '../forms/subtabs';
 import { addressOf, places, type Place } from '../places/places';
+import { lazy } from '../ui/lazy';
 import { Empty, Failure, Head, Skeleton, Tabs } from '../ui/parts';
 import { t as common } from '../texts/common';
 import { formatNumber, formatTime } from '../words/format';
 import { t } from '../texts/frame';
-import { ConsoleHost } from './console-host';
+
+const ConsoleHost = lazy(() => import('./console-host'), { quiet: true });
+const SiteNote = lazy(() => import('./site-note'), { quiet: true });
 
 /** The places that have a name and on which the user has a right. */
 export function listedPlaces(): Place[] {
@@ -20,6 +26,7 @@ export function listedPlaces(): Place[] {
 }
 
 export function homeTitle(): string {
+    if (!isLocal) return common('siteNamed', { site: currentSite });
     return seesNodes() ? common('datacenter') : t('myGuests');
 }
 
@@ -33,7 +40,7 @@ function GuestsTabs({ current }: { current: Place }) {
 }
 
 function DatacenterHead({ current }: { current: Place }) {
-    const guests = resourcesOf('qemu', 'lxc');
+    const guests = seesNodes() ? resourcesOf('qemu', 'lxc') : listedGuests();
     const counts = {
         nodes: formatNumber(resourcesOf('node').length),
         running: formatNumber(guests.filter((guest) => guest.status === 'running').length),
@@ -91,9 +98,10 @@ export function Main() {
     useLayoutEffect(() => element.current!.scrollTo(0, 0), [path.value]);
     return (
         <main id="content" class={connection.value} tabIndex={-1} ref={element}>
+            {!isLocal && <SiteNote />}
             <ConnectionLoss />
             <Content />
-            <ConsoleHost />
+            {consoleSlots.value.length > 0 && <ConsoleHost />}
         </main>
     );
 }

@@ -2,7 +2,7 @@
 import { connection } from '../app/live';
 import { path } from '../app/router';
 import { stored } from '../app/settings';
-import { tasks, unseenFailures } from '../app/tasks';
+import { allTasks, unseenFailures } from '../app/tasks';
 import { Icon, type IconName } from '../ui/icon';
 import { TaskLink, TaskResult, TaskTable } from '../ui/tasks';
 import { t as common } from '../texts/common';
@@ -17,13 +17,13 @@ const expanded = stored('footExpanded', false);
 export function Foot() {
     const failures = unseenFailures();
     const recent = failures.find(({ endtime = Infinity }) => Date.now() / 1000 - endtime < FAILURE_SECONDS);
-    const task = recent ?? tasks.value.at(0);
+    const task = recent ?? allTasks.value.at(0);
     const tone = { connecting: 'muted', live: 'ok', polling: 'muted', lost: 'bad' }[connection.value];
     return (
         <footer class="foot">
             {expanded.value && (
                 <div class="foot-tasks">
-                    <TaskTable tasks={tasks.value.slice(0, SHOWN_TASKS)} />
+                    <TaskTable tasks={allTasks.value.slice(0, SHOWN_TASKS)} />
                 </div>
             )}
             <div class="foot-line">

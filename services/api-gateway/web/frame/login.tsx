@@ -6,6 +6,7 @@ import { query } from '../app/router';
 import { logIn, OPENID_VISIT, type Challenge } from '../app/session';
 import { chosenLanguage, stored } from '../app/settings';
 import { MANUAL } from '../core/help';
+import { LOCAL } from '../core/site';
 import { Button } from '../ui/button';
 import { Logo } from '../ui/icon';
 import { lazy } from '../ui/lazy';
@@ -108,7 +109,7 @@ export function Login({ previousUser }: { previousUser?: string }) {
         setBusy(false);
     };
     useEffect(() => {
-        request<Realm[]>('GET /access/domains').then(setRealms, () => {}); // the two built-in realms stay
+        request<Realm[]>('GET /access/domains', {}, { site: LOCAL }).then(setRealms, () => {}); // the two built-in realms stay
         if (query.peek().has('state') && sessionStorage.getItem(OPENID_VISIT))
             void attempt(import('../app/openid').then((openid) => openid.returnFromProvider()));
     }, []);

@@ -2,7 +2,7 @@
 import { resourcesOf } from '../app/resources';
 import { may, mayAnywhere, seesNodes } from '../app/rights';
 import { groupOf } from '../core/guest-config';
-import type { Guest } from '../core/resource';
+import { placeOf, type Guest } from '../core/resource';
 import type { Field } from '../core/schema';
 import { beginsWords } from '../core/search';
 import { keysOf, labelOf, partsOf, schemaOf } from '../forms/schema';
@@ -87,7 +87,7 @@ export function listFormDestinations(words: string[]): Destination[] {
 export function listGuestSettings(guest: Guest): Destination[] {
     return plainNames(guest).flatMap((name) => {
         const group = groupOf(guest.type, name);
-        const address = `/guest/${guest.vmid}/${group}${group === 'hardware' ? '' : `?edit=${name}`}`;
+        const address = `${placeOf(guest)}/${group}${group === 'hardware' ? '' : `?edit=${name}`}`;
         return group === 'hidden' ? [] : [{ address, label: labelOf(name), terms: wordsFor(name) }];
     });
 }

@@ -1,10 +1,12 @@
 // Finds what the search offers: resources, actions on guests, places and tabs. search-texts.tsx adds notes and the manual.
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
-import { guestActions, guestMenu } from '../app/guest-actions';
+import { guestActions, guestMenu, refusalFor } from '../app/guest-actions';
 import { findGuest, resourcesOf } from '../app/resources';
-import { may, seesNodes } from '../app/rights';
-import { go } from '../app/router';
+import { seesNodes } from '../app/rights';
+import { go, path } from '../app/router';
+import { currentSite, isLocal, withSite } from '../app/site';
+import { othersOf } from '../app/sites';
 import { makeFilter, searchResources } from '../core/filter';
 import { addressesOf, isGuest, placeOf, type Guest, type Resource } from '../core/resource';
 import { beginsWords, findEntries, splitPhrase, wordsOf } from '../core/search';
@@ -35,8 +37,14 @@ export interface Hit {
 
 function resourceHit(resource: Resource): Hit {
     const hit = { label: resource['display-name'] ?? resource.name, run: () => go(placeOf(resource)) };
-    if (resource.type === 'pool') return { ...hit, icon: <Icon name="list" tone="off" />, detail: t('pool') };
+    if (resource.type === 'pool')
+        return {
+            ...hit,
+            icon: <Icon name="list" tone="off" />,
+            detail: [resource.site, t('pool')].filter(Boolean).join(' · '),
+        };
     const details = [
+        resource.site ?? (!isLocal && currentSite),
         resource.vmid,
         addressesOf(resource)[0],
         resource.type !== 'node' && seesNodes() && resource.node,
@@ -69,7 +77,7 @@ function placeHit({ address, label, detail, icon = 'move', run = () => go(addres
 
 /** Returns the actions and the tabs of a guest that the words name. */
 function guestHits(guest: Guest, actions: string[], verb: string[]): Hit[] {
-    const detail = String(guest.vmid);
+    const detail = withSite(guest.vmid, guest.site);
     const items = guestMenu([guest], actions).map(({ icon, label, refusal, run }) => ({
         icon: <Icon name={icon} />,
         label: `${label}: ${guest.name}`,
@@ -78,10 +86,7 @@ function guestHits(guest: Guest, actions: string[], verb: string[]): Hit[] {
     }));
     const tabs = guestTabs
         .filter(({ name, title }) => beginsWords(verb, `${title(guest)} ${termsOf(`guest ${name}`)}`))
-        .filter(
-            ({ applies, needs }) =>
-                (applies?.(guest) ?? true) && (!needs || may(`/vms/${guest.vmid}`, needs)),
-        )
+        .filter(({ applies, needs }) => (applies?.(guest) ?? true) && (!needs || !refusalFor(guest, needs)))
         .map(({ name, title }) =>
             placeHit({
                 address: `${placeOf(guest)}/${name}`,
@@ -104,7 +109,7 @@ function actionsNamed(verb: string[]): string[] {
 
 /** "start web" and "web hardware". On the page of a guest, "start" is enough. */
 function phraseHits(words: string[], guests: Resource[]): Hit[] {
-    const shown = findGuest(/^\/guest\/(\d+)/.exec(location.pathname)?.[1] ?? '');
+    const shown = findGuest(/^\/guest\/(\d+)/.exec(path.peek())?.[1] ?? '');
     const hits = splitPhrase(words).flatMap(({ verb, object }) => {
         const actions = actionsNamed(verb);
         const named = searchResources(guests, object, Infinity) as Guest[];
@@ -125,8 +130,13 @@ export function findHits(text: string): Hit[] {
     const { notes, manual } = textHits(text);
     if (!text) return [];
     const words = wordsOf(text);
-    const guests = resourcesOf('qemu', 'lxc');
-    const others = [...resourcesOf('storage', seesNodes() ? 'node' : ''), ...listPools(guests)];
+    const own = resourcesOf('qemu', 'lxc');
+    const guests = own.concat(othersOf('qemu', 'lxc'));
+    const others = [
+        ...resourcesOf('storage', seesNodes() ? 'node' : ''),
+        ...listPools(own),
+        ...othersOf('storage', 'node', 'pool'),
+    ];
     const places = findEntries(
         [...listDestinations(), ...(later.value?.listFormDestinations(words) ?? [])],
         words,

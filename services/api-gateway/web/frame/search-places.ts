@@ -1,12 +1,15 @@
 // The places and tabs that the search knows.
 import { resourcesOf } from '../app/resources';
 import { may, seesNodes } from '../app/rights';
+import { sites } from '../app/sites';
 import { matchRoute } from '../core/route';
 import type { Resource } from '../core/resource';
 import type { Findable } from '../core/search';
+import { atSite } from '../core/site';
 import help from '../places/help.json';
 import { tabsOfNode } from '../places/node-tabs';
 import { addressOf, places } from '../places/places';
+import { t as common } from '../texts/common';
 import { t } from '../texts/search';
 import { t as terms } from '../texts/terms';
 import type { IconName } from '../ui/icon';
@@ -89,6 +92,11 @@ export function listDestinations(): Destination[] {
     );
     return [
         ...listPlaces(),
+        ...sites.value.map(({ site, comment }) => ({
+            address: atSite(site, '/'),
+            label: common('siteNamed', { site }),
+            terms: comment,
+        })),
         ...[...storages.values()].flatMap(listStorageTabs),
         ...(seesNodes() ? resourcesOf('node').flatMap(listNodeTabs) : []),
     ];

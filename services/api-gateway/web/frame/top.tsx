@@ -4,7 +4,9 @@ import { mayCreateGuests } from '../app/rights';
 import { go } from '../app/router';
 import { logOut } from '../app/session';
 import { systemIsDark, theme } from '../app/settings';
+import { isLocal } from '../app/site';
 import { MANUAL } from '../core/help';
+import { atSite, LOCAL } from '../core/site';
 import { addressOf } from '../places/places';
 import { Icon, Logo } from '../ui/icon';
 import { Menu, type MenuItem } from '../ui/menu';
@@ -12,7 +14,7 @@ import { notifyError } from '../ui/notices';
 import { t as common } from '../texts/common';
 import { t } from '../texts/frame';
 import { t as placeNames } from '../texts/places';
-import { listedPlaces } from './content';
+import { homeTitle, listedPlaces } from './content';
 import { otherLanguages } from './login';
 import { Search } from './search';
 
@@ -49,14 +51,20 @@ function createItems(): MenuItem[] {
 
 export function Top() {
     return (
-        <header class="top">
+        <header class={isLocal ? 'top' : 'top far'}>
             <a class="btn skip" href="#content">
                 {t('skip')}
             </a>
-            <a class="brand" href="/" aria-label="Atoll">
+            <a class="brand" href={isLocal ? '/' : atSite(LOCAL, '/')} aria-label="Atoll">
                 <Logo />
                 <span class="desktop">Atoll</span>
             </a>
+            {!isLocal && (
+                <a class="site-mark" href="/">
+                    <Icon name="globe" />
+                    <span class="ellipsis">{homeTitle()}</span>
+                </a>
+            )}
             <Search />
             <span class="grow desktop" />
             <a class="btn bare desktop" href="/guests">

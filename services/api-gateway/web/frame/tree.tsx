@@ -1,22 +1,26 @@
 // The tree of resources at the left.
 import { computed } from '@preact/signals';
 import { useRef, useState } from 'preact/hooks';
-import { guestMenu } from '../app/guest-actions';
 import { poolTitle, resourcesOf, store } from '../app/resources';
 import { seesNodes } from '../app/rights';
 import { path, query } from '../app/router';
 import { stored } from '../app/settings';
+import { currentSite, isLocal } from '../app/site';
+import { findResource, findSite, others, othersOf, siteReader, sites } from '../app/sites';
 import { sortResources } from '../core/filter';
-import { FEW_GUESTS, isGuest, placeOf, stateOf } from '../core/resource';
+import { FEW_GUESTS, isGuest, placeOf, stateOf, type Guest, type Resource } from '../core/resource';
+import { atSite, LOCAL } from '../core/site';
 import { groupResources, type Group, type TreeView } from '../core/tree';
 import { GuestIcons, GuestMarks, MaintenanceMark } from '../ui/guest-marks';
 import { Icon, StateIcon } from '../ui/icon';
 import { openMenu } from '../ui/menu';
+import { notifyStalePage } from '../ui/notices';
 import { rowHeight, Rows } from '../ui/rows';
 import { TreeTags } from '../ui/tags';
 import { t as common } from '../texts/common';
 import { formatNumber } from '../words/format';
 import { t } from '../texts/frame';
+import { textsArrived } from '../words/words';
 import { homeTitle } from './content';
 
 /** With more resources, the groups start closed. */
@@ -25,25 +29,65 @@ const FEW_RESOURCES = 80;
 const view = stored<TreeView>('treeView', 'node');
 const opened = stored<Record<string, boolean>>('treeOpened', {});
 
-const groups = computed(() =>
-    groupResources(resourcesOf('node', 'pool', 'qemu', 'lxc', 'storage'), view.value),
-);
-const keyOf = (group: Group) => `${view.value}/${group.name}`;
-const isOpen = (group: Group) => opened.value[keyOf(group)] ?? store.ids.value.length <= FEW_RESOURCES;
+const TYPES = ['node', 'pool', 'qemu', 'lxc', 'storage'];
+
+/** A group in a site, or the line of the site itself. */
+interface Branch extends Group {
+    site: string;
+    isSite?: boolean;
+}
+
+interface Line {
+    group: Branch;
+    id?: string;
+}
+
+const keyOf = ({ site, name, isSite }: Branch) =>
+    isSite ? site : `${site === LOCAL ? '' : `${site}:`}${view.value}/${name}`;
+
+function isOpen(group: Branch): boolean {
+    const isShown = group.site === currentSite;
+    const count = store.ids.value.length + (isShown ? 0 : others.ids.value.length);
+    return opened.value[keyOf(group)] ?? ((isShown && group.isSite) || count <= FEW_RESOURCES);
+}
 
 /** A user who owns a few guests gets a plain list of them. */
-const isFlat = computed(() => !seesNodes() && resourcesOf('qemu', 'lxc').length <= FEW_GUESTS);
+const isFlat = computed(
+    () => !seesNodes() && resourcesOf('qemu', 'lxc').length + othersOf('qemu', 'lxc').length <= FEW_GUESTS,
+);
 
-const lines = computed((): { group: Group; id?: string }[] => {
+function linesOf(site: string, resources: Resource[]): Line[] {
     if (isFlat.value) {
-        const group = { name: '', members: sortResources(resourcesOf('qemu', 'lxc'), 'vmid') };
+        const group = { site, name: '', members: sortResources(resources.filter(isGuest), 'vmid') };
         return group.members.map(({ id }) => ({ group, id }));
     }
-    return groups.value.flatMap((group) => [
-        { group },
-        ...(isOpen(group) ? group.members.map(({ id }) => ({ group, id })) : []),
-    ]);
+    return groupResources(resources, view.value)
+        .map((group) => ({ ...group, site }))
+        .flatMap((group) => [
+            { group },
+            ...(isOpen(group) ? group.members.map(({ id }) => ({ group, id })) : []),
+        ]);
+}
+
+/** The order is the same at every site: the local cluster, and then the sites. */
+const lines = computed((): Line[] => {
+    const far = othersOf(...TYPES);
+    const contentOf = (site: string) =>
+        linesOf(site, site === currentSite ? resourcesOf(...TYPES) : far.filter((one) => one.site === site));
+    return contentOf(LOCAL).concat(
+        sites.value.flatMap(({ site }) => {
+            const group = { site, name: site, members: [], isSite: true };
+            return [{ group }, ...(isOpen(group) ? contentOf(site) : [])];
+        }),
+    );
 });
+
+const addressAt = (site: string, place: string) => (site === currentSite ? place : atSite(site, place));
+
+function classOf({ site, isSite }: Branch): string {
+    if (site === LOCAL) return '';
+    return isSite ? 'site' : findSite(site)?.status === 'away' ? 'in-site away' : 'in-site';
+}
 
 function isCurrent(address: string): boolean {
     const [place, search] = address.split('?');
@@ -53,31 +97,39 @@ function isCurrent(address: string): boolean {
     return sameQuery && `${path.value}/`.startsWith(`${place}/`);
 }
 
-function describeGroup({ name }: Group): { label: string; address: string } {
+function describeGroup({ name, site, isSite }: Branch): { label: string; address: string } {
+    if (isSite) return { label: name, address: '/' };
     if (view.value === 'node') return { label: name, address: `/node/${encodeURIComponent(name)}` };
     if (!name) return { label: t('ungrouped'), address: '/guests' };
     const address = `/guests?q=${view.value}:${encodeURIComponent(name)}`;
-    if (view.value !== 'type') return { label: view.value === 'pool' ? poolTitle(name) : name, address };
+    if (view.value !== 'type')
+        return { label: view.value === 'pool' && site === currentSite ? poolTitle(name) : name, address };
     if (name === 'node') return { label: common('nodes'), address: '/nodes' };
     return { label: t.known(name), address: name === 'storage' ? '/storage' : address };
 }
 
-function setOpen(group: Group, open: boolean): void {
+function setOpen(group: Branch, open: boolean): void {
     opened.value = { ...opened.value, [keyOf(group)]: open };
 }
 
 interface LineProps {
+    group: Branch;
     style: string;
     /** Only one line is a stop for Tab. The arrows reach the others. */
     link: { tabIndex: number; onFocus: () => void; ref?: (link: HTMLElement | null) => void };
 }
 
-function GroupLine({ group, style, link }: LineProps & { group: Group }) {
-    const { label, address } = describeGroup(group);
-    const node = view.value === 'node' ? store.get(`node/${group.name}`) : undefined;
+function GroupLine({ group, style, link }: LineProps) {
+    const { label, address: place } = describeGroup(group);
+    const address = addressAt(group.site, place);
+    const site = group.isSite ? findSite(group.site) : undefined;
+    const absence = siteReader.value?.describeAbsence(site?.site);
+    const prefix = group.site === currentSite ? '' : `${group.site}:`;
+    const node = view.value === 'node' && !site ? findResource(`${prefix}node/${group.name}`) : undefined;
+    const count = site?.guests ?? (node ? group.members.filter(isGuest) : group.members).length;
     const toggle = () => setOpen(group, !isOpen(group));
     return (
-        <div role="listitem" style={style}>
+        <div role="listitem" class={classOf(group)} style={style}>
             <button
                 tabIndex={-1}
                 aria-expanded={isOpen(group)}
@@ -86,26 +138,41 @@ function GroupLine({ group, style, link }: LineProps & { group: Group }) {
             >
                 <Icon name="right" />
             </button>
-            <a {...link} href={address} aria-current={(group.name && isCurrent(address)) || undefined}>
+            <a
+                {...link}
+                href={address}
+                title={absence}
+                aria-current={(group.name && isCurrent(address)) || undefined}
+            >
+                {site && <Icon name={absence ? 'warning' : 'globe'} tone={absence ? 'bad' : 'off'} />}
                 {node && <StateIcon resource={node} />}
                 <span class="ellipsis">{label}</span>
-                <small>{formatNumber((node ? group.members.filter(isGuest) : group.members).length)}</small>
+                <small>{formatNumber(count)}</small>
+                {absence && <span class="mark badge warn">{common('away')}</span>}
                 <MaintenanceMark node={node} />
             </a>
         </div>
     );
 }
 
-function MemberLine({ id, style, link }: LineProps & { id: string }) {
-    const resource = store.get(id);
+/** The table of actions is not part of the first load. */
+function openGuestMenu(event: MouseEvent, guest: Guest): void {
+    const opener = event.currentTarget as HTMLElement;
+    event.preventDefault();
+    import('../app/guest-actions').then(async ({ guestMenu }) => {
+        await textsArrived();
+        openMenu(event, guestMenu([guest]), opener);
+    }, notifyStalePage);
+}
+
+function MemberLine({ group, id, style, link }: LineProps & { id: string }) {
+    const resource = findResource(id);
     if (!resource) return null;
     const address = placeOf(resource);
-    const onMenu = isGuest(resource)
-        ? (event: MouseEvent) => openMenu(event, guestMenu([resource]))
-        : undefined;
+    const onMenu = isGuest(resource) ? (event: MouseEvent) => openGuestMenu(event, resource) : undefined;
     const elsewhere = resource.type === 'storage' && view.value !== 'node';
     return (
-        <div role="listitem" class="member" style={style}>
+        <div role="listitem" class={`member ${classOf(group)}`} style={style}>
             <a
                 {...link}
                 href={address}
@@ -168,7 +235,7 @@ export function Tree() {
         const { group, id } = shown[index];
         const ref = index === cursor ? focusIfWanted : undefined;
         const link = { tabIndex: isStop ? 0 : -1, onFocus: () => setCursor(index), ref };
-        if (id) return <MemberLine key={`${keyOf(group)} ${id}`} {...{ id, style, link }} />;
+        if (id) return <MemberLine key={`${keyOf(group)} ${id}`} {...{ group, id, style, link }} />;
         return <GroupLine key={keyOf(group)} {...{ group, style, link }} />;
     };
     return (
@@ -184,9 +251,9 @@ export function Tree() {
                 <option value="pool">{t('byPool')}</option>
                 <option value="tag">{t('byTag')}</option>
             </select>
-            <a href="/" aria-current={path.value === '/' || undefined}>
+            <a href={addressAt(LOCAL, '/')} aria-current={(isLocal && path.value === '/') || undefined}>
                 <Icon name="datacenter" tone="off" />
-                {homeTitle()}
+                {isLocal ? homeTitle() : common('datacenter')}
             </a>
             <Rows
                 name="tree"

@@ -93,7 +93,7 @@ function shownTasks(): Task[] {
     return followedTasks.value.filter((task) => isLongTask(task) || progress.get(task.upid) || waits(task));
 }
 
-export function Work() {
+export default function Work() {
     const isLoggedIn = session.value !== null;
     useEffect(() => (isLoggedIn ? followProgress() : undefined), [isLoggedIn]);
     const chips = [

@@ -1,11 +1,14 @@
 // The paths that a permission can have, in words.
 import { call } from '../app/api';
 import { poolTitle, resourcesOf } from '../app/resources';
+import { isLocal } from '../app/site';
+import { hasSites, othersOf, sites } from '../app/sites';
 import { useLoad } from '../app/use-api';
 import { LOCAL_ZONE, readAppliedVnets } from '../app/vnets';
 import type { Option } from '../core/choice';
 import type { Resource } from '../core/resource';
 import { t } from '../texts/access';
+import { t as common } from '../texts/common';
 import { language } from '../words/words';
 
 const BRANCHES = [
@@ -22,11 +25,28 @@ const BRANCHES = [
     '/sdn/zones/localnetwork',
 ] as const;
 
-function optionOf({ type, vmid, name, node, pool }: Resource): Option {
+function optionOf({ site, type, vmid, name, node, pool }: Resource): Option {
     if (type === 'storage') return { value: `/storage/${name}`, label: t('storage', { name }) };
     if (type === 'node') return { value: `/nodes/${node}`, label: t('node', { name }) };
-    if (type === 'pool') return { value: `/pool/${pool}`, label: t('pool', { name: poolTitle(pool) }) };
+    if (type === 'pool')
+        return { value: `/pool/${pool}`, label: t('pool', { name: site ? pool : poolTitle(pool) }) };
     return { value: `/vms/${vmid}`, label: t('guest', { name, vmid }) };
+}
+
+function sitePaths(): Option[] {
+    if (!isLocal || !hasSites.value) return [];
+    const below = (site: string, { value, label }: Option) => ({
+        value: `/sites/${site}${value}`,
+        label: `${common('siteNamed', { site })} › ${label}`,
+    });
+    return [
+        { value: '/sites', label: t('/sites') },
+        ...sites.value.flatMap(({ site }) => [
+            below(site, { value: '', label: t('/') }),
+            below(site, { value: '/vms', label: t('/vms') }),
+        ]),
+        ...othersOf('pool', 'storage', 'node', 'qemu', 'lxc').map((one) => below(one.site!, optionOf(one))),
+    ];
 }
 
 async function readNetworkPaths(node?: string): Promise<Option[]> {
@@ -58,6 +78,7 @@ export function usePathChoices(): Option[] {
         ...things.map(optionOf),
         ...networks,
         ...guests.map(optionOf),
+        ...sitePaths(),
     ];
     return [...new Map(all.map((option) => [option.value, { ...option, detail: option.value }])).values()];
 }

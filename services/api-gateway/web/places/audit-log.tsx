@@ -17,11 +17,14 @@ type Entry = Api['GET /access/audit']['out'][number];
 const PAGE_ENTRIES = 200;
 const TYPING_MS = 300;
 
-function columns(): Column<Entry>[] {
+function columns(rows: Entry[]): Column<Entry>[] {
     const isGood = (entry: Entry) => entry.result === 'ok' || entry.result === 'challenged';
     return [
         { title: t('time'), cell: (entry) => formatTime(entry.time ?? 0) },
         { title: common('user'), cell: (entry) => entry.user },
+        ...(rows.some(({ person }) => person)
+            ? [{ title: t('person'), cell: (entry: Entry) => entry.person }]
+            : []),
         { title: t('address'), cell: (entry) => entry.address, minor: true },
         {
             title: common('node'),
@@ -75,7 +78,7 @@ export function AuditLog() {
             <Card>
                 <Loaded from={log}>
                     {({ data: rows }) => (
-                        <Table label={t('title')} columns={columns()} rows={rows} empty={t('empty')} />
+                        <Table label={t('title')} columns={columns(rows)} rows={rows} empty={t('empty')} />
                     )}
                 </Loaded>
             </Card>

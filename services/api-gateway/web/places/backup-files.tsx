@@ -1,6 +1,7 @@
 // Browses the files in a backup, and downloads files and folders.
 import { useState } from 'preact/hooks';
 import { request } from '../app/api';
+import { currentSite } from '../app/site';
 import { useLoad } from '../app/use-api';
 import { wrapperAmong } from '../core/backup';
 import { encodeRequest } from '../core/request';
@@ -29,7 +30,7 @@ function Downloads({ backup, entry }: { backup: Backup; entry: Entry }) {
             class="btn"
             download=""
             aria-label={label}
-            href={encodeRequest(`GET ${FILES}/download`, { ...backup, filepath, tar }).url}
+            href={encodeRequest(`GET ${FILES}/download`, { ...backup, filepath, tar }, currentSite).url}
         >
             {text}
         </a>

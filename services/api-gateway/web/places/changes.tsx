@@ -15,6 +15,7 @@ const AREAS: Record<string, string> = {
     access: 'user,token,group,role,permission,pool,realm',
     jobs: 'job,replication',
     ha: 'ha-resource,ha-rule,ha-group,fence-device',
+    sites: 'site,recovery-plan',
     settings:
         'datacenter,notification,metric-server,acme-plugin,pci-mapping,usb-mapping,dir-mapping,cpu-model,file',
 };

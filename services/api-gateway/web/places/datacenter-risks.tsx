@@ -3,10 +3,14 @@ import { useState } from 'preact/hooks';
 import { call } from '../app/api';
 import { say, sayCoded } from '../app/messages';
 import { may } from '../app/rights';
+import { currentSite, isLocal } from '../app/site';
+import { hasSites, othersOf, siteReader, sites } from '../app/sites';
 import type { Resource } from '../core/resource';
-import { findRisks, isWarnedOf, placeOfWarning, type ClusterFacts } from '../core/risks';
+import { findRisks, isWarnedOf, placeOfWarning, type ClusterFacts, type Risk } from '../core/risks';
+import { atSite, splitAddress } from '../core/site';
 import { useFresh } from '../forms/data';
 import type { Api } from '../gen/api';
+import { t as common } from '../texts/common';
 import { Button } from '../ui/button';
 import { Icon } from '../ui/icon';
 import { Note } from '../ui/note';
@@ -16,18 +20,22 @@ import { t } from '../texts/risks';
 import { translateFinding } from './ceph-finding';
 import { importCure } from './pve-links';
 
+type Warning = Api['GET /cluster/warnings']['out'][number];
+
 const SHOWN_RISKS = 5;
+const NO_FACTS: ClusterFacts = { status: [], ha: [], runs: [], uncovered: [] };
 
 /** One service that does not answer must not hide what the others know. */
 async function readFacts() {
     let incomplete = false;
     const read = async <T,>(list: () => Promise<T[]>): Promise<T[]> => {
         if (!may('/', 'Sys.Audit')) return [];
-        const rows = await list().catch(() => undefined);
+        // Proxmox VE lacks some of these methods.
+        const rows = await list().catch((error) => (!isLocal && error.status === 501 ? [] : undefined));
         incomplete ||= rows === undefined;
         return rows ?? [];
     };
-    const [status, ha, runs, uncovered, ceph, warnings, imports, jobs] = await Promise.all([
+    const [status, ha, runs, uncovered, ceph, warnings, imports, jobs, far] = await Promise.all([
         read(() => call('GET /cluster/status', {})),
         read(() => call('GET /cluster/ha/status/current', { verbose: 1 })),
         read(() => call('GET /cluster/backup-info/runs', {})),
@@ -36,8 +44,9 @@ async function readFacts() {
         read(() => call('GET /cluster/warnings', {})),
         read(async () => [await call('GET /cluster/import/pve', {})]),
         read(() => call('GET /cluster/backup', {})),
+        read(async () => (isLocal && hasSites.peek() ? call('GET /cluster/sites/warnings', {}) : [])),
     ]);
-    return { status, ha, runs, uncovered, ceph, warnings, imports, jobs, incomplete };
+    return { status, ha, runs, uncovered, ceph, warnings, imports, jobs, far, incomplete };
 }
 
 function translateFacts(facts: ClusterFacts): ClusterFacts {
@@ -45,34 +54,61 @@ function translateFacts(facts: ClusterFacts): ClusterFacts {
     return { ...facts, ha, ceph: facts.ceph?.map(translateFinding) };
 }
 
-function describeWarning(warning: Api['GET /cluster/warnings']['out'][number]): string {
+function describeWarning(warning: Warning): string {
     const find = (code = '') => sayCoded('warnings', { code, values: warning.values }, warning.node);
     return `${find(warning.code) ?? warning.text} ${find(warning['remedy-code']) ?? warning.remedy}`;
 }
 
+/** The page shows only the local cluster's own sites and plans, so it has no place for those of a site. */
+function noteOfWarning(warning: Warning, site = currentSite) {
+    const [owner, place] = splitAddress(placeOfWarning(warning), site);
+    const href = site === currentSite ? place : atSite(site, place);
+    return {
+        text: describeWarning(warning),
+        urgent: warning.severity === 'error',
+        cure: owner === site ? { label: t('open'), href } : undefined,
+    };
+}
+
+function noteOfRisk({ kind, values, cure, urgent }: Risk, site?: string) {
+    const href = site ? atSite(...splitAddress(cure, site)) : cure;
+    return { text: t(kind, values), urgent, cure: { label: t(`${kind}Cure`), href } };
+}
+
+/** A site that is away is named at once, before a node warns of it. */
+function notesOfSites(local: Warning[], far: (Warning & { site?: string })[]) {
+    const resources = othersOf('node', 'storage', 'qemu', 'lxc');
+    return sites.value.flatMap(({ site }) => {
+        const warnings = far.filter((one) => one.site === site);
+        const risks = findRisks(
+            resources.filter((one) => one.site === site),
+            NO_FACTS,
+        );
+        const notes = [
+            ...warnings.map((warning) => noteOfWarning(warning, site)),
+            ...risks.filter((risk) => !isWarnedOf(risk, warnings)).map((risk) => noteOfRisk(risk, site)),
+        ].map((note) => ({ ...note, text: `${common('siteNamed', { site })}: ${note.text}` }));
+        const text = siteReader.value?.describeAbsence(site);
+        if (!text || local.some(({ code, values }) => code === 'site-away' && values?.includes(site)))
+            return notes;
+        return [{ text, urgent: true, cure: { label: t('open'), href: '/sites' } }, ...notes];
+    });
+}
+
 export function Risks({ resources }: { resources: Resource[] }) {
     const [showsAll, setShowsAll] = useState(false);
-    const { data: facts, reload } = useFresh('risks', readFacts);
-    const known: ClusterFacts = facts
-        ? translateFacts(facts)
-        : { status: [], ha: [], runs: [], uncovered: [] };
+    const { data: facts, reload } = useFresh(`risks ${isLocal && hasSites.value}`, readFacts);
+    const known: ClusterFacts = facts ? translateFacts(facts) : NO_FACTS;
     const warnings = facts?.warnings ?? [];
     const notes = [
         ...(facts?.imports[0]?.waiting
             ? [{ text: links('cluster'), urgent: false, cure: importCure() }]
             : []),
-        ...warnings.map((warning) => ({
-            text: describeWarning(warning),
-            urgent: warning.severity === 'error',
-            cure: { label: t('open'), href: placeOfWarning(warning) },
-        })),
+        ...warnings.map((warning) => noteOfWarning(warning)),
         ...findRisks(resources, known)
             .filter((risk) => !isWarnedOf(risk, warnings))
-            .map(({ kind, values, cure, urgent }) => ({
-                text: t(kind, values),
-                urgent,
-                cure: { label: t(`${kind}Cure`), href: cure },
-            })),
+            .map((risk) => noteOfRisk(risk)),
+        ...(isLocal ? notesOfSites(warnings, facts?.far ?? []) : []),
     ];
     const risks = [...notes.filter(({ urgent }) => urgent), ...notes.filter(({ urgent }) => !urgent)];
     const shown = showsAll ? risks : risks.slice(0, SHOWN_RISKS);

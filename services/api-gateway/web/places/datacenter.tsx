@@ -1,9 +1,12 @@
 // The summary of the datacenter: load, trouble, nodes, busiest guests and last tasks.
 import { figuresOf } from '../app/resources';
-import { tasks } from '../app/tasks';
+import { isLocal } from '../app/site';
+import { hasSites } from '../app/sites';
+import { allTasks } from '../app/tasks';
 import { sortResources } from '../core/filter';
 import { totalUsage } from '../core/health';
 import { isGuest, stateOf, type Resource } from '../core/resource';
+import { lazy } from '../ui/lazy';
 import { NewGuestLink } from '../ui/new-guest-link';
 import { Note } from '../ui/note';
 import { Card, Table, type Column } from '../ui/parts';
@@ -16,6 +19,7 @@ import { Risks } from './datacenter-risks';
 import { importRefusal, PVE_PLACE, PveLink } from './pve-links';
 
 const SHOWN_ROWS = 6;
+const SitesCard = lazy(() => import('./sites-card'));
 
 /** Shows guests or nodes with their load. */
 export function LoadTable({ label, rows, empty }: { label: string; rows: Resource[]; empty?: string }) {
@@ -71,6 +75,7 @@ export default function Datacenter() {
                 </Card>
             )}
             <Risks resources={resources} />
+            {isLocal && hasSites.value && <SitesCard />}
             <div class="cards">
                 <Card title={common('nodes')} action={more('/nodes', common('nodes'))}>
                     <LoadTable label={common('nodes')} rows={nodes.slice(0, SHOWN_ROWS)} />
@@ -84,7 +89,7 @@ export default function Datacenter() {
                 </Card>
             </div>
             <Card title={t('lastTasks')} action={more('/tasks', common('tasks'))}>
-                <TaskTable tasks={tasks.value.slice(0, SHOWN_ROWS)} brief />
+                <TaskTable tasks={allTasks.value.slice(0, SHOWN_ROWS)} brief />
             </Card>
             {!importRefusal() && (
                 <p>

@@ -10,5 +10,6 @@ export const guestPanels = new Map<string, ComponentType<GuestProps>>([
     ['clone', lazy(() => import('./guest-clone'))],
     ['failover', lazy(() => import('./guest-failover'))],
     ['migrate', lazy(() => import('./guest-migrate'))],
+    ['move', lazy(() => import('./guest-move'))],
     ['remote', lazy(() => import('./guest-remote'))],
 ]);

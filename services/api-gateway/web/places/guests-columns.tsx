@@ -6,6 +6,8 @@ import { lastBackups, WEEK_SECONDS } from '../app/last-backups';
 import { poolTitle } from '../app/resources';
 import { seesNodes } from '../app/rights';
 import { narrow, phone, stored } from '../app/settings';
+import { currentSite, isLocal } from '../app/site';
+import { hasSites, siteReader } from '../app/sites';
 import { addressesOf, stateOf, type Guest } from '../core/resource';
 import type { MenuItem } from '../ui/menu';
 import { Tags } from '../ui/tags';
@@ -31,6 +33,8 @@ export interface GuestColumn {
 const runs = (guest: Guest) => stateOf(guest) === 'running';
 
 function showLoad(guest: Guest): ComponentChildren {
+    const since = guest['away-since'];
+    if (since) return <div class="ellipsis warn">{t('seen', { age: formatAge(since) })}</div>;
     const busy = busyGuests.value.get(guest.id);
     if (!busy && runs(guest)) return <CpuMeter resource={guest} />;
     return <div class="ellipsis">{busy ? `${busy}…` : common.known(stateOf(guest))}</div>;
@@ -45,25 +49,27 @@ function describeDisk({ disk, maxdisk }: Guest): string | undefined {
     return disk > 0 ? t('diskUsed', { used: formatBytes(disk), total: formatBytes(maxdisk) }) : undefined;
 }
 
-function showBackup({ vmid }: Guest): ComponentChildren {
+function showBackup({ site, vmid }: Guest): ComponentChildren {
+    if (site) return null; // only the page of its site reads its storages
     const { times, complete } = lastBackups.value;
     const time = times.get(vmid);
     if (!time) return complete && t('noBackup');
     return <span class={Date.now() / 1000 - time > WEEK_SECONDS ? 'warn' : 'recent'}>{formatAge(time)}</span>;
 }
 
-function describeBackup({ vmid }: Guest): string | undefined {
+function describeBackup({ site, vmid }: Guest): string | undefined {
     const time = lastBackups.value.times.get(vmid);
-    return time ? formatTime(time) : undefined;
+    return time && !site ? formatTime(time) : undefined;
 }
 
 // prettier-ignore
 const COLUMNS: GuestColumn[] = [
     { name: 'vmid', title: () => common('id'), width: 48, cell: (guest) => guest.vmid },
     { name: 'type', title: () => common('type'), width: 76, cell: (guest) => t(guest.type) },
+    { name: 'site', title: () => t('site'), width: 72, grow: 0.5, cell: (guest) => guest.site ?? (isLocal ? t('here') : currentSite) },
     { name: 'node', title: () => common('node'), width: 60, grow: 0.4, cell: (guest) => guest.node },
-    { name: 'pool', title: () => t('pool'), width: 70, grow: 0.4, cell: (guest) => poolTitle(guest.pool) },
-    { name: 'cpu', title: () => common('cpu'), width: 104, cell: showLoad },
+    { name: 'pool', title: () => t('pool'), width: 70, grow: 0.4, cell: (guest) => (guest.site ? guest.pool : poolTitle(guest.pool)) },
+    { name: 'cpu', title: () => common('cpu'), width: 104, cell: showLoad, hint: (guest) => siteReader.value?.describeAbsence(guest.site) },
     { name: 'mem', title: () => common('memory'), width: 190, cell: showMemory },
     { name: 'maxdisk', title: () => t('disk'), width: 66, cell: (guest) => guest.maxdisk > 0 && formatBytes(guest.maxdisk), hint: describeDisk },
     { name: 'ip', title: () => t('address'), width: 124, grow: 0.4, cell: (guest) => addressesOf(guest)[0], hint: (guest) => addressesOf(guest).join('\n') },
@@ -83,9 +89,14 @@ const chosen = stored<string[] | null>('guestColumns', null);
 
 export const shownColumns = computed(() => {
     const usual = narrow.value ? WHEN_NARROW : [...WHEN_WIDE, ...(seesNodes() ? ['node'] : [])];
-    const names = phone.value ? ON_PHONE : (chosen.value ?? usual);
+    const names = phone.value
+        ? ON_PHONE
+        : (chosen.value ??
+          (isLocal && hasSites.value ? [...usual.filter((name) => name !== 'maxdisk'), 'site'] : usual));
     return COLUMNS.filter(({ name }) => names.includes(name));
 });
+
+export const showsSites = computed(() => shownColumns.value.some(({ name }) => name === 'site'));
 
 /** The default columns fit only a wide window. */
 export function mayOverflow(): boolean {
@@ -108,12 +119,14 @@ export function columnStyle(): Record<string, string> {
 
 export function columnMenu(): MenuItem[] {
     const shown = () => shownColumns.value.map(({ name }) => name);
-    const items = COLUMNS.map(({ name, title }): MenuItem => {
-        const checked = () => shown().includes(name);
-        const run = () =>
-            (chosen.value = checked() ? shown().filter((other) => other !== name) : [...shown(), name]);
-        return { icon: 'check', label: title(), checked, run };
-    });
+    const items = COLUMNS.filter(({ name }) => name !== 'site' || hasSites.value || showsSites.value).map(
+        ({ name, title }): MenuItem => {
+            const checked = () => shown().includes(name);
+            const run = () =>
+                (chosen.value = checked() ? shown().filter((other) => other !== name) : [...shown(), name]);
+            return { icon: 'check', label: title(), checked, run };
+        },
+    );
     return [
         ...items,
         { icon: 'restart', label: t('usualColumns'), group: 1, run: () => (chosen.value = null) },

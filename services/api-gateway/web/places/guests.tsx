@@ -2,11 +2,12 @@
 import './guests.css';
 import { computed, signal } from '@preact/signals';
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
-import { guestMenu } from '../app/guest-actions';
+import { guestActions, guestMenu } from '../app/guest-actions';
 import { lastBackups, useLastBackups } from '../app/last-backups';
-import { resourcesOf, store } from '../app/resources';
+import { findGuest, store } from '../app/resources';
 import { query, setQuery } from '../app/router';
 import { phone } from '../app/settings';
+import { findResource, listedGuests, others } from '../app/sites';
 import { idsBetween, makeFilter, orderMoves, sortResources } from '../core/filter';
 import { placeOf, stateOf, type Guest, type Resource } from '../core/resource';
 import { Button } from '../ui/button';
@@ -14,12 +15,13 @@ import { GuestIcons, GuestMarks } from '../ui/guest-marks';
 import { useKeys } from '../ui/keys';
 import { Menu, openMenu } from '../ui/menu';
 import { NewGuestLink } from '../ui/new-guest-link';
+import { notify } from '../ui/notices';
 import { Empty } from '../ui/parts';
 import { rowHeight, Rows } from '../ui/rows';
 import { t as common } from '../texts/common';
 import { formatNumber } from '../words/format';
 import { t } from '../texts/guests';
-import { columnMenu, columnStyle, mayOverflow, shownColumns } from './guests-columns';
+import { columnMenu, columnStyle, mayOverflow, shownColumns, showsSites } from './guests-columns';
 
 const REORDER_MS = 3000;
 const BULK_BUTTONS = ['start', 'shutdown', 'migrate'];
@@ -36,12 +38,12 @@ let anchor = '';
 
 const filterText = computed(() => query.value.get('q') ?? '');
 const order = computed(() => query.value.get('sort') ?? 'vmid');
-const guests = computed(() => resourcesOf('qemu', 'lxc'));
+const guests = computed(listedGuests);
 const shownIds = computed(() => {
     if (orderMoves(order.value)) void reorders.value;
-    const matching = resourcesOf('qemu', 'lxc').filter(makeFilter(filterText.value));
+    const matching = listedGuests().filter(makeFilter(filterText.value));
     const times = order.value.endsWith('backup') ? lastBackups.value.times : undefined;
-    const keyOf = times && (({ vmid }: Resource) => times.get(vmid) ?? 0);
+    const keyOf = times && (({ site, vmid }: Resource) => (site ? 0 : (times.get(vmid) ?? 0)));
     return sortResources(matching, order.value, keyOf).map(({ id }) => id);
 });
 
@@ -101,13 +103,13 @@ function GuestRow({ id, index, style }: { id: string; index: number; style: stri
         link.current?.focus({ preventScroll: true });
         focusWanted.value = false;
     }, [takesFocus]);
-    const guest = store.get(id) as Guest | undefined;
+    const guest = findResource(id) as Guest | undefined;
     if (!guest) return null;
     const selected = selection.value.has(id);
     return (
         <div
             role="row"
-            class={`guest ${selected ? 'selected' : ''}`}
+            class={`guest ${selected ? 'selected' : ''} ${guest['away-since'] ? 'away' : ''}`}
             style={style}
             aria-rowindex={index + 2}
             onFocusIn={() => (cursor.value = id)}
@@ -127,6 +129,7 @@ function GuestRow({ id, index, style }: { id: string; index: number; style: stri
                     <span class="ellipsis">{guest.name}</span>
                 </a>
                 {(guest.lock || guest.hastate) && <GuestMarks guest={guest} />}
+                {guest.site && !showsSites.value && <span class="mark badge">{guest.site}</span>}
             </span>
             {shownColumns.value.map(({ name, cell, hint, grow }) => (
                 <span key={name} role="cell" class={grow ? `${name} ellipsis` : name} title={hint?.(guest)}>
@@ -215,7 +218,20 @@ function NoGuests() {
     );
 }
 
+/** Takes up an action that the user has chosen in the page of another site. Each of these asks first. */
+function takeOverAction(): void {
+    const params = query.peek();
+    const action = guestActions.find(({ name, inSite }) => inSite && name === params.get('do'));
+    if (!action) return;
+    const named = (params.get('for') ?? '').split(',').flatMap((vmid) => findGuest(vmid) ?? []);
+    setQuery({ do: undefined, for: undefined });
+    const [item] = guestMenu(named, [action.name]);
+    if (item?.refusal) notify(item.refusal);
+    else item?.run();
+}
+
 export default function Guests() {
+    useEffect(takeOverAction, []);
     const list = useRef<HTMLDivElement>(null);
     useEffect(() => {
         // Rows must not change places under the pointer.
@@ -269,7 +285,7 @@ export default function Guests() {
                         height={rowHeight(phone.value ? 64 : 38)}
                         head={<HeadRow />}
                         row={row}
-                        shape={(index) => store.peek(ids[index])?.status}
+                        shape={(index) => (store.peek(ids[index]) ?? others.peek(ids[index]))?.status}
                         reveal={focusWanted.value ? ids.indexOf(cursor.value) : -1}
                     />
                 ) : (

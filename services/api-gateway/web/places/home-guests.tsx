@@ -1,9 +1,9 @@
 // The guests of a user who owns a few, as cards.
 import { busyGuests } from '../app/busy-guests';
-import { guestMenu } from '../app/guest-actions';
-import { resourcesOf, store } from '../app/resources';
-import { lacks } from '../app/rights';
+import { guestMenu, refusalFor } from '../app/guest-actions';
 import { go } from '../app/router';
+import { withSite } from '../app/site';
+import { findResource, listedGuests, siteReader } from '../app/sites';
 import { sortResources } from '../core/filter';
 import { addressesOf, FEW_GUESTS, placeOf, stateOf, type Guest } from '../core/resource';
 import { Button } from '../ui/button';
@@ -39,7 +39,7 @@ function CardButtons({ guest }: { guest: Guest }) {
                     icon="terminal"
                     kind={power?.name === 'shutdown' ? 'main' : undefined}
                     label={named(common('console'))}
-                    refusal={lacks(`/vms/${guest.vmid}`, 'VM.Console')}
+                    refusal={refusalFor(guest, 'VM.Console')}
                     onClick={() => go(`${placeOf(guest)}/console`)}
                 >
                     {common('console')}
@@ -52,14 +52,15 @@ function CardButtons({ guest }: { guest: Guest }) {
 }
 
 function GuestCard({ id }: { id: string }) {
-    const guest = store.get(id) as Guest | undefined;
+    const guest = findResource(id) as Guest | undefined;
     if (!guest) return null;
     const runs = stateOf(guest) === 'running';
     const state = [
         list(guest.type),
-        guest.vmid,
+        withSite(guest.vmid, guest.site),
         common.known(stateOf(guest)),
         runs && formatDuration(guest.uptime),
+        siteReader.value?.describeAbsence(guest.site),
     ];
     return (
         <section class="card guest-card">
@@ -92,7 +93,7 @@ function GuestCard({ id }: { id: string }) {
 }
 
 export function OwnGuests() {
-    const byName = sortResources(resourcesOf('qemu', 'lxc'), 'name');
+    const byName = sortResources(listedGuests(), 'name');
     const guests = [
         ...byName.filter(({ template }) => !template),
         ...byName.filter(({ template }) => template),

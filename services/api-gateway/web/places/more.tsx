@@ -1,6 +1,7 @@
 // All places and nodes. On a phone, this list replaces the tree.
 import { resourcesOf } from '../app/resources';
 import { seesNodes } from '../app/rights';
+import { hasSites } from '../app/sites';
 import { compareNames } from '../core/filter';
 import { listedPlaces } from '../frame/content';
 import { Icon } from '../ui/icon';
@@ -8,6 +9,7 @@ import { Card, Head } from '../ui/parts';
 import { ResourceLink } from '../ui/usage';
 import { t } from '../texts/common';
 import { addressOf } from './places';
+import SitesCard from './sites-card';
 
 export default function More() {
     const nodes = resourcesOf('node').sort((a, b) => compareNames(a.name, b.name));
@@ -25,6 +27,7 @@ export default function More() {
                         ))}
                     </div>
                 </Card>
+                {hasSites.value && <SitesCard />}
                 {seesNodes() && (
                     <Card title={t('nodes')}>
                         <div class="stack">

@@ -13,6 +13,19 @@ import { t } from '../texts/system';
 const STEPS = ['waiting', 'check', 'empty', 'install', 'restart', 'return', 'done'];
 const PRIVILEGES = ['Sys.Modify', 'Sys.PowerMgmt', 'Sys.Console', 'VM.Migrate'];
 
+export function RestartField() {
+    return (
+        <label class="field">
+            {t('restart')}
+            <select name="restart">
+                {(['always', 'manual', 'never'] as const).map((mode) => (
+                    <option value={mode}>{t(mode)}</option>
+                ))}
+            </select>
+        </label>
+    );
+}
+
 async function begin(node: string): Promise<void> {
     const fields = (
         <>
@@ -22,14 +35,7 @@ async function begin(node: string): Promise<void> {
                     {t('allNodes')}
                 </label>
             )}
-            <label class="field">
-                {t('restart')}
-                <select name="restart">
-                    {(['always', 'manual', 'never'] as const).map((mode) => (
-                        <option value={mode}>{t(mode)}</option>
-                    ))}
-                </select>
-            </label>
+            <RestartField />
         </>
     );
     const title = `${t('upgrade')} · ${node}`;

@@ -45,6 +45,9 @@ export const places: Place[] = [
     { path: '/pools', view: lazy(() => import('./pools')), title: () => t('pools'), tab: true, under: '/guests', needs: ['Pool.'] },
     { path: '/ha/:tab?', view: lazy(() => import('./ha')), title: () => t('ha'), tab: true, needs: ['Sys.Audit'] },
     { path: '/replication', view: lazy(() => import('./replication')), title: () => t('replication'), tab: true, under: '/backup-jobs', needs: ['VM.Replicate'] },
+    { path: '/recovery', view: lazy(() => import('./recovery')), title: () => t('recovery'), tab: true, under: '/backup-jobs', needs: ['Sys.Audit'] },
+    { path: '/sites', view: lazy(() => import('./sites')), title: () => t('sites'), tab: true, under: '/nodes', needs: ['Sys.Audit'] },
+    { path: '/sites/updates', view: lazy(() => import('./sites-updates')), title: () => t('siteUpdates'), tab: true, under: '/nodes', needs: ['Sys.Audit'] },
     { path: '/access/event-keys', view: lazy(() => import('./event-keys')), title: () => t('eventKeys'), tab: true, under: '/settings', needs: ACCESS_NEEDS },
     { path: '/access/:tab?', view: lazy(() => import('./access')), title: () => t('access'), tab: true, needs: ACCESS_NEEDS },
     { path: '/mappings/:tab?', view: lazy(() => import('./mappings')), title: () => t('mappings'), tab: true, under: '/nodes', needs: ['Mapping.'] },
@@ -63,6 +66,11 @@ export const places: Place[] = [
     { path: '/create/pve', view: lazy(() => import('./pve')), title: () => t('importPve'), needs: ['Sys.Modify'] },
     { path: '/pools/:pool/:tab?', view: lazy(() => import('./pool')) },
     { path: '/storage/:storage/:tab?', view: lazy(() => import('./storage')) },
+
+    // Recovery plans
+    { path: '/create/plan', view: lazy(() => import('./recovery-form')) },
+    { path: '/recovery/:plan/edit', view: lazy(() => import('./recovery-form')) },
+    { path: '/recovery/:plan', view: lazy(() => import('./recovery-plan')) },
 
     // Nodes, tasks and the user
     { path: '/node/:node/:tab?', view: lazy(() => import('./node')) },

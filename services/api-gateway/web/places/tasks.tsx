@@ -1,6 +1,6 @@
 // The recent tasks of the cluster.
 import { query, setQuery } from '../app/router';
-import { tasks } from '../app/tasks';
+import { allTasks } from '../app/tasks';
 import { outcomeOf, type Task } from '../core/task';
 import { Card, Head } from '../ui/parts';
 import { describeTask, TaskTable } from '../ui/tasks';
@@ -53,7 +53,7 @@ export default function Tasks() {
                     <OnlyFailed />
                 </div>
                 <Card>
-                    <TaskTable tasks={tasks.value.filter(matches)} />
+                    <TaskTable tasks={allTasks.value.filter(matches)} />
                 </Card>
             </div>
         </>

@@ -26,8 +26,8 @@ test('an old console link leads to the console', () => {
 
 test('a request escapes its path and encodes booleans and lists', () => {
     const params = { id: 'a/b', on: false, list: [1, 2], none: undefined };
-    equal(encodeRequest('GET /x/{id}', params).url, '/api2/json/x/a%2Fb?on=0&list=1&list=2');
-    equal(String(encodeRequest('PUT /x', { text: '' }).body), 'text=');
+    equal(encodeRequest('GET /x/{id}', params, 'local').url, '/api2/json/x/a%2Fb?on=0&list=1&list=2');
+    equal(String(encodeRequest('PUT /x', { text: '' }, 'local').body), 'text=');
 });
 
 test('the nearest path decides a privilege, and only a propagating one holds below', () => {

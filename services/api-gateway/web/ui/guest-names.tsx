@@ -1,5 +1,6 @@
 // Names the guests of a question in a box that scrolls.
 import type { ComponentChildren } from 'preact';
+import { withSite } from '../app/site';
 import type { Guest } from '../core/resource';
 import { t } from '../texts/common';
 
@@ -16,7 +17,7 @@ export function GuestNames({
         <ul class="guest-names" tabIndex={0} aria-label={t('guests')}>
             {guests.map((guest) => (
                 <li>
-                    <span class="grow ellipsis">{`${guest.name} (${guest.vmid})`}</span>
+                    <span class="grow ellipsis">{`${guest.name} (${withSite(guest.vmid, guest.site)})`}</span>
                     {note?.(guest)}
                 </li>
             ))}

@@ -4,10 +4,17 @@ import type { ComponentType } from 'preact';
 import { t } from '../texts/common';
 import { textsArrived } from '../words/words';
 import { Button } from './button';
+import { notifyStalePage } from './notices';
 import { Empty, Skeleton } from './parts';
 
-/** lazy(() => import('./chart')) stands for the default export of that file. Call it outside of components. */
-export function lazy<Props extends object>(load: () => Promise<{ default: ComponentType<Props> }>) {
+/**
+ * lazy(() => import('./chart')) stands for the default export of that file. Call it outside of components.
+ * A quiet part takes no space until it has loaded.
+ */
+export function lazy<Props extends object>(
+    load: () => Promise<{ default: ComponentType<Props> }>,
+    { quiet = false } = {},
+) {
     const state = signal<{ default: ComponentType<Props> } | 'failed' | undefined>(undefined);
     let started = false;
     return function Lazy(props: Props) {
@@ -17,13 +24,14 @@ export function lazy<Props extends object>(load: () => Promise<{ default: Compon
                 (module) => textsArrived().then(() => (state.value = module)),
                 (error) => {
                     console.warn(error);
-                    state.value = 'failed';
+                    if (quiet) notifyStalePage();
+                    else state.value = 'failed';
                 },
             );
         }
         const module = state.value;
         if (module === 'failed') return <StalePage />;
-        return module ? <module.default {...props} /> : <Skeleton />;
+        return module ? <module.default {...props} /> : !quiet && <Skeleton />;
     };
 }
 

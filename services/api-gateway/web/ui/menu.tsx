@@ -21,9 +21,12 @@ const MARGIN = 8;
 const shown = signal<{ items: MenuItem[]; x: number; y: number; opener: HTMLElement } | null>(null);
 
 /** Opens the menu below the event's element, or at the pointer for a right click. */
-export function openMenu(event: MouseEvent, items: MenuItem[]): void {
+export function openMenu(
+    event: MouseEvent,
+    items: MenuItem[],
+    opener = event.currentTarget as HTMLElement,
+): void {
     event.preventDefault();
-    const opener = event.currentTarget as HTMLElement;
     const box = opener.getBoundingClientRect();
     const [x, y] = event.type === 'contextmenu' ? [event.clientX, event.clientY] : [box.left, box.bottom + 4];
     shown.value = { items, x, y, opener };

@@ -3,6 +3,7 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { describeError } from '../app/api';
 import { hasMoved, path } from '../app/router';
+import { currentSite, isLocal } from '../app/site';
 import type { Loading } from '../app/use-api';
 import { isFull } from '../core/health';
 import { t } from '../texts/common';
@@ -15,7 +16,8 @@ type Children = { children?: ComponentChildren };
 export function Head(
     props: { title: string; icon?: ComponentChildren; detail?: ComponentChildren } & Children,
 ) {
-    useEffect(() => void (document.title = `${props.title} · Atoll`), [props.title]);
+    const site = isLocal ? '' : `[${currentSite}] `;
+    useEffect(() => void (document.title = `${site}${props.title} · Atoll`), [props.title]);
     const heading = useRef<HTMLHeadingElement>(null);
     // The link that led here may be gone. A screen reader then continues at the heading.
     useEffect(() => {

@@ -2,6 +2,7 @@
 import { request } from '../app/api';
 import { say } from '../app/messages';
 import { findGuest } from '../app/resources';
+import { others } from '../app/sites';
 import { markOverruled, outcomeOf, placeOfTask, type Task } from '../core/task';
 import { t as common } from '../texts/common';
 import { formatDuration, formatTime } from '../words/format';
@@ -12,11 +13,13 @@ import { notifyError } from './notices';
 import { Table, type Column } from './parts';
 
 /** Returns a name such as "Start · web (100)". */
-export function describeTask({ type, id }: Task): string {
+export function describeTask({ site, type, id }: Task): string {
     const action = type.endsWith('-cleanup') ? 'cleanup' : type.replace(/^(qm|vz)(?!igrate|dump)/, '');
     const name = [type, action].map(t.known).find((text) => text !== type && text !== action) ?? type;
-    const guest = id && findGuest(id);
-    return id ? `${name} · ${guest ? `${guest.name} (${id})` : id}` : name;
+    const guest =
+        id && (site ? (others.get(`${site}:qemu/${id}`) ?? others.get(`${site}:lxc/${id}`)) : findGuest(id));
+    const object = [site, id].filter(Boolean).join('/');
+    return object ? `${name} · ${guest ? `${guest.name} (${object})` : object}` : name;
 }
 
 export async function stopTask(task: Task): Promise<void> {
@@ -37,7 +40,7 @@ export function TaskIcon({ status, warned }: Pick<Task, 'status' | 'warned'>) {
 
 export function TaskLink({ task }: { task: Task }) {
     return (
-        <a class="name" href={placeOfTask(task.upid)}>
+        <a class="name" href={placeOfTask(task.upid, task.site)}>
             <TaskIcon status={task.status} warned={task.warned} />
             <span class="ellipsis">{describeTask(task)}</span>
         </a>
