@@ -77,5 +77,7 @@ export function keepSession(): void {
     checkSession();
     setInterval(checkSession, CHECK_EVERY_MS);
     document.addEventListener('visibilitychange', checkSession);
+    // A page that the browser has kept for its Back button may have missed a logout.
+    addEventListener('pageshow', ({ persisted }) => persisted && location.reload());
     watchInput();
 }

@@ -1,7 +1,6 @@
 // What the page knows about the sites that it does not show. app/site-reader.ts loads only where there are some.
 import { computed, signal } from '@preact/signals';
 import type { Resource } from '../core/resource';
-import { LOCAL } from '../core/site';
 import { Store } from '../core/store';
 import type { Task } from '../core/task';
 import type { Api } from '../gen/api';
@@ -25,7 +24,8 @@ export function findSite(name: string | undefined): Site | undefined {
 
 /** Without the role Administrator, a site allows only reading, plain changes of power, consoles and snapshots. */
 export function isLimitedAt(site = currentSite): boolean {
-    return site !== LOCAL && !findSite(site)?.admin;
+    const found = findSite(site);
+    return found !== undefined && !found.admin;
 }
 
 /** Returns a resource of any site, and subscribes the caller to it. */

@@ -25,6 +25,6 @@ export function resultsOfBulkLog(lines: string[]): Map<number, string> {
 
 /** Reads the log of a bulk action across sites. Returns "OK" or the error for each "SITE/ID". */
 export function resultsOfSiteLog(lines: string[]): Map<string, string> {
-    const found = lines.map((line) => /^([a-z][a-z0-9-]*\/\d+): (.+)/.exec(line));
+    const found = lines.map((line) => /^([a-z][a-z0-9-]*\/\d+): (OK\b|.+)/.exec(line));
     return new Map(found.flatMap((match) => (match ? [[match[1], match[2]]] : [])));
 }

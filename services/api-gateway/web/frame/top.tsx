@@ -3,8 +3,8 @@ import { session } from '../app/api';
 import { mayCreateGuests } from '../app/rights';
 import { go } from '../app/router';
 import { logOut } from '../app/session';
-import { systemIsDark, theme } from '../app/settings';
-import { isLocal } from '../app/site';
+import { phone, systemIsDark, theme } from '../app/settings';
+import { currentSite, isLocal } from '../app/site';
 import { MANUAL } from '../core/help';
 import { atSite, LOCAL } from '../core/site';
 import { addressOf } from '../places/places';
@@ -62,7 +62,7 @@ export function Top() {
             {!isLocal && (
                 <a class="site-mark" href="/">
                     <Icon name="globe" />
-                    <span class="ellipsis">{homeTitle()}</span>
+                    <span class="ellipsis">{phone.value ? currentSite : homeTitle()}</span>
                 </a>
             )}
             <Search />

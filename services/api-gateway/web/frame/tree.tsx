@@ -1,7 +1,7 @@
 // The tree of resources at the left.
 import { computed } from '@preact/signals';
 import { useRef, useState } from 'preact/hooks';
-import { poolTitle, resourcesOf, store } from '../app/resources';
+import { findGuest, poolTitle, resourcesOf, store } from '../app/resources';
 import { seesNodes } from '../app/rights';
 import { path, query } from '../app/router';
 import { stored } from '../app/settings';
@@ -79,6 +79,15 @@ const lines = computed((): Line[] => {
             const group = { site, name: site, members: [], isSite: true };
             return [{ group }, ...(isOpen(group) ? contentOf(site) : [])];
         }),
+    );
+});
+
+/** The way to a site loads the page anew, so the tree must find the place again. */
+const arrivalLine = computed(() => {
+    if (isLocal) return -1;
+    const guest = findGuest(/^\/guest\/(\d+)/.exec(path.value)?.[1] ?? '');
+    return lines.value.findLastIndex(
+        ({ group, id }) => group.site === currentSite && (group.isSite || (guest && id === guest.id)),
     );
 });
 
@@ -261,7 +270,7 @@ export function Tree() {
                 count={shown.length}
                 height={rowHeight(28)}
                 row={row}
-                reveal={cursor}
+                reveal={cursor < 0 ? arrivalLine.value : cursor}
             />
         </nav>
     );

@@ -4,7 +4,7 @@ import { call } from '../app/api';
 import { say, sayCoded } from '../app/messages';
 import { may } from '../app/rights';
 import { currentSite, isLocal } from '../app/site';
-import { hasSites, othersOf, siteReader, sites } from '../app/sites';
+import { findSite, hasSites, othersOf, siteReader, sites } from '../app/sites';
 import type { Resource } from '../core/resource';
 import { findRisks, isWarnedOf, placeOfWarning, type ClusterFacts, type Risk } from '../core/risks';
 import { atSite, splitAddress } from '../core/site';
@@ -75,8 +75,8 @@ function noteOfRisk({ kind, values, cure, urgent }: Risk, site?: string) {
     return { text: t(kind, values), urgent, cure: { label: t(`${kind}Cure`), href } };
 }
 
-/** A site that is away is named at once, before a node warns of it. */
-function notesOfSites(local: Warning[], far: (Warning & { site?: string })[]) {
+/** A site that is away is named at once and with its time. That replaces the warning of the nodes. */
+function notesOfSites(far: (Warning & { site?: string })[]) {
     const resources = othersOf('node', 'storage', 'qemu', 'lxc');
     return sites.value.flatMap(({ site }) => {
         const warnings = far.filter((one) => one.site === site);
@@ -89,8 +89,7 @@ function notesOfSites(local: Warning[], far: (Warning & { site?: string })[]) {
             ...risks.filter((risk) => !isWarnedOf(risk, warnings)).map((risk) => noteOfRisk(risk, site)),
         ].map((note) => ({ ...note, text: `${common('siteNamed', { site })}: ${note.text}` }));
         const text = siteReader.value?.describeAbsence(site);
-        if (!text || local.some(({ code, values }) => code === 'site-away' && values?.includes(site)))
-            return notes;
+        if (!text) return notes;
         return [{ text, urgent: true, cure: { label: t('open'), href: '/sites' } }, ...notes];
     });
 }
@@ -99,7 +98,9 @@ export function Risks({ resources }: { resources: Resource[] }) {
     const [showsAll, setShowsAll] = useState(false);
     const { data: facts, reload } = useFresh(`risks ${isLocal && hasSites.value}`, readFacts);
     const known: ClusterFacts = facts ? translateFacts(facts) : NO_FACTS;
-    const warnings = facts?.warnings ?? [];
+    const warnings = (facts?.warnings ?? []).filter(
+        ({ code, values = [] }) => !(isLocal && code === 'site-away' && findSite(values[0])),
+    );
     const notes = [
         ...(facts?.imports[0]?.waiting
             ? [{ text: links('cluster'), urgent: false, cure: importCure() }]
@@ -108,7 +109,7 @@ export function Risks({ resources }: { resources: Resource[] }) {
         ...findRisks(resources, known)
             .filter((risk) => !isWarnedOf(risk, warnings))
             .map((risk) => noteOfRisk(risk)),
-        ...(isLocal ? notesOfSites(warnings, facts?.far ?? []) : []),
+        ...(isLocal ? notesOfSites(facts?.far ?? []) : []),
     ];
     const risks = [...notes.filter(({ urgent }) => urgent), ...notes.filter(({ urgent }) => !urgent)];
     const shown = showsAll ? risks : risks.slice(0, SHOWN_RISKS);

@@ -86,7 +86,7 @@ function MoveForm({ guest, to }: GuestProps & { to: string }) {
             extra={{ 'target-node': { type: 'string', required: true } }}
             absent={(values) => [
                 ...['target-storage', 'target-bridge'].filter((name) => !values[name]),
-                ...(findSite(currentSite)?.type === 'pve' ? ['delete'] : []),
+                ...(findSite(currentSite)?.type === 'pve' ? ['delete', 'bwlimit'] : []),
             ]}
             choices={{ 'target-node': nodes }}
             effective={{ address, 'target-vmid': toText(proposal['target-vmid']) }}

@@ -1,5 +1,6 @@
 // The tabs of /guest/VMID.
 import type { ComponentType } from 'preact';
+import { isLimitedAt } from '../app/sites';
 import type { Guest } from '../core/resource';
 import { firstRow } from '../core/tabs';
 import { lazy } from '../ui/lazy';
@@ -30,6 +31,8 @@ export interface GuestTab {
 const isVm = (guest: Guest) => guest.type === 'qemu';
 const isRealVm = (guest: Guest) => isVm(guest) && !guest.template;
 
+const isUnlimited = (guest: Guest) => !isLimitedAt(guest.site);
+
 const timeline = lazy(() => import('./guest-timeline'));
 
 // prettier-ignore
@@ -49,9 +52,9 @@ export const guestTabs: GuestTab[] = [
 
     // History, access and tools
     { name: 'tasks', title: () => t('tasks'), view: lazy(() => import('./guest-tasks')) },
-    { name: 'changes', title: () => places('changes'), view: lazy(() => import('./guest-changes')), under: 'tasks' },
-    { name: 'replication', title: () => places('replication'), view: lazy(() => import('./guest-replication')), under: 'snapshots' },
-    { name: 'permissions', title: () => t('permissions'), view: lazy(() => import('./guest-permissions')) },
+    { name: 'changes', title: () => places('changes'), view: lazy(() => import('./guest-changes')), applies: isUnlimited, under: 'tasks' },
+    { name: 'replication', title: () => places('replication'), view: lazy(() => import('./guest-replication')), applies: isUnlimited, under: 'snapshots' },
+    { name: 'permissions', title: () => t('permissions'), view: lazy(() => import('./guest-permissions')), applies: isUnlimited },
     { name: 'agent', title: () => t('tools'), view: lazy(() => import('./guest-agent')), applies: isRealVm, needs: 'VM.GuestAgent.Audit' },
     { name: 'monitor', title: () => t('monitor'), view: lazy(() => import('./guest-monitor')), applies: isRealVm, needs: 'Sys.Audit', under: 'agent' },
 ];

@@ -7,8 +7,9 @@ import { poolTitle } from '../app/resources';
 import { seesNodes } from '../app/rights';
 import { narrow, phone, stored } from '../app/settings';
 import { currentSite, isLocal } from '../app/site';
-import { hasSites, siteReader } from '../app/sites';
+import { hasSites, others, siteReader } from '../app/sites';
 import { addressesOf, stateOf, type Guest } from '../core/resource';
+import { Icon } from '../ui/icon';
 import type { MenuItem } from '../ui/menu';
 import { Tags } from '../ui/tags';
 import { CpuMeter, GuestMemory } from '../ui/usage';
@@ -32,9 +33,20 @@ export interface GuestColumn {
 
 const runs = (guest: Guest) => stateOf(guest) === 'running';
 
+/** The row of a site that is away never changes, so the age follows the polls. */
+function StateAge({ since }: { since: number }) {
+    void others.updates.value;
+    return (
+        <span class="mark warn">
+            <Icon name="history" />
+            {formatAge(since)}
+        </span>
+    );
+}
+
 function showLoad(guest: Guest): ComponentChildren {
     const since = guest['away-since'];
-    if (since) return <div class="ellipsis warn">{t('seen', { age: formatAge(since) })}</div>;
+    if (since) return <StateAge since={since} />;
     const busy = busyGuests.value.get(guest.id);
     if (!busy && runs(guest)) return <CpuMeter resource={guest} />;
     return <div class="ellipsis">{busy ? `${busy}…` : common.known(stateOf(guest))}</div>;

@@ -82,6 +82,16 @@ function idNote({ site, guests = '', tag, pool, 'id-offset': offset }: Values, s
     return { text: t('idsTaken', { ids: taken.join(', ') }), cure };
 }
 
+/** Guests that were ticked before the user chose another site. */
+function strayNote({ site, guests = '' }: Values, set: FormState['set']) {
+    const known = new Set(resourcesAt(site, 'qemu', 'lxc').map(({ vmid }) => String(vmid)));
+    const stray = splitList(guests).filter((id) => !known.has(id));
+    if (!known.size || !stray.length) return undefined;
+    const rest = splitList(guests).filter((id) => known.has(id));
+    const cure = { label: t('leaveOut'), run: () => set('guests', rest.join(',')) };
+    return { text: t('strayIds', { site, ids: stray.join(', ') }), cure };
+}
+
 function creation(): FormSpec {
     const stores = resourcesOf('storage').filter(({ plugintype }) => plugintype === 'pbs');
     return {
@@ -102,6 +112,7 @@ function creation(): FormSpec {
                 cure: { label: things('storageNew'), href: '/storage?add=pbs' },
             },
             idNote(values, set),
+            strayNote(values, set),
         ],
     };
 }

@@ -55,15 +55,16 @@ function Verbs({ row }: { row: Plan }) {
 }
 
 function Alerts({ row }: { row: Plan }) {
-    const { site = '', unfenced, problem, status } = row;
+    const { site = '', unfenced, problem, status, 'rehearsal-error': error } = row;
     const absence = describeAbsence(site);
     const verb = isUnfinished(row) && VERBS.find((one) => one === row.verb && one !== 'check');
-    if (!absence && !unfenced && !problem && !verb) return null;
+    if (!absence && !unfenced && !problem && !error && !verb) return null;
     return (
         <div class="risks unprinted">
             {absence && <Note text={absence} />}
             {!!unfenced && <Note tone="bad" text={t('unfenced', { count: unfenced, site })} />}
             {problem && <Note tone={status === 'failing' ? 'bad' : 'warn'} text={say(problem)} />}
+            {error && <Note text={t('rehearsalFailed', { error: say(error) })} />}
             {verb && (
                 <Note
                     text={t('unfinished')}

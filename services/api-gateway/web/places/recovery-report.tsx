@@ -102,23 +102,17 @@ function Summary({ report }: { report: Report }) {
     const { plan, site, result, started, ended, user, goal, guests = [] } = report;
     const count = guests.filter(({ state }) => state === 'ok' || state === 'skipped').length;
     return (
-        <div class="cards">
-            <Facts
-                facts={[
-                    [t('result'), <State state={result} />],
-                    [t('plan'), `${plan} · ${common('siteNamed', { site: site ?? '' })}`],
-                    [common('guests'), t('guestsDone', { count, total: guests.length })],
-                    [t('goal'), spanOf(goal)],
-                ]}
-            />
-            <Facts
-                facts={[
-                    [t('started'), started && formatFully(started)],
-                    [t('duration'), started && ended && formatDuration(ended - started)],
-                    [common('user'), user],
-                ]}
-            />
-        </div>
+        <Facts
+            facts={[
+                [t('result'), <State state={result} />],
+                [t('plan'), `${plan} · ${common('siteNamed', { site: site ?? '' })}`],
+                [common('guests'), t('guestsDone', { count, total: guests.length })],
+                [t('goal'), spanOf(goal)],
+                [t('started'), started && formatFully(started)],
+                [t('duration'), started && ended && formatDuration(ended - started)],
+                [common('user'), user],
+            ]}
+        />
     );
 }
 

@@ -46,7 +46,11 @@ test('rights and tasks of a site do not count for another', () => {
         status: 'timeout',
     };
     equal(markOverruled([task, { ...task, type: 'qmstop', site: 'b' }])[0].status, 'timeout');
-    const results = resultsOfSiteLog(['b/100: OK', 'c/100: locked: backup', 'TASK ERROR: 1 failed']);
+    const results = resultsOfSiteLog([
+        'b/100: OK, nothing to do',
+        'c/100: locked: backup',
+        'TASK ERROR: 1 failed',
+    ]);
     equal(Object.fromEntries(results), { 'b/100': 'OK', 'c/100': 'locked: backup' });
 });
 
