@@ -134,7 +134,7 @@ function PlanForm({ current }: { current?: Values }) {
     const bridgesAt = (site: string) => bridges(`${site} ${onlineNodes(site).at(0) ?? ''}`)?.data ?? [];
     const disksAt = (site: string) => storagesAt(site, /images|rootdir/);
     const groups = [
-        { title: t('plan'), names: ['plan', 'site', 'storage'] },
+        { title: t('plan'), names: ['plan', 'site', 'storage', 'source-storage', 'sync'] },
         { title: common('guests'), names: ['guests', 'tag', 'pool', 'id-offset'] },
         { title: t('order'), names: ['order'] },
         { title: t('mappings'), names: ['storage-map', 'bridge-map'] },
