@@ -96,7 +96,8 @@ class Places(unittest.TestCase):
         """Shows each place that a tab leads to, and those that have no tab."""
         found = ["/", f"/guest/{VM}", f"/guest/{CONTAINER}", f"/node/{self.env.name}", "/storage/local", "/storage/vault",
                  "/pools/accounting", "/ceph", "/me", "/tasks", "/log", "/keys", "/create/vm", "/create/import", "/create/pve",
-                 "/create/plan", *(f"/guest/{VM}/hardware?{form}" for form in ("edit=scsi0", "edit=net0", "add=hostpci")),
+                 "/create/plan", "/sites/updates",
+                 *(f"/guest/{VM}/hardware?{form}" for form in ("edit=scsi0", "edit=net0", "add=hostpci")),
                  f"/guest/{CONTAINER}/hardware?add=mp"]
         for address in found:
             self.visit(address)

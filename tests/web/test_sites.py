@@ -9,13 +9,14 @@ from pathlib import Path
 from typing import Any
 
 import support_path  # noqa: F401
+from selenium.webdriver.common.action_chains import ActionChains
 from selenium.webdriver.common.keys import Keys
 from support.browser import Browser
 from support.deploy import Node
 from support.forms import FormCase
 from support.namespaces import isolate
 from support.rest import ADMIN, Rest
-from support.sites import link_sites, mirror_backups, wait_for_status
+from support.sites import fingerprint_of, link_sites, mirror_backups, wait_for_status
 from support.testbed import Testbed
 
 NEAR, FAR = 1, 2
@@ -110,6 +111,19 @@ class Sites(FormCase):
         page.press("Upgrade sites")
         page.inspect("sites-upgrade")
 
+    def test_a_site_is_added_by_its_address_and_a_token(self) -> None:
+        page = self.page
+        page.go("/sites?add=1")
+        page.click("form label", "Proxmox VE")
+        for name, text in (("site", "old"), ("addresses", self.bed.address(FAR)), ("token", self.bed.state["tokens"][str(FAR)])):
+            page.fill(f"form [name={name}]", text)
+        page.press("Add", "form")
+        page.find("form [role=alert]", "certificate")
+        page.fill("form [name=fingerprints]", fingerprint_of(self.bed.rest(FAR)))
+        self.submit("Add")
+        self.addCleanup(self.rest.delete, "/sites/old")
+        page.find(".tree a[href='/site/old/guest/100']")
+
     def test_forms_drafts_and_uploads_stay_at_their_site(self) -> None:
         page = self.page
         page.fill(".search input", "shop-far")
@@ -174,7 +188,7 @@ class Sites(FormCase):
         page.press("Stop now", "dialog")
         page.find(".notice", "Stop now · 2 guests")
         self.assertEqual([self.status_of(NEAR), self.status_of(FAR)], ["stopped"] * 2)
-        page.press("Actions: shop-far")
+        ActionChains(page.driver).context_click(page.find(".tree a", "shop-far")).perform()
         page.press("Delete")
         page.find("dialog", "shop-far (b/100)")
         self.assertEqual(page.address(), "/site/b/guests")
@@ -287,6 +301,7 @@ class Sites(FormCase):
         page.click(f"{ROW} a", "shop-far")
         page.find(".place-note", "last known state")
         page.find("h1", "shop-far")
+        page.find("#content .facts", "64.0 MiB")
         page.inspect("sites-away-guest")
 
     def test_the_five_verbs_of_a_plan_and_a_lost_site(self) -> None:

@@ -55,7 +55,10 @@ export const powerActions: GuestAction[] = [
     power(
         'start',
         'play',
-        (guest) => guest.status === 'stopped' && !guest.template && guest.lock !== 'import',
+        (guest) =>
+            guest.status === 'stopped' &&
+            !guest.template &&
+            !['import', 'standby'].includes(guest.lock ?? ''),
     ),
     power('resume', 'play', isPaused),
     power('shutdown', 'power', runs),

@@ -140,7 +140,9 @@ function jobRisks({ status, runs, jobs }: ClusterFacts): Risk[] {
 
 function coverageRisk(resources: Resource[], { uncovered }: ClusterFacts): Risk | false {
     const ids = new Set(uncovered.map(({ vmid }) => vmid));
-    const guests = resources.filter((one) => isGuest(one) && !one.template && ids.has(one.vmid));
+    const guests = resources.filter(
+        (one) => isGuest(one) && !one.template && one.lock !== 'standby' && ids.has(one.vmid),
+    );
     if (guests.length === 0) return false;
     const named = guests.slice(0, NAMED_MAX).map(({ name }) => name);
     const values = {

@@ -1,4 +1,5 @@
 // The tasks of a guest.
+import { isLimitedAt } from '../app/sites';
 import { tasks } from '../app/tasks';
 import { mergeTasks, placeOfTask, type Task } from '../core/task';
 import { useFreshApi } from '../forms/data';
@@ -40,6 +41,7 @@ export function GuestTaskList({ guest: { node, vmid }, limit }: GuestProps & { l
 
 /** The second row of tabs, for the tasks and the changes. */
 export function HistoryTabs({ guest: { vmid }, current }: GuestProps & { current: string }) {
+    if (isLimitedAt()) return null;
     const links = [
         { href: `/guest/${vmid}/tasks`, title: t('tasks') },
         { href: `/guest/${vmid}/changes`, title: places('changes') },

@@ -13,6 +13,12 @@ function removeLock(guest: Guest): Promise<unknown> {
 
 export default async function unlockGuest(guests: Guest[]): Promise<void> {
     const title = t('question', { label: t('unlock'), guests: nameGuests(guests) });
-    if (await confirm({ title, verb: t('unlock'), text: t('unlockLoss') }))
+    if (
+        await confirm({
+            title,
+            verb: t('unlock'),
+            text: t(guests[0].lock === 'standby' ? 'unlockStandby' : 'unlockLoss'),
+        })
+    )
         await runForGuests(t('unlock'), guests, removeLock);
 }

@@ -4,6 +4,8 @@ import { guestMenu } from '../app/guest-actions';
 import { findGuest } from '../app/resources';
 import { may, seesNodes } from '../app/rights';
 import { query } from '../app/router';
+import { currentSite } from '../app/site';
+import { findSite } from '../app/sites';
 import { tasks } from '../app/tasks';
 import { stateOf } from '../core/resource';
 import { isShutdown, outcomeOf } from '../core/task';
@@ -16,6 +18,7 @@ import { Empty, Head, Tabs, Tags } from '../ui/parts';
 import { t as common } from '../texts/common';
 import { formatDuration } from '../words/format';
 import { t } from '../texts/guest';
+import { LastState } from './guest-last-state';
 import { GuestLaunch } from './guest-launch';
 import { guestPanels } from './guest-panels';
 import GuestSummary from './guest-summary';
@@ -99,7 +102,8 @@ export default function GuestPlace({ params: { vmid, tab = 'summary' } }: PlaceP
     const fitting = guestTabs.filter(({ applies }) => applies?.(guest) ?? true);
     const listed = fitting.filter(({ needs }) => !needs || may(`/vms/${vmid}`, needs));
     const tabs = tabLinks(guest, listed, tab);
-    const View = tab === 'summary' ? GuestSummary : fitting.find(({ name }) => name === tab)?.view;
+    const Summary = findSite(currentSite)?.status === 'away' ? LastState : GuestSummary;
+    const View = tab === 'summary' ? Summary : fitting.find(({ name }) => name === tab)?.view;
     const Panel = guestPanels.get(query.value.get('action') ?? '');
     return (
         <>

@@ -15,10 +15,7 @@ export function NodesTabs({ current }: { current: string }) {
         { href: '/nodes/check', title: cluster('check') },
         { href: '/nodes/proof', title: cluster('proof') },
     ];
-    const far = [
-        { href: '/sites', title: places('sites'), apart: true },
-        { href: '/sites/updates', title: places('siteUpdates') },
-    ];
+    const far = [{ href: '/sites', title: places('sites'), apart: true }];
     const mapped = (['pci', 'usb', 'dir', 'cpu'] as const).map((kind) => ({
         href: `/mappings/${kind}`,
         title: mappings(kind),

@@ -113,7 +113,7 @@ function Updates() {
 export default function SiteUpdates() {
     return (
         <>
-            <NodesTabs current="/sites/updates" />
+            <NodesTabs current="/sites" />
             {hasSites.value ? (
                 <Updates />
             ) : (

@@ -3,7 +3,7 @@ import { useEffect } from 'preact/hooks';
 import { call } from '../app/api';
 import { lacks } from '../app/rights';
 import { query } from '../app/router';
-import { refreshSites, sites, type Site } from '../app/sites';
+import { hasSites, refreshSites, sites, type Site } from '../app/sites';
 import type { Values } from '../core/schema';
 import { atSite } from '../core/site';
 import { Secret } from '../forms/answer';
@@ -128,6 +128,11 @@ export default function Sites() {
                 remove={removal}
                 panel={query.value.get('action') === 'invite' && <InvitePanel />}
             >
+                {hasSites.value && (
+                    <a class="btn" href="/sites/updates">
+                        {places('siteUpdates')}
+                    </a>
+                )}
                 <Button
                     icon="globe"
                     refusal={lacks('/sites', 'Permissions.Modify')}
