@@ -115,7 +115,8 @@ class Sites(FormCase):
         page = self.page
         page.go("/sites?add=1")
         page.click("form label", "Proxmox VE")
-        for name, text in (("site", "old"), ("addresses", self.bed.address(FAR)), ("token", self.bed.state["tokens"][str(FAR)])):
+        token = self.bed.state["tokens"][str(FAR)]
+        for name, text in (("site", "old"), ("addresses", self.bed.address(FAR)), ("token", token)):
             page.fill(f"form [name={name}]", text)
         page.press("Add", "form")
         page.find("form [role=alert]", "certificate")

@@ -9,6 +9,7 @@ import { GROUP_NAMES, joinGroups, spreadGroups } from '../core/recovery';
 import { splitTags, type Resource } from '../core/resource';
 import { splitList, toValues, type Values } from '../core/schema';
 import { LOCAL } from '../core/site';
+import { storageType } from '../core/storage-types';
 import { FormPage } from '../forms/form';
 import { Pairs } from '../forms/pairs';
 import { Parameter } from '../forms/parameter';
@@ -93,7 +94,9 @@ function strayNote({ site, guests = '' }: Values, set: FormState['set']) {
 }
 
 function creation(): FormSpec {
-    const stores = resourcesOf('storage').filter(({ plugintype }) => plugintype === 'pbs');
+    const stores = resourcesOf('storage').filter(
+        ({ plugintype }) => storageType(plugintype).kind === 'backup_server',
+    );
     return {
         method: 'POST /cluster/recovery',
         title: things('planNew'),
