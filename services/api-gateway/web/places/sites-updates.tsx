@@ -62,7 +62,7 @@ async function upgrade(names: string[]): Promise<void> {
 
 function describeUpdates({ updates = 0, security, error, 'away-since': since }: Update) {
     const parts = [
-        error ?? (updates ? t('updates', { count: updates }) : t('upToDate')),
+        error ?? (updates ? t('updates', { count: updates }) : t('noUpdates')),
         security && t('security', { count: security }),
         since && t('stateOf', { time: formatTime(since) }),
     ];
