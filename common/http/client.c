@@ -102,6 +102,8 @@ static void set_trust(struct atl_http_client *client)
 {
     const struct atl_http_policy *policy = &client->policy;
     const bool is_pinned = policy->fingerprint != NULL;
+    if (is_pinned) /* each connection would parse all authorities of the system, and use none */
+        SET(client, CAINFO, NULL);
     SET(client, SSL_CTX_FUNCTION, on_tls_context);
     SET(client, SSL_CTX_DATA, client);
     SET(client, SSL_VERIFYPEER, is_pinned || !policy->trusts_anyone ? 1L : 0L);

@@ -101,6 +101,8 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.host": (*HOST, "common/tool/"),
     "component.backup_storages": (STORAGE + "backup/",),
     "component.backup_store": (BACKUP + "store/", BACKUP + "core/store/", BACKUP + "recover/", *HTTP_SERVER),
+    "component.s3_minio": (BACKUP + "store/", BACKUP + "core/s3/", "common/http/client."),
+    "component.s3_radosgw": (BACKUP + "store/s3/", BACKUP + "core/s3/"),
     "component.bus_link": ("common/bus/",),
     "component.ceph_node": CEPH,
     "component.cli": ("services/cli/", "tools/contract/"),

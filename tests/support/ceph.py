@@ -49,9 +49,10 @@ CAPS = {"mon.": ["mon"], "client.admin": ["mon", "osd", "mds", "mgr"], "mgr.x": 
 
 
 class Ceph:
-    def __init__(self, node: Node, address: str = "127.0.0.1") -> None:
-        """The cluster runs in the network namespace of the node."""
-        self.enter, self.monhost = ["nsenter", f"--net=/proc/{node.init_pid()}/ns/net"], f"{address}:{PORT}"
+    def __init__(self, node: Node | None, address: str = "127.0.0.1") -> None:
+        """The cluster runs in the network namespace of the node, or in that of the test."""
+        pid = node.init_pid() if node else os.getpid()
+        self.enter, self.monhost = ["nsenter", f"--net=/proc/{pid}/ns/net"], f"{address}:{PORT}"
         self.folder = tempfile.mkdtemp(prefix="atoll-ceph-", dir="/var/tmp")
         self.daemons: dict[str, subprocess.Popen[bytes]] = {}
         self.fsid, self.address = str(uuid.uuid4()), address

@@ -18,8 +18,6 @@
 
 enum { PASS_PERIOD_S = 2 };
 
-enum { FILE_BYTES_MAX = 16 << 20 };
-
 static Atoll__Datastore__V1__StoresFile *copy_file(const Atoll__Datastore__V1__StoresFile *file,
                                                    struct atl_arena *arena)
 {
@@ -28,14 +26,7 @@ static Atoll__Datastore__V1__StoresFile *copy_file(const Atoll__Datastore__V1__S
     Atoll__Datastore__V1__StoresFile *copy =
         (void *)atl_unpack(&atl_msg_datastore_v1_StoresFile, bytes, size, arena);
     atl_assert(copy != NULL);
-    for (size_t i = 0; i < copy->n_stores; i++)
-        if (copy->stores[i]->settings == NULL)
-            copy->stores[i]->settings = pb_datastore_settings_new(arena);
-    for (size_t i = 0; i < copy->n_syncs; i++)
-        if (copy->syncs[i]->settings == NULL)
-            copy->syncs[i]->settings = pb_datastore_sync_settings_new(arena);
-    if (copy->listen == NULL)
-        copy->listen = pb_datastore_listen_new(arena);
+    backup_fill_stores(copy, arena);
     return copy;
 }
 
@@ -104,35 +95,18 @@ Atoll__Datastore__V1__Store *backup_stores_need(const Atoll__Datastore__V1__Stor
     return store;
 }
 
-static bool is_complete(const Atoll__Datastore__V1__StoresFile *file)
-{
-    for (size_t i = 0; i < file->n_stores; i++)
-        if (file->stores[i]->store == NULL || file->stores[i]->path == NULL)
-            return false;
-    for (size_t i = 0; i < file->n_syncs; i++) {
-        const Atoll__Datastore__V1__Sync *sync = file->syncs[i];
-        if (sync->id == NULL || sync->store == NULL || sync->remote == NULL || sync->direction == NULL ||
-            sync->owner == NULL || backup_find_store(file, sync->store) == NULL)
-            return false;
-    }
-    return true;
-}
-
 /* A damaged file must not stop the other modules, and must not be overwritten. */
 static void load_file(struct backup_stores *stores)
 {
     ATL_FREE_AT_EXIT char *path = atl_format(BACKUP_STORES_FILE, stores->agent->program->state_dir);
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    ProtobufCMessage *message = NULL;
+    Atoll__Datastore__V1__StoresFile *file = NULL;
     struct atl_error why = {0};
-    enum atl_code code = atl_fs_read(path, FILE_BYTES_MAX, NULL, &text, &why);
+    enum atl_code code = atl_fs_read(path, BACKUP_STORES_BYTES_MAX, NULL, &text, &why);
     if (code == ATL_OK)
-        code =
-            atl_json_decode(&atl_msg_datastore_v1_StoresFile, text.data, text.length, &arena, &message, &why);
-    if (code == ATL_OK && !is_complete((const void *)message))
-        code = atl_fail(&why, ATL_E_INVALID, NULL, "an entry is incomplete");
-    adopt_file(stores, code == ATL_OK ? (void *)message : pb_datastore_stores_file_new(&arena));
+        code = backup_decode_stores(text.data, text.length, &arena, &file, &why);
+    adopt_file(stores, code == ATL_OK ? file : pb_datastore_stores_file_new(&arena));
     if (code == ATL_OK || code == ATL_E_ABSENT)
         return;
     atl_fail(&stores->file_error, ATL_E_STATE, NULL,
@@ -149,6 +123,7 @@ static enum atl_code store_open(struct backup_agent *agent, void **ret_self, str
     load_file(stores);
     backup_listener_follow(stores);
     backup_serve_stores(stores);
+    backup_serve_endpoints(stores);
     backup_serve_store_server(stores);
     *ret_self = stores;
     return ATL_OK;

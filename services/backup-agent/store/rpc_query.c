@@ -8,6 +8,7 @@
 #include "store/stores.h"
 
 #define USAGE_TIMEOUT     (15 * ATL_SECOND)
+#define PROVIDER_TIMEOUT  (25 * ATL_SECOND)
 #define SNAPSHOTS_TIMEOUT (25 * ATL_SECOND)
 
 enum { QUERIES_MAX = 16 };
@@ -17,7 +18,8 @@ struct backup_query { /* lives as long as the request */
     struct backup_stores *stores;
     struct atl_request *request;
     struct atl_process *process;
-    Atoll__Datastore__V1__ListReply list; /* the stores to measure; empty for snapshots */
+    Atoll__Datastore__V1__ListReply list; /* the stores to measure; empty for other queries */
+    bool asks_provider;
 };
 
 void backup_queries_done(struct backup_stores *stores)
@@ -62,12 +64,16 @@ static void on_query_end(const struct atl_process_end *end, void *user)
         link = &(*link)->next;
     *link = query->next;
     const struct atl_message *table =
-        query->list.n_entry > 0 ? &atl_msg_datastore_v1_ListReply : &atl_msg_datastore_v1_SnapshotsReply;
+        query->list.n_entry > 0 ? &atl_msg_datastore_v1_ListReply : atl_request_rpc(query->request)->output;
     const ProtobufCMessage *output = NULL;
     struct atl_error error = {0};
     if (end->exit_status == 0 && !end->truncated)
         output = atl_unpack(table, end->output, end->output_size, atl_request_arena(query->request));
-    if (end->timed_out || end->truncated)
+    if (query->asks_provider && end->timed_out)
+        atl_fail(&error, ATL_E_IO, NULL, "the provider took too long to answer");
+    else if (query->asks_provider)
+        atl_fail(&error, ATL_E_IO, NULL, "%.*s", (int)strcspn(end->errors, "\n"), end->errors);
+    else if (end->timed_out || end->truncated)
         atl_fail(&error, ATL_E_IO, NULL, "reading the store took too long, or gave too long a list");
     else
         atl_fail(&error, ATL_E_IO, NULL, "cannot read the store: %.*s", (int)strcspn(end->errors, "\n"),
@@ -99,6 +105,16 @@ static struct backup_query *new_query(struct backup_stores *stores, struct atl_r
     struct backup_query *query = atl_arena_new(atl_request_arena(request), struct backup_query);
     *query = (struct backup_query){.stores = stores, .request = request, .list = pb_datastore_list_reply()};
     return query;
+}
+
+void backup_query_provider(struct backup_stores *stores, struct atl_request *request, const char *endpoint,
+                           const char *bucket, const char *prefix)
+{
+    const char *const argv[] = {
+        stores->program, "provider", stores->agent->program->state_dir, endpoint, bucket, prefix, NULL};
+    struct backup_query *query = new_query(stores, request);
+    query->asks_provider = true;
+    start_query(query, argv, PROVIDER_TIMEOUT);
 }
 
 /* `only` NULL: all stores that the user may see. */

@@ -254,6 +254,10 @@ static enum atl_code handle_add_store(struct backup_stores *stores, struct atl_r
     Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(stores, arena);
     Atoll__Datastore__V1__Store store = *in;
     pb_datastore_store_set_changed(&store, atl_clock_wall_seconds());
+    if (backup_is_read_only(&store)) { /* the creation has read the bucket */
+        pb_datastore_store_set_refresh_time(&store, store.changed);
+        pb_datastore_store_set_refresh_status(&store, "OK");
+    }
     enum atl_code code = backup_check_new_store(draft, &store, err);
     if (code == ATL_OK)
         code = backup_listener_start(stores, draft->listen, err);

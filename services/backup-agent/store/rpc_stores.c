@@ -39,7 +39,12 @@ static void handle_create(struct backup_stores *stores, struct atl_request *requ
     store.store = params->store;
     store.path = atl_arena_strndup(atl_request_arena(request), params->path, length);
     store.settings = params->settings;
+    store.location = params->location;
     job.store = &store;
+    pb_datastore_job_set_overwrite_in_use(&job, params->overwrite_in_use);
+    if (params->overwrite_in_use && (!backup_is_in_bucket(&store) || backup_is_read_only(&store)))
+        atl_fail(&error, ATL_E_INVALID, "overwrite-in-use",
+                 "overwrite-in-use needs backend without read-only");
     if (error.code != ATL_OK || (!atl_task_known(stores->agent->tasks, atl_request_id(request)) &&
                                  backup_check_new_store(stores->file, &store, &error) != ATL_OK)) {
         atl_request_fail(request, &error, NULL);
@@ -72,10 +77,14 @@ static void handle_update(struct backup_stores *stores, struct atl_request *requ
     struct atl_error error = {0};
     if (store == NULL)
         return;
+    const int64_t point_in_time = backup_s3_point_in_time(store);
     pb_datastore_store_set_changed(store, atl_clock_wall_seconds());
     if (backup_change_settings(&atl_msg_datastore_v1_Settings, &store->settings->base,
-                               (const void *)params->settings, params->delete_, arena, &error) == ATL_OK)
+                               (const void *)params->settings, params->delete_, arena, &error) == ATL_OK &&
+        backup_s3_check_store(draft, store, &error) == ATL_OK)
         error.code = backup_check_settings(store->settings, &error);
+    if (point_in_time != backup_s3_point_in_time(store))
+        store->has_refresh_time = false; /* makes a refresh due */
     backup_stores_answer(stores, request, draft, &error);
 }
 
@@ -86,6 +95,8 @@ static void handle_delete(struct backup_stores *stores, struct atl_request *requ
     const Atoll__Datastore__V1__Store *store = backup_stores_need(draft, request, params->store);
     if (store == NULL)
         return;
+    struct atl_error error = {0};
+    error.code = backup_s3_check_unused_store(draft, params->store, &error);
     size_t kept = 0;
     for (size_t i = 0; i < draft->n_stores; i++)
         if (draft->stores[i] != store)
@@ -96,7 +107,7 @@ static void handle_delete(struct backup_stores *stores, struct atl_request *requ
         if (strcmp(draft->syncs[i]->store, params->store) != 0)
             draft->syncs[kept++] = draft->syncs[i];
     draft->n_syncs = kept;
-    backup_stores_answer(stores, request, draft, &(struct atl_error){0});
+    backup_stores_answer(stores, request, draft, &error);
 }
 
 static void start_job(struct backup_stores *stores, struct atl_request *request, const char *store,
@@ -122,6 +133,14 @@ static void handle_collect(struct backup_stores *stores, struct atl_request *req
                            const Atoll__Datastore__V1__StoreRequest *in)
 {
     Atoll__Datastore__V1__Job job = pb_datastore_job();
+    start_job(stores, request, in->store, &job);
+}
+
+static void handle_refresh(struct backup_stores *stores, struct atl_request *request,
+                           const Atoll__Datastore__V1__StoreRequest *in)
+{
+    Atoll__Datastore__V1__Job job = pb_datastore_job();
+    pb_datastore_job_set_refresh(&job, true);
     start_job(stores, request, in->store, &job);
 }
 
@@ -182,7 +201,8 @@ ATL_HANDLERS(datastore_v1_Datastores, struct backup_stores, .List = backup_handl
              .Get = backup_handle_get_store, .ListSnapshots = backup_handle_list_snapshots,
              .Create = handle_create, .Connect = handle_connect, .Update = handle_update,
              .Delete = handle_delete, .Collect = handle_collect, .Verify = handle_verify,
-             .Prune = handle_prune, .ChangeOwner_try = handle_change_owner,
+             .Prune = handle_prune, .Refresh = handle_refresh,
+             .CreateBucketSync = backup_handle_create_bucket_sync, .ChangeOwner_try = handle_change_owner,
              .ListSyncs = backup_handle_list_syncs, .CreateSync = backup_handle_create_sync,
              .UpdateSync = backup_handle_update_sync, .DeleteSync = backup_handle_delete_sync,
              .RunSync = backup_handle_run_sync, .GetServer = handle_get_server,

@@ -53,31 +53,56 @@ enum atl_code backup_check_remote(const struct backup_stores *stores, const char
     return atl_fail(err, ATL_E_INVALID, "remote", "'%s' is not a storage of type pbs", storage);
 }
 
-void backup_handle_create_sync(struct backup_stores *stores, struct atl_request *request,
-                               const Atoll__Datastore__V1__CreateSyncRequest *params)
+static void add_sync(struct backup_stores *stores, struct atl_request *request,
+                     Atoll__Datastore__V1__Sync *sync)
 {
     struct atl_arena *arena = atl_request_arena(request);
     Atoll__Datastore__V1__StoresFile *draft = backup_stores_draft(stores, arena);
-    Atoll__Datastore__V1__Sync sync = pb_datastore_sync();
+    Atoll__Datastore__V1__Job job = pb_datastore_job();
     struct atl_error error = {0};
-    if (backup_stores_need(draft, request, params->store) == NULL)
+    job.sync = sync;
+    job.store = backup_stores_need(draft, request, sync->store);
+    if (job.store == NULL)
         return;
-    if (backup_find_sync(draft, params->store, params->id) != NULL)
-        atl_fail(&error, ATL_E_EXISTS, "id", "sync job '%s' already exists", params->id);
+    if (backup_find_sync(draft, sync->store, sync->id) != NULL)
+        atl_fail(&error, ATL_E_EXISTS, "id", "sync job '%s' already exists", sync->id);
     else if (draft->n_syncs >= SYNCS_MAX)
         atl_fail(&error, ATL_E_LIMIT, NULL, "a node has at most %d sync jobs", SYNCS_MAX);
-    else if (backup_check_sync(params->settings, params->direction, &error) == ATL_OK)
-        error.code = backup_check_remote(stores, params->remote, &error);
+    else if (backup_check_sync(sync->settings, sync->direction, &error) == ATL_OK &&
+             backup_s3_check_job(draft, &job, &error) == ATL_OK && !sync->s3)
+        error.code = backup_check_remote(stores, sync->remote, &error);
+    pb_datastore_sync_set_changed(sync, atl_clock_wall_seconds());
+    pb_datastore_stores_file_add_syncs(draft, arena, NULL, sync);
+    backup_stores_answer(stores, request, draft, &error);
+}
+
+void backup_handle_create_sync(struct backup_stores *stores, struct atl_request *request,
+                               const Atoll__Datastore__V1__CreateSyncRequest *params)
+{
+    Atoll__Datastore__V1__Sync sync = pb_datastore_sync();
     sync.id = params->id;
     sync.store = params->store;
     sync.remote = params->remote;
     sync.settings = params->settings;
     pb_datastore_sync_set_direction(&sync, params->direction ?: "pull");
     /* Not a real account, so the job owns exactly the groups that it has pulled. */
-    sync.owner = atl_arena_format(arena, "%s@sync", params->id);
-    pb_datastore_sync_set_changed(&sync, atl_clock_wall_seconds());
-    pb_datastore_stores_file_add_syncs(draft, arena, NULL, &sync);
-    backup_stores_answer(stores, request, draft, &error);
+    sync.owner = atl_arena_format(atl_request_arena(request), "%s@sync", params->id);
+    add_sync(stores, request, &sync);
+}
+
+void backup_handle_create_bucket_sync(struct backup_stores *stores, struct atl_request *request,
+                                      const Atoll__Datastore__V1__CreateBucketSyncRequest *params)
+{
+    Atoll__Datastore__V1__Sync sync = pb_datastore_sync();
+    sync.id = params->id;
+    sync.store = params->store;
+    sync.remote = params->remote;
+    sync.settings = params->settings;
+    pb_datastore_sync_set_direction(&sync, "push");
+    pb_datastore_sync_set_s3(&sync, true);
+    /* The jobs of several stores may have the same name and the same target. */
+    sync.owner = atl_arena_format(atl_request_arena(request), "%s+%s@sync", params->store, params->id);
+    add_sync(stores, request, &sync);
 }
 
 void backup_handle_update_sync(struct backup_stores *stores, struct atl_request *request,
@@ -90,9 +115,10 @@ void backup_handle_update_sync(struct backup_stores *stores, struct atl_request 
     if (sync == NULL)
         return;
     pb_datastore_sync_set_changed(sync, atl_clock_wall_seconds());
-    if (atl_authorizer_require(stores->agent->authorizer, atl_request_principal(request),
-                               atl_arena_format(arena, "/storage/%s", sync->remote),
-                               (const char *const[]){"Datastore.Allocate", NULL}, &error) == ATL_OK &&
+    if (atl_authorizer_require(
+            stores->agent->authorizer, atl_request_principal(request),
+            atl_arena_format(arena, "/%s/%s", sync->s3 ? "datastore" : "storage", sync->remote),
+            (const char *const[]){"Datastore.Allocate", NULL}, &error) == ATL_OK &&
         backup_change_settings(&atl_msg_datastore_v1_SyncSettings, &sync->settings->base,
                                (const void *)params->settings, params->delete_, arena, &error) == ATL_OK)
         error.code = backup_check_sync(sync->settings, sync->direction, &error);

@@ -15,6 +15,7 @@
 #define RUNNING "running"
 
 enum { GC_DELAY_DEFAULT = 120, GC_RETRY_SECONDS = 600, REVERIFY_DAYS_DEFAULT = 30 };
+enum { BUCKET_GC_RETRY_SECONDS = 6 * 3600 }; /* each try costs requests */
 
 /* Since when a store has had garbage. */
 struct backup_garbage {
@@ -38,6 +39,8 @@ static const char *type_of(const Atoll__Datastore__V1__Job *job)
 {
     if (job->sync != NULL)
         return BACKUP_TASK_SYNC;
+    if (job->refresh)
+        return BACKUP_TASK_REFRESH;
     if (job->move != NULL)
         return BACKUP_TASK_MOVE;
     if (job->change_owner != NULL)
@@ -59,6 +62,8 @@ static struct run find_run(const Atoll__Datastore__V1__StoresFile *file, const A
     }
     if ((job->prune != NULL && job->prune->dry_run) || (job->verify != NULL && job->verify->has_backup_time))
         return (struct run){0};
+    if (job->refresh)
+        return RUN_OF(store, refresh);
     if (job->prune != NULL)
         return RUN_OF(store, prune);
     if (job->verify != NULL)
@@ -105,11 +110,11 @@ void backup_job_reply(struct backup_stores *stores, struct atl_request *request,
     char upid[ATL_UPID_MAX];
     struct atl_error error = {0};
     struct run run = find_run(stores->file, job);
-    bool is_single = job->verify == NULL && job->prune == NULL;
+    bool is_single = job->verify == NULL && job->prune == NULL && !job->refresh;
     if (is_single && is_running(stores, run) &&
         !atl_task_known(stores->agent->tasks, atl_request_id(request)))
         atl_fail(&error, ATL_E_CONFLICT, NULL, "this job is already running as task %s", *run.upid);
-    if (error.code != ATL_OK ||
+    if (error.code != ATL_OK || backup_s3_check_job(stores->file, job, &error) != ATL_OK ||
         start_task(stores, job, user, atl_request_id(request), upid, &error) != ATL_OK) {
         atl_request_fail(request, &error, NULL);
         return;
@@ -152,6 +157,7 @@ void backup_schedule_refresh(struct backup_stores *stores)
         ended += has_collected;
         ended += refresh_run(stores, RUN_OF(store, verify));
         ended += refresh_run(stores, RUN_OF(store, prune));
+        ended += refresh_run(stores, RUN_OF(store, refresh));
     }
     for (size_t i = 0; i < stores->file->n_syncs; i++)
         ended += refresh_run(stores, RUN_OF(stores->file->syncs[i], last));
@@ -194,7 +200,7 @@ static bool has_ripe_garbage(struct backup_stores *stores, Atoll__Datastore__V1_
     garbage->since = garbage->since != 0 ? garbage->since : now;
     int64_t delay = store->settings->has_gc_delay ? store->settings->gc_delay : GC_DELAY_DEFAULT;
     if (has_failed(store->gc_status) && delay < GC_RETRY_SECONDS)
-        delay = GC_RETRY_SECONDS;
+        delay = backup_is_in_bucket(store) ? BUCKET_GC_RETRY_SECONDS : GC_RETRY_SECONDS;
     if (now - garbage->since < delay * ATL_SECOND)
         return false;
     garbage->since = 0;
@@ -229,7 +235,12 @@ static size_t start_store_jobs(struct backup_stores *stores, Atoll__Datastore__V
     const Atoll__Datastore__V1__Settings *settings = store->settings;
     Atoll__Datastore__V1__Job job = pb_datastore_job();
     job.store = store;
-    size_t started = start_if_due(stores, &job, settings->gc_schedule, has_ripe_garbage(stores, store));
+    pb_datastore_job_set_refresh(&job, backup_is_read_only(store));
+    size_t started =
+        job.refresh
+            ? start_if_due(stores, &job, settings->refresh_schedule ?: "hourly", !store->has_refresh_time)
+            : start_if_due(stores, &job, settings->gc_schedule, has_ripe_garbage(stores, store));
+    job.refresh = false;
 
     Atoll__Datastore__V1__VerifyRequest verify = pb_datastore_verify_request();
     uint32_t days = settings->has_reverify_days ? settings->reverify_days : REVERIFY_DAYS_DEFAULT;

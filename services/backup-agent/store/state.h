@@ -16,6 +16,7 @@
 #define BACKUP_TASK_PRUNE   "storeprune"
 #define BACKUP_TASK_MOVE    "storemove"
 #define BACKUP_TASK_OWNER   "storeowner"
+#define BACKUP_TASK_REFRESH "storerefresh"
 #define BACKUP_TASK_SYNC    "storesync" /* its id is STORE+JOB */
 
 #endif

@@ -5,6 +5,7 @@
 #include "atoll/datastore/v1/datastore.atl.h"
 #include "backup.h"
 #include "backup/format/key.h"
+#include "core/s3/rules.h"
 #include "core/store/settings.h"
 #include "io/scheduler.h"
 #include "store/state.h"
@@ -77,6 +78,7 @@ void backup_schedule_done(struct backup_stores *stores);
 /* --- the methods --- */
 
 void backup_serve_stores(struct backup_stores *stores);
+void backup_serve_endpoints(struct backup_stores *stores);
 void backup_serve_store_server(struct backup_stores *stores);
 void backup_handle_list_stores(struct backup_stores *stores, struct atl_request *request,
                                const Atoll__Datastore__V1__NodeRequest *in);
@@ -88,6 +90,8 @@ void backup_handle_list_syncs(struct backup_stores *stores, struct atl_request *
                               const Atoll__Datastore__V1__StoreRequest *params);
 void backup_handle_create_sync(struct backup_stores *stores, struct atl_request *request,
                                const Atoll__Datastore__V1__CreateSyncRequest *params);
+void backup_handle_create_bucket_sync(struct backup_stores *stores, struct atl_request *request,
+                                      const Atoll__Datastore__V1__CreateBucketSyncRequest *params);
 void backup_handle_update_sync(struct backup_stores *stores, struct atl_request *request,
                                const Atoll__Datastore__V1__UpdateSyncRequest *params);
 void backup_handle_delete_sync(struct backup_stores *stores, struct atl_request *request,
@@ -97,6 +101,9 @@ void backup_handle_run_sync(struct backup_stores *stores, struct atl_request *re
 /* Errors: INVALID the storage is not of type pbs. */
 ATL_MUST_CHECK enum atl_code backup_check_remote(const struct backup_stores *stores, const char *storage,
                                                  struct atl_error *err);
+/* Answers with the abilities of a bucket or, for NULL, with the buckets of the endpoint. */
+void backup_query_provider(struct backup_stores *stores, struct atl_request *request, const char *endpoint,
+                           const char *bucket, const char *prefix);
 void backup_queries_done(struct backup_stores *stores);
 
 #endif

@@ -293,6 +293,8 @@ static const char *const table[][2] = {
     {"GET /nodes/{node}/backup-stores/*", "PVE@(Admin|Auditor|DatastoreAdmin|DatastoreUser)"},
     {"@(POST|DELETE) /nodes/{node}/backup-stores?(/{store}?(/connect))", ""},
     {"* /nodes/{node}/backup-stores/*", "PVE@(Admin|DatastoreAdmin)"},
+    {"GET /nodes/{node}/s3-endpoints?(/{id})", "PVE@(Admin|Auditor|SysAdmin)"},
+    {"* /nodes/{node}/s3-endpoints*", ""},
     {"GET /storage/{storage}/keys", ""},
     {"GET /nodes/{node}/scan/*", "PVE@(Admin|DatastoreAdmin)"},
     {"POST /storage/{storage}/unlock", ""},

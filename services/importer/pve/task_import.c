@@ -107,8 +107,9 @@ static enum atl_code list_names(struct importer_worker *worker, struct importer_
     if (code == ATL_OK)
         code = importer_side_call(&worker->here, call, &rows, err);
     for (size_t i = 0; i < atl_json_length(rows); i++)
-        atl_list_append(names, atl_arena_strdup(&worker->arena, atl_json_text(atl_json_at(rows, i), key)),
-                        &worker->arena);
+        if (atl_json_get(atl_json_at(rows, i), "backend") == NULL) /* a store in a bucket takes no backups */
+            atl_list_append(names, atl_arena_strdup(&worker->arena, atl_json_text(atl_json_at(rows, i), key)),
+                            &worker->arena);
     return code;
 }
 

@@ -99,7 +99,7 @@ function ClusterForm({ onClose }: Props) {
             ]}
             choices={{
                 storage: [...new Set(['images', 'rootdir'].flatMap((type) => storageNames(undefined, type)))],
-                store: stores.map(({ store = '' }) => store),
+                store: stores.filter(({ backend }) => !backend).map(({ store = '' }) => store),
             }}
             suggestions={{ guests: [] }} // not the guests of this cluster
             effective={{

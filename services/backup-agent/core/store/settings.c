@@ -3,6 +3,10 @@
 
 #include <string.h>
 
+#include "atoll/datastore/v1/datastore.msg.h"
+#include "atoll/datastore/v1/s3.msg.h"
+#include "atoll/datastore/v1/server.msg.h"
+#include "core/s3/rules.h"
 #include "core/store/filter.h"
 #include "core/store/rights.h"
 #include "pure/array.h"
@@ -26,6 +30,53 @@ Atoll__Datastore__V1__Sync *backup_find_sync(const Atoll__Datastore__V1__StoresF
     return NULL;
 }
 
+void backup_fill_stores(Atoll__Datastore__V1__StoresFile *file, struct atl_arena *arena)
+{
+    for (size_t i = 0; i < file->n_stores; i++)
+        if (file->stores[i]->settings == NULL)
+            file->stores[i]->settings = pb_datastore_settings_new(arena);
+    for (size_t i = 0; i < file->n_syncs; i++)
+        if (file->syncs[i]->settings == NULL)
+            file->syncs[i]->settings = pb_datastore_sync_settings_new(arena);
+    if (file->listen == NULL)
+        file->listen = pb_datastore_listen_new(arena);
+    for (size_t i = 0; i < file->n_accounts; i++)
+        if (file->accounts[i]->endpoint->settings == NULL)
+            file->accounts[i]->endpoint->settings = pb_datastore_endpoint_settings_new(arena);
+}
+
+static bool is_complete(const Atoll__Datastore__V1__StoresFile *file)
+{
+    for (size_t i = 0; i < file->n_stores; i++)
+        if (file->stores[i]->store == NULL || file->stores[i]->path == NULL)
+            return false;
+    for (size_t i = 0; i < file->n_syncs; i++) {
+        const Atoll__Datastore__V1__Sync *sync = file->syncs[i];
+        if (sync->id == NULL || sync->store == NULL || sync->remote == NULL || sync->direction == NULL ||
+            sync->owner == NULL || backup_find_store(file, sync->store) == NULL)
+            return false;
+    }
+    for (size_t i = 0; i < file->n_accounts; i++) {
+        const Atoll__Datastore__V1__Endpoint *endpoint = file->accounts[i]->endpoint;
+        if (file->accounts[i]->secret == NULL || endpoint == NULL || endpoint->id == NULL ||
+            endpoint->endpoint == NULL || endpoint->access_key == NULL)
+            return false;
+    }
+    return true;
+}
+
+enum atl_code backup_decode_stores(const char *text, size_t length, struct atl_arena *arena,
+                                   Atoll__Datastore__V1__StoresFile **ret_file, struct atl_error *err)
+{
+    ProtobufCMessage *message = NULL;
+    ATL_TRY(atl_json_decode(&atl_msg_datastore_v1_StoresFile, text, length, arena, &message, err));
+    if (!is_complete((const void *)message))
+        return atl_fail(err, ATL_E_INVALID, NULL, "an entry is incomplete");
+    *ret_file = (void *)message;
+    backup_fill_stores(*ret_file, arena);
+    return ATL_OK;
+}
+
 enum atl_code backup_check_new_store(const Atoll__Datastore__V1__StoresFile *file,
                                      const Atoll__Datastore__V1__Store *store, struct atl_error *err)
 {
@@ -40,6 +91,7 @@ enum atl_code backup_check_new_store(const Atoll__Datastore__V1__StoresFile *fil
             return atl_fail(err, ATL_E_EXISTS, "path", "'%s' overlaps the folder of backup store '%s'",
                             store->path, other->store);
     }
+    ATL_TRY(backup_s3_check_store(file, store, err));
     return backup_check_settings(store->settings, err);
 }
 
@@ -60,6 +112,7 @@ enum atl_code backup_check_settings(const Atoll__Datastore__V1__Settings *settin
     ATL_TRY(check_schedule(settings->gc_schedule, "gc-schedule", err));
     ATL_TRY(check_schedule(settings->verify_schedule, "verify-schedule", err));
     ATL_TRY(check_schedule(settings->prune_schedule, "prune-schedule", err));
+    ATL_TRY(check_schedule(settings->refresh_schedule, "refresh-schedule", err));
     ATL_TRY(atl_retention_parse(settings->prune_backups, &retention, err));
     if (settings->prune_schedule != NULL && settings->prune_backups == NULL)
         return atl_fail(err, ATL_E_INVALID, "prune-backups", "prune-schedule needs prune-backups");

@@ -8,6 +8,15 @@
 
 struct atl_arena;
 
+enum { BACKUP_STORES_BYTES_MAX = 16 << 20 };
+
+/* Gives each entry of the file its settings, if it has none. */
+void backup_fill_stores(Atoll__Datastore__V1__StoresFile *file, struct atl_arena *arena);
+/* Reads and fills the file stores.json. Errors: INVALID. */
+ATL_MUST_CHECK enum atl_code backup_decode_stores(const char *text, size_t length, struct atl_arena *arena,
+                                                  Atoll__Datastore__V1__StoresFile **ret_file,
+                                                  struct atl_error *err);
+
 /* Both return NULL if there is none. */
 Atoll__Datastore__V1__Store *backup_find_store(const Atoll__Datastore__V1__StoresFile *file,
                                                const char *name);

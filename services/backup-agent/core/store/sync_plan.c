@@ -55,7 +55,8 @@ static void plan_copies(const Atoll__Datastore__V1__SyncSettings *settings, stru
 {
     int64_t newest = -1;
     for (size_t i = 0; i < target.count; i++)
-        newest = target.items[i].finished ? target.items[i].snapshot.time : newest;
+        newest =
+            target.items[i].finished && !target.items[i].is_doubtful ? target.items[i].snapshot.time : newest;
     bool is_own = target.count == 0 || target.items[0].is_own;
     size_t wanted = settings->has_transfer_last ? settings->transfer_last : SIZE_MAX;
     for (size_t i = source.count; i > 0 && wanted > 0 && source.items[i - 1].snapshot.time > newest; i--) {
@@ -72,12 +73,12 @@ static void plan_repairs(const Atoll__Datastore__V1__SyncSettings *settings, str
 {
     for (size_t i = 0; i < target.count; i++) {
         struct backup_sync_entry *entry = &target.items[i];
-        if (!entry->failed)
+        if (!entry->failed && !entry->is_doubtful)
             continue;
         struct backup_sync_entry *original = find_entry(source, entry);
         if (original != NULL && is_usable(settings, original))
             original->action = entry->is_own ? BACKUP_SYNC_REPAIR : BACKUP_SYNC_BLOCKED;
-        else if (entry->is_own)
+        else if (entry->is_own && entry->failed)
             entry->action = BACKUP_SYNC_BEYOND_REPAIR;
     }
 }

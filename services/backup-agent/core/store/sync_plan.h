@@ -17,7 +17,8 @@ enum backup_sync_action {
 struct backup_sync_entry {
     struct atl_pbs_snapshot snapshot;
     bool finished, is_protected, encrypted, passed, failed;
-    bool is_own; /* in the target: the job owns the group */
+    bool is_own;      /* in the target: the job owns the group */
+    bool is_doubtful; /* in a bucket: a stranger may have written it, so it must not prevent a copy */
     enum backup_sync_action action;
 };
 

@@ -8,9 +8,7 @@
 #include "core/store/settings.h"
 #include "pure/number.h"
 
-/* Reads bytes per second with a unit, such as "1.5 MiB" or "10MB". A unit without an i counts in thousands.
- */
-static bool parse_rate(const char *text, struct atl_arena *arena, uint32_t *ret_kib_s)
+bool backup_rate_from_text(const char *text, struct atl_arena *arena, uint32_t *ret_kib_s)
 {
     static const char letters[] = "KMGT";
     size_t digits = strspn(text, "0123456789.");
@@ -77,7 +75,7 @@ enum atl_code backup_sync_from_request(struct backup_request *request, const cha
     ATL_TRY(backup_params_check(request, err));
     if (unbuilt != NULL)
         return atl_fail(err, ATL_E_UNIMPLEMENTED, unbuilt, "the option '%s' is not implemented", unbuilt);
-    if (!parse_rate(rate, &request->arena, &kib_s))
+    if (!backup_rate_from_text(rate, &request->arena, &kib_s))
         return atl_fail(err, ATL_E_INVALID, rate_name, "%s must be a size such as 10MiB", rate_name);
     pb_datastore_sync_settings_set_rate(sync->settings, kib_s);
     ATL_TRY(backup_check_sync(sync->settings, direction, err));

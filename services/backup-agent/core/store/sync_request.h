@@ -13,4 +13,7 @@ ATL_MUST_CHECK enum atl_code backup_sync_from_request(struct backup_request *req
                                                       Atoll__Datastore__V1__Sync **ret_sync,
                                                       struct atl_error *err);
 
+/* Reads bytes per second, such as "1.5 MiB" or "10MB". A unit without an i counts in thousands. */
+bool backup_rate_from_text(const char *text, struct atl_arena *arena, uint32_t *ret_kib_s);
+
 #endif

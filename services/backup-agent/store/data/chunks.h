@@ -22,6 +22,7 @@ void backup_digests_done(struct backup_digests *digests);
 /* `bad_number` is BACKUP_CHUNK_GOOD, or the number of a copy that was marked bad. */
 typedef void backup_chunk_fn(const struct atl_pbs_digest *digest, int bad_number, void *user);
 
+/* The drivers of a bucket (../s3/driver.c) have only close, locate, read and perhaps mark_bad. */
 struct backup_chunk_driver {
     enum atl_code (*open)(int store_fd, void **ret_self, struct atl_error *err);
     void (*close)(void *self);

@@ -7,9 +7,11 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "atoll/datastore/v1/datastore.atl.h"
 #include "core/store/rights.h"
 #include "io/random.h"
 #include "pure/array.h"
+#include "pure/codec.h"
 
 static const char *const types[] = {"ct", "host", "vm"};
 
@@ -60,9 +62,23 @@ void backup_store_note_garbage(const struct backup_store *store)
     (void)fd;
 }
 
+Atoll__Datastore__V1__Store *backup_store_read_bucket_status(const struct backup_store *store,
+                                                             struct atl_arena *arena)
+{
+    enum { STATUS_BYTES_MAX = 4096 };
+    ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
+    if (backup_file_read(store->fd, ".atoll/" BACKUP_S3_STATUS, STATUS_BYTES_MAX, &bytes, NULL) != ATL_OK)
+        return NULL;
+    return (void *)atl_unpack(&atl_msg_datastore_v1_Store, bytes.data, bytes.length, arena);
+}
+
 enum atl_code backup_store_usage(const struct backup_store *store, struct backup_usage *ret_usage,
                                  struct atl_error *err)
 {
+    if (backup_path_exists(store->fd, ".atoll/" BACKUP_S3_STATUS)) {
+        *ret_usage = (struct backup_usage){0};
+        return ATL_OK;
+    }
     struct statvfs status;
     if (fstatvfs(store->fd, &status) != 0)
         return backup_fail_errno(err, "measure", ".");

@@ -7,6 +7,7 @@
 #ifndef BACKUP_STORE_DATASTORE_H
 #define BACKUP_STORE_DATASTORE_H
 
+#include "atoll/datastore/v1/datastore.pb-c.h"
 #include "backup/format/index.h"
 #include "backup/format/manifest.h"
 #include "store/data/chunks.h"
@@ -19,6 +20,7 @@
 #define BACKUP_EDIT_LOCK  ".atoll/edit.lock"
 #define BACKUP_BAD_TALLY  ".atoll/bad-tally" /* grows by one byte for each chunk that is marked bad */
 #define BACKUP_GC_STATUS  "gc-status"        /* in .atoll */
+#define BACKUP_S3_STATUS  "s3-status"        /* in .atoll of a store in a bucket: a packed Store */
 
 /* A session that has just ended may hold its locks for a moment longer. */
 enum { BACKUP_LOCK_WAIT_MS = 3000, BACKUP_NOTES_BYTES_MAX = 65536 };
@@ -58,6 +60,11 @@ void backup_store_done(struct backup_store *store);
 #define BACKUP_STORE_AT_EXIT ATL_CLEANUP(backup_store_done)
 void backup_store_note_garbage(const struct backup_store *store);
 
+/* Returns what the last job has counted in the store's bucket, or NULL for a store in a folder. */
+Atoll__Datastore__V1__Store *backup_store_read_bucket_status(const struct backup_store *store,
+                                                             struct atl_arena *arena);
+
+/* All zero for a bucket: it has no size, and used bytes alone would make it look full. */
 struct backup_usage {
     uint64_t total_bytes, used_bytes, available_bytes;
 };

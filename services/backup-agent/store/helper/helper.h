@@ -3,7 +3,7 @@
 #define BACKUP_STORE_HELPER_H
 
 #include "atoll/datastore/v1/server.pb-c.h"
-#include "store/work/work.h"
+#include "store/s3/s3.h"
 #include "task/task.h"
 
 atl_task_fn backup_run_task;
@@ -17,5 +17,8 @@ ATL_MUST_CHECK enum atl_code backup_task_connect(struct atl_task *task, Atoll__D
  */
 ATL_MUST_CHECK enum atl_code backup_print_usage(char *const *paths, struct atl_error *err);
 ATL_MUST_CHECK enum atl_code backup_print_snapshots(const struct backup_store *store, struct atl_error *err);
+/* Writes the packed answer of backup_s3_answer_query(). */
+ATL_MUST_CHECK enum atl_code backup_print_provider(const struct backup_s3_query *query,
+                                                   struct atl_error *err);
 
 #endif

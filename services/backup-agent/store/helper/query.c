@@ -14,6 +14,14 @@ static enum atl_code print_message(const ProtobufCMessage *message, struct atl_e
     return ATL_OK;
 }
 
+enum atl_code backup_print_provider(const struct backup_s3_query *query, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const ProtobufCMessage *answer = NULL;
+    ATL_TRY(backup_s3_answer_query(query, &arena, &answer, err));
+    return print_message(answer, err);
+}
+
 enum atl_code backup_print_usage(char *const *paths, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -27,6 +35,11 @@ enum atl_code backup_print_usage(char *const *paths, struct atl_error *err)
         if (backup_store_init(&store, *paths, &error) != ATL_OK ||
             backup_store_usage(&store, &usage, &error) != ATL_OK) {
             pb_datastore_store_copy_error(row, &arena, error.text);
+            continue;
+        }
+        const Atoll__Datastore__V1__Store *bucket = backup_store_read_bucket_status(&store, &arena);
+        if (bucket != NULL) {
+            *row = *bucket;
             continue;
         }
         pb_datastore_store_set_total(row, usage.total_bytes);
@@ -67,6 +80,8 @@ enum atl_code backup_print_snapshots(const struct backup_store *store, struct at
     Atoll__Datastore__V1__SnapshotsReply reply = pb_datastore_snapshots_reply();
     struct backup_refs groups;
     size_t capacity = 0;
+    BACKUP_LEDGER_FILE_AT_EXIT struct backup_ledger_file ledger = {0};
+    ATL_TRY(backup_ledger_file_init(&ledger, store->fd, err));
     ATL_TRY(backup_group_list(store, &all, &arena, &groups, err));
     enum atl_code code = ATL_OK;
     for (size_t i = 0; code == ATL_OK && i < groups.count; i++) {
@@ -75,6 +90,8 @@ enum atl_code backup_print_snapshots(const struct backup_store *store, struct at
         code = backup_snapshot_list(store, &groups.items[i], &arena, &snapshots, err);
         for (size_t k = 0; k < snapshots.count; k++) {
             Atoll__Datastore__V1__Snapshot *row = describe_snapshot(store, &snapshots.items[k], &arena);
+            row->locked_until = backup_ledger_file_find_lock(&ledger, &snapshots.items[k]);
+            row->has_locked_until = row->locked_until != 0;
             pb_datastore_snapshot_set_owner(row, owner);
             pb_datastore_snapshots_reply_add_entry(&reply, &arena, &capacity, row);
         }

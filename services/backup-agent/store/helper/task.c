@@ -6,53 +6,11 @@
 #include "atoll/datastore/v1/server.msg.h"
 #include "pure/codec.h"
 #include "store/helper/helper.h"
+#include "store/s3/s3.h"
 #include "store/state.h"
 #include "store/sync/sync.h"
 
-enum { DAY_SECONDS = 86400, ANY_VMID = 100 };
-
-static struct backup_scope scope_of(const Atoll__Datastore__V1__Scope *given)
-{
-    struct backup_scope scope = {.ns = "", .max_depth = ATL_PBS_NAMESPACE_DEPTH_MAX};
-    if (given == NULL)
-        return scope;
-    scope.ns = given->ns ?: "";
-    scope.max_depth = given->has_max_depth ? given->max_depth : scope.max_depth;
-    scope.type = given->backup_type;
-    scope.id = given->backup_id;
-    return scope;
-}
-
-static enum atl_code run_verify(const struct backup_work *work,
-                                const Atoll__Datastore__V1__VerifyRequest *params, struct atl_error *err)
-{
-    struct backup_verify verify = {.scope = scope_of(params->scope),
-                                   .time = params->backup_time,
-                                   .skip_passed = params->ignore_verified};
-    if (params->has_outdated_after)
-        verify.passed_since = atl_clock_wall_seconds() - (int64_t)params->outdated_after * DAY_SECONDS + 1;
-    return backup_verify(work, &verify, err);
-}
-
-static enum atl_code run_prune(const struct backup_work *work, const Atoll__Datastore__V1__Job *job,
-                               struct atl_error *err)
-{
-    const struct backup_scope scope = scope_of(job->prune->scope);
-    const char *text = job->prune->prune_backups;
-    struct atl_retention retention;
-    ATL_TRY(atl_retention_parse(text ?: job->store->settings->prune_backups, &retention, err));
-    return backup_prune(work, &scope, &retention, job->prune->dry_run, err);
-}
-
-static enum atl_code run_move(const struct backup_work *work, const Atoll__Datastore__V1__Move *params,
-                              struct atl_error *err)
-{
-    const struct backup_move move = {.scope = scope_of(params->scope),
-                                     .target_ns = params->target_ns,
-                                     .merges = params->merge,
-                                     .deletes_source = params->delete_source};
-    return backup_move(work, &move, err);
-}
+enum { ANY_VMID = 100 };
 
 static enum atl_code change_owner(const struct backup_work *work,
                                   const Atoll__Datastore__V1__ChangeOwnerRequest *params,
@@ -114,19 +72,22 @@ enum atl_code backup_run_task(struct atl_task *task, struct atl_error *err)
         return backup_task_create(task, job, &arena, err);
     if (strcmp(type, BACKUP_TASK_CONNECT) == 0)
         return backup_task_connect(task, job, &arena, err);
+    if ((backup_is_in_bucket(job->store) && job->change_owner == NULL) ||
+        (job->sync != NULL && job->sync->s3))
+        return backup_bucket_run(task, job, err);
     store.garbage_marker =
         atl_arena_format(&arena, BACKUP_GARBAGE_FILE, atl_task_state_dir(task), job->store->store);
     ATL_TRY(backup_store_init(&store, job->store->path, err));
     if (job->sync != NULL)
         return run_sync(&work, job, &arena, err);
     if (job->move != NULL)
-        return run_move(&work, job->move, err);
+        return backup_move_for_job(&work, job->move, err);
     if (job->change_owner != NULL)
         return change_owner(&work, job->change_owner, &arena, err);
     if (job->verify != NULL)
-        return run_verify(&work, job->verify, err);
+        return backup_verify_for_job(&work, job->verify, err);
     if (job->prune != NULL)
-        return run_prune(&work, job, err);
+        return backup_prune_for_job(&work, job, err);
     (void)unlink(store.garbage_marker);
     return backup_collect(&work, err);
 }

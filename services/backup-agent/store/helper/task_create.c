@@ -144,6 +144,11 @@ enum atl_code backup_task_connect(struct atl_task *task, Atoll__Datastore__V1__J
     setup.user = atl_arena_format(arena, "store-%s@pve", job->store->store);
     const struct atl_param token[] = {{"userid", setup.user}, {"tokenid", job->storage}, {"privsep", "0"}};
     ATL_TRY(check_storage_is_new(&setup, err));
+    struct atl_list used = {0};
+    if (job->namespace_ == NULL && backup_is_in_bucket(job->store))
+        ATL_TRY(list_used_namespaces(&setup, &used, err));
+    if (used.count == 1) /* the storage is for restores, so it should show the backups */
+        pb_datastore_job_set_namespace(job, used.items[0]);
     ATL_TRY(make_user(&setup, err));
     /* A removed storage of this name has left its token. */
     (void)call_as_user(&setup, &atl_rpc_access_v1_Access_DeleteToken, token, 2, NULL);
@@ -168,6 +173,7 @@ enum atl_code backup_task_create(struct atl_task *task, Atoll__Datastore__V1__Jo
     ATL_TRY(atl_task_call(task, &atl_rpc_backup_v1_BackupPlaces_GiveFolder, &folder.base, 0, arena, &output,
                           err));
     ATL_TRY(backup_store_create(folder.path, err));
+    ATL_TRY(backup_bucket_create(task, job, err));
     ATL_TRY(atl_task_call(task, &atl_rpc_datastore_v1_StoreServer_AddStore, &job->store->base, 0, arena,
                           &output, err));
     const Atoll__Datastore__V1__Server *server = (const void *)output;

@@ -8,6 +8,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "pure/text.h"
 #include "pure/upid.h"
+#include "store/s3/s3.h"
 #include "store/server/server.h"
 #include "store/state.h"
 
@@ -101,7 +102,18 @@ enum atl_code backup_access_open(struct backup_access *access, const char *store
                         store, access->admission->user, store);
     access->store.garbage_marker =
         atl_arena_format(&call->request.arena, BACKUP_GARBAGE_FILE, access->connection->state_dir, store);
-    return backup_store_init(&access->store, access->admitted->store->path, &call->error);
+    return backup_store_open(&access->store, access->admitted->store, access->connection->state_dir,
+                             &call->error);
+}
+
+enum atl_code backup_access_need_folder(const struct backup_access *access, struct backup_call *call)
+{
+    if (!backup_is_in_bucket(access->admitted->store))
+        return ATL_OK;
+    return atl_fail(
+        &call->error, ATL_E_STATE, NULL,
+        "backup store '%s' lies in a bucket; only its sync jobs and 'atoll datastore prune' change it",
+        access->admitted->store->store);
 }
 
 enum atl_code backup_access_need(const struct backup_access *access, const char *ns, unsigned int any,

@@ -160,6 +160,15 @@ static const struct route {
     {"POST", "upload-backup-log", backup_rest_upload_log},
 };
 
+/* These calls start a task, or change only what this node notes about the snapshots. */
+static bool suits_bucket(const struct route *route)
+{
+    return strcmp(route->method, "GET") == 0 || route->fn == backup_rest_start_gc ||
+           route->fn == backup_rest_start_verify || route->fn == backup_rest_set_protected ||
+           route->fn == backup_rest_set_notes || route->fn == backup_rest_change_owner ||
+           route->fn == backup_rest_create_namespace;
+}
+
 /* `rest` is "STORE/CALL". */
 static enum atl_code serve_store(struct backup_access *access, const char *rest, struct backup_call *call)
 {
@@ -171,6 +180,8 @@ static enum atl_code serve_store(struct backup_access *access, const char *rest,
             continue;
         BACKUP_GUARD_AT_EXIT struct backup_guard *guard = NULL;
         ATL_TRY(backup_access_open(access, atl_arena_strndup(&call->request.arena, rest, length), call));
+        if (!suits_bucket(&store_routes[i]))
+            ATL_TRY(backup_access_need_folder(access, call));
         if (strstr(path, "download") != NULL) /* these can stream for hours */
             ATL_TRY(backup_guard_start(access, call, &guard));
         return store_routes[i].fn(access, call);

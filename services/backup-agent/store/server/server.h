@@ -58,6 +58,9 @@ ATL_MUST_CHECK enum atl_code backup_access_call(const struct backup_access *acce
 ATL_MUST_CHECK enum atl_code backup_access_admit(struct backup_access *access, struct backup_call *call);
 ATL_MUST_CHECK enum atl_code backup_access_open(struct backup_access *access, const char *store,
                                                 struct backup_call *call);
+/* Errors: STATE the store lies in a bucket, which only tasks change. */
+ATL_MUST_CHECK enum atl_code backup_access_need_folder(const struct backup_access *access,
+                                                       struct backup_call *call);
 /* Needs one of the bits of enum backup_right. */
 ATL_MUST_CHECK enum atl_code backup_access_need(const struct backup_access *access, const char *ns,
                                                 unsigned int any, struct backup_call *call);

@@ -35,6 +35,7 @@ static enum atl_code begin_backup(struct backup_session *session, struct backup_
     const struct backup_access *access = session->access;
     ATL_TRY(backup_call_read_ref(call, true, &session->ref));
     ATL_TRY(backup_access_need(access, session->ref.ns, BACKUP_RIGHT_WRITE, call));
+    ATL_TRY(backup_access_need_folder(access, call));
     const struct backup_writer_options options = {
         .user = access->admission->user,
         .on_lookup = keep_alive,
@@ -138,6 +139,8 @@ enum atl_code backup_session_move_chunk(struct backup_session *session, struct b
                                        &call->error);
     call->is_binary = true;
     enum atl_code code = store->driver->read(store->chunks, &job->digest, &call->reply, &call->error);
+    if (store->driver->mark_bad == NULL)
+        return code;
     /* The client reports the damage. Without the mark, later backups would go on to use the chunk. */
     size_t size = 0;
     if (code == ATL_E_INVALID ||

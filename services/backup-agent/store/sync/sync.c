@@ -80,18 +80,16 @@ static struct backup_sync_entry describe_local(const struct backup_store *store,
     return entry;
 }
 
-static enum atl_code list_local(struct pair *pair, struct atl_arena *arena, struct atl_error *err)
+enum atl_code backup_sync_list_folder(const struct backup_store *store, const char *ns, const char *owner,
+                                      struct atl_arena *arena, struct backup_sync_list *list,
+                                      struct atl_error *err)
 {
-    const struct backup_store *store = pair->run->work->store;
-    struct backup_sync_list *list = &pair->local;
     struct backup_refs groups;
     size_t capacity = 0;
-    ATL_TRY(
-        backup_group_list(store, &(const struct backup_scope){.ns = pair->local_ns}, arena, &groups, err));
+    ATL_TRY(backup_group_list(store, &(const struct backup_scope){.ns = ns}, arena, &groups, err));
     enum atl_code code = ATL_OK;
     for (size_t i = 0; code == ATL_OK && i < groups.count; i++) {
-        bool is_own =
-            strcmp(backup_group_read(store, &groups.items[i], "owner", arena), pair->run->job->owner) == 0;
+        bool is_own = strcmp(backup_group_read(store, &groups.items[i], "owner", arena), owner) == 0;
         struct backup_refs snapshots;
         code = backup_snapshot_list(store, &groups.items[i], arena, &snapshots, err);
         for (size_t k = 0; k < snapshots.count; k++) {
@@ -241,7 +239,8 @@ static enum atl_code sync_namespace(struct pair *pair, struct atl_error *err)
     enum atl_code code = atl_pbs_client_new(&repository, &client, err);
     pair->client = client;
     if (code == ATL_OK && atl_list_has(&run->local_names, pair->name))
-        code = list_local(pair, &arena, err);
+        code = backup_sync_list_folder(run->work->store, pair->local_ns, run->job->owner, &arena,
+                                       &pair->local, err);
     if (code == ATL_OK && atl_list_has(&run->remote_names, pair->name))
         code = list_remote(pair, &arena, err);
     struct backup_sync_list source = run->pulls ? pair->remote : pair->local;

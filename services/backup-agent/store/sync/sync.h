@@ -5,6 +5,7 @@
 #include "atoll/datastore/v1/datastore.pb-c.h"
 #include "backup/client.h"
 #include "backup/transfer.h"
+#include "core/store/sync_plan.h"
 #include "store/work/work.h"
 
 /* Runs a job. The repository's namespace is the default for remote-ns. Errors: STATE some snapshots failed.
@@ -12,6 +13,11 @@
 ATL_MUST_CHECK enum atl_code backup_sync(const struct backup_work *work,
                                          const Atoll__Datastore__V1__Sync *job,
                                          const struct atl_pbs_repository *repository, struct atl_error *err);
+
+/* Fills an empty list with the snapshots of one namespace. `owner` is that of the job. */
+ATL_MUST_CHECK enum atl_code backup_sync_list_folder(const struct backup_store *store, const char *ns,
+                                                     const char *owner, struct atl_arena *arena,
+                                                     struct backup_sync_list *list, struct atl_error *err);
 
 /* The copy of one snapshot. Chunks travel as they are stored, so a sync needs no key. */
 struct backup_copy {

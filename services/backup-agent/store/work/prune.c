@@ -30,22 +30,23 @@ enum atl_code backup_prune_plan(const struct backup_store *store, const struct b
     return code;
 }
 
-static size_t apply_plan(const struct backup_work *work, const struct backup_prune_plan *plan, bool dry_run)
+bool backup_prune_snapshot(const struct backup_work *work, const struct backup_ref *ref, bool dry_run)
 {
-    size_t removed = 0;
-    for (size_t i = 0; i < plan->snapshots.count; i++) {
-        ATL_FREE_AT_EXIT char *path = backup_snapshot_path(&plan->snapshots.items[i], NULL);
-        struct atl_error error = {0};
-        if (plan->marks[i].keep)
-            continue;
-        if (!dry_run && backup_snapshot_remove(work->store, &plan->snapshots.items[i], &error) != ATL_OK) {
-            backup_work_warn(work, "%s", error.text);
-            continue;
-        }
+    ATL_FREE_AT_EXIT char *path = backup_snapshot_path(ref, NULL);
+    backup_snapshot_fn *own_way = dry_run ? work->check_removal : work->remove_snapshot;
+    struct atl_error error = {0};
+    enum atl_code code = ATL_OK;
+    if (own_way != NULL)
+        code = own_way(work->user, ref, &error);
+    else if (!dry_run)
+        code = backup_snapshot_remove(work->store, ref, &error);
+    if (code == ATL_OK)
         backup_work_log(work, "%s %s", dry_run ? "would remove" : "removed", path);
-        removed++;
-    }
-    return removed;
+    else if (code == ATL_E_LIMIT)
+        backup_work_log(work, "%s stays: %s", path, error.text);
+    else
+        backup_work_warn(work, "%s", error.text);
+    return code == ATL_OK;
 }
 
 enum atl_code backup_prune(const struct backup_work *work, const struct backup_scope *scope,
@@ -62,8 +63,10 @@ enum atl_code backup_prune(const struct backup_work *work, const struct backup_s
         code = backup_work_progress(work, (double)i / (double)groups.count, "pruning", err);
         if (code == ATL_OK)
             code = backup_prune_plan(work->store, &groups.items[i], retention, &arena, &plan, err);
-        if (code == ATL_OK)
-            removed += apply_plan(work, &plan, dry_run);
+        for (size_t k = 0; code == ATL_OK && k < plan.snapshots.count; k++) {
+            removed += !plan.marks[k].keep && backup_prune_snapshot(work, &plan.snapshots.items[k], dry_run);
+            code = backup_work_progress(work, (double)i / (double)groups.count, "pruning", err);
+        }
         total += plan.snapshots.count;
     }
     if (code == ATL_OK)

@@ -180,22 +180,29 @@ static enum atl_code judge_index(struct verification *verification, const struct
     return ATL_OK;
 }
 
-static void judge_snapshot(struct verification *verification, const struct backup_ref *ref)
+static enum atl_code judge_snapshot(struct verification *verification, const struct backup_ref *ref,
+                                    struct atl_error *err)
 {
     ATL_FREE_AT_EXIT char *path = backup_snapshot_path(ref, NULL);
     struct atl_error why = {0};
     bool passed = visit_files(verification, ref, judge_index, &why) == ATL_OK;
+    if (passed && verification->work->check_snapshot != NULL) {
+        passed = verification->work->check_snapshot(verification->work->user, ref, &why) == ATL_OK;
+        if (!passed && why.code != ATL_E_INVALID && why.code != ATL_E_ABSENT)
+            return atl_fail_from(err, &why, "%s", why.text);
+    }
     const struct backup_snapshot_edit edit = {.verify_state = passed ? "ok" : "failed",
                                               .verify_upid = verification->upid};
     struct atl_error error = {0};
     enum atl_code code = backup_snapshot_edit(verification->store, ref, &edit, &error);
     if (code == ATL_E_ABSENT)
-        return; /* it was removed meanwhile */
+        return ATL_OK; /* it was removed meanwhile */
     backup_work_log(verification->work, "%s: %s%s", path, passed ? "ok" : "FAILED: ", passed ? "" : why.text);
     if (code != ATL_OK)
         backup_work_warn(verification->work, "cannot record the result in %s: %s", path, error.text);
     verification->passed += passed;
     verification->failed += !passed;
+    return ATL_OK;
 }
 
 static bool is_wanted(const struct backup_store *store, const struct backup_verify *verify,
@@ -241,13 +248,13 @@ static enum atl_code verify_all(struct verification *verification, const struct 
             continue;
         ATL_TRY(check_batch(verification, start, (double)(i + 1) / (double)wanted->count, err));
         for (; judged <= i; judged++)
-            judge_snapshot(verification, &wanted->items[judged]);
+            ATL_TRY(judge_snapshot(verification, &wanted->items[judged], err));
     }
     return ATL_OK;
 }
 
 /* Clients parse the UPID in a manifest, and expect one number more than ours has. */
-static const char *make_upid(const struct backup_work *work, struct atl_arena *arena)
+const char *backup_verify_upid(const struct backup_work *work, struct atl_arena *arena)
 {
     const struct atl_upid by_hand = {.node = "localhost", .user = "root@pam"};
     const struct atl_upid *parts = work->task != NULL ? atl_task_parts(work->task) : &by_hand;
@@ -260,7 +267,8 @@ enum atl_code backup_verify(const struct backup_work *work, const struct backup_
                             struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct verification verification = {.work = work, .store = work->store, .upid = make_upid(work, &arena)};
+    struct verification verification = {
+        .work = work, .store = work->store, .upid = backup_verify_upid(work, &arena)};
     struct backup_refs wanted = {0};
     enum atl_code code = select_snapshots(work->store, verify, &arena, &wanted, err);
     if (code == ATL_OK && verify->time != 0 && !verify->skip_passed && wanted.count == 0)

@@ -97,7 +97,8 @@ enum atl_code backup_work_parallel(const struct backup_work *work, const struct 
 {
     struct run run = {.parallel = parallel};
     struct atl_threads helpers = {0};
-    size_t count = parallel->count < backup_thread_count() ? parallel->count : backup_thread_count();
+    const size_t threads = work->threads ?: backup_thread_count();
+    size_t count = parallel->count < threads ? parallel->count : threads;
     atl_threads_grow(&helpers, count > 0 ? count - 1 : 0, run_thread, &run);
     take_items(&run, work);
     (void)atl_threads_join(&helpers, 0);

@@ -2,14 +2,23 @@
 #ifndef BACKUP_STORE_WORK_H
 #define BACKUP_STORE_WORK_H
 
+#include "atoll/datastore/v1/server.pb-c.h"
 #include "pure/retention.h"
 #include "store/data/writer.h"
 
 struct atl_task;
 
+typedef enum atl_code backup_snapshot_fn(void *user, const struct backup_ref *ref, struct atl_error *err);
+
 struct backup_work {
     const struct backup_store *store;
     struct atl_task *task; /* NULL: the log goes to standard output */
+
+    /* The rest is zero, except for a store in a bucket. */
+    unsigned int threads;
+    backup_snapshot_fn *check_snapshot; /* a further step of a verification; INVALID and ABSENT mean damage */
+    backup_snapshot_fn *check_removal, *remove_snapshot; /* LIMIT: the snapshot is still locked */
+    void *user;
 };
 
 /* Only the thread that began the work may call these three. */
@@ -47,6 +56,9 @@ struct backup_verify {
 ATL_MUST_CHECK enum atl_code backup_verify(const struct backup_work *work, const struct backup_verify *verify,
                                            struct atl_error *err);
 
+/* Returns the id of the task as a manifest records it. */
+const char *backup_verify_upid(const struct backup_work *work, struct atl_arena *arena);
+
 struct backup_move {
     struct backup_scope scope;
     const char *target_ns; /* takes the place of scope.ns */
@@ -68,5 +80,18 @@ ATL_MUST_CHECK enum atl_code backup_prune_plan(const struct backup_store *store,
 ATL_MUST_CHECK enum atl_code backup_prune(const struct backup_work *work, const struct backup_scope *scope,
                                           const struct atl_retention *retention, bool dry_run,
                                           struct atl_error *err);
+/* Removes one snapshot, and logs the result. Returns false if it stays. */
+bool backup_prune_snapshot(const struct backup_work *work, const struct backup_ref *ref, bool dry_run);
+
+/* The same operations with the parameters of a job. */
+ATL_MUST_CHECK enum atl_code backup_verify_for_job(const struct backup_work *work,
+                                                   const Atoll__Datastore__V1__VerifyRequest *params,
+                                                   struct atl_error *err);
+ATL_MUST_CHECK enum atl_code backup_prune_for_job(const struct backup_work *work,
+                                                  const Atoll__Datastore__V1__Job *job,
+                                                  struct atl_error *err);
+ATL_MUST_CHECK enum atl_code backup_move_for_job(const struct backup_work *work,
+                                                 const Atoll__Datastore__V1__Move *params,
+                                                 struct atl_error *err);
 
 #endif
