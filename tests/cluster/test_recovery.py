@@ -20,7 +20,7 @@ FAR, HERE = 2, 3  # the tasks run on n1, but only n3 has the storage for the dis
 RUN_S = 900
 # Each guest counts. The number on its disk when it has stopped is its last write that can have been acknowledged.
 VM_WRITES = "printf %012d $((n + BASE)) | dd of=/dev/vdb conv=fsync; sleep 0.2"
-CT_WRITES = "printf %012d $((n + BASE)) | dd of=/tmp/count conv=fsync,notrunc; sleep 0.1"
+CT_WRITES = "printf %012d $((n + BASE)) | dd of=/var/count conv=fsync,notrunc; sleep 0.1"
 ARRIVAL = ("switch", "release", "start", "check", "finish")
 MOVE_STEPS = ("backup-ahead", "copy-ahead", "stop", "backup", "lock", "restore", *ARRIVAL)
 
@@ -48,7 +48,7 @@ class Recovery(unittest.TestCase):
         mirror_backups(testbed)
         cls.make_shop()
         cls.home.post("/cluster/recovery", plan="shop", site="b", storage="mirror", pool="shop", sync="n1/mirror/pull",
-                      group0=f"guests={CT},check=command,command=test -s /tmp/count", group1="tag=db,check=agent",
+                      group0=f"guests={CT},check=command,command=test -s /var/count", group1="tag=db,check=agent",
                       **{"source-storage": "vault", "storage-map": "fast", "id-offset": OFFSET})
 
     @classmethod
@@ -64,7 +64,8 @@ class Recovery(unittest.TestCase):
         far.post("/cluster/firewall/ipset/staff", cidr="dc/office")
         far.post("/cluster/firewall/groups", group="web")
         for port in (80, 443):
-            far.post("/cluster/firewall/groups/web", type="in", action="ACCEPT", source="+dc/staff", proto="tcp", dport=port, enable=1)
+            far.post("/cluster/firewall/groups/web", type="in", action="ACCEPT", source="+dc/staff",
+                     proto="tcp", dport=port, enable=1)
         far.post(f"/nodes/n2/lxc/{CT}/firewall/rules", type="group", action="web", enable=1)
         far.post("/access/roles", roleid="Clerk", privs="VM.Audit")
         far.post("/access/groups", groupid="clerks")
@@ -84,7 +85,7 @@ class Recovery(unittest.TestCase):
 
     def counts_in_guests(self, node: int) -> list[int]:
         vm, container = self.guests_on(node)
-        return [int(vm.run(node, "head -c 12 /dev/vdb")), int(container.run(node, "cat /tmp/count"))]
+        return [int(vm.run(node, "head -c 12 /dev/vdb")), int(container.run(node, "cat /var/count"))]
 
     def config(self, node: int, guest: Guest) -> dict[str, Any]:
         return dict(self.testbed.rest(node).get(f"/nodes/n{node}/{guest.kind}/{guest.vmid}/config"))
@@ -92,15 +93,15 @@ class Recovery(unittest.TestCase):
     def counts_on_disks(self, node: int) -> list[int]:
         disk, root = (self.testbed.exec(node, "pvesm", "path", self.config(node, guest)[key].split(",")[0]).stdout.strip()
                       for guest, key in zip(self.guests_on(node), ("virtio1", "rootfs")))
-        script = f"qemu-img dd bs=512 count=1 if={disk} of=/srv/count && head -c 12 /srv/count && echo && cat {root}/tmp/count"
+        script = f"qemu-img dd bs=512 count=1 if={disk} of=/srv/count && head -c 12 /srv/count && echo && cat {root}/var/count"
         return [int(word) for word in self.testbed.exec(node, "sh", "-c", script).stdout.split()]
 
     def running(self, node: int) -> set[int]:
-        return {row["vmid"] % OFFSET for kind in ("qemu", "lxc") for row in self.testbed.rest(node).get(f"/nodes/n{node}/{kind}")
-                if row["status"] != "stopped"}
+        return {row["vmid"] % OFFSET for kind in ("qemu", "lxc")
+                for row in self.testbed.rest(node).get(f"/nodes/n{node}/{kind}") if row["status"] != "stopped"}
 
     def back_up(self) -> None:
-        run_task(self.far, FAR, "vzdump", pool="shop", storage="vault", stdexcludes=0)
+        run_task(self.far, FAR, "vzdump", pool="shop", storage="vault")
         run_task(self.home, 1, "backup-stores/mirror/sync/pull/run")
 
     def perform(self, verb: str, **params: Any) -> dict[str, Any]:
@@ -137,7 +138,8 @@ class Recovery(unittest.TestCase):
         self.testbed.atoll(1, "node", "check", "n1")
         self.assertIn("plan-failing", [row["code"] for row in self.home.get("/cluster/warnings")])
         self.back_up()
-        self.assertEqual([(row["vmid"], row["state"], row["node"], row["data-age"] < LIMIT_S) for row in self.perform("check")["guests"]],
+        rows = self.perform("check")["guests"]
+        self.assertEqual([(row["vmid"], row["state"], row["node"], row["data-age"] < LIMIT_S) for row in rows],
                          [(CT, "ok", "n3", True), (VM, "ok", "n3", True)])
         self.assertEqual(self.home.get(PLAN)["status"], "ready")
         for path in ("/sites/b", "/storage/fast"):
@@ -154,8 +156,8 @@ class Recovery(unittest.TestCase):
 
         escape = "ip addr add 10.10.10.77/24 dev eth0; ip link set eth0 up && ! arping -c 2 -w 3 -I eth0 10.10.10.1"
         group = self.home.get(PLAN)["group0"]
-        wait_for_api("the change", LIMIT_S, lambda: not self.home.put(PLAN, group0=f"guests={CT},check=command,command={escape},timeout=20",
-                                                                      schedule="minutely"))
+        escaping = f"guests={CT},check=command,command={escape},timeout=20"
+        wait_for_api("the change", LIMIT_S, lambda: not self.home.put(PLAN, group0=escaping, schedule="minutely"))
         wait_for("the scheduled rehearsal", RUN_S, lambda: self.home.get(PLAN)["result"] in ("ok", "failed"))
         report = self.home.get(f"{PLAN}/report")
         wait_for_api("the change", RUN_S, lambda: not self.home.put(PLAN, group0=group, delete="schedule"))
@@ -172,7 +174,8 @@ class Recovery(unittest.TestCase):
         self.assertEqual([row["dport"] for row in self.home.get("/cluster/firewall/groups/web")], ["443", "80"])
         self.assertEqual([row["cidr"] for row in self.home.get("/cluster/firewall/ipset/staff")], ["dc/office"])
         self.assertEqual(sorted(row["vmid"] for row in self.home.get("/pools/shop")["members"]), [VM + OFFSET, CT + OFFSET])
-        self.assertEqual([row["path"] for row in self.home.get("/access/acl") if row["roleid"] == "Clerk"], ["/pool/shop", "/vms/1200"])
+        self.assertEqual([row["path"] for row in self.home.get("/access/acl") if row["roleid"] == "Clerk"],
+                         ["/pool/shop", "/vms/1200"])
 
     def test_4_a_return_loses_no_write(self) -> None:
         self.start_writes(HERE)
@@ -217,7 +220,7 @@ class Recovery(unittest.TestCase):
         self.assert_moved(HERE, FAR)
         rescued = self.far.get("/nodes/n2/storage/vault/content", vmid=CT, latest=1)[0]
         count = self.testbed.atoll(FAR, "backup", "file", "download", "vault", "--volume", rescued["volid"],
-                                   "--filepath", "/root.mpxar.didx/tmp/count").stdout
+                                   "--filepath", "/root.mpxar.didx/var/count").stdout
         self.assertEqual((rescued["protected"], int(count)), (1, lost[1]))
         self.assertEqual(self.home.get("/nodes/n1/backup-stores/mirror/sync")[0]["schedule"], "yearly")
 

@@ -94,7 +94,8 @@ class Sites(unittest.TestCase):
             terminal.type("seq 50000 >/numbers; cat /numbers; echo $((6 * 7))done\n")
             self.assertTrue(terminal.expect("42done").split()[-50001:-1] == [str(n + 1) for n in range(50000)])
         node = self.testbed.node(1)
-        with Command(node.enter(node.program("atoll"), "--run-dir", node.run_dir, "--site", "b", "ct", "console", "200")) as shell:
+        console = node.enter(node.program("atoll"), "--run-dir", node.run_dir, "--site", "b", "ct", "console", "200")
+        with Command(console) as shell:
             shell.expect("#")
             shell.type("echo $((7 * 7))done\n")
             shell.expect("49done")
@@ -108,7 +109,8 @@ class Sites(unittest.TestCase):
 
     def test_03_own_roles_apply_to_parts_of_the_site(self) -> None:
         self.home.post("/access/roles", roleid="Operator", privs="VM.Audit,VM.PowerMgmt,VM.Console")
-        ann = make_user(self.home, "ann", ("/sites/b/pool/shop", "Operator"), ("/sites/b/vms/100", "Operator"), ("/", "PVEAdmin"))
+        ann = make_user(self.home, "ann", ("/sites/b/pool/shop", "Operator"), ("/sites/b/vms/100", "Operator"),
+                        ("/", "PVEAdmin"))
         view = SiteRest(ann)
         self.assertEqual(self.find(ann), ["b:lxc/200", "b:node/n2", "b:qemu/100"])
         self.assertEqual([row["vmid"] for row in view.get("/nodes/n2/qemu")], [100])
@@ -118,7 +120,8 @@ class Sites(unittest.TestCase):
         self.assertEqual([row["upid"] for row in view.get("/nodes/n2/tasks")], [own])
         foreign = self.far.get("/nodes/n2/tasks", typefilter="qmcreate")[0]["upid"]
         for method, path, params in (("POST", f"{VM}/status/stop", {"skiplock": 1}), ("GET", f"{OTHER}/config", {}),
-                                     ("GET", f"/nodes/n2/tasks/{foreign}/log", {}), ("POST", f"{VM}/snapshot", {"snapname": "ab"})):
+                                     ("GET", f"/nodes/n2/tasks/{foreign}/log", {}),
+                                     ("POST", f"{VM}/snapshot", {"snapname": "ab"})):
             with self.assertRaisesRegex(ApiError, "Permission check failed"):
                 view.call(method, path, params)
         with self.assertRaisesRegex(ApiError, "Administrator"):
@@ -137,7 +140,8 @@ class Sites(unittest.TestCase):
         methods = [row for row in json.loads(Path(BUILD, "gen", "contract.json").read_text("utf-8")) if row["path"]]
         others = set(self.home.get("/access/roles/Administrator")) - set(GUEST_PRIVILEGES)
         values = {"node": "n2", "vmid": "999", "pos": "0", "timeframe": "hour", "port": "5900", "feature": "clone"}
-        for number, (top, privileges) in enumerate([*(("/vms/999", name) for name in GUEST_PRIVILEGES), ("", ",".join(others))]):
+        rules = [*(("/vms/999", name) for name in GUEST_PRIVILEGES), ("", ",".join(others))]
+        for number, (top, privileges) in enumerate(rules):
             name = f"twin{number}"
             for rest in (self.home, self.far):
                 rest.post("/access/roles", roleid=name, privs=privileges)
@@ -146,7 +150,8 @@ class Sites(unittest.TestCase):
             link, passed = view.connect(), []
             self.addCleanup(link.close)
             for method in methods:
-                verb, path = method["verb"].upper(), re.sub(r"{(.*?)}", lambda found: values.get(found[1], "x1"), method["path"])
+                verb = method["verb"].upper()
+                path = re.sub(r"{(.*?)}", lambda found: values.get(found[1], "x1"), method["path"])
                 path += "?" + "&".join(f"{row['name']}={values.get(row['name'], 'x1')}" for row in method["parameters"]
                                        if row["required"] and f"{{{row['name']}}}" not in method["path"])
                 upload = {"Content-Type": "multipart/form-data; boundary=x"} if "storage/x1/upload?" in path else {}
@@ -176,7 +181,8 @@ class Sites(unittest.TestCase):
             self.home.post("/sites", **settings)
         self.home.post("/sites", **settings, fingerprints=fingerprint_of(self.far).lower())
         self.addCleanup(self.home.delete, "/sites/pve")
-        self.testbed.exec(1, "sed", "-i", "s/^atoll: pve/pve: pve/; /fingerprints/d", f"{self.testbed.node(1).mount_point}/sites.cfg")
+        self.testbed.exec(1, "sed", "-i", "s/^atoll: pve/pve: pve/; /fingerprints/d",
+                          f"{self.testbed.node(1).mount_point}/sites.cfg")
         wait_for_status(self.home, "online", "pve")
         self.far.wait(self.far.post("/nodes/n2/qemu", vmid=110, name="polled", memory=64, scsi0="local:0.01"))
         wait_for("the poll", 30, lambda: self.find(site="pve", search="polled"))
@@ -194,7 +200,8 @@ class Sites(unittest.TestCase):
         Container(self.testbed, 200, "").run(1, "echo kept >/srv/mark")
         wait_for_status(self.home, "online")
         self.home.put("/nodes/n1/lxc/200/config", protection=1)
-        faulty = self.home.get("/cluster/sites/move", vmid=200, to="b", delete=1, **{"target-vmid": 100, "target-bridge": "vmbr9"})
+        faulty = self.home.get("/cluster/sites/move", vmid=200, to="b", delete=1,
+                               **{"target-vmid": 100, "target-bridge": "vmbr9"})
         self.assertRegex("\n".join(faulty["problems"]), "no network 'vmbr9'\n.*protected\n.*already has a guest 100")
         self.home.put("/nodes/n1/lxc/200/config", protection=0)
         proposal = self.home.get("/cluster/sites/move", vmid=200, to="b")

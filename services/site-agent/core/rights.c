@@ -286,7 +286,8 @@ static void write_path(const struct site_viewer *viewer, const char *path, struc
     for (size_t i = 0; i < atl_priv_count; i++) {
         if ((privs >> i & 1) == 0)
             continue;
-        atl_buf_printf(out, "%s\"%s\":1", comma, atl_priv_names[i]);
+        atl_buf_printf(out, "%s", comma);
+        atl_json_add(out, "'%s':1", atl_priv_names[i]);
         comma = ",";
     }
     atl_buf_char(out, '}');
