@@ -216,6 +216,7 @@ class Recovery(unittest.TestCase):
     def test_7_a_return_first_saves_the_old_guests(self) -> None:
         lost = self.counts_on_disks(FAR)
         self.start_writes(HERE)
+        wait_for_api("the store of n2", LIMIT_S, lambda: self.home.get("/nodes/n3/storage/far/status")["active"])
         self.assertIn("passed the check 'agent'", self.testbed.atoll(1, "recovery", "return", "shop", timeout=RUN_S).stdout)
         self.assert_moved(HERE, FAR)
         rescued = self.far.get("/nodes/n2/storage/vault/content", vmid=CT, latest=1)[0]

@@ -177,6 +177,9 @@ ATL_MUST_CHECK enum atl_code site_sync_check(struct site_run *run, struct atl_er
 ATL_MUST_CHECK enum atl_code site_sync_pull(struct site_run *run, struct atl_error *err);
 ATL_MUST_CHECK enum atl_code site_sync_pause(struct site_run *run, struct atl_error *err);
 ATL_MUST_CHECK enum atl_code site_sync_resume(struct site_run *run, struct atl_error *err);
+/* If the plan's storage leads to a bucket that one of the hosts has attached, reads its newest backups. */
+ATL_MUST_CHECK enum atl_code site_sync_refresh(struct site_run *run, const struct site_hosts *hosts,
+                                               struct atl_error *err);
 
 /* --- verbs.c --- */
 

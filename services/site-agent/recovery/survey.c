@@ -319,6 +319,11 @@ static enum atl_code read_sites(struct survey *survey, struct atl_error *err)
 
     if (survey->from != NULL)
         return site_api_index_guests(survey->from, &survey->source_guests, err);
+
+    struct atl_error stale = {0};
+    if (site_sync_refresh(run, &all, &stale) != ATL_OK)
+        site_report_note(run, "storage '%s' may not list the newest backups: %s", run->read_storage,
+                         stale.text);
     return site_api_call(survey->to, "GET /nodes/{node}/storage/{storage}/content",
                          SITE_PARAMS({"node", survey->hosts.items[0].node}, {"storage", run->read_storage},
                                      {"content", "backup"}),

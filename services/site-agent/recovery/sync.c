@@ -1,4 +1,4 @@
-/* The sync job that pulls the backups of a plan to this site. */
+/* The jobs that bring the backups of a plan to this site. */
 #include "pure/text.h"
 #include "recovery/run.h"
 #include "task/wait.h"
@@ -81,4 +81,43 @@ enum atl_code site_sync_resume(struct site_run *run, struct atl_error *err)
     run->state->paused_schedule = NULL;
     atl_task_log(run->call->task, "the sync job %s has its schedule again", run->plan->settings->sync);
     return site_run_save(run, err);
+}
+
+static enum atl_code refresh_bucket(struct site_run *run, const char *node, const char *name,
+                                    struct atl_error *err)
+{
+    json_object *stores = NULL;
+    ATL_TRY(site_api_call(&run->here, "GET /nodes/{node}/backup-stores", SITE_PARAMS({"node", node}), &stores,
+                          err));
+    json_object *store = atl_json_find(stores, "store", name);
+    if (atl_json_number(store, "read-only") == 0)
+        return ATL_OK;
+
+    /* A refresh waits for a verification, which can take hours. */
+    if (strcmp(atl_json_text(store, "verify-status"), "running") == 0) {
+        if (run->verb != SITE_RECOVER)
+            return atl_fail(err, ATL_E_CONFLICT, NULL, "a verification of store '%s' is running", name);
+        site_task_stop(&run->here, atl_json_text(store, "verify-upid"));
+    }
+
+    json_object *upid = atl_json_get(store, "refresh-upid");
+    atl_task_log(run->call->task, "looking for new backups in the bucket of store '%s'", name);
+    if (strcmp(atl_json_text(store, "refresh-status"), "running") != 0)
+        ATL_TRY(site_api_call(&run->here, "PUT /nodes/{node}/backup-stores/{store}/s3-refresh",
+                              SITE_PARAMS({"node", node}, {"store", name}), &upid, err));
+    return site_task_wait(&run->here, upid, err);
+}
+
+enum atl_code site_sync_refresh(struct site_run *run, const struct site_hosts *hosts, struct atl_error *err)
+{
+    json_object *storage = NULL;
+    if (run->call->task == NULL || run->plan->settings->sync != NULL)
+        return ATL_OK;
+    ATL_TRY(site_api_call(&run->here, "GET /storage/{storage}", SITE_PARAMS({"storage", run->read_storage}),
+                          &storage, err));
+
+    const char *name = atl_json_text(storage, "datastore");
+    for (size_t i = 0; i < hosts->count && name[0] != '\0'; i++)
+        ATL_TRY(refresh_bucket(run, hosts->items[i].node, name, err));
+    return ATL_OK;
 }
