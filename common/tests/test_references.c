@@ -50,11 +50,17 @@ static void stored_references_have_marks(void **state)
         if (table != NULL)
             find_unmarked(table, id_field, &found);
     }
-    /* No file keeps import-from, and the source of a replication follows its guest. */
+    /* No file keeps import-from, and the source of a replication follows its guest. A recovery plan names
+     * objects of another site. */
     assert_string_equal(found.data, "atoll.qemu.v1.Drive.import-from\n"
                                     "atoll.qemu.v1.Efidisk0.import-from\n"
                                     "atoll.qemu.v1.Tpmstate0.import-from\n"
-                                    "atoll.replication.v1.Settings.source\n");
+                                    "atoll.replication.v1.Settings.source\n"
+                                    "atoll.recovery.v1.Settings.guests\n"
+                                    "atoll.recovery.v1.Settings.pool\n"
+                                    "atoll.recovery.v1.Group.guests\n"
+                                    "atoll.recovery.v1.Group.pool\n"
+                                    "atoll.recovery.v1.Settings.source-storage\n");
 }
 
 static void a_removal_keeps_the_rest_of_the_file(void **state)

@@ -124,7 +124,8 @@ static ProtobufCMessage *new_input(const struct atl_rpc *rpc, struct atl_arena *
         {"groupid", "team"}, {"realm", "pve"},       {"id", "gpu"},      {"cputype", "fast"},
         {"store", "main"},   {"remote", "far"},      {"zone", "red"},    {"vnet", "red1"},
         {"name", "lab"},     {"controller", "evpn"}, {"fabric", "ring"}, {"fabric_id", "ring"},
-        {"node_id", "n1"},   {"route_map_id", "in"}, {"ipam", "pve"},    {"dns", "main"}};
+        {"node_id", "n1"},   {"route_map_id", "in"}, {"ipam", "pve"},    {"dns", "main"},
+        {"site", "b"}};
     const ProtobufCMessageDescriptor *descriptor = rpc->input->descriptor;
     char *input = atl_arena_alloc(scratch, descriptor->sizeof_message);
     protobuf_c_message_init(descriptor, input);
@@ -224,6 +225,11 @@ static const char *const table[][2] = {
     {"GET /@(version|nodes|pools|storage|cluster/@(options|resources|nextid|tasks|ha/status))", USERS},
     {"GET /cluster/@(events|notes)", USERS},
     {"* /cluster/changes*", USERS},
+    {"GET /cluster/sites/identity", WORLD},
+    {"GET /@(sites|cluster/sites/*)", USERS},
+    {"POST /cluster/sites/@(move|bulk|upgrade)", USERS},
+    {"* /@(sites/|cluster/recovery)*", ""}, /* only Administrator reaches from / into the sites */
+    {"POST " GUEST "/{vmid}/check/command", ""},
     {"POST /nodes/{node}/replication/{id}/recover", ""},
     {"GET /nodes/{node}/replication-check", "PVE@(Admin|VMAdmin|VMUser|Auditor|TemplateUser)"},
     {"* /@(cluster|nodes/{node})/replication*", USERS},
@@ -308,8 +314,8 @@ static const char *const table[][2] = {
      "PVE@(Admin|VMAdmin|VMUser|Auditor)"},
     {"* " GUEST "/{vmid}/agent/@(file-*|fs*|shutdown|suspend-*)", "PVE@(Admin|VMAdmin|VMUser)"},
     {"* " GUEST "/{vmid}/incoming", ""},
-    {"* " GUEST "/{vmid}/remote_migrate", ""},
-    {"* " GUEST "/{vmid}/@(agent*|migrate)", "PVE@(Admin|VMAdmin)"},
+    {"POST " GUEST "/{vmid}/remote_migrate", ""},
+    {"* " GUEST "/{vmid}/@(agent*|migrate|remote_migrate)", "PVE@(Admin|VMAdmin)"},
     {"POST " GUEST "/{vmid}/monitor", "PVE@(Admin|Auditor|SysAdmin)"},
     {"GET " GUEST "/{vmid}/snapshot/{snapname}", USERS},
     {"GET " GUEST "*", "PVE@(Admin|VMAdmin|VMUser|Auditor|TemplateUser)"},

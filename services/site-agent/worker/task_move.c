@@ -230,6 +230,10 @@ static enum atl_code transfer_guest(struct atl_task *task, struct move *move, st
                      json_object_get_string(data) ?: "");
         code = site_task_wait(caller, data, err);
     }
+    if (code != ATL_OK && move->in->address == NULL)
+        atl_task_log(task, "the move used the proposed address %s; the option 'address' sets another one",
+                     move->address.authority);
+
     /* Without a result, the move may still run, and need the token. */
     if (code == ATL_E_UNAVAILABLE || code == ATL_E_DEADLINE ||
         site_api_call(&called->api, "DELETE" TOKEN_PATH, SITE_PARAMS(user, name), NULL, NULL) != ATL_OK)
