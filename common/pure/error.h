@@ -56,6 +56,7 @@ enum atl_reason {
     ATL_REASON_ABSENT = 21,
     ATL_REASON_EXISTS = 22,
     ATL_REASON_LOCKS_OUT = 23, /* a change of the firewall would cut the caller off */
+    ATL_REASON_GUEST_IS_STANDBY = 24,
     ATL_REASONS,
 };
 

@@ -16,6 +16,7 @@ static const struct {
     {"postponed: ", ATL_REASON_POSTPONED},
     {"locked (migrate)", ATL_REASON_GUEST_MIGRATES},
     {"is locked (import)", ATL_REASON_GUEST_IS_IMPORTED},
+    {"is locked (standby)", ATL_REASON_GUEST_IS_STANDBY},
     {"VM is locked (suspended)", ATL_REASON_VM_HIBERNATES},
     {"CT is locked (mounted)", ATL_REASON_CT_IS_MOUNTED},
     {"VM is locked", ATL_REASON_VM_IS_LOCKED},

@@ -168,6 +168,7 @@ class Recovery(unittest.TestCase):
         self.assertEqual((self.home.get("/nodes/n1/storage/mirror/content"), self.running(FAR)), (before, {VM, CT}))
 
     def test_3_a_move_loses_no_write(self) -> None:
+        run_task(self.far, FAR, f"lxc/{CT}/snapshot", snapname="old")
         self.kill_at("move", *MOVE_STEPS)
         self.perform("move")
         self.assert_moved(FAR, HERE)
@@ -179,9 +180,12 @@ class Recovery(unittest.TestCase):
 
     def test_4_a_return_loses_no_write(self) -> None:
         self.start_writes(HERE)
-        self.kill_at("return", "rescue", *MOVE_STEPS)
+        with self.assertRaisesRegex(TaskError, "would lose its snapshots"):
+            self.perform("return")
+        self.kill_at("return", "rescue", *MOVE_STEPS, **{"delete-snapshots": 1})
         self.perform("return")
         self.assert_moved(HERE, FAR)
+        self.assertIn(f"/ct/{CT + OFFSET}/", self.perform("check")["guests"][0]["backup"])
 
     def test_5_a_move_that_fails_starts_the_guests_again(self) -> None:
         self.kill_at("move", "stop")
@@ -207,6 +211,12 @@ class Recovery(unittest.TestCase):
         newest = {row["vmid"]: row.get("protected") for row in self.home.get("/nodes/n1/storage/mirror/content", latest=1)}
         self.assertEqual((newest[VM], newest[CT], self.home.get(PLAN)["unfenced"]), (1, 1, 2))
         self.assertNotIn("schedule", self.home.get("/nodes/n1/backup-stores/mirror/sync")[0])
+
+        # A new plan knows its guests only from the last state of the site.
+        self.home.post("/cluster/recovery", plan="twin", site="b", storage="mirror", tag="db", **{"id-offset": 2 * OFFSET})
+        with self.assertRaisesRegex(TaskError, f"guest {VM}: plan 'shop' has already brought it here"):
+            self.home.wait(self.home.call("POST", "/cluster/recovery/twin/recover", {"confirm": 1}, LIMIT_S), RUN_S)
+        self.home.delete("/cluster/recovery/twin")
 
         self.testbed.power_on(FAR)
         wait_for("the locks", RUN_S, lambda: self.home.get(PLAN)["unfenced"] == 0)

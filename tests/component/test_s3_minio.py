@@ -10,6 +10,7 @@ import support_path  # noqa: F401
 from support import s3, s3_cases
 from support.backup_store import pbswire
 from support.browser import Browser
+from support.node import NodeEnv
 from support.rest import ADMIN
 from support.s3_cases import DAY, chunk_key, disk_of
 from support.wait import wait_for
@@ -23,6 +24,32 @@ class Minio(s3_cases.ProviderCases):
         self.addCleanup(relay.stop)
         self.site.rest.post(self.site.env.path("s3-endpoints"), id=endpoint, **self.provider.endpoint(s3.RELAY_PORT))
         return relay
+
+    def test_the_recovery_of_a_site_takes_the_newest_backup_from_its_bucket(self) -> None:
+        env, home = NodeEnv("branch"), self.site
+        self.addCleanup(env.stop)
+        branch = s3_cases.Site(env, self.provider)
+        env.set_up_storage()
+        home.rest.post("/storage", storage="spare", type="dir", path=home.top / "spare", content="rootdir")
+        branch.pair("shop")
+        branch.task("shop-disk", "connect", storage="daily")
+        env.make_ct(300, start=False)
+
+        def back_up(name: str) -> None:
+            env.rest.put(env.path("lxc", 300, "config"), hostname=name)
+            branch.do("vzdump", vmid=300, storage="daily")
+            branch.sync("shop")
+        back_up("older")
+        home.attach("shop", "shop", storage="shop")
+        invitation = env.atoll("site", "invite", "--name", "home", "--addresses", env.node.address).stdout
+        home.rest.post("/sites", site="branch", invitation=invitation)
+        home.rest.post("/cluster/recovery", plan="shop", site="branch", storage="shop", guests=300, **{"storage-map": "spare"})
+        back_up("newer")
+        env.stop()
+
+        home.finish(home.rest.call("POST", "/cluster/recovery/shop/recover", {"confirm": 1}, 120))
+        status = home.rest.get(home.env.path("lxc", 300, "status", "current"))
+        self.assertEqual((status["name"], status["status"]), ("newer", "running"))
 
     def test_requests_run_in_parallel_and_within_their_limits(self) -> None:
         site, relay = self.site, self.add_relay("busy")

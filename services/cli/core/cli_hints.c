@@ -13,6 +13,8 @@ static const char *const hints[ATL_REASONS] = {
     [ATL_REASON_GUEST_MIGRATES] =
         "wait for its task (atoll task list), or remove a stale lock: atoll vm|ct unlock VMID",
     [ATL_REASON_GUEST_IS_IMPORTED] = "to remove the imported guests instead, run: atoll import cancel",
+    [ATL_REASON_GUEST_IS_STANDBY] =
+        "the guest belongs to another site; bring it back with its plan: atoll recovery return|move PLAN",
     [ATL_REASON_VM_HIBERNATES] =
         "the VM is hibernated: atoll vm start VMID resumes it; atoll vm unlock VMID discards its memory",
     [ATL_REASON_CT_IS_MOUNTED] = "unmount it first: atoll ct unmount VMID",

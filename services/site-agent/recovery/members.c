@@ -74,6 +74,19 @@ static json_object *read_site(struct site_run *run)
     return guests;
 }
 
+/* The view may have seen guests that came after the last check. */
+static void add_last_seen(struct site_run *run, struct atl_map *members)
+{
+    json_object *rows = NULL;
+    struct atl_error error = {0};
+    if (site_api_call(&run->here, "GET /cluster/sites/resources",
+                      SITE_PARAMS({"site", run->plan->site}, {"type", "vm"}), &rows, &error) != ATL_OK) {
+        site_report_note(run, "guests that came after the last check may be missing: %s", error.text);
+        return;
+    }
+    (void)add_from_site(run, members, site_scratch_keep(&run->scratch, atl_json_index(rows, "vmid")));
+}
+
 enum atl_code site_members_refresh(struct site_run *run, struct atl_error *err)
 {
     Atoll__Recovery__V1__State *state = run->state;
@@ -88,6 +101,8 @@ enum atl_code site_members_refresh(struct site_run *run, struct atl_error *err)
     for (size_t i = 0; !is_current && i < state->n_members; i++)
         if (site_plan_selects(run->plan, state->members[i]))
             put_member(run, &members, state->members[i]);
+    if (guests == NULL && !run->options->force)
+        add_last_seen(run, &members);
     add_named(run, &members);
     if (members.count > SITE_MEMBERS_MAX)
         return atl_fail(err, ATL_E_LIMIT, NULL, "the plan has %zu guests, and the limit is %d", members.count,

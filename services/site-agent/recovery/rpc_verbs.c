@@ -28,6 +28,8 @@ static enum atl_code run_verb(struct atl_oneshot *call, const void *in, struct a
     while (strcmp(site_verb_names[run.verb], atl_path_name(call->rpc->path)) != 0)
         run.verb++;
     run.options = run.verb == SITE_RECOVER ? in : NULL;
+    if (call->rpc->input == &atl_msg_recovery_v1_MoveRequest)
+        run.may_delete_snapshots = ((const Atoll__Recovery__V1__MoveRequest *)in)->delete_snapshots;
     call->task_id = atl_message_text(call->rpc->input, in, "plan", call->arena);
     ATL_TRY(site_run_open(&run, call, call->task_id, err));
     if (call->task != NULL)

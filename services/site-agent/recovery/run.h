@@ -42,6 +42,7 @@ struct site_run {
     const Atoll__Recovery__V1__Plan *plan;
     enum site_verb verb;
     const Atoll__Recovery__V1__RecoverRequest *options; /* never NULL */
+    bool may_delete_snapshots;
 
     struct site_scratch scratch; /* emptied between two turns */
     struct site_api here, there;

@@ -8,9 +8,11 @@ static enum atl_code start_backup(struct site_run *run, struct site_passage *pas
                                   const struct site_guest *guest, bool is_rescue, struct atl_error *err)
 {
     json_object *upid = NULL;
-    const char *note =
-        atl_arena_format(&run->scratch.arena, "%s%s",
-                         is_rescue ? SITE_RESCUE_NOTE ", recovery plan " : SITE_MOVE_NOTE, run->plan->plan);
+    struct atl_arena *arena = &run->scratch.arena;
+    const char *purpose =
+        run->verb == SITE_RETURN ? atl_arena_format(arena, SITE_RETURN_NOTE, passage->member->vmid) : "Move";
+    const char *note = atl_arena_format(arena, "%s, recovery plan %s", is_rescue ? SITE_RESCUE_NOTE : purpose,
+                                        run->plan->plan);
     ATL_TRY(
         site_api_call(guest->api, "POST /nodes/{node}/vzdump",
                       SITE_PARAMS({"node", guest->node}, {"vmid", site_number(&run->scratch, guest->vmid)},

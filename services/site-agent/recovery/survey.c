@@ -71,12 +71,12 @@ enum atl_code site_passage_read_backup(const struct site_passage *passage, const
     return ATL_OK;
 }
 
-static bool is_member(const struct site_run *run, uint32_t vmid)
+static const Atoll__Recovery__V1__Member *find_member(const struct site_run *run, uint32_t vmid)
 {
     for (size_t i = 0; i < run->state->n_members; i++)
         if (run->state->members[i]->vmid == vmid)
-            return true;
-    return false;
+            return run->state->members[i];
+    return NULL;
 }
 
 static enum atl_code choose_backup(const struct survey *survey, struct site_passage *passage,
@@ -89,9 +89,10 @@ static enum atl_code choose_backup(const struct survey *survey, struct site_pass
     /* A return leaves its last backup under the id that the guest had here. */
     json_object *returned = site_plan_choose_backup(
         survey->backups, member->vmid + run->plan->settings->id_offset, member->type, run->options->before);
-    if (atl_text_is(atl_text_after(atl_json_text(returned, "notes"), SITE_MOVE_NOTE), run->plan->plan) &&
+    const char *note = atl_arena_format(&run->scratch.arena, SITE_RETURN_NOTE, member->vmid);
+    if (atl_text_begins(atl_json_text(returned, "notes"), note) &&
         atl_json_number(returned, "ctime") > atl_json_number(backup, "ctime") &&
-        !is_member(run, member->vmid + run->plan->settings->id_offset))
+        find_member(run, member->vmid + run->plan->settings->id_offset) == NULL)
         backup = returned;
     if (backup == NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL, "storage '%s' has no usable backup of it%s",
@@ -129,8 +130,9 @@ static enum atl_code read_source(const struct survey *survey, struct site_passag
                           SITE_PARAMS({"node", passage->source.node}, {"content", "backup"}), &storages,
                           err));
     if (!site_storage_accepts(atl_json_find(storages, "storage", survey->run->write_storage), "backup"))
-        return atl_fail(err, ATL_E_STATE, NULL, "its node %s has no active storage '%s' for backups",
-                        passage->source.node, survey->run->write_storage);
+        return atl_fail(err, ATL_E_STATE, NULL, "its node %s has no active storage '%s' for backups%s",
+                        passage->source.node, survey->run->write_storage,
+                        survey->run->verb == SITE_MOVE ? "; check the plan's source-storage" : "");
     return ATL_OK;
 }
 
@@ -186,6 +188,32 @@ static enum atl_code check_target_id(const struct survey *survey, struct site_pa
                         passage->target.vmid,
                         survey->run->verb == SITE_RETURN ? "move or delete it"
                                                          : "give the plan an id-offset");
+    return ATL_OK;
+}
+
+/* No backup holds snapshots, and a restore deletes those of the guest that it overwrites. */
+static enum atl_code check_snapshots(const struct survey *survey, const struct site_passage *passage,
+                                     struct atl_error *err)
+{
+    json_object *list = NULL; /* one of its entries is the present state */
+    if (survey->from != NULL)
+        ATL_TRY(site_guest_call(&passage->source, "GET /snapshot", NULL, &list, err));
+    if (atl_json_length(list) > 1)
+        site_report_note(survey->run,
+                         "the snapshots of guest %" PRIu32 " stay behind, and a move back has to delete them",
+                         passage->member->vmid);
+    if (!passage->has_copy)
+        return ATL_OK;
+
+    ATL_TRY(site_guest_call(&passage->target, "GET /snapshot", NULL, &list, err));
+    if (atl_json_length(list) <= 1)
+        return ATL_OK;
+    if (survey->from != NULL && !survey->run->may_delete_snapshots)
+        return atl_fail(
+            err, ATL_E_STATE, "delete-snapshots",
+            "the old guest at the target would lose its snapshots; allow that with delete-snapshots");
+    site_report_note(survey->run, "a restore deletes the snapshots of the old guest %" PRIu32,
+                     passage->target.vmid);
     return ATL_OK;
 }
 
@@ -276,6 +304,7 @@ static enum atl_code survey_guest(struct survey *survey, struct site_passage *pa
         ATL_TRY((survey->from != NULL ? read_source : choose_backup)(survey, passage, &settings, err));
     ATL_TRY(read_devices(survey, passage, settings, err));
     ATL_TRY(check_target_id(survey, passage, err));
+    ATL_TRY(check_snapshots(survey, passage, err));
     ATL_TRY(choose_node(survey, passage, err));
     return run->verb == SITE_CHECK && !run->skips_start_checks ? check_start(run, passage, err) : ATL_OK;
 }
@@ -330,6 +359,36 @@ static enum atl_code read_sites(struct survey *survey, struct atl_error *err)
                          &survey->backups, err);
 }
 
+static void refuse_guests_of(struct site_run *run, const struct site_run *other)
+{
+    const char *cause =
+        atl_arena_format(run->call->arena, "plan '%s' has already brought it here", other->plan->plan);
+    for (struct site_passage *passage = run->passages; passage < run->passages + run->count; passage++) {
+        const Atoll__Recovery__V1__Member *twin = find_member(other, passage->member->vmid);
+        if (twin != NULL && twin->is_here && !passage->member->is_here && passage->steps != 0)
+            site_passage_fail(run, passage, cause);
+    }
+}
+
+/* Several plans may have the same guest, but it must not run here twice. */
+static enum atl_code check_other_plans(struct site_run *run, struct atl_error *err)
+{
+    json_object *plans = NULL;
+    if (run->call->task == NULL || run->verb == SITE_REHEARSE)
+        return ATL_OK;
+    ATL_TRY(site_api_call(&run->here, "GET /cluster/recovery", NULL, &plans, err));
+    for (size_t i = 0; i < atl_json_length(plans); i++) {
+        SITE_RUN_AT_EXIT struct site_run other = {0};
+        const char *id = atl_json_text(atl_json_at(plans, i), "plan");
+        if (strcmp(id, run->plan->plan) == 0 ||
+            strcmp(atl_json_text(atl_json_at(plans, i), "site"), run->plan->site) != 0)
+            continue;
+        ATL_TRY(site_run_open(&other, run->call, id, err));
+        refuse_guests_of(run, &other);
+    }
+    return ATL_OK;
+}
+
 enum atl_code site_run_survey(struct site_run *run, struct atl_error *err)
 {
     struct survey survey = {.run = run, .to = run->verb == SITE_RETURN ? &run->there : &run->here};
@@ -338,6 +397,7 @@ enum atl_code site_run_survey(struct site_run *run, struct atl_error *err)
     if (run->verb == SITE_MOVE || run->verb == SITE_RETURN)
         survey.from = run->verb == SITE_MOVE ? &run->there : &run->here;
     ATL_TRY(read_sites(&survey, err));
+    ATL_TRY(check_other_plans(run, err));
 
     for (size_t i = 0; i < run->count; i++) {
         struct site_passage *passage = &run->passages[i];

@@ -43,7 +43,7 @@ enum atl_code site_sync_check(struct site_run *run, struct atl_error *err)
 
 enum atl_code site_sync_pull(struct site_run *run, struct atl_error *err)
 {
-    if (run->plan->settings->sync == NULL || run->verb != SITE_MOVE)
+    if (run->plan->settings->sync == NULL)
         return ATL_OK;
     /* The job refuses to start while a scheduled run of it lasts. */
     struct atl_wait wait = atl_task_wait(run->call->task, 10 * ATL_MINUTE, 2 * ATL_SECOND);

@@ -47,7 +47,7 @@ static enum atl_code advance_all(struct site_run *run, int group, enum site_step
 
 static enum atl_code pull_and_restore(struct site_run *run, enum site_step step, struct atl_error *err)
 {
-    if (has_step(run, step))
+    if (run->verb == SITE_MOVE && has_step(run, step))
         ATL_TRY(site_sync_pull(run, err));
     return advance_all(run, SITE_ALL_GROUPS, step, err);
 }
@@ -91,7 +91,13 @@ static enum atl_code move_guests(struct site_run *run, struct atl_error *err)
 
     turn_back(run);
     ATL_TRY(start_groups(run, err));
-    return code == ATL_OK ? site_sync_resume(run, err) : code;
+    ATL_TRY(code);
+
+    /* Until the next pull, a recovery would take the backups from before the move. */
+    struct atl_error error = {0};
+    if (run->verb == SITE_RETURN && site_sync_pull(run, &error) != ATL_OK)
+        site_report_note(run, "this site lacks the backups of the return: %s", error.text);
+    return site_sync_resume(run, err);
 }
 
 /* --- the other verbs --- */

@@ -86,7 +86,15 @@ async function askFor(row: Plan, verb: Verb): Promise<Params | undefined> {
         text: t(`${verb}Text`, { site }),
         verb: t(verb),
     };
-    return (await confirm({ ...question, harmless: verb === 'rehearse' })) ? {} : undefined;
+    if (verb === 'rehearse') return (await confirm({ ...question, harmless: true })) ? {} : undefined;
+    const fields = (
+        <label class="check">
+            <input type="checkbox" name="delete-snapshots" />
+            {t('deleteSnapshots')}
+        </label>
+    );
+    const form = await ask({ ...question, fields });
+    return form ? { 'delete-snapshots': form.has('delete-snapshots') } : undefined;
 }
 
 /** Asks, starts the run, and shows its report. */

@@ -67,6 +67,8 @@ static enum atl_reason lock_reason(const struct compute_guest_kind *kind, const 
         return ATL_REASON_GUEST_MIGRATES;
     if (compute_guest_lock_is(lock, ATL_IMPORT_LOCK))
         return ATL_REASON_GUEST_IS_IMPORTED;
+    if (compute_guest_lock_is(lock, "standby"))
+        return ATL_REASON_GUEST_IS_STANDBY;
     if (kind == &compute_vm_kind)
         return compute_guest_lock_is(lock, "suspended") ? ATL_REASON_VM_HIBERNATES : ATL_REASON_VM_IS_LOCKED;
     return compute_guest_lock_is(lock, "mounted") ? ATL_REASON_CT_IS_MOUNTED : ATL_REASON_CT_IS_LOCKED;

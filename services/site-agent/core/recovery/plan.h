@@ -7,7 +7,7 @@
 #include "pure/json_read.h"
 
 #define SITE_STANDBY_TAG "standby-" /* with the plan's name: a locked copy, which the plan may overwrite */
-#define SITE_MOVE_NOTE   "Move, recovery plan "
+#define SITE_RETURN_NOTE "Return of guest %" PRIu32 " to its site"
 #define SITE_RESCUE_NOTE "Old guest before its return"
 
 enum {
