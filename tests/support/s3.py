@@ -40,9 +40,9 @@ def install_minio() -> None:
 
 
 def enter() -> None:
-    """Restarts the script in a network of its own."""
+    """Restarts the script in a network of its own, where the nodes reach each other."""
     guests.make_images(None, None)  # the first time, this needs the network
-    isolate("--net", setup=f"ip address add {ADDRESS}/32 dev lo")
+    isolate("--net", setup=f"ip address add {ADDRESS}/32 dev lo && sysctl -qw net.ipv4.ip_forward=1")
 
 
 class Provider:

@@ -85,7 +85,10 @@ enum atl_code site_link_probe(struct site_link *link, Atoll__Site__V1__Site *sit
     for (size_t i = 0; site_link_get(link, "/nodes", &nodes, i == 0 ? &first : NULL) != ATL_OK;
          site_link_use_next_address(link))
         if (++i == link->addresses.count)
-            return atl_fail(err, ATL_E_STATE, NULL, "cannot reach site '%s': %s", site->site, first.text);
+            return atl_fail(err, ATL_E_STATE, NULL, "cannot reach site '%s': %s%s", site->site, first.text,
+                            first.code == ATL_E_UNAVAILABLE || first.code == ATL_E_DEADLINE
+                                ? ". If it has another address, set 'addresses'"
+                                : "");
 
     ATL_JSON_AT_EXIT json_object *data = NULL;
     if (site_link_get(link, "/cluster/status", &data, NULL) == ATL_E_DENIED)

@@ -150,12 +150,7 @@ static enum atl_code check_site(struct atl_oneshot *call, struct atl_change *cha
     SITE_SCRATCH_AT_EXIT struct site_scratch scratch = {0};
     const struct site_api here = site_api_of(call, &scratch, NULL);
     const ProtobufCMessage *output = NULL;
-    const enum atl_code code =
-        site_api_send(&here, NULL, &atl_rpc_site_v1_View_Probe, &probe.base, &output, err);
-    if (code == ATL_E_UNAVAILABLE || code == ATL_E_DEADLINE)
-        return atl_fail_from(err, err, "%s. If the site has another address, set 'addresses'", err->text);
-    ATL_TRY(code);
-
+    ATL_TRY(site_api_send(&here, NULL, &atl_rpc_site_v1_View_Probe, &probe.base, &output, err));
     const Atoll__Site__V1__Site *found = atl_repack(output, &atl_msg_site_v1_Site, call->arena);
     probe.site->type = found->type;
     probe.site->authority = found->authority;
