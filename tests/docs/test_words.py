@@ -22,7 +22,7 @@ SSH_KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI" + "A" * 43 + "\n"
 FILES = {"id_ed25519.pub": SSH_KEY, "id_ed25519": "key\n", "atoll.keyring": "[client.atoll]\n",
          "token.txt": "root@pam!move=secret\n", "pve.tar.gz": "archive\n",
          "uri.txt": "otpauth://totp/a\n", "fullchain.pem": "chain\n", "privkey.pem": "key\n", "variables": "A=b\n",
-         "key.txt": "key\n"}  # the files that the examples name
+         "key.txt": "key\n", "invitation.txt": "text\n"}  # the files that the examples name
 
 
 def shown(text):
