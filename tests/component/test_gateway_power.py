@@ -14,7 +14,8 @@ PROBE = binary("atl_bus_probe")
 AS_GATEWAY = ["setpriv", "--reuid=atoll-gateway", "--regid=atoll-gateway", "--init-groups", "--no-new-privs",
               "--inh-caps=-all", "--bounding-set=-all"]
 # Clients call these before they log in.
-BEFORE_LOGIN = ("/access/ticket", "/access/openid/auth-url", "/access/openid/login", "/cluster/login-options")
+BEFORE_LOGIN = ("/access/ticket", "/access/openid/auth-url", "/access/openid/login", "/cluster/login-options",
+                "/cluster/sites/identity")
 BUS_ONLY = {"atoll.store.v1.Store.Get": "path=user.cfg", "atoll.store.v1.Store.List": "", "atoll.store.v1.Store.Txn": "",
             "atoll.store.v1.Store.NextId": "", "atoll.store.v1.Directory.Look": "",
             "atoll.store.v1.Identity.LocalAssertion": "",

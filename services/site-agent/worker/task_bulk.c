@@ -43,9 +43,12 @@ static enum atl_code check_bulk(struct atl_oneshot *call, const Atoll__Site__V1_
     /* The worker acts as root in this cluster. site-agent answers the other question without the site. */
     for (size_t i = 0; i < sites.count; i++) {
         const struct site_api api = site_api_of(call, &scratch, sites.items[i]);
-        ATL_TRY(api.site == NULL
-                    ? site_api_require_admin(&api, err)
-                    : site_api_call(&api, "GET /access/permissions", SITE_PARAMS({"path", "/"}), NULL, err));
+        const enum atl_code code = api.site == NULL ? ATL_OK
+                                                    : site_api_call(&api, "GET /access/permissions",
+                                                                    SITE_PARAMS({"path", "/"}), NULL, err);
+        if (api.site == NULL || code == ATL_E_ABSENT)
+            ATL_TRY(site_api_require_admin(&api, err));
+        ATL_TRY(code);
     }
     call->task_id = in->action;
     return ATL_OK;
