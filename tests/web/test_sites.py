@@ -18,6 +18,7 @@ from support.namespaces import isolate
 from support.rest import ADMIN, Rest
 from support.sites import fingerprint_of, link_sites, mirror_backups, wait_for_status
 from support.testbed import Testbed
+from support.wait import wait_for
 
 NEAR, FAR = 1, 2
 ROW = ".guest:not(.heads)"
@@ -124,6 +125,25 @@ class Sites(FormCase):
         self.submit("Add")
         self.addCleanup(self.rest.delete, "/sites/old")
         page.find(".tree a[href='/site/old/guest/100']")
+        self.bed.exec(NEAR, "sed", "-i", "s/^atoll: old/pve: old/",
+                      f"{self.bed.node(NEAR).mount_point}/sites.cfg")
+        for place, kept, hidden in (("settings", "ACME", "Changes"), ("backup-jobs", "Replication", "Test restores")):
+            page.open(f"/site/b/{place}")
+            page.find(".subtabs a", hidden)
+            page.open(f"/site/old/{place}")
+            page.find(".subtabs a", kept)
+            page.gone(".subtabs a", hidden)
+
+    def test_a_failed_backup_job_of_a_site_needs_attention(self) -> None:
+        far = self.bed.rest(FAR)
+        far.post("/storage", storage="closed", type="dir", path="/srv/closed", content="backup")
+        self.addCleanup(far.delete, "/storage/closed")
+        far.post("/cluster/backup", id="nightly", schedule="*:*", vmid=100, storage="closed")
+        self.addCleanup(far.delete, "/cluster/backup/nightly")
+        far.put("/storage/closed", disable=1)
+        wait_for("a failed run", 180, lambda: "failed" in [run.get("result") for run in far.get("/cluster/backup-info/runs")])
+        self.page.open("/")
+        self.assertIn("Site b", self.page.find(".risks .note", "nightly").text)
 
     def test_forms_drafts_and_uploads_stay_at_their_site(self) -> None:
         page = self.page
@@ -252,6 +272,8 @@ class Sites(FormCase):
         page.find(".empty", "No recovery plans yet")
         page.press("Add")
         page.fill("[name=plan]", "office")
+        self.assertLessEqual(len(page.all("form .input")), 8)
+        page.click("form summary", "Advanced")
         for name, value in (("storage", "mirror"), ("source-storage", "vault"), ("sync", "n1/mirror/pull")):
             page.choose(f"[name={name}]", value)
         page.click("[name=guests] label", "ledger")

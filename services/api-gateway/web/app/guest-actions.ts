@@ -12,7 +12,7 @@ import { store } from './resources';
 import { lacks, seesNodes } from './rights';
 import { go, path as shownPath } from './router';
 import { currentSite } from './site';
-import { findSite, hasSites, isLimitedAt, siteReader } from './sites';
+import { findSite, hasSites, isAtollAt, isLimitedAt, siteReader } from './sites';
 
 export interface GuestAction {
     name: string;
@@ -75,7 +75,7 @@ const groups: GuestAction[][] = [
     powerActions,
     [
         { name: 'console', icon: 'terminal', label: () => common('console'), privilege: 'VM.Console', applies: isUp, run: ([guest]) => go(`${placeOf(guest)}/console`) },
-        { name: 'check', icon: 'check', label: () => t('check'), privilege: 'VM.PowerMgmt', applies: isReal, run: ([guest]) => openPanelOf(guest, 'check') },
+        { name: 'check', icon: 'check', label: () => t('check'), privilege: 'VM.PowerMgmt', applies: (guest) => isReal(guest) && isAtollAt(guest.site), run: ([guest]) => openPanelOf(guest, 'check') },
         { name: 'snapshot', icon: 'snapshot', label: () => t('snapshot'), privilege: 'VM.Snapshot', many: true, applies: isReal, run: later(() => import('../places/guests-snapshot')) },
         { name: 'backup', icon: 'storage', label: () => t('backup'), privilege: 'VM.Backup', many: true, inSite: true, run: later(() => import('../places/guests-backup')) },
         { name: 'clone', icon: 'plus', label: () => t('clone'), privilege: 'VM.Clone', run: ([guest]) => openPanelOf(guest, 'clone') },

@@ -3,6 +3,7 @@ import { computed, signal } from '@preact/signals';
 import { allows, allowsAnywhere, allowsBelow, type Permissions } from '../core/rights';
 import { t } from '../texts/common';
 import { request } from './api';
+import { hasPlace } from './sites';
 
 export const permissions = signal<Permissions | null>(null);
 
@@ -25,7 +26,7 @@ export function mayAnywhere(...prefixes: string[]): boolean {
 
 /** The owner of a single guest has VM.Allocate too, but no storage for another one. */
 export function mayCreateGuests(): boolean {
-    return mayAnywhere('VM.Allocate') && mayAnywhere('Datastore.AllocateSpace');
+    return hasPlace('/create/vm') && mayAnywhere('VM.Allocate') && mayAnywhere('Datastore.AllocateSpace');
 }
 
 const hasSystemRights = computed(() => mayAnywhere('Sys.'));

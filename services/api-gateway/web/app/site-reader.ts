@@ -11,6 +11,8 @@ import { request, session } from './api';
 import { currentSite, isLocal } from './site';
 import { findSite, hasSites, others, otherTasks, refreshSites, sites, type Site } from './sites';
 
+export { isOnlyInAtoll } from '../core/own-places';
+
 const POLL_MS = 5_000;
 const SLOW_POLL_MS = 30_000;
 const MANY_RESOURCES = 1000;

@@ -1,6 +1,7 @@
 // What the page knows about the sites that it does not show. app/site-reader.ts loads only where there are some.
 import { computed, signal } from '@preact/signals';
 import type { Resource } from '../core/resource';
+import { LOCAL } from '../core/site';
 import { Store } from '../core/store';
 import type { Task } from '../core/task';
 import type { Api } from '../gen/api';
@@ -26,6 +27,15 @@ export function findSite(name: string | undefined): Site | undefined {
 export function isLimitedAt(site = currentSite): boolean {
     const found = findSite(site);
     return found !== undefined && !found.admin;
+}
+
+export function isAtollAt(site = currentSite): boolean {
+    return site === LOCAL || findSite(site)?.type !== 'pve';
+}
+
+/** False for a place that the product of the site lacks. */
+export function hasPlace(address: string, site = currentSite): boolean {
+    return isAtollAt(site) || !siteReader.value?.isOnlyInAtoll(address);
 }
 
 /** Returns a resource of any site, and subscribes the caller to it. */

@@ -1,4 +1,5 @@
 // The entry "Changes" in the menu of a row, for the collections whose objects are in the record.
+import { isAtollAt } from '../app/sites';
 import { toText } from '../core/schema';
 import { lazy } from '../ui/lazy';
 import { t } from '../texts/places';
@@ -69,7 +70,7 @@ function objectOf(pattern: string, values: Row): string {
 
 export function changesAction({ api, params }: SectionProps): RowAction[] {
     const pattern = OBJECTS[api] ?? RULE_OWNERS[api];
-    if (!pattern || (api === '/pools' && params)) return []; // the rows of one pool are its members
+    if (!pattern || !isAtollAt() || (api === '/pools' && params)) return []; // the rows of one pool are its members
     const view = (row: Row) => (
         <ChangeList
             object={objectOf(pattern, { ...row, ...params })}

@@ -1,5 +1,6 @@
 // A second row of tabs inside a place.
 import type { ComponentChildren } from 'preact';
+import { hasPlace } from '../app/sites';
 import { Empty, useTabRow } from '../ui/parts';
 import { t } from '../texts/common';
 import './subtabs.css';
@@ -22,16 +23,18 @@ export function SubtabLinks(props: { label: string; links: SubtabLink[]; current
     const row = useTabRow(props.current);
     return (
         <nav class="subtabs" aria-label={props.label} ref={row}>
-            {props.links.map(({ href, title, apart }, index) => (
-                <a
-                    key={href}
-                    href={href}
-                    class={apart && index > 0 ? 'apart' : undefined}
-                    aria-current={href === props.current ? 'page' : undefined}
-                >
-                    {title}
-                </a>
-            ))}
+            {props.links
+                .filter(({ href }) => hasPlace(href))
+                .map(({ href, title, apart }, index) => (
+                    <a
+                        key={href}
+                        href={href}
+                        class={apart && index > 0 ? 'apart' : undefined}
+                        aria-current={href === props.current ? 'page' : undefined}
+                    >
+                        {title}
+                    </a>
+                ))}
         </nav>
     );
 }

@@ -6,7 +6,7 @@ import { loaded, resourcesOf } from '../app/resources';
 import { mayAnywhere, permissions, seesNodes } from '../app/rights';
 import { path } from '../app/router';
 import { currentSite, isLocal } from '../app/site';
-import { listedGuests } from '../app/sites';
+import { hasPlace, listedGuests } from '../app/sites';
 import { matchRoute } from '../core/route';
 import { firstRow } from '../core/tabs';
 import { SubtabLinks } from '../forms/subtabs';
@@ -22,7 +22,9 @@ const SiteNote = lazy(() => import('./site-note'), { quiet: true });
 
 /** The places that have a name and on which the user has a right. */
 export function listedPlaces(): Place[] {
-    return places.filter((place) => place.title && (!place.needs || mayAnywhere(...place.needs)));
+    return places.filter(
+        (place) => place.title && hasPlace(addressOf(place)) && (!place.needs || mayAnywhere(...place.needs)),
+    );
 }
 
 export function homeTitle(): string {
@@ -67,7 +69,7 @@ function Content() {
     if (!loaded.value || !permissions.value) return <Skeleton />;
     for (const place of places) {
         const params = matchRoute(place.path, path.value);
-        if (!params) continue;
+        if (!params || !hasPlace(path.value)) continue;
         return (
             <>
                 {place.tab && !place.hasHead && <DatacenterHead current={place} />}

@@ -1,7 +1,7 @@
 // The places and tabs that the search knows.
 import { resourcesOf } from '../app/resources';
 import { may, seesNodes } from '../app/rights';
-import { sites } from '../app/sites';
+import { hasPlace, sites } from '../app/sites';
 import { matchRoute } from '../core/route';
 import type { Resource } from '../core/resource';
 import type { Findable } from '../core/search';
@@ -99,5 +99,5 @@ export function listDestinations(): Destination[] {
         })),
         ...[...storages.values()].flatMap(listStorageTabs),
         ...(seesNodes() ? resourcesOf('node').flatMap(listNodeTabs) : []),
-    ];
+    ].filter(({ address }) => hasPlace(address));
 }

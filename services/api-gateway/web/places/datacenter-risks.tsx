@@ -4,7 +4,7 @@ import { call } from '../app/api';
 import { say, sayCoded } from '../app/messages';
 import { may } from '../app/rights';
 import { currentSite, isLocal } from '../app/site';
-import { findSite, hasSites, othersOf, siteReader, sites } from '../app/sites';
+import { findSite, hasSites, isAtollAt, othersOf, siteReader, sites } from '../app/sites';
 import type { Resource } from '../core/resource';
 import { findRisks, isWarnedOf, placeOfWarning, type ClusterFacts, type Risk } from '../core/risks';
 import { atSite, splitAddress } from '../core/site';
@@ -23,6 +23,7 @@ import { importCure } from './pve-links';
 type Warning = Api['GET /cluster/warnings']['out'][number];
 
 const SHOWN_RISKS = 5;
+const SITE_TIMEOUT_MS = 10_000;
 const NO_FACTS: ClusterFacts = { status: [], ha: [], runs: [], uncovered: [] };
 
 /** One service that does not answer must not hide what the others know. */
@@ -47,6 +48,25 @@ async function readFacts() {
         read(async () => (isLocal && hasSites.peek() ? call('GET /cluster/sites/warnings', {}) : [])),
     ]);
     return { status, ha, runs, uncovered, ceph, warnings, imports, jobs, far, incomplete };
+}
+
+/** The sites that can tell the user about their backup jobs and their Ceph. */
+function sitesWithFacts(): string[] {
+    return (isLocal ? sites.value : [])
+        .filter(({ site, status, admin }) => admin && status === 'online' && isAtollAt(site))
+        .map(({ site }) => site);
+}
+
+async function readFactsAt(site: string) {
+    const options = { site, signal: AbortSignal.timeout(SITE_TIMEOUT_MS) };
+    let incomplete = false;
+    const miss = () => void (incomplete = true);
+    const [runs = [], jobs, ceph] = await Promise.all([
+        call('GET /cluster/backup-info/runs', {}, options).catch(miss),
+        call('GET /cluster/backup', {}, options).catch(miss),
+        call('GET /cluster/ceph/overview', {}, options).catch(miss),
+    ]);
+    return { ...NO_FACTS, runs, jobs, ceph: ceph?.findings, site, incomplete };
 }
 
 function translateFacts(facts: ClusterFacts): ClusterFacts {
@@ -76,13 +96,13 @@ function noteOfRisk({ kind, values, cure, urgent }: Risk, site?: string) {
 }
 
 /** A site that is away is named at once and with its time. That replaces the warning of the nodes. */
-function notesOfSites(far: (Warning & { site?: string })[]) {
+function notesOfSites(far: (Warning & { site?: string })[], facts: (ClusterFacts & { site: string })[]) {
     const resources = othersOf('node', 'storage', 'qemu', 'lxc');
     return sites.value.flatMap(({ site }) => {
         const warnings = far.filter((one) => one.site === site);
         const risks = findRisks(
             resources.filter((one) => one.site === site),
-            NO_FACTS,
+            translateFacts(facts.find((one) => one.site === site) ?? NO_FACTS),
         );
         const notes = [
             ...warnings.map((warning) => noteOfWarning(warning, site)),
@@ -97,6 +117,15 @@ function notesOfSites(far: (Warning & { site?: string })[]) {
 export function Risks({ resources }: { resources: Resource[] }) {
     const [showsAll, setShowsAll] = useState(false);
     const { data: facts, reload } = useFresh(`risks ${isLocal && hasSites.value}`, readFacts);
+    const asked = sitesWithFacts();
+    // A slow site must not delay the local risks.
+    const ofSites = useFresh(asked.join(), () => Promise.all(asked.map(readFactsAt)));
+    const isLoaded = facts && ofSites.data;
+    const incomplete = facts?.incomplete || ofSites.data?.some((one) => one.incomplete);
+    const readAgain = () => {
+        reload();
+        ofSites.reload();
+    };
     const known: ClusterFacts = facts ? translateFacts(facts) : NO_FACTS;
     const warnings = (facts?.warnings ?? []).filter(
         ({ code, values = [] }) => !(isLocal && code === 'site-away' && findSite(values[0])),
@@ -109,7 +138,7 @@ export function Risks({ resources }: { resources: Resource[] }) {
         ...findRisks(resources, known)
             .filter((risk) => !isWarnedOf(risk, warnings))
             .map((risk) => noteOfRisk(risk)),
-        ...(isLocal ? notesOfSites(facts?.far ?? []) : []),
+        ...(isLocal ? notesOfSites(facts?.far ?? [], ofSites.data ?? []) : []),
     ];
     const risks = [...notes.filter(({ urgent }) => urgent), ...notes.filter(({ urgent }) => !urgent)];
     const shown = showsAll ? risks : risks.slice(0, SHOWN_RISKS);
@@ -122,11 +151,9 @@ export function Risks({ resources }: { resources: Resource[] }) {
                 {shown.map(({ text, cure, urgent }) => (
                     <Note text={text} tone={urgent ? 'bad' : 'warn'} cure={cure} />
                 ))}
-                {facts?.incomplete && (
-                    <Note text={t('incomplete')} cure={{ label: t('again'), run: reload }} />
-                )}
-                {!facts && risks.length === 0 && <Skeleton />}
-                {facts && !facts.incomplete && risks.length === 0 && (
+                {incomplete && <Note text={t('incomplete')} cure={{ label: t('again'), run: readAgain }} />}
+                {!isLoaded && risks.length === 0 && <Skeleton />}
+                {isLoaded && !incomplete && risks.length === 0 && (
                     <p class="name">
                         <Icon name="check" tone="ok" />
                         {t('allWell')}

@@ -16,7 +16,7 @@ import { t as common } from '../texts/common';
 import { t } from '../texts/datacenter';
 import { t as links } from '../texts/pve-links';
 import { Risks } from './datacenter-risks';
-import { importRefusal, PVE_PLACE, PveLink } from './pve-links';
+import { offersImport, PVE_PLACE, PveLink } from './pve-links';
 
 const SHOWN_ROWS = 6;
 const SitesCard = lazy(() => import('./sites-card'));
@@ -58,7 +58,7 @@ export default function Datacenter() {
     );
     return (
         <div class="page">
-            {!importRefusal() && !resources.some(isGuest) && (
+            {offersImport() && !resources.some(isGuest) && (
                 <Note tone="info" text={links('empty')}>
                     <NewGuestLink />
                     <PveLink />
@@ -91,7 +91,7 @@ export default function Datacenter() {
             <Card title={t('lastTasks')} action={more('/tasks', common('tasks'))}>
                 <TaskTable tasks={allTasks.value.slice(0, SHOWN_ROWS)} brief />
             </Card>
-            {!importRefusal() && (
+            {offersImport() && (
                 <p>
                     <a href={PVE_PLACE}>{links('both')}</a>
                 </p>

@@ -1,6 +1,6 @@
 // The tabs of /guest/VMID.
 import type { ComponentType } from 'preact';
-import { isLimitedAt } from '../app/sites';
+import { isAtollAt, isLimitedAt } from '../app/sites';
 import type { Guest } from '../core/resource';
 import { firstRow } from '../core/tabs';
 import { lazy } from '../ui/lazy';
@@ -52,7 +52,7 @@ export const guestTabs: GuestTab[] = [
 
     // History, access and tools
     { name: 'tasks', title: () => t('tasks'), view: lazy(() => import('./guest-tasks')) },
-    { name: 'changes', title: () => places('changes'), view: lazy(() => import('./guest-changes')), applies: isUnlimited, under: 'tasks' },
+    { name: 'changes', title: () => places('changes'), view: lazy(() => import('./guest-changes')), applies: (guest) => isUnlimited(guest) && isAtollAt(guest.site), under: 'tasks' },
     { name: 'replication', title: () => places('replication'), view: lazy(() => import('./guest-replication')), applies: isUnlimited, under: 'snapshots' },
     { name: 'permissions', title: () => t('permissions'), view: lazy(() => import('./guest-permissions')), applies: isUnlimited },
     { name: 'agent', title: () => t('tools'), view: lazy(() => import('./guest-agent')), applies: isRealVm, needs: 'VM.GuestAgent.Audit' },

@@ -1,5 +1,6 @@
 // The links and notes that lead from other places to the import from Proxmox VE.
 import { lacks } from '../app/rights';
+import { hasPlace } from '../app/sites';
 import { Note, type Cure } from '../ui/note';
 import { t as places } from '../texts/places';
 import { t } from '../texts/pve-links';
@@ -21,12 +22,16 @@ export function importRefusal(): string | undefined {
     return PRIVILEGES.map((privilege) => lacks('/', privilege)).find(Boolean);
 }
 
+export function offersImport(): boolean {
+    return hasPlace(PVE_PLACE) && !importRefusal();
+}
+
 export function importCure(): Cure | undefined {
     return importRefusal() ? undefined : { label: t('open'), href: PVE_PLACE };
 }
 
 export function PveLink() {
-    if (importRefusal()) return null;
+    if (!offersImport()) return null;
     return (
         <a class="btn" href={PVE_PLACE}>
             {places('importPve')}

@@ -10,7 +10,7 @@ import { splitTags, type Resource } from '../core/resource';
 import { splitList, toValues, type Values } from '../core/schema';
 import { LOCAL } from '../core/site';
 import { storageType } from '../core/storage-types';
-import { FormPage } from '../forms/form';
+import { FormPage, type FormGroup } from '../forms/form';
 import { Pairs } from '../forms/pairs';
 import { Parameter } from '../forms/parameter';
 import type { FormSpec, FormState } from '../forms/use-form';
@@ -131,23 +131,31 @@ function change(current: Values): FormSpec {
     };
 }
 
+function advancedGroups(names: string[]): FormGroup[] {
+    const mapped = ['id-offset', 'storage-map', 'bridge-map'];
+    return [
+        { title: t('mappings'), names: mapped },
+        { title: t('plan'), names: names.filter((name) => !mapped.includes(name)) },
+    ];
+}
+
 function PlanForm({ current }: { current?: Values }) {
     const bridges = useLookups(readBridges);
     const syncJobs = useLookups(readSyncJobs);
     const bridgesAt = (site: string) => bridges(`${site} ${onlineNodes(site).at(0) ?? ''}`)?.data ?? [];
     const disksAt = (site: string) => storagesAt(site, /images|rootdir/);
     const groups = [
-        { title: t('plan'), names: ['plan', 'site', 'storage', 'source-storage', 'sync'] },
-        { title: common('guests'), names: ['guests', 'tag', 'pool', 'id-offset'] },
+        { title: t('plan'), names: ['plan', 'site', 'storage'] },
+        { title: common('guests'), names: ['guests', 'tag', 'pool'] },
         { title: t('order'), names: ['order'] },
-        { title: t('mappings'), names: ['storage-map', 'bridge-map'] },
-        { title: t('readiness'), names: ['max-age', 'schedule'] },
+        { title: t('readiness'), names: ['schedule'] },
     ];
     return (
         <FormPage
             {...(current ? change(current) : creation())}
             {...planTexts()}
             groups={groups}
+            advancedGroups={advancedGroups}
             extra={{ order: { type: 'string' } }}
             toRequest={(values) => ({ ...values, ...spreadGroups(values.order ?? '') })}
             errorsAt={Object.fromEntries(GROUP_NAMES.map((name) => [name, 'order']))}

@@ -2,6 +2,7 @@
 import { call } from '../app/api';
 import { figuresOf, resourcesOf } from '../app/resources';
 import { mayAnywhere } from '../app/rights';
+import { hasPlace } from '../app/sites';
 import { isOn, splitList, toText } from '../core/schema';
 import { healthOf } from '../core/storage-health';
 import { useFresh, type Row } from '../forms/data';
@@ -152,7 +153,7 @@ export default function Storages() {
                 force: sections('forceStorage'),
             })}
         >
-            {mayAnywhere('Sys.Audit') && (
+            {mayAnywhere('Sys.Audit') && hasPlace('/ceph') && (
                 <a class="btn" href="/ceph">
                     <Icon name="storage" />
                     Ceph

@@ -4,6 +4,7 @@ import { useEffect, useRef } from 'preact/hooks';
 import { describeError } from '../app/api';
 import { hasMoved, path } from '../app/router';
 import { currentSite, isLocal } from '../app/site';
+import { hasPlace } from '../app/sites';
 import type { Loading } from '../app/use-api';
 import { isFull } from '../core/health';
 import { t } from '../texts/common';
@@ -58,11 +59,13 @@ export function Tabs({ label, tabs }: { label: string; tabs: Tab[] }) {
     const row = useTabRow(tabs.find((tab) => tab.current)?.href);
     return (
         <nav class="tabs" aria-label={label} ref={row}>
-            {tabs.map((tab) => (
-                <a key={tab.href} href={tab.href} aria-current={tab.current ? 'page' : undefined}>
-                    {tab.label}
-                </a>
-            ))}
+            {tabs
+                .filter(({ href }) => hasPlace(href))
+                .map((tab) => (
+                    <a key={tab.href} href={tab.href} aria-current={tab.current ? 'page' : undefined}>
+                        {tab.label}
+                    </a>
+                ))}
         </nav>
     );
 }
