@@ -10,9 +10,10 @@ from typing import Any
 import support_path  # noqa: F401
 from support.deploy import guests
 from support.rest import ApiError, Rest, TaskError
+from support.sites import fingerprint_of
 from support.skips import require_root
 from support.testbed import Testbed
-from support.wait import wait_for
+from support.wait import wait_for, wait_for_api
 
 VMS, CTS = "/nodes/n1/qemu", "/nodes/n1/lxc"
 
@@ -144,6 +145,29 @@ class Remote(unittest.TestCase):
         with self.assertRaises(TaskError):
             self.source.wait(upid)
         self.assert_nothing_moved(path, 103)
+
+
+class AfterMigration(unittest.TestCase):
+    def test_a_restarted_agent_keeps_the_lock_of_a_container_that_has_left(self) -> None:
+        """The container has migrated within its cluster before. The second node also stands for the other cluster."""
+        testbed = Testbed(f"left{os.getpid()}")
+        self.addCleanup(testbed.down)
+        testbed.up(2)
+        testbed.make_cluster()
+        testbed.upload_images()
+        testbed.make_ct(1, 200)
+        source, target = testbed.rest(1), testbed.rest(2)
+        source.wait(source.post(f"{CTS}/200/migrate", target="n2", restart=1, timeout=5))
+        target.wait(target.post("/nodes/n2/lxc/200/migrate", target="n1", restart=1, timeout=5))
+        endpoint = f"host={testbed.address(2)},apitoken=PVEAPIToken={target.token},fingerprint={fingerprint_of(target)}"
+        params = {"target-endpoint": endpoint, "target-storage": "1", "target-bridge": "1", "target-vmid": 300}
+        source.wait(source.post(f"{CTS}/200/remote_migrate", restart=1, timeout=5, **params))
+
+        testbed.kill(1, "compute-agent")
+        source.wait(wait_for_api("the restarted agent", 120, lambda: source.post(VMS, vmid=100)))
+        wait_for("the end of its tasks", 120, lambda: not source.get("/nodes/n1/tasks", source="active", vmid=200))
+        status = source.get(f"{CTS}/200/status/current")
+        self.assertEqual((status["status"], status.get("lock")), ("stopped", "migrate"))
 
 
 if __name__ == "__main__":

@@ -140,6 +140,24 @@ static const char *read_note(const struct compute_ct_module *module, const struc
                                       arena);
 }
 
+/*
+ * A move to another cluster begins only without a lock, and leaves the lock 'migrate' on purpose. So the lock
+ * does not belong to an earlier migration, and a rollback of that would run the container in both clusters.
+ */
+static bool has_later_remote_move(const struct compute_ct_module *module, const struct atl_task_info *info,
+                                  struct atl_arena *arena)
+{
+    const struct atl_upid_filter filter = {.type = "vzremote", .id = info->parts.id};
+    struct atl_task_info *infos = NULL;
+    size_t count = 0;
+    size_t total = 0;
+    atl_task_list(module->compute->reader, &filter, arena, &infos, &count, &total);
+    for (size_t i = 0; i < count; i++)
+        if (infos[i].parts.start >= info->parts.start)
+            return true;
+    return false;
+}
+
 /* Recovers a locked container without an active migration, from the newest task that left notes. */
 void compute_ct_move_sweep(struct compute_ct_module *module, uint32_t vmid)
 {
@@ -160,7 +178,8 @@ void compute_ct_move_sweep(struct compute_ct_module *module, uint32_t vmid)
 
     for (size_t i = 0; i < count; i++)
         if (read_note(module, &infos[i], "move", &arena)[0] != '\0') {
-            start_recovery(module, vmid, infos[i].upid);
+            if (!has_later_remote_move(module, &infos[i], &arena))
+                start_recovery(module, vmid, infos[i].upid);
             return;
         }
 }

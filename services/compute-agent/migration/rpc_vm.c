@@ -551,11 +551,16 @@ bool compute_vm_move_is_idle(const struct compute_vm_module *qemu)
     return true;
 }
 
-/* True if this is the guest's newest task of the type. `infos` has the newest task first. */
+/*
+ * True if this is the guest's newest task of the type, and the guest has not moved to another cluster since,
+ * which leaves it locked on purpose. `infos` has the newest task first.
+ */
 static bool is_newest(const struct atl_task_info *infos, size_t index, const char *type)
 {
     for (size_t i = 0; i < index; i++)
-        if (strcmp(infos[i].parts.id, infos[index].parts.id) == 0 && compute_task_is_of(&infos[i], type))
+        if (strcmp(infos[i].parts.id, infos[index].parts.id) == 0 &&
+            (compute_task_is_of(&infos[i], type) ||
+             (strcmp(infos[i].parts.type, "qmremote") == 0 && compute_task_succeeded(&infos[i]))))
             return false;
     return compute_task_is_of(&infos[index], type);
 }
