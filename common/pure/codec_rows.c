@@ -21,15 +21,17 @@ struct column {
     uint8_t key_length;
     uint8_t type;
     bool is_quoted;
+    bool is_inline;
 };
 
 struct layout {
     const struct atl_field *list;
-    uint32_t tag; /* of a row */
+    uint32_t tag;        /* of a row */
+    uint32_t inline_tag; /* of the inline message of a row; 0: none */
     uint32_t count;
     uint64_t required; /* one bit for each column */
     uint64_t texts;
-    uint8_t by_number[NUMBERS_MAX];
+    uint8_t by_number[2][NUMBERS_MAX]; /* for the row and for its inline message */
     struct column columns[COLUMNS_MAX];
 };
 
@@ -56,7 +58,7 @@ static enum type type_of(const struct atl_field *field, const ProtobufCFieldDesc
 }
 
 static void add_column(struct layout *layout, const struct atl_field *field,
-                       const ProtobufCFieldDescriptor *fd)
+                       const ProtobufCFieldDescriptor *fd, bool is_inline)
 {
     static const uint8_t wires[TEXT + 1] = {[DOUBLE] = WIRE_FIXED64, [TEXT] = WIRE_BYTES};
     struct column *column = &layout->columns[layout->count];
@@ -75,29 +77,60 @@ static void add_column(struct layout *layout, const struct atl_field *field,
     column->flag_offset = fd->quantifier_offset;
     column->tag = (uint16_t)(fd->id << 3 | wires[column->type]);
     column->is_quoted = column->type == TEXT || (field->flags & ATL_F_AS_STRING) != 0;
-    layout->by_number[fd->id] = (uint8_t)(layout->count - 1);
+    column->is_inline = is_inline;
+    layout->by_number[is_inline][fd->id] = (uint8_t)(layout->count - 1);
+}
+
+static bool begins_with_rows(const struct atl_message *table)
+{
+    return table->style == ATL_STYLE_LIST && table->fields[0].kind == ATL_KIND_MESSAGE &&
+           atl_codec_is_list(&table->fields[0]);
 }
 
 static bool is_bare_list(const struct atl_message *table)
 {
-    return table->style == ATL_STYLE_LIST && table->descriptor->n_fields == 1 &&
-           table->fields[0].kind == ATL_KIND_MESSAGE;
+    return begins_with_rows(table) && table->descriptor->n_fields == 1;
 }
 
-static bool build_layout(const struct atl_message *table, struct layout *layout)
+/* Adds the first `count` fields. */
+static bool add_columns(struct layout *layout, const struct atl_message *row, uint32_t count, bool is_inline)
 {
-    const struct atl_message *row = table->fields[0].sub;
-    if (row->style != ATL_STYLE_OBJECT || row->settings != NULL || row->count > COLUMNS_MAX ||
+    if (row->style != ATL_STYLE_OBJECT || row->settings != NULL || layout->count + count > COLUMNS_MAX ||
         row->count != row->descriptor->n_fields)
         return false;
-    *layout =
-        (struct layout){.list = &table->fields[0], .tag = table->descriptor->fields[0].id << 3 | WIRE_BYTES};
-    for (const struct atl_field *field = row->fields; field < row->fields + row->count; field++) {
+    for (const struct atl_field *field = row->fields; field < row->fields + count; field++) {
         if (atl_codec_is_list(field) && (field->needs != NULL || (field->flags & ATL_F_REQUIRED) != 0))
             return false; /* JSON shows it even when it is empty */
-        add_column(layout, field, &row->descriptor->fields[field->index]);
+        add_column(layout, field, &row->descriptor->fields[field->index], is_inline);
     }
     return true;
+}
+
+static uint32_t tag_of(const struct atl_message *table, const struct atl_field *field)
+{
+    return table->descriptor->fields[field->index].id << 3 | WIRE_BYTES;
+}
+
+static bool ends_with_inline(const struct atl_message *row)
+{
+    if (row->count == 0)
+        return false;
+    const struct atl_field *last = &row->fields[row->count - 1];
+    const ProtobufCFieldDescriptor *fd = &row->descriptor->fields[last->index];
+    return last->flags == ATL_F_INLINE && fd->label == PROTOBUF_C_LABEL_OPTIONAL && fd->flags == 0;
+}
+
+/* Only the reader of packed rows enters an inline message. */
+static bool build_layout(const struct atl_message *table, bool is_packed, struct layout *layout)
+{
+    const struct atl_message *row = table->fields[0].sub;
+    *layout = (struct layout){.list = &table->fields[0], .tag = tag_of(table, &table->fields[0])};
+    if (!is_packed || !ends_with_inline(row))
+        return add_columns(layout, row, row->count, false);
+    const struct atl_field *last = &row->fields[row->count - 1];
+    layout->inline_tag = tag_of(row, last);
+    return add_columns(layout, row, row->count - 1, false) &&
+           add_columns(layout, last->sub, last->sub->count, true);
 }
 
 /* --- readers --- */
@@ -192,19 +225,38 @@ static inline bool read_cell(struct input *input, enum type type, uint64_t *valu
     return true;
 }
 
+/* Consumes the tag only if a row follows. */
+static bool read_row_tag(const struct layout *layout, struct input *list)
+{
+    struct input ahead = *list;
+    uint64_t tag = 0;
+    if (!read_varint(&ahead, &tag) || tag != layout->tag)
+        return false;
+    *list = ahead;
+    return true;
+}
+
 static bool read_packed(const struct layout *layout, struct input *list, struct row *row)
 {
     uint64_t tag = 0;
     uint64_t size = 0;
     uint64_t given = 0;
     const char *start = NULL;
-    if (!read_varint(list, &tag) || tag != layout->tag || !read_cell(list, TEXT, &size, &start))
+    bool is_inline = false;
+    if (!read_cell(list, TEXT, &size, &start))
         return false;
     for (struct input input = {(const uint8_t *)start, list->at}; input.at < input.end;) {
         if (!read_varint(&input, &tag) || tag >> 3 >= NUMBERS_MAX)
             return false;
-        unsigned int i = layout->by_number[tag >> 3];
-        if (layout->columns[i].tag != tag ||
+        if (tag == layout->inline_tag && !is_inline) { /* it must fill the rest of the row */
+            uint64_t rest = 0;
+            if (tag == 0 || !read_varint(&input, &rest) || rest != (size_t)(input.end - input.at))
+                return false;
+            is_inline = true;
+            continue;
+        }
+        unsigned int i = layout->by_number[is_inline][tag >> 3];
+        if (layout->columns[i].tag != tag || layout->columns[i].is_inline != is_inline ||
             !read_cell(&input, layout->columns[i].type, &row->values[i], &row->texts[i]))
             return false;
         given |= (uint64_t)1 << i;
@@ -341,7 +393,7 @@ static bool write_list(const struct atl_message *table, const ProtobufCMessage *
     struct row row;
     const size_t start = out->length;
     const size_t count = is_bare_list(table) ? atl_codec_count(list, &table->fields[0]) : 0;
-    if (count < ROWS_MIN || list->n_unknown_fields > 0 || !build_layout(table, &layout))
+    if (count < ROWS_MIN || list->n_unknown_fields > 0 || !build_layout(table, false, &layout))
         return false;
     const ProtobufCMessage *const *rows = atl_codec_item(list, layout.list, 0);
     for (size_t i = 0; i < count; i++) {
@@ -369,19 +421,36 @@ bool atl_rows_to_json(const struct atl_message *table, const ProtobufCMessage *l
     return write_list(table, list, write_json, out) && close_array(out, start);
 }
 
+/* The general code reads the fields after the last row, such as a total. */
+static bool write_siblings(const struct atl_message *table, struct input rest, struct atl_buf *out)
+{
+    if (is_bare_list(table))
+        return rest.at == rest.end;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    ATL_BUF_AT_EXIT struct atl_buf no_rows = {0};
+    const ProtobufCMessage *list = atl_unpack(table, rest.at, (size_t)(rest.end - rest.at), &arena);
+    if (list == NULL || atl_codec_count(list, &table->fields[0]) > 0)
+        return false;
+    atl_json_encode(table, list, &no_rows, out);
+    return true;
+}
+
 bool atl_rows_packed_to_json(const struct atl_message *table, const uint8_t *bytes, size_t size,
                              struct atl_buf *out)
 {
     struct layout layout;
     struct row row;
     const size_t start = out->length;
-    if (size == 0 || !is_bare_list(table) || !build_layout(table, &layout))
+    if (size == 0 || !begins_with_rows(table) || !build_layout(table, true, &layout))
         return false;
     (void)atl_buf_reserve(out, 3 * size); /* usually enough for all rows */
-    for (struct input input = {bytes, bytes + size}; input.at < input.end;) {
+    struct input input = {bytes, bytes + size};
+    while (read_row_tag(&layout, &input)) {
         if (!read_packed(&layout, &input, &row))
             return undo_output(out, start);
         write_json(&layout, &row, out);
     }
-    return close_array(out, start);
+    if (out->length > start && close_array(out, start) && write_siblings(table, input, out))
+        return true;
+    return undo_output(out, start);
 }

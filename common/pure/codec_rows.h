@@ -13,7 +13,10 @@
 bool atl_rows_pack(const struct atl_message *table, const ProtobufCMessage *list, struct atl_buf *out);
 /* Like atl_json_encode(). */
 bool atl_rows_to_json(const struct atl_message *table, const ProtobufCMessage *list, struct atl_buf *out);
-/* Like atl_unpack() and then atl_json_encode(). The bytes may be invalid. */
+/*
+ * Like atl_unpack() and then atl_json_encode(), with the siblings after the array. The bytes may be invalid.
+ * A row may also end with an inline message.
+ */
 bool atl_rows_packed_to_json(const struct atl_message *table, const uint8_t *bytes, size_t size,
                              struct atl_buf *out);
 

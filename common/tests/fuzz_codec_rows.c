@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "atoll/cluster/v1/cluster.atl.h"
+#include "atoll/site/v1/view.atl.h"
 #include "pure/codec_fields.h"
 #include "pure/codec_rows.h"
 
@@ -30,6 +31,8 @@ static void check_list(const struct atl_message *table, const struct atl_buf *in
     if (!is_read && !is_packed)
         return;
     encode_each_row(&table->fields[0], list, &general);
+    ATL_BUF_AT_EXIT struct atl_buf rows = {0};
+    atl_json_encode(table, list, &rows, &general); /* appends the siblings */
     atl_assert(!is_read || strcmp(fast.data, general.data) == 0);
     if (!is_packed)
         return;
@@ -49,6 +52,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (size_t i = 0; i < COPIES; i++)
         atl_buf_add(&input, data + 1, size - 1);
     check_list(&atl_msg_cluster_v1_ListResourcesReply, &input);
+    check_list(&atl_msg_site_v1_ResourceList, &input);
+    ATL_BUF_AT_EXIT struct atl_buf once = {0}; /* copies would put a total between the rows */
+    atl_buf_add(&once, data + 1, size - 1);
+    check_list(&atl_msg_site_v1_ResourceList, &once);
     size_t lists = 0;
     for (const struct atl_service *const *service = atl_contract; *service != NULL; service++)
         for (size_t i = 0; i < (*service)->count; i++)

@@ -20,7 +20,7 @@ from support.node import NodeEnv
 from support.paths import binary
 from support.sites import fingerprint_of
 from support.wait import wait_for
-from measure import Client, exit_on_sigterm, pss_mib, report
+from measure import Client, cpu_seconds, exit_on_sigterm, pss_mib, report
 
 SITES, GUESTS, ROUNDS = 20, 1000, 21
 OWN, VIEW = "/cluster/resources?type=vm", "/cluster/sites/resources?type=vm"
@@ -70,6 +70,15 @@ def compare(title: str, own: Callable[[], object], view: Callable[[], object]) -
     report(f"{title}: ratio", median(times[1]) / median(times[0]), "x", 2)
 
 
+def processor_ms(env: NodeEnv, action: Callable[[], object]) -> float:
+    """Returns the time that the services spend on one request. Other work on the machine changes it little."""
+    pids = [env.pid(name) for name in ("api-gateway", "config-store", "site-agent")]
+    before = sum(map(cpu_seconds, pids))
+    for _ in range(ROUNDS):
+        action()
+    return float(sum(map(cpu_seconds, pids)) - before) * 1000 / ROUNDS
+
+
 def measure_view(env: NodeEnv) -> None:
     half = str(SITES * GUESTS // 2)
     env.run(binary("bench_guests"), env.node.run_dir, env.name, half, half, timeout=300)
@@ -86,6 +95,8 @@ def measure_view(env: NodeEnv) -> None:
 
     client = Client(env.rest.host, env.rest.port, env.rest.context, env.token)
     compare("list", lambda: fetch(client, OWN), lambda: fetch(client, VIEW))
+    report("list: processor time for one cluster", processor_ms(env, lambda: fetch(client, OWN)), "ms")
+    report(f"list: processor time for {SITES} sites", processor_ms(env, lambda: fetch(client, VIEW)), "ms")
     # A cluster has no search of its own, so a client needs at least its list.
     compare("search", lambda: fetch(client, OWN), lambda: fetch(client, f"{VIEW}&search={rows[-1]['name']}"))
     report("site-agent (PSS)", pss_mib(env.pid("site-agent")), "MiB", guarded=True)
