@@ -167,6 +167,10 @@ class ProviderCases(unittest.TestCase):
         self.assertIn("3 snapshots passed", site.task("rescue", "verify"))
         site.task("rescue", "connect", storage="rescue")
         site.rest.put("/storage/rescue", **{"encryption-key": key_file(KEY)})
+        log = site.task("rescue", "connect", storage="second")
+        self.assertIn("reads the backups with the key", log)
+        self.assertNotIn("encrypts", log)
+        site.rest.delete("/storage/second")
         status = site.rest.get(site.env.path("storage", "rescue", "status"))
         self.assertEqual((status["active"], status["used"]), (1, 0), "a bucket must not look full")
         for live, (volume, disk) in enumerate(zip(site.backups("rescue", 100), disks, strict=True)):

@@ -162,7 +162,8 @@ static enum atl_code continue_encryption(struct storage_job *job, struct storage
         change->warning =
             atl_arena_format(&job->arena,
                              "the newest backup is encrypted with the key %s, which this cluster does not "
-                             "have; new backups are not encrypted until you set encryption-key",
+                             "have; until you set encryption-key, it cannot be restored, and any new backups "
+                             "are not encrypted",
                              fingerprint);
         return ATL_OK;
     }

@@ -5,6 +5,7 @@
 #include "atoll/backup/v1/place.msg.h"
 #include "atoll/datastore/v1/server.msg.h"
 #include "atoll/storage/v1/storage.msg.h"
+#include "core/s3/rules.h"
 #include "pure/codec.h"
 #include "pure/text.h"
 #include "store/helper/helper.h"
@@ -17,11 +18,13 @@ struct setup {
     struct atl_arena *arena;
     const char *user;
     const ProtobufCMessage *output; /* of the last call */
+    struct atl_list warnings;       /* of the storage's creation */
 };
 
-static void on_warning(const char *text, void *task)
+static void on_warning(const char *text, void *user)
 {
-    atl_task_warn(task, "%s", text);
+    struct setup *setup = user;
+    atl_list_append(&setup->warnings, atl_arena_strdup(setup->arena, text), setup->arena);
 }
 
 /* Calls a method with the rights of the user who started the task. Parameters without a value are left out.
@@ -34,7 +37,7 @@ static enum atl_code call_as_user(struct setup *setup, const struct atl_rpc *rpc
         .assertion_size = setup->job->assertion.len,
         .task = atl_task_upid(setup->task),
         .on_warning = rpc == &atl_rpc_storage_v1_Storage_Create ? on_warning : NULL,
-        .warning_user = setup->task};
+        .warning_user = setup};
     struct atl_errors *errors = atl_arena_new(setup->arena, struct atl_errors);
     ProtobufCMessage *input = NULL;
     struct atl_bus *bus = NULL;
@@ -77,6 +80,22 @@ static enum atl_code make_user(struct setup *setup, struct atl_error *err)
                : code;
 }
 
+/* A new storage that finds its key warns that it encrypts from now on. That of a read-only store never
+ * writes. */
+static void report_warnings(struct setup *setup)
+{
+    const struct atl_param name = {"storage", setup->job->storage};
+    struct atl_error error = {0};
+    const char *key = NULL;
+    if (backup_is_read_only(setup->job->store) &&
+        call_as_user(setup, &atl_rpc_storage_v1_Storage_Get, &name, 1, &error) == ATL_OK)
+        key = atl_message_text(&atl_msg_storage_v1_Entry, setup->output, "encryption-key", setup->arena);
+    if (key != NULL)
+        atl_task_log(setup->task, "the storage reads the backups with the key of the newest one");
+    for (size_t i = 0; key == NULL && i < setup->warnings.count; i++)
+        atl_task_warn(setup->task, "%s", setup->warnings.items[i]);
+}
+
 static enum atl_code make_storage(struct setup *setup, const Atoll__Access__V1__CreateTokenReply *token,
                                   struct atl_error *err)
 {
@@ -97,6 +116,7 @@ static enum atl_code make_storage(struct setup *setup, const Atoll__Access__V1__
     ATL_TRY(call_as_user(setup, &atl_rpc_storage_v1_Storage_Create, params, ATL_COUNT(params), err));
     atl_task_log(setup->task, "storage '%s' uses the store at %s, with the API token %s", job->storage,
                  server, token->full_tokenid);
+    report_warnings(setup);
     return ATL_OK;
 }
 
