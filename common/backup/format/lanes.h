@@ -25,4 +25,17 @@ bool atl_pbs_has_lanes(void);
  */
 void atl_pbs_digest_lanes(struct atl_pbs_lane *lanes, size_t count, size_t size);
 
+/* The checksums that S3 wants of a body. */
+struct atl_pbs_sums {
+    const void *data;
+    size_t size;
+    uint8_t sha256[32], md5[16]; /* the results */
+};
+
+/*
+ * Hashes up to ATL_PBS_LANES bodies of any sizes. Returns false and does nothing if that is no faster than
+ * one by one: without lanes, or if the bodies fill too little of them.
+ */
+bool atl_pbs_sum_lanes(struct atl_pbs_sums *sums, size_t count);
+
 #endif

@@ -1,6 +1,7 @@
 /* The formats of incremental backups, against the answers of an independent program. */
 #include "atl_test.h"
 
+#include <openssl/evp.h>
 #include <stdlib.h>
 #include <time.h>
 
@@ -95,6 +96,32 @@ static void a_chunk_is_refused_after_any_change(void **state)
         }
     }
     atl_pbs_codec_free(codec);
+}
+
+static void bodies_of_any_size_get_the_sums_of_openssl(void **state)
+{
+    (void)state;
+    if (!atl_pbs_has_lanes()) {
+        print_message("this processor has no AVX-512\n");
+        skip();
+    }
+    static uint8_t data[4096];
+    for (uint32_t i = 0; i < sizeof data; i++)
+        data[i] = (uint8_t)(i * 2654435761U >> 24);
+    for (size_t turn = 0; turn < 300; turn++) {
+        const size_t count = ATL_PBS_LANES - turn % 8;
+        struct atl_pbs_sums sums[ATL_PBS_LANES];
+        for (size_t i = 0; i < count; i++)
+            sums[i] = (struct atl_pbs_sums){.data = data + 101 * i, .size = turn + i * (turn % 67)};
+        assert_true(atl_pbs_sum_lanes(sums, count));
+        for (size_t i = 0; i < count; i++) {
+            uint8_t expected[EVP_MAX_MD_SIZE];
+            assert_true(EVP_Digest(sums[i].data, sums[i].size, expected, NULL, EVP_sha256(), NULL));
+            assert_memory_equal(sums[i].sha256, expected, sizeof sums[i].sha256);
+            assert_true(EVP_Digest(sums[i].data, sums[i].size, expected, NULL, EVP_md5(), NULL));
+            assert_memory_equal(sums[i].md5, expected, sizeof sums[i].md5);
+        }
+    }
 }
 
 static void each_lane_gives_the_digest_of_openssl(void **state)
@@ -283,6 +310,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(blobs_and_digests_match_the_known_answers),
         cmocka_unit_test(a_chunk_is_refused_after_any_change),
+        cmocka_unit_test(bodies_of_any_size_get_the_sums_of_openssl),
         cmocka_unit_test(each_lane_gives_the_digest_of_openssl),
         cmocka_unit_test(indexes_match_the_known_answers),
         cmocka_unit_test(a_manifest_is_signed_and_names_a_wrong_key),

@@ -16,7 +16,7 @@
 #define BUCKET_MARK "{{bucket}}."
 #define REGION_MARK "{{region}}"
 
-enum { HTTPS_PORT = 443, MD5_BYTES = 16, DATE_LENGTH = 8 };
+enum { HTTPS_PORT = 443, MD5_BYTES = 16, SHA256_BYTES = 32, DATE_LENGTH = 8 };
 
 struct pairs {
     struct backup_s3_pair items[BACKUP_S3_PAIRS_MAX + 3];
@@ -163,7 +163,9 @@ struct backup_s3_signed backup_s3_sign(const Atoll__Datastore__V1__Account *acco
         .url = atl_arena_format(arena, "https://%s%s%s%s", host, path, query[0] != '\0' ? "?" : "", query)};
 
     const char *stamp = write_stamp(now, arena);
-    const char *body_hash = hash_sha256(request->body ?: "", request->body_size, arena);
+    const char *body_hash = request->body_sha256 != NULL
+                                ? write_hex(request->body_sha256, SHA256_BYTES, arena)
+                                : hash_sha256(request->body ?: "", request->body_size, arena);
     struct pairs headers = {{{"host", host}, {"x-amz-content-sha256", body_hash}, {"x-amz-date", stamp}}, 3};
     ATL_BUF_AT_EXIT struct atl_buf canonical = {0};
     ATL_BUF_AT_EXIT struct atl_buf names = {0};

@@ -20,6 +20,7 @@ struct backup_s3_request {
     struct backup_s3_pair headers[BACKUP_S3_PAIRS_MAX]; /* in any order, with names in lower case */
     const char *body;                                   /* NULL: none */
     size_t body_size;
+    const uint8_t *body_sha256; /* NULL: not computed yet */
 };
 
 struct backup_s3_signed {

@@ -13,6 +13,7 @@
 #include "io/loop.h"
 #include "io/random.h"
 #include "io/wait.h"
+#include "pure/base64.h"
 #include "pure/text.h"
 #include "pure/url.h"
 
@@ -288,6 +289,13 @@ static const char *name_mode(const struct backup_s3 *s3)
     return atl_text_is(s3->options.lock_mode, "compliance") ? "COMPLIANCE" : "GOVERNANCE";
 }
 
+static const char *write_md5(const struct backup_s3_put *put, struct atl_arena *arena)
+{
+    if (put->sums != NULL)
+        return atl_base64_encode((const char *)put->sums->md5, sizeof put->sums->md5, arena);
+    return backup_s3_md5_base64(put->bytes->data ?: "", put->bytes->length, arena);
+}
+
 static enum atl_code send_object(struct backup_s3 *s3, const struct backup_s3_put *put, bool with_md5,
                                  struct s3_call *call, struct atl_error *err)
 {
@@ -298,13 +306,13 @@ static enum atl_code send_object(struct backup_s3 *s3, const struct backup_s3_pu
     call->request = (struct backup_s3_request){
         .method = "PUT",
         .headers = {{"content-type", "application/octet-stream"},
-                    {"content-md5",
-                     with_md5 ? backup_s3_md5_base64(body, put->bytes->length, &call->arena) : NULL},
+                    {"content-md5", with_md5 ? write_md5(put, &call->arena) : NULL},
                     {"if-none-match", put->is_exclusive ? "*" : NULL},
                     {"x-amz-object-lock-mode", locks ? name_mode(s3) : NULL},
                     {"x-amz-object-lock-retain-until-date", locks ? until : NULL}},
         .body = body,
-        .body_size = put->bytes->length};
+        .body_size = put->bytes->length,
+        .body_sha256 = put->sums != NULL ? put->sums->sha256 : NULL};
     return run_call(s3, call, put->key, err);
 }
 

@@ -11,6 +11,7 @@
 #include <stdatomic.h>
 
 #include "atoll/datastore/v1/server.pb-c.h"
+#include "backup/format/lanes.h"
 #include "core/s3/ledger.h"
 #include "pure/acl.h"
 
@@ -46,8 +47,9 @@ ATL_MUST_CHECK enum atl_code backup_s3_get(struct backup_s3 *s3, const char *key
 struct backup_s3_put {
     const char *key;
     const struct atl_buf *bytes;
-    int64_t locked_until; /* 0: no lock */
-    bool is_exclusive;    /* fails with EXISTS if the key exists, unless the provider ignores the condition */
+    const struct atl_pbs_sums *sums; /* of the bytes; NULL: not computed yet */
+    int64_t locked_until;            /* 0: no lock */
+    bool is_exclusive; /* fails with EXISTS if the key exists, unless the provider ignores the condition */
 };
 ATL_MUST_CHECK enum atl_code backup_s3_put(struct backup_s3 *s3, const struct backup_s3_put *put,
                                            struct atl_arena *arena, struct backup_s3_version *ret_version,

@@ -5,9 +5,22 @@
 #include "backup/format/digest_map.h"
 #include "core/s3/sign.h"
 #include "io/loop.h"
+#include "io/thread.h"
 #include "pure/array.h"
 #include "pure/text.h"
 #include "store/s3/bucket.h"
+
+/* One thread at a time reads and hashes a group. With more cores, the threads are faster each by itself. */
+enum { GROUP_CORES_MAX = 4 };
+
+/* New chunks that were read together, so that the vector lanes can hash them at once. */
+struct chunk_group {
+    pthread_mutex_t lock;
+    size_t next; /* the chunk that the next thread gets; its place here is next % ATL_PBS_LANES */
+    struct atl_buf bytes[ATL_PBS_LANES];
+    struct atl_pbs_sums sums[ATL_PBS_LANES];
+    bool has_sums;
+};
 
 struct upload {
     struct backup_bucket *bucket;
@@ -17,10 +30,14 @@ struct upload {
     struct atl_pbs_digest_map seen;
     struct atl_list names;            /* of the files; a manifest may repeat one */
     struct backup_s3_objects objects; /* all but the manifest */
+    size_t grouped_count;             /* the first objects pass through the group */
+    struct chunk_group group;
 };
 
 static void upload_done(struct upload *upload)
 {
+    for (size_t i = 0; i < ATL_PBS_LANES; i++)
+        atl_buf_done(&upload->group.bytes[i]);
     atl_arena_done(&upload->arena);
     atl_pbs_digest_map_done(&upload->seen);
 }
@@ -80,12 +97,12 @@ static enum atl_code read_original(const struct backup_original *original, const
 
 /* An interrupted job may have left the object, but so may a stranger. */
 static enum atl_code store_object(const struct upload *upload, struct backup_s3_object *object,
-                                  struct backup_s3_lock lock, struct atl_buf *bytes, struct atl_error *err)
+                                  struct backup_s3_lock lock, const struct atl_buf *bytes,
+                                  const struct atl_pbs_sums *sums, struct atl_error *err)
 {
     struct backup_bucket *bucket = upload->bucket;
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct backup_s3_version version;
-    ATL_TRY(read_original(upload->copy->original, object->key, bytes, err));
     if (backup_s3_is_intact(object) &&
         strcmp(object->tag, backup_s3_md5_hex(bytes->data, bytes->length, &arena)) == 0) {
         object->trust = BACKUP_S3_OWN;
@@ -93,6 +110,7 @@ static enum atl_code store_object(const struct upload *upload, struct backup_s3_
     }
     const struct backup_s3_put put = {.key = object->key,
                                       .bytes = bytes,
+                                      .sums = sums,
                                       .locked_until =
                                           backup_s3_upload_date(object, lock, atl_clock_wall_seconds())};
     ATL_TRY(backup_s3_put(bucket->s3, &put, &arena, &version, err));
@@ -134,15 +152,71 @@ static enum atl_code secure_object(const struct upload *upload, struct backup_s3
         lock = (struct backup_s3_lock){0};
     else if (!atl_text_begins(object->key, BACKUP_S3_CHUNKS))
         lock.granted = lock.needed;
-    if (upload->copy->original != NULL && !(backup_s3_is_intact(object) && object->trust == BACKUP_S3_OWN))
-        ATL_TRY(store_object(upload, object, lock, bytes, err));
+    if (upload->copy->original != NULL && !(backup_s3_is_intact(object) && object->trust == BACKUP_S3_OWN)) {
+        ATL_TRY(read_original(upload->copy->original, object->key, bytes, err));
+        ATL_TRY(store_object(upload, object, lock, bytes, NULL, err));
+    }
     return lock_object(upload->bucket->s3, object, lock, err);
+}
+
+/* Moves the chunks that the bucket lacks to the front, in their order. */
+static void choose_grouped(struct upload *upload)
+{
+    struct backup_s3_object **objects = upload->objects.items;
+    if (!atl_pbs_has_lanes() || atl_core_count() > GROUP_CORES_MAX)
+        return;
+    for (size_t i = 0; i < upload->objects.count; i++) {
+        struct backup_s3_object *object = objects[i];
+        if (backup_s3_is_intact(object) || !atl_text_begins(object->key, BACKUP_S3_CHUNKS))
+            continue;
+        objects[i] = objects[upload->grouped_count];
+        objects[upload->grouped_count++] = object;
+    }
+}
+
+static enum atl_code read_group(struct upload *upload, struct atl_error *err)
+{
+    struct chunk_group *group = &upload->group;
+    size_t count = 0;
+    for (; count < ATL_PBS_LANES && group->next + count < upload->grouped_count; count++) {
+        struct atl_buf *bytes = &group->bytes[count];
+        ATL_TRY(read_original(upload->copy->original, upload->objects.items[group->next + count]->key, bytes,
+                              err));
+        group->sums[count] = (struct atl_pbs_sums){.data = bytes->data, .size = bytes->length};
+    }
+    group->has_sums = atl_pbs_sum_lanes(group->sums, count);
+    return ATL_OK;
+}
+
+/* The thread trades its buffer for that of the next chunk. */
+static enum atl_code secure_next_chunk(struct upload *upload, struct atl_buf *bytes, struct atl_error *err)
+{
+    struct chunk_group *group = &upload->group;
+    pthread_mutex_lock(&group->lock);
+    const size_t place = group->next % ATL_PBS_LANES;
+    const enum atl_code code = place == 0 ? read_group(upload, err) : ATL_OK;
+    if (code != ATL_OK) {
+        pthread_mutex_unlock(&group->lock);
+        return code;
+    }
+    struct backup_s3_object *object = upload->objects.items[group->next++];
+    const struct atl_pbs_sums sums = group->sums[place];
+    const bool has_sums = group->has_sums;
+    const struct atl_buf spare = *bytes;
+    *bytes = group->bytes[place];
+    group->bytes[place] = spare;
+    pthread_mutex_unlock(&group->lock);
+
+    ATL_TRY(store_object(upload, object, upload->lock, bytes, has_sums ? &sums : NULL, err));
+    return lock_object(upload->bucket->s3, object, upload->lock, err);
 }
 
 static enum atl_code secure_item(void *user, size_t item, struct backup_checker *checker,
                                  struct atl_error *err)
 {
-    const struct upload *upload = user;
+    struct upload *upload = user;
+    if (item < upload->grouped_count)
+        return secure_next_chunk(upload, &checker->blob, err);
     return secure_object(upload, upload->objects.items[item], &checker->blob, err);
 }
 
@@ -181,7 +255,8 @@ static void doubt_files(const struct upload *upload, struct backup_s3_object *ma
 enum atl_code backup_bucket_upload(struct backup_bucket *bucket, const struct backup_bucket_copy *copy,
                                    struct atl_error *err)
 {
-    ATL_CLEANUP(upload_done) struct upload upload = {.bucket = bucket, .copy = copy};
+    ATL_CLEANUP(upload_done)
+    struct upload upload = {.bucket = bucket, .copy = copy, .group.lock = PTHREAD_MUTEX_INITIALIZER};
     const struct backup_ref *ref = &copy->ref;
     const struct backup_original from =
         copy->original != NULL ? *copy->original : (struct backup_original){&bucket->store, *ref};
@@ -195,6 +270,7 @@ enum atl_code backup_bucket_upload(struct backup_bucket *bucket, const struct ba
     if (copy->original != NULL) {
         doubt_files(&upload, manifest);
         want_extras(&upload);
+        choose_grouped(&upload);
     }
     ATL_FREE_AT_EXIT char *path = backup_snapshot_path(ref, NULL);
     const struct backup_parallel parallel = {.count = upload.objects.count,
