@@ -50,6 +50,7 @@ class Minio(s3_cases.ProviderCases):
         home.finish(home.rest.call("POST", "/cluster/recovery/shop/recover", {"confirm": 1}, 120))
         status = home.rest.get(home.env.path("lxc", 300, "status", "current"))
         self.assertEqual((status["name"], status["status"]), ("newer", "running"))
+        self.assertNotIn("group", home.rest.get("/cluster/recovery/shop/report")["guests"][0])
 
     def test_requests_run_in_parallel_and_within_their_limits(self) -> None:
         site, relay = self.site, self.add_relay("busy")

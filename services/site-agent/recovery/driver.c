@@ -113,7 +113,7 @@ static const struct site_passage *run_round(struct site_run *run, int group, enu
     for (struct site_passage *passage = run->passages;
          passage < run->passages + run->count && !run->has_lost_state; passage++) {
         if (step_of(passage) > last ||
-            (group == SITE_ALL_GROUPS ? busy == COPIES_AT_ONCE : passage->report->group != (uint32_t)group))
+            (group == SITE_ALL_GROUPS ? busy == COPIES_AT_ONCE : passage->rank != group))
             continue;
         advance_guest(run, passage, last);
         if (step_of(passage) > last)

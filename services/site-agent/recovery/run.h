@@ -14,6 +14,7 @@ struct site_passage {
     Atoll__Recovery__V1__Member *member;
     Atoll__Recovery__V1__GuestReport *report;
     const Atoll__Recovery__V1__Group *group; /* NULL: none */
+    int rank;                                /* the index of that group, or SITE_LAST_GROUP */
     unsigned int steps;                      /* those that are left */
 
     struct site_guest source, target;

@@ -19,9 +19,9 @@ struct survey {
 
 static int by_start_order(const void *one, const void *other)
 {
-    const Atoll__Recovery__V1__GuestReport *left = ((const struct site_passage *)one)->report;
-    const Atoll__Recovery__V1__GuestReport *right = ((const struct site_passage *)other)->report;
-    return ATL_COMPARE(left->group, right->group) ?: ATL_COMPARE(left->vmid, right->vmid);
+    const struct site_passage *left = one;
+    const struct site_passage *right = other;
+    return ATL_COMPARE(left->rank, right->rank) ?: ATL_COMPARE(left->member->vmid, right->member->vmid);
 }
 
 void site_run_list_passages(struct site_run *run)
@@ -37,6 +37,7 @@ void site_run_list_passages(struct site_run *run)
             (struct site_passage){.member = member,
                                   .report = report,
                                   .group = slot != NULL ? slot->value : NULL,
+                                  .rank = slot != NULL ? (int)slot->index : SITE_LAST_GROUP,
                                   .steps = site_plan_steps(run->verb, member, run->options->live),
                                   .down_since = run->report->head->started};
 
@@ -44,7 +45,8 @@ void site_run_list_passages(struct site_run *run)
         report->type = member->type;
         pb_recovery_guest_report_set_vmid(report, member->vmid);
         pb_recovery_guest_report_set_local_vmid(report, member->vmid + run->plan->settings->id_offset);
-        pb_recovery_guest_report_set_group(report, slot != NULL ? slot->index : SITE_LAST_GROUP);
+        if (slot != NULL)
+            pb_recovery_guest_report_set_group(report, slot->index);
         pb_recovery_guest_report_set_place(report, member->is_here ? "here" : "there");
         pb_recovery_guest_report_set_state(report, run->passages[i].steps != 0 ? "waiting" : "skipped");
     }
