@@ -62,6 +62,7 @@ bool node_transfer_main(void)
 
     const struct atl_http_policy policy = {.allows_plain_http = true,
                                            .proxy = transfer->proxy,
+                                           .fingerprint = transfer->fingerprint,
                                            .check_address = transfer->restricted ? check_address : NULL,
                                            .limits = {.connect = 10 * ATL_SECOND, .total = 20 * ATL_SECOND},
                                            .agent = "atoll"};

@@ -76,6 +76,29 @@ static enum atl_code propose_id(struct move *move, struct atl_error *err)
     return ATL_OK;
 }
 
+/* Asks the node that will connect. A site of an older version lacks the method, and finds out in the move. */
+static void check_address(struct move *move)
+{
+    const struct end *caller = move->is_import ? &move->to : &move->from;
+    const char *node = move->is_import ? caller->gateway : move->guest.node;
+    struct atl_arena *arena = &move->scratch.arena;
+    struct atl_error error = {0};
+    json_object *result = NULL;
+    const enum atl_code code =
+        site_api_call(&caller->api, "GET /nodes/{node}/query-site-address",
+                      SITE_PARAMS({"node", node}, {"address", move->address.authority},
+                                  {"fingerprint", move->fingerprint[0] != '\0' ? move->fingerprint : NULL}),
+                      &result, &error);
+    if (code != ATL_OK && code != ATL_E_UNIMPLEMENTED)
+        add_problem(move, atl_arena_format(arena, "node %s cannot test the address: %s", node, error.text));
+    else if (code == ATL_OK && !json_object_get_boolean(atl_json_get(result, "reached")))
+        add_problem(
+            move,
+            atl_arena_format(
+                arena, "node %s cannot reach the other site at %s: %s; the option 'address' sets another one",
+                node, move->address.authority, atl_json_text(result, "error")));
+}
+
 /* The link's own address is known to work from outside, so it beats the one that the node reports. */
 static enum atl_code propose_address(struct move *move, const struct end *end, const char *node,
                                      struct atl_error *err)
@@ -98,6 +121,8 @@ static enum atl_code propose_address(struct move *move, const struct end *end, c
     if (site_address_read(address, "address", &move->scratch.arena, &move->address, &error) != ATL_OK)
         add_problem(move,
                     address[0] != '\0' ? error.text : "the address of the target node is not known; give it");
+    else
+        check_address(move);
     return ATL_OK;
 }
 
