@@ -4,6 +4,7 @@
 
 #include "pure/acl.h"
 #include "pure/acl_site.h"
+#include "pure/array.h"
 #include "pure/codec.h"
 #include "pure/fnv.h"
 #include "pure/text.h"
@@ -352,6 +353,22 @@ atl_privs atl_subject_granted_at_site(struct atl_subject *subject, const char *p
 bool atl_subject_administers(struct atl_subject *subject, const char *path)
 {
     return atl_subject_granted(subject, path).propagate == atl_privs_all();
+}
+
+enum atl_code atl_subject_require_site(struct atl_subject *subject, const char *site, struct atl_error *err)
+{
+    const struct atl_acl *acl = subject->acl;
+    ATL_FREE_AT_EXIT char *top = atl_format("/sites/%s", site);
+    ATL_FREE_AT_EXIT char *below = atl_format("%s/", top);
+    if (atl_subject_granted(subject, top).privs != 0)
+        return ATL_OK;
+
+    size_t i = ATL_SEEK(at, acl->rule_count, strcmp(acl->rules[at].path, below) < 0);
+    for (; i < acl->rule_count && atl_text_begins(acl->rules[i].path, below); i++)
+        if (atl_subject_granted(subject, acl->rules[i].path).privs != 0)
+            return ATL_OK;
+    return atl_fail(err, ATL_E_DENIED, NULL, ATL_CODED("denied", "Permission check failed (%s, %s)"), top,
+                    "Administrator");
 }
 
 bool atl_subject_may(struct atl_subject *subject, const char *path, atl_privs any, atl_privs all)

@@ -46,7 +46,8 @@ static void free_op(struct site_call_op **pointer)
         return;
     atl_watch_free(op->offer_watch);
     atl_close_ptr(&op->offer_fd);
-    site_link_release(op->link);
+    if (op->link != NULL)
+        site_link_release(op->link);
     atl_arena_done(&op->arena);
     free(op);
 }
@@ -222,6 +223,19 @@ static void identify_caller(struct site_call_op *op)
                                .session = caller->session};
 }
 
+/* The rights come first, so that the answer does not tell a stranger whether the site exists. */
+static enum atl_code attach_link(struct site_call_op *op, struct atl_error *err)
+{
+    struct atl_subject subject;
+    ATL_TRY(atl_authorizer_subject(op->agent->authorizer, &op->principal, &subject, err));
+    ATL_TRY(atl_subject_require_site(&subject, op->call->site, err));
+    op->link = site_links_find(op->agent, op->call->site);
+    if (op->link == NULL)
+        return atl_fail(err, ATL_E_ABSENT, "site", "site '%s' does not exist", op->call->site);
+    op->link->users++;
+    return ATL_OK;
+}
+
 static enum atl_code find_stream(const struct site_call_op *op, bool *ret_is_stream, struct atl_error *err)
 {
     const struct atl_rpc *rpc = op->wanted.rpc;
@@ -256,14 +270,11 @@ static Atoll__Site__V1__Answer *answer_locally(struct site_call_op *op, const st
 enum atl_code site_rpc_call(struct site_agent *agent, struct atl_request *request,
                             const Atoll__Site__V1__Call *in, struct atl_error *err)
 {
-    struct site_link *link = site_links_find(agent, in->site);
-    if (link == NULL)
-        return atl_fail(err, ATL_E_ABSENT, "site", "site '%s' does not exist", in->site);
     ATL_CLEANUP(free_op) struct site_call_op *op = atl_new0(struct site_call_op);
-    *op = (struct site_call_op){.agent = agent, .link = link, .request = request, .offer_fd = -1};
-    link->users++;
+    *op = (struct site_call_op){.agent = agent, .request = request, .offer_fd = -1};
     op->call = atl_repack(&in->base, &atl_msg_site_v1_Call, &op->arena);
     identify_caller(op);
+    ATL_TRY(attach_link(op, err));
 
     struct atl_subject subject;
     struct site_viewer viewer = {0};

@@ -146,6 +146,8 @@ static enum atl_code list_rows(struct site_agent *agent, struct atl_request *req
     struct atl_arena *arena = atl_request_arena(request);
     struct atl_subject subject;
     ATL_TRY(find_subject(agent, request, &subject, err));
+    if (in->site != NULL)
+        ATL_TRY(atl_subject_require_site(&subject, in->site, err));
     if (in->site != NULL && site_links_find(agent, in->site) == NULL)
         return atl_fail(err, ATL_E_ABSENT, "site", "site '%s' does not exist", in->site);
 

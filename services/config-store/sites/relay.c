@@ -6,6 +6,7 @@
 #include "bus/packed.h"
 #include "cluster/daemons.h"
 #include "io/log.h"
+#include "pure/acl_site.h"
 #include "pure/codec.h"
 #include "pure/site_proof.h"
 #include "sites/sites.h"
@@ -95,14 +96,32 @@ static void call_agent(struct atl_request *request, bool cancelled, void *user)
         atl_bus_call(config->bus, atl_request_rpc(request), op->input, &options, on_agent_reply, request));
 }
 
-static void answer_without_sites(struct atl_request *request, const ProtobufCMessage *input)
+static void answer_without_sites(const struct config_service *config, struct atl_request *request,
+                                 const ProtobufCMessage *input)
 {
     const char *site =
         atl_message_text(atl_request_rpc(request)->input, input, "site", atl_request_arena(request));
-    if (site != NULL)
+    if (site == NULL) {
+        atl_request_reply_packed(request, &(struct atl_buf){0}); /* an empty list */
+        return;
+    }
+
+    /* A user without rights gets the same refusal as from site-agent. A task names its person. */
+    struct atl_arena *arena = atl_request_arena(request);
+    const struct atl_principal *caller = atl_request_principal(request);
+    const char *person = atl_request_rpc(request)->input == &atl_msg_site_v1_Call
+                             ? ((const Atoll__Site__V1__Call *)input)->person
+                             : NULL;
+    struct atl_subject subject;
+    struct atl_error error = {0};
+    if (caller->user == NULL)
+        atl_subject_assume(&subject, atl_authorizer_acl(config->authorizer), person ?: "root@pam", arena);
+    else
+        error.code = atl_authorizer_subject(config->authorizer, caller, &subject, &error);
+    if (error.code == ATL_OK && atl_subject_require_site(&subject, site, &error) == ATL_OK)
         config_refuse(request, ATL_E_ABSENT, "site", "site '%s' does not exist", site);
     else
-        atl_request_reply_packed(request, &(struct atl_buf){0}); /* an empty list */
+        atl_request_fail(request, &error, NULL);
 }
 
 static void on_view_request(struct atl_request *request, const ProtobufCMessage *input, void *user)
@@ -111,7 +130,7 @@ static void on_view_request(struct atl_request *request, const ProtobufCMessage 
     if (atl_request_rpc(request) == &atl_rpc_site_v1_View_Probe) {
         relay->needed_until = atl_clock_monotonic() + 40 * ATL_SECOND;
     } else if (!config_sites_have(relay->config, ATL_SITES_FILE)) {
-        answer_without_sites(request, input);
+        answer_without_sites(relay->config, request, input);
         return;
     }
     struct relay_op *op = atl_arena_new(atl_request_arena(request), struct relay_op);

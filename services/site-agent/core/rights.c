@@ -97,13 +97,11 @@ void site_viewer_init(struct site_viewer *viewer)
     ATL_FREE_AT_EXIT char *top = atl_format("/sites/%s", viewer->site);
     ATL_FREE_AT_EXIT char *below = atl_format("%s/", top);
     viewer->is_admin = viewer->sees_all = atl_subject_administers(viewer->subject, top);
-    viewer->sees_site = atl_subject_granted(viewer->subject, top).privs != 0;
+    viewer->sees_site = atl_subject_require_site(viewer->subject, viewer->site, NULL) == ATL_OK;
 
     size_t i = ATL_SEEK(at, acl->rule_count, strcmp(acl->rules[at].path, below) < 0);
-    for (; i < acl->rule_count && atl_text_begins(acl->rules[i].path, below); i++) {
-        viewer->sees_site |= atl_subject_granted(viewer->subject, acl->rules[i].path).privs != 0;
+    for (; i < acl->rule_count && atl_text_begins(acl->rules[i].path, below); i++)
         viewer->sees_all &= atl_subject_administers(viewer->subject, acl->rules[i].path);
-    }
 }
 
 /* --- methods --- */

@@ -35,11 +35,11 @@ static enum atl_code check_names(struct atl_oneshot *call, const Atoll__Recovery
     struct site_file sites;
     json_object *storages = NULL;
     run.here = site_api_of(call, &run.scratch, NULL);
+    run.there = site_api_of(call, &run.scratch, plan->site);
+    ATL_TRY(site_api_require_admin(&run.there, err));
     ATL_TRY(site_file_read(call, &site_collection, &sites, err));
     if (atl_objects_find(&sites.objects, plan->site) == NULL)
         return atl_fail(err, ATL_E_INVALID, "site", "site '%s' does not exist", plan->site);
-    run.there = site_api_of(call, &run.scratch, plan->site);
-    ATL_TRY(site_api_require_admin(&run.there, err));
 
     ATL_TRY(site_api_call(&run.here, "GET /storage", NULL, &storages, err));
     if (!site_list_has(atl_json_text(atl_json_find(storages, "storage", plan->storage), "content"), "backup"))
