@@ -61,9 +61,21 @@ class Sites(unittest.TestCase):
     def find(self, rest: Rest | None = None, **query: Any) -> list[str]:
         return sorted(f"{row['site']}:{row['id']}" for row in (rest or self.home).get("/cluster/sites/resources", **query))
 
+    def assert_names_are_hidden(self, stranger: Rest) -> None:
+        paths = ("/sites/{}/api/version", "/sites/{}/api/no/method", "/cluster/sites/resources?site={}",
+                 "/cluster/sites/tasks?site={}")
+        for verb, path in (*(("GET", path) for path in paths), ("POST", f"/sites/{{}}/api{VM}/status/start")):
+            for site in ("b", "absent"):
+                status, _, _, body = stranger.raw(verb, path.format(site))
+                self.assertEqual((status, json.loads(body)["message"].strip()),
+                                 (403, f"Permission check failed (/sites/{site}, Administrator)"), path)
+            self.assertIn(b"site 'absent' does not exist", self.home.raw(verb, path.format("absent"))[3])
+
     def test_01_the_view_follows_the_site(self) -> None:
         self.assertEqual(self.find(type="vm"), ["b:lxc/200", "b:qemu/100", "b:qemu/101"])
         self.assertEqual(self.find(search="WEB running"), ["b:lxc/200"])
+        page = json.loads(self.home.raw("GET", "/cluster/sites/resources?type=vm&limit=2")[3])
+        self.assertEqual((len(page["data"]), page["total"]), (2, 3))
         self.far.put(f"{OTHER}/config", name="renamed")
         wait_for("the new name", 20, lambda: self.find(search="renamed") == ["b:qemu/101"])
         self.view.wait(self.view.post("/nodes/n2/qemu", vmid=102, description="a&b=c 한글"))
@@ -134,6 +146,8 @@ class Sites(unittest.TestCase):
             self.home.put("/access/acl", path="/sites/b/vms/200", roles="NoAccess", users="ann@pve")
             terminal.read_to_end()
         self.assertEqual(make_user(self.home, "auditor", ("/", "PVEAdmin")).get("/sites"), [])
+        self.assert_names_are_hidden(make_user(self.home, "stranger", ("/", "PVEAdmin")))
+        self.assertEqual(self.find(ann, site="b", type="qemu"), ["b:qemu/100"])
 
     def test_04_nobody_gets_more_than_the_same_rules_give_at_the_site(self) -> None:
         """Each user has a twin at the site. Guest 999 does not exist, so the methods that pass change nothing."""
@@ -204,6 +218,9 @@ class Sites(unittest.TestCase):
                                **{"target-vmid": 100, "target-bridge": "vmbr9"})
         self.assertRegex("\n".join(faulty["problems"]), "no network 'vmbr9'\n.*protected\n.*already has a guest 100")
         self.home.put("/nodes/n1/lxc/200/config", protection=0)
+        for address, cause in ((f"{self.testbed.address(2)}:9", "connect"), (self.testbed.address(1), "certificate")):
+            [problem] = self.home.get("/cluster/sites/move", vmid=200, to="b", address=address)["problems"]
+            self.assertRegex(problem, f"node n1 cannot reach the other site at {address}.*{cause}")
         proposal = self.home.get("/cluster/sites/move", vmid=200, to="b")
         self.assertEqual([proposal[key] for key in ("method", "target-vmid", "target-storage", "problems")],
                          ["restart", 102, "local:local,near:local", []])
@@ -242,6 +259,7 @@ class Sites(unittest.TestCase):
         self.home.delete("/sites/b")
         self.assertEqual([row for row in self.home.get("/access/acl") if row["path"].startswith("/sites")], [])
         wait_for("the end of site-agent", LIMIT_S, lambda: not self.testbed.node(1).is_running("atoll-site-agent"))
+        self.assert_names_are_hidden(make_user(self.home, "latecomer"))
 
 
 if __name__ == "__main__":
