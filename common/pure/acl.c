@@ -408,8 +408,8 @@ bool atl_tokenid_valid(const char *id)
 
 static bool path_known(const char *path)
 {
-    static const char *const roots[] = {"access", "datastore", "mapping", "nodes", "pool",
-                                        "sdn",    "sites",     "storage", "vms"};
+    static const char *const roots[] = {"access", "datastore", "fleets", "mapping", "nodes",
+                                        "pool",   "sdn",       "sites",  "storage", "vms"};
     if (strcmp(path, "/") == 0)
         return true;
     size_t length = strcspn(path + 1, "/");

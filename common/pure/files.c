@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "atoll/cluster/v1/options.atl.h"
+#include "atoll/fleet/v1/fleet.atl.h"
 #include "atoll/ha/v1/ha.atl.h"
 #include "atoll/image/v1/catalogue.atl.h"
 #include "atoll/lxc/v1/lxc.atl.h"
@@ -48,6 +49,7 @@ static const struct kind {
     {"sdn/prefix-lists.cfg", &atl_msg_sdn_v1_PrefixList, "id", NULL, false},
     {"sdn/route-maps.cfg", &atl_msg_sdn_v1_RouteRule, "id", NULL, false},
     {"sites.cfg", &atl_msg_site_v1_Site, "site", NULL, false},
+    {"fleets.cfg", &atl_msg_fleet_v1_Fleet, "fleet", NULL, false},
     {"recovery.cfg", &atl_msg_recovery_v1_Plan, "plan", NULL, false},
 };
 

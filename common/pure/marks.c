@@ -46,6 +46,7 @@ static const struct {
     [ATL_OBJECT_ACME_ACCOUNT] = {"ACME account", {NULL}},
     [ATL_OBJECT_ACME_PLUGIN] = {"ACME plugin", {"standalone"}},
     [ATL_OBJECT_SITE] = {"site", {NULL}},
+    [ATL_OBJECT_FLEET] = {"fleet", {NULL}},
 };
 
 const char *atl_object_noun(enum atl_object_kind kind)

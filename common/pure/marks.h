@@ -41,7 +41,8 @@ enum atl_object_kind { /* as Reference.Object in options.proto */
                        ATL_OBJECT_ACME_ACCOUNT,
                        ATL_OBJECT_ACME_PLUGIN,
                        ATL_OBJECT_SITE,
-                       ATL_OBJECT_NONE, /* nothing can name the object */
+                       ATL_OBJECT_FLEET, /* only permissions name it */
+                       ATL_OBJECT_NONE,  /* nothing can name the object */
 };
 
 enum atl_on_removal { /* as Reference.OnRemoval */

@@ -67,6 +67,7 @@ const struct atl_link_format atl_link_formats[] = {
     {"sdn/ipams.cfg", SECTIONS, NULL, NULL, "IPAM", ATL_OBJECT_IPAM, "/sdn/ipams/"},
     {"sdn/dns.cfg", SECTIONS, NULL, NULL, "DNS server", ATL_OBJECT_DNS_SERVER, "/sdn/dns/"},
     {"sites.cfg", SECTIONS, NULL, NULL, "site", ATL_OBJECT_SITE, "/sites/"},
+    {"fleets.cfg", SECTIONS, NULL, NULL, "fleet", ATL_OBJECT_FLEET, "/fleets/"},
     {"recovery.cfg", SECTIONS, NULL, NULL, "recovery plan", NONE, NULL},
     {0},
 };

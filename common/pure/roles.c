@@ -90,6 +90,7 @@ static const struct atl_builtin_role roles[] = {
      false},
     {"PVEDatastoreAdmin", DATASTORE, false},
     {"PVEDatastoreUser", BIT(DATASTORE_SPACE) | BIT(DATASTORE_AUDIT), false},
+    {"PVEDesktopUser", BIT(VM_AUDIT) | BIT(VM_CONSOLE) | BIT(VM_POWER), false},
     {"PVEMappingAdmin", MAPPING, false},
     {"PVEMappingAuditor", BIT(MAPPING_AUDIT), false},
     {"PVEMappingUser", BIT(MAPPING_AUDIT) | BIT(MAPPING_USE), false},

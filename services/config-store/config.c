@@ -11,6 +11,7 @@
 #include "cluster/cluster.h"
 #include "cluster/crash.h"
 #include "events/events.h"
+#include "fleets/fleets.h"
 #include "identity/audit.h"
 #include "identity/identity.h"
 #include "import/import.h"
@@ -136,6 +137,7 @@ static enum atl_code open_modules(struct config_service *config, const struct co
     config->metrics = config_metrics_new(config, options->history_step_s);
     config->imports = config_imports_new(config);
     config->sites = config_sites_new(config, options);
+    config->fleets = config_fleets_new(config, options);
     return open_cluster(config, options->tasks_dir, start, err);
 }
 
@@ -146,7 +148,7 @@ struct atl_tasks *config_task_runner(const struct config_service *config)
 
 const char *config_task_program(const struct config_service *config, const char *type)
 {
-    return config_imports_program(config->imports, type) ?: config_sites_program(config->sites, type);
+    return config_imports_program(config->imports, type) ?: config_sites_program(config->sites, type) ?: config_fleets_program(config->fleets, type);
 }
 
 const struct atl_membership *config_membership(const struct config_service *config)
@@ -184,6 +186,7 @@ void config_service_free(struct config_service **pointer)
         return;
     config_cluster_close(&config->cluster);
     config_identity_free(&config->identity); /* early, because its callbacks use the other modules */
+    config_fleets_free(&config->fleets);
     config_sites_free(&config->sites);
     config_imports_free(&config->imports);
     config_metrics_free(&config->metrics);

@@ -26,6 +26,7 @@ struct config_cluster;
 struct config_metrics;
 struct config_imports;
 struct config_sites;
+struct config_fleets;
 
 struct config_service {
     const struct atl_program *program;
@@ -45,6 +46,7 @@ struct config_service {
     struct config_cluster *cluster;
     struct config_imports *imports;
     struct config_sites *sites;
+    struct config_fleets *fleets;
 };
 
 struct config_service_options {
@@ -89,6 +91,9 @@ extern const char *const config_import_task_types[];
 /* NULL-terminated: the actions across sites, and the runs of recovery plans. */
 extern const char *const config_site_task_types[];
 extern const char *const config_recovery_task_types[];
+/* NULL-terminated: the tasks that users start for fleets, and the jobs of members. */
+extern const char *const config_fleet_task_types[];
+extern const char *const config_member_task_types[];
 /* Returns the separate program for a type of task, or NULL. */
 const char *config_task_program(const struct config_service *config, const char *type);
 /* Returns NULL outside a cluster. */

@@ -6,5 +6,5 @@ file(GLOB agent CONFIGURE_DEPENDS *.c link/*.c)
 atl_service(site-agent ${agent} LIBS site_agent_core atl_websocket atl_store_client)
 
 file(GLOB worker CONFIGURE_DEPENDS worker/*.c recovery/*.c)
-atl_service(site-worker ${worker} LIBS site_agent_core atl_store_client)
+atl_service(site-worker ${worker} LIBS site_agent_core atl_client)
 add_subdirectory(tests)

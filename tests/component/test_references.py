@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 import support_path  # noqa: F401
 from support.node import NodeEnv
 from support.references import CASES, Case, Mark, Tree, fill, read_marks
-from support.rest import ApiError
+from support.rest import ApiError, TaskError
 from support.wait import wait_for
 
 SDN = "/cluster/sdn"
@@ -112,7 +112,7 @@ class References(unittest.TestCase):
 
     def remove_with_reference(self, mark: Mark, case: Case, number: int, name: str) -> None:
         if mark.on_removal == "REFUSE":
-            with self.assertRaisesRegex(ApiError, f"is in use by .*{re.escape(case.user)}"):
+            with self.assertRaisesRegex((ApiError, TaskError), f"is in use by .*{re.escape(case.user)}"):
                 self.delete(mark, number, name)
             self.assertFalse(self.is_listed(case, name), "the refusal has left the object")
             self.tree.remove(case)

@@ -49,6 +49,10 @@ def plan(line: str) -> Case:
     return section("recovery.cfg", "plan: p{n}", "recovery plan", line)
 
 
+def fleet(line: str) -> Case:
+    return section("fleets.cfg", "plain: f{n}", "fleet", line)
+
+
 def zone(kind: str, *lines: str) -> Case:
     return section("sdn/zones.cfg", f"{kind}: z{{n}}", "zone", *lines)
 
@@ -108,6 +112,15 @@ CASES: dict[str, Case] = {
                                                "disable 1"),
     "replication.JobSection.target NODE": section("replication.cfg", "local: 100-{n}", "replication job", "target {x}"),
 
+    "fleet.Fleet.template GUEST": fleet("template {x}"),
+    "fleet.Fleet.image STORAGE": fleet("image {x}:import/a.qcow2"),
+    "fleet.Fleet.group GROUP": fleet("group {x}"),
+    "fleet.Blueprint.storage STORAGE": fleet("storage {x}"),
+    "fleet.Blueprint.pool POOL": fleet("pool {x}"),
+    "fleet.Blueprint.bridge BRIDGE": fleet("bridge {x}"),
+    "fleet.Policy.nodes NODE": fleet("nodes {x}"),
+    "fleet.Policy.owner USER": fleet("owner {x}"),
+    "fleet.Policy.owner TOKEN": fleet("owner {x}"),
     "recovery.Plan.site SITE": plan("site {x}"),
     "recovery.Plan.storage STORAGE": plan("storage {x}"),
     "recovery.Settings.storage-map STORAGE": plan("storage-map {x}"),

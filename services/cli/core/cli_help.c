@@ -22,6 +22,8 @@ static const struct {
     {"export", "the configuration in the layout of /etc/pve"},
     {"firewall", "rules for the cluster, nodes, guests and vnets; explanations and logs"},
     {"hardware", "devices of a node, CPU models and machine types"},
+    {"desktop", "desktop pools, and your own desktops"},
+    {"fleet", "guests from one template that are kept at a number"},
     {"identity", "passwords (root on this node only)"},
     {"image", "the catalogue of cloud images and templates; downloads"},
     {"import", "the import of a Proxmox VE installation"},

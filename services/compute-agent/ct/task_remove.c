@@ -99,6 +99,7 @@ enum atl_code compute_ct_task_destroy(struct atl_task *task, struct atl_error *e
     if (worker.spec->abandoned)
         return clean_up(&worker, err);
     ATL_TRY(compute_ct_read_config(&worker, err));
+    ATL_TRY(compute_guest_check_fleets(task, worker.vmid, err));
     ATL_TRY(check_and_stop(&worker, worker.spec->has_force && worker.spec->force, err));
     if (worker.spec->remove != NULL && worker.spec->remove->purge)
         ATL_TRY(compute_ha_remove(task, &compute_ct_kind, worker.vmid, err));

@@ -1,4 +1,4 @@
-/* Removes a deleted guest from the backup jobs; see purge.h. */
+/* The backup jobs and fleets that name a guest; see purge.h. */
 #include "guest/purge.h"
 
 #include "atoll/backup/v1/purge.msg.h"
@@ -6,17 +6,29 @@
 #include "task/undone.h"
 #include "tree/txn.h"
 
-static enum atl_code find_jobs(struct atl_task *task, uint32_t vmid, struct atl_arena *arena,
-                               struct atl_users *jobs)
+static enum atl_code find_users(struct atl_task *task, const char *path, uint32_t vmid,
+                                struct atl_arena *arena, struct atl_users *users)
 {
     struct atl_bus *bus = NULL;
     struct atl_file file = {0};
     ATL_TRY(atl_task_bus(task, &bus, NULL));
-    const enum atl_code code = atl_store_get_wait(bus, "jobs.cfg", arena, &file, NULL);
+    const enum atl_code code = atl_store_get_wait(bus, path, arena, &file, NULL);
     if (code != ATL_OK)
         return code == ATL_E_ABSENT ? ATL_OK : code;
-    atl_users_add_file(jobs, atl_linked_file_read("jobs.cfg", file.bytes, file.size, arena), ATL_OBJECT_GUEST,
+    atl_users_add_file(users, atl_linked_file_read(path, file.bytes, file.size, arena), ATL_OBJECT_GUEST,
                        atl_arena_format(arena, "%" PRIu32, vmid));
+    return ATL_OK;
+}
+
+enum atl_code compute_guest_check_fleets(struct atl_task *task, uint32_t vmid, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_users fleets = {0};
+    const enum atl_code code = find_users(task, "fleets.cfg", vmid, &arena, &fleets);
+    if (code != ATL_OK)
+        return atl_fail(err, code, NULL, "cannot read fleets.cfg");
+    if (fleets.count > 0)
+        return atl_fail(err, ATL_E_STATE, NULL, "guest '%" PRIu32 "' is in use by %s", vmid, fleets.text);
     return ATL_OK;
 }
 
@@ -24,7 +36,7 @@ void compute_guest_leave_jobs(struct atl_task *task, uint32_t vmid, bool purges)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_users jobs = {0};
-    if (find_jobs(task, vmid, &arena, &jobs) == ATL_OK && jobs.count == 0)
+    if (find_users(task, "jobs.cfg", vmid, &arena, &jobs) == ATL_OK && jobs.count == 0)
         return; /* most deletions need no call, and so do not depend on backup-agent */
     if (!purges && jobs.count > 0)
         atl_task_warn(task, "the id stays in %s, which will also select a later guest with this id",

@@ -259,6 +259,7 @@ enum atl_code compute_vm_task_destroy(struct atl_task *task, struct atl_error *e
         return clean_up(&worker, err);
     ATL_TRY(compute_vm_lock_guest(&worker, err));
     ATL_TRY(check_destroy(&worker, err));
+    ATL_TRY(compute_guest_check_fleets(task, worker.spec->vmid, err));
     ATL_TRY(check_bases(&worker, err));
     if (worker.spec->purge)
         ATL_TRY(compute_ha_remove(task, &compute_vm_kind, worker.spec->vmid, err));

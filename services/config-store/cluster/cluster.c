@@ -326,7 +326,9 @@ static enum atl_code open_tasks(struct config_cluster *cluster, const char *dir,
     const struct atl_task_lane lanes[] = {{.types = sync_types, .running_max = 4},
                                           {.types = config_import_task_types, .running_max = 1},
                                           {.types = config_site_task_types, .running_max = 8},
-                                          {.types = config_recovery_task_types, .running_max = 16}};
+                                          {.types = config_recovery_task_types, .running_max = 16},
+                                          {.types = config_fleet_task_types, .running_max = 32},
+                                          {.types = config_member_task_types, .running_max = 256}};
     const struct atl_tasks_options options = {.loop = cluster->config->loop,
                                               .service = "config-store",
                                               .node = program->node,

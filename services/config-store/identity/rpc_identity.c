@@ -102,11 +102,19 @@ static enum atl_code handle_authenticate(struct config_service *config, struct a
     return ATL_OK;
 }
 
-static void handle_local(struct config_service *config, struct atl_request *request,
-                         const Atoll__Store__V1__LocalAssertionRequest *in)
+static enum atl_code handle_local(struct config_service *config, struct atl_request *request,
+                                  const Atoll__Store__V1__LocalAssertionRequest *in, struct atl_error *err)
 {
-    (void)in;
-    reply_assertion(config, request, (struct atl_assertion){.user = "root@pam"});
+    struct atl_arena *arena = atl_request_arena(request);
+    const char *authid = in->authid ?: "root@pam";
+    const char *token = strchr(authid, '!');
+    const struct atl_assertion caller = {.user = atl_arena_strndup(arena, authid, strcspn(authid, "!")),
+                                         .token = token != NULL ? token + 1 : NULL,
+                                         .has_stamp = strcmp(authid, "root@pam") != 0};
+    if (caller.has_stamp && check_user(config, caller.user, caller.token, arena, NULL) != ATL_OK)
+        return atl_fail(err, ATL_E_DENIED, NULL, "%s is disabled, expired or deleted", authid);
+    reply_assertion(config, request, caller);
+    return ATL_OK;
 }
 
 /* --- SetPassword
@@ -183,7 +191,7 @@ static enum atl_code handle_set_password(struct config_service *config, struct a
 }
 
 ATL_HANDLERS(store_v1_Identity, struct config_service, .Authenticate_try = handle_authenticate,
-             .LocalAssertion = handle_local, .SetPassword_try = handle_set_password);
+             .LocalAssertion_try = handle_local, .SetPassword_try = handle_set_password);
 
 void config_serve_identity(struct config_service *config)
 {

@@ -421,7 +421,9 @@ static enum atl_code handle_next_id(struct config_service *config, struct atl_re
                                     const Atoll__Cluster__V1__GetNextIdRequest *params, struct atl_error *err)
 {
     if (!params->has_vmid || params->vmid == 0) {
-        const struct next_id_op op = {.config = config, .request = request};
+        const struct next_id_op op = {.config = config,
+                                      .request = request,
+                                      .taken = atl_list_from_text(params->skip, atl_request_arena(request))};
         choose_id(atl_arena_copy(atl_request_arena(request), &op, sizeof op));
         return ATL_OK;
     }

@@ -59,8 +59,8 @@ static enum atl_code prove_identity(struct config_service *config, struct atl_re
 
 ATL_HANDLERS(site_v1_Identity, struct config_service, .Prove_try = prove_identity);
 
-static enum atl_code start_site_task(struct atl_request *request, const struct atl_task_start *start,
-                                     void *user, struct atl_error *err)
+static enum atl_code start_worker_task(struct atl_request *request, const struct atl_task_start *start,
+                                       void *user, struct atl_error *err)
 {
     if (request != NULL) {
         atl_task_reply(config_task_runner(user), request, *start);
@@ -75,8 +75,24 @@ static enum atl_code start_site_task(struct atl_request *request, const struct a
     return atl_task_start(config_task_runner(user), &own, upid, err);
 }
 
-/* The first node that is online does the periodic work. If two believe so, the state of a plan admits one. */
-static bool leads_plans(const struct config_service *config)
+struct atl_forwarder *config_worker_new(struct config_service *config,
+                                        const struct config_service_options *options, const char *name,
+                                        const struct atl_service *const *services)
+{
+    const struct atl_program *program = config->program;
+    return atl_forwarder_new(
+        &(const struct atl_forwarder_options){.program = name,
+                                              .loop = config->loop,
+                                              .bus = config->bus,
+                                              .node = program->node,
+                                              .run_dir = program->run_dir,
+                                              .state_dir = options->tasks_dir ?: program->state_dir,
+                                              .services = services,
+                                              .start_task = start_worker_task,
+                                              .user = config});
+}
+
+bool config_leads_chores(const struct config_service *config)
 {
     size_t count = 0;
     struct config_node_row *const *nodes = config_status_nodes(config_view_status(config->view), &count);
@@ -100,7 +116,7 @@ static void on_sites_tick(void *user)
 {
     struct config_sites *sites = user;
     config_site_relay_supervise(&sites->relay);
-    if (!config_sites_have(sites->config, ATL_PLANS_FILE) || !leads_plans(sites->config))
+    if (!config_sites_have(sites->config, ATL_PLANS_FILE) || !config_leads_chores(sites->config))
         return;
 
     const Atoll__Recovery__V1__ListRequest input = pb_recovery_list_request();
@@ -118,23 +134,13 @@ struct config_sites *config_sites_new(struct config_service *config,
 {
     static const struct atl_service *const services[] = {&atl_svc_site_v1_Sites, &atl_svc_recovery_v1_Plans,
                                                          NULL};
-    const struct atl_program *program = config->program;
     struct config_sites *sites = atl_new0(struct config_sites);
     *sites = (struct config_sites){.config = config,
                                    .relay = {.config = config, .supervisor = options->supervisor},
                                    .chores = {{.rpc = &atl_rpc_recovery_v1_Plans_Tend, .ticks = 2},
                                               {.rpc = &atl_rpc_recovery_v1_Plans_Review, .ticks = 6},
                                               {.rpc = &atl_rpc_recovery_v1_Plans_Schedule, .ticks = 7}}};
-    sites->worker = atl_forwarder_new(
-        &(const struct atl_forwarder_options){.program = "atoll-site-worker",
-                                              .loop = config->loop,
-                                              .bus = config->bus,
-                                              .node = program->node,
-                                              .run_dir = program->run_dir,
-                                              .state_dir = options->tasks_dir ?: program->state_dir,
-                                              .services = services,
-                                              .start_task = start_site_task,
-                                              .user = config});
+    sites->worker = config_worker_new(config, options, "atoll-site-worker", services);
 
     config_site_relay_serve(&sites->relay);
     ATL_SERVE(config->bus, site_v1_Identity, config);

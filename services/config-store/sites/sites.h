@@ -12,6 +12,14 @@ void config_sites_free(struct config_sites **sites);
 /* Returns the worker for a type of task, or NULL. */
 const char *config_sites_program(const struct config_sites *sites, const char *type);
 
+/* Serves the services with a program that may start tasks of config-store. */
+struct atl_forwarder *config_worker_new(struct config_service *config,
+                                        const struct config_service_options *options, const char *name,
+                                        const struct atl_service *const *services);
+/* The first node that is online does the periodic work. Two may believe so, so the work must compare its
+ * state. */
+bool config_leads_chores(const struct config_service *config);
+
 /* --- shared by this folder --- */
 
 struct config_site_relay {

@@ -109,6 +109,13 @@ static const struct node_check node_replica_old = {
     .kind = "replication", .warn_at = 2, /* hours */
 };
 
+static const struct node_check node_fleet_halted = {
+    .code = "fleet-halted",
+    .kind = "fleet",
+    .text = "Fleet {1} cannot keep its number: {2}.",
+    .remedy = "Correct the cause, and run 'atoll fleet resume {1}'.",
+};
+
 static const struct node_check node_plan_failing = {
     .code = "plan-failing",
     .kind = "recovery",

@@ -331,6 +331,7 @@ struct node_checks node_run_checks(struct atl_oneshot *call, bool is_thorough)
         {"repository", false, check_repositories},
         {"firewall", false, check_firewall},
         {"site", false, node_check_sites},
+        {"fleet", false, node_check_fleets},
         {"recovery", false, node_check_plans},
         {"clock", true, check_clock},
         {"disk", true, check_disks},

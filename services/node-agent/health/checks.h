@@ -38,6 +38,8 @@ ATL_MUST_CHECK enum atl_code node_read_storages(struct atl_oneshot *call, const 
 
 ATL_MUST_CHECK enum atl_code node_check_sites(struct atl_oneshot *call, struct node_checks *checks,
                                               struct atl_error *err);
+ATL_MUST_CHECK enum atl_code node_check_fleets(struct atl_oneshot *call, struct node_checks *checks,
+                                               struct atl_error *err);
 ATL_MUST_CHECK enum atl_code node_check_plans(struct atl_oneshot *call, struct node_checks *checks,
                                               struct atl_error *err);
 

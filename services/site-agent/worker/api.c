@@ -2,13 +2,11 @@
 #include "worker/api.h"
 
 #include "atoll/site/v1/view.msg.h"
-#include "atoll/store/v1/identity.msg.h"
 #include "core/exchange.h"
 #include "core/settings.h"
 #include "pure/array.h"
-#include "pure/assertion.h"
-#include "pure/pack.h"
 #include "pure/text.h"
+#include "service/client.h"
 #include "task/wait.h"
 
 static const char *const verbs[] = {"GET", "POST", "PUT", "DELETE"};
@@ -32,26 +30,12 @@ const char *site_number(struct site_scratch *scratch, int64_t number)
     return atl_arena_format(&scratch->arena, "%" PRId64, number);
 }
 
-static const char *find_person(struct atl_oneshot *call)
-{
-    struct atl_assertion caller = {0};
-    if (call->task != NULL)
-        return atl_task_parts(call->task)->user;
-    if (!call->request->has_assertion)
-        return "root@pam"; /* periodic work */
-    const enum atl_code code = atl_assertion_read(call->request->assertion.data, call->request->assertion.len,
-                                                  call->arena, &caller, NULL);
-    atl_assert(code == ATL_OK); /* config-store has verified it */
-    return caller.token != NULL ? atl_arena_format(call->arena, "%s!%s", caller.user, caller.token)
-                                : caller.user;
-}
-
 struct site_api site_api_of(struct atl_oneshot *call, struct site_scratch *scratch, const char *site)
 {
     return (struct site_api){.call = call,
                              .scratch = scratch,
                              .site = atl_text_is(site, SITE_LOCAL) ? NULL : site,
-                             .person = find_person(call)};
+                             .person = atl_client_caller(call)};
 }
 
 enum atl_code site_api_require_admin(const struct site_api *api, struct atl_error *err)
@@ -70,86 +54,19 @@ enum atl_code site_api_require_admin(const struct site_api *api, struct atl_erro
 
 /* --- calls --- */
 
-struct bus_answer {
-    const struct atl_rpc *rpc;
-    struct atl_arena *arena;
-    const ProtobufCMessage *output;
-    struct atl_error error;
-    bool has_arrived;
-};
-
-static void on_bus_answer(const struct atl_reply *reply, void *user)
-{
-    struct bus_answer *answer = user;
-    answer->has_arrived = true;
-    if (reply->code == ATL_OK)
-        answer->output = atl_unpack(answer->rpc->output, reply->packed, reply->packed_size, answer->arena);
-    else if (reply->errors != NULL && reply->errors->count > 0)
-        (void)atl_fail(&answer->error, reply->code, NULL, "%s: %s", reply->errors->items[0].field,
-                       reply->errors->items[0].text);
-    else
-        (void)atl_fail_from(&answer->error, &reply->error, "%s", reply->error.text);
-}
-
-static enum atl_code call_bus(const struct site_api *api, const struct atl_rpc *rpc,
-                              const ProtobufCMessage *input, struct atl_call_options options,
-                              const ProtobufCMessage **ret_output, struct atl_error *err)
-{
-    struct atl_oneshot *call = api->call;
-    struct atl_bus *bus = NULL;
-    ATL_TRY(atl_oneshot_bus(call, &bus, err));
-    if (atl_text_is(options.node, call->node) || strcmp(rpc->service->server, "config-store") == 0)
-        options.node = NULL;
-    if (options.node != NULL && call->task == NULL)
-        ATL_TRY(atl_oneshot_join_cluster(call, err));
-    options.task = call->task != NULL ? atl_task_upid(call->task) : NULL;
-
-    struct bus_answer answer = {.rpc = rpc, .arena = &api->scratch->arena};
-    (void)atl_bus_call(bus, rpc, input, &options, on_bus_answer, &answer);
-    (void)atl_loop_wait(atl_bus_loop(bus), &answer.has_arrived, ATL_NO_TIMEOUT);
-    if (answer.output == NULL) {
-        (void)atl_fail_from(err, &answer.error, "%s", answer.error.text);
-        return answer.error.code ?: ATL_E_INTERNAL;
-    }
-    if (ret_output != NULL)
-        *ret_output = answer.output;
-    return ATL_OK;
-}
-
 enum atl_code site_api_send(const struct site_api *api, const char *node, const struct atl_rpc *rpc,
                             const ProtobufCMessage *input, const ProtobufCMessage **ret_output,
                             struct atl_error *err)
 {
-    return call_bus(api, rpc, input, (struct atl_call_options){.node = node}, ret_output, err);
+    const struct atl_client client = {api->call, &api->scratch->arena, NULL};
+    return atl_client_send(&client, rpc, input, (struct atl_call_options){.node = node}, ret_output, err);
 }
 
-/* Each call gets a new assertion, because the service then waits for all earlier changes of the tree. */
 static enum atl_code call_here(const struct site_api *api, const struct site_request *request,
                                json_object **ret_data, struct atl_error *err)
 {
-    struct atl_arena *arena = &api->scratch->arena;
-    const struct atl_rpc *rpc = request->rpc;
-    struct atl_errors errors = {0};
-    ProtobufCMessage *input = NULL;
-    if (atl_params_decode(rpc->input, request->params, request->count, arena, &input, &errors) != ATL_OK ||
-        atl_validate(rpc->input, input, &errors) != ATL_OK)
-        return atl_fail(err, ATL_E_STATE, NULL, "%s: %s", errors.items[0].field, errors.items[0].text);
-
-    const ProtobufCMessage *output = NULL;
-    ATL_TRY(site_api_send(api, NULL, &atl_rpc_store_v1_Identity_LocalAssertion,
-                          &pb_store_local_assertion_request_new(arena)->base, &output, err));
-    const ProtobufCBinaryData root =
-        atl_pack(&((const Atoll__Store__V1__AuthenticateReply *)output)->assertion->base, arena);
-    const struct atl_call_options options = {
-        .assertion = root.data,
-        .assertion_size = root.len,
-        .node = atl_text_begins(rpc->path, "/nodes/") ? site_request_value(request, "node") : NULL};
-    ATL_TRY(call_bus(api, rpc, input, options, &output, err));
-
-    ATL_BUF_AT_EXIT struct atl_buf json = {0};
-    atl_json_encode(rpc->output, output, &json, NULL);
-    *ret_data = json_tokener_parse(json.data);
-    return ATL_OK;
+    const struct atl_client client = {api->call, &api->scratch->arena, NULL};
+    return atl_client_request(&client, request->rpc, request->params, request->count, ret_data, err);
 }
 
 static enum atl_code call_there(const struct site_api *api, const struct site_request *request,
@@ -172,15 +89,6 @@ static enum atl_code call_there(const struct site_api *api, const struct site_re
     if (code != ATL_OK)
         return code == ATL_E_UNKNOWN ? ATL_E_UNAVAILABLE : code; /* site-agent has restarted */
     return site_answer_data((const void *)output, ret_data, err);
-}
-
-static const struct atl_rpc *find_route(const char *method)
-{
-    for (const struct atl_service *const *service = atl_contract; *service != NULL; service++)
-        for (const struct atl_rpc *rpc = (*service)->rpcs; rpc < (*service)->rpcs + (*service)->count; rpc++)
-            if (atl_text_is(rpc->path, strchr(method, '/')) && atl_text_begins(method, verbs[rpc->verb]))
-                return rpc;
-    return NULL;
 }
 
 static void add_params(struct site_request *request, const struct atl_param *params, struct atl_arena *arena)
@@ -212,7 +120,7 @@ static enum atl_code send_request(const struct site_api *api, const struct site_
 enum atl_code site_api_call(const struct site_api *api, const char *method, const struct atl_param *params,
                             json_object **ret_data, struct atl_error *err)
 {
-    struct site_request request = {.rpc = find_route(method)};
+    struct site_request request = {.rpc = atl_client_route(method)};
     add_params(&request, params, &api->scratch->arena);
     return send_request(api, &request, ret_data, err);
 }
@@ -231,7 +139,7 @@ enum atl_code site_guest_call(const struct site_guest *guest, const char *method
                             ? atl_arena_format(&scratch->arena, "%.*s /nodes/{node}/%s/{vmid}%s",
                                                (int)(rest - method), method, guest->type, rest + 1)
                             : atl_arena_format(&scratch->arena, "POST /nodes/{node}/%s", guest->type);
-    struct site_request request = {.rpc = find_route(route)};
+    struct site_request request = {.rpc = atl_client_route(route)};
     add_params(&request, SITE_PARAMS({"node", guest->node}, {"vmid", site_number(scratch, guest->vmid)}),
                &scratch->arena);
     add_params(&request, params, &scratch->arena);

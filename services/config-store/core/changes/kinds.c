@@ -53,6 +53,7 @@ static const struct config_change_kind change_kinds[] = {
     {"route-map", "sdn/route-maps.cfg", "/sdn/route-maps/", SDN},
     {"ipam", "sdn/ipams.cfg", "/sdn/ipams/", SDN},
     {"dns", "sdn/dns.cfg", "/sdn/dns/", SDN},
+    {"fleet", "fleets.cfg", "/fleets/", "VM.Audit"},
     {"site", "sites.cfg", "/sites/", "Sys.Audit"},
     {"recovery-plan", "recovery.cfg", "/sites", "Sys.Audit"},
 };

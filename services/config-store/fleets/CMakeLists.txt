@@ -1,0 +1,2 @@
+# The way to atoll-fleet-agent.
+target_sources(config_store_shell PRIVATE fleets.c)

@@ -1,0 +1,269 @@
+/* Creates a fleet or changes its settings. It refuses at once what would make each member fail. */
+#include <ctype.h>
+
+#include "atoll/fleet/v1/fleet.msg.h"
+#include "client/world.h"
+#include "pure/acl_site.h"
+#include "pure/number.h"
+#include "pure/text.h"
+
+struct definition {
+    struct fleet_world *world;
+    Atoll__Fleet__V1__Fleet *settings;
+    struct fleet fleet;
+    struct atl_subject owner;
+};
+
+static bool may_act_as(struct fleet_world *world, const char *owner)
+{
+    const char *rest = atl_text_after(owner ?: "", world->caller);
+    return (rest != NULL && (rest[0] == '\0' || rest[0] == '!')) ||
+           atl_subject_administers(&world->subject, "/");
+}
+
+enum atl_code fleet_require_owner(struct fleet_world *world, const Atoll__Fleet__V1__Fleet *settings,
+                                  struct atl_error *err)
+{
+    if (may_act_as(world, settings->policy->owner))
+        return ATL_OK;
+    return atl_fail(err, ATL_E_DENIED, NULL,
+                    "Permission check failed (only its owner or an administrator may change fleet '%s')",
+                    settings->fleet);
+}
+
+enum atl_code fleet_require_unmanaged(const Atoll__Fleet__V1__Fleet *settings, struct atl_error *err)
+{
+    if (settings->part_of == NULL)
+        return ATL_OK;
+    return atl_fail(err, ATL_E_STATE, NULL, "fleet '%s' is part of the Kubernetes cluster '%s'; change that",
+                    settings->fleet, settings->part_of);
+}
+
+void fleet_resume(struct fleet *fleet)
+{
+    fleet->head->is_paused = false;
+    fleet->head->failures = 0;
+    fleet->head->last_error = fleet->head->failed_node = fleet->head->problem = NULL;
+}
+
+/* --- the source --- */
+
+static enum atl_code require_of_owner(struct definition *new, const char *folder, const char *name,
+                                      const char *privilege, struct atl_error *err)
+{
+    return atl_subject_need(&new->owner, atl_arena_format(new->world->call->arena, "%s%s", folder, name),
+                            (const char *const[]){privilege, NULL}, err);
+}
+
+/* A number is a guest. A name is a guest that the owner may clone, or else an image. */
+static enum atl_code set_source(struct definition *new, const char *from, struct atl_error *err)
+{
+    uint64_t vmid = 0;
+    const bool is_id = atl_uint_from_text(from, &vmid);
+    if (is_id)
+        ATL_TRY(require_of_owner(new, "/vms/", from, "VM.Clone", err));
+    if (is_id && atl_map_get(&new->world->rows, from) == NULL)
+        return atl_fail(err, ATL_E_INVALID, "from", "guest %s does not exist", from);
+
+    for (size_t i = 0; !is_id && i < new->world->resources->n_entry; i++) {
+        const Atoll__Cluster__V1__ResourcesRow *row = new->world->resources->entry[i];
+        if (!row->has_vmid || !atl_text_is(row->name, from) ||
+            require_of_owner(new, "/vms/", atl_path_name(row->id), "VM.Clone", NULL) != ATL_OK)
+            continue;
+        if (vmid != 0)
+            return atl_fail(err, ATL_E_INVALID, "from",
+                            "guests %" PRIu64 " and %" PRIu32 " have this name; give an id", vmid, row->vmid);
+        vmid = row->vmid;
+    }
+    pb_fleet_fleet_set_template(new->settings, fleet_number(new->world->call, (int64_t)vmid));
+    pb_fleet_fleet_set_image(new->settings, vmid != 0 ? NULL : from);
+    if (strstr(from, ":vztmpl/") != NULL && new->settings->blueprint->guest == NULL)
+        pb_fleet_blueprint_set_guest(new->settings->blueprint, "ct");
+    return ATL_OK;
+}
+
+static bool makes_containers(const struct definition *new)
+{
+    return new->settings->image != NULL ? atl_text_is(new->settings->blueprint->guest, "ct")
+                                        : new->fleet.source.is_container;
+}
+
+static enum atl_code check_image(struct definition *new, struct atl_error *err)
+{
+    const Atoll__Fleet__V1__Fleet *settings = new->settings;
+    if (strstr(settings->image, ":iso/") != NULL)
+        return atl_fail(err, ATL_E_INVALID, "from",
+                        "install a guest from the ISO image, and name that guest");
+    const enum atl_code code =
+        fleet_call(fleet_api_of_owner(new->world->call, settings),
+                   makes_containers(new) ? "GET /nodes/{node}/launch/lxc" : "GET /nodes/{node}/launch/qemu",
+                   FLEET_PARAMS({"node", new->fleet.nodes.items[0].name}, {"image", settings->image},
+                                {"storage", settings->blueprint->storage}),
+                   NULL, err);
+    if (code != ATL_E_INVALID && code != ATL_E_ABSENT)
+        return code;
+    const struct atl_error cause = *err;
+    return atl_fail(err, ATL_E_INVALID, "from", "no guest has this name, and a launch fails: %s", cause.text);
+}
+
+static enum atl_code check_template(struct definition *new, struct atl_error *err)
+{
+    struct atl_oneshot *call = new->world->call;
+    const struct fleet_guest *source = &new->fleet.source;
+    const Atoll__Fleet__V1__Blueprint *blueprint = new->settings->blueprint;
+    const char *id = fleet_number(call, source->vmid);
+    ATL_TRY(require_of_owner(new, "/vms/", id, "VM.Clone", err));
+    if (fleet_find_member(&new->fleet, id) != NULL)
+        return atl_fail(err, ATL_E_INVALID, "from", "guest %s is a member of this fleet; clone it first", id);
+    if (source->is_container && source->is_running)
+        return atl_fail(err, ATL_E_INVALID, "from", "container %s runs; shut it down for the copy", id);
+    if (blueprint->has_disk_size || (source->is_container && blueprint->sshkeys != NULL))
+        return atl_fail(err, ATL_E_INVALID, blueprint->has_disk_size ? "disk-size" : "sshkeys",
+                        "a clone takes this from guest %s", id);
+
+    json_object *config = NULL;
+    ATL_TRY(fleet_guest_call((struct fleet_api){call, NULL}, source, "GET /config", NULL, &config, err));
+    const char *address = strstr(atl_json_text(config, source->is_container ? "net0" : "ipconfig0"), "ip=");
+    if (address != NULL && isdigit((unsigned char)address[3]))
+        return atl_fail(err, ATL_E_INVALID, "from",
+                        "all members would get the fixed address of guest %s; set it to dhcp", id);
+    if (!fleet_can_spread(&new->fleet))
+        atl_oneshot_warn(call, atl_arena_format(call->arena,
+                                                "the members stay on node %s, which has the disks of guest "
+                                                "%s; full=1 or shared storage spreads them",
+                                                source->node, id));
+    return ATL_OK;
+}
+
+/* --- the other settings --- */
+
+static enum atl_code check_bridge(struct definition *new, struct atl_error *err)
+{
+    const char *bridge = new->settings->blueprint->bridge;
+    if (bridge == NULL)
+        return ATL_OK;
+    for (size_t i = 0; i < new->fleet.nodes.count; i++) {
+        json_object *bridges = NULL;
+        ATL_TRY(fleet_call(fleet_api_of_owner(new->world->call, new->settings), "GET /nodes/{node}/network",
+                           FLEET_PARAMS({"node", new->fleet.nodes.items[i].name}, {"type", "any_bridge"}),
+                           &bridges, err));
+        if (atl_json_find(bridges, "iface", bridge) != NULL)
+            return ATL_OK;
+    }
+    return atl_fail(err, ATL_E_INVALID, "bridge", "no node has a bridge or vnet '%s' that the owner may use",
+                    bridge);
+}
+
+static enum atl_code check_blueprint(struct definition *new, struct atl_error *err)
+{
+    const Atoll__Fleet__V1__Blueprint *blueprint = new->settings->blueprint;
+    if (blueprint->pool == NULL ||
+        require_of_owner(new, "/pool/", blueprint->pool, "VM.Allocate", NULL) != ATL_OK)
+        ATL_TRY(require_of_owner(new, "/vms", "", "VM.Allocate", err));
+    if (blueprint->pool != NULL && atl_acl_pool(new->world->acl, blueprint->pool) == NULL)
+        return atl_fail(err, ATL_E_INVALID, "pool", "pool '%s' does not exist", blueprint->pool);
+    if (blueprint->storage != NULL)
+        ATL_TRY(require_of_owner(new, "/storage/", blueprint->storage, "Datastore.AllocateSpace", err));
+    if (new->fleet.nodes.count == 0)
+        return atl_fail(err, ATL_E_INVALID, blueprint->storage != NULL ? "storage" : "nodes",
+                        "no node is online, out of maintenance, and has the storage");
+    ATL_TRY(check_bridge(new, err));
+    return new->settings->image != NULL ? check_image(new, err) : check_template(new, err);
+}
+
+static enum atl_code check_policy(struct definition *new, struct atl_error *err)
+{
+    const Atoll__Fleet__V1__Fleet *settings = new->settings;
+    const struct atl_acl *acl = new->world->acl;
+    const char *owner = settings->policy->owner;
+    if (!atl_text_is(owner, "root@pam") && atl_acl_user(acl, owner) == NULL &&
+        atl_acl_token(acl, owner) == NULL)
+        return atl_fail(err, ATL_E_INVALID, "owner", "there is no user or token '%s'", owner);
+    if (settings->group != NULL && atl_acl_group(acl, settings->group) == NULL)
+        return atl_fail(err, ATL_E_INVALID, "group", "group '%s' does not exist", settings->group);
+
+    const struct atl_list nodes = atl_list_from_text(settings->policy->nodes, new->fleet.arena);
+    for (size_t i = 0; i < nodes.count; i++)
+        if (atl_map_get(&new->world->rows, atl_arena_format(new->fleet.arena, "node/%s", nodes.items[i])) ==
+            NULL)
+            return atl_fail(err, ATL_E_INVALID, "nodes", "node '%s' does not exist", nodes.items[i]);
+
+    if (makes_containers(new) &&
+        (settings->seats->has_idle_minutes || atl_text_is(settings->policy->ready_when, "agent")))
+        return atl_fail(err, ATL_E_INVALID, settings->seats->has_idle_minutes ? "idle-minutes" : "ready-when",
+                        "this needs a guest agent, and a container has none");
+    return ATL_OK;
+}
+
+static enum atl_code set_owner(struct definition *new, const Atoll__Fleet__V1__Fleet *before,
+                               struct atl_error *err)
+{
+    struct fleet_world *world = new->world;
+    Atoll__Fleet__V1__Policy *policy = new->settings->policy;
+    if (before != NULL)
+        ATL_TRY(fleet_require_owner(world, before, err));
+    pb_fleet_policy_set_owner(policy, policy->owner ?: world->caller);
+    if (!may_act_as(world, policy->owner))
+        return atl_fail(err, ATL_E_DENIED, NULL,
+                        "Permission check failed (only an administrator may name another owner)");
+    atl_subject_assume(&new->owner, world->acl, policy->owner, world->call->arena);
+    return ATL_OK;
+}
+
+static void set_defaults(Atoll__Fleet__V1__Fleet *settings)
+{
+    if (fleet_is_pool(settings))
+        pb_fleet_fleet_set_mode(settings, settings->mode ?: "fresh");
+    else if (!settings->has_count)
+        pb_fleet_fleet_set_count(settings, 1);
+}
+
+enum atl_code fleet_define(struct fleet_world *world, struct atl_change *change, struct atl_txn *txn,
+                           struct atl_error *err)
+{
+    ATL_TRY(atl_objects_change(&world->fleets, change, err));
+    struct definition new = {.world = world, .settings = change->after};
+    const bool is_version = change->verb == ATL_POST || change->table == &atl_msg_fleet_v1_UpdateRequest;
+    const char *from = atl_message_text(change->table, change->input, "from", world->call->arena);
+    pb_fleet_fleet_set_version(new.settings, new.settings->version + is_version);
+    set_defaults(new.settings);
+    ATL_TRY(set_owner(&new, change->before, err));
+    if (from != NULL)
+        ATL_TRY(set_source(&new, from, err));
+
+    ATL_TRY(fleet_load(world, change->id, &new.fleet, err));
+    if (change->verb == ATL_POST && new.fleet.members.count > 0)
+        return atl_fail(err, ATL_E_INVALID, "fleet",
+                        "a fleet of this name was cut from " FLEET_FILE
+                        " and still has members; put its section back");
+    new.fleet.head->is_deleting &= change->verb != ATL_POST;
+    if (is_version && new.fleet.head->is_deleting)
+        return atl_fail(err, ATL_E_STATE, NULL, "fleet '%s' is being deleted", change->id);
+    ATL_TRY(check_policy(&new, err));
+    if (is_version) {
+        ATL_TRY(check_blueprint(&new, err));
+        fleet_resume(&new.fleet);
+    }
+    fleet_txn_put_head(txn, &new.fleet);
+    return ATL_OK;
+}
+
+enum atl_code fleet_answer_change(struct atl_oneshot *call, struct atl_change change, struct atl_error *err)
+{
+    struct fleet_world world = {.call = call};
+    ATL_TXN_AT_EXIT struct atl_txn txn;
+    atl_txn_init(&txn);
+    change.table = call->rpc->input;
+    ATL_TRY(fleet_world_read(&world, err));
+    ATL_TRY(fleet_define(&world, &change, &txn, err));
+
+    const Atoll__Fleet__V1__Fleet *settings = change.after;
+    if (change.type != NULL && strcmp(change.type, settings->type) != 0)
+        return atl_fail(err, ATL_E_INVALID, "fleet", "fleet '%s' is not of the type %s", change.id,
+                        change.type);
+    if (change.table == &atl_msg_fleet_v1_UpdateRequest)
+        ATL_TRY(fleet_require_unmanaged(settings, err));
+    fleet_txn_put_settings(&txn, &world);
+    call->task_id = change.id;
+    return atl_oneshot_commit(call, &txn, err);
+}

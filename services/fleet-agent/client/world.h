@@ -1,0 +1,90 @@
+/* Reads the fleets with the state of their guests, and stores their changes. The functions block. */
+#ifndef FLEET_CLIENT_WORLD_H
+#define FLEET_CLIENT_WORLD_H
+
+#include "atoll/cluster/v1/cluster.pb-c.h"
+#include "client/api.h"
+#include "pure/map.h"
+
+enum { FLEET_SEAT_FILES = 64 };
+
+struct fleet_world {
+    struct atl_oneshot *call;
+    const struct atl_tree_cache *cache; /* only the leader has one, and only it sees the marks */
+    struct atl_file file;               /* fleets.cfg */
+    struct atl_objects fleets;
+    struct atl_acl *acl;
+    struct atl_revision acl_revision;
+    const char *caller;
+    struct atl_subject subject; /* of the caller */
+    const Atoll__Cluster__V1__ListResourcesReply *resources;
+    struct atl_map rows; /* the resources by "100", "node/n1" and "storage/n1/local" */
+    size_t node_count;
+};
+
+/* --- world.c --- */
+
+/* Set `call` and perhaps `cache` before. The first function reads only `file` and `fleets`. */
+ATL_MUST_CHECK enum atl_code fleet_world_read_settings(struct fleet_world *world, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code fleet_world_read(struct fleet_world *world, struct atl_error *err);
+/* Returns the settings in a section of `fleets`, or NULL if it is faulty. */
+const Atoll__Fleet__V1__Fleet *fleet_settings_at(const struct fleet_world *world, size_t index);
+/* Errors: ATL_E_ABSENT; ATL_E_STATE a file of the fleet is damaged. */
+ATL_MUST_CHECK enum atl_code fleet_load(struct fleet_world *world, const char *name, struct fleet *fleet,
+                                        struct atl_error *err);
+/* Reads the world, and loads one fleet. */
+ATL_MUST_CHECK enum atl_code fleet_open(struct fleet_world *world, const char *name, struct fleet *fleet,
+                                        struct atl_error *err);
+/* True if the caller has the privilege on the fleet. */
+bool fleet_caller_may(struct fleet_world *world, const char *name, const char *privilege);
+
+/* --- files.c --- */
+
+const char *fleet_path(struct atl_arena *arena, const char *name, const char *file);
+const char *fleet_member_path(struct atl_arena *arena, const char *name, uint32_t number);
+/* These add to a transaction, which then fails if the file has changed since it was read. */
+void fleet_txn_compare(struct atl_txn *txn, const char *path, struct atl_revision revision);
+/* message NULL deletes the file. */
+void fleet_txn_put(struct atl_txn *txn, const char *path, struct atl_revision revision,
+                   const ProtobufCMessage *message);
+void fleet_txn_put_settings(struct atl_txn *txn, const struct fleet_world *world);
+void fleet_txn_put_head(struct atl_txn *txn, const struct fleet *fleet);
+void fleet_txn_put_member(struct atl_txn *txn, const struct fleet *fleet, const struct fleet_member *member);
+/* Commits one record. Errors: ATL_E_CONFLICT it has changed. */
+ATL_MUST_CHECK enum atl_code fleet_store_member(struct atl_oneshot *call, const struct fleet *fleet,
+                                                const struct fleet_member *member, struct atl_error *err);
+/* Reads the record again. Errors: ATL_E_ABSENT the member is gone. */
+ATL_MUST_CHECK enum atl_code fleet_reread_member(struct atl_oneshot *call, const char *name,
+                                                 struct fleet_member *member, struct atl_error *err);
+
+/* --- define.c --- */
+
+/*
+ * Applies a request (ATL_POST or ATL_PUT) to `world->fleets`, checks the result, and adds the head to the
+ * transaction. fleet_txn_put_settings() must follow. The parameter `from` names the source.
+ */
+ATL_MUST_CHECK enum atl_code fleet_define(struct fleet_world *world, struct atl_change *change,
+                                          struct atl_txn *txn, struct atl_error *err);
+/* Answers a method that creates a fleet of this type, or changes one. */
+ATL_MUST_CHECK enum atl_code fleet_answer_change(struct atl_oneshot *call, struct atl_change change,
+                                                 struct atl_error *err);
+/* Errors: ATL_E_DENIED the caller is neither the owner nor an administrator. */
+ATL_MUST_CHECK enum atl_code fleet_require_owner(struct fleet_world *world,
+                                                 const Atoll__Fleet__V1__Fleet *settings,
+                                                 struct atl_error *err);
+/* Errors: ATL_E_STATE a Kubernetes cluster manages the fleet. */
+ATL_MUST_CHECK enum atl_code fleet_require_unmanaged(const Atoll__Fleet__V1__Fleet *settings,
+                                                     struct atl_error *err);
+/* Ends a pause in the head. */
+void fleet_resume(struct fleet *fleet);
+
+/* --- follow.c --- */
+
+/* In a task: reports until the fleet is settled or, with `is_deleted`, gone. Errors: ATL_E_STATE it has
+ * paused or is blocked. */
+ATL_MUST_CHECK enum atl_code fleet_follow(struct atl_oneshot *call, const char *name, bool is_deleted,
+                                          struct atl_error *err);
+/* The work of a task whose id is the name of a fleet. */
+atl_oneshot_fn fleet_follow_task;
+
+#endif

@@ -1,0 +1,189 @@
+/* A fleet as it is wanted and as it was observed, and the decisions about it. Pure. */
+#ifndef FLEET_CORE_FLEET_H
+#define FLEET_CORE_FLEET_H
+
+#include "atoll/fleet/v1/fleet.atl.h"
+#include "pure/calendar.h"
+#include "pure/collection.h"
+#include "pure/revision.h"
+
+#define FLEET_FILE         "fleets.cfg"
+#define FLEET_FOLDER       ".state/fleet/"
+#define FLEET_DESKTOP_ROLE "PVEDesktopUser"
+
+enum {
+    FLEET_FAILURES_MAX = 3,
+    FLEET_JOBS_MAX = 16,       /* of a fleet that build members; as many remove members */
+    FLEET_CHANGES_MAX = 90,    /* records in one pass, which is one transaction */
+    FLEET_FIRST_BASE = 9000,   /* the numbers from here on are for the fleet's own templates */
+    FLEET_REQUEST_LIFE_S = 60, /* a request whose answer was lost has no effect after this */
+    FLEET_RETRY_S = 10,
+    FLEET_END_OF_USE_S = 20, /* longer than a restart */
+};
+
+/* Records store the numbers of these three enums. */
+enum fleet_phase { FLEET_PREPARING, FLEET_READY, FLEET_FAILED, FLEET_REMOVING };
+enum fleet_stage { FLEET_NEW, FLEET_CREATED, FLEET_CONFIGURED, FLEET_PREPARED };
+enum fleet_outcome { FLEET_UNDECIDED, FLEET_SUCCESS, FLEET_FAILURE };
+
+enum fleet_presence {
+    FLEET_UNKNOWN, /* its node does not answer */
+    FLEET_ABSENT,
+    FLEET_FOREIGN, /* a guest has the id, but not the mark */
+    FLEET_PRESENT,
+};
+
+struct fleet_guest {
+    enum fleet_presence presence;
+    uint32_t vmid;
+    const char *node; /* may be NULL unless the guest exists */
+    bool is_container;
+    bool is_running;
+    bool is_locked;  /* by an operation; a hibernated VM is not */
+    bool is_resting; /* paused, hibernated, or about to be started by HA */
+    bool is_template;
+};
+
+struct fleet_member {
+    Atoll__Fleet__V1__Record *record;
+    struct atl_revision revision; /* of its file; zero: it has none yet */
+    struct fleet_guest guest;
+    bool has_right; /* its user has the role on the guest */
+    bool has_lost_job;
+
+    /* The results of a decision. */
+    bool is_changed;
+    bool starts_job; /* after the record is stored; it first needs a guest id if it is preparing */
+};
+
+/* A node that can take a new member. */
+struct fleet_node {
+    const char *name;
+    int64_t free_memory;
+    bool is_full; /* a storage of the members */
+};
+
+struct fleet {
+    struct atl_arena *arena;
+    int64_t now;
+    uint64_t seed; /* random, for new marks */
+
+    const Atoll__Fleet__V1__Fleet *settings;
+    uint32_t wanted; /* members without a user */
+    Atoll__Fleet__V1__Head *head;
+    struct atl_revision head_revision;
+    struct {
+        struct fleet_member **items;
+        size_t count;
+        size_t capacity;
+    } members;
+
+    struct {
+        struct fleet_node *items;
+        size_t count;
+        size_t capacity;
+    } nodes;
+    struct fleet_guest source; /* unless that is an image */
+    bool source_is_shared;
+    bool storage_is_shared;  /* that of the members; also true on a single node */
+    bool storage_is_another; /* than that of the source */
+
+    /* The kind of the fleet sets these before a plan. */
+    bool is_serial; /* one member at a time is built or removed, and removals come first */
+    bool is_apart;  /* at most one member on each node */
+    bool is_held;   /* builds and retires no member for now */
+
+    /* The results of a plan. */
+    size_t changes;
+    const char *problem;
+};
+
+/* --- settings.c --- */
+
+extern const struct atl_collection fleet_collection;
+
+bool fleet_is_pool(const Atoll__Fleet__V1__Fleet *settings);
+bool fleet_is_fresh(const Atoll__Fleet__V1__Fleet *settings);
+/* Returns the count, or the spares that the schedule asks for. */
+uint32_t fleet_wanted(const Atoll__Fleet__V1__Fleet *settings, int64_t now, atl_zone_fn *zone);
+/* Returns the highest number that a member may have. */
+uint32_t fleet_limit(const Atoll__Fleet__V1__Fleet *settings);
+
+/* --- members.c --- */
+
+/* Adds the record of a new member or base. Returns NULL if no number is free. */
+struct fleet_member *fleet_add_member(struct fleet *fleet, bool is_base);
+/* name: that of the member, or the id of its guest. Returns NULL if there is none. */
+struct fleet_member *fleet_find_member(const struct fleet *fleet, const char *name);
+/* Sets the phase. A job that runs notices it after its current step. */
+void fleet_enter_phase(Atoll__Fleet__V1__Record *record, enum fleet_phase phase, int64_t now);
+bool fleet_is_alive(const struct fleet_member *member);   /* preparing or ready */
+bool fleet_is_serving(const struct fleet_member *member); /* ready, and seen running */
+bool fleet_is_outdated(const struct fleet *fleet, const struct fleet_member *member);
+/* True if the member counts towards `wanted`. */
+bool fleet_is_counted(const struct fleet *fleet, const struct fleet_member *member);
+
+/* --- place.c --- */
+
+/* True if the members are clones of a template that the fleet makes. */
+bool fleet_needs_base(const struct fleet *fleet);
+/* Returns that template for the current version, or NULL. */
+struct fleet_member *fleet_find_base(const struct fleet *fleet);
+/* False if all members stay on the node of their template. */
+bool fleet_can_spread(const struct fleet *fleet);
+/* Sets the node and the source in a record. If it cannot, it returns false and may set the problem. */
+bool fleet_place(struct fleet *fleet, Atoll__Fleet__V1__Record *record);
+
+/* --- plan.c: the leader --- */
+
+/* Changes the head and at most FLEET_CHANGES_MAX records, and starts at most `jobs` jobs. */
+void fleet_plan(struct fleet *fleet, size_t jobs);
+
+/* --- step.c: the job of a member --- */
+
+enum fleet_step {
+    FLEET_CREATE,
+    FLEET_AWAIT_CREATION,
+    FLEET_MOVE,
+    FLEET_CONFIGURE,
+    FLEET_CONVERT,
+    FLEET_START,
+    FLEET_PREPARE,
+    FLEET_DRAIN,
+    FLEET_STOP,
+    FLEET_DELETE,
+    /* These end the job. */
+    FLEET_AWAIT_READY,
+    FLEET_FORGET,
+    FLEET_RENUMBER,
+    FLEET_YIELD,
+};
+
+/* The guest must have been observed after the record was read. */
+enum fleet_step fleet_next_step(const Atoll__Fleet__V1__Record *record, const struct fleet_guest *guest,
+                                int64_t now);
+/* Notes a step that has succeeded. Returns false if the record need not be stored. */
+bool fleet_note_step(Atoll__Fleet__V1__Record *record, enum fleet_step step, int64_t now);
+/* Ends the job with an error, which is borrowed. Without `is_failure`, a later job goes on. */
+void fleet_note_error(Atoll__Fleet__V1__Record *record, const char *error, bool is_failure, int64_t now);
+
+/* --- seats.c: desktops --- */
+
+bool fleet_is_abandoned(const struct fleet_member *member);
+/* Returns the user's desktop, or NULL. */
+struct fleet_member *fleet_find_desktop(const struct fleet *fleet, const char *user);
+/* Returns the user's desktop. It gives the user a spare or a new member first, or returns NULL if it cannot.
+ */
+struct fleet_member *fleet_claim(struct fleet *fleet, const char *user);
+/* addresses: as in the resources, or NULL. Returns NULL without a valid one. */
+char *fleet_rdp_file(const char *addresses, const char *user, struct atl_arena *arena);
+
+/* --- rows.c --- */
+
+const char *fleet_member_status(const struct fleet_member *member);
+Atoll__Fleet__V1__MemberRow *fleet_member_row(const struct fleet_member *member, struct atl_arena *arena);
+Atoll__Fleet__V1__FleetRow *fleet_row(const struct fleet *fleet);
+/* True if the fleet has no work left. */
+bool fleet_is_settled(const struct fleet *fleet);
+
+#endif

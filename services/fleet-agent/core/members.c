@@ -1,0 +1,104 @@
+/* Adds, finds and classifies the members of a fleet. */
+#include "atoll/fleet/v1/fleet.msg.h"
+#include "core/fleet.h"
+#include "pure/array.h"
+#include "pure/number.h"
+
+enum { NUMBER_END = 10000 };
+
+/* Two writers that add a member at once take the same number, so one of them fails. */
+static uint32_t find_free_number(const struct fleet *fleet, bool is_base)
+{
+    bool is_taken[NUMBER_END] = {0};
+    uint32_t members = 0;
+    for (size_t i = 0; i < fleet->members.count; i++) {
+        is_taken[fleet->members.items[i]->record->number % NUMBER_END] = true;
+        members += !fleet->members.items[i]->record->is_base;
+    }
+    if (!is_base && members >= fleet_limit(fleet->settings))
+        return 0;
+
+    for (uint32_t number = is_base ? FLEET_FIRST_BASE : 1; number < NUMBER_END; number++)
+        if (!is_taken[number])
+            return number;
+    return 0;
+}
+
+static char *name_member(const struct fleet *fleet, uint32_t number)
+{
+    const Atoll__Fleet__V1__Fleet *settings = fleet->settings;
+    if (number >= FLEET_FIRST_BASE)
+        return atl_arena_format(fleet->arena, "%s-v%" PRIu32, settings->fleet, settings->version);
+
+    const char *pattern =
+        settings->blueprint->name_pattern ?: atl_arena_format(fleet->arena, "%s-?", settings->fleet);
+    const int before = (int)strcspn(pattern, "?");
+    const int digits = (int)strspn(pattern + before, "?");
+    return atl_arena_format(fleet->arena, "%.*s%0*" PRIu32 "%s", before, pattern, digits, number,
+                            pattern + before + digits);
+}
+
+struct fleet_member *fleet_add_member(struct fleet *fleet, bool is_base)
+{
+    const uint32_t number = find_free_number(fleet, is_base);
+    if (number == 0)
+        return NULL;
+
+    Atoll__Fleet__V1__Record *record = pb_fleet_record_new(fleet->arena);
+    record->number = number;
+    record->name = name_member(fleet, number);
+    record->mark = atl_arena_format(fleet->arena, "%016" PRIx64 "%04" PRIu32, fleet->seed, number);
+    record->version = fleet->settings->version;
+    record->since = fleet->now;
+    record->is_base = is_base;
+
+    struct fleet_member *member = atl_arena_new(fleet->arena, struct fleet_member);
+    *member = (struct fleet_member){.record = record, .guest.presence = FLEET_ABSENT, .is_changed = true};
+    ATL_PUSH(fleet->arena, &fleet->members, member);
+    fleet->changes++;
+    return member;
+}
+
+struct fleet_member *fleet_find_member(const struct fleet *fleet, const char *name)
+{
+    uint64_t vmid = 0;
+    const bool is_id = atl_uint_from_text(name, &vmid) && vmid > 0;
+    for (size_t i = 0; i < fleet->members.count; i++) {
+        const Atoll__Fleet__V1__Record *record = fleet->members.items[i]->record;
+        if (is_id ? record->vmid == vmid : strcmp(record->name, name) == 0)
+            return fleet->members.items[i];
+    }
+    return NULL;
+}
+
+void fleet_enter_phase(Atoll__Fleet__V1__Record *record, enum fleet_phase phase, int64_t now)
+{
+    record->phase = phase;
+    record->since = now;
+    record->down_since = 0;
+    record->has_failed = false;
+    record->error = NULL;
+}
+
+bool fleet_is_alive(const struct fleet_member *member)
+{
+    return member->record->phase == FLEET_PREPARING || member->record->phase == FLEET_READY;
+}
+
+bool fleet_is_serving(const struct fleet_member *member)
+{
+    return member->record->phase == FLEET_READY && member->guest.presence == FLEET_PRESENT &&
+           member->guest.is_running;
+}
+
+bool fleet_is_outdated(const struct fleet *fleet, const struct fleet_member *member)
+{
+    return member->record->version != fleet->settings->version;
+}
+
+/* A member on a silent node may still do its work, but a spare there is of no use. */
+bool fleet_is_counted(const struct fleet *fleet, const struct fleet_member *member)
+{
+    return fleet_is_alive(member) && !member->record->is_base && member->record->user == NULL &&
+           (member->guest.presence != FLEET_UNKNOWN || !fleet_is_pool(fleet->settings));
+}

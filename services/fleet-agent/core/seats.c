@@ -1,0 +1,89 @@
+/* Gives the members of a desktop pool to users. */
+#include "atoll/fleet/v1/fleet.msg.h"
+#include "core/fleet.h"
+#include "pure/fnv.h"
+#include "pure/ip.h"
+#include "pure/text.h"
+
+enum { BOOT_S = 120 };
+
+/* The right goes with a deleted user, so a later user of that name does not get the desktop. */
+bool fleet_is_abandoned(const struct fleet_member *member)
+{
+    return member->record->is_granted && !member->has_right;
+}
+
+struct fleet_member *fleet_find_desktop(const struct fleet *fleet, const char *user)
+{
+    for (size_t i = 0; i < fleet->members.count; i++) {
+        struct fleet_member *member = fleet->members.items[i];
+        if (atl_text_is(member->record->user, user) && fleet_is_alive(member) && !fleet_is_abandoned(member))
+            return member;
+    }
+    return NULL;
+}
+
+/* Returns 0 for a member that no user can get. */
+static uint64_t rank_spare(const struct fleet *fleet, const struct fleet_member *member)
+{
+    const Atoll__Fleet__V1__Record *record = member->record;
+    if (!fleet_is_counted(fleet, member) ||
+        (record->phase == FLEET_READY && member->guest.presence != FLEET_PRESENT))
+        return 0;
+    if (!fleet_is_serving(member))
+        return fleet->head->is_paused ? 0 : 1;
+    return 2U + 2U * !fleet_is_outdated(fleet, member) + (fleet->now - record->since >= BOOT_S);
+}
+
+/* Among equal spares each user prefers another, so that users who ask at once seldom conflict. */
+static struct fleet_member *choose_spare(const struct fleet *fleet, const char *user)
+{
+    struct fleet_member *best = NULL;
+    uint64_t highest = UINT32_MAX;
+    for (size_t i = 0; i < fleet->members.count; i++) {
+        struct fleet_member *member = fleet->members.items[i];
+        const uint32_t hash = atl_fnv32_text(atl_fnv32_text(ATL_FNV32_INIT, member->record->mark), user);
+        const uint64_t rank = rank_spare(fleet, member) << 32 | hash;
+        if (rank > highest) {
+            best = member;
+            highest = rank;
+        }
+    }
+    return best;
+}
+
+struct fleet_member *fleet_claim(struct fleet *fleet, const char *user)
+{
+    if (fleet->head->is_deleting)
+        return NULL;
+    struct fleet_member *member = fleet_find_desktop(fleet, user) ?: choose_spare(fleet, user);
+    if (member == NULL && !fleet->head->is_paused && fleet->head->problem == NULL)
+        member = fleet_add_member(fleet, false);
+    if (member == NULL)
+        return NULL;
+
+    Atoll__Fleet__V1__Record *record = member->record;
+    const bool is_handed_over =
+        !record->has_data && record->phase == FLEET_READY && member->guest.presence == FLEET_PRESENT;
+    if (record->user == NULL || is_handed_over)
+        record->since = fleet->now;
+    member->is_changed |=
+        record->user == NULL || is_handed_over || record->idle_since != 0 || record->down_since != 0;
+    pb_fleet_record_set_user(record, user);
+    record->has_data |= is_handed_over;
+    record->idle_since = record->down_since = 0;
+    return member;
+}
+
+char *fleet_rdp_file(const char *addresses, const char *user, struct atl_arena *arena)
+{
+    const char *first = atl_arena_strndup(arena, addresses ?: "", strcspn(addresses ?: "", ",; /"));
+    const char *realm = strrchr(user, '@');
+    if (!atl_ip_is_valid(first) || realm == NULL)
+        return NULL;
+    const char *host = strchr(first, ':') != NULL ? atl_arena_format(arena, "[%s]", first) : first;
+    return atl_arena_format(arena,
+                            "full address:s:%s\r\nusername:s:%.*s\r\nprompt for credentials:i:1\r\n"
+                            "screen mode id:i:2\r\ndynamic resolution:i:1\r\n",
+                            host, (int)(realm - user), user);
+}

@@ -1,0 +1,262 @@
+/* The methods of desktop pools. */
+#include "atoll/desktop/v1/desktop.msg.h"
+#include "desktop/desktop.h"
+#include "pure/fnv.h"
+#include <string.h>
+
+/* One user's place in one pool. */
+struct seat {
+    struct fleet_world world;
+    struct fleet fleet;
+    const char *user;
+    struct atl_file guard; /* each claim of the user writes it, so two at once do not get two desktops */
+    struct fleet_member *member;
+};
+
+/* A token with privileges of its own is in no group. */
+static bool admits_caller(const struct fleet_world *world, const Atoll__Fleet__V1__Fleet *settings)
+{
+    return settings != NULL && !world->subject.separate &&
+           fleet_desktop_admits(world->acl, settings, world->subject.user);
+}
+
+/* user NULL: the caller. */
+static enum atl_code open_seat(struct seat *seat, const char *name, const char *user, struct atl_error *err)
+{
+    struct atl_oneshot *call = seat->world.call;
+    ATL_TRY(fleet_world_read(&seat->world, err));
+    if (user == NULL && !admits_caller(&seat->world, atl_objects_get(&seat->world.fleets, name))) {
+        (void)atl_fail(err, ATL_E_DENIED, NULL,
+                       "Permission check failed (you are in the group of no desktop pool '%s')", name);
+        return ATL_E_DENIED;
+    }
+
+    seat->user = user ?: seat->world.subject.user;
+    const char *file = atl_arena_format(call->arena, "seat-%" PRIu32,
+                                        atl_fnv32_text(ATL_FNV32_INIT, seat->user) % FLEET_SEAT_FILES);
+    ATL_TRY(atl_oneshot_read(call, fleet_path(call->arena, name, file), &seat->guard, err));
+    ATL_TRY(fleet_load(&seat->world, name, &seat->fleet, err));
+    seat->member = fleet_find_desktop(&seat->fleet, seat->user);
+    return ATL_OK;
+}
+
+/* --- cards --- */
+
+static const char *describe_desktop(const struct fleet *fleet, const struct fleet_member *member)
+{
+    const bool is_halted = fleet->head->is_paused || fleet->head->is_deleting || fleet->head->problem != NULL;
+    if (member == NULL)
+        return is_halted ? "unavailable" : "full";
+    if (!member->record->is_granted)
+        return is_halted && member->record->phase != FLEET_READY ? "unavailable" : "preparing";
+    if (member->guest.presence != FLEET_PRESENT)
+        return "unknown";
+    return member->guest.is_running ? "running" : "stopped";
+}
+
+static Atoll__Desktop__V1__Card *make_card(const struct fleet *fleet, const struct fleet_member *member)
+{
+    const Atoll__Fleet__V1__Fleet *settings = fleet->settings;
+    Atoll__Desktop__V1__Card *card = pb_desktop_card_new(fleet->arena);
+    card->fleet = settings->fleet;
+    card->display_name = settings->policy->display_name;
+    card->comment = settings->policy->comment;
+    card->mode = settings->mode;
+    pb_desktop_card_set_protocol(card, settings->seats->protocol ?: "browser");
+    pb_desktop_card_set_status(card, describe_desktop(fleet, member));
+    if (member == NULL || !member->record->is_granted)
+        return card;
+
+    card->name = member->record->name;
+    pb_desktop_card_set_vmid(card, member->record->vmid);
+    pb_desktop_card_set_type(card, member->record->is_container ? "lxc" : "qemu");
+    pb_desktop_card_set_node(card, member->guest.node);
+    return card;
+}
+
+static enum atl_code list_cards(struct atl_oneshot *call, ATL_UNUSED const void *in, struct atl_error *err)
+{
+    struct fleet_world world = {.call = call};
+    Atoll__Desktop__V1__CardList *list = pb_desktop_card_list_new(call->arena);
+    ATL_TRY(fleet_world_read(&world, err));
+    for (size_t i = 0; i < world.fleets.count; i++) {
+        struct fleet fleet;
+        if (!admits_caller(&world, fleet_settings_at(&world, i)))
+            continue;
+        ATL_TRY(fleet_load(&world, world.fleets.items[i].name, &fleet, err));
+        const struct fleet_member *member = fleet_find_desktop(&fleet, world.subject.user);
+        Atoll__Desktop__V1__Card *card = make_card(&fleet, member);
+        const bool has_none =
+            member == NULL || (!member->record->is_granted && member->record->phase == FLEET_READY);
+        if (has_none && fleet_claim(&fleet, world.subject.user) != NULL)
+            pb_desktop_card_set_status(card, "available");
+        pb_desktop_card_list_add_entry(list, call->arena, NULL, card);
+    }
+    call->output = &list->base;
+    return ATL_OK;
+}
+
+/* --- taking a desktop --- */
+
+static enum atl_code store_claim(const struct seat *seat, struct atl_error *err)
+{
+    const struct fleet *fleet = &seat->fleet;
+    if (!seat->member->is_changed)
+        return ATL_OK;
+    ATL_TXN_AT_EXIT struct atl_txn txn;
+    atl_txn_init(&txn);
+    atl_oneshot_put(&txn, &seat->guard, seat->member->record->mark);
+    fleet_txn_put_member(&txn, fleet, seat->member);
+    if (fleet->changes > 0) /* a new member must not outlive its pool */
+        fleet_txn_compare(&txn, fleet_path(fleet->arena, fleet->settings->fleet, "head"),
+                          fleet->head_revision);
+    return atl_oneshot_commit(seat->world.call, &txn, err);
+}
+
+/* The user gets the right only on a guest with the mark, and loses it again if the member has gone meanwhile.
+ */
+static enum atl_code hand_over(const struct seat *seat, struct atl_error *err)
+{
+    struct atl_oneshot *call = seat->world.call;
+    struct fleet_member *member = seat->member;
+    const struct fleet_api owner = fleet_api_of_owner(call, seat->fleet.settings);
+    const Atoll__Fleet__V1__Record *claimed = member->record;
+    ATL_TRY(store_claim(seat, err));
+    if (!claimed->has_data)
+        return ATL_OK;
+    fleet_guest_observe(call, claimed, &member->guest, NULL);
+    if (claimed->is_granted || member->guest.presence != FLEET_PRESENT)
+        return ATL_OK;
+
+    ATL_TRY(fleet_desktop_set_right(owner, claimed, true, err));
+    const enum atl_code code = fleet_reread_member(call, seat->fleet.settings->fleet, member, err);
+    if (code == ATL_E_ABSENT || !fleet_is_alive(member))
+        return fleet_desktop_set_right(owner, claimed, false, err);
+    ATL_TRY(code);
+    member->record->is_granted = true;
+    return fleet_store_member(call, &seat->fleet, member, err);
+}
+
+/* Starts or resumes the guest, unless a task does so already. */
+static enum atl_code wake_desktop(const struct seat *seat, struct atl_error *err)
+{
+    struct atl_oneshot *call = seat->world.call;
+    const struct fleet_guest *guest = &seat->member->guest;
+    json_object *tasks = NULL;
+    ATL_TRY(fleet_call((struct fleet_api){call, NULL}, "GET /nodes/{node}/tasks",
+                       FLEET_PARAMS({"node", guest->node}, {"vmid", fleet_number(call, guest->vmid)},
+                                    {"source", "all"}, {"limit", "1"},
+                                    {"typefilter", guest->is_container ? "vzstart" : "qmstart"}),
+                       &tasks, err));
+    json_object *last = atl_json_at(tasks, 0);
+    const int64_t ended = atl_json_number(last, "endtime");
+    if (guest->is_locked || (last != NULL && (ended == 0 || ended >= seat->fleet.now)))
+        return ATL_OK;
+    if (seat->fleet.now - ended < FLEET_RETRY_S &&
+        !atl_outcome_is_success(atl_outcome_from_text(atl_json_text(last, "status"))))
+        return atl_fail(err, ATL_E_STATE, NULL, "your desktop does not start: %s",
+                        atl_json_text(last, "status"));
+    return fleet_guest_call(fleet_api_of_owner(call, seat->fleet.settings), guest,
+                            guest->is_running ? "POST /status/resume" : "POST /status/start", NULL, NULL,
+                            err);
+}
+
+static enum atl_code connect_desktop(struct atl_oneshot *call, const Atoll__Fleet__V1__FleetRequest *in,
+                                     struct atl_error *err)
+{
+    struct seat seat = {.world.call = call};
+    ATL_TRY(open_seat(&seat, in->fleet, NULL, err));
+    seat.member = fleet_claim(&seat.fleet, seat.user);
+    if (strcmp(describe_desktop(&seat.fleet, seat.member), "unavailable") == 0)
+        return atl_fail(err, ATL_E_STATE, NULL, "pool '%s' cannot make a desktop now; tell its administrator",
+                        in->fleet);
+    if (seat.member == NULL)
+        return atl_fail(err, ATL_E_STATE, NULL, "all desktops of pool '%s' are in use", in->fleet);
+    ATL_TRY(hand_over(&seat, err));
+
+    const struct fleet_guest *guest = &seat.member->guest;
+    Atoll__Desktop__V1__Card *card = make_card(&seat.fleet, seat.member);
+    call->output = &card->base;
+    if (!seat.member->record->is_granted || guest->presence != FLEET_PRESENT ||
+        (guest->is_running && !guest->is_resting))
+        return ATL_OK;
+    pb_desktop_card_set_status(card, "starting");
+    return wake_desktop(&seat, err);
+}
+
+static enum atl_code assign_desktop(struct atl_oneshot *call, const Atoll__Desktop__V1__AssignRequest *in,
+                                    struct atl_error *err)
+{
+    struct seat seat = {.world.call = call};
+    ATL_TRY(open_seat(&seat, in->fleet, in->userid, err));
+    ATL_TRY(fleet_require_owner(&seat.world, seat.fleet.settings, err));
+    struct fleet_member *member = fleet_find_member(&seat.fleet, in->member);
+    if (!fleet_desktop_admits(seat.world.acl, seat.fleet.settings, in->userid))
+        return atl_fail(err, ATL_E_INVALID, "userid", "%s is not in the group of pool '%s'", in->userid,
+                        in->fleet);
+    if (member == NULL || member->record->is_base || member->record->phase != FLEET_READY ||
+        member->guest.presence != FLEET_PRESENT)
+        return atl_fail(err, ATL_E_INVALID, "member", "pool '%s' has no desktop '%s' that is ready",
+                        in->fleet, in->member);
+    if (seat.member != NULL && seat.member != member)
+        return atl_fail(err, ATL_E_INVALID, "userid", "%s already has the desktop %s", in->userid,
+                        seat.member->record->name);
+    if (seat.member == NULL && member->record->user != NULL &&
+        (!fleet_is_abandoned(member) || fleet_is_fresh(seat.fleet.settings)))
+        return atl_fail(err, ATL_E_INVALID, "member", "%s is the desktop of %s", in->member,
+                        member->record->user);
+
+    member->record->user = in->userid;
+    member->record->since = seat.fleet.now;
+    member->record->has_data = member->is_changed = true;
+    member->record->is_granted = false;
+    seat.member = member;
+    return hand_over(&seat, err);
+}
+
+/* --- the own desktop --- */
+
+static enum atl_code return_desktop(struct atl_oneshot *call, const Atoll__Fleet__V1__FleetRequest *in,
+                                    struct atl_error *err)
+{
+    struct seat seat = {.world.call = call};
+    ATL_TRY(open_seat(&seat, in->fleet, NULL, err));
+    if (seat.member == NULL)
+        return atl_fail(err, ATL_E_STATE, NULL, "you have no desktop of pool '%s'", in->fleet);
+    return fleet_desktop_end_use(call, &seat.fleet, seat.member, false, err);
+}
+
+static enum atl_code get_rdp_file(struct atl_oneshot *call, const Atoll__Fleet__V1__FleetRequest *in,
+                                  struct atl_error *err)
+{
+    struct seat seat = {.world.call = call};
+    ATL_TRY(open_seat(&seat, in->fleet, NULL, err));
+    if (seat.member == NULL || !seat.member->has_right || !fleet_is_serving(seat.member))
+        return atl_fail(err, ATL_E_STATE, NULL, "you have no running desktop of pool '%s'; connect first",
+                        in->fleet);
+
+    const Atoll__Cluster__V1__ResourcesRow *row =
+        atl_map_get(&seat.world.rows, fleet_number(call, seat.member->record->vmid));
+    Atoll__Desktop__V1__RdpFile *file = pb_desktop_rdp_file_new(call->arena);
+    file->text = fleet_rdp_file(row->ip, seat.user, call->arena);
+    if (file->text == NULL)
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "the address of your desktop is not known yet; a VM needs its guest agent for that");
+    call->output = &file->base;
+    return ATL_OK;
+}
+
+static enum atl_code change_pool(struct atl_oneshot *call, const void *in, struct atl_error *err)
+{
+    return fleet_answer_change(
+        call, (struct atl_change){.verb = call->rpc->verb, .input = in, .type = "desktop"}, err);
+}
+
+ATL_ONESHOT(desktop_v1_Desktops_List) = {.answer_any = list_cards};
+ATL_ONESHOT(desktop_v1_Desktops_Create) = {
+    .answer_any = change_pool, .task_type = "fleetcreate", .work_any = fleet_follow_task};
+ATL_ONESHOT(desktop_v1_Desktops_Change) = {.answer_any = change_pool};
+ATL_ONESHOT(desktop_v1_Desktops_Connect) = {.answer = connect_desktop};
+ATL_ONESHOT(desktop_v1_Desktops_GiveBack) = {.answer = return_desktop};
+ATL_ONESHOT(desktop_v1_Desktops_GetRdp) = {.answer = get_rdp_file};
+ATL_ONESHOT(desktop_v1_Desktops_Assign) = {.answer = assign_desktop};

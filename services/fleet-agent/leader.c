@@ -1,0 +1,282 @@
+/* The leader: plans each fleet whenever something has changed, stores the plan, and starts the jobs. */
+#include <unistd.h>
+
+#include "agent.h"
+#include "atoll/fleet/v1/fleet.msg.h"
+#include "pure/text.h"
+
+#define TERM           (10 * ATL_MINUTE) /* config-store then starts another leader */
+#define PASS_PERIOD    (2 * ATL_SECOND)
+#define INSPECT_PERIOD (30 * ATL_SECOND)
+#define REVIEW_PERIOD  (3 * ATL_SECOND)
+
+enum { ALL_JOBS_MAX = 192, INSPECTIONS_MAX = 4, JOB_START_S = 30 };
+
+struct leader {
+    struct atl_oneshot *call;
+    struct atl_arena *arena;
+    struct atl_bus *bus;
+    struct atl_tree_cache *cache;
+    bool has_news;
+    bool has_ended;
+    atl_ns next_review; /* of the jobs that should run */
+    struct atl_map inspections;
+    size_t inspecting;
+};
+
+struct inspection {
+    struct leader *leader;
+    atl_ns due;
+    bool is_running;
+};
+
+struct pass {
+    struct fleet_world world;
+    struct atl_list ids; /* that members have, but no guest */
+    size_t jobs;
+};
+
+/* --- inspections --- */
+
+static void on_inspected(ATL_UNUSED const struct atl_reply *reply, void *user)
+{
+    struct inspection *inspection = user;
+    inspection->is_running = false;
+    inspection->due = atl_clock_monotonic() + INSPECT_PERIOD;
+    inspection->leader->inspecting--;
+    inspection->leader->has_news = true;
+}
+
+static void start_inspection(struct leader *leader, const char *name)
+{
+    struct inspection *inspection = atl_map_get(&leader->inspections, name);
+    if (inspection == NULL) {
+        inspection = atl_arena_new(leader->arena, struct inspection);
+        inspection->leader = leader;
+        atl_map_put(&leader->inspections, atl_arena_strdup(leader->arena, name), inspection, leader->arena);
+    }
+    if (inspection->is_running || inspection->due > atl_clock_monotonic() ||
+        leader->inspecting >= INSPECTIONS_MAX)
+        return;
+
+    Atoll__Fleet__V1__FleetRequest request = pb_fleet_fleet_request();
+    pb_fleet_fleet_request_set_fleet(&request, name);
+    inspection->is_running = true;
+    leader->inspecting++;
+    (void)atl_bus_call(leader->bus, &atl_rpc_fleet_v1_Fleets_Inspect, &request.base,
+                       &(const struct atl_call_options){0}, on_inspected, inspection);
+}
+
+static enum atl_code inspect_fleet(struct atl_oneshot *call, const Atoll__Fleet__V1__FleetRequest *in,
+                                   struct atl_error *err)
+{
+    struct fleet_world world = {.call = call};
+    struct fleet fleet;
+    ATL_TRY(fleet_open(&world, in->fleet, &fleet, err));
+    const struct fleet_kind *kind = fleet_kind_of(fleet.settings);
+    return kind->inspect != NULL ? kind->inspect(&world, &fleet, err) : ATL_OK;
+}
+
+/* --- one fleet --- */
+
+/* A job on a silent node counts as lost. If it lives, it notices the next turn before its next step. */
+static bool has_lost_job(const struct fleet_world *world, const Atoll__Fleet__V1__Record *record, int64_t now)
+{
+    struct atl_upid parts;
+    json_object *status = NULL;
+    if (record->job == NULL || atl_upid_from_text(record->job, &parts, NULL) != ATL_OK)
+        return now - record->worked > JOB_START_S;
+    const Atoll__Cluster__V1__ResourcesRow *node =
+        atl_map_get(&world->rows, atl_arena_format(world->call->arena, "node/%s", parts.node));
+    if (node == NULL || !atl_text_is(node->status, "online"))
+        return true;
+    const enum atl_code code = fleet_task_read(world->call, record->job, &status, NULL);
+    return code == ATL_OK ? strcmp(atl_json_text(status, "status"), "stopped") == 0 : !fleet_is_silence(code);
+}
+
+static enum atl_code choose_ids(struct pass *pass, struct fleet *fleet, struct atl_error *err)
+{
+    for (size_t i = 0; i < fleet->members.count; i++) {
+        Atoll__Fleet__V1__Record *record = fleet->members.items[i]->record;
+        json_object *id = NULL;
+        if (!fleet->members.items[i]->starts_job || record->vmid != 0 || record->phase != FLEET_PREPARING)
+            continue;
+        const char *skip = pass->ids.count > 0 ? atl_list_to_text(&pass->ids, fleet->arena) : NULL;
+        ATL_TRY(fleet_call(fleet_api_of_owner(pass->world.call, fleet->settings), "GET /cluster/nextid",
+                           FLEET_PARAMS({"skip", skip}), &id, err));
+        record->vmid = (uint32_t)json_object_get_int(id);
+        atl_list_add(&pass->ids, json_object_get_string(id), fleet->arena);
+    }
+    return ATL_OK;
+}
+
+static enum atl_code store_plan(const struct fleet_world *world, struct fleet *fleet)
+{
+    if (fleet->changes == 0 && strcmp(fleet->problem ?: "", fleet->head->problem ?: "") == 0)
+        return ATL_OK;
+    ATL_TXN_AT_EXIT struct atl_txn txn;
+    atl_txn_init(&txn);
+    pb_fleet_head_set_problem(fleet->head, fleet->problem);
+    fleet_txn_compare(&txn, FLEET_FILE, world->file.revision);
+    fleet_txn_put_head(&txn, fleet);
+    for (size_t i = 0; i < fleet->members.count; i++)
+        if (fleet->members.items[i]->is_changed)
+            fleet_txn_put_member(&txn, fleet, fleet->members.items[i]);
+    return atl_oneshot_commit(world->call, &txn, NULL);
+}
+
+/* A job that does not start is found lost later. */
+static void start_job(struct atl_oneshot *call, const struct fleet *fleet,
+                      const Atoll__Fleet__V1__Record *record)
+{
+    Atoll__Fleet__V1__WorkRequest request = pb_fleet_work_request();
+    request.fleet = fleet->settings->fleet;
+    request.number = record->number;
+    request.mark = record->mark;
+    request.turn = record->turn;
+    request.name = record->name;
+    const struct atl_client owner = {call, call->arena, fleet->settings->policy->owner};
+    (void)!atl_client_call(&owner, &atl_rpc_fleet_v1_Fleets_Work, &request.base, NULL, NULL);
+}
+
+static void on_last_file(const char *path, ATL_UNUSED const struct atl_file *file, void *txn)
+{
+    atl_txn_delete(txn, path);
+}
+
+static void remove_fleet(struct fleet_world world, const struct fleet *fleet)
+{
+    const char *name = fleet->settings->fleet;
+    ATL_TXN_AT_EXIT struct atl_txn txn;
+    atl_txn_init(&txn);
+    atl_objects_remove(&world.fleets, atl_objects_find(&world.fleets, name));
+    fleet_txn_put_settings(&txn, &world);
+    fleet_txn_compare(&txn, fleet_path(fleet->arena, name, "head"), fleet->head_revision);
+    atl_tree_cache_each(world.cache, fleet_path(fleet->arena, name, ""), on_last_file, &txn);
+    (void)!atl_oneshot_commit(world.call, &txn, NULL); /* the next pass tries again */
+}
+
+static bool has_active_owner(const struct fleet_world *world, const struct fleet *fleet)
+{
+    struct atl_subject subject;
+    char *token = atl_arena_strdup(fleet->arena, fleet->settings->policy->owner ?: "");
+    const char *user = strsep(&token, "!");
+    return atl_subject_init(&subject, world->acl, user, token, fleet->now, fleet->arena, NULL) == ATL_OK;
+}
+
+static void lead_fleet(struct pass *pass, struct fleet *fleet)
+{
+    const struct fleet_kind *kind = fleet_kind_of(fleet->settings);
+    const Atoll__Fleet__V1__Head head = *fleet->head;
+    struct atl_error error = {0};
+    if (head.is_deleting && fleet->members.count == 0) {
+        remove_fleet(pass->world, fleet);
+        return;
+    }
+
+    if (kind->shape != NULL)
+        kind->shape(&pass->world, fleet);
+    if (has_active_owner(&pass->world, fleet))
+        fleet_plan(fleet, pass->jobs < ALL_JOBS_MAX ? ALL_JOBS_MAX - pass->jobs : 0);
+    else
+        fleet->problem = "its owner is disabled, expired or deleted; set another";
+    if (choose_ids(pass, fleet, &error) != ATL_OK) { /* drop the plan */
+        *fleet->head = head;
+        fleet->members.count = fleet->changes = 0;
+        fleet->problem = atl_arena_strdup(fleet->arena, error.text);
+    }
+    if (store_plan(&pass->world, fleet) != ATL_OK)
+        return;
+
+    for (size_t i = 0; i < fleet->members.count; i++) {
+        pass->jobs += fleet->members.items[i]->starts_job;
+        if (fleet->members.items[i]->starts_job)
+            start_job(pass->world.call, fleet, fleet->members.items[i]->record);
+    }
+}
+
+/* --- all fleets --- */
+
+static bool is_first_node(const struct fleet_world *world)
+{
+    for (size_t i = 0; i < world->resources->n_entry; i++) {
+        const Atoll__Cluster__V1__ResourcesRow *row = world->resources->entry[i];
+        if (atl_text_is(row->type, "node") && atl_text_is(row->status, "online") &&
+            strcmp(row->node, world->call->node) < 0)
+            return false;
+    }
+    return true;
+}
+
+static void survey_members(struct pass *pass, const struct fleet *fleet, bool reviews_jobs)
+{
+    for (size_t i = 0; i < fleet->members.count; i++) {
+        struct fleet_member *member = fleet->members.items[i];
+        const Atoll__Fleet__V1__Record *record = member->record;
+        pass->jobs += record->is_busy != 0;
+        member->has_lost_job =
+            reviews_jobs && record->is_busy && has_lost_job(&pass->world, record, fleet->now);
+        if (record->vmid != 0 && (record->is_busy || member->guest.node == NULL))
+            atl_list_add(&pass->ids, fleet_number(pass->world.call, record->vmid), fleet->arena);
+    }
+}
+
+static enum atl_code run_pass(struct leader *leader, struct atl_error *err)
+{
+    FLEET_SCOPE(leader->call);
+    struct pass pass = {.world = {.call = leader->call, .cache = leader->cache}};
+    ATL_TRY(fleet_world_read(&pass.world, err));
+    leader->has_ended = pass.world.file.size == 0 || !is_first_node(&pass.world);
+    if (leader->has_ended)
+        return ATL_OK;
+
+    struct fleet *fleets = atl_arena_array(leader->call->arena, struct fleet, pass.world.fleets.count + 1);
+    size_t count = 0;
+    for (size_t i = 0; i < pass.world.fleets.count; i++)
+        count += fleet_settings_at(&pass.world, i) != NULL &&
+                 fleet_load(&pass.world, pass.world.fleets.items[i].name, &fleets[count], NULL) == ATL_OK;
+
+    const bool reviews_jobs = atl_clock_monotonic() >= leader->next_review;
+    for (size_t i = 0; i < count; i++)
+        survey_members(&pass, &fleets[i], reviews_jobs);
+    if (reviews_jobs)
+        leader->next_review = atl_clock_monotonic() + REVIEW_PERIOD;
+
+    for (size_t i = 0; i < count; i++) {
+        lead_fleet(&pass, &fleets[i]);
+        if (fleet_kind_of(fleets[i].settings)->inspect != NULL)
+            start_inspection(leader, fleets[i].settings->fleet);
+    }
+    return ATL_OK;
+}
+
+static void on_tree_batch(void *leader)
+{
+    ((struct leader *)leader)->has_news = true;
+}
+
+static enum atl_code lead_fleets(struct atl_oneshot *call, ATL_UNUSED const void *in, struct atl_error *err)
+{
+    struct leader *leader = atl_arena_new(call->arena, struct leader); /* inspections outlive this function */
+    *leader = (struct leader){.call = call, .arena = call->arena};
+    ATL_TRY(atl_oneshot_bus(call, &leader->bus, err));
+    leader->cache = atl_tree_cache_open(
+        leader->bus, (const char *const[]){FLEET_FILE, FLEET_FOLDER, "user.cfg", "nodes/", NULL});
+    atl_tree_cache_on_batch(leader->cache, on_tree_batch, leader);
+
+    const pid_t parent = getppid();
+    const atl_ns end = atl_clock_monotonic() + TERM;
+    enum atl_code code = ATL_OK;
+    while (code == ATL_OK && !leader->has_ended && atl_clock_monotonic() < end && getppid() == parent) {
+        (void)atl_loop_wait(call->loop, &leader->has_news, PASS_PERIOD);
+        leader->has_news = false;
+        if (atl_tree_cache_ready(leader->cache) && !atl_tree_cache_frozen(leader->cache))
+            code = run_pass(leader, err);
+        (void)atl_loop_wait(call->loop, NULL, 150 * ATL_MS); /* one pass covers many changes */
+    }
+    atl_tree_cache_close(&leader->cache);
+    return code;
+}
+
+ATL_ONESHOT(fleet_v1_Fleets_Lead) = {.answer_any = lead_fleets};
+ATL_ONESHOT(fleet_v1_Fleets_Inspect) = {.answer = inspect_fleet};

@@ -1,0 +1,178 @@
+/* The methods of fleets. They only change what is wanted; the leader does the work. */
+#include "agent.h"
+#include "atoll/fleet/v1/fleet.msg.h"
+#include "pure/text.h"
+
+static enum atl_code list_fleets(struct atl_oneshot *call, const Atoll__Fleet__V1__ListRequest *in,
+                                 struct atl_error *err)
+{
+    struct fleet_world world = {.call = call};
+    Atoll__Fleet__V1__FleetList *list = pb_fleet_fleet_list_new(call->arena);
+    size_t capacity = 0;
+    ATL_TRY(fleet_world_read(&world, err));
+    for (size_t i = 0; i < world.fleets.count; i++) {
+        const Atoll__Fleet__V1__Fleet *settings = fleet_settings_at(&world, i);
+        const char *name = world.fleets.items[i].name ?: "";
+        struct fleet fleet;
+        if (!fleet_caller_may(&world, name, "VM.Audit"))
+            continue;
+        if (settings == NULL)
+            atl_oneshot_warn(call, atl_arena_format(call->arena,
+                                                    "the section '%s' of " FLEET_FILE
+                                                    " is incomplete, so that fleet rests",
+                                                    name));
+        if (settings == NULL || !atl_text_is(settings->type, in->type ?: settings->type))
+            continue;
+        ATL_TRY(fleet_load(&world, name, &fleet, err));
+        pb_fleet_fleet_list_add_entry(list, call->arena, &capacity, fleet_row(&fleet));
+    }
+    call->output = &list->base;
+    return ATL_OK;
+}
+
+static enum atl_code get_fleet(struct atl_oneshot *call, const Atoll__Fleet__V1__FleetRequest *in,
+                               struct atl_error *err)
+{
+    struct fleet_world world = {.call = call};
+    struct fleet fleet;
+    ATL_TRY(fleet_open(&world, in->fleet, &fleet, err));
+    Atoll__Fleet__V1__FleetRow *row = fleet_row(&fleet);
+    pb_fleet_fleet_row_copy_digest(row, call->arena, world.fleets.digest);
+    call->output = &row->base;
+    return ATL_OK;
+}
+
+static enum atl_code list_members(struct atl_oneshot *call, const Atoll__Fleet__V1__FleetRequest *in,
+                                  struct atl_error *err)
+{
+    Atoll__Fleet__V1__MemberList *list = pb_fleet_member_list_new(call->arena);
+    size_t capacity = 0;
+    struct fleet fleet;
+    ATL_TRY(fleet_open(&(struct fleet_world){.call = call}, in->fleet, &fleet, err));
+    for (size_t i = 0; i < fleet.members.count; i++)
+        pb_fleet_member_list_add_entry(list, call->arena, &capacity,
+                                       fleet_member_row(fleet.members.items[i], call->arena));
+    call->output = &list->base;
+    return ATL_OK;
+}
+
+static enum atl_code create_fleet(struct atl_oneshot *call, const void *in, struct atl_error *err)
+{
+    return fleet_answer_change(call, (struct atl_change){.verb = ATL_POST, .input = in, .type = "plain"},
+                               err);
+}
+
+static enum atl_code change_fleet(struct atl_oneshot *call, const void *in, struct atl_error *err)
+{
+    return fleet_answer_change(call, (struct atl_change){.verb = ATL_PUT, .input = in}, err);
+}
+
+/* Commits the head, and with `has_settings` also fleets.cfg. */
+static enum atl_code commit_fleet(const struct fleet_world *world, const struct fleet *fleet,
+                                  bool has_settings, struct atl_error *err)
+{
+    ATL_TXN_AT_EXIT struct atl_txn txn;
+    atl_txn_init(&txn);
+    fleet_txn_put_head(&txn, fleet);
+    if (has_settings)
+        fleet_txn_put_settings(&txn, world);
+    world->call->task_id = fleet->settings->fleet;
+    return atl_oneshot_commit(world->call, &txn, err);
+}
+
+static enum atl_code scale_fleet(struct atl_oneshot *call, const Atoll__Fleet__V1__ScaleRequest *in,
+                                 struct atl_error *err)
+{
+    struct fleet_world world = {.call = call};
+    struct fleet fleet;
+    ATL_TRY(fleet_open(&world, in->fleet, &fleet, err));
+    ATL_TRY(fleet_require_unmanaged(fleet.settings, err));
+    if (fleet_is_pool(fleet.settings))
+        return atl_fail(err, ATL_E_INVALID, "fleet", "'%s' is a desktop pool; set its spares and max",
+                        in->fleet);
+    if (fleet.head->is_deleting)
+        return atl_fail(err, ATL_E_STATE, NULL, "fleet '%s' is being deleted", in->fleet);
+    ATL_TRY(atl_objects_change(
+        &world.fleets, &(struct atl_change){.verb = ATL_PUT, .table = call->rpc->input, .input = &in->base},
+        err));
+    fleet_resume(&fleet);
+    return commit_fleet(&world, &fleet, true, err);
+}
+
+static enum atl_code switch_fleet(struct atl_oneshot *call, const Atoll__Fleet__V1__FleetRequest *in,
+                                  struct atl_error *err)
+{
+    struct fleet_world world = {.call = call};
+    struct fleet fleet;
+    ATL_TRY(fleet_open(&world, in->fleet, &fleet, err));
+    if (call->rpc == &atl_rpc_fleet_v1_Fleets_Pause)
+        fleet.head->is_paused = true;
+    else
+        fleet_resume(&fleet);
+    return commit_fleet(&world, &fleet, false, err);
+}
+
+static enum atl_code require_unused(const struct fleet_member *member, struct atl_error *err)
+{
+    if (!member->record->has_data || !fleet_is_alive(member))
+        return ATL_OK;
+    return atl_fail(err, ATL_E_INVALID, "force",
+                    "%s is the desktop of %s; add force to delete it with its files", member->record->name,
+                    member->record->user);
+}
+
+static enum atl_code delete_fleet(struct atl_oneshot *call, const Atoll__Fleet__V1__DeleteRequest *in,
+                                  struct atl_error *err)
+{
+    struct fleet_world world = {.call = call};
+    struct fleet fleet;
+    ATL_TRY(fleet_open(&world, in->fleet, &fleet, err));
+    ATL_TRY(fleet_require_unmanaged(fleet.settings, err));
+    for (size_t i = 0; i < fleet.members.count && !in->force; i++)
+        ATL_TRY(require_unused(fleet.members.items[i], err));
+    fleet_resume(&fleet);
+    fleet.head->is_deleting = true;
+    return commit_fleet(&world, &fleet, false, err);
+}
+
+static enum atl_code delete_member(struct atl_oneshot *call, const Atoll__Fleet__V1__DeleteMemberRequest *in,
+                                   struct atl_error *err)
+{
+    struct fleet fleet;
+    ATL_TRY(fleet_open(&(struct fleet_world){.call = call}, in->fleet, &fleet, err));
+    const struct fleet_member *member = fleet_find_member(&fleet, in->member);
+    if (member == NULL)
+        return atl_fail(err, ATL_E_ABSENT, "member", "fleet '%s' has no member '%s'", in->fleet, in->member);
+    if (member->record->is_base && !in->keep)
+        return atl_fail(err, ATL_E_INVALID, "member",
+                        "%s is a template; it goes with the last member of its version", in->member);
+    if (!in->force && !in->keep)
+        ATL_TRY(require_unused(member, err));
+
+    /* Without an id, the next job forgets the member and leaves the guest alone. */
+    fleet_enter_phase(member->record, FLEET_REMOVING, fleet.now);
+    if (in->keep) {
+        member->record->vmid = 0;
+        member->record->requested = 0;
+        member->record->creation = NULL;
+        member->record->is_busy = false;
+    }
+    return fleet_store_member(call, &fleet, member, err);
+}
+
+ATL_ONESHOT(fleet_v1_Fleets_List) = {.answer = list_fleets};
+ATL_ONESHOT(fleet_v1_Fleets_Get) = {.answer = get_fleet};
+ATL_ONESHOT(fleet_v1_Fleets_Create) = {
+    .answer_any = create_fleet, .task_type = "fleetcreate", .work_any = fleet_follow_task};
+ATL_ONESHOT(fleet_v1_Fleets_Change) = {.answer_any = change_fleet};
+ATL_ONESHOT(fleet_v1_Fleets_Scale) = {
+    .answer = scale_fleet, .task_type = "fleetscale", .work_any = fleet_follow_task};
+ATL_ONESHOT(fleet_v1_Fleets_Update) = {
+    .answer_any = change_fleet, .task_type = "fleetupdate", .work_any = fleet_follow_task};
+ATL_ONESHOT(fleet_v1_Fleets_Pause) = {.answer = switch_fleet};
+ATL_ONESHOT(fleet_v1_Fleets_Resume) = {
+    .answer = switch_fleet, .task_type = "fleetresume", .work_any = fleet_follow_task};
+ATL_ONESHOT(fleet_v1_Fleets_Delete) = {
+    .answer = delete_fleet, .task_type = "fleetdelete", .work_any = fleet_follow_task};
+ATL_ONESHOT(fleet_v1_Fleets_ListMembers) = {.answer = list_members};
+ATL_ONESHOT(fleet_v1_Fleets_DeleteMember) = {.answer = delete_member};

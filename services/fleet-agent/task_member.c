@@ -1,0 +1,217 @@
+/* The job of one member: does the steps that core/step.c chooses. */
+#include "agent.h"
+#include "atoll/fleet/v1/fleet.msg.h"
+#include "io/crash.h"
+#include "pure/text.h"
+#include "task/wait.h"
+
+enum { REPEATS_MAX = 2 };
+
+static enum atl_code move_guest(struct fleet_job *job, struct atl_error *err)
+{
+    const char *target = job->member.record->node;
+    if (atl_text_is(job->member.guest.node, target))
+        return ATL_OK;
+    return fleet_guest_run(job->owner, &job->member.guest, "POST /migrate", FLEET_PARAMS({"target", target}),
+                           err);
+}
+
+static enum atl_code convert_guest(struct fleet_job *job, struct atl_error *err)
+{
+    return job->member.guest.is_template
+               ? ATL_OK
+               : fleet_guest_run(job->owner, &job->member.guest, "POST /template", NULL, err);
+}
+
+/* The task of a guest under high availability only asks for the change. */
+static enum atl_code switch_guest(struct fleet_job *job, bool is_on, struct atl_error *err)
+{
+    json_object *upid = NULL;
+    struct atl_upid parts;
+    ATL_TRY(fleet_guest_call(job->owner, &job->member.guest,
+                             is_on ? "POST /status/start" : "POST /status/stop", NULL, &upid, err));
+    ATL_TRY(atl_upid_from_text(json_object_get_string(upid), &parts, err));
+    ATL_TRY(fleet_task_wait(job->call, json_object_get_string(upid), err));
+
+    struct atl_wait wait =
+        atl_task_wait(job->call->task, atl_text_begins(parts.type, "ha") ? 3 * ATL_MINUTE : 0, ATL_SECOND);
+    while (job->member.guest.is_running != is_on && atl_wait_pause(&wait))
+        fleet_guest_observe(job->call, job->member.record, &job->member.guest, NULL);
+    return ATL_OK;
+}
+
+static enum atl_code start_guest(struct fleet_job *job, struct atl_error *err)
+{
+    return switch_guest(job, true, err);
+}
+
+static enum atl_code stop_guest(struct fleet_job *job, struct atl_error *err)
+{
+    return switch_guest(job, false, err);
+}
+
+/* The deletion frees only the volumes that the guest owns and uses. */
+static enum atl_code delete_guest(struct fleet_job *job, struct atl_error *err)
+{
+    return fleet_guest_run(job->owner, &job->member.guest, "DELETE ", FLEET_PARAMS({"purge", "1"}), err);
+}
+
+static enum atl_code run_hook(struct fleet_job *job, fleet_step_fn *hook, struct atl_error *err)
+{
+    return hook != NULL && !job->member.record->is_base ? hook(job, err) : ATL_OK;
+}
+
+static enum atl_code prepare_member(struct fleet_job *job, struct atl_error *err)
+{
+    return run_hook(job, job->kind->prepare, err);
+}
+
+static enum atl_code drain_member(struct fleet_job *job, struct atl_error *err)
+{
+    if (atl_json_number(job->config, "protection") != 0 && job->member.record->stage >= FLEET_CONFIGURED)
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "guest %" PRIu32 " is protected; remove its protection, or take it out of the fleet",
+                        job->member.record->vmid);
+    if (atl_json_number(job->config, "protection") != 0) /* it has come from the template */
+        ATL_TRY(fleet_guest_call(job->owner, &job->member.guest, "PUT /config",
+                                 FLEET_PARAMS({"protection", "0"}), NULL, err));
+    return run_hook(job, job->kind->drain, err);
+}
+
+static enum atl_code forget_member(struct fleet_job *job, struct atl_error *err)
+{
+    if (job->member.guest.presence == FLEET_FOREIGN)
+        atl_task_log(job->call->task, "guest %" PRIu32 " lacks the mark, so it stays",
+                     job->member.record->vmid);
+    return run_hook(job, job->kind->forget, err);
+}
+
+static enum atl_code await_ready(struct fleet_job *job, struct atl_error *err)
+{
+    const uint32_t limit_s = job->settings->policy->ready_timeout ?: 1800;
+    struct atl_wait wait = atl_wait_begin(limit_s * ATL_SECOND, 2 * ATL_SECOND);
+    struct atl_error cause = {0};
+    do {
+        FLEET_SCOPE(job->call);
+        if (run_hook(job, job->kind->check_ready, &cause) == ATL_OK)
+            return ATL_OK;
+        ATL_TRY(fleet_job_check(job, err));
+        struct fleet_guest guest = job->member.guest;
+        fleet_guest_observe(job->call, job->member.record, &guest, NULL);
+        if (guest.presence != FLEET_PRESENT || !atl_text_is(guest.node, job->member.guest.node))
+            return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "node %s no longer answers for the guest",
+                            job->member.guest.node);
+    } while (atl_wait_pause(&wait));
+    return atl_fail(err, ATL_E_STATE, NULL, "not ready after %" PRIu32 " s: %s", limit_s, cause.text);
+}
+
+/* Each text is also a crash point. */
+static const struct {
+    const char *text;
+    fleet_step_fn *run;
+} steps[] = {
+    [FLEET_CREATE] = {"requesting", fleet_create_guest},
+    [FLEET_AWAIT_CREATION] = {"creating", fleet_await_creation},
+    [FLEET_MOVE] = {"moving", move_guest},
+    [FLEET_CONFIGURE] = {"configuring", fleet_configure_guest},
+    [FLEET_CONVERT] = {"converting", convert_guest},
+    [FLEET_START] = {"starting", start_guest},
+    [FLEET_PREPARE] = {"preparing", prepare_member},
+    [FLEET_DRAIN] = {"draining", drain_member},
+    [FLEET_STOP] = {"stopping", stop_guest},
+    [FLEET_DELETE] = {"deleting", delete_guest},
+    [FLEET_AWAIT_READY] = {"checking", await_ready},
+    [FLEET_FORGET] = {"forgetting", forget_member},
+    [FLEET_RENUMBER] = {"leaving the id to another guest", NULL},
+    [FLEET_YIELD] = {"nothing to do now", NULL},
+};
+
+static bool note_job(Atoll__Fleet__V1__Record *record, const void *upid)
+{
+    pb_fleet_record_set_job(record, upid);
+    record->error = NULL;
+    return true;
+}
+
+static bool note_step(Atoll__Fleet__V1__Record *record, const void *step)
+{
+    return fleet_note_step(record, *(const enum fleet_step *)step, atl_clock_wall_seconds());
+}
+
+static bool note_error(Atoll__Fleet__V1__Record *record, const void *user)
+{
+    const struct atl_error *error = user;
+    fleet_note_error(record, error->text, !fleet_is_silence(error->code) && error->code != ATL_E_CANCELLED,
+                     atl_clock_wall_seconds());
+    return true;
+}
+
+static enum atl_code run_steps(struct fleet_job *job, struct atl_error *err)
+{
+    struct atl_oneshot *call = job->call;
+    struct fleet_member *member = &job->member;
+    unsigned int runs[ATL_COUNT(steps)] = {0};
+    for (enum fleet_step step = FLEET_CREATE; step < FLEET_AWAIT_READY;) {
+        job->config = NULL;
+        if (member->record->creation == NULL)
+            fleet_guest_observe(call, member->record, &member->guest, &job->config);
+        step = fleet_next_step(member->record, &member->guest, atl_clock_wall_seconds());
+        if (++runs[step] > REPEATS_MAX)
+            return atl_fail(err, ATL_E_STATE, NULL, "%s guest %" PRIu32 " had no lasting effect",
+                            steps[step].text, member->record->vmid);
+
+        atl_task_log(call->task, "%s", steps[step].text);
+        atl_task_progress(call->task, (double)member->record->stage / (FLEET_PREPARED + 1), "%s",
+                          steps[step].text);
+        if (steps[step].run != NULL)
+            ATL_TRY(steps[step].run(job, err));
+        atl_crash_at(call->state_dir, "config-store/fleet-crash-at", steps[step].text);
+        ATL_TRY(fleet_job_change(job, step != FLEET_FORGET ? note_step : NULL, &step, err));
+    }
+    return ATL_OK;
+}
+
+static enum atl_code open_job(struct fleet_job *job, const Atoll__Fleet__V1__WorkRequest *in,
+                              struct atl_error *err)
+{
+    struct atl_oneshot *call = job->call;
+    struct fleet_world world = {.call = call};
+    struct atl_section *section = NULL;
+    struct atl_file file;
+    ATL_TRY(fleet_world_read_settings(&world, err));
+    ATL_TRY(atl_objects_require(&world.fleets, in->fleet, &section, err));
+    ATL_TRY(atl_oneshot_read(call, fleet_path(call->arena, in->fleet, "head"), &file, err));
+    const Atoll__Fleet__V1__Head *head =
+        (const void *)atl_unpack(&atl_msg_fleet_v1_Head, file.bytes, file.size, call->arena);
+
+    job->settings = (const void *)section->message;
+    job->kind = fleet_kind_of(job->settings);
+    job->owner = fleet_api_of_owner(call, job->settings);
+    job->is_deleting = head != NULL && head->is_deleting;
+    job->member.record = pb_fleet_record_new(call->arena);
+    job->member.record->number = in->number;
+    job->member.record->mark = in->mark;
+    job->member.record->name = in->name;
+    return fleet_job_change(job, note_job, atl_task_upid(call->task), err);
+}
+
+static enum atl_code work_on_member(struct atl_oneshot *call, const Atoll__Fleet__V1__WorkRequest *in,
+                                    struct atl_error *err)
+{
+    struct fleet_job job = {.call = call, .turn = in->turn};
+    ATL_TRY(open_job(&job, in, err));
+    const enum atl_code code = run_steps(&job, err);
+    err->code = code;
+    if (code != ATL_OK)
+        (void)!fleet_job_change(&job, note_error, err, NULL); /* otherwise the leader finds the job dead */
+    return code;
+}
+
+static enum atl_code name_job(struct atl_oneshot *call, const Atoll__Fleet__V1__WorkRequest *in,
+                              ATL_UNUSED struct atl_error *err)
+{
+    call->task_id = in->name;
+    return ATL_OK;
+}
+
+ATL_ONESHOT(fleet_v1_Fleets_Work) = {.answer = name_job, .task_type = "fleetmember", .work = work_on_member};

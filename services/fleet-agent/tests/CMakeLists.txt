@@ -1,0 +1,2 @@
+atl_unit_test(test_fleet_simulation test_fleet_simulation.c LIBS fleet_agent_core)
+atl_unit_test(test_fleet_core test_fleet_core.c LIBS fleet_agent_core)
