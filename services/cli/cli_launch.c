@@ -10,6 +10,7 @@
 
 #include "atoll/cluster/v1/cluster.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
+#include "atoll/fleet/v1/fleet.atl.h"
 #include "cli.h"
 #include "io/random.h"
 #include "io/wait.h"
@@ -79,6 +80,21 @@ static enum atl_code add_login(struct launch *launch, struct atl_error *err)
         return ATL_OK;
     launch->password = make_password(launch->arena);
     return cli_args_add(args, "cipassword", launch->password, err);
+}
+
+enum atl_code cli_fleet_add_key(struct cli_args *args, const struct cli_transport *transport, struct atl_arena *arena, struct atl_error *err)
+{
+    const char *from = cli_args_value(args, "from");
+    if (args->command->rpc != &atl_rpc_fleet_v1_Fleets_Create || args->is_link || from == NULL || cli_args_value(args, "sshkeys") != NULL)
+        return ATL_OK;
+
+    ATL_BUF_AT_EXIT struct atl_buf json = {0};
+    const struct launch launch = {.transport = transport};
+    ATL_TRY(call(&launch, &atl_rpc_cluster_v1_Cluster_ListResources, &(const struct atl_param){"type", "vm"}, 1, &json, err));
+    ATL_JSON_AT_EXIT json_object *guests = json_tokener_parse(json.data);
+    const bool is_guest = from[strspn(from, "0123456789")] == '\0' || atl_json_find(guests, "name", from) != NULL;
+    const char *path = is_guest ? NULL : find_public_key(arena);
+    return path != NULL ? cli_args_add(args, "sshkeys", path, err) : ATL_OK;
 }
 
 /* --- the task --- */

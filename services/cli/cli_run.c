@@ -118,6 +118,8 @@ static enum atl_code call_command(struct cli_args *args, const struct cli_transp
     ignore_new_position(args);
     enum atl_code code = cli_backup_begin(args, arena, err);
     if (code == ATL_OK)
+        code = cli_fleet_add_key(args, transport, arena, err);
+    if (code == ATL_OK)
         code = cli_params_read(args, arena, err);
     if (code == ATL_OK && cli_lists_all_nodes(args))
         return cli_call_all_nodes(args, transport, ret_json, err);

@@ -27,6 +27,8 @@ def colours(page_style: str) -> str:
 def shorten(html: str) -> str:
     """Leaves out end tags, line ends and quotes that HTML does not need, because the gateway holds the manual in memory."""
     html = re.sub(r"</(?:td|th|tr|li|thead|tbody)>\n?", "", html)
+    html = re.sub(r"</p>\n(?=<(?:p|div|h[1-6]|ul|ol|pre)\b)", "", html)
+    html = re.sub(r"<(/?)strong>", r"<\1b>", html)
     html = re.sub(r"(<(?:tr|table|thead|tbody)>)\n", r"\1", html)
     return re.sub(r' (href|class|id|tabindex)="([\w./#-]+)"(?=[ >])', r" \1=\2", html)
 

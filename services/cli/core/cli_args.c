@@ -385,8 +385,20 @@ static size_t list_positionals(const struct atl_rpc *rpc, struct atl_arena *aren
     return count;
 }
 
+static size_t list_fleet_positionals(const struct atl_rpc *rpc, const char *names[CLI_POSITIONALS])
+{
+    static const char *const known[] = {"fleet", "count", "member", "userid"};
+    size_t count = 0;
+    for (size_t i = 0; i < ATL_COUNT(known); i++)
+        if (is_required(rpc, known[i]))
+            names[count++] = known[i];
+    return count;
+}
+
 size_t cli_positionals(const struct atl_rpc *rpc, struct atl_arena *arena, const char *names[CLI_POSITIONALS])
 {
+    if (is_required(rpc, "fleet"))
+        return list_fleet_positionals(rpc, names);
     if (rpc == &atl_rpc_node_v1_NodeUpgrades_Upgrade)
         names[0] = "nodes";
     else if (is_required(rpc, "plan") || is_required(rpc, "site"))

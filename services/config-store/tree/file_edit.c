@@ -25,6 +25,10 @@ void config_edit_begin(struct config_edit *edit, struct config_service *config, 
     for (size_t i = 0; i < acl->pool_count; i++)
         ATL_PUSH(acl->arena, &edit->named,
                  (struct atl_object){.kind = ATL_OBJECT_POOL, .name = acl->pools[i].id});
+    for (size_t i = 0; i < acl->group_count; i++)
+        ATL_PUSH(acl->arena, &edit->named, (struct atl_object){.kind = ATL_OBJECT_GROUP, .name = acl->groups[i].id});
+    for (size_t i = 0; i < acl->token_count; i++)
+        ATL_PUSH(acl->arena, &edit->named, (struct atl_object){.kind = ATL_OBJECT_TOKEN, .name = acl->tokens[i].id});
 }
 
 static bool attempt_edit(void *user)
@@ -176,6 +180,17 @@ static bool grows_past_limit(const struct config_edit *edit)
     return after > before && after > (size_t)ACCOUNTS_MIB_MAX << 20;
 }
 
+static bool has_named(const struct atl_acl *acl, const struct atl_object *object)
+{
+    if (object->kind == ATL_OBJECT_USER)
+        return atl_acl_user(acl, object->name) != NULL;
+    if (object->kind == ATL_OBJECT_GROUP)
+        return atl_acl_group(acl, object->name) != NULL;
+    if (object->kind == ATL_OBJECT_TOKEN)
+        return atl_acl_token(acl, object->name) != NULL;
+    return atl_acl_pool(acl, object->name) != NULL;
+}
+
 static struct config_removal removal_of(const struct config_edit *edit)
 {
     struct config_removal removal = {
@@ -187,8 +202,7 @@ static struct config_removal removal_of(const struct config_edit *edit)
     memcpy(removal.ops, edit->ops, edit->op_count * sizeof *edit->ops);
     for (size_t i = 0; i < edit->named.count; i++) {
         const struct atl_object *object = &edit->named.items[i];
-        if (object->kind == ATL_OBJECT_USER ? atl_acl_user(edit->acl, object->name) == NULL
-                                            : atl_acl_pool(edit->acl, object->name) == NULL)
+        if (!has_named(edit->acl, object))
             ATL_PUSH(removal.arena, &removal.gone, *object);
     }
     return removal;

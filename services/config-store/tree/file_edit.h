@@ -27,7 +27,7 @@ struct config_edit {
     struct config_service *config;
     struct atl_request *request;
     struct atl_acl *acl;          /* the working copy */
-    struct atl_object_list named; /* its users and pools before the edit; other files can name them */
+    struct atl_object_list named; /* its objects before the edit, which other files can name */
     struct atl_list notes;        /* for the user, after the commit */
     struct config_op ops[CONFIG_EDIT_FILES];
     size_t op_count;

@@ -94,8 +94,9 @@ static enum atl_code check_image(struct definition *new, struct atl_error *err)
     if (strstr(settings->image, ":iso/") != NULL)
         return atl_fail(err, ATL_E_INVALID, "from",
                         "install a guest from the ISO image, and name that guest");
-    const enum atl_code code =
-        fleet_call(fleet_api_of_owner(new->world->call, settings),
+    if (settings->blueprint->sshkeys == NULL && !makes_containers(new) && !atl_text_is(settings->type, "kubernetes"))
+        atl_oneshot_warn(new->world->call, "a cloud image has no password; give sshkeys to log in to the members");
+    const enum atl_code code = fleet_call(fleet_api_of_owner(new->world->call, settings),
                    makes_containers(new) ? "GET /nodes/{node}/launch/lxc" : "GET /nodes/{node}/launch/qemu",
                    FLEET_PARAMS({"node", new->fleet.nodes.items[0].name}, {"image", settings->image},
                                 {"storage", settings->blueprint->storage}),
@@ -175,10 +176,6 @@ static enum atl_code check_policy(struct definition *new, struct atl_error *err)
 {
     const Atoll__Fleet__V1__Fleet *settings = new->settings;
     const struct atl_acl *acl = new->world->acl;
-    const char *owner = settings->policy->owner;
-    if (!atl_text_is(owner, "root@pam") && atl_acl_user(acl, owner) == NULL &&
-        atl_acl_token(acl, owner) == NULL)
-        return atl_fail(err, ATL_E_INVALID, "owner", "there is no user or token '%s'", owner);
     if (settings->group != NULL && atl_acl_group(acl, settings->group) == NULL)
         return atl_fail(err, ATL_E_INVALID, "group", "group '%s' does not exist", settings->group);
 
@@ -206,6 +203,10 @@ static enum atl_code set_owner(struct definition *new, const Atoll__Fleet__V1__F
     if (!may_act_as(world, policy->owner))
         return atl_fail(err, ATL_E_DENIED, NULL,
                         "Permission check failed (only an administrator may name another owner)");
+    const char *owner = policy->owner;
+    if (!atl_text_is(owner, "root@pam") && atl_acl_user(world->acl, owner) == NULL &&
+        atl_acl_token(world->acl, owner) == NULL)
+        return atl_fail(err, ATL_E_INVALID, "owner", "there is no user or token '%s'", owner);
     atl_subject_assume(&new->owner, world->acl, policy->owner, world->call->arena);
     return ATL_OK;
 }

@@ -78,7 +78,9 @@ static enum atl_code list_cards(struct atl_oneshot *call, ATL_UNUSED const void 
 {
     struct fleet_world world = {.call = call};
     Atoll__Desktop__V1__CardList *list = pb_desktop_card_list_new(call->arena);
-    ATL_TRY(fleet_world_read(&world, err));
+    ATL_TRY(fleet_world_read_settings(&world, err));
+    if (world.fleets.count > 0) /* the page asks for every user */
+        ATL_TRY(fleet_world_read(&world, err));
     for (size_t i = 0; i < world.fleets.count; i++) {
         struct fleet fleet;
         if (!admits_caller(&world, fleet_settings_at(&world, i)))

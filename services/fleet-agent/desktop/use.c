@@ -79,7 +79,7 @@ static enum atl_code inspect_desktop(const struct fleet_world *world, const stru
     Atoll__Fleet__V1__Record *record = member->record;
     if (!member->has_right)
         return ATL_OK;
-    if (!fleet_desktop_admits(world->acl, fleet->settings, record->user))
+    if (fleet->settings->group != NULL && !fleet_desktop_admits(world->acl, fleet->settings, record->user))
         return fleet_desktop_set_right(owner, record, false, err);
 
     const bool idles = seats->has_idle_minutes && fleet_is_serving(member) && is_idle(owner, &member->guest);
@@ -113,5 +113,11 @@ static enum atl_code drain_desktop(struct fleet_job *job, ATL_UNUSED struct atl_
     return ATL_OK;
 }
 
+static void check_group(ATL_UNUSED struct fleet_world *world, struct fleet *fleet)
+{
+    if (fleet->settings->group == NULL && !fleet->head->is_deleting)
+        fleet->problem = "its group was deleted; set another";
+}
+
 const struct fleet_kind fleet_desktop_kind = {
-    .type = "desktop", .check_ready = fleet_check_agent, .drain = drain_desktop, .inspect = inspect_pool};
+    .type = "desktop", .check_ready = fleet_check_agent, .drain = drain_desktop, .shape = check_group, .inspect = inspect_pool};
