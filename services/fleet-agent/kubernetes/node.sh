@@ -1,0 +1,359 @@
+#!/bin/bash
+# The steps inside a node of Kubernetes. Each can be interrupted and repeated.
+#
+# The guest agent runs `bash -s STEP`. Standard input has the variables in capitals, and then this file.
+# A step writes its result to descriptor 3. All other output is shown only after a failure.
+# shellcheck disable=SC2153
+set -euo pipefail
+export PATH=/usr/local/bin:/usr/sbin:/usr/bin HOME=/root DEBIAN_FRONTEND=noninteractive
+export KUBECONFIG=/etc/kubernetes/admin.conf
+state=/var/lib/atoll-kubernetes
+pki=/etc/kubernetes/pki
+patches=/etc/kubernetes/patches
+
+put() { mkdir -p "${1%/*}" && cat >"$1"; }
+fetch() { curl --fail --silent --show-error --location --retry 3 --speed-limit 1 --speed-time 120 "$@"; }
+etcd() { etcdctl --cacert $pki/etcd/ca.crt --cert $pki/etcd/peer.crt --key $pki/etcd/peer.key --dial-timeout 15s --command-timeout 20s "$@"; }
+
+retry() {
+    local end=$((SECONDS + 600))
+    until "$@"; do
+        ((SECONDS < end)) || return
+        sleep 3
+    done
+}
+
+# Sets `device` and `own`. The virtual address is a /32, and may be on this node.
+find_interface() {
+    device=$(ip -4 route show default | sed -n '1s/.* dev \([^ ]*\).*/\1/p')
+    own=$(ip -4 -o address show dev "$device" | awk '$4 !~ /\/32$/ && !seen++ { sub("/.*", "", $4); print $4 }')
+}
+
+install_programs() {
+    local name url sum
+    for name; do
+        ! grep -qsxF "$VERSION" "$state/$name.version" || continue
+        url=$PROGRAMS/v$VERSION/bin/linux/$(dpkg --print-architecture)/$name
+        echo "downloading $url"
+        sum=$(fetch "$url.sha256")
+        fetch --output $state/download "$url"
+        sha256sum --check <<<"${sum%% *} $state/download"
+        chmod 755 $state/download
+        mv $state/download "/usr/local/bin/$name"
+        sync
+        echo "$VERSION" >"$state/$name.version"
+    done
+}
+
+choose_registry() { put /etc/containerd/certs.d/registry.k8s.io/hosts.toml <<<"server = \"$REGISTRY\""; }
+
+step_packages() {
+    local packages=(ca-certificates curl openssl iptables containerd containernetworking-plugins)
+    [ "$ROLE" = worker ] || packages+=(keepalived etcd-client)
+    retry test -e /run/cloud-init/result.json
+    retry dpkg --configure --pending
+    apt-get update
+    apt-get install --yes --no-install-recommends -o DPkg::Lock::Timeout=600 "${packages[@]}"
+}
+
+# Prints "joined" if the node is in the cluster already.
+step_install() {
+    if [ -e $state/joined ]; then
+        echo joined >&3
+        return
+    fi
+    install_programs kubeadm kubelet kubectl
+    printf '%s\n' overlay br_netfilter | put /etc/modules-load.d/kubernetes.conf
+    put /etc/sysctl.d/90-kubernetes.conf <<<'net.ipv4.ip_forward = 1'
+    mkdir -p /opt/cni/bin $patches
+    cp -f /usr/lib/cni/{bridge,host-local,loopback,portmap} /opt/cni/bin
+    choose_registry
+    put /etc/containerd/config.toml <<END
+version = 2
+[plugins."io.containerd.grpc.v1.cri"]
+sandbox_image = "$(kubeadm config images list --kubernetes-version "$VERSION" | grep /pause:)"
+cni.bin_dir = "/opt/cni/bin"
+registry.config_path = "/etc/containerd/certs.d"
+[plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
+runtime_type = "io.containerd.runc.v2"
+options.SystemdCgroup = true
+END
+    put /etc/systemd/system/kubelet.service <<'END'
+[Unit]
+Wants=network-online.target
+After=network-online.target containerd.service
+[Service]
+EnvironmentFile=/var/lib/kubelet/kubeadm-flags.env
+ExecStart=/usr/local/bin/kubelet --config=/var/lib/kubelet/config.yaml --kubeconfig=/etc/kubernetes/kubelet.conf \
+    --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf $KUBELET_KUBEADM_ARGS
+Restart=always
+RestartSec=10
+[Install]
+WantedBy=multi-user.target
+END
+    systemctl enable kubelet containerd
+    systemctl restart systemd-modules-load systemd-sysctl containerd
+    [ ! -e $state/kubeadm.yaml ] || kubeadm reset --force
+}
+
+# The address moves to a node whose API server is ready.
+share_address() {
+    put /etc/keepalived/keepalived.conf <<END
+global_defs {
+    enable_script_security
+    script_user nobody
+}
+vrrp_script api {
+    script "/usr/bin/curl --fail --silent --insecure https://127.0.0.1:6443/readyz"
+    interval 5
+    fall 2
+    weight -50
+}
+vrrp_instance api {
+    interface $device
+    virtual_router_id ${ADDRESS##*.}
+    virtual_ipaddress {
+        $ADDRESS/32
+    }
+    track_script {
+        api
+    }
+}
+END
+    systemctl restart keepalived
+}
+
+begin_config() {
+    cat <<END
+apiVersion: kubeadm.k8s.io/v1beta4
+kind: $1
+timeouts: {controlPlaneComponentHealthCheck: 10m, kubernetesAPICall: 5m, etcdAPICall: 5m, upgradeManifests: 10m}
+END
+}
+
+describe_node() {
+    cat <<END
+patches: {directory: $patches}
+nodeRegistration:
+  name: "$NODE"
+  kubeletExtraArgs:
+  - {name: node-ip, value: "$own"}
+  - {name: provider-id, value: "proxmox://$CLUSTER/$VMID"}
+  - {name: node-labels, value: "topology.kubernetes.io/region=$CLUSTER,topology.kubernetes.io/zone=$ZONE"}
+END
+}
+
+describe_cluster() {
+    cat <<END
+apiVersion: kubeadm.k8s.io/v1beta4
+kind: ClusterConfiguration
+clusterName: "$CLUSTER"
+kubernetesVersion: v$VERSION
+controlPlaneEndpoint: "$ADDRESS:6443"
+encryptionAlgorithm: ECDSA-P256
+networking: {podSubnet: "$POD_RANGE", serviceSubnet: "$SERVICE_RANGE"}
+END
+}
+
+step_init() {
+    find_interface
+    put $state/kubeadm.yaml <<END
+$(begin_config InitConfiguration && describe_node)
+localAPIEndpoint: {advertiseAddress: "$own"}
+bootstrapTokens: [{ttl: 1m}]
+---
+$(describe_cluster)
+END
+    share_address
+    kubeadm init --config $state/kubeadm.yaml --skip-token-print
+    touch $state/joined
+}
+
+step_keys() { tar -czC $pki {ca,front-proxy-ca,etcd/ca}.{crt,key} sa.{pub,key} | base64 -w0 >&3; }
+
+# Prints a token for NODE, and the hash of the authority.
+step_invite() {
+    step_forget
+    kubeadm token create --ttl 30m --description "$NODE" --print-join-command | awk '{ printf "%s %s", $5, $7 }' >&3
+}
+
+step_join() {
+    find_interface
+    put $state/kubeadm.yaml <<END
+$(begin_config JoinConfiguration && describe_node)
+discovery:
+  bootstrapToken: {apiServerEndpoint: "$ADDRESS:6443", token: "${INVITATION% *}", caCertHashes: ["${INVITATION#* }"]}
+END
+    if [ "$ROLE" = control ]; then
+        echo "controlPlane: {localAPIEndpoint: {advertiseAddress: $own}}" >>$state/kubeadm.yaml
+        mkdir -p $pki
+        base64 -d <<<"$KEYS" | tar -xzC $pki
+    fi
+    kubeadm join --config $state/kubeadm.yaml
+    [ "$ROLE" = worker ] || share_address
+    touch $state/joined
+}
+
+read_own_range() {
+    range=$(kubectl --kubeconfig /etc/kubernetes/kubelet.conf get node "$NODE" -o 'jsonpath={.spec.podCIDR}') && [ -n "$range" ]
+}
+
+# The nodes share one VXLAN segment, on which each has the first address of its /24. The routes to all possible nodes
+# exist from the start, and ARP finds the owner. So no node has to learn that another has come or gone.
+step_network() {
+    local mtu prefix=${POD_RANGE%.0.0/16} high low
+    find_interface
+    retry read_own_range
+    mtu=$(($(<"/sys/class/net/$device/mtu") - 50))
+    IFS=. read -r _ _ high low <<<"$ADDRESS"
+    put $state/network.sh <<END
+ip link delete pods 2>/dev/null || true
+ip link add pods mtu $mtu type vxlan id $((high * 256 + low)) group 224.0.0.254 local $own dev $device dstport 8472
+ip address add ${range%/*}/32 dev pods
+ip link set pods up
+seq 0 255 | sed 's|.*|route add $prefix.&.0/24 via $prefix.&.0 dev pods onlink|' | grep -vF $range | ip -batch -
+set -- POSTROUTING -t nat -s $range ! -d $POD_RANGE -j MASQUERADE
+iptables -C "\$@" 2>/dev/null || iptables -A "\$@"
+END
+    put /etc/systemd/system/pod-network.service <<END
+[Unit]
+After=network-online.target
+Before=kubelet.service
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=/bin/sh -e $state/network.sh
+[Install]
+RequiredBy=kubelet.service
+END
+    systemctl enable --now pod-network
+    put /etc/cni/net.d/10-atoll.conflist <<END
+{"cniVersion": "1.0.0", "name": "pods", "plugins": [
+  {"type": "bridge", "isDefaultGateway": true, "hairpinMode": true, "mtu": $mtu, "ipam": {"type": "host-local", "subnet": "$range"}},
+  {"type": "portmap", "capabilities": {"portMappings": true}}]}
+END
+}
+
+# core/kubernetes/health.c reads these lines.
+step_status() {
+    local name url
+    local row='node,{.metadata.name},{.status.conditions[?(@.type=="Ready")].status},{.status.nodeInfo.kubeletVersion},'
+    row+='{.status.addresses[0].address},{.metadata.labels.topology\.kubernetes\.io/zone}'
+    kubectl get nodes --request-timeout 30s -o "jsonpath={range .items[*]}$row{'\n'}{end}" >&3
+    etcd member list | tr -d ' ' | while IFS=, read -r _ _ name _ url _; do
+        echo "etcd,$name,$(etcd --endpoints "$url" endpoint health >&2 && echo True)" >&3
+    done
+}
+
+step_await() {
+    retry kubectl wait "node/$NODE" --for "jsonpath={.status.nodeInfo.kubeletVersion}=v$VERSION"
+    retry kubectl wait "node/$NODE" --for condition=Ready
+}
+
+step_label() { kubectl label --overwrite node "$NODE" "topology.kubernetes.io/zone=$ZONE"; }
+step_uncordon() { retry kubectl uncordon "$NODE"; }
+
+step_drain() {
+    kubectl drain "$NODE" --ignore-daemonsets --delete-emptydir-data --force --timeout 10m && return
+    kubectl uncordon "$NODE" >/dev/null
+    return 1
+}
+
+# A member of etcd that has never started has no name, and would block the next join.
+step_forget() {
+    local id ids
+    if [ "$ROLE" = control ]; then
+        ids=$(etcd member list | awk -F ', ' -v name="$NODE" '$3 == name || $3 == "" { print $1 }')
+        for id in $ids; do etcd member remove "$id"; done
+    fi
+    retry kubectl delete node "$NODE" --ignore-not-found
+}
+
+step_kubeconfig() {
+    kubeadm kubeconfig user --config <(describe_cluster) --client-name "atoll:$PERSON" --org kubeadm:cluster-admins \
+        --validity-period "${HOURS}h" >&3
+}
+
+# A version that the mirrors lack fails here, before the cluster changes.
+step_fetch() {
+    choose_registry
+    install_programs kubeadm
+    [ "$ROLE" = worker ] || kubeadm config images pull --kubernetes-version "$VERSION"
+}
+
+step_save() { etcd --command-timeout 10m snapshot save "$state/etcd-before-$VERSION.db"; }
+
+# ACTION is apply on the first control node, and node on all others.
+step_upgrade() {
+    [ ! -e "$state/upgraded-$VERSION" ] || return 0
+    step_fetch
+    put $state/upgrade.yaml <<END
+$(begin_config UpgradeConfiguration)
+apply: {kubernetesVersion: v$VERSION, patches: {directory: $patches}}
+node: {patches: {directory: $patches}}
+END
+    env -u KUBECONFIG kubeadm upgrade "$ACTION" --config $state/upgrade.yaml <<<y
+    touch "$state/upgraded-$VERSION"
+}
+
+step_restart() {
+    install_programs kubectl kubelet
+    systemctl restart kubelet
+}
+
+# A changed label makes the kubelet restart a static pod. etcd reads new certificates by itself.
+step_renew() {
+    local name
+    openssl x509 -checkend $((90 * 86400)) -in $pki/apiserver.crt || touch $state/renewing
+    [ -e $state/renewing ] || return 0
+    kubeadm certs renew all --config <(describe_cluster)
+    for name in /etc/kubernetes/manifests/kube-{apiserver,controller-manager,scheduler}.yaml; do
+        sed "/^    renewed:/d; /^  labels:/a\    renewed: at-$EPOCHSECONDS" "$name" >$state/manifest
+        mv $state/manifest "$name"
+    done
+    sleep 60
+    retry fetch --insecure https://127.0.0.1:6443/readyz
+    rm $state/renewing
+}
+
+step_volumes() {
+    fetch "$CSI_MANIFEST" | kubectl apply -f -
+    kubectl apply --server-side -f - <<END
+apiVersion: v1
+kind: Secret
+metadata: {name: proxmox-csi-plugin, namespace: csi-proxmox}
+stringData:
+  config.yaml: |
+    clusters: [{url: "$URL/api2/json", insecure: $INSECURE, token_id: "$TOKEN_ID", token_secret: "$TOKEN", region: "$CLUSTER"}]
+---
+apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata: {name: atoll, annotations: {storageclass.kubernetes.io/is-default-class: "true"}}
+provisioner: csi.proxmox.sinextra.dev
+parameters: {storage: "$STORAGE", csi.storage.k8s.io/fstype: ext4}
+volumeBindingMode: WaitForFirstConsumer
+allowVolumeExpansion: true
+END
+    kubectl rollout restart deployment --namespace csi-proxmox
+}
+
+finish() {
+    local code=$?
+    if ((code != 0)); then
+        tail -n 12 "$log" | sed -E 's/\b[a-z0-9]{6}\.[a-z0-9]{16}\b/TOKEN/g' >&4
+        cp "$log" $state/failure.log
+    fi
+    rm "$log"
+}
+
+main() {
+    install -d -m 700 $state
+    log=$(mktemp)
+    exec 3>&1 4>&2 &>"$log" 5>$state/lock
+    trap finish EXIT
+    # The step of an interrupted worker may still run.
+    case $1 in packages | install | init | join | network | fetch | save | upgrade | restart | renew) flock 5 ;; esac
+    "step_$1"
+}
+
+main "$1" </dev/null

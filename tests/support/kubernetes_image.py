@@ -1,0 +1,77 @@
+"""A cloud image of Debian 13 for the nodes of Kubernetes. It is cached until this file changes."""
+import hashlib
+import json
+import struct
+from pathlib import Path
+
+from . import debian
+from .lab_image import OFF, write
+from .paths import TOP
+
+FOLDER = Path(TOP, "build", "kubernetes")
+ROOT, DISK = FOLDER / "root", FOLDER / "node.qcow2"
+# An emulated node would need many minutes to install all that it needs. It gets only the last two from its own folder.
+PACKAGES = ["linux-image-cloud-amd64", "systemd-sysv", "udev", "dbus", "kmod", "procps", "iproute2", "ifupdown", "dhcpcd-base",
+            "cloud-init", "ca-certificates", "curl", "containerd", "containernetworking-plugins", "iptables", "etcd-client",
+            "keepalived", "qemu-guest-agent"]
+SMALL_INITRD = (r'cd "$1" && mkdir -p etc/initramfs-tools/conf.d && cd etc/initramfs-tools && '
+                r'echo MODULES=list >conf.d/tests && printf "%s\n" virtio_pci virtio_scsi sd_mod sr_mod virtio_net ext4 >modules')
+OFFER = f"""chroot "$1" sh -ec 'cd /srv; apt-get download "$@"; dpkg --purge "$@"; for deb in *.deb; do dpkg-deb -f $deb
+echo Filename: ./$deb; echo Size: $(stat -c %s $deb); echo SHA256: $(sha256sum $deb | cut -c -64); echo; done >Packages
+' - {" ".join(PACKAGES[-2:])}"""
+SYSLINUX = ("DEFAULT debian\nLABEL debian\n LINUX /vmlinuz\n INITRD /initrd\n APPEND root=LABEL=root rw console=ttyS0 quiet "
+            "norandmaps mitigations=off init_on_alloc=0 nowatchdog no_timer_check audit=0 apparmor=0 cryptomgr.notests "
+            "noxsave module_blacklist=kvm,ata_piix\n")
+CLOUD = {"datasource_list": ["NoCloud"], "cloud_init_modules": ["set_hostname", "update_etc_hosts"],
+         "cloud_config_modules": ["runcmd"], "cloud_final_modules": ["package_update_upgrade_install", "scripts_user"]}
+LEASES = ["--leader-elect-lease-duration=120s", "--leader-elect-renew-deadline=100s", "--leader-elect-retry-period=10s"]
+SLOW_CLOCKS = {"etcd": ["--heartbeat-interval=1000", "--election-timeout=10000", "--unsafe-no-fsync"],
+               "kube-apiserver": ["--etcd-healthcheck-timeout=30s", "--etcd-readycheck-timeout=30s"],
+               "kube-scheduler": LEASES, "kube-controller-manager": [*LEASES, "--node-monitor-grace-period=120s"]}
+BOOT_MIB, ROOT_MIB = 64, 6000
+
+
+def configure(root: str) -> None:
+    write(root, "etc/machine-id", "")
+    write(root, "etc/hostname", "debian\n")
+    write(root, "etc/resolv.conf", "")
+    write(root, "etc/apt/sources.list", "deb [trusted=yes] file:/srv ./\n")
+    write(root, "etc/cloud/cloud.cfg.d/90_tests.cfg", "".join(f"{key}: {value}\n" for key, value in CLOUD.items()))
+    write(root, "etc/systemd/system.conf.d/slow.conf", "[Manager]\nDefaultTimeoutStartSec=900\nDefaultDeviceTimeoutSec=900\n")
+    debian.run("chroot", root, "systemctl", "mask", *OFF, "ldconfig.service")
+    debian.run("chroot", root, "systemctl", "disable", "containerd")
+    for name, options in SLOW_CLOCKS.items():
+        patch = [{"op": "add", "path": "/spec/containers/0/command/-", "value": option} for option in options]
+        patch += [{"op": "remove", "path": f"/spec/containers/0/{probe}Probe"} for probe in ("liveness", "startup")]
+        if name in ("etcd", "kube-apiserver"):
+            patch.append({"op": "remove", "path": "/spec/containers/0/readinessProbe"})
+        write(root, f"etc/kubernetes/patches/{name}+json.json", json.dumps(patch))
+
+
+def write_disk() -> None:
+    """The kernel has a partition of its own, because syslinux reads only FAT."""
+    raw = FOLDER / "node.raw"
+    table = struct.pack("<6x8I32xH", 0x80, 0x0e, 2048, BOOT_MIB << 11, 0, 0x83, (1 + BOOT_MIB) << 11, ROOT_MIB << 11, 0xaa55)
+    raw.write_bytes(Path("/usr/lib/syslinux/mbr/mbr.bin").read_bytes() + table)
+    debian.run("truncate", "-s", f"{1 + BOOT_MIB + ROOT_MIB}M", str(raw))
+    debian.run("mformat", "-i", f"{raw}@@1M", "-T", str(BOOT_MIB << 11), "-h", "64", "-s", "32", "-H", "2048", "::")
+    write(str(ROOT), "boot/syslinux.cfg", SYSLINUX)
+    for name in ("vmlinuz", "initrd", "syslinux.cfg"):
+        debian.run("mcopy", "-i", f"{raw}@@1M", str(next(ROOT.glob(f"boot/{name}*"))), f"::/{name}")
+    debian.run("syslinux", "--offset", str(1 << 20), "--install", str(raw))
+    debian.run("mkfs.ext4", "-qF", "-L", "root", "-E", f"offset={(1 + BOOT_MIB) << 20}", "-d", str(ROOT), str(raw), f"{ROOT_MIB}M")
+    debian.run("qemu-img", "convert", "-O", "qcow2", str(raw), str(DISK))
+    raw.unlink()
+
+
+def build() -> None:
+    """ROOT stays, because the container images take their libraries from it."""
+    stamp = FOLDER / hashlib.sha256(Path(__file__).read_bytes()).hexdigest()
+    if stamp.exists():
+        return
+    FOLDER.mkdir(exist_ok=True)
+    debian.remove(str(ROOT))
+    debian.bootstrap(13, str(ROOT), f"--include={','.join(PACKAGES)}", f"--setup-hook={SMALL_INITRD}", f"--customize-hook={OFFER}")
+    configure(str(ROOT))
+    write_disk()
+    stamp.touch()
