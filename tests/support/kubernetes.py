@@ -4,7 +4,7 @@ import json
 import re
 from pathlib import Path
 
-from . import debian, kubernetes_image
+from . import debian
 from .deploy import guests
 from .kubernetes_image import FOLDER, ROOT
 from .oci import Files, image_config, tar_bytes
@@ -29,7 +29,6 @@ def program(version: str, name: str) -> Path:
 def install(*versions: str) -> None:
     """The first call needs the network."""
     guests.make_images(None, None)
-    kubernetes_image.build()
     debian.unpack(13, "etcd-server")
     for version in versions:
         if not program(version, "kubeadm").exists():

@@ -10,20 +10,17 @@ from .paths import TOP
 
 FOLDER = Path(TOP, "build", "kubernetes")
 ROOT, DISK = FOLDER / "root", FOLDER / "node.qcow2"
-# An emulated node would need many minutes to install all that it needs. It gets only the last two from its own folder.
+# An emulated node would need many minutes to install the packages that a real cloud image lacks.
 PACKAGES = ["linux-image-cloud-amd64", "systemd-sysv", "udev", "dbus", "kmod", "procps", "iproute2", "ifupdown", "dhcpcd-base",
             "cloud-init", "ca-certificates", "curl", "containerd", "containernetworking-plugins", "iptables", "etcd-client",
             "keepalived", "qemu-guest-agent"]
 SMALL_INITRD = (r'cd "$1" && mkdir -p etc/initramfs-tools/conf.d && cd etc/initramfs-tools && '
                 r'echo MODULES=list >conf.d/tests && printf "%s\n" virtio_pci virtio_scsi sd_mod sr_mod virtio_net ext4 >modules')
-OFFER = f"""chroot "$1" sh -ec 'cd /srv; apt-get download "$@"; dpkg --purge "$@"; for deb in *.deb; do dpkg-deb -f $deb
-echo Filename: ./$deb; echo Size: $(stat -c %s $deb); echo SHA256: $(sha256sum $deb | cut -c -64); echo; done >Packages
-' - {" ".join(PACKAGES[-2:])}"""
 SYSLINUX = ("DEFAULT debian\nLABEL debian\n LINUX /vmlinuz\n INITRD /initrd\n APPEND root=LABEL=root rw console=ttyS0 quiet "
             "norandmaps mitigations=off init_on_alloc=0 nowatchdog no_timer_check audit=0 apparmor=0 cryptomgr.notests "
             "noxsave module_blacklist=kvm,ata_piix\n")
-CLOUD = {"datasource_list": ["NoCloud"], "cloud_init_modules": ["set_hostname", "update_etc_hosts"],
-         "cloud_config_modules": ["runcmd"], "cloud_final_modules": ["package_update_upgrade_install", "scripts_user"]}
+CLOUD = {"datasource_list": ["NoCloud", "None"], "cloud_init_modules": ["set_hostname", "update_etc_hosts"],
+         "cloud_config_modules": ["runcmd"], "cloud_final_modules": ["final_message"]}
 LEASES = ["--leader-elect-lease-duration=120s", "--leader-elect-renew-deadline=100s", "--leader-elect-retry-period=10s"]
 SLOW_CLOCKS = {"etcd": ["--heartbeat-interval=1000", "--election-timeout=10000", "--unsafe-no-fsync"],
                "kube-apiserver": ["--etcd-healthcheck-timeout=30s", "--etcd-readycheck-timeout=30s"],
@@ -35,10 +32,13 @@ def configure(root: str) -> None:
     write(root, "etc/machine-id", "")
     write(root, "etc/hostname", "debian\n")
     write(root, "etc/resolv.conf", "")
-    write(root, "etc/apt/sources.list", "deb [trusted=yes] file:/srv ./\n")
+    write(root, "etc/apt/sources.list", "")
     write(root, "etc/cloud/cloud.cfg.d/90_tests.cfg", "".join(f"{key}: {value}\n" for key, value in CLOUD.items()))
     write(root, "etc/systemd/system.conf.d/slow.conf", "[Manager]\nDefaultTimeoutStartSec=900\nDefaultDeviceTimeoutSec=900\n")
-    debian.run("chroot", root, "systemctl", "mask", *OFF, "ldconfig.service")
+    debian.run("chroot", root, "systemctl", "mask", *OFF, "ldconfig.service", "systemd-logind.service", "getty.target")
+    debian.run("chroot", root, "systemctl", "add-wants", "multi-user.target", "cloud-init.target")
+    for generator in Path(root, "usr/lib/systemd/system-generators").iterdir():  # they run at each reload
+        generator.unlink()
     debian.run("chroot", root, "systemctl", "disable", "containerd")
     for name, options in SLOW_CLOCKS.items():
         patch = [{"op": "add", "path": "/spec/containers/0/command/-", "value": option} for option in options]
@@ -71,7 +71,7 @@ def build() -> None:
         return
     FOLDER.mkdir(exist_ok=True)
     debian.remove(str(ROOT))
-    debian.bootstrap(13, str(ROOT), f"--include={','.join(PACKAGES)}", f"--setup-hook={SMALL_INITRD}", f"--customize-hook={OFFER}")
+    debian.bootstrap(13, str(ROOT), f"--include={','.join(PACKAGES)}", f"--setup-hook={SMALL_INITRD}")
     configure(str(ROOT))
     write_disk()
     stamp.touch()

@@ -13,7 +13,11 @@ patches=/etc/kubernetes/patches
 
 put() { mkdir -p "${1%/*}" && cat >"$1"; }
 fetch() { curl --fail --silent --show-error --location --retry 3 --speed-limit 1 --speed-time 120 "$@"; }
-etcd() { etcdctl --cacert $pki/etcd/ca.crt --cert $pki/etcd/peer.crt --key $pki/etcd/peer.key --dial-timeout 15s --command-timeout 20s "$@"; }
+
+etcd() {
+    etcdctl --endpoints "${endpoint:-https://127.0.0.1:2379}" --dial-timeout 15s --command-timeout 15s \
+        --cacert $pki/etcd/ca.crt --cert $pki/etcd/peer.crt --key $pki/etcd/peer.key "$@"
+}
 
 retry() {
     local end=$((SECONDS + 600))
@@ -150,6 +154,7 @@ kind: ClusterConfiguration
 clusterName: "$CLUSTER"
 kubernetesVersion: v$VERSION
 controlPlaneEndpoint: "$ADDRESS:6443"
+certificatesDir: $pki
 encryptionAlgorithm: ECDSA-P256
 networking: {podSubnet: "$POD_RANGE", serviceSubnet: "$SERVICE_RANGE"}
 END
@@ -241,7 +246,7 @@ step_status() {
     row+='{.status.addresses[0].address},{.metadata.labels.topology\.kubernetes\.io/zone}'
     kubectl get nodes --request-timeout 30s -o "jsonpath={range .items[*]}$row{'\n'}{end}" >&3
     etcd member list | tr -d ' ' | while IFS=, read -r _ _ name _ url _; do
-        echo "etcd,$name,$(etcd --endpoints "$url" endpoint health >&2 && echo True)" >&3
+        echo "etcd,$name,$(endpoint=$url etcd endpoint health >&2 && echo True)" >&3
     done
 }
 
