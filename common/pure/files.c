@@ -8,6 +8,7 @@
 #include "atoll/fleet/v1/fleet.atl.h"
 #include "atoll/ha/v1/ha.atl.h"
 #include "atoll/image/v1/catalogue.atl.h"
+#include "atoll/kubernetes/v1/kubernetes.atl.h"
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/recovery/v1/recovery.atl.h"
@@ -50,6 +51,7 @@ static const struct kind {
     {"sdn/route-maps.cfg", &atl_msg_sdn_v1_RouteRule, "id", NULL, false},
     {"sites.cfg", &atl_msg_site_v1_Site, "site", NULL, false},
     {"fleets.cfg", &atl_msg_fleet_v1_Fleet, "fleet", NULL, false},
+    {"kubernetes.cfg", &atl_msg_kubernetes_v1_Cluster, "name", NULL, false},
     {"recovery.cfg", &atl_msg_recovery_v1_Plan, "plan", NULL, false},
 };
 

@@ -68,6 +68,7 @@ const struct atl_link_format atl_link_formats[] = {
     {"sdn/dns.cfg", SECTIONS, NULL, NULL, "DNS server", ATL_OBJECT_DNS_SERVER, "/sdn/dns/"},
     {"sites.cfg", SECTIONS, NULL, NULL, "site", ATL_OBJECT_SITE, "/sites/"},
     {"fleets.cfg", SECTIONS, NULL, NULL, "fleet", ATL_OBJECT_FLEET, "/fleets/"},
+    {"kubernetes.cfg", SECTIONS, NULL, NULL, "Kubernetes cluster", NONE, NULL},
     {"recovery.cfg", SECTIONS, NULL, NULL, "recovery plan", NONE, NULL},
     {0},
 };

@@ -260,8 +260,9 @@ static enum atl_code lead_fleets(struct atl_oneshot *call, ATL_UNUSED const void
     struct leader *leader = atl_arena_new(call->arena, struct leader); /* inspections outlive this function */
     *leader = (struct leader){.call = call, .arena = call->arena};
     ATL_TRY(atl_oneshot_bus(call, &leader->bus, err));
-    leader->cache = atl_tree_cache_open(
-        leader->bus, (const char *const[]){FLEET_FILE, FLEET_FOLDER, "user.cfg", "nodes/", NULL});
+    leader->cache =
+        atl_tree_cache_open(leader->bus, (const char *const[]){FLEET_FILE, FLEET_FOLDER, "kubernetes.cfg",
+                                                               "user.cfg", "nodes/", NULL});
     atl_tree_cache_on_batch(leader->cache, on_tree_batch, leader);
 
     const pid_t parent = getppid();

@@ -146,6 +146,10 @@ static enum atl_code delete_member(struct atl_oneshot *call, const Atoll__Fleet_
     if (member->record->is_base && !in->keep)
         return atl_fail(err, ATL_E_INVALID, "member",
                         "%s is a template; it goes with the last member of its version", in->member);
+    if (atl_text_is(fleet.settings->part_of, in->fleet) && member->record->phase == FLEET_READY &&
+        fleet_row(&fleet)->ready == fleet_is_serving(member))
+        return atl_fail(err, ATL_E_INVALID, "member",
+                        "%s is the last control node; start another, or delete the cluster", in->member);
     if (!in->force && !in->keep)
         ATL_TRY(require_unused(member, err));
 

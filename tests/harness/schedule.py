@@ -49,6 +49,7 @@ REFERENCES = ("common/pure/marks", "common/pure/reference", CONFIG + "core/tree/
 CHANGES = (CONFIG + "changes/", CONFIG + "core/changes/", "common/tree/txn")
 INSTALLER = ("deploy/image/", "tests/support/installer_")
 SITES = ("services/site-agent/", CONFIG + "sites/", "tests/support/sites.py")
+KUBERNETES = ("services/fleet-agent/kubernetes/", "services/fleet-agent/core/kubernetes/", "tests/support/kubernetes")
 LIVES = ("tests/life/",)
 # A change of a file that begins with one of these paths selects the test. So does a change of the test itself.
 FOLDERS: dict[str, tuple[str, ...]] = {
@@ -202,6 +203,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "testbed.identity": IDENTITY,
     "testbed.import_cluster": IMPORT,
     "testbed.import_host": IMPORT,
+    "testbed.kubernetes": KUBERNETES,
     "testbed.launched": (COMPUTE + "launch/", "services/config-store/metrics/"),
     "testbed.move_ct": (*MOVE, COMPUTE + "ct/"),
     "testbed.nemesis": (CONFIG + "tree/", CONFIG + "methods/", "common/etcd/", "common/grpc/"),
@@ -239,6 +241,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "lab.lab_ceph": (WORKER + "ceph/",),
     "lab.lab_network": (SDN + "apply/host/", PACKAGE + "node/ifupdown-hook"),
     "lab.lab_ports": (SDN + "drivers/port_", SDN + "ports/", SDN + "core/ports/"),
+    "lab.lab_kubernetes": KUBERNETES,
     "lab.lab_zones": ZONES,
     "lab.lab_proof": ("services/node-agent/proof/", PACKAGE + "guest-images"),
     "lab.lab_wireguard": (*ZONES, SDN + "drivers/devices"),

@@ -22,7 +22,8 @@ REPORTS = set("""balance changelog config cpusets df graph health index journal 
 # The command line calls these by itself.
 INTERNAL = {"LocalAssertion", "AddAuditEntry"}
 # A site exists before this command, so nobody creates it. The update of a fleet replaces guests, which `set` never does.
-EXCEPTIONS = {"site add", "fleet update"}
+# Other tools for Kubernetes also name this command after its file.
+EXCEPTIONS = {"site add", "fleet update", "kubernetes kubeconfig"}
 SHORT_NOUNS = {"qemu": "vm", "lxc": "ct"}
 
 

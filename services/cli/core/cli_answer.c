@@ -1,4 +1,5 @@
 /* Chooses the format of an answer. */
+#include "atoll/kubernetes/v1/kubernetes.atl.h"
 #include "atoll/site/v1/site.atl.h"
 #include "core/cli_core.h"
 #include "core/cli_data.h"
@@ -33,7 +34,9 @@ enum atl_code cli_answer_text(const struct cli_args *args, const char *json, boo
     if (cli_form_has_text(form) &&
         (is_auto || (form == CLI_FORM_CHILDREN && args->output == CLI_OUTPUT_TABLE)))
         return cli_form_print(form, json, &options, out, err);
-    const bool is_for_pasting = args->command != NULL && args->command->rpc == &atl_rpc_site_v1_Sites_Invite;
+    const bool is_for_pasting =
+        args->command != NULL && (args->command->rpc == &atl_rpc_site_v1_Sites_Invite ||
+                                  args->command->rpc == &atl_rpc_kubernetes_v1_Clusters_IssueKubeconfig);
     if (args->output == CLI_OUTPUT_TABLE || (is_auto && (is_terminal || args->is_link || is_for_pasting)))
         return cli_table(json, args->command->rpc->output, &options, out, err);
     const bool needs_data = form == CLI_FORM_AGENT || (!is_auto && args->output != CLI_OUTPUT_JSON);

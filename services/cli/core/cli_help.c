@@ -37,6 +37,7 @@ static const struct {
     {"ha", "guests under high availability, rules, nodes in maintenance"},
     {"pool", "pools of guests and storages"},
     {"qemu", "virtual machines (also: vm)"},
+    {"kubernetes", "Kubernetes clusters on virtual machines"},
     {"recovery", "plans that bring the guests of another site here"},
     {"replication", "replication jobs; start of a guest from its replica"},
     {"sdn", "zones, vnets, subnets and routing of the software-defined network"},

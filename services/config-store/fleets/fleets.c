@@ -5,13 +5,15 @@
 
 #include "atoll/desktop/v1/desktop.atl.h"
 #include "atoll/fleet/v1/fleet.msg.h"
+#include "atoll/kubernetes/v1/kubernetes.atl.h"
 #include "io/log.h"
 #include "pure/text.h"
 #include "service/forward.h"
 #include "sites/sites.h"
 
-const char *const config_fleet_task_types[] = {"fleetcreate", "fleetscale",  "fleetupdate",
-                                               "fleetresume", "fleetdelete", NULL};
+const char *const config_fleet_task_types[] = {"fleetcreate", "fleetscale", "fleetupdate", "fleetresume",
+                                               "fleetdelete", "kubecreate", "kubescale",   "kubeupgrade",
+                                               "kubevolumes", "kubedelete", NULL};
 const char *const config_member_task_types[] = {"fleetmember", NULL};
 
 struct config_fleets {
@@ -44,8 +46,8 @@ static void on_fleets_tick(void *user)
 struct config_fleets *config_fleets_new(struct config_service *config,
                                         const struct config_service_options *options)
 {
-    static const struct atl_service *const services[] = {&atl_svc_fleet_v1_Fleets,
-                                                         &atl_svc_desktop_v1_Desktops, NULL};
+    static const struct atl_service *const services[] = {
+        &atl_svc_fleet_v1_Fleets, &atl_svc_desktop_v1_Desktops, &atl_svc_kubernetes_v1_Clusters, NULL};
     struct config_fleets *fleets = atl_new0(struct config_fleets);
     fleets->config = config;
     fleets->agent = config_worker_new(config, options, "atoll-fleet-agent", services);
@@ -64,5 +66,7 @@ void config_fleets_free(struct config_fleets **fleets)
 
 const char *config_fleets_program(const struct config_fleets *fleets, const char *type)
 {
-    return atl_text_begins(type, "fleet") ? atl_forwarder_program(fleets->agent) : NULL;
+    return atl_text_begins(type, "fleet") || atl_text_begins(type, "kube")
+               ? atl_forwarder_program(fleets->agent)
+               : NULL;
 }

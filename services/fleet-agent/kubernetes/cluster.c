@@ -8,8 +8,8 @@
 static bool is_whole_cluster(const struct atl_section *section)
 {
     const Atoll__Kubernetes__V1__Cluster *cluster = (const void *)section->message;
-    return cluster != NULL && cluster->name != NULL && cluster->version != NULL && cluster->network != NULL && cluster->address != NULL &&
-           cluster->pod_range != NULL && cluster->service_range != NULL &&
+    return cluster != NULL && cluster->name != NULL && cluster->version != NULL && cluster->network != NULL &&
+           cluster->address != NULL && cluster->pod_range != NULL && cluster->service_range != NULL &&
            atl_validate(&atl_msg_kubernetes_v1_Cluster, &cluster->base, &(struct atl_errors){0}) == ATL_OK;
 }
 
@@ -30,7 +30,10 @@ char *fleet_kube_keys_path(const char *name, struct atl_arena *arena)
 
 Atoll__Kubernetes__V1__VersionList *fleet_kube_list_versions(struct atl_arena *arena)
 {
-    static const struct atl_collection releases = {.path = "versions.cfg", .table = &atl_msg_kubernetes_v1_Version, .noun = "release", .id_field = "version"};
+    static const struct atl_collection releases = {.path = "versions.cfg",
+                                                   .table = &atl_msg_kubernetes_v1_Version,
+                                                   .noun = "release",
+                                                   .id_field = "version"};
     struct atl_objects objects = {.collection = &releases, .arena = arena};
     Atoll__Kubernetes__V1__VersionList *list = pb_kubernetes_version_list_new(arena);
     (void)atl_objects_read(&objects, fleet_kube_versions, strlen(fleet_kube_versions), NULL);
@@ -45,7 +48,8 @@ enum atl_code fleet_kube_check_version(const char *version, struct atl_arena *ar
 {
     if (fleet_kube_find_release(fleet_kube_list_versions(arena), version) != NULL)
         return ATL_OK;
-    return atl_fail(err, ATL_E_INVALID, "version", "%s is not offered; see 'atoll kubernetes version list'", version);
+    return atl_fail(err, ATL_E_INVALID, "version", "%s is not offered; see 'atoll kubernetes version list'",
+                    version);
 }
 
 enum atl_code fleet_kube_read(struct fleet_kube *kube, struct atl_error *err)
@@ -58,17 +62,20 @@ enum atl_code fleet_kube_read(struct fleet_kube *kube, struct atl_error *err)
     return atl_objects_read(&kube->clusters, kube->file.bytes, kube->file.size, err);
 }
 
-static enum atl_code load_fleets(struct fleet_kube *kube, bool of_control, size_t *capacity, struct atl_error *err)
+static enum atl_code load_fleets(struct fleet_kube *kube, bool of_control, size_t *capacity,
+                                 struct atl_error *err)
 {
     for (size_t i = 0; i < kube->world.fleets.count; i++) {
         const Atoll__Fleet__V1__Fleet *settings = fleet_settings_at(&kube->world, i);
-        if (settings == NULL || !atl_text_is(settings->part_of, kube->cluster->name) || atl_text_is(settings->fleet, settings->part_of) != of_control)
+        if (settings == NULL || !atl_text_is(settings->part_of, kube->cluster->name) ||
+            atl_text_is(settings->fleet, settings->part_of) != of_control)
             continue;
         struct fleet *fleet = &kube->fleets[kube->fleet_count++];
         ATL_TRY(fleet_load(&kube->world, settings->fleet, fleet, err));
         for (size_t k = 0; k < fleet->members.count; k++)
             if (!fleet->members.items[k]->record->is_base)
-                ATL_APPEND(fleet->arena, kube->members, kube->member_count, capacity, fleet->members.items[k]);
+                ATL_APPEND(fleet->arena, kube->members, kube->member_count, capacity,
+                           fleet->members.items[k]);
     }
     return ATL_OK;
 }
@@ -90,7 +97,8 @@ enum atl_code fleet_kube_load(struct fleet_kube *kube, const char *name, struct 
         kube->owner = fleet_api_of_owner(kube->call, kube->fleets[0].settings);
 
     ATL_TRY(atl_oneshot_read(kube->call, fleet_path(arena, name, "health"), &kube->health_file, err));
-    kube->health = (void *)atl_unpack(&atl_msg_kubernetes_v1_Health, kube->health_file.bytes, kube->health_file.size, arena);
+    kube->health = (void *)atl_unpack(&atl_msg_kubernetes_v1_Health, kube->health_file.bytes,
+                                      kube->health_file.size, arena);
     kube->health = kube->health ?: pb_kubernetes_health_new(arena);
     return ATL_OK;
 }
@@ -99,7 +107,8 @@ enum atl_code fleet_kube_open(struct fleet_kube *kube, const char *name, struct 
 {
     ATL_TRY(fleet_kube_read(kube, err));
     ATL_TRY(fleet_kube_load(kube, name, err));
-    return kube->is_deleting ? atl_fail(err, ATL_E_STATE, NULL, "cluster '%s' is being deleted", name) : ATL_OK;
+    return kube->is_deleting ? atl_fail(err, ATL_E_STATE, NULL, "cluster '%s' is being deleted", name)
+                             : ATL_OK;
 }
 
 enum atl_code fleet_kube_commit(struct fleet_kube *kube, struct atl_txn *txn, struct atl_error *err)
@@ -122,8 +131,10 @@ bool fleet_kube_has_joined(const struct fleet_member *member)
     return member->record->stage == FLEET_PREPARED && !member->record->is_drained;
 }
 
-const Atoll__Kubernetes__V1__NodeHealth *fleet_kube_health_of(const struct fleet_kube *kube, const struct fleet_member *member)
+const Atoll__Kubernetes__V1__NodeHealth *fleet_kube_health_of(const struct fleet_kube *kube,
+                                                              const struct fleet_member *member)
 {
-    const Atoll__Kubernetes__V1__NodeHealth *node = ATL_FIND_POINTER(kube->health->nodes, kube->health->n_nodes, name, member->record->name);
+    const Atoll__Kubernetes__V1__NodeHealth *node =
+        ATL_FIND_POINTER(kube->health->nodes, kube->health->n_nodes, name, member->record->name);
     return node != NULL && node->joined == member->record->since ? node : NULL;
 }

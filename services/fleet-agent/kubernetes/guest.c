@@ -7,12 +7,14 @@
 
 enum { OUTPUT_MAX = 256 * 1024, LAST_LINES_MAX = 320, LOG_LINES_MAX = 12, LOG_LINE_MAX = 1000 };
 
-static void write_script(const struct fleet_kube *kube, const struct fleet_kube_step *step, struct atl_buf *script)
+static void write_script(const struct fleet_kube *kube, const struct fleet_kube_step *step,
+                         struct atl_buf *script)
 {
     const Atoll__Kubernetes__V1__Cluster *cluster = kube->cluster;
     const char *version = cluster->upgrade_to ?: cluster->version;
     const Atoll__Kubernetes__V1__VersionList *offered = fleet_kube_list_versions(kube->call->arena);
-    const Atoll__Kubernetes__V1__Mirrors *usual = (fleet_kube_find_release(offered, version) ?: offered->entry[0])->mirrors;
+    const Atoll__Kubernetes__V1__Mirrors *usual =
+        (fleet_kube_find_release(offered, version) ?: offered->entry[0])->mirrors;
     const Atoll__Kubernetes__V1__Mirrors *own = cluster->settings->mirrors;
     const struct atl_param variables[] = {
         {"CLUSTER", cluster->name},
@@ -36,20 +38,23 @@ static void write_script(const struct fleet_kube *kube, const struct fleet_kube_
 }
 
 /* It follows a migration, and checks the mark: no other guest may get the cluster's secrets. */
-static enum atl_code call_agent(const struct fleet_kube *kube, const struct fleet_member *member, const char *method,
-                                const struct atl_param *params, json_object **ret_data, struct atl_error *err)
+static enum atl_code call_agent(const struct fleet_kube *kube, const struct fleet_member *member,
+                                const char *method, const struct atl_param *params, json_object **ret_data,
+                                struct atl_error *err)
 {
     struct fleet_guest guest = member->guest;
     fleet_guest_observe(kube->call, member->record, &guest, NULL);
     if (guest.presence != FLEET_PRESENT || !guest.is_running)
-        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s does not run, or its host is silent", member->record->name);
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s does not run, or its host is silent",
+                        member->record->name);
     const enum atl_code code = fleet_guest_call(kube->owner, &guest, method, params, ret_data, err);
     if (code == ATL_OK || code == ATL_E_DENIED)
         return code;
     return atl_fail_at(err, ATL_E_UNAVAILABLE, NULL, member->record->name, err->text, err->coding);
 }
 
-static enum atl_code read_result(struct atl_task *task, const struct fleet_kube_step *step, json_object *result, struct atl_arena *arena, struct atl_error *err)
+static enum atl_code read_result(struct atl_task *task, const struct fleet_kube_step *step,
+                                 json_object *result, struct atl_arena *arena, struct atl_error *err)
 {
     const char *output = atl_json_text(result, "out-data");
     const char *errors = atl_json_text(result, "err-data");
@@ -63,11 +68,15 @@ static enum atl_code read_result(struct atl_task *task, const struct fleet_kube_
 
     const char *line = errors;
     for (int i = 0; task != NULL && i < LOG_LINES_MAX && *line != '\0'; i++, line = atl_text_next_line(line))
-        atl_task_log(task, "  %s", fleet_kube_last_lines(atl_arena_strndup(arena, line, strcspn(line, "\n")), LOG_LINE_MAX, arena));
-    return atl_fail(err, ATL_E_STATE, NULL, "%s failed: %s", step->text, fleet_kube_last_lines(errors, LAST_LINES_MAX, arena));
+        atl_task_log(
+            task, "  %s",
+            fleet_kube_last_lines(atl_arena_strndup(arena, line, strcspn(line, "\n")), LOG_LINE_MAX, arena));
+    return atl_fail(err, ATL_E_STATE, NULL, "%s failed: %s", step->text,
+                    fleet_kube_last_lines(errors, LAST_LINES_MAX, arena));
 }
 
-static enum atl_code await_step(const struct fleet_kube *kube, const struct fleet_kube_step *step, const char *pid, struct atl_error *err)
+static enum atl_code await_step(const struct fleet_kube *kube, const struct fleet_kube_step *step,
+                                const char *pid, struct atl_error *err)
 {
     struct atl_oneshot *call = kube->call;
     struct atl_arena *arena = call->arena;
@@ -76,7 +85,8 @@ static enum atl_code await_step(const struct fleet_kube *kube, const struct flee
     while (atl_wait_pause(&wait)) {
         FLEET_SCOPE(call);
         json_object *result = NULL;
-        const enum atl_code code = call_agent(kube, step->in, "GET /agent/exec-status", FLEET_PARAMS({"pid", pid}), &result, err);
+        const enum atl_code code =
+            call_agent(kube, step->in, "GET /agent/exec-status", FLEET_PARAMS({"pid", pid}), &result, err);
         if (atl_json_number(result, "exited") != 0)
             return read_result(call->task, step, result, arena, err);
         if (code == ATL_OK)
@@ -92,7 +102,8 @@ static enum atl_code await_step(const struct fleet_kube *kube, const struct flee
     return atl_fail(err, ATL_E_STATE, NULL, "%s did not end in time", step->text);
 }
 
-enum atl_code fleet_kube_run(const struct fleet_kube *kube, struct fleet_kube_step step, struct atl_error *err)
+enum atl_code fleet_kube_run(const struct fleet_kube *kube, struct fleet_kube_step step,
+                             struct atl_error *err)
 {
     struct atl_oneshot *call = kube->call;
     step.about = step.about ?: step.in;
@@ -107,6 +118,8 @@ enum atl_code fleet_kube_run(const struct fleet_kube *kube, struct fleet_kube_st
     json_object *process = NULL;
     write_script(kube, &step, &script);
     ATL_TRY(call_agent(kube, step.in, "POST /agent/exec",
-                       FLEET_PARAMS({"command", "/bin/bash"}, {"command", "-s"}, {"command", step.name}, {"input-data", script.data}), &process, err));
+                       FLEET_PARAMS({"command", "/bin/bash"}, {"command", "-s"}, {"command", step.name},
+                                    {"input-data", script.data}),
+                       &process, err));
     return await_step(kube, &step, fleet_number(call, atl_json_number(process, "pid")), err);
 }

@@ -8,7 +8,8 @@ enum { DAY_S = 86400, REPLACE_AFTER_MINUTES = 10, REFRESH_TRIES = 3 };
 
 static void count_nodes(struct fleet_kube *kube)
 {
-    struct fleet_kube_node *nodes = atl_arena_array(kube->call->arena, struct fleet_kube_node, kube->member_count + 1);
+    struct fleet_kube_node *nodes =
+        atl_arena_array(kube->call->arena, struct fleet_kube_node, kube->member_count + 1);
     kube->census = (struct fleet_kube_census){.nodes = nodes, .now = atl_clock_wall_seconds()};
     for (size_t i = 0; i < kube->member_count; i++) {
         const struct fleet_member *member = kube->members[i];
@@ -18,7 +19,8 @@ static void count_nodes(struct fleet_kube *kube)
                 .name = member->record->name,
                 .joined = member->record->since,
                 .is_control = i < kube->control_count,
-                .is_watched = guest->presence == FLEET_PRESENT && !guest->is_locked && !guest->is_resting && kube->cluster->upgrade_to == NULL,
+                .is_watched = guest->presence == FLEET_PRESENT && !guest->is_locked && !guest->is_resting &&
+                              kube->cluster->upgrade_to == NULL,
             };
     }
 }
@@ -31,9 +33,11 @@ enum atl_code fleet_kube_survey(struct fleet_kube *kube, struct atl_error *err)
     kube->speaker = NULL;
     for (size_t i = 0; i < kube->control_count && kube->speaker == NULL; i++) {
         const struct fleet_member *member = kube->members[i];
-        const bool is_own = kube->job != NULL && atl_text_is(kube->job->member.record->mark, member->record->mark);
+        const bool is_own =
+            kube->job != NULL && atl_text_is(kube->job->member.record->mark, member->record->mark);
         if (!is_own && fleet_kube_has_joined(member) && member->guest.presence == FLEET_PRESENT &&
-            FLEET_KUBE_RUN(kube, &cause, "status", "listing the nodes", .in = member, .ret_output = &report, .limit = 90 * ATL_SECOND) == ATL_OK)
+            FLEET_KUBE_RUN(kube, &cause, "status", "listing the nodes", .in = member, .ret_output = &report,
+                           .limit = 90 * ATL_SECOND) == ATL_OK)
             kube->speaker = member;
     }
     count_nodes(kube);
@@ -75,7 +79,9 @@ enum atl_code fleet_kube_refresh(struct atl_oneshot *call, const char *name, str
 static enum atl_code retire_dead_node(const struct fleet_kube *kube, struct atl_error *err)
 {
     const Atoll__Kubernetes__V1__Settings *settings = kube->cluster->settings;
-    const char *name = fleet_kube_find_dead(kube->health, &kube->census, settings->has_replace_after ? settings->replace_after : REPLACE_AFTER_MINUTES);
+    const char *name =
+        fleet_kube_find_dead(kube->health, &kube->census,
+                             settings->has_replace_after ? settings->replace_after : REPLACE_AFTER_MINUTES);
     for (size_t i = 0; i < kube->fleet_count; i++)
         if (name == NULL || !fleet_is_settled(&kube->fleets[i]) || kube->fleets[i].head->is_paused)
             return ATL_OK;
@@ -95,8 +101,10 @@ static enum atl_code label_moved_node(const struct fleet_kube *kube, struct atl_
     for (size_t i = 0; i < kube->member_count; i++) {
         const struct fleet_member *member = kube->members[i];
         const Atoll__Kubernetes__V1__NodeHealth *node = fleet_kube_health_of(kube, member);
-        if (node != NULL && node->is_ready && fleet_is_serving(member) && !atl_text_is(node->zone, member->guest.node))
-            return FLEET_KUBE_RUN(kube, err, "label", "setting the zone", .in = kube->speaker, .about = member, .limit = ATL_MINUTE);
+        if (node != NULL && node->is_ready && fleet_is_serving(member) &&
+            !atl_text_is(node->zone, member->guest.node))
+            return FLEET_KUBE_RUN(kube, err, "label", "setting the zone", .in = kube->speaker,
+                                  .about = member, .limit = ATL_MINUTE);
     }
     return ATL_OK;
 }
@@ -104,12 +112,14 @@ static enum atl_code label_moved_node(const struct fleet_kube *kube, struct atl_
 /* Expired certificates may be the reason why no control node answers. */
 static enum atl_code renew_certificates(const struct fleet_kube *kube, struct atl_error *err)
 {
-    if (kube->census.now - kube->health->certificates_checked < DAY_S || fleet_kube_require_no_upgrade(kube, NULL) != ATL_OK)
+    if (kube->census.now - kube->health->certificates_checked < DAY_S ||
+        fleet_kube_require_no_upgrade(kube, NULL) != ATL_OK)
         return ATL_OK;
     for (size_t i = 0; i < kube->control_count; i++) {
         if (!fleet_is_serving(kube->members[i]))
             continue;
-        const enum atl_code code = FLEET_KUBE_RUN(kube, err, "renew", "renewing the certificates", .in = kube->members[i], .limit = 3 * ATL_MINUTE);
+        const enum atl_code code = FLEET_KUBE_RUN(kube, err, "renew", "renewing the certificates",
+                                                  .in = kube->members[i], .limit = 3 * ATL_MINUTE);
         if (code != ATL_OK && !fleet_is_silence(code))
             return code;
     }

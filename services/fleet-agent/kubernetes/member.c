@@ -33,12 +33,14 @@ static enum atl_code configure_node(struct fleet_job *job, struct atl_error *err
     struct node_job node;
     ATL_TRY(open_node(job, &node, err));
     ATL_TRY(fleet_kube_pin_address(&node.kube, &job->member.guest, err));
-    return fleet_guest_call(job->owner, &job->member.guest, "PUT /config", FLEET_PARAMS({"onboot", "1"}), NULL, err);
+    return fleet_guest_call(job->owner, &job->member.guest, "PUT /config", FLEET_PARAMS({"onboot", "1"}),
+                            NULL, err);
 }
 
 static enum atl_code await_agent(struct fleet_job *job, struct atl_error *err)
 {
-    struct atl_wait wait = atl_wait_begin((job->settings->policy->ready_timeout ?: AGENT_LIMIT_S) * ATL_SECOND, 2 * ATL_SECOND);
+    struct atl_wait wait =
+        atl_wait_begin((job->settings->policy->ready_timeout ?: AGENT_LIMIT_S) * ATL_SECOND, 2 * ATL_SECOND);
     atl_task_progress(job->call->task, 0.5, "waiting for cloud-init to install the guest agent");
     do {
         FLEET_SCOPE(job->call);
@@ -51,7 +53,8 @@ static enum atl_code await_agent(struct fleet_job *job, struct atl_error *err)
             return code;
         ATL_TRY(fleet_job_check(job, err));
     } while (atl_wait_pause(&wait));
-    return atl_fail(err, ATL_E_STATE, NULL, "the guest agent did not start; check that the network reaches Debian's packages");
+    return atl_fail(err, ATL_E_STATE, NULL,
+                    "the guest agent did not start; check that the network reaches Debian's packages");
 }
 
 static enum atl_code save_keys(struct node_job *node, struct atl_error *err)
@@ -59,7 +62,8 @@ static enum atl_code save_keys(struct node_job *node, struct atl_error *err)
     const char *keys = "";
     if (!node->is_control || node->keys.size > 0)
         return ATL_OK;
-    ATL_TRY(FLEET_KUBE_RUN(&node->kube, err, "keys", "reading the keys", .in = node->kube.speaker, .ret_output = &keys));
+    ATL_TRY(FLEET_KUBE_RUN(&node->kube, err, "keys", "reading the keys", .in = node->kube.speaker,
+                           .ret_output = &keys));
     if (keys[0] == '\0' || strlen(keys) > KEYS_MAX)
         return atl_fail(err, ATL_E_STATE, NULL, "the control node gave no usable keys");
     ATL_TRY(atl_oneshot_write(node->kube.call, &node->keys, keys, err));
@@ -75,9 +79,12 @@ static enum atl_code enter_cluster(struct node_job *node, struct atl_error *err)
 
     ATL_TRY(fleet_kube_survey(kube, err));
     ATL_TRY(save_keys(node, err));
-    ATL_TRY(FLEET_KUBE_RUN(kube, err, "invite", "creating a join token", .in = kube->speaker, .about = node->self, .ret_output = &invitation));
-    const char *keys = node->is_control ? atl_arena_strndup(kube->call->arena, node->keys.bytes, node->keys.size) : "";
-    return FLEET_KUBE_RUN(kube, err, "join", "kubeadm join", .in = node->self, .done = 0.65, .variables = FLEET_PARAMS({"INVITATION", invitation}, {"KEYS", keys}));
+    ATL_TRY(FLEET_KUBE_RUN(kube, err, "invite", "creating a join token", .in = kube->speaker,
+                           .about = node->self, .ret_output = &invitation));
+    const char *keys =
+        node->is_control ? atl_arena_strndup(kube->call->arena, node->keys.bytes, node->keys.size) : "";
+    return FLEET_KUBE_RUN(kube, err, "join", "kubeadm join", .in = node->self, .done = 0.65,
+                          .variables = FLEET_PARAMS({"INVITATION", invitation}, {"KEYS", keys}));
 }
 
 static enum atl_code connect_pods(struct node_job *node, struct atl_error *err)
@@ -87,10 +94,12 @@ static enum atl_code connect_pods(struct node_job *node, struct atl_error *err)
         kube->speaker = node->self;
     if (atl_text_is(kube->cluster->pod_network, "none"))
         return ATL_OK;
-    ATL_TRY(FLEET_KUBE_RUN(kube, err, "network", "setting up the pod network", .in = node->self, .done = 0.7));
+    ATL_TRY(
+        FLEET_KUBE_RUN(kube, err, "network", "setting up the pod network", .in = node->self, .done = 0.7));
     if (kube->speaker == NULL)
         ATL_TRY(fleet_kube_survey(kube, err));
-    return FLEET_KUBE_RUN(kube, err, "await", "waiting for Ready", .in = kube->speaker, .about = node->self, .done = 0.75);
+    return FLEET_KUBE_RUN(kube, err, "await", "waiting for Ready", .in = kube->speaker, .about = node->self,
+                          .done = 0.75);
 }
 
 /* The keys come last. Until then, the successor of a failed first node begins anew. */
@@ -101,8 +110,10 @@ static enum atl_code prepare_node(struct fleet_job *job, struct atl_error *err)
     ATL_TRY(await_agent(job, err));
     ATL_TRY(open_node(job, &node, err));
     ATL_TRY(fleet_kube_grant(&node.kube, "/vms/", fleet_number(job->call, job->member.record->vmid), err));
-    ATL_TRY(FLEET_KUBE_RUN(&node.kube, err, "packages", "installing containerd", .in = node.self, .done = 0.55));
-    ATL_TRY(FLEET_KUBE_RUN(&node.kube, err, "install", "installing Kubernetes", .in = node.self, .done = 0.6, .ret_output = &state));
+    ATL_TRY(
+        FLEET_KUBE_RUN(&node.kube, err, "packages", "installing containerd", .in = node.self, .done = 0.55));
+    ATL_TRY(FLEET_KUBE_RUN(&node.kube, err, "install", "installing Kubernetes", .in = node.self, .done = 0.6,
+                           .ret_output = &state));
     if (!atl_text_is(state, "joined\n"))
         ATL_TRY(enter_cluster(&node, err));
     ATL_TRY(connect_pods(&node, err));
@@ -125,11 +136,13 @@ static enum atl_code leave_cluster(struct fleet_job *job, bool drains, struct at
     ATL_TRY(fleet_kube_survey(kube, err));
     const Atoll__Kubernetes__V1__NodeHealth *health = fleet_kube_health_of(kube, node.self);
     if (drains && health != NULL && health->is_ready && node.self->guest.is_running)
-        ATL_TRY(FLEET_KUBE_RUN(kube, err, "drain", "moving the pods away", .in = kube->speaker, .about = node.self, .done = 0.75));
+        ATL_TRY(FLEET_KUBE_RUN(kube, err, "drain", "moving the pods away", .in = kube->speaker,
+                               .about = node.self, .done = 0.75));
     /* Kubernetes gives the volumes of a deleted node to others, so a worker must have stopped by then. */
     if (drains && !node.is_control)
         return ATL_OK;
-    return FLEET_KUBE_RUN(kube, err, "forget", "leaving the cluster", .in = kube->speaker, .about = node.self, .done = 0.75);
+    return FLEET_KUBE_RUN(kube, err, "forget", "leaving the cluster", .in = kube->speaker, .about = node.self,
+                          .done = 0.75);
 }
 
 static enum atl_code drain_node(struct fleet_job *job, struct atl_error *err)
@@ -143,7 +156,8 @@ static enum atl_code drain_node(struct fleet_job *job, struct atl_error *err)
         return ATL_OK;
     atl_task_log(job->call->task, "detaching %s", drives);
     /* A dead guest releases no drive. Its deletion spares these volumes, too. */
-    if (fleet_guest_call(job->owner, guest, "PUT /config", FLEET_PARAMS({"delete", drives}), NULL, &cause) != ATL_OK)
+    if (fleet_guest_call(job->owner, guest, "PUT /config", FLEET_PARAMS({"delete", drives}), NULL, &cause) !=
+        ATL_OK)
         atl_oneshot_warn(job->call, cause.text);
     return ATL_OK;
 }
@@ -173,11 +187,13 @@ static void shape_fleet(struct fleet_world *world, struct fleet *fleet)
     }
 
     const Atoll__Kubernetes__V1__Cluster *cluster = (const void *)section->message;
-    if (!atl_text_is(cluster->upgrade_to ?: cluster->version, cluster->version) || fleet_load(world, name, &control, NULL) != ATL_OK)
+    if (!atl_text_is(cluster->upgrade_to ?: cluster->version, cluster->version) ||
+        fleet_load(world, name, &control, NULL) != ATL_OK)
         return;
     fleet->is_held = !fleet->is_serial;
     for (size_t i = 0; i < control.members.count; i++)
-        fleet->is_held &= control.members.items[i]->record->is_base || !fleet_kube_has_joined(control.members.items[i]);
+        fleet->is_held &=
+            control.members.items[i]->record->is_base || !fleet_kube_has_joined(control.members.items[i]);
 }
 
 const struct fleet_kind fleet_kube_kind = {

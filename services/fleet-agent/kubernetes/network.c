@@ -4,7 +4,7 @@
 #include "pure/text.h"
 
 #define DEFAULT_NETWORK "kube"
-#define DEFAULT_SUBNET "10.243.0.0/22"
+#define DEFAULT_SUBNET  "10.243.0.0/22"
 
 struct subnet {
     const char *cidr;
@@ -22,14 +22,23 @@ static enum atl_code read_subnet(const struct fleet_kube *kube, struct subnet *s
     ATL_TRY(fleet_call(root, "GET /cluster/sdn/subnets", FLEET_PARAMS({"running", "1"}), &subnets, err));
     for (size_t i = 0; i < atl_json_length(subnets); i++) {
         json_object *row = atl_json_at(subnets, i);
-        *subnet = (struct subnet){.cidr = atl_json_text(row, "cidr"), .gateway = atl_json_text(row, "gateway"), .zone = atl_json_text(row, "zone")};
-        if (!atl_text_is(atl_json_text(row, "vnet"), kube->cluster->network) || strchr(subnet->gateway, '.') == NULL || atl_json_item(row, "dhcp-range", 0) == NULL)
+        *subnet = (struct subnet){.cidr = atl_json_text(row, "cidr"),
+                                  .gateway = atl_json_text(row, "gateway"),
+                                  .zone = atl_json_text(row, "zone")};
+        if (!atl_text_is(atl_json_text(row, "vnet"), kube->cluster->network) ||
+            strchr(subnet->gateway, '.') == NULL || atl_json_item(row, "dhcp-range", 0) == NULL)
             continue;
-        ATL_TRY(fleet_call(root, "GET /cluster/sdn/zones/{zone}", FLEET_PARAMS({"zone", subnet->zone}, {"running", "1"}), &zone, err));
+        ATL_TRY(fleet_call(root, "GET /cluster/sdn/zones/{zone}",
+                           FLEET_PARAMS({"zone", subnet->zone}, {"running", "1"}), &zone, err));
         subnet->has_dhcp = atl_json_get(zone, "dhcp") != NULL;
-        return fleet_call(root, "GET /cluster/sdn/ipams/{ipam}/status", FLEET_PARAMS({"ipam", atl_json_trimmed(zone, "ipam", kube->call->arena) ?: "pve"}), &subnet->entries, err);
+        return fleet_call(root, "GET /cluster/sdn/ipams/{ipam}/status",
+                          FLEET_PARAMS({"ipam", atl_json_trimmed(zone, "ipam", kube->call->arena) ?: "pve"}),
+                          &subnet->entries, err);
     }
-    (void)atl_fail(err, ATL_E_INVALID, "network", "'%s' is no vnet with an IPv4 subnet that has a gateway and a dhcp-range; 'atoll network create' makes one", kube->cluster->network);
+    (void)atl_fail(err, ATL_E_INVALID, "network",
+                   "'%s' is no vnet with an IPv4 subnet that has a gateway and a dhcp-range; 'atoll network "
+                   "create' makes one",
+                   kube->cluster->network);
     return ATL_E_INVALID;
 }
 
@@ -37,7 +46,8 @@ static json_object *find_entry(const struct subnet *subnet, const char *key, con
 {
     for (size_t i = 0; i < atl_json_length(subnet->entries); i++) {
         json_object *entry = atl_json_at(subnet->entries, i);
-        if (atl_text_is(atl_json_text(entry, "zone"), subnet->zone) && atl_text_is(atl_json_text(entry, "subnet"), subnet->cidr) &&
+        if (atl_text_is(atl_json_text(entry, "zone"), subnet->zone) &&
+            atl_text_is(atl_json_text(entry, "subnet"), subnet->cidr) &&
             atl_text_is(json_object_get_string(atl_json_get(entry, key)), value))
             return entry;
     }
@@ -57,8 +67,10 @@ enum atl_code fleet_kube_choose_network(struct fleet_kube *kube, struct atl_erro
         return code;
 
     ATL_TRY(fleet_kube_check_ranges(kube->cluster, DEFAULT_SUBNET, err));
-    if (fleet_call(kube->owner, "POST /cluster/sdn/networks", FLEET_PARAMS({"name", DEFAULT_NETWORK}, {"cidr", DEFAULT_SUBNET}), &upid, err) != ATL_OK)
-        return atl_fail_from(err, err, "cannot create the network " DEFAULT_NETWORK ", so name another: %s", err->text);
+    if (fleet_call(kube->owner, "POST /cluster/sdn/networks",
+                   FLEET_PARAMS({"name", DEFAULT_NETWORK}, {"cidr", DEFAULT_SUBNET}), &upid, err) != ATL_OK)
+        return atl_fail_from(err, err, "cannot create the network " DEFAULT_NETWORK ", so name another: %s",
+                             err->text);
     return fleet_task_wait(kube->call, json_object_get_string(upid), err);
 }
 
@@ -66,12 +78,14 @@ static bool is_free(const struct fleet_kube *kube, const struct subnet *subnet, 
 {
     for (size_t i = 0; i < kube->clusters.count; i++) {
         const Atoll__Kubernetes__V1__Cluster *other = (const void *)kube->clusters.items[i].message;
-        if (other != NULL && other != kube->cluster && atl_text_is(other->network, kube->cluster->network) && fleet_kube_addresses_clash(other->address ?: "", address))
+        if (other != NULL && other != kube->cluster && atl_text_is(other->network, kube->cluster->network) &&
+            fleet_kube_addresses_clash(other->address ?: "", address))
             return false;
     }
     const struct atl_cidr network = atl_cidr_of(subnet->cidr);
     const struct atl_cidr wanted = atl_cidr_of(address);
-    return atl_cidr_contains(&network, &wanted) && !atl_text_ends(address, ".0") && find_entry(subnet, "ip", address) == NULL;
+    return atl_cidr_contains(&network, &wanted) && !atl_text_ends(address, ".0") &&
+           find_entry(subnet, "ip", address) == NULL;
 }
 
 enum atl_code fleet_kube_reserve_address(struct fleet_kube *kube, struct atl_error *err)
@@ -86,8 +100,13 @@ enum atl_code fleet_kube_reserve_address(struct fleet_kube *kube, struct atl_err
             pb_kubernetes_cluster_copy_address(cluster, kube->call->arena, address.text);
     }
     if (cluster->address == NULL || !is_free(kube, &subnet, cluster->address))
-        return atl_fail(err, ATL_E_INVALID, "address", "name a free address in %s; its last number must differ from 0 and from those of other clusters", subnet.cidr);
-    return fleet_call(kube->owner, "POST /cluster/sdn/vnets/{vnet}/ips", FLEET_PARAMS({"vnet", cluster->network}, {"zone", subnet.zone}, {"ip", cluster->address}), NULL, err);
+        return atl_fail(
+            err, ATL_E_INVALID, "address",
+            "name a free address in %s; its last number must differ from 0 and from those of other clusters",
+            subnet.cidr);
+    return fleet_call(
+        kube->owner, "POST /cluster/sdn/vnets/{vnet}/ips",
+        FLEET_PARAMS({"vnet", cluster->network}, {"zone", subnet.zone}, {"ip", cluster->address}), NULL, err);
 }
 
 enum atl_code fleet_kube_release_address(const struct fleet_kube *kube, struct atl_error *err)
@@ -99,10 +118,14 @@ enum atl_code fleet_kube_release_address(const struct fleet_kube *kube, struct a
     json_object *entry = find_entry(&subnet, "ip", kube->cluster->address);
     if (entry == NULL || atl_json_get(entry, "mac") != NULL) /* an earlier attempt has released it */
         return ATL_OK;
-    return fleet_call(kube->owner, "DELETE /cluster/sdn/vnets/{vnet}/ips", FLEET_PARAMS({"vnet", kube->cluster->network}, {"zone", subnet.zone}, {"ip", kube->cluster->address}), NULL, err);
+    return fleet_call(
+        kube->owner, "DELETE /cluster/sdn/vnets/{vnet}/ips",
+        FLEET_PARAMS({"vnet", kube->cluster->network}, {"zone", subnet.zone}, {"ip", kube->cluster->address}),
+        NULL, err);
 }
 
-enum atl_code fleet_kube_pin_address(const struct fleet_kube *kube, const struct fleet_guest *guest, struct atl_error *err)
+enum atl_code fleet_kube_pin_address(const struct fleet_kube *kube, const struct fleet_guest *guest,
+                                     struct atl_error *err)
 {
     struct subnet subnet;
     ATL_TRY(read_subnet(kube, &subnet, err));
@@ -111,6 +134,8 @@ enum atl_code fleet_kube_pin_address(const struct fleet_kube *kube, const struct
     json_object *entry = find_entry(&subnet, "vmid", fleet_number(kube->call, guest->vmid));
     if (entry == NULL)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "it waits for an address in %s", subnet.cidr);
-    const char *setting = atl_arena_format(kube->call->arena, "ip=%s/%s,gw=%s", atl_json_text(entry, "ip"), atl_path_name(subnet.cidr), subnet.gateway);
-    return fleet_guest_call(kube->owner, guest, "PUT /config", FLEET_PARAMS({"ipconfig0", setting}), NULL, err);
+    const char *setting = atl_arena_format(kube->call->arena, "ip=%s/%s,gw=%s", atl_json_text(entry, "ip"),
+                                           atl_path_name(subnet.cidr), subnet.gateway);
+    return fleet_guest_call(kube->owner, guest, "PUT /config", FLEET_PARAMS({"ipconfig0", setting}), NULL,
+                            err);
 }

@@ -49,7 +49,10 @@ install_programs() {
     done
 }
 
-choose_registry() { put /etc/containerd/certs.d/registry.k8s.io/hosts.toml <<<"server = \"$REGISTRY\""; }
+# containerd 1 ignores the file unless it has a table of hosts.
+choose_registry() {
+    printf 'server = "%s"\n[host."%s"]\n' "$REGISTRY" "$REGISTRY" | put /etc/containerd/certs.d/registry.k8s.io/hosts.toml
+}
 
 step_packages() {
     local packages=(ca-certificates curl openssl iptables containerd containernetworking-plugins)
@@ -345,7 +348,8 @@ END
 finish() {
     local code=$?
     if ((code != 0)); then
-        tail -n 12 "$log" | sed -E 's/\b[a-z0-9]{6}\.[a-z0-9]{16}\b/TOKEN/g' >&4
+        sed '/^To see the stack trace\|If you know what you are doing/d' "$log" | tail -n 12 |
+            sed -E 's/\b[a-z0-9]{6}\.[a-z0-9]{16}\b/TOKEN/g' >&4
         cp "$log" $state/failure.log
     fi
     rm "$log"

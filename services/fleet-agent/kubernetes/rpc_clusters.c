@@ -11,23 +11,31 @@ static enum atl_code check_control_count(const struct fleet_kube *kube, uint32_t
     if (count % 2 == 0)
         return atl_fail(err, ATL_E_INVALID, "control-nodes", "etcd needs 1, 3 or 5 control nodes");
     if (count > kube->world.node_count)
-        atl_oneshot_warn(kube->call, "there are fewer hosts than control nodes, so some of these share a host");
+        atl_oneshot_warn(kube->call,
+                         "there are fewer hosts than control nodes, so some of these share a host");
     return ATL_OK;
 }
 
 /* group NULL: the control nodes. */
-static enum atl_code add_fleet(struct fleet_kube *kube, const char *group, Atoll__Fleet__V1__CreateRequest request, struct atl_txn *txn, struct atl_error *err)
+static enum atl_code add_fleet(struct fleet_kube *kube, const char *group,
+                               Atoll__Fleet__V1__CreateRequest request, struct atl_txn *txn,
+                               struct atl_error *err)
 {
     struct atl_arena *arena = kube->call->arena;
     char *name = kube->cluster->name;
     if (atl_text_is(group, "control") || atl_text_is(group, "worker") || kube->fleet_count > GROUPS_MAX)
-        return atl_fail(err, ATL_E_INVALID, "group", "a cluster has at most %d groups, and none is named control or worker", GROUPS_MAX);
+        return atl_fail(err, ATL_E_INVALID, "group",
+                        "a cluster has at most %d groups, and none is named control or worker", GROUPS_MAX);
     request.fleet = group != NULL ? atl_arena_format(arena, "%s-%s", name, group) : name;
     request.blueprint->name_pattern = atl_arena_format(arena, "%s-%s-?", name, atl_text_is(group, "workers") ? "worker" : group ?: "control");
-    struct atl_change change = {.verb = ATL_POST, .table = &atl_msg_fleet_v1_CreateRequest, .input = &request.base, .type = "kubernetes"};
+    struct atl_change change = {.verb = ATL_POST,
+                                .table = &atl_msg_fleet_v1_CreateRequest,
+                                .input = &request.base,
+                                .type = "kubernetes"};
     const enum atl_code code = fleet_define(&kube->world, &change, txn, err);
     if (code != ATL_OK)
-        return atl_fail_as(err, code, atl_text_is(err->field, "from") ? "image" : NULL, err->text, err->coding);
+        return atl_fail_as(err, code, atl_text_is(err->field, "from") ? "image" : NULL, err->text,
+                           err->coding);
 
     Atoll__Fleet__V1__Fleet *settings = change.after;
     settings->part_of = name;
@@ -36,7 +44,8 @@ static enum atl_code add_fleet(struct fleet_kube *kube, const char *group, Atoll
     return ATL_OK;
 }
 
-static enum atl_code add_first_fleets(struct fleet_kube *kube, const Atoll__Kubernetes__V1__CreateRequest *in, struct atl_txn *txn, struct atl_error *err)
+static enum atl_code add_first_fleets(struct fleet_kube *kube, const Atoll__Kubernetes__V1__CreateRequest *in,
+                                      struct atl_txn *txn, struct atl_error *err)
 {
     Atoll__Fleet__V1__CreateRequest request = pb_fleet_create_request();
     request.blueprint = pb_fleet_blueprint_new(kube->call->arena);
@@ -64,13 +73,15 @@ static enum atl_code add_first_fleets(struct fleet_kube *kube, const Atoll__Kube
 static enum atl_code delete_keys(const struct fleet_kube *kube, struct atl_txn *txn, struct atl_error *err)
 {
     struct atl_file keys;
-    ATL_TRY(atl_oneshot_read(kube->call, fleet_kube_keys_path(kube->cluster->name, kube->call->arena), &keys, err));
+    ATL_TRY(atl_oneshot_read(kube->call, fleet_kube_keys_path(kube->cluster->name, kube->call->arena), &keys,
+                             err));
     if (!atl_oneshot_is_absent(&keys))
         atl_oneshot_put(txn, &keys, NULL);
     return ATL_OK;
 }
 
-static enum atl_code add_section(struct fleet_kube *kube, const Atoll__Kubernetes__V1__CreateRequest *in, struct atl_error *err)
+static enum atl_code add_section(struct fleet_kube *kube, const Atoll__Kubernetes__V1__CreateRequest *in,
+                                 struct atl_error *err)
 {
     struct atl_change change = {.verb = ATL_POST, .table = kube->call->rpc->input, .input = &in->base};
     ATL_TRY(check_control_count(kube, in->control_nodes ?: 1, err));
@@ -82,7 +93,8 @@ static enum atl_code add_section(struct fleet_kube *kube, const Atoll__Kubernete
     return fleet_kube_check_version(kube->cluster->version, kube->call->arena, err);
 }
 
-static enum atl_code create_cluster(struct atl_oneshot *call, const Atoll__Kubernetes__V1__CreateRequest *in, struct atl_error *err)
+static enum atl_code create_cluster(struct atl_oneshot *call, const Atoll__Kubernetes__V1__CreateRequest *in,
+                                    struct atl_error *err)
 {
     struct fleet_kube kube = {.call = call};
     ATL_TXN_AT_EXIT struct atl_txn txn;
@@ -102,7 +114,8 @@ static enum atl_code create_cluster(struct atl_oneshot *call, const Atoll__Kuber
     return code;
 }
 
-static enum atl_code follow_cluster(struct atl_oneshot *call, ATL_UNUSED const void *in, struct atl_error *err)
+static enum atl_code follow_cluster(struct atl_oneshot *call, ATL_UNUSED const void *in,
+                                    struct atl_error *err)
 {
     struct fleet_kube kube = {.call = call};
     ATL_TRY(fleet_kube_open(&kube, atl_task_parts(call->task)->id, err));
@@ -111,23 +124,31 @@ static enum atl_code follow_cluster(struct atl_oneshot *call, ATL_UNUSED const v
     return fleet_kube_refresh(call, kube.cluster->name, err);
 }
 
-static enum atl_code update_cluster(struct atl_oneshot *call, const Atoll__Kubernetes__V1__UpdateRequest *in, struct atl_error *err)
+static enum atl_code update_cluster(struct atl_oneshot *call, const Atoll__Kubernetes__V1__UpdateRequest *in,
+                                    struct atl_error *err)
 {
     struct fleet_kube kube = {.call = call};
     ATL_TRY(fleet_kube_open(&kube, in->name, err));
-    ATL_TRY(atl_objects_change(&kube.clusters, &(struct atl_change){.verb = ATL_PUT, .table = call->rpc->input, .input = &in->base}, err));
+    ATL_TRY(atl_objects_change(
+        &kube.clusters, &(struct atl_change){.verb = ATL_PUT, .table = call->rpc->input, .input = &in->base},
+        err));
     return fleet_kube_commit(&kube, NULL, err);
 }
 
 /* --- scaling --- */
 
-static enum atl_code scale_workers(struct fleet_kube *kube, const Atoll__Kubernetes__V1__ScaleRequest *in, struct atl_txn *txn, struct atl_error *err)
+static enum atl_code scale_workers(struct fleet_kube *kube, const Atoll__Kubernetes__V1__ScaleRequest *in,
+                                   struct atl_txn *txn, struct atl_error *err)
 {
     const char *group = in->group ?: "workers";
-    Atoll__Fleet__V1__Fleet *settings = atl_objects_get(&kube->world.fleets, atl_arena_format(kube->call->arena, "%s-%s", in->name, group));
+    Atoll__Fleet__V1__Fleet *settings =
+        atl_objects_get(&kube->world.fleets, atl_arena_format(kube->call->arena, "%s-%s", in->name, group));
     if (settings != NULL && atl_text_is(settings->part_of, in->name)) {
         settings->count = in->workers;
-        return in->has_cores || in->has_memory ? atl_fail(err, ATL_E_INVALID, "group", "a group keeps the size of its workers; name a new one") : ATL_OK;
+        return in->has_cores || in->has_memory
+                   ? atl_fail(err, ATL_E_INVALID, "group",
+                              "a group keeps the size of its workers; name a new one")
+                   : ATL_OK;
     }
 
     const Atoll__Fleet__V1__Fleet *control = kube->fleets[0].settings;
@@ -153,7 +174,8 @@ static void resume_fleets(const struct fleet_kube *kube, bool is_deleting, struc
     kube->call->task_id = kube->cluster->name;
 }
 
-static enum atl_code scale_cluster(struct atl_oneshot *call, const Atoll__Kubernetes__V1__ScaleRequest *in, struct atl_error *err)
+static enum atl_code scale_cluster(struct atl_oneshot *call, const Atoll__Kubernetes__V1__ScaleRequest *in,
+                                   struct atl_error *err)
 {
     struct fleet_kube kube = {.call = call};
     ATL_TXN_AT_EXIT struct atl_txn txn;
@@ -175,7 +197,8 @@ static enum atl_code scale_cluster(struct atl_oneshot *call, const Atoll__Kubern
 
 /* --- deletion --- */
 
-static enum atl_code begin_deletion(struct atl_oneshot *call, const Atoll__Kubernetes__V1__ClusterRequest *in, struct atl_error *err)
+static enum atl_code begin_deletion(struct atl_oneshot *call, const Atoll__Kubernetes__V1__ClusterRequest *in,
+                                    struct atl_error *err)
 {
     struct fleet_kube kube = {.call = call};
     ATL_TXN_AT_EXIT struct atl_txn txn;
@@ -186,7 +209,8 @@ static enum atl_code begin_deletion(struct atl_oneshot *call, const Atoll__Kuber
     return fleet_kube_commit(&kube, &txn, err);
 }
 
-static enum atl_code delete_cluster(struct atl_oneshot *call, const Atoll__Kubernetes__V1__ClusterRequest *in, struct atl_error *err)
+static enum atl_code delete_cluster(struct atl_oneshot *call, const Atoll__Kubernetes__V1__ClusterRequest *in,
+                                    struct atl_error *err)
 {
     struct fleet_kube kube = {.call = call};
     ATL_TXN_AT_EXIT struct atl_txn txn;
@@ -199,12 +223,17 @@ static enum atl_code delete_cluster(struct atl_oneshot *call, const Atoll__Kuber
     ATL_TRY(fleet_kube_release_address(&kube, err));
 
     ATL_TRY(fleet_kube_read(&kube, err));
-    ATL_TRY(atl_objects_change(&kube.clusters, &(struct atl_change){.verb = ATL_DELETE, .table = call->rpc->input, .input = &in->base}, err));
+    ATL_TRY(atl_objects_change(
+        &kube.clusters,
+        &(struct atl_change){.verb = ATL_DELETE, .table = call->rpc->input, .input = &in->base}, err));
     ATL_TRY(delete_keys(&kube, &txn, err));
     return fleet_kube_commit(&kube, &txn, err);
 }
 
-ATL_ONESHOT(kubernetes_v1_Clusters_Create) = {.answer = create_cluster, .task_type = "kubecreate", .work_any = follow_cluster};
+ATL_ONESHOT(kubernetes_v1_Clusters_Create) = {
+    .answer = create_cluster, .task_type = "kubecreate", .work_any = follow_cluster};
 ATL_ONESHOT(kubernetes_v1_Clusters_Update) = {.answer = update_cluster};
-ATL_ONESHOT(kubernetes_v1_Clusters_Scale) = {.answer = scale_cluster, .task_type = "kubescale", .work_any = follow_cluster};
-ATL_ONESHOT(kubernetes_v1_Clusters_Delete) = {.answer = begin_deletion, .task_type = "kubedelete", .work = delete_cluster};
+ATL_ONESHOT(kubernetes_v1_Clusters_Scale) = {
+    .answer = scale_cluster, .task_type = "kubescale", .work_any = follow_cluster};
+ATL_ONESHOT(kubernetes_v1_Clusters_Delete) = {
+    .answer = begin_deletion, .task_type = "kubedelete", .work = delete_cluster};

@@ -10,10 +10,12 @@ static const char *describe_node(const struct fleet_kube *kube, const struct fle
         return fleet_is_alive(member) ? "creating" : fleet_member_status(member);
     if (health == NULL || kube->health->etcd_members == 0)
         return "unknown";
-    return health->is_ready && (health->has_etcd || !fleet_kube_is_control(kube, member)) ? "ready" : "not-ready";
+    return health->is_ready && (health->has_etcd || !fleet_kube_is_control(kube, member)) ? "ready"
+                                                                                          : "not-ready";
 }
 
-static Atoll__Kubernetes__V1__NodeRow *make_node_row(const struct fleet_kube *kube, const struct fleet_member *member)
+static Atoll__Kubernetes__V1__NodeRow *make_node_row(const struct fleet_kube *kube,
+                                                     const struct fleet_member *member)
 {
     struct atl_arena *arena = kube->call->arena;
     const Atoll__Fleet__V1__MemberRow *guest = fleet_member_row(member, arena);
@@ -27,7 +29,8 @@ static Atoll__Kubernetes__V1__NodeRow *make_node_row(const struct fleet_kube *ku
     row->vmid = guest->vmid;
     row->node = guest->node;
     row->detail = guest->error;
-    if (member->record->is_busy && guest->task != NULL && fleet_task_read(kube->call, guest->task, &task, NULL) == ATL_OK)
+    if (member->record->is_busy && guest->task != NULL &&
+        fleet_task_read(kube->call, guest->task, &task, NULL) == ATL_OK)
         row->detail = atl_json_trimmed(task, "progress-text", arena);
     if (health != NULL) {
         row->version = health->version;
@@ -41,8 +44,10 @@ static char *find_shared_host(const struct fleet_kube *kube)
 {
     for (size_t i = 0; i < kube->control_count && kube->control_count <= kube->world.node_count; i++)
         for (size_t k = 0; k < i; k++)
-            if (fleet_is_serving(kube->members[i]) && atl_text_is(kube->members[i]->guest.node, kube->members[k]->guest.node))
-                return atl_arena_format(kube->call->arena, "%s and %s share a host; migrate one of them", kube->members[k]->record->name, kube->members[i]->record->name);
+            if (fleet_is_serving(kube->members[i]) &&
+                atl_text_is(kube->members[i]->guest.node, kube->members[k]->guest.node))
+                return atl_arena_format(kube->call->arena, "%s and %s share a host; migrate one of them",
+                                        kube->members[k]->record->name, kube->members[i]->record->name);
     return NULL;
 }
 
@@ -61,7 +66,8 @@ static const char *judge_cluster(const struct fleet_kube *kube, Atoll__Kubernete
     if (fleet_kube_require_no_upgrade(kube, NULL) != ATL_OK)
         return "upgrading";
     if (kube->cluster->upgrade_to != NULL) {
-        pb_kubernetes_cluster_row_set_problem(row, "the upgrade has stopped; read its task, and start it again");
+        pb_kubernetes_cluster_row_set_problem(row,
+                                              "the upgrade has stopped; read its task, and start it again");
         return "degraded";
     }
     row->problem = row->problem ?: kube->health->problem ?: find_shared_host(kube);
@@ -85,7 +91,9 @@ static Atoll__Kubernetes__V1__ClusterRow *make_cluster_row(const struct fleet_ku
     for (size_t i = 0; i < kube->member_count; i++)
         row->ready += atl_text_is(describe_node(kube, kube->members[i]), "ready");
     pb_kubernetes_cluster_row_set_status(row, judge_cluster(kube, row));
-    pb_kubernetes_cluster_row_set_next_version(row, kube->cluster->upgrade_to ?: fleet_kube_next_version(fleet_kube_list_versions(arena), kube->cluster->version));
+    pb_kubernetes_cluster_row_set_next_version(
+        row, kube->cluster->upgrade_to
+                 ?: fleet_kube_next_version(fleet_kube_list_versions(arena), kube->cluster->version));
     return row;
 }
 
@@ -108,7 +116,8 @@ static enum atl_code list_clusters(struct atl_oneshot *call, ATL_UNUSED const vo
     return ATL_OK;
 }
 
-static enum atl_code get_cluster(struct atl_oneshot *call, const Atoll__Kubernetes__V1__ClusterRequest *in, struct atl_error *err)
+static enum atl_code get_cluster(struct atl_oneshot *call, const Atoll__Kubernetes__V1__ClusterRequest *in,
+                                 struct atl_error *err)
 {
     struct fleet_kube kube = {.call = call};
     size_t capacity = 0;
@@ -117,29 +126,36 @@ static enum atl_code get_cluster(struct atl_oneshot *call, const Atoll__Kubernet
     Atoll__Kubernetes__V1__ClusterRow *row = make_cluster_row(&kube);
     pb_kubernetes_cluster_row_copy_digest(row, call->arena, kube.clusters.digest);
     for (size_t i = 0; i < kube.member_count; i++)
-        pb_kubernetes_cluster_row_add_nodes(row, call->arena, &capacity, make_node_row(&kube, kube.members[i]));
+        pb_kubernetes_cluster_row_add_nodes(row, call->arena, &capacity,
+                                            make_node_row(&kube, kube.members[i]));
     call->output = &row->base;
     return ATL_OK;
 }
 
-static enum atl_code list_releases(struct atl_oneshot *call, ATL_UNUSED const void *in, ATL_UNUSED struct atl_error *err)
+static enum atl_code list_releases(struct atl_oneshot *call, ATL_UNUSED const void *in,
+                                   ATL_UNUSED struct atl_error *err)
 {
     call->output = &fleet_kube_list_versions(call->arena)->base;
     return ATL_OK;
 }
 
 /* Any control node can sign, also while etcd has no quorum. */
-static enum atl_code issue_kubeconfig(struct atl_oneshot *call, const Atoll__Kubernetes__V1__KubeconfigRequest *in, struct atl_error *err)
+static enum atl_code issue_kubeconfig(struct atl_oneshot *call,
+                                      const Atoll__Kubernetes__V1__KubeconfigRequest *in,
+                                      struct atl_error *err)
 {
     struct fleet_kube kube = {.call = call};
     Atoll__Kubernetes__V1__Kubeconfig *answer = pb_kubernetes_kubeconfig_new(call->arena);
     const char *output = "";
     ATL_TRY(fleet_kube_open(&kube, in->name, err));
-    enum atl_code code = atl_fail(err, ATL_E_STATE, NULL, "cluster '%s' has no control node that is ready", in->name);
+    enum atl_code code =
+        atl_fail(err, ATL_E_STATE, NULL, "cluster '%s' has no control node that is ready", in->name);
     for (size_t i = 0; i < kube.control_count && code != ATL_OK; i++)
         if (fleet_is_serving(kube.members[i]))
-            code = FLEET_KUBE_RUN(&kube, err, "kubeconfig", "signing the certificate", .in = kube.members[i], .ret_output = &output, .limit = 100 * ATL_SECOND,
-                                  .variables = FLEET_PARAMS({"PERSON", kube.world.caller}, {"HOURS", fleet_number(call, in->hours ?: 24)}));
+            code = FLEET_KUBE_RUN(&kube, err, "kubeconfig", "signing the certificate", .in = kube.members[i],
+                                  .ret_output = &output, .limit = 100 * ATL_SECOND,
+                                  .variables = FLEET_PARAMS({"PERSON", kube.world.caller},
+                                                            {"HOURS", fleet_number(call, in->hours ?: 24)}));
     ATL_TRY(code);
     answer->text = fleet_kube_write_kubeconfig(kube.cluster, output, call->arena);
     if (answer->text == NULL)

@@ -11,7 +11,8 @@ static enum atl_code read_claim(const struct fleet_kube *kube, struct atl_file *
     ATL_TRY(atl_oneshot_read(call, fleet_path(call->arena, kube->cluster->name, "upgrade"), file, err));
     const char *upid = atl_arena_strndup(call->arena, file->bytes, file->size);
     if ((call->task == NULL || !atl_text_is(upid, atl_task_upid(call->task))) &&
-        fleet_task_read(call, upid, &status, NULL) == ATL_OK && !atl_text_is(atl_json_text(status, "status"), "stopped"))
+        fleet_task_read(call, upid, &status, NULL) == ATL_OK &&
+        !atl_text_is(atl_json_text(status, "status"), "stopped"))
         return atl_fail(err, ATL_E_STATE, NULL, "cluster '%s' is being upgraded", kube->cluster->name);
     return ATL_OK;
 }
@@ -29,19 +30,25 @@ static enum atl_code choose_target(struct fleet_kube *kube, const char *wanted, 
     ATL_TRY(fleet_kube_require_no_upgrade(kube, err));
     for (size_t i = 0; i < kube->member_count; i++)
         if (!fleet_is_serving(kube->members[i]))
-            return atl_fail(err, ATL_E_STATE, NULL, "an upgrade needs all nodes, but %s is %s", kube->members[i]->record->name, fleet_member_status(kube->members[i]));
+            return atl_fail(err, ATL_E_STATE, NULL, "an upgrade needs all nodes, but %s is %s",
+                            kube->members[i]->record->name, fleet_member_status(kube->members[i]));
     if (cluster->upgrade_to != NULL)
-        return wanted == NULL || atl_text_is(wanted, cluster->upgrade_to) ? ATL_OK : atl_fail(err, ATL_E_INVALID, "version", "finish the upgrade to %s first", cluster->upgrade_to);
+        return wanted == NULL || atl_text_is(wanted, cluster->upgrade_to)
+                   ? ATL_OK
+                   : atl_fail(err, ATL_E_INVALID, "version", "finish the upgrade to %s first",
+                              cluster->upgrade_to);
 
     wanted = wanted ?: fleet_kube_next_version(fleet_kube_list_versions(kube->call->arena), cluster->version);
     if (wanted == NULL)
-        return atl_fail(err, ATL_E_INVALID, "version", "no offered version follows %s; name a patch release", cluster->version);
+        return atl_fail(err, ATL_E_INVALID, "version", "no offered version follows %s; name a patch release",
+                        cluster->version);
     pb_kubernetes_cluster_set_upgrade_to(cluster, wanted);
     ATL_TRY(fleet_kube_check_upgrade(cluster->version, wanted, err));
     return fleet_kube_check_version(wanted, kube->call->arena, err);
 }
 
-static enum atl_code check_upgrade(struct atl_oneshot *call, const Atoll__Kubernetes__V1__UpgradeRequest *in, struct atl_error *err)
+static enum atl_code check_upgrade(struct atl_oneshot *call, const Atoll__Kubernetes__V1__UpgradeRequest *in,
+                                   struct atl_error *err)
 {
     struct fleet_kube kube = {.call = call};
     call->task_id = in->name;
@@ -50,7 +57,8 @@ static enum atl_code check_upgrade(struct atl_oneshot *call, const Atoll__Kubern
 }
 
 /* Also claims the upgrade for this task. */
-static enum atl_code store_versions(const struct fleet_kube *kube, const char *version, const char *target, struct atl_error *err)
+static enum atl_code store_versions(const struct fleet_kube *kube, const char *version, const char *target,
+                                    struct atl_error *err)
 {
     struct fleet_kube now = {.call = kube->call};
     struct atl_file claim;
@@ -58,7 +66,8 @@ static enum atl_code store_versions(const struct fleet_kube *kube, const char *v
     atl_txn_init(&txn);
     ATL_TRY(fleet_kube_open(&now, kube->cluster->name, err));
     ATL_TRY(read_claim(&now, &claim, err));
-    if (now.member_count != kube->member_count && !atl_text_is(now.cluster->version, kube->cluster->upgrade_to))
+    if (now.member_count != kube->member_count &&
+        !atl_text_is(now.cluster->version, kube->cluster->upgrade_to))
         return atl_fail(err, ATL_E_STATE, NULL, "the nodes have changed meanwhile; start the upgrade again");
     pb_kubernetes_cluster_set_version(now.cluster, version);
     pb_kubernetes_cluster_set_upgrade_to(now.cluster, target);
@@ -72,11 +81,14 @@ static enum atl_code prepare_upgrade(struct fleet_kube *kube, struct atl_error *
     for (size_t i = 0; i < kube->census.count; i++) {
         const Atoll__Kubernetes__V1__NodeHealth *node = kube->health->nodes[i];
         if (!node->is_ready || (kube->census.nodes[i].is_control && !node->has_etcd))
-            return atl_fail(err, ATL_E_STATE, NULL, "an upgrade needs all nodes, but %s is not ready", node->name);
+            return atl_fail(err, ATL_E_STATE, NULL, "an upgrade needs all nodes, but %s is not ready",
+                            node->name);
     }
     ATL_TRY(store_versions(kube, kube->cluster->version, NULL, err));
-    ATL_TRY(FLEET_KUBE_RUN(kube, err, "fetch", "downloading the new version", .in = kube->speaker, .done = 0.01));
-    return FLEET_KUBE_RUN(kube, err, "save", "saving etcd in /var/lib/atoll-kubernetes", .in = kube->speaker, .done = 0.05);
+    ATL_TRY(
+        FLEET_KUBE_RUN(kube, err, "fetch", "downloading the new version", .in = kube->speaker, .done = 0.01));
+    return FLEET_KUBE_RUN(kube, err, "save", "saving etcd in /var/lib/atoll-kubernetes", .in = kube->speaker,
+                          .done = 0.05);
 }
 
 static enum atl_code upgrade_node(const struct fleet_kube *kube, size_t index, struct atl_error *err)
@@ -87,11 +99,14 @@ static enum atl_code upgrade_node(const struct fleet_kube *kube, size_t index, s
     const double done = 0.1 + 0.9 * (double)index / (double)kube->member_count;
     if (health == NULL || !atl_text_is(health->version, kube->cluster->upgrade_to)) {
         if (index >= kube->control_count)
-            ATL_TRY(FLEET_KUBE_RUN(kube, err, "upgrade", "kubeadm upgrade", .in = node, .done = done, .variables = FLEET_PARAMS({"ACTION", "node"})));
-        ATL_TRY(FLEET_KUBE_RUN(kube, err, "drain", "moving the pods away", .in = kube->speaker, .about = node, .done = done));
+            ATL_TRY(FLEET_KUBE_RUN(kube, err, "upgrade", "kubeadm upgrade", .in = node, .done = done,
+                                   .variables = FLEET_PARAMS({"ACTION", "node"})));
+        ATL_TRY(FLEET_KUBE_RUN(kube, err, "drain", "moving the pods away", .in = kube->speaker, .about = node,
+                               .done = done));
         ATL_TRY(FLEET_KUBE_RUN(kube, err, "restart", "replacing the kubelet", .in = node, .done = done));
     }
-    ATL_TRY(FLEET_KUBE_RUN(kube, err, "await", "waiting for Ready", .in = kube->speaker, .about = node, .done = done));
+    ATL_TRY(FLEET_KUBE_RUN(kube, err, "await", "waiting for Ready", .in = kube->speaker, .about = node,
+                           .done = done));
     return FLEET_KUBE_RUN(kube, err, "uncordon", "admitting pods", .in = kube->speaker, .about = node);
 }
 
@@ -101,14 +116,16 @@ static enum atl_code upgrade_nodes(const struct fleet_kube *kube, struct atl_err
     const char *target = kube->cluster->upgrade_to;
     ATL_TRY(store_versions(kube, kube->cluster->version, target, err));
     for (size_t i = 0; i < kube->control_count && !atl_text_is(kube->cluster->version, target); i++)
-        ATL_TRY(FLEET_KUBE_RUN(kube, err, "upgrade", "kubeadm upgrade", .in = kube->members[i], .done = 0.1, .variables = FLEET_PARAMS({"ACTION", i == 0 ? "apply" : "node"})));
+        ATL_TRY(FLEET_KUBE_RUN(kube, err, "upgrade", "kubeadm upgrade", .in = kube->members[i], .done = 0.1,
+                               .variables = FLEET_PARAMS({"ACTION", i == 0 ? "apply" : "node"})));
     ATL_TRY(store_versions(kube, target, target, err));
     for (size_t i = 0; i < kube->member_count; i++)
         ATL_TRY(upgrade_node(kube, i, err));
     return store_versions(kube, target, NULL, err);
 }
 
-static enum atl_code upgrade_cluster(struct atl_oneshot *call, const Atoll__Kubernetes__V1__UpgradeRequest *in, struct atl_error *err)
+static enum atl_code upgrade_cluster(struct atl_oneshot *call,
+                                     const Atoll__Kubernetes__V1__UpgradeRequest *in, struct atl_error *err)
 {
     struct fleet_kube kube = {.call = call};
     ATL_TRY(fleet_kube_open(&kube, in->name, err));
@@ -121,4 +138,5 @@ static enum atl_code upgrade_cluster(struct atl_oneshot *call, const Atoll__Kube
     return fleet_kube_refresh(call, in->name, err);
 }
 
-ATL_ONESHOT(kubernetes_v1_Clusters_Upgrade) = {.answer = check_upgrade, .task_type = "kubeupgrade", .work = upgrade_cluster};
+ATL_ONESHOT(kubernetes_v1_Clusters_Upgrade) = {
+    .answer = check_upgrade, .task_type = "kubeupgrade", .work = upgrade_cluster};

@@ -5,9 +5,9 @@
 #include "core/kubernetes/kubernetes.h"
 
 #define CONTROL(name, ready, etcd) "node," name "," ready ",v1.34.3,10.0.0.9,n1\netcd," name "," etcd "\n"
-#define GOOD(name) CONTROL(name, "True", "True")
-#define WORKER "node,w,True,v1.33.4,10.0.0.10,n2\n"
-#define DEAD_WORKER GOOD("a") GOOD("b") GOOD("c") "node,w,Unknown,v1.33.4,10.0.0.10,n2\n"
+#define GOOD(name)                 CONTROL(name, "True", "True")
+#define WORKER                     "node,w,True,v1.33.4,10.0.0.10,n2\n"
+#define DEAD_WORKER                GOOD("a") GOOD("b") GOOD("c") "node,w,Unknown,v1.33.4,10.0.0.10,n2\n"
 
 static struct atl_arena arena;
 static struct fleet_kube_node nodes[4];
@@ -58,13 +58,15 @@ static void a_silent_host_or_cluster_restarts_the_count(ATL_UNUSED void **state)
 static void a_cluster_without_a_pod_network_keeps_its_nodes(ATL_UNUSED void **state)
 {
     for (int i = 0; i < 3; i++)
-        assert_null(dead_after(600, CONTROL("a", "False", "True") CONTROL("b", "False", "True") CONTROL("c", "False", "True")));
+        assert_null(dead_after(600, CONTROL("a", "False", "True") CONTROL("b", "False", "True")
+                                        CONTROL("c", "False", "True")));
 }
 
 static void a_control_node_goes_only_if_the_others_are_a_quorum(ATL_UNUSED void **state)
 {
     for (int i = 0; i < 3; i++)
-        assert_null(dead_after(600, GOOD("a") CONTROL("b", "Unknown", "True") CONTROL("c", "True", "") WORKER));
+        assert_null(
+            dead_after(600, GOOD("a") CONTROL("b", "Unknown", "True") CONTROL("c", "True", "") WORKER));
     assert_null(dead_after(1, GOOD("a") CONTROL("b", "Unknown", "") GOOD("c") "etcd,,\n" WORKER));
     assert_string_equal(dead_after(1, GOOD("a") CONTROL("b", "Unknown", "") GOOD("c") WORKER), "b");
 }

@@ -54,6 +54,7 @@ static const struct config_change_kind change_kinds[] = {
     {"ipam", "sdn/ipams.cfg", "/sdn/ipams/", SDN},
     {"dns", "sdn/dns.cfg", "/sdn/dns/", SDN},
     {"fleet", "fleets.cfg", "/fleets/", "VM.Audit"},
+    {"kubernetes", "kubernetes.cfg", "/fleets/", "VM.Audit"},
     {"site", "sites.cfg", "/sites/", "Sys.Audit"},
     {"recovery-plan", "recovery.cfg", "/sites", "Sys.Audit"},
 };

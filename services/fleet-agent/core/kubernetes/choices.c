@@ -15,7 +15,8 @@ static long patch_of(const char *version)
     return strtol(strrchr(version, '.') + 1, NULL, 10);
 }
 
-const Atoll__Kubernetes__V1__Version *fleet_kube_find_release(const Atoll__Kubernetes__V1__VersionList *offered, const char *version)
+const Atoll__Kubernetes__V1__Version *fleet_kube_find_release(
+    const Atoll__Kubernetes__V1__VersionList *offered, const char *version)
 {
     for (size_t i = 0; i < offered->n_entry; i++)
         if (minor_of(offered->entry[i]->version) == minor_of(version))
@@ -27,9 +28,11 @@ enum atl_code fleet_kube_check_upgrade(const char *from, const char *to, struct 
 {
     const long distance = minor_of(to) - minor_of(from);
     if (distance > 1)
-        return atl_fail(err, ATL_E_INVALID, "version", "an upgrade cannot skip a minor version: go to 1.%ld first", minor_of(from) + 1);
+        return atl_fail(err, ATL_E_INVALID, "version",
+                        "an upgrade cannot skip a minor version: go to 1.%ld first", minor_of(from) + 1);
     if (distance < 0 || (distance == 0 && patch_of(to) <= patch_of(from)))
-        return atl_fail(err, ATL_E_INVALID, "version", "%s is not newer than the cluster's version %s", to, from);
+        return atl_fail(err, ATL_E_INVALID, "version", "%s is not newer than the cluster's version %s", to,
+                        from);
     return ATL_OK;
 }
 
@@ -41,7 +44,8 @@ const char *fleet_kube_next_version(const Atoll__Kubernetes__V1__VersionList *of
     return NULL;
 }
 
-enum atl_code fleet_kube_check_ranges(const Atoll__Kubernetes__V1__Cluster *cluster, const char *subnet, struct atl_error *err)
+enum atl_code fleet_kube_check_ranges(const Atoll__Kubernetes__V1__Cluster *cluster, const char *subnet,
+                                      struct atl_error *err)
 {
     const char *const pairs[][3] = {{"pod-range", cluster->pod_range, subnet},
                                     {"service-range", cluster->service_range, subnet},
@@ -50,7 +54,9 @@ enum atl_code fleet_kube_check_ranges(const Atoll__Kubernetes__V1__Cluster *clus
         const struct atl_cidr one = atl_cidr_of(pairs[i][1]);
         const struct atl_cidr other = atl_cidr_of(pairs[i][2]);
         if (atl_cidr_overlaps(&one, &other))
-            return atl_fail(err, ATL_E_INVALID, pairs[i][0], "%s overlaps %s: nodes, pods and services need separate ranges", pairs[i][1], pairs[i][2]);
+            return atl_fail(err, ATL_E_INVALID, pairs[i][0],
+                            "%s overlaps %s: nodes, pods and services need separate ranges", pairs[i][1],
+                            pairs[i][2]);
     }
     return ATL_OK;
 }

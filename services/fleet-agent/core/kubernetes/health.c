@@ -11,7 +11,8 @@ enum { WORD_MAX = 63, LINES_MAX = 5000 };
 static void split_line(const char *line, char words[COLUMNS][WORD_MAX + 1])
 {
     for (size_t i = 0; i < COLUMNS; i++) {
-        const size_t length = strspn(line, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.:+_-");
+        const size_t length =
+            strspn(line, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.:+_-");
         if (length > WORD_MAX || strchr(",\n", line[length]) == NULL)
             return;
         memcpy(words[i], line, length);
@@ -23,7 +24,8 @@ static void read_line(const char *line, Atoll__Kubernetes__V1__Health *health, s
 {
     char words[COLUMNS][WORD_MAX + 1] = {0};
     split_line(line, words);
-    Atoll__Kubernetes__V1__NodeHealth *node = ATL_FIND_POINTER(health->nodes, health->n_nodes, name, words[NAME]);
+    Atoll__Kubernetes__V1__NodeHealth *node =
+        ATL_FIND_POINTER(health->nodes, health->n_nodes, name, words[NAME]);
     if (atl_text_is(words[KIND], "etcd")) {
         pb_kubernetes_health_set_etcd_members(health, health->etcd_members + 1);
         if (node != NULL)
@@ -36,14 +38,17 @@ static void read_line(const char *line, Atoll__Kubernetes__V1__Health *health, s
     }
 }
 
-Atoll__Kubernetes__V1__Health *fleet_kube_read_health(const char *report, const struct fleet_kube_census *census,
-                                                      const Atoll__Kubernetes__V1__Health *before, struct atl_arena *arena)
+Atoll__Kubernetes__V1__Health *fleet_kube_read_health(const char *report,
+                                                      const struct fleet_kube_census *census,
+                                                      const Atoll__Kubernetes__V1__Health *before,
+                                                      struct atl_arena *arena)
 {
     Atoll__Kubernetes__V1__Health *health = pb_kubernetes_health_new(arena);
     size_t capacity = 0;
     for (size_t i = 0; i < census->count; i++) {
         Atoll__Kubernetes__V1__NodeHealth *node = pb_kubernetes_node_health_new(arena);
-        const Atoll__Kubernetes__V1__NodeHealth *old = ATL_FIND_POINTER(before->nodes, before->n_nodes, name, census->nodes[i].name);
+        const Atoll__Kubernetes__V1__NodeHealth *old =
+            ATL_FIND_POINTER(before->nodes, before->n_nodes, name, census->nodes[i].name);
         if (old != NULL && old->joined == census->nodes[i].joined)
             *node = *old;
         pb_kubernetes_node_health_set_name(node, census->nodes[i].name);
@@ -76,7 +81,8 @@ bool fleet_kube_has_quorum_without(const Atoll__Kubernetes__V1__Health *health, 
     return others > health->etcd_members / 2;
 }
 
-const char *fleet_kube_find_dead(const Atoll__Kubernetes__V1__Health *health, const struct fleet_kube_census *census, uint32_t minutes)
+const char *fleet_kube_find_dead(const Atoll__Kubernetes__V1__Health *health,
+                                 const struct fleet_kube_census *census, uint32_t minutes)
 {
     for (size_t i = 0; minutes > 0 && i < census->count; i++) {
         const Atoll__Kubernetes__V1__NodeHealth *node = health->nodes[i];

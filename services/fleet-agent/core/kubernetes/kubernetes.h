@@ -27,24 +27,31 @@ struct fleet_kube_census {
  * Reads the output of the step `status`, which a guest controls. An empty one means that nobody answered.
  * The result has one entry for each node of the census, in the same order.
  */
-Atoll__Kubernetes__V1__Health *fleet_kube_read_health(const char *report, const struct fleet_kube_census *census,
-                                                      const Atoll__Kubernetes__V1__Health *before, struct atl_arena *arena);
+Atoll__Kubernetes__V1__Health *fleet_kube_read_health(const char *report,
+                                                      const struct fleet_kube_census *census,
+                                                      const Atoll__Kubernetes__V1__Health *before,
+                                                      struct atl_arena *arena);
 /* True if the healthy members of etcd are a majority without this node. */
 bool fleet_kube_has_quorum_without(const Atoll__Kubernetes__V1__Health *health, const char *name);
 /* Returns the next node to replace, or NULL. health comes from this census. With 0 minutes, none is dead. */
-const char *fleet_kube_find_dead(const Atoll__Kubernetes__V1__Health *health, const struct fleet_kube_census *census, uint32_t minutes);
+const char *fleet_kube_find_dead(const Atoll__Kubernetes__V1__Health *health,
+                                 const struct fleet_kube_census *census, uint32_t minutes);
 
 /* --- choices.c --- */
 
 /* Returns the offered release with the same minor version, or NULL. */
-const Atoll__Kubernetes__V1__Version *fleet_kube_find_release(const Atoll__Kubernetes__V1__VersionList *offered, const char *version);
+const Atoll__Kubernetes__V1__Version *fleet_kube_find_release(
+    const Atoll__Kubernetes__V1__VersionList *offered, const char *version);
 /* Errors: ATL_E_INVALID `to` is not newer, or skips a minor version. */
-ATL_MUST_CHECK enum atl_code fleet_kube_check_upgrade(const char *from, const char *to, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code fleet_kube_check_upgrade(const char *from, const char *to,
+                                                      struct atl_error *err);
 /* Returns the newest offered version to which an upgrade is possible, or NULL. */
 const char *fleet_kube_next_version(const Atoll__Kubernetes__V1__VersionList *offered, const char *version);
 /* Errors: ATL_E_INVALID two of the three networks overlap. */
-ATL_MUST_CHECK enum atl_code fleet_kube_check_ranges(const Atoll__Kubernetes__V1__Cluster *cluster, const char *subnet, struct atl_error *err);
-/* The last byte of an API's address is its id in VRRP, so it must differ between the clusters of a network. */
+ATL_MUST_CHECK enum atl_code fleet_kube_check_ranges(const Atoll__Kubernetes__V1__Cluster *cluster,
+                                                     const char *subnet, struct atl_error *err);
+/* The last byte of an API's address is its id in VRRP, so it must differ between the clusters of a network.
+ */
 bool fleet_kube_addresses_clash(const char *one, const char *other);
 
 /* --- script.c --- */
@@ -53,9 +60,12 @@ bool fleet_kube_addresses_clash(const char *one, const char *other);
 void fleet_kube_add_variable(struct atl_buf *script, const char *name, const char *value);
 /* Returns the end of a guest's output as one line of printable ASCII, with at most `limit` bytes. */
 const char *fleet_kube_last_lines(const char *output, size_t limit, struct atl_arena *arena);
-/* Takes only the keys from a guest's kubeconfig, because such a file can run commands. NULL: one is missing. */
-char *fleet_kube_write_kubeconfig(const Atoll__Kubernetes__V1__Cluster *cluster, const char *output, struct atl_arena *arena);
-/* Returns the SCSI drives of a VM's configuration whose volumes belong to another id, with commas; or NULL. */
+/* Takes only the keys from a guest's kubeconfig, because such a file can run commands. NULL: one is missing.
+ */
+char *fleet_kube_write_kubeconfig(const Atoll__Kubernetes__V1__Cluster *cluster, const char *output,
+                                  struct atl_arena *arena);
+/* Returns the SCSI drives of a VM's configuration whose volumes belong to another id, with commas; or NULL.
+ */
 const char *fleet_kube_foreign_drives(json_object *config, uint32_t vmid, struct atl_arena *arena);
 
 #endif

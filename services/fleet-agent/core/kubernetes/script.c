@@ -24,7 +24,9 @@ const char *fleet_kube_last_lines(const char *output, size_t limit, struct atl_a
         else if (output[1] != '\n' && output[1] != '\0')
             atl_buf_text(&line, " | ");
     }
-    return line.length == 0 ? "" : atl_arena_strdup(arena, line.data + (line.length > limit ? line.length - limit : 0));
+    return line.length == 0
+               ? ""
+               : atl_arena_strdup(arena, line.data + (line.length > limit ? line.length - limit : 0));
 }
 
 const char *fleet_kube_foreign_drives(json_object *config, uint32_t vmid, struct atl_arena *arena)
@@ -42,14 +44,16 @@ const char *fleet_kube_foreign_drives(json_object *config, uint32_t vmid, struct
     return list;
 }
 
-char *fleet_kube_write_kubeconfig(const Atoll__Kubernetes__V1__Cluster *cluster, const char *output, struct atl_arena *arena)
+char *fleet_kube_write_kubeconfig(const Atoll__Kubernetes__V1__Cluster *cluster, const char *output,
+                                  struct atl_arena *arena)
 {
     const char *lines[] = {"certificate-authority-data: ", "client-certificate-data: ", "client-key-data: "};
     for (size_t i = 0; i < ATL_COUNT(lines); i++) {
         const char *line = strstr(output, lines[i]);
         if (line == NULL)
             return NULL;
-        const size_t length = strspn(line + strlen(lines[i]), "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+/=");
+        const size_t length = strspn(line + strlen(lines[i]),
+                                     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+/=");
         lines[i] = atl_arena_strndup(arena, line, strlen(lines[i]) + length);
     }
     const char *name = atl_arena_format(arena, "\"%s\"", cluster->name);
@@ -58,5 +62,6 @@ char *fleet_kube_write_kubeconfig(const Atoll__Kubernetes__V1__Cluster *cluster,
                             "contexts:\n- name: %s\n  context: {cluster: %s, user: %s}\n"
                             "clusters:\n- name: %s\n  cluster:\n    server: https://%s:6443\n    %s\n"
                             "users:\n- name: %s\n  user:\n    %s\n    %s\n",
-                            name, name, name, name, name, cluster->address, lines[0], name, lines[1], lines[2]);
+                            name, name, name, name, name, cluster->address, lines[0], name, lines[1],
+                            lines[2]);
 }
