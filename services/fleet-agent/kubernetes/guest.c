@@ -85,6 +85,8 @@ static enum atl_code await_step(const struct fleet_kube *kube, const struct flee
     while (atl_wait_pause(&wait)) {
         FLEET_SCOPE(call);
         json_object *result = NULL;
+        if (step->done > 0)
+            atl_task_progress(call->task, step->done, "%s", step->text);
         const enum atl_code code =
             call_agent(kube, step->in, "GET /agent/exec-status", FLEET_PARAMS({"pid", pid}), &result, err);
         if (atl_json_number(result, "exited") != 0)
@@ -109,10 +111,8 @@ enum atl_code fleet_kube_run(const struct fleet_kube *kube, struct fleet_kube_st
     step.about = step.about ?: step.in;
     if (kube->job == NULL)
         step.text = atl_arena_format(call->arena, "%s: %s", step.about->record->name, step.text);
-    if (step.done > 0) {
+    if (step.done > 0)
         atl_task_log(call->task, "%s", step.text);
-        atl_task_progress(call->task, step.done, "%s", step.text);
-    }
 
     ATL_BUF_AT_EXIT struct atl_buf script = {0};
     json_object *process = NULL;

@@ -41,9 +41,9 @@ static enum atl_code await_agent(struct fleet_job *job, struct atl_error *err)
 {
     struct atl_wait wait =
         atl_wait_begin((job->settings->policy->ready_timeout ?: AGENT_LIMIT_S) * ATL_SECOND, 2 * ATL_SECOND);
-    atl_task_progress(job->call->task, 0.5, "waiting for cloud-init to install the guest agent");
     do {
         FLEET_SCOPE(job->call);
+        atl_task_progress(job->call->task, 0.5, "waiting for cloud-init to install the guest agent");
         struct fleet_guest guest = job->member.guest;
         fleet_guest_observe(job->call, job->member.record, &guest, NULL);
         if (guest.presence != FLEET_PRESENT || !guest.is_running)
