@@ -1,14 +1,24 @@
 // The privileges of the user.
 import { computed, signal } from '@preact/signals';
-import { allows, allowsAnywhere, allowsBelow, type Permissions } from '../core/rights';
+import { allows, allowsAnywhere, allowsBelow, hasOnlyDesktopRights, type Permissions } from '../core/rights';
 import { t } from '../texts/common';
 import { request } from './api';
+import { isLocal } from './site';
 import { hasPlace } from './sites';
 
 export const permissions = signal<Permissions | null>(null);
+/** The frame shows such a user no tree, search, tabs or tasks. */
+export const isDesktopUser = signal(false);
 
 export async function loadPermissions(): Promise<void> {
-    permissions.value = await request<Permissions>('GET /access/permissions');
+    const found = await request<Permissions>('GET /access/permissions');
+    const hasPools = () =>
+        request<unknown[]>('GET /cluster/desktops').then(
+            ({ length }) => length > 0,
+            () => isDesktopUser.peek(),
+        );
+    isDesktopUser.value = isLocal && hasOnlyDesktopRights(found) && (await hasPools());
+    permissions.value = found;
 }
 
 export function may(path: string, privilege: string): boolean {

@@ -1,6 +1,6 @@
 // The tools of a console: special keys, typing text, SPICE, and its own window.
-import { request } from '../app/api';
 import { stored } from '../app/settings';
+import { saveSpiceFile } from '../app/spice';
 import { strokeFor, type Layout, type Stroke } from '../core/typing';
 import { ask } from '../ui/dialog';
 import type { MenuItem } from '../ui/menu';
@@ -88,15 +88,7 @@ export async function typeText(): Promise<void> {
 
 /** Downloads a connection file for remote-viewer. */
 export function openSpice(): void {
-    request<Record<string, string>>(`POST ${targetPath()}/spiceproxy`).then((settings) => {
-        const lines = Object.entries(settings).map(([name, value]) => `${name}=${value}\n`);
-        const link = document.createElement('a');
-        link.href = URL.createObjectURL(
-            new Blob(['[virt-viewer]\n', ...lines], { type: 'application/x-virt-viewer' }),
-        );
-        link.download = `vm-${target.vmid}.vv`;
-        link.click();
-    }, notifyError);
+    saveSpiceFile(targetPath(), `vm-${target.vmid}`).catch(notifyError);
 }
 
 /** A serial port takes one session, so this document gives its own up. */

@@ -21,6 +21,7 @@ export function allowsBelow(permissions: Permissions, path: string, privilege: s
 /** A role on a guest may include Sys.Audit, but there it has no effect. */
 const EFFECTIVE_BELOW: Record<string, string[]> = {
     sites: [],
+    fleets: ['Permissions'],
     vms: ['VM', 'Permissions'],
     storage: ['Datastore', 'Permissions'],
     pool: ['VM', 'Datastore', 'Pool', 'Permissions'],
@@ -32,4 +33,13 @@ export function allowsAnywhere(permissions: Permissions, prefix: string): boolea
         const effective = EFFECTIVE_BELOW[path.split('/')[1]]?.includes(prefix.split('.')[0]) ?? true;
         return effective && Object.keys(held).some((name) => name.startsWith(prefix));
     });
+}
+
+/** Tells whether the user has nothing beyond the rights that a desktop pool grants on single guests. */
+export function hasOnlyDesktopRights(permissions: Permissions): boolean {
+    return Object.entries(permissions).every(([path, held]) =>
+        Object.keys(held).every(
+            (name) => path.startsWith('/vms/') && /^VM\.(Audit|Console|PowerMgmt)$/.test(name),
+        ),
+    );
 }

@@ -183,6 +183,7 @@ export function placeOfWarning({ kind = '', node }: Api['GET /cluster/warnings']
             backup: '/backup-jobs/jobs',
             notification: '/notifications/deliveries',
             storage: '/storage',
+            fleet: '/fleets',
             site: '/sites',
             recovery: '/recovery',
         }[kind] ?? '/nodes'

@@ -3,8 +3,8 @@
 /** The cluster that serves the page. */
 export const LOCAL = 'local';
 
-/** The user's account, the list of sites and the recovery plans belong to the local cluster. */
-const LOCAL_PLACES = /^\/(me|sites|recovery|create\/plan)([/?]|$)/;
+/** The user's account and desktops, the list of sites and the recovery plans belong to the local cluster. */
+const LOCAL_PLACES = /^\/(me|desktops|sites|recovery|create\/plan)([/?]|$)/;
 const LOCAL_METHODS = / \/(sites|access\/(ticket|openid)|cluster\/(sites|recovery|login-options))(\/|$)/;
 
 /** Without a site, the address leads to the site that the page shows. */

@@ -13,6 +13,7 @@ const OBJECTS: Record<string, string> = {
     '/storage': 'storage/{storage}',
     '/sites': 'site/{site}',
     '/cluster/recovery': 'recovery-plan/{plan}',
+    '/cluster/fleets': 'fleet/{fleet}',
     '/pools': 'pool/{poolid}',
     '/access/users': 'user/{userid}',
     '/access/users/{userid}/token': 'token/{userid}!{tokenid}',

@@ -75,6 +75,10 @@ export interface SectionProps {
     params?: Record<string, string | number>;
     /** Replaces the GET of the collection. */
     read?: () => Promise<Row[]>;
+    /** Reads the rows this often, for a state that changes without an event. */
+    everyMs?: number;
+    /** Shown above the list. */
+    intro?: ComponentChildren;
     /** The order of the rows; by default that of their ids. */
     order?: (a: Row, b: Row) => number;
     /** Names of fields, or columns of your own. The first opens the entry. */
@@ -402,6 +406,7 @@ export function Section(section: SectionProps) {
     const rows = useFresh(
         JSON.stringify([api, params]),
         read ?? (() => request<Row[]>(`GET ${api}`, params)),
+        section.everyMs,
     );
     const isEmpty = showsEmpty(section, rows.data);
     return (
@@ -415,6 +420,7 @@ export function Section(section: SectionProps) {
                         › {section.title}
                     </h2>
                 )}
+                {section.intro}
                 <div class="row section-tools">
                     {!isEmpty && <Filter />}
                     {children}

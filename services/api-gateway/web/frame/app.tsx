@@ -7,6 +7,7 @@ import { activities } from '../app/activities';
 import { session } from '../app/api';
 import { consoleSlots } from '../app/consoles';
 import { follow, serverChanges } from '../app/live';
+import { isDesktopUser } from '../app/rights';
 import { phone } from '../app/settings';
 import { refreshSites } from '../app/sites';
 import { tasks } from '../app/tasks';
@@ -40,15 +41,16 @@ export function App() {
         location.reload();
     }, [user]);
     useEffect(() => (user ? serverChanges.subscribe(() => void refreshSites()) : undefined), [user]);
+    const isFull = !isDesktopUser.value;
     return (
         <>
             {firstUser.current && (
                 <div class="app" hidden={user !== firstUser.current}>
                     <Top />
-                    {!phone.value && <Tree />}
+                    {isFull && !phone.value && <Tree />}
                     <Main />
-                    {hasWork.value && <Work />}
-                    {phone.value ? <BottomBar /> : <Foot />}
+                    {isFull && hasWork.value && <Work />}
+                    {isFull && (phone.value ? <BottomBar /> : <Foot />)}
                     <NoticeHost />
                     <MenuHost />
                     <DialogHost />

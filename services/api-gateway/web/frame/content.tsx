@@ -3,7 +3,7 @@ import { useLayoutEffect, useRef } from 'preact/hooks';
 import { consoleSlots } from '../app/consoles';
 import { connection, currentAtMs, refresh } from '../app/live';
 import { loaded, resourcesOf } from '../app/resources';
-import { mayAnywhere, permissions, seesNodes } from '../app/rights';
+import { isDesktopUser, mayAnywhere, permissions, seesNodes } from '../app/rights';
 import { path } from '../app/router';
 import { currentSite, isLocal } from '../app/site';
 import { hasPlace, listedGuests } from '../app/sites';
@@ -23,7 +23,11 @@ const SiteNote = lazy(() => import('./site-note'), { quiet: true });
 /** The places that have a name and on which the user has a right. */
 export function listedPlaces(): Place[] {
     return places.filter(
-        (place) => place.title && hasPlace(addressOf(place)) && (!place.needs || mayAnywhere(...place.needs)),
+        (place) =>
+            place.title &&
+            (place.allows?.() ?? true) &&
+            hasPlace(addressOf(place)) &&
+            (!place.needs || mayAnywhere(...place.needs)),
     );
 }
 
@@ -42,6 +46,7 @@ function GuestsTabs({ current }: { current: Place }) {
 }
 
 function DatacenterHead({ current }: { current: Place }) {
+    if (isDesktopUser.value) return <Head title={t('myDesktops')} />;
     const guests = seesNodes() ? resourcesOf('qemu', 'lxc') : listedGuests();
     const counts = {
         nodes: formatNumber(resourcesOf('node').length),

@@ -1,6 +1,7 @@
 // The settings, forms and actions that the search knows. They need the description of the API, so they load later.
 import { resourcesOf } from '../app/resources';
-import { may, mayAnywhere, seesNodes } from '../app/rights';
+import { may, mayAnywhere, mayBelow, seesNodes } from '../app/rights';
+import { hasPlace } from '../app/sites';
 import { groupOf } from '../core/guest-config';
 import { placeOf, type Guest } from '../core/resource';
 import type { Field } from '../core/schema';
@@ -50,13 +51,16 @@ function listNewStorages(): Destination[] {
 }
 
 function listNewEntries(): Destination[] {
+    const mayAddFleets = hasPlace('/fleets') && mayBelow('/fleets', 'VM.Allocate');
     const entries = [
-        ['/access/users', 'userNew', 'User.Modify'],
-        ['/pools', 'poolNew', 'Pool.Allocate'],
-        ['/backup-jobs', 'backupJobNew', 'Sys.Modify'],
+        ['/access/users', 'userNew', mayAnywhere('User.Modify')],
+        ['/pools', 'poolNew', mayAnywhere('Pool.Allocate')],
+        ['/backup-jobs', 'backupJobNew', mayAnywhere('Sys.Modify')],
+        ['/fleets', 'fleetNew', mayAddFleets],
+        ['/desktop-pools', 'desktopPoolNew', mayAddFleets],
     ] as const;
     return entries
-        .filter(([, , privilege]) => mayAnywhere(privilege))
+        .filter(([, , isAllowed]) => isAllowed)
         .map(([place, key]) => ({
             address: `${place}?add=1`,
             label: things(key),

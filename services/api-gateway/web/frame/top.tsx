@@ -1,6 +1,6 @@
 // The top bar.
 import { session } from '../app/api';
-import { mayCreateGuests } from '../app/rights';
+import { isDesktopUser, mayCreateGuests } from '../app/rights';
 import { go } from '../app/router';
 import { logOut } from '../app/session';
 import { phone, systemIsDark, theme } from '../app/settings';
@@ -65,16 +65,22 @@ export function Top() {
                     <span class="ellipsis">{phone.value ? currentSite : homeTitle()}</span>
                 </a>
             )}
-            <Search />
-            <span class="grow desktop" />
-            <a class="btn bare desktop" href="/guests">
-                <Icon name="list" />
-                {common('guests')}
-            </a>
-            <a class="btn bare desktop" href={MANUAL} target="_blank">
-                <Icon name="book" />
-                {t('manual')}
-            </a>
+            {isDesktopUser.value ? (
+                <span class="grow" />
+            ) : (
+                <>
+                    <Search />
+                    <span class="grow desktop" />
+                    <a class="btn bare desktop" href="/guests">
+                        <Icon name="list" />
+                        {common('guests')}
+                    </a>
+                    <a class="btn bare desktop" href={MANUAL} target="_blank">
+                        <Icon name="book" />
+                        {t('manual')}
+                    </a>
+                </>
+            )}
             {mayCreateGuests() && (
                 <Menu label={common('create')} icon="plus" kind="main" text items={createItems} />
             )}

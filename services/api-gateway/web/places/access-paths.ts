@@ -3,7 +3,7 @@ import { call } from '../app/api';
 import { poolTitle, resourcesOf } from '../app/resources';
 import { isLocal } from '../app/site';
 import { hasSites, othersOf, sites } from '../app/sites';
-import { useLoad } from '../app/use-api';
+import { useCall, useLoad } from '../app/use-api';
 import { LOCAL_ZONE, readAppliedVnets } from '../app/vnets';
 import type { Option } from '../core/choice';
 import type { Resource } from '../core/resource';
@@ -17,6 +17,7 @@ const BRANCHES = [
     '/storage',
     '/nodes',
     '/pool',
+    '/fleets',
     '/access',
     '/access/groups',
     '/mapping',
@@ -71,11 +72,16 @@ async function readNetworkPaths(node?: string): Promise<Option[]> {
 export function usePathChoices(): Option[] {
     const node = resourcesOf('node').find(({ status }) => status === 'online')?.node;
     const networks = useLoad(`${node} ${language.value}`, () => readNetworkPaths(node)).data ?? [];
+    const fleets = useCall('GET /cluster/fleets', {}).data ?? [];
     const things = ['pool', 'storage', 'node'].flatMap((type) => resourcesOf(type));
     const guests = resourcesOf('qemu', 'lxc').sort((a, b) => a.vmid - b.vmid);
     const all = [
         ...BRANCHES.map((value) => ({ value, label: t(value) })),
         ...things.map(optionOf),
+        ...fleets.map(({ fleet = '' }) => ({
+            value: `/fleets/${fleet}`,
+            label: t('fleet', { name: fleet }),
+        })),
         ...networks,
         ...guests.map(optionOf),
         ...sitePaths(),

@@ -48,6 +48,7 @@ const PLACES: Record<string, string> = {
     node: '/node',
     storage: '/storage',
     pool: '/pools',
+    fleet: '/fleets',
 };
 
 /** Splits "guest/100" at its first slash. */

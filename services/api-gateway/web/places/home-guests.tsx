@@ -5,6 +5,7 @@ import { go } from '../app/router';
 import { withSite } from '../app/site';
 import { findResource, listedGuests, siteReader } from '../app/sites';
 import { sortResources } from '../core/filter';
+import type { Desktop } from '../core/fleet';
 import { addressesOf, FEW_GUESTS, placeOf, stateOf, type Guest } from '../core/resource';
 import { Button } from '../ui/button';
 import { GuestIcons, GuestMarks } from '../ui/guest-marks';
@@ -92,8 +93,13 @@ function GuestCard({ id }: { id: string }) {
     );
 }
 
-export function OwnGuests() {
-    const byName = sortResources(listedGuests(), 'name');
+/** Leaves out the desktops, which have cards of their own. */
+export function OwnGuests({ desktops }: { desktops: Desktop[] }) {
+    const listed = listedGuests().filter(
+        ({ site, vmid }) => site || !desktops.some((one) => one.vmid === vmid),
+    );
+    if (!listed.length && desktops.length) return null;
+    const byName = sortResources(listed, 'name');
     const guests = [
         ...byName.filter(({ template }) => !template),
         ...byName.filter(({ template }) => template),

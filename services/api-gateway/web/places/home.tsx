@@ -1,15 +1,16 @@
-// The first place: the datacenter with its notes, or the own guests of a user who sees no nodes.
+// The first place: the user's desktops, and then the datacenter or the own guests of a user who sees no nodes.
 import './home.css';
 import { clusterNotes } from '../app/cluster-options';
-import { seesNodes } from '../app/rights';
+import { isDesktopUser, seesNodes } from '../app/rights';
 import { Markdown } from '../ui/markdown';
-import { Card } from '../ui/parts';
+import { Card, Failure } from '../ui/parts';
 import { t } from '../texts/home';
 import Datacenter from './datacenter';
+import DesktopCards from './desktop-cards';
+import { useDesktops } from './desktop-session';
 import { OwnGuests } from './home-guests';
 
-export default function Home() {
-    if (!seesNodes()) return <OwnGuests />;
+function Cluster() {
     return (
         <>
             <Datacenter />
@@ -20,6 +21,18 @@ export default function Home() {
                     </Card>
                 </div>
             )}
+        </>
+    );
+}
+
+export default function Home() {
+    const { data, error, reload } = useDesktops();
+    const desktops = data ?? [];
+    return (
+        <>
+            {isDesktopUser.value && error !== undefined && <Failure error={error} retry={reload} />}
+            {desktops.length > 0 && <DesktopCards desktops={desktops} />}
+            {seesNodes() ? <Cluster /> : (data || !isDesktopUser.value) && <OwnGuests desktops={desktops} />}
         </>
     );
 }

@@ -1,5 +1,6 @@
 // The table of places. The first match wins.
 import type { ComponentType } from 'preact';
+import { mayBelow } from '../app/rights';
 import type { RouteParams } from '../core/route';
 import { lazy } from '../ui/lazy';
 import { t } from '../texts/places';
@@ -22,6 +23,8 @@ export interface Place {
     under?: string;
     /** Lists the place only for users with a privilege that begins with one of these. */
     needs?: string[];
+    /** Lists the place only for users who pass this test. */
+    allows?: () => boolean;
 }
 
 /** The address of a place, without its optional parameters. */
@@ -30,6 +33,8 @@ export function addressOf(place: Place): string {
 }
 
 export const ACCESS_NEEDS = ['Sys.Audit', 'User.', 'Group.', 'Permissions.'];
+
+const seesFleets = () => mayBelow('/fleets', 'VM.Audit');
 
 // prettier-ignore
 export const places: Place[] = [
@@ -43,6 +48,8 @@ export const places: Place[] = [
     { path: '/firewall/:tab?', view: lazy(() => import('./firewall')), title: () => t('firewall'), tab: true, needs: ['Sys.Audit', 'SDN.Audit', 'SDN.Allocate'] },
     { path: '/backup-jobs/:tab?', view: lazy(() => import('./backup-jobs')), title: () => t('backupJobs'), tab: true, needs: ['Sys.Audit'] },
     { path: '/pools', view: lazy(() => import('./pools')), title: () => t('pools'), tab: true, under: '/guests', needs: ['Pool.'] },
+    { path: '/fleets', view: lazy(() => import('./fleets')), title: () => t('fleets'), tab: true, under: '/guests', allows: seesFleets },
+    { path: '/desktop-pools', view: lazy(() => import('./desktop-pools')), title: () => t('desktopPools'), tab: true, under: '/guests', allows: seesFleets },
     { path: '/ha/:tab?', view: lazy(() => import('./ha')), title: () => t('ha'), tab: true, needs: ['Sys.Audit'] },
     { path: '/replication', view: lazy(() => import('./replication')), title: () => t('replication'), tab: true, under: '/backup-jobs', needs: ['VM.Replicate'] },
     { path: '/recovery', view: lazy(() => import('./recovery')), title: () => t('recovery'), tab: true, under: '/backup-jobs', needs: ['Sys.Audit'] },
@@ -66,6 +73,10 @@ export const places: Place[] = [
     { path: '/create/pve', view: lazy(() => import('./pve')), title: () => t('importPve'), needs: ['Sys.Modify'] },
     { path: '/pools/:pool/:tab?', view: lazy(() => import('./pool')) },
     { path: '/storage/:storage/:tab?', view: lazy(() => import('./storage')) },
+
+    // Fleets
+    { path: '/fleets/:fleet/:tab?', view: lazy(() => import('./fleet')) },
+    { path: '/desktops/:fleet', view: lazy(() => import('./desktop')) },
 
     // Recovery plans
     { path: '/create/plan', view: lazy(() => import('./recovery-form')) },
