@@ -73,6 +73,8 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "clients.day": ("tests/clients/", "proto/"),
     "web.ceph_setup": (GATEWAY + "web/places/ceph", "services/ceph-agent/core/setup"),
     "web.failover": (GATEWAY + "web/places/ha", GATEWAY + "web/places/guest-failover", "tests/web/test_failover.py"),
+    "web.fleets": (GATEWAY + "web/", "services/fleet-agent/", "proto/atoll/fleet/", "proto/atoll/desktop/",
+                   "tests/web/test_fleets.py"),
     "web.firewall": (GATEWAY + "web/", "tests/web/test_firewall.py"),
     "web.first_day": (GATEWAY + "web/",),
     "web.identity": (GATEWAY + "web/", *IDENTITY),
