@@ -61,6 +61,8 @@ def furnish(env: NodeEnv) -> None:
     rest.post("/pools", poolid="accounting", comment="The guests of the accounting department")
     rest.put("/pools", poolid="accounting", vms=str(VM), storage="vault")
     rest.post("/access/groups", groupid="administrators")
+    rest.post("/cluster/fleets", fleet="shops", count=0, **{"from": CONTAINER})
+    rest.post("/cluster/desktops", fleet="office", group="administrators", spares=0, **{"from": CONTAINER})
     rest.post("/cluster/backup", id="nightly", schedule="02:00", storage="vault", all=1, enabled=0)
     rest.post("/cluster/ha/resources", sid=f"vm:{VM}", state="ignored")
     rest.post("/cluster/notifications/matchers", name="on-call", target="mail-to-root", **{
@@ -96,7 +98,8 @@ class Places(unittest.TestCase):
         """Shows each place that a tab leads to, and those that have no tab."""
         found = ["/", f"/guest/{VM}", f"/guest/{CONTAINER}", f"/node/{self.env.name}", "/storage/local", "/storage/vault",
                  "/pools/accounting", "/ceph", "/me", "/tasks", "/log", "/keys", "/create/vm", "/create/import", "/create/pve",
-                 "/create/plan", "/sites/updates",
+                 "/create/plan", "/sites/updates", "/desktops/office",
+                 *(f"/fleets/{fleet}?action={form}" for fleet in ("shops", "office") for form in ("edit", "update")),
                  *(f"/guest/{VM}/hardware?{form}" for form in ("edit=scsi0", "edit=net0", "add=hostpci")),
                  f"/guest/{CONTAINER}/hardware?add=mp"]
         for address in found:

@@ -14,7 +14,7 @@ export function titleOf(named: Pick<Fleet, 'fleet' | 'display-name'>): string {
 
 /** The value of the parameter `from` that keeps the source. */
 export function sourceOf({ template, image = '' }: Pick<Fleet, 'template' | 'image'>): string {
-    return template ? String(template) : image;
+    return template ?? image;
 }
 
 /** For the status of a fleet, a member, a desktop, a Kubernetes cluster or one of its nodes. */

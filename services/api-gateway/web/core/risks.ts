@@ -167,8 +167,13 @@ export function isWarnedOf({ kind, values }: Risk, warnings: Api['GET /cluster/w
 }
 
 /** The place where the user can act on a warning. */
-export function placeOfWarning({ kind = '', node }: Api['GET /cluster/warnings']['out'][number]): string {
+export function placeOfWarning({
+    kind = '',
+    node,
+    values = [],
+}: Api['GET /cluster/warnings']['out'][number]): string {
     if (kind === 'memory' && node) return placeOfLargestGuests(node);
+    if (kind === 'fleet') return `/fleets/${values[0]}`;
     const tab = {
         certificate: 'certificates',
         clock: 'system',
@@ -183,7 +188,6 @@ export function placeOfWarning({ kind = '', node }: Api['GET /cluster/warnings']
             backup: '/backup-jobs/jobs',
             notification: '/notifications/deliveries',
             storage: '/storage',
-            fleet: '/fleets',
             site: '/sites',
             recovery: '/recovery',
         }[kind] ?? '/nodes'

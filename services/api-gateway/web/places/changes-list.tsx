@@ -96,7 +96,7 @@ function isSwitch(key: string): boolean {
     return METHODS_WITH_SWITCHES.some((method) => schemaOf(method).fields[key]?.type === 'boolean');
 }
 
-/** A value without words stands as the file has it. */
+/** A value without words stands as the file has it. `template` is a switch in a guest, but an id in a fleet. */
 function valueOf(one: Difference, value: string): ComponentChildren {
     if (one.hidden && value === MASK) return t('hidden');
     if (isRule(one) && value.startsWith('|'))
@@ -105,7 +105,7 @@ function valueOf(one: Difference, value: string): ComponentChildren {
                 <code>{value.slice(1)}</code> {t('disabledRule')}
             </>
         );
-    if (isSwitch(one.key)) return common(isOn(value) ? 'yes' : 'no');
+    if (isSwitch(one.key) && !(Number(value) > 1)) return common(isOn(value) ? 'yes' : 'no');
     const words = t.has(`value-${value}`) ? t.known(`value-${value}`) : formatValue(one.key, value);
     return words === value ? <code>{value}</code> : words;
 }
