@@ -2,6 +2,7 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { call } from '../app/api';
 import { refresh } from '../app/live';
+import { findGuest } from '../app/resources';
 import { loadPermissions } from '../app/rights';
 import { go } from '../app/router';
 import { isLocal } from '../app/site';
@@ -16,6 +17,9 @@ import { notify } from '../ui/notices';
 import { saveFile } from '../ui/save';
 
 const REPEAT_MS = 1000;
+const ADDRESS_WAIT_MS = 90_000;
+
+const pause = () => new Promise((resolve) => setTimeout(resolve, REPEAT_MS));
 
 /** Another site sees only its token, so the user has no desktops there. Only a user with a pool polls often. */
 export function useDesktops(): Loading<Desktop[]> {
@@ -39,18 +43,25 @@ async function open({ fleet, node, type, vmid }: Desktop, protocol?: string): Pr
     }
 }
 
+/** A guest that has just started has no address yet. After the deadline, the server names the cause. */
+async function waitForAddress({ vmid = 0 }: Desktop, signal: AbortSignal): Promise<void> {
+    const deadline = Date.now() + ADDRESS_WAIT_MS;
+    while (!findGuest(vmid)?.ip && !signal.aborted && Date.now() < deadline) await pause();
+}
+
 async function take(fleet: string, protocol: string | undefined, signal: AbortSignal): Promise<void> {
     const ask = () => call('POST /cluster/desktops/{fleet}/connect', { fleet }) as Promise<Desktop>;
     let desktop = await ask();
     noteChange();
     while (isUnderWay(desktop.status)) {
-        await new Promise((resolve) => setTimeout(resolve, REPEAT_MS));
+        await pause();
         if (signal.aborted) return;
         desktop = await ask();
     }
     if (desktop.status !== 'running')
         throw new Error(t('cannotConnect', { state: fleets.known(`state-${desktop.status}`) }));
     await Promise.all([loadPermissions(), refresh()]); // the user has just got the rights on this guest
+    if (protocol === 'rdp') await waitForAddress(desktop, signal);
     if (!signal.aborted) await open(desktop, protocol);
 }
 

@@ -1,5 +1,6 @@
 // The forms of fleets and desktop pools.
 import { call } from '../app/api';
+import { guestMenu } from '../app/guest-actions';
 import { findGuest, resourcesOf } from '../app/resources';
 import { may } from '../app/rights';
 import { go } from '../app/router';
@@ -12,7 +13,7 @@ import { toValues, type Values } from '../core/schema';
 import { bridgeChoices, storageNames, volumeIds } from '../forms/choices';
 import { Parameter } from '../forms/parameter';
 import { Radios } from '../forms/radios';
-import type { FormSpec } from '../forms/use-form';
+import type { FormNote, FormSpec } from '../forms/use-form';
 import { t as common } from '../texts/common';
 import { fleetTexts, t } from '../texts/fleets';
 import { t as things } from '../texts/things';
@@ -77,9 +78,20 @@ function kindOf(from: string | undefined, { images }: Stock): string {
     return kinds.length > 0 && !kinds.includes('vm') ? 'ct' : 'vm';
 }
 
-function absentFor({ from, mode, schedule, 'idle-minutes': idle }: Values): string[] {
+function absentFor({
+    template,
+    from = template,
+    guest,
+    mode,
+    schedule,
+    'idle-minutes': idle,
+}: Values): string[] {
+    const source = guestOf(from);
+    const isContainer = source ? source.type === 'lxc' : guest === 'ct';
     return [
-        ...(from && !guestOf(from) ? [] : ['guest', 'disk-size']),
+        ...(isContainer ? ['idle-minutes', 'ready-when'] : []),
+        ...(isContainer && source ? ['sshkeys'] : []),
+        ...(from && !source ? [] : ['guest', 'disk-size']),
         ...(schedule ? [] : SCHEDULE.slice(1)),
         ...(idle && mode === 'personal' ? [] : ['idle-action']),
     ];
@@ -125,11 +137,13 @@ const controls: FormSpec['controls'] = {
     ),
 };
 
-function sourceNote({ from }: Values) {
+function sourceNote({ from }: Values): FormNote | undefined {
     const guest = guestOf(from);
-    return (
-        guest && !guest.template && { tone: 'info' as const, text: t('staysEditable', { name: guest.name }) }
-    );
+    if (!guest || guest.template) return undefined;
+    const { name } = guest;
+    if (guest.type === 'qemu' || guest.status !== 'running')
+        return { tone: 'info', text: t('staysEditable', { name }) };
+    return { text: t('sourceRuns', { name }), blocks: true, cure: guestMenu([guest], ['shutdown']).at(0) };
 }
 
 const seatNotes: NonNullable<FormSpec['notes']> = (values, set) => {
