@@ -47,7 +47,8 @@ static enum atl_code start_guest(struct fleet_job *job, struct atl_error *err)
 
 static enum atl_code stop_guest(struct fleet_job *job, struct atl_error *err)
 {
-    return switch_guest(job, false, err);
+    /* A hibernated VM wakes first, because only an administrator may pass its lock. */
+    return switch_guest(job, !job->member.guest.is_running, err);
 }
 
 /* The deletion frees only the volumes that the guest owns and uses. */

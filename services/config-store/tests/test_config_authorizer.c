@@ -125,7 +125,7 @@ static ProtobufCMessage *new_input(const struct atl_rpc *rpc, struct atl_arena *
         {"store", "main"},   {"remote", "far"},      {"zone", "red"},    {"vnet", "red1"},
         {"name", "lab"},     {"controller", "evpn"}, {"fabric", "ring"}, {"fabric_id", "ring"},
         {"node_id", "n1"},   {"route_map_id", "in"}, {"ipam", "pve"},    {"dns", "main"},
-        {"site", "b"}};
+        {"site", "b"},       {"fleet", "web"}};
     const ProtobufCMessageDescriptor *descriptor = rpc->input->descriptor;
     char *input = atl_arena_alloc(scratch, descriptor->sizeof_message);
     protobuf_c_message_init(descriptor, input);

@@ -42,13 +42,22 @@ static enum atl_code open_seat(struct seat *seat, const char *name, const char *
 
 /* --- cards --- */
 
+static bool has_room_soon(const struct fleet *fleet)
+{
+    for (size_t i = 0; i < fleet->members.count; i++)
+        if (!fleet_is_alive(fleet->members.items[i]) &&
+            fleet->members.items[i]->guest.presence != FLEET_UNKNOWN)
+            return true;
+    return false;
+}
+
 static const char *describe_desktop(const struct fleet *fleet, const struct fleet_member *member)
 {
     const bool is_halted = fleet->head->is_paused || fleet->head->is_deleting || fleet->head->problem != NULL;
-    if (member == NULL)
-        return is_halted ? "unavailable" : "full";
-    if (!member->record->is_granted)
-        return is_halted && member->record->phase != FLEET_READY ? "unavailable" : "preparing";
+    if (is_halted && (member == NULL || member->record->phase != FLEET_READY))
+        return "unavailable";
+    if (member == NULL || !member->record->is_granted)
+        return member != NULL || has_room_soon(fleet) ? "preparing" : "full";
     if (member->guest.presence != FLEET_PRESENT)
         return "unknown";
     return member->guest.is_running ? "running" : "stopped";
@@ -90,7 +99,8 @@ static enum atl_code list_cards(struct atl_oneshot *call, ATL_UNUSED const void 
         Atoll__Desktop__V1__Card *card = make_card(&fleet, member);
         const bool has_none =
             member == NULL || (!member->record->is_granted && member->record->phase == FLEET_READY);
-        if (has_none && fleet_claim(&fleet, world.subject.user) != NULL)
+        if (has_none &&
+            (strcmp(card->status, "preparing") == 0 || fleet_claim(&fleet, world.subject.user) != NULL))
             pb_desktop_card_set_status(card, "available");
         pb_desktop_card_list_add_entry(list, call->arena, NULL, card);
     }
@@ -156,7 +166,7 @@ static enum atl_code wake_desktop(const struct seat *seat, struct atl_error *err
         return ATL_OK;
     if (seat->fleet.now - ended < FLEET_RETRY_S &&
         !atl_outcome_is_success(atl_outcome_from_text(atl_json_text(last, "status"))))
-        return atl_fail(err, ATL_E_STATE, NULL, "your desktop does not start: %s",
+        return atl_fail(err, ATL_E_STATE, NULL, ATL_CODED("desktop-start", "your desktop does not start: %s"),
                         atl_json_text(last, "status"));
     return fleet_guest_call(fleet_api_of_owner(call, seat->fleet.settings), guest,
                             guest->is_running ? "POST /status/resume" : "POST /status/start", NULL, NULL,
@@ -170,10 +180,17 @@ static enum atl_code connect_desktop(struct atl_oneshot *call, const Atoll__Flee
     ATL_TRY(open_seat(&seat, in->fleet, NULL, err));
     seat.member = fleet_claim(&seat.fleet, seat.user);
     if (strcmp(describe_desktop(&seat.fleet, seat.member), "unavailable") == 0)
-        return atl_fail(err, ATL_E_STATE, NULL, "pool '%s' cannot make a desktop now; tell its administrator",
-                        in->fleet);
-    if (seat.member == NULL)
-        return atl_fail(err, ATL_E_STATE, NULL, "all desktops of pool '%s' are in use", in->fleet);
+        return atl_fail(
+            err, ATL_E_STATE, NULL,
+            ATL_CODED("desktops-halted", "pool '%s' cannot make a desktop now; tell its administrator"),
+            in->fleet);
+    if (seat.member == NULL && !has_room_soon(&seat.fleet))
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        ATL_CODED("desktops-in-use", "all desktops of pool '%s' are in use"), in->fleet);
+    if (seat.member == NULL) {
+        call->output = &make_card(&seat.fleet, NULL)->base;
+        return ATL_OK;
+    }
     ATL_TRY(hand_over(&seat, err));
 
     const struct fleet_guest *guest = &seat.member->guest;
@@ -224,7 +241,8 @@ static enum atl_code return_desktop(struct atl_oneshot *call, const Atoll__Fleet
     struct seat seat = {.world.call = call};
     ATL_TRY(open_seat(&seat, in->fleet, NULL, err));
     if (seat.member == NULL)
-        return atl_fail(err, ATL_E_STATE, NULL, "you have no desktop of pool '%s'", in->fleet);
+        return atl_fail(err, ATL_E_STATE, NULL, ATL_CODED("desktop-none", "you have no desktop of pool '%s'"),
+                        in->fleet);
     return fleet_desktop_end_use(call, &seat.fleet, seat.member, false, err);
 }
 
@@ -242,8 +260,10 @@ static enum atl_code get_rdp_file(struct atl_oneshot *call, const Atoll__Fleet__
     Atoll__Desktop__V1__RdpFile *file = pb_desktop_rdp_file_new(call->arena);
     file->text = fleet_rdp_file(row->ip, seat.user, call->arena);
     if (file->text == NULL)
-        return atl_fail(err, ATL_E_STATE, NULL,
-                        "the address of your desktop is not known yet; a VM needs its guest agent for that");
+        return atl_fail(
+            err, ATL_E_STATE, NULL,
+            ATL_CODED("desktop-address",
+                      "the address of your desktop is not known yet; a VM needs its guest agent for that"));
     call->output = &file->base;
     return ATL_OK;
 }
