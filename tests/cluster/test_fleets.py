@@ -162,7 +162,7 @@ class Fleets(unittest.TestCase):
         self.rest.wait(creation, LIMIT_S)
         self.assertEqual(len(self.guest_ids()), 1)
         self.atoll("fleet delete hard")
-        self.assertEqual(points.read_text("utf-8"), "")
+        self.assertFalse(points.exists(), "a crash point was not reached")
 
     def test_05_a_tenants_fleet_has_the_tenants_rights(self) -> None:
         tenant = self.log_in("tenant")
@@ -176,6 +176,7 @@ class Fleets(unittest.TestCase):
 
         self.assertRaisesRegex(TaskError, "paused.*Permission check failed", tenant.wait, tenant.post(FLEETS, **request), LIMIT_S)
         self.await_members("shop", "failed")
+        self.assertRaisesRegex(TaskError, "Permission", tenant.wait, self.members("shop")[0]["task"])
         self.atoll("node check n1")
         wait_for("the warning", 60, lambda: "Fleet shop cannot keep" in str(self.rest.get("/cluster/warnings")), 1)
         self.rest.put("/access/acl", path="/storage/shared", roles="PVEDatastoreUser", users="tenant@pve")
