@@ -9,6 +9,7 @@ import type { Option } from '../core/choice';
 import { sortResources } from '../core/filter';
 import { sourceOf, titleOf, type Fleet } from '../core/fleet';
 import { fileOf } from '../core/gallery';
+import { isGuest } from '../core/resource';
 import { toValues, type Values } from '../core/schema';
 import { bridgeChoices, storageNames, volumeIds } from '../forms/choices';
 import { Parameter } from '../forms/parameter';
@@ -70,7 +71,12 @@ function sourceChoices({ images }: Stock): Option[] {
 }
 
 function guestOf(from = '') {
-    return findGuest(from) ?? resourcesOf('qemu', 'lxc').find(({ name }) => name === from);
+    return (
+        findGuest(from) ??
+        resourcesOf('qemu', 'lxc')
+            .filter(isGuest)
+            .find(({ name }) => name === from)
+    );
 }
 
 function kindOf(from: string | undefined, { images }: Stock): string {
