@@ -7,8 +7,8 @@ import { noteTasks, tasks } from './tasks';
 
 const POLL_MS = 1500;
 const MAX_FOLLOWED = 6;
-/** Sessions have no end, and the task vzdump reports for the backups of its guests. */
-const UNFOLLOWED = /proxy$|shell$|^(qm|vz)backup$|^backup/;
+/** Sessions have no end, and the tasks of backup jobs and fleets report for their guests. */
+const UNFOLLOWED = /proxy$|shell$|^(qm|vz)backup$|^backup|^fleetmember$/;
 
 /** These tasks show in the foot before they report progress. */
 export function isLongTask({ type }: Task): boolean {

@@ -14,6 +14,7 @@ const OWN_PLACES = [
     '/firewall/explain',
     '/fleets/:fleet?/:tab?',
     '/ha/fencing',
+    '/kubernetes/:name?',
     '/node/:node/backup-stores',
     '/nodes/associates',
     '/nodes/check',

@@ -14,6 +14,7 @@ const OBJECTS: Record<string, string> = {
     '/sites': 'site/{site}',
     '/cluster/recovery': 'recovery-plan/{plan}',
     '/cluster/fleets': 'fleet/{fleet}',
+    '/cluster/kubernetes': 'kubernetes/{name}',
     '/pools': 'pool/{poolid}',
     '/access/users': 'user/{userid}',
     '/access/users/{userid}/token': 'token/{userid}!{tokenid}',

@@ -58,6 +58,7 @@ function listNewEntries(): Destination[] {
         ['/backup-jobs', 'backupJobNew', mayAnywhere('Sys.Modify')],
         ['/fleets', 'fleetNew', mayAddFleets],
         ['/desktop-pools', 'desktopPoolNew', mayAddFleets],
+        ['/kubernetes', 'kubernetesNew', mayAddFleets],
     ] as const;
     return entries
         .filter(([, , isAllowed]) => isAllowed)

@@ -51,6 +51,7 @@ export default function DesktopPlace({ params: { fleet } }: PlaceProps) {
                 >
                     {desktop && guest && <GiveBack desktop={desktop} />}
                 </Head>
+                {guest && desktop?.mode === 'fresh' && <p class="muted">{t('losesFiles')}</p>}
             </div>
             <Loaded from={loading}>{content}</Loaded>
         </>

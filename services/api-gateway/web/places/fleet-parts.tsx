@@ -38,7 +38,11 @@ export function State({ status = 'unknown', detail }: { status?: string; detail?
                 <Shape status={status} />
                 {t.known(`state-${status}`)}
             </span>
-            {detail && <small class="muted fleet-detail">{say(detail).split('\n')[0]}</small>}
+            {detail && (
+                <small class="muted fleet-detail" title={say(detail)}>
+                    {say(detail).split('\n')[0]}
+                </small>
+            )}
         </>
     );
 }

@@ -38,7 +38,13 @@ function Trouble({ row }: { row: Fleet }) {
             cure={cure}
             text={
                 <>
-                    {t('aboutPause')} {problem && <b class="fleet-detail">{problem}</b>}
+                    {problem && (
+                        <b>
+                            {problem}
+                            <br />
+                        </b>
+                    )}
+                    {t('aboutPause')}
                 </>
             }
         />

@@ -50,6 +50,7 @@ export const places: Place[] = [
     { path: '/pools', view: lazy(() => import('./pools')), title: () => t('pools'), tab: true, under: '/guests', needs: ['Pool.'] },
     { path: '/fleets', view: lazy(() => import('./fleets')), title: () => t('fleets'), tab: true, under: '/guests', allows: seesFleets },
     { path: '/desktop-pools', view: lazy(() => import('./desktop-pools')), title: () => t('desktopPools'), tab: true, under: '/guests', allows: seesFleets },
+    { path: '/kubernetes', view: lazy(() => import('./kubernetes')), title: () => 'Kubernetes', tab: true, under: '/guests', allows: seesFleets },
     { path: '/ha/:tab?', view: lazy(() => import('./ha')), title: () => t('ha'), tab: true, needs: ['Sys.Audit'] },
     { path: '/replication', view: lazy(() => import('./replication')), title: () => t('replication'), tab: true, under: '/backup-jobs', needs: ['VM.Replicate'] },
     { path: '/recovery', view: lazy(() => import('./recovery')), title: () => t('recovery'), tab: true, under: '/backup-jobs', needs: ['Sys.Audit'] },
@@ -77,6 +78,7 @@ export const places: Place[] = [
     // Fleets
     { path: '/fleets/:fleet/:tab?', view: lazy(() => import('./fleet')) },
     { path: '/desktops/:fleet', view: lazy(() => import('./desktop')) },
+    { path: '/kubernetes/:name', view: lazy(() => import('./kubernetes-cluster')) },
 
     // Recovery plans
     { path: '/create/plan', view: lazy(() => import('./recovery-form')) },

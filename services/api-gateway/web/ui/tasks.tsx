@@ -24,7 +24,9 @@ export function describeTask({ site, type, id }: Task): string {
 
 export async function stopTask(task: Task): Promise<void> {
     const title = t('stopQuestion', { task: describeTask(task) });
-    if (!(await confirm({ title, text: t('stopLoss'), verb: t('stopTask') }))) return;
+    const onlyFollows = /^(fleet(?!member)|kube(create|scale))/.test(task.type);
+    if (!(await confirm({ title, text: t(onlyFollows ? 'stopFollowing' : 'stopLoss'), verb: t('stopTask') })))
+        return;
     await request('DELETE /nodes/{node}/tasks/{upid}', { node: task.node, upid: task.upid }).catch(
         notifyError,
     );
