@@ -9,8 +9,9 @@
 #include <unistd.h>
 
 #include "atoll/cluster/v1/cluster.atl.h"
-#include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/fleet/v1/fleet.atl.h"
+#include "atoll/kubernetes/v1/kubernetes.atl.h"
+#include "atoll/qemu/v1/qemu.atl.h"
 #include "cli.h"
 #include "io/random.h"
 #include "io/wait.h"
@@ -82,17 +83,27 @@ static enum atl_code add_login(struct launch *launch, struct atl_error *err)
     return cli_args_add(args, "cipassword", launch->password, err);
 }
 
-enum atl_code cli_fleet_add_key(struct cli_args *args, const struct cli_transport *transport, struct atl_arena *arena, struct atl_error *err)
+enum atl_code cli_fleet_add_key(struct cli_args *args, const struct cli_transport *transport,
+                                struct atl_arena *arena, struct atl_error *err)
 {
+    if (args->command->rpc == &atl_rpc_kubernetes_v1_Clusters_Create && !args->is_link &&
+        cli_args_value(args, "sshkeys") == NULL) {
+        const char *key = find_public_key(arena);
+        return key != NULL ? cli_args_add(args, "sshkeys", key, err) : ATL_OK;
+    }
+
     const char *from = cli_args_value(args, "from");
-    if (args->command->rpc != &atl_rpc_fleet_v1_Fleets_Create || args->is_link || from == NULL || cli_args_value(args, "sshkeys") != NULL)
+    if (args->command->rpc != &atl_rpc_fleet_v1_Fleets_Create || args->is_link || from == NULL ||
+        cli_args_value(args, "sshkeys") != NULL)
         return ATL_OK;
 
     ATL_BUF_AT_EXIT struct atl_buf json = {0};
     const struct launch launch = {.transport = transport};
-    ATL_TRY(call(&launch, &atl_rpc_cluster_v1_Cluster_ListResources, &(const struct atl_param){"type", "vm"}, 1, &json, err));
+    ATL_TRY(call(&launch, &atl_rpc_cluster_v1_Cluster_ListResources, &(const struct atl_param){"type", "vm"},
+                 1, &json, err));
     ATL_JSON_AT_EXIT json_object *guests = json_tokener_parse(json.data);
-    const bool is_guest = from[strspn(from, "0123456789")] == '\0' || atl_json_find(guests, "name", from) != NULL;
+    const bool is_guest =
+        from[strspn(from, "0123456789")] == '\0' || atl_json_find(guests, "name", from) != NULL;
     const char *path = is_guest ? NULL : find_public_key(arena);
     return path != NULL ? cli_args_add(args, "sshkeys", path, err) : ATL_OK;
 }

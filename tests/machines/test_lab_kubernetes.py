@@ -68,6 +68,7 @@ class RealNodes(unittest.TestCase):
         self.kubectl("wait", "pods", "--all", "--for=condition=Ready", "--timeout=15m")
         self.assertEqual(self.fetch("one", self.kubectl("get", "pod", "two", "-o", "jsonpath={.status.podIP}")), "two")
         self.assertEqual(self.fetch("two", "one.default.svc.cluster.local."), "one")
+        self.assertEqual(self.kubectl("exec", "two", "--", "busybox", "cat", "/sys/class/net/eth0/mtu"), "1400\n")
 
     def test_3_a_worker_comes_and_goes(self) -> None:
         self.atoll("scale", "--workers", "2")

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from . import debian
 from .deploy import guests
-from .kubernetes_image import FOLDER, ROOT
+from .kubernetes_image import FOLDER, PEM, ROOT
 from .oci import Files, image_config, tar_bytes
 from .paths import TOP
 from .publisher import Publisher, Request
@@ -43,7 +43,7 @@ def base_layer() -> Files:
     libraries = ROOT / "usr/lib/x86_64-linux-gnu"
     wanted = re.compile(r"lib(c|m|dl|pthread|resolv|mnl|nftnl|xtables)\.so\.\d+")
     paths = [ROOT / "usr/sbin/xtables-nft-multi", ROOT / "lib64/ld-linux-x86-64.so.2", *sorted(libraries.glob("xtables/*")),
-             *(path for path in sorted(libraries.iterdir()) if wanted.fullmatch(path.name))]
+             ROOT / PEM, *(path for path in sorted(libraries.iterdir()) if wanted.fullmatch(path.name))]
     return {**{str(path.relative_to(ROOT)): path.read_bytes() for path in paths},
             **{f"usr/sbin/iptables{ending}": "xtables-nft-multi" for ending in ("", "-save", "-restore")},
             "bin/busybox": Path(TOP, "build/guest/busybox").read_bytes(), "bin/sh": "busybox", "tmp": None}

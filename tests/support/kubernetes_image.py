@@ -10,21 +10,26 @@ from .paths import TOP
 
 FOLDER = Path(TOP, "build", "kubernetes")
 ROOT, DISK = FOLDER / "root", FOLDER / "node.qcow2"
+PEM = "etc/serving.pem"
 # An emulated node would need many minutes to install the packages that a real cloud image lacks.
 PACKAGES = ["linux-image-cloud-amd64", "systemd-sysv", "udev", "dbus", "kmod", "procps", "iproute2", "ifupdown", "dhcpcd-base",
             "cloud-init", "ca-certificates", "curl", "containerd", "containernetworking-plugins", "iptables", "etcd-client",
             "keepalived", "qemu-guest-agent"]
 SMALL_INITRD = (r'cd "$1" && mkdir -p etc/initramfs-tools/conf.d && cd etc/initramfs-tools && '
                 r'echo MODULES=list >conf.d/tests && printf "%s\n" virtio_pci virtio_scsi sd_mod sr_mod virtio_net ext4 >modules')
+# The kernel believes in a processor of 8 GHz, so its clock runs at about a quarter of the speed. That stretches all time
+# limits of Kubernetes, and thins out its periodic work. A second emulated processor would mostly wait for locks.
+SLOW_CLOCK = "tsc_early_khz=8000000 tsc=reliable nohz=off highres=off nr_cpus=1"
 SYSLINUX = ("DEFAULT debian\nLABEL debian\n LINUX /vmlinuz\n INITRD /initrd\n APPEND root=LABEL=root rw console=ttyS0 quiet "
             "norandmaps mitigations=off init_on_alloc=0 nowatchdog no_timer_check audit=0 apparmor=0 cryptomgr.notests "
-            "noxsave module_blacklist=kvm,ata_piix\n")
+            f"{SLOW_CLOCK} noxsave module_blacklist=kvm,ata_piix\n")
 CLOUD = {"datasource_list": ["NoCloud", "None"], "cloud_init_modules": ["set_hostname", "update_etc_hosts"],
          "cloud_config_modules": ["runcmd"], "cloud_final_modules": ["final_message"]}
-LEASES = ["--leader-elect-lease-duration=120s", "--leader-elect-renew-deadline=100s", "--leader-elect-retry-period=10s"]
-SLOW_CLOCKS = {"etcd": ["--heartbeat-interval=1000", "--election-timeout=10000", "--unsafe-no-fsync"],
-               "kube-apiserver": ["--etcd-healthcheck-timeout=30s", "--etcd-readycheck-timeout=30s"],
-               "kube-scheduler": LEASES, "kube-controller-manager": [*LEASES, "--node-monitor-grace-period=120s"]}
+# Without a certificate, each of the two would spend minutes on an RSA key.
+LIGHT = ["--leader-elect=false", f"--tls-cert-file=/{PEM}", f"--tls-private-key-file=/{PEM}"]
+OPTIONS = {"etcd": ["--heartbeat-interval=500", "--election-timeout=2500", "--unsafe-no-fsync"],
+           "kube-apiserver": ["--etcd-healthcheck-timeout=30s", "--etcd-readycheck-timeout=30s"],
+           "kube-scheduler": LIGHT, "kube-controller-manager": LIGHT}
 BOOT_MIB, ROOT_MIB = 64, 6000
 
 
@@ -32,6 +37,9 @@ def configure(root: str) -> None:
     write(root, "etc/machine-id", "")
     write(root, "etc/hostname", "debian\n")
     write(root, "etc/resolv.conf", "")
+    write(root, "etc/dhcpcd.conf", "noarp\nnodelay\nipv4only\noption domain_name_servers\n")
+    debian.run("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=tests", "-keyout", f"{root}/{PEM}",
+               "-out", f"{root}/{PEM}")
     write(root, "etc/apt/sources.list", "")
     write(root, "etc/cloud/cloud.cfg.d/90_tests.cfg", "".join(f"{key}: {value}\n" for key, value in CLOUD.items()))
     write(root, "etc/systemd/system.conf.d/slow.conf", "[Manager]\nDefaultTimeoutStartSec=900\nDefaultDeviceTimeoutSec=900\n")
@@ -40,7 +48,7 @@ def configure(root: str) -> None:
     for generator in Path(root, "usr/lib/systemd/system-generators").iterdir():  # they run at each reload
         generator.unlink()
     debian.run("chroot", root, "systemctl", "disable", "containerd")
-    for name, options in SLOW_CLOCKS.items():
+    for name, options in OPTIONS.items():
         patch = [{"op": "add", "path": "/spec/containers/0/command/-", "value": option} for option in options]
         patch += [{"op": "remove", "path": f"/spec/containers/0/{probe}Probe"} for probe in ("liveness", "startup")]
         if name in ("etcd", "kube-apiserver"):

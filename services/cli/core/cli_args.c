@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "atoll/export/v1/pve.atl.h"
+#include "atoll/kubernetes/v1/kubernetes.atl.h"
 #include "atoll/local/v1/local.atl.h"
 #include "atoll/lxc/v1/launch.atl.h"
 #include "atoll/node/v1/care.atl.h"
@@ -401,6 +402,8 @@ size_t cli_positionals(const struct atl_rpc *rpc, struct atl_arena *arena, const
         return list_fleet_positionals(rpc, names);
     if (rpc == &atl_rpc_node_v1_NodeUpgrades_Upgrade)
         names[0] = "nodes";
+    else if (rpc->service == &atl_svc_kubernetes_v1_Clusters && is_required(rpc, "name"))
+        names[0] = "name";
     else if (is_required(rpc, "plan") || is_required(rpc, "site"))
         names[0] = is_required(rpc, "plan") ? "plan" : "site";
     else if (rpc == &atl_rpc_export_v1_Pve_Export)

@@ -33,8 +33,13 @@ static enum atl_code configure_node(struct fleet_job *job, struct atl_error *err
     struct node_job node;
     ATL_TRY(open_node(job, &node, err));
     ATL_TRY(fleet_kube_pin_address(&node.kube, &job->member.guest, err));
-    return fleet_guest_call(job->owner, &job->member.guest, "PUT /config", FLEET_PARAMS({"onboot", "1"}),
-                            NULL, err);
+
+    /* The pod network derives its MTU from the interface, which thus takes that of the vnet. */
+    ATL_TRY(fleet_guest_call(job->owner, &job->member.guest, "GET /config", NULL, &job->config, err));
+    const char *net = atl_json_text(job->config, "net0");
+    net = strstr(net, ",mtu=") == NULL ? atl_arena_format(job->call->arena, "%s,mtu=1", net) : NULL;
+    return fleet_guest_call(job->owner, &job->member.guest, "PUT /config",
+                            FLEET_PARAMS({"onboot", "1"}, {"net0", net}), NULL, err);
 }
 
 static enum atl_code await_agent(struct fleet_job *job, struct atl_error *err)

@@ -143,6 +143,7 @@ describe_node() {
 patches: {directory: $patches}
 nodeRegistration:
   name: "$NODE"
+  ignorePreflightErrors: [NumCPU]
   kubeletExtraArgs:
   - {name: node-ip, value: "$own"}
   - {name: provider-id, value: "proxmox://$CLUSTER/$VMID"}
