@@ -48,7 +48,8 @@ class RealNodes(unittest.TestCase):
         self.assertEqual([line.split()[:2] for line in self.kubectl("get", "nodes", "--no-headers").splitlines()],
                          [[name, "Ready"] for name in names])
         nodes = json.loads(self.atoll("show"))["nodes"]
-        self.assertEqual([(node["name"], node["status"], node["version"]) for node in nodes], [(name, "ready", NEW) for name in names])
+        self.assertEqual([(node["name"], node["status"], node["version"]) for node in nodes],
+                         [(name, "ready", NEW) for name in names])
 
     def fetch(self, pod: str, host: str) -> str:
         return str(wait_for(f"{pod} to reach {host}", 600, lambda: self.kubectl(
@@ -62,7 +63,8 @@ class RealNodes(unittest.TestCase):
 
     def test_2_pods_on_two_nodes_talk(self) -> None:
         for pod, node in (("one", CONTROL), ("two", WORKER)):
-            self.kubectl("run", pod, "--image=registry.k8s.io/busybox:1", "--overrides", json.dumps({"spec": {"nodeName": node}}),
+            self.kubectl("run", pod, "--image=registry.k8s.io/busybox:1",
+                         "--overrides", json.dumps({"spec": {"nodeName": node}}),
                          "--command", "--", "busybox", "httpd", "-f", "-h", "/etc")
         self.kubectl("expose", "pod", "one", "--port=80")
         self.kubectl("wait", "pods", "--all", "--for=condition=Ready", "--timeout=15m")

@@ -85,7 +85,8 @@ def publish(server: Publisher, version: str) -> None:
         content = program(version, name).read_bytes()
         server.files[f"/v{version}/bin/linux/amd64/{name}"] = content
         server.files[f"/v{version}/bin/linux/amd64/{name}.sha256"] = hashlib.sha256(content).hexdigest().encode()
-    for image in debian.run(str(program(version, "kubeadm")), "config", "images", "list", "--kubernetes-version", version).split():
+    kubeadm = str(program(version, "kubeadm"))
+    for image in debian.run(kubeadm, "config", "images", "list", "--kubernetes-version", version).split():
         name, tag = image.partition("/")[2].split(":")
         publish_image(server, name, tag, *content_of(name, version))
     publish_image(server, "busybox", "1", *content_of("pause", version))

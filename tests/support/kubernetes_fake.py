@@ -24,7 +24,8 @@ from .namespaces import isolate
 from .wait import wait_for
 
 ADDRESS, API_ADDRESS = "192.0.2.53", "10.30.0.254"
-REAL_STEPS = ("status", "invite", "keys", "await", "label", "drain", "uncordon", "forget", "kubeconfig", "save", "renew", "volumes")
+REAL_STEPS = ("status", "invite", "keys", "await", "label", "drain", "uncordon", "forget", "kubeconfig", "save", "renew",
+              "volumes")
 BASH = f"""#!/bin/sh
 cat >/tmp/$$
 until wget -qO /tmp/$$.sh --post-file /tmp/$$ "http://{ADDRESS}/$(hostname)/$2" 2>/dev/null; do sleep 1; done
@@ -122,8 +123,9 @@ class FakeNodes(socketserver.ThreadingTCPServer):
             kubeadm init phase kubeconfig super-admin --config init.yaml --kubeconfig-dir .; mv super-admin.conf admin.conf
             mkdir manifests; echo '  labels:' | tee manifests/kube-{apiserver,controller-manager,scheduler}.yaml""")
         self.start_etcd(name, vmid)
-        self.start("api", str(program(NEW, "kube-apiserver")), "--etcd-servers=http://127.0.1.1:2379", "--authorization-mode=RBAC",
-                   "--client-ca-file=pki/ca.crt", "--tls-cert-file=pki/apiserver.crt", "--tls-private-key-file=pki/apiserver.key",
+        self.start("api", str(program(NEW, "kube-apiserver")), "--etcd-servers=http://127.0.1.1:2379",
+                   "--authorization-mode=RBAC", "--client-ca-file=pki/ca.crt",
+                   "--tls-cert-file=pki/apiserver.crt", "--tls-private-key-file=pki/apiserver.key",
                    "--service-account-key-file=pki/sa.pub", "--service-account-signing-key-file=pki/sa.key",
                    "--service-account-issuer=test", "--enable-bootstrap-token-auth")
         wait_for("the API server", 300, lambda: self.shell("kubectl get --raw /readyz || true") == "ok", 1)
@@ -147,7 +149,8 @@ class FakeNodes(socketserver.ThreadingTCPServer):
 
     def report(self, name: str, ready: str, version: str = "") -> None:
         """Does what a kubelet or the node controller would do."""
-        status = {"conditions": [{"type": "Ready", "status": ready}], "nodeInfo": {"kubeletVersion": f"v{version}"} if version else {}}
+        status = {"conditions": [{"type": "Ready", "status": ready}],
+                  "nodeInfo": {"kubeletVersion": f"v{version}"} if version else {}}
         self.shell(f"kubectl patch node {name} --subresource status -p '{json.dumps({'status': status})}'")
 
     def run_step(self, guest: str, step: str, script: str) -> str:

@@ -16,7 +16,8 @@ PACKAGES = ["linux-image-cloud-amd64", "systemd-sysv", "udev", "dbus", "kmod", "
             "cloud-init", "ca-certificates", "curl", "containerd", "containernetworking-plugins", "iptables", "etcd-client",
             "keepalived", "qemu-guest-agent"]
 SMALL_INITRD = (r'cd "$1" && mkdir -p etc/initramfs-tools/conf.d && cd etc/initramfs-tools && '
-                r'echo MODULES=list >conf.d/tests && printf "%s\n" virtio_pci virtio_scsi sd_mod sr_mod virtio_net ext4 >modules')
+                r'echo MODULES=list >conf.d/tests && '
+                r'printf "%s\n" virtio_pci virtio_scsi sd_mod sr_mod virtio_net ext4 >modules')
 # The kernel believes in a processor of 8 GHz, so its clock runs at about a quarter of the speed. That stretches all time
 # limits of Kubernetes, and thins out its periodic work. A second emulated processor would mostly wait for locks.
 SLOW_CLOCK = "tsc_early_khz=8000000 tsc=reliable nohz=off highres=off nr_cpus=1"
@@ -67,7 +68,8 @@ def write_disk() -> None:
     for name in ("vmlinuz", "initrd", "syslinux.cfg"):
         debian.run("mcopy", "-i", f"{raw}@@1M", str(next(ROOT.glob(f"boot/{name}*"))), f"::/{name}")
     debian.run("syslinux", "--offset", str(1 << 20), "--install", str(raw))
-    debian.run("mkfs.ext4", "-qF", "-L", "root", "-E", f"offset={(1 + BOOT_MIB) << 20}", "-d", str(ROOT), str(raw), f"{ROOT_MIB}M")
+    debian.run("mkfs.ext4", "-qF", "-L", "root", "-E", f"offset={(1 + BOOT_MIB) << 20}",
+               "-d", str(ROOT), str(raw), f"{ROOT_MIB}M")
     debian.run("qemu-img", "convert", "-O", "qcow2", str(raw), str(DISK))
     raw.unlink()
 

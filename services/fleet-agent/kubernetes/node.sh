@@ -238,7 +238,8 @@ END
     systemctl enable --now pod-network
     put /etc/cni/net.d/10-atoll.conflist <<END
 {"cniVersion": "1.0.0", "name": "pods", "plugins": [
-  {"type": "bridge", "isDefaultGateway": true, "hairpinMode": true, "mtu": $mtu, "ipam": {"type": "host-local", "subnet": "$range"}},
+  {"type": "bridge", "isDefaultGateway": true, "hairpinMode": true, "mtu": $mtu,
+   "ipam": {"type": "host-local", "subnet": "$range"}},
   {"type": "portmap", "capabilities": {"portMappings": true}}]}
 END
 }

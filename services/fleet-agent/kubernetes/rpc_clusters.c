@@ -27,7 +27,8 @@ static enum atl_code add_fleet(struct fleet_kube *kube, const char *group,
         return atl_fail(err, ATL_E_INVALID, "group",
                         "a cluster has at most %d groups, and none is named control or worker", GROUPS_MAX);
     request.fleet = group != NULL ? atl_arena_format(arena, "%s-%s", name, group) : name;
-    request.blueprint->name_pattern = atl_arena_format(arena, "%s-%s-?", name, atl_text_is(group, "workers") ? "worker" : group ?: "control");
+    const char *noun = atl_text_is(group, "workers") ? "worker" : group;
+    request.blueprint->name_pattern = atl_arena_format(arena, "%s-%s-?", name, noun ?: "control");
     struct atl_change change = {.verb = ATL_POST,
                                 .table = &atl_msg_fleet_v1_CreateRequest,
                                 .input = &request.base,
