@@ -183,6 +183,7 @@ class Fleets(unittest.TestCase):
         self.rest.put("/access/acl", path="/sdn", roles="PVESDNUser", users="tenant@pve")
         tenant.wait(tenant.post(f"{FLEETS}/shop/resume"), LIMIT_S)
         self.assertEqual(self.log_in("ann").get(FLEETS), [])
+        self.assertEqual(self.rest.get("/access/audit", user="tenant@pve", search="/clone")[0]["address"], "fleet")
 
         self.rest.put("/access/users/tenant@pve", enable=0)
         wait_for("the block", LIMIT_S, lambda: self.rest.get(f"{FLEETS}/shop")["status"] == "blocked", 1)

@@ -3,7 +3,9 @@
 
 #include <stdlib.h>
 
+#include "atoll/access/v1/audit.atl.h"
 #include "pure/array.h"
+#include "pure/audit.h"
 #include "pure/text.h"
 #include "task/wait.h"
 
@@ -42,6 +44,24 @@ bool fleet_is_silence(enum atl_code code)
 
 /* --- calls --- */
 
+/* The periodic questions to guest agents would crowd all else out of the audit log. */
+static void record_change(const struct atl_client *client, const struct atl_rpc *rpc,
+                          const struct atl_param *params, size_t count, enum atl_code code)
+{
+    ProtobufCMessage *input = NULL;
+    if (rpc->verb == ATL_GET || strstr(rpc->path, "/agent/") != NULL ||
+        atl_params_decode(rpc->input, params, count, client->arena, &input, NULL) != ATL_OK)
+        return;
+    const char *failure = code == ATL_E_DENIED ? "denied" : "failed";
+    const struct atl_audited change = {.rpc = rpc,
+                                       .input = input,
+                                       .user = client->user ?: "root@pam",
+                                       .address = "fleet",
+                                       .result = code == ATL_OK ? "ok" : failure};
+    (void)!atl_oneshot_call(client->call, &atl_rpc_access_v1_Audit_AddAuditEntry,
+                            &atl_audit_entry(&change, client->arena)->base, NULL, NULL);
+}
+
 static enum atl_code send_lists(struct fleet_api api, const char *method,
                                 const struct atl_param *const lists[2], json_object **ret_data,
                                 struct atl_error *err)
@@ -60,7 +80,9 @@ static enum atl_code send_lists(struct fleet_api api, const char *method,
                 ATL_APPEND(client.arena, params, count, &capacity, *param);
 
     json_object *data = NULL;
-    ATL_TRY(atl_client_request(&client, rpc, params, count, &data, err));
+    const enum atl_code code = atl_client_request(&client, rpc, params, count, &data, err);
+    record_change(&client, rpc, params, count, code);
+    ATL_TRY(code);
     answers = answers ?: json_object_new_array();
     (void)json_object_array_add(answers, data);
     if (ret_data != NULL)

@@ -91,7 +91,7 @@ struct fleet {
     /* The kind of the fleet sets these before a plan. */
     bool is_serial; /* one member at a time is built or removed, and removals come first */
     bool is_apart;  /* at most one member on each node */
-    bool is_held;   /* builds and retires no member for now */
+    bool is_held;   /* the plan builds and retires no member */
 
     /* The results of a plan. */
     size_t changes;

@@ -71,7 +71,8 @@ static struct tally take_tally(const struct fleet *fleet)
         tally.done += is_counted && is_ready && !fleet_is_outdated(fleet, member);
         tally.serving += is_counted && fleet_is_serving(member);
         tally.in_use += member->record->user != NULL && fleet_is_alive(member);
-        tally.outdated += is_counted && fleet_is_outdated(fleet, member);
+        const bool is_leaving = !fleet_is_alive(member) && member->record->user == NULL;
+        tally.outdated += (is_counted || is_leaving) && fleet_is_outdated(fleet, member);
         tally.changing += !is_ready;
     }
     tally.changing += fleet_needs_base(fleet) && fleet_find_base(fleet) == NULL;
