@@ -66,7 +66,8 @@ ATL_MUST_CHECK enum atl_code cli_remote_read_answer(const char *body, long statu
 /* True if the command is for another machine: with --host or --site. */
 bool cli_is_remote(const struct cli_args *args);
 /* Gives a new fleet from an image the user's public key, as a launch does. */
-ATL_MUST_CHECK enum atl_code cli_fleet_add_key(struct cli_args *args, const struct cli_transport *transport, struct atl_arena *arena, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code cli_fleet_add_key(struct cli_args *args, const struct cli_transport *transport,
+                                               struct atl_arena *arena, struct atl_error *err);
 /* On a terminal, asks for the confirmation of `atoll recovery recover`, and adds it to the parameters. */
 ATL_MUST_CHECK enum atl_code cli_recovery_confirm(struct cli_args *args, struct atl_error *err);
 

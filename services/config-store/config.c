@@ -148,7 +148,9 @@ struct atl_tasks *config_task_runner(const struct config_service *config)
 
 const char *config_task_program(const struct config_service *config, const char *type)
 {
-    return config_imports_program(config->imports, type) ?: config_sites_program(config->sites, type) ?: config_fleets_program(config->fleets, type);
+    const char *program =
+        config_imports_program(config->imports, type) ?: config_sites_program(config->sites, type);
+    return program ?: config_fleets_program(config->fleets, type);
 }
 
 const struct atl_membership *config_membership(const struct config_service *config)

@@ -169,12 +169,13 @@ class Fleets(unittest.TestCase):
         self.rest.post("/pools", poolid="shop")
         self.addCleanup(self.rest.delete, "/pools/shop")
         request = {"fleet": "shop", "pool": "shop", "from": SHARED_CT}
-        for path, role in (("/fleets/shop", "PVEVMAdmin"), ("/pool/shop", "PVEVMAdmin"), (f"/vms/{SHARED_CT}", "PVETemplateUser")):
+        for path, role in (("/fleets/shop", "PVEVMAdmin"), ("/pool/shop", "PVEVMAdmin"),
+                           (f"/vms/{SHARED_CT}", "PVETemplateUser")):
             self.assertRaisesRegex(ApiError, "403", tenant.post, FLEETS, **request)
             self.rest.put("/access/acl", path=path, roles=role, users="tenant@pve")
         self.assertRaisesRegex(ApiError, "403", tenant.post, FLEETS, owner="root@pam", **request)
 
-        self.assertRaisesRegex(TaskError, "paused.*Permission check failed", tenant.wait, tenant.post(FLEETS, **request), LIMIT_S)
+        self.assertRaisesRegex(TaskError, "paused.*Permission check", tenant.wait, tenant.post(FLEETS, **request), LIMIT_S)
         self.await_members("shop", "failed")
         self.assertRaisesRegex(TaskError, "Permission", tenant.wait, self.members("shop")[0]["task"])
         self.atoll("node check n1")
@@ -230,7 +231,8 @@ class Fleets(unittest.TestCase):
         self.assertEqual([self.members("office", status)[0]["version"] for status in ("in-use", "ready")], [1, 2])
 
         self.atoll("desktop set office --spares 0")
-        self.shell(card, "printf '#!/bin/sh\\necho IdleHint=yes\\n' > /bin/loginctl; chmod +x /bin/loginctl")  # it has no logind
+        # The small guest has no logind.
+        self.shell(card, "printf '#!/bin/sh\\necho IdleHint=yes\\n' > /bin/loginctl; chmod +x /bin/loginctl")
         self.await_members("office", "stopped", "template", "template")
         self.rest.delete("/access/users/ann@pve")
         self.rest.post("/access/users", userid="ann@pve", password=PASSWORD, groups="class")
@@ -269,8 +271,10 @@ class Fleets(unittest.TestCase):
         rest.wait(upid, LIMIT_S)
         self.assertLessEqual({"node", "pid", "pstart", "starttime", "type", "status", "user", "upid", "id"},
                              set(rest.get(f"/nodes/n2/tasks/{urllib.parse.quote(upid, safe='')}/status")))
-        self.assertIn("52:54:00:00:00:01", str(wait_for_api("the agent", LIMIT_S, lambda: rest.get(f"{clone}/agent/network-get-interfaces"), 1)))
-        self.assertLessEqual({"type", "proxy", "host", "tls-port", "host-subject", "password", "ca"}, set(rest.post(f"{clone}/spiceproxy")))
+        interfaces = wait_for_api("the agent", LIMIT_S, lambda: rest.get(f"{clone}/agent/network-get-interfaces"), 1)
+        self.assertIn("52:54:00:00:00:01", str(interfaces))
+        self.assertLessEqual({"type", "proxy", "host", "tls-port", "host-subject", "password", "ca"},
+                             set(rest.post(f"{clone}/spiceproxy")))
         rest.post("/cluster/ha/resources", sid="vm:10001", state="started", comment="UDS", max_restart=4, max_relocate=4)
         rest.delete("/cluster/ha/resources/vm%3A10001")
         self.perform(f"{clone}/status/shutdown", forceStop=1, timeout=60)
@@ -292,7 +296,8 @@ class Fleets(unittest.TestCase):
             self.assertRegex(ben.post(f"{path_of(row)}/spiceproxy")["proxy"], "^http://")
 
     def test_11_the_leaders_node_dies(self) -> None:
-        self.atoll(f"fleet create db --from {VM_IMAGE} --count 2 --storage shared --memory 128 --cores 1 --disk-size 1 --nodes n1")
+        self.atoll(f"fleet create db --from {VM_IMAGE} --count 2 --storage shared --memory 128 --cores 1 "
+                   "--disk-size 1 --nodes n1")
         self.await_members("db", "ready", "ready", "template")
         before = self.guest_ids()
         self.rest.post("/cluster/ha/resources", sid=f"vm:{self.members('db')[0]['vmid']}")

@@ -26,9 +26,11 @@ void config_edit_begin(struct config_edit *edit, struct config_service *config, 
         ATL_PUSH(acl->arena, &edit->named,
                  (struct atl_object){.kind = ATL_OBJECT_POOL, .name = acl->pools[i].id});
     for (size_t i = 0; i < acl->group_count; i++)
-        ATL_PUSH(acl->arena, &edit->named, (struct atl_object){.kind = ATL_OBJECT_GROUP, .name = acl->groups[i].id});
+        ATL_PUSH(acl->arena, &edit->named,
+                 (struct atl_object){.kind = ATL_OBJECT_GROUP, .name = acl->groups[i].id});
     for (size_t i = 0; i < acl->token_count; i++)
-        ATL_PUSH(acl->arena, &edit->named, (struct atl_object){.kind = ATL_OBJECT_TOKEN, .name = acl->tokens[i].id});
+        ATL_PUSH(acl->arena, &edit->named,
+                 (struct atl_object){.kind = ATL_OBJECT_TOKEN, .name = acl->tokens[i].id});
 }
 
 static bool attempt_edit(void *user)

@@ -94,9 +94,12 @@ static enum atl_code check_image(struct definition *new, struct atl_error *err)
     if (strstr(settings->image, ":iso/") != NULL)
         return atl_fail(err, ATL_E_INVALID, "from",
                         "install a guest from the ISO image, and name that guest");
-    if (settings->blueprint->sshkeys == NULL && !makes_containers(new) && !atl_text_is(settings->type, "kubernetes"))
-        atl_oneshot_warn(new->world->call, "a cloud image has no password; give sshkeys to log in to the members");
-    const enum atl_code code = fleet_call(fleet_api_of_owner(new->world->call, settings),
+    if (settings->blueprint->sshkeys == NULL && !makes_containers(new) &&
+        !atl_text_is(settings->type, "kubernetes"))
+        atl_oneshot_warn(new->world->call,
+                         "a cloud image has no password; give sshkeys to log in to the members");
+    const enum atl_code code =
+        fleet_call(fleet_api_of_owner(new->world->call, settings),
                    makes_containers(new) ? "GET /nodes/{node}/launch/lxc" : "GET /nodes/{node}/launch/qemu",
                    FLEET_PARAMS({"node", new->fleet.nodes.items[0].name}, {"image", settings->image},
                                 {"storage", settings->blueprint->storage}),

@@ -61,8 +61,7 @@ static bool is_complete(const struct atl_section *section)
     const Atoll__Fleet__V1__Fleet *settings = (const void *)section->message;
     return settings != NULL && settings->type != NULL && settings->fleet != NULL && settings->has_version &&
            (settings->template_ != NULL) != (settings->image != NULL) &&
-           (fleet_is_pool(settings) ? settings->mode != NULL
-                                    : settings->has_count);
+           (fleet_is_pool(settings) ? settings->mode != NULL : settings->has_count);
 }
 
 const struct atl_collection fleet_collection = {

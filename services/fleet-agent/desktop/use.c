@@ -119,5 +119,8 @@ static void check_group(ATL_UNUSED struct fleet_world *world, struct fleet *flee
         fleet->problem = "its group was deleted; set another";
 }
 
-const struct fleet_kind fleet_desktop_kind = {
-    .type = "desktop", .check_ready = fleet_check_agent, .drain = drain_desktop, .shape = check_group, .inspect = inspect_pool};
+const struct fleet_kind fleet_desktop_kind = {.type = "desktop",
+                                              .check_ready = fleet_check_agent,
+                                              .drain = drain_desktop,
+                                              .shape = check_group,
+                                              .inspect = inspect_pool};
