@@ -175,7 +175,7 @@ class Kubernetes(unittest.TestCase):
                          [[], [], []])
         self.assertNotIn(API_ADDRESS, self.addresses())
         self.assertNotIn("kubernetes-lab", str(self.rest.get(f"/access/users/{ADMIN}/token")))
-        search = f"grep -rlF --exclude-dir='etcd*' -D skip {self.testbed.state_dir}"
+        search = f"grep -rlF --exclude-dir=etcd --exclude='last.db*' -D skip {self.testbed.state_dir}"  # all but the tree
         self.fake.shell(f"{search} -e 'kubeadm join'")
         self.assertEqual(self.fake.shell(f"{search} -e {' -e '.join(self.fake.secrets)} || true"), "")
 
@@ -188,6 +188,7 @@ class Kubernetes(unittest.TestCase):
         self.fake.faults["install lab-control-1"] = "the test ends here"
         self.rest.post(ALL, **{**SETTINGS, "network": "fixed"})
         wait_for_api("a step from the guest", LIMIT_S, lambda: self.steps("packages"), 1)
+        self.assertRegex(" ".join(self.addresses()), r"\b10\.31\.0\.(2\d|30)\b")
         self.rest.wait(self.rest.delete(LAB), LIMIT_S)
 
 

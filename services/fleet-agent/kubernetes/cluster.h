@@ -99,7 +99,7 @@ ATL_MUST_CHECK enum atl_code fleet_kube_choose_network(struct fleet_kube *kube, 
 /* Reserves the address of the API, and chooses it if the cluster has none. */
 ATL_MUST_CHECK enum atl_code fleet_kube_reserve_address(struct fleet_kube *kube, struct atl_error *err);
 ATL_MUST_CHECK enum atl_code fleet_kube_release_address(const struct fleet_kube *kube, struct atl_error *err);
-/* In a zone without DHCP, gives the guest its address of the IPAM through cloud-init. */
+/* In a zone without DHCP, gives the guest a fixed address. Errors: ATL_E_UNAVAILABLE call it again. */
 ATL_MUST_CHECK enum atl_code fleet_kube_pin_address(const struct fleet_kube *kube,
                                                     const struct fleet_guest *guest, struct atl_error *err);
 

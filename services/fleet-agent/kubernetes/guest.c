@@ -117,9 +117,16 @@ enum atl_code fleet_kube_run(const struct fleet_kube *kube, struct fleet_kube_st
     ATL_BUF_AT_EXIT struct atl_buf script = {0};
     json_object *process = NULL;
     write_script(kube, &step, &script);
-    ATL_TRY(call_agent(kube, step.in, "POST /agent/exec",
-                       FLEET_PARAMS({"command", "/bin/bash"}, {"command", "-s"}, {"command", step.name},
-                                    {"input-data", script.data}),
-                       &process, err));
+    const struct atl_param *params = FLEET_PARAMS({"command", "/bin/bash"}, {"command", "-s"},
+                                                  {"command", step.name}, {"input-data", script.data});
+
+    /* A job or an inspection is repeated anyway, but a busy agent must not stop an upgrade. */
+    struct atl_wait wait =
+        atl_wait_begin(kube->job == NULL && step.limit == 0 ? AGENT_PATIENCE : 0, 2 * ATL_SECOND);
+    enum atl_code code;
+    do {
+        code = call_agent(kube, step.in, "POST /agent/exec", params, &process, err);
+    } while (fleet_is_silence(code) && atl_wait_pause(&wait));
+    ATL_TRY(code);
     return await_step(kube, &step, fleet_number(call, atl_json_number(process, "pid")), err);
 }

@@ -69,7 +69,8 @@ enum atl_code fleet_kube_refresh(struct atl_oneshot *call, const char *name, str
     for (int i = 0; i < REFRESH_TRIES && code == ATL_E_CONFLICT; i++) {
         struct fleet_kube kube = {.call = call};
         ATL_TRY(fleet_kube_open(&kube, name, err));
-        ATL_TRY(fleet_kube_survey(&kube, err));
+        if (fleet_kube_survey(&kube, NULL) != ATL_OK)
+            atl_oneshot_warn(call, kube.health->problem);
         code = store_health(&kube, err);
     }
     return code;

@@ -6,11 +6,14 @@
 #define DEFAULT_NETWORK "kube"
 #define DEFAULT_SUBNET  "10.243.0.0/22"
 
+enum { PROPOSALS = 32 };
+
 struct subnet {
     const char *cidr;
     const char *gateway;
     const char *zone;
     bool has_dhcp;
+    json_object *ranges;
     json_object *entries; /* of its IPAM */
 };
 
@@ -24,9 +27,10 @@ static enum atl_code read_subnet(const struct fleet_kube *kube, struct subnet *s
         json_object *row = atl_json_at(subnets, i);
         *subnet = (struct subnet){.cidr = atl_json_text(row, "cidr"),
                                   .gateway = atl_json_text(row, "gateway"),
-                                  .zone = atl_json_text(row, "zone")};
+                                  .zone = atl_json_text(row, "zone"),
+                                  .ranges = atl_json_get(row, "dhcp-range")};
         if (!atl_text_is(atl_json_text(row, "vnet"), kube->cluster->network) ||
-            strchr(subnet->gateway, '.') == NULL || atl_json_item(row, "dhcp-range", 0) == NULL)
+            strchr(subnet->gateway, '.') == NULL || atl_json_length(subnet->ranges) == 0)
             continue;
         ATL_TRY(fleet_call(root, "GET /cluster/sdn/zones/{zone}",
                            FLEET_PARAMS({"zone", subnet->zone}, {"running", "1"}), &zone, err));
@@ -124,18 +128,42 @@ enum atl_code fleet_kube_release_address(const struct fleet_kube *kube, struct a
         NULL, err);
 }
 
+/* Guests that are created at once should choose different ones. Returns NULL if the ranges are full. */
+static const char *propose_address(const struct subnet *subnet, uint32_t vmid, struct atl_arena *arena)
+{
+    const char *free_ones[PROPOSALS];
+    size_t count = 0;
+    for (size_t i = 0; i < atl_json_length(subnet->ranges); i++) {
+        const struct atl_cidr last =
+            atl_cidr_of(atl_json_text(atl_json_at(subnet->ranges, i), "end-address"));
+        struct atl_cidr address = atl_cidr_of(atl_json_text(atl_json_at(subnet->ranges, i), "start-address"));
+        for (; count < PROPOSALS && atl_cidr_order(&address, &last) <= 0; address = atl_cidr_next(&address))
+            if (find_entry(subnet, "ip", address.text) == NULL)
+                free_ones[count++] = atl_arena_strdup(arena, address.text);
+    }
+    return count > 0 ? free_ones[vmid % count] : NULL;
+}
+
+/* The IPAM reserves a fixed address for the first guest that has it. The next job sees whether that was this
+ * one. */
 enum atl_code fleet_kube_pin_address(const struct fleet_kube *kube, const struct fleet_guest *guest,
                                      struct atl_error *err)
 {
+    struct atl_arena *arena = kube->call->arena;
     struct subnet subnet;
     ATL_TRY(read_subnet(kube, &subnet, err));
     if (subnet.has_dhcp)
         return ATL_OK;
     json_object *entry = find_entry(&subnet, "vmid", fleet_number(kube->call, guest->vmid));
-    if (entry == NULL)
-        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "it waits for an address in %s", subnet.cidr);
-    const char *setting = atl_arena_format(kube->call->arena, "ip=%s/%s,gw=%s", atl_json_text(entry, "ip"),
-                                           atl_path_name(subnet.cidr), subnet.gateway);
-    return fleet_guest_call(kube->owner, guest, "PUT /config", FLEET_PARAMS({"ipconfig0", setting}), NULL,
-                            err);
+    const char *address =
+        entry != NULL ? atl_json_text(entry, "ip") : propose_address(&subnet, guest->vmid, arena);
+    if (address == NULL)
+        return atl_fail(err, ATL_E_LIMIT, NULL, "%s has no free address; extend its dhcp-range", subnet.cidr);
+    const char *setting =
+        atl_arena_format(arena, "ip=%s/%s,gw=%s", address, atl_path_name(subnet.cidr), subnet.gateway);
+    ATL_TRY(
+        fleet_guest_call(kube->owner, guest, "PUT /config", FLEET_PARAMS({"ipconfig0", setting}), NULL, err));
+    if (entry == NULL || atl_text_is(atl_json_text(entry, "state"), "claimed"))
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "it waits until the IPAM has reserved %s", address);
+    return ATL_OK;
 }
