@@ -91,6 +91,8 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "web.network": (GATEWAY + "web/", "tests/web/test_network.py"),
     "web.node_network": (GATEWAY + "web/places/node-network", SDN + "host/"),
     "web.places": (GATEWAY + "web/", "tests/support/page_rules.js", "tests/web/test_places.py"),
+    "web.kubernetes": (GATEWAY + "web/places/kubernetes", GATEWAY + "web/places/fleet", "proto/atoll/kubernetes/",
+                       "tests/web/test_kubernetes.py"),
     "web.sites": (GATEWAY + "web/", "proto/atoll/site/", "proto/atoll/recovery/", "tests/web/test_sites.py"),
     "web.system": (GATEWAY + "web/places/node-", "tests/web/test_system.py"),
     "web.web": (GATEWAY + "web/", "tests/web/"),
