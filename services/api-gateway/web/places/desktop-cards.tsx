@@ -18,7 +18,7 @@ function DesktopCard({ desktop }: { desktop: Desktop }) {
         (['browser', 'spice', 'rdp'] as const)
             .filter((way) => way !== 'spice' || type !== 'lxc')
             .map((way) => ({
-                icon: way === 'browser' ? 'window' : 'down',
+                icon: way === 'browser' ? 'window' : 'template',
                 label: t(way),
                 refusal,
                 run: () => connect(way),

@@ -2,6 +2,7 @@
 import { call } from '../app/api';
 import { say } from '../app/messages';
 import { query } from '../app/router';
+import { phone } from '../app/settings';
 import { taskProgress } from '../app/task-progress';
 import { tasks } from '../app/tasks';
 import { isUnderWay, POLL_MS } from '../core/fleet';
@@ -26,8 +27,6 @@ import type { PlaceProps } from './places';
 
 type Node = NonNullable<Cluster['nodes']>[number];
 
-const BUTTONS = 3;
-
 async function readCluster(name: string): Promise<Cluster> {
     return (await addGroups([await call('GET /cluster/kubernetes/{name}', { name })]))[0];
 }
@@ -45,6 +44,11 @@ async function readJobs(names: string[]) {
     const read = (fleet: string) => call('GET /cluster/fleets/{fleet}/members', { fleet }).catch(() => []);
     const members = await Promise.all(names.map(read));
     return new Map(members.flat().map((member) => [member.name, member.task]));
+}
+
+function problemOf({ status, problem = '', 'upgrade-to': version }: Cluster): string {
+    if (version && status === 'degraded') return t('upgradeStopped', { version });
+    return say(problem).split('\n')[0] || (status === 'paused' ? t('aboutPause') : '');
 }
 
 function remedyOf({ name, status, 'upgrade-to': unfinished }: Cluster): Cure | undefined {
@@ -68,7 +72,7 @@ function Summary({ row }: { row: Cluster }) {
     const { name, status } = row;
     const task = tasks.value.find(({ type, id }) => type.startsWith('kube') && id === name);
     const progress = task && taskProgress.value.get(task.upid);
-    const problem = say(row.problem ?? '').split('\n')[0] || (status === 'paused' && t('aboutPause'));
+    const problem = problemOf(row);
     return (
         <>
             {problem && <Note text={problem} cure={remedyOf(row)} />}
@@ -147,6 +151,7 @@ function Nodes({ row: { name, groups, nodes = [] } }: { row: Cluster }) {
 
 function Buttons({ name }: { name: string }) {
     const refusal = manageRefusal(name);
+    const buttons = phone.value ? 2 : 3;
     const items = clusterVerbs().map((verb) => ({
         ...verb,
         refusal,
@@ -156,12 +161,12 @@ function Buttons({ name }: { name: string }) {
     const remove: MenuItem = { icon: 'trash', label: common('delete'), destroys: true, refusal, run };
     return (
         <div class="row">
-            {items.slice(0, BUTTONS).map((item) => (
+            {items.slice(0, buttons).map((item) => (
                 <Button key={item.name} icon={item.icon} refusal={refusal} onClick={item.run}>
                     {item.label}
                 </Button>
             ))}
-            <Menu label={common('more')} kind="plain" items={() => [...items.slice(BUTTONS), remove]} />
+            <Menu label={common('more')} kind="plain" items={() => [...items.slice(buttons), remove]} />
         </div>
     );
 }

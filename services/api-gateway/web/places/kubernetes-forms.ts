@@ -167,9 +167,9 @@ export const clusterForms = new Map(Object.entries({ scale, upgrade, kubeconfig,
 
 export function clusterVerbs() {
     return [
-        { name: 'kubeconfig', icon: 'down', label: t('kubeconfig') },
+        { name: 'kubeconfig', icon: 'template', label: t('kubeconfig') },
         { name: 'scale', icon: 'expand', label: fleets('scale') },
-        { name: 'upgrade', icon: 'up', label: t('upgrade') },
+        { name: 'upgrade', icon: 'upload', label: t('upgrade') },
         { name: 'volumes', icon: 'storage', label: t('volumes') },
         { name: 'edit', icon: 'edit', label: common('edit') },
     ] as const;
