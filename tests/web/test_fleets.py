@@ -243,7 +243,8 @@ class Fleets(FormCase):
     def test_connect_waits_for_a_new_desktop_and_gives_its_spice_file(self) -> None:
         rest = self.rest
         rest.wait(rest.post("/nodes/n1/qemu", vmid=SPICE_VM, name="studio", memory=32, vga="qxl"))
-        rest.wait(rest.post("/cluster/desktops", fleet="cad", group="students", spares=0, protocol="spice", **{"from": SPICE_VM}))
+        rest.wait(rest.post("/cluster/desktops", fleet="cad", group="students", spares=0, protocol="spice",
+                            **{"from": SPICE_VM}))
         self.user_page.log_in("ann@pve", PASSWORD)
         self.assertRegex(self.download("cad.vv", "Connect: cad"), r"(?s)^\[virt-viewer\]\n.*password=")
 
