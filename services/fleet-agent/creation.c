@@ -79,9 +79,9 @@ static enum atl_code end_failed_creation(struct fleet_job *job, enum atl_code co
 
 enum atl_code fleet_create_guest(struct fleet_job *job, struct atl_error *err)
 {
-    const char *notes =
-        atl_arena_format(job->call->arena, "Fleet %s manages this guest while its notes have this mark: %s",
-                         job->settings->fleet, job->member.record->mark);
+    const char *notes = atl_arena_format(
+        job->call->arena, "Keep this line, or fleet %s no longer manages guest %" PRIu32 ": %s",
+        job->settings->fleet, job->member.record->vmid, job->member.record->mark);
     job->member.record->requested = atl_clock_wall_seconds();
     ATL_TRY(fleet_job_save(job, err));
 

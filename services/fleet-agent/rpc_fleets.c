@@ -153,6 +153,9 @@ static enum atl_code delete_member(struct atl_oneshot *call, const Atoll__Fleet_
     if (!in->force && !in->keep)
         ATL_TRY(require_unused(member, err));
 
+    if (fleet.head->is_paused)
+        atl_oneshot_warn(call, "the fleet is paused; it creates no successor until you resume it");
+
     /* Without an id, the next job forgets the member and leaves the guest alone. */
     fleet_enter_phase(member->record, FLEET_REMOVING, fleet.now);
     if (in->keep) {

@@ -295,7 +295,24 @@ class Fleets(unittest.TestCase):
             self.assertEqual(ben.get(f"{path_of(row)}/status/current")["status"], "running")
             self.assertRegex(ben.post(f"{path_of(row)}/spiceproxy")["proxy"], "^http://")
 
-    def test_11_the_leaders_node_dies(self) -> None:
+    def test_11_a_personal_desktop_survives_new_notes_and_a_restore(self) -> None:
+        self.atoll("desktop create own --from shared --group class --mode personal --spares 0 --nodes n3")
+        ann = self.log_in("ann")
+        card = self.connect(ann, "own")
+        self.shell(card, "echo kept > /var/mine")
+        self.perform("/nodes/n3/vzdump", vmid=card["vmid"], storage="shared", mode="stop")
+        self.rest.put(f"{path_of(card)}/config", description="room 12")
+        time.sleep(15)  # a plain fleet would have forgotten it
+        self.assertEqual(self.connect(ann, "own"), card)
+
+        self.atoll(f"ct delete {card['vmid']} --force 1")
+        self.await_members("own", "abandoned")
+        archive = self.rest.get("/nodes/n3/storage/shared/content", content="backup", vmid=card["vmid"])[0]["volid"]
+        self.perform("/nodes/n3/lxc", vmid=card["vmid"], ostemplate=archive, restore=1, storage="shared")
+        self.atoll("desktop assign own own-1 ann@pve")
+        self.assertEqual(self.shell(self.connect(ann, "own"), "cat /var/mine"), "kept\n")
+
+    def test_12_the_leaders_node_dies(self) -> None:
         self.atoll(f"fleet create db --from {VM_IMAGE} --count 2 --storage shared --memory 128 --cores 1 "
                    "--disk-size 1 --nodes n1")
         self.await_members("db", "ready", "ready", "template")

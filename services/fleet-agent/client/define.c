@@ -161,15 +161,20 @@ static enum atl_code check_bridge(struct definition *new, struct atl_error *err)
 static enum atl_code check_blueprint(struct definition *new, struct atl_error *err)
 {
     const Atoll__Fleet__V1__Blueprint *blueprint = new->settings->blueprint;
-    if (blueprint->pool == NULL ||
+    if (blueprint->pool == NULL && require_of_owner(new, "/vms", "", "VM.Allocate", NULL) != ATL_OK)
+        return atl_fail(err, ATL_E_DENIED, NULL, "Permission check failed (/vms, VM.Allocate); give a pool");
+    if (blueprint->pool != NULL &&
         require_of_owner(new, "/pool/", blueprint->pool, "VM.Allocate", NULL) != ATL_OK)
         ATL_TRY(require_of_owner(new, "/vms", "", "VM.Allocate", err));
     if (blueprint->pool != NULL && atl_acl_pool(new->world->acl, blueprint->pool) == NULL)
         return atl_fail(err, ATL_E_INVALID, "pool", "pool '%s' does not exist", blueprint->pool);
     if (blueprint->storage != NULL)
         ATL_TRY(require_of_owner(new, "/storage/", blueprint->storage, "Datastore.AllocateSpace", err));
+    if (new->fleet.nodes.count == 0 && blueprint->storage != NULL)
+        return atl_fail(err, ATL_E_INVALID, "storage",
+                        "storage '%s' does not exist, or is active on no usable node", blueprint->storage);
     if (new->fleet.nodes.count == 0)
-        return atl_fail(err, ATL_E_INVALID, blueprint->storage != NULL ? "storage" : "nodes",
+        return atl_fail(err, ATL_E_INVALID, "nodes",
                         "no node is online, out of maintenance, and has the storage");
     ATL_TRY(check_bridge(new, err));
     return new->settings->image != NULL ? check_image(new, err) : check_template(new, err);

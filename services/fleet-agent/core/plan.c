@@ -223,6 +223,8 @@ static bool needs_job(const struct fleet *fleet, const struct fleet_member *memb
     const int64_t rested_s = fleet->now - record->worked;
     if (record->is_busy || record->outcome != FLEET_UNDECIDED || member->guest.presence == FLEET_UNKNOWN)
         return false;
+    if (record->phase == FLEET_READY && record->has_data && !fleet_is_fresh(fleet->settings))
+        return false; /* a personal desktop keeps its record, so that its backup can return to the pool */
     if ((record->error != NULL || record->phase == FLEET_READY) && rested_s >= 0 && rested_s < FLEET_RETRY_S)
         return false;
     if (fleet->head->is_paused && (record->has_failed || record->phase == FLEET_PREPARING))

@@ -20,7 +20,7 @@ const char *fleet_member_status(const struct fleet_member *member)
     if (record->phase == FLEET_PREPARING)
         return describe_preparation(record);
     if (member->guest.presence != FLEET_PRESENT)
-        return "removing";
+        return record->has_data ? "abandoned" : "removing";
     if (record->is_base)
         return "template";
     if (fleet_is_abandoned(member))
@@ -43,6 +43,9 @@ Atoll__Fleet__V1__MemberRow *fleet_member_row(const struct fleet_member *member,
     row->task = record->job;
     if (record->phase == FLEET_REMOVING && member->guest.is_locked && !record->is_busy)
         pb_fleet_member_row_set_error(row, "its guest is locked");
+    if (record->has_data && fleet_is_alive(member) && member->guest.presence == FLEET_ABSENT)
+        row->error = atl_arena_format(arena, "guest %" PRIu32 " is gone; restore it, or delete the member",
+                                      record->vmid);
     if (member->guest.presence == FLEET_ABSENT || member->guest.presence == FLEET_FOREIGN)
         return row;
 
@@ -67,7 +70,8 @@ static struct tally take_tally(const struct fleet *fleet)
     for (size_t i = 0; i < fleet->members.count; i++) {
         const struct fleet_member *member = fleet->members.items[i];
         const bool is_counted = fleet_is_counted(fleet, member);
-        const bool is_ready = member->record->phase == FLEET_READY && member->guest.presence != FLEET_ABSENT;
+        const bool is_ready = member->record->phase == FLEET_READY &&
+                              (member->guest.presence != FLEET_ABSENT || member->record->has_data);
         tally.done += is_counted && is_ready && !fleet_is_outdated(fleet, member);
         tally.serving += is_counted && fleet_is_serving(member);
         tally.in_use += member->record->user != NULL && fleet_is_alive(member);

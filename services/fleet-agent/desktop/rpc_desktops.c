@@ -27,7 +27,8 @@ static enum atl_code open_seat(struct seat *seat, const char *name, const char *
     ATL_TRY(fleet_world_read(&seat->world, err));
     if (user == NULL && !admits_caller(&seat->world, atl_objects_get(&seat->world.fleets, name))) {
         (void)atl_fail(err, ATL_E_DENIED, NULL,
-                       "Permission check failed (you are in the group of no desktop pool '%s')", name);
+                       "Permission check failed (pool '%s' does not exist, or you are not in its group)",
+                       name);
         return ATL_E_DENIED;
     }
 
@@ -137,6 +138,9 @@ static enum atl_code hand_over(const struct seat *seat, struct atl_error *err)
     if (!claimed->has_data)
         return ATL_OK;
     fleet_guest_observe(call, claimed, &member->guest, NULL);
+    /* The right goes with a deleted guest, so only the notes of this one have changed. */
+    if (claimed->is_granted && member->has_right && member->guest.presence == FLEET_FOREIGN)
+        member->guest.presence = FLEET_PRESENT;
     if (claimed->is_granted || member->guest.presence != FLEET_PRESENT)
         return ATL_OK;
 
@@ -213,6 +217,11 @@ static enum atl_code assign_desktop(struct atl_oneshot *call, const Atoll__Deskt
     if (!fleet_desktop_admits(seat.world.acl, seat.fleet.settings, in->userid))
         return atl_fail(err, ATL_E_INVALID, "userid", "%s is not in the group of pool '%s'", in->userid,
                         in->fleet);
+    if (member != NULL)
+        fleet_guest_observe(call, member->record, &member->guest, NULL);
+    if (member != NULL && member->guest.presence == FLEET_FOREIGN)
+        return atl_fail(err, ATL_E_INVALID, "member", "the notes of guest %" PRIu32 " lack the mark %s",
+                        member->record->vmid, member->record->mark);
     if (member == NULL || member->record->is_base || member->record->phase != FLEET_READY ||
         member->guest.presence != FLEET_PRESENT)
         return atl_fail(err, ATL_E_INVALID, "member", "pool '%s' has no desktop '%s' that is ready",

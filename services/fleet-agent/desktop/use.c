@@ -105,10 +105,10 @@ static enum atl_code inspect_pool(struct fleet_world *world, struct fleet *fleet
     return code;
 }
 
-/* The user could otherwise start the guest again. The deletion takes the right along in any case. */
-static enum atl_code drain_desktop(struct fleet_job *job, ATL_UNUSED struct atl_error *err)
+/* The user must not start a guest that is going, or keep one that has lost its mark. */
+static enum atl_code revoke_right(struct fleet_job *job, ATL_UNUSED struct atl_error *err)
 {
-    if (job->member.record->has_data)
+    if (job->member.record->has_data && job->member.guest.presence != FLEET_ABSENT)
         (void)!fleet_desktop_set_right(job->owner, job->member.record, false, NULL);
     return ATL_OK;
 }
@@ -121,6 +121,7 @@ static void check_group(ATL_UNUSED struct fleet_world *world, struct fleet *flee
 
 const struct fleet_kind fleet_desktop_kind = {.type = "desktop",
                                               .check_ready = fleet_check_agent,
-                                              .drain = drain_desktop,
+                                              .drain = revoke_right,
+                                              .forget = revoke_right,
                                               .shape = check_group,
                                               .inspect = inspect_pool};
