@@ -51,7 +51,7 @@ function DesktopCard({ desktop }: { desktop: Desktop }) {
                     </Button>
                 )}
                 <span class="grow" />
-                {!busy && <Menu label={named(t('otherWays'))} items={ways} />}
+                {!busy && <Menu label={named(t('moreWays'))} items={ways} />}
             </div>
         </section>
     );
