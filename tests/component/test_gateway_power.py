@@ -33,7 +33,7 @@ GOOD = {"vmid": "100", "storage": "local", "userid": "a@pve", "tokenid": "t", "p
         "port": "5900", "target-endpoint": "host=10.0.0.9,apitoken=PVEAPIToken=x", "target-storage": "1", "max": "0",
         "dev": "/dev/null", "config-keys": "osd:name", "osdid": "0", "value": "1",
         "pos": "0", "cidr": "10.0.0.0/24", "prefix": "10.0.0.0/24", "ip": "10.0.0.9", "url_seq": "5", "order": "5",
-        "index": "0"}
+        "index": "0", "count": "1"}
 
 
 class GatewayPower(unittest.TestCase):
