@@ -35,7 +35,8 @@ function columns(rows: Entry[]): Column<Entry>[] {
             title: t('action'),
             cell: (entry) => (
                 <>
-                    {entry.action} <code class="muted">{entry.details}</code>
+                    {entry.action?.split(/(?=\/)/).map((part) => [<wbr />, part])}{' '}
+                    <code class="muted">{entry.details}</code>
                 </>
             ),
         },
