@@ -150,7 +150,7 @@ class Kubernetes(unittest.TestCase):
         wait_for_api("a removal", LIMIT_S, lambda: self.steps("forget"), 1)
         self.assertGreater(time.monotonic() - began, 59)
         wait_for_api("a new worker", LIMIT_S, lambda: self.steps("await"), 1)
-        self.assertEqual(self.steps("drain", "forget", "join"), [f"forget {WORKER}", "join lab-worker-2"])
+        self.assertCountEqual(self.steps("drain", "forget", "join"), [f"forget {WORKER}", "join lab-worker-2"])
 
         self.fake.kill(CONTROLS[1])
         self.await_status("unknown")

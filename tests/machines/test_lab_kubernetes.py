@@ -1,12 +1,12 @@
 #!/usr/bin/python3
-"""A real cluster of Kubernetes on emulated VMs of one test node: its pods talk, and a worker comes and goes."""
+"""Real Kubernetes on emulated VMs of one test node: its pods talk, a worker comes and goes, and it is upgraded."""
 import json
 import unittest
 from pathlib import Path
 
 import support_path  # noqa: F401
 from support import kubernetes, kubernetes_image
-from support.kubernetes import NEW
+from support.kubernetes import NEW, OLD
 from support.namespaces import isolate
 from support.node import NodeEnv
 from support.publisher import Publisher
@@ -30,7 +30,8 @@ class RealNodes(unittest.TestCase):
         env.rest.wait(env.rest.upload(env.name, "local", "import", str(kubernetes_image.DISK), lambda *_: None), LIMIT_S)
         cls.mirror = Publisher(env, address=env.node.address)
         cls.addClassCleanup(cls.mirror.stop)
-        kubernetes.publish(cls.mirror, NEW)
+        for version in (OLD, NEW):
+            kubernetes.publish(cls.mirror, version)
         cls.kubeconfig = Path(env.node.state_dir, "kubeconfig")
 
     def atoll(self, verb: str, *words: str) -> str:
@@ -44,19 +45,19 @@ class RealNodes(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stdout
 
-    def assert_ready(self, *names: str) -> None:
+    def assert_ready(self, *names: str, version: str = OLD) -> None:
         self.assertEqual([line.split()[:2] for line in self.kubectl("get", "nodes", "--no-headers").splitlines()],
                          [[name, "Ready"] for name in names])
         nodes = json.loads(self.atoll("show"))["nodes"]
         self.assertEqual([(node["name"], node["status"], node["version"]) for node in nodes],
-                         [(name, "ready", NEW) for name in names])
+                         [(name, "ready", version) for name in names])
 
     def fetch(self, pod: str, host: str) -> str:
         return str(wait_for(f"{pod} to reach {host}", 600, lambda: self.kubectl(
             "exec", pod, "--", "sh", "-c", f"busybox timeout 30 busybox wget -qO- http://{host}/hostname || true").strip(), 5))
 
     def test_1_a_new_cluster_is_ready(self) -> None:
-        self.atoll("create", "--workers", "1", "--cores", "1", "--memory", "1536", "--control-memory", "3072", "--version", NEW,
+        self.atoll("create", "--workers", "1", "--cores", "1", "--memory", "1536", "--control-memory", "3072", "--version", OLD,
                    "--image", "local:import/node.qcow2", "--programs", self.mirror.url, "--registry", self.mirror.url)
         self.kubeconfig.write_text(self.atoll("kubeconfig"))
         self.assert_ready(CONTROL, WORKER)
@@ -78,13 +79,19 @@ class RealNodes(unittest.TestCase):
         self.atoll("scale", "--workers", "1")
         self.assert_ready(CONTROL, WORKER)
 
-    def test_4_a_deletion_leaves_no_guest(self) -> None:
+    def test_4_an_upgrade_reaches_all_nodes(self) -> None:
+        self.kubectl("delete", "pods", "--all", "--now")
+        self.atoll("upgrade", "--version", NEW)
+        self.assert_ready(CONTROL, WORKER, version=NEW)
+        self.assertEqual(json.loads(self.kubectl("version", "-o", "json"))["serverVersion"]["minor"], NEW.split(".")[1])
+
+    def test_5_a_deletion_leaves_no_guest(self) -> None:
         self.atoll("delete")
         self.assertEqual(self.env.rest.get(self.env.path("qemu")), [])
 
 
 if __name__ == "__main__":
-    kubernetes.install(NEW)
+    kubernetes.install(OLD, NEW)
     kubernetes_image.build()
     isolate("--net")
     unittest.main(verbosity=2, warnings="ignore", failfast=True)
