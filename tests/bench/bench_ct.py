@@ -1,15 +1,12 @@
 #!/usr/bin/python3
-"""Container start through REST, compared with `lxc-start` and with LXD's REST API in the same run.
+"""Container start through REST, compared with `lxc-start` in the same run.
 
 usage: bench_ct.py BUILD-DIR [ROUNDS]     needs root; uses private namespaces and folders
 
-lxc-start: the time until liblxc reports the container as running, with the same configuration and root file system. For REST
+It measures the time until liblxc reports the container as running, with the same configuration and root file system. For REST
 that is when the agent's run file appears (polled every 0.2 ms); for lxc-start -d, when it returns.
 
-LXD: the time until the client knows that the task or operation has ended, each over one open connection. LXD's container has
-the same files and is on a bridge.
-
-All three containers are privileged. The measurements alternate, so that noise affects both sides."""
+Both containers are privileged. The measurements alternate, so that noise affects both sides."""
 import os
 import subprocess
 import sys
@@ -22,12 +19,9 @@ from support.ct_node import NODE, CtNode
 from support.deploy import certs, cleanup
 from support.namespaces import isolate
 from support.rest import Rest
-import lxd
 from measure import Client, block_sigterm, exit_on_sigterm, report
 
 GOAL = 1.4
-LXD_GOAL = 0.5
-BLOCK = 5
 
 
 def until_gone(path):
@@ -38,10 +32,9 @@ def until_gone(path):
 class Bench:
     def __init__(self, node):
         self.node = node
-        self.lxd = None
         self.run = os.path.join(node.run_dir, "lxc", "101")
         self.plain = os.path.join(node.top, "plain", "101")
-        self.times = {"runs": [], "answered": [], "ended": [], "lxc-start": [], "lxd": []}
+        self.times = {"runs": [], "answered": [], "lxc-start": []}
         certs.make(node.state, NODE, [])
         node.up()
         node.spawn("api-gateway", "--listen", "127.0.0.1:8006")
@@ -72,12 +65,6 @@ class Bench:
             out.write(config.replace(self.run, self.plain).replace("monitor-101", "plain-monitor")
                       .replace("/101\n", "/plain\n") + "lxc.net.0.link = vmbr0\n")
 
-    def make_lxd(self):
-        try:
-            self.lxd = lxd.Lxd(os.path.join(self.node.top, "lxd"), os.path.join(self.node.top, "root"))
-        except lxd.Absent as error:
-            print(f"LXD was not measured: {error}")
-
     def round(self):
         """Measures one start by Atoll, then one by lxc-start."""
         begin = time.perf_counter()
@@ -92,26 +79,6 @@ class Bench:
         self.client.wait(NODE, upid)
         self.halt()
         self.round_plain()
-
-    def start_ours(self):
-        begin = time.perf_counter()
-        took = self.client.wait(NODE, self.turn("start")) - begin
-        self.halt()
-        return took
-
-    def start_lxd(self):
-        begin = time.perf_counter()
-        self.lxd.turn("start")
-        took = time.perf_counter() - begin
-        self.lxd.turn("stop")
-        return took
-
-    def round_lxd(self):
-        """Measures a block of starts by Atoll, then by LXD. The first start of each block is not counted: the kernel is still
-        removing the network of the other side's last container."""
-        self.client.renew()
-        self.times["ended"] += [self.start_ours() for _ in range(BLOCK + 1)][1:]
-        self.times["lxd"] += [self.start_lxd() for _ in range(BLOCK + 1)][1:]
 
     def halt(self):
         self.client.wait(NODE, self.turn("stop"))
@@ -135,32 +102,22 @@ class Bench:
         report("REST, until the task's id", ms["answered"], "ms")
         report("REST, until it runs", ms["runs"], "ms")
         report("REST until it runs / lxc-start", ms["runs"] / ms["lxc-start"], "x", GOAL)
-        if "lxd" in ms:
-            report("REST, until the task has ended", ms["ended"], "ms")
-            report("LXD's REST, until the operation has ended", ms["lxd"], "ms")
-            report("REST until the task has ended / LXD's", ms["ended"] / ms["lxd"], "x", LXD_GOAL)
 
 
 def main():
     rounds = int(sys.argv[2]) if len(sys.argv) > 2 else 40
     exit_on_sigterm()
     node = CtNode()
-    bench = None
     try:
         bench = Bench(node)
         bench.make()
         for _ in range(rounds):
             bench.round()
-        bench.make_lxd()
-        for _ in range(rounds // BLOCK if bench.lxd is not None else 0):
-            bench.round_lxd()
         bench.report(rounds)
         bench.client.renew()
         bench.client.wait(NODE, bench.client.call("DELETE", f"/nodes/{NODE}/lxc/101"))
     finally:
         block_sigterm()
-        if bench is not None and bench.lxd is not None:
-            bench.lxd.stop()
         node.down()
     return 0
 

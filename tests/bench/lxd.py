@@ -1,5 +1,6 @@
-"""Starts Debian's LXD in a private folder and calls its REST API over its socket. The caller must be in private mount and
-network namespaces, with cgroups at /sys/fs/cgroup and a bridge vmbr0."""
+"""Starts Debian's Incus or LXD in a private folder and calls its REST API over its socket. The caller must be in private
+mount and network namespaces, with cgroups at /sys/fs/cgroup and a bridge vmbr0."""
+import contextlib
 import glob
 import http.client
 import json
@@ -8,7 +9,9 @@ import shutil
 import signal
 import socket
 import subprocess
+import tempfile
 import time
+from pathlib import Path
 
 NAME = "atoll-bench"
 
@@ -19,7 +22,7 @@ class Absent(Exception):
 
 class Link(http.client.HTTPConnection):
     def __init__(self, path):
-        super().__init__("lxd", timeout=60)
+        super().__init__("lxd", timeout=600)
         self.path = path
 
     def connect(self):
@@ -29,21 +32,21 @@ class Link(http.client.HTTPConnection):
 
 
 class Lxd:
-    """LXD with one stopped container made from the given root file system. stop() cleans up."""
+    """The daemon, without storages or images. stop() cleans up."""
 
-    def __init__(self, folder, root):
-        if shutil.which("lxd") is None:
-            raise Absent("it is not installed (package lxd)")
+    def __init__(self, folder):
+        program = shutil.which("/usr/libexec/incus/incusd") or shutil.which("lxd")
+        if program is None:
+            raise Absent("it is not installed (package lxd or incus-base)")
         self.folder = folder
         os.makedirs(folder)
         self.groups = set(self.cgroups())
         self.log = open(os.path.join(folder, "lxd.log"), "wb")  # pylint: disable=consider-using-with
-        self.process = subprocess.Popen(["lxd"], stdin=subprocess.DEVNULL, stdout=self.log, stderr=self.log,
-                                        env={**os.environ, "LXD_DIR": folder}, start_new_session=True)
+        self.process = subprocess.Popen([program], stdin=subprocess.DEVNULL, stdout=self.log, stderr=self.log,
+                                        env={**os.environ, "LXD_DIR": folder, "INCUS_DIR": folder}, start_new_session=True)
         self.link = Link(os.path.join(folder, "unix.socket"))
         try:
             self.wait_ready(30)
-            self.make(root)
         except BaseException as error:
             self.stop()
             if isinstance(error, (OSError, subprocess.CalledProcessError)):
@@ -74,44 +77,41 @@ class Lxd:
 
     def call(self, method, path, body=None, kind="application/json"):
         """Returns the answer's metadata. Waits for the end of an asynchronous operation."""
+        return self.finish(self.begin(method, path, body, kind))
+
+    def begin(self, method, path, body=None, kind="application/json"):
         data = json.dumps(body) if isinstance(body, dict) else body
         self.link.request(method, path, body=data, headers={"Content-Type": kind})
         answer = json.loads(self.link.getresponse().read())
         if answer["type"] == "error":
             raise Absent(f"{method} {path}: {answer['error']}")
+        return answer
+
+    def finish(self, answer):
         if answer["type"] != "async":
             return answer["metadata"]
         done = self.call("GET", answer["operation"] + "/wait")
         if done["status_code"] != 200:
-            raise Absent(f"{method} {path}: {done['err']}")
+            raise Absent(f"{done['description']}: {done['err']}")
         return done["metadata"]
 
-    def make(self, root):
-        self.call("POST", "/1.0/storage-pools", {"name": "default", "driver": "dir"})
-        self.call("PUT", "/1.0/profiles/default", {"config": {}, "devices": {
-            "root": {"type": "disk", "path": "/", "pool": "default"},
-            "eth0": {"type": "nic", "name": "eth0", "nictype": "bridged", "parent": "vmbr0"}}})
-        image = os.path.join(self.folder, "image")
-        os.makedirs(image)
-        with open(os.path.join(image, "metadata.yaml"), "w", encoding="ascii") as out:
-            out.write("architecture: x86_64\ncreation_date: 1700000000\nproperties: {os: busybox, description: busybox}\n")
-        subprocess.run(["cp", "-a", root, os.path.join(image, "rootfs")], check=True)
-        subprocess.run(["tar", "-C", image, "-czf", image + ".tar.gz", "metadata.yaml", "rootfs"], check=True)
-        with open(image + ".tar.gz", "rb") as data:
-            created = self.call("POST", "/1.0/images", data.read(), "application/octet-stream")
-        self.call("POST", "/1.0/instances", {"name": NAME, "source": {"type": "image", "fingerprint": created["fingerprint"]},
-                                             "config": {"limits.memory": "64MB", "security.privileged": "true"}})
-
-    def turn(self, action):
-        """Starts or stops the container and waits for the operation."""
-        self.call("PUT", f"/1.0/instances/{NAME}/state", {"action": action, "force": True, "timeout": 30})
+    def add_image(self, template: str) -> str:
+        """Makes an image of a template's files, and returns its fingerprint."""
+        with tempfile.TemporaryDirectory(dir=self.folder) as image:
+            Path(image, "metadata.yaml").write_text("architecture: x86_64\ncreation_date: 1700000000\n", encoding="ascii")
+            Path(image, "rootfs").mkdir()
+            subprocess.run(["tar", "-C", f"{image}/rootfs", "--numeric-owner", "-xf", template], check=True)
+            packing = "--zstd" if template.endswith(".zst") else "--gzip"
+            data = subprocess.check_output(["tar", "-C", image, "--numeric-owner", packing, "-c", "metadata.yaml", "rootfs"])
+        return str(self.call("POST", "/1.0/images", data, "application/octet-stream")["fingerprint"])
 
     def stop(self):
         if self.process.poll() is None:
-            try:
-                self.turn("stop")
-            except (Absent, OSError, KeyError, http.client.HTTPException):
-                pass  # it was stopped, or never made
+            with contextlib.suppress(Absent, OSError, http.client.HTTPException):
+                self.link.close()
+                for row in self.call("GET", "/1.0/instances?recursion=1"):
+                    if row["status"] != "Stopped":
+                        self.call("PUT", f"/1.0/instances/{row['name']}/state", {"action": "stop", "force": True})
             self.process.send_signal(signal.SIGTERM)
             try:
                 self.process.wait(20)
@@ -123,3 +123,10 @@ class Lxd:
         for left in set(self.cgroups()) - self.groups:
             subprocess.run(["find", left, "-depth", "-type", "d", "-exec", "rmdir", "{}", "+"], check=False,
                            stderr=subprocess.DEVNULL)
+
+
+def unmount(folder: str) -> None:
+    """Removes the mounts that a daemon has left below its folder."""
+    for line in reversed(Path("/proc/self/mounts").read_text(encoding="utf-8").splitlines()):
+        if line.split()[1].startswith(folder + "/"):
+            subprocess.run(["umount", "--lazy", line.split()[1]], check=True)

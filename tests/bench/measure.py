@@ -4,6 +4,7 @@ import json
 import signal
 import sys
 import time
+import urllib.parse
 
 MIB = 1 << 20
 
@@ -46,25 +47,37 @@ class Client:
 
     def __init__(self, host, port, context, token):
         self.connection = http.client.HTTPSConnection(host, port, context=context, timeout=60)
-        self.headers = {"Authorization": "PVEAPIToken=" + token, "Content-Length": "0"}
+        self.headers = {"Authorization": "PVEAPIToken=" + token, "Content-Type": "application/x-www-form-urlencoded"}
+        self.may_wait = True
 
     def renew(self):
         """Opens and warms up a new connection, because the gateway closes idle ones."""
         self.connection.close()
         self.call("GET", "/version")
 
-    def call(self, method, path):
-        self.connection.request(method, "/api2/json" + path, headers=self.headers)
+    def call(self, method, path, **form):
+        self.connection.request(method, "/api2/json" + path, urllib.parse.urlencode(form) or None, headers=self.headers)
         answer = self.connection.getresponse()
         body = answer.read()
         if answer.status != 200:
             raise SystemExit(f"{method} {path}: {answer.status} {answer.reason}")
         return json.loads(body)["data"]
 
+    def await_status(self, path):
+        """An older commit refuses `wait`, and is polled."""
+        if self.may_wait:
+            self.connection.request("GET", f"/api2/json{path}?wait=20", headers=self.headers)
+            answer = self.connection.getresponse()
+            body = answer.read()
+            if answer.status == 200:
+                return json.loads(body)["data"]
+            self.may_wait = False
+        return self.call("GET", path)
+
     def wait(self, node, upid, step=0.002):
         """Waits for a task and returns the time at which its end was seen."""
         while True:
-            status = self.call("GET", f"/nodes/{node}/tasks/{upid}/status")
+            status = self.await_status(f"/nodes/{node}/tasks/{upid}/status")
             now = time.perf_counter()
             if status["status"] == "stopped":
                 if status["exitstatus"] != "OK":

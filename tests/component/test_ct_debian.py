@@ -1,34 +1,20 @@
 #!/usr/bin/python3
 """A Debian container with systemd: login, SSH host keys, lxcfs, hotplug, and a reboot from inside."""
 import os
-import shutil
 import subprocess
-import tempfile
 import unittest
 from typing import Any
 
 import support_path  # noqa: F401
-from support import debian
 from support.console import Terminal
+from support.debian_template import TEMPLATE, build_template
 from support.node import NodeEnv
-from support.paths import TOP
 from support.rest import Rest, TaskError
 from support.wait import wait_for, wait_for_api
 
 LIMIT_S = 120
 PASSWORD = "a-password-of-tests"
-TEMPLATE = os.path.join(TOP, "build", "guest", "debian-systemd.tar.zst")
 KEY = "cat /etc/ssh/ssh_host_ed25519_key.pub"
-
-
-def build_template() -> None:
-    if os.path.exists(TEMPLATE):
-        return
-    with tempfile.TemporaryDirectory(dir="/var/tmp") as folder:
-        debian.bootstrap(debian.host_release(), f"{folder}/root",
-                         "--include=systemd-sysv,dbus,ifupdown,iproute2,openssh-server,login")
-        debian.run("tar", "-C", f"{folder}/root", "--numeric-owner", "--zstd", "-cf", f"{TEMPLATE}.new", ".")
-    shutil.move(f"{TEMPLATE}.new", TEMPLATE)
 
 
 class DebianContainer(unittest.TestCase):
