@@ -221,6 +221,15 @@ enum atl_code atl_task_status(struct atl_task_reader *reader, const char *upid,
     return ATL_OK;
 }
 
+char *atl_task_folder(const struct atl_task_reader *reader, const char *upid)
+{
+    struct find_op find_op = {.upid = upid};
+    struct atl_upid parts;
+    if (atl_upid_from_text(upid, &parts, NULL) != ATL_OK || !each_service(reader, has_task, &find_op))
+        return NULL;
+    return atl_strdup(find_op.dir);
+}
+
 /* --- all tasks --- */
 
 struct row { /* minimal list entry, used before paging */

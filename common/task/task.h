@@ -230,6 +230,9 @@ void atl_task_list(struct atl_task_reader *reader, const struct atl_upid_filter 
 ATL_MUST_CHECK enum atl_code atl_task_status(struct atl_task_reader *reader, const char *upid,
                                              struct atl_task_info *ret_info, struct atl_error *err);
 
+/* Returns the folder of a task, which the caller frees; NULL if the task is in no spool. */
+char *atl_task_folder(const struct atl_task_reader *reader, const char *upid);
+
 /* Adds the parameters that a task has refused. */
 void atl_task_read_errors(struct atl_task_reader *reader, const char *upid, struct atl_errors *errors);
 

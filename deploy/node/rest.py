@@ -121,6 +121,15 @@ class Rest:
         link.close()
         return self.get(path)
 
+    def await_status(self, link: http.client.HTTPSConnection, path: str) -> Any:
+        """Lets the node wait a second for the task's end. An older node refuses that."""
+        try:
+            return self.poll(link, path + "?wait=1")
+        except ApiError as error:
+            if error.status != 400:
+                raise
+        return self.poll(link, path)
+
     def wait(self, upid, seconds=120, progress=None):
         """Waits for a task. Raises TaskError unless it ended with OK or with warnings."""
         node = upid.split(":")[1]
@@ -128,12 +137,16 @@ class Rest:
         end = time.monotonic() + seconds
         pause = 0.02
         with contextlib.closing(self.connect()) as link:
-            while (status := self.poll(link, path + "/status"))["status"] != "stopped":
+            while True:
+                asked = time.monotonic()
+                status = self.await_status(link, path + "/status")
+                if status["status"] == "stopped":
+                    break
                 if time.monotonic() > end:
                     raise TaskError(upid, f"still running after {seconds} s", self.log_of(path))
                 if progress:
                     progress(status)
-                time.sleep(pause)
+                time.sleep(max(0, asked + pause - time.monotonic()))
                 pause = min(pause * 1.5, 0.5)
         exitstatus = status.get("exitstatus", "")
         if exitstatus != "OK" and not exitstatus.startswith("WARNINGS"):

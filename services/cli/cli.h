@@ -32,6 +32,7 @@ struct cli_channel {
 /* Sends a call to its service: over the bus as root on a node, or through REST. */
 struct cli_transport {
     void *self;
+    bool polls_tasks; /* a wait would hold one of the few calls that a site gets */
     /* Appends the answer's data as JSON. Errors: those of the service; errors lists invalid parameters. */
     enum atl_code (*call)(void *self, const struct atl_rpc *rpc, const struct atl_param *params, size_t count,
                           struct atl_buf *ret_json, struct atl_errors *errors, struct atl_error *err);

@@ -204,6 +204,6 @@ enum atl_code cli_site_open(const struct cli_args *args, struct cli_transport *r
     struct site_transport *self = atl_new0(struct site_transport);
     *self = (struct site_transport){local, args->site};
     *ret_transport = (struct cli_transport){
-        .self = self, .call = call_site, .close = close_site, .attach = attach_at_site};
+        .self = self, .polls_tasks = true, .call = call_site, .close = close_site, .attach = attach_at_site};
     return ATL_OK;
 }

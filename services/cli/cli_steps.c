@@ -58,6 +58,7 @@ struct log {
     cli_line_fn *fn; /* NULL: the log is not read */
     void *user;
     uint64_t next;
+    bool is_polled;
 };
 
 static void print_log(json_object *lines, struct log *log)
@@ -99,19 +100,37 @@ char *cli_upid_of(struct atl_arena *arena, const char *json)
     return atl_arena_strndup(arena, json + 1, length - 2);
 }
 
+/* Waits for the task's end, or for more lines. Proxmox VE and older gateways refuse that, and are polled. */
+static enum atl_code await_status(const struct cli_transport *transport, const char *node, const char *upid,
+                                  struct log *log, struct atl_buf *json, struct atl_error *err)
+{
+    ATL_FREE_AT_EXIT char *lines = atl_format("%" PRIu64, log->next);
+    const struct atl_param params[] = {{"node", node}, {"upid", upid}, {"wait", "10"}, {"lines", lines}};
+    const struct atl_rpc *rpc = &atl_rpc_task_v1_Tasks_GetStatus;
+    struct atl_errors errors = {0};
+    if (!log->is_polled && !transport->polls_tasks) {
+        const enum atl_code code =
+            transport->call(transport->self, rpc, params, log->fn != NULL ? 4 : 3, json, &errors, err);
+        if (code != ATL_E_INVALID)
+            return code;
+        log->is_polled = true;
+        errors = (struct atl_errors){0};
+    }
+    return transport->call(transport->self, rpc, params, 2, json, &errors, err);
+}
+
 static enum atl_code wait_for_task(const struct cli_transport *transport, const char *upid, struct log log,
                                    struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *node = atl_text_begins(upid, "UPID:") ? upid + 5 : upid;
     node = atl_arena_strndup(&arena, node, strcspn(node, ":"));
-    const struct atl_param params[] = {{"node", node}, {"upid", upid}};
     const atl_ns began = atl_clock_monotonic();
     for (;;) {
         ATL_BUF_AT_EXIT struct atl_buf json = {0};
-        struct atl_errors errors = {0};
-        ATL_TRY(transport->call(transport->self, &atl_rpc_task_v1_Tasks_GetStatus, params, ATL_COUNT(params),
-                                &json, &errors, err));
+        const atl_ns asked = atl_clock_monotonic();
+        const uint64_t known_lines = log.next;
+        ATL_TRY(await_status(transport, node, upid, &log, &json, err));
         if (log.fn != NULL) /* after the status, so that no line is missed */
             ATL_TRY(read_log(transport, node, upid, &log, err));
         const char *status = cli_json_text(json.data, "status", &arena);
@@ -121,7 +140,9 @@ static enum atl_code wait_for_task(const struct cli_transport *transport, const 
                 return ATL_OK;
             return atl_fail(err, ATL_E_UNKNOWN, NULL, "%s", result ?: "the task ended without a result");
         }
-        /* The pause grows with the task's age, so it adds only a few percent to any task. */
+        if (atl_clock_monotonic() - asked >= (log.next > known_lines ? 100 * ATL_MS : ATL_SECOND))
+            continue;
+        /* The node has not waited. The pause grows with the task's age, so it adds only a few percent. */
         atl_ns pause = 2 * ATL_MS + (atl_clock_monotonic() - began) / 20;
         (void)atl_wait_sleep(pause < 500 * ATL_MS ? pause : 500 * ATL_MS, NULL);
     }

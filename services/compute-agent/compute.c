@@ -29,6 +29,7 @@
 #include "migration/module.h"
 #include "node/push.h"
 #include "node/rpc_tasks.h"
+#include "node/waits.h"
 #include "pure/array.h"
 #include "pure/codec.h"
 #include "pure/replica_record.h"
@@ -244,6 +245,7 @@ void compute_close(struct compute_agent **compute_pointer)
         if (compute->modules[compute->module_count]->close != NULL)
             compute->modules[compute->module_count]->close(compute->module_states[compute->module_count]);
     }
+    compute_task_waits_free(compute->waits);
     compute_push_close(&compute->push);
     atl_task_reader_free(compute->reader);
     atl_authorizer_free(&compute->authorizer);

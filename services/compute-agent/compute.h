@@ -53,6 +53,7 @@ struct compute_agent {
     void *module_states[COMPUTE_MODULES_MAX];
     size_t module_count;
     struct atl_task_reader *reader;
+    struct compute_task_waits *waits;
     struct compute_push *push;
     struct compute_boot *boot;
 };

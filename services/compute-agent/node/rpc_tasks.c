@@ -9,6 +9,7 @@
 #include "atoll/task/v1/task.msg.h"
 #include "bus/handlers.h"
 #include "node/push.h"
+#include "node/waits.h"
 #include "pure/reason.h"
 #include "task/request.h"
 
@@ -137,16 +138,22 @@ static void reply_status(struct atl_request *request, struct atl_task_info *info
     atl_request_reply(request, &reply.base);
 }
 
+static bool read_task_or_fail(const struct compute_agent *compute, struct atl_request *request,
+                              const ProtobufCMessage *input, struct atl_task_info *ret_info)
+{
+    struct atl_error error = {0};
+    if (atl_task_status(compute->reader, ((const Atoll__Task__V1__GetStatusRequest *)input)->upid, ret_info,
+                        &error) == ATL_OK)
+        return true;
+    atl_request_fail(request, &error, NULL);
+    return false;
+}
+
 static void answer_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
-    const struct compute_agent *compute = user;
     struct atl_task_info info;
-    struct atl_error error = {0};
-    if (atl_task_status(compute->reader, ((const Atoll__Task__V1__GetStatusRequest *)input)->upid, &info,
-                        &error) == ATL_OK)
+    if (read_task_or_fail(user, request, input, &info))
         reply_status(request, &info);
-    else
-        atl_request_fail(request, &error, NULL);
 }
 
 void compute_task_answer_status(struct compute_agent *compute, struct atl_request *request,
@@ -156,21 +163,27 @@ void compute_task_answer_status(struct compute_agent *compute, struct atl_reques
 }
 
 /* A client that has seen a power task end must find its result in /cluster/resources. */
-static enum atl_code handle_status(struct compute_agent *compute, struct atl_request *request,
-                                   const Atoll__Task__V1__GetStatusRequest *in, struct atl_error *err)
+static void show_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
     enum { RECENT_S = 2 };
-    const char *upid = in->upid;
+    const struct compute_agent *compute = user;
     struct atl_task_info info;
-    ATL_TRY(check_task_permission(compute, request, upid, audit, err));
-    ATL_TRY(atl_task_status(compute->reader, upid, &info, err));
+    if (!read_task_or_fail(compute, request, input, &info))
+        return;
     const bool has_just_ended =
         info.state == ATL_TASK_STOPPED && llabs(atl_clock_wall_seconds() - info.ended) <= RECENT_S;
     for (size_t i = 0; has_just_ended && i < compute->module_count; i++)
         if (compute->modules[i]->show_result != NULL &&
-            compute->modules[i]->show_result(compute->module_states[i], request, &in->base, &info))
-            return ATL_OK;
+            compute->modules[i]->show_result(compute->module_states[i], request, input, &info))
+            return;
     reply_status(request, &info);
+}
+
+static enum atl_code handle_status(struct compute_agent *compute, struct atl_request *request,
+                                   const Atoll__Task__V1__GetStatusRequest *in, struct atl_error *err)
+{
+    ATL_TRY(check_task_permission(compute, request, in->upid, audit, err));
+    compute_task_waits_add(compute->waits, request, in);
     return ATL_OK;
 }
 
@@ -210,5 +223,6 @@ ATL_HANDLERS(task_v1_Tasks, struct compute_agent, .List = handle_list, .GetStatu
 
 void compute_task_rpc_serve(struct compute_agent *compute)
 {
+    compute->waits = compute_task_waits_new(compute, show_status);
     ATL_SERVE(compute->bus, task_v1_Tasks, compute);
 }

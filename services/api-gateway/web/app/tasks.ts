@@ -1,6 +1,6 @@
 // The recent tasks of the cluster, and the way to start one.
 import { computed, signal } from '@preact/signals';
-import { splitAddress } from '../core/site';
+import { LOCAL, splitAddress } from '../core/site';
 import { findingsOf, mergeTasks, outcomeOf, parseUpid, placeOfTask, type Task } from '../core/task';
 import { notify, notifyError, type NoticeOptions } from '../ui/notices';
 import { t } from '../texts/common';
@@ -13,6 +13,11 @@ const KEPT_TASKS = 200;
 const MAX_FAILED_POLLS = 60;
 const SEARCHED_LINES = 1000;
 const SHOWN_WARNINGS = 3;
+const WAIT_S = 10;
+/** Further tasks are polled, because a browser opens only six connections to a proxy with HTTP/1.1. */
+const MAX_WAITS = 3;
+
+let openReads = 0;
 
 /** The newest task is the first. */
 export const tasks = signal<Task[]>([]);
@@ -37,32 +42,35 @@ interface TaskEnd {
 }
 
 /** Returns undefined while the task runs. */
-async function readEnd({ node, upid }: Task, site?: string): Promise<TaskEnd | undefined> {
+async function readEnd({ node, upid }: Task, site?: string, wait?: number): Promise<TaskEnd | undefined> {
     const { status, exitstatus, reason, warned } = await request<{
         status: string;
         exitstatus?: string;
         reason?: string;
         warned?: Task['warned'];
-    }>('GET /nodes/{node}/tasks/{upid}/status', { node, upid }, { site });
+    }>('GET /nodes/{node}/tasks/{upid}/status', { node, upid, wait }, { site });
     return status === 'running' ? undefined : { status: exitstatus ?? 'unknown', reason, warned };
 }
 
-/** Returns the exit status, or undefined while the task runs. */
-export async function readExitStatus(task: Task): Promise<string | undefined> {
-    return (await readEnd(task))?.status;
-}
-
 export async function waitForExit(task: Task, site?: string): Promise<TaskEnd> {
+    // A wait would hold one of the few calls that another site gets.
+    let mayWait = (site ?? currentSite) === LOCAL;
     for (let delayMs = 200, failures = 0; ; delayMs = Math.min(2000, delayMs * 1.5)) {
-        await new Promise((resolve) => setTimeout(resolve, delayMs));
+        const pause = new Promise((resolve) => setTimeout(resolve, delayMs));
+        const wait = ++openReads <= MAX_WAITS && mayWait ? WAIT_S : undefined;
         try {
-            const end = await readEnd(task, site);
+            const end = await readEnd(task, site, wait);
             if (end?.status) return end;
             failures = 0;
         } catch (error) {
-            const mayPass = error instanceof ApiError && (error.status === 0 || error.status >= 500);
-            if (!mayPass || ++failures > MAX_FAILED_POLLS) throw error;
+            const status = error instanceof ApiError ? error.status : -1;
+            // Older nodes do not know the parameter.
+            if (wait && status === 400) mayWait = false;
+            else if ((status !== 0 && status < 500) || ++failures > MAX_FAILED_POLLS) throw error;
+        } finally {
+            openReads--;
         }
+        await pause;
     }
 }
 
