@@ -72,6 +72,8 @@ struct atl_guard {
      * cache, and immediately rejects other requests that need a newer one. NULL: never.
      */
     bool (*frozen)(void *self);
+    /* A request waits for a newer cache. May be NULL. */
+    void (*catch_up)(void *self);
 };
 
 struct atl_bus_options {
@@ -125,8 +127,9 @@ ATL_MUST_CHECK enum atl_code atl_bus_key(const char *key_file, uint8_t ret_publi
 ATL_MUST_CHECK enum atl_code atl_bus_join_cluster(struct atl_bus *bus, const struct atl_bus_cluster *cluster,
                                                   struct atl_error *err);
 /*
- * For a service that stays connected to all nodes for work in the background: its calls send one heartbeat a
- * second, so they need 3 s to notice a dead node. Call it before atl_bus_join_cluster().
+ * For a service that stays connected to all nodes for work in the background: its heartbeats pause for a
+ * second for each eight nodes, so they need 3 to 11 s to notice a dead node. Call it before
+ * atl_bus_join_cluster().
  */
 void atl_bus_use_slow_heartbeat(struct atl_bus *bus);
 /* Returns this service's public key (32 bytes). Valid after atl_bus_join_cluster(). */

@@ -391,6 +391,8 @@ static enum atl_code authorize_or_wait(struct atl_request *request, struct atl_e
 {
     const struct atl_guard *guard = &request->port->bus->guard;
     enum atl_code code = has_min_revision(request) ? authorize_request(request, err) : ATL_E_CONFLICT;
+    if (code == ATL_E_CONFLICT && guard->catch_up != NULL)
+        guard->catch_up(guard->self);
     if (code != ATL_E_CONFLICT || guard->frozen == NULL || !guard->frozen(guard->self))
         return code;
     if (request->method->rpc->verb != ATL_GET)

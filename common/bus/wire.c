@@ -153,7 +153,8 @@ static void set_key(void *socket, int option, const uint8_t key[ATL_BUS_KEY_SIZE
 void atl_bus_secure_server(struct atl_bus *bus, void *socket)
 {
     static const char domain[] = "atoll";
-    set_tcp(socket); /* the client's heartbeats are frequent enough for both sides */
+    set_tcp(socket);
+    set_int(socket, ZMQ_HEARTBEAT_IVL, 10000); /* only frees the connections of dead callers */
     set_int(socket, ZMQ_CURVE_SERVER, 1);
     set_key(socket, ZMQ_CURVE_SECRETKEY, bus->cluster->secret_key);
     int rc = zmq_setsockopt(socket, ZMQ_ZAP_DOMAIN, domain, strlen(domain));
@@ -173,7 +174,8 @@ static void set_heartbeat(const struct atl_bus *bus, void *socket)
     int rc = zmq_getsockopt(socket, ZMQ_TYPE, &type, &size);
     atl_assert(rc == 0);
     int heartbeat = type == ZMQ_SUB || bus->has_slow_heartbeat ? 1000 : 250;
-    set_int(socket, ZMQ_HEARTBEAT_IVL, heartbeat);
+    const int stretch = bus->has_slow_heartbeat ? (int)atl_directory_count(bus->cluster->directory) / 8 : 0;
+    set_int(socket, ZMQ_HEARTBEAT_IVL, heartbeat * (stretch ?: 1));
     set_int(socket, ZMQ_HEARTBEAT_TIMEOUT, 3 * heartbeat);
 }
 

@@ -4,6 +4,7 @@
 
 #define ATL_HA_STATE             ".state/ha/"
 #define ATL_HA_MANAGER           ".state/ha/manager"
+#define ATL_HA_HEARTBEATS        ".state/ha/beat/"
 #define ATL_HA_MANAGER_HEARTBEAT ".state/ha/beat/manager"
 #define ATL_HA_LOCK              ".state/ha/lock/"      /* + node */
 #define ATL_HA_HEARTBEAT         ".state/ha/beat/node/" /* + node */

@@ -21,6 +21,8 @@ enum {
     ATL_HA_TICK_SLOW_MS = 3000, /* weak machines, the lab */
     ATL_HA_TICK_MIN_MS = 100,
     ATL_HA_TICK_MAX_MS = 10000,
+    ATL_HA_IDLE_POLL_MS =
+        1750, /* between the polls of a service without resources; a quorum counts for 2 s */
     ATL_HA_LONE_MANAGER_TICKS = 40, /* between two renewals of a manager that has no other node */
 };
 

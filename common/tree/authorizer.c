@@ -373,10 +373,20 @@ static bool is_frozen(void *self)
     return authorizer->tree_cache != NULL && atl_tree_cache_frozen(authorizer->tree_cache);
 }
 
+static void catch_up(void *self)
+{
+    const struct atl_authorizer *authorizer = self;
+    if (authorizer->tree_cache != NULL)
+        atl_tree_cache_catch_up(authorizer->tree_cache);
+}
+
 struct atl_guard atl_authorizer_guard(struct atl_authorizer *authorizer)
 {
-    return (struct atl_guard){
-        .self = authorizer, .admit = authorize_request, .revision = get_revision, .frozen = is_frozen};
+    return (struct atl_guard){.self = authorizer,
+                              .admit = authorize_request,
+                              .revision = get_revision,
+                              .frozen = is_frozen,
+                              .catch_up = catch_up};
 }
 
 enum atl_code atl_authorizer_subject(struct atl_authorizer *authorizer, const struct atl_principal *principal,

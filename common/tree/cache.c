@@ -53,6 +53,8 @@ struct atl_tree_cache {
     struct batch_hook batch_hooks[HOOKS_MAX];
     size_t batch_hook_count;
     struct atl_call *call;
+    bool is_patient; /* `call` is a patient watch */
+    bool is_awaited; /* the next watch must not be patient */
     struct atl_timer *retry;
     struct atl_timer *sweep;
     atl_ns retry_delay;
@@ -287,6 +289,7 @@ static void retry_later(struct atl_tree_cache *tree_cache)
 static bool call_ended(struct atl_tree_cache *tree_cache, const struct atl_reply *reply)
 {
     tree_cache->call = NULL;
+    tree_cache->is_patient = false;
     if (reply->code != ATL_OK) {
         retry_later(tree_cache);
         return false;
@@ -370,6 +373,9 @@ static void watch_more(struct atl_tree_cache *tree_cache)
     request.prefix = tree_cache->prefixes;
     pb_store_watch_request_set_wait_ms(&request, WAIT_MS);
     pb_store_watch_request_set_frozen(&request, tree_cache->frozen);
+    tree_cache->is_patient = !tree_cache->is_awaited;
+    tree_cache->is_awaited = false;
+    pb_store_watch_request_set_patient(&request, tree_cache->is_patient);
     tree_cache->call = atl_bus_call(tree_cache->bus, &atl_rpc_store_v1_Store_Watch, &request.base, NULL,
                                     on_watch, tree_cache);
 }
@@ -411,6 +417,23 @@ void atl_tree_cache_close(struct atl_tree_cache **pointer)
     free(tree_cache->retired);
     free(tree_cache->after);
     free(tree_cache);
+}
+
+void atl_tree_cache_catch_up(struct atl_tree_cache *tree_cache)
+{
+    tree_cache->is_awaited = true;
+    if (!tree_cache->is_patient)
+        return;
+    atl_call_cancel(tree_cache->call);
+    watch_more(tree_cache);
+}
+
+bool atl_tree_cache_reach(struct atl_tree_cache *tree_cache, struct atl_revision revision)
+{
+    if (atl_revision_reached(tree_cache->revision, revision))
+        return true;
+    atl_tree_cache_catch_up(tree_cache);
+    return false;
 }
 
 bool atl_tree_cache_ready(const struct atl_tree_cache *tree_cache)

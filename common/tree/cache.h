@@ -33,6 +33,12 @@ void atl_tree_cache_close(struct atl_tree_cache **tree_cache);
 
 bool atl_tree_cache_ready(const struct atl_tree_cache *tree_cache);
 struct atl_revision atl_tree_cache_revision(const struct atl_tree_cache *tree_cache);
+/*
+ * The revision may lag by seconds if only heartbeats have changed. Code that waits for a revision therefore
+ * asks here, which lets a cache catch up if it has not reached the revision.
+ */
+bool atl_tree_cache_reach(struct atl_tree_cache *tree_cache, struct atl_revision revision);
+void atl_tree_cache_catch_up(struct atl_tree_cache *tree_cache);
 /* True if config-store has no quorum, so the cache cannot advance. */
 bool atl_tree_cache_frozen(const struct atl_tree_cache *tree_cache);
 

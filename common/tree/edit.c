@@ -74,10 +74,9 @@ static void finish_edit(struct edit_op *op, const struct atl_error *error, const
 
 void atl_edits_on_cache_update(struct atl_edits *edits)
 {
-    struct atl_revision current = atl_tree_cache_revision(edits->tree_cache);
     for (struct edit_op *op = edits->first, *next = NULL; op != NULL; op = next) {
         next = op->next;
-        if (op->waits && atl_revision_reached(current, op->revision))
+        if (op->waits && atl_tree_cache_reach(edits->tree_cache, op->revision))
             finish_edit(op, NULL, NULL);
     }
 }

@@ -104,8 +104,7 @@ static int report_refusal(const char *path, const struct atl_error *error)
 static bool has_caught_up(void *user)
 {
     const struct fs_store *store = user;
-    return atl_tree_cache_ready(store->cache) &&
-           atl_revision_reached(atl_tree_cache_revision(store->cache), store->awaited);
+    return atl_tree_cache_ready(store->cache) && atl_tree_cache_reach(store->cache, store->awaited);
 }
 
 static bool wait_for_revision(struct fs_store *store, struct atl_revision revision, atl_ns deadline)

@@ -84,7 +84,7 @@ static void send_next(struct crm *crm)
 
 static bool is_cache_behind(const struct crm *crm)
 {
-    return !atl_revision_reached(atl_tree_cache_revision(crm->tree_cache), crm->send_op.revision);
+    return !atl_tree_cache_reach(crm->tree_cache, crm->send_op.revision);
 }
 
 /* --- a round --- */

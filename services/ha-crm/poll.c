@@ -4,6 +4,7 @@
 
 #include "atoll/cluster/v1/cluster.msg.h"
 #include "crm.h"
+#include "ha/times.h"
 
 enum { LOAD_MS = 5000 };
 #define DEADLINE (2 * ATL_SECOND)
@@ -72,7 +73,10 @@ void crm_poll(struct crm *crm)
 {
     Atoll__Cluster__V1__GetStatusRequest status = pb_cluster_get_status_request();
     const struct atl_call_options options = {.deadline = DEADLINE};
-    if (crm->members.call == NULL)
+    const bool rests = crm_quorate(crm) &&
+                       atl_clock_boot() - crm->members.reported_at < ATL_HA_IDLE_POLL_MS * ATL_MS &&
+                       !crm_has_work(crm);
+    if (crm->members.call == NULL && !rests)
         crm->members.call = atl_bus_call(crm->bus, atl_contract_rpc("atoll.cluster.v1.Cluster.GetStatus"),
                                          &status.base, &options, on_members, crm);
     crm_poll_load(crm);

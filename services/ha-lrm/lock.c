@@ -124,7 +124,7 @@ static void read_from_reply(struct lrm *lrm, Atoll__Ha__V1__LrmView *view, struc
 void lrm_lock_view(struct lrm *lrm, Atoll__Ha__V1__LrmView *view, struct atl_arena *arena)
 {
     struct lrm_lock *lock = &lrm->lock;
-    bool current = atl_revision_reached(atl_tree_cache_revision(lrm->tree_cache), lock->revision);
+    bool current = atl_tree_cache_reach(lrm->tree_cache, lock->revision);
     if (lock->known && !current) {
         read_from_reply(lrm, view, arena);
     } else {
@@ -152,7 +152,7 @@ uint64_t lrm_lock_good_until(const struct lrm *lrm, const Atoll__Ha__V1__LrmView
 
 bool lrm_lock_waits(struct lrm *lrm)
 {
-    if (lrm->lock.waits && atl_revision_reached(atl_tree_cache_revision(lrm->tree_cache), lrm->lock.revision))
+    if (lrm->lock.waits && atl_tree_cache_reach(lrm->tree_cache, lrm->lock.revision))
         lrm->lock.waits = false;
     return lrm->lock.waits;
 }

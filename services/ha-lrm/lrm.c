@@ -130,6 +130,8 @@ static void round_begin(struct lrm *lrm)
     }
     lrm->finished = plan->finished;
     lrm->has_planned = true;
+    lrm->is_idle = view->quorate && view->n_service == 0 && view->lock == NULL && !view->armed &&
+                   !view->in_flight && plan->lock_txn == NULL && strcmp(view->order, "run") == 0;
     if (plan->finished)
         report_pause(lrm);
     log_decisions(lrm, plan);
@@ -144,6 +146,10 @@ static void round_begin(struct lrm *lrm)
 static void on_tick(void *user)
 {
     struct lrm *lrm = user;
+    read_network_trial(lrm);
+    if (lrm->is_idle && lrm->network_trial[0] == '\0' && lrm_now_ms() - lrm->polled_ms < ATL_HA_IDLE_POLL_MS)
+        return;
+    lrm->polled_ms = lrm_now_ms();
     lrm_poll(lrm);
     round_begin(lrm);
 }

@@ -91,6 +91,8 @@ struct lrm {
     uint64_t report_changed_ms;
     struct atl_timer *tick;
     struct atl_timer *soon;
+    bool is_idle; /* the node has neither a resource nor a lock */
+    uint64_t polled_ms;
     uint32_t wake_ms; /* period of the tick timer */
     char order[16];   /* "run", "stop", "shutdown", "reboot" */
     uint64_t ordered_ms;

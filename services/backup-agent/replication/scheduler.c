@@ -413,11 +413,11 @@ static void drop_idle_runs(struct backup_replication *replication, const struct 
 static void poll_runs(void *user)
 {
     struct backup_replication *replication = user;
-    const struct atl_tree_cache *cache = replication->agent->tree_cache;
+    struct atl_tree_cache *cache = replication->agent->tree_cache;
     for (struct backup_replication_run *run = replication->runs; run != NULL; run = run->next) {
         if (run->phase == RUNNING)
             poll_run(run);
-        if (run->phase == RECORDING && atl_revision_reached(atl_tree_cache_revision(cache), run->recorded)) {
+        if (run->phase == RECORDING && atl_tree_cache_reach(cache, run->recorded)) {
             run->phase = WAITING;
             atl_scheduler_wake(replication->scheduler, 0);
         }

@@ -81,11 +81,10 @@ static void reply_admission(const struct login_op *op)
 static void await_cache(struct atl_request *request, bool cancelled, void *user)
 {
     struct login_op *op = user;
-    const struct atl_tree_cache *cache = op->stores->agent->tree_cache;
+    struct atl_tree_cache *cache = op->stores->agent->tree_cache;
     struct atl_error error = {0};
     if (!cancelled && atl_tree_cache_ready(cache) &&
-        (atl_tree_cache_frozen(cache) ||
-         atl_revision_reached(atl_tree_cache_revision(cache), op->revision))) {
+        (atl_tree_cache_frozen(cache) || atl_tree_cache_reach(cache, op->revision))) {
         reply_admission(op);
     } else if (!cancelled && op->steps++ < CACHE_STEPS_MAX) {
         atl_request_hold(request, CACHE_STEP, await_cache, op);

@@ -109,10 +109,9 @@ static void check_quorum(struct compute_boot *boot)
 
 static bool cache_is_current(const struct compute_boot *boot)
 {
-    struct atl_revision seen = atl_tree_cache_revision(boot->compute->tree_cache);
     if (!atl_tree_cache_ready(boot->compute->tree_cache))
         return false;
-    return atl_revision_reached(seen, boot->current);
+    return atl_tree_cache_reach(boot->compute->tree_cache, boot->current);
 }
 
 /* Returns false if a module does not know the states of its guests yet. */

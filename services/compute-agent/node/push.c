@@ -48,6 +48,7 @@ struct compute_push {
     uint64_t epoch;
     uint64_t sequence;
     bool want_full;
+    uint64_t periods;
     atl_ns rest_until;       /* no periodic push before */
     bool missed;             /* a push was due while the last one had no answer yet */
     struct sent_guest *sent; /* sorted by vmid */
@@ -265,6 +266,9 @@ static void push_now(void *user)
 static void on_period(void *user)
 {
     struct compute_push *push = user;
+    const size_t nodes = atl_directory_count(push->compute->program->directory);
+    if (!push->want_full && ++push->periods % (1 + (nodes > 16) + (nodes > 32)) != 0)
+        return; /* each push goes to all nodes */
     if (push->want_full || atl_clock_monotonic() >= push->rest_until) {
         push_now(push);
         return;

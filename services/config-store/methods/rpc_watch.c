@@ -1,15 +1,18 @@
 /*
  * Watch, a long poll. It answers as soon as a file below the caller's prefixes changes. If only other files
  * change, it answers a little later without files, so that the revision of the caller's cache advances;
- * requests wait for that revision.
+ * requests wait for that revision. The heartbeats of high availability would thus wake all services
+ * several times a second, so a patient caller learns of them only after seconds.
  */
 #include <stdlib.h>
 #include <string.h>
 
 #include "atoll/store/v1/store.msg.h"
 #include "config.h"
+#include "ha/paths.h"
 #include "methods/rpc_files.h"
 #include "pure/array.h"
+#include "pure/text.h"
 
 enum {
     WATCHERS_MAX = 1024,
@@ -19,6 +22,7 @@ enum {
     BYTES_MAX = 8 << 20, /* per answer; the next answer has the rest */
 };
 #define PROGRESS_DELAY (10 * ATL_MS)
+#define PATIENT_DELAY  (5 * ATL_SECOND)
 #define FROZEN_EVERY   (500 * ATL_MS) /* interval of the check for a frozen tree */
 
 struct watcher {
@@ -34,6 +38,8 @@ struct config_watchers {
     struct watcher *first;
     size_t count;
     struct atl_timer *progress;
+    struct atl_timer *patient_progress;
+    bool has_news; /* since the last progress, a file has changed that is no heartbeat */
     struct atl_timer *frozen_timer;
     bool frozen; /* result of the last check */
 };
@@ -111,15 +117,17 @@ static Atoll__Store__V1__File *build_file(struct atl_arena *arena, const struct 
 }
 
 /* Answers if watched files have changed or even_empty is set. Returns false if the watcher keeps waiting. */
-static bool try_answer(const struct watcher *watcher, bool even_empty)
+static bool try_answer(struct watcher *watcher, bool even_empty)
 {
     const struct config_tree *tree = config_store_tree(watcher->config->store);
     struct atl_arena *arena = atl_request_arena(watcher->request);
     const char **paths = NULL;
     uint64_t number = 0;
     size_t count = collect_changed_paths(watcher, tree, &paths, &number);
-    if (count == 0 && !even_empty)
+    if (count == 0 && !even_empty) {
+        watcher->from = number; /* the next commit does not read these changes again */
         return false;
+    }
     Atoll__Store__V1__File **files = atl_arena_array(arena, Atoll__Store__V1__File *, count + 1);
     for (size_t i = 0; i < count; i++) {
         files[i] = build_file(arena, tree, paths[i]);
@@ -172,12 +180,14 @@ static void on_hold_end(struct atl_request *request, bool cancelled, void *user)
     free_watcher(watchers, watcher);
 }
 
-static void answer_matching(struct config_watchers *watchers, bool even_empty)
+enum empty_answers { TO_NOBODY, TO_IMPATIENT, TO_ALL };
+
+static void answer_matching(struct config_watchers *watchers, enum empty_answers empty)
 {
     struct watcher *next = NULL;
     for (struct watcher *watcher = watchers->first; watcher != NULL; watcher = next) {
         next = watcher->next;
-        if (try_answer(watcher, even_empty))
+        if (try_answer(watcher, empty == TO_ALL || (empty == TO_IMPATIENT && !watcher->input->patient)))
             free_watcher(watchers, watcher);
     }
 }
@@ -187,7 +197,26 @@ static void on_progress(void *user)
     struct config_watchers *watchers = user;
     watchers->progress = NULL;
     commit_queued(watchers);
-    answer_matching(watchers, true);
+    const bool has_news = watchers->has_news;
+    watchers->has_news = false;
+    if (has_news)
+        atl_timer_free(ATL_STEAL(watchers->patient_progress));
+    answer_matching(watchers, has_news ? TO_ALL : TO_IMPATIENT);
+}
+
+static void on_patient_progress(void *user)
+{
+    struct config_watchers *watchers = user;
+    watchers->patient_progress = NULL;
+    commit_queued(watchers);
+    answer_matching(watchers, TO_ALL);
+}
+
+static void note_news(const char *path, const struct config_file *file, void *user)
+{
+    (void)file;
+    struct config_watchers *watchers = user;
+    watchers->has_news |= !atl_text_begins(path, ATL_HA_HEARTBEATS) && !atl_text_begins(path, ATL_HA_LRM);
 }
 
 static void on_frozen_timer(void *user)
@@ -198,13 +227,16 @@ static void on_frozen_timer(void *user)
         return;
     commit_queued(watchers);
     watchers->frozen = frozen;
-    answer_matching(watchers, true);
+    answer_matching(watchers, TO_ALL);
 }
 
 static void on_commit(void *user)
 {
     struct config_watchers *watchers = user;
-    answer_matching(watchers, false);
+    answer_matching(watchers, TO_NOBODY);
+    if (watchers->patient_progress == NULL)
+        watchers->patient_progress =
+            atl_loop_timer(watchers->config->loop, PATIENT_DELAY, 0, on_patient_progress, watchers);
     if (watchers->first != NULL && watchers->progress == NULL)
         watchers->progress = atl_loop_timer(watchers->config->loop, PROGRESS_DELAY, 0, on_progress, watchers);
 }
@@ -245,7 +277,7 @@ struct config_watchers *config_watchers_new(struct config_service *config)
     if (config_store_change_queue(config->store) != NULL) /* a standalone node never freezes */
         watchers->frozen_timer =
             atl_loop_timer(config->loop, FROZEN_EVERY, FROZEN_EVERY, on_frozen_timer, watchers);
-    config_store_on_commit(config->store, NULL, on_commit, watchers);
+    config_store_on_commit(config->store, note_news, on_commit, watchers);
     return watchers;
 }
 
@@ -262,6 +294,7 @@ void config_watchers_free(struct config_watchers **pointer)
         config_refuse(request, ATL_E_UNAVAILABLE, NULL, "config-store is stopping");
     }
     atl_timer_free(watchers->progress);
+    atl_timer_free(watchers->patient_progress);
     atl_timer_free(watchers->frozen_timer);
     free(watchers);
 }

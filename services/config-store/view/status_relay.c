@@ -14,6 +14,7 @@ enum { SOURCES_MAX = 8, IN_FLIGHT_MAX = 16, NAME_SIZE = 64 };
 struct source { /* an agent of this node */
     char name[32];
     bool want_full;
+    uint64_t full_pushes;
 };
 
 struct peer;
@@ -21,6 +22,7 @@ struct peer;
 struct forward { /* one push in flight to one peer */
     struct peer *peer;
     struct source *source; /* NULL: the slot is free */
+    uint64_t full_pushes;  /* of the source, when this push was sent */
 };
 
 struct peer { /* another node's config-store; freed only at close, because calls refer to it */
@@ -128,7 +130,8 @@ static void on_forwarded(const struct atl_reply *reply, void *user)
     struct forward *forward = user;
     if (reply->code == ATL_OK) {
         const Atoll__Store__V1__PushReply *answer = (const Atoll__Store__V1__PushReply *)reply->output;
-        if (answer->has_want_full && answer->want_full)
+        /* A full push that is on its way already answers the wish, and each costs all nodes time. */
+        if (answer->want_full && forward->full_pushes == forward->source->full_pushes)
             forward->source->want_full = true;
     }
     forward->source = NULL;
@@ -142,7 +145,7 @@ static void forward_push(struct peer *peer, struct source *source, const Atoll__
         forward++;
     if (forward == peer->forward + IN_FLIGHT_MAX)
         return;
-    *forward = (struct forward){.peer = peer, .source = source};
+    *forward = (struct forward){.peer = peer, .source = source, .full_pushes = source->full_pushes};
     const struct atl_call_options options = {.deadline = RELAY_DEADLINE, .node = peer->node};
     (void)atl_bus_call(peer->relay->config->bus, &atl_rpc_store_v1_Status_Push, &push->base, &options,
                        on_forwarded, forward);
@@ -157,7 +160,8 @@ bool config_status_relay_send(struct config_status_relay *relay, const char *sou
         return false;
     Atoll__Store__V1__PushRequest relayed = *push;
     relayed.source = source->name;
-    bool want_full = source->want_full;
+    source->full_pushes += push->full;
+    bool want_full = source->want_full && !push->full;
     source->want_full = false;
     for (size_t i = 0; i < atl_directory_count(directory); i++) {
         const struct atl_directory_node *node = atl_directory_at(directory, i);

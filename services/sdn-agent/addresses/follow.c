@@ -205,9 +205,9 @@ static void announce_new_holders(struct sdn_addresses *addresses)
 static void run_pass(struct sdn_addresses *addresses)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const struct atl_tree_cache *cache = addresses->sdn->tree_cache;
+    struct atl_tree_cache *cache = addresses->sdn->tree_cache;
     addresses->is_outdated = addresses->write != NULL || !atl_tree_cache_ready(cache) ||
-                             !atl_revision_reached(atl_tree_cache_revision(cache), addresses->written);
+                             !atl_tree_cache_reach(cache, addresses->written);
     if (addresses->is_outdated)
         return;
     forget_foreign(addresses);

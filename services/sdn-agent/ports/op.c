@@ -318,8 +318,7 @@ static bool must_wait(struct sdn_port_op *op)
     if (!atl_tree_cache_ready(sdn->tree_cache))
         return now - op->keeper->opened_at < TREE_WAIT;
     const bool may_wait = now - op->queued_at < VNET_WAIT;
-    if (may_wait && (op->barrier != NULL ||
-                     !atl_revision_reached(atl_tree_cache_revision(sdn->tree_cache), op->revision)))
+    if (may_wait && (op->barrier != NULL || !atl_tree_cache_reach(sdn->tree_cache, op->revision)))
         return true;
     return uses_vnet(op) && ((may_wait && !sdn_zones_are_current(sdn)) || waits_for_address(op, may_wait));
 }
