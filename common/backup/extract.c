@@ -15,7 +15,7 @@
 #include "pure/arena.h"
 #include "pure/array.h"
 
-enum { HOLE_BYTES = 4096, BUFFER_BYTES = 1 << 20 };
+enum { HOLE_BYTES = 4096, BUFFER_BYTES = 1 << 20, EARLY_WRITE_BYTES = 128 << 10 };
 
 struct atl_extractor {
     int root_fd;
@@ -108,6 +108,8 @@ static int set_xattr_at(int folder_fd, const char *name, const struct atl_pxar_x
 static bool replace_xattrs(const struct atl_extractor *extractor, int fd, const struct atl_pxar_entry *entry)
 {
     char names[XATTR_LIST_MAX];
+    if (fd >= 0 && entry->xattr_count == 0 && flistxattr(fd, NULL, 0) == 0)
+        return true;
     ATL_CLOSE_AT_EXIT int own = fd >= 0 ? -1
                                         : openat(extractor->parent_fd, atl_pxar_path_name(entry->path),
                                                  O_PATH | O_NOFOLLOW | O_CLOEXEC);
@@ -296,7 +298,8 @@ enum atl_code atl_extractor_end(struct atl_extractor *extractor, const struct at
         remember_folder(extractor, entry);
         return ATL_OK;
     }
-    if (entry->kind == ATL_PXAR_FILE && ftruncate(extractor->file_fd, (off_t)entry->size) != 0)
+    if (entry->kind == ATL_PXAR_FILE && lseek(extractor->file_fd, 0, SEEK_END) != (off_t)entry->size &&
+        ftruncate(extractor->file_fd, (off_t)entry->size) != 0)
         return fail_entry(extractor, "write", false, err);
     /* `ignore_errors` must not leave a file of zeros. */
     if (is_deferred(extractor, entry) &&
@@ -304,6 +307,9 @@ enum atl_code atl_extractor_end(struct atl_extractor *extractor, const struct at
         return atl_fail(err, ATL_E_IO, NULL, "cannot defer '/%.200s': %s", entry->path, strerror(errno));
     if (!set_attributes(extractor, extractor->file_fd, entry))
         return fail_entry(extractor, "set the owner or mode of", false, err);
+    if (extractor->options.is_template &&
+        entry->size >= EARLY_WRITE_BYTES) /* a hint that shortens the final sync */
+        (void)sync_file_range(extractor->file_fd, 0, 0, SYNC_FILE_RANGE_WRITE);
     if (extractor->file_fd >= 0 && close(ATL_STEAL_FD(extractor->file_fd)) != 0)
         return fail_entry(extractor, "write", false, err);
     return ATL_OK;

@@ -147,7 +147,10 @@ static bool read_xattrs(struct atl_walker *walker, const struct atl_walk_item *i
     size_t capacity = 0;
     const bool is_open = item->fd >= 0;
     const char *path = is_open ? atl_arena_format(arena, "/proc/self/fd/%d", item->fd) : item->name;
-    const ssize_t length = (is_open ? listxattr : llistxattr)(path, walker->names, sizeof walker->names);
+    /* Most files have none, and the kernel allocates a buffer as large as ours. */
+    ssize_t length = (is_open ? listxattr : llistxattr)(path, NULL, 0);
+    if (length > 0)
+        length = (is_open ? listxattr : llistxattr)(path, walker->names, sizeof walker->names);
     if (length < 0)
         return errno == EOPNOTSUPP;
     for (const char *key = walker->names; key < walker->names + length; key += strlen(key) + 1) {

@@ -3,6 +3,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "backup/extract.h"
@@ -11,10 +15,13 @@
 #include "files/files.h"
 #include "files/tree.h"
 #include "io/fs.h"
+#include "io/thread.h"
 
-enum { DEPTH_MAX = 128 };
+enum { DEPTH_MAX = 128, COPY_THREADS_MAX = 4, OFFERS_MAX = 8, SMALL_FILE_BYTES = 256 << 10 };
 
+/* Each thread has one. */
 struct tree_op {
+    struct tree_team *team;
     struct storage_folder_copy *folder_copy;
     dev_t device;
     struct atl_walker *walker;
@@ -30,6 +37,26 @@ struct level {
     bool replaced; /* it may have been renamed, so the earlier copies may stem from other files */
 };
 
+/* A folder that waits for any thread. It owns its path and the descriptors of its level. */
+struct offer {
+    struct level level;
+    char *path;
+};
+
+/* What the threads of one copy share. */
+struct tree_team {
+    int root;                   /* of the target */
+    struct atl_walker *links;   /* describes the files that have several names */
+    pthread_mutex_t links_lock; /* held until such a file is written, so that a link finds it */
+    atomic_bool has_failed;
+    struct atl_error error; /* of the thread that has set has_failed */
+    pthread_mutex_t lock;   /* guards the rest */
+    pthread_cond_t changed;
+    struct offer offers[OFFERS_MAX];
+    size_t offer_count;
+    size_t busy; /* threads that may still make an offer */
+};
+
 static enum atl_code copy_folder(struct level *level, const struct atl_walk_item *folder,
                                  struct atl_error *err);
 
@@ -41,9 +68,18 @@ static bool has_changed(const struct tree_op *op, const struct stat *st)
 static enum atl_code check_cancel(const struct tree_op *op, struct atl_error *err)
 {
     const atomic_bool *cancel = op->folder_copy->cancel;
-    return cancel != NULL && atomic_load(cancel)
+    return (cancel != NULL && atomic_load(cancel)) || atomic_load(&op->team->has_failed)
                ? atl_fail(err, ATL_E_CANCELLED, NULL, "the copy was stopped")
                : ATL_OK;
+}
+
+/* The first failure stops all threads. */
+static void note_result(const struct tree_op *op, enum atl_code code, const struct atl_error *error)
+{
+    if (code == ATL_OK || atomic_exchange(&op->team->has_failed, true))
+        return;
+    op->team->error = *error;
+    op->team->error.code = atl_extractor_is_full(op->extractor) ? ATL_E_LIMIT : code;
 }
 
 static enum atl_code remove_entry(int folder, const char *name, struct atl_error *err)
@@ -72,12 +108,26 @@ static enum atl_code fill_file(const struct tree_op *op, const struct atl_walk_i
 static enum atl_code write_entry(const struct tree_op *op, const struct atl_walk_item *item,
                                  struct atl_pxar_entry *entry, struct atl_error *err)
 {
-    ATL_TRY(atl_walker_complete(op->walker, item, entry, err));
     ATL_TRY(atl_extractor_begin(op->extractor, entry, err));
     if (entry->kind == ATL_PXAR_FOLDER && item->info.st_dev != op->device)
         return ATL_OK;
     return entry->kind == ATL_PXAR_FILE ? fill_file(op, item, entry, err)
                                         : atl_extractor_end(op->extractor, entry, err);
+}
+
+/* Returns false if the caller must copy the folder itself. Otherwise the offer has taken level->to. */
+static bool offer_folder(const struct level *level, const char *path)
+{
+    struct tree_team *team = level->op->team;
+    (void)pthread_mutex_lock(&team->lock);
+    const int from = team->offer_count < OFFERS_MAX ? fcntl(level->from, F_DUPFD_CLOEXEC, 0) : -1;
+    if (from >= 0) {
+        team->offers[team->offer_count] = (struct offer){*level, atl_strdup(path)};
+        team->offers[team->offer_count++].level.from = from;
+        (void)pthread_cond_signal(&team->changed);
+    }
+    (void)pthread_mutex_unlock(&team->lock);
+    return from >= 0;
 }
 
 static enum atl_code copy_subfolder(const struct level *level, const struct atl_walk_item *item,
@@ -95,26 +145,85 @@ static enum atl_code copy_subfolder(const struct level *level, const struct atl_
                           .to = to,
                           .changed = changed,
                           .replaced = level->replaced || (level->changed && changed)};
-    return copy_folder(&below, item, err);
+    if (!offer_folder(&below, item->path))
+        return copy_folder(&below, item, err);
+    (void)ATL_STEAL_FD(to);
+    return ATL_OK;
+}
+
+static bool has_same_content(int folder, const struct atl_walk_item *item)
+{
+    const size_t room = (size_t)item->info.st_size + 1;
+    ATL_FREE_AT_EXIT char *bytes = atl_realloc(NULL, 2 * room);
+    ATL_CLOSE_AT_EXIT int from = atl_walk_open(item);
+    ATL_CLOSE_AT_EXIT int to = openat(folder, item->name, O_RDONLY | O_NOATIME | O_NOFOLLOW | O_CLOEXEC);
+    return from >= 0 && to >= 0 && flistxattr(to, NULL, 0) == 0 &&
+           read(from, bytes, room) == item->info.st_size &&
+           read(to, bytes + room, room) == item->info.st_size && memcmp(bytes, bytes + room, room - 1) == 0;
+}
+
+static bool has_same_target(int folder, const char *name, const char *link)
+{
+    char old[PATH_MAX];
+    ATL_FREE_AT_EXIT char *path = atl_format("/proc/self/fd/%d/%s", folder, name);
+    return readlinkat(folder, name, old, sizeof old) == (ssize_t)strlen(link) &&
+           memcmp(old, link, strlen(link)) == 0 && llistxattr(path, NULL, 0) == 0;
+}
+
+static bool is_same_time(struct timespec one, struct timespec other)
+{
+    return one.tv_sec == other.tv_sec && one.tv_nsec == other.tv_nsec;
+}
+
+/* Comparing a link or a small file costs less than writing its attributes again. */
+static bool is_copied(int folder, const struct atl_walk_item *item, const struct atl_pxar_entry *entry,
+                      const struct stat *old)
+{
+    const struct stat *new = &item->info;
+    if (old->st_nlink != 1 || entry->xattr_count != 0 || old->st_mode != new->st_mode ||
+        old->st_uid != new->st_uid || old->st_gid != new->st_gid || old->st_size != new->st_size ||
+        !is_same_time(old->st_mtim, new->st_mtim))
+        return false;
+    if (entry->kind == ATL_PXAR_SYMLINK)
+        return has_same_target(folder, item->name, entry->link);
+    return entry->kind == ATL_PXAR_FILE && new->st_size <= SMALL_FILE_BYTES &&
+           old->st_blocks == new->st_blocks &&is_same_time(old->st_atim, new->st_atim) &&
+           has_same_content(folder, item);
+}
+
+static enum atl_code copy_entry(const struct level *level, const struct atl_walk_item *item,
+                                struct atl_walker *links, struct atl_error *err)
+{
+    const struct tree_op *op = level->op;
+    struct atl_pxar_entry entry = atl_walker_describe(links, item);
+    struct stat old = {0};
+    const bool is_folder = entry.kind == ATL_PXAR_FOLDER;
+    const bool is_new = fstatat(level->to, item->name, &old, AT_SYMLINK_NOFOLLOW) != 0 && errno == ENOENT;
+    const bool is_same_kind =
+        entry.kind != ATL_PXAR_HARDLINK && (old.st_mode & S_IFMT) == (item->info.st_mode & S_IFMT);
+    ATL_TRY(check_cancel(op, err));
+    if (is_same_kind && !is_folder && !level->replaced && !has_changed(op, &item->info))
+        return ATL_OK;
+    ATL_TRY(atl_walker_complete(op->walker, item, &entry, err));
+    if (is_same_kind && is_copied(level->to, item, &entry, &old))
+        return storage_folder_copy_advance(op->folder_copy, entry.size, err);
+    if (!is_new && !(is_same_kind && (is_folder || (entry.kind == ATL_PXAR_FILE && old.st_nlink == 1))))
+        ATL_TRY(remove_entry(level->to, item->name, err));
+    ATL_TRY(write_entry(op, item, &entry, err));
+    return is_folder && item->info.st_dev == op->device ? copy_subfolder(level, item, err) : ATL_OK;
 }
 
 static enum atl_code copy_item(const struct atl_walk_item *item, void *user, struct atl_error *err)
 {
     const struct level *level = user;
-    const struct tree_op *op = level->op;
-    struct atl_pxar_entry entry = atl_walker_describe(op->walker, item);
-    struct stat old = {0};
-    const bool is_folder = entry.kind == ATL_PXAR_FOLDER;
-    const bool is_same_kind = entry.kind != ATL_PXAR_HARDLINK &&
-                              fstatat(level->to, item->name, &old, AT_SYMLINK_NOFOLLOW) == 0 &&
-                              (old.st_mode & S_IFMT) == (item->info.st_mode & S_IFMT);
-    ATL_TRY(check_cancel(op, err));
-    if (is_same_kind && !is_folder && !level->replaced && !has_changed(op, &item->info))
-        return ATL_OK;
-    if (!is_same_kind || !(is_folder || (entry.kind == ATL_PXAR_FILE && old.st_nlink == 1)))
-        ATL_TRY(remove_entry(level->to, item->name, err));
-    ATL_TRY(write_entry(op, item, &entry, err));
-    return is_folder && item->info.st_dev == op->device ? copy_subfolder(level, item, err) : ATL_OK;
+    struct tree_team *team = level->op->team;
+    if (S_ISDIR(item->info.st_mode) || item->info.st_nlink <= 1)
+        return copy_entry(level, item, level->op->walker, err);
+    (void)pthread_mutex_lock(&team->links_lock);
+    const enum atl_code code = copy_entry(level, item, team->links, err);
+    note_result(level->op, code, err);
+    (void)pthread_mutex_unlock(&team->links_lock);
+    return code;
 }
 
 static enum atl_code remove_if_gone(const char *name, void *user, struct atl_error *err)
@@ -134,25 +243,91 @@ static enum atl_code copy_folder(struct level *level, const struct atl_walk_item
     return atl_walk_items(folder, copy_item, level, err);
 }
 
+/* Returns false when all folders are copied. */
+static bool take_offer(struct tree_team *team, bool was_busy, struct offer *ret_offer)
+{
+    (void)pthread_mutex_lock(&team->lock);
+    team->busy -= was_busy;
+    while (team->offer_count == 0 && team->busy > 0)
+        (void)pthread_cond_wait(&team->changed, &team->lock);
+    const bool has_offer = team->offer_count > 0;
+    if (has_offer)
+        *ret_offer = team->offers[--team->offer_count];
+    else
+        (void)pthread_cond_broadcast(&team->changed);
+    team->busy += has_offer;
+    (void)pthread_mutex_unlock(&team->lock);
+    return has_offer;
+}
+
+/* The folders get their attributes at the end, when no thread writes to them any more. */
+static void copy_offers(const struct tree_op *op, bool was_busy)
+{
+    struct atl_error error = {0};
+    for (struct offer offer = {0}; take_offer(op->team, was_busy, &offer); was_busy = true) {
+        const struct atl_walk_item folder = {.path = offer.path, .fd = offer.level.from};
+        offer.level.op = op;
+        note_result(op, copy_folder(&offer.level, &folder, &error), &error);
+        atl_close_ptr(&offer.level.from);
+        atl_close_ptr(&offer.level.to);
+        free(offer.path);
+    }
+    if (!atomic_load(&op->team->has_failed))
+        note_result(op, atl_extractor_finish(op->extractor, &error), &error);
+}
+
+static struct tree_op tree_op_new(struct storage_folder_copy *folder_copy, dev_t device,
+                                  struct tree_team *team)
+{
+    const struct atl_extract_options options = {.is_update = true, .needs_devices = true};
+    return (struct tree_op){team, folder_copy, device, atl_walker_new(false),
+                            atl_extractor_new(team->root, &options)};
+}
+
+static void tree_op_done(struct tree_op *op)
+{
+    atl_walker_free(&op->walker);
+    atl_extractor_free(&op->extractor);
+}
+
+static void *help_team(void *user)
+{
+    const struct tree_op *first = user;
+    ATL_CLEANUP(tree_op_done) struct tree_op op = tree_op_new(first->folder_copy, first->device, first->team);
+    copy_offers(&op, false);
+    return NULL;
+}
+
 static enum atl_code copy_tree(struct storage_folder_copy *folder_copy, const struct atl_walk_item *root,
                                int to, struct atl_error *err)
 {
-    const struct atl_extract_options options = {.is_update = true, .needs_devices = true};
-    ATL_WALKER_AT_EXIT struct atl_walker *walker = atl_walker_new(false);
-    ATL_EXTRACTOR_AT_EXIT struct atl_extractor *extractor = atl_extractor_new(to, &options);
-    const struct tree_op op = {folder_copy, root->info.st_dev, walker, extractor};
+    ATL_WALKER_AT_EXIT struct atl_walker *links = atl_walker_new(false);
+    const size_t cores = folder_copy->limit_bytes_s == 0 ? atl_core_count() : 1;
+    struct tree_team team = {.root = to,
+                             .links = links,
+                             .links_lock = PTHREAD_MUTEX_INITIALIZER,
+                             .lock = PTHREAD_MUTEX_INITIALIZER,
+                             .changed = PTHREAD_COND_INITIALIZER,
+                             .busy = 1};
+    ATL_CLEANUP(tree_op_done) struct tree_op op = tree_op_new(folder_copy, root->info.st_dev, &team);
     struct level level = {.op = &op, .from = root->fd, .to = to, .changed = has_changed(&op, &root->info)};
-    struct atl_pxar_entry entry = atl_walker_describe(walker, root);
-    enum atl_code code = write_entry(&op, root, &entry, err);
+    struct atl_pxar_entry entry = atl_walker_describe(op.walker, root);
+    struct atl_threads threads = {0};
+    struct atl_error error = {0};
+    folder_copy->started_at = folder_copy->started_at ?: atl_clock_monotonic();
+    atl_threads_grow(&threads, cores > COPY_THREADS_MAX ? COPY_THREADS_MAX - 1 : (cores ?: 1) - 1, help_team,
+                     &op);
+    enum atl_code code = atl_walker_complete(op.walker, root, &entry, &error);
     if (code == ATL_OK)
-        code = copy_folder(&level, root, err);
+        code = write_entry(&op, root, &entry, &error);
     if (code == ATL_OK)
-        code = atl_extractor_finish(extractor, err);
-    if (!atl_extractor_is_full(extractor))
-        return code;
-    if (err != NULL)
-        err->code = ATL_E_LIMIT;
-    return ATL_E_LIMIT;
+        code = copy_folder(&level, root, &error);
+    note_result(&op, code, &error);
+    copy_offers(&op, true);
+    (void)atl_threads_join(&threads, 0);
+    if (!atomic_load(&team.has_failed))
+        return ATL_OK;
+    return atl_fail_as(err, team.error.code, NULL, team.error.text, team.error.coding);
 }
 
 static enum atl_code copy_in_helper(struct storage_folder_copy *folder_copy, int from, int to,

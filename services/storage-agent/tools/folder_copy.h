@@ -26,7 +26,7 @@ struct storage_folder_copy {
     bool target_is_zeroed;
     bool bypasses_cache; /* for an empty target; see atl_fs_bypass_cache() */
 
-    uint64_t done_bytes;
+    _Atomic uint64_t done_bytes; /* several threads copy a folder */
     atl_ns started_at;
 };
 
@@ -36,6 +36,9 @@ ATL_MUST_CHECK enum atl_code storage_folder_copy(struct storage_folder_copy *fol
 /* Copies the content of a file or a device; `to` is open for reading and writing. Errors: as above. */
 ATL_MUST_CHECK enum atl_code storage_folder_copy_data(struct storage_folder_copy *folder_copy, int from,
                                                       int to, struct atl_error *err);
+/* Counts copied bytes, and pauses for the bandwidth limit. Errors: ATL_E_CANCELLED. */
+ATL_MUST_CHECK enum atl_code storage_folder_copy_advance(struct storage_folder_copy *folder_copy,
+                                                         uint64_t bytes, struct atl_error *err);
 /* Finds the next range with data in a file or a device of this size. Returns false after an error. */
 bool storage_next_extent(int fd, off_t at, off_t size, off_t *ret_data, off_t *ret_hole);
 /* Returns the disk space that a file or folder uses. Parts that cannot be read do not count. */

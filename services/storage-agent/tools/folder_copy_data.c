@@ -43,15 +43,16 @@ bool storage_folder_copy_has_reflinks(int from, int folder)
     return one >= 0 && other >= 0 && write(one, "x", 1) == 1 && ioctl(other, FICLONE, one) == 0;
 }
 
-static enum atl_code advance(struct storage_folder_copy *folder_copy, uint64_t bytes, struct atl_error *err)
+enum atl_code storage_folder_copy_advance(struct storage_folder_copy *folder_copy, uint64_t bytes,
+                                          struct atl_error *err)
 {
     if (folder_copy->started_at == 0)
         folder_copy->started_at = atl_clock_monotonic();
-    folder_copy->done_bytes += bytes;
-    if (folder_copy->progress != NULL && folder_copy->done_bytes < folder_copy->total_bytes)
-        atomic_store(folder_copy->progress, (unsigned int)(10000.0 * (double)folder_copy->done_bytes /
-                                                           (double)folder_copy->total_bytes));
-    atl_ns delay = storage_volume_chunk_delay(folder_copy->done_bytes, folder_copy->limit_bytes_s,
+    const uint64_t done_bytes = folder_copy->done_bytes += bytes;
+    if (folder_copy->progress != NULL && done_bytes < folder_copy->total_bytes)
+        atomic_store(folder_copy->progress,
+                     (unsigned int)(10000.0 * (double)done_bytes / (double)folder_copy->total_bytes));
+    atl_ns delay = storage_volume_chunk_delay(done_bytes, folder_copy->limit_bytes_s,
                                               atl_clock_monotonic() - folder_copy->started_at);
     return atl_wait_sleep(delay, folder_copy->cancel)
                ? ATL_OK
@@ -83,10 +84,10 @@ static enum atl_code copy_range(const struct data_op *op, off_t at, off_t end, s
             return got == 0 ? ATL_OK : storage_folder_copy_fail(err, NULL);
         if (block_differs(op, at, (size_t)got) && !write_block(op, at, (size_t)got))
             return storage_folder_copy_fail(err, NULL);
-        if (got == BLOCK_BYTES) /* a hint that shortens the final sync */
+        if (got >= BLOCK_BYTES / 8) /* a hint that shortens the final sync */
             (void)sync_file_range(op->to, at, got, SYNC_FILE_RANGE_WRITE);
         at += got;
-        ATL_TRY(advance(op->folder_copy, (uint64_t)got, err));
+        ATL_TRY(storage_folder_copy_advance(op->folder_copy, (uint64_t)got, err));
     }
     return ATL_OK;
 }
@@ -117,7 +118,7 @@ static enum atl_code size_target(const struct storage_folder_copy *folder_copy, 
                                  off_t *ret_old_size, struct atl_error *err)
 {
     const off_t old_size = lseek(to, 0, SEEK_END);
-    if (old_size < 0 || (!folder_copy->target_is_device && ftruncate(to, size) < 0))
+    if (old_size < 0 || (!folder_copy->target_is_device && old_size != size && ftruncate(to, size) < 0))
         return storage_folder_copy_fail(err, NULL);
     if (folder_copy->target_is_device && old_size < size)
         return atl_fail(err, ATL_E_LIMIT, NULL, "the new volume is smaller than its source");
@@ -160,7 +161,7 @@ enum atl_code storage_folder_copy_data(struct storage_folder_copy *folder_copy, 
     else
         ATL_TRY(storage_folder_copy_fail(err, NULL));
     if (size == 0 || ioctl(to, FICLONE, from) == 0)
-        return advance(folder_copy, 0, err);
+        return storage_folder_copy_advance(folder_copy, 0, err);
     if (folder_copy->bypasses_cache && op.old_size == 0)
         return copy_directly(&op, size, err);
     ATL_FREE_AT_EXIT uint8_t *blocks = atl_realloc(NULL, (size_t)2 * BLOCK_BYTES);
