@@ -12,14 +12,17 @@ import time
 from statistics import median
 
 import support_path  # noqa: F401
+from support.node import ALL_SERVICES
 from support.paths import BUILD, binary
 from support.rest import ApiError
 from support.testbed import Testbed
-from measure import Client, block_sigterm, exit_on_sigterm, report
+from measure import Client, block_sigterm, cpu_seconds, exit_on_sigterm, report
 
 SIZES = [1, 3, 5]
 WRITES = 200
 SHOWN = 40
+IDLE_S = 30
+IDLE_GOAL_PERCENT = 1.5
 LOSSES = 5
 QUIET_S = 12  # recovery time between two failures
 
@@ -41,6 +44,16 @@ def bare(testbed):
     done = testbed.exec(1, binary("bench_etcd_put"), f"{testbed.address(1)}:2379",
                         *[os.path.join(folder, name) for name in ("ca.pem", "node.pem", "node.key")], str(WRITES))
     return float(done.stdout)
+
+
+def idle(testbed):
+    time.sleep(QUIET_S)
+    pids = [row["pid"] for which in testbed.numbers() for row in testbed.node(which).services()
+            if row["name"].removeprefix("atoll-") in ALL_SERVICES]
+    before = sum(map(cpu_seconds, pids))
+    time.sleep(IDLE_S)
+    percent = (sum(map(cpu_seconds, pids)) - before) / IDLE_S * 100
+    report("3 nodes: the services of an idle node, of one processor", percent / 3, "%", IDLE_GOAL_PERCENT)
 
 
 def commits(size, testbed):
@@ -137,6 +150,7 @@ def bench(size):
         commits(size, testbed)
         until_shown(size, testbed)
         if size == 3:
+            idle(testbed)
             losses(testbed)
     finally:
         down(testbed)

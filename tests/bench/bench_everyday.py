@@ -116,8 +116,8 @@ def live_once(system: Atoll | Peer, folder: str, storage: str, template: str) ->
     times = {}
     for name, step in system.steps(200, storage, template).items():
         times[name] = time_ms(system, f"{folder}/{storage}", step)
-        if name == "start":
-            time.sleep(2 if template == "debian" else 0)  # until it has booted
+        if template == "debian" and name in ("create", "start", "clone"):
+            time.sleep(2)  # the container boots, or Atoll generates the SSH key for the next one
     system.finish(system.steps(201, storage, template)["delete"]())
     return times
 

@@ -27,7 +27,7 @@ VM_GOAL = 1.1
 GROWTH_GOAL = 12  # the time of a list with ten times the guests
 ROUNDS = 15
 WARM_ROUNDS = 2
-IDLE_S = 10
+IDLE_S = 20
 
 
 def stop(env):

@@ -11,6 +11,7 @@
 #include <spawn.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
+#include <time.h>
 
 #include "bench.h"
 #include "etcd_rig.h"
@@ -24,7 +25,7 @@
 #include "tree/cache.h"
 #include "tree/txn.h"
 
-enum { NODES_MAX = 128, ROUNDS = 20, FIRST_ID = 10000, IDLE_S = 10 };
+enum { NODES_MAX = 128, ROUNDS = 20, FIRST_ID = 10000, IDLE_S = 30 };
 
 struct node {
     struct config_fixture f;
@@ -295,15 +296,11 @@ static double pss_mib(pid_t pid)
 
 static double cpu_seconds(pid_t pid)
 {
-    unsigned long user = 0;
-    unsigned long kernel = 0;
-    ATL_FREE_AT_EXIT char *path = atl_format("/proc/%d/stat", (int)pid);
-    FILE *in = fopen(path, "re");
-    if (in == NULL ||
-        fscanf(in, "%*d (%*[^)]) %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %lu %lu", &user, &kernel) != 2)
-        fail_msg("cannot read %s", path);
-    (void)fclose(in);
-    return (double)(user + kernel) / 100;
+    clockid_t clock = 0;
+    struct timespec used = {0};
+    if (clock_getcpuclockid(pid, &clock) != 0 || clock_gettime(clock, &used) != 0)
+        fail_msg("cannot read the processor time of process %d", (int)pid);
+    return (double)used.tv_sec + (double)used.tv_nsec / 1e9;
 }
 
 struct traffic {
@@ -388,7 +385,8 @@ static void stop_all(void)
     rig_close(&rig);
 }
 
-static void bench(size_t node_total, size_t guest_total)
+/* Returns the processor time of an idle node, in percent. */
+static double bench(size_t node_total, size_t guest_total)
 {
     node_count = node_total;
     guest_count = guest_total / node_total * node_total;
@@ -421,18 +419,23 @@ static void bench(size_t node_total, size_t guest_total)
     (void)printf("  %-58s %9.1f packets, %.1f KiB\n", "idle traffic per second and node", cost.packets / all,
                  cost.bytes / all / 1024);
     (void)fflush(stdout);
+    return cost.store_cpu + cost.agent_cpu;
 }
 
 int main(int argc, char **argv)
 {
-    static const size_t sizes[][2] = {{4, 625}, {16, 2500}, {64, 10000}};
+    static const size_t sizes[][2] = {{8, 1250}, {16, 2500}, {64, 10000}};
     if (unshare(CLONE_NEWNET) != 0 || system("ip link set lo up") != 0) {
         (void)fprintf(stderr, "bench_scale: root is needed for a network namespace\n");
         return EXIT_FAILURE;
     }
     for (int i = 1; i + 1 < argc; i += 2)
-        bench(strtoul(argv[i], NULL, 10), strtoul(argv[i + 1], NULL, 10));
-    for (size_t i = 0; argc == 1 && i < ATL_COUNT(sizes); i++)
-        bench(sizes[i][0], sizes[i][1]);
+        (void)bench(strtoul(argv[i], NULL, 10), strtoul(argv[i + 1], NULL, 10));
+    if (argc > 1)
+        return EXIT_SUCCESS;
+    double idle[ATL_COUNT(sizes)];
+    for (size_t i = 0; i < ATL_COUNT(sizes); i++)
+        idle[i] = bench(sizes[i][0], sizes[i][1]);
+    bench_print_goal("processor time of an idle node, 64 nodes against 8", idle[2] / idle[0], "x", 3);
     return EXIT_SUCCESS;
 }

@@ -36,10 +36,8 @@ def pss_mib(pid):
 
 
 def cpu_seconds(pid):
-    """Processor time that a process has used; the kernel counts in hundredths."""
-    with open(f"/proc/{pid}/stat", encoding="utf-8") as text:
-        fields = text.read().rsplit(")", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / 100
+    """Processor time that a process has used. The clock's id is that of clock_getcpuclockid()."""
+    return time.clock_gettime(~pid << 3 | 2)
 
 
 class Client:
