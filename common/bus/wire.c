@@ -124,7 +124,7 @@ void *atl_bus_socket(struct atl_bus *bus, int type)
     set_int(socket, ZMQ_RCVHWM, ATL_BUS_QUEUE_MESSAGES);
     set_int(socket, ZMQ_RECONNECT_IVL, 20);
     set_int(socket, ZMQ_RECONNECT_IVL_MAX, 500);
-    set_int(socket, ZMQ_HEARTBEAT_IVL, 2000);
+    set_int(socket, ZMQ_HEARTBEAT_IVL, type == ZMQ_ROUTER ? 10000 : 2000); /* a server only tidies up */
     set_int(socket, ZMQ_HEARTBEAT_TIMEOUT, 10000); /* a loop that is busy for seconds is not dead */
     if (type == ZMQ_ROUTER)
         set_int(socket, ZMQ_ROUTER_MANDATORY, 1);
@@ -153,8 +153,7 @@ static void set_key(void *socket, int option, const uint8_t key[ATL_BUS_KEY_SIZE
 void atl_bus_secure_server(struct atl_bus *bus, void *socket)
 {
     static const char domain[] = "atoll";
-    set_tcp(socket);
-    set_int(socket, ZMQ_HEARTBEAT_IVL, 10000); /* only frees the connections of dead callers */
+    set_tcp(socket); /* the client's heartbeats are frequent enough for both sides */
     set_int(socket, ZMQ_CURVE_SERVER, 1);
     set_key(socket, ZMQ_CURVE_SECRETKEY, bus->cluster->secret_key);
     int rc = zmq_setsockopt(socket, ZMQ_ZAP_DOMAIN, domain, strlen(domain));

@@ -29,6 +29,7 @@ static const char *const verb_words[ATL_VERBS] = {
     [ATL_VERB_RECEIVE] = "receive",
     [ATL_VERB_EXPORT] = "export",
     [ATL_VERB_IMPORT] = "import",
+    [ATL_VERB_PUBLISH] = "publish",
 };
 
 const char *atl_worker_verb_to_text(enum atl_worker_verb verb)

@@ -29,6 +29,7 @@ enum atl_worker_verb {
     ATL_VERB_RECEIVE,
     ATL_VERB_EXPORT,
     ATL_VERB_IMPORT,
+    ATL_VERB_PUBLISH,
     ATL_VERBS,
 };
 

@@ -204,6 +204,8 @@ void storage_rpc_rollback(struct storage_agent *agent, struct atl_request *reque
                           const Atoll__Storage__V1__SnapshotRequest *in);
 void storage_rpc_delete_snapshot(struct storage_agent *agent, struct atl_request *request,
                                  const Atoll__Storage__V1__SnapshotRequest *in);
+void storage_rpc_publish(struct storage_agent *agent, struct atl_request *request,
+                         const Atoll__Storage__V1__PublishRequest *params);
 void storage_rpc_copy(struct storage_agent *agent, struct atl_request *request,
                       const Atoll__Storage__V1__CopyVolumeRequest *params);
 void storage_rpc_template(struct storage_agent *agent, struct atl_request *request,

@@ -9,6 +9,7 @@ atl_service(storage-driver main_driver.c drivers/call.c drivers/table.c drivers/
   drivers/rbd_activate.c drivers/rbd_kernel.c drivers/export.c drivers/iscsi_direct.c drivers/iscsi_kernel.c
   drivers/zfs.c drivers/zfs_pool.c drivers/zfs_import.c drivers/zfs_iscsi.c drivers/btrfs.c
   drivers/btrfs_subvolume.c
+  drivers/btrfs_templates.c
   LIBS storage_worker_core PkgConfig::JSONC)
 target_sources(atoll-storage-driver PRIVATE drivers/rbd_fence.c drivers/rbd_reader.c drivers/secrets.c)
 target_link_libraries(atoll-storage-driver PRIVATE atl_nbd_server)

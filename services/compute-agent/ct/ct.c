@@ -15,6 +15,7 @@
 #include "ct/hooks.h"
 #include "ct/task.h"
 #include "io/log.h"
+#include "io/process.h"
 #include "node/push.h"
 #include "node/rpc_tasks.h"
 #include "pure/array.h"
@@ -510,6 +511,7 @@ static void module_task_changed(void *self, const struct atl_task_info *info)
     if (!is_ours || info->state != ATL_TASK_STOPPED || vmid == UINT64_MAX)
         return;
     note_task_end(module, info);
+    compute_ct_refill_spare_key(module);
     compute_cleanup_task_ended(module->cleanup, info);
     compute_ct_hooks.move_changed(module, info, (uint32_t)vmid);
     compute_ct_volumes_changed(module, info, (uint32_t)vmid);
@@ -591,6 +593,7 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
 static void module_close(void *self)
 {
     struct compute_ct_module *module = self;
+    atl_process_free(module->key_generator);
     compute_ct_free_start_ops(module);
     compute_ct_volumes_close(module);
     for (size_t i = 0; i < module->guest_count; i++)

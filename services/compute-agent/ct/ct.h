@@ -45,8 +45,9 @@ struct compute_ct_module {
     struct compute_ct_start_op *start_ops; /* starts in preparation that have no request */
     struct compute_ct_wait *waits;         /* requests that wait for the end of their task */
     char start_program[320];
-    struct compute_cleanup *cleanup; /* removes interrupted creations */
-    bool swept;                      /* the search for interrupted tasks has run */
+    struct atl_process *key_generator; /* NULL: none runs */
+    struct compute_cleanup *cleanup;   /* removes interrupted creations */
+    bool swept;                        /* the search for interrupted tasks has run */
 };
 
 /* Answers a request like Lxc.Create without `restore`. launch may be NULL. Both live as long as the request.
@@ -196,5 +197,8 @@ struct compute_ct_host_info compute_ct_read_host_info(const struct compute_ct_mo
 
 /* Returns the MAC prefix of datacenter.cfg; NULL: the default. */
 const char *compute_ct_mac_prefix(const struct compute_ct_module *module, struct atl_arena *arena);
+
+/* spare_key.c. Does nothing unless a container has asked for a key. */
+void compute_ct_refill_spare_key(struct compute_ct_module *module);
 
 #endif

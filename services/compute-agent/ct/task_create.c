@@ -2,6 +2,7 @@
 #include <crypt.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #include "atoll/lxc/v1/helper.msg.h"
@@ -17,6 +18,7 @@
 #include "guest/task_volumes.h"
 #include "io/loop.h"
 #include "io/random.h"
+#include "pure/digest.h"
 #include "pure/volid.h"
 #include "task/undone.h"
 
@@ -33,6 +35,8 @@ struct create_op {
     bool is_restore;            /* the quota of a folder gets room for the files of a full one */
     bool in_use;                /* the file may name the new volumes */
     Atoll__Lxc__V1__Mount root; /* the root volume */
+    char *template_key;         /* see AllocRequest; NULL: the storage must not keep the template's files */
+    const Atoll__Storage__V1__AllocatedVolume *allocated_root;
 };
 
 /* The allocation reports a storage that cannot be used. */
@@ -56,6 +60,8 @@ static enum atl_code alloc_volume(struct create_op *create_op, const char *field
     pb_storage_alloc_request_set_format(&request, is_image ? "raw" : "subvol");
     request.size_bytes = create_op->is_restore && !is_image ? atl_volid_filling_quota(bytes) : bytes;
     pb_storage_alloc_request_set_root_id(&request, create_op->root_id);
+    if (strcmp(field, "rootfs") == 0)
+        request.template_key = create_op->template_key;
     if (is_image)
         pb_storage_alloc_request_set_filesystem(&request, "ext4");
     const Atoll__Storage__V1__AllocatedVolume *volume = NULL;
@@ -104,6 +110,7 @@ static enum atl_code create_volume(struct create_op *create_op, const char *fiel
     if (strcmp(field, "rootfs") == 0) {
         const Atoll__Storage__V1__VolumeInfo *info = NULL;
         ATL_TRY(compute_guest_prepare_volume(&worker->guest, created->volid, NULL, &info, err));
+        create_op->allocated_root = created;
         create_op->root.source = info->path;
         pb_lxc_mount_set_root_id(&create_op->root, create_op->root_id);
         create_op->root.image = strcmp(created->format, "subvol") != 0;
@@ -188,6 +195,61 @@ static enum atl_code apply_report(struct create_op *create_op, const struct atl_
     return compute_ct_image_apply(&worker->doc, image, err);
 }
 
+/* The key changes with the template's file and with the ids that its files get. */
+static char *make_template_key(const struct create_op *create_op)
+{
+    struct compute_ct_task *worker = create_op->worker;
+    const char *path = create_op->template_path ?: worker->spec->template_path;
+    const Atoll__Lxc__V1__IdMap map = create_op->map != NULL ? *create_op->map : pb_lxc_id_map();
+    struct stat st;
+    if (path == NULL || create_op->config->rootfs->idmap != NULL || stat(path, &st) != 0)
+        return NULL;
+    const char *text = atl_arena_format(
+        &worker->arena, "%ju %jd %jd.%ld %jd.%ld %" PRIu32 " %" PRIu32 " %s", (uintmax_t)st.st_ino,
+        (intmax_t)st.st_size, (intmax_t)st.st_mtim.tv_sec, st.st_mtim.tv_nsec, (intmax_t)st.st_ctim.tv_sec,
+        st.st_ctim.tv_nsec, map.first, map.count, path);
+    char *key = atl_arena_alloc(&worker->arena, ATL_DIGEST_SIZE);
+    atl_digest(text, strlen(text), key);
+    return key;
+}
+
+/* Unpacks without the container's settings. The storage keeps the files, unless the report has more to say.
+ */
+static enum atl_code unpack_staged(struct create_op *create_op, Atoll__Lxc__V1__UnpackSpec spec,
+                                   struct atl_buf *report, struct atl_error *err)
+{
+    struct compute_ct_task *worker = create_op->worker;
+    Atoll__Lxc__V1__Mount staging = create_op->root;
+    Atoll__Lxc__V1__Mount *mounts[] = {&staging};
+    Atoll__Storage__V1__PublishRequest request = pb_storage_publish_request();
+    const ProtobufCMessage *output = NULL;
+    staging.source = create_op->allocated_root->staging_path;
+    spec.mount = mounts;
+    spec.setup = NULL;
+    ATL_TRY(worker->driver->unpack(&worker->host, worker->vmid, &spec, report, err));
+    compute_crash_at_step(worker->task, "ct-create-staged");
+    request.volid = create_op->allocated_root->volid;
+    request.template_key = report->length == 0 ? create_op->template_key : NULL;
+    const struct atl_task_call call = {
+        .rpc = &atl_rpc_storage_v1_Volumes_Publish, .input = &request.base, .to_the_end = true};
+    return atl_task_call_at(worker->task, &call, &worker->arena, &output, err);
+}
+
+static enum atl_code fill_root(struct create_op *create_op, Atoll__Lxc__V1__UnpackSpec *spec,
+                               struct atl_buf *report, struct atl_error *err)
+{
+    struct compute_ct_task *worker = create_op->worker;
+    const Atoll__Storage__V1__AllocatedVolume *root = create_op->allocated_root;
+    atl_task_log(worker->task, "%s archive '%s'", root->is_filled ? "reusing the files of" : "extracting",
+                 worker->spec->create->ostemplate);
+    if (root->staging_path != NULL)
+        ATL_TRY(unpack_staged(create_op, *spec, report, err));
+    if (root->staging_path != NULL || root->is_filled)
+        pb_lxc_unpack_spec_set_archive(spec, "");
+    pb_lxc_setup_set_application(spec->setup, find_in_report(report, "image", &worker->arena) != NULL);
+    return worker->driver->unpack(&worker->host, worker->vmid, spec, report, err);
+}
+
 static enum atl_code unpack_template(struct create_op *create_op, struct atl_error *err)
 {
     struct compute_ct_task *worker = create_op->worker;
@@ -221,8 +283,7 @@ static enum atl_code unpack_template(struct create_op *create_op, struct atl_err
             return ATL_E_INTERNAL;
     }
     atl_task_progress(worker->task, 0.2, "unpacking the template");
-    atl_task_log(worker->task, "extracting archive '%s'", create->ostemplate);
-    ATL_TRY(worker->driver->unpack(&worker->host, worker->vmid, &spec, &report, err));
+    ATL_TRY(fill_root(create_op, &spec, &report, err));
     return apply_report(create_op, &report, err);
 }
 
@@ -235,6 +296,7 @@ static enum atl_code fill_container(struct create_op *create_op, struct atl_erro
     create_op->root = pb_lxc_mount();
     compute_ct_task_host_info(worker, create_op->config, &host_info);
     create_op->map = compute_ct_map_build(create_op->config, NULL, 0, &host_info, &worker->arena);
+    create_op->template_key = make_template_key(create_op);
     enum atl_code code = create_volumes(create_op, err);
     if (code == ATL_OK && create_op->root.source == NULL)
         code =

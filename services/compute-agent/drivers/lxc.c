@@ -388,11 +388,13 @@ void compute_ct_clean(const struct compute_ct_host *host, uint32_t vmid)
     (void)rmdir(devices); /* may not exist */
     ATL_FREE_AT_EXIT char *root = atl_format("%s/%" PRIu32 "/rootfs", host->run_dir, vmid);
     (void)rmdir(root); /* the mount point is empty on the host */
+    ATL_FREE_AT_EXIT char *folder = atl_format("%s/%" PRIu32, host->run_dir, vmid);
+    if (rmdir(folder) == 0 || errno == ENOENT)
+        return;
     for (unsigned int i = 0; i < 256; i++) {
         ATL_FREE_AT_EXIT char *slot = atl_format("%s/%" PRIu32 "/mp%u", host->run_dir, vmid, i);
         if (rmdir(slot) != 0 && errno == ENOTDIR)
             break;
     }
-    ATL_FREE_AT_EXIT char *folder = atl_format("%s/%" PRIu32, host->run_dir, vmid);
     (void)rmdir(folder); /* stays if it contains unknown files */
 }

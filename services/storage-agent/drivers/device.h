@@ -40,6 +40,18 @@ ATL_MUST_CHECK enum atl_code device_begin_move(const struct storage_definition *
 void device_end_move(const struct storage_definition *storage, const struct storage_volume *volume,
                      int claim);
 
+/* device_create.c, for btrfs. Like device_alloc() for a folder. `call` has the template's key and an arena,
+ * and gets the reply. */
+ATL_MUST_CHECK enum atl_code device_alloc_for_template(const struct storage_definition *storage,
+                                                       struct storage_plan *plan,
+                                                       struct storage_worker_call *call,
+                                                       struct atl_error *err);
+/* For btrfs, whose clones need no base. Completes a streamed slot with a clone. snapshot may be NULL. */
+ATL_MUST_CHECK enum atl_code device_commit_clone(const struct storage_definition *storage,
+                                                 struct storage_slot *slot,
+                                                 const struct storage_volume *source, const char *snapshot,
+                                                 struct atl_error *err);
+
 /* device_create.c; driver.h describes these. */
 enum atl_code device_alloc(const struct storage_definition *storage, const struct storage_plan *plan,
                            const struct storage_fs_options *fs, struct storage_volume *ret_volume,

@@ -392,6 +392,35 @@ enum atl_code device_alloc(const struct storage_definition *storage, const struc
     return code;
 }
 
+static enum atl_code make_for_template(const struct storage_definition *storage,
+                                       const struct storage_plan *plan, void *user, struct atl_error *err)
+{
+    struct storage_worker_call *call = user;
+    call->volume = plan->volume.file;
+    return storage_worker_call(storage, call, err);
+}
+
+enum atl_code device_alloc_for_template(const struct storage_definition *storage, struct storage_plan *plan,
+                                        struct storage_worker_call *call, struct atl_error *err)
+{
+    call->verb = ATL_VERB_CREATE;
+    call->size_bytes = plan->size_bytes;
+    call->folder = true;
+    return make_whole(storage, plan, make_for_template, call, err);
+}
+
+enum atl_code device_commit_clone(const struct storage_definition *storage, struct storage_slot *slot,
+                                  const struct storage_volume *source, const char *snapshot,
+                                  struct atl_error *err)
+{
+    struct storage_worker_call call = {
+        .verb = ATL_VERB_CLONE, .volume = source->file, .snapshot = snapshot, .to = slot->volume.file};
+    ATL_TRY(storage_worker_call(storage, &call, err));
+    slot->reserved = false;
+    drop_claim(&slot->volume, &slot->claim);
+    return ATL_OK;
+}
+
 static enum atl_code make_clone(const struct storage_definition *storage, const struct storage_plan *plan,
                                 void *user, struct atl_error *err)
 {

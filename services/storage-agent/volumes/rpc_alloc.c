@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "drivers/device.h"
 #include "transfer/copy_job.h"
 #include "volumes/scratch.h"
 #include "worker/worker.h"
@@ -56,6 +57,40 @@ static void allocate_volume(struct storage_job *job)
         job->code = job->driver->inspect(job->storage, &volume, &info, &job->err);
     if (job->code == ATL_OK)
         (void)describe(job, &volume, info.size_bytes);
+}
+
+/* --- from an unpacked template --- */
+
+static void allocate_for_template(struct storage_job *job)
+{
+    const Atoll__Storage__V1__AllocRequest *request = (const void *)job->input;
+    struct alloc_op *op = job->extra;
+    struct storage_worker_call call = {.template_key = request->template_key, .arena = &job->arena};
+    job->code = job->driver->activate(job->storage, &job->err);
+    if (job->code == ATL_OK)
+        job->code = device_alloc_for_template(job->storage, &op->plan, &call, &job->err);
+    if (job->code != ATL_OK)
+        return;
+    Atoll__Storage__V1__AllocatedVolume *reply = describe(job, &op->plan.volume, op->plan.size_bytes);
+    pb_storage_allocated_volume_set_is_filled(reply, call.reply->is_filled);
+    reply->staging_path = call.reply->path;
+}
+
+static void publish_volume(struct storage_job *job)
+{
+    const Atoll__Storage__V1__PublishRequest *request = (const void *)job->input;
+    struct storage_worker_call call = {
+        .verb = ATL_VERB_PUBLISH, .volume = job->volume.file, .template_key = request->template_key};
+    job->code = storage_worker_call(job->storage, &call, &job->err);
+    job->output = &pb_storage_release_reply_new(&job->arena)->base;
+}
+
+void storage_rpc_publish(struct storage_agent *agent, struct atl_request *request,
+                         const Atoll__Storage__V1__PublishRequest *params)
+{
+    struct storage_job *job = storage_job_of_disk(agent, request, &params->base, params->volid);
+    if (job != NULL)
+        storage_job_submit(job, publish_volume);
 }
 
 /* --- as a job --- */
@@ -150,6 +185,9 @@ void storage_rpc_alloc(struct storage_agent *agent, struct atl_request *request,
                              "only raw volumes can be formatted with a file system");
     if (job->code != ATL_OK)
         storage_job_fail(job);
+    else if (params->template_key != NULL && op->plan.volume.format == STORAGE_SUBVOL &&
+             storage_access_of(job->storage) == STORAGE_SUBVOLUMES)
+        storage_job_submit(job, allocate_for_template);
     else if (params->takes_job && !params->keep && takes_long(job->storage, op))
         start_job(job, op);
     else

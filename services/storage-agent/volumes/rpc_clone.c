@@ -7,6 +7,7 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/chain.h"
+#include "drivers/device.h"
 #include "files/mount.h"
 #include "pure/json_write.h"
 #include "pure/volid.h"
@@ -24,6 +25,7 @@ struct clone_op {                             /* in the arena of the copy */
     const char *snapshot;
     uint64_t used_bytes;
     bool prefers_folder;
+    bool is_native; /* a snapshot of the subvolume is the copy */
     struct storage_alloc_options options;
 };
 
@@ -154,6 +156,11 @@ static enum atl_code copy_data(struct storage_copy *copy, const struct storage_s
 static void clone_volume(struct storage_copy *copy)
 {
     const struct clone_op *op = copy->op;
+    if (op->is_native) {
+        if (device_commit_clone(copy->storage, &copy->slot, &op->volume, op->snapshot, &copy->err) != ATL_OK)
+            copy->driver->discard(copy->storage, &copy->slot);
+        return;
+    }
     struct storage_source source = {.fd = -1, .base_fd = -1, .lower_fds = (int[STORAGE_LAYERS_MAX]){0}};
     enum atl_code code = op->driver->open_source(op->storage, &op->volume, op->snapshot, &source, &copy->err);
     if (code == ATL_OK)
@@ -253,6 +260,9 @@ static void prepare_clone(struct storage_job *job)
         (plan.volume.format == STORAGE_SUBVOL) != (op->volume.format == STORAGE_SUBVOL))
         job->code =
             atl_fail(&job->err, ATL_E_INVALID, "format", "cannot convert between a folder and an image");
+    op->is_native = plan.is_streamed =
+        access == STORAGE_SUBVOLUMES && strcmp(op->storage->id, copy->storage->id) == 0 &&
+        op->volume.format == STORAGE_SUBVOL && plan.volume.format == STORAGE_SUBVOL;
     if (job->code == ATL_OK)
         job->code = copy->driver->reserve(copy->storage, &plan, &copy->slot, &job->err);
 }

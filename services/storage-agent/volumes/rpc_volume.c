@@ -441,7 +441,8 @@ ATL_HANDLERS(storage_v1_Volumes, struct storage_agent, .Alloc = storage_rpc_allo
              .SettleReplica = storage_rpc_settle_replica, .DropReplicas = storage_rpc_drop_replicas,
              .Copy = storage_rpc_copy, .Template = storage_rpc_template, .Link = storage_rpc_link,
              .Rename = storage_rpc_rename, .Prepare = rpc_prepare, .Release = rpc_release, .Path = rpc_path,
-             .Free = rpc_free, .Resize = rpc_resize, .ListOfGuest = rpc_list_of_guest, .Check = rpc_check);
+             .Free = rpc_free, .Resize = rpc_resize, .ListOfGuest = rpc_list_of_guest, .Check = rpc_check,
+             .Publish = storage_rpc_publish);
 
 void storage_serve_volumes(struct storage_agent *agent)
 {

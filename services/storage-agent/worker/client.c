@@ -52,6 +52,7 @@ enum atl_code storage_worker_call(const struct storage_definition *storage, stru
     pb_storage_worker_request_set_snapshot(request, call->snapshot);
     pb_storage_worker_request_set_to(request, call->to);
     pb_storage_worker_request_set_since(request, call->since);
+    pb_storage_worker_request_set_template_key(request, call->template_key);
     request->folder = request->has_folder = call->folder;
     request->sparse = request->has_sparse = call->sparse;
     request->with_snapshots = request->has_with_snapshots = call->with_snapshots;

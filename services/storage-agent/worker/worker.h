@@ -34,6 +34,7 @@ struct storage_worker_call {
     const char *snapshot;
     const char *to;
     const char *since;
+    const char *template_key;
     int pipe; /* >0: carries a stream; borrowed */
     bool folder;
     bool sparse;

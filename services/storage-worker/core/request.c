@@ -39,6 +39,7 @@ static const unsigned int verb_needs[ATL_VERBS] = {
     [ATL_VERB_RECEIVE] = VOLUME | SNAPSHOT | PIPE | CHANGES,
     [ATL_VERB_EXPORT] = VOLUME | SNAPSHOT | PIPE,
     [ATL_VERB_IMPORT] = VOLUME | PIPE | CHANGES,
+    [ATL_VERB_PUBLISH] = VOLUME | CHANGES,
 };
 
 bool worker_verb_changes(enum atl_worker_verb verb)
@@ -72,6 +73,7 @@ static enum atl_code check_names(const Atoll__Storage__V1__WorkerRequest *reques
                  {"snapshot", request->snapshot, (needs & SNAPSHOT) != 0},
                  {"to", request->to, (needs & TO) != 0},
                  {"since", request->since, false},
+                 {"template_key", request->template_key, false},
                  {"lio_tpg", settings->lio_tpg, false},
                  {"blocksize", settings->blocksize, false},
                  {"program", settings->program, false},

@@ -82,7 +82,7 @@ static int open_folder(int parent, const char *name, bool creates)
 }
 
 /* Returns the names in a folder, NULL-terminated. */
-static char **read_entries(struct worker_call *call, int folder)
+static char **read_entries(const struct worker_call *call, int folder)
 {
     const int fd = open_folder(folder, ".", false);
     DIR *stream = fd >= 0 ? fdopendir(fd) : NULL;
@@ -167,6 +167,7 @@ static enum atl_code btrfs_status(struct worker_call *call, struct atl_error *er
     pb_storage_worker_status_set_rollback(status, "any");
     pb_storage_worker_status_set_clones(status, true);
     pb_storage_worker_status_set_quotas(status, worker_btrfs_has_quotas(call, root));
+    worker_btrfs_prune_templates(call);
     return ATL_OK;
 }
 
@@ -229,18 +230,17 @@ static int compare_snapshots(const void *left, const void *right)
     return ATL_COMPARE(a, b);
 }
 
-/* Returns the snapshots of a volume, or with NULL all subvolumes: the oldest first and NULL-terminated. */
-static char **read_subvolumes(const struct place *place, int folder, const char *volume)
+char **worker_btrfs_list(const struct worker_call *call, int folder, const char *volume)
 {
-    struct atl_arena *arena = place->call->arena;
+    struct atl_arena *arena = call->arena;
     struct snapshot *found = NULL;
     size_t count = 0;
     size_t capacity = 0;
-    for (char **entry = read_entries(place->call, folder); *entry != NULL; entry++) {
+    for (char **entry = read_entries(call, folder); *entry != NULL; entry++) {
         const char *name = volume != NULL ? worker_subvolume_snapshot(volume, *entry) : *entry;
         ATL_CLOSE_AT_EXIT int fd = name != NULL ? worker_btrfs_open(folder, *entry) : -1;
         struct worker_btrfs_info info = {0};
-        if (fd < 0 || !worker_btrfs_describe(place->call, fd, &info))
+        if (fd < 0 || !worker_btrfs_describe(call, fd, &info))
             continue;
         ATL_APPEND(arena, found, count, &capacity, (struct snapshot){info.id, atl_arena_strdup(arena, name)});
     }
@@ -254,7 +254,7 @@ static char **read_subvolumes(const struct place *place, int folder, const char 
 
 static char **read_snapshots(const struct place *place)
 {
-    return read_subvolumes(place, place->folder, place->volume.name);
+    return worker_btrfs_list(place->call, place->folder, place->volume.name);
 }
 
 static enum atl_code btrfs_inspect(struct worker_call *call, struct atl_error *err)
@@ -303,17 +303,62 @@ static bool set_size(const struct place *place, bool is_new)
     return (uint64_t)st.st_size >= bytes || ftruncate(fd, (off_t)bytes) == 0;
 }
 
+/* These hidden entries exist only during a change. */
+static const char *work_name(const struct place *place, const char *purpose)
+{
+    return atl_arena_format(place->call->arena, ".%s-%s", purpose, place->volume.name);
+}
+
+/* Makes a writable copy. A quota is not inherited. */
+static bool derive(int source, const struct place *place, const char *name, uint64_t quota_bytes)
+{
+    if (!worker_btrfs_snapshot(source, place->folder, name, false))
+        return false;
+    ATL_CLOSE_AT_EXIT int fd = worker_btrfs_open(place->folder, name);
+    return fd >= 0 && worker_btrfs_limit(place->call, fd, place->volume.is_folder ? quota_bytes : 0);
+}
+
+/* The caller's sync of the new folder commits its quota. */
+static enum atl_code create_from_template(const struct place *place, int files, struct atl_error *err)
+{
+    pb_storage_worker_reply_set_is_filled(place->call->out, true);
+    if (derive(files, place, place->volume.name, place->call->in->size_bytes))
+        return ATL_OK;
+    const enum atl_code code = fail_change("create", place->call->in->volume, err);
+    if (code != ATL_E_EXISTS)
+        (void)worker_btrfs_delete(place->folder, place->volume.name);
+    return code;
+}
+
+/* A user can attach the new volume to another container, so the files for the cache must not pass through it.
+ */
+static bool create_staging(const struct place *place)
+{
+    const char *next = work_name(place, "next");
+    place->call->out->path = atl_arena_format(place->call->arena, "%s/%s", place->path, next);
+    if (!worker_btrfs_delete(place->folder, next) || !worker_btrfs_create(place->folder, next))
+        return false;
+    ATL_CLOSE_AT_EXIT int fd = worker_btrfs_open(place->folder, next);
+    return fd >= 0 && fchmod(fd, 0755) == 0 &&
+           worker_btrfs_limit(place->call, fd, place->call->in->size_bytes);
+}
+
 static enum atl_code btrfs_create(struct worker_call *call, struct atl_error *err)
 {
     PLACE_AT_EXIT struct place place = NO_PLACE;
     ATL_TRY(open_place(call, call->in->volume, true, &place, err));
+    const bool has_template = place.volume.is_folder && call->in->template_key != NULL;
+    ATL_CLOSE_AT_EXIT int files = has_template ? worker_btrfs_open_template(call) : -1;
+    if (files >= 0)
+        return create_from_template(&place, files, err);
     if (!worker_btrfs_create(place.folder, place.volume.name))
         return fail_change("create", call->in->volume, err);
     place.fd = worker_btrfs_open(place.folder, place.volume.name);
     if (place.fd >= 0 && fchmod(place.fd, 0755) == 0 && set_size(&place, true) &&
-        worker_btrfs_commit(place.folder))
+        (!has_template || create_staging(&place)) && worker_btrfs_commit(place.folder))
         return ATL_OK;
     enum atl_code code = fail_change("create", call->in->volume, err);
+    (void)worker_btrfs_delete(place.folder, work_name(&place, "next"));
     (void)worker_btrfs_delete(place.folder, place.volume.name);
     return code;
 }
@@ -371,12 +416,6 @@ static enum atl_code delete_entry(const struct place *place, const char *name, s
         return fail_change("delete", name, err);
     }
     return ATL_OK;
-}
-
-/* These hidden entries exist only during a change. */
-static const char *work_name(const struct place *place, const char *purpose)
-{
-    return atl_arena_format(place->call->arena, ".%s-%s", purpose, place->volume.name);
 }
 
 static enum atl_code remove_inbox(const struct place *place, struct atl_error *err)
@@ -443,15 +482,6 @@ static uint64_t quota_of(const struct place *place)
     return worker_btrfs_describe(place->call, place->fd, &info) ? info.quota_bytes : 0;
 }
 
-/* Makes a writable copy. A quota is not inherited. */
-static bool derive(int source, const struct place *place, const char *name, uint64_t quota_bytes)
-{
-    if (!worker_btrfs_snapshot(source, place->folder, name, false))
-        return false;
-    ATL_CLOSE_AT_EXIT int fd = worker_btrfs_open(place->folder, name);
-    return fd >= 0 && worker_btrfs_limit(place->call, fd, place->volume.is_folder ? quota_bytes : 0);
-}
-
 static enum atl_code btrfs_clone(struct worker_call *call, struct atl_error *err)
 {
     PLACE_AT_EXIT struct place base = NO_PLACE;
@@ -459,9 +489,12 @@ static enum atl_code btrfs_clone(struct worker_call *call, struct atl_error *err
     ATL_TRY(open_place(call, call->in->volume, false, &base, err));
     ATL_TRY(open_place(call, call->in->to, true, &clone, err));
     struct worker_btrfs_info info = {0};
-    (void)worker_btrfs_describe(call, base.fd, &info); /* derive() reports a missing volume */
-    if (derive(base.fd, &clone, clone.volume.name,
-               atl_volid_fitted_quota(info.quota_bytes, info.used_bytes + WORKER_QUOTA_ROOM_BYTES)))
+    ATL_CLOSE_AT_EXIT int source = worker_btrfs_open(base.folder, entry_of(&base, call->in->snapshot));
+    if (source < 0 || !worker_btrfs_describe(call, source, &info))
+        return fail_change("open", entry_of(&base, call->in->snapshot), err);
+    if (derive(source, &clone, clone.volume.name,
+               atl_volid_fitted_quota(quota_of(&base), info.used_bytes + WORKER_QUOTA_ROOM_BYTES)) &&
+        (quota_of(&base) == 0 || worker_btrfs_commit(clone.folder)))
         return ATL_OK;
     return fail_change("create", call->in->to, err);
 }
@@ -486,6 +519,27 @@ static enum atl_code btrfs_delete_snapshot(struct worker_call *call, struct atl_
     return worker_btrfs_commit(place.folder) ? ATL_OK : fail_change("delete", call->in->snapshot, err);
 }
 
+/* Replaces the volume in one step by its entry "next". */
+static enum atl_code take_next(const struct place *place, struct atl_error *err)
+{
+    const char *next = work_name(place, "next");
+    if (renameat2(place->folder, next, place->folder, place->volume.name,
+                  place->fd >= 0 ? RENAME_EXCHANGE : RENAME_NOREPLACE) != 0)
+        return fail_change("replace", place->volume.name, err);
+    ATL_TRY(delete_entry(place, next, err));
+    return worker_btrfs_commit(place->folder) ? ATL_OK : fail_change("replace", place->volume.name, err);
+}
+
+static enum atl_code btrfs_publish(struct worker_call *call, struct atl_error *err)
+{
+    PLACE_AT_EXIT struct place place = NO_PLACE;
+    ATL_TRY(open_place(call, call->in->volume, false, &place, err));
+    ATL_CLOSE_AT_EXIT int staged = worker_btrfs_open(place.folder, work_name(&place, "next"));
+    if (staged >= 0 && call->in->template_key != NULL)
+        worker_btrfs_keep_template(call, staged);
+    return take_next(&place, err);
+}
+
 /* Replaces the volume in one step by a copy of the request's snapshot. */
 static enum atl_code restore(const struct place *place, uint64_t quota_bytes, struct atl_error *err)
 {
@@ -496,12 +550,8 @@ static enum atl_code restore(const struct place *place, uint64_t quota_bytes, st
         return fail_change("open", name, err);
     ATL_TRY(wait_until_closed(place, err));
     ATL_TRY(delete_entry(place, next, err));
-    if (!derive(snapshot, place, next, quota_bytes) ||
-        renameat2(place->folder, next, place->folder, place->volume.name,
-                  place->fd >= 0 ? RENAME_EXCHANGE : RENAME_NOREPLACE) != 0)
-        return fail_change("restore", name, err);
-    ATL_TRY(delete_entry(place, next, err));
-    return worker_btrfs_commit(place->folder) ? ATL_OK : fail_change("restore", name, err);
+    return derive(snapshot, place, next, quota_bytes) ? take_next(place, err)
+                                                      : fail_change("restore", name, err);
 }
 
 static enum atl_code btrfs_rollback(struct worker_call *call, struct atl_error *err)
@@ -601,7 +651,7 @@ static enum atl_code receive_snapshots(const struct place *place, struct atl_err
     worker_expect(CHANGE_TIMEOUT);
     if (code != ATL_OK)
         return code;
-    char **entries = read_subvolumes(place, inbox, NULL);
+    char **entries = worker_btrfs_list(place->call, inbox, NULL);
     if (entries[0] == NULL)
         return atl_fail(err, ATL_E_IO, NULL, "the stream is empty");
     return imports ? keep_imported(place, inbox, entries, err)
@@ -643,5 +693,6 @@ const struct worker_verb worker_btrfs[] = {
     {ATL_VERB_RECEIVE, btrfs_receive},
     {ATL_VERB_EXPORT, btrfs_send},
     {ATL_VERB_IMPORT, btrfs_receive},
+    {ATL_VERB_PUBLISH, btrfs_publish},
     {0},
 };

@@ -26,4 +26,14 @@ bool worker_btrfs_limit(const struct worker_call *call, int subvolume, uint64_t 
 /* Waits until all changes are on the disk. */
 bool worker_btrfs_commit(int fd);
 
+/* Returns the snapshots of a volume, or with NULL all subvolumes: the oldest first and NULL-terminated. */
+char **worker_btrfs_list(const struct worker_call *call, int folder, const char *volume);
+
+/* btrfs_templates.c. Opens the files of the request's template_key. Returns -1 if they are missing or too
+ * large. */
+int worker_btrfs_open_template(const struct worker_call *call);
+void worker_btrfs_keep_template(const struct worker_call *call, int subvolume);
+/* Removes the old templates, and all of them if the storage is nearly full. */
+void worker_btrfs_prune_templates(const struct worker_call *call);
+
 #endif

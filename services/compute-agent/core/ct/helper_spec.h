@@ -30,4 +30,7 @@ const char *compute_ct_ostype(const char *os_release);
 /* Returns the value of a `name: value` line in a file such as datacenter.cfg, or NULL. */
 const char *compute_ct_option(const char *text, const char *name, struct atl_arena *arena);
 
+/* In the folder above those of the containers; see ct/spare_key.c. */
+#define COMPUTE_CT_SPARE_KEY "spare-key"
+
 #endif

@@ -3,11 +3,13 @@
 #include <fcntl.h>
 #include <glob.h>
 #include <linux/openat2.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "core/ct/helper_spec.h"
 #include "core/ct/setup.h"
 #include "ct/lxc-unpack/unpack.h"
 #include "io/fs.h"
@@ -43,6 +45,15 @@ static const char *take_file(const char *path, struct atl_arena *arena)
     return atl_arena_copy_text(arena, text);
 }
 
+/* Also asks the agent for the next one; see ct/spare_key.c. */
+static bool take_spare_key(const char *folder, const char *path, struct atl_arena *arena)
+{
+    const char *spare = atl_arena_format(arena, "%s/../" COMPUTE_CT_SPARE_KEY, folder);
+    const struct atl_fs_write_options options = {.open_flags = O_CREAT, .mode = 0600};
+    (void)!atl_fs_write(atl_arena_format(arena, "%s.wanted", spare), "", 0, &options, NULL);
+    return rename(spare, path) == 0;
+}
+
 /* The host's ssh-keygen does it, because no program of a template may run here. Fills two entries. */
 static enum atl_code generate_key(const Atoll__Lxc__V1__UnpackSpec *spec, const char *type,
                                   struct atl_arena *arena, struct key_file *files, struct atl_error *err)
@@ -51,9 +62,12 @@ static enum atl_code generate_key(const Atoll__Lxc__V1__UnpackSpec *spec, const 
     const char *public_path = atl_arena_format(arena, "%s.pub", path);
     const char *comment = atl_arena_format(arena, "root@%s", spec->setup->hostname);
     const char *const argv[] = {"ssh-keygen", "-q", "-t", type, "-N", "", "-C", comment, "-f", path, NULL};
-    const struct atl_process_options options = {.argv = argv, .timeout = 5 * ATL_MINUTE};
+    const char *const relabel[] = {"ssh-keygen", "-q", "-c", "-C", comment, "-f", path, NULL};
     struct atl_error cause = {0};
     (void)unlink(path); /* left by a crash */
+    const bool is_spare = strcmp(type, "rsa") == 0 && take_spare_key(spec->folder, path, arena);
+    const struct atl_process_options options = {
+        .argv = is_spare ? relabel : argv, .capture = 4096, .timeout = 5 * ATL_MINUTE};
     enum atl_code code = atl_process_run(&options, NULL, NULL, &cause);
     files[0] = (struct key_file){atl_arena_format(arena, "/etc/ssh/ssh_host_%s_key", type),
                                  take_file(path, arena), 0600};
@@ -81,8 +95,7 @@ static enum atl_code replace_keys(void *user, struct atl_error *err)
     }
     globfree(&old);
     for (const struct key_file *file = user; file->path != NULL; file++) {
-        const struct atl_fs_replace_options options = {
-            .mode = file->mode, .ignore_umask = true, .sync = true};
+        const struct atl_fs_replace_options options = {.mode = file->mode, .ignore_umask = true};
         if (!is_ignored_key(file->path) &&
             atl_fs_replace(file->path, file->text, strlen(file->text), &options, NULL) != ATL_OK)
             return atl_fail(err, ATL_E_IO, NULL, "cannot write '%s' in the container: %s", file->path,

@@ -18,6 +18,7 @@
 #include "core/ct/helper_spec.h"
 #include "core/ct/setup.h"
 #include "ct/lxc-unpack/unpack.h"
+#include "io/fs.h"
 
 struct unpack_op {
     const Atoll__Lxc__V1__UnpackSpec *spec;
@@ -69,17 +70,25 @@ static enum atl_code unpack_in_sandbox(void *user, struct atl_error *err)
     enum atl_code code =
         unpack_op->fd >= 0 ? extract_template(unpack_op->spec, &arena, &settings, err) : ATL_OK;
     if (code == ATL_OK && setup != NULL) {
-        setup->has_application = setup->application = settings != NULL;
+        setup->has_application = setup->application = setup->application || settings != NULL;
         compute_ct_zone_apply(unpack_op->zone);
         code = configure_guest(setup, err);
     }
     if (settings != NULL)
         (void)printf("image %s\n", settings);
-    int root = open("/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (code == ATL_OK && (root < 0 || syncfs(root) != 0))
-        code = atl_fail(err, ATL_E_IO, NULL, "cannot sync the volume: %s", strerror(errno));
     (void)fflush(stdout); /* progress only */
     return code;
+}
+
+static enum atl_code fill_and_sync(const char *root, struct unpack_op *unpack_op, struct atl_error *err)
+{
+    const Atoll__Lxc__V1__UnpackSpec *spec = unpack_op->spec;
+    ATL_CLOSE_AT_EXIT int folder = open(root, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    ATL_TRY(compute_ct_sandbox_run(root, spec->map, unpack_op->fd, unpack_in_sandbox, unpack_op, err));
+    ATL_TRY(compute_ct_renew_host_keys(spec, root, err));
+    if (folder < 0 || syncfs(folder) != 0)
+        return atl_fail(err, ATL_E_IO, NULL, "cannot sync the volume: %s", strerror(errno));
+    return ATL_OK;
 }
 
 static enum atl_code unpack_from_file(const char *path, struct atl_error *err)
@@ -104,9 +113,7 @@ static enum atl_code unpack_from_file(const char *path, struct atl_error *err)
         code = compute_ct_mount_volumes(spec->folder, spec->mount, spec->n_mount, spec->map, err);
     ATL_FREE_AT_EXIT char *root = atl_format("%s/rootfs", spec->folder);
     if (code == ATL_OK)
-        code = compute_ct_sandbox_run(root, spec->map, unpack_op.fd, unpack_in_sandbox, &unpack_op, err);
-    if (code == ATL_OK)
-        code = compute_ct_renew_host_keys(spec, root, err);
+        code = fill_and_sync(root, &unpack_op, err);
     if (unpack_op.fd >= 0)
         (void)close(unpack_op.fd); /* read-only */
     atoll__lxc__v1__unpack_spec__free_unpacked(spec, NULL);
