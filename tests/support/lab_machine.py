@@ -210,7 +210,7 @@ class Machine:
                 "-drive", f"file={self.path('disk.qcow2')},if=virtio,format=qcow2,cache=unsafe,discard=unmap",
                 "-drive", f"file={self.path('share.raw')},if=virtio,format=raw,readonly=on",
                 "-virtfs", f"local,path={self.pool},mount_tag=pool,security_model=passthrough,multidevs=remap,id=pool",
-                *self.spare_disk_options(), "-device", "qemu-xhci,addr=0x10", "-device", "i6300esb",
+                *self.spare_disk_options(), "-device", "qemu-xhci,addr=0x18", "-device", "i6300esb",
                 "-action", "watchdog=reset",
                 "-netdev", f"user,id=n0,restrict=on,hostfwd=tcp:127.0.0.1:{self.port}-:8006",
                 "-device", "virtio-net-pci,netdev=n0,mac=52:54:00:00:00:01",
