@@ -64,6 +64,7 @@ set_target_properties(atl_bus_node PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_B
 atl_script_test(component bus_link test_bus_link.py 120 ALONE)
 atl_script_test(component containers test_containers.py 300)
 atl_script_test(component vm_debian test_vm_debian.py 3000)
+atl_script_test(component ct_btrfs test_ct_btrfs.py 900)
 atl_script_test(component ct_debian test_ct_debian.py 900)
 atl_script_test(component ct_lifecycle test_ct_lifecycle.py 400)
 atl_script_test(component ct_backup test_ct_backup.py 900)

@@ -6,8 +6,11 @@ import json
 import os
 import subprocess
 import tempfile
+import time
 import unittest
 import urllib.parse
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import Any, Callable, Iterator
 
 import support_path  # noqa: F401
@@ -104,6 +107,28 @@ class Tasks(unittest.TestCase):
         self.append(path, lines)
         wait_for_api("the agent's copy", 20, lambda: self.rest.get(self.env.path("lxc", vmid, "config"))["digest"] != before)
 
+    def test_a_wait_ends_with_its_time_with_new_lines_or_with_the_task(self) -> None:
+        self.env.make_ct(970, start=False)
+        armed = Path(self.env.node.state_dir, "compute-agent/crash-at")
+        armed.write_text("ct-clone-checked hold\n")
+        path = self.env.path("tasks", self.rest.post(self.env.path("lxc/970/clone"), newid=971))
+        lines = len(wait_for_api("the first line", 60, lambda: self.rest.get(f"{path}/log")))
+
+        def wait(seconds: int, **more: int) -> tuple[str, bool]:
+            began = time.monotonic()
+            return self.rest.get(f"{path}/status", wait=seconds, **more)["status"], time.monotonic() - began < seconds
+
+        self.refused(400, "wait", wait, 21)
+        self.assertEqual([wait(1, lines=lines), wait(20, lines=lines - 1)], [("running", False), ("running", True)])
+        with ThreadPoolExecutor(130) as pool:
+            waits = [pool.submit(wait, 20) for _ in range(130)]
+            wait_for_api("the answers beyond the limit", 15, lambda: sum(one.done() for one in waits) == 2)
+            self.env.wait_restarted(self.env.kill("compute-agent"))
+            self.env.run("pkill", "-CONT", "--full", "--", f"--task {self.env.folder}.*:vzclone:")
+            self.assertEqual(sorted(one.result() for one in waits), [("running", True)] * 2 + [("stopped", True)] * 128)
+        for vmid in (970, 971):
+            self.rest.wait(self.rest.delete(self.env.path("lxc", vmid)))
+
     def test_a_token_has_its_own_tasks_and_its_user_has_all(self) -> None:
         path = self.env.path
         ann = self.user("ann@pve", "/vms/990", "PVEVMUser")
@@ -113,6 +138,7 @@ class Tasks(unittest.TestCase):
         for upid in (hers, hers.replace("stopall", "missing")):
             self.refused(403, "Sys.Audit", bare.get, path("tasks", upid, "log"))
             self.refused(403, "Sys.Audit", bare.get, path("tasks", upid, "status"))
+            self.refused(403, "Sys.Audit", bare.get, path("tasks", upid, "status"), wait=20)
             self.refused(403, "Sys.Modify", bare.delete, path("tasks", upid))
         auditor = self.user("auditor@pve", "/", "PVEAuditor")
         status = auditor.get(path("tasks", its, "status"))

@@ -7,10 +7,10 @@ pkg_check_modules(LXC REQUIRED IMPORTED_TARGET lxc)
 pkg_check_modules(ARCHIVE REQUIRED IMPORTED_TARGET libarchive)
 
 # Shared by the helpers: private mounts, and a sandbox inside the container's root.
-atl_library(ct_helper helper/host_paths.c helper/idmap.c helper/mmp.c helper/mounts.c
+atl_library(ct_helper helper/fill.c helper/host_keys.c helper/host_paths.c helper/idmap.c helper/mmp.c helper/mounts.c
   helper/sandbox.c helper/setup.c helper/spec.c helper/timezone.c
   LIBS compute_core atl_tool atl_os atl_pure atl_proto)
-foreach(helper lxc-start lxc-plug lxc-await lxc-unpack lxc-files)
+foreach(helper lxc-start lxc-plug lxc-await lxc-setup lxc-unpack lxc-files)
   file(GLOB helper_sources CONFIGURE_DEPENDS ${helper}/*.c)
   add_executable(atoll-${helper} ${helper_sources})
   target_link_libraries(atoll-${helper} PRIVATE ct_helper atl_flags)

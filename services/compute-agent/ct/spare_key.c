@@ -1,6 +1,6 @@
 /*
  * Generates the RSA host key of the next container ahead of time, because that takes a second or more.
- * atoll-lxc-unpack takes the key by renaming it, so no two containers get the same one.
+ * helper/host_keys.c takes the key by renaming it, so no two containers get the same one.
  */
 #include <stdio.h>
 #include <unistd.h>

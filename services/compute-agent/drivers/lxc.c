@@ -221,7 +221,8 @@ enum atl_code compute_ct_unpack_wait(const struct compute_ct_host *host, uint32_
     if (code == ATL_OK)
         code = write_new(spec_path, packed, size, err);
     if (code == ATL_OK)
-        code = run_helper(host, "atoll-lxc-unpack", spec_path, UNPACK_LIMIT_S, report, err);
+        code = run_helper(host, spec->archive[0] != '\0' ? "atoll-lxc-unpack" : "atoll-lxc-setup", spec_path,
+                          UNPACK_LIMIT_S, report, err);
     (void)unlink(spec_path); /* holds a password's hash */
     return code;
 }

@@ -17,7 +17,7 @@ atl_unit_test(test_ct_config test_ct_config.c LIBS compute_core atl_proto LABEL 
 # The driver with a real liblxc: needs root, takes a minute and cleans up after itself.
 atl_unit_test(test_lxc_driver test_lxc_driver.c LIBS compute_drivers LABEL component TIMEOUT 120)
 target_compile_definitions(test_lxc_driver PRIVATE CT_HELPER_DIR="${CMAKE_BINARY_DIR}/bin")
-add_dependencies(test_lxc_driver atoll-lxc-start atoll-lxc-unpack atoll-confine)
+add_dependencies(test_lxc_driver atoll-lxc-start atoll-lxc-setup atoll-lxc-unpack atoll-confine)
 set_target_properties(test_lxc_driver PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin) # beside atoll-confine
 
 atl_unit_test(test_ct_migrate test_ct_migrate.c LIBS compute_core atl_proto)

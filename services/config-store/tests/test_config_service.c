@@ -284,6 +284,23 @@ static void a_tree_cache_follows_changes_and_restarts(void **state)
     atl_tree_cache_close(&tree_cache);
 }
 
+static void heartbeats_wake_a_tree_cache_only_on_demand(void **state)
+{
+    (void)state;
+    struct atl_tree_cache *tree_cache = atl_tree_cache_open(f.compute, (const char *const[]){"sdn/", NULL});
+    step_until(cache_is_ready, tree_cache);
+    put_file("sdn/zones.cfg", "new\n");
+    step_until(cache_has_new, tree_cache);
+    (void)atl_loop_wait(f.loop, NULL, 300 * ATL_MS);
+    struct atl_revision next = atl_tree_cache_revision(tree_cache);
+    struct target target = {.tree_cache = tree_cache, .number = ++next.number};
+    put_file(".state/ha/beat/manager", "");
+    assert_false(atl_loop_wait_for(f.loop, cache_reached, &target, 300 * ATL_MS));
+    assert_false(atl_tree_cache_reach(tree_cache, next));
+    assert_true(atl_loop_wait_for(f.loop, cache_reached, &target, 2 * ATL_SECOND));
+    atl_tree_cache_close(&tree_cache);
+}
+
 static void count_file(const char *path, const struct atl_file *file, void *user)
 {
     (void)path;
@@ -734,6 +751,7 @@ int main(void)
         cmocka_unit_test(a_retried_request_is_done_once),
         cmocka_unit_test(a_tree_cache_follows_changes_and_restarts),
         cmocka_unit_test(a_tree_cache_holds_more_than_one_message_carries),
+        cmocka_unit_test(heartbeats_wake_a_tree_cache_only_on_demand),
         cmocka_unit_test(a_lock_has_one_holder),
         cmocka_unit_test(a_login_gives_a_ticket_and_a_ticket_an_assertion),
         cmocka_unit_test(the_gateway_has_no_rights_without_a_user),

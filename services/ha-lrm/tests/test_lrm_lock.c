@@ -46,10 +46,10 @@ const struct atl_file *atl_tree_cache_get(const struct atl_tree_cache *tree_cach
     return NULL;
 }
 
-struct atl_revision atl_tree_cache_revision(const struct atl_tree_cache *tree_cache)
+bool atl_tree_cache_reach(struct atl_tree_cache *tree_cache, struct atl_revision revision)
 {
     (void)tree_cache;
-    return copy;
+    return atl_revision_reached(copy, revision);
 }
 
 bool atl_log_wants(enum atl_level level)

@@ -25,6 +25,7 @@ struct storage_plan {
     bool next_free;    /* take the lowest free disk number */
     bool may_be_dirty; /* the volume need not read as zeros */
     bool is_streamed;  /* a stream creates the volume, so a slot only reserves its name */
+    bool has_no_draft; /* with is_streamed: the volume appears in one step */
 };
 
 /*

@@ -158,6 +158,8 @@ static enum atl_code make_draft(const struct storage_definition *storage, const 
     if (snprintf(slot->temporary, sizeof slot->temporary, DEVICE_DRAFT "%s", plan->volume.file) >=
         (int)sizeof slot->temporary)
         return atl_fail(err, ATL_E_INVALID, "filename", "the name is too long for storage '%s'", storage->id);
+    if (plan->has_no_draft)
+        return ATL_OK;
     if (!atl_write_all(slot->claim, "draft\n", 6) || fsync(slot->claim) != 0)
         return atl_fail(err, ATL_E_IO, NULL, "cannot record a new volume: %s", strerror(errno));
     return plan->is_streamed ? remove_draft(storage, slot->temporary, err)

@@ -48,7 +48,7 @@ enum atl_code storage_folder_copy_advance(struct storage_folder_copy *folder_cop
 {
     if (folder_copy->started_at == 0)
         folder_copy->started_at = atl_clock_monotonic();
-    const uint64_t done_bytes = folder_copy->done_bytes += bytes;
+    const uint64_t done_bytes = atomic_fetch_add(&folder_copy->done_bytes, bytes) + bytes;
     if (folder_copy->progress != NULL && done_bytes < folder_copy->total_bytes)
         atomic_store(folder_copy->progress,
                      (unsigned int)(10000.0 * (double)done_bytes / (double)folder_copy->total_bytes));

@@ -260,7 +260,7 @@ static void prepare_clone(struct storage_job *job)
         (plan.volume.format == STORAGE_SUBVOL) != (op->volume.format == STORAGE_SUBVOL))
         job->code =
             atl_fail(&job->err, ATL_E_INVALID, "format", "cannot convert between a folder and an image");
-    op->is_native = plan.is_streamed =
+    op->is_native = plan.is_streamed = plan.has_no_draft =
         access == STORAGE_SUBVOLUMES && strcmp(op->storage->id, copy->storage->id) == 0 &&
         op->volume.format == STORAGE_SUBVOL && plan.volume.format == STORAGE_SUBVOL;
     if (job->code == ATL_OK)

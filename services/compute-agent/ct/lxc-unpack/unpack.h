@@ -40,8 +40,4 @@ bool compute_ct_template_is_image(void);
 const char *compute_ct_extract_image(struct compute_ct_unpack *unpack, struct atl_arena *arena,
                                      struct atl_error *err);
 
-/* Replaces the SSH host keys of a new container that has /etc/ssh. Call it outside the sandbox. */
-ATL_MUST_CHECK enum atl_code compute_ct_renew_host_keys(const Atoll__Lxc__V1__UnpackSpec *spec,
-                                                        const char *root, struct atl_error *err);
-
 #endif

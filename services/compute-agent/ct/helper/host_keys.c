@@ -11,7 +11,7 @@
 
 #include "core/ct/helper_spec.h"
 #include "core/ct/setup.h"
-#include "ct/lxc-unpack/unpack.h"
+#include "ct/helper/fill.h"
 #include "io/fs.h"
 #include "io/process.h"
 #include "pure/arena.h"
