@@ -3,17 +3,20 @@
 
 The tests run in the order of their names. The first run builds that commit, so it needs the history of the repository.
 """
+import fcntl
 import os
 import unittest
 from typing import Any
 
 import support_path  # noqa: F401
 from support.commands import run
+from support.deploy import guests
 from support.paths import BUILD, TOP
-from support.rest import ApiError, TaskError
+from support.rest import ApiError, Rest, TaskError
 from support.skips import require_root
 from support.testbed import Testbed
-from support.testbed_guests import Container, Vm
+from support.testbed_guests import Container, Vm, run_task
+from support.trial_disks import attach_trial_disk
 from support.wait import wait_for_api
 
 COMMIT = "419dc8d2"
@@ -21,10 +24,19 @@ NEW, OLD = 1, 2
 VM, CT = 100, 200
 LIMIT_S = 300  # only ends a wait that would never end
 BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
+PASSWORD = "a password of tests"
+COUNT = "echo $n | dd of=/dev/vdb bs=512 seek=$n conv=sync,fsync && echo $n >>/dev/count; sleep 0.5"  # numbers the blocks
+FILES = "cd /etc/pve; tail -n +1 *.cfg ceph.conf ha/*.cfg sdn/*.cfg firewall/* nodes/*/lxc/* nodes/*/qemu-server/*"
 
 
 def build_released() -> str:
     source = os.path.join(TOP, "build", f"released-{COMMIT}")
+    with open(f"{source}.lock", "w", encoding="ascii") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # two tests share the build
+        return build_in(source)
+
+
+def build_in(source: str) -> str:
     if not os.path.exists(os.path.join(source, "CMakeLists.txt")):
         os.makedirs(source, exist_ok=True)
         run("git", "-C", TOP, "archive", "--output", f"{source}.tar", COMMIT)
@@ -121,6 +133,91 @@ class Released(unittest.TestCase):
                      == ["running"] * 8)
         self.vm.task(OLD, "migrate", target="n3", online=1, **{"with-local-disks": 1})
         self.assertEqual(self.vm.run(3, BOOT_ID), self.boot)
+
+
+class Production(unittest.TestCase):
+    """The old release sets everything up. Container 202 is a web server on a private network, and 203 is its client."""
+
+    def setUp(self) -> None:
+        self.testbed = testbed = Testbed(f"prod{os.getpid()}", build_released())
+        self.addCleanup(testbed.down)
+        testbed.up(3)
+        testbed.make_cluster()
+        self.rest, self.vm = testbed.rest(1), Vm(testbed, VM, COUNT)
+        self.server, self.client = (Container(testbed, vmid, "") for vmid in (202, 203))
+        self.rest.put("/cluster/options", ha="tick=3000")  # so that no watchdog resets a slow node
+        testbed.upload_images(("import", guests.DISK), ("vztmpl", guests.TEMPLATE))
+        self.set_up_vm_on_ceph()
+        self.set_up_filtered_network()
+        self.rest.post("/access/users", userid="ann@pve", password=PASSWORD)
+        self.rest.put("/access/acl", path="/vms/202", users="ann@pve", roles="PVEVMUser")
+        testbed.atoll(1, "datastore", "create", "vault", "/srv/vault", "--storage", "vault")
+        self.rest.put("/storage/vault", **{"encryption-key": "autogen"})
+        for node, vmid, storage in ((1, VM, "vault"), (2, 202, "vault"), (2, 202, "local")):
+            run_task(self.rest, node, "vzdump", vmid=vmid, storage=storage)
+
+    def set_up_vm_on_ceph(self) -> None:
+        for node in self.testbed.numbers():
+            attach_trial_disk(self.testbed.node(node), "first", "6G", self.addCleanup)
+        self.rest.wait(self.rest.post("/cluster/ceph/setup"), 3 * LIMIT_S)
+        run_task(self.rest, 1, "qemu", vmid=VM, memory=128, agent="1", machine="q35", ostype="l26", serial0="socket", start=1,
+                 boot="order=virtio0", virtio0=f"ceph:0,import-from=local:import/{os.path.basename(guests.DISK)}",
+                 virtio1="ceph:0.004")
+        self.vm.run(1, "echo saved | dd of=/dev/vdb conv=fsync")
+        self.rest.post("/cluster/ha/resources", sid=f"vm:{VM}")
+
+    def set_up_filtered_network(self) -> None:
+        self.testbed.atoll(1, "network", "create", "lab", "10.20.0.0/24")
+        for node in (2, 3):
+            run_task(self.rest, node, "lxc", vmid=200 + node, memory=64, rootfs="local:0", ostype="unmanaged", start=1,
+                     ostemplate=f"local:vztmpl/{os.path.basename(guests.TEMPLATE)}",
+                     net0="name=eth0,bridge=lab,ip=dhcp,firewall=1")
+        self.server.run(2, "mkdir /www; echo saved >/www/page; for port in 80 81; do httpd -h /www -p $port; done")
+        self.server.task(2, "snapshot", snapname="old")
+        wait_for_api("both ports", LIMIT_S, lambda: self.open_ports() == ["80", "81"], 1)
+        self.rest.put("/cluster/firewall/options", enable=1, policy_in="ACCEPT")
+        self.rest.put("/nodes/n2/lxc/202/firewall/options", enable=1, dhcp=1)
+        self.rest.post("/nodes/n2/lxc/202/firewall/rules", type="in", action="ACCEPT", proto="tcp", dport=80, enable=1)
+        wait_for_api("the rules", LIMIT_S, lambda: self.open_ports() == ["80"], 1)
+
+    def open_ports(self) -> list[str]:
+        address = self.server.run(2, "ip -4 -o address show eth0 | awk -F '[ /]+' '{print $4}'").strip()
+        return self.client.run(3, f"for port in 80 81; do timeout 3 wget -qO /dev/null http://{address}:$port/page && "
+                                  "echo $port; done; true").split() if address else []
+
+    def state(self, node: int) -> list[Any]:
+        ann = Rest(self.testbed.node(node).url, self.testbed.state["cacert"]["1"])
+        ann.login("ann@pve", PASSWORD)
+        return [self.testbed.exec(node, "sh", "-ec", FILES).stdout, self.open_ports(), self.vm.run(1, BOOT_ID),
+                [row["vmid"] for row in ann.get("/cluster/resources", type="vm")]]
+
+    def backup(self, node: int, storage: str, vmid: int) -> str:
+        found, = self.rest.get(f"/nodes/n{node}/storage/{storage}/content", content="backup", vmid=vmid)
+        return str(found["volid"])
+
+    def test_an_upgrade_node_by_node_loses_nothing(self) -> None:
+        self.vm.start_load(1)
+        before = self.state(1)
+        for node in self.testbed.numbers():
+            self.testbed.change_build(node, BUILD)
+            wait_for_api("all nodes", LIMIT_S, lambda: all(map(self.testbed.sees_all, self.testbed.numbers())))
+            self.assertEqual(self.state(node), before)
+        self.vm.stop_load(1)
+        counted = self.vm.run(1, "cat /dev/count").split()
+        self.assertEqual(counted, [str(number + 1) for number in range(len(counted))])
+        self.assertEqual(self.vm.run(1, "echo 3 >/proc/sys/vm/drop_caches; tr -d '\\0' </dev/vdb").split(), ["saved", *counted])
+        self.assertEqual([self.rest.get("/cluster/ceph/overview")[key] for key in ("quorum", "osds_up")], [3, 3])
+        wait_for_api("HA", LIMIT_S, lambda: [
+            row["state"] for row in self.rest.get("/cluster/ha/status/current") if "sid" in row] == ["started"])
+
+        self.server.run(2, "echo changed >/www/page")
+        self.server.task(2, "snapshot/old/rollback", start=1)
+        for vmid, storage in ((302, "vault"), (303, "local")):
+            run_task(self.rest, 2, "lxc", vmid=vmid, ostemplate=self.backup(2, storage, 202), restore=1, unique=1, start=1)
+        for vmid in (202, 302, 303):
+            self.assertEqual(Container(self.testbed, vmid, "").run(2, "cat /www/page"), "saved\n")
+        run_task(self.rest, 3, "qemu", vmid=300, archive=self.backup(3, "vault", VM), start=1)
+        self.assertEqual(Vm(self.testbed, 300, "").run(3, "tr -d '\\0' </dev/vdb"), "saved\n")
 
 
 if __name__ == "__main__":
