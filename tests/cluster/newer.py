@@ -7,11 +7,11 @@ TOP = os.path.realpath(os.path.join(os.path.dirname(__file__), "..", ".."))
 FOLDER = os.path.join(TOP, "build", "newer")
 SOURCE = os.path.join(FOLDER, "src")
 BUILD = os.path.join(FOLDER, "out")
-VERSION = "0.2.0"
+VERSION = "99.0.0"
 
 # file, current text, text in the newer version
 EDITS = [
-    ("CMakeLists.txt", "project(atoll VERSION 0.1.0 ", f"project(atoll VERSION {VERSION} "),
+    ("CMakeLists.txt", " LANGUAGES C)\n", f" LANGUAGES C)\nset(PROJECT_VERSION {VERSION})\n"),
     # a method
     ("proto/atoll/node/v1/node.proto", "  rpc GetTime(", """  rpc GetNewer(GetVersionRequest) returns (GetVersionReply) {
     option (atoll.api.v1.rest) = {
