@@ -111,7 +111,8 @@ class Tasks(unittest.TestCase):
         self.env.make_ct(970, start=False)
         armed = Path(self.env.node.state_dir, "compute-agent/crash-at")
         armed.write_text("ct-clone-checked hold\n")
-        path = self.env.path("tasks", self.rest.post(self.env.path("lxc/970/clone"), newid=971))
+        upid = self.rest.post(self.env.path("lxc/970/clone"), newid=971)
+        path, status = self.env.path("tasks", upid), Path(self.env.node.state_dir, "tasks/compute-agent", upid, "status")
         lines = len(wait_for_api("the first line", 60, lambda: self.rest.get(f"{path}/log")))
 
         def wait(seconds: int, **more: int) -> tuple[str, bool]:
@@ -124,7 +125,7 @@ class Tasks(unittest.TestCase):
             waits = [pool.submit(wait, 20) for _ in range(130)]
             wait_for_api("the answers beyond the limit", 15, lambda: sum(one.done() for one in waits) == 2)
             self.env.wait_restarted(self.env.kill("compute-agent"))
-            self.env.run("pkill", "-CONT", "--full", "--", f"--task {self.env.folder}.*:vzclone:")
+            self.env.run("kill", "-CONT", status.read_text().partition("\npid ")[2].split()[0])
             self.assertEqual(sorted(one.result() for one in waits), [("running", True)] * 2 + [("stopped", True)] * 128)
         for vmid in (970, 971):
             self.rest.wait(self.rest.delete(self.env.path("lxc", vmid)))

@@ -237,7 +237,7 @@ static void on_commit(void *user)
     if (watchers->patient_progress == NULL)
         watchers->patient_progress =
             atl_loop_timer(watchers->config->loop, PATIENT_DELAY, 0, on_patient_progress, watchers);
-    if (watchers->first != NULL && watchers->progress == NULL)
+    if (watchers->progress == NULL)
         watchers->progress = atl_loop_timer(watchers->config->loop, PROGRESS_DELAY, 0, on_progress, watchers);
 }
 
