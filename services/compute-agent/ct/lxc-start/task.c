@@ -15,7 +15,6 @@
 #include "ct/helper/helper.h"
 #include "ct/lxc-start/start.h"
 #include "drivers/lxc.h"
-#include "io/fs.h"
 
 /* The container's monitor would inherit the worker's signal settings. */
 static void clean_signals(void)
@@ -42,25 +41,6 @@ ATL_NORETURN static void child_main(const Atoll__Lxc__V1__StartSpec *spec, int u
     _exit(code == ATL_OK ? 0 : 1);
 }
 
-/*
- * The first move of a process between cgroups waits for a grace period of the kernel, about 10 ms, and moves
- * shortly after it do not. So this process moves into its own cgroup while the child prepares the start.
- */
-static void prepare_cgroup_moves(void)
-{
-    char text[4096] = "\n";
-    const char *own = atl_fs_read_text("/proc/self/cgroup", text + 1, sizeof text - 1, NULL, NULL) == ATL_OK
-                          ? strstr(text, "\n0::")
-                          : NULL;
-    if (own == NULL)
-        return;
-    own += strlen("\n0::");
-    const bool is_hybrid = access("/sys/fs/cgroup/cgroup.procs", F_OK) != 0;
-    ATL_FREE_AT_EXIT char *path = atl_format("/sys/fs/cgroup%s%.*s/cgroup.procs", is_hybrid ? "/unified" : "",
-                                             (int)strcspn(own, "\n"), own);
-    (void)!atl_fs_write(path, "0", 1, NULL, NULL); /* it only saves time */
-}
-
 static enum atl_code start_in_child(const Atoll__Lxc__V1__StartSpec *spec, struct atl_error *err)
 {
     int up[2];
@@ -75,7 +55,6 @@ static enum atl_code start_in_child(const Atoll__Lxc__V1__StartSpec *spec, struc
         (void)close(up[0]);
         return atl_fail(err, ATL_E_LIMIT, NULL, "cannot fork: %s", strerror(errno));
     }
-    prepare_cgroup_moves();
     ssize_t got = read(up[0], &error, sizeof error);
     (void)close(up[0]); /* read-only */
     int status = 0;
