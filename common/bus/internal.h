@@ -39,6 +39,7 @@ enum {
 #define ATL_BUS_ANSWER_GRACE     (5 * ATL_SECOND) /* time for a handler after the deadline */
 #define ATL_BUS_LONGEST_CALL     (24 * ATL_HOUR)
 #define ATL_BUS_SERVER_TICK      (100 * ATL_MS)
+#define ATL_BUS_SLOW_TICK        (2 * ATL_SECOND) /* while all requests are long polls */
 #define ATL_BUS_PEER_TICK        (20 * ATL_MS)
 
 typedef Atoll__Bus__V1__Header atl_bus_header;
@@ -417,6 +418,7 @@ struct atl_bus {
     size_t remote_count; /* peers on other nodes */
     struct bus_publisher *publisher;
     struct bus_subscriber *subscribers;
+    bool is_tick_slow;
     bool has_slow_heartbeat;
     struct atl_bus_cluster_state *cluster; /* NULL: other nodes are not known */
     struct bus_listener *listener;         /* NULL: other nodes cannot call */

@@ -211,6 +211,7 @@ void atl_bus_port_probe(struct atl_bus_port *port)
     if (port->requests == NULL)
         return;
     port->probes = 3; /* the socket may learn of it a little later than the monitor */
+    atl_bus_server_tick_start(port->bus);
     for_each_request(port, probe_request);
 }
 
@@ -233,10 +234,33 @@ void atl_bus_port_cut(struct atl_bus_port *port)
     for_each_request(port, remove_waiters);
 }
 
+/* A held request has a timer of its own, and needs the tick only for its deadline. */
+static bool needs_quick_tick(const struct atl_bus_port *port)
+{
+    const atl_ns next_tick = atl_loop_now(port->bus->loop) + ATL_BUS_SLOW_TICK;
+    for (const struct atl_request *request = port->requests; request != NULL; request = request->next)
+        if (request->hold_timer == NULL || request->deadline <= next_tick)
+            return true;
+    return port->probes > 0;
+}
+
+static void server_tick(void *user);
+
+static void set_server_tick(struct atl_bus *bus, bool is_slow)
+{
+    const atl_ns period = is_slow ? ATL_BUS_SLOW_TICK : ATL_BUS_SERVER_TICK;
+    if (bus->server_tick != NULL && bus->is_tick_slow == is_slow)
+        return;
+    atl_timer_free(bus->server_tick);
+    bus->server_tick = atl_loop_timer(bus->loop, period, period, server_tick, bus);
+    bus->is_tick_slow = is_slow;
+}
+
 static void server_tick(void *user)
 {
     struct atl_bus *bus = user;
     bool busy = false;
+    bool is_slow = true;
     for (struct atl_bus_port *port = bus->ports; port != NULL; port = port->next) {
         if (port->probes > 0) {
             port->probes--;
@@ -244,18 +268,19 @@ static void server_tick(void *user)
         }
         for_each_request(port, atl_bus_request_tick);
         busy = busy || port->requests != NULL;
+        is_slow = is_slow && !needs_quick_tick(port);
     }
-    if (busy)
+    if (busy) {
+        set_server_tick(bus, is_slow);
         return;
+    }
     atl_timer_free(bus->server_tick); /* an idle service sleeps */
     bus->server_tick = NULL;
 }
 
 void atl_bus_server_tick_start(struct atl_bus *bus)
 {
-    if (bus->server_tick == NULL)
-        bus->server_tick =
-            atl_loop_timer(bus->loop, ATL_BUS_SERVER_TICK, ATL_BUS_SERVER_TICK, server_tick, bus);
+    set_server_tick(bus, false);
 }
 
 static void retry_request(struct atl_request *request)

@@ -20,8 +20,7 @@ from support.wait import wait_for_api
 import raw_libvirt
 from measure import Client, block_sigterm, cpu_seconds, exit_on_sigterm, pss_mib, report
 
-MEMORY_GOAL_MIB = 64  # for all eight services
-SERVICES_IN_ALL = 8
+MEMORY_GOAL_MIB = 64  # for all services
 IDLE_GOAL_PERCENT = 0.5  # for all services of an empty node
 VM_GOAL = 1.1
 GROWTH_GOAL = 12  # the time of a list with ten times the guests
@@ -44,7 +43,7 @@ def memory(env, when, goal=None):
         used = pss_mib(env.pid(service))
         total += used
         report(f"memory {when}, {service} (PSS)", used, "MiB")
-    report(f"memory {when}, {len(ALL_SERVICES)} services of {SERVICES_IN_ALL} exist (PSS)", total, "MiB", goal, guarded=True)
+    report(f"memory {when}, all services (PSS)", total, "MiB", goal, guarded=True)
 
 
 def use(env):
