@@ -26,7 +26,7 @@ LIMIT_S = 300  # only ends a wait that would never end
 BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
 PASSWORD = "a password of tests"
 COUNT = "echo $n | dd of=/dev/vdb bs=512 seek=$n conv=sync,fsync && echo $n >>/dev/count; sleep 0.5"  # numbers the blocks
-FILES = "cd /etc/pve; tail -n +1 *.cfg ceph.conf ha/*.cfg sdn/*.cfg firewall/* nodes/*/lxc/* nodes/*/qemu-server/*"
+FILES = "cd /dev/shm/pve; tail -n +1 *.cfg ceph.conf ha/*.cfg sdn/*.cfg firewall/* nodes/*/lxc/* nodes/*/qemu-server/*"
 
 
 def build_released() -> str:

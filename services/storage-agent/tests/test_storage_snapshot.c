@@ -77,6 +77,22 @@ static void a_folder_returns_to_the_state_of_its_second_pass(void **state)
     shell(bench, "test $(ls -A vz/images/100 | wc -l) = 1");
 }
 
+/* The folders go to several threads, and the changes keep all sizes and times. */
+static void a_rollback_finds_hidden_changes_and_keeps_links_between_folders(void **state)
+{
+    struct bench *bench = *state;
+    const char *volid = "local:100/subvol-100-disk-0.subvol";
+    shell(bench, "mkdir -p " FOLDER " && cd " FOLDER " && echo 1 >shared && for i in $(seq 40); do "
+                 "mkdir -p $i/in && ln shared $i/in/hard && echo old >$i/file && ln -s old $i/link; done");
+    STEP(Snapshot, volid, false);
+    shell(bench, "cd " FOLDER " && echo new >1/file && ln -sfn new 2/link && "
+                 "/usr/bin/python3 -c \"import os; os.setxattr('3/file', 'user.a', b'1')\" && "
+                 "for name in 1/file 2/link; do touch -hr $PWD@one/$name $name; done");
+    STEP(Rollback, volid, false);
+    shell(bench, DESCRIBE "describe " FOLDER "@one >before && describe " FOLDER " | cmp - before && "
+                          "test $(stat -c %h " FOLDER "/shared) = 41");
+}
+
 static void images_roll_back_and_take_their_snapshots_with_them(void **state)
 {
     struct bench *bench = *state;
@@ -179,6 +195,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_folder_returns_to_the_state_of_its_second_pass, set_up_tmpfs,
                                         tear_down_tmpfs),
+        cmocka_unit_test_setup_teardown(a_rollback_finds_hidden_changes_and_keeps_links_between_folders,
+                                        set_up_tmpfs, tear_down_tmpfs),
         cmocka_unit_test_setup_teardown(images_roll_back_and_take_their_snapshots_with_them, set_up_tmpfs,
                                         tear_down_tmpfs),
         cmocka_unit_test_setup_teardown(a_linked_clone_reads_its_base_after_a_rename_and_a_copy, set_up_tmpfs,
