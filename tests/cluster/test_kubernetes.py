@@ -149,7 +149,7 @@ class Kubernetes(unittest.TestCase):
         began = time.monotonic()
         wait_for_api("a removal", LIMIT_S, lambda: self.steps("forget"), 1)
         self.assertGreater(time.monotonic() - began, 59)
-        wait_for_api("a new worker", LIMIT_S, lambda: self.steps("await"), 1)
+        wait_for_api("a new worker", LIMIT_S, lambda: self.nodes().get("lab-worker-2", {}).get("status") == "ready", 1)
         self.assertCountEqual(self.steps("drain", "forget", "join"), [f"forget {WORKER}", "join lab-worker-2"])
 
         self.fake.kill(CONTROLS[1])

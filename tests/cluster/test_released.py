@@ -186,7 +186,7 @@ class Production(unittest.TestCase):
                                   "echo $port; done; true").split() if address else []
 
     def state(self, node: int) -> list[Any]:
-        ann = Rest(self.testbed.node(node).url, self.testbed.state["cacert"]["1"])
+        ann = Rest(self.testbed.node(node).url, self.testbed.state["cacert"][str(node)])
         ann.login("ann@pve", PASSWORD)
         return [self.testbed.exec(node, "sh", "-ec", FILES).stdout, self.open_ports(), self.vm.run(1, BOOT_ID),
                 [row["vmid"] for row in ann.get("/cluster/resources", type="vm")]]
