@@ -126,7 +126,7 @@ class Rest:
         try:
             return self.poll(link, path + "?wait=1")
         except ApiError as error:
-            if error.status != 400:
+            if error.status not in (400, 501):
                 raise
         return self.poll(link, path)
 

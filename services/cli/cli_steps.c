@@ -100,7 +100,7 @@ char *cli_upid_of(struct atl_arena *arena, const char *json)
     return atl_arena_strndup(arena, json + 1, length - 2);
 }
 
-/* Waits for the task's end, or for more lines. Proxmox VE and older gateways refuse that, and are polled. */
+/* Waits for the task's end, or for more lines. Proxmox VE and older nodes refuse that, and are polled. */
 static enum atl_code await_status(const struct cli_transport *transport, const char *node, const char *upid,
                                   struct log *log, struct atl_buf *json, struct atl_error *err)
 {
@@ -111,7 +111,7 @@ static enum atl_code await_status(const struct cli_transport *transport, const c
     if (!log->is_polled && !transport->polls_tasks) {
         const enum atl_code code =
             transport->call(transport->self, rpc, params, log->fn != NULL ? 4 : 3, json, &errors, err);
-        if (code != ATL_E_INVALID)
+        if (code != ATL_E_INVALID && code != ATL_E_UNIMPLEMENTED)
             return code;
         log->is_polled = true;
         errors = (struct atl_errors){0};

@@ -117,6 +117,11 @@ class Released(unittest.TestCase):
                 rest.wait(rest.post(f"{path}/snapshot", snapname="refused"), LIMIT_S)
             self.testbed.atoll(node, "ct", "unlock", str(200 + node))
 
+    def test_4_new_clients_follow_a_task_of_the_old_release(self) -> None:
+        self.testbed.atoll(NEW, "ct", "stop", str(200 + OLD))
+        run_task(self.testbed.rest(NEW), OLD, f"lxc/{200 + OLD}/status/start")
+        self.assertEqual(self.get(NEW, f"/nodes/n{OLD}/lxc/{200 + OLD}/status/current")["status"], "running")
+
     def test_4_the_record_has_the_changes_of_both_releases(self) -> None:
         for node, has_user in ((OLD, False), (NEW, True)):
             self.testbed.rest(node).put(f"/nodes/n{node}/qemu/{100 + node}/config", description="recorded")

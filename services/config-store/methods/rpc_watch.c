@@ -39,7 +39,7 @@ struct config_watchers {
     size_t count;
     struct atl_timer *progress;
     struct atl_timer *patient_progress;
-    bool has_news; /* since the last progress, a file has changed that is no heartbeat */
+    bool has_news; /* a file other than a heartbeat has changed since the last progress */
     struct atl_timer *frozen_timer;
     bool frozen; /* result of the last check */
 };
