@@ -9,6 +9,7 @@ import unittest
 from typing import Any
 
 import support_path  # noqa: F401
+from support.cli import atoll_command
 from support.commands import run
 from support.deploy import guests
 from support.paths import BUILD, TOP
@@ -118,7 +119,7 @@ class Released(unittest.TestCase):
             self.testbed.atoll(node, "ct", "unlock", str(200 + node))
 
     def test_4_new_clients_follow_a_task_of_the_old_release(self) -> None:
-        self.testbed.atoll(NEW, "ct", "stop", str(200 + OLD))
+        self.testbed.exec(NEW, *atoll_command(self.testbed.node(NEW).run_dir, "ct", "stop", str(200 + OLD), build_dir=BUILD))
         run_task(self.testbed.rest(NEW), OLD, f"lxc/{200 + OLD}/status/start")
         self.assertEqual(self.get(NEW, f"/nodes/n{OLD}/lxc/{200 + OLD}/status/current")["status"], "running")
 
