@@ -49,6 +49,9 @@ class Atoll:
         if isinstance(answer, str):
             self.client.wait(self.env.name, answer)
 
+    def count_running(self) -> int:
+        return sum(row["status"] == "running" for row in self.client.call("GET", self.env.path("lxc")))
+
     def steps(self, number: int, storage: str, template: str) -> Steps:
         def step(method: str, path: str, **form: object) -> Callable[[], Any]:
             return lambda: self.client.call(method, self.env.path("lxc") + path, **form)
@@ -79,7 +82,11 @@ class Peer:
         self.daemon.call("GET", "/")
 
     def finish(self, answer: Any) -> None:
-        self.daemon.finish(answer)
+        with contextlib.suppress(lxd.Missing):  # it forgets an operation soon after its end, so start_many() counts them
+            self.daemon.finish(answer)
+
+    def count_running(self) -> int:
+        return sum(row["status"] == "Running" for row in self.daemon.call("GET", "/1.0/instances?recursion=1"))
 
     def steps(self, number: int, storage: str, template: str) -> Steps:
         def step(method: str, path: str, **body: object) -> Callable[[], Any]:
@@ -128,6 +135,8 @@ def start_many(system: Atoll | Peer, folder: str) -> dict[str, float]:
     for steps in containers:
         system.finish(steps["create"]())
     took = time_ms(system, f"{folder}/btrfs", *(steps["start"] for steps in containers))
+    if (running := system.count_running()) != MANY:
+        sys.exit(f"only {running} of {MANY} containers run")
     for name in ("stop", "delete"):
         for first in range(0, MANY, 10):
             time_ms(system, f"{folder}/btrfs", *(steps[name] for steps in containers[first:first + 10]))

@@ -20,6 +20,10 @@ class Absent(Exception):
     """LXD cannot run on this machine. The message gives the reason."""
 
 
+class Missing(Absent):
+    """The object of a request does not exist."""
+
+
 class Link(http.client.HTTPConnection):
     def __init__(self, path):
         super().__init__("lxd", timeout=600)
@@ -84,7 +88,7 @@ class Lxd:
         self.link.request(method, path, body=data, headers={"Content-Type": kind})
         answer = json.loads(self.link.getresponse().read())
         if answer["type"] == "error":
-            raise Absent(f"{method} {path}: {answer['error']}")
+            raise (Missing if answer["error_code"] == 404 else Absent)(f"{method} {path}: {answer['error']}")
         return answer
 
     def finish(self, answer):
@@ -109,6 +113,9 @@ class Lxd:
         if self.process.poll() is None:
             with contextlib.suppress(Absent, OSError, http.client.HTTPException):
                 self.link.close()
+                end = time.monotonic() + 60
+                while self.call("GET", "/1.0/operations").get("running") and time.monotonic() < end:
+                    time.sleep(0.2)  # a container that is still starting would outlive the daemon
                 for row in self.call("GET", "/1.0/instances?recursion=1"):
                     if row["status"] != "Stopped":
                         self.call("PUT", f"/1.0/instances/{row['name']}/state", {"action": "stop", "force": True})
