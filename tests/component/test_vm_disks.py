@@ -172,6 +172,17 @@ class Disks(unittest.TestCase):
         self.refused(500, "nowhere", self.rest.put, self.url(257), ide2="local:cloudinit", scsi0=SMALL, scsi1="nowhere:1")
         self.assertEqual(self.volumes(), before)
 
+    def test_a_live_move_keeps_a_raw_file_sparse(self) -> None:
+        self.create(258, virtio0="local:0.125,format=qcow2,iothread=1", freeze=1, start=1)
+        self.addCleanup(self.power, 258, "stop")
+        guest = 'qemu-io -d /machine/peripheral/ua-virtio0/virtio-backend "{} 64M 1M"'
+        self.assertFalse(self.rest.post(self.url(258, "monitor"), command=guest.format("write -P 7")))
+        self.rest.wait(self.rest.post(self.url(258, "move_disk"), disk="virtio0", storage="local", format="raw"))
+        self.assertFalse(self.rest.post(self.url(258, "monitor"), command=guest.format("discard")))  # the disk ignores it
+        path = f"{self.store}/images/258/vm-258-disk-1.raw"
+        self.assertLess(int(self.env.run("du", "-m", path).stdout.split()[0]), 32)
+        self.env.run("qemu-io", "-rU", "-f", "raw", "-c", "read -P 7 64M 1M", path)
+
     def test_a_missing_snippet_warns(self) -> None:
         self.rest.put(self.env.path("storage", "local", "snippets", "there.yaml"), text="#cloud-config")
         custom = "user=local:snippets/there.yaml,vendor=local:snippets/gone.yaml"

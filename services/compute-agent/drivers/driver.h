@@ -40,6 +40,12 @@ struct compute_volume_driver {
     /* *ret_done: 0..1, and 1 only if the mirror is ready. Errors: ATL_E_ABSENT there is no mirror. */
     enum atl_code (*mirror_progress)(void *self, uint32_t vmid, const char *target, double *ret_done,
                                      struct atl_error *err);
+    /* 0: no limit. */
+    enum atl_code (*limit_mirror)(void *self, uint32_t vmid, const char *target, uint64_t limit_bytes_s,
+                                  struct atl_error *err);
+    /* Overrides `discard` for the new volume of a mirror. The disk must detect zeros. */
+    enum atl_code (*set_mirror_discard)(void *self, uint32_t vmid, const char *target, bool is_on,
+                                        struct atl_error *err);
     /* Waits for the end. pivot: the guest continues on the new volume. */
     enum atl_code (*end_mirror)(void *self, uint32_t vmid, const char *target, bool pivot,
                                 struct atl_error *err);

@@ -28,6 +28,7 @@
 #define virSecretSetValue                    ATL_LAZY(LIBVIRT, virSecretSetValue)
 #define virDomainBlockCopy                   ATL_LAZY(LIBVIRT, virDomainBlockCopy)
 #define virDomainBlockJobAbort               ATL_LAZY(LIBVIRT, virDomainBlockJobAbort)
+#define virDomainBlockJobSetSpeed            ATL_LAZY(LIBVIRT, virDomainBlockJobSetSpeed)
 #define virDomainBlockPull                   ATL_LAZY(LIBVIRT, virDomainBlockPull)
 #define virDomainGetUUIDString               ATL_LAZY(LIBVIRT, virDomainGetUUIDString)
 #define virDomainBlockCommit                 ATL_LAZY(LIBVIRT, virDomainBlockCommit)

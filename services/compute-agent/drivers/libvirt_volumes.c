@@ -59,6 +59,42 @@ static enum atl_code libvirt_mirror(void *self, uint32_t vmid, const struct comp
     return ATL_OK;
 }
 
+static enum atl_code libvirt_limit_mirror(void *self, uint32_t vmid, const char *target,
+                                          uint64_t limit_bytes_s, struct atl_error *err)
+{
+    ATL_CLEANUP(free_domain) virDomainPtr domain = NULL;
+    ATL_TRY(compute_libvirt_find(self, vmid, &domain, err));
+    if (virDomainBlockJobSetSpeed(domain, target, limit_bytes_s, VIR_DOMAIN_BLOCK_JOB_SPEED_BANDWIDTH_BYTES) <
+        0)
+        return compute_libvirt_fail(err, "cannot set the speed of the mirror");
+    return ATL_OK;
+}
+
+/* libvirt has no call for this. Unlike blockdev-reopen, the command of qemu-io keeps the other options. */
+static enum atl_code libvirt_set_mirror_discard(void *self, uint32_t vmid, const char *target, bool is_on,
+                                                struct atl_error *err)
+{
+    /* The highest node that exists has the option. libvirt 10 omits the format node of a raw image. */
+    static const char *const nodes[] = {"format", "slice-sto", "storage"};
+    const char *options = is_on ? "discard=unmap,detect-zeroes=unmap" : "discard=ignore,detect-zeroes=on";
+    ATL_CLEANUP(free_domain) virDomainPtr domain = NULL;
+    ATL_TRY(compute_libvirt_find(self, vmid, &domain, err));
+    ATL_FREE_AT_EXIT char *xml = virDomainGetXMLDesc(domain, 0);
+    if (xml == NULL)
+        return compute_libvirt_fail(err, "cannot read the domain");
+    const unsigned long index = compute_domain_mirror_index(xml, target);
+    for (size_t i = 0; index != 0 && i < ATL_COUNT(nodes); i++) {
+        ATL_FREE_AT_EXIT char *answer = NULL;
+        ATL_FREE_AT_EXIT char *command =
+            atl_format("qemu-io libvirt-%lu-%s \"reopen -o %s\"", index, nodes[i], options);
+        if (virDomainQemuMonitorCommand(domain, command, &answer, VIR_DOMAIN_QEMU_MONITOR_COMMAND_HMP) < 0)
+            return compute_libvirt_fail(err, "cannot reopen the new volume");
+        if (answer[0] == '\0')
+            return ATL_OK;
+    }
+    return atl_fail(err, ATL_E_IO, NULL, "QEMU cannot reopen the new volume");
+}
+
 static bool is_active(virDomainPtr domain)
 {
     int state = VIR_DOMAIN_NOSTATE;
@@ -198,6 +234,8 @@ const struct compute_volume_driver compute_libvirt_volumes = {
     .restore = libvirt_restore,
     .mirror = libvirt_mirror,
     .mirror_progress = libvirt_mirror_progress,
+    .limit_mirror = libvirt_limit_mirror,
+    .set_mirror_discard = libvirt_set_mirror_discard,
     .end_mirror = libvirt_end_mirror,
     .pull = libvirt_pull,
     .live_domain = libvirt_live_domain,

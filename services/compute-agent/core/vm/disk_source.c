@@ -1,6 +1,7 @@
 /* Tells libvirt where the data of a disk is. */
 #include "core/vm/disk_source.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "core/vm/disks.h"
@@ -114,7 +115,7 @@ bool compute_domain_names_volume(const char *xml, const char *volid, const char 
     return compute_domain_names_path(xml, path);
 }
 
-/* --- for migrations --- */
+/* --- for migrations and mirrors --- */
 
 /* Replaces the value of the first attribute `type` after `at`. Returns the rest of the text. */
 static const char *copy_with_type(const char *from, const char *at, const char *type, struct atl_buf *out)
@@ -132,6 +133,16 @@ static const char *find_disk(const char *xml, const char *alias)
          disk = strstr(disk + 1, "<disk type='"))
         found = disk;
     return found;
+}
+
+unsigned long compute_domain_mirror_index(const char *xml, const char *target)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *end = strstr(xml, atl_arena_format(&arena, "<target dev='%s'", target));
+    const char *disk = end != NULL ? find_disk(xml, end) : NULL;
+    const char *mirror = disk != NULL ? strstr(disk, "<mirror ") : NULL;
+    const char *index = mirror != NULL ? strstr(mirror, " index='") : NULL;
+    return index != NULL && index < end ? strtoul(index + strlen(" index='"), NULL, 10) : 0;
 }
 
 bool compute_domain_has_source(const char *xml, const struct compute_volume *volume, struct atl_arena *arena)

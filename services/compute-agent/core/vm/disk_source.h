@@ -25,6 +25,9 @@ char *compute_disk_secret_usage(const char *volid, struct atl_arena *arena);
 /* Does a disk of the domain have this volume, as a file, a device or a network source? */
 bool compute_domain_names_volume(const char *xml, const char *volid, const char *path);
 
+/* Returns libvirt's number for the new volume of the disk's mirror, or 0. target: such as "sda". */
+unsigned long compute_domain_mirror_index(const char *xml, const char *target);
+
 /* Does the disk with the volume's drive name reach its data as this node would: by that path, or the network?
  */
 bool compute_domain_has_source(const char *xml, const struct compute_volume *volume, struct atl_arena *arena);

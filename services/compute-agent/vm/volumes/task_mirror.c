@@ -5,6 +5,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/vm/disk_source.h"
 #include "pure/foreign.h"
+#include "pure/text.h"
 #include "task/wait.h"
 #include "vm/volumes/operation.h"
 
@@ -35,6 +36,31 @@ static enum atl_code prepare_target(struct compute_vm_task *worker, const char *
     return compute_vm_prepare_volume(worker, &request, true, volume, err);
 }
 
+static bool ignores_discard(const struct compute_disk *disk)
+{
+    return disk->drive != NULL && !atl_text_is(disk->drive->discard, "on");
+}
+
+/*
+ * The new volume inherits `discard` from the disk. Without it, QEMU would allocate each hole of a raw image.
+ * So the mirror starts with the lowest speed, and goes on when the volume accepts discards.
+ */
+static enum atl_code start_sparse_mirror(struct compute_vm_task *worker, const char *drive,
+                                         const struct compute_mirror *mirror, struct atl_error *err)
+{
+    const struct compute_volume_driver *driver = worker->driver->volumes;
+    struct compute_mirror slow = *mirror;
+    struct atl_error cause = {0};
+    slow.limit_bytes_s = 1;
+    ATL_TRY(driver->mirror(worker->hypervisor, worker->spec->vmid, &slow, err));
+    worker->has_sparse_mirror = driver->set_mirror_discard(worker->hypervisor, worker->spec->vmid,
+                                                           mirror->target, true, &cause) == ATL_OK;
+    if (!worker->has_sparse_mirror)
+        atl_task_warn(worker->task, "%s: the copy takes the disk's full size: %s", drive, cause.text);
+    return driver->limit_mirror(worker->hypervisor, worker->spec->vmid, mirror->target, mirror->limit_bytes_s,
+                                err);
+}
+
 enum atl_code compute_vm_start_mirror(struct compute_vm_task *worker, const struct compute_disk *disk,
                                       const Atoll__Storage__V1__CopyVolumeRequest *request,
                                       const char **ret_volid, struct atl_error *err)
@@ -50,15 +76,10 @@ enum atl_code compute_vm_start_mirror(struct compute_vm_task *worker, const stru
     pb_storage_alloc_request_set_format_is_wish(&alloc, request->format == NULL);
     pb_storage_alloc_request_set_may_be_dirty(&alloc, true); /* QEMU writes the zeros too */
 
-    /* Without discard, QEMU writes the zeroes of the whole disk into a raw image. */
-    bool fills = strcmp(alloc.format, "raw") == 0 && disk->drive != NULL &&
-                 (disk->drive->discard == NULL || strcmp(disk->drive->discard, "on") != 0);
-    if (fills)
-        atl_task_log(worker->task,
-                     "%s: the copy takes the disk's full size; discard=on or qcow2 keep it sparse",
-                     disk->name);
-    ATL_TRY(
-        compute_vm_alloc_volume(worker, &alloc, fills ? info->size_bytes : info->used_bytes, ret_volid, err));
+    /* A device, or a file system that cannot punch holes, gets the zeros of the whole disk. */
+    const bool may_fill = atl_text_is(alloc.format, "raw") && ignores_discard(disk);
+    ATL_TRY(compute_vm_alloc_volume(worker, &alloc, may_fill ? info->size_bytes : info->used_bytes, ret_volid,
+                                    err));
 
     struct compute_volume volume = {0};
     ATL_TRY(prepare_target(worker, *ret_volid, request->vmid, &volume, err));
@@ -69,6 +90,12 @@ enum atl_code compute_vm_start_mirror(struct compute_vm_task *worker, const stru
                                           .volume = &volume,
                                           .limit_bytes_s = request->bwlimit_kib_s * 1024};
     atl_task_log(worker->task, "%s: mirroring '%s' to '%s'", disk->name, disk->volid, *ret_volid);
+    if (atl_text_is(volume.format, "raw") && !volume.block && ignores_discard(disk) &&
+        (!disk->drive->has_detect_zeroes || disk->drive->detect_zeroes)) {
+        ATL_TRY(compute_vm_volume_info(worker, *ret_volid, &info, err));
+        if (volume.network != NULL || info->used_bytes < info->size_bytes) /* else it is preallocated */
+            return start_sparse_mirror(worker, disk->name, &mirror, err);
+    }
     return worker->driver->volumes->mirror(worker->hypervisor, worker->spec->vmid, &mirror, err);
 }
 
@@ -97,6 +124,9 @@ enum atl_code compute_vm_end_mirror(struct compute_vm_task *worker, const char *
     struct atl_wait wait = atl_wait_tries(100, poll_period);
     struct atl_error error = {0};
     const char *target = target_of(worker, drive);
+    if (pivot && worker->has_sparse_mirror)
+        ATL_TRY(worker->driver->volumes->set_mirror_discard(worker->hypervisor, worker->spec->vmid, target,
+                                                            false, err));
     do {
         if (worker->driver->volumes->end_mirror(worker->hypervisor, worker->spec->vmid, target, pivot,
                                                 &error) == ATL_OK)
