@@ -38,8 +38,7 @@ AFTER = {"compute-agent": ["libvirtd.service", "lxcfs.service"], "storage-agent"
          "sdn-agent": ["atoll-network-apply.service"], "ha-crm": ["atoll-config-store.service", *QUORUM],
          "config-fs": ["atoll-config-store.service"],
          "ha-lrm": ["atoll-config-store.service", "atoll-ha-crm.service", "atoll-watchdog.service", *QUORUM]}
-# Sandbox settings of the units. compute-agent and storage-worker must mount and create devices. A setuid helper
-# (config-store's, for PAM) works only without NoNewPrivileges, which most of these settings imply.
+# Sandbox settings of the units. compute-agent and storage-worker must mount and create devices.
 HARDENING = ["NoNewPrivileges=yes", "ProtectSystem=strict", "ProtectHome=yes", "PrivateTmp=yes", "PrivateDevices=yes",
              "ProtectKernelTunables=yes", "ProtectKernelModules=yes", "ProtectKernelLogs=yes", "ProtectControlGroups=yes",
              "ProtectClock=yes", "ProtectHostname=yes", "RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK",
@@ -54,7 +53,9 @@ def without(*prefixes):
 SANDBOX = {
     "api-gateway": [*HARDENING, f"ReadWritePaths={RUN} {STATE}/gateway {STATE}/tasks"],
     "site-agent": [*HARDENING, f"ReadWritePaths={RUN}"],
-    "config-store": ["ProtectSystem=yes", "ProtectHome=yes", "PrivateTmp=yes"],
+    # Its setuid helper runs the host's PAM modules, and changes passwords in /etc. setpriv drops this capability.
+    "config-store": [*without("NoNewPrivileges", "ProtectSystem", "ProtectHostname", "MemoryDeny"), "ProtectSystem=yes",
+                     "SystemCallErrorNumber=EPERM", "CapabilityBoundingSet=CAP_SETPCAP"],
     # The host must see its mount, so it has no setting that makes a mount namespace. setpriv drops these capabilities.
     "config-fs": [*without("Protect", "Private", "RestrictAddressFamilies"), "SystemCallFilter=@mount",
                   "RestrictAddressFamilies=AF_UNIX", "CapabilityBoundingSet=CAP_SYS_ADMIN CAP_SETUID CAP_SETGID CAP_SETPCAP"],
@@ -88,6 +89,9 @@ COROSYNC_SANDBOX = [*without("RestrictRealtime", "ProtectControlGroups", "System
                     "CapabilityBoundingSet=CAP_SYS_NICE CAP_SYS_RESOURCE CAP_IPC_LOCK CAP_NET_ADMIN CAP_CHOWN CAP_FOWNER "
                     "CAP_DAC_OVERRIDE", f"ReadWritePaths=/run /dev/shm {STATE}/config-store -/var/lib/corosync"]
 
+# For scripts that need root only to reach the sockets and files of the services.
+SCRIPT_SANDBOX = [*without("PrivateTmp"), "SystemCallErrorNumber=EPERM", "CapabilityBoundingSet=CAP_DAC_OVERRIDE"]
+
 
 def starts_as_root(service: layout.Service) -> bool:
     return service.user == "root" or service.name == "config-fs"
@@ -95,6 +99,9 @@ def starts_as_root(service: layout.Service) -> bool:
 
 def launcher(service: layout.Service, libexec: str) -> str:
     """Returns the words before a service's program. config-fs mounts its folder before it becomes its user."""
+    if service.name in supervisor.HELPERS:
+        # If systemd 252 changed the user, the sandbox would imply NoNewPrivileges, which disables a setuid helper.
+        return "!/usr/bin/" + " ".join([*supervisor.privileges(service), ""])
     if service.name != "config-fs":
         return ""
     return " ".join([f"{libexec}/atoll-config-mount", layout.ETC_PVE, *supervisor.privileges(service), ""])
@@ -152,6 +159,8 @@ def unit(service, libexec, share, associate=False):
               f"{'--associate ' if associate else ''}${own_options(service)}",
               "Restart=always", "RestartSec=200ms", "WatchdogSec=30s",
               f"TimeoutStopSec={supervisor.stop_timeout(service.name)}s", "LimitNOFILE=65536", "LimitCORE=0"]
+    if launcher(service, libexec):
+        lines.append(f"SyslogIdentifier=atoll-{service.name}")
     if service.name == "config-fs":
         lines.append(f"ExecStopPost={libexec}/atoll-config-mount --clean {layout.ETC_PVE}")
     if not starts_as_root(service):
@@ -194,7 +203,8 @@ def witness(libexec):
 def guests_unit(description: str, order: list[str], stop: str) -> list[str]:
     after = f"After={service_units()} atoll-etcd.service atoll-corosync.service libvirtd.service virt-guest-shutdown.target"
     return ["[Unit]", f"Description=Atoll: {description}", after, *order, "", "[Service]", "Type=oneshot",
-            "RemainAfterExit=yes", f"ExecStop=-{stop}", "TimeoutStopSec=600s", ""]
+            "RemainAfterExit=yes", f"ExecStop=-{stop}", "TimeoutStopSec=600s", *SCRIPT_SANDBOX,
+            f"ReadWritePaths=-{RUN}", ""]
 
 
 def guests(libexec):
@@ -216,7 +226,7 @@ def node_name(libexec):
     return "\n".join(["[Unit]", "Description=Atoll: name of this node", "Documentation=man:atoll-node-name(8)",
                       "After=network.target systemd-tmpfiles-setup.service", "PartOf=atoll.target", "", "[Service]",
                       "Type=oneshot", "RemainAfterExit=yes", f"EnvironmentFile=-{SETTINGS}", f"ExecStart={program} keep",
-                      "TimeoutStartSec=90s", ""])
+                      "TimeoutStartSec=90s", *SCRIPT_SANDBOX, "PrivateTmp=yes", f"ReadWritePaths={STATE}", ""])
 
 
 def network_restore(libexec: str) -> str:

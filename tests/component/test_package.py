@@ -50,7 +50,7 @@ class Installation(unittest.TestCase):
                 unit = text.read()
             self.assertIn("Type=notify", unit)
             self.assertIn("WatchdogSec=", unit)
-            program = re.search(r"^ExecStart=(\S+)", unit, re.M)[1]
+            program = re.search(r"^ExecStart=(?:!/usr/bin/setpriv [^/]+)?(\S+)", unit, re.M)[1]
             self.assertTrue(os.access(self.root + program, os.X_OK), program)
             if service.user != "root":
                 self.assertRegex(unit, f"User={service.user}\n|setpriv --reuid={service.user} ")
@@ -75,7 +75,7 @@ class Installation(unittest.TestCase):
                               ("[Service]\nType=oneshot\nExecStart=/usr/bin/atoll --version\n"
                                if name.endswith(".service") else "[Socket]\nListenStream=/run/x\nService=libvirtd.service\n"
                                if name.endswith(".socket") else ""))
-        for program in ("usr/bin/etcd", "usr/sbin/corosync", "usr/sbin/nft"):
+        for program in ("usr/bin/etcd", "usr/bin/setpriv", "usr/sbin/corosync", "usr/sbin/nft"):
             os.makedirs(os.path.dirname(self.path(program)), exist_ok=True)
             shutil.copy("/bin/true", self.path(program))
         done = subprocess.run(["systemd-analyze", "verify", "--man=no", f"--root={self.root}",
