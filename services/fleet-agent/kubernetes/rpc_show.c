@@ -71,10 +71,12 @@ static const char *judge_cluster(const struct fleet_kube *kube, Atoll__Kubernete
         return "degraded";
     }
     row->problem = row->problem ?: kube->health->problem ?: find_shared_host(kube);
-    if (!is_settled)
-        return kube->health->n_nodes == 0 ? "creating" : "scaling";
+    if (!is_settled && kube->health->n_nodes == 0)
+        return "creating";
     if (kube->health->etcd_members == 0)
         return "unknown";
+    if (!is_settled)
+        return "scaling";
     return row->ready == kube->member_count && row->problem == NULL ? "healthy" : "degraded";
 }
 
