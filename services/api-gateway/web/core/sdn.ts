@@ -107,6 +107,13 @@ function blockOf(cidr: string): { first: number; size: number } | undefined {
     return { first: address - (address % size), size };
 }
 
+/** Judges only IPv4. A single address always has its gateway outside, so it does not count. */
+export function isOutsideNetwork(address: string, cidr: string): boolean {
+    const [own, block] = [blockOf(`${address.trim()}/32`), blockOf(cidr)];
+    if (!own || !block || block.size === 1) return false;
+    return own.first < block.first || own.first >= block.first + block.size;
+}
+
 /** Proposes the first address as the gateway, and the upper half for DHCP. Only IPv4 gets a proposal. */
 export function proposeAddresses(cidr: string): { gateway: string; range: string } | undefined {
     const block = blockOf(cidr);

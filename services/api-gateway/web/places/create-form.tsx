@@ -13,6 +13,7 @@ import { isFolderType } from '../core/guest-config';
 import { refusedSettings } from '../core/interfaces';
 import { furtherDisks, furtherInterfaces, readRows } from '../core/launch';
 import { isOn, type Values } from '../core/schema';
+import { isOutsideNetwork } from '../core/sdn';
 import type { Option } from '../core/choice';
 import { bridgeChoices, readBridges, storageChoices, volumeChoice } from '../forms/choices';
 import { runChange } from '../forms/data';
@@ -285,6 +286,7 @@ function notesOf(facts: Facts, values: Values, set: FormState['set']): (FormNote
                 text: t('needsIso'),
                 cure: upload(t('uploadIso'), 'iso'),
             },
+        isOutsideNetwork(values.gateway ?? '', values.address ?? '') && { text: t('foreignGateway') },
         isWindows(values) && driverNote(facts, values),
         isPrivileged ? privilegedNote(set) : !about.startsWith('preset ') && { tone: 'info', text: about },
     ];
@@ -349,13 +351,14 @@ function textsOf(facts: Facts): Pick<FormSpec, 'labels' | 'help' | 'effective'> 
             efidisk0: t('firmwareVolumeHelp'),
             tpmstate0: t('firmwareVolumeHelp'),
         },
-        effective: {
+        effective: (values) => ({
+            scsihw: implied(facts, values).scsihw,
             vlan: t('noVlan'),
             address: 'DHCP',
             pool: t('noPool'),
             ...(imageKind === 'iso' && { image: t('noMedium'), drivers: t('noMedium') }),
             ...(kind === 'ct' && fromImage),
-        },
+        }),
     };
 }
 

@@ -92,11 +92,14 @@ export function impliedValues(kind: GuestKind, preview: Values | undefined, { os
     return Object.fromEntries(Object.entries(all).filter(([name]) => hasInput(name)));
 }
 
-/** The node applies the preset, so the request has only what differs. An emptied input means the API's default. */
+/**
+ * The node applies the preset, so the request has only what differs. An emptied input means the API's default.
+ * The API's controller is too old for a new VM, so the default of scsihw is the preset's.
+ */
 export function withoutImplied(kind: GuestKind, implied: Values, values: Values): Values {
     const { fields } = schemaOf(launchMethod(kind));
     const differences = Object.entries(implied).map(([name, value]) => {
-        const wanted = values[name] || toText(fields[name].default);
+        const wanted = values[name] || (name === 'scsihw' ? value : toText(fields[name].default));
         return [name, wanted === value ? '' : wanted];
     });
     return { ...values, ...Object.fromEntries(differences) };

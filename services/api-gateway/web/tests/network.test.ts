@@ -2,7 +2,7 @@
 import { freeName, freePorts, movedAddresses, portsOf, refusedSettings } from '../core/interfaces';
 import { allowsBelow } from '../core/rights';
 import type { Values } from '../core/schema';
-import { freeAddress, freeNetwork, proposeAddresses, valuesOfEntry } from '../core/sdn';
+import { freeAddress, freeNetwork, isOutsideNetwork, proposeAddresses, valuesOfEntry } from '../core/sdn';
 import { bandsOf, narrowBands, plugsOf } from '../core/topology';
 import { equal, test } from './check';
 
@@ -33,6 +33,14 @@ test('a subnet gets its first address as the gateway and its upper half for DHCP
         range: 'start-address=192.168.5.0,end-address=192.168.5.254',
     });
     equal(['fd00::/64', '10.0.0.0/31', '10.0.0.256/24', '10.0.0.0/33'].filter(proposeAddresses), []);
+});
+
+test('a gateway outside the network of an address is noticed', () => {
+    const networks = ['10.0.0.9/24', '10.0.0.9/23', '10.0.2.9/24', '10.0.0.9/32', 'dhcp'];
+    equal(
+        networks.filter((cidr) => isOutsideNetwork('10.0.1.0', cidr)),
+        ['10.0.0.9/24', '10.0.2.9/24'],
+    );
 });
 
 test('a proposed network or address is not in use', () => {
