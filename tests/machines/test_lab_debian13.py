@@ -7,7 +7,7 @@ import unittest
 
 import support_path  # noqa: F401
 from support.deploy import guests
-from support.lab import Lab
+from support.lab import Lab, change_pam_password
 from support.lab_machine import Machine
 from support.wait import wait_for_api
 
@@ -103,6 +103,15 @@ class Confined(unittest.TestCase):
         self.first.run(f"rm {RULES}; qm start {COPY}", timeout=LIMIT_S)
         self.assertNotEqual(self.first.agent.run(f"vzdump {COPY} --storage local", timeout=LIMIT_S)[0], 0)
         self.assertNotEqual(denials(self.first), [])
+
+    def test_8_a_live_move_keeps_a_raw_file_sparse(self) -> None:
+        """The libvirt of Debian 13 gives a raw image other block nodes."""
+        self.first.run(f"qm set {COPY} --virtio2 local:0.0625,format=qcow2 && qm disk move {COPY} virtio2 local --format raw",
+                       timeout=LIMIT_S)
+        self.assertLess(int(self.first.run(f"du -m {IMAGES}/{COPY}/*-disk-3.raw").split()[0]), 32)
+
+    def test_9_the_sandbox_allows_pam(self) -> None:
+        change_pam_password(self.first)
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ import unittest
 
 import support_path  # noqa: F401
 from support.deploy import guests
-from support.lab import UNITS, Lab
+from support.lab import UNITS, Lab, change_pam_password
 from support.paths import TOP, binary
 from support.skips import require_root
 
@@ -103,6 +103,11 @@ class Quickstart(unittest.TestCase):
     def test_6_up_once_more(self):
         out = self.quickstart()
         self.assertRegex(out, rf"{guests.VM} +qemu +demo-vm +running +10\.")
+
+    def test_7_the_sandboxes_allow_pam_and_the_shutdown_of_guests(self) -> None:
+        change_pam_password(self.machine)
+        self.machine.run("systemctl stop atoll-guests", timeout=900)
+        self.assertEqual(self.machine.run(f"qm status {guests.VM}; pct status {guests.CT}"), "status: stopped\n" * 2)
 
 
 if __name__ == "__main__":

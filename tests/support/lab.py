@@ -29,6 +29,15 @@ def all_active(*units: str) -> str:
     return f"test $(systemctl is-active {' '.join(units)} | grep -cx active) = {len(units)}"
 
 
+def change_pam_password(machine: Machine) -> None:
+    """Logs in before and afterwards. Raises ApiError if the unit of config-store hinders its setuid helper."""
+    machine.run("useradd ann && chpasswd && pveum user add ann@pam", text_in="ann:the first one\n", timeout=600)
+    rest = Rest(f"https://127.0.0.1:{machine.port}", timeout=300)
+    rest.login("ann@pam", "the first one")
+    rest.put("/access/password", userid="ann@pam", password="another password", **{"confirmation-password": "the first one"})
+    rest.login("ann@pam", "another password")
+
+
 class Lab:
     IMAGE = lab_image.FULL
     IS_PREINSTALLED = True  # otherwise the machines boot without Atoll, and install() follows the manual
