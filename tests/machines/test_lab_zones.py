@@ -7,6 +7,7 @@ from typing import Any, cast
 
 import support_path  # noqa: F401
 from support.lab import Lab
+from support.rest import TaskError
 from support.skips import require_root
 from support.wait import wait_for
 
@@ -27,7 +28,7 @@ def setUpModule() -> None:
     global lab
     lab = Lab(f"lab{os.getpid()}", os.environ.get("ATL_LAB_BUILD_DIR"))
     unittest.addModuleCleanup(lab.down)
-    lab.up(2)
+    lab.up(2, slow_clocks=True)
 
 
 def shell(machine: int, script: str) -> str:
@@ -42,7 +43,11 @@ def create(machines: tuple[int, ...], path: str, /, **params: Any) -> None:
 def apply(*machines: int) -> None:
     tasks = [(rest, rest.put("/cluster/sdn")) for rest in (lab.rest(lab.machine(machine)) for machine in machines)]
     for rest, upid in tasks:
-        rest.wait(upid, 400)
+        try:
+            rest.wait(upid, 400 / Lab.SLOW_CLOCK)
+        except TaskError:
+            print(*(shell(machine, "journalctl --unit frr --lines 60") for machine in machines), flush=True)
+            raise
 
 
 def add_guest(machine: int, name: str, vnet: str, address: str, gateway: str = "") -> None:
@@ -115,7 +120,7 @@ class Zones(unittest.TestCase):
             self.assertTrue(reaches(machine, name, f"10.50.{number}.1"))
         for machine, name, address in ((1, "near", "10.50.102.9"), (2, "away", "198.51.100.2"), (2, "other", "198.51.100.2"),
                                        (1, "near", "198.51.100.2")):
-            wait_for(f"an answer from {address} in {name}", 120, lambda: reaches(machine, name, address))
+            wait_for(f"an answer from {address} in {name}", 120 / Lab.SLOW_CLOCK, lambda: reaches(machine, name, address))
         self.assertFalse(reaches(1, "near", "10.50.201.9") or reaches(2, "other", "10.50.102.9"))
         rest = lab.rest(lab.machine(2))
         self.assertIn("0.0.0.0/0", [row["ip"] for row in rest.get("/nodes/l2/sdn/zones/red/ip-vrf")])
