@@ -105,6 +105,22 @@ class Rbd(unittest.TestCase):
         self.ceph.run("rbd", "export", "small/vm-120-disk-0", f"{self.env.folder}/small.raw")
         self.assertEqual(digest, hashlib.md5(Path(self.env.folder, "small.raw").read_bytes()[:8 << 20]).hexdigest())
 
+    def test_a_busy_disk_stays_thin_in_live_moves(self) -> None:
+        def run(script: str) -> int:
+            return int(self.do("post", "qemu", 140, "agent", "exec", command=["/bin/sh", "-c", script])["pid"])
+        self.add_storage("thin", **self.ceph.add_pool("thin"))
+        self.env.make_vm(140, virtio1="local:0.125,format=qcow2,iothread=1")
+        self.addCleanup(self.do, "post", "qemu", 140, "status", "stop")
+        self.env.wait_for_agent(140, 300)
+        pid = run("""cd /dev; until [ -e end ]; do head -c 65536 urandom >data; dd if=data of=vdb bs=64k oflag=direct
+                  dd if=vdb bs=64k count=1 iflag=direct | cmp - data || exit; sleep 0.1; done 2>null; echo whole""")
+        for storage in ("thin", "local", "thin"):
+            self.do("post", "qemu", 140, "move_disk", disk="virtio1", storage=storage, format="raw", delete=1)
+        run("touch /dev/end")
+        self.assertEqual(wait_for("the writer", 120, lambda: self.do("get", "qemu", 140, "agent", "exec-status", pid=pid).get(
+            "out-data"), 0.5), "whole\n")
+        self.assertLess(self.rbd("du", "--pool=thin")["total_used_size"], 32 << 20)
+
     def test_stopped_guests_can_leave_a_full_pool(self) -> None:
         def is_full() -> bool:
             return "full_quota" in self.ceph.run("ceph", "osd", "pool", "ls", "detail")
