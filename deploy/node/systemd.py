@@ -14,7 +14,7 @@ from supervisor import wait_until
 
 SETTINGS = "/etc/default/atoll"
 OURS = "# Written by deploy/quickstart."
-UNITS = ["atoll-" + service.name for service in layout.SERVICES]
+UNITS = ["atoll-" + service.name for service in layout.RESIDENT]
 # Other units that the package starts. down() stops them unless they were running before.
 LIBVIRT = ["libvirtd.service", "libvirtd.socket", "libvirtd-ro.socket", "libvirtd-admin.socket", "virtlogd.service",
            "virtlogd.socket", "virtlockd.socket", "virtlockd-admin.socket", "virtlogd-admin.socket"]
@@ -96,7 +96,7 @@ class SystemdNode(Node):
         return rows
 
     def service_names(self):
-        return UNITS + active(["atoll-" + name for name in daemons.NAMES])
+        return UNITS + active(["atoll-" + name for name in (*daemons.NAMES, *layout.ON_DEMAND)])
 
     def log_tail(self, name, lines=8):
         done = subprocess.run(["journalctl", "-u", name, "-n", str(lines), "--no-pager", "-o", "cat"], capture_output=True,
