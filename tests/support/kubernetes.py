@@ -46,7 +46,7 @@ def base_layer() -> Files:
 
 def content_of(name: str, version: str) -> tuple[Files, list[str]]:
     """The files and the entry point of an image."""
-    if name == "pause":  # before an upgrade, kubeadm runs it with -v and waits for its end
+    if name == "pause":  # before an upgrade, a job runs it with -v
         return {"www": None}, ["/bin/sh", "-c", '[ "$1" = -v ] || exec /bin/busybox sleep 1000d', "sh"]
     if name == "etcd":
         return {"etcd": Path(debian.unpack(13, "etcd-server"), "usr/bin/etcd").read_bytes(), "bin/etcd": ETCD}, []

@@ -13,6 +13,7 @@ patches=/etc/kubernetes/patches
 
 put() { mkdir -p "${1%/*}" && cat >"$1"; }
 fetch() { curl --fail --silent --show-error --location --retry 3 --speed-limit 1 --speed-time 120 "$@"; }
+pause_image() { kubeadm config images list --kubernetes-version "$VERSION" | grep /pause:; }
 
 etcd() {
     etcdctl --endpoints "${endpoint:-https://127.0.0.1:2379}" --dial-timeout 15s --command-timeout 15s \
@@ -78,7 +79,7 @@ step_install() {
     put /etc/containerd/config.toml <<END
 version = 2
 [plugins."io.containerd.grpc.v1.cri"]
-sandbox_image = "$(kubeadm config images list --kubernetes-version "$VERSION" | grep /pause:)"
+sandbox_image = "$(pause_image)"
 cni.bin_dir = "/opt/cni/bin"
 registry.config_path = "/etc/containerd/certs.d"
 [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
@@ -293,13 +294,33 @@ step_fetch() {
 
 step_save() { etcd --command-timeout 10m snapshot save "$state/etcd-before-$VERSION.db"; }
 
+# Replaces kubeadm's check CreateJob, whose fixed limit of 15 s is too short for a busy node.
+check_that_a_job_runs() {
+    local job=(--namespace kube-system job atoll-upgrade-check)
+    retry kubectl delete "${job[@]}" --ignore-not-found
+    kubectl create -f - <<END
+apiVersion: batch/v1
+kind: Job
+metadata: {name: atoll-upgrade-check, namespace: kube-system}
+spec:
+  ttlSecondsAfterFinished: 600
+  template:
+    spec:
+      restartPolicy: Never
+      tolerations: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]
+      containers: [{name: check, image: "$(pause_image)", args: [-v]}]
+END
+    kubectl wait "${job[@]}" --for condition=Complete --timeout 5m
+}
+
 # ACTION is apply on the first control node, and node on all others.
 step_upgrade() {
     [ ! -e "$state/upgraded-$VERSION" ] || return 0
     step_fetch
+    [ "$ACTION" = node ] || check_that_a_job_runs
     put $state/upgrade.yaml <<END
 $(begin_config UpgradeConfiguration)
-apply: {kubernetesVersion: v$VERSION, patches: {directory: $patches}}
+apply: {kubernetesVersion: v$VERSION, patches: {directory: $patches}, ignorePreflightErrors: [CreateJob]}
 node: {patches: {directory: $patches}}
 END
     env -u KUBECONFIG kubeadm upgrade "$ACTION" --config $state/upgrade.yaml <<<y

@@ -93,6 +93,7 @@ static void texts_cannot_leave_their_quotes_or_their_line(ATL_UNUSED void **stat
     fleet_kube_add_variable(&script, "PERSON", "o'hara$HOME");
     assert_string_equal(script.data, "PERSON='o'\\''hara$HOME'\n");
     assert_string_equal(fleet_kube_last_lines("one\ntwo\n\nth\033ree\n", 12, &arena), "two | th ree");
+    assert_string_equal(fleet_kube_last_lines("connection was refused", 14, &arena), "was refused");
 }
 
 static void only_the_volumes_of_other_ids_are_foreign(ATL_UNUSED void **state)

@@ -24,9 +24,11 @@ const char *fleet_kube_last_lines(const char *output, size_t limit, struct atl_a
         else if (output[1] != '\n' && output[1] != '\0')
             atl_buf_text(&line, " | ");
     }
-    return line.length == 0
-               ? ""
-               : atl_arena_strdup(arena, line.data + (line.length > limit ? line.length - limit : 0));
+    if (line.length <= limit)
+        return line.length == 0 ? "" : atl_arena_strdup(arena, line.data);
+    const char *cut = line.data + line.length - limit;
+    const char *space = strchr(cut - 1, ' ');
+    return atl_arena_strdup(arena, space != NULL && space[1] != '\0' ? space + 1 : cut);
 }
 
 const char *fleet_kube_foreign_drives(json_object *config, uint32_t vmid, struct atl_arena *arena)
