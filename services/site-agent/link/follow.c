@@ -2,6 +2,7 @@
 #include "io/log.h"
 #include "io/wait.h"
 #include "link/link.h"
+#include "pure/backoff.h"
 #include "pure/text.h"
 #include "pure/url.h"
 
@@ -9,6 +10,7 @@
 #define EVENT_PAUSE    (500 * ATL_MS) /* one pass serves all events of this time */
 #define FULL_PERIOD    ATL_MINUTE
 #define UPDATES_PERIOD (30 * ATL_MINUTE)
+#define FIRST_RECOUNT  (15 * ATL_SECOND)
 
 struct follower {
     struct site_link *link;
@@ -22,7 +24,8 @@ struct follower {
     /* Each pass asks one node for its updates, because that is slow. */
     json_object *counted; /* NULL: no count is in progress */
     atl_ns updates_at;
-    int64_t apt_ended; /* the end of the newest task of apt, by the site's clock */
+    atl_ns recount_pause; /* 0: the last count had no error */
+    int64_t apt_ended;    /* the end of the newest task of apt, by the site's clock */
 };
 
 static void publish_list(struct follower *follower, enum site_list list)
@@ -99,6 +102,18 @@ static void notice_apt_tasks(struct follower *follower)
     }
 }
 
+/* A node that was busy or restarting must not show its error for a whole period. */
+static void plan_recount(struct follower *follower)
+{
+    bool has_error = false;
+    for (size_t i = 0; i < atl_json_length(follower->counted); i++)
+        has_error |= atl_json_get(atl_json_at(follower->counted, i), "error") != NULL;
+    follower->recount_pause =
+        has_error ? atl_backoff_next(follower->recount_pause, FIRST_RECOUNT, UPDATES_PERIOD) : 0;
+    if (has_error && follower->updates_at != 0)
+        follower->updates_at = atl_clock_monotonic() + follower->recount_pause;
+}
+
 static void continue_count(struct follower *follower)
 {
     notice_apt_tasks(follower);
@@ -115,6 +130,7 @@ static void continue_count(struct follower *follower)
                                     count_updates(follower->link, atl_json_text(node, "node")));
     if (find_uncounted_node(follower) != NULL)
         return;
+    plan_recount(follower);
     (void)json_object_put(follower->lists[SITE_UPDATES]);
     follower->lists[SITE_UPDATES] = ATL_STEAL(follower->counted);
     publish_list(follower, SITE_UPDATES);
