@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Guests that write all the time move between the site n2 and the cluster of n1 and n3. Each verb is killed at each step."""
 import os
+import signal
 import unittest
 from pathlib import Path
 from typing import Any
@@ -104,6 +105,14 @@ class Recovery(unittest.TestCase):
         run_task(self.far, FAR, "vzdump", pool="shop", storage="vault")
         run_task(self.home, 1, "backup-stores/mirror/sync/pull/run")
 
+    def stall_mirror(self) -> None:
+        """The server works again afterwards, but the status of its storage does not show that yet."""
+        pid = self.testbed.kill(1, "backup-agent", signal.SIGSTOP)
+        try:
+            wait_for("an inactive storage", LIMIT_S, lambda: not self.home.get("/nodes/n3/storage/mirror/status")["active"], 1)
+        finally:
+            os.kill(pid, signal.SIGCONT)
+
     def perform(self, verb: str, **params: Any) -> dict[str, Any]:
         self.home.wait(self.home.call("POST", f"{PLAN}/{verb}", params, LIMIT_S), RUN_S)
         return dict(self.home.get(f"{PLAN}/report", run=0 if verb == "check" else None))
@@ -138,6 +147,7 @@ class Recovery(unittest.TestCase):
         self.testbed.atoll(1, "node", "check", "n1")
         self.assertIn("plan-failing", [row["code"] for row in self.home.get("/cluster/warnings")])
         self.back_up()
+        self.stall_mirror()
         rows = self.perform("check")["guests"]
         self.assertEqual([(row["vmid"], row["state"], row["node"], row["data-age"] < LIMIT_S) for row in rows],
                          [(CT, "ok", "n3", True), (VM, "ok", "n3", True)])

@@ -15,6 +15,7 @@ struct survey {
     struct site_hosts hosts; /* of the target, which can read the backups */
     json_object *backups;
     uint32_t next_temporary_id;
+    bool has_failed_list; /* a dead backup server delays the survey only once */
 };
 
 static int by_start_order(const void *one, const void *other)
@@ -81,7 +82,7 @@ static const Atoll__Recovery__V1__Member *find_member(const struct site_run *run
     return NULL;
 }
 
-static enum atl_code choose_backup(const struct survey *survey, struct site_passage *passage,
+static enum atl_code choose_backup(struct survey *survey, struct site_passage *passage,
                                    json_object **ret_settings, struct atl_error *err)
 {
     struct site_run *run = survey->run;
@@ -115,7 +116,27 @@ static enum atl_code choose_backup(const struct survey *survey, struct site_pass
     return site_passage_read_backup(passage, survey->hosts.items[0].node, ret_settings, NULL, err);
 }
 
-static enum atl_code read_source(const struct survey *survey, struct site_passage *passage,
+/*
+ * A backup server that misses the short deadline of its status counts as inactive for a while. That happens
+ * under load, so a list of backups decides.
+ */
+static bool reaches_backups(struct survey *survey, const struct site_api *api, const char *node,
+                            json_object *storages, const char *name)
+{
+    json_object *storage = atl_json_find(storages, "storage", name);
+    json_object *backups = NULL;
+    if (site_storage_accepts(storage, "backup"))
+        return true;
+    if (survey->has_failed_list || !atl_text_is(atl_json_text(storage, "type"), "pbs"))
+        return false;
+    survey->has_failed_list =
+        site_api_call(api, "GET /nodes/{node}/storage/{storage}/content",
+                      SITE_PARAMS({"node", node}, {"storage", name}, {"content", "backup"}), &backups,
+                      NULL) != ATL_OK;
+    return !survey->has_failed_list;
+}
+
+static enum atl_code read_source(struct survey *survey, struct site_passage *passage,
                                  json_object **ret_settings, struct atl_error *err)
 {
     json_object *storages = NULL;
@@ -131,7 +152,7 @@ static enum atl_code read_source(const struct survey *survey, struct site_passag
     ATL_TRY(site_api_call(survey->from, "GET /nodes/{node}/storage",
                           SITE_PARAMS({"node", passage->source.node}, {"content", "backup"}), &storages,
                           err));
-    if (!site_storage_accepts(atl_json_find(storages, "storage", survey->run->write_storage), "backup"))
+    if (!reaches_backups(survey, survey->from, passage->source.node, storages, survey->run->write_storage))
         return atl_fail(err, ATL_E_STATE, NULL, "its node %s has no active storage '%s' for backups%s",
                         passage->source.node, survey->run->write_storage,
                         survey->run->verb == SITE_MOVE ? "; check the plan's source-storage" : "");
@@ -338,8 +359,7 @@ static enum atl_code read_sites(struct survey *survey, struct atl_error *err)
     for (size_t i = 0; i < all.count; i++) {
         if (run->verb == SITE_REHEARSE)
             all.items[i].bridges = NULL;
-        if (site_storage_accepts(atl_json_find(all.items[i].storages, "storage", run->read_storage),
-                                 "backup"))
+        if (reaches_backups(survey, survey->to, all.items[i].node, all.items[i].storages, run->read_storage))
             ATL_PUSH(&run->scratch.arena, &survey->hosts, all.items[i]);
     }
     if (survey->hosts.count == 0) {
