@@ -71,9 +71,22 @@ static struct run find_run(const Atoll__Datastore__V1__StoresFile *file, const A
     return RUN_OF(store, gc);
 }
 
+/* Returns false if the task is unknown or has not ended. */
+static bool read_end(const struct backup_stores *stores, const char *upid, struct atl_task_info *ret_info)
+{
+    struct atl_task_reader *reader = atl_task_reader_new(stores->agent->program->state_dir);
+    const bool has_ended =
+        atl_task_status(reader, upid, ret_info, NULL) == ATL_OK && ret_info->exit[0] != '\0';
+    atl_task_reader_free(reader);
+    return has_ended;
+}
+
+/* A client sees the end of a task before its worker has exited, and may start the job again at once. */
 static bool is_running(const struct backup_stores *stores, struct run run)
 {
-    return run.upid != NULL && *run.upid != NULL && atl_task_alive(stores->agent->tasks, *run.upid);
+    struct atl_task_info info;
+    return run.upid != NULL && *run.upid != NULL && atl_task_alive(stores->agent->tasks, *run.upid) &&
+           !read_end(stores, *run.upid, &info);
 }
 
 /* The record changes in memory even if the disk is full, or a schedule would start its job again and again.
@@ -132,11 +145,9 @@ static bool refresh_run(struct backup_stores *stores, struct run run)
     if (*run.upid == NULL || *run.status == NULL || strcmp(*run.status, RUNNING) != 0 ||
         is_running(stores, run))
         return false;
-    struct atl_task_reader *reader = atl_task_reader_new(stores->agent->program->state_dir);
     struct atl_task_info info;
-    bool is_known = atl_task_status(reader, *run.upid, &info, NULL) == ATL_OK && info.exit[0] != '\0';
-    *run.status = atl_arena_strdup(&stores->arena, is_known ? info.exit : "interrupted");
-    atl_task_reader_free(reader);
+    *run.status =
+        atl_arena_strdup(&stores->arena, read_end(stores, *run.upid, &info) ? info.exit : "interrupted");
     return true;
 }
 
