@@ -61,6 +61,16 @@ static bool in_path(const struct cli_args *args, const char *name)
     return field != NULL && (field->flags & ATL_F_PATH) != 0;
 }
 
+/* A node skips the guests of other nodes. The link vzdump keeps that, because scripts run it on each node. */
+static bool backs_up_one_guest(const struct cli_args *args)
+{
+    size_t guests = 0;
+    for (size_t i = 0; i < args->count; i++)
+        guests += strcmp(args->params[i].name, "vmid") == 0;
+    return guests == 1 && !args->is_link && atl_text_is(args->command->rpc->path, "/nodes/{node}/vzdump") &&
+           strpbrk(param_value(args, "vmid") ?: "", ",; ") == NULL;
+}
+
 /* Returns the node of the guest, or NULL if no vmid was given or the guest is not listed. */
 static const char *node_of_guest(const struct cli_args *args, const struct cli_transport *transport,
                                  struct atl_arena *arena, bool *ret_unlisted)
@@ -70,7 +80,7 @@ static const char *node_of_guest(const struct cli_args *args, const struct cli_t
     struct atl_error error = {0};
     const char *node = NULL;
     json_object *list = NULL;
-    if (!in_path(args, "vmid") || vmid == NULL ||
+    if (!(in_path(args, "vmid") || backs_up_one_guest(args)) || vmid == NULL ||
         fetch_list(transport, &atl_rpc_cluster_v1_Cluster_ListResources, params, ATL_COUNT(params), &list,
                    &error) != ATL_OK)
         return NULL;

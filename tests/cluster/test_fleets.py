@@ -143,6 +143,8 @@ class Fleets(unittest.TestCase):
         self.perform(f"{path_of(member | {'node': 'n2'})}/status/start")
         self.await_members("app", "ready")
         self.assertEqual(self.members("app"), [member | {"node": "n2"}])
+        self.atoll(f"backup create {member['vmid']} --storage shared --mode stop")
+        self.assertEqual(len(self.rest.get("/nodes/n3/storage/shared/content", content="backup", vmid=member["vmid"])), 2)
 
         self.rest.put(f"{path_of(member | {'node': 'n2'})}/config", description="mine now")
         wait_for("a successor", LIMIT_S, lambda: [row for row in self.members("app", "ready") if row["node"] == "n3"], 1)

@@ -175,12 +175,27 @@ bool cli_option_reads_text(const struct atl_rpc *rpc, const struct atl_field *fi
            !is_upload;
 }
 
+/* Where a noun has both set and update, each changes a part of the settings. */
+static enum atl_code refuse_option(const struct reader *r, const char *name)
+{
+    const struct cli_command *command = r->args->command;
+    const char *twin_verb = atl_text_is(command->verb, "set")      ? "update"
+                            : atl_text_is(command->verb, "update") ? "set"
+                                                                   : NULL;
+    const struct cli_command *twin =
+        twin_verb != NULL ? cli_commands_find(r->commands, command->noun, twin_verb) : NULL;
+    if (twin != NULL && cli_command_field(twin, name) != NULL)
+        return atl_fail(r->err, ATL_E_INVALID, name, "unknown option --%s; use atoll %s %s for it", name,
+                        twin->noun, twin->verb);
+    return atl_fail(r->err, ATL_E_INVALID, name, "unknown option --%s; see atoll %s %s --help", name,
+                    command->noun, command->verb);
+}
+
 static enum atl_code read_parameter(struct reader *r, const char *name, const char *inline_value)
 {
     const struct atl_field *field = find_field(r, &name);
     if (field == NULL)
-        return atl_fail(r->err, ATL_E_INVALID, name, "unknown option --%s; see atoll %s %s --help", name,
-                        r->args->command->noun, r->args->command->verb);
+        return refuse_option(r, name);
     const char *value = inline_value;
     if (value == NULL && field->kind == ATL_KIND_BOOL && !has_boolean_value(r))
         value = "1";

@@ -150,6 +150,7 @@ static void only_links_accept_unambiguous_prefixes(void **state)
         {"qm move 100 scsi0 s", "qemu disk move vmid=100 disk=scsi0 storage=s"},
         {"qm set 100 --cpul 1 --ipc x", "option --ipc is ambiguous: --ipconfigN"},
         {"qm set 100 --ciu x", "option --ciu is ambiguous: --ciupgrade, --ciuser"},
+        {"atoll fleet set web --memory 64", "unknown option --memory; use atoll fleet update for it"},
         {"atoll vm set 100 --mem 64", "unknown option --mem; see atoll qemu set --help"},
         {"atoll vm set 100 --noheader", "unknown option --noheader; see atoll qemu set --help"},
     };
