@@ -92,6 +92,8 @@ static enum atl_code scale_fleet(struct atl_oneshot *call, const Atoll__Fleet__V
                         in->fleet);
     if (fleet.head->is_deleting)
         return atl_fail(err, ATL_E_STATE, NULL, "fleet '%s' is being deleted", in->fleet);
+    if (in->count > fleet.settings->count)
+        ATL_TRY(fleet_check_room(&world, &fleet, in->count, err));
     ATL_TRY(atl_objects_change(
         &world.fleets, &(struct atl_change){.verb = ATL_PUT, .table = call->rpc->input, .input = &in->base},
         err));

@@ -11,7 +11,7 @@ from support.deploy import guests
 from support.namespaces import isolate
 from support.node import NodeEnv
 from support.paths import TOP
-from support.rest import ApiError, Rest, warnings_of
+from support.rest import ApiError, Rest, TaskError, warnings_of
 from support.settings import reference
 from support.wait import wait_for
 
@@ -120,6 +120,44 @@ class Settings(unittest.TestCase):
         ann.login("ann@pve", "a long password")
         self.assertEqual([{name: card[name] for name in CARD} for card in ann.get(DESKTOPS)], [CARD])
         self.rest.wait(self.rest.delete(f"{FLEETS}/card"), 300)
+
+    def test_the_limits_of_a_pool_refuse_what_can_never_fit(self) -> None:
+        rest, shop = self.rest, f"{FLEETS}/shop"
+        memory = int(rest.get(self.env.path("lxc", CT, "config"))["memory"])
+        rest.post("/pools", poolid="team/small", **{"max-memory": 2 * memory})
+        request = {"fleet": "shop", "pool": "team/small", "from": CT}
+        self.assertRaisesRegex(ApiError, f"max-memory .* template needs {3 * memory}", rest.post, FLEETS, count=2, **request)
+        rest.wait(rest.post(FLEETS, **request), 300)
+        self.assertRaisesRegex(ApiError, "max-memory", rest.post, f"{shop}/scale", count=2)
+        self.assertRaisesRegex(ApiError, "max-memory", rest.post, f"{shop}/update", memory=memory + 16)
+        self.assertRaisesRegex(TaskError, "paused", rest.wait, rest.post(f"{shop}/update"), 300)
+        for count in (0, 1):
+            rest.wait(rest.post(f"{shop}/scale", count=count), 300)
+        self.assertEqual([member["version"] for member in rest.get(f"{shop}/members")], [2, 2])
+        rest.wait(rest.delete(shop), 300)
+        self.assertIn("lower max", warnings_of(rest, "POST", DESKTOPS, group="class", spares=0, **request))
+        rest.wait(rest.delete(shop), 300)
+
+    def test_nobody_loses_a_desktop_without_a_warning(self) -> None:
+        rest, pool = self.rest, f"{DESKTOPS}/own"
+
+        def await_status(status: str) -> None:
+            wait_for(status, 300, lambda: any(member["status"] == status and "vmid" in member and "user" in member
+                                              for member in rest.get(f"{FLEETS}/own/members")), 1)
+        rest.post("/access/groups", groupid="staff")
+        rest.post("/access/users", userid="ben@pve", password="a long password", groups="staff")
+        rest.wait(rest.post(DESKTOPS, fleet="own", group="staff", mode="personal", spares=0, **{"from": CT}), 300)
+        ben = Rest(rest.url)
+        ben.login("ben@pve", "a long password")
+        self.assertEqual(ben.post(f"{pool}/connect")["status"], "preparing")
+        await_status("waiting")
+        self.assertEqual(warnings_of(ben, "POST", f"{pool}/connect"), "")
+        await_status("in-use")
+        self.assertIn("lacks 1 of", warnings_of(rest, "PUT", pool, group="class"))
+        await_status("abandoned")
+        rest.put(pool, group="staff")
+        self.assertIn("own-1 again", warnings_of(ben, "POST", f"{pool}/connect"))
+        rest.wait(rest.delete(f"{FLEETS}/own", force=1), 300)
 
 
 if __name__ == "__main__":

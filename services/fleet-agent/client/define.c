@@ -149,9 +149,9 @@ static enum atl_code check_template(struct definition *new, struct atl_error *er
         atl_oneshot_warn(call, "guest has no effect, because a clone is of the same kind as its source");
     if (!fleet_can_spread(&new->fleet))
         atl_oneshot_warn(call, atl_arena_format(call->arena,
-                                                "the members stay on node %s, which has the disks of guest "
-                                                "%s; full=1 or shared storage spreads them",
-                                                source->node, id));
+                                                "the members stay on node %s, because their storage is "
+                                                "local; full=1 or shared storage spreads them",
+                                                source->node));
     return ATL_OK;
 }
 
@@ -220,6 +220,30 @@ static enum atl_code check_policy(struct definition *new, struct atl_error *err)
     return ATL_OK;
 }
 
+static void warn_about_desktops(const struct definition *new)
+{
+    struct atl_oneshot *call = new->world->call;
+    struct atl_error cause = {0};
+    if (fleet_check_room(new->world, &new->fleet, fleet_limit(new->settings), &cause) == ATL_E_INVALID)
+        atl_oneshot_warn(
+            call,
+            atl_arena_format(call->arena, "%s; lower max, or the fleet pauses at that limit", cause.text));
+
+    const struct atl_group *group = atl_acl_group(new->world->acl, new->settings->group ?: "");
+    size_t outsiders = 0;
+    for (size_t i = 0; group != NULL && i < new->fleet.members.count; i++) {
+        const struct fleet_member *member = new->fleet.members.items[i];
+        outsiders += member->has_right && !atl_list_has(&group->members, member->record->user);
+    }
+    if (outsiders > 0)
+        atl_oneshot_warn(
+            call, atl_arena_format(
+                      call->arena,
+                      "group '%s' lacks %zu of the present users; they lose their desktops within a minute%s",
+                      new->settings->group, outsiders,
+                      fleet_is_fresh(new->settings) ? ", and Atoll deletes these" : ""));
+}
+
 static enum atl_code set_owner(struct definition *new, const Atoll__Fleet__V1__Fleet *before,
                                struct atl_error *err)
 {
@@ -273,6 +297,10 @@ enum atl_code fleet_define(struct fleet_world *world, struct atl_change *change,
         ATL_TRY(check_blueprint(&new, err));
         fleet_resume(&new.fleet);
     }
+    if (fleet_is_pool(new.settings))
+        warn_about_desktops(&new);
+    else if (is_version)
+        ATL_TRY(fleet_check_room(world, &new.fleet, new.settings->count, err));
     fleet_txn_put_head(txn, &new.fleet);
     return ATL_OK;
 }

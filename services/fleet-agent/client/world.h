@@ -87,4 +87,10 @@ ATL_MUST_CHECK enum atl_code fleet_follow(struct atl_oneshot *call, const char *
 /* The work of a task whose id is the name of a fleet. */
 atl_oneshot_fn fleet_follow_task;
 
+/* --- room.c --- */
+
+/* Errors: ATL_E_INVALID so many members can never fit into the limits of their pool. */
+ATL_MUST_CHECK enum atl_code fleet_check_room(const struct fleet_world *world, const struct fleet *fleet,
+                                              uint32_t members, struct atl_error *err);
+
 #endif

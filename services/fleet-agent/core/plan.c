@@ -209,7 +209,11 @@ static void keep_number(struct fleet *fleet)
 {
     if (fleet->head->is_paused || fleet->head->is_deleting || fleet->is_held)
         return;
-    if (fleet_needs_base(fleet) && fleet_find_base(fleet) == NULL && fleet->changes < FLEET_CHANGES_MAX)
+    /* Scaling to 0 makes room for the template of an update, so the members go first. */
+    const bool is_emptying =
+        !fleet_is_pool(fleet->settings) && fleet->wanted == 0 && take_census(fleet).all > 0;
+    if (!is_emptying && fleet_needs_base(fleet) && fleet_find_base(fleet) == NULL &&
+        fleet->changes < FLEET_CHANGES_MAX)
         (void)fleet_add_member(fleet, true);
     for (bool goes_on = true; goes_on;)
         goes_on = adjust_number(fleet);

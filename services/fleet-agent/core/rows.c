@@ -27,7 +27,9 @@ const char *fleet_member_status(const struct fleet_member *member)
         return "abandoned";
     if (!member->guest.is_running)
         return "stopped";
-    return record->user != NULL ? "in-use" : "ready";
+    if (record->user == NULL)
+        return "ready";
+    return record->has_data ? "in-use" : "waiting";
 }
 
 Atoll__Fleet__V1__MemberRow *fleet_member_row(const struct fleet_member *member, struct atl_arena *arena)

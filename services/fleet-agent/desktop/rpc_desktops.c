@@ -2,6 +2,7 @@
 #include "atoll/desktop/v1/desktop.msg.h"
 #include "desktop/desktop.h"
 #include "pure/fnv.h"
+#include "pure/text.h"
 #include <string.h>
 
 /* One user's place in one pool. */
@@ -177,11 +178,26 @@ static enum atl_code wake_desktop(const struct seat *seat, struct atl_error *err
                             err);
 }
 
+static void warn_about_earlier_desktop(const struct seat *seat)
+{
+    for (size_t i = 0; !fleet_is_fresh(seat->fleet.settings) && i < seat->fleet.members.count; i++) {
+        const struct fleet_member *member = seat->fleet.members.items[i];
+        if (atl_text_is(member->record->user, seat->user) && fleet_is_alive(member) &&
+            fleet_is_abandoned(member))
+            atl_oneshot_warn(
+                seat->world.call,
+                atl_arena_format(seat->fleet.arena,
+                                 "you get a new desktop; only an administrator can give you %s again",
+                                 member->record->name));
+    }
+}
+
 static enum atl_code connect_desktop(struct atl_oneshot *call, const Atoll__Fleet__V1__FleetRequest *in,
                                      struct atl_error *err)
 {
     struct seat seat = {.world.call = call};
     ATL_TRY(open_seat(&seat, in->fleet, NULL, err));
+    const bool had_none = seat.member == NULL;
     seat.member = fleet_claim(&seat.fleet, seat.user);
     if (strcmp(describe_desktop(&seat.fleet, seat.member), "unavailable") == 0)
         return atl_fail(
@@ -195,6 +211,8 @@ static enum atl_code connect_desktop(struct atl_oneshot *call, const Atoll__Flee
         call->output = &make_card(&seat.fleet, NULL)->base;
         return ATL_OK;
     }
+    if (had_none)
+        warn_about_earlier_desktop(&seat);
     ATL_TRY(hand_over(&seat, err));
 
     const struct fleet_guest *guest = &seat.member->guest;
@@ -227,7 +245,8 @@ static enum atl_code assign_desktop(struct atl_oneshot *call, const Atoll__Deskt
         return atl_fail(err, ATL_E_INVALID, "member", "pool '%s' has no desktop '%s' that is ready",
                         in->fleet, in->member);
     if (seat.member != NULL && seat.member != member)
-        return atl_fail(err, ATL_E_INVALID, "userid", "%s already has the desktop %s", in->userid,
+        return atl_fail(err, ATL_E_INVALID, "userid",
+                        "%s already has the desktop %s; delete that member first", in->userid,
                         seat.member->record->name);
     if (seat.member == NULL && member->record->user != NULL &&
         (!fleet_is_abandoned(member) || fleet_is_fresh(seat.fleet.settings)))

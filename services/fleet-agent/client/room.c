@@ -1,0 +1,42 @@
+/* Finds a fleet that could not fit into the limits of its pool even if the pool had no other guest. */
+#include "client/world.h"
+
+enum { MEBIBYTE = 1 << 20 };
+
+/* Returns MiB, or 0 if an image decides. */
+static int64_t memory_of_member(const struct fleet_world *world, const struct fleet *fleet)
+{
+    const Atoll__Cluster__V1__ResourcesRow *source =
+        atl_map_get(&world->rows, fleet->settings->template_ ?: "");
+    if (fleet->settings->blueprint->has_memory)
+        return fleet->settings->blueprint->memory;
+    return source != NULL ? source->maxmem / MEBIBYTE : 0;
+}
+
+enum atl_code fleet_check_room(const struct fleet_world *world, const struct fleet *fleet, uint32_t members,
+                               struct atl_error *err)
+{
+    const Atoll__Fleet__V1__Blueprint *blueprint = fleet->settings->blueprint;
+    json_object *pools = NULL;
+    if (blueprint->pool == NULL)
+        return ATL_OK;
+    ATL_TRY(fleet_call((struct fleet_api){world->call, NULL}, "GET /pools",
+                       FLEET_PARAMS({"poolid", blueprint->pool}), &pools, err));
+
+    const bool has_base = fleet_needs_base(fleet);
+    const struct {
+        const char *limit;
+        int64_t each;
+    } needs[] = {
+        {"max-guests", 1}, {"max-cores", blueprint->cores}, {"max-memory", memory_of_member(world, fleet)}};
+    for (size_t i = 0; i < ATL_COUNT(needs); i++) {
+        const int64_t limit = atl_json_number(atl_json_at(pools, 0), needs[i].limit);
+        const int64_t needed = needs[i].each * (members + has_base);
+        if (limit > 0 && needed > limit)
+            return atl_fail(err, ATL_E_INVALID, "pool",
+                            "pool '%s' has %s %" PRId64 ", but a fleet of %" PRIu32 "%s needs %" PRId64,
+                            blueprint->pool, needs[i].limit, limit, members,
+                            has_base ? " with its own template" : "", needed);
+    }
+    return ATL_OK;
+}
