@@ -78,8 +78,16 @@ class Fleets(unittest.TestCase):
         return [row for row in self.rest.get(f"{FLEETS}/{fleet}/members") if status in (None, row["status"])]
 
     def await_members(self, fleet: str, *wanted: str) -> None:
-        wait_for_api(f"members that are {wanted}", LIMIT_S,
-                     lambda: sorted(row["status"] for row in self.members(fleet)) == sorted(wanted), 1)
+        history: dict[str, str] = {}
+
+        def have_arrived() -> bool:
+            rows = self.members(fleet)
+            history.setdefault(str([(row["name"], row["status"], row.get("error")) for row in rows]), time.strftime("%T"))
+            return sorted(row["status"] for row in rows) == sorted(wanted)
+        try:
+            wait_for_api(f"members that are {wanted}", LIMIT_S, have_arrived, 1)
+        except AssertionError as error:
+            self.fail(f"{error}; they were: {history}")
 
     def log_in(self, name: str, node: int = 2) -> Rest:
         rest = Rest(self.testbed.rest(node).url)

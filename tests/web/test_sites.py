@@ -197,6 +197,7 @@ class Sites(FormCase):
         page = self.page
         self.addCleanup(self.stop_shops)
         self.select_shops()
+        page.wait("two stopped guests", lambda: len(page.all(ROW, "stopped")) == 2)  # Start skips a guest that seems to run
         page.press("Start", ".selection")
         page.find(".notice", "Start · 2 guests")
         self.assertEqual([self.status_of(NEAR), self.status_of(FAR)], ["running"] * 2)

@@ -175,7 +175,7 @@ bool cli_option_reads_text(const struct atl_rpc *rpc, const struct atl_field *fi
            !is_upload;
 }
 
-/* Where a noun has both set and update, each changes a part of the settings. */
+/* Some nouns divide their settings between the verbs set and update. */
 static enum atl_code refuse_option(const struct reader *r, const char *name)
 {
     const struct cli_command *command = r->args->command;
