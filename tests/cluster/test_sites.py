@@ -86,7 +86,8 @@ class Sites(unittest.TestCase):
         wait_for("its task", 20, lambda: self.home.get("/cluster/sites/tasks", type="qmdestroy"))
         self.assertEqual([(row["user"], row["person"]) for row in self.far.get("/access/audit", search="qemu/102")],
                          [("site-a@pve!link", "root@pam")])
-        wait_for("the updates", LIMIT_S, lambda: {"updates" in row for row in self.home.get("/cluster/sites/updates")} == {True})
+        wait_for("the updates", LIMIT_S,
+                 lambda: {"updates" in row for row in self.home.get("/cluster/sites/updates")} == {True})
         with self.assertRaises(ApiError) as refusal:
             self.view.put(f"{VM}/config", cores="many")
         self.assertEqual((refusal.exception.status, list(refusal.exception.errors)), (400, ["cores"]))

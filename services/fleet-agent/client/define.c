@@ -16,7 +16,7 @@ struct definition {
 
 static bool may_act_as(struct fleet_world *world, const char *owner)
 {
-    const char *rest = atl_text_after(owner ?: "", world->caller);
+    const char *rest = atl_text_after(owner, world->caller);
     return (rest != NULL && (rest[0] == '\0' || rest[0] == '!')) ||
            atl_subject_administers(&world->subject, "/");
 }
@@ -24,7 +24,7 @@ static bool may_act_as(struct fleet_world *world, const char *owner)
 enum atl_code fleet_require_owner(struct fleet_world *world, const Atoll__Fleet__V1__Fleet *settings,
                                   struct atl_error *err)
 {
-    if (may_act_as(world, settings->policy->owner))
+    if (may_act_as(world, settings->policy->owner ?: ""))
         return ATL_OK;
     return atl_fail(err, ATL_E_DENIED, NULL,
                     "Permission check failed (only its owner or an administrator may change fleet '%s')",
