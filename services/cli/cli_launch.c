@@ -15,6 +15,7 @@
 #include "cli.h"
 #include "io/random.h"
 #include "io/wait.h"
+#include "pure/json_read.h"
 #include "pure/json_write.h"
 #include "pure/number.h"
 

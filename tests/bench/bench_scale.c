@@ -433,7 +433,7 @@ int main(int argc, char **argv)
         (void)bench(strtoul(argv[i], NULL, 10), strtoul(argv[i + 1], NULL, 10));
     if (argc > 1)
         return EXIT_SUCCESS;
-    double idle[ATL_COUNT(sizes)];
+    double idle[ATL_COUNT(sizes)] = {0};
     for (size_t i = 0; i < ATL_COUNT(sizes); i++)
         idle[i] = bench(sizes[i][0], sizes[i][1]);
     bench_print_goal("processor time of an idle node, 64 nodes against 8", idle[2] / idle[0], "x", 3);

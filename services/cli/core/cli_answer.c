@@ -38,7 +38,7 @@ enum atl_code cli_answer_text(const struct cli_args *args, const char *json, boo
         args->command != NULL && (args->command->rpc == &atl_rpc_site_v1_Sites_Invite ||
                                   args->command->rpc == &atl_rpc_kubernetes_v1_Clusters_IssueKubeconfig);
     if (args->output == CLI_OUTPUT_TABLE || (is_auto && (is_terminal || args->is_link || is_for_pasting)))
-        return cli_table(json, args->command->rpc->output, &options, out, err);
+        return cli_table(json, args->command != NULL ? args->command->rpc->output : NULL, &options, out, err);
     const bool needs_data = form == CLI_FORM_AGENT || (!is_auto && args->output != CLI_OUTPUT_JSON);
     json_object *data = needs_data ? json_tokener_parse(json) : NULL;
     if (form == CLI_FORM_AGENT) {

@@ -53,6 +53,8 @@ static enum atl_code take_turn(struct site_run *run, struct site_passage *passag
 {
     const enum site_step step = step_of(passage);
     struct site_progress progress = {.has_ended = true};
+    if (step == SITE_STEPS)
+        return ATL_OK;
     if (passage->task != NULL)
         ATL_TRY(site_task_poll(passage->task_api, passage->task, &progress, err));
     passage->task_done = progress.done;

@@ -19,7 +19,7 @@ struct backup_s3_key backup_s3_chunk_key(const struct atl_pbs_digest *digest)
 static struct backup_s3_key make_content_key(const char *ns, const char *rest)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    struct backup_s3_key key;
+    struct backup_s3_key key = {0};
     atl_buf_text(&text, BACKUP_S3_CONTENT);
     atl_pbs_namespace_to_path(ns, &text);
     atl_buf_text(&text, rest);
