@@ -2,15 +2,13 @@
 #include "io/log.h"
 #include "io/wait.h"
 #include "link/link.h"
-#include "pure/backoff.h"
+#include "link/updates.h"
 #include "pure/text.h"
 #include "pure/url.h"
 
-#define POLL_PERIOD    (5 * ATL_SECOND)
-#define EVENT_PAUSE    (500 * ATL_MS) /* one pass serves all events of this time */
-#define FULL_PERIOD    ATL_MINUTE
-#define UPDATES_PERIOD (30 * ATL_MINUTE)
-#define FIRST_RECOUNT  (15 * ATL_SECOND)
+#define POLL_PERIOD (5 * ATL_SECOND)
+#define EVENT_PAUSE (500 * ATL_MS) /* one pass serves all events of this time */
+#define FULL_PERIOD ATL_MINUTE
 
 struct follower {
     struct site_link *link;
@@ -20,12 +18,7 @@ struct follower {
     char position[65];
     atl_ns full_at;
     int64_t contact; /* the last one, by the wall clock */
-
-    /* Each pass asks one node for its updates, because that is slow. */
-    json_object *counted; /* NULL: no count is in progress */
-    atl_ns updates_at;
-    atl_ns recount_pause; /* 0: the last count had no error */
-    int64_t apt_ended;    /* the end of the newest task of apt, by the site's clock */
+    struct site_updates updates;
 };
 
 static void publish_list(struct follower *follower, enum site_list list)
@@ -55,84 +48,14 @@ static void publish_status(struct follower *follower, enum site_status status, c
         atl_log(ATL_INFO, "site-online", "site '%s' is online", link->site->site);
 }
 
-static json_object *find_uncounted_node(const struct follower *follower)
-{
-    json_object *resources = follower->lists[SITE_RESOURCES];
-    for (size_t i = 0; i < atl_json_length(resources); i++) {
-        json_object *entry = atl_json_at(resources, i);
-        if (strcmp(atl_json_text(entry, "type"), "node") == 0 &&
-            atl_json_find(follower->counted, "node", atl_json_text(entry, "node")) == NULL)
-            return entry;
-    }
-    return NULL;
-}
-
-static json_object *count_updates(struct site_link *link, const char *node)
-{
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    ATL_JSON_AT_EXIT json_object *packages = NULL;
-    struct atl_error error = {0};
-    json_object *row = json_object_new_object();
-    (void)json_object_object_add(row, "node", json_object_new_string(node));
-    if (site_link_get(link, atl_arena_format(&arena, "/nodes/%s/apt/update", atl_url_escape(node, &arena)),
-                      &packages, &error) != ATL_OK) {
-        (void)json_object_object_add(row, "error", json_object_new_string(error.text));
-        return row;
-    }
-
-    int64_t security = 0;
-    for (size_t i = 0; i < atl_json_length(packages); i++)
-        security += atl_json_number(atl_json_at(packages, i), "Security") != 0;
-    (void)json_object_object_add(row, "updates", json_object_new_int64((int64_t)atl_json_length(packages)));
-    if (atl_text_is(link->site->type, "atoll")) /* others do not mark them */
-        (void)json_object_object_add(row, "security", json_object_new_int64(security));
-    return row;
-}
-
-static void notice_apt_tasks(struct follower *follower)
-{
-    for (size_t i = 0; i < atl_json_length(follower->lists[SITE_TASKS]); i++) {
-        json_object *task = atl_json_at(follower->lists[SITE_TASKS], i);
-        const char *type = atl_json_text(task, "type");
-        if ((!atl_text_begins(type, "apt") && !atl_text_ends(type, "upgrade")) ||
-            atl_json_number(task, "endtime") <= follower->apt_ended)
-            continue;
-        follower->apt_ended = atl_json_number(task, "endtime");
-        follower->updates_at = 0;
-    }
-}
-
-/* A node that was busy or restarting must not show its error for a whole period. */
-static void plan_recount(struct follower *follower)
-{
-    bool has_error = false;
-    for (size_t i = 0; i < atl_json_length(follower->counted); i++)
-        has_error |= atl_json_get(atl_json_at(follower->counted, i), "error") != NULL;
-    follower->recount_pause =
-        has_error ? atl_backoff_next(follower->recount_pause, FIRST_RECOUNT, UPDATES_PERIOD) : 0;
-    if (has_error && follower->updates_at != 0)
-        follower->updates_at = atl_clock_monotonic() + follower->recount_pause;
-}
-
 static void continue_count(struct follower *follower)
 {
-    notice_apt_tasks(follower);
-    if (follower->counted == NULL && atl_clock_monotonic() < follower->updates_at)
+    json_object *rows = site_updates_advance(&follower->updates, follower->lists[SITE_RESOURCES],
+                                             follower->lists[SITE_TASKS]);
+    if (rows == NULL)
         return;
-    if (follower->counted == NULL) {
-        follower->counted = json_object_new_array();
-        follower->updates_at = atl_clock_monotonic() + UPDATES_PERIOD;
-    }
-
-    json_object *node = find_uncounted_node(follower);
-    if (node != NULL)
-        (void)json_object_array_add(follower->counted,
-                                    count_updates(follower->link, atl_json_text(node, "node")));
-    if (find_uncounted_node(follower) != NULL)
-        return;
-    plan_recount(follower);
     (void)json_object_put(follower->lists[SITE_UPDATES]);
-    follower->lists[SITE_UPDATES] = ATL_STEAL(follower->counted);
+    follower->lists[SITE_UPDATES] = rows;
     publish_list(follower, SITE_UPDATES);
 }
 
@@ -180,7 +103,7 @@ static enum atl_code wait_for_events(struct follower *follower, struct atl_error
     ATL_TRY(site_link_get(
         follower->link,
         atl_arena_format(&arena, "/cluster/events?topic=guest,node,storage,pool,task&wait=%d&since=%s",
-                         follower->counted != NULL ? 0 : 5, atl_url_escape(follower->position, &arena)),
+                         follower->updates.rows != NULL ? 0 : 5, atl_url_escape(follower->position, &arena)),
         &data, err));
     (void)atl_copy(follower->position, sizeof follower->position, atl_json_text(data, "id"));
 
@@ -226,7 +149,7 @@ static enum atl_code run_pass(struct follower *follower, size_t *failures, struc
 
 void site_link_follow(struct site_link *link)
 {
-    struct follower follower = {.link = link, .contact = atl_clock_wall_seconds()};
+    struct follower follower = {.link = link, .contact = atl_clock_wall_seconds(), .updates.link = link};
     size_t failures = 0;
     while (!atomic_load(&link->is_closed)) {
         struct atl_error error = {0};
@@ -242,7 +165,7 @@ void site_link_follow(struct site_link *link)
         (void)atl_wait_sleep(is_away ? 3 * ATL_SECOND : ATL_SECOND, &link->is_closed);
     }
 
-    (void)json_object_put(follower.counted);
+    site_updates_done(&follower.updates);
     for (enum site_list list = 0; list < SITE_LISTS; list++)
         (void)json_object_put(follower.lists[list]);
 }
