@@ -59,7 +59,7 @@ static const struct node_check node_clock_unsynchronized = {
     .kind = "clock",
     .must_last = true,
     .text = "The clock of node {node} follows no time server.",
-    .remedy = "Install chrony, and check that it reaches its servers.",
+    .remedy = "Check that chrony is installed, runs and reaches its servers.",
 };
 
 static const struct node_check node_disk_failing = {
