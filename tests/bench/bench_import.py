@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The time of `atoll import pve` for 10,000 VMs, each with a snapshot, firewall rules and a disk in a folder.
+"""The time of `atoll import pve` for 1,000 and 10,000 VMs, each with a snapshot, firewall rules and a disk in a folder.
 
 usage: bench_import.py BUILD-DIR     a release build; root.
 
@@ -13,7 +13,7 @@ from support import pve_tree
 from support.node import NodeEnv
 from measure import report
 
-GUESTS = 10000
+GROWTH_GOAL = 12
 
 
 def seconds_of(env: NodeEnv, *words: str) -> float:
@@ -22,19 +22,26 @@ def seconds_of(env: NodeEnv, *words: str) -> float:
     return time.monotonic() - begin
 
 
-def main() -> int:
+def measure(guests: int) -> float:
     env = NodeEnv()
     try:
         folder = pathlib.Path(env.folder)
-        source = pve_tree.write_folder(pve_tree.many_guests(GUESTS, f"{folder}/disks"), folder / "pve")
-        pve_tree.write_folder({f"images/{vmid}/vm-{vmid}-disk-0.qcow2": "" for vmid in range(10000, 10000 + GUESTS)},
+        source = pve_tree.write_folder(pve_tree.many_guests(guests, f"{folder}/disks"), folder / "pve")
+        pve_tree.write_folder({f"images/{vmid}/vm-{vmid}-disk-0.qcow2": "" for vmid in range(10000, 10000 + guests)},
                               folder / "disks")
-        report(f"import of {GUESTS} guests", seconds_of(env, "import", "pve", str(source)), "s", guarded=True)
-        assert len(env.rest.get("/cluster/resources", type="vm")) == GUESTS
+        seconds = seconds_of(env, "import", "pve", str(source))
+        report(f"import of {guests} guests", seconds, "s", guarded=True)
+        assert len(env.rest.get("/cluster/resources", type="vm")) == guests
         report("confirmation", seconds_of(env, "import", "confirm"), "s")
         report("export", seconds_of(env, "export", "pve", f"{folder}/export"), "s")
     finally:
         env.stop()
+    return seconds
+
+
+def main() -> int:
+    few_s, many_s = measure(1000), measure(10000)
+    report("import, ten times the guests", many_s / few_s, "x", GROWTH_GOAL)
     return 0
 
 

@@ -3,7 +3,7 @@
  * a config-store and a compute-agent with the fake driver; all share one etcd. Measures resource use and how
  * fast a change reaches all nodes. Needs root.
  *
- * usage: bench_scale [NODES GUESTS]...     default: 4 625 16 2500 64 10000
+ * usage: bench_scale [NODES GUESTS]...     default: 8 1250 16 2500 64 10000
  */
 #include <dirent.h>
 #include <sched.h>
@@ -355,8 +355,11 @@ static struct cost at_rest(void)
 
 /* --- one size --- */
 
-static void start_all(void)
+static void start_all(size_t node_total, size_t guest_total)
 {
+    node_count = node_total;
+    guest_count = guest_total / node_total * node_total;
+    nodes = atl_alloc0(node_count * sizeof *nodes);
     rig_open_etcd(&rig, 1, false);
     start_store(0);
     for (size_t i = 1; i < node_count; i++)
@@ -383,16 +386,26 @@ static void stop_all(void)
         atl_arena_done(&nodes[i].keep);
     }
     rig_close(&rig);
+    free(nodes);
+}
+
+/* Returns the seconds until all nodes show all guests. */
+static double time_start(size_t node_total, size_t guest_total)
+{
+    const atl_ns begin = atl_clock_monotonic();
+    start_all(node_total, guest_total);
+    (void)wait_for_all();
+    const double seconds = since(begin) / 1000;
+    stop_all();
+    (void)printf("start of %zu nodes with %zu guests %9.1f s\n", node_count, guest_count, seconds);
+    return seconds;
 }
 
 /* Returns the processor time of an idle node, in percent. */
 static double bench(size_t node_total, size_t guest_total)
 {
-    node_count = node_total;
-    guest_count = guest_total / node_total * node_total;
-    nodes = atl_alloc0(node_count * sizeof *nodes);
     atl_ns begin = atl_clock_monotonic();
-    start_all();
+    start_all(node_total, guest_total);
     double up = since(begin) / 1000;
     double seen = wait_for_all();
     struct cost cost = at_rest();
@@ -402,7 +415,6 @@ static double bench(size_t node_total, size_t guest_total)
     (void)count_running(&nodes[node_count - 1]);
     double list = since(start);
     stop_all();
-    free(nodes);
     double all = (double)node_count;
     (void)printf("%zu nodes, %zu guests\n", node_count, guest_count);
     (void)printf("  %-58s %9.1f s, and %.1f s until all show all   guarded\n",
@@ -437,5 +449,7 @@ int main(int argc, char **argv)
     for (size_t i = 0; i < ATL_COUNT(sizes); i++)
         idle[i] = bench(sizes[i][0], sizes[i][1]);
     bench_print_goal("processor time of an idle node, 64 nodes against 8", idle[2] / idle[0], "x", 3);
+    const double few_s = time_start(8, 1000);
+    bench_print_goal("start of a cluster, ten times the guests", time_start(8, 10000) / few_s, "x", 12);
     return EXIT_SUCCESS;
 }
