@@ -139,9 +139,9 @@ enum atl_code compute_ct_start_container(const Atoll__Lxc__V1__StartSpec *spec, 
     if (code == ATL_OK)
         code = compute_ct_dhcp_fork(spec, &dhcp_fd, err);
     if (code == ATL_OK)
-        code = compute_ct_ports_begin(spec, &plugger, err);
-    if (code == ATL_OK)
         code = prepare_root(spec, err);
+    if (code == ATL_OK) /* its program loads while liblxc waits for the cgroups */
+        code = compute_ct_ports_begin(spec, &plugger, err);
     if (code == ATL_OK)
         code = start_with_liblxc(spec, &init, err);
     if (code == ATL_OK)
