@@ -124,7 +124,7 @@ void *atl_bus_socket(struct atl_bus *bus, int type)
     set_int(socket, ZMQ_RCVHWM, ATL_BUS_QUEUE_MESSAGES);
     set_int(socket, ZMQ_RECONNECT_IVL, 20);
     set_int(socket, ZMQ_RECONNECT_IVL_MAX, 500);
-    set_int(socket, ZMQ_HEARTBEAT_IVL, type == ZMQ_ROUTER ? 10000 : 2000); /* a server only tidies up */
+    set_int(socket, ZMQ_HEARTBEAT_IVL, type == ZMQ_ROUTER ? 10000 : 5000); /* a server only tidies up */
     set_int(socket, ZMQ_HEARTBEAT_TIMEOUT, 10000); /* a loop that is busy for seconds is not dead */
     if (type == ZMQ_ROUTER)
         set_int(socket, ZMQ_ROUTER_MANDATORY, 1);

@@ -1,7 +1,7 @@
 /*
  * Saves the latest inputs of an HA core for atoll-simulate --replay, each as a packed atoll.ha.v1.Saved.
  * Inputs that led to a decision rotate through FOLDER/view-NN.pb. The newest other input is saved as
- * view-last.pb, at most every ten seconds. The files are only diagnostic: they are not synced, and an error
+ * view-last.pb, at most once a minute. The files are only diagnostic: they are not synced, and an error
  * is logged once.
  */
 #ifndef ATL_HA_SAVE_H

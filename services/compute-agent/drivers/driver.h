@@ -131,8 +131,8 @@ struct compute_driver {
      */
     enum atl_code (*sample)(void *self, struct atl_arena *arena, struct compute_sample **ret_samples,
                             size_t *ret_count, struct atl_error *err);
-    /* Waits until a guest may have changed, or until the timeout. */
-    void (*wait)(void *self, int timeout_ms);
+    /* Waits until a guest may have changed, stop_fd is readable, or the timeout. */
+    void (*wait)(void *self, int timeout_ms, int stop_fd);
 };
 
 extern const struct compute_driver compute_libvirt_driver;

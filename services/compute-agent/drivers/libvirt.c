@@ -30,6 +30,7 @@ struct libvirt {
     struct compute_survey *survey; /* used only by the sampling thread */
     bool watch;
     int lifecycle_id;
+    int stop_id;
     int timer_id;
     atomic_bool changed;
     struct compute_pids pids; /* QEMU processes; used only by the sampling thread */
@@ -122,6 +123,8 @@ static void libvirt_close(void *self)
         (void)virConnectClose(libvirt->connection); /* an error here has no remedy */
     if (libvirt->timer_id >= 0)
         (void)virEventRemoveTimeout(libvirt->timer_id);
+    if (libvirt->stop_id >= 0)
+        (void)virEventRemoveHandle(libvirt->stop_id);
     compute_survey_close(&libvirt->survey);
     compute_pids_done(&libvirt->pids);
     free(libvirt->uri);
@@ -143,6 +146,7 @@ static enum atl_code libvirt_open(const struct compute_driver_options *options, 
     libvirt->watch = options->watch;
     libvirt->lifecycle_id = -1;
     libvirt->timer_id = -1;
+    libvirt->stop_id = -1;
     libvirt->connection = virConnectOpen(options->uri);
     if (libvirt->connection == NULL) {
         (void)libvirt_fail(err, "cannot reach libvirt");
@@ -713,10 +717,19 @@ static enum atl_code libvirt_sample(void *self, struct atl_arena *arena, struct 
     return ATL_OK;
 }
 
-static void libvirt_wait(void *self, int timeout_ms)
+static void on_stop_signal(ATL_UNUSED int id, ATL_UNUSED int fd, ATL_UNUSED int events, void *user)
+{
+    struct libvirt *libvirt = user;
+    atomic_store(&libvirt->changed, true);
+}
+
+static void libvirt_wait(void *self, int timeout_ms, int stop_fd)
 {
     struct libvirt *libvirt = self;
     int64_t end = compute_now_ms() + timeout_ms;
+    if (libvirt->stop_id < 0)
+        libvirt->stop_id =
+            virEventAddHandle(stop_fd, VIR_EVENT_HANDLE_READABLE, on_stop_signal, libvirt, NULL);
     atomic_store(&libvirt->changed, false);
     while (!atomic_load(&libvirt->changed)) {
         int64_t left = end - compute_now_ms();

@@ -27,6 +27,7 @@ struct compute_hypervisor {
     pthread_t watcher;
     struct atl_pool *pool;
     pthread_mutex_t mutex;
+    int stop_fd; /* an eventfd that ends the wait of the watcher */
     atomic_bool stopping;
     /* guarded by mutex */
     struct sample_set *latest; /* newest only: older ones are replaced */
@@ -99,16 +100,8 @@ static void *watcher_main(void *user)
             continue;
         }
         post_link(hypervisor, true, "");
-        while (!atomic_load(&hypervisor->stopping) && post_sample(hypervisor, handle)) {
-            int64_t remaining_ms = SAMPLE_MS;
-            /* In short steps, so that ending does not wait for the whole period. */
-            for (; remaining_ms > 0 && !atomic_load(&hypervisor->stopping); remaining_ms -= 250) {
-                atl_ns began = atl_clock_monotonic();
-                driver->wait(handle, 250);
-                if (atl_clock_monotonic() - began < 230 * ATL_MS)
-                    break; /* an event ended the wait */
-            }
-        }
+        while (!atomic_load(&hypervisor->stopping) && post_sample(hypervisor, handle))
+            driver->wait(handle, SAMPLE_MS, hypervisor->stop_fd);
         driver->close(handle);
         (void)atomic_fetch_add(&hypervisor->generation, 1);
     }
@@ -205,6 +198,8 @@ struct compute_hypervisor *compute_hypervisor_open(const struct compute_hypervis
                                                                      .local_done = close_connection,
                                                                      .close_timeout = CLOSE_S * ATL_SECOND});
     hypervisor->watch = atl_loop_fd(options->loop, hypervisor->wake, ATL_READ, on_wake, hypervisor);
+    hypervisor->stop_fd = eventfd(0, EFD_CLOEXEC);
+    atl_assert(hypervisor->stop_fd >= 0);
     int failed = atl_thread_start(&hypervisor->watcher, watcher_main, hypervisor);
     atl_assert(failed == 0); /* fatal, like running out of memory */
     return hypervisor;
@@ -216,7 +211,9 @@ void compute_hypervisor_close(struct compute_hypervisor **hypervisor_pointer)
     if (hypervisor == NULL)
         return;
     atomic_store(&hypervisor->stopping, true);
+    (void)eventfd_write(hypervisor->stop_fd, 1); /* the counter is 0, so this cannot fail */
     (void)pthread_join(hypervisor->watcher, NULL);
+    (void)close(hypervisor->stop_fd);
     bool joined = atl_pool_free(&hypervisor->pool);
     atl_watch_free(hypervisor->watch);
     *hypervisor_pointer = NULL;

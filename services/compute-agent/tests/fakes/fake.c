@@ -212,12 +212,12 @@ static enum atl_code fake_sample(void *self, struct atl_arena *arena, struct com
     return ATL_OK;
 }
 
-static void fake_wait(void *self, int timeout_ms)
+static void fake_wait(void *self, int timeout_ms, int stop_fd)
 {
     const struct fake *fake = self;
     char events[4096];
-    struct pollfd wait = {.fd = fake->notify, .events = POLLIN};
-    if (poll(&wait, 1, timeout_ms) > 0)
+    struct pollfd waits[] = {{.fd = fake->notify, .events = POLLIN}, {.fd = stop_fd, .events = POLLIN}};
+    if (poll(waits, ATL_COUNT(waits), timeout_ms) > 0 && waits[0].revents != 0)
         (void)!read(fake->notify, events, sizeof events); /* which guest it was does not matter */
 }
 
