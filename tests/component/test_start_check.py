@@ -137,6 +137,7 @@ class StartCheck(unittest.TestCase):
                          ["331:2: dev0: the host has no device '/dev/absent'",
                           "331:4: lxc.mount.entry: /dev/gone does not exist",
                           "331:6: lxc.signal.stop: liblxc rejects the value 'SIGNOTHING'"])
+        self.assertNotIn("cannot start", self.import_files("unchecked", files, "--dry-run", "--check-starts", "0"))
 
     def test_the_report_of_an_ova_has_the_faults_of_its_size(self) -> None:
         sizes = ('<DeploymentOptionSection><Configuration ovf:id="small"/><Configuration ovf:id="huge"/>'

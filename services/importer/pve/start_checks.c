@@ -48,7 +48,7 @@ static enum atl_code check_batch(struct importer_worker *worker, struct importer
 
 static enum atl_code check_node(struct importer_worker *worker, struct importer_import *import,
                                 const char *node, const struct importer_start *starts, size_t count,
-                                struct atl_error *err)
+                                size_t *done, struct atl_error *err)
 {
     for (size_t at = 0; at < count;) {
         const struct importer_start *batch[GUESTS_AT_ONCE];
@@ -58,7 +58,9 @@ static enum atl_code check_node(struct importer_worker *worker, struct importer_
             if (strcmp(starts[at].node, node) == 0)
                 batch[used++] = &starts[at];
         ATL_TRY(importer_worker_go_on(worker, err));
-        atl_task_progress(worker->task, 0, "checking the start of the guests on node '%s'", node);
+        atl_task_progress(worker->task, (double)*done / (double)count,
+                          "checking the start of the guests on node '%s'", node);
+        *done += used;
         if (used > 0 && check_batch(worker, import, batch, used, &error) != ATL_OK) {
             importer_add_unchecked_starts(import, node, error.text);
             break;
@@ -70,12 +72,17 @@ static enum atl_code check_node(struct importer_worker *worker, struct importer_
 enum atl_code importer_worker_check_starts(struct importer_worker *worker, struct importer_import *import,
                                            bool is_stored, struct atl_error *err)
 {
+    const Atoll__Import__V1__ImportRequest *request = worker->work->request;
+    if (request->has_check_starts && !request->check_starts)
+        return ATL_OK;
+
     size_t count = 0;
+    size_t done = 0;
     const struct importer_start *starts = importer_list_starts(import, is_stored, &count);
     struct atl_list nodes = {0};
     for (size_t i = 0; i < count; i++)
         atl_list_add(&nodes, starts[i].node, &worker->arena);
     for (size_t i = 0; i < nodes.count; i++)
-        ATL_TRY(check_node(worker, import, nodes.items[i], starts, count, err));
+        ATL_TRY(check_node(worker, import, nodes.items[i], starts, count, &done, err));
     return ATL_OK;
 }

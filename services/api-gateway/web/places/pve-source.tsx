@@ -22,6 +22,7 @@ type Props = { onClose: () => void };
 
 function FileForm({ onClose }: Props) {
     const [file, setFile] = useState<File>();
+    const [checksStarts, setChecksStarts] = useState(true);
     const [busy, setBusy] = useState(false);
     const [error, setError] = useState<unknown>();
     const submit = async (event: Event) => {
@@ -31,7 +32,8 @@ function FileForm({ onClose }: Props) {
         setError(undefined);
         try {
             const source = await uploadSource(file);
-            if (source) await makePlan({ name: file.name, params: { source } });
+            const options = checksStarts ? {} : { 'check-starts': 0 };
+            if (source) await makePlan({ name: file.name, params: { source, ...options } });
         } catch (failure) {
             setError(failure);
         }
@@ -51,6 +53,15 @@ function FileForm({ onClose }: Props) {
                     name="file"
                     onChange={(event) => setFile(event.currentTarget.files?.[0])}
                 />
+            </label>
+            <label class="check">
+                <input
+                    type="checkbox"
+                    name="check-starts"
+                    checked={checksStarts}
+                    onChange={(event) => setChecksStarts(event.currentTarget.checked)}
+                />
+                {t('checkStarts')}
             </label>
             {error !== undefined && <Failure error={error} />}
             <div class="buttons">
@@ -96,6 +107,7 @@ function ClusterForm({ onClose }: Props) {
                 'force-stop',
                 'lock-timeout',
                 'allow-unlocked',
+                'check-starts',
             ]}
             choices={{
                 storage: [...new Set(['images', 'rootdir'].flatMap((type) => storageNames(undefined, type)))],
