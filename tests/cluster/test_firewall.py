@@ -57,8 +57,8 @@ while not select.select([sys.stdin], [], [], 0)[0]:
 print(sent, answers)"""
 # For each line of its input, "+" accepts a connection, and a number sends that many bytes on all of them.
 FEED = """import socket, sys
+socket.setdefaulttimeout(120)
 server, peers = socket.create_server(("", 9000)), []
-server.settimeout(120)
 print(flush=True)
 for line in sys.stdin:
     if line == "+\\n":
