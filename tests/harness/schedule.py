@@ -240,6 +240,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "lab.lab_empty": ("deploy/packages.txt", "deploy/CMakeLists.txt", "docs/guides/installation.md"),
     "lab.lab_install_cluster": INSTALLER,
     "lab.lab_install_questions": INSTALLER,
+    "lab.lab_install_tutorial": (*INSTALLER, "docs/tutorial/image.md", "docs/tutorial/first-"),
     "lab.lab_install_xfs": INSTALLER,
     "lab.lab_install_zfs": (*INSTALLER, PACKAGE + "repository", "services/node-agent/upgrade/upgrade.c"),
     "lab.lab_quickstart": ("deploy/quickstart", "deploy/node/quickstart.py", "deploy/node/systemd.py"),

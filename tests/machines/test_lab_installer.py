@@ -10,7 +10,7 @@ import time
 import unittest
 
 import support_path  # noqa: F401
-from support import installer_image, namespaces
+from support import installer_image, manual, namespaces
 from support.commands import CommandError, run, sh
 from support.installer_image import SERVER
 from support.installer_machine import LIMIT_S, BareMachine
@@ -65,10 +65,14 @@ class Installed(unittest.TestCase):
         total, unpacking = (sum(float(s) for step, s in steps.items() if step.startswith(word)) for word in ("", "Unpacking"))
         print(f"\ninstallation {total:.0f} s, unpacking {unpacking:.0f} s, ratio {total / unpacking:.2f}: {steps}", flush=True)
 
+    def use_only_the_sites_repository(self) -> None:
+        self.machine.run(f"date --set @{time.time() + LIMIT_S:.0f}")  # its clock is slow, and apt refuses a future signature
+        self.machine.run("rm /etc/apt/sources.list.d/debian.sources")
+
     def upgrade_and_lose_a_disk(self) -> None:
         self.site.publish("kernel", "1", "true")
-        self.machine.run(f"date --set @{time.time() + LIMIT_S:.0f}")  # its clock is slow, and apt refuses a future signature
-        self.machine.run("rm /etc/apt/sources.list.d/debian.sources; apt-get update; apt-get install --yes kernel")
+        self.use_only_the_sites_repository()
+        self.machine.run("apt-get update; apt-get install --yes kernel")
         self.site.publish("kernel", "2", NEW_KERNEL)
         self.machine.run("atoll node upgrade $(hostname) --restart never")
         self.machine.shut_down()
@@ -229,6 +233,39 @@ class Xfs(Installed):
         self.assertNotIn("vmbr0", self.machine.run("cat /root/links"))
         self.print_times(self.machine)
         self.start_container(self.machine, 101, "local-lvm")
+
+
+class Tutorial(Installed):
+    """A stick with the default layout; then the commands of the tutorial, and the acceptance test."""
+
+    def test_1_the_stick_installs_a_node(self) -> None:
+        machine = type(self).machine = BareMachine(self.site, 1, "bios", "a")
+        self.site.start_dhcp(f"--dhcp-host={machine.mac()},{machine.address}")
+        answers = self.site.write("answer.toml", f"""
+            global = {{ fqdn = "t.lab.test", root-password = {json.dumps(PASSWORD)}, root-ssh-keys = ["{self.site.ssh_key}"] }}
+            network.source = "from-dhcp"
+            disk-setup = {{ filesystem = "ext4", filter.ID_SERIAL = "*disk-a" }}""")
+        machine.power_on(stick=self.site.prepare("stick.iso", f"--answer-file={answers}"))
+        machine.expect("Atoll is installed")
+        machine.wait_until_off()
+        machine.has_kvm = True
+        machine.power_on()
+        self.log_in(machine)
+        # The boot probe finds the nested KVM too slow, but a VM that is emulated twice is slower still.
+        machine.run("echo 'COMPUTE_AGENT_OPTIONS=--accel kvm' >>/etc/default/atoll; systemctl restart atoll-compute-agent")
+
+    def test_2_the_tutorial_restores_a_lost_file(self) -> None:
+        self.site.publish_file(max(installer_image.FOLDER.glob("ipxe_*.deb")))
+        self.use_only_the_sites_repository()
+        text = self.machine.run("".join(map(manual.tutorial, ("image", "first-vm", "first-container", "first-backup"))))
+        print(text, flush=True)
+        self.assertRegex(text, r'(?s)"host-name": ?"web1".*"exitcode" ?: ?0.*"content": ?"42 orders"')
+
+    def test_3_the_acceptance_test_passes(self) -> None:
+        print(self.machine.run("atoll cluster prove"), flush=True)
+        checks = json.loads(self.machine.run("atoll api get /cluster/proof"))["checks"]
+        restored = {(row["subject"], row["guest"]) for row in checks if (row["name"], row["verdict"]) == ("restore", "ok")}
+        self.assertEqual(restored, {("local-lvm", "vm"), ("local-lvm", "ct")})
 
 
 class Cluster(Installed):

@@ -73,6 +73,8 @@ def provide(needs_zfs: bool) -> None:
     with (FOLDER / "test.lock").open("w", encoding="ascii") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         build_image()
+        if not any(FOLDER.glob("ipxe_*.deb")):  # the tutorial downloads it
+            run("apt-get", "download", "ipxe", cwd=FOLDER)
         if needs_zfs and not find_zfs_module().exists():
             build_zfs_module()
 

@@ -10,7 +10,7 @@ import pyte
 
 from .commands import run
 from .installer_site import Site, open_port
-from .lab_machine import clock_settings
+from .lab_machine import CPU, clock_settings
 from .wait import wait_until
 
 LIMIT_S = 3000  # only ends a hang
@@ -21,6 +21,7 @@ FAILURE = r"installation has failed|\(initramfs\)|Kernel panic|emergency mode|gr
 class BareMachine:
     """A restart ends its QEMU, so the test chooses the devices of each boot."""
     process: subprocess.Popen[bytes] | None = None
+    has_kvm = False
 
     def __init__(self, site: Site, number: int, firmware: str, disks: str, bridges: tuple[str, ...] = ("lan",)) -> None:
         """firmware: bios, uefi or secure. Each letter of `disks` is a disk with the serial number disk-LETTER."""
@@ -59,7 +60,8 @@ class BareMachine:
 
     def power_on(self, disc: Path | None = None, stick: Path | None = None, boots_network: bool = False) -> None:
         taps = [open_port(f"m{self.number}-{card}", bridge) for card, bridge in enumerate(self.bridges)]
-        command = ("qemu-system-x86_64 -machine q35 -accel tcg,tb-size=1000 -cpu qemu64,svm=off -m 4096 -nodefaults "
+        cpu = CPU if self.has_kvm else "qemu64,svm=off"
+        command = (f"qemu-system-x86_64 -machine q35 -accel tcg,tb-size=1000 -cpu {cpu} -m 4096 -nodefaults "
                    "-no-reboot -display none -serial stdio -qmp unix:qmp,server=on,wait=off "
                    + self.list_devices(taps, disc, stick, boots_network))
         self.process = subprocess.Popen(command.split(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0,

@@ -108,5 +108,7 @@ class Site(contextlib.ExitStack):
                    f"Package: {name}\nVersion: {version}\nArchitecture: all\nMaintainer: <{SIGNER}>\nDescription: a test\n")
         self.write("package/DEBIAN/postinst", f"#!/bin/sh -e\n{postinst}\n").chmod(0o755)
         run("dpkg-deb", "--build", "package", cwd=self.folder)
-        installer_image.run_with_key(f"{TOP}/deploy/package/repository", f"--key={SIGNER}", f"{self.www}/repository",
-                                     f"{self.folder}/package.deb")
+        self.publish_file(self.folder / "package.deb")
+
+    def publish_file(self, deb: Path) -> None:
+        installer_image.run_with_key(f"{TOP}/deploy/package/repository", f"--key={SIGNER}", f"{self.www}/repository", str(deb))

@@ -17,6 +17,12 @@ def blocks(guide: str, heading: str, language: str = "sh") -> list[str]:
     return found
 
 
+def tutorial(page: str) -> str:
+    """The commands of docs/tutorial/PAGE.md."""
+    text = pathlib.Path(TOP, "docs", "tutorial", f"{page}.md").read_text(encoding="utf-8")
+    return "".join(re.findall(r"^```sh\n(.*?)^```", text, re.M | re.S))
+
+
 def script(heading: str) -> str:
     """The commands of a section of docs/guides/installation.md."""
     return "".join(blocks("installation", heading))
