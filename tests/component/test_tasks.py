@@ -4,8 +4,10 @@ import contextlib
 import errno
 import json
 import os
+import signal
 import subprocess
 import tempfile
+import threading
 import time
 import unittest
 import urllib.parse
@@ -128,6 +130,32 @@ class Tasks(unittest.TestCase):
             self.env.run("kill", "-CONT", status.read_text().partition("\npid ")[2].split()[0])
             self.assertEqual(sorted(one.result() for one in waits), [("running", True)] * 2 + [("stopped", True)] * 128)
         for vmid in (970, 971):
+            self.rest.wait(self.rest.delete(self.env.path("lxc", vmid)))
+
+    def test_a_clone_is_unlocked_when_its_task_has_ended(self) -> None:
+        def send(name: str, service: str) -> None:
+            os.kill(pids[service], signal.Signals[name])
+
+        pids = {service: self.env.pid(service) for service in ("compute-agent", "config-store")}
+        self.env.make_ct(972, start=False)
+        Path(self.env.node.state_dir, "compute-agent/crash-at").write_text("ct-clone-checked hold\n")
+        upid = self.rest.post(self.env.path("lxc/972/clone"), newid=973)
+        wait_for_api("the first line", 60, lambda: self.rest.get(self.env.path("tasks", upid, "log")))
+        status = Path(self.env.node.state_dir, "tasks/compute-agent", upid, "status")
+        worker = status.read_text().partition("\npid ")[2].split()[0]
+        wait_for_api("the worker's pause", 60, lambda: "T" in self.env.run("ps", "-o", "state=", worker).stdout)
+
+        self.addCleanup(send, "SIGCONT", "compute-agent")
+        send("SIGSTOP", "compute-agent")
+        self.rest.post("/pools", poolid="other")  # uses up the pending watch of the agent
+        self.env.run("kill", "-CONT", worker)
+        wait_for_api("the end", 60, lambda: "stopped" in status.read_text())
+        send("SIGSTOP", "config-store")
+        threading.Timer(0.5, send, ("SIGCONT", "config-store")).start()
+        send("SIGCONT", "compute-agent")
+        self.rest.wait(upid)
+        self.assertNotIn("lock", self.rest.get(self.env.path("lxc/973/config")))
+        for vmid in (972, 973):
             self.rest.wait(self.rest.delete(self.env.path("lxc", vmid)))
 
     def test_a_token_has_its_own_tasks_and_its_user_has_all(self) -> None:

@@ -8,6 +8,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "atoll/task/v1/task.msg.h"
 #include "bus/handlers.h"
+#include "node/barrier.h"
 #include "node/push.h"
 #include "node/waits.h"
 #include "pure/reason.h"
@@ -179,6 +180,19 @@ static void show_status(struct atl_request *request, const ProtobufCMessage *inp
     reply_status(request, &info);
 }
 
+/* The next request of a client that has seen a task end must not meet the task's lock in the cache. */
+static void settle_status(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    enum { CACHE_LAG_S = 10 };
+    struct atl_task_info info;
+    if (!read_task_or_fail(user, request, input, &info))
+        return;
+    if (info.state == ATL_TASK_STOPPED && llabs(atl_clock_wall_seconds() - info.ended) <= CACHE_LAG_S)
+        compute_after_barrier(user, request, input, show_status);
+    else
+        reply_status(request, &info);
+}
+
 static enum atl_code handle_status(struct compute_agent *compute, struct atl_request *request,
                                    const Atoll__Task__V1__GetStatusRequest *in, struct atl_error *err)
 {
@@ -223,6 +237,6 @@ ATL_HANDLERS(task_v1_Tasks, struct compute_agent, .List = handle_list, .GetStatu
 
 void compute_task_rpc_serve(struct compute_agent *compute)
 {
-    compute->waits = compute_task_waits_new(compute, show_status);
+    compute->waits = compute_task_waits_new(compute, settle_status);
     ATL_SERVE(compute->bus, task_v1_Tasks, compute);
 }
