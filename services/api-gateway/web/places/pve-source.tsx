@@ -32,7 +32,7 @@ function FileForm({ onClose }: Props) {
         setError(undefined);
         try {
             const source = await uploadSource(file);
-            const options: Values = checksStarts ? {} : { 'check-starts': 0 };
+            const options: Values = checksStarts ? {} : { 'check-starts': '0' };
             if (source) await makePlan({ name: file.name, params: { source, ...options } });
         } catch (failure) {
             setError(failure);
