@@ -310,7 +310,8 @@ static void take_desktop(struct sim *sim, struct slot *slot, const char *user)
     CHECK(sim, guest->user == NULL || guest->user == user, "a user got the files of another");
     seen.desktops += guest->user == NULL;
     guest->user = user;
-    guest->runs = slot->record.is_granted = true;
+    slot->record.is_granted = true;
+    guest->runs = true;
     slot->revision = ++sim->revision;
 }
 
