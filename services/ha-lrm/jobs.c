@@ -27,9 +27,9 @@ static void free_job(struct lrm_job *job)
     free(job);
 }
 
-const struct lrm_job *lrm_job_of(const struct lrm *lrm, const char *sid)
+static struct lrm_job *find_job(const struct lrm *lrm, const char *sid)
 {
-    for (const struct lrm_job *job = lrm->jobs; job != NULL; job = job->next)
+    for (struct lrm_job *job = lrm->jobs; job != NULL; job = job->next)
         if (strcmp(job->sid, sid) == 0)
             return job;
     return NULL;
@@ -244,12 +244,12 @@ static void poll_task(void *user)
 
 void lrm_job_begin(struct lrm *lrm, const Atoll__Ha__V1__Job *order)
 {
-    const struct lrm_job *old = lrm_job_of(lrm, order->sid);
+    struct lrm_job *old = find_job(lrm, order->sid);
     bool stops = strcmp(order->action, "stop") == 0;
     if (old != NULL && !old->ended && !(stops && strcmp(old->action, "stop") == 0))
         return;
     if (old != NULL)
-        free_job((struct lrm_job *)(uintptr_t)old);
+        free_job(old);
     struct lrm_job *job = atl_new0(struct lrm_job);
     job->lrm = lrm;
     job->next = lrm->jobs;

@@ -136,8 +136,6 @@ void lrm_lock_done(struct lrm *lrm);
 
 /* --- jobs.c --- */
 void lrm_job_begin(struct lrm *lrm, const Atoll__Ha__V1__Job *job);
-/* The newest job of a resource, or NULL. */
-const struct lrm_job *lrm_job_of(const struct lrm *lrm, const char *sid);
 /* True if any job is running. */
 bool lrm_jobs_run(const struct lrm *lrm);
 void lrm_jobs_free(struct lrm *lrm);

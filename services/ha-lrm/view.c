@@ -9,6 +9,7 @@
 #include "ha/settings.h"
 #include "lrm.h"
 #include "pure/codec.h"
+#include "pure/map.h"
 #include "pure/text.h"
 #include "tree/cache_text.h"
 
@@ -20,6 +21,7 @@ struct view_op {
     struct atl_arena *arena;
     Atoll__Ha__V1__LrmView *view;
     size_t capacity;
+    struct atl_map jobs; /* by sid */
 };
 
 static ProtobufCMessage *read_state(const struct lrm *lrm, const struct atl_message *table, const char *path,
@@ -47,7 +49,7 @@ static void add_guest(const struct view_op *view_op, Atoll__Ha__V1__LocalResourc
 
 static void add_job(const struct view_op *view_op, Atoll__Ha__V1__LocalResource *local)
 {
-    const struct lrm_job *job = lrm_job_of(view_op->lrm, local->sid);
+    const struct lrm_job *job = atl_map_get(&view_op->jobs, local->sid);
     if (job == NULL)
         return;
     if (!job->ended) {
@@ -75,7 +77,7 @@ static void add_resource(const char *path, const struct atl_file *file, void *us
     bool here = lrm_config(view_op->lrm, sid) != NULL;
     bool mine = strcmp(record->node, view_op->lrm->node) == 0 ||
                 (record->target != NULL && strcmp(record->target, view_op->lrm->node) == 0);
-    if (!here && !mine && lrm_job_of(view_op->lrm, sid) == NULL)
+    if (!here && !mine && atl_map_get(&view_op->jobs, sid) == NULL)
         return;
     Atoll__Ha__V1__LocalResource *local = pb_ha_local_resource_new(view_op->arena);
     local->sid = atl_arena_strdup(view_op->arena, sid);
@@ -118,6 +120,8 @@ Atoll__Ha__V1__LrmView *lrm_view(struct lrm *lrm, struct atl_arena *arena)
 {
     Atoll__Ha__V1__LrmView *view = pb_ha_lrm_view_new(arena);
     struct view_op view_op = {.lrm = lrm, .arena = arena, .view = view};
+    for (struct lrm_job *job = lrm->jobs; job != NULL; job = job->next)
+        atl_map_put(&view_op.jobs, job->sid, job, arena);
     const struct atl_file *centre = atl_tree_cache_get(lrm->tree_cache, "datacenter.cfg");
     view->node = atl_arena_strdup(arena, lrm->node);
     view->now_ms = lrm_now_ms();

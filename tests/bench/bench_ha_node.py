@@ -13,6 +13,7 @@ from measure import cpu_seconds, exit_on_sigterm, pss_mib, report
 
 FIRST_VMID = 10000  # as in bench_guests.c
 IDLE_S = 5
+LRM_POLL_S = 3  # more than ATL_HA_IDLE_POLL_MS
 
 
 def states(env: NodeEnv) -> list[str]:
@@ -21,6 +22,9 @@ def states(env: NodeEnv) -> list[str]:
 
 def measure(env: NodeEnv, count: int) -> None:
     env.run(binary("bench_guests"), env.node.run_dir, env.name, str(count), "0")
+    wait_for_api("all guests to run", 120,
+                 lambda: [row["status"] for row in env.rest.get(f"/nodes/{env.name}/qemu")] == ["running"] * count, 0.5)
+    time.sleep(LRM_POLL_S)  # these guests have no storage, so ha-lrm must not try to start them
     resources = "".join(f"vm: {FIRST_VMID + i}\n\n" for i in range(count))
     env.atoll("store", "txn", "--operation", f"kind=put,path=ha/resources.cfg,content={resources.encode().hex()}")
     times = []

@@ -9,6 +9,7 @@
 #include "pure/text.h"
 
 enum { REPORT_TICKS = 10 }; /* an unchanged report is rewritten this often, as a sign of life */
+enum { STARTS_MAX = 64 };   /* at a time */
 
 /* The duties of a resource's node in each state. */
 struct duty {
@@ -130,6 +131,7 @@ void lrm_jobs_evaluate(struct lrm_round *round)
         bool runs = local->here && local->running && !duty->idle;
         round->needed |= runs || (duty->lock && (is_ours(round, local) || is_incoming));
         round->may_release &= !blocks_release(round, local);
+        round->starts += local->has_busy_command && lrm_text_is(duty->action, "start");
         round->busy |= local->has_busy_command || (local->here && must_stop(round, local));
     }
 }
@@ -219,6 +221,9 @@ static void plan_start(struct lrm_round *round, const Atoll__Ha__V1__LocalResour
                    round->view->quorate ? why_unwatched(round) : "there is no quorum");
         return;
     }
+    if (round->starts >= STARTS_MAX)
+        return;
+    round->starts++;
     add_job(round, local, "start",
             is_requested && result == NULL ? "requested by the manager" : "the guest stopped unexpectedly");
 }
@@ -259,6 +264,28 @@ static bool overrules_shutdown(const Atoll__Ha__V1__LocalResource *local)
            local->busy_stops && local->busy_command != record->command;
 }
 
+static void plan_job(struct lrm_round *round, const Atoll__Ha__V1__LocalResource *local)
+{
+    const char *action = duty_of(local)->action;
+    if (!is_ours(round, local) || !local->here || (local->has_busy_command && !overrules_shutdown(local)))
+        return;
+    if (round->view->releasing && !lrm_text_is(action, "stop"))
+        return; /* a guest started now could run without the lock */
+    if (must_stop(round, local))
+        add_job(round, local, "stop", "the node is shutting down");
+    else if (lrm_text_is(action, "start"))
+        plan_start(round, local);
+    else if (lrm_text_is(action, "stop"))
+        plan_stop(round, local);
+    else if (action != NULL)
+        plan_move(round, local, action);
+}
+
+static bool has_failed_before(const Atoll__Ha__V1__LocalResource *local)
+{
+    return local->result != NULL && strcmp(local->result->outcome, "done") != 0;
+}
+
 void lrm_jobs_plan(struct lrm_round *round)
 {
     const Atoll__Ha__V1__LrmView *view = round->view;
@@ -266,22 +293,13 @@ void lrm_jobs_plan(struct lrm_round *round)
         stop_without_lock(round);
     if (!round->mine || !round->fresh)
         return;
-    for (size_t i = 0; i < view->n_service; i++) {
-        const Atoll__Ha__V1__LocalResource *local = view->service[i];
-        const char *action = duty_of(local)->action;
-        if (!is_ours(round, local) || !local->here || (local->has_busy_command && !overrules_shutdown(local)))
-            continue;
-        if (round->view->releasing && !lrm_text_is(action, "stop"))
-            continue; /* a guest started now could run without the lock */
-        if (must_stop(round, local))
-            add_job(round, local, "stop", "the node is shutting down");
-        else if (lrm_text_is(action, "start"))
-            plan_start(round, local);
-        else if (lrm_text_is(action, "stop"))
-            plan_stop(round, local);
-        else if (action != NULL)
-            plan_move(round, local, action);
-    }
+    /* Retries come last. Otherwise the guests of a dead storage could use up STARTS_MAX again and again. */
+    for (size_t i = 0; i < view->n_service; i++)
+        if (!has_failed_before(view->service[i]))
+            plan_job(round, view->service[i]);
+    for (size_t i = 0; i < view->n_service; i++)
+        if (has_failed_before(view->service[i]))
+            plan_job(round, view->service[i]);
 }
 
 /* The result to report for the resource's order; NULL: none yet. */

@@ -20,6 +20,7 @@ struct lrm_round {
     bool busy;                                 /* a job is running */
     const Atoll__Ha__V1__JobResult **reported; /* results of the report in the tree, by sid */
     size_t reported_count;
+    size_t starts; /* running and planned */
     size_t jobs_max;
     size_t decisions_max;
 };

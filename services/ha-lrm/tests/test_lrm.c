@@ -582,6 +582,28 @@ static void the_horizon_never_shrinks_while_the_watchdog_runs(void **state)
     assert_int_equal(lrm_round(&given.view, &arena)->feed_until_ms, NOW - 300 + 400);
 }
 
+static void it_runs_at_most_64_starts(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct given given;
+    Atoll__Ha__V1__LocalResource *many[100];
+    parse_situation(
+        &given, "quorate lock=mine armed renewed=300 attempted=300 vm:1=request_start/1/here "
+                "vm:2=request_start/1/here/busy vm:3=request_stop/1/run vm:4=request_start/1/here/failed");
+    given.record[3].command++;
+    for (size_t i = 0; i < ATL_COUNT(many); i++)
+        many[i] = &given.local[i < 89 ? 0 : 1];
+    many[0] = &given.local[3];
+    many[99] = &given.local[2];
+    given.view.service = many;
+    given.view.n_service = ATL_COUNT(many);
+    const Atoll__Ha__V1__LrmPlan *plan = lrm_round(&given.view, &arena);
+    assert_int_equal(plan->n_job, 55);
+    assert_string_equal(plan->job[0]->sid, "vm:1"); /* the retry waits */
+    assert_string_equal(plan->job[54]->action, "stop");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -591,6 +613,7 @@ int main(void)
         cmocka_unit_test(one_node_alone_needs_no_watchdog),
         cmocka_unit_test(only_harmless_locks_are_ignored),
         cmocka_unit_test(it_executes_the_managers_orders),
+        cmocka_unit_test(it_runs_at_most_64_starts),
         cmocka_unit_test(it_releases_an_unneeded_lock),
         cmocka_unit_test(it_stops_cleanly),
         cmocka_unit_test(it_reports_to_the_manager),
