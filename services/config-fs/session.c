@@ -90,6 +90,7 @@ enum atl_code fs_session_open(struct atl_bus *bus, const char *device, struct fs
         fs_session_close(&session);
         return atl_fail(err, ATL_E_IO, "device", "'%s' is not a descriptor from atoll-config-mount", device);
     }
+    /* cppcheck-suppress getgrnamCalled ; no other thread looks up a group */
     const struct group *readers = getgrnam("www-data");
     session->group = readers != NULL ? readers->gr_gid : 0;
     session->root = fs_inodes_look_up(&session->inodes, "", S_IFDIR);

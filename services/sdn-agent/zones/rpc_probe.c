@@ -156,6 +156,7 @@ static int open_socket(bool hears_ports)
         setsockopt(fd, SOL_PACKET, PACKET_AUXDATA, &(int){1}, sizeof(int)) != 0 ||
         bind(fd, (const struct sockaddr *)&all, sizeof all) != 0)
         return -1;
+    /* cppcheck-suppress resourceLeak ; the function returns the descriptor */
     return ATL_STEAL_FD(fd);
 }
 
