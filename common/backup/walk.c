@@ -76,6 +76,13 @@ enum atl_code atl_walk_items(const struct atl_walk_item *folder, atl_walk_item_f
     return atl_walk_names(folder->fd, folder->path, on_name, &(struct items_op){folder, fn, user}, err);
 }
 
+bool atl_walk_is_mount(const struct atl_walk_item *item, dev_t device)
+{
+    struct statx info;
+    return item->info.st_dev != device && (statx(item->fd, "", AT_EMPTY_PATH, 0, &info) != 0 ||
+                                           (info.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0);
+}
+
 int atl_walk_open(const struct atl_walk_item *item)
 {
     ATL_FREE_AT_EXIT char *path = atl_format("/proc/self/fd/%d", item->fd);

@@ -168,6 +168,11 @@ class Folders(Case):
 
     def test_a_folder_becomes_an_image_of_its_quota(self) -> None:
         container, files = self.make(200, "butter:0.03125")
+        own = Path(pool, "butter/images/200/subvol-200-disk-0.subvol/own")
+        subprocess.run(["btrfs", "-q", "subvolume", "create", own], check=True)
+        (own / "data").touch()
+        self.assert_refused("own btrfs subvolumes", "lxc/200", restart=1, **{"target-storage": "strict"})
+        (own / "data").unlink()
         task("lxc/200/migrate", target="n2", restart=1, timeout=1, **{"target-storage": "strict"})
         self.assertEqual(config(2, "lxc", 200)["rootfs"], "strict:vm-200-disk-0,size=32M")
         self.assertEqual(container.run(2, LIST), files)

@@ -2,6 +2,7 @@
 """Containers on btrfs: the cache of unpacked templates, and clones that are snapshots."""
 import contextlib
 import os
+import subprocess
 import tempfile
 import unittest
 from pathlib import Path
@@ -9,8 +10,10 @@ from typing import Any
 
 import support_path  # noqa: F401
 from support.btrfs import mount_btrfs
+from support.cli import atoll_command
 from support.node import NodeEnv
 from support.oci import Files, oci_archive, tar_bytes
+from support.paths import TOP, binary
 from support.rest import TaskError
 from support.wait import wait_for
 
@@ -110,6 +113,50 @@ class Btrfs(unittest.TestCase):
         for vmid, state in ((140, "old"), (142, "new"), (143, "old")):
             volume, = self.env.rest.get(self.env.path("storage/butter/content"), vmid=vmid)
             self.assertEqual(((self.root(vmid) / "state").read_text(), volume["size"]), (state, 128 << 20))
+
+    def test_no_operation_loses_the_subvolumes_of_a_container(self) -> None:
+        self.upload(Path(TOP, "build/guest/atoll-busybox_1_amd64.tar.gz").read_bytes())
+        self.env.rest.post("/storage", storage="plain", type="dir", path=str(self.images.parent.with_name("plain")),
+                           content="rootdir,backup")
+        self.create(150, ostype="unmanaged", unprivileged=0, start=1)
+        subprocess.run(["btrfs", "-q", "subvolume", "create", self.root(150) / "empty"], check=True)
+        self.assertNotIn("WARN", self.task("lxc/150/snapshot", snapname="before"))
+        self.assertRegex(self.env.atoll("ct", "df", "150").stdout, r"rootfs .* 128\.0M +\d\.\dM")
+        self.assertLess(self.env.rest.get(self.env.path("lxc/150/status/current"))["disk"], 5 << 20)
+        subprocess.run(["btrfs", "-q", "subvolume", "create", self.root(150) / "own"], check=True)
+        (self.root(150) / "own/data").write_text("precious")
+        self.assertIn("snapshots lack", self.task("lxc/150/snapshot", snapname="after"))
+        with self.assertRaisesRegex(TaskError, "a rollback would lose them"):
+            self.task("lxc/150/snapshot/after/rollback")
+        self.task("vzdump", vmid=150, storage="plain")
+        backup, = self.env.rest.get(self.env.path("storage/plain/content"), content="backup")
+        self.create(151, ostemplate=backup["volid"], restore=1)
+        self.task("lxc/150/status/stop")
+        export = self.env.run("env", f"ATOLL_RUN_DIR={self.env.node.run_dir}", binary("pvesm"), "export",
+                              "butter:150/subvol-150-disk-0.subvol", "btrfs", "/tmp/stream", check=False)
+        self.assertIn("a stream would lack", export.stdout + export.stderr)
+        self.task("lxc/150/clone", newid=152)
+        subprocess.run(["btrfs", "-q", "subvolume", "create", self.root(152) / "more"], check=True)
+        (self.root(152) / "more/data").write_text("precious")
+        self.task("lxc/152/move_volume", volume="rootfs", storage="plain", delete=1)
+        self.task("lxc/152/status/start")
+        inside = atoll_command(self.env.node.run_dir, "ct", "exec", "152")
+        self.assertEqual(self.env.run(*inside, "--", "cat", "/own/data", "/more/data").stdout, "precious" * 2)
+        self.task("lxc/152/status/stop")
+        self.assertEqual((self.root(151) / "own/data").read_text(), "precious")
+        self.task("lxc/150/snapshot/before/rollback")
+        self.assertFalse((self.root(150) / "own").exists())
+
+    def test_a_slow_creation_stops_at_once_and_the_next_has_no_machine_id(self) -> None:
+        self.upload(tar_bytes({**DEBIAN, "var/lib/dbus/machine-id": b"1" * 32, "large": os.urandom(8 << 20)}))
+        upid = self.env.rest.post(self.env.path("lxc"), vmid=160, ostemplate="butter:vztmpl/system.tar", rootfs="butter:0",
+                                  bwlimit=50)
+        wait_for("the first files", 60, lambda: list(self.images.glob("160/.next-*/large")))
+        self.env.rest.delete(self.env.path("tasks", upid))
+        with self.assertRaisesRegex(TaskError, "interrupted by signal"):
+            self.env.rest.wait(upid)
+        self.create(160)
+        self.assertEqual(os.listdir(self.root(160) / "var/lib/dbus"), [])
 
 
 if __name__ == "__main__":

@@ -146,7 +146,7 @@ static enum atl_code choose_method(struct backup_op *op, struct atl_error *err)
                             "rootfs is a path of the host, which backups do not include");
         ATL_TRY(
             compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volume, &info, err));
-        takes_snapshot = takes_snapshot && has_useful_snapshots(op, info);
+        takes_snapshot = takes_snapshot && has_useful_snapshots(op, info) && !info->holds_subvolumes;
         count_volume(op, info, i == 0);
         if (info->is_base)
             pb_lxc_mount_set_ro(mount, true);

@@ -59,7 +59,7 @@ static enum atl_code link_volume(struct clone_op *op, char *volume, const char *
         !op->checked.now->config->template_)
         return ATL_OK;
     ATL_TRY(compute_guest_call_volume(&worker->guest, &atl_rpc_storage_v1_Volumes_Path, volume, &info, err));
-    if (!info->linkable || !info->grows_outside)
+    if (!info->linkable || !info->grows_outside || info->holds_subvolumes)
         return ATL_OK;
     ATL_TRY(compute_guest_link_volume(&worker->guest, volume, worker->vmid, ret_clone, err));
     atl_task_log(worker->task, "created the linked clone '%s'", *ret_clone);

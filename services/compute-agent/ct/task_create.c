@@ -21,6 +21,7 @@
 #include "pure/digest.h"
 #include "pure/volid.h"
 #include "task/undone.h"
+#include "task/wait.h"
 
 enum { SALT_BYTES = 16, ROOTFS_GIB = 4, VOLUMES_MAX = 257 };
 
@@ -283,6 +284,7 @@ static enum atl_code unpack_template(struct create_op *create_op, struct atl_err
             return ATL_E_INTERNAL;
     }
     atl_task_progress(worker->task, 0.2, "unpacking the template");
+    worker->host.cancel = atl_task_cancel(worker->task);
     ATL_TRY(fill_root(create_op, &spec, &report, err));
     return apply_report(create_op, &report, err);
 }
@@ -312,7 +314,7 @@ static enum atl_code fill_container(struct create_op *create_op, struct atl_erro
         code = atl_fail(err, ATL_E_CANCELLED, NULL, "interrupted by signal");
     if (code == ATL_OK)
         code = unpack_template(create_op, err);
-    if (code == ATL_OK && atl_task_stopped(worker->task))
+    if (atl_task_stopped(worker->task))
         code = atl_fail(err, ATL_E_CANCELLED, NULL, "interrupted by signal");
     compute_crash_at_step(worker->task, "ct-create-unpacked");
     return code;

@@ -105,13 +105,14 @@ static const char *last_error_line(struct atl_buf *errors)
 }
 
 static enum atl_code run_helper(const struct compute_ct_host *host, const char *name, const char *spec_path,
-                                int limit_s, struct atl_buf *output, struct atl_error *err)
+                                int limit_s, const atomic_bool *cancel, struct atl_buf *output,
+                                struct atl_error *err)
 {
     ATL_BUF_AT_EXIT struct atl_buf errors = {0};
     ATL_FREE_AT_EXIT char *program = atl_format("%s/%s", host->helper_dir, name);
     const char *const argv[] = {program, spec_path, NULL};
     const struct atl_process_options options = {
-        .argv = argv, .capture = 65536, .timeout = limit_s * ATL_SECOND};
+        .argv = argv, .capture = 65536, .timeout = limit_s * ATL_SECOND, .cancel = cancel};
     enum atl_code code = atl_process_run(&options, output, &errors, err);
     const char *reason = code == ATL_E_STATE ? last_error_line(&errors) : NULL;
     return reason != NULL ? atl_fail(err, code, NULL, "%s", reason) : code;
@@ -162,7 +163,7 @@ enum atl_code compute_ct_start_wait(const struct compute_ct_host *host, uint32_t
     if (code == ATL_OK)
         code = write_new(spec_path, packed, size, err);
     if (code == ATL_OK)
-        code = run_helper(host, "atoll-lxc-start", spec_path, START_LIMIT_S, NULL, err);
+        code = run_helper(host, "atoll-lxc-start", spec_path, START_LIMIT_S, NULL, NULL, err);
     (void)unlink(spec_path); /* may not exist */
     return code;
 }
@@ -222,7 +223,7 @@ enum atl_code compute_ct_unpack_wait(const struct compute_ct_host *host, uint32_
         code = write_new(spec_path, packed, size, err);
     if (code == ATL_OK)
         code = run_helper(host, spec->archive[0] != '\0' ? "atoll-lxc-unpack" : "atoll-lxc-setup", spec_path,
-                          UNPACK_LIMIT_S, report, err);
+                          UNPACK_LIMIT_S, spec->archive[0] != '\0' ? host->cancel : NULL, report, err);
     (void)unlink(spec_path); /* holds a password's hash */
     return code;
 }

@@ -9,6 +9,8 @@
 #ifndef COMPUTE_DRIVERS_LXC_H
 #define COMPUTE_DRIVERS_LXC_H
 
+#include <stdatomic.h>
+
 #include "atoll/lxc/v1/helper.pb-c.h"
 #include "atoll/lxc/v1/lxc.pb-c.h"
 #include "core/ct/config.h"
@@ -27,6 +29,7 @@ struct compute_ct_host {
     char cgroup_base[64];        /* "atoll", plus a hash of the run folder if that is not the default */
     char run_dir[256];           /* RUN/lxc */
     char helper_dir[256];        /* the folder of atoll-lxc-start */
+    const atomic_bool *cancel;   /* stops the unpacking of a template; may be NULL */
     struct compute_fakes *fakes; /* NULL except in the fake driver */
 };
 

@@ -10,6 +10,7 @@
 
 #include "drivers/lxc.h"
 #include "io/fs.h"
+#include "io/quota.h"
 #include "pure/text.h"
 
 /* Returns "" if the file is unreadable. That is normal: controllers are optional, and the files disappear
@@ -184,7 +185,7 @@ void compute_ct_usage(const struct compute_ct_host *host, uint32_t vmid, const s
             read_statistics(atl_arena_format(&arena, "/sys/class/net/%s/statistics/tx_bytes", veth), &arena));
     }
     struct statvfs disk;
-    if (statvfs(atl_arena_format(&arena, "/proc/%d/root", run->init), &disk) == 0) {
+    if (atl_quota_statvfs(atl_arena_format(&arena, "/proc/%d/root", run->init), &disk)) {
         use.disk_total_bytes = (uint64_t)disk.f_blocks * disk.f_frsize;
         use.disk_bytes = (uint64_t)(disk.f_blocks - disk.f_bfree) * disk.f_frsize;
     }

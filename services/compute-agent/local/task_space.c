@@ -15,6 +15,7 @@
 #include "guest/task_volumes.h"
 #include "io/fs.h"
 #include "io/process.h"
+#include "io/quota.h"
 #include "local/task.h"
 #include "tool/ext4.h"
 
@@ -33,7 +34,7 @@ static enum atl_code show_space(struct compute_ct_task *worker, const Atoll__Loc
     struct compute_space *spaces = atl_arena_array(&worker->arena, struct compute_space, trees.count);
     for (size_t i = 0; i < trees.count; i++) {
         struct statvfs info;
-        if (fstatvfs(trees.fds[i], &info) != 0)
+        if (!atl_quota_statvfs(atl_arena_format(&worker->arena, "/proc/self/fd/%d", trees.fds[i]), &info))
             return atl_fail(err, ATL_E_IO, NULL, "cannot measure %s: %s", trees.mounts[i].slot,
                             strerror(errno));
         spaces[i] = (struct compute_space){.total_bytes = info.f_blocks * info.f_frsize,

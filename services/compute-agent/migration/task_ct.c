@@ -48,6 +48,11 @@ static enum atl_code query_volume(struct compute_ct_move_op *move_op, struct com
         return code;
 
     const Atoll__Storage__V1__VolumeInfo *info = (const Atoll__Storage__V1__VolumeInfo *)output;
+    if (info->holds_subvolumes)
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "%s: a migration would lose the files in the container's own btrfs subvolumes; move "
+                        "the volume to another storage first",
+                        move->name);
     move->shared = info->has_shared && info->shared;
     move->format = info->format;
     move->stream = info->stream;

@@ -102,6 +102,9 @@ static enum atl_code list_disks(struct compute_replica_sync *sync, struct atl_er
         ATL_TRY(compute_guest_call_volume(guest, &atl_rpc_storage_v1_Volumes_Path, disk.volid, &info, err));
         if (info->shared || !is_selected(sync, disk.volid))
             continue;
+        if (info->holds_subvolumes)
+            atl_task_warn(guest->task, "%s: replicas lack the files in the container's own btrfs subvolumes",
+                          disk.name);
         disk.has_streams = info->stream != NULL;
         const struct atl_coded_text obstacle = compute_replica_obstacle(&disk, guest->vmid, guest->arena);
         if (obstacle.text != NULL)

@@ -22,8 +22,10 @@ static enum atl_code device_read_usage(const struct storage_definition *storage,
 
 void device_read_info(const Atoll__Storage__V1__WorkerVolume *found, struct storage_info *ret_info)
 {
-    *ret_info = (struct storage_info){
-        .size_bytes = found->size_bytes, .used_bytes = found->used_bytes, .ctime = found->ctime};
+    *ret_info = (struct storage_info){.size_bytes = found->size_bytes,
+                                      .used_bytes = found->used_bytes,
+                                      .ctime = found->ctime,
+                                      .holds_subvolumes = found->holds_subvolumes};
     (void)atl_copy(ret_info->path, sizeof ret_info->path, found->path ?: ""); /* or it is cut */
 }
 
@@ -278,6 +280,12 @@ static enum atl_code device_find_snapshot(const struct storage_snapshot *snapsho
     if (at == found->n_snapshots)
         return atl_fail(err, ATL_E_ABSENT, NULL, "'%s' has no snapshot '%s'", snapshot->volume->name,
                         snapshot->name);
+    if (storage_names_find(found->partial_snapshots, found->n_partial_snapshots, snapshot->name) <
+        found->n_partial_snapshots)
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "snapshot '%s' lacks the files in the btrfs subvolumes within '%s', so a rollback "
+                        "would lose them; save and delete these subvolumes first",
+                        snapshot->name, snapshot->volume->name);
     const char *newer = "";
     while (!usage.rolls_back_any && ++at < found->n_snapshots)
         if (!storage_snapshot_is_hidden(found->snapshots[at]))

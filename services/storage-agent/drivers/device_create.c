@@ -294,6 +294,12 @@ enum atl_code device_begin_move(const struct storage_definition *storage, const 
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct storage_worker_call call = {
         .verb = ATL_VERB_SNAPSHOT, .volume = volume->file, .snapshot = STORAGE_MOVE_SNAPSHOT};
+    const Atoll__Storage__V1__WorkerVolume *found = NULL;
+    if (volume->format == STORAGE_SUBVOL && storage_access_of(storage) == STORAGE_SUBVOLUMES)
+        ATL_TRY(device_describe(storage, volume->file, &arena, &found, err));
+    if (found != NULL && found->holds_subvolumes)
+        return atl_fail(err, ATL_E_STATE, NULL,
+                        "a stream would lack the files in the btrfs subvolumes within '%s'", volume->name);
     (void)mkdir(claims_folder(&arena), 0700); /* the lock reports a failure */
     *ret_claim = atl_lock_removable(atl_arena_format(&arena, "%s@", claim_path(volume, &arena)), true);
     if (*ret_claim < 0 || !atl_write_all(*ret_claim, "move\n", 5) || fsync(*ret_claim) != 0)

@@ -29,8 +29,9 @@ struct storage_info {
     char encrypted[96]; /* fingerprint of the key, or "1" */
     char verified[16];  /* "ok" or "failed" */
     char verify_upid[256];
-    char path[512]; /* of a device, or of the highest layer; empty: see locate() */
-    bool is_chain;  /* an image in a folder that has or would get layers, although locate() says "internal" */
+    char path[512];        /* of a device, or of the highest layer; empty: see locate() */
+    bool holds_subvolumes; /* see VolumeInfo */
+    bool is_chain; /* an image in a folder that has or would get layers, although locate() says "internal" */
 };
 
 /* A volume being created. Its name is reserved, but its data becomes visible only with the commit. */

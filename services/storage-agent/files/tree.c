@@ -70,7 +70,7 @@ static enum atl_code empty_folder(int heap, const char *name, atomic_uint *next,
         }
         (void)snprintf(number, sizeof number, "%u", atomic_fetch_add(next, 1));
         if (files_renameat(fd, entry->d_name, heap, number) < 0)
-            code = files_fail(err, "cannot remove folder", entry->d_name);
+            code = files_fail(err, "cannot remove", entry->d_name);
     }
     (void)closedir(stream);
     if (code == ATL_OK && files_unlinkat(heap, name, AT_REMOVEDIR) < 0)

@@ -46,7 +46,7 @@ static enum atl_code pack_item(const struct atl_walk_item *item, void *user, str
     if (entry.kind == ATL_PXAR_FILE)
         return pack_file(op, item, &entry, err);
     ATL_TRY(atl_file_writer_add(op->writer, &entry, &(struct atl_file_content){.fd = -1}, err));
-    if (entry.kind != ATL_PXAR_FOLDER || item->info.st_dev != op->device)
+    if (entry.kind != ATL_PXAR_FOLDER || atl_walk_is_mount(item, op->device))
         return ATL_OK;
     return atl_walk_items(item, pack_item, op, err);
 }

@@ -110,7 +110,7 @@ static enum atl_code write_entry(const struct tree_op *op, const struct atl_walk
                                  struct atl_pxar_entry *entry, struct atl_error *err)
 {
     ATL_TRY(atl_extractor_begin(op->extractor, entry, err));
-    if (entry->kind == ATL_PXAR_FOLDER && item->info.st_dev != op->device)
+    if (entry->kind == ATL_PXAR_FOLDER && atl_walk_is_mount(item, op->device))
         return ATL_OK;
     return entry->kind == ATL_PXAR_FILE ? fill_file(op, item, entry, err)
                                         : atl_extractor_end(op->extractor, entry, err);
@@ -211,7 +211,7 @@ static enum atl_code copy_entry(const struct level *level, const struct atl_walk
     if (!is_new && !(is_same_kind && (is_folder || (entry.kind == ATL_PXAR_FILE && old.st_nlink == 1))))
         ATL_TRY(remove_entry(level->to, item->name, err));
     ATL_TRY(write_entry(op, item, &entry, err));
-    return is_folder && item->info.st_dev == op->device ? copy_subfolder(level, item, err) : ATL_OK;
+    return is_folder && !atl_walk_is_mount(item, op->device) ? copy_subfolder(level, item, err) : ATL_OK;
 }
 
 static enum atl_code copy_item(const struct atl_walk_item *item, void *user, struct atl_error *err)
@@ -400,7 +400,7 @@ static enum atl_code measure_item(const struct atl_walk_item *item, void *user,
 {
     struct measure_op *op = user;
     const struct stat *st = &item->info;
-    if (st->st_dev != op->device || st->st_nlink == 0)
+    if (atl_walk_is_mount(item, op->device) || st->st_nlink == 0)
         return ATL_OK;
     const uint64_t bytes = op->is_for_image ? measure_in_ext4(item) : (uint64_t)st->st_blocks * 512;
     op->bytes += bytes / (S_ISDIR(st->st_mode) ? 1 : st->st_nlink);

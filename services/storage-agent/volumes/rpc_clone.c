@@ -262,7 +262,8 @@ static void prepare_clone(struct storage_job *job)
             atl_fail(&job->err, ATL_E_INVALID, "format", "cannot convert between a folder and an image");
     op->is_native = plan.is_streamed = plan.has_no_draft =
         access == STORAGE_SUBVOLUMES && strcmp(op->storage->id, copy->storage->id) == 0 &&
-        op->volume.format == STORAGE_SUBVOL && plan.volume.format == STORAGE_SUBVOL;
+        op->volume.format == STORAGE_SUBVOL && plan.volume.format == STORAGE_SUBVOL &&
+        (op->snapshot != NULL || !info.holds_subvolumes);
     if (job->code == ATL_OK)
         job->code = copy->driver->reserve(copy->storage, &plan, &copy->slot, &job->err);
 }

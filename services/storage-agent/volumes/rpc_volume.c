@@ -34,6 +34,7 @@ Atoll__Storage__V1__VolumeInfo *storage_volume_info_new(struct atl_arena *arena,
     pb_storage_volume_info_set_linkable(out, location.linkable);
     pb_storage_volume_info_set_grows_outside(out, location.grows_outside);
     pb_storage_volume_info_set_freezes(out, location.freezes);
+    out->has_holds_subvolumes = out->holds_subvolumes = info->holds_subvolumes;
     pb_storage_volume_info_set_stream(out, storage_stream_of(storage, volume));
     pb_storage_volume_info_set_is_base(out, volume->base);
     out->content =

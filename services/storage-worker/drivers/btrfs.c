@@ -19,6 +19,7 @@
 #include "core/request.h"
 #include "core/subvolume.h"
 #include "io/fs.h"
+#include "io/quota.h"
 #include "io/wait.h"
 #include "pure/array.h"
 #include "pure/text.h"
@@ -166,7 +167,7 @@ static enum atl_code btrfs_status(struct worker_call *call, struct atl_error *er
     pb_storage_worker_status_set_zeroed(status, true);
     pb_storage_worker_status_set_rollback(status, "any");
     pb_storage_worker_status_set_clones(status, true);
-    pb_storage_worker_status_set_quotas(status, worker_btrfs_has_quotas(call, root));
+    pb_storage_worker_status_set_quotas(status, atl_quota_is_enabled(root));
     worker_btrfs_prune_templates(call);
     return ATL_OK;
 }
@@ -178,7 +179,7 @@ static Atoll__Storage__V1__WorkerVolume *add_volume(const struct place *place)
     struct worker_btrfs_info info = {0};
     struct stat image = {0};
     const bool is_folder = place->volume.is_folder;
-    (void)worker_btrfs_describe(call, place->fd, &info);
+    (void)worker_btrfs_describe(place->fd, &info);
     if (!is_folder)
         (void)fstatat(place->fd, IMAGE, &image, AT_SYMLINK_NOFOLLOW);
     Atoll__Storage__V1__WorkerVolume *volume = worker_add_volume(
@@ -240,7 +241,7 @@ char **worker_btrfs_list(const struct worker_call *call, int folder, const char 
         const char *name = volume != NULL ? worker_subvolume_snapshot(volume, *entry) : *entry;
         ATL_CLOSE_AT_EXIT int fd = name != NULL ? worker_btrfs_open(folder, *entry) : -1;
         struct worker_btrfs_info info = {0};
-        if (fd < 0 || !worker_btrfs_describe(call, fd, &info))
+        if (fd < 0 || !worker_btrfs_describe(fd, &info))
             continue;
         ATL_APPEND(arena, found, count, &capacity, (struct snapshot){info.id, atl_arena_strdup(arena, name)});
     }
@@ -257,6 +258,24 @@ static char **read_snapshots(const struct place *place)
     return worker_btrfs_list(place->call, place->folder, place->volume.name);
 }
 
+static void report_subvolumes(const struct place *place, Atoll__Storage__V1__WorkerVolume *volume)
+{
+    const uint64_t child = place->volume.is_folder ? worker_btrfs_find_child(place->fd) : 0;
+    if (child == 0)
+        return;
+    size_t whole = 0;
+    for (; whole < volume->n_snapshots; whole++) {
+        ATL_CLOSE_AT_EXIT int fd =
+            worker_btrfs_open(place->folder, entry_of(place, volume->snapshots[whole]));
+        struct worker_btrfs_info info = {0};
+        if (!worker_btrfs_describe(fd, &info) || info.id > child)
+            break;
+    }
+    pb_storage_worker_volume_set_holds_subvolumes(volume, true);
+    volume->partial_snapshots = volume->snapshots + whole;
+    volume->n_partial_snapshots = volume->n_snapshots - whole;
+}
+
 static enum atl_code btrfs_inspect(struct worker_call *call, struct atl_error *err)
 {
     PLACE_AT_EXIT struct place place = NO_PLACE;
@@ -265,6 +284,7 @@ static enum atl_code btrfs_inspect(struct worker_call *call, struct atl_error *e
     volume->snapshots = read_snapshots(&place);
     while (volume->snapshots[volume->n_snapshots] != NULL)
         volume->n_snapshots++;
+    report_subvolumes(&place, volume);
     return ATL_OK;
 }
 
@@ -294,7 +314,7 @@ static bool set_size(const struct place *place, bool is_new)
     const uint64_t bytes = place->call->in->size_bytes;
     struct stat st;
     if (place->volume.is_folder)
-        return worker_btrfs_limit(place->call, place->fd, bytes);
+        return worker_btrfs_limit(place->fd, bytes);
     ATL_CLOSE_AT_EXIT int fd = openat(place->fd, IMAGE, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0640);
     const int flags = FS_NOCOW_FL;
     if (fd < 0 || fstat(fd, &st) != 0 ||
@@ -315,7 +335,7 @@ static bool derive(int source, const struct place *place, const char *name, uint
     if (!worker_btrfs_snapshot(source, place->folder, name, false))
         return false;
     ATL_CLOSE_AT_EXIT int fd = worker_btrfs_open(place->folder, name);
-    return fd >= 0 && worker_btrfs_limit(place->call, fd, place->volume.is_folder ? quota_bytes : 0);
+    return fd >= 0 && worker_btrfs_limit(fd, place->volume.is_folder ? quota_bytes : 0);
 }
 
 /* The caller's sync of the new folder commits its quota. */
@@ -339,8 +359,7 @@ static bool create_staging(const struct place *place)
     if (!worker_btrfs_delete(place->folder, next) || !worker_btrfs_create(place->folder, next))
         return false;
     ATL_CLOSE_AT_EXIT int fd = worker_btrfs_open(place->folder, next);
-    return fd >= 0 && fchmod(fd, 0755) == 0 &&
-           worker_btrfs_limit(place->call, fd, place->call->in->size_bytes);
+    return fd >= 0 && fchmod(fd, 0755) == 0 && worker_btrfs_limit(fd, place->call->in->size_bytes);
 }
 
 static enum atl_code btrfs_create(struct worker_call *call, struct atl_error *err)
@@ -373,11 +392,11 @@ static enum atl_code btrfs_resize(struct worker_call *call, struct atl_error *er
 }
 
 /* btrfs counts data only at a commit. */
-static bool fit_quota(const struct worker_call *call, int folder, uint64_t quota_bytes)
+static bool fit_quota(int folder, uint64_t quota_bytes)
 {
     struct worker_btrfs_info info = {0};
-    return syncfs(folder) == 0 && worker_btrfs_describe(call, folder, &info) &&
-           worker_btrfs_limit(call, folder,
+    return syncfs(folder) == 0 && worker_btrfs_describe(folder, &info) &&
+           worker_btrfs_limit(folder,
                               atl_volid_fitted_quota(quota_bytes, info.used_bytes + WORKER_QUOTA_ROOM_BYTES));
 }
 
@@ -385,7 +404,7 @@ static enum atl_code btrfs_limit(struct worker_call *call, struct atl_error *err
 {
     PLACE_AT_EXIT struct place place = NO_PLACE;
     ATL_TRY(open_place(call, call->in->volume, false, &place, err));
-    return fit_quota(call, place.fd, call->in->size_bytes) && worker_btrfs_commit(place.folder)
+    return fit_quota(place.fd, call->in->size_bytes) && worker_btrfs_commit(place.folder)
                ? ATL_OK
                : fail_change("limit", call->in->volume, err);
 }
@@ -479,7 +498,7 @@ static enum atl_code btrfs_protect(struct worker_call *call, struct atl_error *e
 static uint64_t quota_of(const struct place *place)
 {
     struct worker_btrfs_info info = {0};
-    return worker_btrfs_describe(place->call, place->fd, &info) ? info.quota_bytes : 0;
+    return worker_btrfs_describe(place->fd, &info) ? info.quota_bytes : 0;
 }
 
 static enum atl_code btrfs_clone(struct worker_call *call, struct atl_error *err)
@@ -490,7 +509,7 @@ static enum atl_code btrfs_clone(struct worker_call *call, struct atl_error *err
     ATL_TRY(open_place(call, call->in->to, true, &clone, err));
     struct worker_btrfs_info info = {0};
     ATL_CLOSE_AT_EXIT int source = worker_btrfs_open(base.folder, entry_of(&base, call->in->snapshot));
-    if (source < 0 || !worker_btrfs_describe(call, source, &info))
+    if (source < 0 || !worker_btrfs_describe(source, &info))
         return fail_change("open", entry_of(&base, call->in->snapshot), err);
     if (derive(source, &clone, clone.volume.name,
                atl_volid_fitted_quota(quota_of(&base), info.used_bytes + WORKER_QUOTA_ROOM_BYTES)) &&

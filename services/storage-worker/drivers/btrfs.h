@@ -13,8 +13,9 @@ struct worker_btrfs_info {
 
 /* Returns -1 unless the entry is a subvolume. */
 int worker_btrfs_open(int folder, const char *name);
-bool worker_btrfs_describe(const struct worker_call *call, int subvolume, struct worker_btrfs_info *ret_info);
-bool worker_btrfs_has_quotas(const struct worker_call *call, int fd);
+bool worker_btrfs_describe(int subvolume, struct worker_btrfs_info *ret_info);
+/* Returns the id of the oldest subvolume in it that may hold files, or 0. */
+uint64_t worker_btrfs_find_child(int subvolume);
 
 bool worker_btrfs_create(int folder, const char *name);
 bool worker_btrfs_snapshot(int source, int folder, const char *name, bool is_read_only);
@@ -22,7 +23,7 @@ bool worker_btrfs_snapshot(int source, int folder, const char *name, bool is_rea
 bool worker_btrfs_delete(int folder, const char *name);
 bool worker_btrfs_protect(int subvolume);
 /* Does nothing without quotas, or for 0. */
-bool worker_btrfs_limit(const struct worker_call *call, int subvolume, uint64_t bytes);
+bool worker_btrfs_limit(int subvolume, uint64_t bytes);
 /* Waits until all changes are on the disk. */
 bool worker_btrfs_commit(int fd);
 

@@ -13,6 +13,7 @@
 
 #include "drivers/btrfs.h"
 #include "io/fs.h"
+#include "io/quota.h"
 
 enum { NESTING_MAX = 16 };
 
@@ -26,35 +27,16 @@ int worker_btrfs_open(int folder, const char *name)
     return -1;
 }
 
-/* Returns the folder in sysfs that exists while quotas are enabled. */
-static const char *find_groups(const struct worker_call *call, int fd)
-{
-    struct btrfs_ioctl_fs_info_args info = {0};
-    const char *path = "/sys/fs/btrfs/";
-    if (ioctl(fd, BTRFS_IOC_FS_INFO, &info) < 0)
-        return "";
-    for (size_t i = 0; i < sizeof info.fsid; i++)
-        path = atl_arena_format(call->arena, "%s%s%02x", path, i >= 4 && i <= 10 && i % 2 == 0 ? "-" : "",
-                                info.fsid[i]);
-    return atl_arena_format(call->arena, "%s/qgroups", path);
-}
-
-bool worker_btrfs_has_quotas(const struct worker_call *call, int fd)
-{
-    return access(find_groups(call, fd), F_OK) == 0;
-}
-
-bool worker_btrfs_describe(const struct worker_call *call, int subvolume, struct worker_btrfs_info *ret_info)
+bool worker_btrfs_describe(int subvolume, struct worker_btrfs_info *ret_info)
 {
     struct btrfs_ioctl_get_subvol_info_args info = {0};
     if (ioctl(subvolume, BTRFS_IOC_GET_SUBVOL_INFO, &info) < 0) /* Linux 6.1 returns 1 on success */
         return false;
-    const char *group = atl_arena_format(call->arena, "%s/0_%llu", find_groups(call, subvolume), info.treeid);
-    *ret_info = (struct worker_btrfs_info){
-        .id = info.treeid,
-        .ctime = (int64_t)info.otime.sec,
-        .quota_bytes = strtoull(worker_read_attribute(call, group, "max_referenced"), NULL, 10),
-        .used_bytes = strtoull(worker_read_attribute(call, group, "referenced"), NULL, 10)};
+    const struct atl_quota quota = atl_quota_read(subvolume, info.treeid);
+    *ret_info = (struct worker_btrfs_info){.id = info.treeid,
+                                           .ctime = (int64_t)info.otime.sec,
+                                           .quota_bytes = quota.limit_bytes,
+                                           .used_bytes = quota.used_bytes};
     return true;
 }
 
@@ -77,21 +59,43 @@ bool worker_btrfs_snapshot(int source, int folder, const char *name, bool is_rea
     return ioctl(folder, BTRFS_IOC_SNAP_CREATE_V2, &args) >= 0;
 }
 
+static int open_child(int subvolume, uint64_t id, uint64_t folder_inode)
+{
+    struct btrfs_ioctl_ino_lookup_user_args place = {.dirid = folder_inode, .treeid = id};
+    if (ioctl(subvolume, BTRFS_IOC_INO_LOOKUP_USER, &place) < 0)
+        return -1;
+    ATL_FREE_AT_EXIT char *path = atl_format("%s%s", place.path, place.name);
+    struct open_how how = {.flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC,
+                           .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV};
+    return (int)syscall(SYS_openat2, subvolume, path, &how, sizeof how);
+}
+
+/* The size of a folder is 0 while it is empty. systemd creates empty subvolumes in most containers. */
+uint64_t worker_btrfs_find_child(int subvolume)
+{
+    struct btrfs_ioctl_get_subvol_rootref_args children = {0};
+    const bool has_more = ioctl(subvolume, BTRFS_IOC_GET_SUBVOL_ROOTREF, &children) < 0 && errno == EOVERFLOW;
+    for (size_t i = 0; i < children.num_items; i++) {
+        ATL_CLOSE_AT_EXIT int child =
+            open_child(subvolume, children.rootref[i].treeid, children.rootref[i].dirid);
+        struct stat st;
+        if (child < 0 || fstat(child, &st) != 0 || st.st_size > 0)
+            return children.rootref[i].treeid;
+    }
+    return has_more ? children.min_treeid : 0;
+}
+
 /* By their ids, because the container controls the paths. The kernel reports up to 255 at a time. */
 static bool delete_children(int subvolume, int depth);
 
 static bool delete_child(int subvolume, uint64_t id, uint64_t folder_inode, int depth)
 {
-    struct btrfs_ioctl_ino_lookup_user_args place = {.dirid = folder_inode, .treeid = id};
     struct btrfs_ioctl_vol_args_v2 args = {.flags = BTRFS_SUBVOL_SPEC_BY_ID, .subvolid = id};
     if (ioctl(subvolume, BTRFS_IOC_SNAP_DESTROY_V2, &args) >= 0)
         return true;
-    if (errno != ENOTEMPTY || ioctl(subvolume, BTRFS_IOC_INO_LOOKUP_USER, &place) < 0)
+    if (errno != ENOTEMPTY)
         return false;
-    ATL_FREE_AT_EXIT char *path = atl_format("%s%s", place.path, place.name);
-    struct open_how how = {.flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC,
-                           .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV};
-    ATL_CLOSE_AT_EXIT int child = (int)syscall(SYS_openat2, subvolume, path, &how, sizeof how);
+    ATL_CLOSE_AT_EXIT int child = open_child(subvolume, id, folder_inode);
     return child >= 0 && delete_children(child, depth + 1) &&
            ioctl(subvolume, BTRFS_IOC_SNAP_DESTROY_V2, &args) >= 0;
 }
@@ -128,11 +132,11 @@ bool worker_btrfs_protect(int subvolume)
     return syncfs(subvolume) == 0 && ioctl(subvolume, BTRFS_IOC_SUBVOL_SETFLAGS, &flags) >= 0;
 }
 
-bool worker_btrfs_limit(const struct worker_call *call, int subvolume, uint64_t bytes)
+bool worker_btrfs_limit(int subvolume, uint64_t bytes)
 {
     struct btrfs_ioctl_qgroup_limit_args args = {
         .lim = {.flags = BTRFS_QGROUP_LIMIT_MAX_RFER, .max_rfer = bytes}};
-    return bytes == 0 || !worker_btrfs_has_quotas(call, subvolume) ||
+    return bytes == 0 || !atl_quota_is_enabled(subvolume) ||
            ioctl(subvolume, BTRFS_IOC_QGROUP_LIMIT, &args) >= 0;
 }
 

@@ -31,7 +31,7 @@ int worker_btrfs_open_template(const struct worker_call *call)
     struct worker_btrfs_info info = {0};
     ATL_CLOSE_AT_EXIT int templates = open_templates(call, false);
     ATL_CLOSE_AT_EXIT int fd = worker_btrfs_open(templates, call->in->template_key);
-    if (fd < 0 || !worker_btrfs_describe(call, fd, &info))
+    if (fd < 0 || !worker_btrfs_describe(fd, &info))
         return -1;
     /* Near the quota, only the unpacking can tell whether the files fit. */
     return call->in->size_bytes == 0 || info.used_bytes < call->in->size_bytes / 4 * 3 ? ATL_STEAL_FD(fd)
@@ -59,7 +59,7 @@ void worker_btrfs_prune_templates(const struct worker_call *call)
     for (size_t i = 0; i < count; i++) {
         struct worker_btrfs_info info = {0};
         ATL_CLOSE_AT_EXIT int fd = worker_btrfs_open(templates, names[i]);
-        if (count - i <= kept && worker_btrfs_describe(call, fd, &info) &&
+        if (count - i <= kept && worker_btrfs_describe(fd, &info) &&
             atl_clock_wall_seconds() - info.ctime < TEMPLATE_LIFE_S)
             return;
         (void)worker_btrfs_delete(templates, names[i]); /* the next status tries again */

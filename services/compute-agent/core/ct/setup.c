@@ -200,7 +200,10 @@ size_t compute_ct_setup_files(const Atoll__Lxc__V1__Setup *setup, struct atl_are
     }
     if (is_managed(setup) && first)
         add_file(files, &count,
-                 (struct compute_ct_file){.path = "/etc/machine-id", .mode = 0444, .only_existing = true});
+                 (struct compute_ct_file){.path = "/etc/machine-id",
+                                          .mode = 0444,
+                                          .only_existing = true,
+                                          .copy = "/var/lib/dbus/machine-id"});
     if (has_password(setup)) { /* explicitly requested, so unmanaged guests get it too */
         add_file(files, &count,
                  (struct compute_ct_file){.path = "/etc/shadow", .mode = 0640, .secret = true});

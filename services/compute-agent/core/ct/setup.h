@@ -14,6 +14,7 @@ struct compute_ct_file {
     uint32_t mode;      /* for a new file; an existing file keeps its mode */
     bool only_existing; /* do not create a missing file */
     bool secret;
+    const char *copy; /* an outdated copy of the file; removed unless it is a link. May be NULL. */
 };
 
 enum { COMPUTE_CT_FILES_MAX = 80, COMPUTE_CT_FILE_BYTES = 1 << 20 };

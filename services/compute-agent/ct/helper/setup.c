@@ -36,6 +36,10 @@ static bool update_file(const Atoll__Lxc__V1__Setup *setup, const struct compute
     size_t size = 0;
     if (compute_ct_file_is_ignored(file->path))
         return true;
+    struct stat copy;
+    if (file->copy != NULL && lstat(file->copy, &copy) == 0 && S_ISREG(copy.st_mode) &&
+        unlink(file->copy) != 0)
+        return false;
     ATL_FREE_AT_EXIT char *old = compute_ct_file_read(file->path, COMPUTE_CT_FILE_BYTES, &size);
     if (old == NULL && file->only_existing)
         return true;
