@@ -15,6 +15,7 @@
 #include "atoll/backup/v1/image.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "backup/vm_backup.h"
+#include "core/guest/restore.h"
 #include "core/vm/restore.h"
 #include "guest/crash.h"
 #include "guest/ha.h"
