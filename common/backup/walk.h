@@ -32,8 +32,8 @@ ATL_MUST_CHECK enum atl_code atl_walk_names(int folder_fd, const char *path, atl
 typedef enum atl_code atl_walk_item_fn(const struct atl_walk_item *item, void *user, struct atl_error *err);
 ATL_MUST_CHECK enum atl_code atl_walk_items(const struct atl_walk_item *folder, atl_walk_item_fn *fn,
                                             void *user, struct atl_error *err);
-/* For an item with a descriptor, below a folder on `device`. A btrfs subvolume is no mount, although it has
- * its own device. */
+/* For an item with a descriptor, below a folder on `device`. A btrfs subvolume is not a mount, although it
+ * has its own device. */
 bool atl_walk_is_mount(const struct atl_walk_item *item, dev_t device);
 /* Opens a regular file that has a descriptor for reading, and keeps its access time. Returns -1 with errno.
  */
