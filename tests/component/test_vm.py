@@ -402,6 +402,22 @@ class WithoutGuest(OneNode):
         self.assertEqual([row["volid"] for row in rows], [late])
         self.node.do("delete", f"/nodes/{NODE}/storage/local/content/{late}")
 
+    def test_only_the_reservation_of_a_clone_without_a_task_is_removed(self):
+        self.create(7240, memory=32, scsi0="local:0.01,format=raw")
+        volume = self.node.api("get", f"/nodes/{NODE}/storage/local/content/local:7240/vm-7240-disk-0.raw")
+        with open(volume["path"], "r+b") as disk:
+            disk.write(os.urandom(8 << 20))
+        slow = self.node.api("create", self.node.guest(7240, "/clone"), newid=7243, bwlimit=1)
+        self.node.cli.store_put(f"nodes/{NODE}/qemu-server/7241.conf", "lock: clone\nmemory: 32\nname: source\n")
+        self.node.cli.store_put(f"nodes/{NODE}/qemu-server/7242.conf", "lock: clone\nname: late\n")
+        self.assertEqual(self.node.api("get", self.node.guest(7242, "/config"))["lock"], "clone")
+        self.wait_gone(7242, 60)
+        self.assertEqual(self.node.api("get", self.node.guest(7243, "/config"))["lock"], "clone")
+        self.node.api("delete", f"/nodes/{NODE}/tasks/{slow}")
+        self.wait_gone(7243)
+        self.node.do("delete", self.node.guest(7241), skiplock=1)
+        self.node.do("delete", self.node.guest(7240))
+
     def test_volumes_left_by_a_failed_creation_are_removed_later(self):
         self.without_a_storage(7219, lambda upid, _: self.node.api("delete", f"/nodes/{NODE}/tasks/{upid}"))
 

@@ -111,19 +111,29 @@ static bool is_repair_due(const struct compute_cleanup *cleanup, uint32_t vmid)
     return failures > 0 && llabs(atl_clock_wall_seconds() - tasks[0].ended) >= (FIRST_WAIT_S << failures) / 2;
 }
 
+static void check_reservation(const struct compute_cleanup *cleanup, const struct compute_guest_info *info)
+{
+    if (compute_guest_lock_is(info->lock, "clone") && cleanup->options.check_clone != NULL)
+        cleanup->options.check_clone(info->vmid, cleanup->options.user);
+    else
+        clean_up_guest(cleanup, info->vmid);
+}
+
 static void check_new_reservations(void *user)
 {
     struct compute_cleanup *cleanup = user;
     size_t count = compute_guest_info_count(cleanup->options.infos);
     for (size_t i = 0; i < count; i++) {
-        uint32_t vmid = compute_guest_info_at(cleanup->options.infos, i)->vmid;
-        const struct atl_file *file = find_reservation(cleanup, vmid);
-        if (file == NULL && compute_guest_info_at(cleanup->options.infos, i)->lock != NULL &&
-            is_repair_due(cleanup, vmid))
-            cleanup->options.repair(vmid, cleanup->options.user);
+        const struct compute_guest_info *info = compute_guest_info_at(cleanup->options.infos, i);
+        if (info->lock == NULL)
+            continue;
+        const struct atl_file *file =
+            compute_guest_file(cleanup->options.compute, cleanup->options.kind, info->vmid);
+        if (!compute_guest_lock_is(info->lock, "create") && is_repair_due(cleanup, info->vmid))
+            cleanup->options.repair(info->vmid, cleanup->options.user);
         if (file != NULL && atl_revision_compare(file->revision, cleanup->checked_up_to) > 0 &&
             atl_revision_compare(file->revision, cleanup->due_up_to) <= 0)
-            clean_up_guest(cleanup, vmid);
+            check_reservation(cleanup, info);
     }
     cleanup->checked_up_to = cleanup->due_up_to;
     cleanup->due_up_to = atl_tree_cache_revision(cleanup->options.compute->tree_cache);
@@ -132,7 +142,7 @@ static void check_new_reservations(void *user)
 void compute_cleanup_start(struct compute_cleanup *cleanup)
 {
     for (size_t i = 0; i < compute_guest_info_count(cleanup->options.infos); i++)
-        clean_up_guest(cleanup, compute_guest_info_at(cleanup->options.infos, i)->vmid);
+        check_reservation(cleanup, compute_guest_info_at(cleanup->options.infos, i));
     cleanup->checked_up_to = cleanup->due_up_to =
         atl_tree_cache_revision(cleanup->options.compute->tree_cache);
     cleanup->check_timer = atl_loop_timer(cleanup->options.compute->loop, CHECK_PERIOD_S * ATL_SECOND,

@@ -27,6 +27,8 @@ struct compute_cleanup_options {
                                           void *user);
     /* Starts the repair of a locked guest, if its file has a journal. */
     void (*repair)(uint32_t vmid, void *user);
+    /* Checks a file with `lock: clone`, which may also be a reservation. May be NULL. */
+    void (*check_clone)(uint32_t vmid, void *user);
     void *user;
 };
 

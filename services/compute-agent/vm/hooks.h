@@ -17,6 +17,7 @@ struct compute_vm_hooks {
     enum atl_code (*check_no_readers)(struct compute_vm_task *worker, struct atl_error *err);
     atl_handler_fn *hibernate;
     void (*sweep_operations)(struct compute_vm_module *qemu);
+    void (*check_clone)(uint32_t vmid, void *qemu);
     void (*repair_operation)(uint32_t vmid, void *qemu);
 
     /* --- migration/; see migration/module.h --- */

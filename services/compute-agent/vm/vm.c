@@ -458,6 +458,7 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
                                                     .spec_type = &atl_msg_qemu_v1_Work,
                                                     .build_spec = build_cleanup_spec,
                                                     .repair = compute_vm_hooks.repair_operation,
+                                                    .check_clone = compute_vm_hooks.check_clone,
                                                     .user = qemu};
     qemu->cleanup = compute_cleanup_open(&cleanup);
     atl_tree_cache_on_batch(compute->tree_cache, on_batch, qemu);

@@ -11,6 +11,7 @@ static void module_attach(void)
     compute_vm_hooks.check_no_readers = compute_vm_check_no_readers;
     compute_vm_hooks.hibernate = compute_vm_hibernate;
     compute_vm_hooks.sweep_operations = compute_vm_operation_sweep;
+    compute_vm_hooks.check_clone = compute_vm_operation_check_clone;
     compute_vm_hooks.repair_operation = compute_vm_operation_repair;
 }
 

@@ -38,6 +38,9 @@ void compute_vm_start_operation(struct compute_vm_start *start);
  */
 void compute_vm_operation_ended(struct compute_vm_module *qemu, const struct atl_task_info *info);
 void compute_vm_operation_sweep(struct compute_vm_module *qemu);
+void compute_vm_write_clone_reservation(char *name, char *display_name, struct atl_buf *text);
+/* Removes the reservation of a clone whose task has never started. */
+void compute_vm_operation_check_clone(uint32_t vmid, void *user);
 void compute_vm_operation_repair(uint32_t vmid, void *user);
 /* Does the same for a locked guest that has come from another node. `user` is the module. */
 compute_guest_arrival_fn compute_vm_operation_arrived;

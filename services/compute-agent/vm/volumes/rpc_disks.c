@@ -109,7 +109,6 @@ static void reserve_clone(struct compute_vm_start *start, const Atoll__Qemu__V1_
     struct atl_arena *arena = atl_request_arena(start->request);
     Atoll__Qemu__V1__Operation *clone = start->spec->operation;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    struct compute_file file;
     start->spec->storage = in->storage;
     clone->snapname = in->snapname;
     clone->description = in->description;
@@ -120,11 +119,7 @@ static void reserve_clone(struct compute_vm_start *start, const Atoll__Qemu__V1_
         clone, choose_limit(start, ATL_TRANSFER_CLONE, in->has_bwlimit ? in->bwlimit : -1));
     pb_qemu_operation_copy_mac_prefix(clone, arena,
                                       compute_datacenter(start->qemu->compute, "mac_prefix", arena));
-    compute_file_new(arena, &file);
-    file.main->config->name = clone->name;
-    file.main->config->display_name = in->display_name;
-    pb_qemu_state_copy_lock(file.main->state, arena, "clone");
-    compute_file_write(&file, &text);
+    compute_vm_write_clone_reservation(clone->name, in->display_name, &text);
 
     const struct compute_guest_create_options options = {.compute = start->qemu->compute,
                                                          .request = start->request,

@@ -4,6 +4,7 @@
 
 #include "atoll/qemu/v1/work.msg.h"
 #include "io/log.h"
+#include "tree/txn.h"
 #include "vm/volumes/journal.h"
 #include "vm/volumes/rpc.h"
 
@@ -133,6 +134,64 @@ static void repair_guest(struct compute_vm_module *qemu, uint32_t vmid, bool own
                                     &compute_vm_task_spec_new(qemu, NULL, vmid, &arena)->base, NULL,
                                     &error) != ATL_OK)
         atl_log(ATL_ERROR, "clean-up-failed", "cannot repair VM %s: %s", id, error.text);
+}
+
+void compute_vm_write_clone_reservation(char *name, char *display_name, struct atl_buf *text)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct compute_file file;
+    compute_file_new(&arena, &file);
+    file.main->config->name = name;
+    file.main->config->display_name = display_name;
+    pb_qemu_state_copy_lock(file.main->state, &arena, "clone");
+    compute_file_write(&file, text);
+}
+
+static bool has_clone_task(const struct compute_vm_module *qemu, uint32_t newid, struct atl_arena *arena)
+{
+    struct atl_task_info *infos = NULL;
+    size_t count = 0;
+    size_t total = 0;
+    atl_task_list(qemu->compute->reader, &(const struct atl_upid_filter){.type = "qmclone"}, arena, &infos,
+                  &count, &total);
+    for (size_t i = 0; i < count; i++) {
+        const Atoll__Qemu__V1__Work *spec = read_spec(qemu, &infos[i], arena);
+        if (spec != NULL ? spec->operation->newid == newid && holds_reservation(qemu, spec)
+                         : infos[i].state != ATL_TASK_STOPPED)
+            return true;
+    }
+    return false;
+}
+
+static void on_reservation_removed(const struct atl_txn_result *result, ATL_UNUSED void *user)
+{
+    if (result->code != ATL_OK && result->code != ATL_E_CONFLICT)
+        atl_log(ATL_ERROR, "clean-up-failed", "cannot remove the reservation of a clone: %s",
+                result->error.text);
+}
+
+void compute_vm_operation_check_clone(uint32_t vmid, void *user)
+{
+    struct compute_vm_module *qemu = user;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    ATL_BUF_AT_EXIT struct atl_buf whole = {0};
+    struct compute_file file;
+    const struct atl_file *stored = compute_guest_file(qemu->compute, &compute_vm_kind, vmid);
+    if (stored == NULL || compute_vm_load_config(qemu, vmid, &arena, &file, NULL, NULL) != ATL_OK)
+        return;
+    compute_vm_write_clone_reservation(file.main->config->name, file.main->config->display_name, &text);
+    compute_file_write(&file, &whole);
+    if (strcmp(whole.data, text.data) != 0 || has_clone_task(qemu, vmid, &arena))
+        return;
+
+    ATL_TXN_AT_EXIT struct atl_txn txn;
+    atl_txn_init(&txn);
+    atl_txn_compare(&txn, stored->path, stored->revision);
+    atl_txn_delete(&txn, stored->path);
+    txn.patient = true;
+    atl_log(ATL_NOTICE, "clean-up", "no task clones into VM %" PRIu32 ", removing its reservation", vmid);
+    atl_txn_send(qemu->compute->bus, &txn, 0, on_reservation_removed, NULL);
 }
 
 void compute_vm_operation_repair(uint32_t vmid, void *user)
