@@ -271,10 +271,14 @@ class ClusterCase(WriteProbe, unittest.TestCase):
         lines = self.testbed.exec(which, "ss", "-Htnp", "state", "established", "( dport = :2379 )").stdout.splitlines()
         return {line.split()[3].rsplit(":", 1)[0] for line in lines if f"pid={pid}," in line}
 
+    def wait_for_refusal(self, which: int, pool: str, seconds: float) -> None:
+        """An earlier attempt has an unknown outcome: it may wait in a socket, and create the pool when the network returns."""
+        self.assertTrue(wait_until(seconds, lambda: NO_QUORUM in (self.write(which, pool) or ""), 0.1), self.write(which, pool))
+
     def test_11_a_minority_reads_and_does_not_write(self):
         self.addCleanup(self.testbed.heal)
         self.testbed.cut(3)
-        self.assertTrue(wait_until(60, lambda: NO_QUORUM in (self.write(3, "never") or ""), 0.1), self.write(3, "never"))
+        self.wait_for_refusal(3, "at-the-cut", 60)
         began = time.monotonic()
         self.assertIn(NO_QUORUM, self.write(3, "never"))
         self.assertLess(time.monotonic() - began, 8)  # it fails at once, without waiting for a deadline
@@ -303,7 +307,7 @@ class ClusterCase(WriteProbe, unittest.TestCase):
         self.write_within(3, "elsewhere", 20)  # another node's config-store accepts the write
         self.testbed.cut(3)
         node.control("atoll-config-store", "u")
-        self.assertTrue(wait_until(30, lambda: NO_QUORUM in (self.write(3, "never") or ""), 0.1), self.write(3, "never"))
+        self.wait_for_refusal(3, "at-the-start", 30)
         began = time.monotonic()
         self.assertFalse(any(pool.startswith("elsewhere-") for pool in self.pools(3)))
         self.assertIn(NO_QUORUM, self.write(3, "never"))
