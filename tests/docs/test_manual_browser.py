@@ -9,6 +9,7 @@ from selenium.webdriver.common.keys import Keys
 import support_path  # noqa: F401
 from support.browser import DESKTOP, PHONE, Browser
 from support.gateway import Gateway
+from support.namespaces import isolate
 from support.paths import BUILD
 
 FIELD = "[type=search]"
@@ -90,4 +91,5 @@ class Manual(unittest.TestCase):
 
 
 if __name__ == "__main__":
+    isolate("--net")  # Chromium aborts its requests when a network interface of another test changes
     unittest.main(verbosity=2, warnings="ignore")
