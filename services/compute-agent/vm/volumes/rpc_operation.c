@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/qemu/v1/work.msg.h"
 #include "io/log.h"
 #include "tree/txn.h"
