@@ -249,6 +249,14 @@ class Disks(unittest.TestCase):
             self.rest.wait(conversion)
             self.assertLessEqual({"name": "golden", "template": 1}.items(), self.rest.get(self.url(vmid)).items())
 
+    def test_a_change_waits_for_a_conversion_that_has_not_locked_the_vm_yet(self) -> None:
+        self.create(297, scsi0="local:0.01,format=qcow2")
+        self.env.atoll("store", "lock", "--name", "guest-297", "--owner", "test", "--ttl_ms", "3000")
+        self.rest.post(self.url(297, "template"))
+        change = self.rest.post(self.url(297), name="golden")
+        self.assertEqual(self.rest.get(self.url(297)).get("template"), 1)
+        self.rest.wait(change)
+
     def test_background_delay_answers_the_task_if_it_takes_longer(self) -> None:
         self.create(290)
         lock = ("--name", "guest-290", "--owner", "test")

@@ -12,6 +12,7 @@ struct barrier {
     struct atl_request *request;
     const ProtobufCMessage *input;
     atl_handler_fn *answer;
+    void *user;
     struct atl_call *call;
     struct atl_revision revision; /* zero: config-store has not answered */
     atl_ns began;
@@ -35,7 +36,7 @@ static void check_barrier(struct atl_request *request, bool cancelled, void *use
         return;
     }
     atl_request_hold(request, 0, NULL, NULL);
-    barrier->answer(request, barrier->input, barrier->compute);
+    barrier->answer(request, barrier->input, barrier->user);
 }
 
 /* A failure, such as an absent file, has the revision too. */
@@ -48,10 +49,10 @@ static void on_barrier_reply(const struct atl_reply *reply, void *user)
 }
 
 void compute_after_barrier(struct compute_agent *compute, struct atl_request *request,
-                           const ProtobufCMessage *input, atl_handler_fn *answer)
+                           const ProtobufCMessage *input, atl_handler_fn *answer, void *user)
 {
     struct barrier *barrier = atl_arena_new(atl_request_arena(request), struct barrier);
-    *barrier = (struct barrier){compute, request, input, answer, .began = atl_clock_monotonic()};
+    *barrier = (struct barrier){compute, request, input, answer, user, .began = atl_clock_monotonic()};
     Atoll__Store__V1__GetRequest get = pb_store_get_request();
     pb_store_get_request_set_path(&get, "datacenter.cfg");
     barrier->call =

@@ -4,8 +4,8 @@
 
 #include "compute.h"
 
-/* `answer` gets the request, with `compute` as its user. A silent config-store delays it by two seconds. */
+/* `answer` gets the request, `input` and `user`. A silent config-store delays it by two seconds. */
 void compute_after_barrier(struct compute_agent *compute, struct atl_request *request,
-                           const ProtobufCMessage *input, atl_handler_fn *answer);
+                           const ProtobufCMessage *input, atl_handler_fn *answer, void *user);
 
 #endif

@@ -188,7 +188,7 @@ static void settle_status(struct atl_request *request, const ProtobufCMessage *i
     if (!read_task_or_fail(user, request, input, &info))
         return;
     if (info.state == ATL_TASK_STOPPED && llabs(atl_clock_wall_seconds() - info.ended) <= CACHE_LAG_S)
-        compute_after_barrier(user, request, input, show_status);
+        compute_after_barrier(user, request, input, show_status, user);
     else
         reply_status(request, &info);
 }

@@ -12,6 +12,7 @@
 #include "guest/file_warnings.h"
 #include "guest/ha.h"
 #include "io/random.h"
+#include "node/barrier.h"
 #include "pure/tags.h"
 #include "tree/treelock.h"
 #include "tree/txn.h"
@@ -35,7 +36,7 @@ struct update { /* lives in the arena of the request */
     bool as_task; /* the method returns a UPID */
     atl_ns delay; /* time to wait for the task first */
     bool by_worker;
-    bool has_waited; /* for the conversion to a template */
+    bool has_current_cache;
     int tries;
 };
 
@@ -301,6 +302,14 @@ static void on_volumes_found(void *user)
         update_now(update);
 }
 
+static void check_and_change(void *user);
+
+static void on_cache_current(ATL_UNUSED struct atl_request *request, ATL_UNUSED const ProtobufCMessage *input,
+                             void *user)
+{
+    check_and_change(user);
+}
+
 /* Checks the rights, the settings and the volumes, in this order; then makes the change. */
 static void check_and_change(void *user)
 {
@@ -313,11 +322,12 @@ static void check_and_change(void *user)
     struct atl_errors *errors = atl_arena_new(arena, struct atl_errors);
     if (check_permissions(update, &error) != ATL_OK ||
         preview_change(update, &file, &text, &plan, errors, &error) != ATL_OK) {
-        /* Packer renames a template without waiting for its conversion. */
-        const bool may_wait = error.reason == ATL_REASON_VM_IS_LOCKED && !update->has_waited;
-        update->has_waited = true;
-        if (!may_wait || !compute_vm_wait_for_conversion(update->qemu, update->request, update->vmid,
-                                                         check_and_change, update))
+        /* The cache may still have the lock of a task that has just ended. */
+        const bool may_be_stale = error.reason == ATL_REASON_VM_IS_LOCKED && !update->has_current_cache;
+        update->has_current_cache = true;
+        if (may_be_stale)
+            compute_after_barrier(update->qemu->compute, update->request, NULL, on_cache_current, update);
+        else
             atl_request_fail(update->request, &error, errors);
         return;
     }
@@ -338,7 +348,10 @@ static void begin_update(const struct update *from)
     compute_vm_fill_macs(update->qemu, update->set, arena);
     compute_vm_normalize_tags(update->qemu, update->set, arena);
     fill_vmgenid(update->set, arena);
-    check_and_change(update);
+    /* Packer renames a template without waiting for its conversion, which may not have locked the VM yet. */
+    if (!compute_vm_wait_for_conversion(update->qemu, update->request, update->vmid, check_and_change,
+                                        update))
+        check_and_change(update);
 }
 
 static void answer_update(struct atl_request *request, const ProtobufCMessage *input, void *user)
