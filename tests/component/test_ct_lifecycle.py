@@ -239,7 +239,7 @@ class Settings(Case):
             return [row for row in output("ps", "-wweo", "uid=,args=").splitlines() if "udhcpc -f -A 3 -i lan0" in row]
         wait_for("the lease", 60, has_lease)
         self.assertEqual({row.split()[0] for row in clients()}, {"65534"})
-        self.inside(113, "true >/dev/before; /bin/busybox reboot -f")
+        self.inside(113, "true >/dev/before; /bin/busybox reboot")
         wait_for("the reboot", 60, lambda: self.inside(113, "test ! -e /dev/before").returncode == 0)
         wait_for("the second lease", 60, has_lease)
         self.act(113, "stop")
