@@ -155,6 +155,14 @@ static enum atl_code finish_command(const struct cli_args *args, const struct cl
                : ATL_OK;
 }
 
+/* Returns the id of the task that a command follows, or NULL. */
+static const char *followed_task(const struct cli_command *command, const char *json, struct atl_arena *arena)
+{
+    if (command->shortcut != NULL && command->shortcut->follows_task)
+        return cli_json_text(json, "upid", arena);
+    return (command->rpc->flags & ATL_R_TASK) ? cli_upid_of(arena, json) : NULL;
+}
+
 static int run_method(struct cli_args *args, const struct cli_transport *transport,
                       const struct cli_commands *commands, struct atl_arena *arena)
 {
@@ -166,8 +174,7 @@ static int run_method(struct cli_args *args, const struct cli_transport *transpo
     enum atl_code code = call_command(args, transport, arena, &json, &errors, &err);
     if (code == ATL_OK && args->link.form == CLI_FORM_PVECM_NODES && args->output == CLI_OUTPUT_AUTO)
         cli_mark_offline(transport, &json);
-    char *upid =
-        code == ATL_OK && (args->command->rpc->flags & ATL_R_TASK) ? cli_upid_of(arena, json.data) : NULL;
+    const char *upid = code == ATL_OK ? followed_task(args->command, json.data, arena) : NULL;
     bool follow = upid != NULL && !args->no_follow;
     if (follow)
         code = cli_task_follow(transport, upid, &err);

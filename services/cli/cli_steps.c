@@ -153,7 +153,7 @@ static struct sigaction interrupt_before;
 static void on_interrupt(int number)
 {
     static const char hint[] =
-        "\natoll: hint: the task continues; see 'atoll task list' and 'atoll task stop'\n";
+        "\natoll: hint: the task continues; see 'atoll task list', 'atoll task wait' and 'atoll task stop'\n";
     (void)!write(STDERR_FILENO, hint, sizeof hint - 1);
     (void)sigaction(number, &interrupt_before, NULL);
     (void)raise(number);

@@ -100,7 +100,8 @@ class CommandLine(unittest.TestCase):
                                     remote=remote)
                 self.assertNotEqual(log.strip(), "")
                 upid, _ = self.atoll("qemu", "delete", "300", "--no-follow", "--output", "json", remote=remote)
-                self.env.rest.wait(json.loads(upid))
+                log, _ = self.atoll("task", "wait", json.loads(upid), remote=remote)
+                self.assertEqual(log.splitlines()[-1], "TASK OK")
 
     def test_a_command_follows_a_task_that_outlasts_its_assertion(self) -> None:
         hook = os.path.join(self.env.node.state_dir, "cli-store", "snippets", "slow.sh")
@@ -171,7 +172,8 @@ class CommandLine(unittest.TestCase):
     def test_a_failed_task_is_marked_and_storages_fit_a_terminal(self) -> None:
         self.atoll("storage", "upload", "local", "--content", "iso", "--filename", self.image,
                    "--checksum", "0" * 32, "--checksum-algorithm", "md5", code=1)
-        self.assertIn(" FAILED: ", self.terminal("atoll", "task", "list"))
+        task = re.search(r"^(\S+) .* FAILED: ", self.terminal("atoll", "task", "list"), re.M)[1]
+        self.assertIn("TASK ERROR", self.atoll("task", "wait", task, code=1)[0])
         text = self.terminal("pvesm", "status")
         self.assertRegex(text, r"(?m)^local +dir +active +\d+ +\d+ +\d+ +[\d.]+%$")
         self.assertLessEqual(max(map(len, text.splitlines())), 80, text)

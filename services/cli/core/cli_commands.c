@@ -35,6 +35,11 @@ static const struct cli_shortcut shortcuts[] = {
      .done = "Container {vmid} is unlocked.",
      .params = {{"delete", "lock"}},
      .count = 1},
+    {.noun = "task",
+     .verb = "wait",
+     .base_verb = "status",
+     .summary = "Prints the log of a task until it ends; fails if the task fails.",
+     .follows_task = true},
 };
 
 static int by_noun(const void *a, const void *b)

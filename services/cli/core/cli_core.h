@@ -21,6 +21,7 @@ struct cli_shortcut {
     const char *done; /* template of the confirmation */
     struct atl_param params[2];
     size_t count;
+    bool follows_task; /* the one that the answer describes */
 };
 
 /* One command: `atoll NOUN [OBJECT] VERB POSITIONALS... --options`. */
