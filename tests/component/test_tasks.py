@@ -17,7 +17,7 @@ from typing import Any, Callable, Iterator
 
 import support_path  # noqa: F401
 from support.node import NodeEnv
-from support.rest import ApiError, Rest
+from support.rest import ApiError, Rest, warnings_of
 from support.wait import wait_for_api
 
 PASSWORD = "a password of tests"
@@ -281,6 +281,15 @@ class Tasks(unittest.TestCase):
             self.rest.wait(self.rest.post(self.env.path("lxc/160/status/stop"), **{"overrule-shutdown": 1}), 60)
             self.rest.wait(self.rest.post(self.env.path("lxc/160/status/start")))
         self.assert_ok_with_warnings(self.rest.post(self.env.path("stopall"), vms=160, timeout=1))
+
+    def test_a_stop_says_that_it_waits_for_a_shutdown(self) -> None:
+        self.env.make_ct(161, start=False)
+        self.add_lines(161, "lxc.signal.halt: SIGWINCH\n")
+        self.rest.wait(self.rest.post(self.env.path("lxc/161/status/start")))
+        shutdown = self.rest.post(self.env.path("lxc/161/status/shutdown"), timeout=600)
+        self.assertIn("overrule-shutdown=1", warnings_of(self.rest, "POST", self.env.path("lxc/161/status/stop")))
+        self.rest.delete(self.env.path("tasks", urllib.parse.quote(shutdown, safe="")))
+        wait_for_api("the stop", 60, lambda: self.rest.get(self.env.path("lxc/161/status/current"))["status"] == "stopped")
 
     def assert_ok_with_warnings(self, upid: str) -> None:
         """Clients see OK, and every list of tasks shows the warnings."""

@@ -114,6 +114,30 @@ enum atl_code compute_ct_rpc_check_start(struct compute_ct_module *module, struc
     return ATL_OK;
 }
 
+/* A task that waits for the container to shut down holds the local lock, which the stop needs. */
+static void meet_shutdown(const struct compute_ct_module *module, struct atl_request *request,
+                          const Atoll__Lxc__V1__StopRequest *in)
+{
+    size_t count = 0;
+    const struct atl_task_info *tasks =
+        compute_guest_active_tasks(module->compute, in->vmid, atl_request_arena(request), &count);
+    for (size_t i = 0; i < count; i++) {
+        struct atl_error error = {0};
+        if (strcmp(tasks[i].parts.type, "vzshutdown") != 0 && strcmp(tasks[i].parts.type, "vzreboot") != 0)
+            continue;
+        if (!in->has_overrule_shutdown || !in->overrule_shutdown) {
+            atl_request_warn(
+                request,
+                "CT %" PRIu32
+                " is shutting down, and the stop waits for that; overrule-shutdown=1 ends the shutdown",
+                in->vmid);
+            return;
+        }
+        if (atl_task_stop(module->compute->reader, tasks[i].upid, &error) != ATL_OK)
+            atl_request_warn(request, "cannot end the running shutdown: %s", error.text);
+    }
+}
+
 void compute_ct_rpc_stop(struct compute_ct_module *module, struct atl_request *request,
                          const Atoll__Lxc__V1__StopRequest *in)
 {
@@ -122,17 +146,7 @@ void compute_ct_rpc_stop(struct compute_ct_module *module, struct atl_request *r
         !require_unlocked(module, request, in->vmid, in->has_skiplock && in->skiplock, &doc) ||
         reject_if_redundant(module, request, in->vmid, false))
         return;
-    if (in->has_overrule_shutdown && in->overrule_shutdown) { /* a shutdown task holds the local lock */
-        size_t count = 0;
-        struct atl_error error = {0};
-        const struct atl_task_info *infos =
-            compute_guest_active_tasks(module->compute, in->vmid, atl_request_arena(request), &count);
-        for (size_t i = 0; i < count; i++)
-            if ((strcmp(infos[i].parts.type, "vzshutdown") == 0 ||
-                 strcmp(infos[i].parts.type, "vzreboot") == 0) &&
-                atl_task_stop(module->compute->reader, infos[i].upid, &error) != ATL_OK)
-                break; /* the stop task then waits for it */
-    }
+    meet_shutdown(module, request, in);
     Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in->vmid, atl_request_arena(request));
     spec->hookscript = doc.now->config->hookscript;
     compute_ct_start_task(module, request, "vzstop", spec);

@@ -57,7 +57,9 @@ enum atl_code compute_op_settle(struct compute_op *op, struct atl_error *err)
     return atl_fail(err, code, NULL, "%s; %s %" PRIu32 " stays locked (%s)%s", error.text, guest->kind->label,
                     guest->vmid, op->operation->lock,
                     command != NULL
-                        ? atl_arena_format(guest->arena, "; run '%s %" PRIu32 "'", command, guest->vmid)
+                        ? atl_arena_format(guest->arena,
+                                           " until the node has repaired it; '%s %" PRIu32 "' does that now",
+                                           command, guest->vmid)
                         : "");
 }
 
