@@ -498,7 +498,8 @@ class Mounted(unittest.TestCase):
             self.assertEqual(volumes("other"), [volid.replace("gluster", "other")])
             self.assertEqual("--volfile-server=127.0.0.1" in env.run("ps", "-eww", "-o", "args").stdout, transport == "unix")
             rest.delete("/storage/other")
-            env.run("umount", settings["path"])
+            wait_for("the storage's last check to end", 30,
+                     lambda: env.run("umount", settings["path"], check=False).returncode == 0, 0.2)
         do("delete", "storage", "gluster", "content", volid.replace("/", "%2F"))
 
     def test_glusterfs_runs_a_vm_and_may_hang(self) -> None:
