@@ -75,6 +75,16 @@ class Rbd(unittest.TestCase):
             stored = self.ceph.run("sh", "-c", 'rbd export --no-progress "$1" - | md5sum', "-", image).split()[0]
             self.assertEqual((self.sum_in_vm(node, device), stored), (expected, expected), image)
 
+    def wait_for_a_write(self, node: int) -> None:
+        """A failure shows whether the guest waits for Ceph, and which client has the lock."""
+        try:
+            self.vm.run(node, "rm -f /dev/load/began; while [ ! -e /dev/load/began ]; do sleep 0.1; done")
+        except AssertionError:
+            for image in DATA_DISKS.values():
+                print(image, self.ceph.run("rbd", "status", image), self.ceph.run("rbd", "lock", "ls", image), flush=True)
+            print(self.vm.run(node, "ps; grep . /sys/block/vd*/inflight; dmesg | tail -n 30"), flush=True)
+            raise
+
     def migrate_under_load(self, source: int, target: int) -> None:
         """The copy in memory proves that the guest has not restarted, and that no write was lost."""
         self.vm.run(source, "cat /dev/vdb >/dev/copy")
@@ -82,7 +92,7 @@ class Rbd(unittest.TestCase):
         self.vm.start_load(source)
         self.vm.task(source, "migrate", target=f"n{target}", online=1)
         self.wait_running(VM, target)
-        self.vm.run(target, "rm -f /dev/load/began; while [ ! -e /dev/load/began ]; do sleep 0.1; done")
+        self.wait_for_a_write(target)
         self.vm.stop_load(target)
         self.vm.run(target, "[ ! -e /dev/failed ]")
         after = self.sum_in_vm(target, "/dev/copy")
