@@ -465,11 +465,16 @@ class Btrfs(Disks, unittest.TestCase):
         self.assertEqual(volumes("butter"), [f"butter:100/vm-100-disk-{i}.raw" for i in (0, 1)])
 
 
+def unmount(path: str) -> None:
+    """A check of the removed storage may still use the mount."""
+    wait_for(f"{path} to be free", 30, lambda: env.run("umount", path, check=False).returncode == 0, 0.2)
+
+
 class Mounted(unittest.TestCase):
     def test_cephfs_holds_backups(self) -> None:
         path = f"{env.folder}/mnt/cephfs"
         rest.post("/storage", storage="files", content="backup,iso", path=path, **ceph.add_file_system())
-        self.addCleanup(env.run, "umount", path)
+        self.addCleanup(unmount, path)
         self.addCleanup(rest.delete, "/storage/files", force=1)
         self.addCleanup(remove_guests)
         do("post", "qemu", vmid=100, memory=32, scsi0="local:0.001")
@@ -498,8 +503,7 @@ class Mounted(unittest.TestCase):
             self.assertEqual(volumes("other"), [volid.replace("gluster", "other")])
             self.assertEqual("--volfile-server=127.0.0.1" in env.run("ps", "-eww", "-o", "args").stdout, transport == "unix")
             rest.delete("/storage/other")
-            wait_for("the storage's last check to end", 30,
-                     lambda: env.run("umount", settings["path"], check=False).returncode == 0, 0.2)
+            unmount(settings["path"])
         do("delete", "storage", "gluster", "content", volid.replace("/", "%2F"))
 
     def test_glusterfs_runs_a_vm_and_may_hang(self) -> None:
