@@ -22,8 +22,10 @@ static void apply_confirmed_txn(struct lrm *lrm, struct atl_revision revision)
     lock->known = true;
     lock->revision = revision;
     lock->absent = released;
-    if (released)
+    if (released) {
+        lock->attempted_ms = 0; /* a guest that is on its way here cannot wait a tick for the lock */
         return;
+    }
     lock->releasing = false; /* a pending release compares the old heartbeat and will fail */
     lock->has_renewed = true;
     lock->renewed_ms = lock->began_ms;

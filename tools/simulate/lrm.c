@@ -282,6 +282,7 @@ void sim_lrm_reply(struct sim *sim, struct sim_node *node, const struct sim_call
     } else {
         lrm->awaits_acquire = strcmp(lrm->call_action, "acquire") == 0;
         lrm->awaits_check = !lrm->awaits_acquire;
+        lrm->has_attempted = strcmp(lrm->call_action, "release") != 0;
     }
     resolve_lock_call(sim, node);
 }

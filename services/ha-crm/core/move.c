@@ -218,6 +218,17 @@ static bool obey_rules(struct crm_round *round, struct crm_guest *guest)
     return true;
 }
 
+/* The guest keeps its failback node until it is there, or until its last try begins. */
+static void count_failback_try(Atoll__Ha__V1__ResourceRecord *record)
+{
+    enum { FAILBACK_TRIES = 3 };
+    for (size_t i = 0; i < record->n_missed; i++)
+        if (crm_is(record->missed[i], record->failback_node))
+            pb_ha_resource_record_set_missed_rounds(record, record->missed_rounds + 1);
+    if (record->missed_rounds + 1 >= FAILBACK_TRIES)
+        record->failback_node = NULL;
+}
+
 static bool fail_back(struct crm_round *round, struct crm_guest *guest)
 {
     int failback_node = crm_find_node(round, guest->record->failback_node);
@@ -236,7 +247,7 @@ static bool fail_back(struct crm_round *round, struct crm_guest *guest)
         crm_placement_against(round, guest, failback_node, &options) != NULL ||
         crm_why_set_stays(round, guest, failback_node) != NULL)
         return false;
-    guest->record->failback_node = NULL;
+    count_failback_try(guest->record);
     move_affinity_set(
         round, guest, failback_node,
         atl_arena_format(round->arena, "%s is back in service", round->node[failback_node].name));
