@@ -82,7 +82,7 @@ class Rbd(unittest.TestCase):
         except AssertionError:
             for image in DATA_DISKS.values():
                 print(image, self.ceph.run("rbd", "status", image), self.ceph.run("rbd", "lock", "ls", image), flush=True)
-            print(self.vm.run(node, "ps; grep . /sys/block/vd*/inflight; dmesg | tail -n 30"), flush=True)
+            print(self.vm.run(node, "ps; grep . /sys/block/vd*/stat; dmesg | tail -n 30"), flush=True)
             raise
 
     def migrate_under_load(self, source: int, target: int) -> None:
