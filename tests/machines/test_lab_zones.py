@@ -51,8 +51,10 @@ def apply(*machines: int) -> None:
 
 
 def add_guest(machine: int, name: str, vnet: str, address: str, gateway: str = "") -> None:
+    """The port gets the bridge's MTU, as a real one does. A smaller MTU would lower that, until the agent corrects it."""
     shell(machine,
-          f"ip netns add {name}; ip link add g_{name} mtu 1450 master {vnet} up type veth peer name eth0 netns {name}; "
+          f"ip netns add {name}; mtu=$(cat /sys/class/net/{vnet}/mtu); "
+          f"ip link add g_{name} mtu $mtu master {vnet} up type veth peer name eth0 netns {name}; "
           f"ip -n {name} address add {address}/24 dev eth0; ip -n {name} link set eth0 mtu 1450 up; "
           + (f"ip -n {name} route add default via {gateway}" if gateway else ""))
 
