@@ -101,10 +101,26 @@ static uint32_t unify_lines(char *text)
     return lines;
 }
 
+/* Most files are ASCII with LF line ends, and need no conversion. */
+static bool is_plain_ascii(const char *bytes, size_t size)
+{
+    uint64_t bits = 0;
+    memcpy(&bits, bytes, size % sizeof bits);
+    for (size_t at = size % sizeof bits; at < size; at += sizeof bits) {
+        uint64_t word = 0;
+        memcpy(&word, bytes + at, sizeof word);
+        bits |= word;
+    }
+    return (bits & UINT64_C(0x8080808080808080)) == 0 && bytes[size - 1] != '\x1a' &&
+           memchr(bytes, '\0', size) == NULL && memchr(bytes, '\r', size) == NULL;
+}
+
 char *atl_text_decode(const void *bytes, size_t size, struct atl_arena *arena, struct atl_warnings *warnings)
 {
     if (size == 0)
         return atl_arena_strdup(arena, "");
+    if (is_plain_ascii(bytes, size))
+        return atl_arena_strndup(arena, bytes, size);
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     (void)atl_buf_reserve(&out, size);
     enum encoding encoding = encoding_of(bytes, size);

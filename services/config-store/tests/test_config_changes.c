@@ -75,6 +75,11 @@ static void each_file_gives_the_differences_of_its_objects(void **state)
          "user:a@pve:0:0::::::7:\npool:p::100,101::\nacl:1:/:@g:Admin:\n",
          "change permission/ [+@g Admin: granted]; change pool/p [+guest/101: member]; change user/a@pve "
          "[enable: 1 -> 0]"},
+        {"user.cfg", "group:a:::\ngroup:a:::\n", "group:a:::\n", ""},
+        {"user.cfg", "group:a:::\ngroup:b:::\ngroup:c:::", "group:c:::\ngroup:a:::\ngroup:b:::\n", ""},
+        {"user.cfg", "group:c:::\ngroup:d:::\ngroup:e:::\ngroup:f:::\n",
+         "group:a:::\ngroup:b:::\ngroup:c:::\ngroup:d:::\ngroup:e:::\n",
+         "create group/a []; create group/b []; delete group/f []"},
         {"pool-names.cfg", NULL, "pool: p\n\tdisplay-name Shop\n", "change pool/p [+display-name: Shop]"},
         {"mapping/usb.cfg", "", "stick\n\tmap node=n1,id=1:2\n",
          "create usb-mapping/stick [+map: node=n1,id=1:2]"},

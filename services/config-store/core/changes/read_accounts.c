@@ -24,13 +24,6 @@ static const struct account_line {
     {"role", {"*"}},
 };
 
-static bool is_any_line(const char *line, const void *user)
-{
-    (void)line;
-    (void)user;
-    return true;
-}
-
 static void write_part(struct config_sheet *sheet, enum config_side side, const char *key, char *text)
 {
     if (key[0] != '*') {
@@ -107,6 +100,58 @@ static void write_token_secret(struct config_sheets *sheets, enum config_side si
         config_sheet_put(config_sheet_of(sheets, token, NULL), side, "secret", line)->is_secret = true;
 }
 
+struct line_sides {
+    bool is_on[CONFIG_SIDES];
+};
+
+static void mark_line(struct atl_map *lines, const char *line, enum config_side side, struct atl_arena *arena)
+{
+    struct line_sides *sides = atl_map_get(lines, line);
+    if (sides == NULL) {
+        sides = atl_arena_new(arena, struct line_sides);
+        atl_map_put(lines, line, sides, arena);
+    }
+    sides->is_on[side] = true;
+}
+
+/* A second copy of a line changes nothing when it comes or goes. */
+static void mark_repeated_lines(const struct atl_map *lines, const struct atl_text_list *equal)
+{
+    for (size_t i = 0; i < equal->count; i++) {
+        struct line_sides *sides = atl_map_get(lines, equal->items[i]);
+        if (sides != NULL)
+            *sides = (struct line_sides){{true, true}};
+    }
+}
+
+/*
+ * Maps each line that only one text has, and some others, to its sides. The texts are read side by side, so
+ * most equal lines never enter the map. A text that reaches a line of the map lags behind, and advances
+ * alone.
+ */
+static struct atl_map map_unequal_lines(char *texts[CONFIG_SIDES], struct atl_arena *arena)
+{
+    struct atl_map lines = {0};
+    struct atl_text_list equal = {0};
+    const char *at[CONFIG_SIDES] = {strsep(&texts[CONFIG_BEFORE], "\n"), strsep(&texts[CONFIG_AFTER], "\n")};
+    while (at[CONFIG_BEFORE] != NULL || at[CONFIG_AFTER] != NULL) {
+        const bool is_equal = atl_text_is(at[CONFIG_BEFORE], at[CONFIG_AFTER]);
+        const bool lags[CONFIG_SIDES] = {!is_equal && atl_map_get(&lines, at[CONFIG_BEFORE]) != NULL,
+                                         !is_equal && atl_map_get(&lines, at[CONFIG_AFTER]) != NULL};
+        if (is_equal)
+            ATL_PUSH(arena, &equal, at[CONFIG_BEFORE]);
+        for (enum config_side side = CONFIG_BEFORE; side < CONFIG_SIDES; side++) {
+            if (at[side] == NULL || lags[side] < lags[CONFIG_AFTER - side])
+                continue;
+            if (!is_equal)
+                mark_line(&lines, at[side], side, arena);
+            at[side] = strsep(&texts[side], "\n");
+        }
+    }
+    mark_repeated_lines(&lines, &equal);
+    return lines;
+}
+
 bool config_read_accounts(struct config_sheets *sheets, const struct config_changed_file *file)
 {
     static const struct line_file {
@@ -121,16 +166,12 @@ bool config_read_accounts(struct config_sheets *sheets, const struct config_chan
         return false;
 
     config_texts_of(file, texts, sheets->arena);
-    config_texts_trim(texts, is_any_line, NULL);
-    struct atl_map lines[CONFIG_SIDES] = {0};
-    for (enum config_side side = CONFIG_BEFORE; side < CONFIG_SIDES; side++)
-        for (char *line; (line = strsep(&texts[side], "\n")) != NULL;)
-            atl_map_put(&lines[side], line, line, sheets->arena);
-
+    const struct atl_map lines = map_unequal_lines(texts, sheets->arena);
     for (enum config_side side = CONFIG_BEFORE; side < CONFIG_SIDES; side++) {
-        for (size_t i = 0; i < lines[side].count; i++) {
-            const char *line = lines[side].items[i].key;
-            if (line[0] != '\0' && atl_map_get(&lines[CONFIG_AFTER - side], line) == NULL)
+        for (size_t i = 0; i < lines.count; i++) {
+            const char *line = lines.items[i].key;
+            const struct line_sides *sides = lines.items[i].value;
+            if (line[0] != '\0' && !sides->is_on[CONFIG_AFTER - side])
                 found->write(sheets, side, atl_arena_strdup(sheets->arena, line));
         }
     }
