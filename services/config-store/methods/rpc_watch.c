@@ -180,14 +180,23 @@ static void on_hold_end(struct atl_request *request, bool cancelled, void *user)
     free_watcher(watchers, watcher);
 }
 
-enum empty_answers { TO_NOBODY, TO_IMPATIENT, TO_ALL };
+enum empty_answers { TO_NOBODY, TO_IMPATIENT, TO_LAGGING, TO_ALL };
+
+/* A caller that got the changed files has the newest revision, and needs no second answer. */
+static bool gets_empty_answer(const struct watcher *watcher, enum empty_answers empty)
+{
+    if (empty == TO_NOBODY || (empty == TO_IMPATIENT && watcher->input->patient))
+        return false;
+    return empty == TO_ALL || atl_revision_compare(atl_revision_from_message(watcher->input->from),
+                                                   config_store_revision(watcher->config->store)) != 0;
+}
 
 static void answer_matching(struct config_watchers *watchers, enum empty_answers empty)
 {
     struct watcher *next = NULL;
     for (struct watcher *watcher = watchers->first; watcher != NULL; watcher = next) {
         next = watcher->next;
-        if (try_answer(watcher, empty == TO_ALL || (empty == TO_IMPATIENT && !watcher->input->patient)))
+        if (try_answer(watcher, gets_empty_answer(watcher, empty)))
             free_watcher(watchers, watcher);
     }
 }
@@ -201,7 +210,7 @@ static void on_progress(void *user)
     watchers->has_news = false;
     if (has_news)
         atl_timer_free(ATL_STEAL(watchers->patient_progress));
-    answer_matching(watchers, has_news ? TO_ALL : TO_IMPATIENT);
+    answer_matching(watchers, has_news ? TO_LAGGING : TO_IMPATIENT);
 }
 
 static void on_patient_progress(void *user)
@@ -209,7 +218,7 @@ static void on_patient_progress(void *user)
     struct config_watchers *watchers = user;
     watchers->patient_progress = NULL;
     commit_queued(watchers);
-    answer_matching(watchers, TO_ALL);
+    answer_matching(watchers, TO_LAGGING);
 }
 
 static void note_news(const char *path, const struct config_file *file, void *user)

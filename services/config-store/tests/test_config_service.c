@@ -301,6 +301,30 @@ static void heartbeats_wake_a_tree_cache_only_on_demand(void **state)
     atl_tree_cache_close(&tree_cache);
 }
 
+static void note_answer(const struct atl_reply *reply, void *user)
+{
+    assert_int_equal(reply->code, ATL_OK);
+    *(bool *)user = true;
+}
+
+static void a_current_watcher_sleeps_until_the_next_commit(void **state)
+{
+    (void)state;
+    struct atl_txn txn ATL_TXN_AT_EXIT;
+    struct atl_revision current;
+    atl_txn_init(&txn);
+    atl_txn_put(&txn, "sdn/zones.cfg", "first\n", 6);
+    assert_atl_ok(atl_txn_send_wait(f.cli, &txn, 0, &current, &err), &err);
+    Atoll__Bus__V1__Revision from = atl_revision_to_message(current);
+    Atoll__Store__V1__WatchRequest watch = ATOLL__STORE__V1__WATCH_REQUEST__INIT;
+    bool is_answered = false;
+    watch.from = &from;
+    (void)atl_bus_call(f.cli, &atl_rpc_store_v1_Store_Watch, &watch.base, NULL, note_answer, &is_answered);
+    assert_false(atl_loop_wait(f.loop, &is_answered, 300 * ATL_MS));
+    put_file("sdn/zones.cfg", "second\n");
+    assert_true(atl_loop_wait(f.loop, &is_answered, 10 * ATL_SECOND));
+}
+
 static void count_file(const char *path, const struct atl_file *file, void *user)
 {
     (void)path;
@@ -752,6 +776,7 @@ int main(void)
         cmocka_unit_test(a_tree_cache_follows_changes_and_restarts),
         cmocka_unit_test(a_tree_cache_holds_more_than_one_message_carries),
         cmocka_unit_test(heartbeats_wake_a_tree_cache_only_on_demand),
+        cmocka_unit_test(a_current_watcher_sleeps_until_the_next_commit),
         cmocka_unit_test(a_lock_has_one_holder),
         cmocka_unit_test(a_login_gives_a_ticket_and_a_ticket_an_assertion),
         cmocka_unit_test(the_gateway_has_no_rights_without_a_user),
