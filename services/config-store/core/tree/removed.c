@@ -127,6 +127,19 @@ static const char *twin_of(const char *path, struct atl_arena *arena)
     return pending != NULL ? atl_arena_format(arena, ATL_APPLIED_SDN "%s", pending) : NULL;
 }
 
+/* Most changes only add or edit objects, and keep their order. */
+static bool keeps_all(const struct atl_object_list *old, const struct atl_object_list *new)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < new->count &&kept < old->count; i++) {
+        const struct atl_object *before = &old->items[kept];
+        const struct atl_object *after = &new->items[i];
+        kept += before->kind == after->kind && atl_text_is(before->name, after->name) &&
+                atl_text_is(before->acl_path, after->acl_path);
+    }
+    return kept == old->count;
+}
+
 static void compare_file(struct run *run, const char *path, struct text before)
 {
     struct atl_object_list old = {0};
@@ -134,7 +147,7 @@ static void compare_file(struct run *run, const char *path, struct text before)
     struct atl_object_list twins = {0};
     const char *twin = twin_of(path, run->arena);
     if (!add_objects(path, before, &old, run->arena) ||
-        !add_objects(path, text_after(run->removal, path), &new, run->arena) ||
+        !add_objects(path, text_after(run->removal, path), &new, run->arena) || keeps_all(&old, &new) ||
         (twin != NULL && !add_objects(twin, text_after(run->removal, twin), &twins, run->arena)))
         return;
 
