@@ -2,6 +2,7 @@
 #include "atl_test.h"
 
 #include "core/tree/lock.h"
+#include "core/tree/removed.h"
 #include "core/tree/ring.h"
 #include "core/tree/tree.h"
 
@@ -317,6 +318,34 @@ static void the_ring_discards_the_oldest_and_reports_it(void **state)
     config_ring_done(&ring);
 }
 
+/* Writes the pending vnets and then the applied ones, as sdn-agent does. */
+static void apply_vnets(struct fixture *f, const char *text)
+{
+    static const char *const paths[] = {"sdn/vnets.cfg", "sdn/running/vnets.cfg"};
+    for (size_t i = 0; i < ATL_COUNT(paths); i++) {
+        struct config_op ops[CONFIG_TXN_OPS_MAX] = {put(paths[i], text)};
+        struct config_removal removal = {.tree = &f->tree, .arena = &f->arena, .ops = ops, .op_count = 1};
+        assert_atl_ok(config_removal_complete(&removal, &f->err), &f->err);
+        assert_atl_ok(apply(f, ops, removal.op_count), &f->err);
+    }
+}
+
+static void a_vnet_keeps_its_firewall_rules_until_it_is_deleted(void **state)
+{
+    struct fixture *f = *state;
+    const char *rules = "sdn/firewall/shop.fw";
+    apply_vnets(f, "vnet: shop\n\tzone red\n");
+    assert_atl_ok(apply_put(f, rules, "[RULES]\nFORWARD DROP\n"), &f->err);
+    assert_atl_ok(apply_put(f, "user.cfg", "group:g:::\nacl:1:/sdn/zones/red/shop:@g:PVESDNUser:\n"),
+                  &f->err);
+
+    apply_vnets(f, "vnet: shop\n\tzone blue\n");
+    assert_non_null(config_tree_get(&f->tree, rules));
+    assert_null(strstr((const char *)config_tree_get(&f->tree, "user.cfg")->bytes, "/sdn/zones/red"));
+    apply_vnets(f, "vnet: other\n\tzone blue\n");
+    assert_null(config_tree_get(&f->tree, rules));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -331,6 +360,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(limits_are_errors, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_failed_batch_is_taken_back, set_up, tear_down),
         cmocka_unit_test_setup_teardown(locks_are_taken_waited_for_and_lost, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_vnet_keeps_its_firewall_rules_until_it_is_deleted, set_up,
+                                        tear_down),
         cmocka_unit_test(the_ring_discards_the_oldest_and_reports_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

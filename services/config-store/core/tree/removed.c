@@ -157,8 +157,11 @@ static void compare_file(struct run *run, const char *path, struct text before)
         struct atl_object object = old.items[i];
         const bool is_in_file = has_object(&stays, &object, run->arena);
         const bool is_in_twin = has_object(&in_twin, &object, run->arena);
+        /* A vnet that moves to another zone loses the permissions of its old path, but keeps its rules. */
+        const struct atl_object lost = {.acl_path = object.acl_path,
+                                        .own_file = is_in_file || is_in_twin ? NULL : object.own_file};
         if (atl_map_get(&stays, object.acl_path) == NULL && atl_map_get(&in_twin, object.acl_path) == NULL)
-            add_belongings(run, &object); /* also of a vnet that has moved to another zone */
+            add_belongings(run, &lost);
 
         const bool is_pending = is_in_twin && atl_text_begins(path, ATL_APPLIED_SDN);
         if (!is_in_file && !is_pending && !atl_object_is_builtin(object.kind, object.name))
