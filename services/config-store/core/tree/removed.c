@@ -131,7 +131,7 @@ static const char *twin_of(const char *path, struct atl_arena *arena)
 static bool keeps_all(const struct atl_object_list *old, const struct atl_object_list *new)
 {
     size_t kept = 0;
-    for (size_t i = 0; i < new->count &&kept < old->count; i++) {
+    for (size_t i = 0; kept < old->count && i < new->count; i++) {
         const struct atl_object *before = &old->items[kept];
         const struct atl_object *after = &new->items[i];
         kept += before->kind == after->kind && atl_text_is(before->name, after->name) &&
