@@ -135,6 +135,7 @@ static void round_begin(struct crm *crm)
     else if (crm->unbalanced_at == 0)
         crm->unbalanced_at = atl_clock_boot();
     set_tick(crm, view->settings->tick_ms);
+    crm_poll_set_fast(crm, crm_expects_power_off(view));
     crm_fence_advance(crm, plan);
     send_op->plan = plan;
     send_op->next = 0;

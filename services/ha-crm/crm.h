@@ -48,6 +48,7 @@ struct crm_members {
     bool witness_votes; /* the witness currently votes */
     atl_ns reported_at; /* 0: never */
     struct atl_call *call;
+    struct atl_timer *fast_poll; /* NULL: only the tick polls */
 };
 
 /* The unsent transactions of the last plan. They are sent one at a time. */
@@ -109,6 +110,8 @@ uint64_t crm_change_time_age(const struct crm *crm, const char *path);
 
 /* --- poll.c: members and load from the local config-store --- */
 void crm_poll(struct crm *crm);
+/* Starts or stops polling between the ticks. */
+void crm_poll_set_fast(struct crm *crm, bool is_fast);
 void crm_poll_done(struct crm *crm);
 void crm_poll_load(struct crm *crm);
 /* False while there are no resources and no balancing. The manager then ignores the guests. */

@@ -6,9 +6,17 @@
 #include "crm.h"
 #include "ha/times.h"
 
-enum { LOAD_MS = 5000 };
+enum { LOAD_MS = 5000, FAST_POLL_MS = 40 };
 #define DEADLINE (2 * ATL_SECOND)
 #define STALE    (2 * ATL_SECOND) /* a report expires after this time plus one tick */
+
+static size_t count_online(const struct crm_members *members)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < members->count; i++)
+        count += members->online[i];
+    return count;
+}
 
 static void on_members(const struct atl_reply *reply, void *user)
 {
@@ -18,6 +26,7 @@ static void on_members(const struct atl_reply *reply, void *user)
     if (reply->code != ATL_OK)
         return;
     const Atoll__Cluster__V1__GetStatusReply *status = (const void *)reply->output;
+    const size_t online_before = count_online(members);
     members->count = 0;
     members->quorate = members->witness = members->witness_votes = false;
     members->reported_at = atl_clock_boot();
@@ -34,6 +43,8 @@ static void on_members(const struct atl_reply *reply, void *user)
     }
     if (members->count == 1 && strcmp(members->nodes[0], crm->node) == 0)
         members->quorate = true; /* a single node is always quorate */
+    if (count_online(members) < online_before && !crm->ending)
+        crm_wake(crm);
 }
 
 bool crm_quorate(const struct crm *crm)
@@ -80,6 +91,20 @@ void crm_poll(struct crm *crm)
         crm->members.call = atl_bus_call(crm->bus, atl_contract_rpc("atoll.cluster.v1.Cluster.GetStatus"),
                                          &status.base, &options, on_members, crm);
     crm_poll_load(crm);
+}
+
+static void on_fast_poll(void *crm)
+{
+    crm_poll(crm);
+}
+
+void crm_poll_set_fast(struct crm *crm, bool is_fast)
+{
+    const atl_ns period = FAST_POLL_MS * ATL_MS;
+    if (!is_fast)
+        atl_timer_free(ATL_STEAL(crm->members.fast_poll));
+    else if (crm->members.fast_poll == NULL)
+        crm->members.fast_poll = atl_loop_timer(crm->loop, period, period, on_fast_poll, crm);
 }
 
 void crm_poll_load(struct crm *crm)
@@ -134,6 +159,7 @@ void crm_with_load(struct crm *crm, struct atl_request *request, const ProtobufC
 
 void crm_poll_done(struct crm *crm)
 {
+    crm_poll_set_fast(crm, false);
     if (crm->members.call != NULL)
         atl_call_cancel(crm->members.call);
     if (crm->load.call != NULL)

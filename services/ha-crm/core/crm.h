@@ -22,4 +22,7 @@
  */
 Atoll__Ha__V1__ManagerPlan *crm_round(const Atoll__Ha__V1__ManagerView *view, struct atl_arena *arena);
 
+/* True if a member with a fence device has stopped renewing its lock, and that lock has not expired yet. */
+bool crm_expects_power_off(const Atoll__Ha__V1__ManagerView *view);
+
 #endif

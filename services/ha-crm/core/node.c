@@ -238,6 +238,20 @@ static void plan_power_off(struct crm_round *round, const struct crm_node *node)
                                      atl_arena_strdup(round->arena, node->name));
 }
 
+bool crm_expects_power_off(const Atoll__Ha__V1__ManagerView *view)
+{
+    for (size_t i = 0; i < view->n_node; i++) {
+        const Atoll__Ha__V1__NodeView *node = view->node[i];
+        const Atoll__Ha__V1__NodeLock *lock = node->lock;
+        if (!node->can_power_off || !node->member || lock == NULL || lock->fenced)
+            continue;
+        if (node->unchanged_ms >= lock->feed_horizon_ms / 2 &&
+            node->unchanged_ms < atl_ha_lease_wait(lock->feed_horizon_ms, lock->watchdog_ms, lock->margin_ms))
+            return true;
+    }
+    return false;
+}
+
 void crm_nodes_index(struct crm_round *round)
 {
     for (size_t i = 0; i < round->node_count; i++)

@@ -137,6 +137,25 @@ static void a_member_is_never_switched_off(void **state)
     world_free(&world);
 }
 
+static void a_power_off_is_expected_until_the_silent_lock_expires(void **state)
+{
+    (void)state;
+    struct world world = given_cluster(3);
+    (void)given(&world, "vm:100", "pve3", "started");
+    when_settled(&world);
+    Atoll__Ha__V1__NodeView *late = node(&world, "pve3");
+    late->unchanged_ms = 2000;
+    assert_false(crm_expects_power_off(&world.view));
+
+    late->can_power_off = 1;
+    assert_true(crm_expects_power_off(&world.view));
+    late->unchanged_ms = 600;
+    assert_false(crm_expects_power_off(&world.view));
+    late->unchanged_ms = 7000;
+    assert_false(crm_expects_power_off(&world.view));
+    world_free(&world);
+}
+
 static void a_lost_guest_with_nowhere_to_go_runs_when_its_node_is_back(void **state)
 {
     (void)state;
@@ -628,6 +647,7 @@ int main(void)
         cmocka_unit_test(an_unlocked_guest_waits_for_its_node),
         cmocka_unit_test(a_confirmed_power_fence_shortens_the_wait),
         cmocka_unit_test(a_member_is_never_switched_off),
+        cmocka_unit_test(a_power_off_is_expected_until_the_silent_lock_expires),
         cmocka_unit_test(a_lost_guest_with_nowhere_to_go_runs_when_its_node_is_back),
         cmocka_unit_test(maintenance_empties_a_node_and_its_end_brings_all_back),
         cmocka_unit_test(maintenance_prefers_the_node_with_the_replica),
