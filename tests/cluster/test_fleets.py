@@ -255,8 +255,9 @@ class Fleets(unittest.TestCase):
     def test_08_a_schedule_raises_the_spares(self) -> None:
         self.atoll("desktop create shift --from shared --group class --spares 0")
         self.rest.put(f"{DESKTOPS}/shift", schedule=time.strftime("%H:%M:%S UTC", time.gmtime(time.time() + 5)),
-                      **{"peak-spares": 2, "peak-minutes": 1})
+                      **{"peak-spares": 2, "peak-minutes": 60})  # one lost answer delays a member by a minute
         self.await_members("shift", "ready", "ready")
+        self.atoll("desktop set shift --peak-minutes 1")
         self.await_members("shift")
 
     def test_09_the_calls_of_openuds(self) -> None:
