@@ -8,6 +8,7 @@
 #include "atoll/lxc/v1/helper.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "compute.h"
+#include "core/ct/setup.h"
 #include "core/ct/slots.h"
 #include "core/ct/volume.h"
 #include "ct/task.h"
@@ -95,18 +96,18 @@ static enum atl_code set_up_guest(struct compute_ct_task *worker, struct atl_err
     Atoll__Lxc__V1__Mount *root = NULL;
     compute_ct_task_host_info(worker, config, &host_info);
     ATL_TRY(compute_ct_compile(config, raw, raw_count, &host_info, &worker->arena, &plan, err));
-    if (plan.mounts[0].ro)
+    Atoll__Lxc__V1__UnpackSpec spec = pb_lxc_unpack_spec();
+    const char *resolv = compute_read_optional_file("/etc/resolv.conf", &worker->arena);
+    spec.setup = compute_ct_setup_build(config, worker->vmid, resolv, &worker->arena);
+    pb_lxc_setup_set_first(spec.setup, true);
+    if (plan.mounts[0].ro || compute_ct_setup_is_empty(spec.setup, &worker->arena))
         return ATL_OK;
     ATL_TRY(compute_ct_task_mount(worker, &plan.mounts[0], &root, err));
     ATL_BUF_AT_EXIT struct atl_buf report = {0};
-    Atoll__Lxc__V1__UnpackSpec spec = pb_lxc_unpack_spec();
-    const char *resolv = compute_read_optional_file("/etc/resolv.conf", &worker->arena);
     pb_lxc_unpack_spec_set_archive(&spec, "");
     spec.mount = &root;
     spec.n_mount = 1;
     spec.map = compute_ct_map_build(config, raw, raw_count, &host_info, &worker->arena);
-    spec.setup = compute_ct_setup_build(config, worker->vmid, resolv, &worker->arena);
-    pb_lxc_setup_set_first(spec.setup, true);
     enum atl_code code = worker->driver->unpack(&worker->host, worker->vmid, &spec, &report, err);
     worker->driver->clean(&worker->host, worker->vmid);
     return code;

@@ -113,9 +113,31 @@ static void new_containers_of_each_distribution_are_as_recorded(void **state)
     installed = "";
 }
 
+static bool is_clone_setup_empty(const char *config_text)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct compute_ct_doc doc;
+    struct atl_error error = {0};
+    assert_atl_ok(compute_ct_doc_read(config_text, strlen(config_text), &arena, &doc, &error), &error);
+    Atoll__Lxc__V1__Setup *setup = compute_ct_setup_build(doc.now->config, 101, "", &arena);
+    pb_lxc_setup_set_first(setup, true);
+    return compute_ct_setup_is_empty(setup, &arena);
+}
+
+static void only_an_unmanaged_clone_without_a_time_zone_needs_no_setup(void **state)
+{
+    (void)state;
+    assert_true(is_clone_setup_empty("hostname: web1\nostype: unmanaged\n" NETS ROOT));
+    assert_false(is_clone_setup_empty("ostype: unmanaged\ntimezone: Asia/Seoul\n" ROOT));
+    assert_false(is_clone_setup_empty("ostype: debian\n" ROOT));
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(files_of_each_kind_of_system_are_as_recorded),
-                                       cmocka_unit_test(new_containers_of_each_distribution_are_as_recorded)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(files_of_each_kind_of_system_are_as_recorded),
+        cmocka_unit_test(new_containers_of_each_distribution_are_as_recorded),
+        cmocka_unit_test(only_an_unmanaged_clone_without_a_time_zone_needs_no_setup),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -218,6 +218,12 @@ size_t compute_ct_setup_files(const Atoll__Lxc__V1__Setup *setup, struct atl_are
     return count;
 }
 
+bool compute_ct_setup_is_empty(const Atoll__Lxc__V1__Setup *setup, struct atl_arena *arena)
+{
+    struct compute_ct_file files[COMPUTE_CT_FILES_MAX];
+    return !is_managed(setup) && setup->timezone == NULL && compute_ct_setup_files(setup, arena, files) == 0;
+}
+
 static const char *text_if_changed(const char *old, const char *text)
 {
     return text == NULL || (old != NULL && strcmp(old, text) == 0) ? NULL : text;

@@ -23,6 +23,9 @@ enum { COMPUTE_CT_FILES_MAX = 80, COMPUTE_CT_FILE_BYTES = 1 << 20 };
 size_t compute_ct_setup_files(const Atoll__Lxc__V1__Setup *setup, struct atl_arena *arena,
                               struct compute_ct_file *files);
 
+/* True if the setup changes nothing inside the guest, whichever files the guest has. */
+bool compute_ct_setup_is_empty(const Atoll__Lxc__V1__Setup *setup, struct atl_arena *arena);
+
 /*
  * Returns the new text of one of these files, in the arena, or NULL if the file needs no change.
  * old   the current text, NUL-terminated; NULL if the file is missing
