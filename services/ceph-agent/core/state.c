@@ -37,6 +37,34 @@ void ceph_state_ask(unsigned int topics, struct ceph_script *script)
                      {"detail", .text = i == CEPH_HEALTH ? "detail" : NULL});
 }
 
+/* `at` is inside a JSON array. Returns its closing bracket, or the end of the text. */
+static char *find_array_end(char *at)
+{
+    size_t depth = 1;
+    for (bool is_in_string = false; *at != '\0'; at++) {
+        if (*at == '"')
+            is_in_string = !is_in_string;
+        else if (is_in_string)
+            at += *at == '\\' && at[1] != '\0';
+        else if (*at == '[')
+            depth++;
+        else if (*at == ']' && --depth == 0)
+            break;
+    }
+    return at;
+}
+
+/* No view shows the modules of the managers, and parsing them would take longer than all other reports. */
+static void blank_module_lists(char *text)
+{
+    static const char key[] = "\"available_modules\":[";
+    for (char *at = text; (at = strstr(at, key)) != NULL;) {
+        char *first = at + strlen(key);
+        at = find_array_end(first);
+        memset(first, ' ', (size_t)(at - first));
+    }
+}
+
 /* Parses a report. Ceph prints a division by zero as nan or inf, which is not JSON, so these become 0. */
 static json_object *parse(char *text)
 {
@@ -46,6 +74,7 @@ static json_object *parse(char *text)
             memset(at + 2, ' ', strlen(words[i]) - 2);
             at[2] = '0';
         }
+    blank_module_lists(text);
     return json_tokener_parse(text);
 }
 

@@ -206,6 +206,25 @@ static void an_auditor_sees_no_secret_among_the_settings(void **pg_state)
     assert_string_equal(rows->entry[1]->value, "hidden");
 }
 
+static void the_modules_of_managers_are_skipped_whatever_their_texts_hold(void **pg_state)
+{
+    (void)pg_state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct ceph_state state = {.arena = &arena};
+    char dump[] = "{\"available_modules\":[{\"desc\":\"a \\\"]\\\" \\\\\",\"tags\":[\"[\"]}],"
+                  "\"standbys\":[{\"available_modules\":[],\"name\":\"b\"}],\"active_name\":\"a\"}";
+    Atoll__Ceph__V1__Answer answer = pb_ceph_answer();
+    Atoll__Ceph__V1__Report report = pb_ceph_report();
+    answer.output = dump;
+    pb_ceph_report_add_answers(&report, &arena, NULL, &answer);
+
+    assert_int_equal(ceph_state_read(&state, CEPH_TOPIC(MGR_MAP), &report, NULL), ATL_OK);
+    assert_string_equal(ceph_json(&state, state.reports[CEPH_MGR_MAP]),
+                        "{\"available_modules\":[],\"standbys\":[{\"available_modules\":[],\"name\":\"b\"}],"
+                        "\"active_name\":\"a\"}");
+    ceph_state_done(&state);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -215,6 +234,7 @@ int main(void)
         cmocka_unit_test(a_storage_with_an_own_monitor_lies_on_the_cluster),
         cmocka_unit_test(a_pool_whose_osds_are_silent_does_not_count_as_empty),
         cmocka_unit_test(an_auditor_sees_no_secret_among_the_settings),
+        cmocka_unit_test(the_modules_of_managers_are_skipped_whatever_their_texts_hold),
         cmocka_unit_test(space_is_judged_after_the_loss_of_a_node)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
