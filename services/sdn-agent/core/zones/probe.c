@@ -45,7 +45,7 @@ static void add_bridge(Atoll__Sdn__V1__ProbeRequest *request, size_t *capacity, 
                        uint32_t tag, struct atl_arena *arena)
 {
     for (size_t i = 0; i < request->n_bridges; i++)
-        if (request->bridges[i]->tag == tag && strcmp(request->bridges[i]->name, name) == 0)
+        if (request->bridges[i]->tag == tag && atl_text_is(request->bridges[i]->name, name))
             return;
     if (request->n_bridges == SDN_PROBE_BRIDGES_MAX || tag > VLAN_MAX)
         return;
