@@ -34,9 +34,10 @@ struct config_changes {
         struct config_commit *items;
         size_t count;
         size_t capacity;
-    } commits; /* of this round of the loop */
+    } commits; /* those without entries yet */
     struct atl_arena commit_arena;
     struct atl_timer *commit_timer;
+    bool is_timer_delayed;
 
     /* writer.c */
     struct config_record *record; /* belongs to the thread while a job runs */

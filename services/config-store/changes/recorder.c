@@ -9,6 +9,9 @@
 #include "pure/array.h"
 #include "pure/codec.h"
 
+#define FOREIGN_COMMIT_DELAY (100 * ATL_MS)
+enum { DELAYED_BYTES_MAX = 256 << 10 };
+
 static const struct atl_revision last_revision = {UINT64_MAX, UINT64_MAX};
 
 /* --- gaps --- */
@@ -129,6 +132,19 @@ static void on_commit_timer(void *user)
     config_changes_catch_up(changes);
 }
 
+/* The author's node records a commit at once. The others wait, so that one write takes a whole burst. */
+static void schedule_catch_up(struct config_changes *changes, const struct config_author *author)
+{
+    const bool can_wait = author->node != NULL && strcmp(author->node, changes->config->program->node) != 0 &&
+                          changes->commit_arena.used_bytes < DELAYED_BYTES_MAX;
+    if (changes->commit_timer != NULL && (can_wait || !changes->is_timer_delayed))
+        return;
+    atl_timer_free(changes->commit_timer);
+    changes->is_timer_delayed = can_wait;
+    changes->commit_timer = atl_loop_timer(changes->config->loop, can_wait ? FOREIGN_COMMIT_DELAY : 0, 0,
+                                           on_commit_timer, changes);
+}
+
 static struct config_version copy_version(const struct config_file *file, struct atl_arena *arena)
 {
     if (file == NULL)
@@ -176,8 +192,7 @@ static void on_store_commit(const struct config_store_commit *commit, void *user
     copy.author = config_author_from_note(commit->note, &changes->commit_arena);
     copy.author.time = copy.author.time ?: changes->seen.time;
     ATL_PUSH(&changes->commit_arena, &changes->commits, copy);
-    if (changes->commit_timer == NULL)
-        changes->commit_timer = atl_loop_timer(changes->config->loop, 0, 0, on_commit_timer, changes);
+    schedule_catch_up(changes, &copy.author);
 }
 
 /* --- start and end --- */
