@@ -94,6 +94,7 @@ class Debian13(unittest.TestCase):
 
     def test_3_etc_pve_works_with_the_newer_libfuse(self) -> None:
         self.builder.install("vim")
+        self.builder.run("ninja -j $(nproc) -C build/release compute-fakes")
         self.run_cases(self.builder, "../component/test_config_fs.py")
 
     def install_debian_12(self, tree: debian.Tree) -> None:
