@@ -21,7 +21,8 @@ from .paths import TOP
 # TCG translates a library again for each address, so random addresses double the time that a program needs to start.
 FOR_EMULATION = ("mitigations=off lsm=landlock,lockdown,yama,apparmor norandmaps init_on_alloc=0 randomize_kstack_offset=off "
                  "systemd.default_timeout_start_sec=600 systemd.default_device_timeout_sec=600 udev.event_timeout=900")
-APPEND = f"root=/dev/vda rw console=ttyS0,115200 net.ifnames=0 quiet {FOR_EMULATION}"
+# With slow clocks on a fast host, the kernel sees too few ticks in its check of the timer, and panics.
+APPEND = f"root=/dev/vda rw console=ttyS0,115200 net.ifnames=0 quiet no_timer_check {FOR_EMULATION}"
 CPU = "max,erms=off,la57=off"  # TCG emulates these features slowly
 FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
 
