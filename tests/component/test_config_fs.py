@@ -150,6 +150,10 @@ class Guests(unittest.TestCase):
         shell("rm qemu-server/102.conf; qm create 102")
         self.assertEqual(self.count_claims(102), 0)
 
+    def test_a_file_that_returns_at_once_gets_its_status_again(self) -> None:
+        """`rm` needs the report that the guest is stopped."""
+        shell("for round in $(seq 10); do echo 'cores: 1' >lxc/107.conf; rm lxc/107.conf; done")
+
     def test_an_id_in_use_fails_open_or_close(self) -> None:
         self.assertIn("File exists", shell("qm create 103; echo 'cores: 1' >lxc/103.conf", fails=True))
         self.assertIn("File exists", shell("echo 'cores: 1' >new.conf; mv new.conf lxc/103.conf", fails=True))

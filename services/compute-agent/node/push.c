@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "atoll/store/v1/status.msg.h"
+#include "core/guest/guest.h"
 #include "io/log.h"
 #include "pure/array.h"
 #include "pure/fnv.h"
@@ -16,10 +17,13 @@ static const atl_ns push_period = 3 * ATL_SECOND;
 static const atl_ns rest_max = 8 * ATL_SECOND;
 static const atl_ns wait_max = 500 * ATL_MS;
 static const atl_ns push_soon = 50 * ATL_MS;
+static const atl_ns repeat_after = 2 * ATL_SECOND;
 
 struct sent_guest { /* hash of the last status sent for a guest */
     uint32_t vmid;
     uint64_t hash;
+    atl_ns repeat_at; /* 0 if no repetition is planned */
+    bool file_was_deleted;
     bool seen;
 };
 
@@ -163,7 +167,11 @@ static Atoll__Store__V1__GuestStatus **collect_guests(struct compute_push *push,
     return all;
 }
 
-/* Adds the changed and removed guests to the request and records them as sent. */
+/*
+ * Adds the changed and removed guests to the request and records them as sent. config-store keeps a status
+ * only while it has the guest's file. So a guest whose file was deleted counts as new. A new guest is sent
+ * twice, because the first push can reach another node before the file does.
+ */
 static void add_changed_guests(struct compute_push *push, struct atl_arena *arena,
                                Atoll__Store__V1__PushRequest *request)
 {
@@ -172,12 +180,19 @@ static void add_changed_guests(struct compute_push *push, struct atl_arena *aren
     struct sent_guest *next = atl_alloc0((count + 1) * sizeof *next);
     request->guest = atl_arena_array(arena, Atoll__Store__V1__GuestStatus *, count + 1);
     request->gone_guest = atl_arena_array(arena, uint32_t, push->sent_count + 1);
+    const atl_ns now = atl_clock_monotonic();
     for (size_t i = 0; i < count; i++) {
         struct sent_guest *old = find_sent(push, all[i]->vmid);
         next[i] = (struct sent_guest){.vmid = all[i]->vmid, .hash = guest_hash(all[i], arena)};
         if (old != NULL)
             old->seen = true;
-        if (push->want_full || old == NULL || old->hash != next[i].hash)
+        const bool is_new = old == NULL || old->file_was_deleted;
+        const bool repeats = !is_new && old->repeat_at != 0 && now >= old->repeat_at;
+        if (is_new && push->sequence > 0)
+            next[i].repeat_at = now + repeat_after;
+        if (!is_new && !repeats)
+            next[i].repeat_at = old->repeat_at;
+        if (push->want_full || is_new || repeats || old->hash != next[i].hash)
             request->guest[request->n_guest++] = all[i];
     }
     for (size_t i = 0; i < push->sent_count; i++)
@@ -291,9 +306,12 @@ static void push_soon_fired(void *user)
 static void on_node_file(const char *path, const struct atl_file *file, void *user)
 {
     const struct compute_agent *compute = user;
-    (void)file;
-    if (strstr(path, "/qemu-server/") != NULL || strstr(path, "/lxc/") != NULL)
-        compute_push_soon(compute->push);
+    if (compute->push == NULL || (strstr(path, "/qemu-server/") == NULL && strstr(path, "/lxc/") == NULL))
+        return;
+    struct sent_guest *sent = find_sent(compute->push, compute_guest_vmid_from_path(path));
+    if (sent != NULL && file == NULL)
+        sent->file_was_deleted = true;
+    compute_push_soon(compute->push);
 }
 
 struct compute_push *compute_push_open(struct compute_agent *compute)
