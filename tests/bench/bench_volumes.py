@@ -19,7 +19,7 @@ HERE = Path(__file__).parent
 TYPES = {
     "zfspool": ("bench", "modprobe zfs; truncate -s 1G /srv/bench.zfs; zpool create bench /srv/bench.zfs\n"
                 "pvesm add zfspool zfspool --pool bench --sparse 1"),
-    "lvmthin": ("data/thin", "pvesm remove zfspool; zpool export bench; truncate -s 1G /srv/bench.lvm\n"
+    "lvmthin": ("data/thin", "pvesm set zfspool --disable 1; zpool export bench; truncate -s 1G /srv/bench.lvm\n"
                 "vgcreate data $(losetup -f --show /srv/bench.lvm); lvcreate -L 600M -T data/thin\n"
                 "pvesm add lvmthin lvmthin --vgname data --thinpool thin"),
 }
