@@ -144,7 +144,7 @@ static void only_json_comes_back(ATL_UNUSED void **state)
     assert_int_equal(site_answer_read(200, "", "<script>", &arena)->status, 502);
     assert_int_equal(site_answer_read(302, "", "{}", &arena)->status, 502);
     assert_int_equal(site_answer_read(401, "", "{}", &arena)->status, SITE_STATUS_AWAY);
-    assert_string_equal(site_answer_read(500, "no such VM", "<html>", &arena)->body.data,
+    assert_string_equal((const char *)site_answer_read(500, "no such VM", "<html>", &arena)->body.data,
                         "{\"data\":null,\"message\":\"no such VM\"}");
 }
 
