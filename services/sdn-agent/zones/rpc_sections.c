@@ -124,10 +124,9 @@ HANDLER(delete_entry, DeletePrefixRule, change, PREFIX_LIST, LOCKED,
 ATL_HANDLERS(sdn_v1_PrefixRules, struct sdn, .List_try = list_entries, .Get_try = get_entry,
              .Create_try = create_entry, .Update_try = update_entry, .Delete_try = delete_entry);
 
-#define ROUTE_RULES IN(SDN_ROUTE_RULES, RouteRuleRow)
-#define ROUTE_RULE                                                                                           \
-    ROUTE_RULES, .owner = in->route_map_id,                                                                  \
-                 .name = atl_arena_format(arena, "%s_%" PRIu32, in->route_map_id, in->order)
+#define ROUTE_RULES     IN(SDN_ROUTE_RULES, RouteRuleRow)
+#define ROUTE_RULE_NAME atl_arena_format(arena, "%s_%" PRIu32, in->route_map_id, in->order)
+#define ROUTE_RULE      ROUTE_RULES, .owner = in->route_map_id, .name = ROUTE_RULE_NAME
 HANDLER(list_route_rules, ListRouteRules, list, ROUTE_RULES, VIEW, .owner = in->route_map_id);
 HANDLER(list_all_route_rules, ListAll, list, ROUTE_RULES, VIEW);
 HANDLER(list_route_maps, ListRouteMaps, list_route_maps, ROUTE_RULES, .is_running = in->running);

@@ -35,7 +35,7 @@ static void a_serial_is_compared_whole(void **state)
     (void)state;
     static const uint8_t page[] = {0, 0x80, 0, 4, 'a', 'b', 'c', 0};
     assert_true(worker_serial_is(page, sizeof page, "abc"));
-    assert_false(worker_serial_is(page, sizeof page, "abd"));
+    assert_false(worker_serial_is(page, sizeof page, "abe"));
     assert_false(worker_serial_is(page, sizeof page, "ab"));
     assert_false(worker_serial_is(NULL, 0, ""));
 }

@@ -62,17 +62,15 @@ char *backup_job_state_path(const char *id, struct atl_arena *arena)
     return atl_arena_format(arena, ATL_JOB_STATE_FOLDER "%s", id);
 }
 
-#define JOBS_OF(job_type)                                                                                    \
-    {                                                                                                        \
-        .path = BACKUP_JOBS_FILE, .table = &atl_msg_backup_v1_JobEntry, .noun = "job", .type = (job_type),   \
-        .ignored = "starttime dow", .refuses_line_breaks = true, .absent = "No such job",                    \
-        .state_path = backup_job_state_path, .check = complete_job                                           \
-    }
+#define JOB_FILE                                                                                             \
+    .path = BACKUP_JOBS_FILE, .table = &atl_msg_backup_v1_JobEntry, .noun = "job",                           \
+    .ignored = "starttime dow", .refuses_line_breaks = true, .absent = "No such job",                        \
+    .state_path = backup_job_state_path, .check = complete_job
 
 const struct atl_collection *backup_job_collection(const char *type)
 {
-    static const struct atl_collection backups = JOBS_OF(BACKUP_JOB_VZDUMP);
-    static const struct atl_collection tests = JOBS_OF(BACKUP_JOB_TEST);
+    static const struct atl_collection backups = {JOB_FILE, .type = BACKUP_JOB_VZDUMP};
+    static const struct atl_collection tests = {JOB_FILE, .type = BACKUP_JOB_TEST};
     return strcmp(type, BACKUP_JOB_TEST) == 0 ? &tests : &backups;
 }
 

@@ -75,12 +75,12 @@ void config_texts_trim(char *texts[CONFIG_SIDES], bool (*is_start)(const char *l
 
     char *old_end = old + strlen(old);
     char *new_end = new + strlen(new);
-    while (old_end > old && new_end > new &&old_end[-1] == new_end[-1]) {
+    while (old < old_end && new < new_end && old_end[-1] == new_end[-1]) {
         old_end--;
         new_end--;
     }
-    while (*old_end != '\0' && ((old_end > old && old_end[-1] != '\n') ||
-                                (new_end > new &&new_end[-1] != '\n') || !is_start(old_end, user))) {
+    while (*old_end != '\0' && ((old < old_end && old_end[-1] != '\n') ||
+                                (new < new_end &&new_end[-1] != '\n') || !is_start(old_end, user))) {
         old_end++;
         new_end++;
     }

@@ -7,10 +7,8 @@
 #include "pure/text.h"
 
 #define RULE_METHODS(owner)                                                                                  \
-    {                                                                                                        \
-        &atl_rpc_firewall_v1_Rules_Create##owner, &atl_rpc_firewall_v1_Rules_Update##owner,                  \
-            &atl_rpc_firewall_v1_Rules_Delete##owner                                                         \
-    }
+    &atl_rpc_firewall_v1_Rules_Create##owner, &atl_rpc_firewall_v1_Rules_Update##owner,                      \
+        &atl_rpc_firewall_v1_Rules_Delete##owner
 
 struct rule_methods {
     const struct atl_rpc *create;
@@ -30,18 +28,18 @@ static struct rule_list find_rule_list(struct config_undo *undo, const struct co
     const char *object = undo->stored->entry->object;
     const char *name = strchr(object, '/') + 1;
     if (atl_text_begins(object, "firewall/"))
-        return (struct rule_list){RULE_METHODS(Cluster), ATL_FW_CLUSTER_PATH, NULL};
+        return (struct rule_list){{RULE_METHODS(Cluster)}, ATL_FW_CLUSTER_PATH, NULL};
     if (atl_text_begins(object, "security-group/")) {
         config_undo_add(undo, "group", name);
-        return (struct rule_list){RULE_METHODS(Group), ATL_FW_CLUSTER_PATH, name};
+        return (struct rule_list){{RULE_METHODS(Group)}, ATL_FW_CLUSTER_PATH, name};
     }
     if (atl_text_begins(object, "vnet/")) {
         config_undo_add(undo, "vnet", name);
-        return (struct rule_list){RULE_METHODS(Vnet), atl_fw_path(ATL_FW_VNET, name, undo->arena), NULL};
+        return (struct rule_list){{RULE_METHODS(Vnet)}, atl_fw_path(ATL_FW_VNET, name, undo->arena), NULL};
     }
     if (atl_text_begins(object, "node/")) {
         config_undo_add(undo, "node", undo->node = name);
-        return (struct rule_list){RULE_METHODS(Node), atl_fw_path(ATL_FW_NODE, name, undo->arena), NULL};
+        return (struct rule_list){{RULE_METHODS(Node)}, atl_fw_path(ATL_FW_NODE, name, undo->arena), NULL};
     }
 
     const struct config_file *file = config_changes_guest_file(tree, object);
@@ -51,8 +49,8 @@ static struct rule_list find_rule_list(struct config_undo *undo, const struct co
     const char *path = atl_fw_path(ATL_FW_GUEST, name, undo->arena);
     config_undo_add(undo, "node", undo->node = atl_arena_strdup(undo->arena, guest.node));
     config_undo_add(undo, "vmid", name);
-    return guest.type == CONFIG_QEMU ? (struct rule_list){RULE_METHODS(Vm), path, NULL}
-                                     : (struct rule_list){RULE_METHODS(Ct), path, NULL};
+    return guest.type == CONFIG_QEMU ? (struct rule_list){{RULE_METHODS(Vm)}, path, NULL}
+                                     : (struct rule_list){{RULE_METHODS(Ct)}, path, NULL};
 }
 
 /* Adds the parts of the former rule. `now` is the rule that gets them, or NULL for a new one. */

@@ -20,12 +20,14 @@ struct sdn_ipam_entry {
     bool is_gateway;
 };
 
+struct sdn_ipam_range {
+    struct atl_cidr first;
+    struct atl_cidr last;
+};
+
 /* Addresses that the server keeps for others, without an entry for each. */
 struct sdn_ipam_ranges {
-    struct sdn_ipam_range {
-        struct atl_cidr first;
-        struct atl_cidr last;
-    } * items;
+    struct sdn_ipam_range *items;
     size_t count;
     size_t capacity;
 };
