@@ -63,28 +63,30 @@ void config_texts_of(const struct config_changed_file *file, char *ret_texts[CON
 void config_texts_trim(char *texts[CONFIG_SIDES], bool (*is_start)(const char *line, const void *user),
                        const void *user)
 {
-    char *old = texts[CONFIG_BEFORE];
-    char *new = texts[CONFIG_AFTER];
+    char *before = texts[CONFIG_BEFORE];
+    char *after = texts[CONFIG_AFTER];
     size_t head = 0;
-    while (old[head] != '\0' && old[head] == new[head])
+    while (before[head] != '\0' && before[head] == after[head])
         head++;
-    while (head > 0 && (old[head - 1] != '\n' || !is_start(old + head, user) || !is_start(new + head, user)))
+    while (head > 0 &&
+           (before[head - 1] != '\n' || !is_start(before + head, user) || !is_start(after + head, user)))
         head--;
-    texts[CONFIG_BEFORE] = old += head;
-    texts[CONFIG_AFTER] = new += head;
+    texts[CONFIG_BEFORE] = before += head;
+    texts[CONFIG_AFTER] = after += head;
 
-    char *old_end = old + strlen(old);
-    char *new_end = new + strlen(new);
-    while (old < old_end && new < new_end && old_end[-1] == new_end[-1]) {
-        old_end--;
-        new_end--;
+    char *before_end = before + strlen(before);
+    char *after_end = after + strlen(after);
+    while (before < before_end && after < after_end && before_end[-1] == after_end[-1]) {
+        before_end--;
+        after_end--;
     }
-    while (*old_end != '\0' && ((old < old_end && old_end[-1] != '\n') ||
-                                (new < new_end &&new_end[-1] != '\n') || !is_start(old_end, user))) {
-        old_end++;
-        new_end++;
+    while (*before_end != '\0' &&
+           ((before < before_end && before_end[-1] != '\n') || (after < after_end && after_end[-1] != '\n') ||
+            !is_start(before_end, user))) {
+        before_end++;
+        after_end++;
     }
-    *old_end = *new_end = '\0';
+    *before_end = *after_end = '\0';
 }
 
 /* --- entries --- */
