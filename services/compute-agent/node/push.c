@@ -169,8 +169,8 @@ static Atoll__Store__V1__GuestStatus **collect_guests(struct compute_push *push,
 
 /*
  * Adds the changed and removed guests to the request and records them as sent. config-store keeps a status
- * only while it has the guest's file. So a guest whose file was deleted counts as new. A new guest is sent
- * twice, because the first push can reach another node before the file does.
+ * only while it has the guest's file, so the agent treats a guest as new if its file returns. It sends a new
+ * guest twice, because the first push can reach another node before the file does.
  */
 static void add_changed_guests(struct compute_push *push, struct atl_arena *arena,
                                Atoll__Store__V1__PushRequest *request)
