@@ -51,9 +51,10 @@ def packages_of(layer: str) -> list[str]:
 
 
 def run_inside(root: Path, script: str) -> str:
-    """The script sees no disk of the host."""
+    """The script sees no disk of the host. It cannot change the host's kernel settings, as the trigger of procps would."""
+    prepare = "mount -t proc proc /proc\nmount --bind -o ro /proc/sys /proc/sys"
     return run("unshare", "--mount", "--uts", "--pid", "--fork", "--kill-child", f"--root={root}", "env", "-i",
-               *trees.ENVIRONMENT, "sh", "-ec", f"mount -t proc proc /proc\n{script}", stdin=subprocess.DEVNULL)
+               *trees.ENVIRONMENT, "sh", "-ec", f"{prepare}\n{script}", stdin=subprocess.DEVNULL)
 
 
 def install(root: Path, names: list[str]) -> None:

@@ -137,12 +137,14 @@ class Tree:
             os.fchmod(out.fileno(), mode)
 
     def command(self, script: str, online: bool = False) -> list[str]:
-        """Returns a command line that runs a shell script in the tree. Unless online, it has a network of its own."""
+        """Returns a command line that runs a shell script in the tree. Unless online, it has a network of its own.
+        Online it installs packages, and the trigger of procps must not change the host's kernel settings."""
+        prepare = "mount --bind -o ro /proc/sys /proc/sys" if online else "ip link set lo up"
         cache = run("ccache", "--get-config", "cache_dir").strip()
         os.makedirs(cache, exist_ok=True)
         return ["setpriv", "--pdeathsig=KILL", "unshare", "--mount", "--pid", "--fork", "--kill-child",
                 *([] if online else ["--net"]), "env", "-i", *ENVIRONMENT, "sh", "-ec", ENTER, "sh", self.root, TOP, self.build,
-                cache, "bash", "-e", "-o", "pipefail", "-c", script if online else f"ip link set lo up; {script}"]
+                cache, "bash", "-e", "-o", "pipefail", "-c", f"{prepare}; {script}"]
 
     def run(self, script: str, online: bool = False) -> str:
         return run(*self.command(script, online), stdin=subprocess.DEVNULL)
