@@ -341,7 +341,10 @@ static void encode_message(const struct atl_message *table, const ProtobufCMessa
         break;
     case ATL_STYLE_LIST:
         data = atl_codec_data_field(table);
-        encode_array(message, data, out);
+        if ((data->flags & ATL_F_NULL_IF_EMPTY) != 0 && atl_codec_count(message, data) == 0)
+            atl_buf_text(out, "null");
+        else
+            encode_array(message, data, out);
         encode_siblings(table, message, data, siblings);
         break;
     default:

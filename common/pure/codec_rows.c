@@ -84,7 +84,7 @@ static void add_column(struct layout *layout, const struct atl_field *field,
 static bool begins_with_rows(const struct atl_message *table)
 {
     return table->style == ATL_STYLE_LIST && table->fields[0].kind == ATL_KIND_MESSAGE &&
-           atl_codec_is_list(&table->fields[0]);
+           atl_codec_is_list(&table->fields[0]) && (table->fields[0].flags & ATL_F_NULL_IF_EMPTY) == 0;
 }
 
 static bool is_bare_list(const struct atl_message *table)

@@ -45,6 +45,7 @@ enum atl_field_flag {
     ATL_F_HAS_MAX = 1 << 12,
     ATL_F_JSON_BOOL = 1 << 13,
     ATL_F_MEBIBYTES = 1 << 14,
+    ATL_F_NULL_IF_EMPTY = 1 << 15,
 };
 
 enum atl_unit { /* as Unit in options.proto */

@@ -7,7 +7,7 @@ WORDS = ("done", "pending", "restart", "also")
 FIELD_FLAGS = [("numbered", "ATL_F_NUMBERED"), ("inline", "ATL_F_INLINE"), ("default_key", "ATL_F_DEFAULT_KEY"),
                ("secret", "ATL_F_SECRET"), ("not_implemented", "ATL_F_NOT_IMPLEMENTED"), ("as_string", "ATL_F_AS_STRING"),
                ("raw_json", "ATL_F_RAW_JSON"), ("only_in", "ATL_F_ONLY_IN"), ("as_json_bool", "ATL_F_JSON_BOOL"),
-               ("mebibytes", "ATL_F_MEBIBYTES")]
+               ("mebibytes", "ATL_F_MEBIBYTES"), ("null_if_empty", "ATL_F_NULL_IF_EMPTY")]
 TRAITS = ("survives_rollback", "holds_volume", "in_cloud_init", "names_host_object")
 DEFAULT_DEADLINE_MS = 30000
 
