@@ -58,7 +58,8 @@ static void read_row(struct config_sample *sample)
     value[CONFIG_MAXCPU] = FIELD(row, maxcpu);
     value[CONFIG_MEM] = FIELD(row, mem);
     value[CONFIG_MAXMEM] = FIELD(row, maxmem);
-    value[CONFIG_MEMHOST] = FIELD(row, memhost);
+    value[CONFIG_MEMHOST] =
+        row->memhost > 0 ? (double)row->memhost : CONFIG_UNKNOWN; /* REST has 0 for unknown */
     value[CONFIG_DISK] = FIELD(row, disk);
     value[CONFIG_MAXDISK] = FIELD(row, maxdisk);
     value[CONFIG_UPTIME] = FIELD(row, uptime);

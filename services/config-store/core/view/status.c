@@ -128,11 +128,28 @@ static void remove_guest(struct config_status *status, uint32_t vmid)
     status->guest_count--;
 }
 
+enum { DEFAULT_NAME_SIZE = 16 };
+
+/* Clients rely on the name, which Proxmox VE gives to each guest. */
+static void write_default_name(const Atoll__Cluster__V1__ResourcesRow *row, char name[DEFAULT_NAME_SIZE])
+{
+    (void)snprintf(name, DEFAULT_NAME_SIZE, "%s%u", strcmp(row->type, "qemu") == 0 ? "VM " : "CT",
+                   (unsigned int)row->vmid);
+}
+
+static bool has_default_name(const Atoll__Cluster__V1__ResourcesRow *row)
+{
+    char name[DEFAULT_NAME_SIZE];
+    write_default_name(row, name);
+    return strcmp(row->name, name) == 0;
+}
+
 static void read_config(Atoll__Cluster__V1__ResourcesRow *row, const char *text, bool qemu)
 {
     char value[512] = "";
-    set_text(&row->name,
-             config_line_value(text, qemu ? "name" : "hostname", value, sizeof value) ? value : NULL);
+    if (!config_line_value(text, qemu ? "name" : "hostname", value, sizeof value) || value[0] == '\0')
+        write_default_name(row, value);
+    set_text(&row->name, value);
     set_text(&row->tags, config_line_value(text, "tags", value, sizeof value) ? value : NULL);
     set_text(&row->lock, config_line_value(text, "lock", value, sizeof value) ? value : NULL);
     pb_cluster_resources_row_set_template(row, config_line_value(text, "template", value, sizeof value) &&
@@ -261,9 +278,9 @@ static void update_guest(struct config_status *status, const char *node,
     /* Clients calculate with these figures, also for stopped guests. */
     if (row->status != NULL && strcmp(row->status, "unknown") != 0) {
         row->has_cpu = row->has_mem = row->has_disk = row->has_maxdisk = row->has_uptime = 1;
-        row->has_diskread = row->has_diskwrite = row->has_netin = row->has_netout = 1;
+        row->has_diskread = row->has_diskwrite = row->has_netin = row->has_netout = row->has_memhost = 1;
     }
-    if (row->name == NULL && from->name != NULL)
+    if (from->name != NULL && has_default_name(row))
         set_text(&row->name, from->name);
 }
 
