@@ -148,6 +148,25 @@ bool atl_upid_owned_by(const char *owner, const char *caller)
     return owner[length] == '\0' || atl_upid_token(owner) == owner + length + 1;
 }
 
+/* The length of the part of the id that names the task's subject. */
+static size_t subject_length(const struct atl_upid *upid)
+{
+    const size_t digits = strspn(upid->id, "0123456789");
+    return digits > 0 && upid->id[digits] == '-' && strchr(upid->id, '>') != NULL ? digits : strlen(upid->id);
+}
+
+uint32_t atl_upid_guest(const struct atl_upid *upid)
+{
+    const size_t digits = strspn(upid->id, "0123456789");
+    return digits <= 9 && digits == subject_length(upid) ? (uint32_t)strtoul(upid->id, NULL, 10) : 0;
+}
+
+bool atl_upid_has_id(const struct atl_upid *upid, const char *id)
+{
+    const size_t length = subject_length(upid);
+    return strcmp(upid->id, id) == 0 || (strncmp(upid->id, id, length) == 0 && id[length] == '\0');
+}
+
 static bool in_list(const char *list, const char *word)
 {
     static const char separators[] = ",; \t";
@@ -168,7 +187,7 @@ static bool passes_texts(const struct atl_upid_filter *filter, const struct atl_
            (filter->user == NULL || strstr(upid->user, filter->user) != NULL) &&
            (filter->only_user == NULL || atl_upid_owned_by(upid->user, filter->only_user)) &&
            (filter->type == NULL || strcmp(filter->type, upid->type) == 0) &&
-           (filter->id == NULL || strcmp(filter->id, upid->id) == 0);
+           (filter->id == NULL || atl_upid_has_id(upid, filter->id));
 }
 
 bool atl_upid_passes(const struct atl_upid_filter *filter, const struct atl_upid *upid, const char *exit)

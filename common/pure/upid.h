@@ -34,6 +34,11 @@ const char *atl_upid_token(const char *owner);
  */
 bool atl_upid_owned_by(const char *owner, const char *caller);
 
+/* Returns the guest in the id "100" or "100-scsi1>101-scsi2", which is 100; 0 for all other ids. */
+uint32_t atl_upid_guest(const struct atl_upid *upid);
+/* True if the task has this id, or gives a volume of this guest to another one. */
+bool atl_upid_has_id(const struct atl_upid *upid, const char *id);
+
 /* A filter for task lists. All zero matches every task. Texts are borrowed. */
 struct atl_upid_filter {
     const char *node;      /* exact match */

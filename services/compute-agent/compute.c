@@ -346,10 +346,24 @@ void compute_task_pass_warnings(const struct compute_agent *compute, const char 
 }
 
 /* The list orders tasks by their second. Within one second, the start of the worker decides. */
-static bool is_newer_task(const struct atl_task_info *task, const struct atl_task_info *other)
+bool compute_task_is_newer(const struct atl_task_info *task, const struct atl_task_info *other)
 {
-    return task->parts.start == other->parts.start && other->state == ATL_TASK_STOPPED &&
+    if (task->parts.start != other->parts.start)
+        return task->parts.start > other->parts.start;
+    return other->state == ATL_TASK_STOPPED &&
            (task->state != ATL_TASK_STOPPED || task->pstart > other->pstart);
+}
+
+uint32_t compute_task_guest(const struct atl_task_info *info)
+{
+    return atl_upid_guest(&info->parts);
+}
+
+const char *compute_task_handover_id(uint32_t vmid, const char *disk, uint32_t target_vmid,
+                                     const char *target_disk, struct atl_arena *arena)
+{
+    return atl_arena_format(arena, "%" PRIu32 "-%s>%" PRIu32 "-%s", vmid, disk, target_vmid,
+                            target_disk ?: disk);
 }
 
 bool compute_task_newest(const struct compute_agent *compute, const char *type, uint32_t vmid,
@@ -365,7 +379,7 @@ bool compute_task_newest(const struct compute_agent *compute, const char *type, 
     const struct atl_upid_filter filter = {.type = type, .id = id, .limit = SAME_SECOND_MAX};
     atl_task_list(compute->reader, &filter, &arena, &infos, &count, &total);
     for (size_t i = 0; i < count; i++)
-        if (i == 0 || is_newer_task(&infos[i], ret_info))
+        if (i == 0 || compute_task_is_newer(&infos[i], ret_info))
             *ret_info = infos[i];
     return count > 0;
 }

@@ -81,6 +81,12 @@ bool compute_task_is_of(const struct atl_task_info *info, const char *types);
 /* "qmclone-cleanup". It has the worker of "qmclone", and counts as that type for compute_task_is_of(). */
 const char *compute_task_cleanup_type(const struct atl_task_info *info, struct atl_arena *arena);
 /* Returns whether the task has ended with OK or with warnings. */
+/* Returns the guest that a task is named after, or 0. */
+uint32_t compute_task_guest(const struct atl_task_info *info);
+/* Returns the id of a task that gives a volume to another guest. target_disk NULL: the same name. */
+const char *compute_task_handover_id(uint32_t vmid, const char *disk, uint32_t target_vmid,
+                                     const char *target_disk, struct atl_arena *arena);
+bool compute_task_is_newer(const struct atl_task_info *task, const struct atl_task_info *other);
 bool compute_task_succeeded(const struct atl_task_info *info);
 /* Adds the warnings in a task's log to the answer of a request that has waited for the task. */
 void compute_task_pass_warnings(const struct compute_agent *compute, const char *upid,

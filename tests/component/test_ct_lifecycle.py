@@ -482,13 +482,12 @@ class Volumes(VolumeCase):
         self.refused(500, "with snapshots", rest.post, f"{LXC}/130/template")
         self.ok(rest.delete(f"{LXC}/130/snapshot/base"))
         self.assertIsNone(rest.post(f"{LXC}/130/template"))
-        self.assertEqual(volumes(130), ["local:base-130-disk-0.raw", "local:base-130-disk-1.raw"])
+        self.assertEqual(volumes(130), ["local:vm-130-disk-0.raw", "local:vm-130-disk-1.raw"])
         self.assertEqual(self.config(130)["template"], 1)
-        self.refused(400, "read-only", rest.put, f"{LXC}/130/config", template=0)
         self.refused(500, "already exists", rest.post, f"{LXC}/130/clone", newid=131)
-        self.refused(400, "no such cluster node", rest.post, f"{LXC}/130/clone", newid=132, target="far")
+        self.refused(500, "no such cluster node", rest.post, f"{LXC}/130/clone", newid=132, target="far")
         self.refused(403, "/storage/local", client("cloner@pve", ("/vms", "PVEVMAdmin")).post, f"{LXC}/130/clone", newid=132)
-        self.task_fails("nowhere", rest.post(f"{LXC}/130/clone", newid=132, storage="nowhere"))
+        self.refused(500, "'nowhere' does not exist", rest.post, f"{LXC}/130/clone", newid=132, storage="nowhere")
         self.pct("clone", 130, 132)
         self.destroy(130)
         self.assert_data(132, "new")
@@ -527,7 +526,7 @@ class Volumes(VolumeCase):
         self.refused(400, "root volume", rest.post, move, volume="rootfs", **{"target-vmid": 151})
         self.refused(403, "/vms/151", client("mover@pve", ("/vms/150", "PVEVMAdmin")).post, move, volume="mp0",
                      **{"target-vmid": 151})
-        self.task_fails("nowhere", rest.post(move, volume="mp0", storage="nowhere"))
+        self.refused(500, "'nowhere' does not exist", rest.post, move, volume="mp0", storage="nowhere")
         wait_for("the end of all tasks", 60, lambda: not rest.get(f"/nodes/{NODE}/tasks", source="active"))
         self.pct("move-volume", 150, "rootfs", "other", "--delete", 1)
         self.ok(rest.post(move, volume="mp0", storage="other"))
@@ -638,11 +637,12 @@ class Killed(VolumeCase):
 
     def test_a_template_is_completed(self) -> None:
         for vmid, point in ((164, "ct-template-renamed"), (165, "ct-template-locked")):
-            self.create(vmid, mp0="local:0.01,mp=/srv")
+            self.create(vmid, rootfs="local:0", mp0="local:0,mp=/srv")
             list(self.kill([point], functools.partial(rest.post, f"{LXC}/{vmid}/template")))
             self.assertEqual(self.config(vmid)["template"], 1)
-            self.assertIn(f"/base-{vmid}-disk-0.raw", self.config(vmid)["rootfs"])
-            self.assertEqual(volumes(vmid), [f"local:base-{vmid}-disk-{number}.raw" for number in (0, 1)])
+            self.assertIn(f"/base-{vmid}-disk-0.subvol", self.config(vmid)["rootfs"])
+            self.assertEqual(volumes(vmid), [f"local:base-{vmid}-disk-{number}.subvol" for number in (0, 1)])
+            self.refused(400, "read-only", rest.put, f"{LXC}/{vmid}/config", template=0)
 
     def test_a_move_leaves_the_volume_on_one_storage(self) -> None:
         self.create_filled(166)

@@ -114,7 +114,7 @@ class Disks:
         store = self.STORAGE
         env.make_vm(100, virtio0=f"{store}:0,import-from={IMAGE}", virtio1=f"{store}:0.01", ide2=f"{store}:cloudinit")
         names = [self.NAME.format(name) for name in ("cloudinit", "disk-0", "disk-1")]
-        self.case.assertEqual(volumes(store), [f"{store}:{name}".replace("cloudinit.qcow2", "cloudinit.raw") for name in names])
+        self.case.assertEqual(volumes(store), [f"{store}:{name}" for name in names])
         self.in_vm(100, "echo before >/dev/vdb; sync; echo kept >/dev/.memory")
         do("post", "qemu", 100, "snapshot", snapname="one", vmstate=1)
         do("put", "qemu", 100, "resize", disk="virtio1", size="64M")

@@ -140,7 +140,7 @@ class Disks(unittest.TestCase):
         self.create(248, tags="b,A", agent="enabled=1,fstrim_cloned_disks=0")
         config = self.rest.get(self.url(248))
         self.assertEqual((config["tags"], config["agent"]), ("a;b", "enabled=1,fstrim_cloned_disks=0"))
-        for sent, stored in (("d C;c", "c;d"), ("", "")):
+        for sent, stored in (("d C;c", "c;d"), ("", " "), (" ", " ")):
             self.rest.put(self.url(248), tags=sent)
             self.assertEqual(self.rest.get(self.url(248)).get("tags", ""), stored)
 

@@ -170,7 +170,7 @@ class Volumes(unittest.TestCase):
         self.io(7400, "read -P 7 0 64k")
         self.post(7400, "/move_disk", disk="scsi0", target__vmid=7401, target__disk="virtio3")
         self.io(7401, "read -P 7 0 64k", "virtio3")
-        self.assertEqual(self.files(7400), ["local:vm-7400-cloudinit.raw"])
+        self.assertEqual(self.files(7400), ["local:vm-7400-cloudinit.qcow2"])
 
     def test_the_schedule_takes_a_snapshot_and_deletes_the_oldest(self) -> None:
         self.create(7320, scsi0="local:0.01,format=qcow2")

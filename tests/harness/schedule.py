@@ -6,7 +6,7 @@ from typing import NamedTuple
 QUICK_LEVELS = ("unit", "purity", "scenario")
 NODE_LEVELS = ("gate", "bus", "sim", "docs", "api", "clients", "web", "component", "testbed", "debian13", "lab")
 # They assert no time. The longest ones come first, because two run at once.
-GATE_TESTS = ("gate.cluster", "gate.life", "gate.node", "gate.reach", "docs.words", "sim.scenarios",
+GATE_TESTS = ("gate.cluster", "gate.life", "gate.node", "gate.reach", "gate.recording", "docs.words", "sim.scenarios",
               "component.bad_input", "gate.storage", "component.access", "component.rights", "component.gateway_power",
               "api.gateway_static", "component.contain", "component.confine", "component.licences")
 LAB_LEVELS = ("debian13", "lab")
@@ -171,6 +171,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
                           STORAGE + "drivers/dir"),
     "component.live_settings": (*VM, *CT, SDN + "ports/", "proto/atoll/qemu/", "proto/atoll/lxc/",
                                 "tests/component/live_cases.py", "tests/support/engine_state.py"),
+    "component.pending_at_stop": (COMPUTE + "vm/task_power.c", COMPUTE + "vm/vm.c", COMPUTE + "ct/task", COMPUTE + "ct/ct.c"),
     "component.options": ("proto/atoll/cluster/v1/options.proto", "proto/atoll/ha/v1/ha.proto",
                           "proto/atoll/node/v1/host.proto", "common/pure/cluster_options", COMPUTE + "guest/bandwidth",
                           CONFIG + "methods/rpc_options.c", "services/node-agent/system/config.c"),

@@ -125,8 +125,16 @@ static enum atl_code open_module(struct compute_agent *compute, void **ret_self,
     return ATL_OK;
 }
 
+/* A restore under a free id is a creation. */
+static enum atl_code restore_container(struct atl_task *task, struct atl_error *err)
+{
+    const Atoll__Lxc__V1__TaskSpec *spec = NULL;
+    ATL_TRY(ATL_TASK_SPEC(task, atoll__lxc__v1__task_spec, &spec, err));
+    return spec->reserved != NULL ? compute_ct_task_create(task, err) : compute_ct_task_restore(task, err);
+}
+
 static const struct atl_task_type tasks[] = {{"vzbackup", compute_ct_task_backup},
-                                             {"vzrestore", compute_ct_task_restore}};
+                                             {"vzrestore", restore_container}};
 
 static void attach_module(void)
 {

@@ -95,6 +95,8 @@ static void on_volume_list(const struct atl_reply *reply, void *user)
                                                          .pool = op->create.pool,
                                                          .spec = &op->spec->base,
                                                          .reserved = &op->spec->reserved,
+                                                         .task_type = "vzrestore",
+                                                         .task_vmid = op->create.vmid,
                                                          .revives = op->revives};
     compute_guest_create(&options, &text);
 }

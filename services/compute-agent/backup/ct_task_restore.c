@@ -121,7 +121,7 @@ static enum atl_code fit_quotas(struct compute_ct_task *worker, const Atoll__Lxc
         const Atoll__Lxc__V1__Mp *mp = compute_ct_find_mp(checked, slot->name);
         const char *given = mp != NULL ? mp->volume : checked->rootfs->volume;
         if (compute_ct_volume_kind(given) != COMPUTE_CT_VOLUME_NEW || !atl_volid_is_folder(*slot->volume) ||
-            *slot->size == NULL)
+            compute_ct_size_bytes(*slot->size) == 0)
             continue;
         const uint64_t wanted_bytes = compute_ct_size_bytes(*slot->size);
         uint64_t bytes = wanted_bytes;

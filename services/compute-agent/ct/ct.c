@@ -10,7 +10,9 @@
 #include "atoll/store/v1/status.msg.h"
 #include "bus/handlers.h"
 #include "core/ct/slots.h"
+#include "core/ct/update.h"
 #include "core/ct/volume.h"
+#include "ct/creations.h"
 #include "ct/ct.h"
 #include "ct/hooks.h"
 #include "ct/task.h"
@@ -107,7 +109,13 @@ static void release_volumes(struct compute_ct_module *module, uint32_t vmid)
             compute_guest_release_volume(module->compute, volumes[i]);
 }
 
-/* Runs the hook script of a container that has powered itself off, and starts one that wants to reboot. */
+static bool needs_follow_up(const struct compute_ct_doc *doc)
+{
+    return compute_ct_doc_lock(doc) == NULL &&
+           (doc->now->config->hookscript != NULL || compute_ct_doc_has_pending(doc));
+}
+
+/* Starts the task for a container that has powered itself off, or that wants to reboot. */
 static void follow_up_stop(struct compute_ct_module *module, uint32_t vmid, bool reboots)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -115,7 +123,7 @@ static void follow_up_stop(struct compute_ct_module *module, uint32_t vmid, bool
     struct atl_error error = {0};
     size_t count = 0;
     if (compute_ct_load_doc(module, vmid, &arena, &doc, NULL) != ATL_OK ||
-        (!reboots && (doc.now->config->hookscript == NULL || compute_ct_doc_lock(&doc) != NULL)))
+        (!reboots && !needs_follow_up(&doc)))
         return;
     const struct atl_task_info *tasks = compute_guest_active_tasks(module->compute, vmid, &arena, &count);
     for (size_t i = 0; i < count; i++)
@@ -366,7 +374,7 @@ static Atoll__Store__V1__GuestStatus *guest_status(struct compute_ct_module *mod
         pb_store_guest_status_copy_ip(row, arena, guest->addresses.text);
     if (module->host.cgroup_version == 2)
         row->stalls = stalls_of(&use, arena);
-    if (row->maxdisk == 0)
+    if (use.disk_total_bytes > 0)
         row->maxdisk = use.disk_total_bytes;
     return row;
 }
@@ -492,9 +500,8 @@ static void on_batch(void *user)
 }
 
 /* Reads the state of the container that an ended task has worked on. */
-static void note_task_end(struct compute_ct_module *module, const struct atl_task_info *info)
+static void note_task_end(struct compute_ct_module *module, const struct atl_task_info *info, uint32_t vmid)
 {
-    const uint32_t vmid = (uint32_t)compute_ct_number(info->parts.id);
     struct compute_ct_guest *guest = compute_ct_find_guest(module, vmid);
     if (guest != NULL) /* the agent may learn of the task's end before the monitor's exit */
         guest->stopped_by_task = stops_container(info->parts.type);
@@ -505,19 +512,32 @@ static void note_task_end(struct compute_ct_module *module, const struct atl_tas
     guest->read_at = 0;
 }
 
+static bool is_container_task(const struct compute_ct_module *module, const struct atl_task_info *info)
+{
+    if (strcmp(info->parts.type, "resize") == 0) /* VMs have this type too */
+        return compute_guest_file(module->compute, &compute_ct_kind, compute_task_guest(info)) != NULL;
+    return atl_text_begins(info->parts.type, "vz") || strcmp(info->parts.type, "move_volume") == 0;
+}
+
 static void module_task_changed(void *self, const struct atl_task_info *info)
 {
     struct compute_ct_module *module = self;
-    uint64_t vmid = compute_ct_number(info->parts.id);
-    bool is_ours = atl_text_begins(info->parts.type, "vz") || strcmp(info->parts.type, "move_volume") == 0;
-    if (!is_ours || info->state != ATL_TASK_STOPPED || vmid == UINT64_MAX)
+    const uint32_t vmid = compute_task_guest(info);
+    if (info->state != ATL_TASK_STOPPED || vmid == 0 || !is_container_task(module, info))
         return;
-    note_task_end(module, info);
+    const uint32_t reserved = compute_ct_reserved_id(module->compute, info);
+    note_task_end(module, info, reserved ?: vmid);
     compute_ct_refill_spare_key(module);
-    compute_cleanup_task_ended(module->cleanup, info);
-    compute_ct_hooks.move_changed(module, info, (uint32_t)vmid);
-    compute_ct_volumes_changed(module, info, (uint32_t)vmid);
-    release_volumes(module, (uint32_t)vmid);
+    if (reserved != 0) {
+        compute_cleanup_creation_ended(module->cleanup, info, reserved);
+        release_volumes(module, reserved);
+    } else {
+        compute_cleanup_task_ended(module->cleanup, info);
+        compute_ct_hooks.move_changed(module, info, vmid);
+        compute_ct_volumes_changed(module, info, vmid);
+    }
+    if (reserved != vmid)
+        release_volumes(module, vmid);
     compute_push_soon(module->compute->push);
 }
 
@@ -581,6 +601,7 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
                                                     .kind = &compute_ct_kind,
                                                     .infos = module->infos,
                                                     .spec_type = &atl_msg_lxc_v1_TaskSpec,
+                                                    .find_creation = compute_ct_find_creation,
                                                     .build_spec = build_cleanup_spec,
                                                     .repair = repair_guest,
                                                     .user = module};
@@ -613,7 +634,7 @@ static bool module_show_result(void *self, struct atl_request *request, const Pr
     struct compute_ct_module *module = self;
     if (!compute_task_is_of(info, "vzstart,vzstop,vzshutdown"))
         return false;
-    note_task_end(module, info);
+    note_task_end(module, info, compute_task_guest(info));
     compute_task_answer_status(module->compute, request, input);
     return true;
 }

@@ -4,8 +4,11 @@
 
 #include "atoll/lxc/v1/helper.msg.h"
 #include "atoll/lxc/v1/lxc.atl.h"
+#include "atoll/storage/v1/volume.msg.h"
 #include "core/ct/effect.h"
 #include "core/ct/nesting.h"
+#include "core/ct/update.h"
+#include "core/ct/volume.h"
 #include "ct/ct.h"
 #include "guest/file_warnings.h"
 #include "guest/ha.h"
@@ -174,6 +177,7 @@ void compute_ct_rpc_stop(struct compute_ct_module *module, struct atl_request *r
     meet_shutdown(module, request, in);
     Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in->vmid, atl_request_arena(request));
     spec->hookscript = doc.now->config->hookscript;
+    pb_lxc_task_spec_set_applies_pending(spec, compute_ct_doc_has_pending(&doc));
     compute_ct_start_task(module, request, "vzstop", spec);
 }
 
@@ -258,29 +262,64 @@ enum atl_code compute_ct_rpc_delete(struct compute_ct_module *module, struct atl
     return ATL_OK;
 }
 
+struct resize_op { /* in the request's arena */
+    struct compute_ct_module *module;
+    struct atl_request *request;
+    Atoll__Lxc__V1__ResizeRequest in;
+};
+
+static void start_resize(struct resize_op *op)
+{
+    Atoll__Lxc__V1__TaskSpec *spec =
+        compute_ct_task_spec_new(op->module, op->in.vmid, atl_request_arena(op->request));
+    spec->resize = &op->in;
+    compute_ct_start_task(op->module, op->request, "resize", spec);
+}
+
+static void on_size_known(const struct atl_reply *reply, void *user)
+{
+    struct resize_op *op = user;
+    const Atoll__Storage__V1__VolumeInfo *info = (const void *)reply->output;
+    struct atl_error error = {0};
+    uint64_t bytes = 0;
+    if (reply->code == ATL_OK &&
+        compute_ct_resize_bytes(op->in.size, info->size_bytes, &bytes, &error) != ATL_OK)
+        atl_request_fail(op->request, &error, NULL);
+    else
+        start_resize(op);
+}
+
+/* Refuses a smaller size in the answer, as Proxmox VE does. Without a quick answer of the storage, the task
+ * does. */
+static void check_size(struct resize_op *op, const char *volume)
+{
+    Atoll__Storage__V1__PathRequest path = pb_storage_path_request();
+    if (op->in.size[0] == '+' || compute_ct_volume_kind(volume) != COMPUTE_CT_VOLUME_EXISTING) {
+        start_resize(op);
+        return;
+    }
+    pb_storage_path_request_set_volid(&path, volume);
+    (void)atl_bus_call(op->module->compute->bus, &atl_rpc_storage_v1_Volumes_Path, &path.base,
+                       &(const struct atl_call_options){.deadline = 2 * ATL_SECOND}, on_size_known, op);
+}
+
 enum atl_code compute_ct_rpc_resize(struct compute_ct_module *module, struct atl_request *request,
                                     const Atoll__Lxc__V1__ResizeRequest *in, struct atl_error *err)
 {
     struct compute_ct_doc doc;
     if (!require_unlocked(module, request, in->vmid, false, &doc))
         return ATL_OK;
-    enum atl_code code = atl_digest_check(doc.digest, in->digest, err);
+    ATL_TRY(atl_digest_check(doc.digest, in->digest, err));
     const char *disk = atl_message_text(&atl_msg_lxc_v1_Config, &doc.now->config->base, in->disk,
                                         atl_request_arena(request));
-    if (disk == NULL && code == ATL_OK)
-        code = atl_fail(err, ATL_E_INVALID, "disk", "the container has no %s", in->disk);
-    if (code == ATL_OK && disk != NULL) {
-        const char *volume = atl_arena_strndup(atl_request_arena(request), disk, strcspn(disk, ","));
-        code = compute_check_needs(
-            module->compute, request,
-            compute_volume_needs(&compute_ct_kind, in->vmid, "disk", volume, atl_request_arena(request)),
-            err);
-    }
-    if (code != ATL_OK)
-        return code;
-    Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in->vmid, atl_request_arena(request));
-    Atoll__Lxc__V1__ResizeRequest copy = *in;
-    spec->resize = &copy;
-    compute_ct_start_task(module, request, "vzresize", spec);
+    if (disk == NULL)
+        return atl_fail(err, ATL_E_ABSENT, "disk", "the container has no %s", in->disk);
+    const char *volume = atl_arena_strndup(atl_request_arena(request), disk, strcspn(disk, ","));
+    ATL_TRY(compute_check_needs(
+        module->compute, request,
+        compute_volume_needs(&compute_ct_kind, in->vmid, "disk", volume, atl_request_arena(request)), err));
+    struct resize_op *op = atl_arena_new(atl_request_arena(request), struct resize_op);
+    *op = (struct resize_op){.module = module, .request = request, .in = *in};
+    check_size(op, volume);
     return ATL_OK;
 }

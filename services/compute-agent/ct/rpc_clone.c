@@ -1,4 +1,4 @@
-/* The method that clones a container. It checks the request, reserves the id and starts the create task. */
+/* The method that clones a container. It checks the request, reserves the id and starts the task. */
 #include <string.h>
 
 #include "atoll/lxc/v1/helper.msg.h"
@@ -11,6 +11,7 @@
 #include "ct/ct.h"
 #include "guest/bandwidth.h"
 #include "guest/create.h"
+#include "guest/target_storage.h"
 
 struct clone_op { /* in the request's arena */
     struct compute_ct_module *module;
@@ -42,8 +43,20 @@ static void on_volume_list(const struct atl_reply *reply, void *user)
                                                          .original = op->in.vmid,
                                                          .pool = op->in.pool,
                                                          .spec = &op->spec->base,
-                                                         .reserved = &op->spec->reserved};
+                                                         .reserved = &op->spec->reserved,
+                                                         .task_type = "vzclone",
+                                                         .task_vmid = op->in.vmid};
     compute_guest_create(&options, &text);
+}
+
+static void list_volumes(void *user)
+{
+    struct clone_op *op = user;
+    Atoll__Storage__V1__ListOfGuestRequest list = pb_storage_list_of_guest_request();
+    const struct atl_call_options options = {.deadline = atl_request_remaining(op->request)};
+    list.vmid = op->in.newid;
+    (void)atl_bus_call(op->module->compute->bus, &atl_rpc_storage_v1_Volumes_ListOfGuest, &list.base,
+                       &options, on_volume_list, op);
 }
 
 /* The caller needs the privileges that creating a container with the clone's settings would need. The
@@ -77,7 +90,7 @@ static enum atl_code check_request(struct clone_op *op, struct atl_error *err)
     struct compute_ct_doc source;
     if (target != NULL && strcmp(target, compute->options.node) != 0 &&
         atl_directory_node(compute->program->directory, target) == NULL)
-        return atl_fail(err, ATL_E_INVALID, "target", ATL_CODED("no-such-node", "no such cluster node '%s'"),
+        return atl_fail(err, ATL_E_ABSENT, "target", ATL_CODED("no-such-node", "no such cluster node '%s'"),
                         target);
     ATL_TRY(compute_ct_load_doc(op->module, op->in.vmid, atl_request_arena(op->request), &source, err));
     const Atoll__Lxc__V1__CloneRequest request = op->in;
@@ -103,10 +116,7 @@ enum atl_code compute_ct_rpc_clone(struct compute_ct_module *module, struct atl_
                                                               in->has_bwlimit ? in->bwlimit : -1));
     pb_lxc_task_spec_set_source(op->spec, atl_arena_copy(arena, file->bytes, file->size), file->size);
     pb_lxc_task_spec_copy_mac_prefix(op->spec, arena, compute_ct_mac_prefix(op->module, arena));
-    Atoll__Storage__V1__ListOfGuestRequest list = pb_storage_list_of_guest_request();
-    const struct atl_call_options options = {.deadline = atl_request_remaining(request)};
-    list.vmid = op->in.newid;
-    (void)atl_bus_call(op->module->compute->bus, &atl_rpc_storage_v1_Volumes_ListOfGuest, &list.base,
-                       &options, on_volume_list, op);
+    compute_check_target_storage(&(const struct compute_target_storage){module->compute, request, in->storage,
+                                                                        "rootdir", list_volumes, op});
     return ATL_OK;
 }

@@ -10,6 +10,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/ct/effect.h"
 #include "core/ct/slots.h"
+#include "core/ct/update.h"
 #include "core/ct/volume.h"
 #include "ct/ct.h"
 #include "ct/hooks.h"
@@ -158,8 +159,8 @@ static void on_storage_reply(const struct atl_reply *reply, void *user)
         (void)atl_fail(error, ATL_E_ABSENT, check->field,
                        ATL_CODED("no-such-storage", "storage '%s' does not exist"), check->store);
     else if (!info->enabled || !info->on_node || !info->active || !info->takes_content)
-        (void)atl_fail(error, ATL_E_STATE, check->field, "%s",
-                       info->reason ?: "the storage cannot be used for containers");
+        (void)atl_fail(error, info->has_takes_content && !info->takes_content ? ATL_E_INVALID : ATL_E_STATE,
+                       check->field, "%s", info->reason ?: "the storage cannot be used for containers");
     finish_call(check->create_op);
 }
 
@@ -246,9 +247,9 @@ static enum atl_code fill_defaults(struct create_op *create_op, struct atl_error
         return atl_fail(
             err, ATL_E_INVALID, "rootfs",
             ATL_CODED("ct-needs-root", "a new container needs a new root volume, such as local:8"));
-    for (size_t i = 0; i < config->n_net; i++)
-        if (config->net[i]->value != NULL && config->net[i]->value->type == NULL)
-            config->net[i]->value->type = atl_arena_strdup(arena, "veth");
+    compute_ct_normalize(config, arena);
+    if (config->hostname == NULL)
+        config->hostname = atl_arena_format(arena, "CT%" PRIu32, create_op->create.vmid);
     if (!atl_random_bytes(random, sizeof random))
         return atl_fail(err, ATL_E_IO, NULL, "the kernel gave no random bytes");
     compute_ct_fill_macs(config, NULL, random, compute_ct_mac_prefix(create_op->module, arena), arena);

@@ -74,7 +74,7 @@ static Atoll__Lxc__V1__GetStatusReply *build_status(struct compute_ct_module *mo
     row->netin = (int64_t)use.net_in_bytes;
     row->netout = (int64_t)use.net_out_bytes;
     row->uptime = (int64_t)use.uptime_s;
-    if (row->maxdisk == 0)
+    if (use.disk_total_bytes > 0) /* `disk` is a part of this size */
         row->maxdisk = (int64_t)use.disk_total_bytes;
     if (module->host.cgroup_version == 2) {
         pb_lxc_get_status_reply_set_pressurecpusome(row, use.pressure_cpu_some);
@@ -201,6 +201,14 @@ static char *raw_json(const struct compute_ct_doc *doc, struct atl_arena *arena)
     return copy;
 }
 
+/* Clients expect whole lines. */
+static void end_last_line(Atoll__Lxc__V1__Config *config, struct atl_arena *arena)
+{
+    const char *notes = config->description;
+    if (notes != NULL && notes[0] != '\0' && notes[strlen(notes) - 1] != '\n')
+        config->description = atl_arena_format(arena, "%s\n", notes);
+}
+
 enum atl_code compute_ct_rpc_get_config(struct compute_ct_module *module, struct atl_request *request,
                                         const Atoll__Lxc__V1__GetConfigRequest *in, struct atl_error *err)
 {
@@ -223,10 +231,7 @@ enum atl_code compute_ct_rpc_get_config(struct compute_ct_module *module, struct
     } else {
         reply.config = in->has_current && in->current ? file->config : compute_ct_doc_desired(&doc);
     }
-    const char *notes = reply.config->description;
-    if (notes != NULL && notes[0] != '\0' &&
-        notes[strlen(notes) - 1] != '\n') /* clients expect whole lines */
-        reply.config->description = atl_arena_format(arena, "%s\n", notes);
+    end_last_line(reply.config, arena);
     reply.state = file->state;
     reply.digest = doc.digest;
     reply.lxc = raw_json(&doc, arena);
@@ -241,7 +246,12 @@ void compute_ct_rpc_get_pending(struct compute_ct_module *module, struct atl_req
     if (!read_doc(module, request, in->vmid, &doc))
         return;
     Atoll__Lxc__V1__GetPendingReply reply = pb_lxc_get_pending_reply();
+    end_last_line(doc.now->config, doc.arena);
     compute_ct_doc_rows(&doc, &reply);
+    Atoll__Lxc__V1__PendingEntry digest = pb_lxc_pending_entry();
+    pb_lxc_pending_entry_set_key(&digest, "digest");
+    digest.value = doc.digest;
+    pb_lxc_get_pending_reply_add_entry(&reply, doc.arena, NULL, &digest);
     atl_request_reply(request, &reply.base);
 }
 
@@ -254,10 +264,7 @@ enum atl_code compute_ct_rpc_get_interfaces(struct compute_ct_module *module, st
         return ATL_OK;
     Atoll__Lxc__V1__GetInterfacesReply reply = pb_lxc_get_interfaces_reply();
     const struct compute_ct_guest *guest = compute_ct_refresh_guest(module, in->vmid);
-    if (guest == NULL)
-        return atl_fail(err, ATL_E_STATE, NULL, ATL_CODED("ct-stopped", "CT %" PRIu32 " not running"),
-                        in->vmid);
-    else
+    if (guest != NULL)
         ATL_TRY(module->driver->interfaces(&guest->run, atl_request_arena(request), &reply, err));
     return atl_request_reply(request, &reply.base);
 }

@@ -273,7 +273,7 @@ static void on_volume_allocated(const struct atl_reply *reply, void *user)
     const Atoll__Storage__V1__AllocatedVolume *volume =
         (const Atoll__Storage__V1__AllocatedVolume *)reply->output;
     mp->volume = atl_arena_strdup(arena, volume->volid);
-    mp->size = volume->size_bytes > 0 ? compute_ct_size_text(volume->size_bytes, arena) : NULL;
+    mp->size = compute_ct_size_text(volume->size_bytes, arena);
     update_op->created[update_op->created_count++] = mp->volume;
     update_op->next_mp++;
     next_volume(update_op);
@@ -289,7 +289,7 @@ static void on_volume_found(const struct atl_reply *reply, void *user)
     }
     uint64_t bytes = ((const Atoll__Storage__V1__VolumeInfo *)reply->output)->size_bytes;
     Atoll__Lxc__V1__Mp *mp = update_op->in->config->mp[update_op->next_mp++]->value;
-    mp->size = bytes > 0 ? compute_ct_size_text(bytes, atl_request_arena(update_op->request)) : NULL;
+    mp->size = compute_ct_size_text(bytes, atl_request_arena(update_op->request));
     next_volume(update_op);
 }
 

@@ -9,7 +9,9 @@
 #include "core/ct/slots.h"
 #include "ct/ct.h"
 #include "guest/bandwidth.h"
+#include "guest/target_storage.h"
 #include "io/log.h"
+#include "node/barrier.h"
 #include "pure/array.h"
 #include "task/request.h"
 
@@ -17,8 +19,9 @@ static const struct operation {
     const char *type;
     const char *lock; /* NULL: the container may start afterwards with the settings from before */
 } operations[] = {
-    {"vzsnapshot", NULL},    {"vzdelsnapshot", NULL}, {"vzrollback", "rollback"}, {"vztemplate", "disk"},
-    {"move_volume", "disk"}, {"vzbackup", NULL},      {"vzrestore", "disk"},      {"vzresize", NULL},
+    {"vzsnapshot", NULL},   {"vzdelsnapshot", NULL}, {"vzrollback", "rollback"},
+    {"vztemplate", "disk"}, {"move_volume", "disk"}, {"vzbackup", NULL},
+    {"vzrestore", "disk"},  {"vzresize", NULL},      {"resize", NULL},
 };
 
 static const struct operation *find_operation(const char *type)
@@ -87,6 +90,14 @@ static enum atl_code rpc_template(struct compute_ct_module *module, struct atl_r
     return start_and_wait(module, &(struct compute_ct_wait){.request = request}, "vztemplate", in->vmid, err);
 }
 
+/* The worker has written the file, and the caller's next read must find that in the cache. */
+static void send_nothing(struct atl_request *request, ATL_UNUSED const ProtobufCMessage *input,
+                         ATL_UNUSED void *user)
+{
+    const Atoll__Task__V1__Nothing reply = pb_task_nothing();
+    atl_request_reply(request, &reply.base);
+}
+
 static void answer_waiting_request(struct compute_ct_module *module, const struct atl_task_info *info)
 {
     struct compute_ct_wait **link = &module->waits;
@@ -101,8 +112,7 @@ static void answer_waiting_request(struct compute_ct_module *module, const struc
     if (wait->only_warns && !compute_task_succeeded(info))
         atl_request_warn(wait->request, "%s", info->exit);
     if (wait->only_warns || compute_task_succeeded(info)) {
-        const Atoll__Task__V1__Nothing reply = pb_task_nothing();
-        atl_request_reply(wait->request, &reply.base);
+        compute_after_barrier(module->compute, wait->request, NULL, send_nothing, NULL);
         return;
     }
     (void)atl_fail(&error, ATL_E_STATE, NULL, "%s", info->exit);
@@ -144,17 +154,36 @@ static enum atl_code check_move(struct compute_ct_module *module, struct atl_req
                                  compute_ct_refresh_guest(module, in->vmid) != NULL, err);
 }
 
-static enum atl_code rpc_move_volume(struct compute_ct_module *module, struct atl_request *request,
-                                     const Atoll__Lxc__V1__MoveVolumeRequest *params, struct atl_error *err)
+struct move_op { /* in the request's arena */
+    struct compute_ct_module *module;
+    struct atl_request *request;
+    Atoll__Lxc__V1__MoveVolumeRequest in;
+};
+
+static void start_move(void *user)
 {
-    Atoll__Lxc__V1__MoveVolumeRequest in = *params;
-    ATL_TRY(check_move(module, request, &in, err));
-    Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in.vmid, atl_request_arena(request));
-    spec->move_volume = &in;
-    pb_lxc_move_volume_request_set_bwlimit(&in, compute_choose_bandwidth(module->compute, request,
-                                                                         ATL_TRANSFER_MOVE,
-                                                                         in.has_bwlimit ? in.bwlimit : -1));
-    compute_ct_start_task(module, request, "move_volume", spec);
+    struct move_op *op = user;
+    Atoll__Lxc__V1__MoveVolumeRequest *in = &op->in;
+    struct atl_arena *arena = atl_request_arena(op->request);
+    Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(op->module, in->vmid, arena);
+    const char *id = in->has_target_vmid ? compute_task_handover_id(in->vmid, in->volume, in->target_vmid,
+                                                                    in->target_volume, arena)
+                                         : atl_arena_format(arena, "%" PRIu32, in->vmid);
+    spec->move_volume = in;
+    pb_lxc_move_volume_request_set_bwlimit(in, compute_choose_bandwidth(op->module->compute, op->request,
+                                                                        ATL_TRANSFER_MOVE,
+                                                                        in->has_bwlimit ? in->bwlimit : -1));
+    compute_task_reply(op->module->compute, op->request, "move_volume", id, &spec->base);
+}
+
+static enum atl_code rpc_move_volume(struct compute_ct_module *module, struct atl_request *request,
+                                     const Atoll__Lxc__V1__MoveVolumeRequest *in, struct atl_error *err)
+{
+    struct move_op *op = atl_arena_new(atl_request_arena(request), struct move_op);
+    *op = (struct move_op){.module = module, .request = request, .in = *in};
+    ATL_TRY(check_move(module, request, in, err));
+    compute_check_target_storage(&(const struct compute_target_storage){module->compute, request, in->storage,
+                                                                        "rootdir", start_move, op});
     return ATL_OK;
 }
 

@@ -214,6 +214,16 @@ static enum atl_code apply_pending(struct compute_ct_task *worker, struct atl_er
     return compute_ct_write_config(worker, err);
 }
 
+void compute_ct_settle_pending(struct compute_ct_task *worker)
+{
+    struct atl_error error = {0};
+    enum atl_code code = compute_ct_read_config(worker, &error);
+    if (code == ATL_OK && compute_ct_doc_lock(&worker->doc) == NULL)
+        code = apply_pending(worker, &error);
+    if (code != ATL_OK)
+        atl_task_log(worker->task, "pending changes wait for the next start: %s", error.text);
+}
+
 void compute_ct_task_notices(struct compute_ct_task *worker)
 {
     for (char **text = compute_ct_without_effect(worker->doc.now->config, &worker->arena); *text != NULL;

@@ -102,7 +102,7 @@ ATL_MUST_CHECK enum atl_code compute_ct_task_mount(struct compute_ct_task *worke
                                                    const struct compute_ct_mount *mount,
                                                    Atoll__Lxc__V1__Mount **ret_mount, struct atl_error *err);
 
-enum { COMPUTE_CT_TASKS = 18 };
+enum { COMPUTE_CT_TASKS = 19 };
 extern const struct atl_task_type compute_ct_tasks[COMPUTE_CT_TASKS];
 
 /* Fills the reserved file of the worker with a clone. It is a part of the create task. */
@@ -131,5 +131,9 @@ void compute_ct_warn_of_growth(struct compute_ct_task *worker, const char *slot,
                                uint64_t new_bytes);
 /* Replaces a volume by its copy in the settings. The copy of a folder, or a new folder, brings its size. */
 void compute_ct_use_copy(struct compute_ct_task *worker, const char *volume, const char *copy);
+
+/* Applies the pending changes of a container that has stopped, unless it is locked. A failure is only logged.
+ */
+void compute_ct_settle_pending(struct compute_ct_task *worker);
 
 #endif

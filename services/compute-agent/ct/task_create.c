@@ -85,7 +85,7 @@ static enum atl_code read_size(struct compute_ct_task *worker, char *volume, cha
     ATL_TRY(atl_task_call(worker->task, &atl_rpc_storage_v1_Volumes_Path, &request.base, 0, &worker->arena,
                           &output, err));
     uint64_t bytes = ((const Atoll__Storage__V1__VolumeInfo *)output)->size_bytes;
-    *size = bytes > 0 ? compute_ct_size_text(bytes, &worker->arena) : NULL;
+    *size = compute_ct_size_text(bytes, &worker->arena);
     return ATL_OK;
 }
 
@@ -107,7 +107,7 @@ static enum atl_code create_volume(struct create_op *create_op, const char *fiel
     *volume = created->volid;
     const bool has_room = create_op->is_restore && strcmp(created->format, "subvol") == 0;
     const uint64_t room_bytes = has_room ? atl_volid_filling_quota(bytes) - bytes : 0;
-    *size = bytes > 0 ? compute_ct_size_text(created->size_bytes - room_bytes, &worker->arena) : NULL;
+    *size = compute_ct_size_text(bytes > 0 ? created->size_bytes - room_bytes : 0, &worker->arena);
     if (strcmp(field, "rootfs") == 0) {
         const Atoll__Storage__V1__VolumeInfo *info = NULL;
         ATL_TRY(compute_guest_prepare_volume(&worker->guest, created->volid, NULL, &info, err));

@@ -47,7 +47,10 @@ static enum atl_code task_stop(struct atl_task *task, struct atl_error *err)
         atl_task_log(task, "CT %" PRIu32 " not running", worker.vmid);
         return ATL_OK;
     }
-    return compute_ct_stop_guest(&worker, worker.spec->hookscript, err);
+    ATL_TRY(compute_ct_stop_guest(&worker, worker.spec->hookscript, err));
+    if (worker.spec->applies_pending) /* otherwise a stop needs no other service */
+        compute_ct_settle_pending(&worker);
+    return ATL_OK;
 }
 
 /* Follows a stop that no task has caused. */
@@ -58,8 +61,10 @@ static enum atl_code task_stopped(struct atl_task *task, struct atl_error *err)
     if (compute_ct_task_is_running(&worker, worker.vmid))
         return ATL_OK;
     ATL_TRY(compute_guest_run_hook(&worker.guest, worker.spec->hookscript, COMPUTE_POST_STOP, err));
-    if (!worker.spec->restart)
+    if (!worker.spec->restart) {
+        compute_ct_settle_pending(&worker);
         return ATL_OK;
+    }
     atl_task_log(task, "the container reboots with its changed settings");
     ATL_TRY(compute_ct_read_config(&worker, err));
     return compute_ct_start_guest(&worker, err);
@@ -116,7 +121,9 @@ static enum atl_code task_shutdown(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
     ATL_TRY(init_unlocked(&worker, task, err));
-    return compute_ct_halt_guest(&worker, worker.spec->has_force && worker.spec->force, err);
+    ATL_TRY(compute_ct_halt_guest(&worker, worker.spec->has_force && worker.spec->force, err));
+    compute_ct_settle_pending(&worker);
+    return ATL_OK;
 }
 
 static enum atl_code task_reboot(struct atl_task *task, struct atl_error *err)
@@ -159,7 +166,8 @@ const struct atl_task_type compute_ct_tasks[COMPUTE_CT_TASKS] = {
     {"vzresume", task_resume},
     {"vzcreate", compute_ct_task_create},
     {"vzdestroy", compute_ct_task_destroy},
-    {"vzresize", compute_ct_task_resize},
+    {"vzclone", compute_ct_task_create},
+    {"vzresize", compute_ct_task_resize}, /* queued by an earlier release */
     {"vzsnapshot", compute_ct_task_snapshot},
     {"vzdelsnapshot", compute_ct_task_delete_snapshot},
     {"vzrollback", compute_ct_task_roll_back},

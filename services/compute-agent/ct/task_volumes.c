@@ -194,6 +194,7 @@ static enum atl_code settle_move(struct compute_op *op, struct atl_error *err)
 }
 
 const struct compute_volume_hooks compute_ct_volume_hooks = {.check_template = check_template,
+                                                             .keeps_image_files = true,
                                                              .set_volume = set_volume,
                                                              .set_template = set_template,
                                                              .check_move = check_move,

@@ -69,7 +69,9 @@ static void clean_up_guest(const struct compute_cleanup *cleanup, uint32_t vmid)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *id = atl_arena_format(&arena, "%" PRIu32, vmid);
     struct atl_task_info task;
-    if (compute_task_newest(options->compute, kind->create_task, vmid, &task)) {
+    if (options->find_creation != NULL
+            ? options->find_creation(options->compute, vmid, &task)
+            : compute_task_newest(options->compute, kind->create_task, vmid, &task)) {
         if (task.state != ATL_TASK_STOPPED)
             return;
         leftover.upid = task.upid;
@@ -198,6 +200,13 @@ void compute_cleanup_task_ended(struct compute_cleanup *cleanup, const struct at
         clean_up_guest(cleanup, vmid);
     else if (strcmp(info->parts.type, cleanup->options.kind->destroy_task) == 0)
         schedule_retry(cleanup, vmid);
+}
+
+void compute_cleanup_creation_ended(struct compute_cleanup *cleanup, const struct atl_task_info *info,
+                                    uint32_t vmid)
+{
+    if (cleanup->check_timer != NULL && !compute_task_succeeded(info))
+        clean_up_guest(cleanup, vmid);
 }
 
 char **compute_cleanup_keep_list(const Atoll__Storage__V1__ListOfGuestReply *list, struct atl_arena *arena,

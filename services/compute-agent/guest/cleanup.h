@@ -22,6 +22,8 @@ struct compute_cleanup_options {
     const struct compute_guest_kind *kind;
     const struct compute_guest_info_table *infos;
     const struct atl_message *spec_type;
+    /* Finds the newest task that has reserved the id. NULL: only the kind's create task does that. */
+    bool (*find_creation)(const struct compute_agent *compute, uint32_t vmid, struct atl_task_info *ret_info);
     /* Returns the specification of the destroy task, in the arena. */
     const ProtobufCMessage *(*build_spec)(const struct compute_leftover *leftover, struct atl_arena *arena,
                                           void *user);
@@ -48,6 +50,9 @@ void compute_cleanup_start(struct compute_cleanup *cleanup);
  * while the file is unchanged, up to COMPUTE_CLEANUP_TRIES times, and again when the agent restarts.
  */
 void compute_cleanup_task_ended(struct compute_cleanup *cleanup, const struct atl_task_info *info);
+/* The same for a task of another type that has reserved this id. */
+void compute_cleanup_creation_ended(struct compute_cleanup *cleanup, const struct atl_task_info *info,
+                                    uint32_t vmid);
 
 /*
  * Returns whether the file is the reservation that a create task recorded in `reserved`, not that of a later

@@ -67,6 +67,8 @@ static void on_reserved(const struct atl_txn_result *result, void *user)
         return;
     }
     op->error = result->error;
+    if (result->code == ATL_E_ABSENT && options->pool != NULL) /* as Proxmox VE answers */
+        op->error.code = ATL_E_DENIED;
     if (result->code == ATL_E_CONFLICT)
         (void)compute_guest_fail_exists(options->kind, options->compute->options.node, options->vmid, "vmid",
                                         &op->error);

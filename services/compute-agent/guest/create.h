@@ -27,7 +27,7 @@ struct compute_guest_create_options {
 /*
  * Creates the guest's file from `text`, which must contain `lock: create`, starts the create task and answers
  * the request with its UPID. If the task cannot start, deletes the file unless it has changed.
- * Errors in the answer: ATL_E_EXISTS the id is in use; ATL_E_ABSENT no such pool; ATL_E_DENIED the id is
+ * Errors in the answer: ATL_E_EXISTS the id is in use; ATL_E_DENIED no such pool, or the id is
  * retired (pure/retired.h), or has volumes or backups of others; ATL_E_UNAVAILABLE the search for them
  * failed.
  */

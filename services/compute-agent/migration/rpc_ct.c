@@ -50,7 +50,7 @@ static enum atl_code check_migrate(struct compute_ct_module *module, struct atl_
         return atl_fail(err, ATL_E_INVALID, "target",
                         ATL_CODED("ct-there", "the container is already on node '%s'"), in->target);
     if (atl_directory_node(directory_of(module), in->target) == NULL)
-        return atl_fail(err, ATL_E_INVALID, "target", ATL_CODED("no-such-node", "no such cluster node '%s'"),
+        return atl_fail(err, ATL_E_ABSENT, "target", ATL_CODED("no-such-node", "no such cluster node '%s'"),
                         in->target);
 
     ATL_TRY(compute_guest_check_unlocked(&compute_ct_kind, compute_ct_doc_lock(&doc), err));

@@ -41,7 +41,7 @@ static enum atl_code check_target(const struct compute_vm_module *qemu, const ch
     if (strcmp(target, qemu->compute->options.node) == 0)
         return atl_fail(err, ATL_E_INVALID, "target", ATL_CODED("target-is-local", "target is local node."));
     if (atl_directory_node(node_directory(qemu), target) == NULL)
-        return atl_fail(err, ATL_E_INVALID, "target", ATL_CODED("no-such-node", "no such cluster node '%s'"),
+        return atl_fail(err, ATL_E_ABSENT, "target", ATL_CODED("no-such-node", "no such cluster node '%s'"),
                         target);
     return ATL_OK;
 }
@@ -157,7 +157,14 @@ static void add_disk(Atoll__Qemu__V1__MigratePreconditionReply *reply,
     disk->has_size = volume->declared_size > 0;
     disk->size = volume->declared_size;
     disk->cdrom = volume->cdrom;
-    disk->is_unused = volume->unused;
+    disk->is_unused = volume->unused && !volume->is_memory;
+    if (!volume->unused)
+        pb_qemu_local_disk_copy_drivename(disk, arena, volume->name);
+    pb_qemu_local_disk_set_is_attached(disk, !volume->unused && !volume->pending);
+    pb_qemu_local_disk_set_is_tpmstate(disk, volume->is_tpm);
+    pb_qemu_local_disk_set_is_vmstate(disk, volume->is_memory);
+    pb_qemu_local_disk_set_replicate(disk, !volume->skips_replication);
+    pb_qemu_local_disk_set_shared(disk, false);
     reply->local_disks[reply->n_local_disks++] = disk;
 }
 
@@ -316,6 +323,7 @@ static enum atl_code fill_precondition(const struct precondition_op *op,
     check_op.storage_configs = compute_move_storage_configs(
         storages != NULL ? atl_tree_cache_plain(storages) : "", arena, &check_op.storage_count);
     reply->running = compute_vm_state(qemu, in->vmid) != COMPUTE_STOPPED;
+    reply->has_dbus_vmstate = true; /* a live migration always takes the open connections along */
     reply->local_disks = atl_arena_array(arena, Atoll__Qemu__V1__LocalDisk *, check_op.volume_count + 1);
     for (size_t i = 0; i < check_op.volume_count; i++) {
         const char *suffix = strrchr(volumes[i].volid, '.');

@@ -12,11 +12,22 @@ static enum atl_code check_template(struct compute_op *op, struct atl_error *err
     return op->kind->volume_hooks->check_template(op, err);
 }
 
+/* A volume that cannot be read may have been renamed by an interrupted task, so the conversion must run. */
+static bool is_plain_image_file(struct compute_op *op, const struct compute_op_volume *volume)
+{
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    return compute_guest_call_volume(op->guest, &atl_rpc_storage_v1_Volumes_Path, volume->volid, &info,
+                                     NULL) == ATL_OK &&
+           strcmp(info->format, "raw") == 0 && !info->grows_outside;
+}
+
 static enum atl_code convert_volume(struct compute_op *op, const struct compute_op_volume *volume,
                                     struct atl_error *err)
 {
     const Atoll__Storage__V1__VolumeInfo *base = NULL;
     struct atl_error error = {0};
+    if (op->kind->volume_hooks->keeps_image_files && is_plain_image_file(op, volume))
+        return ATL_OK;
     const enum atl_code code = compute_guest_call_volume(op->guest, &atl_rpc_storage_v1_Volumes_Template,
                                                          volume->volid, &base, &error);
     compute_op_crash_at(op, "renamed");

@@ -7,6 +7,7 @@
 struct compute_volume_hooks {
     compute_op_step_fn *check_template;
     bool keeps_plain_volumes; /* one that cannot become a base volume stays as it is; clones copy it */
+    bool keeps_image_files;   /* a file stays as it is, because the guest cannot use its linked clones */
     /* These change the file in memory. */
     void (*set_volume)(struct compute_op *op, const struct compute_op_volume *volume, const char *volid);
     void (*set_template)(struct compute_op *op);

@@ -96,7 +96,6 @@ static const struct bad_case {
     {"scsi0: none\n", "scsi0", "CD drives"},
     {"ide2: local:8,media=cdrom\n", "ide2", "not a new volume"},
     {"ide2: local:cloudinit\nide3: local:cloudinit\n", "ide3", "only one cloud-init"},
-    {"net0: e1000=BC:24:11:00:00:01,bridge=vmbr0,mtu=1400\n", "net0", "mtu"},
     {"net0: virtio=BC:24:11:00:00:01,bridge=vmbr0,mtu=500\n", "net0", "576"},
     {"net0: virtio=01:24:11:00:00:01,bridge=vmbr0\n", "net0", "multicast"},
     {"memory: 512\nballoon: 513\n", "balloon", "512"},
@@ -170,6 +169,26 @@ static void new_guest_gets_addresses_ids_and_boot_order(void **state)
             fail_msg("no '%s' in: %s", parts[i], out.data);
 }
 
+static void the_default_order_and_an_empty_one_reach_the_system_disk(void **state)
+{
+    (void)state;
+    static const char *const defaults[][2] = {
+        {"sata0: local:a.raw\nscsi0: local:b.raw\n", "scsi0"},
+        {"sata0: local:a.raw\nvirtio1: local:b.raw\nide0: local:cloudinit,media=cdrom\n", "virtio1;ide0"},
+        {"ide0: local:cloudinit,media=cdrom\nide2: none,media=cdrom\n", "ide0;ide2"}};
+    for (size_t i = 0; i < ATL_COUNT(defaults); i++) {
+        struct fixture *f = load(defaults[i][0]);
+        assert_string_equal(compute_boot_default(f->file.main->config, f->file.arena), defaults[i][1]);
+    }
+    const char *names[COMPUTE_BOOT_MAX];
+    struct fixture *f = load("boot: order=\nscsi0: local:a.raw\n");
+    assert_int_equal(compute_boot_order(f->file.main->config, f->file.arena, names), 0);
+    f = load("boot: order=\nscsi0: local:a.raw\nide2: local:iso/a.iso,media=cdrom\n");
+    assert_int_equal(compute_boot_order(f->file.main->config, f->file.arena, names), 2);
+    assert_string_equal(names[0], "scsi0");
+    assert_string_equal(names[1], "ide2");
+}
+
 static void other_prefixes_are_kept_and_never_multicast(void **state)
 {
     (void)state;
@@ -237,6 +256,7 @@ int main(void)
         cmocka_unit_test(faults_are_named_with_their_parameter),
         cmocka_unit_test(usual_configurations_have_no_fault),
         cmocka_unit_test(new_guest_gets_addresses_ids_and_boot_order),
+        cmocka_unit_test(the_default_order_and_an_empty_one_reach_the_system_disk),
         cmocka_unit_test(other_prefixes_are_kept_and_never_multicast),
         cmocka_unit_test(requests_for_new_volumes_are_parsed),
         cmocka_unit_test(only_backups_of_earlier_builds_keep_the_automatic_layout),

@@ -157,12 +157,12 @@ static void sizes_are_read_and_written(void **state)
     assert_int_equal(compute_ct_size_bytes("-8G"), 0);
     assert_string_equal(compute_ct_size_text(8ULL << 30, &arena), "8G");
     assert_string_equal(compute_ct_size_text(1536ULL << 20, &arena), "1536M");
-    assert_string_equal(compute_ct_size_text(0, &arena), "0");
+    assert_string_equal(compute_ct_size_text(0, &arena), "0T");
     assert_atl_ok(compute_ct_resize_bytes("+2G", 8ULL << 30, &bytes, &error), &error);
     assert_int_equal(bytes, 10ULL << 30);
     assert_atl_ok(compute_ct_resize_bytes("10G", 8ULL << 30, &bytes, &error), &error);
     assert_int_equal(bytes, 10ULL << 30);
-    assert_int_equal(compute_ct_resize_bytes("4G", 8ULL << 30, &bytes, &error), ATL_E_INVALID);
+    assert_int_equal(compute_ct_resize_bytes("4G", 8ULL << 30, &bytes, &error), ATL_E_STATE);
     assert_string_equal(error.text, "unable to shrink disk size: the volume has 8G; if the configuration "
                                     "says otherwise, run 'pct rescan'");
     assert_int_equal(compute_ct_resize_bytes("+200000T", 8ULL << 30, &bytes, &error), ATL_E_INVALID);

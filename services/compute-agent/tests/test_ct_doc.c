@@ -144,7 +144,7 @@ static void a_pending_change_can_be_reverted(void **state)
     assert_atl_ok(update(&given, SET("net0", "name=eth0,bridge=vmbr9"), NULL, NULL, true), &given.error);
     const char *text = encode_doc(&given);
     assert_null(strstr(text, "delete:"));
-    assert_non_null(strstr(text, "net0: name=eth0,bridge=vmbr9,hwaddr=BC:24:11:00:00:01\n"));
+    assert_non_null(strstr(text, "net0: name=eth0,bridge=vmbr9,hwaddr=BC:24:11:00:00:01,type=veth\n"));
     free_fixture(&given);
 }
 

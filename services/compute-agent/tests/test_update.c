@@ -39,6 +39,8 @@ static const struct step steps[] = {
      ""},
     {"without hotplug it waits", "hotplug: disk\n", "net1: virtio=BC:24:11:00:00:01,bridge=vmbr0\n", NULL,
      NULL, true, false, "hotplug: disk\n\n[PENDING]\nnet1: virtio=BC:24:11:00:00:01,bridge=vmbr0\n", "", ""},
+    {"an order replaces bootdisk", "boot: c\nbootdisk: scsi0\nscsi0: local:100/a.raw\n",
+     "boot: order=scsi0\n", NULL, NULL, false, false, "boot: order=scsi0\nscsi0: local:100/a.raw\n", "", ""},
     {"a link is changed in place", "net1: virtio=BC:24:11:00:00:01,bridge=vmbr0\n",
      "net1: virtio=BC:24:11:00:00:01,bridge=vmbr0,link_down=1\n", NULL, NULL, true, false,
      "net1: virtio=BC:24:11:00:00:01,bridge=vmbr0,link_down=1\n", "change net net1", ""},

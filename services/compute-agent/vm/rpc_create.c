@@ -45,6 +45,7 @@ struct create_op { /* lives in the arena of the request */
     struct create_call calls[CALLS_MAX];
     size_t call_count;
     size_t waiting;
+    bool is_launch;
 };
 
 static void fail_request(struct create_op *create_op)
@@ -107,14 +108,14 @@ static void on_storage_reply(const struct atl_reply *reply, void *user)
     if (!check->exists)
         (void)atl_fail(&error, ATL_E_ABSENT, call->field,
                        ATL_CODED("no-such-storage", "storage '%s' does not exist"), call->storage);
-    else if (check->reason != NULL && atl_reason_has_phrase(check->reason, ATL_PHRASE_NAMES_STORAGE))
-        (void)atl_fail(&error, ATL_E_STATE, call->field, "%s", check->reason);
-    else if (check->reason != NULL)
-        (void)atl_fail(&error, ATL_E_STATE, call->field, "storage '%s': %s", call->storage, check->reason);
     else if (check->has_takes_content && !check->takes_content)
         (void)atl_fail(&error, ATL_E_INVALID, call->field,
                        ATL_CODED("storage-no-images", "storage '%s' does not support content-type 'images'"),
                        call->storage);
+    else if (check->reason != NULL && atl_reason_has_phrase(check->reason, ATL_PHRASE_NAMES_STORAGE))
+        (void)atl_fail(&error, ATL_E_STATE, call->field, "%s", check->reason);
+    else if (check->reason != NULL)
+        (void)atl_fail(&error, ATL_E_STATE, call->field, "storage '%s': %s", call->storage, check->reason);
     if (error.code == ATL_E_INVALID)
         atl_errors_add_as(create_op->errors, call->field, error.text, error.coding);
     finish_call(call, error.code != ATL_OK ? &error : NULL);
@@ -177,17 +178,14 @@ static void warn_about_boot_order(const struct create_op *create_op)
         atl_request_warn(create_op->request, "boot: %s", errors->items[i].text);
 }
 
+/* A launch downloads an image and starts the VM, so it must not begin without its bridge. */
 static void check_bridges(const struct create_op *create_op)
 {
-    if (create_op->qemu->driver->is_fake)
-        return;
-    for (size_t i = 0; i < create_op->config->n_net; i++) {
+    for (size_t i = 0; !create_op->qemu->driver->is_fake && i < create_op->config->n_net; i++) {
         const Atoll__Qemu__V1__Net *net = create_op->config->net[i]->value;
         char name[16];
-        if (net == NULL || net->bridge == NULL)
-            continue;
         (void)snprintf(name, sizeof name, "net%" PRIu32, create_op->config->net[i]->index);
-        if (if_nametoindex(net->bridge) == 0)
+        if (net != NULL && net->bridge != NULL && if_nametoindex(net->bridge) == 0)
             atl_errors_add(create_op->errors, name, ATL_CODED("no-such-bridge", "bridge '%s' does not exist"),
                            net->bridge);
     }
@@ -229,10 +227,12 @@ static enum atl_code check_request(struct create_op *create_op, struct atl_error
                                       create_op->config, err));
     (void)!compute_config_check(create_op->config, create_op->errors); /* errors are counted below */
     compute_request_check(create_op->config, NULL, create_op->in->vmid, create_op->errors);
-    check_bridges(create_op);
+    if (create_op->is_launch)
+        check_bridges(create_op);
     if (create_op->errors->count > 0)
         return atl_fail(err, ATL_E_INVALID, NULL, "Parameter verification failed.");
     warn_about_boot_order(create_op);
+    compute_vm_warn_of_bridges(qemu, create_op->request, create_op->config);
     create_op->spec = compute_vm_task_spec_new(qemu, create_op->request, create_op->in->vmid,
                                                atl_request_arena(create_op->request));
     return ATL_OK;
@@ -264,6 +264,7 @@ void compute_vm_create_new(struct compute_vm_module *qemu, struct atl_request *r
     create_op->qemu = qemu;
     create_op->request = request;
     create_op->in = in;
+    create_op->is_launch = launch != NULL;
     create_op->errors = atl_arena_new(arena, struct atl_errors);
     create_op->config = create_op->in->config;
     if (create_op->config == NULL) {

@@ -100,8 +100,7 @@ static Atoll__Qemu__V1__Summary *build_summary(const struct view *view, bool ful
     pb_qemu_summary_set_diskwrite(row, (int64_t)sample->diskwrite);
     pb_qemu_summary_set_netin(row, (int64_t)sample->netin);
     pb_qemu_summary_set_netout(row, (int64_t)sample->netout);
-    row->has_memhost = sample->memhost > 0;
-    row->memhost = (int64_t)sample->memhost;
+    pb_qemu_summary_set_memhost(row, (int64_t)sample->memhost);
     fill_summary_pressure(row, &sample->stalls);
     row->has_pid = sample->process.pid > 0;
     row->pid = sample->process.pid;
@@ -177,8 +176,7 @@ static void status_counters(const struct view *view, Atoll__Qemu__V1__GetStatusR
     reply->diskwrite = (int64_t)sample->diskwrite;
     pb_qemu_get_status_reply_set_netin(reply, (int64_t)sample->netin);
     pb_qemu_get_status_reply_set_netout(reply, (int64_t)sample->netout);
-    reply->has_memhost = sample->memhost > 0;
-    reply->memhost = (int64_t)sample->memhost;
+    pb_qemu_get_status_reply_set_memhost(reply, (int64_t)sample->memhost);
     fill_status_pressure(reply, &sample->stalls);
     reply->has_pid = sample->process.pid > 0;
     reply->pid = sample->process.pid;
@@ -280,6 +278,8 @@ enum atl_code compute_vm_get_config(struct compute_vm_module *qemu, struct atl_r
         reply.config->boot = pb_qemu_boot_new(arena); /* clients expect one blank for an empty order */
         reply.config->boot->legacy = atl_arena_copy_text(arena, " ");
     }
+    if (atl_text_is(reply.config->tags, "")) /* and for an empty list of tags */
+        reply.config->tags = atl_arena_copy_text(arena, " ");
     char *notes = reply.config->description;
     for (size_t end = notes != NULL ? strlen(notes) : 0; end > 0 && isspace((unsigned char)notes[end - 1]);)
         notes[--end] = '\0';
@@ -293,7 +293,8 @@ static void pending_add(Atoll__Qemu__V1__GetPendingReply *reply, struct atl_aren
 {
     Atoll__Qemu__V1__PendingEntry *entry = pb_qemu_pending_entry_new(arena);
     bool secret = strcmp(key, "cipassword") == 0;
-    if (value != NULL && strcmp(key, "boot") == 0 && strcmp(value, "order=") == 0)
+    if ((strcmp(key, "boot") == 0 && atl_text_is(value, "order=")) ||
+        (strcmp(key, "tags") == 0 && atl_text_is(value, "")))
         value = " "; /* as in compute_vm_get_config() */
     entry->key = atl_arena_copy_text(arena, key);
     entry->value = atl_arena_copy_text(arena, secret && value != NULL ? ATL_SECRET_MASK : value);

@@ -154,6 +154,20 @@ void compute_vm_warn_ignored(struct atl_request *request, const Atoll__Qemu__V1_
     warn_of_old_keys(request, set, whole);
 }
 
+void compute_vm_warn_of_bridges(const struct compute_vm_module *qemu, struct atl_request *request,
+                                const Atoll__Qemu__V1__Config *set)
+{
+    for (size_t i = 0; set != NULL && !qemu->driver->is_fake && i < set->n_net; i++) {
+        const Atoll__Qemu__V1__Net *net = set->net[i]->value;
+        if (net != NULL && net->bridge != NULL && if_nametoindex(net->bridge) == 0)
+            atl_request_warn(request,
+                             ATL_CODED("bridge-absent-start",
+                                       "net%" PRIu32
+                                       ": bridge '%s' does not exist; the VM cannot start without it"),
+                             set->net[i]->index, net->bridge);
+    }
+}
+
 static void warn_local_disks(const struct update *update)
 {
     size_t count = 0;
@@ -174,15 +188,7 @@ static void warn_about_change(const struct update *update, const struct compute_
     compute_file_write(after, &text);
     compute_warn_about_file(update->qemu->compute, update->request, update->vmid, &text);
     compute_vm_warn_ignored(update->request, set, compute_config_next(after, after->arena));
-    for (size_t i = 0; set != NULL && !update->qemu->driver->is_fake && i < set->n_net; i++) {
-        const Atoll__Qemu__V1__Net *net = set->net[i]->value;
-        if (net != NULL && net->bridge != NULL && if_nametoindex(net->bridge) == 0)
-            atl_request_warn(update->request,
-                             ATL_CODED("bridge-absent-start",
-                                       "net%" PRIu32
-                                       ": bridge '%s' does not exist; the VM cannot start without it"),
-                             set->net[i]->index, net->bridge);
-    }
+    compute_vm_warn_of_bridges(update->qemu, update->request, set);
     size_t count = 0;
     const struct compute_drive *drives = compute_drives(after->main->config, after->arena, &count);
     for (size_t i = 0; update->force && i < count; i++)

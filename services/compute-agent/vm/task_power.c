@@ -48,17 +48,8 @@ static Atoll__Qemu__V1__Config hold_back_disks(struct compute_vm_task *worker)
     return held;
 }
 
-/* Writes pending changes to the configuration before the guest starts. */
-static enum atl_code apply_pending(struct compute_vm_task *worker, struct atl_error *err)
+static enum atl_code write_pending(struct compute_vm_task *worker, struct atl_error *err)
 {
-    if (worker->memory != NULL) /* the saved guest has the old devices */
-        return ATL_OK;
-    if (worker->file.main->state->vmstate != NULL &&
-        worker->guest.check == NULL) { /* a hibernated guest was unlocked */
-        enum atl_code discarded = compute_vm_hooks.discard_memory(worker, err);
-        if (discarded != ATL_OK)
-            return discarded;
-    }
     if (!compute_pending_any(&worker->file))
         return ATL_OK;
     struct compute_update_plan plan = {0};
@@ -71,6 +62,35 @@ static enum atl_code apply_pending(struct compute_vm_task *worker, struct atl_er
     atl_task_log(worker->task, "applied the pending changes");
     free_dropped(worker, &plan);
     return ATL_OK;
+}
+
+/* Writes pending changes to the configuration before the guest starts. */
+static enum atl_code apply_pending(struct compute_vm_task *worker, struct atl_error *err)
+{
+    if (worker->memory != NULL) /* the saved guest has the old devices */
+        return ATL_OK;
+    if (worker->file.main->state->vmstate != NULL &&
+        worker->guest.check == NULL) { /* a hibernated guest was unlocked */
+        enum atl_code discarded = compute_vm_hooks.discard_memory(worker, err);
+        if (discarded != ATL_OK)
+            return discarded;
+    }
+    return write_pending(worker, err);
+}
+
+/*
+ * Applies the pending changes of a guest that has stopped for good. The stop has succeeded whatever happens
+ * here: the next start applies what is left. A lock belongs to an operation that relies on the present
+ * settings.
+ */
+static void settle_pending(struct compute_vm_task *worker)
+{
+    struct atl_error error = {0};
+    if (worker->file.main == NULL || !compute_pending_any(&worker->file) ||
+        worker->file.main->state->lock != NULL || worker->file.main->state->vmstate != NULL)
+        return;
+    if (write_pending(worker, &error) != ATL_OK)
+        atl_task_log(worker->task, "the changes stay pending until the next start: %s", error.text);
 }
 
 static enum atl_code override_config(struct compute_vm_task *worker, Atoll__Qemu__V1__Config *config,
@@ -513,9 +533,11 @@ enum atl_code compute_vm_task_stop(struct atl_task *task, struct atl_error *err)
     enum atl_code code = stop_now(&worker, err);
     if (compute_vm_timeout_end(&limit))
         atl_task_warn(task, "QEMU did not exit within %" PRId64 " s and was killed", worker.spec->timeout_s);
-    if (code == ATL_OK)
-        finish_stop(&worker);
-    return code;
+    if (code != ATL_OK)
+        return code;
+    finish_stop(&worker);
+    settle_pending(&worker);
+    return ATL_OK;
 }
 
 enum atl_code compute_vm_task_stopped(struct atl_task *task, struct atl_error *err)
@@ -525,8 +547,10 @@ enum atl_code compute_vm_task_stopped(struct atl_task *task, struct atl_error *e
     ATL_TRY(compute_vm_task_init(&worker, task, err));
     ATL_TRY(compute_vm_lock_guest(&worker, err));
     ATL_TRY(worker.driver->state(worker.hypervisor, worker.spec->vmid, &state, err));
-    if (state == COMPUTE_STOPPED)
-        finish_stop(&worker);
+    if (state != COMPUTE_STOPPED)
+        return ATL_OK;
+    finish_stop(&worker);
+    settle_pending(&worker);
     return ATL_OK;
 }
 
@@ -602,7 +626,11 @@ enum atl_code compute_vm_task_shutdown(struct atl_task *task, struct atl_error *
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     bool todo = false;
     ATL_TRY(begin_command(&worker, task, COMPUTE_SHUTDOWN, &todo, err));
-    return todo ? shutdown_guest(&worker, err) : ATL_OK;
+    if (!todo)
+        return ATL_OK;
+    ATL_TRY(shutdown_guest(&worker, err));
+    settle_pending(&worker);
+    return ATL_OK;
 }
 
 enum atl_code compute_vm_task_reboot(struct atl_task *task, struct atl_error *err)

@@ -59,6 +59,17 @@ static void set_drive_volume(struct compute_vm_task *worker, const struct comput
     item->drive->format = NULL; /* the volume name now implies the format */
 }
 
+/* A storage without qcow2 takes its own format. The drive that the VM has keeps its format and so its name.
+ */
+static const char *choose_cloudinit_format(struct compute_vm_task *worker, const struct compute_drive *item)
+{
+    const Atoll__Qemu__V1__Drive *present =
+        worker->file.main != NULL ? compute_drive_find(worker->file.main->config, item->name) : NULL;
+    if (item->drive->format != NULL)
+        return strcmp(item->drive->format, "qcow2") == 0 ? "qcow2" : "raw";
+    return present != NULL && atl_text_ends(present->file ?: "", "-cloudinit.raw") ? "raw" : "qcow2";
+}
+
 enum atl_code compute_vm_alloc_drive(struct compute_vm_task *worker, const struct compute_drive *item,
                                      const struct compute_new_volume *new_volume,
                                      struct compute_vm_created_volumes *created, struct atl_error *err)
@@ -69,9 +80,8 @@ enum atl_code compute_vm_alloc_drive(struct compute_vm_task *worker, const struc
     request.storage = storage;
     request.vmid = worker->spec->vmid;
     pb_storage_alloc_request_set_purpose(&request, new_volume->cloudinit ? "cloudinit" : "images");
-    request.format = item->drive->format;
-    if (new_volume->cloudinit && request.format != NULL && strcmp(request.format, "qcow2") != 0)
-        request.format = NULL;
+    pb_storage_alloc_request_set_format(
+        &request, new_volume->cloudinit ? choose_cloudinit_format(worker, item) : item->drive->format);
     request.size_bytes = new_volume->cloudinit ? cloudinit_bytes : new_volume->size_bytes;
     pb_storage_alloc_request_set_format_is_wish(&request, new_volume->cloudinit);
     pb_storage_alloc_request_set_may_be_dirty(&request, item->bus != COMPUTE_BUSES);
@@ -158,11 +168,18 @@ static enum atl_code import_volume(struct compute_vm_task *worker, const struct 
     return ATL_OK;
 }
 
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(((const struct compute_drive *)a)->name, ((const struct compute_drive *)b)->name);
+}
+
 enum atl_code compute_vm_create_volumes(struct compute_vm_task *worker, Atoll__Qemu__V1__Config *config,
                                         struct compute_vm_created_volumes *created, struct atl_error *err)
 {
     size_t count = 0;
-    const struct compute_drive *drives = compute_drives_and_state(config, &worker->arena, &count);
+    struct compute_drive *drives = compute_drives_and_state(config, &worker->arena, &count);
+    qsort(drives, count, sizeof *drives,
+          compare_names);                    /* scripts rely on the numbers that Proxmox VE gives */
     Atoll__Qemu__V1__Config sized = *config; /* the size of an EFI disk depends on the architecture */
     if (sized.arch == NULL && worker->file.main != NULL)
         sized.arch = compute_config_next(&worker->file, &worker->arena)->arch;

@@ -6,6 +6,7 @@
 #include "atoll/task/v1/common.msg.h"
 #include "core/vm/update.h"
 #include "guest/guest.h"
+#include "node/barrier.h"
 #include "vm/vm.h"
 
 #define CONVERSION_WAIT (10 * ATL_SECOND)
@@ -96,6 +97,12 @@ bool compute_vm_wait_for_conversion(struct compute_vm_module *qemu, struct atl_r
     return true;
 }
 
+/* The worker has written the file, and the caller's next read must find that in the cache. */
+static void send_reply(struct atl_request *request, const ProtobufCMessage *reply, ATL_UNUSED void *user)
+{
+    atl_request_reply(request, reply);
+}
+
 static void answer_end(const struct compute_vm_wait *wait, const struct atl_task_info *info)
 {
     struct atl_errors *errors = atl_arena_new(atl_request_arena(wait->request), struct atl_errors);
@@ -104,9 +111,11 @@ static void answer_end(const struct compute_vm_wait *wait, const struct atl_task
     if (info->reason == ATL_REASON_HOTPLUG_REFUSED)
         atl_task_read_errors(wait->qemu->compute->reader, wait->upid, errors);
     if (compute_task_succeeded(info)) {
-        const Atoll__Task__V1__Nothing nothing = pb_task_nothing();
-        const Atoll__Task__V1__TaskRef no_task = pb_task_task_ref();
-        atl_request_reply(wait->request, wait->timer != NULL ? &no_task.base : &nothing.base);
+        struct atl_arena *arena = atl_request_arena(wait->request);
+        compute_after_barrier(wait->qemu->compute, wait->request,
+                              wait->timer != NULL ? &pb_task_task_ref_new(arena)->base
+                                                  : &pb_task_nothing_new(arena)->base,
+                              send_reply, NULL);
     } else if (errors->count > 0) {
         (void)atl_fail(&error, ATL_E_INVALID, NULL, "Parameter verification failed.");
         atl_request_fail(wait->request, &error, errors);

@@ -11,6 +11,7 @@
 #include "core/vm/disks.h"
 #include "core/vm/domxml.h"
 #include "core/vm/request.h"
+#include "core/vm/update.h"
 #include "io/log.h"
 #include "node/figures.h"
 #include "node/push.h"
@@ -64,7 +65,7 @@ Atoll__Qemu__V1__File *compute_vm_find_settings(struct compute_file *file, const
 
 /* --- samples --- */
 
-/* Runs the hook script and frees the devices and volumes of a guest that has stopped without a task. */
+/* Follows a stop without a task: runs the hook script, frees devices and volumes, applies pending changes. */
 static void follow_up_stop(struct compute_vm_module *qemu, uint32_t vmid)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -80,7 +81,8 @@ static void follow_up_stop(struct compute_vm_module *qemu, uint32_t vmid)
     for (size_t i = 0; i < count; i++)
         if (compute_list_has("qmstop,qmshutdown,qmreboot,qmdestroy", tasks[i].parts.type))
             return;
-    if (file.main->config->hookscript == NULL && file.main->config->n_hostpci == 0) {
+    if (file.main->config->hookscript == NULL && file.main->config->n_hostpci == 0 &&
+        !compute_pending_any(&file)) {
         for (const char **volid = compute_file_volumes(&file, vmid); count == 0 && *volid != NULL; volid++)
             compute_guest_release_volume(qemu->compute, *volid);
         return;
@@ -523,14 +525,13 @@ static void task_changed(void *self, const struct atl_task_info *info)
 }
 
 static const struct atl_task_type task_types[] = {
-    {"qmstopped", compute_vm_task_stopped},  {"qmstart", compute_vm_task_start},
-    {"qmstop", compute_vm_task_stop},        {"qmshutdown", compute_vm_task_shutdown},
-    {"qmreboot", compute_vm_task_reboot},    {"qmreset", compute_vm_task_reset},
-    {"qmpause", compute_vm_task_suspend},    {"qmresume", compute_vm_task_resume},
-    {"qmcreate", compute_vm_task_create},    {"qmconfig", compute_vm_task_config},
-    {"qmdestroy", compute_vm_task_destroy},  {"resize", compute_vm_task_resize},
-    {"qmcheck", compute_vm_task_check},      {"qmusb", compute_vm_task_usb},
-    {"qmefikeys", compute_vm_task_efi_keys},
+    {"qmstopped", compute_vm_task_stopped}, {"qmstart", compute_vm_task_start},
+    {"qmstop", compute_vm_task_stop},       {"qmshutdown", compute_vm_task_shutdown},
+    {"qmreboot", compute_vm_task_reboot},   {"qmreset", compute_vm_task_reset},
+    {"qmpause", compute_vm_task_suspend},   {"qmresume", compute_vm_task_resume},
+    {"qmcreate", compute_vm_task_create},   {"qmconfig", compute_vm_task_config},
+    {"qmdestroy", compute_vm_task_destroy}, {"qmcheck", compute_vm_task_check},
+    {"qmusb", compute_vm_task_usb},         {"qmefikeys", compute_vm_task_efi_keys},
 };
 
 static void on_result_read(struct atl_request *request, const ProtobufCMessage *input, void *user)

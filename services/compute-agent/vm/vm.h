@@ -146,6 +146,8 @@ void compute_vm_look_up_changed_volumes(struct compute_vm_module *qemu, struct a
                                         const Atoll__Qemu__V1__Config *now, Atoll__Qemu__V1__Config *set,
                                         void (*then)(void *user), void *user);
 /* Adds the warnings of compute_request_ignored() to the answer. */
+void compute_vm_warn_of_bridges(const struct compute_vm_module *qemu, struct atl_request *request,
+                                const Atoll__Qemu__V1__Config *set);
 void compute_vm_warn_ignored(struct atl_request *request, const Atoll__Qemu__V1__Config *set,
                              const Atoll__Qemu__V1__Config *whole);
 

@@ -16,15 +16,31 @@
 
 enum { DEFAULT_GIB = 4 };
 
+/* Proxmox VE restores no volume without a size. Earlier releases stored none for a folder without a limit. */
+static void fill_sizes(const struct compute_ct_doc *doc)
+{
+    for (const struct compute_ct_slot *slot = compute_ct_slots_mounted(doc->now->config, doc->arena);
+         slot->name != NULL; slot++)
+        if (*slot->size == NULL && atl_volid_is_folder(*slot->volume))
+            *slot->size = compute_ct_size_text(0, doc->arena);
+}
+
 char *compute_ct_backup_config(const struct compute_ct_doc *doc)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    ATL_BUF_AT_EXIT struct atl_buf sized = {0};
     struct compute_ct_doc copy;
     compute_ct_doc_new(doc->now->config, doc->arena, &copy);
     copy.sections[0].unknown = doc->sections[0].unknown;
     copy.sections[0].unknown_count = doc->sections[0].unknown_count;
     compute_ct_doc_write(&copy, &text);
-    return atl_arena_strdup(doc->arena, text.data ?: "");
+    const char *saved = atl_arena_strdup(doc->arena, text.data ?: "");
+    if (compute_ct_doc_read(saved, strlen(saved), doc->arena, &copy, NULL) !=
+        ATL_OK) /* it shared the settings */
+        return atl_arena_strdup(doc->arena, saved);
+    fill_sizes(&copy);
+    compute_ct_doc_write(&copy, &sized);
+    return atl_arena_strdup(doc->arena, sized.data ?: "");
 }
 
 const Atoll__Lxc__V1__Mp *compute_ct_find_mp(const Atoll__Lxc__V1__Config *config, const char *slot)
@@ -48,7 +64,8 @@ void compute_ct_map_add_ranges(Atoll__Lxc__V1__IdMap *map, const struct compute_
     }
 }
 
-/* Replaces a volume of the backup by a new one of its size. A folder without a limit has no size. */
+/* Replaces a volume of the backup by a new one of its size. A folder without a limit has the size 0, or none.
+ */
 static char *renew_volume(char *volume, const char *size, const Atoll__Lxc__V1__CreateRequest *request,
                           struct atl_arena *arena)
 {

@@ -169,10 +169,15 @@ static bool merge_now(struct compute_ct_doc *doc, const Atoll__Lxc__V1__Config *
     return ok;
 }
 
+bool compute_ct_doc_has_pending(const struct compute_ct_doc *doc)
+{
+    return doc->pending != NULL || doc->pending_delete != NULL;
+}
+
 bool compute_ct_doc_apply_pending(struct compute_ct_doc *doc)
 {
     char name[COMPUTE_CT_NAME];
-    if (doc->pending == NULL && doc->pending_delete == NULL)
+    if (!compute_ct_doc_has_pending(doc))
         return false;
     for (const char *at = doc->pending_delete; compute_ct_next_name(&at, name);)
         (void)clear_setting(doc, name); /* without a free slot, the volume stays unlisted */
@@ -327,6 +332,33 @@ static enum atl_code apply_settings(struct compute_ct_doc *doc, const struct com
     return ATL_OK;
 }
 
+static char *join_with_blanks(const char *list, struct atl_arena *arena)
+{
+    if (list == NULL)
+        return NULL;
+    char *joined = atl_arena_strdup(arena, list);
+    size_t length = 0;
+    for (const char *at = list + strspn(list, ",; "); *at != '\0'; at += strspn(at, ",; ")) {
+        const size_t word = strcspn(at, ",; ");
+        if (length > 0)
+            joined[length++] = ' ';
+        memcpy(joined + length, at, word);
+        length += word;
+        at += word;
+    }
+    joined[length] = '\0';
+    return joined;
+}
+
+void compute_ct_normalize(Atoll__Lxc__V1__Config *set, struct atl_arena *arena)
+{
+    set->nameserver = join_with_blanks(set->nameserver, arena);
+    set->searchdomain = join_with_blanks(set->searchdomain, arena);
+    for (size_t i = 0; i < set->n_net; i++)
+        if (set->net[i]->value != NULL && set->net[i]->value->type == NULL)
+            set->net[i]->value->type = atl_arena_strdup(arena, "veth");
+}
+
 void compute_ct_fill_macs(Atoll__Lxc__V1__Config *config, const Atoll__Lxc__V1__Config *old,
                           const uint8_t *random, const char *prefix, struct atl_arena *arena)
 {
@@ -450,6 +482,7 @@ enum atl_code compute_ct_doc_update(struct compute_ct_doc *doc, const struct com
     if (update->set != NULL) {
         Atoll__Lxc__V1__Config *set = pb_lxc_config_new(doc->arena);
         atl_message_merge(config_table, &set->base, &update->set->base, doc->arena);
+        compute_ct_normalize(set, doc->arena);
         compute_ct_fill_macs(set, all_nets(doc), update->random, update->mac_prefix, doc->arena);
         struct compute_ct_update filled = *update;
         filled.set = set;

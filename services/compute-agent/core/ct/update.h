@@ -20,4 +20,8 @@ bool compute_ct_add_unused(Atoll__Lxc__V1__Config *config, const char *volume, s
 /* Removes the unusedN entries of volumes that are mounted again. */
 void compute_ct_drop_mounted_unused(Atoll__Lxc__V1__Config *config);
 
+bool compute_ct_doc_has_pending(const struct compute_ct_doc *doc);
+/* Gives the settings of a request the forms that Proxmox VE stores, with which clients compare. */
+void compute_ct_normalize(Atoll__Lxc__V1__Config *set, struct atl_arena *arena);
+
 #endif

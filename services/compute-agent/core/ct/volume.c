@@ -88,7 +88,7 @@ uint64_t compute_ct_size_bytes(const char *text)
 char *compute_ct_size_text(uint64_t bytes, struct atl_arena *arena)
 {
     static const char units[] = "TGMK";
-    for (unsigned int i = 0; bytes > 0 && i < 4; i++) {
+    for (unsigned int i = 0; i < 4; i++) {
         unsigned int shift = 40 - 10 * i;
         if ((bytes & ((UINT64_C(1) << shift) - 1)) == 0)
             return atl_arena_format(arena, "%" PRIu64 "%c", bytes >> shift, units[i]);
@@ -99,7 +99,7 @@ char *compute_ct_size_text(uint64_t bytes, struct atl_arena *arena)
 static enum atl_code refuse_shrinking(uint64_t now_bytes, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    return atl_fail(err, ATL_E_INVALID, "size",
+    return atl_fail(err, ATL_E_STATE, "size",
                     ATL_CODED("ct-shrink", "unable to shrink disk size: the volume has %s; if the "
                                            "configuration says otherwise, run 'pct rescan'"),
                     compute_ct_size_text(now_bytes, &arena));

@@ -72,6 +72,7 @@ static void add_config(struct list *list, const Atoll__Qemu__V1__Config *config,
         volume->cdrom = compute_drive_is_cdrom(drive) || compute_drive_is_content(drive);
         volume->cloudinit = compute_drive_is_cloudinit(drive);
         volume->declared_shared = drive->has_shared && drive->shared;
+        volume->skips_replication = drive->has_replicate && !drive->replicate;
         add_size(volume, drive->size);
     }
     add_firmware(list, config);

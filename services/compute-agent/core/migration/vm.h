@@ -31,6 +31,7 @@ struct compute_move_volume {
     bool pending;           /* only the configuration of the next start names it */
     bool is_path;           /* a host file or device outside any storage */
     bool declared_shared;   /* the operator set `shared=1` on the drive */
+    bool skips_replication; /* the drive has `replicate=0` */
     uint64_t declared_size; /* bytes according to the configuration; 0: unknown */
     /* reported by the source's storage-agent */
     bool shared;

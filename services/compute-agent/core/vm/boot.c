@@ -190,10 +190,23 @@ static void boot_add_nets(struct boot_list *list, bool all)
     }
 }
 
+/* An empty order stays empty when the VM gets a CD drive. The VM must still be able to boot from it. */
+static bool is_order_open(const Atoll__Qemu__V1__Config *config, struct atl_arena *arena)
+{
+    const Atoll__Qemu__V1__Boot *boot = config->boot;
+    const char *text = boot != NULL ? (boot->order ?: boot->legacy) : NULL;
+    const char *names[COMPUTE_BOOT_MAX];
+    struct boot_list drives = {.config = config, .arena = arena, .names = names};
+    if (text == NULL || text[strspn(text, " ")] != '\0')
+        return false;
+    boot_add_drives(&drives, true, false);
+    return drives.count > 0;
+}
+
 size_t compute_boot_order(const Atoll__Qemu__V1__Config *config, struct atl_arena *arena, const char **names)
 {
     struct boot_list list = {.config = config, .arena = arena, .names = names};
-    const Atoll__Qemu__V1__Boot *boot = config->boot;
+    const Atoll__Qemu__V1__Boot *boot = is_order_open(config, arena) ? NULL : config->boot;
     if (boot != NULL && boot->order != NULL) {
         boot_add_list(&list, boot->order);
         return list.count;
@@ -212,12 +225,26 @@ size_t compute_boot_order(const Atoll__Qemu__V1__Config *config, struct atl_aren
     return list.count;
 }
 
+/* Proxmox VE looks at the buses in this order, and counts a cloud-init drive as a CD drive. */
+static void boot_add_first_drive(struct boot_list *list, bool cdrom)
+{
+    static const enum compute_bus buses[] = {COMPUTE_IDE, COMPUTE_SCSI, COMPUTE_VIRTIO, COMPUTE_SATA};
+    size_t count = 0;
+    const struct compute_drive *drives = compute_drives(list->config, list->arena, &count);
+    const size_t before = list->count;
+    for (size_t k = 0; k < ATL_COUNT(buses); k++)
+        for (size_t i = 0; i < count && list->count == before; i++)
+            if (drives[i].bus == buses[k] && compute_drive_is_cdrom(drives[i].drive) == cdrom)
+                boot_add(list, drives[i].name);
+}
+
 const char *compute_boot_default(const Atoll__Qemu__V1__Config *config, struct atl_arena *arena)
 {
     const char *names[COMPUTE_BOOT_MAX];
     struct boot_list list = {.config = config, .arena = arena, .names = names};
-    boot_add_drives(&list, false, false);
-    boot_add_drives(&list, true, false);
+    boot_add_first_drive(&list, false);
+    boot_add_first_drive(&list, true);
+    boot_add_drives(&list, true, false); /* a cloud-init drive must not displace the installer's CD */
     boot_add_nets(&list, false);
     const char *text = "";
     for (size_t i = 0; i < list.count; i++)

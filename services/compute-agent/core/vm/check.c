@@ -125,8 +125,6 @@ static void check_drives(const Atoll__Qemu__V1__Config *config, struct atl_error
 static void check_net(const Atoll__Qemu__V1__Net *net, const char *name, struct atl_errors *errors)
 {
     bool virtio = strcmp(net->model, "virtio") == 0;
-    if (net->has_mtu && !virtio)
-        atl_errors_add(errors, name, ATL_CODED("mtu-virtio", "mtu requires the model virtio"));
     if (net->has_mtu && net->mtu != 1 && (net->mtu < 576 || net->mtu > 65520))
         atl_errors_add(
             errors, name,

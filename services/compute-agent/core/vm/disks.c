@@ -303,3 +303,40 @@ void compute_file_clone(struct compute_file *source, const struct atl_section *s
     if (config->vmgenid != NULL && strcmp(config->vmgenid, "0") != 0)
         config->vmgenid = new_uuid(random + 16, arena);
 }
+
+/* --- moves --- */
+
+enum atl_code compute_disk_check_move(const struct compute_file *file, uint32_t vmid,
+                                      const struct compute_disk *disk, bool loses_volume,
+                                      struct atl_error *err)
+{
+    const char *name = disk->name;
+    if (!compute_disk_has_state(disk) && disk->role != COMPUTE_DISK_UNUSED)
+        return atl_fail(err, ATL_E_STATE, "disk", "you can't move a cdrom: %s", name);
+    if (atl_volid_owner(disk->volid) != vmid && (loses_volume || !atl_volid_is_lun(disk->volid)))
+        return atl_fail(err, ATL_E_STATE, "disk", "%s: '%s' does not belong to this guest", name,
+                        disk->volid);
+    if (compute_setting_given(file->pending->config, name) || compute_list_has(file->pending_delete, name))
+        return atl_fail(err, ATL_E_STATE, "disk", "%s has a pending change; apply or revert it first", name);
+
+    const char *snapshot = loses_volume ? compute_file_snapshot_of(file, disk->volid) : NULL;
+    if (snapshot != NULL)
+        return atl_fail(err, ATL_E_STATE, "disk", "%s: snapshot '%s' needs the volume '%s'", name, snapshot,
+                        disk->volid);
+    return ATL_OK;
+}
+
+enum atl_code compute_disk_refuse_same_place(struct atl_error *err)
+{
+    return atl_fail(err, ATL_E_STATE, "storage", "you can't move to the same storage with same format");
+}
+
+enum atl_code compute_disk_check_new_place(const struct compute_disk *disk, const char *storage,
+                                           const char *format, struct atl_error *err)
+{
+    const char *name = storage != NULL ? atl_text_after(disk->volid, storage) : NULL;
+    const char *ending = name != NULL ? strrchr(name, '.') : NULL;
+    if (ending == NULL || name[0] != ':' || compute_volume_is_linked(disk->volid))
+        return ATL_OK;
+    return format == NULL || strcmp(format, ending + 1) == 0 ? compute_disk_refuse_same_place(err) : ATL_OK;
+}

@@ -73,4 +73,20 @@ void compute_file_roll_back(struct compute_file *file, uint32_t vmid, const char
 void compute_file_clone(struct compute_file *source, const struct atl_section *section,
                         const uint8_t random[32], struct compute_file *ret_clone);
 
+/*
+ * Checks that a disk can move. With loses_volume, the guest will no longer have the old volume. A LUN has no
+ * owner, so it can only be copied. Errors: ATL_E_STATE.
+ */
+ATL_MUST_CHECK enum atl_code compute_disk_check_move(const struct compute_file *file, uint32_t vmid,
+                                                     const struct compute_disk *disk, bool loses_volume,
+                                                     struct atl_error *err);
+/*
+ * Refuses a move of an image file that would change nothing. storage and format may be NULL. Only its storage
+ * knows whether another volume is a linked clone, so the task checks those.
+ */
+ATL_MUST_CHECK enum atl_code compute_disk_check_new_place(const struct compute_disk *disk,
+                                                          const char *storage, const char *format,
+                                                          struct atl_error *err);
+enum atl_code compute_disk_refuse_same_place(struct atl_error *err);
+
 #endif

@@ -54,6 +54,8 @@ static void add_host_resources(struct compute_needs *needs, const Atoll__Qemu__V
         need_host_if_differs(needs, "affinity");
     if (config->hugepages != NULL)
         need_host_if_differs(needs, "hugepages");
+    if (config->keephugepages)
+        need_host_if_differs(needs, "keephugepages");
     for (size_t i = 0; i < config->n_numa_node; i++)
         if (config->numa_node[i]->value != NULL && config->numa_node[i]->value->hostnodes != NULL)
             need_host(needs, compute_needs_slot(needs, "numa", config->numa_node[i]->index));

@@ -159,6 +159,8 @@ static void warn_about_nets(struct warnings *warnings, const Atoll__Qemu__V1__Co
                 "firewall=1 has no effect without a bridge");
         warn_if(warnings, (net->has_tag || net->trunks != NULL) && net->bridge == NULL, name,
                 "VLANs have no effect without a bridge");
+        warn_if(warnings, net->has_mtu && !atl_text_is(net->model, "virtio"), name,
+                "mtu has no effect without the model virtio");
         warn_if(warnings, net->rate > 0 && net->bridge == NULL, name, "rate has no effect without a bridge");
     }
 }

@@ -642,7 +642,8 @@ static const char *unused_names(const Atoll__Qemu__V1__Config *config, struct at
     return names;
 }
 
-static enum atl_code check_next(const struct compute_file *file, bool sets_boot, struct atl_errors *errors)
+static enum atl_code check_next(const struct compute_file *file, bool sets_boot, struct atl_errors *errors,
+                                struct atl_error *err)
 {
     Atoll__Qemu__V1__Config *next = compute_config_next(file, file->arena);
     const char *at = file->pending_delete;
@@ -651,14 +652,19 @@ static enum atl_code check_next(const struct compute_file *file, bool sets_boot,
     size_t before = errors->count;
     if (sets_boot)
         compute_config_check_boot(next, errors);
-    return errors->count > before ? ATL_E_INVALID : compute_config_check(next, errors);
+    if (errors->count > before)
+        return atl_fail_as(err, ATL_E_ABSENT, "boot", errors->items[before].text,
+                           errors->items[before].coding);
+    const enum atl_code code = compute_config_check(next, errors);
+    return code == ATL_OK ? code : atl_fail(err, code, NULL, "Parameter verification failed.");
 }
 
 /* Returns the boot order with the CD drives that the change adds, or NULL if the order stays. */
 static const char *order_with_new_cds(const struct compute_file *file, const struct compute_change *change)
 {
     const Atoll__Qemu__V1__Config *next = compute_config_next(file, file->arena);
-    if (change->set == NULL || change->set->boot != NULL || next->boot == NULL || next->boot->order == NULL)
+    if (change->set == NULL || change->set->boot != NULL || next->boot == NULL || next->boot->order == NULL ||
+        next->boot->order[0] == '\0')
         return NULL;
     const char *order = next->boot->order;
     size_t count = 0;
@@ -666,9 +672,21 @@ static const char *order_with_new_cds(const struct compute_file *file, const str
     for (size_t i = 0; i < count; i++)
         if (compute_drive_is_cdrom(drives[i].drive) && !compute_drive_is_cloudinit(drives[i].drive) &&
             !compute_setting_given(next, drives[i].name) && !compute_list_has(order, drives[i].name))
-            order =
-                atl_arena_format(file->arena, "%s%s%s", order, order[0] != '\0' ? ";" : "", drives[i].name);
+            order = atl_arena_format(file->arena, "%s;%s", order, drives[i].name);
     return order != next->boot->order ? atl_arena_format(file->arena, "order=%s", order) : NULL;
+}
+
+static void apply_settings(struct update *update, const Atoll__Qemu__V1__Config *set)
+{
+    size_t count = 0;
+    const struct compute_setting *settings = compute_settings(set, update->file->arena, &count);
+    const struct compute_setting boot = {"boot", order_with_new_cds(update->file, update->change)};
+    for (size_t i = 0; i < count; i++)
+        apply_setting(update, &settings[i]);
+    if (boot.value != NULL)
+        apply_setting(update, &boot);
+    if (set->boot != NULL && set->boot->order != NULL && set->bootdisk == NULL)
+        remove_setting(update, "bootdisk"); /* only the letters of the old form use it */
 }
 
 /* before: the result of compute_cloudinit_settings() before the change, or NULL if it does not matter. */
@@ -718,20 +736,11 @@ enum atl_code compute_update(struct compute_file *file, const struct compute_cha
         code = for_names(&update, "delete", change->remove, remove_setting, err);
     if (code != ATL_OK)
         return code;
-    size_t count = 0;
-    const struct compute_setting *settings =
-        change->set != NULL ? compute_settings(change->set, file->arena, &count) : NULL;
-    const struct compute_setting boot = {"boot", order_with_new_cds(file, change)};
-    for (size_t i = 0; i < count; i++)
-        apply_setting(&update, &settings[i]);
-    if (boot.value != NULL)
-        apply_setting(&update, &boot);
+    if (change->set != NULL)
+        apply_settings(&update, change->set);
     if (change->lock != NULL)
         file->main->state->lock = atl_arena_strdup(file->arena, change->lock);
     plan_cloudinit(&update, cloudinit);
     keep_named_volumes(file, plan);
-    code = check_next(file, change->set != NULL && change->set->boot != NULL, errors);
-    if (code != ATL_OK)
-        return atl_fail(err, code, NULL, "Parameter verification failed.");
-    return ATL_OK;
+    return check_next(file, change->set != NULL && change->set->boot != NULL, errors, err);
 }

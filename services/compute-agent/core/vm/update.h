@@ -57,7 +57,8 @@ const char *compute_hot_to_text(enum compute_hot_kind kind);
  * Changes the file in place.
  *
  * Errors: ATL_E_INVALID unknown setting (field delete or revert), or an invalid result with details in
- * `errors`; ATL_E_STATE the change would remove a disk of a protected guest.
+ * `errors`; ATL_E_ABSENT the boot order names a missing device; ATL_E_STATE the change would remove a disk of
+ * a protected guest.
  */
 ATL_MUST_CHECK enum atl_code compute_update(struct compute_file *file, const struct compute_change *change,
                                             struct compute_update_plan *plan, struct atl_errors *errors,

@@ -1,4 +1,5 @@
 /* The module of operations on the volumes of VMs. It shares the state of the VM module. */
+#include "ct/journal.h"
 #include "vm/hooks.h"
 #include "vm/volumes/journal.h"
 #include "vm/volumes/rpc.h"
@@ -32,11 +33,25 @@ static void task_changed(void *self, const struct atl_task_info *info)
         compute_vm_operation_ended(self, info);
 }
 
+/* Both kinds of guests use this type. A VM's specification begins with a text, so it is no valid TaskSpec. */
+static enum atl_code resize_volume(struct atl_task *task, struct atl_error *err)
+{
+    const Atoll__Lxc__V1__TaskSpec *spec = NULL;
+    return ATL_TASK_SPEC(task, atoll__lxc__v1__task_spec, &spec, NULL) == ATL_OK
+               ? compute_ct_task_resize(task, err)
+               : compute_vm_task_resize(task, err);
+}
+
 static const struct atl_task_type tasks[] = {
-    {"qmsnapshot", compute_vm_task_snapshot}, {"qmdelsnapshot", compute_vm_task_delete_snapshot},
-    {"qmrollback", compute_vm_task_rollback}, {"qmsuspend", compute_vm_task_hibernate},
-    {"qmclone", compute_vm_task_clone},       {"qmtemplate", compute_vm_task_template},
-    {"qmmove", compute_vm_task_move_disk},    {"qmrepair", compute_vm_task_repair},
+    {"qmsnapshot", compute_vm_task_snapshot},
+    {"qmdelsnapshot", compute_vm_task_delete_snapshot},
+    {"qmrollback", compute_vm_task_rollback},
+    {"qmsuspend", compute_vm_task_hibernate},
+    {"qmclone", compute_vm_task_clone},
+    {"qmtemplate", compute_vm_task_template},
+    {"qmmove", compute_vm_task_move_disk},
+    {"qmrepair", compute_vm_task_repair},
+    {"resize", resize_volume},
 };
 
 const struct compute_module compute_disks_module = {

@@ -18,6 +18,7 @@ struct compute_vm_start {
     struct atl_request *request;
     const char *type;
     uint32_t vmid;
+    const char *id; /* of the task; NULL: the guest's */
     struct compute_file file;
     Atoll__Qemu__V1__Work *spec;
     struct atl_error error;

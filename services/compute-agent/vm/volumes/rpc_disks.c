@@ -8,6 +8,8 @@
 #include "guest/bandwidth.h"
 #include "guest/create.h"
 #include "guest/ha.h"
+#include "guest/target_storage.h"
+#include "pure/volid.h"
 #include "vm/volumes/rpc.h"
 
 static uint64_t choose_limit(const struct compute_vm_start *start, enum atl_transfer transfer,
@@ -89,8 +91,11 @@ static bool check_clone(struct compute_vm_start *start, const Atoll__Qemu__V1__C
 
     if (in->target != NULL && strcmp(in->target, compute->options.node) != 0)
         clone->target = in->target;
-    if (clone->target != NULL && atl_directory_node(compute->program->directory, clone->target) == NULL)
-        return refuse(start, "target", "no such cluster node");
+    if (clone->target != NULL && atl_directory_node(compute->program->directory, clone->target) == NULL) {
+        (void)atl_fail(&start->error, ATL_E_ABSENT, "target",
+                       ATL_CODED("no-such-node", "no such cluster node '%s'"), clone->target);
+        return false;
+    }
 
     if (full || in->has_full)
         pb_qemu_operation_set_full(clone, full);
@@ -105,8 +110,15 @@ static bool check_clone(struct compute_vm_start *start, const Atoll__Qemu__V1__C
     return may_clone(start, in, settings->config);
 }
 
-static void reserve_clone(struct compute_vm_start *start, const Atoll__Qemu__V1__CloneRequest *in)
+struct clone_request { /* in the request's arena */
+    struct compute_vm_start start;
+    const Atoll__Qemu__V1__CloneRequest *in;
+};
+
+static void reserve_clone(void *user)
 {
+    struct compute_vm_start *start = &((struct clone_request *)user)->start;
+    const Atoll__Qemu__V1__CloneRequest *in = ((struct clone_request *)user)->in;
     struct atl_arena *arena = atl_request_arena(start->request);
     Atoll__Qemu__V1__Operation *clone = start->spec->operation;
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
@@ -138,32 +150,45 @@ static void reserve_clone(struct compute_vm_start *start, const Atoll__Qemu__V1_
 static void rpc_clone(struct compute_vm_module *qemu, struct atl_request *request,
                       const Atoll__Qemu__V1__CloneRequest *in)
 {
-    struct compute_vm_start start = {.qemu = qemu, .request = request, .vmid = in->vmid};
+    struct clone_request *clone = atl_arena_new(atl_request_arena(request), struct clone_request);
+    struct compute_vm_start *start = &clone->start;
+    *clone = (struct clone_request){.start = {.qemu = qemu, .request = request, .vmid = in->vmid}, .in = in};
     /* The task waits for another clone that has locked the running source. */
-    bool may_start = compute_vm_prepare_operation(&start, "") ||
-                     (start.spec != NULL && compute_guest_lock_is(start.file.main->state->lock, "clone") &&
-                      compute_guest_has_active_task(start.qemu->compute, in->vmid));
-    if (may_start && check_clone(&start, in))
-        reserve_clone(&start, in);
+    bool may_start = compute_vm_prepare_operation(start, "") ||
+                     (start->spec != NULL && compute_guest_lock_is(start->file.main->state->lock, "clone") &&
+                      compute_guest_has_active_task(qemu->compute, in->vmid));
+    if (may_start && check_clone(start, in))
+        compute_check_target_storage(&(const struct compute_target_storage){
+            qemu->compute, request, in->storage, "images", reserve_clone, clone});
     else
-        atl_request_fail(request, &start.error, NULL);
+        atl_request_fail(request, &start->error, NULL);
 }
 
 /* --- template, move, unlink, hibernate --- */
 
-static void rpc_template(struct compute_vm_module *qemu, struct atl_request *request,
-                         const Atoll__Qemu__V1__TemplateRequest *in)
+static void answer_template(struct atl_request *request, const ProtobufCMessage *input, void *user)
 {
+    const Atoll__Qemu__V1__TemplateRequest *in = (const void *)input;
     struct compute_vm_start start = {
-        .qemu = qemu, .request = request, .type = "qmtemplate", .vmid = in->vmid};
+        .qemu = user, .request = request, .type = "qmtemplate", .vmid = in->vmid};
     if (compute_vm_prepare_operation(&start, "")) {
         const struct compute_snapshots snapshots = compute_file_snapshots(&start.file);
         start.spec->disk = in->disk;
         if (compute_snapshots_count(&snapshots) > 0)
             (void)atl_fail(&start.error, ATL_E_STATE, NULL,
                            "unable to create template, because VM contains snapshots");
+        /* The task waits for a shutdown that is under way, and checks again. */
+        else if (compute_vm_state(start.qemu, in->vmid) != COMPUTE_STOPPED &&
+                 !compute_guest_has_active_task(start.qemu->compute, in->vmid))
+            (void)atl_fail(&start.error, ATL_E_STATE, NULL, "you can't convert a running VM to a template");
     }
     compute_vm_start_operation(&start);
+}
+
+static void rpc_template(struct compute_vm_module *qemu, struct atl_request *request,
+                         const Atoll__Qemu__V1__TemplateRequest *in)
+{
+    compute_vm_refresh_state(qemu, request, &in->base, in->vmid, answer_template);
 }
 
 static bool check_move(struct compute_vm_start *start, const Atoll__Qemu__V1__MoveDiskRequest *in)
@@ -177,33 +202,50 @@ static bool check_move(struct compute_vm_start *start, const Atoll__Qemu__V1__Mo
             ? !require(start, atl_arena_format(arena, "/vms/%" PRIu32, in->target_vmid), "VM.Config.Disk")
             : !compute_vm_may_allocate(start, in->storage))
         return false;
-    if (compute_disk_find(start->file.main->config, in->disk, arena) == NULL) {
+    const struct compute_disk *disk = compute_disk_find(start->file.main->config, in->disk, arena);
+    if (disk == NULL) {
         (void)atl_fail(&start->error, ATL_E_ABSENT, "disk",
                        ATL_CODED("no-such-disk", "disk '%s' does not exist"), in->disk);
         return false;
     }
-    return !in->has_target_vmid || compute_guest_require_file(start->qemu->compute, &compute_vm_kind,
-                                                              in->target_vmid, &start->error) != NULL;
+    if (in->has_target_vmid && compute_guest_require_file(start->qemu->compute, &compute_vm_kind,
+                                                          in->target_vmid, &start->error) == NULL)
+        return false;
+    const bool loses_volume = in->has_target_vmid || (in->delete_ && !atl_volid_is_lun(disk->volid));
+    return compute_disk_check_move(&start->file, in->vmid, disk, loses_volume, &start->error) == ATL_OK &&
+           compute_disk_check_new_place(disk, in->storage, in->format, &start->error) == ATL_OK;
+}
+
+static void start_move(void *user)
+{
+    compute_vm_start_operation(user);
 }
 
 static void rpc_move_disk(struct compute_vm_module *qemu, struct atl_request *request,
                           const Atoll__Qemu__V1__MoveDiskRequest *in)
 {
-    struct compute_vm_start start = {.qemu = qemu, .request = request, .type = "qmmove", .vmid = in->vmid};
-    if (compute_vm_prepare_operation(&start, "") && check_move(&start, in)) {
-        Atoll__Qemu__V1__Operation *move = start.spec->operation;
-        start.spec->disk = in->disk;
-        start.spec->storage = in->storage;
-        start.spec->digest = in->digest;
-        move->format = in->format;
-        move->target_disk = in->target_disk;
-        move->target_digest = in->target_digest;
-        pb_qemu_operation_set_newid(move, in->target_vmid);
-        pb_qemu_operation_set_delete_source(move, in->delete_);
-        pb_qemu_operation_set_limit_kib_s(
-            move, choose_limit(&start, ATL_TRANSFER_MOVE, in->has_bwlimit ? in->bwlimit : -1));
+    struct atl_arena *arena = atl_request_arena(request);
+    struct compute_vm_start *start = atl_arena_new(arena, struct compute_vm_start);
+    *start = (struct compute_vm_start){.qemu = qemu, .request = request, .type = "qmmove", .vmid = in->vmid};
+    if (!compute_vm_prepare_operation(start, "") || !check_move(start, in)) {
+        atl_request_fail(request, &start->error, NULL);
+        return;
     }
-    compute_vm_start_operation(&start);
+    Atoll__Qemu__V1__Operation *move = start->spec->operation;
+    if (in->has_target_vmid)
+        start->id = compute_task_handover_id(in->vmid, in->disk, in->target_vmid, in->target_disk, arena);
+    start->spec->disk = in->disk;
+    start->spec->storage = in->storage;
+    start->spec->digest = in->digest;
+    move->format = in->format;
+    move->target_disk = in->target_disk;
+    move->target_digest = in->target_digest;
+    pb_qemu_operation_set_newid(move, in->target_vmid);
+    pb_qemu_operation_set_delete_source(move, in->delete_);
+    pb_qemu_operation_set_limit_kib_s(
+        move, choose_limit(start, ATL_TRANSFER_MOVE, in->has_bwlimit ? in->bwlimit : -1));
+    compute_check_target_storage(&(const struct compute_target_storage){qemu->compute, request, in->storage,
+                                                                        "images", start_move, start});
 }
 
 static enum atl_code rpc_unlink(struct compute_vm_module *qemu, struct atl_request *request,

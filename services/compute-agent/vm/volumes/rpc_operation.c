@@ -32,7 +32,8 @@ bool compute_vm_prepare_operation(struct compute_vm_start *start, const char *re
 
 void compute_vm_start_operation(struct compute_vm_start *start)
 {
-    const char *id = atl_arena_format(atl_request_arena(start->request), "%" PRIu32, start->vmid);
+    const char *id =
+        start->id ?: atl_arena_format(atl_request_arena(start->request), "%" PRIu32, start->vmid);
     if (start->error.code != ATL_OK)
         atl_request_fail(start->request, &start->error, NULL);
     else
@@ -250,7 +251,8 @@ void compute_vm_operation_ended(struct compute_vm_module *qemu, const struct atl
 static bool is_newest(const struct atl_task_info *infos, size_t index)
 {
     for (size_t i = 0; i < index; i++) {
-        if (strcmp(infos[i].parts.id, infos[index].parts.id) == 0 && compute_task_is_of(&infos[i], types) &&
+        if (compute_task_guest(&infos[i]) == compute_task_guest(&infos[index]) &&
+            compute_task_is_of(&infos[i], types) &&
             (infos[i].state != ATL_TASK_STOPPED || compute_task_succeeded(&infos[i]) ||
              is_interrupted(&infos[i])))
             return false;
@@ -265,7 +267,7 @@ static bool is_newest(const struct atl_task_info *infos, size_t index)
 static bool is_last_task(const struct atl_task_info *infos, size_t index)
 {
     for (size_t i = 0; i < index; i++)
-        if (strcmp(infos[i].parts.id, infos[index].parts.id) == 0)
+        if (compute_task_guest(&infos[i]) == compute_task_guest(&infos[index]))
             return false;
     return true;
 }

@@ -7,6 +7,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -158,6 +159,11 @@ static enum atl_code release_source(struct compute_vm_task *worker, struct atl_e
 
 /* --- the disks --- */
 
+static int compare_disks(const void *a, const void *b)
+{
+    return strcmp(((const struct compute_disk *)a)->name, ((const struct compute_disk *)b)->name);
+}
+
 static struct compute_clone_volume *list_volumes(struct compute_clone *clone)
 {
     struct clone_op *op = (struct clone_op *)clone;
@@ -165,6 +171,7 @@ static struct compute_clone_volume *list_volumes(struct compute_clone *clone)
     size_t count = 0;
     while (disks[count].name != NULL)
         count++;
+    qsort(disks, count, sizeof *disks, compare_disks); /* the new volumes get their numbers in this order */
 
     struct compute_clone_volume *volumes =
         atl_arena_array(&op->worker->arena, struct compute_clone_volume, count + 1);
@@ -225,22 +232,31 @@ static enum atl_code copy_disk(struct clone_op *op, const struct compute_disk *d
                                : compute_guest_copy_volume(&worker->guest, request, ret_volid, err);
 }
 
+static enum atl_code alloc_cloudinit(struct clone_op *op, const struct compute_disk *disk,
+                                     const Atoll__Storage__V1__CopyVolumeRequest *copy,
+                                     const char **ret_volid, struct atl_error *err)
+{
+    Atoll__Storage__V1__AllocRequest request = pb_storage_alloc_request();
+    const bool is_qcow2 = op->request->format != NULL ? strcmp(op->request->format, "qcow2") == 0
+                                                      : strstr(disk->volid, "-cloudinit.qcow2") != NULL;
+    request.storage = copy->storage;
+    request.vmid = copy->vmid;
+    pb_storage_alloc_request_set_purpose(&request, "cloudinit");
+    pb_storage_alloc_request_set_keep(&request, true);
+    pb_storage_alloc_request_set_format(&request, is_qcow2 ? "qcow2" : "raw");
+    pb_storage_alloc_request_set_format_is_wish(&request, true);
+    disk->drive->size = atl_arena_strdup(&op->worker->arena, "4M");
+    return compute_vm_alloc_volume(op->worker, &request, 0, ret_volid, err);
+}
+
 static enum atl_code add_disk(struct compute_clone *clone, const struct compute_clone_volume *volume,
                               Atoll__Storage__V1__CopyVolumeRequest *copy, struct atl_error *err)
 {
     struct clone_op *op = (struct clone_op *)clone;
     struct compute_disk *disk = volume->setting;
-    Atoll__Storage__V1__AllocRequest request = pb_storage_alloc_request();
     const char *volid = NULL;
-    request.storage = copy->storage;
-    request.vmid = copy->vmid;
-    pb_storage_alloc_request_set_purpose(&request, "cloudinit");
-    pb_storage_alloc_request_set_keep(&request, true);
-    if (strstr(disk->volid, "-cloudinit.qcow2") != NULL)
-        pb_storage_alloc_request_set_format(&request, "qcow2");
-    pb_storage_alloc_request_set_format_is_wish(&request, true);
     if (disk->role == COMPUTE_DISK_CLOUDINIT)
-        ATL_TRY(compute_vm_alloc_volume(op->worker, &request, 0, &volid, err));
+        ATL_TRY(alloc_cloudinit(op, disk, copy, &volid, err));
     else
         ATL_TRY(copy_disk(op, disk, copy, &volid, err));
     compute_disk_set_volume(disk, volid, &op->worker->arena);

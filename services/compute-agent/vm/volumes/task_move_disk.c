@@ -19,31 +19,6 @@ static bool is_in_use(struct compute_vm_task *worker, const struct compute_disk 
     return disk->role != COMPUTE_DISK_UNUSED && compute_vm_is_active(worker);
 }
 
-/*
- * Checks that the disk can move. With loses_volume, the guest will no longer have the old volume. A LUN has
- * no owner, so it can only be copied.
- */
-static enum atl_code check_disk(struct compute_vm_task *worker, const struct compute_disk *disk,
-                                bool loses_volume, struct atl_error *err)
-{
-    const char *name = worker->spec->disk;
-    if (!compute_disk_has_state(disk) && disk->role != COMPUTE_DISK_UNUSED)
-        return atl_fail(err, ATL_E_INVALID, "disk", "you can't move a cdrom: %s", name);
-    if (atl_volid_owner(disk->volid) != worker->spec->vmid &&
-        (loses_volume || !atl_volid_is_lun(disk->volid)))
-        return atl_fail(err, ATL_E_INVALID, "disk", "%s: '%s' does not belong to this guest", name,
-                        disk->volid);
-    if (compute_setting_given(worker->file.pending->config, name) ||
-        compute_list_has(worker->file.pending_delete, name))
-        return atl_fail(err, ATL_E_STATE, "disk", "%s has a pending change; apply or revert it first", name);
-
-    const char *snapshot = loses_volume ? compute_file_snapshot_of(&worker->file, disk->volid) : NULL;
-    if (snapshot != NULL)
-        return atl_fail(err, ATL_E_STATE, "disk", "%s: snapshot '%s' needs the volume '%s'", name, snapshot,
-                        disk->volid);
-    return ATL_OK;
-}
-
 static enum atl_code fail_absent(const struct compute_vm_task *worker, struct atl_error *err)
 {
     return atl_fail(err, ATL_E_ABSENT, "disk", ATL_CODED("no-such-disk", "disk '%s' does not exist"),
@@ -62,7 +37,7 @@ static enum atl_code check_move(struct compute_op *op, struct atl_error *err)
         return fail_absent(worker, err);
 
     const bool deletes = move->delete_source && !atl_volid_is_lun(disk->volid);
-    ATL_TRY(check_disk(worker, disk, deletes, err));
+    ATL_TRY(compute_disk_check_move(&worker->file, worker->spec->vmid, disk, deletes, err));
     ATL_TRY(compute_vm_volume_info(worker, disk->volid, &info, err));
     if (deletes)
         ATL_TRY(compute_guest_check_no_clones(&worker->guest, disk->volid, err));
@@ -70,7 +45,7 @@ static enum atl_code check_move(struct compute_op *op, struct atl_error *err)
     const char *prefix = atl_arena_format(&worker->arena, "%s:", worker->spec->storage);
     if (atl_text_begins(disk->volid, prefix) && info->parent == NULL &&
         (move->format == NULL || strcmp(move->format, info->format) == 0))
-        return atl_fail(err, ATL_E_INVALID, "storage", "you can't move to the same storage with same format");
+        return compute_disk_refuse_same_place(err);
     if (is_in_use(worker, disk) && disk->role == COMPUTE_DISK_FIRMWARE)
         return atl_fail(err, ATL_E_STATE, "disk", "%s cannot move while the guest runs", disk->name);
 
@@ -220,7 +195,7 @@ static enum atl_code check_handover(struct compute_op *op, struct atl_error *err
     if (worker->file.main->config->protection)
         return atl_fail_for(err, ATL_REASON_GUEST_IS_PROTECTED, "disk",
                             "can't remove %s - protection mode enabled", disk->name);
-    ATL_TRY(check_disk(worker, disk, true, err));
+    ATL_TRY(compute_disk_check_move(&worker->file, worker->spec->vmid, disk, true, err));
     return compute_guest_check_no_clones(&worker->guest, disk->volid, err);
 }
 
