@@ -120,7 +120,7 @@ class RealGuest(OneNode):
         config = self.node.api("get", self.node.guest(7100, "/config"))
         self.assertRegex(config["net0"], r"^virtio=BC:24:11:[0-9A-F:]{8},bridge=vmbr0$")
         self.assertIn("size=64M", config["scsi0"])
-        self.assertEqual(config["boot"], "order=scsi0;net0")
+        self.assertEqual(config["boot"], "order=scsi0;scsi2;net0")
         self.assertNotIn("lock", config)
         self.assertEqual(config["cipassword"], "**********")
         self.assertEqual(self.holding(b"a guest's password"), [secret])  # the node stores only the hash

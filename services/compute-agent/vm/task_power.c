@@ -275,11 +275,16 @@ static enum atl_code convert_firmware(struct compute_vm_task *worker, struct atl
     return ATL_OK;
 }
 
+static bool is_boot_drive(const Atoll__Qemu__V1__Drive *drive)
+{
+    return drive != NULL && !compute_drive_is_cloudinit(drive);
+}
+
 static void check_boot_order(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *config)
 {
     const char *names[COMPUTE_BOOT_MAX];
     size_t count = compute_boot_order(config, &worker->arena, names);
-    while (count > 0 && compute_drive_find(config, names[count - 1]) == NULL)
+    while (count > 0 && !is_boot_drive(compute_drive_find(config, names[count - 1])))
         count--;
     if (count == 0 && compute_main_disk(config, &worker->arena) != NULL)
         compute_guest_notice(&worker->guest,
