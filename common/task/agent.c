@@ -446,7 +446,7 @@ static enum atl_code build_upid(const struct atl_tasks *tasks, const struct atl_
     uint32_t numbers[2];
     *parts = (struct atl_upid){.start = (uint32_t)atl_clock_wall_seconds()};
     memcpy(numbers, start->request_id, sizeof numbers); /* random, and the same for the same request */
-    parts->pid = numbers[0];
+    parts->pid = numbers[0] & INT32_MAX;                /* clients read it as a signed number */
     parts->pstart = numbers[1];
     if (!atl_copy(parts->node, sizeof parts->node, tasks->node) ||
         !atl_copy(parts->type, sizeof parts->type, start->type) ||

@@ -61,7 +61,7 @@ static Atoll__Task__V1__Summary *build_summary(const struct atl_task_info *info,
     row->id = atl_arena_strdup(arena, info->parts.id);
     row->user = atl_arena_strdup(arena, info->parts.user);
     row->tokenid = split_token(row->user);
-    pb_task_summary_set_pid(row, info->parts.pid);
+    pb_task_summary_set_pid(row, info->parts.pid & INT32_MAX); /* tasks of older versions exceed it */
     pb_task_summary_set_pstart(row, (int64_t)info->parts.pstart);
     pb_task_summary_set_starttime(row, info->parts.start);
     if (info->state == ATL_TASK_STOPPED) {
@@ -122,7 +122,7 @@ static void reply_status(struct atl_request *request, struct atl_task_info *info
     reply.id = info->parts.id;
     reply.user = info->parts.user;
     reply.tokenid = split_token(reply.user);
-    pb_task_get_status_reply_set_pid(&reply, info->parts.pid);
+    pb_task_get_status_reply_set_pid(&reply, info->parts.pid & INT32_MAX);
     pb_task_get_status_reply_set_pstart(&reply, (int64_t)info->parts.pstart);
     pb_task_get_status_reply_set_starttime(&reply, info->parts.start);
     pb_task_get_status_reply_set_status(&reply, info->state == ATL_TASK_STOPPED ? "stopped" : "running");

@@ -272,7 +272,7 @@ static struct json_object *describe_task(const struct atl_task_info *task)
     struct json_object *row = json_object_new_object();
     backup_json_text(row, "upid", task->upid);
     backup_json_text(row, "node", task->parts.node);
-    backup_json_number(row, "pid", task->parts.pid);
+    backup_json_number(row, "pid", task->parts.pid & INT32_MAX);
     backup_json_number(row, "pstart", (int64_t)task->parts.pstart);
     backup_json_number(row, "starttime", task->parts.start);
     backup_json_text(row, "worker_type", task->parts.type);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "atoll/metrics/v1/metrics.msg.h"
+#include "pure/fnv.h"
 #include "pure/upid.h"
 
 enum { PRIORITY_ERROR = 3, PRIORITY_WARNING = 4, PRIORITY_INFO = 6 };
@@ -27,6 +28,7 @@ static Atoll__Metrics__V1__LogRow *new_entry(const struct config_task_row *task,
     pb_metrics_log_row_set_pri(row, priority);
     pb_metrics_log_row_set_tag(row, "task");
     pb_metrics_log_row_set_pid(row, task->row.pid);
+    pb_metrics_log_row_set_uid(row, atl_fnv32(ATL_FNV32_INIT, row->id, strlen(row->id)) & INT32_MAX);
     return row;
 }
 

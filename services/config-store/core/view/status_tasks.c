@@ -58,7 +58,7 @@ static struct config_task_row *read_upid(const char *upid)
     task->owner = atl_strdup(parts[7]);
     task->row.user = atl_strndup(parts[7], token != NULL ? (size_t)(token - parts[7] - 1) : strlen(parts[7]));
     task->row.tokenid = token != NULL ? atl_strdup(token) : NULL;
-    pb_cluster_tasks_row_set_pid(&task->row, pid);
+    pb_cluster_tasks_row_set_pid(&task->row, pid & INT32_MAX); /* tasks of older versions exceed it */
     pb_cluster_tasks_row_set_pstart(&task->row, pstart);
     pb_cluster_tasks_row_set_starttime(&task->row, start);
     return task;
@@ -100,6 +100,7 @@ void config_status_update_task(struct config_status *status, const Atoll__Store_
     }
     task->row.has_endtime = from->has_endtime;
     task->row.endtime = from->endtime;
+    pb_cluster_tasks_row_set_saved(&task->row, from->has_endtime ? "1" : "0");
     task->row.has_warned = task->row.warned = from->warned;
     free(task->row.status);
     task->row.status = from->status != NULL ? atl_strdup(from->status) : NULL;
