@@ -167,6 +167,19 @@ class Options(unittest.TestCase):
                 with self.subTest(f"{path}: {key}"):
                     self.check(url, path, key, case)
 
+    def test_answers_have_objects_lists_and_defaults(self) -> None:
+        self.addCleanup(self.write, "datacenter.cfg", "\n")
+        self.write("datacenter.cfg", "crs: ha=basic\nnotify: fencing=never\nregistered-tags: a;b\nu2f: appid=x,origin=y\n"
+                   "replication: secure,network=10.0.0.0/24\ntag-style: case-sensitive=1,color-map=a:ff0000;b:00ff00\n"
+                   "user-tag-access: user-allow=list,user-allow-list=c;d\nwebauthn: id=a.example\n")
+        shown = self.env.rest.get("/cluster/options")
+        self.assertEqual(shown, {
+            "crs": {"ha": "basic"}, "notify": {"fencing": "never"}, "registered-tags": ["a", "b"],
+            "u2f": {"appid": "x", "origin": "y"}, "replication": {"type": "secure", "network": "10.0.0.0/24"},
+            "tag-style": {"case-sensitive": 1, "color-map": "a:ff0000;b:00ff00"}, "webauthn": {"id": "a.example"},
+            "user-tag-access": {"user-allow": "list", "user-allow-list": ["c", "d"]}, "allowed-tags": ["a", "b", "c", "d"],
+            "description": "", "mac_prefix": "BC:24:11", "digest": shown["digest"]})
+
     def test_notes_and_ranges(self) -> None:
         rest, node = self.env.rest, f"nodes/{self.env.name}/config"
         self.addCleanup(self.write, "datacenter.cfg", "\n")

@@ -175,6 +175,14 @@ class Sections(BrowserCase):
         self.page.find("td", "192.0.2.0/24")
         self.page.find("body", "'console': has no effect")
 
+    def test_options_with_lists_appear_as_their_texts(self) -> None:
+        given = {"registered-tags": "a;b", "user-tag-access": "user-allow=list,user-allow-list=c;d"}
+        self.env.rest.put("/cluster/options", **given)
+        self.addCleanup(self.env.rest.put, "/cluster/options", delete=",".join(given))
+        self.page.go("/settings")
+        for text in ("a;b", "Allowed tags: c;d"):
+            self.page.find("td", text)
+
     def test_a_task_that_ends_with_ok_shows_its_warnings(self) -> None:
         rest, path = self.env.rest, self.env.path
         upid = rest.post(path("qemu"), vmid=652, memory=64, shares=500)

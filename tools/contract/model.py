@@ -248,7 +248,8 @@ class Contract:
                     raise ContractError(f"{method.full_name}: {key} is already used by {routes[key]}")
                 routes[key] = method.full_name
         for message in self.messages.values():
-            names = [(f.name, f.given("numbered")) for f in message.flat()]
+            # A field with raw_json may be the form that another field has in answers.
+            names = [(f.name, f.given("numbered"), f.given("raw_json")) for f in message.flat()]
             if message.settings is not None and message.settings not in self.messages:
                 raise ContractError(f"{message.full_name}: unknown message {message.settings}")
             for column in message.columns:

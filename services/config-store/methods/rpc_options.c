@@ -103,6 +103,7 @@ static void handle_get(struct config_service *config, struct atl_request *reques
         warn_about_tag_access(request, reply.options->user_tag_access);
         atl_digest(text, size, digest);
         reply.digest = atl_arena_strdup(arena, digest);
+        config_datacenter_complete(reply.options, arena);
     } else {
         config_datacenter_reduce(reply.options);
     }
@@ -110,6 +111,7 @@ static void handle_get(struct config_service *config, struct atl_request *reques
         reply.options->http_proxy = atl_url_mask_password(reply.options->http_proxy, arena);
     const struct atl_tag_policy policy = atl_tag_policy_read(text, size, arena);
     struct tags tags = tags_of(config, &subject, &policy, arena);
+    reply.objects = config_datacenter_objects(reply.options, arena);
     reply.allowed_tags = tags.items;
     reply.n_allowed_tags = tags.count;
     atl_request_reply(request, &reply.base);

@@ -132,13 +132,19 @@ static void every_user_sees_the_public_options(void **state)
     struct atl_buf out ATL_BUF_AT_EXIT = {0};
     Atoll__Cluster__V1__Datacenter *options = config_datacenter_read(text, strlen(text), &arena);
     (void)state;
-    atl_json_encode(&atl_msg_cluster_v1_Datacenter, &options->base, &out, NULL);
-    assert_string_equal(out.data, "{\"console\":\"html5\",\"ha\":\"shutdown_policy=freeze\","
-                                  "\"http_proxy\":\"http://proxy\",\"tag-style\":\"shape=full\"}");
+    Atoll__Cluster__V1__GetOptionsReply reply = ATOLL__CLUSTER__V1__GET_OPTIONS_REPLY__INIT;
+    reply.options = options;
+    reply.objects = config_datacenter_objects(options, &arena);
+    atl_json_encode(&atl_msg_cluster_v1_GetOptionsReply, &reply.base, &out, NULL);
+    assert_string_equal(out.data,
+                        "{\"ha\":{\"shutdown_policy\":\"freeze\"},\"tag-style\":{\"shape\":\"full\"},"
+                        "\"console\":\"html5\",\"http_proxy\":\"http://proxy\",\"allowed-tags\":[]}");
     config_datacenter_reduce(options);
+    reply.objects = config_datacenter_objects(options, &arena);
     atl_buf_reset(&out);
-    atl_json_encode(&atl_msg_cluster_v1_Datacenter, &options->base, &out, NULL);
-    assert_string_equal(out.data, "{\"console\":\"html5\",\"tag-style\":\"shape=full\"}");
+    atl_json_encode(&atl_msg_cluster_v1_GetOptionsReply, &reply.base, &out, NULL);
+    assert_string_equal(out.data,
+                        "{\"tag-style\":{\"shape\":\"full\"},\"console\":\"html5\",\"allowed-tags\":[]}");
 }
 
 int main(void)

@@ -75,6 +75,9 @@ static enum atl_code get_config(struct atl_oneshot *call, const Atoll__Node__V1_
     Atoll__Node__V1__GetConfigReply *reply = pb_node_get_config_reply_new(call->arena);
     reply->config = (void *)config.sections[0].message;
     reply->digest = node_digest(call, config.file.bytes);
+    const char *notes = reply->config->description ?: "";
+    if (notes[0] != '\0' && notes[strlen(notes) - 1] != '\n') /* as in Proxmox VE */
+        reply->config->description = atl_arena_format(call->arena, "%s\n", notes);
 
     const char *const *names = atl_message_field(call->rpc->input, "property")->values;
     for (size_t i = 0; in->property != NULL && names[i] != NULL; i++)

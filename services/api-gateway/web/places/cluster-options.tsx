@@ -28,15 +28,25 @@ const FIRST = [
     'bwlimit',
 ];
 
-/** The API may give a property string as an object, but it takes only the text. */
+/** Joins the parts of an object with commas, and a list of tags with semicolons. */
+function joinParts(value: unknown): string {
+    if (Array.isArray(value)) return value.join(';');
+    if (typeof value !== 'object' || !value) return toText(value);
+    return Object.entries(value)
+        .map(([key, part]) => `${key}=${joinParts(part)}`)
+        .join(',');
+}
+
+/** The API gives most property strings as objects, but it takes only the text. */
 async function readOptions(): Promise<Row> {
     const { fields } = schemaOf(METHOD);
     const asText = (name: string, value: unknown) =>
         fields[name]?.parts && typeof value === 'object' && value
             ? formatProperty(toValues(value), partsOf(fields[name]))
-            : toText(value);
+            : joinParts(value).trimEnd();
     const options = Object.entries(await request<Row>('GET /cluster/options'));
-    return Object.fromEntries(options.map(([name, value]) => [name, asText(name, value)]));
+    const texts = options.map(([name, value]) => [name, asText(name, value)]);
+    return Object.fromEntries(texts.filter(([, text]) => text !== ''));
 }
 
 /** Names the options that have no effect. */

@@ -6,6 +6,7 @@
 #include "atoll/cluster/v1/options.msg.h"
 #include "pure/cluster_options.h"
 #include "pure/digest.h"
+#include "pure/lines.h"
 #include "pure/tags.h"
 
 static const struct atl_message *const table = &atl_msg_cluster_v1_Datacenter;
@@ -29,6 +30,81 @@ void config_datacenter_reduce(Atoll__Cluster__V1__Datacenter *options)
     seen.user_tag_access = options->user_tag_access;
     seen.registered_tags = options->registered_tags;
     *options = seen;
+}
+
+void config_datacenter_complete(Atoll__Cluster__V1__Datacenter *options, struct atl_arena *arena)
+{
+    const char *notes = options->description ?: "";
+    const bool is_ended = notes[0] == '\0' || notes[strlen(notes) - 1] == '\n';
+    options->description = atl_arena_format(arena, "%s%s", notes, is_ended ? "" : "\n");
+    if (options->mac_prefix == NULL)
+        options->mac_prefix = atl_arena_strdup(arena, atl_message_field(table, "mac_prefix")->fallback);
+}
+
+/* These return JSON in the arena, or NULL for NULL. */
+
+static char *object_of(const struct atl_message *parts, const void *property, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf json = {0};
+    struct atl_message as_object = *parts;
+    as_object.style = ATL_STYLE_OBJECT;
+    if (property != NULL)
+        atl_json_encode(&as_object, property, &json, NULL);
+    return atl_arena_copy_text(arena, json.data);
+}
+
+static char *list_of(const char *tags, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf json = {0};
+    if (tags == NULL)
+        return NULL;
+    char *rest = atl_arena_strdup(arena, tags);
+    for (const char *tag; (tag = atl_text_item(&rest, ";,")) != NULL;) {
+        atl_buf_text(&json, json.length > 0 ? "," : "");
+        atl_json_string(&json, tag, strlen(tag));
+    }
+    return atl_arena_format(arena, "[%s]", json.data ?: "");
+}
+
+/* For the options that the contract has as texts. Their parts are texts too, except for the list of tags. */
+static char *object_of_text(const char *value, const char *default_key, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf json = {0};
+    if (value == NULL)
+        return NULL;
+    char *rest = atl_arena_strdup(arena, value);
+    for (char *part; (part = strsep(&rest, ",")) != NULL;) {
+        part = atl_text_trim(part);
+        if (part[0] == '\0')
+            continue;
+        const char *key = strchr(part, '=') != NULL ? strsep(&part, "=") : default_key;
+        atl_buf_text(&json, json.length > 0 ? "," : "");
+        atl_json_string(&json, key, strlen(key));
+        atl_buf_char(&json, ':');
+        if (strcmp(key, "user-allow-list") == 0)
+            atl_buf_text(&json, list_of(part, arena));
+        else
+            atl_json_string(&json, part, strlen(part));
+    }
+    return atl_arena_format(arena, "{%s}", json.data ?: "");
+}
+
+Atoll__Cluster__V1__OptionObjects *config_datacenter_objects(const Atoll__Cluster__V1__Datacenter *options,
+                                                             struct atl_arena *arena)
+{
+    Atoll__Cluster__V1__OptionObjects *objects = pb_cluster_option_objects_new(arena);
+    objects->crs = object_of(atl_message_field(table, "crs")->sub, options->crs, arena);
+    objects->ha = object_of(atl_message_field(table, "ha")->sub, options->ha, arena);
+    objects->migration = object_of(&atl_msg_cluster_v1_MigrationOptions, options->migration, arena);
+    objects->next_id = object_of(&atl_msg_cluster_v1_NextIdOptions, options->next_id, arena);
+    objects->notify = object_of(&atl_msg_cluster_v1_NotifyOptions, options->notify, arena);
+    objects->tag_style = object_of(&atl_msg_cluster_v1_TagStyle, options->tag_style, arena);
+    objects->webauthn = object_of(&atl_msg_cluster_v1_WebauthnOptions, options->webauthn, arena);
+    objects->replication = object_of_text(options->replication, "type", arena);
+    objects->u2f = object_of_text(options->u2f, "appid", arena);
+    objects->user_tag_access = object_of_text(options->user_tag_access, "user-allow", arena);
+    objects->registered_tags = list_of(options->registered_tags, arena);
+    return objects;
 }
 
 /* Deletes the options in `list`, which is separated by commas, semicolons or blanks. */

@@ -14,6 +14,13 @@ Atoll__Cluster__V1__Datacenter *config_datacenter_read(const char *text, size_t 
 /* Keeps only the options that every user may see: console, tags and the consent text. */
 void config_datacenter_reduce(Atoll__Cluster__V1__Datacenter *options);
 
+/* Adds the default prefix of MAC addresses, and gives the description the form that clients know. */
+void config_datacenter_complete(Atoll__Cluster__V1__Datacenter *options, struct atl_arena *arena);
+
+/* Returns the options that answers show as objects or lists. */
+Atoll__Cluster__V1__OptionObjects *config_datacenter_objects(const Atoll__Cluster__V1__Datacenter *options,
+                                                             struct atl_arena *arena);
+
 /*
  * Writes the changed file: sets the given options, removes those in `delete`, and keeps lines that this
  * version does not know.
