@@ -260,6 +260,7 @@ struct atl_tar_reader *atl_tar_reader_new(int fd, const struct atl_tar_options *
         archive_read_support_filter_gzip(reader->in);
         archive_read_support_filter_zstd(reader->in);
         archive_read_support_filter_lzop(reader->in);
+        archive_read_support_filter_bzip2(reader->in);
     }
     return reader;
 }

@@ -45,7 +45,7 @@ static bool take_time(const char **at, struct tm *ret_time)
 bool atl_archive_name_parse(const char *file, struct atl_archive_name *ret_name)
 {
     static const char *const formats[] = {"vma",     "vma.zst", "vma.gz",  "vma.lzo", "tar",
-                                          "tar.zst", "tar.gz",  "tar.lzo", "tgz"};
+                                          "tar.zst", "tar.gz",  "tar.lzo", "tgz",     "tar.bz2"};
     size_t length = strlen(file);
     *ret_name = (struct atl_archive_name){0};
     for (size_t i = 0; i < sizeof formats / sizeof *formats; i++) {

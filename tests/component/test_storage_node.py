@@ -128,6 +128,31 @@ class Storage(unittest.TestCase):
         self.refused(403, rest, "GET", "/cluster/check")
         self.env.rest.wait(rest.delete(f"{content}/backup/{backup(140)}"))
 
+    def test_a_linked_clone_is_listed_as_its_guest_names_it(self) -> None:
+        rest, content = self.env.rest, self.env.path("storage", "disks", "content")
+        self.create(170, scsi0="disks:0.004,format=qcow2")
+        rest.wait(rest.post(self.env.path("qemu", 170, "template")))
+        rest.wait(rest.post(self.env.path("qemu", 170, "clone"), newid=171))
+        row, = rest.get(content, vmid=171)
+        self.assertEqual((row["volid"], row["parent"]), (self.drive(171).split(",")[0], "../170/base-170-disk-0.qcow2"))
+        self.assertIn("guest 171 uses it", self.refused(500, rest, "DELETE", f"{content}/{row['volid']}"))
+        self.assertNotIn("vm-171", str(rest.get("/cluster/check")))
+        self.assertEqual(rest.post(content, vmid=171, filename="", size="1M"), "disks:171/vm-171-disk-1.raw")
+
+        rest.post("/access/roles", roleid="Allocator", privs="Datastore.Allocate")
+        allocator = self.user("allocator", {"/storage/disks": "Allocator"})
+        self.assertEqual(allocator.get(f"{content}/{row['volid']}")["format"], "qcow2")
+
+        self.put(f"nodes/{self.env.name}/qemu-server/171.conf", "memory: 64\n")
+        wait_for_api("the removal", 10, lambda: rest.wait(rest.delete(f"{content}/{row['volid']}")))
+        self.assertEqual([row["volid"] for row in rest.get(content, vmid=171)], ["disks:171/vm-171-disk-1.raw"])
+        for vmid in (171, 170):
+            rest.wait(rest.delete(self.env.path("qemu", vmid), **{"destroy-unreferenced-disks": 1}))
+
+    def test_the_formats_have_both_forms(self) -> None:
+        row, = self.env.rest.get(self.env.path("storage"), storage="disks", format=1)
+        self.assertEqual(row["format"], [dict.fromkeys(row["formats"]["supported"], 1), "raw"])
+
     def test_the_content_decides_the_format(self) -> None:
         convert = "qemu-img convert disk.raw $F -O "
         cases = {"import/qcow2.img": convert + "qcow2", "iso/cloud.img": convert + "qcow2 -c",

@@ -12,6 +12,7 @@
 #include "content/volume_tasks.h"
 #include "core/chain.h"
 #include "core/lun.h"
+#include "pure/json_write.h"
 #include "pure/text.h"
 #include "remains/remains.h"
 #include "storage.h"
@@ -100,6 +101,16 @@ static Atoll__Storage__V1__OnNodeRowFormats *formats_of(const struct storage_def
     return formats;
 }
 
+static char *older_formats_of(const Atoll__Storage__V1__OnNodeRowFormats *formats, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf json = {0};
+    atl_buf_text(&json, "[{");
+    for (size_t i = 0; i < formats->n_supported; i++)
+        atl_json_add(&json, "%s'%s':1", i > 0 ? "," : "", formats->supported[i]);
+    atl_json_add(&json, "},'%s']", formats->default_);
+    return atl_arena_strdup(arena, json.data);
+}
+
 static Atoll__Storage__V1__OnNodeRow *row_of(struct storage_job *job,
                                              const struct storage_definition *storage, bool formats)
 {
@@ -127,8 +138,10 @@ static Atoll__Storage__V1__OnNodeRow *row_of(struct storage_job *job,
         row->used_fraction = (double)usage.used_bytes / (double)usage.total_bytes;
     if (storage_type_has_luns(storage->type_name))
         pb_storage_on_node_row_set_select_existing(row, true);
-    if (formats)
+    if (formats) {
         row->formats = formats_of(storage, &job->arena);
+        row->format = older_formats_of(row->formats, &job->arena);
+    }
     return row;
 }
 
@@ -246,7 +259,10 @@ static bool add_row(const struct storage_volume *volume, const struct storage_in
     if (content->vmid != 0 && content->vmid != volume->vmid)
         return true;
     Atoll__Storage__V1__ContentRow *row = pb_storage_content_row_new(arena);
-    row->volid = atl_arena_strdup(arena, storage_volume_to_text(volume, arena));
+    const struct storage_volume named = storage_volume_with_base(volume, info->backing);
+    row->volid = atl_arena_strdup(arena, storage_volume_to_text(&named, arena));
+    if (named.parent[0] != '\0')
+        row->parent = atl_arena_strdup(arena, named.is_plain ? named.parent : info->backing);
     row->content = atl_arena_strdup(arena, storage_content_to_text(shown));
     row->format = atl_arena_strdup(arena, storage_volume_format(volume));
     /* Clients compare the size of a file to import with that of its download. */
@@ -400,6 +416,8 @@ static void rpc_allocate(struct storage_agent *agent, struct atl_request *reques
     const char *owner = atl_arena_format(&job->arena, "%u/", allocation->vmid);
     if (slash != NULL && atl_text_begins(allocation->filename, owner))
         options.name = allocation->filename + strlen(owner);
+    else if (allocation->filename[0] == '\0')
+        options.name = NULL;
     struct storage_plan *plan = atl_arena_new(&job->arena, struct storage_plan);
     job->extra = plan;
     job->code = storage_size_parse(allocation->size, &options.size_bytes, &job->err);
@@ -426,10 +444,10 @@ static void get_volume(struct storage_job *job)
     const char *path =
         info.path[0] != '\0' ? info.path : job->driver->locate(job->storage, &job->volume, &job->arena).path;
     reply->path = atl_arena_copy_text(&job->arena, path);
-    reply->format = atl_arena_strdup(&job->arena, storage_volume_format(&job->volume));
+    reply->format = atl_arena_strdup(&job->arena, storage_volume_image_format(&job->volume));
     pb_storage_get_volume_reply_set_size(reply, (int64_t)info.size_bytes);
     pb_storage_get_volume_reply_set_used(reply, (int64_t)info.used_bytes);
-    reply->has_protected_ = info.protected;
+    reply->has_protected_ = info.protected || job->volume.content == STORAGE_BACKUP;
     reply->protected_ = info.protected;
     if (info.notes[0] != '\0')
         reply->notes = atl_arena_strdup(&job->arena, info.notes);
@@ -568,10 +586,9 @@ static void start_removal(struct storage_job *job)
                                                    storage_health_peek(job->storage, &usage) &&
                                                    !usage.needs_lock && !usage.wipes);
     spec.volid = atl_arena_strdup(&job->arena, storage_volume_to_text(&job->volume, &job->arena));
-    const char *id =
-        atl_arena_format(&job->arena, "%s@%s",
-                         job->volume.vmid != 0 ? atl_arena_format(&job->arena, "%u", job->volume.vmid) : "",
-                         job->volume.storage);
+    const char *id = job->volume.vmid != 0
+                         ? atl_arena_format(&job->arena, "%u@%s", job->volume.vmid, job->volume.storage)
+                         : job->volume.storage;
     if (remove->has_delay) {
         remove_and_wait(job, &spec.base, id, remove->delay);
         return;

@@ -50,7 +50,7 @@ static const struct ending {
     {".tar", STORAGE_BACKUP, STORAGE_TAR},      {".vma.zst", STORAGE_BACKUP, STORAGE_VMA},
     {".vma.gz", STORAGE_BACKUP, STORAGE_VMA},   {".vma", STORAGE_BACKUP, STORAGE_VMA},
     {".vma.lzo", STORAGE_BACKUP, STORAGE_VMA},  {".tar.lzo", STORAGE_BACKUP, STORAGE_TAR},
-    {"", STORAGE_SNIPPETS, STORAGE_SNIPPET},
+    {".tar.bz2", STORAGE_BACKUP, STORAGE_TBZ2}, {"", STORAGE_SNIPPETS, STORAGE_SNIPPET},
 };
 
 const char *storage_content_to_text(enum storage_content content)
@@ -418,6 +418,25 @@ enum atl_code storage_volume_link(const struct storage_volume *base, const struc
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *volid = atl_arena_format(&arena, "%s:%s/%s", clone->storage, base->name, clone->name);
     return storage_volume_parse(volid, NULL, ret_volume, err);
+}
+
+struct storage_volume storage_volume_with_base(const struct storage_volume *volume, const char *backing)
+{
+    const char *name = atl_text_after(backing, "../");
+    struct storage_volume base;
+    struct storage_volume linked;
+    if (name == NULL || storage_volume_parse_name(name, NULL, &base, NULL) != ATL_OK || !base.base ||
+        storage_volume_link(&base, volume, &linked, NULL) != ATL_OK)
+        return *volume;
+    return linked;
+}
+
+const char *storage_volume_image_format(const struct storage_volume *volume)
+{
+    const bool is_plain_file = volume->content == STORAGE_ISO || volume->content == STORAGE_VZTMPL ||
+                               volume->content == STORAGE_SNIPPETS ||
+                               (volume->content == STORAGE_BACKUP && !storage_volume_is_store_backup(volume));
+    return is_plain_file ? "raw" : storage_volume_format(volume);
 }
 
 enum atl_code storage_upload_name(enum storage_content content, const char *filename,

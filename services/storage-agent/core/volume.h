@@ -126,6 +126,11 @@ bool storage_volume_is_store_backup(const struct storage_volume *volume);
  */
 const char *storage_backup_kind(const struct storage_volume *volume);
 const char *storage_volume_format(const struct storage_volume *volume);
+/* Returns the format that the details of a volume show. A file that is no disk image counts as "raw". */
+const char *storage_volume_image_format(const struct storage_volume *volume);
+
+/* Returns the volume as a linked clone if its backing file is a base volume, and otherwise unchanged. */
+struct storage_volume storage_volume_with_base(const struct storage_volume *volume, const char *backing);
 
 /* Names the base volume that a disk becomes. Errors: ATL_E_INVALID a linked clone, or an unusual name. */
 ATL_MUST_CHECK enum atl_code storage_volume_as_base(const struct storage_volume *volume,

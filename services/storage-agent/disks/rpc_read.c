@@ -45,9 +45,12 @@ static ProtobufCMessage *list_disks(struct storage_job *job, const Atoll__Disk__
 {
     Atoll__Disk__V1__DiskList *list = pb_disk_disk_list_new(&job->arena);
     list->entry = report->disks;
-    for (size_t i = 0; i < report->n_disks; i++)
+    for (size_t i = 0; i < report->n_disks; i++) {
+        if (!report->disks[i]->has_wearout)
+            pb_disk_disk_set_unknown_wearout(report->disks[i], "\"N/A\"");
         if (is_wanted((const void *)job->input, report->disks[i]))
             list->entry[list->n_entry++] = report->disks[i];
+    }
     return &list->base;
 }
 

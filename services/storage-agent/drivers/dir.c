@@ -190,6 +190,7 @@ static enum atl_code inspect_file(int folder, const struct storage_volume *volum
             info.size_bytes = 0; /* list an invalid image with size 0 */
         else
             info.size_bytes = image.size_bytes;
+        (void)atl_copy(info.backing, sizeof info.backing, image.backing);
     }
     if (volume->content == STORAGE_BACKUP) {
         dir_read_marks(folder, volume, &info);

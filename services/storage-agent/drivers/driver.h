@@ -30,6 +30,7 @@ struct storage_info {
     char verified[16];  /* "ok" or "failed" */
     char verify_upid[256];
     char path[512];        /* of a device, or of the highest layer; empty: see locate() */
+    char backing[256];     /* the file on which an image in a folder depends, or empty */
     bool holds_subvolumes; /* see VolumeInfo */
     bool is_chain; /* an image in a folder that has or would get layers, although locate() says "internal" */
 };

@@ -31,7 +31,7 @@ function Use({ row }: { row: Row }) {
     );
 }
 
-const lifeOf = (row: Row) => (row.wearout === undefined ? '' : formatPercent(Number(row.wearout) / 100));
+const lifeOf = (row: Row) => (typeof row.wearout === 'number' ? formatPercent(row.wearout / 100) : '');
 
 function Smart({ node, disk }: { node: string; disk: Row }) {
     const columns = (['name', 'value', 'worst', 'threshold', 'raw'] as const).map((name): Column<Row> => ({

@@ -15,6 +15,7 @@ static const struct compressor {
     {"zstd", "tar.zst", "\x28\xb5\x2f\xfd"},
     {"gzip", "tar.gz", "\x1f\x8b"},
     {"lzop", "tar.lzo", "\x89LZO"},
+    {"bzip2", "tar.bz2", "BZh"},
 };
 
 static enum atl_code become_filter(const char *program, const char *option, int in, int out,
