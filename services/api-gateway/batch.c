@@ -21,8 +21,9 @@ static void on_result(struct gateway_call *call, const struct atl_reply *reply)
     struct gateway_batch *batch = call->batch;
     const struct gateway_command *command = &batch->commands.items[batch->reply.n_entry];
     Atoll__Node__V1__ExecuteResult *result = pb_node_execute_result_new(arena);
-    pb_node_execute_result_set_status(
-        result, reply->code == ATL_OK ? 200 : gateway_status_of(reply->code, GATEWAY_FROM_SERVICE));
+    const int exception = gateway_status_exception(command->match.rpc->name, &reply->error, reply->errors);
+    pb_node_execute_result_set_status(result,
+                                      exception ?: gateway_status_of(reply->code, GATEWAY_FROM_SERVICE));
     if (reply->code == ATL_OK) {
         ATL_BUF_AT_EXIT struct atl_buf json = {0};
         atl_json_encode(command->match.rpc->output, reply->output, &json, NULL);

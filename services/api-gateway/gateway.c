@@ -169,9 +169,14 @@ void gateway_fail_reply(struct gateway_call *call, const struct atl_reply *reply
     call->error_codes = atl_arena_format(&call->request->arena, "%s%s%s", atl_code_to_text(reply->code),
                                          reason != NULL ? " " : "", reason ?: "");
     bool has_errors = reply->errors != NULL && reply->errors->count > 0;
+    const int exception = call->match.rpc != NULL
+                              ? gateway_status_exception(call->match.rpc->name, &reply->error, reply->errors)
+                              : 0;
+    const char *sentence =
+        exception != 0 ? reply->error.text : gateway_status_sentence(&reply->error, has_errors);
     gateway_fail(call,
-                 &(struct gateway_failure){.status = gateway_status_of(reply->code, origin),
-                                           .sentence = gateway_status_sentence(&reply->error, has_errors),
+                 &(struct gateway_failure){.status = exception ?: gateway_status_of(reply->code, origin),
+                                           .sentence = sentence,
                                            .field = reply->error.field,
                                            .text = reply->error.text,
                                            .coding = reply->error.coding,

@@ -123,7 +123,7 @@ class BackupStorages(unittest.TestCase):
         self.assertEqual([(row["format"], row["ctime"]) for row in rest.get(content)],
                          [("pbs-vm", NOON - 2 * DAY), ("pbs-vm", NOON)])
         self.refused(400, "has no volume like", rest.get, f"{content}/100/vm-100-disk-0.raw")
-        self.refused(400, "images", rest.post, content, vmid=100, filename="vm-100-disk-0.raw", size="1M")
+        self.refused(500, "images", rest.post, content, vmid=100, filename="vm-100-disk-0.raw", size="1M")
         rest.put("/storage/server", namespace="other")
         self.assertEqual([row["volid"] for row in rest.get(content)], ["server:backup/ct/100/2026-01-31T12:00:00Z"])
 

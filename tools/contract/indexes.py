@@ -5,9 +5,9 @@ from errors import ContractError
 
 
 def subpaths_of(index: Any, methods: list[Any]) -> list[str]:
-    prefix = index.path + "/"
+    prefix = index.path.rstrip("/") + "/"
     below = [method.path.removeprefix(prefix).split("/")[0] for method in methods if (method.path or "").startswith(prefix)]
-    routed = [name for name in dict.fromkeys(below) if not name.startswith("{")]
+    routed = [name for name in dict.fromkeys(below) if name and not name.startswith("{")]
     if not routed:
         raise ContractError(f"{index.full_name}: the index has no subpaths")
 

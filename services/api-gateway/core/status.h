@@ -15,6 +15,13 @@ enum gateway_origin {
 int gateway_status_of(enum atl_code code, enum gateway_origin origin);
 
 /*
+ * The status of a method's error, where Proxmox VE has another one than its code gives, or else 0. `method`
+ * is the name on the bus. errors may be NULL.
+ */
+int gateway_status_exception(const char *method, const struct atl_error *error,
+                             const struct atl_errors *errors);
+
+/*
  * The text for the reason phrase and `message`. This is the error's own text, unless clients expect a fixed
  * one ("Parameter verification failed.").
  */

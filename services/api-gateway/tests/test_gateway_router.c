@@ -139,6 +139,20 @@ static void every_code_has_its_status(void **state)
     assert_string_equal(gateway_status_sentence(&error, false), "CT 100 already exists on node 'pve'");
 }
 
+static void some_methods_have_another_status(void **state)
+{
+    (void)state;
+    static const char acl[] = "atoll.access.v1.Access.UpdateAcl";
+    struct atl_error error = {0};
+    (void)atl_fail(&error, ATL_E_ABSENT, "id", "No such job");
+    assert_int_equal(gateway_status_exception("atoll.backup.v1.BackupJobs.GetBackupJob", &error, NULL), 400);
+    assert_int_equal(gateway_status_exception("atoll.backup.v1.BackupJobs.DeleteBackupJob", &error, NULL), 0);
+    (void)atl_fail(&error, ATL_E_INVALID, "users", ATL_CODED("no-such-user", "no such user '%s'"), "a@pve");
+    assert_int_equal(gateway_status_exception(acl, &error, NULL), 500);
+    (void)atl_fail(&error, ATL_E_INVALID, "users", "no such user 'a@pve'");
+    assert_int_equal(gateway_status_exception(acl, &error, NULL), 0);
+}
+
 static void query_beats_body_and_the_path_beats_both(void **state)
 {
     (void)state;
@@ -172,6 +186,7 @@ int main(void)
         cmocka_unit_test(paths_find_their_methods),
         cmocka_unit_test(prefixes_name_the_form),
         cmocka_unit_test(every_code_has_its_status),
+        cmocka_unit_test(some_methods_have_another_status),
         cmocka_unit_test(query_beats_body_and_the_path_beats_both),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

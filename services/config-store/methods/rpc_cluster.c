@@ -96,6 +96,8 @@ static void add_nodes(struct list_op *list_op)
             plain->node = row->node;
             plain->status = row->status;
             plain->level = row->level;
+            plain->has_cgroup_mode = row->has_cgroup_mode;
+            plain->cgroup_mode = row->cgroup_mode;
             row = plain;
         }
         add_row(list_op, row);

@@ -245,7 +245,7 @@ static const char *const table[][2] = {
     {"* /nodes/{node}/tasks*", USERS},
     {"GET /nodes/{node}?(/apt|/certificates*)", USERS},
     {"GET /cluster/@(certificate-authority|acme?(/account|/directories|/challenge-schema))", USERS},
-    {"GET /cluster", USERS},
+    {"GET /?(cluster)", USERS},
     {"GET /cluster/acme/*", ""},
     {"GET /cluster/notifications?(/endpoints)", USERS},
     {"GET /nodes/{node}/notifications", "PVE@(Admin|Auditor)"},

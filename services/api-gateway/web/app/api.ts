@@ -32,7 +32,9 @@ export class ApiError extends Error {
 
     constructor(status: number, message: string, fields: Record<string, string> = {}, codes = '') {
         const reasons = Object.entries(fields);
-        const blamesInput = status === 400 && reasons.length > 0 && language.peek() !== 'en';
+        const hasOwnMessage = /NOT_FOUND|ALREADY_EXISTS/.test(codes);
+        const blamesInput =
+            status === 400 && !hasOwnMessage && reasons.length > 0 && language.peek() !== 'en';
         super(blamesInput ? t('invalidParameters') : say(message));
         this.status = status;
         this.fields = Object.fromEntries(reasons.map(([name, reason]) => [name, say(reason)]));

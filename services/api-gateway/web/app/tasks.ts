@@ -4,7 +4,7 @@ import { LOCAL, splitAddress } from '../core/site';
 import { findingsOf, mergeTasks, outcomeOf, parseUpid, placeOfTask, type Task } from '../core/task';
 import { notify, notifyError, type NoticeOptions } from '../ui/notices';
 import { t } from '../texts/common';
-import { ApiError, request, TaskError } from './api';
+import { ApiError, failedFor, request, TaskError } from './api';
 import { refresh } from './live';
 import { currentSite } from './site';
 import { otherTasks } from './sites';
@@ -64,6 +64,7 @@ export async function waitForExit(task: Task, site?: string): Promise<TaskEnd> {
             failures = 0;
         } catch (error) {
             const status = error instanceof ApiError ? error.status : -1;
+            if (status === 400 && failedFor(error, 'NOT_FOUND')) throw error;
             // Older nodes do not know the parameter.
             if (wait && (status === 400 || status === 501)) mayWait = false;
             else if ((status !== 0 && status < 500) || ++failures > MAX_FAILED_POLLS) throw error;
