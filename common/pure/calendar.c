@@ -77,6 +77,10 @@ static bool read_item(const char **at, const struct unit *unit, uint64_t *set)
         step = read_number(at);
         last = unit->max;
     }
+    if (unit == &weekday_unit && first == unit->max && last >= unit->min && last < first) {
+        add_range(set, unit, first, first, 1); /* a week may also begin on Sunday */
+        first = unit->min;
+    }
     if (first < unit->min || last < first || last > unit->max || step < 1 || step > unit->max)
         return false;
     add_range(set, unit, first, last, step);

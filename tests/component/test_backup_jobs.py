@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import support_path  # noqa: F401
+from support.backup_log import read_backups
 from support.deploy import guests
 from support.node import NodeEnv
 from support.paths import binary
@@ -115,15 +116,17 @@ class BackupJobs(unittest.TestCase):
         times = self.rest.get("/cluster/jobs/schedule-analyze", schedule=job["schedule"])
         self.assertEqual([row["timestamp"] for row in times], [job["next-run"]])
         vm, missing = self.rest.get("/cluster/backup/night/included_volumes")["children"]
-        self.assertEqual({row["id"]: row["included"] for row in vm["children"]},
-                         {"100:scsi0": True, "100:scsi1": False, "100:ide2": False})
+        self.assertEqual({row["id"]: (str(row["included"]), row["leaf"], row["reason"]) for row in vm["children"]},
+                         {"100:scsi0": ("1", 1, "backup=yes"), "100:scsi1": ("0", 1, "backup=no"),
+                          "100:ide2": ("0", 1, "CD-ROM or cloud-init drive")})
+        self.assertEqual((vm["leaf"], missing["leaf"]), (0, 1))
         self.assertEqual((vm["name"], missing["type"]), ("vm100", "unknown"))
         uncovered = "/cluster/backup-info/not-backed-up"
         self.assertIn({"vmid": 101, "name": "vm101", "type": "qemu"}, self.rest.get(uncovered))
         self.assertNotIn(100, [row["vmid"] for row in self.rest.get(uncovered)])
         self.rest.put("/cluster/backup/night", all=1, enabled=0, starttime="3:15", dow="sun,mon", delete="comment")
         job = self.rest.get("/cluster/backup/night")
-        self.assertEqual((job["schedule"], {"vmid", "comment", "next-run"} & set(job)), ("mon,sun 3:15", set()))
+        self.assertEqual((job["schedule"], {"vmid", "comment", "next-run"} & set(job)), ("mon,sun 3:15", {"next-run"}))
         self.assertIn(100, [row["vmid"] for row in self.rest.get(uncovered)])
         self.assertIn("\trealm corp\n", self.env.atoll("store", "show", "jobs.cfg").stdout)
         self.assertIn("mon,sun 3:15", self.env.atoll("backup", "jobs", "--output", "table").stdout)
@@ -144,6 +147,8 @@ class BackupJobs(unittest.TestCase):
         self.refused(400, "only with the command", self.start, vmid=100, dumpdir="/srv", stdout=1)
         self.refused(500, "guest 999 does not exist", self.start, vmid="100,999", storage="backups")
         self.refused(500, "No such job", self.rest.put, "/cluster/backup/absent", enabled=0)
+        for path in ("absent", "absent/included_volumes"):
+            self.refused(400, "No such job", self.rest.get, f"/cluster/backup/{path}")
 
     def test_options_need_their_privileges(self) -> None:
         self.rest.post("/access/users", userid="bob@pve", password="a good one")
@@ -177,6 +182,40 @@ class BackupJobs(unittest.TestCase):
         self.assertEqual([defaults[key] for key in ("storage", "mode", "prune-backups", "ionice", "lockwait")],
                          ["backups", "stop", "keep-last=3", 7, 180])
         self.assertIn("/etc/vzdump.conf:5: 'ionice'", self.env.atoll("backup", "defaults").stderr)
+
+    def test_the_defaults_are_complete(self) -> None:
+        defaults = self.rest.get(self.env.path("vzdump", "defaults"), storage="backups")
+        self.assertEqual([defaults[name] for name in ("dumpdir", "fleecing", "performance")],
+                         [str(self.dump), {"enabled": 0}, {"max-workers": 16, "pbs-entries-max": 1048576}])
+
+    def test_monitors_can_read_the_logs(self) -> None:
+        stores = self.env.path("backup-stores")
+        self.rest.wait(self.rest.post(stores, store="logs", path=str(Path(self.env.node.state_dir, "logs-store"))))
+        self.rest.wait(self.rest.post(f"{stores}/logs/connect", storage="server"))
+        self.addCleanup(self.rest.delete, "/storage/server")
+        (self.folder / "fail-backup-start-101").touch()
+        for storage, vm, container in (("backups", {"archive", "size", "transferred"}, {"archive", "size", "written"}),
+                                       ("server", {"transferred"}, {"transferred"})):
+            upid = self.start(vmid=f"100,101,{CONTAINER}", storage=storage, script=self.hook)
+            self.assertRaises(TaskError, self.rest.wait, upid)
+            self.assertIn(f"INFO: starting new backup job: vzdump 100 101 {CONTAINER} --mode", self.log(upid))
+            self.assertEqual(read_backups(self.log(upid)),
+                             {100: {"started", "finished", "ended", *vm}, 101: {"started", "error", "failed"},
+                              CONTAINER: {"started", "finished", "ended", *container}}, self.log(upid))
+        upid = self.start(vmid=101, storage="backups", script=self.hook, quiet=1)
+        self.assertRaises(TaskError, self.rest.wait, upid)
+        self.assertEqual(read_backups(self.log(upid)), {101: {"error", "failed"}})
+
+    def test_an_archive_with_bzip2_is_listed_and_restored(self) -> None:
+        self.rest.wait(self.start(vmid=CONTAINER, storage="backups"))
+        self.shell(f"bzip2 -1 {self.dump}/*.tar")
+        row, = self.rest.get(self.env.path("storage", "backups", "content"))
+        self.assertEqual((row["format"], row["vmid"]), ("tar.bz2", CONTAINER))
+        details = self.rest.get(self.env.path("storage", "backups", "content", row["volid"]))
+        self.assertEqual((details["format"], details["protected"]), ("raw", 0))
+        self.assertIn("rootfs:", self.rest.get(self.env.path("vzdump", "extractconfig"), volume=row["volid"]))
+        self.rest.wait(self.rest.post(self.env.path("lxc"), vmid=150, ostemplate=row["volid"], restore=1, storage="local"))
+        self.rest.wait(self.rest.delete(self.env.path("lxc", 150)))
 
     def test_lock_and_stop(self) -> None:
         (self.folder / "hold-backup-start-100").touch()

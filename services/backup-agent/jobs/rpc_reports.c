@@ -45,7 +45,7 @@ static void *describe_job(struct atl_request *request, const struct atl_section 
 {
     struct atl_arena *arena = atl_request_arena(request);
     const Atoll__Backup__V1__JobEntry *job = (const void *)section->message;
-    int64_t next = backup_job_next_run(job, atl_clock_wall_seconds(), atl_zone_offset);
+    int64_t next = backup_job_next_event(job, atl_clock_wall_seconds(), atl_zone_offset);
     struct atl_error error = {0};
     if (backup_job_check(section, &error) != ATL_OK)
         atl_request_warn(request, "job '%s' cannot run: %s", job->id, error.text);

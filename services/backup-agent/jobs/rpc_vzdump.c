@@ -7,6 +7,8 @@
 #include "core/jobs/settings.h"
 #include "core/jobs/turns.h"
 #include "jobs/jobs.h"
+#include "pure/lines.h"
+#include "pure/text.h"
 
 struct vzdump_op {
     struct atl_task_reader *reader;
@@ -188,6 +190,34 @@ static void add_storage_retention(const struct backup_agent *agent,
         settings->prune_backups = (void *)retention;
 }
 
+/* Returns the folder of a storage's archives, or NULL if it has none. */
+static char *folder_of_storage(const struct backup_agent *agent, const char *storage, struct atl_arena *arena)
+{
+    const char *path = backup_jobs_storage_option(agent, storage, "path", arena) ?: "";
+    char *rest =
+        atl_arena_strdup(arena, backup_jobs_storage_option(agent, storage, "content-dirs", arena) ?: "");
+    const char *folder = "dump";
+    for (const char *item; (item = atl_text_item(&rest, ",;")) != NULL;)
+        folder = atl_text_after(item, "backup=") ?: folder;
+    return path[0] != '\0' ? atl_arena_format(arena, "%s/%s", path, folder) : NULL;
+}
+
+/* Returns a property string as an object in which each part with a default has a value. */
+static void *complete_object(const char *name, const void *property, const struct atl_message *object,
+                             struct atl_arena *arena)
+{
+    const struct atl_message *parts = atl_message_field(&atl_msg_backup_v1_VzdumpSettings, name)->sub;
+    struct atl_param *defaults = atl_arena_array(arena, struct atl_param, object->count);
+    ProtobufCMessage *result = NULL;
+    for (uint32_t i = 0; i < object->count; i++)
+        defaults[i] = (struct atl_param){object->fields[i].name, object->fields[i].fallback};
+    const enum atl_code code = atl_params_decode(object, defaults, object->count, arena, &result, NULL);
+    atl_assert(code == ATL_OK);
+    if (property != NULL)
+        atl_message_merge(object, result, backup_message_convert(parts, property, object, arena), arena);
+    return result;
+}
+
 static enum atl_code handle_defaults(struct backup_jobs *jobs, struct atl_request *request,
                                      const Atoll__Backup__V1__VzdumpDefaultsRequest *in,
                                      struct atl_error *err)
@@ -208,13 +238,22 @@ static enum atl_code handle_defaults(struct backup_jobs *jobs, struct atl_reques
     ATL_TRY(backup_jobs_check_names(agent, given->options, err));
     if (settings->prune_backups == NULL && options->storage != NULL)
         add_storage_retention(agent, settings, arena);
+    if (options->storage != NULL)
+        options->dumpdir = folder_of_storage(agent, options->storage, arena);
     if (backup_jobs_permit(agent, request, "/nodes/", agent->node, "Sys.Audit", NULL) != ATL_OK) {
         options->dumpdir = options->tmpdir = options->script = options->mailto = NULL;
     } else {
         for (size_t i = 0; i < spec->n_warning; i++)
             atl_request_warn(request, "%s", spec->warning[i]);
     }
-    return atl_request_reply(request, &settings->base);
+    Atoll__Backup__V1__VzdumpDefaults reply = pb_backup_vzdump_defaults();
+    reply.options = options;
+    reply.fleecing =
+        complete_object("fleecing", settings->fleecing, &atl_msg_backup_v1_FleecingObject, arena);
+    reply.performance =
+        complete_object("performance", settings->performance, &atl_msg_backup_v1_PerformanceObject, arena);
+    reply.prune_backups = settings->prune_backups;
+    return atl_request_reply(request, &reply.base);
 }
 
 ATL_HANDLERS(backup_v1_Vzdump, struct backup_jobs, .CreateBackup_try = handle_create,

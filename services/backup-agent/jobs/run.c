@@ -47,12 +47,22 @@ void backup_run_done(struct backup_run *run)
     atl_arena_done(&run->arena);
 }
 
+struct stamp {
+    char text[32];
+};
+
+static struct stamp stamp_of(time_t when)
+{
+    struct stamp stamp = {""};
+    struct tm local;
+    if (localtime_r(&when, &local) != NULL)
+        (void)strftime(stamp.text, sizeof stamp.text, "%F %T", &local);
+    return stamp;
+}
+
 void backup_run_log(struct backup_run *run, const char *level, const char *format, ...)
 {
     char text[ATL_TASK_LINE_MAX];
-    char stamp[32] = "";
-    struct tm local;
-    time_t now = time(NULL);
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof text, format, arguments);
@@ -61,10 +71,21 @@ void backup_run_log(struct backup_run *run, const char *level, const char *forma
         atl_task_warn(run->task, "%s", text);
     else if (strcmp(level, "ERROR") == 0 || !run->options->quiet)
         atl_task_log(run->task, "%s: %s", level, text);
-    if (localtime_r(&now, &local) != NULL)
-        (void)strftime(stamp, sizeof stamp, "%F %T", &local);
     if (run->log.length < LOG_MAX)
-        atl_buf_printf(&run->log, "%s %s: %s\n", stamp, level, text);
+        atl_buf_printf(&run->log, "%s %s: %s\n", stamp_of(time(NULL)).text, level, text);
+}
+
+void backup_run_log_time(struct backup_run *run, const char *event, int64_t when)
+{
+    backup_run_log(run, "INFO", "%s at %s", event, stamp_of((time_t)when).text);
+}
+
+void backup_run_log_failure(struct backup_run *run, uint32_t vmid, const struct atl_error *error)
+{
+    backup_run_log(run, "ERROR", "%s of VM %" PRIu32 " failed - %s", run->title, vmid, error->text);
+    backup_run_log_time(run, "Failed", atl_clock_wall_seconds());
+    if (run->options->quiet) /* monitors need the time after each failure */
+        atl_task_log(run->task, "INFO: Failed at %s", stamp_of(time(NULL)).text);
 }
 
 static enum atl_code pause_run(struct backup_run *run, struct atl_error *err)
@@ -313,7 +334,7 @@ static void take_turn(struct backup_run *run, uint32_t vmid, backup_turn_fn *tur
     const char *name = run->guest.node != NULL ? backup_guest_name(&run->guest, &run->turn_arena) : NULL;
     run->name = name ?: atl_arena_format(&run->turn_arena, "%" PRIu32, vmid);
     if (code != ATL_OK) {
-        backup_run_log(run, "ERROR", "%s of VM %" PRIu32 " failed - %s", run->title, vmid, error.text);
+        backup_run_log_failure(run, vmid, &error);
     } else if (run->guest.node == NULL) {
         backup_run_log(run, "WARN", "guest %" PRIu32 " is skipped: it does not exist", vmid);
         atl_task_mark_undone(run->task);

@@ -33,6 +33,9 @@ void backup_run_done(struct backup_run *run);
 
 /* Writes a line to the logs of the task and of the guest. level: "INFO", "WARN" or "ERROR". */
 ATL_PRINTF(3, 4) void backup_run_log(struct backup_run *run, const char *level, const char *format, ...);
+/* Monitors parse these lines. event: "Backup started"; when: seconds since 1970. */
+void backup_run_log_time(struct backup_run *run, const char *event, int64_t when);
+void backup_run_log_failure(struct backup_run *run, uint32_t vmid, const struct atl_error *error);
 
 /* Joins the queue, and waits up to `lockwait` for the first turn. Errors: DEADLINE; CANCELLED; IO. */
 ATL_MUST_CHECK enum atl_code backup_run_lock(struct backup_run *run, struct atl_error *err);

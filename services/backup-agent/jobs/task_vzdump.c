@@ -231,15 +231,17 @@ static enum atl_code back_up_guest(struct backup_run *run, struct atl_buf *resul
     struct dump dump = {.run = run, .request = build_request(run, vmid)};
     struct atl_error cause = {0};
     backup_run_log(run, "INFO", "Starting Backup of VM %" PRIu32 " (%s)", vmid, run->guest.kind);
+    backup_run_log_time(run, "Backup started", dump.request->time);
     enum atl_code code = write_backup(&dump, err);
     int64_t seconds = atl_clock_wall_seconds() - dump.request->time;
     if (code == ATL_OK) {
         backup_run_log(run, "INFO",
                        "Finished Backup of VM %" PRIu32 " (%02" PRId64 ":%02" PRId64 ":%02" PRId64 ")", vmid,
                        seconds / 3600, seconds / 60 % 60, seconds % 60);
+        backup_run_log_time(run, "Backup finished", dump.request->time + seconds);
         atl_buf_printf(result, "OK after %" PRId64 " s: %s", seconds, dump.place->volid);
     } else {
-        backup_run_log(run, "ERROR", "Backup of VM %" PRIu32 " failed - %s", vmid, err->text);
+        backup_run_log_failure(run, vmid, err);
         run_last_phase(&dump, "backup-abort");
     }
     if (dump.place != NULL && !run->spec->pipe && store_log(&dump, &cause) != ATL_OK && code == ATL_OK)
@@ -279,14 +281,26 @@ static enum atl_code run_job(struct backup_run *run, struct atl_error *err)
     return code;
 }
 
+/* Monitors expect the form of a command. */
+static void log_job(struct backup_run *run)
+{
+    const char *storage = run->options->storage;
+    ATL_BUF_AT_EXIT struct atl_buf words = {0};
+    for (size_t i = 0; i < run->spec->n_vmid; i++)
+        atl_buf_printf(&words, " %" PRIu32, run->spec->vmid[i]);
+    atl_buf_printf(&words, " --mode %s --%s %s", run->options->mode, storage != NULL ? "storage" : "dumpdir",
+                   storage ?: run->options->dumpdir);
+    if (run->spec->job != NULL)
+        atl_buf_printf(&words, " --job-id %s", run->spec->job);
+    backup_run_log(run, "INFO", "starting new backup job: vzdump%s", words.data);
+}
+
 enum atl_code backup_task_vzdump(struct atl_task *task, struct atl_error *err)
 {
     ATL_CLEANUP(backup_run_done) struct backup_run run;
     ATL_TRY(backup_run_init(&run, task, err));
     run.title = "Backup";
     run.queue_name = "vzdump";
-    backup_run_log(&run, "INFO", "starting new backup job%s%s: %zu selected, mode %s, to %s",
-                   run.spec->job != NULL ? " " : "", run.spec->job ?: "", run.spec->n_vmid, run.options->mode,
-                   run.options->storage ?: run.options->dumpdir);
+    log_job(&run);
     return backup_run_finish(&run, run_job(&run, err), err);
 }

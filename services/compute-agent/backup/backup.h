@@ -68,4 +68,11 @@ ATL_MUST_CHECK enum atl_code compute_archive_commit(struct compute_archive *arch
                                                     struct atl_error *err);
 void compute_archive_close(struct compute_archive *archive);
 
+/*
+ * Logs the figures of a complete backup, in the lines that monitors parse. archive_fd is -1 for a backup
+ * server. started_at is a monotonic time.
+ */
+void compute_backup_log_figures(struct atl_task *task, const Atoll__Backup__V1__BackupPlace *place,
+                                int archive_fd, uint64_t read_bytes, atl_ns started_at);
+
 #endif

@@ -35,7 +35,8 @@ struct compute_ct_transfer {
     /* Starts the container of a live restore. If the restore then fails, the transfer kills the container. */
     enum atl_code (*start)(void *user, struct atl_error *err);
     void *user;
-    bool may_retry; /* result: the backup may succeed without the previous one */
+    uint64_t read_bytes; /* result: the bytes of the files that a backup has read */
+    bool may_retry;      /* result: the backup may succeed without the previous one */
 };
 /* Returns when both programs have ended. Errors: ATL_E_CANCELLED; ATL_E_IO with their message. */
 ATL_MUST_CHECK enum atl_code compute_ct_transfer_wait(struct compute_ct_task *worker,

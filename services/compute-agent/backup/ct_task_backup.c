@@ -358,6 +358,7 @@ static enum atl_code write_backup(struct backup_op *op, struct atl_error *err)
         atl_task_log(worker->task, "writing '%s'", place->volid);
     else
         compute_backup_log_archive(worker->task, place);
+    const atl_ns started_at = atl_clock_monotonic();
     enum atl_code code = read_files(op, &error);
     if (code != ATL_OK && op->transfer.may_retry) {
         atl_task_warn(worker->task, "%s; reading all files", error.text);
@@ -367,7 +368,11 @@ static enum atl_code write_backup(struct backup_op *op, struct atl_error *err)
     if (code != ATL_OK)
         return atl_fail_as(err, code, error.field, error.text, error.coding);
     compute_crash_at_step(worker->task, "ct-backup-written");
-    return place->repository == NULL ? compute_archive_commit(&op->archive, place->path, err) : ATL_OK;
+    if (place->repository == NULL)
+        ATL_TRY(compute_archive_commit(&op->archive, place->path, err));
+    compute_backup_log_figures(worker->task, place, place->repository == NULL ? op->archive.fd : -1,
+                               op->transfer.read_bytes, started_at);
+    return ATL_OK;
 }
 
 static enum atl_code run_method(struct backup_op *op, struct atl_error *err)

@@ -196,6 +196,8 @@ static enum atl_code handle_message(struct transfer_op *op, const char *text, st
         report_progress(op, text + 9);
     else if (atl_text_begins(text, "log "))
         atl_task_log(op->worker->task, "%s", text + 4);
+    else if (atl_text_begins(text, "count "))
+        op->transfer->read_bytes = strtoull(text + 6, NULL, 10);
     else if (atl_text_begins(text, "warn "))
         atl_task_warn(op->worker->task, "%s", text + 5);
     if (strcmp(text, "failed") == 0) {

@@ -95,6 +95,32 @@ void compute_backup_log_archive(struct atl_task *task, const Atoll__Backup__V1__
     atl_task_log(task, "creating vzdump archive '%s'", place->path);
 }
 
+static void log_archive_size(struct atl_task *task, uint64_t bytes)
+{
+    if (bytes >= 1 << 30)
+        atl_task_log(task, "archive file size: %.2fGB", (double)bytes / (1 << 30));
+    else if (bytes >= 1 << 20)
+        atl_task_log(task, "archive file size: %" PRIu64 "MB", bytes >> 20);
+    else
+        atl_task_log(task, "archive file size: %" PRIu64 "KB", bytes >> 10);
+}
+
+void compute_backup_log_figures(struct atl_task *task, const Atoll__Backup__V1__BackupPlace *place,
+                                int archive_fd, uint64_t read_bytes, atl_ns started_at)
+{
+    const int64_t seconds = (atl_clock_monotonic() - started_at) / ATL_SECOND + 1; /* monitors divide by it */
+    const double mib = (double)read_bytes / (1 << 20);
+    struct stat st;
+    if (archive_fd >= 0 && strcmp(place->kind, "lxc") == 0)
+        atl_task_log(task, "Total bytes written: %" PRIu64 " (%.1fMiB, %.1fMiB/s)", read_bytes, mib,
+                     mib / (double)seconds);
+    else
+        atl_task_log(task, "transferred %.2f MiB in %" PRId64 " seconds (%.1f MiB/s)", mib, seconds,
+                     mib / (double)seconds);
+    if (archive_fd >= 0 && fstat(archive_fd, &st) == 0 && S_ISREG(st.st_mode))
+        log_archive_size(task, (uint64_t)st.st_size);
+}
+
 static char *folder_of(const char *path)
 {
     return atl_format("%.*s/", (int)(strrchr(path, '/') - path), path);

@@ -67,6 +67,7 @@ struct compute_vm_mover {
     struct atl_watch *watch;
     struct atl_buf output;
     atl_ns logged_at;
+    uint64_t read_bytes; /* of a backup */
     bool is_ready;
 };
 

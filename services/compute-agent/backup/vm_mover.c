@@ -191,6 +191,8 @@ static void handle_line(struct compute_vm_mover *mover, const char *line)
         atl_task_log(mover->worker->task, "%s", line + 4);
     else if (atl_text_begins(line, "progress "))
         show_progress(mover, line + 9);
+    else if (atl_text_begins(line, "count "))
+        mover->read_bytes += strtoull(line + 6, NULL, 10);
     else if (strcmp(line, "ready") == 0)
         mover->is_ready = true;
 }

@@ -249,6 +249,7 @@ static enum atl_code open_target(struct backup *backup, struct atl_error *err)
 static enum atl_code transfer(struct backup *backup, struct atl_error *err)
 {
     struct compute_vm_mover *mover = &backup->mover;
+    const atl_ns started_at = atl_clock_monotonic();
     ATL_TRY(compute_vm_mover_start(mover, err));
     enum atl_code code = ATL_OK;
     while (code == ATL_OK && mover->main.process != NULL) {
@@ -261,6 +262,9 @@ static enum atl_code transfer(struct backup *backup, struct atl_error *err)
         code = compute_vm_mover_close_images(mover, err);
     if (code == ATL_OK && backup->place->repository == NULL)
         code = compute_archive_commit(&backup->archive, backup->place->path, err);
+    if (code == ATL_OK)
+        compute_backup_log_figures(backup->worker->task, backup->place, backup->archive.fd, mover->read_bytes,
+                                   started_at);
     return code;
 }
 

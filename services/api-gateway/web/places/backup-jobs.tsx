@@ -112,7 +112,8 @@ function Jobs({ kind }: { kind: 'jobs' | 'tests' }) {
             {t('runNow')}
         </Button>
     );
-    const nextRun = (job: Row) => (job['next-run'] ? formatTime(Number(job['next-run'])) : t('notScheduled'));
+    const nextRun = (job: Row) =>
+        job['next-run'] && isOn(job.enabled) ? formatTime(Number(job['next-run'])) : t('notScheduled');
     return (
         <Section
             thing={kind === 'jobs' ? 'backupJob' : 'testRestore'}

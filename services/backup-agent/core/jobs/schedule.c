@@ -28,9 +28,14 @@ static const char *active_schedule(const Atoll__Backup__V1__JobEntry *job)
 
 int64_t backup_job_next_run(const Atoll__Backup__V1__JobEntry *job, int64_t now, atl_zone_fn *zone)
 {
+    return backup_job_is_enabled(job) ? backup_job_next_event(job, now, zone) : 0;
+}
+
+int64_t backup_job_next_event(const Atoll__Backup__V1__JobEntry *job, int64_t now, atl_zone_fn *zone)
+{
     struct atl_calendar calendar;
     int64_t next = 0;
-    if (atl_calendar_parse(active_schedule(job), &calendar, NULL) != ATL_OK ||
+    if (atl_calendar_parse(job->timing->schedule ?: "", &calendar, NULL) != ATL_OK ||
         !atl_calendar_next(&calendar, now, zone, &next))
         return 0;
     return next;

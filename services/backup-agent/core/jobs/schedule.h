@@ -30,6 +30,8 @@ Atoll__Backup__V1__JobState *backup_job_state_read(const void *bytes, size_t siz
 
 /* Returns the time of the next run, or 0. */
 int64_t backup_job_next_run(const Atoll__Backup__V1__JobEntry *job, int64_t now, atl_zone_fn *zone);
+/* The same, but also for a job that is disabled. */
+int64_t backup_job_next_event(const Atoll__Backup__V1__JobEntry *job, int64_t now, atl_zone_fn *zone);
 
 /* Returns the newest event that has passed and is not planned yet, or 0. The caller must then plan it. */
 int64_t backup_schedule_due(struct backup_schedule *schedule);

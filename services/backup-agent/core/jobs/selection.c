@@ -101,17 +101,19 @@ static const char *explain(const struct atl_param *option, const char *volume, b
     if (is_option(option->name, "unused"))
         return "unused volume";
     if (is_option(option->name, "mp") && volume[0] == '/')
-        return "bind or device mount";
-    if (is_option(option->name, "mp") && strstr(option->value, ",backup=1") == NULL)
-        return "backup=1 is not set";
-    if (!is_drive && !is_option(option->name, "mp") && strcmp(option->name, "rootfs") != 0)
-        return NULL;
-    if (is_drive && (strstr(option->value, ",media=cdrom") != NULL || strstr(volume, "-cloudinit") != NULL))
+        return "not a volume";
+    if (is_option(option->name, "mp")) {
+        *ret_included = strstr(option->value, ",backup=1") != NULL;
+        return *ret_included ? "enabled" : "disabled";
+    }
+    if (!is_drive) {
+        *ret_included = strcmp(option->name, "rootfs") == 0;
+        return *ret_included ? "rootfs" : NULL;
+    }
+    if (strstr(option->value, ",media=cdrom") != NULL || strstr(volume, "-cloudinit") != NULL)
         return "CD-ROM or cloud-init drive";
-    if (is_drive && strstr(option->value, ",backup=0") != NULL)
-        return "backup=0 is set";
-    *ret_included = true;
-    return is_option(option->name, "mp") ? "backup=1 is set" : "included by default";
+    *ret_included = strstr(option->value, ",backup=0") == NULL;
+    return *ret_included ? "backup=yes" : "backup=no";
 }
 
 /* The text may keep the order in which the user wrote the keys, and may name the key of the volume. */
@@ -157,8 +159,10 @@ Atoll__Backup__V1__IncludedGuest *backup_guest_volumes(const struct backup_guest
         volume->name = atl_arena_strdup(arena, name);
         pb_backup_included_volume_set_included(volume, included);
         pb_backup_included_volume_set_reason(volume, reason);
+        pb_backup_included_volume_set_leaf(volume, true);
         pb_backup_included_guest_add_children(row, arena, &capacity, volume);
     }
+    pb_backup_included_guest_set_leaf(row, row->n_children == 0);
     return row;
 }
 

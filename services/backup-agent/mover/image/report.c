@@ -29,6 +29,11 @@ void backup_image_progress(uint64_t done_bytes, uint64_t total_bytes)
     (void)dprintf(STDOUT_FILENO, "progress %" PRIu64 " %" PRIu64 "\n", done_bytes, total_bytes);
 }
 
+void backup_image_count(uint64_t read_bytes)
+{
+    (void)dprintf(STDOUT_FILENO, "count %" PRIu64 "\n", read_bytes);
+}
+
 void backup_image_exit(const struct atl_error *error)
 {
     if (error != NULL)

@@ -140,6 +140,7 @@ static enum atl_code write_image(struct backup_image_job *job, struct atl_pbs_ba
         ATL_TRY(backup_image_disk_map(disk, &job->arena, err));
     ATL_TRY(atl_pbs_backup_add_image(backup, &image, &written, err));
     ATL_TRY(backup_image_disk_release(disk, err));
+    backup_image_count(written.progress.done_bytes);
     backup_image_log("%s: %s, read %.1f of %.1f MiB, sent %.1f MiB", disk->spec->device,
                      written.incremental ? "incremental" : "full", mib(written.progress.done_bytes),
                      mib(image.size), mib(written.progress.transferred_bytes));

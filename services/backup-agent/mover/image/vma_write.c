@@ -100,6 +100,7 @@ enum atl_code backup_image_vma_write(struct backup_image_job *job, struct atl_er
         ATL_TRY(write_disk(writer, i, err));
     ATL_TRY(write_extent(writer, err));
     ATL_TRY(backup_image_stream_close(&writer->stream, err));
+    backup_image_count(job->total_bytes);
     backup_image_log("the disks have %.1f MiB, of which %.1f MiB are not zero",
                      (double)job->total_bytes / (1 << 20), (double)writer->stored_bytes / (1 << 20));
     return ATL_OK;

@@ -193,10 +193,12 @@ enum atl_code compute_ct_files_save(const Atoll__Lxc__V1__FilesSpec *spec, struc
                    ? save_running(&op, spec, err)
                    : compute_ct_walk_files(
                          &(struct compute_ct_walk){.spec = spec, .visit = save_entry, .user = &op}, err);
-    if (code == ATL_OK)
+    if (code == ATL_OK) {
         compute_ct_control_send("log read %" PRIu64 " files with %" PRIu64 " bytes; reused %" PRIu64
                                 " unchanged files",
                                 op.read_files, output.meter.moved_bytes, op.reused_files);
+        compute_ct_control_send("count %" PRIu64, output.meter.moved_bytes);
+    }
     atl_key_table_done(&op.previous);
     atl_key_table_done(&op.drafts);
     atl_arena_done(&op.arena);
