@@ -307,14 +307,14 @@ static const struct atl_pool *next_pool(const struct atl_acl *acl, const struct 
 }
 
 /*
- * Adds the roles of a pool to those on its member. NoAccess on the pool cancels them all. NoAccess on a path
- * above both does not count here, because deeper rules on the member replace it.
+ * Adds the roles of a pool to those on its member, from which they do not propagate. NoAccess on the pool
+ * cancels them all. NoAccess on a path above both does not count here, because deeper rules on the member
+ * replace it.
  */
 static void add_pool(struct outcome *own, const char *path, const struct outcome *from_pool,
                      const char *pool_path)
 {
     own->granted.privs |= from_pool->granted.privs;
-    own->granted.propagate |= from_pool->granted.propagate;
     if (from_pool->none && strncmp(path, pool_path, from_pool->length) != 0)
         *own = (struct outcome){.none = true};
 }

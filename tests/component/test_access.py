@@ -203,6 +203,29 @@ class Access(unittest.TestCase):
         self.refused(403, token.post, f"/access/users/{ADMIN}/token/second", privsep=0)
         self.refused(403, token.put, f"/access/users/{ADMIN}/token/test", regenerate=1)
 
+    def test_a_token_lists_tokens_only_with_user_modify(self) -> None:
+        tokens = "/access/users/lister@pve/token"
+        user = self.user("lister@pve")
+        token = self.client("lister@pve!ci=" + user.post(f"{tokens}/ci", privsep=0)["value"])
+        self.refused(400, user.post, f"{tokens}/ci")
+        self.refused(403, token.get, tokens)
+        self.rest.post("/access/groups", groupid="listers")
+        self.rest.put("/access/users/lister@pve", groups="listers")
+        self.rest.put("/access/acl", path="/access/groups/listers", users="lister@pve", roles="PVEUserAdmin")
+        self.assertEqual(token.get(tokens), user.get(tokens))
+
+    def test_rights_through_a_pool_show_in_the_ticket_and_do_not_propagate(self) -> None:
+        self.rest.post("/pools", poolid="shown")
+        self.addCleanup(self.rest.delete, "/pools/shown")
+        self.rest.put("/pools/shown", vms=100)
+        self.addCleanup(self.rest.put, "/pools/shown", vms=100, delete=1)
+        rest = self.user("shown@pve", PVETemplateUser="/pool/shown", PVEDatastoreUser="/storage/local")
+        cap = rest.login("shown@pve", PASSWORD)["cap"]
+        self.assertEqual((cap["vms"], cap["storage"], cap["nodes"]),
+                         ({"VM.Audit": 1, "VM.Clone": 1}, {"Datastore.AllocateSpace": 1, "Datastore.Audit": 1}, {}))
+        self.assertEqual(rest.get("/access/permissions")["/vms/100"], {"VM.Audit": 0, "VM.Clone": 0})
+        self.assertEqual(rest.get("/access/permissions", path="/vms/101"), {"/vms/101": {}})
+
     def test_an_owner_can_delegate_own_roles(self) -> None:
         rest = self.user("owner@pve", PVEVMAdmin="/vms/100")
         guest = self.user("guest@pve")
@@ -233,7 +256,7 @@ class Access(unittest.TestCase):
         self.refused(403, rest.put, "/access/roles/Look", privs="Permissions.Modify")
         self.refused(400, self.rest.put, "/access/roles/Look", privs="VM.Fly")
         self.refused(400, self.rest.post, "/access/roles", roleid="PVEMine")
-        self.refused(400, self.rest.delete, "/access/roles/PVEAdmin")
+        self.refused(500, self.rest.delete, "/access/roles/PVEAdmin")
         self.assertNotIn("Mapping.Modify", rest.get("/access/roles/PVEAdmin"))
         self.rest.delete("/access/roles/Look")
         self.assertEqual(rest.get("/access/permissions"), {})

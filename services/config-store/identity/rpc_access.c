@@ -34,8 +34,6 @@ static Atoll__Access__V1__PermissionEntry *permission_entry(struct atl_subject *
         pb_access_privilege_flag_set_value(flag, (granted.propagate >> bit & 1) != 0);
         map->entry[map->n_entry++] = flag;
     }
-    if (map->n_entry == 0)
-        return NULL;
     Atoll__Access__V1__PermissionEntry *entry = pb_access_permission_entry_new(arena);
     entry->key = atl_arena_strdup(arena, path);
     entry->value = map;
@@ -107,7 +105,7 @@ static enum atl_code handle_permissions(struct config_service *config, struct at
     reply.entry = atl_arena_array(arena, Atoll__Access__V1__PermissionEntry *, paths.count + 1);
     for (size_t i = 0; i < paths.count; i++) {
         Atoll__Access__V1__PermissionEntry *entry = permission_entry(&subject, paths.items[i], arena);
-        if (entry != NULL)
+        if (entry->value->n_entry > 0 || params->path != NULL)
             reply.entry[reply.n_entry++] = entry;
     }
     return atl_request_reply(request, &reply.base);

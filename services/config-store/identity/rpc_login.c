@@ -12,6 +12,7 @@
 #include "io/log.h"
 #include "member/member.h"
 #include "pure/json_write.h"
+#include "pure/text.h"
 #include "tree/file_edit.h"
 
 static void log_failure(const struct config_login *login, const char *why)
@@ -53,6 +54,19 @@ static bool has_any_prefix(const char *name, const char *const *prefixes)
     return false;
 }
 
+/* Returns the privileges on the path and on any path below it. */
+static atl_privs granted_below(struct atl_subject *subject, const char *top)
+{
+    const struct atl_acl *acl = subject->acl;
+    atl_privs privs = atl_subject_granted(subject, top).privs;
+    for (size_t i = 0; i < acl->rule_count; i++) {
+        const char *rest = atl_text_after(acl->rules[i].path, top);
+        if (rest != NULL && rest[0] == '/')
+            privs |= atl_subject_granted(subject, acl->rules[i].path).privs;
+    }
+    return privs;
+}
+
 /* Builds "cap", from which a web interface learns which sections the user can use. */
 static char *build_capabilities(struct atl_subject *subject, struct atl_arena *arena)
 {
@@ -60,19 +74,21 @@ static char *build_capabilities(struct atl_subject *subject, struct atl_arena *a
         const char *name;
         const char *path;
         const char *prefixes[5];
+        bool has_pools;
     } parts[] = {
-        {"access", "/access", {"User.", "Group.", "Permissions.", "Realm.", NULL}},
-        {"dc", "/", {"Sys.", "SDN.", NULL}},
-        {"mapping", "/mapping", {"Mapping.", "Permissions.", NULL}},
-        {"nodes", "/nodes", {"Sys.", "Permissions.", NULL}},
-        {"sdn", "/sdn", {"SDN.", "Permissions.", NULL}},
-        {"storage", "/storage", {"Datastore.", "Permissions.", NULL}},
-        {"vms", "/vms", {"VM.", "Permissions.", NULL}},
+        {"access", "/access", {"User.", "Group.", "Permissions.", "Realm.", NULL}, false},
+        {"dc", "/", {"Sys.", "SDN.", NULL}, false},
+        {"mapping", "/mapping", {"Mapping.", "Permissions.", NULL}, false},
+        {"nodes", "/nodes", {"Sys.", "Permissions.", NULL}, false},
+        {"sdn", "/sdn", {"SDN.", "Permissions.", NULL}, false},
+        {"storage", "/storage", {"Datastore.", "Permissions.", NULL}, true},
+        {"vms", "/vms", {"VM.", "Permissions.", NULL}, true},
     };
+    const atl_privs on_pools = granted_below(subject, "/pool");
     struct atl_buf text = {0};
     atl_buf_char(&text, '{');
     for (size_t i = 0; i < ATL_COUNT(parts); i++) {
-        atl_privs privs = atl_subject_granted(subject, parts[i].path).privs;
+        const atl_privs privs = granted_below(subject, parts[i].path) | (parts[i].has_pools ? on_pools : 0);
         atl_json_add(&text, "%s'%s':{", i > 0 ? "," : "", parts[i].name);
         bool first = true;
         for (size_t bit = 0; bit < atl_priv_count; bit++) {

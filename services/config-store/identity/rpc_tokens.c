@@ -25,6 +25,26 @@ static void no_such_token(struct atl_request *request, const char *id)
     config_refuse(request, ATL_E_ABSENT, "tokenid", ATL_CODED("no-such-token", "no such token '%s'"), id);
 }
 
+/* The rule of the method also admits each token that has all privileges of the user. */
+static enum atl_code check_token_may_list(struct config_service *config, struct atl_request *request,
+                                          const char *userid, struct atl_error *err)
+{
+    static const char *const modify[] = {"User.Modify", NULL};
+    struct atl_subject caller;
+    ATL_TRY(atl_authorizer_subject(config->authorizer, atl_request_principal(request), &caller, err));
+    if (caller.token == NULL)
+        return ATL_OK;
+    for (size_t i = 0; i < caller.acl->group_count; i++) {
+        const struct atl_group *group = &caller.acl->groups[i];
+        if (atl_list_has(&group->members, userid) &&
+            atl_subject_need(&caller,
+                             atl_arena_format(atl_request_arena(request), "/access/groups/%s", group->id),
+                             modify, NULL) == ATL_OK)
+            return ATL_OK;
+    }
+    return atl_subject_need(&caller, "/access/groups", modify, err);
+}
+
 enum atl_code config_handle_list_tokens(struct config_service *config, struct atl_request *request,
                                         const Atoll__Access__V1__ListTokensRequest *params,
                                         struct atl_error *err)
@@ -32,6 +52,8 @@ enum atl_code config_handle_list_tokens(struct config_service *config, struct at
     struct atl_arena *arena = atl_request_arena(request);
     (void)config_store_tree(config->store);
     const struct atl_acl *acl = atl_authorizer_acl(config->authorizer);
+    if (strcmp(atl_request_principal(request)->user, params->userid) == 0)
+        ATL_TRY(check_token_may_list(config, request, params->userid, err));
     if (atl_acl_user(acl, params->userid) == NULL && strcmp(params->userid, "root@pam") != 0)
         return atl_fail(err, ATL_E_ABSENT, "userid", ATL_CODED("user-absent", "no such user ('%s')"),
                         params->userid);
