@@ -126,7 +126,7 @@ class Objects(unittest.TestCase):
         for kind in reversed(all_kinds):
             with self.subTest(kind.folder):
                 self.rest.delete(f"{kind.folder}/{kind.id}")
-                self.refused(500, f"{kind.id}'", "GET", f"{kind.folder}/{kind.id}")
+                self.refused(400 if kind.folder == "/cluster/backup" else 500, f"{kind.id}'", "GET", f"{kind.folder}/{kind.id}")
         rules = [row["path"] for row in self.rest.get("/access/acl") if row["ugid"] == "ann@pve"]
         self.assertEqual(rules, ["/storage/local"])
         self.rest.post("/storage", storage="kept", **all_kinds[0].settings)
@@ -136,7 +136,7 @@ class Objects(unittest.TestCase):
         for path, name, text in ((self.env.path("config"), "acmedomain0", "domain=n1.example.test"),
                                  (self.env.path("config"), "wakeonlan", "bind-interface=eth0,mac=BC:24:11:00:00:01"),
                                  ("/cluster/firewall/options", "log_ratelimit", "enable=1,rate=5/second,burst=10"),
-                                 ("/cluster/options", "next-id", "upper=9000,lower=100")):
+                                 ("/cluster/options", "bwlimit", "move=9000,clone=100")):
             self.rest.put(path, **{name: text})
             self.assertEqual(self.rest.get(path)[name], text)
             self.rest.put(path, delete=name)
@@ -177,6 +177,7 @@ class Objects(unittest.TestCase):
     def test_each_scope_of_the_firewall_has_its_own_objects(self) -> None:
         cluster, guest = "/cluster/firewall", self.env.path("lxc", 101, "firewall")
         self.rest.post(f"{cluster}/groups", group="web", comment="text")
+        self.refused(400, "already exists", "POST", f"{cluster}/groups", group="web")
         lists = (f"{cluster}/rules", f"{cluster}/groups/web", self.env.path("firewall", "rules"), f"{guest}/rules")
         for port, rules in enumerate(lists, 1):
             self.rest.post(rules, type="in", action="ACCEPT", proto="tcp", dport=port, comment="first")
@@ -199,7 +200,18 @@ class Objects(unittest.TestCase):
             self.rest.post(f"{scope}/ipset/some", cidr="10.0.0.2")
             self.rest.put(f"{scope}/ipset/some/10.0.0.2", nomatch=1)
             self.assertEqual([row["nomatch"] for row in self.rest.get(f"{scope}/ipset/some")], [1])
-            self.assertIn("some", [row["name"] for row in self.rest.get(f"{scope}/refs", type="ipset")])
+            self.assertLessEqual({"+some", "two"}, {row["ref"] for row in self.rest.get(f"{scope}/refs")})
+            for given in ("198.51.100.7/24", "fd00:1::7/64"):
+                self.rest.post(f"{scope}/ipset/some", cidr=given)
+                self.rest.put(f"{scope}/ipset/some/{given}", comment="text")
+            self.assertEqual([row["cidr"] for row in self.rest.get(f"{scope}/ipset/some")],
+                             ["10.0.0.2", "198.51.100.0/24", "fd00:1::/64"])
+            self.refused(400, "already exists", "POST", f"{scope}/ipset/some", cidr="198.51.100.9/24")
+            self.refused(400, "already exists", "POST", f"{scope}/ipset", name="some")
+            self.refused(400, "already exists", "POST", f"{scope}/aliases", name="two", cidr="10.0.0.1")
+            self.refused(400, "no such alias", "GET", f"{scope}/aliases/one")
+            self.refused(400, "no such IP", "GET", f"{scope}/ipset/some/10.0.0.3")
+            self.refused(500, "no such IPSet", "GET", f"{scope}/ipset/none")
             self.refused(500, "is not empty", "DELETE", f"{scope}/ipset/some")
             self.rest.delete(f"{scope}/ipset/some", force=1)
             self.rest.delete(f"{scope}/aliases/two")

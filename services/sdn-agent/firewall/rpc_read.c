@@ -187,7 +187,9 @@ struct refs {
 static void add_ref(struct refs *refs, bool is_set, const char *scope, const char *name, const char *comment)
 {
     Atoll__Firewall__V1__RefRow *row = pb_firewall_ref_row_new(refs->arena);
-    row->ref = atl_arena_format(refs->arena, "%s%s/%s", is_set ? "+" : "", scope, name);
+    const bool is_stored = strcmp(scope, "dc") == 0 || strcmp(scope, "guest") == 0;
+    row->ref = is_stored ? atl_arena_format(refs->arena, "%s%s", is_set ? "+" : "", name)
+                         : atl_arena_format(refs->arena, "+%s/%s", scope, name);
     pb_firewall_ref_row_set_type(row, is_set ? "ipset" : "alias");
     pb_firewall_ref_row_set_scope(row, scope);
     pb_firewall_ref_row_set_name(row, name);

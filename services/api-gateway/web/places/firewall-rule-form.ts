@@ -36,11 +36,11 @@ export async function readRefs(scope: Scope, filter: Values = {}): Promise<Optio
     if (scope.kind !== 'guest' && !seesCluster()) return [];
     const owner = scope.kind === 'guest' ? scope : CLUSTER;
     const refs = await read<Result<'GET /cluster/firewall/refs'>>(owner, 'refs', filter);
-    return refs.map(({ ref = '', type = '', scope: from, comment }) => ({
-        value: ref,
-        label: ref,
-        detail: [from === 'pool' ? t('poolSet') : t.known(type), comment].filter(Boolean).join(' · '),
-    }));
+    return refs.map(({ name, type = '', scope: from, comment }) => {
+        const ref = `${type === 'ipset' ? '+' : ''}${from}/${name}`;
+        const kind = from === 'pool' ? t('poolSet') : t.known(type);
+        return { value: ref, label: ref, detail: [kind, comment].filter(Boolean).join(' · ') };
+    });
 }
 
 function tagSets(): Option[] {

@@ -280,6 +280,16 @@ static enum atl_code put_alias(const struct sdn_fw_request *request, struct atl_
     return ATL_OK;
 }
 
+/* Clears the host bits of a network. Any other entry stays as it was written. */
+static const char *clear_host_bits(const char *value, struct atl_arena *arena)
+{
+    struct atl_cidr given;
+    if (strchr(value, '/') == NULL || !atl_cidr_from_text(value, NULL, &given))
+        return value;
+    const struct atl_cidr network = atl_cidr_first(&given, 0);
+    return atl_cidr_order(&network, &given) != 0 ? atl_cidr_to_text(&network, arena) : value;
+}
+
 static enum atl_code put_address(const struct sdn_fw_request *request, struct atl_fw_section *section,
                                  size_t at, struct atl_error *err)
 {
@@ -295,6 +305,8 @@ static enum atl_code put_address(const struct sdn_fw_request *request, struct at
     if (at == section->count && sdn_fw_request_entry(request, section, &other, NULL) == ATL_OK)
         return atl_fail(err, ATL_E_EXISTS, "cidr", ATL_CODED("address-exists", "address '%s' already exists"),
                         entry.value);
+    entry.value = at == section->count ? clear_host_bits(entry.value, request->context.arena)
+                                       : section->entries[at].value;
     if (at == section->count)
         (void)atl_fw_entry_insert(section, at, &entry, request->context.arena);
     entry.before = section->entries[at].before;
