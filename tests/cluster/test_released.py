@@ -31,6 +31,7 @@ FILES = "cd /dev/shm/pve; tail -n +1 *.cfg ceph.conf ha/*.cfg sdn/*.cfg firewall
 
 
 def build_released() -> str:
+    Rest.checks_answers = False  # the old release fails some checks
     source = os.path.join(TOP, "build", f"released-{COMMIT}")
     with open(f"{source}.lock", "w", encoding="ascii") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # two tests share the build

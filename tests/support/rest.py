@@ -1,13 +1,34 @@
 """The REST client, which the tests share with the quickstart, and the calls that every environment makes at its start."""
+import http.client
 import json
 import urllib.parse
+from typing import Any
 
-from rest import ApiError, Rest, TaskError
+from rest import ApiError, TaskError
+from rest import Rest as PlainRest
+
+from .answers import check_answer
 
 __all__ = ["ADMIN", "ApiError", "Rest", "TaskError", "create_admin_token", "gateway_answers", "sees_nodes", "try_join_token",
            "warnings_of"]
 
 ADMIN = "admin@pve"
+
+
+class Rest(PlainRest):
+    """Also checks each answer against what clients read."""
+    checks_answers = True  # off for older versions, and for benchmarks
+
+    def checked(self, method: str, path: str, data: Any) -> Any:
+        if self.checks_answers:
+            check_answer(method, path, data)
+        return data
+
+    def call(self, method: str, path: str, params: Any = None, timeout: Any = None) -> Any:
+        return self.checked(method, path, super().call(method, path, params, timeout))
+
+    def poll(self, link: http.client.HTTPSConnection, path: str) -> Any:
+        return self.checked("GET", path, super().poll(link, path))
 
 
 def gateway_answers(rest: Rest) -> bool:

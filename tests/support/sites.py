@@ -13,6 +13,7 @@ LIMIT_S = 120
 
 class SiteRest(Rest):
     """The client of `rest`, with each request sent to a site through the view."""
+    checks_answers = False  # the view shortens the answers, and a site may run another product
 
     def __init__(self, rest: Rest, site: str = "b") -> None:
         vars(self).update(vars(rest))
