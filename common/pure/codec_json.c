@@ -334,6 +334,20 @@ static const struct atl_field *inlined_map(const struct atl_message *table)
     return NULL;
 }
 
+/* A number may have a raw field with the same name, for a text such as "N/A". */
+static bool find_member(const struct atl_message *table, ProtobufCMessage *message, const char *name,
+                        const json_object *value, struct atl_codec_target *ret_target)
+{
+    if (!atl_codec_find(table, message, name, ret_target))
+        return false;
+    if (ret_target->field->kind > ATL_KIND_DOUBLE || !json_object_is_type(value, json_type_string))
+        return true;
+    for (const struct atl_field *field = table->fields; field < table->fields + table->count; field++)
+        if ((field->flags & ATL_F_RAW_JSON) != 0 && strcmp(field->name, name) == 0)
+            *ret_target = (struct atl_codec_target){.field = field, .holder = message};
+    return true;
+}
+
 static void read_members(struct atl_codec_reader *reader, const struct atl_message *table,
                          ProtobufCMessage *message, json_object *json, const char *name)
 {
@@ -347,7 +361,7 @@ static void read_members(struct atl_codec_reader *reader, const struct atl_messa
         struct atl_codec_target target;
         if (table->style == ATL_STYLE_MAP)
             read_entry(reader, table, message, member, value);
-        else if (atl_codec_find(table, message, member, &target))
+        else if (find_member(table, message, member, value, &target))
             read_target(reader, &target, value, member);
         else if (map != NULL)
             read_entry(reader, map->sub, atl_codec_inlined(message, map), member, value);

@@ -191,6 +191,18 @@ static void fill_field(struct maker *maker, ProtobufCMessage *message, const str
         random_value(maker, field, fd, atl_codec_add(message, field, maker->arena), depth);
 }
 
+/* The second field of a name holds a text while the first, a number, is absent. */
+static bool fill_stand_in(struct maker *maker, const struct atl_message *table, ProtobufCMessage *message,
+                          const struct atl_field *field)
+{
+    const struct atl_field *first = atl_message_field(table, field->name);
+    if ((field->flags & ATL_F_RAW_JSON) == 0 || first == field)
+        return false;
+    if (atl_codec_count(message, first) == 0)
+        *(char **)atl_codec_add(message, field, maker->arena) = atl_arena_strdup(maker->arena, "\"N/A\"");
+    return true;
+}
+
 static void fill(struct maker *maker, const struct atl_message *table, ProtobufCMessage *message, int depth)
 {
     for (uint32_t i = 0; i < table->count; i++) {
@@ -198,6 +210,8 @@ static void fill(struct maker *maker, const struct atl_message *table, ProtobufC
         if (table->style == ATL_STYLE_LIST && maker->limits.no_secrets &&
             field != atl_codec_data_field(table))
             continue; /* sibling fields are not part of `data` */
+        if (fill_stand_in(maker, table, message, field))
+            continue;
         if (table->style == ATL_STYLE_MAP)
             fill_map(maker, message, field, depth);
         else if ((field->flags & ATL_F_INLINE) != 0)
