@@ -299,7 +299,7 @@ static void list_task(struct list_op *list_op, const char *dir, const char *name
     if (length < 0 || (size_t)length >= sizeof path || !atl_copy(info.upid, sizeof info.upid, name) ||
         atl_upid_from_text(name, &info.parts, NULL) != ATL_OK)
         return;
-    if (list_op->filter->id != NULL && strcmp(list_op->filter->id, info.parts.id) != 0)
+    if (list_op->filter->id != NULL && !atl_upid_has_id(&info.parts, list_op->filter->id))
         return; /* without reading its files */
     read_info(list_op->reader, path, &info);
     if (atl_upid_passes(list_op->filter, &info.parts,

@@ -565,7 +565,7 @@ class Bulk(Case):
         user = client("bulk@pve", ("/vms/170", "PVEVMUser"), ("/vms/171", "PVEVMUser"), ("/vms/173", "PVEVMUser"))
         self.refused(403, "/vms/172", user.post, bulk + "start", vms=[171, 172])
         self.refused(403, "VM.Migrate", user.post, bulk + "migrate", vms=[171], target=NODE)
-        self.refused(400, "no such cluster node", rest.post, bulk + "migrate", target="far")
+        self.refused(500, "no such cluster node", rest.post, bulk + "migrate", target="far")
         upid = user.post(bulk + "start")
         self.ok(upid)
         self.assertRegex(log_of(upid), r"(?s)CT 171: start.*CT 171: OK.*CT 170: start.*VM 173: start")

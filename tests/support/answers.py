@@ -62,7 +62,9 @@ TABLE = (
     # check_pve and Checkmk
     Reads(f"{NODE}/disks/list", {"devpath": is_text, "wearout": is_wearout}),
     Reads("/cluster/resources", {"id": is_text, "type": is_text}),
-    Reads("/cluster/resources", {"vmid": is_int32, "node": is_text, "status": is_text}, ("qemu", "lxc")),
+    Reads("/cluster/resources", {"vmid": is_int32, "node": is_text, "status": is_text, "name": is_text,
+                                 "memhost?": is_count}, ("qemu", "lxc")),
+    Reads(f"{NODE}/qemu(/[^/]+/status/current)?", {"name": is_text, "memhost": is_count}),
 )
 
 

@@ -328,7 +328,7 @@ static enum atl_code check_target(const struct selection *selection, const char 
     if (strcmp(target, selection->compute->options.node) == 0)
         return atl_fail(err, ATL_E_INVALID, "target", "the guests are already on node '%s'", target);
     if (atl_directory_node(selection->compute->program->directory, target) == NULL)
-        return atl_fail(err, ATL_E_INVALID, "target", ATL_CODED("no-such-node", "no such cluster node '%s'"),
+        return atl_fail(err, ATL_E_ABSENT, "target", ATL_CODED("no-such-node", "no such cluster node '%s'"),
                         target);
     return ATL_OK;
 }

@@ -128,7 +128,7 @@ static void select_guests(struct bulk_op *op, const uint32_t *vms, size_t count)
                                  "Datastore.AllocateSpace", &error);
     if (code == ATL_OK && op->target != NULL && strcmp(op->target, op->compute->options.node) != 0 &&
         atl_directory_node(op->compute->program->directory, op->target) == NULL)
-        code = atl_fail(&error, ATL_E_INVALID, "target",
+        code = atl_fail(&error, ATL_E_ABSENT, "target",
                         ATL_CODED("no-such-node", "no such cluster node '%s'"), op->target);
     if (code != ATL_OK) {
         atl_request_fail(op->request, &error, NULL);
