@@ -7,6 +7,7 @@
 
 #include "atoll/storage/v1/import.msg.h"
 #include "pure/codec.h"
+#include "pure/hardware.h"
 #include "pure/lines.h"
 #include "pure/utf8.h"
 
@@ -205,16 +206,22 @@ static void set_firmware(struct atl_machine *machine, Atoll__Storage__V1__Import
 
 /* --- network --- */
 
-/* QEMU lacks the older vmxnet models. Nearly every guest has a driver for e1000. */
-static const char *to_nic_model(const char *model)
+/*
+ * A card may allow several models, and gets the fastest. QEMU lacks the older vmxnet models. Nearly every
+ * guest has a driver for e1000.
+ */
+static const char *to_nic_model(const char *models, struct atl_arena *arena)
 {
     static const char *const known[][2] = {
-        {"e1000e", "e1000e"}, {"vmxnet3", "vmxnet3"}, {"virtio", "virtio"},  {"virtio-net", "virtio"},
-        {"pcnet32", "pcnet"}, {"vlance", "pcnet"},    {"rtl8139", "rtl8139"}};
-    for (size_t i = 0; model != NULL && i < ATL_COUNT(known); i++)
-        if (strcasecmp(model, known[i][0]) == 0)
-            return known[i][1];
-    return "e1000";
+        {"virtio", "virtio"}, {"virtio-net", "virtio"}, {"vmxnet3", "vmxnet3"}, {"e1000e", "e1000e"},
+        {"e1000", "e1000"},   {"rtl8139", "rtl8139"},   {"pcnet32", "pcnet"},   {"vlance", "pcnet"}};
+    size_t best = ATL_COUNT(known);
+    char *rest = atl_arena_strdup(arena, models ?: "");
+    for (const char *model = NULL; (model = atl_text_item(&rest, ",\r\n")) != NULL;)
+        for (size_t i = 0; i < best; i++)
+            if (strcasecmp(model, known[i][0]) == 0)
+                best = i;
+    return best < ATL_COUNT(known) ? known[best][1] : "e1000";
 }
 
 static void add_nics(const struct atl_machine *machine, Atoll__Storage__V1__ImportNetMap *map)
@@ -228,7 +235,7 @@ static void add_nics(const struct atl_machine *machine, Atoll__Storage__V1__Impo
             mac != NULL && strchr("02468ACE", mac[1]) != NULL && strcmp(mac, "00:00:00:00:00:00") != 0;
         entry->key = atl_arena_format(arena, "net%zu", i);
         entry->value = pb_storage_import_net_new(arena);
-        pb_storage_import_net_set_model(entry->value, to_nic_model(nic->model));
+        pb_storage_import_net_set_model(entry->value, to_nic_model(nic->model, arena));
         entry->value->macaddr = is_usable ? mac : NULL;
         entry->value->network = to_description(nic->network, arena);
         pb_storage_import_net_map_add_entry(map, arena, NULL, entry);
@@ -273,7 +280,7 @@ const char *atl_machine_guest_file(const Atoll__Storage__V1__ImportMetadata *met
     size_t count = 0;
     atl_params_encode(&atl_msg_storage_v1_ImportSettings, &metadata->create_args->base, arena, &params,
                       &count);
-    atl_buf_text(&text, "pci-layout: fixed\nhardware-version: 2\n");
+    atl_buf_printf(&text, "pci-layout: fixed\nhardware-version: %d\n", ATL_HARDWARE_VERSION);
     for (size_t i = 0; i < count; i++)
         if (strcmp(params[i].name, "description") != 0)
             atl_buf_printf(&text, "%s: %s\n", params[i].name, params[i].value);

@@ -102,6 +102,14 @@ static void the_controller_suits_the_guest(void **state)
 #define DEVICE(type, model, more)                                                                            \
     ITEM(type, "<ElementName>d" type "</ElementName><ResourceSubType>" model "</ResourceSubType>" more)
 
+static void a_card_with_several_models_gets_the_best(void **state)
+{
+    (void)state;
+    assert_gives(ENVELOPE("a", "", DEVICE("10", "VMXNET3 virtio", "")), "'model':'virtio'");
+    assert_gives(ENVELOPE("a", "", DEVICE("10", "PCNet32 vmxnet2 E1000", "")), "'model':'e1000'");
+    assert_gives(ENVELOPE("a", "", DEVICE("10", "E1000 VmxNet3", "")), "'model':'vmxnet3'");
+}
+
 static void each_disk_and_device_that_is_left_out_has_a_warning(void **state)
 {
     (void)state;
@@ -177,6 +185,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(settings_and_disks_are_read),
         cmocka_unit_test(the_controller_suits_the_guest),
+        cmocka_unit_test(a_card_with_several_models_gets_the_best),
         cmocka_unit_test(each_disk_and_device_that_is_left_out_has_a_warning),
         cmocka_unit_test(properties_sections_and_settings_without_use_are_named),
         cmocka_unit_test(version_0_9_and_the_boot_order_are_read),
