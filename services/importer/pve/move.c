@@ -414,5 +414,6 @@ enum atl_code importer_worker_move(struct importer_worker *worker, const struct 
     ATL_TRY(store_note(&op, false, err));
     atl_task_log(worker->task, "guest %s is on node '%s'; the source keeps a stopped guest as the way back",
                  move->vmid, move->node);
+    atl_task_log(worker->task, "to go back, stop it here and run there as root: %s", move->undo);
     return ATL_OK;
 }

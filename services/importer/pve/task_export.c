@@ -50,12 +50,15 @@ static enum atl_code pack_files(const struct atl_map *files, struct atl_buf *out
 enum atl_code importer_worker_export(struct importer_worker *worker, struct atl_error *err)
 {
     struct importer_source files = {.arena = &worker->arena};
+    struct atl_list warnings = {0};
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
     ATL_TRY(importer_worker_load_tree(worker, err));
 
     /* This changes only the worker's copy of the tree. */
     ATL_TRY(importer_release(&worker->tree, &worker->changes, err));
-    ATL_TRY(importer_export_files(&worker->tree, &files, err));
+    ATL_TRY(importer_export_files(&worker->tree, &files, &warnings, err));
+    for (size_t i = 0; i < warnings.count; i++)
+        atl_task_warn(worker->task, "%s", warnings.items[i]);
     ATL_TRY(pack_files(&files.files, &bytes, err));
     ATL_TRY(atl_fs_replace(atl_arena_format(&worker->arena, "%s/" CONFIG_IMPORT_EXPORT, worker->work->folder),
                            bytes.data, bytes.length, NULL, err));

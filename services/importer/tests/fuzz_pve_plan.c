@@ -41,7 +41,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     check_locks(&rig.tree);
     if ((size % 2 == 0 ? importer_release : importer_cancel)(&rig.tree, &rig.changes, NULL) == ATL_OK &&
-        importer_export_files(&rig.tree, exported, NULL) == ATL_OK)
+        importer_export_files(&rig.tree, exported, &(struct atl_list){0}, NULL) == ATL_OK)
         (void)import_rig_plan(&rig, exported);
     return 0;
 }

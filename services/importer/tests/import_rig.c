@@ -44,7 +44,7 @@ static enum atl_code list_fact(void *user, const struct importer_fact_query *que
 {
     static const char *const facts[] = {
         [IMPORTER_CPUS] = "host qemu64 EPYC-Milan EPYC-Milan-v1 x86-64-v2-AES",
-        [IMPORTER_MACHINES] = "pc-i440fx-2.12 pc-i440fx-7.2 pc-q35-2.12 pc-q35-7.2",
+        [IMPORTER_MACHINES] = "pc-i440fx-2.12 pc-i440fx-5.1 pc-i440fx-7.2 pc-q35-2.12 pc-q35-5.1 pc-q35-7.2",
         [IMPORTER_BRIDGES] = "vmbr0",
         [IMPORTER_STORES] = "main",
         [IMPORTER_STORAGES] = "local",

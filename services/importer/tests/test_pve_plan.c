@@ -45,7 +45,13 @@ static void old_spellings_are_converted(void **state)
         {VM "machine: pc-q35-7.2+pve1\n", VM_HERE, "machine: pc-q35-7.2+pve1"},
         {VM "cpu: EPYC-Milan-v2,flags=+aes\n", VM_HERE, "cpu: EPYC-Milan-v1,flags=+aes"},
         {VM "memory: 128\ncores: 2\nmemory: 2048\n[old]\nmemory: 64\n", VM_HERE, "memory: 2048\n"},
-        {VM, VM_HERE, "hardware-version: 2\n"},
+        {VM, VM_HERE, "hardware-version: 3\n"},
+        {VM "hardware-version: 2\nostype: win10\n", VM_HERE, "ostype: win10\npci-layout: fixed\nlock"},
+        {VM "ostype: win10\n", VM_HERE, "machine: pc-i440fx-5.1\n"},
+        {VM "ostype: wxp\nmachine: q35,viommu=intel\nmeta: creation-qemu=9.0.2\n", VM_HERE,
+         "machine: pc-q35-5.1,viommu=intel\n"},
+        {VM "ostype: win11\nmachine: q35\nmeta: creation-qemu=9.1.2\n", VM_HERE, "machine: q35\n"},
+        {VM "[old]\nostype: win7\n", VM_HERE, "machine: pc-i440fx-5.1\n"},
         {VM "sata0: local:iso/boot.iso,cache=unsafe\n", VM_HERE, "cache=unsafe,media=disk"},
         {VM "usb0: host=046d:c52b\n", VM_HERE, "usb0: host=046d:c52b"},
         {"==> lxc/101.conf\nhostname: a\n", "nodes/n1/lxc/101.conf", "hostname: a"},
@@ -170,6 +176,66 @@ static void a_move_keeps_the_generation_and_a_fault_refuses_only_a_running_guest
     assert_null(importer_first_error(rig.plan));
     importer_add_start_finding(rig.plan, &fault, true);
     assert_has(importer_first_error(rig.plan), "VM 100 cannot start here: serial0: missing");
+}
+
+static void a_move_names_a_taken_uuid_the_space_on_the_source_and_the_way_back(void **state)
+{
+#define UUID "smbios1: uuid=aaaaaaaa-bbbb-4ccc-8ddd-eeeeeeeeeeee\n"
+    IMPORT_RIG_AT_EXIT struct import_rig rig;
+    (void)state;
+    import_rig_init(&rig, "==> nodes/n2/qemu-server/900.conf\n" UUID);
+    pb_import_import_request_set_token(&rig.request, "a@pve!b=c");
+    const char *report =
+        plan(&rig, VM UUID "scsi0: local:100/vm-100-disk-0.raw\nonboot: 1\n"
+                           "==> nodes/pve1/lxc/101.conf\nrootfs: local:101/vm-101-disk-0.raw\nprotection: 1\n"
+                           "==> nodes/pve1/lxc/102.conf\nrootfs: thin:vm-102-disk-0\n"
+                           "==> storage.cfg\nlvmthin: thin\n\tvgname a\n\tthinpool b\n");
+    assert_has(report, "VM 900 has the same UUID, so this VM gets a new one");
+    assert_has(report, "qm unlock 100; qm set 100 --onboot 1 --protection 0");
+    assert_has(report, "pct unlock 101; pct set 101 --onboot 0 --protection 1");
+    assert_has(report, "if container 101 runs, vzdump copies");
+    assert_null(strstr(report, "if container 102 runs"));
+    assert_null(strstr(report, "if VM 100 runs"));
+}
+
+static void guests_get_the_hardware_that_all_nodes_know(void **state)
+{
+    IMPORT_RIG_AT_EXIT struct import_rig rig;
+    (void)state;
+    import_rig_init(&rig, "==> .state/directory/n2\n\n\003::1"); /* a record with only an address */
+    assert_has(plan(&rig, VM), "VMs get hardware-version 2, because node 'n2' is not upgraded");
+    assert_has((const char *)config_tree_get(&rig.tree, VM_HERE)->bytes, "hardware-version: 2\n");
+}
+
+static void an_export_suits_proxmox_ve_and_names_the_snapshots_that_do_not(void **state)
+{
+    IMPORT_RIG_AT_EXIT struct import_rig rig;
+    struct atl_list warnings = {0};
+    (void)state;
+    import_rig_init(
+        &rig, "==> storage.cfg\nzfspool: tank\n\tpool tank\n\nnfs: nas\n\tsnapshot-as-volume-chain 1\n"
+              "==> firewall/100.fw\n[RULES]\nIN ACCEPT # [id=r1234abc]\nIN DROP # why [id=r1234abd]\n"
+              "==> nodes/n1/lxc/101.conf\nrootfs: local:101/subvol-101-disk-0.subvol\ntags: \n"
+              "[folder]\nrootfs: local:101/vm-101-disk-0.raw,size=1G\n[zfs]\nrootfs: "
+              "tank:subvol-101-disk-0,size=1G\nmp0: /srv,mp=/a\n"
+              "==> " VM_HERE "\npci-layout: fixed\nhardware-version: 2\ntags:\n"
+              "[plain]\nscsi0: local:100/vm-100-disk-0.qcow2\nide2: local:iso/a.iso,media=cdrom\n"
+              "[efi]\nefidisk0: local:100/vm-100-disk-1.raw\n[chain]\nscsi0: nas:100/vm-100-disk-0.qcow2\n"
+              "[memory]\nvmstate-digest: 1\n");
+    struct importer_source *files = import_rig_source(&rig, "");
+    assert_int_equal(importer_export_files(&rig.tree, files, &warnings, NULL), ATL_OK);
+    static const char *const rows[][2] = {
+        {"firewall/100.fw", "[RULES]\nIN ACCEPT\nIN DROP # why\n"},
+        {"nodes/n1/lxc/101.conf", "rootfs: local:101/subvol-101-disk-0.subvol,size=0T\n\n[folder]"},
+        {VM_HERE, "hardware-version: 2\n\n[plain]"}};
+    for (size_t i = 0; i < ATL_COUNT(rows); i++)
+        assert_has(((const struct importer_source_file *)atl_map_get(&files->files, rows[i][0]))->bytes,
+                   rows[i][1]);
+    static const char *const unusable[] = {"'folder' of guest 101 (rootfs", "'efi' of guest 100 (efidisk0",
+                                           "'chain'", "'memory'"};
+    assert_int_equal(warnings.count, ATL_COUNT(unusable));
+    for (size_t i = 0; i < ATL_COUNT(unusable); i++)
+        assert_has(warnings.items[i], unusable[i]);
 }
 
 static void a_newer_copy_updates_a_guest_only_while_it_waits(void **state)
@@ -382,6 +448,9 @@ int main(void)
         cmocka_unit_test(a_backup_key_is_never_lost_or_replaced),
         cmocka_unit_test(every_faulty_line_is_reported),
         cmocka_unit_test(a_move_keeps_the_generation_and_a_fault_refuses_only_a_running_guest),
+        cmocka_unit_test(a_move_names_a_taken_uuid_the_space_on_the_source_and_the_way_back),
+        cmocka_unit_test(guests_get_the_hardware_that_all_nodes_know),
+        cmocka_unit_test(an_export_suits_proxmox_ve_and_names_the_snapshots_that_do_not),
         cmocka_unit_test(a_newer_copy_updates_a_guest_only_while_it_waits),
         cmocka_unit_test(a_second_plan_completes_an_import_that_stopped_after_any_file),
         cmocka_unit_test(a_move_finds_its_note_under_another_name_of_the_source),

@@ -2,10 +2,17 @@
 #include "core/cluster/backup.h"
 #include "core/identity/factors.h"
 #include "core/import/document.h"
-#include "core/pve/import.h"
+#include "core/pve/planner.h"
 #include "pure/json_write.h"
 #include "pure/mount_paths.h"
+#include "pure/pve_limits.h"
 #include "pure/text.h"
+
+struct export_op {
+    struct importer_source *files;
+    const struct config_doc *storages;
+    struct atl_list *warnings;
+};
 
 static bool is_exported(const char *path)
 {
@@ -15,26 +22,6 @@ static bool is_exported(const char *path)
         if (config_path_below(path, states[i]))
             return false;
     return config_backup_covers(path);
-}
-
-/* Proxmox VE has only one kind of hardware, and no setting for it. So a file names only the other kinds. */
-static void name_other_value(struct config_entry *section, const char *key, const char *usual,
-                             const char *other)
-{
-    config_entry_set(section, key, atl_text_is(config_entry_get(section, key), usual) ? NULL : other);
-}
-
-static void convert_vm(struct config_doc *doc)
-{
-    for (size_t i = 0; i < doc->count; i++) {
-        struct config_entry *section = doc->entries[i];
-        if (strcmp(section->id, "PENDING") == 0 || atl_text_after(section->id, "special:") != NULL)
-            continue;
-        const bool is_fixed = atl_text_is(config_entry_get(section, "pci-layout"), "fixed");
-        name_other_value(section, "pci-layout", "fixed", "automatic");
-        if (is_fixed) /* an import adds no version to a file with pci-layout */
-            name_other_value(section, "hardware-version", "2", "1");
-    }
 }
 
 static void add_server_secrets(const struct config_tree *tree, struct config_doc *doc, const char *kind,
@@ -51,19 +38,27 @@ static void add_server_secrets(const struct config_tree *tree, struct config_doc
 }
 
 static enum atl_code export_file(const struct config_tree *tree, const struct config_file *file,
-                                 struct importer_source *files, struct atl_error *err)
+                                 struct export_op *op, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const bool is_vm = config_guest_path(file->path).type == CONFIG_QEMU;
-    struct config_doc *doc = is_vm || config_words_have("sdn/ipams.cfg sdn/dns.cfg", file->path)
+    struct importer_source *files = op->files;
+    if (atl_text_ends(file->path, ".fw") && memchr(file->bytes, '\0', file->size) == NULL) {
+        const char *rules =
+            atl_pve_firewall(atl_arena_strndup(&arena, (const char *)file->bytes, file->size), &arena);
+        return importer_source_add(files, atl_mount_path_from_stored(file->path, &arena), rules,
+                                   strlen(rules), err);
+    }
+
+    const bool is_guest = config_guest_path(file->path).type != CONFIG_NO_GUEST;
+    struct config_doc *doc = is_guest || config_words_have("sdn/ipams.cfg sdn/dns.cfg", file->path)
                                  ? config_doc_load(tree, file->path, &arena)
                                  : NULL;
     if (doc == NULL || doc->is_unreadable)
         return importer_source_add(files, atl_mount_path_from_stored(file->path, &arena), file->bytes,
                                    file->size, err);
 
-    if (is_vm)
-        convert_vm(doc);
+    if (is_guest)
+        importer_export_guest(doc, op->storages, op->warnings);
     else if (strcmp(file->path, "sdn/dns.cfg") == 0)
         add_server_secrets(tree, doc, "dns", "key");
     else
@@ -127,10 +122,11 @@ static enum atl_code export_factors(const struct config_tree *tree, struct impor
 }
 
 enum atl_code importer_export_files(const struct config_tree *tree, struct importer_source *files,
-                                    struct atl_error *err)
+                                    struct atl_list *warnings, struct atl_error *err)
 {
+    struct export_op op = {files, config_doc_load(tree, "storage.cfg", files->arena), warnings};
     for (size_t i = 0; i < tree->count; i++)
         if (is_exported(tree->files[i]->path))
-            ATL_TRY(export_file(tree, tree->files[i], files, err));
+            ATL_TRY(export_file(tree, tree->files[i], &op, err));
     return export_factors(tree, files, err);
 }

@@ -3,6 +3,7 @@
  * while the firewall is off. The confirmation switches it on, with the usual check against a lockout.
  */
 #include "core/pve/planner.h"
+#include "pure/pve_limits.h"
 
 #define IS_ON_HERE "the firewall of this cluster is on, and rules for the old hosts could lock you out"
 
@@ -112,7 +113,14 @@ static void copy_host_file(struct importer_import *import, const struct importer
         return;
     }
     check_later(import, file);
-    importer_copy(import, file, path);
+    const struct config_file *ours = config_tree_get(import->in.tree, path);
+    if (ours != NULL &&
+        atl_text_is(atl_pve_firewall(atl_arena_strndup(import->arena, (const char *)ours->bytes, ours->size),
+                                     import->arena),
+                    file->bytes))
+        importer_note(import, IMPORTER_KEEP, 0, "the file");
+    else
+        importer_copy(import, file, path);
 }
 
 static void copy_guest_file(struct importer_import *import, const struct importer_source_file *file)

@@ -1,6 +1,9 @@
 /* Adapts the settings of a guest to this cluster, and reports those that depend on the old host. */
+#include "atoll/qemu/v1/qemu.atl.h"
+#include "atoll/qemu/v1/qemu.msg.h"
 #include "core/pve/planner.h"
 #include "pure/array.h"
+#include "pure/hardware.h"
 #include "pure/storage_map.h"
 #include "pure/text.h"
 
@@ -193,14 +196,51 @@ static void adapt_setting(const struct setting *at)
              "Atoll cannot load memory that Proxmox VE has saved; the guest boots from the disks instead");
 }
 
-/* A file with pci-layout comes from Atoll, and has its own hardware-version. */
-static void keep_hardware(struct config_entry *section)
+/* An invalid line stays as it is, and counts as missing. */
+static const Atoll__Qemu__V1__File *read_hardware(const struct config_entry *section, struct atl_arena *arena)
 {
+    static const char *const keys[] = {"arch", "hardware-version", "machine", "meta", "ostype"};
+    Atoll__Qemu__V1__File *file = pb_qemu_file_new(arena);
+    file->config = pb_qemu_config_new(arena);
+    file->state = pb_qemu_state_new(arena);
+    for (size_t i = 0; i < ATL_COUNT(keys); i++) {
+        const struct atl_param param = {keys[i], config_entry_get(section, keys[i])};
+        struct atl_errors errors = {0};
+        ProtobufCMessage *one = NULL;
+        if (param.value != NULL &&
+            atl_params_decode(&atl_msg_qemu_v1_File, &param, 1, arena, &one, &errors) == ATL_OK)
+            atl_message_merge(&atl_msg_qemu_v1_File, &file->base, one, arena);
+    }
+    return file;
+}
+
+/* A file with pci-layout comes from Atoll, and has its own hardware-version. */
+static void keep_hardware(struct importer_import *import, struct importer_guest *guest,
+                          struct config_entry *section)
+{
+    static const char *const keys[] = {"pci-layout", "hardware-version", "machine"};
+    const char *before[ATL_COUNT(keys)];
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     if (config_entry_get(section, "pci-layout") != NULL)
         return;
-    config_entry_set(section, "pci-layout", "fixed");
-    if (config_entry_get(section, "hardware-version") == NULL)
-        config_entry_set(section, "hardware-version", "2");
+    const Atoll__Qemu__V1__File *file = read_hardware(section, &arena);
+    for (size_t i = 0; i < ATL_COUNT(keys); i++)
+        before[i] = atl_message_text(&atl_msg_qemu_v1_Config, &file->config->base, keys[i], &arena);
+    atl_hardware_adopt(file->config, file->state->meta, importer_choose_hardware(import), &arena);
+
+    for (size_t i = 0; i < ATL_COUNT(keys); i++) {
+        const char *value = atl_message_text(&atl_msg_qemu_v1_Config, &file->config->base, keys[i], &arena);
+        if (value == NULL || atl_text_is(before[i], value) ||
+            (before[i] == NULL && config_entry_get(section, keys[i]) != NULL))
+            continue;
+        config_entry_set(section, keys[i], atl_arena_strdup(import->arena, value));
+        if (strcmp(keys[i], "machine") != 0)
+            continue;
+        importer_note(import, IMPORTER_CHANGE, config_entry_number(section, "ostype"),
+                      "'machine' becomes %s, the version at which Proxmox VE holds Windows", value);
+        adapt_machine(&(const struct setting){
+            import, guest, section, ATL_FIND(section->lines, section->count, key, "machine"), false});
+    }
 }
 
 void importer_adapt_guest(struct importer_import *import, struct importer_guest *guest)
@@ -228,6 +268,6 @@ void importer_adapt_guest(struct importer_import *import, struct importer_guest 
         for (size_t k = 0; k < section->count; k++)
             adapt_setting(&(const struct setting){import, guest, section, &section->lines[k], i == 0});
         if (guest->old.type == CONFIG_QEMU && strcmp(section->id, "PENDING") != 0)
-            keep_hardware(section);
+            keep_hardware(import, guest, section);
     }
 }

@@ -213,6 +213,7 @@ static void write_guest(struct importer_import *import, const struct importer_gu
             import, IMPORTER_WARNING, config_entry_number(settings, "lock"),
             "the lock '%s' is removed; the source has not finished that operation, so check the disks", lock);
     config_entry_set(settings, "lock", ATL_IMPORT_LOCK);
+    importer_check_uuid(import, guest, false);
 
     const char *text = config_doc_write(guest->doc);
     if (importer_has(import, guest->path, text, strlen(text))) {

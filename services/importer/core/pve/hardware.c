@@ -1,8 +1,81 @@
-/* Chooses a machine type or a processor model in place of one that QEMU lacks. */
+/* Chooses the hardware of a VM: its version, and a machine type or processor in place of one that QEMU lacks.
+ */
 #include <strings.h>
 
+#include "atoll/store/v1/directory.atl.h"
 #include "core/pve/planner.h"
+#include "pure/hardware.h"
+#include "pure/lines.h"
+#include "pure/pack.h"
 #include "pure/text.h"
+
+static bool is_older_node(const struct importer_import *import, const char *node)
+{
+    const struct config_file *file =
+        config_tree_get(import->in.tree, atl_arena_format(import->arena, ".state/directory/%s", node));
+    if (file == NULL || strcmp(node, import->in.node) == 0)
+        return false;
+    const Atoll__Store__V1__DirectoryNode *record =
+        (const void *)atl_unpack(&atl_msg_store_v1_DirectoryNode, file->bytes, file->size, import->arena);
+    return record == NULL || record->protocol_minor < ATL_HARDWARE_PROTOCOL_MINOR;
+}
+
+int64_t importer_choose_hardware(struct importer_import *import)
+{
+    const struct atl_list *nodes = &import->in.nodes;
+    size_t at = 0;
+    if (import->hardware_version != 0)
+        return import->hardware_version;
+    while (at < nodes->count && !is_older_node(import, nodes->items[at]))
+        at++;
+    import->hardware_version = atl_hardware_version(at < nodes->count);
+    if (at < nodes->count)
+        importer_note(import, IMPORTER_WARNING, 0,
+                      "VMs get hardware-version %" PRId64
+                      ", because node '%s' is not upgraded; old guests may find other devices",
+                      import->hardware_version, nodes->items[at]);
+    return import->hardware_version;
+}
+
+static const char *uuid_of(const struct config_doc *doc, struct atl_arena *arena)
+{
+    const char *uuid = config_property_get(config_entry_get(doc->entries[0], "smbios1"), "uuid", doc->arena);
+    return uuid != NULL ? atl_text_lower(atl_arena_strdup(arena, uuid)) : NULL;
+}
+
+static void list_uuids(struct importer_import *import)
+{
+    const struct config_tree *tree = import->in.tree;
+    for (size_t i = 0; i < tree->count; i++) {
+        ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
+        const struct config_guest_path path = config_guest_path(tree->files[i]->path);
+        const char *uuid = path.type == CONFIG_QEMU
+                               ? uuid_of(config_doc_load(tree, tree->files[i]->path, &scratch), import->arena)
+                               : NULL;
+        if (uuid != NULL)
+            atl_map_put(&import->uuids, uuid, atl_arena_format(import->arena, "%" PRIu32, path.vmid),
+                        import->arena);
+    }
+}
+
+void importer_check_uuid(struct importer_import *import, const struct importer_guest *guest, bool is_restored)
+{
+    const char *uuid = uuid_of(guest->doc, import->arena);
+    if (uuid == NULL)
+        return;
+    if (import->uuids.count == 0)
+        list_uuids(import);
+    const char *twin = atl_map_get(&import->uuids, uuid);
+    if (twin == NULL)
+        atl_map_put(&import->uuids, uuid, atl_arena_strdup(import->arena, guest->vmid), import->arena);
+    else if (strcmp(twin, guest->vmid) != 0)
+        importer_note(import, IMPORTER_WARNING, config_entry_number(guest->doc->entries[0], "smbios1"),
+                      "'smbios1': VM %s has the same UUID, so %s; delete VM %s, or give it another UUID",
+                      twin,
+                      is_restored ? "this VM gets a new one, and Windows may ask for a new activation"
+                                  : "the two cannot run on one node",
+                      twin);
+}
 
 /* Prefers the newest type that is not newer than the old one. */
 const char *importer_nearest_machine(const char *type, const struct atl_list *known, struct atl_arena *arena)

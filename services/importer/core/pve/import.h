@@ -63,6 +63,7 @@ struct importer_move {
     struct atl_param *settings;        /* those that differ from the backup */
     size_t setting_count;
     const char *store; /* holds the move's backups until its end; may be NULL */
+    const char *undo;  /* the commands that remove the marks of the move from the guest on the source */
     bool needs_lock;   /* wait until the guest is locked on the source */
 };
 
@@ -105,9 +106,11 @@ ATL_MUST_CHECK enum atl_code importer_cancel(struct config_tree *tree, struct co
 
 /*
  * Adds the files of the tree to `files`, with the names and spellings of Proxmox VE. Call importer_release()
- * on the tree first. Errors: ATL_E_LIMIT.
+ * on the tree first. `warnings` gets what Proxmox VE cannot use, in the arena of `files`. Errors:
+ * ATL_E_LIMIT.
  */
 ATL_MUST_CHECK enum atl_code importer_export_files(const struct config_tree *tree,
-                                                   struct importer_source *files, struct atl_error *err);
+                                                   struct importer_source *files, struct atl_list *warnings,
+                                                   struct atl_error *err);
 
 #endif

@@ -3,6 +3,7 @@
 #include "core/pve/planner.h"
 #include "pure/import_lock.h"
 #include "pure/number.h"
+#include "pure/pve_limits.h"
 #include "pure/storage_types.h"
 #include "pure/text.h"
 
@@ -190,6 +191,25 @@ static void list_changed_settings(const struct importer_import *import, const st
     }
 }
 
+/* Without snapshots, vzdump copies a running container before it packs it. */
+static void check_source_space(struct importer_import *import, const struct importer_guest *guest)
+{
+    for (size_t i = 0; guest->old.type != CONFIG_QEMU && i < guest->volume_count; i++) {
+        const struct importer_volume *volume = &guest->volumes[i];
+        if (!volume->is_disk || volume->section->header != NULL || volume->storage == NULL ||
+            config_words_have_slot("unused", volume->key) ||
+            atl_pve_snapshot_obstacle(
+                &(const struct atl_pve_volume){volume->volid, volume->storage->entry->type, false}) == NULL)
+            continue;
+        importer_note(
+            import, IMPORTER_WARNING, 0,
+            "'%s' has no snapshots on the source: if %s runs, vzdump copies all its files to /var/tmp "
+            "there, and freezes it briefly; check the free space, or shut it down first",
+            volume->key, guest->label);
+        return;
+    }
+}
+
 static void plan_backup(struct importer_import *import, const struct importer_guest *guest,
                         struct importer_move *move)
 {
@@ -208,6 +228,7 @@ static void plan_backup(struct importer_import *import, const struct importer_gu
         importer_note(import, IMPORTER_WARNING, 0,
                       "[%s] stays on the source, because a backup has no snapshots and no pending changes",
                       guest->doc->entries[i]->id);
+    check_source_space(import, guest);
     list_changed_settings(import, guest, move);
     importer_note(import, IMPORTER_ADD, 0, "%s moves to node '%s' by a backup", guest->label, guest->node);
 }
@@ -237,6 +258,19 @@ static void plan_cleanup(struct importer_import *import, struct importer_move *m
 
 /* --- all guests --- */
 
+/* A move locks the guest on the source, protects it, and switches its onboot off. */
+static void plan_undo(struct importer_import *import, const struct importer_guest *guest,
+                      struct importer_move *move)
+{
+    const struct config_entry *settings = guest->doc->entries[0];
+    const char *program = guest->old.type == CONFIG_QEMU ? "qm" : "pct";
+    const bool is_noted = move->note != NULL && move->note->locked;
+    const bool onboot = is_noted ? move->note->onboot : config_entry_is_on(settings, "onboot");
+    const bool protection = is_noted ? move->note->protection : config_entry_is_on(settings, "protection");
+    move->undo = atl_arena_format(import->arena, "%s unlock %s; %s set %s --onboot %d --protection %d",
+                                  program, guest->vmid, program, guest->vmid, onboot, protection);
+}
+
 static void plan_move(struct importer_import *import, const struct importer_guest *guest,
                       struct importer_move *move)
 {
@@ -265,6 +299,12 @@ static void plan_move(struct importer_import *import, const struct importer_gues
         plan_backup(import, guest, move);
     else
         plan_shared(import, guest, move);
+    importer_check_uuid(import, guest, move->way == IMPORTER_BY_BACKUP);
+    importer_note(
+        import, IMPORTER_CHANGE, 0,
+        "the source keeps %s locked, protected and without onboot; to go back, stop it here and run "
+        "there as root: %s",
+        guest->label, move->undo);
     move->text = config_doc_write(guest->doc);
 }
 
@@ -290,6 +330,7 @@ void importer_plan_moves(struct importer_import *import)
             importer_note(import, IMPORTER_ERROR, 0,
                           "guest %s is locked (%s) in this cluster; wait for its task, or cancel its import",
                           guest->vmid, lock);
+        plan_undo(import, guest, &move);
         if (guest->fate == IMPORTER_GUEST_NEW)
             plan_move(import, guest, &move);
         if (guest->fate == IMPORTER_GUEST_NEW ||

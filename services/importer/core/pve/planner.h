@@ -66,6 +66,8 @@ struct importer_import {
     struct atl_map storages; /* by old id */
     struct atl_map guests;   /* by id */
     struct atl_map facts;
+    struct atl_map uuids;     /* the id of the VM that has each; filled at the first use */
+    int64_t hardware_version; /* 0: not chosen yet */
     struct config_doc *our_storages;
     struct config_doc *vnets;
     struct config_doc *cpu_models;
@@ -181,7 +183,16 @@ void importer_other_files(struct importer_import *import);
 struct config_doc *importer_read_cron(struct importer_import *import,
                                       const struct importer_source_file *file);
 
-/* hardware.c: these return the nearest name in the list, which may be the given one. */
+/* export_guest.c: converts the file, and appends to `warnings` in the arena of `storages`. */
+void importer_export_guest(struct config_doc *doc, const struct config_doc *storages,
+                           struct atl_list *warnings);
+
+/* hardware.c: returns the `hardware-version` for the guests, and reports why if it is not the newest. */
+int64_t importer_choose_hardware(struct importer_import *import);
+/* Warns if another VM has the guest's UUID. */
+void importer_check_uuid(struct importer_import *import, const struct importer_guest *guest,
+                         bool is_restored);
+/* These return the nearest name in the list, which may be the given one. */
 const char *importer_nearest_machine(const char *type, const struct atl_list *known, struct atl_arena *arena);
 const char *importer_nearest_cpu(const char *model, const struct atl_list *known, struct atl_arena *arena);
 
