@@ -202,9 +202,19 @@ class Sites(unittest.TestCase):
         self.far.wait(self.far.post("/nodes/n2/qemu", vmid=110, name="polled", memory=64, scsi0="local:0.01"))
         wait_for("the poll", 30, lambda: self.find(site="pve", search="polled"))
 
+        self.far.put("/nodes/n2/qemu/110/config", scsi1="local:0.01,backup=0")
+        problems = self.home.get("/cluster/sites/move", vmid=110, **{"from": "pve"})["problems"]
+        self.assertRegex("\n".join(problems), "(?s)a backup store.*'scsi1' is not in the backup")
+        self.far.put("/nodes/n2/qemu/110/config", delete="scsi1")
+
         self.testbed.atoll(1, "datastore", "create", "carrier", "/srv/carrier")
-        self.assertEqual(self.home.get("/cluster/sites/move", vmid=110, **{"from": "pve"})["method"], "import")
-        self.testbed.atoll(1, "site", "guest", "move", "110", "--from", "pve")
+        proposal = self.home.get("/cluster/sites/move", vmid=110, **{"from": "pve"})
+        self.assertEqual((proposal["method"], proposal["problems"], proposal.get("target-bridge")), ("import", [], None))
+        self.assertIn("'unused0' stays on the source", "\n".join(proposal["warnings"]))
+        upid = self.home.post("/cluster/sites/move", vmid=110, **{"from": "pve"})
+        self.home.wait(upid)
+        self.assertIn("qm unlock 110; qm set 110 --onboot 0 --protection 0",
+                      str(self.home.get(f"/nodes/n1/tasks/{upid}/log")))
         self.assertEqual(self.home.get("/nodes/n1/qemu/110/config")["name"], "polled")
         with self.assertRaisesRegex(ApiError, "no rolling upgrade"):
             self.home.post("/cluster/sites/upgrade", sites="pve")

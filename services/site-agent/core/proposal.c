@@ -72,6 +72,8 @@ Atoll__Site__V1__MoveProposal *site_propose(const Atoll__Site__V1__MoveRequest *
     pb_site_move_proposal_set_target_node(proposal, host->node);
     proposal->target_storage = site_mapping_pairs(&mapping, devices, SITE_DISK, arena);
     proposal->target_bridge = site_mapping_pairs(&mapping, devices, SITE_NETWORK, arena);
+    if (strchr(proposal->target_bridge, ':') == NULL)
+        proposal->target_bridge = NULL;
 
     const char *obstacle = site_host_find_obstacle(host, type, devices, &mapping, arena);
     if (obstacle != NULL)

@@ -3,6 +3,7 @@
 #include "core/proposal.h"
 #include "core/settings.h"
 #include "io/random.h"
+#include "io/wait.h"
 #include "pure/pack.h"
 #include "pure/storage_map.h"
 #include "pure/text.h"
@@ -10,7 +11,7 @@
 
 #define TOKEN_PATH " /access/users/{userid}/token/{tokenid}"
 
-enum { TOKEN_LIFE_S = 7 * 24 * 3600 };
+enum { TOKEN_LIFE_S = 7 * 24 * 3600, CHECK_TOKEN_LIFE_S = 600, CHECK_TIMEOUT_S = 40 };
 
 struct end {
     struct site_api api;
@@ -28,6 +29,8 @@ struct move {
     Atoll__Site__V1__MoveProposal *proposal;
     struct site_address address; /* the other end connects to it */
     const char *fingerprint;
+    bool is_reached; /* no problem with the address is known */
+    struct atl_param token_user, token_name;
 };
 
 static void move_done(struct move *move)
@@ -118,11 +121,13 @@ static enum atl_code propose_address(struct move *move, const struct end *end, c
     pb_site_move_proposal_set_address(move->proposal, address);
 
     struct atl_error error = {0};
+    const size_t problem_count = move->proposal->n_problems;
     if (site_address_read(address, "address", &move->scratch.arena, &move->address, &error) != ATL_OK)
         add_problem(move,
                     address[0] != '\0' ? error.text : "the address of the target node is not known; give it");
     else
         check_address(move);
+    move->is_reached = move->proposal->n_problems == problem_count;
     return ATL_OK;
 }
 
@@ -183,15 +188,6 @@ static enum atl_code prepare_move(struct atl_oneshot *call, struct move *move, s
                : ATL_OK;
 }
 
-static enum atl_code propose_move(struct atl_oneshot *call, const Atoll__Site__V1__MoveRequest *in,
-                                  struct atl_error *err)
-{
-    ATL_CLEANUP(move_done) struct move move = {.in = in};
-    ATL_TRY(prepare_move(call, &move, err));
-    call->output = atl_repack(&move.proposal->base, &atl_msg_site_v1_MoveProposal, call->arena);
-    return ATL_OK;
-}
-
 static enum atl_code start_migration(struct move *move, const char *token, json_object **ret_task,
                                      struct atl_error *err)
 {
@@ -204,65 +200,164 @@ static enum atl_code start_migration(struct move *move, const char *token, json_
         SITE_PARAMS(
             {"target-endpoint", endpoint},
             {"target-vmid", site_number(&move->scratch, proposal->target_vmid)},
-            {"target-storage", proposal->target_storage}, {"target-bridge", proposal->target_bridge},
+            {"target-storage", proposal->target_storage}, {"target-bridge", proposal->target_bridge ?: "1"},
             {strcmp(move->guest.type, "lxc") == 0 ? "restart" : "online", "1"},
             {"delete", move->in->delete_ ? "1" : NULL},
             {"bwlimit", move->in->has_bwlimit ? site_number(&move->scratch, move->in->bwlimit) : NULL}),
         ret_task, err);
 }
 
-static enum atl_code start_import(struct move *move, const char *token, json_object **ret_task,
-                                  struct atl_error *err)
+static enum atl_code start_import(struct move *move, const char *token, bool is_dry_run,
+                                  json_object **ret_task, struct atl_error *err)
 {
     struct atl_arena *arena = &move->scratch.arena;
     const Atoll__Site__V1__MoveProposal *proposal = move->proposal;
     return site_api_call(
         &move->to.api, "POST /cluster/import/pve",
-        SITE_PARAMS(
-            {"source", move->address.authority}, {"token", token}, {"fingerprint", move->fingerprint},
-            {"guests", site_number(&move->scratch, move->guest.vmid)},
-            {"skip", "storages,accounts,sdn,ha,jobs,settings"},
-            {"node-map", atl_arena_format(arena, "%s:%s", move->guest.node, proposal->target_node)},
-            {"storage", atl_storage_map_targets(proposal->target_storage, arena)[0]},
-            {"bridge-map", strchr(proposal->target_bridge, ':') != NULL ? proposal->target_bridge : NULL}),
+        SITE_PARAMS({"source", move->address.authority}, {"token", token}, {"fingerprint", move->fingerprint},
+                    {"guests", site_number(&move->scratch, move->guest.vmid)},
+                    {"skip", "storages,accounts,sdn,ha,jobs,settings"},
+                    {"node-map", atl_arena_format(arena, "%s:%s", move->guest.node, proposal->target_node)},
+                    {"storage", atl_storage_map_targets(proposal->target_storage, arena)[0]},
+                    {"bridge-map", proposal->target_bridge}, {"dry-run", is_dry_run ? "1" : NULL}),
         ret_task, err);
+}
+
+static const struct end *called_end(const struct move *move)
+{
+    return move->is_import ? &move->from : &move->to;
 }
 
 /* One end connects to the other with a token of its own, so that the token of a link never leaves this
  * cluster. */
-static enum atl_code transfer_guest(struct atl_task *task, struct move *move, struct atl_error *err)
+static enum atl_code create_token(struct move *move, int64_t life_s, const char **ret_token,
+                                  struct atl_error *err)
 {
     struct atl_arena *arena = &move->scratch.arena;
-    const struct end *called = move->is_import ? &move->from : &move->to;
-    const struct site_api *caller = move->is_import ? &move->to.api : &move->from.api;
+    const struct end *called = called_end(move);
     const char *owner = called->link != NULL ? atl_json_text(called->link, "tokenid") : called->api.person;
     char random[ATL_UUID_SIZE];
-    const struct atl_param user = {"userid", atl_arena_strndup(arena, owner, strcspn(owner, "!"))};
-    const struct atl_param name = {"tokenid", atl_arena_format(arena, "move-%.8s", atl_random_uuid(random))};
     json_object *data = NULL;
-    if (site_api_call(
-            &called->api, "POST" TOKEN_PATH,
-            SITE_PARAMS(user, name, {"privsep", "0"},
-                        {"expire", site_number(&move->scratch, atl_clock_wall_seconds() + TOKEN_LIFE_S)}),
-            &data, err) != ATL_OK)
+    move->token_user = (struct atl_param){"userid", atl_arena_strndup(arena, owner, strcspn(owner, "!"))};
+    move->token_name =
+        (struct atl_param){"tokenid", atl_arena_format(arena, "move-%.8s", atl_random_uuid(random))};
+    if (site_api_call(&called->api, "POST" TOKEN_PATH,
+                      SITE_PARAMS(move->token_user, move->token_name, {"privsep", "0"},
+                                  {"expire", site_number(&move->scratch, atl_clock_wall_seconds() + life_s)}),
+                      &data, err) != ATL_OK)
         return atl_fail_from(err, err, "cannot create a token for the move: %s", err->text);
+    *ret_token = atl_arena_format(arena, "%s!%s=%s", move->token_user.value, move->token_name.value,
+                                  atl_json_text(data, "value"));
+    return ATL_OK;
+}
 
-    const char *token =
-        atl_arena_format(arena, "%s!%s=%s", user.value, name.value, atl_json_text(data, "value"));
-    enum atl_code code = (move->is_import ? start_import : start_migration)(move, token, &data, err);
+static enum atl_code delete_token(const struct move *move)
+{
+    return site_api_call(&called_end(move)->api, "DELETE" TOKEN_PATH,
+                         SITE_PARAMS(move->token_user, move->token_name), NULL, NULL);
+}
+
+static enum atl_code read_report(const struct move *move, json_object *task, json_object **ret_entries,
+                                 struct atl_error *err)
+{
+    json_object *report = NULL;
+    ATL_TRY(site_api_call(&move->to.api, "GET /cluster/import/pve/report",
+                          SITE_PARAMS({"upid", json_object_get_string(task)}), &report, err));
+    *ret_entries = atl_json_get(report, "entries");
+    return ATL_OK;
+}
+
+/* --- the check --- */
+
+static enum atl_code run_dry_import(struct move *move, const char *token, json_object **ret_entries,
+                                    struct atl_error *err)
+{
+    json_object *task = NULL;
+    struct site_progress progress = {0};
+    struct atl_wait wait = atl_wait_begin(CHECK_TIMEOUT_S * ATL_SECOND, SITE_POLL_PERIOD);
+    ATL_TRY(start_import(move, token, true, &task, err));
+    while (!progress.has_ended) {
+        if (!atl_wait_pause(&wait))
+            return atl_fail(err, ATL_E_DEADLINE, NULL, "it has not ended within %d s", CHECK_TIMEOUT_S);
+        ATL_TRY(site_task_poll(&move->to.api, json_object_get_string(task) ?: "", &progress, err));
+    }
+    return read_report(move, task, ret_entries, err);
+}
+
+/* The move itself needs no dry run, because the import makes the same plan before it changes anything. */
+static void check_import(struct move *move)
+{
+    struct atl_arena *arena = &move->scratch.arena;
+    struct atl_error error = {0};
+    const char *token = NULL;
+    json_object *entries = NULL;
+    if (create_token(move, CHECK_TOKEN_LIFE_S, &token, &error) != ATL_OK) {
+        add_problem(move, error.text);
+        return;
+    }
+    if (run_dry_import(move, token, &entries, &error) != ATL_OK)
+        add_problem(move, atl_arena_format(arena, "the dry run of the import has failed: %s", error.text));
+    (void)delete_token(move); /* it expires soon */
+    for (size_t i = 0; i < atl_json_length(entries); i++) {
+        const char *level = atl_json_text(atl_json_at(entries, i), "level");
+        const char *text = atl_json_text(atl_json_at(entries, i), "text");
+        if (strcmp(level, "error") == 0)
+            add_problem(move, text);
+        else if (strcmp(level, "warning") == 0)
+            pb_site_move_proposal_add_warnings(move->proposal, arena, NULL, text);
+    }
+}
+
+static enum atl_code propose_move(struct atl_oneshot *call, const Atoll__Site__V1__MoveRequest *in,
+                                  struct atl_error *err)
+{
+    ATL_CLEANUP(move_done) struct move move = {.in = in};
+    ATL_TRY(prepare_move(call, &move, err));
+    if (move.is_import && move.is_reached && move.proposal->target_node != NULL)
+        check_import(&move);
+    call->output = atl_repack(&move.proposal->base, &atl_msg_site_v1_MoveProposal, call->arena);
+    return ATL_OK;
+}
+
+/* --- the move --- */
+
+/* The plan has the warnings, and among its changes the way back. */
+static void log_plan(struct atl_task *task, const struct move *move, json_object *import)
+{
+    json_object *entries = NULL;
+    struct atl_error error = {0};
+    if (read_report(move, import, &entries, &error) != ATL_OK)
+        atl_task_log(task, "cannot read the report of the import; see the log of its task: %s", error.text);
+    for (size_t i = 0; i < atl_json_length(entries); i++) {
+        const char *level = atl_json_text(atl_json_at(entries, i), "level");
+        if (strcmp(level, "warning") == 0 || strcmp(level, "change") == 0)
+            atl_task_log(task, "%s", atl_json_text(atl_json_at(entries, i), "text"));
+    }
+}
+
+static enum atl_code transfer_guest(struct atl_task *task, struct move *move, struct atl_error *err)
+{
+    const struct site_api *caller = move->is_import ? &move->to.api : &move->from.api;
+    const char *token = NULL;
+    json_object *data = NULL;
+    ATL_TRY(create_token(move, TOKEN_LIFE_S, &token, err));
+    enum atl_code code = move->is_import ? start_import(move, token, false, &data, err)
+                                         : start_migration(move, token, &data, err);
     if (code == ATL_OK) {
         atl_task_log(task, "site '%s' runs the task %s", caller->site ?: SITE_LOCAL,
                      json_object_get_string(data) ?: "");
         code = site_task_wait(caller, data, err);
     }
+    if (code == ATL_OK && move->is_import)
+        log_plan(task, move, data);
     if (code != ATL_OK && move->in->address == NULL)
         atl_task_log(task, "the move used the proposed address %s; the option 'address' sets another one",
                      move->address.authority);
 
     /* Without a result, the move may still run, and need the token. */
-    if (code == ATL_E_UNAVAILABLE || code == ATL_E_DEADLINE ||
-        site_api_call(&called->api, "DELETE" TOKEN_PATH, SITE_PARAMS(user, name), NULL, NULL) != ATL_OK)
-        atl_task_warn(task, "the token %s!%s stays until it expires in a week", user.value, name.value);
+    if (code == ATL_E_UNAVAILABLE || code == ATL_E_DEADLINE || delete_token(move) != ATL_OK)
+        atl_task_warn(task, "the token %s!%s stays until it expires in a week", move->token_user.value,
+                      move->token_name.value);
     return code;
 }
 
@@ -281,7 +376,7 @@ static enum atl_code move_guest(struct atl_oneshot *call, const Atoll__Site__V1_
     atl_task_log(call->task,
                  "guest %" PRIu32 " becomes %" PRIu32 " on node %s of site '%s'; storages %s; networks %s",
                  in->vmid, proposal->target_vmid, proposal->target_node, in->to ?: SITE_LOCAL,
-                 proposal->target_storage, proposal->target_bridge);
+                 proposal->target_storage, proposal->target_bridge ?: "none");
     return transfer_guest(call->task, &move, err);
 }
 
