@@ -46,8 +46,9 @@ static void announce_key(struct atl_follower *follower)
     const char *node = atl_bus_node(follower->bus);
     const uint8_t *own = atl_bus_public_key(follower->bus);
     const uint8_t *listed_key = atl_directory_key(follower->directory, atl_bus_service(follower->bus), node);
-    if (atl_directory_node(follower->directory, node) == NULL ||
-        (listed_key != NULL && memcmp(listed_key, own, ATL_BUS_KEY_SIZE) == 0)) {
+    const struct atl_directory_node *listed = atl_directory_node(follower->directory, node);
+    if (listed == NULL || (listed_key != NULL && memcmp(listed_key, own, ATL_BUS_KEY_SIZE) == 0 &&
+                           (listed->associate || listed->protocol_minor >= ATL_PROTOCOL_MINOR))) {
         follower->is_error_logged = false;
         return;
     }

@@ -110,6 +110,15 @@ class Released(unittest.TestCase):
             container.task(source, "migrate", target=f"n{target}", restart=1)
             self.assertEqual(container.run(target, "cat /mark"), "kept\n")
 
+    def test_3_no_vm_with_newer_hardware_reaches_the_old_release(self) -> None:
+        rest = self.testbed.rest(NEW)
+        run_task(rest, NEW, "qemu", vmid=150, memory=64)
+        self.addCleanup(lambda: rest.wait(rest.delete(f"/nodes/n{NEW}/qemu/150")))
+        self.assertEqual(self.get(NEW, f"/nodes/n{NEW}/qemu/150/config")["hardware-version"], 2)
+        rest.put(f"/nodes/n{NEW}/qemu/150/config", **{"hardware-version": 3})
+        with self.assertRaisesRegex(TaskError, "the target does not know hardware-version 3"):
+            run_task(rest, NEW, "qemu/150/migrate", target=f"n{OLD}")
+
     def test_4_a_lock_refuses_through_both_releases(self) -> None:
         for asked, node in ((NEW, OLD), (OLD, NEW)):
             rest, path = self.testbed.rest(asked), f"/nodes/n{node}/lxc/{200 + node}"

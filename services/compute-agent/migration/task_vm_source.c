@@ -245,6 +245,7 @@ static void store_target_info(struct compute_move_source *source, const Atoll__Q
     input->target = (struct compute_move_node){.accel = host_info->accel,
                                                .processor = host_info->processor,
                                                .qemu_version = host_info->qemu_version,
+                                               .hardware_version = host_info->hardware_version,
                                                .cpu = host_info->cpu,
                                                .compares_cpu = host_info->compares_cpu};
     input->missing_bridges = bridges;

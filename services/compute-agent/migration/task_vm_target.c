@@ -153,6 +153,7 @@ static enum atl_code fill_info(struct target *target, const Atoll__Qemu__V1__Ask
     info->accel = atl_arena_strdup(&worker->arena, compute_move_accel(worker));
     info->processor = atl_arena_copy_text(&worker->arena, processor);
     info->qemu_version = atl_arena_copy_text(&worker->arena, version);
+    pb_qemu_host_info_set_hardware_version(info, ATL_HARDWARE_VERSION);
     info->missing_bridge = atl_arena_array(&worker->arena, char *, ask->n_bridge + 1);
     for (size_t i = 0; !worker->driver->is_fake && i < ask->n_bridge; i++)
         if (if_nametoindex(ask->bridge[i]) == 0)
@@ -416,6 +417,8 @@ static enum atl_code prepare_running(struct target *target, struct atl_error *er
     if (code == ATL_OK)
         code = compute_ports_plug(worker->task,
                                   compute_vm_task_ports(worker, worker->file.main->config, NULL), err);
+    if (code == ATL_OK)
+        compute_vm_warn_of_mtus(worker, target->prepare->xml, &machine, NULL);
     if (code == ATL_OK)
         code = export_disks(target, err);
     target->takes_bitmaps = code == ATL_OK && target->prepare->n_bitmap > 0 && !is_remote(target) &&

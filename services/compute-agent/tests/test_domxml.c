@@ -92,6 +92,9 @@ static void every_case_gives_its_recorded_domain(void **state)
     static const struct compute_bridge bridges[] = {{"vmbr0", 1500}, {"vmbr9", 9000}};
     static const struct compute_host_device devices[] = {{"hostpci0", "0000:01:00.0,0000:01:00.1"},
                                                          {"hostpci1", "0000:02:00.0"},
+                                                         {"hostpci4", "0000:04:00.0"},
+                                                         {"hostpci7", "0000:07:00.0"},
+                                                         {"hostpci13", "0000:0d:00.0"},
                                                          {"usb0", "1/5"},
                                                          {"virtiofs0", "/srv"}};
     assert_true(case_count >= 40);

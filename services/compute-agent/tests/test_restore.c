@@ -111,6 +111,16 @@ static void a_half_written_disk_does_not_stay_attached(void **state)
     assert_string_equal(plan.omitted, "scsi0");
 }
 
+static void a_backup_has_the_lines_that_proxmox_ve_would_write(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    const struct compute_file file = read_vm("#zone\nname: a\nmemory: 64\ntags: \nmeta: ctime=1\n", &arena);
+    assert_int_equal(compute_backup_write_config(&file, &text, NULL), ATL_OK);
+    assert_string_equal(text.data, "#zone\nmemory: 64\nmeta: ctime=1\nname: a\n");
+}
+
 static void only_equal_private_volumes_of_a_container_are_reused(void **state)
 {
     (void)state;
@@ -145,6 +155,7 @@ int main(void)
         cmocka_unit_test(only_private_volumes_of_a_vm_are_overwritten),
         cmocka_unit_test(a_restore_continues_only_with_its_backup_and_its_volumes),
         cmocka_unit_test(a_half_written_disk_does_not_stay_attached),
+        cmocka_unit_test(a_backup_has_the_lines_that_proxmox_ve_would_write),
         cmocka_unit_test(only_equal_private_volumes_of_a_container_are_reused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -166,6 +166,9 @@ Atoll__Network__V1__PortsRequest *compute_vm_task_ports(struct compute_vm_task *
  */
 ATL_MUST_CHECK enum atl_code compute_vm_connect_net(struct compute_vm_task *worker, const char *name,
                                                     const char *element, struct atl_error *err);
+/* Warns of each interface of a running domain whose bridge has a lower MTU. only: a name, or NULL. */
+void compute_vm_warn_of_mtus(struct compute_vm_task *worker, const char *domain,
+                             const struct compute_machine *machine, const char *only);
 /* Adds the device with its link down, and then connects it. Removes it again after a failure. */
 ATL_MUST_CHECK enum atl_code compute_vm_add_net(struct compute_vm_task *worker, const char *name,
                                                 const char *element, struct atl_error *err);
@@ -217,7 +220,11 @@ const char *compute_vm_missing_model(struct compute_vm_task *worker, const Atoll
 /* Adds a machine version to the new settings of a Windows guest. present: its settings so far, or NULL. */
 void compute_vm_pin_machine(struct compute_vm_task *worker, Atoll__Qemu__V1__Config *set,
                             const Atoll__Qemu__V1__Config *present);
-/* The part of compute_vm_machine() for the processor model and the devices in `args`. */
+/* Returns the `hardware-version` of a new VM, and logs why if it is not the newest. */
+int64_t compute_vm_choose_hardware(struct compute_vm_task *worker);
+/* Warns if a node of the cluster lacks the `hardware-version` in `set`, which may be NULL. */
+void compute_vm_warn_of_older_node(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *set);
+/* The part of compute_vm_machine() for the guest's age, the processor model and the devices in `args`. */
 void compute_vm_find_models(struct compute_vm_task *worker, const Atoll__Qemu__V1__Config *config,
                             struct compute_machine *machine);
 

@@ -1,6 +1,7 @@
 /* Connects the network interfaces of a running VM. */
 #include <string.h>
 
+#include "pure/array.h"
 #include "vm/task.h"
 
 Atoll__Network__V1__PortsRequest *compute_vm_task_ports(struct compute_vm_task *worker,
@@ -28,6 +29,29 @@ enum atl_code compute_vm_connect_net(struct compute_vm_task *worker, const char 
     if (is_up == (strstr(element, "<link state='down'") == NULL))
         return ATL_OK;
     return send_device(worker, COMPUTE_CHANGE, compute_net_with_link(element, is_up, &worker->arena), err);
+}
+
+void compute_vm_warn_of_mtus(struct compute_vm_task *worker, const char *domain,
+                             const struct compute_machine *machine, const char *only)
+{
+    enum { ETHERNET_MTU = 1500 };
+    const Atoll__Qemu__V1__Config *config = worker->file.main->config;
+    for (size_t i = 0; compute_has_hardware_3(config) && i < config->n_net; i++) {
+        const Atoll__Qemu__V1__Net *net = config->net[i]->value;
+        const char *name = atl_arena_format(&worker->arena, "net%" PRIu32, config->net[i]->index);
+        const char *element = compute_domain_net(domain, name, &worker->arena);
+        if (net == NULL || net->bridge == NULL || net->mtu > 1 || element == NULL ||
+            !atl_text_is(net->model ?: "virtio", "virtio") || !atl_text_is(only ?: name, name))
+            continue;
+        const struct compute_bridge *bridge =
+            ATL_FIND(machine->bridges, machine->bridge_count, name, net->bridge);
+        const uint64_t mtu = compute_net_guest_mtu(element) ?: ETHERNET_MTU;
+        if (bridge != NULL && bridge->mtu != 0 && bridge->mtu < mtu)
+            atl_task_warn(worker->task,
+                          "%s: the guest keeps the MTU %" PRIu64
+                          " until its next start, but %s has only %" PRIu32,
+                          name, mtu, bridge->name, bridge->mtu);
+    }
 }
 
 enum atl_code compute_vm_add_net(struct compute_vm_task *worker, const char *name, const char *element,

@@ -86,6 +86,7 @@ struct compute_move_node {
     const char *accel;     /* "kvm", "tcg" */
     const char *processor; /* host CPU model, or NULL */
     const char *qemu_version;
+    int64_t hardware_version;              /* the newest of the target; 0: it has those up to 2 */
     const Atoll__Qemu__V1__Processor *cpu; /* the guest's on the source, the offer of the target; or NULL */
     bool compares_cpu;                     /* a target of an earlier release does not */
 };

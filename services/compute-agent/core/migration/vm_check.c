@@ -314,6 +314,10 @@ static void check_machine(const struct compute_move_input *input, struct atl_err
 {
     const struct compute_move_node *source = &input->source;
     const struct compute_move_node *target = &input->target;
+    const int64_t hardware = input->file->main->config->hardware_version;
+    if (hardware > (target->hardware_version ?: 2))
+        atl_errors_add(errors, "hardware-version",
+                       "the target does not know hardware-version %" PRId64 "; upgrade it first", hardware);
     if (!input->running)
         return;
     if (strcmp(source->accel, target->accel) != 0)

@@ -13,6 +13,7 @@
 #include "pure/array.h"
 #include "pure/fnv.h"
 #include "pure/lines.h"
+#include "pure/pve_limits.h"
 #include "pure/text.h"
 #include "pure/volid.h"
 
@@ -39,6 +40,25 @@ char *compute_backup_device(const char *drive, struct atl_arena *arena)
     return atl_arena_format(arena, "drive-%s%s", drive, strcmp(drive, "tpmstate0") == 0 ? "-backup" : "");
 }
 
+/* A guest's file has `meta` after the settings. Proxmox VE sorts it among them. */
+static void write_with_sorted_meta(const char *text, struct atl_buf *out)
+{
+    const char *found = strstr(text, "\nmeta: ");
+    if (found == NULL) {
+        atl_buf_text(out, text);
+        return;
+    }
+    const char *meta = found + 1;
+    const char *rest = atl_text_next_line(meta);
+    const char *place = text;
+    while (strcmp(place, meta) < 0) /* the comments sort before all keys */
+        place = atl_text_next_line(place);
+    atl_buf_add(out, text, (size_t)(place - text));
+    atl_buf_add(out, meta, (size_t)(rest - meta));
+    atl_buf_add(out, place, (size_t)(meta - place));
+    atl_buf_text(out, rest);
+}
+
 enum atl_code compute_backup_write_config(const struct compute_file *file, struct atl_buf *out,
                                           struct atl_error *err)
 {
@@ -51,7 +71,14 @@ enum atl_code compute_backup_write_config(const struct compute_file *file, struc
     current.sections[0] = copy.sections[0];
     current.main = copy.main;
     compute_settings_drop(&atl_msg_qemu_v1_File, &current.main->base, ATL_S_NOT_IN_BACKUP);
-    compute_file_write(&current, out);
+    size_t count = 0;
+    const struct compute_setting *list = compute_settings(current.main->config, file->arena, &count);
+    for (size_t i = 0; i < count; i++)
+        if (atl_pve_setting(list[i].name, list[i].value, file->arena) == NULL)
+            compute_setting_clear(current.main->config, list[i].name);
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    compute_file_write(&current, &text);
+    write_with_sorted_meta(text.data ?: "", out);
     return ATL_OK;
 }
 
@@ -177,6 +204,27 @@ static bool has_automatic_layout(const Atoll__Qemu__V1__MetaProperty *meta)
     return atl_text_begins(version, "10.0.") && strtoul(version + 5, NULL, 10) > 2;
 }
 
+static void keep_hardware(struct planner *planner, Atoll__Qemu__V1__File *settings)
+{
+    const Atoll__Qemu__V1__Config *overrides = planner->input->overrides;
+    Atoll__Qemu__V1__MetaProperty *meta = settings->state->meta;
+    struct atl_errors *errors = atl_arena_new(planner->arena, struct atl_errors);
+    if (meta != NULL && atl_validate(&atl_msg_qemu_v1_MetaProperty, &meta->base, errors) != ATL_OK) {
+        add_remark(planner, "meta: the setting does not come back: it is invalid");
+        meta = NULL;
+    }
+    planner->plan.restore->meta = meta;
+    if (overrides != NULL && overrides->has_hardware_version)
+        pb_qemu_config_set_hardware_version(settings->config, overrides->hardware_version);
+    if (has_automatic_layout(meta))
+        return;
+    if (planner->input->has_older_node && settings->config->pci_layout == NULL &&
+        !settings->config->has_hardware_version)
+        add_remark(planner, "hardware-version: the VM gets 2, because not all nodes are upgraded");
+    atl_hardware_adopt(settings->config, meta, atl_hardware_version(planner->input->has_older_node),
+                       planner->arena);
+}
+
 /* Other writers put comments with their own data anywhere in the file. They are not the description. */
 static enum atl_code read_settings(struct planner *planner, struct atl_error *err)
 {
@@ -198,11 +246,7 @@ static enum atl_code read_settings(struct planner *planner, struct atl_error *er
         return atl_fail(err, ATL_E_INVALID, "archive", "the configuration in the backup is damaged");
     remark_on_file(planner, &file);
     compute_settings_drop(&atl_msg_qemu_v1_Config, &file.main->config->base, ATL_S_NOT_IN_RESTORE);
-    if (file.main->config->pci_layout == NULL && !has_automatic_layout(file.main->state->meta)) {
-        pb_qemu_config_copy_pci_layout(file.main->config, planner->arena, "fixed");
-        if (!file.main->config->has_hardware_version && !compute_is_arm(file.main->config))
-            pb_qemu_config_set_hardware_version(file.main->config, COMPUTE_HARDWARE_VERSION);
-    }
+    keep_hardware(planner, file.main);
     /* Each value passes the checks of a parameter. */
     const struct compute_setting *list = compute_settings(file.main->config, planner->arena, &count);
     for (size_t i = 0; i < count; i++) {
@@ -321,6 +365,13 @@ static void clear_origin(Atoll__Qemu__V1__Config *config, bool unique, struct at
             config->net[i]->value->macaddr = NULL;
 }
 
+static int compare_drives(const void *one, const void *other)
+{
+    const Atoll__Qemu__V1__RestoredDisk *const *left = one;
+    const Atoll__Qemu__V1__RestoredDisk *const *right = other;
+    return strcmp((*left)->drive, (*right)->drive);
+}
+
 enum atl_code compute_restore_plan(const struct compute_restore_input *input, struct atl_arena *arena,
                                    struct compute_restore_plan *ret_plan, struct atl_error *err)
 {
@@ -339,6 +390,10 @@ enum atl_code compute_restore_plan(const struct compute_restore_input *input, st
         input->overrides != NULL ? compute_settings(input->overrides, arena, &count) : NULL;
     for (size_t i = 0; code == ATL_OK && i < count; i++)
         code = compute_setting_set(planner.plan.config, list[i].name, list[i].value, arena, err);
+    /* The new volumes get their numbers in this order, which is that of Proxmox VE. */
+    if (planner.plan.restore->n_disk > 1)
+        qsort(planner.plan.restore->disk, planner.plan.restore->n_disk, sizeof *planner.plan.restore->disk,
+              compare_drives);
     planner.plan.restore->firewall = input->contents->firewall;
     if (code == ATL_OK)
         *ret_plan = planner.plan;

@@ -55,13 +55,14 @@ struct compute_restore_input {
     const char *storage;     /* NULL: each disk returns to its storage */
     const char *storage_map; /* or NULL; it has precedence */
     bool unique;
-    bool is_unfinished; /* an earlier restore may have left disks of `present` half written */
+    bool has_older_node; /* see atl_hardware_version() */
+    bool is_unfinished;  /* an earlier restore may have left disks of `present` half written */
 };
 
 struct compute_restore_plan {
     /* A disk with data is a request for a new volume, so that it passes the checks of a creation. */
     Atoll__Qemu__V1__Config *config;
-    Atoll__Qemu__V1__Restore *restore; /* with `disk`, `firewall` and `remark` */
+    Atoll__Qemu__V1__Restore *restore; /* with `disk`, `firewall`, `meta` and `remark` */
     const char *omitted;               /* list of the drives that the backup has no data for */
 };
 

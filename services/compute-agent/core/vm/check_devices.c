@@ -69,8 +69,9 @@ static void check_platform(const Atoll__Qemu__V1__Config *config, struct atl_err
     const Atoll__Qemu__V1__AmdSev *sev = config->amd_sev;
     if (machine != NULL) {
         bool intel = machine->viommu != NULL && strcmp(machine->viommu, "intel") == 0;
-        reject_if(errors, machine->viommu != NULL && !compute_is_q35(config), "machine",
-                  "viommu needs the type q35");
+        reject_if(errors,
+                  machine->viommu != NULL && !compute_is_q35(config) && !compute_has_direct_iommu(config),
+                  "machine", "viommu needs the type q35, or the value virtio on i440fx");
         reject_if(errors,
                   machine->has_aw_bits && (!intel || (machine->aw_bits != 39 && machine->aw_bits != 48)),
                   "machine", "aw-bits needs viommu=intel, and must be 39 or 48");

@@ -94,10 +94,14 @@ static void domain_os(const struct compute_guest *guest, struct compute_xml *xml
     compute_xml_begin(xml, "os");
     compute_xml_begin(xml, "type");
     compute_xml_attr(xml, "arch", compute_is_arm(config) ? "aarch64" : "x86_64");
-    compute_xml_attr(xml, "machine", compute_machine_type(config, guest->arena));
+    compute_xml_attr(xml, "machine", guest->machine->held_type ?: compute_machine_type(config, guest->arena));
     compute_xml_text(xml, "hvm");
     compute_xml_end(xml);
     compute_xml_firmware(guest, xml);
+    if (compute_has_hardware_3(config)) { /* the menu delays each boot, by default for 2.5 s */
+        compute_xml_empty(xml, "bootmenu", "enable", "yes", "timeout", "1000", NULL);
+        compute_xml_empty(xml, "bios", "rebootTimeout", "1000", NULL);
+    }
     if (config->smbios1 != NULL)
         compute_xml_empty(xml, "smbios", "mode", "sysinfo", NULL);
     compute_xml_end(xml);
@@ -153,11 +157,8 @@ static void domain_vcpu(const struct compute_guest *guest, struct compute_xml *x
 /* A VM that is fixed to an older machine version keeps the balloon of that time. */
 static bool reports_free_pages(const Atoll__Qemu__V1__Config *config)
 {
-    const char *type = config->machine != NULL ? config->machine->type : NULL;
-    const char *version = type != NULL ? strrchr(type, '-') : NULL;
-    char *rest = NULL;
-    const unsigned long major = version != NULL ? strtoul(version + 1, &rest, 10) : 0;
-    return major == 0 || major > 6 || (major == 6 && rest[0] == '.' && strtoul(rest + 1, NULL, 10) >= 2);
+    const uint32_t release = atl_hardware_release(config->machine != NULL ? config->machine->type : NULL);
+    return release == 0 || release >= ATL_QEMU_RELEASE(6, 2);
 }
 
 static void domain_balloon(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml)
@@ -224,16 +225,25 @@ static void domain_watchdog(const Atoll__Qemu__V1__Config *config, struct comput
     compute_xml_end(xml);
 }
 
-/* Follows the channels. Otherwise libvirt would add their controller in the first free slot. */
-static void channel_controller(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml)
+static void channel_controller(const Atoll__Qemu__V1__Config *config, enum compute_pci_kind kind,
+                               uint32_t index, struct compute_xml *xml)
+{
+    compute_xml_begin(xml, "controller");
+    compute_xml_attr(xml, "type", "virtio-serial");
+    compute_xml_attr_uint(xml, "index", index);
+    compute_xml_pci_address(config, kind, 0, xml);
+    compute_xml_end(xml);
+}
+
+/* Follows the channels. Otherwise libvirt would add their controllers in the first free slots. */
+static void channel_controllers(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml)
 {
     if (!compute_has_fixed_pci(config) || strstr(xml->out.data, "<channel ") == NULL)
         return;
-    compute_xml_begin(xml, "controller");
-    compute_xml_attr(xml, "type", "virtio-serial");
-    compute_xml_attr(xml, "index", "0");
-    compute_xml_pci_address(config, COMPUTE_PCI_CHANNELS, 0, xml);
-    compute_xml_end(xml);
+    if (!compute_has_spice_controller(config) || compute_spice_controller(config) > 0)
+        channel_controller(config, COMPUTE_PCI_CHANNELS, 0, xml);
+    if (compute_has_spice_controller(config))
+        channel_controller(config, COMPUTE_PCI_SPICE, compute_spice_controller(config), xml);
 }
 
 static void domain_devices(const struct compute_guest *guest, struct compute_xml *xml)
@@ -246,7 +256,7 @@ static void domain_devices(const struct compute_guest *guest, struct compute_xml
     compute_xml_nets(guest, xml);
     compute_xml_consoles(guest, xml);
     domain_agent(config, xml);
-    channel_controller(config, xml);
+    channel_controllers(config, xml);
     domain_balloon(config, xml);
     domain_rng(config, xml);
     domain_watchdog(config, xml);

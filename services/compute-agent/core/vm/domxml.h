@@ -8,6 +8,8 @@
 #include "atoll/storage/v1/volume.pb-c.h"
 #include "core/vm/drive.h"
 #include "core/vm/xml.h"
+#include "pure/hardware.h"
+#include "pure/text.h"
 
 /* Location of a disk, as reported by storage-agent. */
 struct compute_volume {
@@ -64,9 +66,11 @@ struct compute_machine {
     const Atoll__Qemu__V1__Cpu *custom_cpu; /* replaces the `cpu` setting; NULL: none */
     const struct compute_backing *backing;  /* NULL: none */
     bool is_amd;
-    bool has_large_flash;    /* the firmware and the EFI disk exceed COMPUTE_FIRMWARE_USUAL_MIB */
-    bool bypasses_cpu_map;   /* libvirt does not know the processor model, so QEMU gets it directly */
-    const char *device_help; /* QEMU's list of devices, if `args` adds one */
+    bool has_large_flash;      /* the firmware and the EFI disk exceed COMPUTE_FIRMWARE_USUAL_MIB */
+    bool bypasses_cpu_map;     /* libvirt does not know the processor model, so QEMU gets it directly */
+    const char *device_help;   /* QEMU's list of devices, if `args` adds one */
+    uint32_t creation_release; /* of the QEMU in the guest's `meta`; 0: none */
+    const char *held_type;     /* replaces a machine type without a version; NULL: none */
 };
 
 struct compute_guest {
@@ -127,7 +131,7 @@ const char *compute_cpu_host_level(const char *cpuinfo, struct atl_arena *arena)
 const char *compute_cpu_lower_level(const char *one, const char *other);
 /* True for the models that every node has, such as "host" and "x86-64-v3". */
 bool compute_cpu_is_generic(const char *model);
-/* QEMU's option for a model that libvirt does not know, followed by a space; otherwise "". */
+/* QEMU's options for a model or flags that libvirt does not know, each followed by a space; or "". */
 const char *compute_cpu_option(const struct compute_guest *guest);
 
 /* These return NULL if the machine has no such entry. */
@@ -172,6 +176,8 @@ bool compute_uses_efi_disk(const Atoll__Qemu__V1__Config *config);
 bool compute_can_secure_boot(const Atoll__Qemu__V1__Config *config);
 /* True for more than 255 processors. Their interrupts need Intel's IOMMU, which needs q35 and KVM. */
 bool compute_needs_extended_interrupts(const Atoll__Qemu__V1__Config *config);
+/* libvirt has no IOMMU for i440fx, so QEMU gets it as an argument. */
+bool compute_has_direct_iommu(const Atoll__Qemu__V1__Config *config);
 bool compute_can_hotplug_memory(const Atoll__Qemu__V1__Config *config);
 /* Is the device redirected by a SPICE client? */
 bool compute_usb_is_spice(const Atoll__Qemu__V1__Usb *usb);
@@ -217,11 +223,16 @@ size_t compute_boot_order(const Atoll__Qemu__V1__Config *config, struct atl_aren
 /* Returns the default boot order of a new VM: first disk, first CD drive, first network interface. */
 const char *compute_boot_default(const Atoll__Qemu__V1__Config *config, struct atl_arena *arena);
 
-/* The `hardware-version` of new VMs. It has the processor flags, disk identifiers and buses of Proxmox VE. */
-enum { COMPUTE_HARDWARE_VERSION = 2 };
+enum { COMPUTE_HARDWARE_VERSION = ATL_HARDWARE_VERSION };
+/* Version 2 has the processor flags, disk identifiers and buses of Proxmox VE. */
 static inline bool compute_has_pve_hardware(const Atoll__Qemu__V1__Config *config)
 {
     return config->hardware_version >= 2;
+}
+/* Version 3 also has its rules that depend on the age and the system of a guest. */
+static inline bool compute_has_hardware_3(const Atoll__Qemu__V1__Config *config)
+{
+    return config->hardware_version >= 3 && !atl_text_is(config->arch, "aarch64");
 }
 /* True if the guest sees an image that is not its own as a disk, and its writes go to a temporary overlay. */
 bool compute_drive_has_overlay(const Atoll__Qemu__V1__Config *config, const struct compute_drive *item);
@@ -251,6 +262,21 @@ void compute_xml_clock(const struct compute_guest *guest, struct compute_xml *xm
 void compute_xml_storage(const struct compute_guest *guest, struct compute_xml *xml);
 void compute_xml_nets(const struct compute_guest *guest, struct compute_xml *xml);
 void compute_xml_consoles(const struct compute_guest *guest, struct compute_xml *xml);
+/* True if the channels of SPICE, or of the clipboard, have their own controller; and its index. */
+bool compute_has_spice_controller(const Atoll__Qemu__V1__Config *config);
+uint32_t compute_spice_controller(const Atoll__Qemu__V1__Config *config);
+/* Windows needs one display card for each monitor. */
+uint32_t compute_display_cards(const Atoll__Qemu__V1__Config *config);
+/* In domxml_usb.c. */
+void compute_xml_usb_controllers(const Atoll__Qemu__V1__Config *config, bool has_screen,
+                                 struct compute_xml *xml);
+void compute_xml_usb_address(const Atoll__Qemu__V1__Config *config, const char *name,
+                             struct compute_xml *xml);
+/* True if USB devices sit on an EHCI, or with usb3=1 on NEC's xHCI. */
+bool compute_has_old_usb(const Atoll__Qemu__V1__Config *config);
+/* True if a running domain has the controller for that device. */
+bool compute_domain_takes_usb(const char *xml, const Atoll__Qemu__V1__Config *config,
+                              const Atoll__Qemu__V1__Usb *usb);
 /* In domxml_args.c. */
 bool compute_has_args(const struct compute_guest *guest);
 void compute_xml_args(const struct compute_guest *guest, struct compute_xml *xml);
@@ -262,6 +288,7 @@ const char *compute_args_reach_host(const char *args, struct atl_arena *arena);
 enum compute_pci_kind {
     COMPUTE_PCI_BALLOON,
     COMPUTE_PCI_CHANNELS, /* the virtio-serial controller */
+    COMPUTE_PCI_DISPLAY,  /* from the second card on */
     COMPUTE_PCI_FOLDER,
     COMPUTE_PCI_HOST,
     COMPUTE_PCI_NET,
@@ -271,6 +298,7 @@ enum compute_pci_kind {
     COMPUTE_PCI_SHMEM,
     COMPUTE_PCI_SINGLE, /* a controller of virtio-scsi-single */
     COMPUTE_PCI_SOUND,
+    COMPUTE_PCI_SPICE, /* its virtio-serial controller */
     COMPUTE_PCI_VIRTIO,
     COMPUTE_PCI_WATCHDOG,
     COMPUTE_PCI_XHCI,
@@ -282,6 +310,9 @@ void compute_xml_pci_address(const Atoll__Qemu__V1__Config *config, enum compute
 void compute_xml_hostpci_address(const Atoll__Qemu__V1__Config *config,
                                  const Atoll__Qemu__V1__HostpciSlot *slot, uint32_t function, bool has_more,
                                  struct compute_xml *xml);
+/* QEMU's properties for a fixed address, as members of a JSON object. */
+const char *compute_pci_address_to_json(const Atoll__Qemu__V1__Config *config, enum compute_pci_kind kind,
+                                        uint32_t index, struct atl_arena *arena);
 /* The slot of the root bus for a device of `args`, counted from 0. Returns 0 if none is left. */
 uint32_t compute_pci_free_slot(const Atoll__Qemu__V1__Config *config, uint32_t number);
 /* In domxml_host.c and domxml_platform.c. */

@@ -36,6 +36,15 @@ static const char *next_word(const char **at, struct atl_arena *arena)
     return word;
 }
 
+/* QEMU 6.1 turned on ACPI hotplug behind the bridges of q35, for which systemd renames the interfaces. */
+static bool keeps_native_hotplug(const struct compute_guest *guest)
+{
+    const Atoll__Qemu__V1__Config *config = guest->config;
+    return compute_has_hardware_3(config) && atl_text_is(config->ostype, "l26") &&
+           strcmp(compute_machine_type(config, guest->arena), "q35") == 0 &&
+           guest->machine->creation_release < ATL_QEMU_RELEASE(6, 1);
+}
+
 /* Returns the arguments for properties of the processor and the machine that libvirt has no element for; "":
  * none. */
 static const char *own_args(const struct compute_guest *guest)
@@ -49,6 +58,12 @@ static const char *own_args(const struct compute_guest *guest)
                                 cpu->guest_phys_bits);
     if (guest->machine->has_large_flash)
         args = atl_arena_format(guest->arena, "%s-machine max-fw-size=%dM ", args, COMPUTE_FIRMWARE_MAX_MIB);
+    if (keeps_native_hotplug(guest))
+        args = atl_arena_format(guest->arena, "%s-global ICH9-LPC.acpi-pci-hotplug-with-bridge-support=off ",
+                                args);
+    if (compute_has_direct_iommu(guest->config))
+        args = atl_arena_format(guest->arena, "%s-device virtio-iommu-pci,addr=0x%" PRIx32 " ", args,
+                                compute_pci_free_slot(guest->config, 0));
     return args;
 }
 
@@ -80,6 +95,12 @@ static bool adds_usb_controller(const char *args, struct atl_arena *arena)
 static const char *find_usb_bus(const Atoll__Qemu__V1__Config *config, const char *device,
                                 struct atl_arena *arena)
 {
+    if (compute_has_old_usb(config) && (compute_is_q35(config) || config->n_usb > 0)) {
+        if (strstr(device, ",bus=ehci.0") != NULL && compute_args_need_bus(config, "ehci"))
+            return "usb.0";
+        if (strstr(device, ",bus=xhci.0") != NULL && compute_args_need_bus(config, "xhci"))
+            return "usb2.0";
+    }
     if (strstr(device, ",bus=ehci.0") != NULL)
         return compute_args_need_bus(config, "ehci") && compute_is_q35(config) ? "usb1.0" : NULL;
     if (strstr(device, ",bus=xhci.0") != NULL)
@@ -130,7 +151,7 @@ void compute_xml_args(const struct compute_guest *guest, struct compute_xml *xml
         return;
     const char *at = atl_arena_format(guest->arena, "%s%s", own_args(guest), guest->config->args ?: "");
     compute_xml_begin(xml, "qemu:commandline");
-    uint32_t placed = 0;
+    uint32_t placed = compute_has_direct_iommu(guest->config) ? 1 : 0;
     for (const char *last = "", *word; (word = next_word(&at, guest->arena)) != NULL; last = word) {
         const uint32_t slot = compute_pci_free_slot(guest->config, placed);
         if (strcmp(last, "-device") == 0 && guest->config->args != NULL)

@@ -1,5 +1,6 @@
 /* Processor, features and clock of a domain. */
 #include "core/vm/config.h"
+#include "core/vm/cpu_flags.h"
 #include "core/vm/domxml.h"
 
 #include <stdio.h>
@@ -7,6 +8,7 @@
 #include <string.h>
 
 #include "pure/array.h"
+#include "pure/lines.h"
 #include "pure/text.h"
 
 /* Levels of the x86-64 psABI, which neither QEMU nor libvirt knows by these names. */
@@ -92,6 +94,11 @@ static const char *host_flags(const struct compute_guest *guest)
                             guest->machine->is_amd ? "svm" : "vmx", at + strlen(nested));
 }
 
+static struct compute_cpu_flags split_flags(const struct compute_guest *guest)
+{
+    return compute_cpu_flags_split(host_flags(guest), guest->arena);
+}
+
 static void cpu_flags(struct compute_xml *xml, const char *flags)
 {
     for (const char *at = flags; *at != '\0';) {
@@ -106,10 +113,11 @@ static void cpu_flags(struct compute_xml *xml, const char *flags)
 /* libvirt refuses a feature that is named twice, so the guest's own flags replace those of the model. */
 static void cpu_model_flags(const struct compute_guest *guest, struct compute_xml *xml, const char *flags)
 {
+    const char *own = split_flags(guest).for_libvirt;
     char *rest = atl_arena_strdup(guest->arena, flags);
     for (const char *flag = strsep(&rest, ","); flag != NULL; flag = strsep(&rest, ","))
-        if (!compute_list_has(host_flags(guest), atl_arena_format(guest->arena, "+%s", flag)) &&
-            !compute_list_has(host_flags(guest), atl_arena_format(guest->arena, "-%s", flag)))
+        if (!compute_list_has(own, atl_arena_format(guest->arena, "+%s", flag)) &&
+            !compute_list_has(own, atl_arena_format(guest->arena, "-%s", flag)))
             cpu_feature(xml, "require", flag, strlen(flag));
 }
 
@@ -268,15 +276,21 @@ void compute_xml_cpu(const struct compute_guest *guest, struct compute_xml *xml)
     if (strcmp(type, "kvm64") == 0 && compute_has_pve_hardware(config)) /* 64-bit Windows needs lahf_lm */
         cpu_model_flags(guest, xml, "lahf_lm,sep");
     if (!guest->machine->bypasses_cpu_map)
-        cpu_flags(xml, host_flags(guest));
+        cpu_flags(xml, split_flags(guest).for_libvirt);
     cpu_numa(guest, xml);
     compute_xml_end(xml);
     numa_tune(guest, xml);
 }
 
-static bool cpu_has_flag(const Atoll__Qemu__V1__Cpu *cpu, const char *flag)
+static bool cpu_has_flag(const struct compute_guest *guest, const char *flag)
 {
-    return cpu != NULL && cpu->flags != NULL && strstr(cpu->flags, flag) != NULL;
+    return compute_list_has(split_flags(guest).for_libvirt, flag);
+}
+
+static bool has_paravirtual_spinlocks(const struct compute_guest *guest)
+{
+    return compute_uses_kvm(guest->config, guest->machine) && compute_has_pve_hardware(guest->config) &&
+           !compute_is_arm(guest->config) && !compute_list_has(split_flags(guest).for_qemu, "-kvm-pv-unhalt");
 }
 
 static bool is_modern_windows(const char *os)
@@ -296,12 +310,23 @@ static void add_enlightenments(const struct compute_guest *guest, const Atoll__Q
         atl_buf_printf(option, ",hv-vendor-id=%s", cpu->hv_vendor_id);
 }
 
-/* This option replaces libvirt's, so it repeats what compute_xml_cpu() and compute_xml_features() write. */
+static const char *flag_options(const struct compute_guest *guest)
+{
+    const char *options = "";
+    char *rest = atl_arena_strdup(guest->arena, split_flags(guest).for_qemu);
+    for (const char *flag = NULL; (flag = atl_text_item(&rest, ",;")) != NULL;)
+        options = atl_arena_format(guest->arena, "%s-global x86_64-cpu.%s=%s ", options, flag + 1,
+                                   flag[0] == '+' ? "on" : "off");
+    return options;
+}
+
+/* The option -cpu replaces libvirt's, so it repeats what compute_xml_cpu() and compute_xml_features() write.
+ */
 const char *compute_cpu_option(const struct compute_guest *guest)
 {
     const Atoll__Qemu__V1__Cpu *cpu = compute_guest_cpu(guest);
     if (!guest->machine->bypasses_cpu_map || cpu == NULL)
-        return "";
+        return flag_options(guest);
     const bool kvm = compute_uses_kvm(guest->config, guest->machine);
     const char *bits = address_bits(guest, false);
     ATL_BUF_AT_EXIT struct atl_buf option = {0};
@@ -314,7 +339,7 @@ const char *compute_cpu_option(const struct compute_guest *guest)
     }
     if (bits != NULL && strcmp(bits, "host") != 0)
         atl_buf_printf(&option, ",phys-bits=%s", bits);
-    if (kvm && compute_has_pve_hardware(guest->config))
+    if (has_paravirtual_spinlocks(guest))
         atl_buf_text(&option, ",kvm-pv-unhalt=on");
     if (kvm && cpu->hidden)
         atl_buf_text(&option, ",kvm=off");
@@ -342,9 +367,9 @@ static void features_hyperv(const struct compute_guest *guest, struct compute_xm
         compute_xml_empty(xml, more[i], "state", "on", NULL);
     if (modern && compute_has_pve_hardware(guest->config))
         compute_xml_empty(xml, "ipi", "state", "on", NULL);
-    if (cpu_has_flag(cpu, "+hv-tlbflush"))
+    if (cpu_has_flag(guest, "+hv-tlbflush"))
         compute_xml_empty(xml, "tlbflush", "state", "on", NULL);
-    if (cpu_has_flag(cpu, "+hv-evmcs"))
+    if (cpu_has_flag(guest, "+hv-evmcs"))
         compute_xml_empty(xml, "evmcs", "state", "on", NULL);
     if (cpu != NULL && cpu->hv_vendor_id != NULL)
         compute_xml_empty(xml, "vendor_id", "state", "on", "value", cpu->hv_vendor_id, NULL);
@@ -364,7 +389,7 @@ void compute_xml_features(const struct compute_guest *guest, struct compute_xml 
         compute_xml_empty(xml, "apic", NULL);
     if (kvm && compute_is_windows(config))
         features_hyperv(guest, xml);
-    if (kvm && compute_has_pve_hardware(config) && !compute_is_arm(config))
+    if (has_paravirtual_spinlocks(guest))
         compute_xml_empty(xml, "pvspinlock", "state", "on", NULL);
     compute_xml_platform_features(guest, xml);
     const Atoll__Qemu__V1__Cpu *cpu = compute_guest_cpu(guest);

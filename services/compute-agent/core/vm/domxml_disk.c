@@ -272,7 +272,8 @@ static void disk_address(const struct compute_guest *guest, const struct compute
     uint32_t bus = 0;
     uint32_t target = 0;
     uint32_t unit = item->index;
-    const bool has_own_lun = compute_has_pve_hardware(config) && scsi_virtio(config);
+    const bool has_own_lun = (compute_has_pve_hardware(config) && scsi_virtio(config)) ||
+                             (compute_has_hardware_3(config) && atl_text_is(config->scsihw, "megasas"));
     if (item->bus == COMPUTE_VIRTIO) {
         compute_xml_pci_address(config, COMPUTE_PCI_VIRTIO, item->index, xml);
         return;

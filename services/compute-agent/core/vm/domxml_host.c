@@ -118,6 +118,7 @@ void compute_usb_xml(const struct compute_guest *guest, const char *name, struct
     compute_xml_end(xml);
     write_boot_order(guest, name, xml);
     compute_xml_empty(xml, "alias", "name", atl_arena_format(guest->arena, "ua-%s", name), NULL);
+    compute_xml_usb_address(guest->config, name, xml);
     compute_xml_end(xml);
 }
 
@@ -132,6 +133,7 @@ static void usb_device(const struct compute_guest *guest, const Atoll__Qemu__V1_
         compute_xml_attr(xml, "bus", "usb");
         compute_xml_attr(xml, "type", "spicevmc");
         compute_xml_empty(xml, "alias", "name", atl_arena_format(guest->arena, "ua-%s", name), NULL);
+        compute_xml_usb_address(guest->config, name, xml);
         compute_xml_end(xml);
     }
 }

@@ -28,12 +28,13 @@ static const char *net_model(const char *model)
 static void net_mtu(const struct compute_guest *guest, const Atoll__Qemu__V1__Net *net,
                     struct compute_xml *xml)
 {
-    if (!net->has_mtu || net->mtu < 1)
-        return;
-    uint64_t mtu = (uint64_t)net->mtu;
-    if (mtu == 1) /* use the MTU of the bridge */
+    enum { ETHERNET_MTU = 1500 };
+    const bool inherits = !net->has_mtu && compute_has_hardware_3(guest->config) &&
+                          strcmp(net_model(net->model), "virtio") == 0;
+    uint64_t mtu = net->has_mtu && net->mtu > 0 ? (uint64_t)net->mtu : 0;
+    if (mtu == 1 || inherits) /* use the MTU of the bridge */
         mtu = net->bridge != NULL ? bridge_mtu(guest->machine, net->bridge) : 0;
-    if (mtu == 0)
+    if (mtu == 0 || (inherits && mtu == ETHERNET_MTU))
         return;
     compute_xml_begin(xml, "mtu");
     compute_xml_attr_uint(xml, "size", mtu);
@@ -127,7 +128,7 @@ enum atl_code compute_set_net_mtus(Atoll__Qemu__V1__Config *config, const char *
         if (mtu != 0 && (mtu < 576 || mtu > 65520))
             return atl_fail(err, ATL_E_INVALID, field, "%s: an MTU must be 0 or between 576 and 65520",
                             field);
-        net->has_mtu = mtu != 0;
+        net->has_mtu = mtu != 0 || compute_has_hardware_3(config); /* or it would get that of the bridge */
         net->mtu = (int64_t)mtu;
     }
     return ATL_OK;
@@ -207,7 +208,23 @@ static void video_memory(int64_t desired_mib, bool qxl, struct compute_xml *xml)
     compute_xml_attr_uint(xml, qxl ? "vgamem" : "vram", mib * 1024);
 }
 
-static void write_video(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml)
+uint32_t compute_display_cards(const Atoll__Qemu__V1__Config *config)
+{
+    if (!compute_has_hardware_3(config) || !compute_is_windows(config) || !compute_has_spice(config))
+        return 1;
+    const char last = config->vga->type[strlen("qxl")];
+    return last >= '2' && last <= '4' ? (uint32_t)(last - '0') : 1;
+}
+
+/* Linux drives all monitors with one card, and uses those that the client shows. */
+static unsigned int qxl_heads(const Atoll__Qemu__V1__Config *config, unsigned int monitors)
+{
+    if (!compute_has_hardware_3(config) || atl_text_is(config->ostype, "solaris"))
+        return monitors;
+    return compute_is_windows(config) ? 1 : 4;
+}
+
+static void write_video(const Atoll__Qemu__V1__Config *config, uint32_t card, struct compute_xml *xml)
 {
     const Atoll__Qemu__V1__Vga *vga = config->vga;
     const char *type = compute_is_arm(config) ? "virtio" : "std";
@@ -228,10 +245,12 @@ static void write_video(const Atoll__Qemu__V1__Config *config, struct compute_xm
     if (vram && strcmp(model, "none") != 0)
         video_memory(vga->memory, heads > 0, xml);
     if (heads > 0)
-        compute_xml_attr_uint(xml, "heads", heads);
+        compute_xml_attr_uint(xml, "heads", qxl_heads(config, heads));
     if (strcmp(type, "virtio-gl") == 0)
         compute_xml_empty(xml, "acceleration", "accel3d", "yes", NULL);
     compute_xml_end(xml);
+    if (card > 0)
+        compute_xml_pci_address(config, COMPUTE_PCI_DISPLAY, card - 1, xml);
     compute_xml_end(xml);
 }
 
@@ -239,6 +258,27 @@ static bool has_screen(const Atoll__Qemu__V1__Config *config)
 {
     const char *type = config->vga != NULL ? config->vga->type : NULL;
     return type == NULL || (strcmp(type, "none") != 0 && !atl_text_begins(type, "serial"));
+}
+
+bool compute_has_spice_controller(const Atoll__Qemu__V1__Config *config)
+{
+    return compute_has_hardware_3(config) && compute_has_fixed_pci(config) && has_screen(config) &&
+           (compute_has_spice(config) || (config->vga != NULL && config->vga->clipboard != NULL));
+}
+
+uint32_t compute_spice_controller(const Atoll__Qemu__V1__Config *config)
+{
+    return config->agent != NULL && config->agent->enabled && !compute_agent_uses_isa(config) ? 1 : 0;
+}
+
+static void end_spice_channel(const Atoll__Qemu__V1__Config *config, const char *name, const char *port,
+                              struct compute_xml *xml)
+{
+    compute_xml_empty(xml, "target", "type", "virtio", "name", name, NULL);
+    if (compute_has_spice_controller(config))
+        compute_xml_empty(xml, "address", "type", "virtio-serial", "controller",
+                          compute_spice_controller(config) > 0 ? "1" : "0", "bus", "0", "port", port, NULL);
+    compute_xml_end(xml);
 }
 
 /* The password has expired, so nobody can connect until a console session sets a new one. */
@@ -261,8 +301,7 @@ static void write_spice(const struct compute_guest *guest, struct compute_xml *x
     compute_xml_begin(xml, "channel");
     compute_xml_attr(xml, "type", "spiceport");
     compute_xml_empty(xml, "source", "channel", "org.spice-space.webdav.0", NULL);
-    compute_xml_empty(xml, "target", "type", "virtio", "name", "org.spice-space.webdav.0", NULL);
-    compute_xml_end(xml);
+    end_spice_channel(guest->config, "org.spice-space.webdav.0", "2", xml);
 }
 
 /* The guest's SPICE agent talks to the SPICE client or, with clipboard=vnc, to QEMU's VNC server. */
@@ -278,73 +317,7 @@ static void write_agent_channel(const Atoll__Qemu__V1__Config *config, struct co
         compute_xml_empty(xml, "clipboard", "copypaste", "yes", NULL);
         compute_xml_end(xml);
     }
-    compute_xml_empty(xml, "target", "type", "virtio", "name", "com.redhat.spice.0", NULL);
-    compute_xml_end(xml);
-}
-
-static void write_usb_part(const char *model, const char *first_port, const char *slot, const char *function,
-                           struct compute_xml *xml)
-{
-    compute_xml_begin(xml, "controller");
-    compute_xml_attr(xml, "type", "usb");
-    compute_xml_attr(xml, "index", "1");
-    compute_xml_attr(xml, "model", model);
-    if (first_port != NULL)
-        compute_xml_empty(xml, "master", "startport", first_port, NULL);
-    compute_xml_empty(xml, "address", "type", "pci", "bus", "0", "slot", slot, "function", function,
-                      "multifunction", strcmp(function, "0") == 0 ? "on" : NULL, NULL);
-    compute_xml_end(xml);
-}
-
-/* The USB controller of the chipset, as a second bus. Older guests have no driver for xHCI. */
-static void write_chipset_usb(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml)
-{
-    if (!compute_is_q35(config)) {
-        write_usb_part("piix3-uhci", NULL, "0x01", "2", xml);
-        return;
-    }
-    write_usb_part("ich9-ehci1", NULL, "0x1d", "7", xml);
-    write_usb_part("ich9-uhci1", "0", "0x1d", "0", xml);
-    write_usb_part("ich9-uhci2", "2", "0x1d", "1", xml);
-    write_usb_part("ich9-uhci3", "4", "0x1d", "2", xml);
-}
-
-static void write_tablet(bool is_on_chipset, struct compute_xml *xml)
-{
-    compute_xml_begin(xml, "input");
-    compute_xml_attr(xml, "type", "tablet");
-    compute_xml_attr(xml, "bus", "usb");
-    if (is_on_chipset)
-        compute_xml_empty(xml, "address", "type", "usb", "bus", "1", "port", "1", NULL);
-    compute_xml_end(xml);
-}
-
-static void write_usb(const Atoll__Qemu__V1__Config *config, struct compute_xml *xml)
-{
-    const bool tablet = (!config->has_tablet || config->tablet) && has_screen(config);
-    const bool keyboard = compute_is_arm(config) && has_screen(config); /* the machine has no PS/2 ports */
-    const bool has_xhci = compute_has_pcie(config) || config->n_usb > 0;
-    const bool moves_tablet = /* also while it is off, because it can be plugged in */
-        has_screen(config) && has_xhci && compute_has_pve_hardware(config) && !compute_is_arm(config);
-    const bool has_chipset =
-        moves_tablet || (compute_is_q35(config) && compute_args_need_bus(config, "ehci"));
-    if (tablet)
-        write_tablet(moves_tablet, xml);
-    if (keyboard)
-        compute_xml_empty(xml, "input", "type", "keyboard", "bus", "usb", NULL);
-    compute_xml_begin(xml, "controller");
-    compute_xml_attr(xml, "type", "usb");
-    compute_xml_attr(xml, "index", "0");
-    const char *usb_model = has_xhci ? "qemu-xhci" : "piix3-uhci";
-    if (!tablet && !keyboard && !has_chipset && config->n_usb == 0)
-        usb_model = "none";
-    compute_xml_attr(xml, "model", usb_model);
-    compute_xml_attr(xml, "ports", config->n_usb > 0 ? "15" : NULL);
-    if (strcmp(usb_model, "qemu-xhci") == 0)
-        compute_xml_pci_address(config, COMPUTE_PCI_XHCI, 0, xml);
-    compute_xml_end(xml);
-    if (has_chipset)
-        write_chipset_usb(config, xml);
+    end_spice_channel(config, "com.redhat.spice.0", "1", xml);
 }
 
 void compute_xml_consoles(const struct compute_guest *guest, struct compute_xml *xml)
@@ -364,6 +337,7 @@ void compute_xml_consoles(const struct compute_guest *guest, struct compute_xml 
         write_spice(guest, xml);
         write_agent_channel(config, xml);
     }
-    write_usb(config, xml);
-    write_video(config, xml);
+    compute_xml_usb_controllers(config, has_screen(config), xml);
+    for (uint32_t card = 0; card < compute_display_cards(config); card++)
+        write_video(config, card, xml);
 }

@@ -13,7 +13,7 @@ enum { SPARE_PORTS = 6, PORTS_MAX = 200 };
 enum bus { MAIN, NETS, DISKS, SINGLE, SPARE };
 /* Controllers of q35: the root, four root ports, the bridge to conventional PCI, then the buses above. */
 enum { Q35_PORTS = 4, Q35_BRIDGE = 5, Q35_MAIN = 6 };
-enum { LSI_DRIVES_ON_MAIN = 14, FUNCTIONS = 8 };
+enum { LSI_DRIVES_ON_MAIN = 14, FUNCTIONS = 8, HOST_DEVICES = 16, FIRST_PORT_SLOT = 0x10 };
 
 /* The devices of a kind from `first` on take the slots from `slot` on. The last row that fits applies. */
 static const struct range {
@@ -31,7 +31,8 @@ static const struct range {
     {COMPUTE_PCI_NET, 0, MAIN, 0x12},      {COMPUTE_PCI_NET, 6, NETS, 0x01},
     {COMPUTE_PCI_XHCI, 0, NETS, 0x1b},     {COMPUTE_PCI_RNG, 0, NETS, 0x1d},
     {COMPUTE_PCI_SHMEM, 0, DISKS, 0x0b},   {COMPUTE_PCI_SOUND, 0, DISKS, 0x0c},
-    {COMPUTE_PCI_FOLDER, 0, SPARE, 0x04},
+    {COMPUTE_PCI_FOLDER, 0, SPARE, 0x04},  {COMPUTE_PCI_SPICE, 0, MAIN, 0x09},
+    {COMPUTE_PCI_DISPLAY, 0, MAIN, 0x18},
 };
 
 struct address {
@@ -92,6 +93,14 @@ void compute_xml_pci_address(const Atoll__Qemu__V1__Config *config, enum compute
         write_address(address_of(config, kind, index), xml);
 }
 
+const char *compute_pci_address_to_json(const Atoll__Qemu__V1__Config *config, enum compute_pci_kind kind,
+                                        uint32_t index, struct atl_arena *arena)
+{
+    const struct address address = address_of(config, kind, index);
+    return atl_arena_format(arena, "\"bus\":\"pci.%" PRIu32 "\",\"addr\":\"0x%" PRIx32 "\"",
+                            address.controller, address.slot);
+}
+
 /* --- devices of the host --- */
 
 static bool is_express(const Atoll__Qemu__V1__Config *config, const Atoll__Qemu__V1__HostpciSlot *slot)
@@ -107,15 +116,38 @@ static bool has_legacy_graphics(const Atoll__Qemu__V1__Config *config)
     return false;
 }
 
+/* Takes hostpci4 or a later one. Since version 3, eight ports are the functions of one slot. */
+static struct address port_address(const Atoll__Qemu__V1__Config *config, uint32_t index)
+{
+    if (!compute_has_hardware_3(config))
+        return (struct address){.slot = index};
+    const uint32_t function = (index - Q35_PORTS) % FUNCTIONS;
+    return (struct address){.slot = FIRST_PORT_SLOT + (index - Q35_PORTS) / FUNCTIONS,
+                            .function = function,
+                            .is_multifunction = function == 0};
+}
+
+/* A guest looks at the other functions of a slot only if function 0 is there. */
+static bool has_port(const Atoll__Qemu__V1__Config *config, uint32_t index)
+{
+    const struct address port = port_address(config, index);
+    for (size_t i = 0; i < config->n_hostpci; i++) {
+        const uint32_t used = config->hostpci[i]->index;
+        if (used >= Q35_PORTS && is_express(config, config->hostpci[i]) &&
+            (used == index || (port.function == 0 && port_address(config, used).slot == port.slot)))
+            return true;
+    }
+    return false;
+}
+
 /* hostpci0 to 3 have their root ports always. The ports of the others follow the last bridge. */
 static uint32_t port_of(const Atoll__Qemu__V1__Config *config, uint32_t index)
 {
     if (index < Q35_PORTS)
         return 1 + index;
     uint32_t port = Q35_MAIN + SPARE + needs_spare_bus(config);
-    for (size_t i = 0; i < config->n_hostpci; i++)
-        port += is_express(config, config->hostpci[i]) && config->hostpci[i]->index >= Q35_PORTS &&
-                config->hostpci[i]->index < index;
+    for (uint32_t lower = Q35_PORTS; lower < index && lower < HOST_DEVICES; lower++)
+        port += has_port(config, lower);
     return port;
 }
 
@@ -177,10 +209,10 @@ static void write_q35_buses(const Atoll__Qemu__V1__Config *config, struct comput
     write_controller(Q35_BRIDGE, "dmi-to-pci-bridge", &(struct address){.slot = 0x1e}, xml);
     for (enum bus bus = MAIN; bus < SPARE; bus++)
         write_bridge(config, bus, Q35_BRIDGE, 1 + bus, xml);
-    for (size_t i = 0; i < config->n_hostpci; i++) {
-        const uint32_t index = config->hostpci[i]->index;
-        if (is_express(config, config->hostpci[i]) && index >= Q35_PORTS)
-            write_controller(port_of(config, index), "pcie-root-port", &(struct address){.slot = index}, xml);
+    for (uint32_t index = Q35_PORTS; index < HOST_DEVICES; index++) {
+        const struct address address = port_address(config, index);
+        if (has_port(config, index))
+            write_controller(port_of(config, index), "pcie-root-port", &address, xml);
     }
 }
 
@@ -209,13 +241,32 @@ void compute_xml_pci_buses(const Atoll__Qemu__V1__Config *config, struct compute
         write_bridge(config, SPARE, controller_of(config, NETS), 0x1c, xml);
 }
 
+/* Takes a slot of i440fx that only devices of version 3 use. */
+static bool is_gap_taken(const Atoll__Qemu__V1__Config *config, uint32_t slot)
+{
+    if (slot == 0x1d)
+        return compute_has_old_usb(config) && config->n_usb > 0;
+    if (slot == 0x09)
+        return compute_has_spice_controller(config);
+    return slot - address_of(config, COMPUTE_PCI_DISPLAY, 0).slot + 1 < compute_display_cards(config);
+}
+
+static uint32_t find_gap(const Atoll__Qemu__V1__Config *config, uint32_t number)
+{
+    static const uint32_t gaps[] = {0x19, 0x18, 0x1a, 0x1d, 0x09};
+    for (size_t i = 0; i < ATL_COUNT(gaps); i++)
+        if (!is_gap_taken(config, gaps[i]) && number-- == 0)
+            return gaps[i];
+    return 0;
+}
+
 uint32_t compute_pci_free_slot(const Atoll__Qemu__V1__Config *config, uint32_t number)
 {
     /* q35 has its own devices above this slot, and libvirt counts up. */
-    enum { HIGHEST = 0x19, LOWEST = 0x03, LOWEST_OF_FIXED_Q35 = 0x10 };
-    static const uint32_t gaps[] = {0x19, 0x18, 0x1a, 0x1d, 0x09};
+    enum { HIGHEST = 0x19, LOWEST = 0x03 };
     if (compute_has_fixed_pci(config) && !compute_is_q35(config))
-        return number < ATL_COUNT(gaps) ? gaps[number] : 0;
-    const uint32_t lowest = compute_has_fixed_pci(config) ? LOWEST_OF_FIXED_Q35 : LOWEST;
+        return find_gap(config, number);
+    const uint32_t lowest =
+        compute_has_fixed_pci(config) ? FIRST_PORT_SLOT + (compute_has_hardware_3(config) ? 2 : 0) : LOWEST;
     return number <= HIGHEST - lowest ? HIGHEST - number : 0;
 }

@@ -213,10 +213,16 @@ bool compute_needs_extended_interrupts(const Atoll__Qemu__V1__Config *config)
     return !compute_is_arm(config) && compute_vcpus_max(config) > APIC_CPUS_MAX;
 }
 
-/* Returns the model of the IOMMU, or NULL. */
+bool compute_has_direct_iommu(const Atoll__Qemu__V1__Config *config)
+{
+    return config->machine != NULL && atl_text_is(config->machine->viommu, "virtio") &&
+           !compute_has_pcie(config);
+}
+
+/* Returns the model of libvirt's IOMMU, or NULL. */
 static const char *iommu_model(const Atoll__Qemu__V1__Config *config)
 {
-    if (config->machine == NULL)
+    if (config->machine == NULL || compute_has_direct_iommu(config))
         return NULL;
     return config->machine->viommu ?: compute_needs_extended_interrupts(config) ? "intel" : NULL;
 }

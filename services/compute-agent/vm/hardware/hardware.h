@@ -27,6 +27,12 @@ struct compute_catalog compute_catalog_load(const struct compute_agent *compute,
 bool compute_catalog_may_see(const struct compute_agent *compute, struct atl_request *request,
                              enum compute_catalog_kind kind, const char *id);
 
+/* Starts the change of a mapping or a CPU model, and answers the request. */
+void compute_catalog_edit(struct compute_hardware *hardware, struct atl_request *request,
+                          const ProtobufCMessage *input);
+/* The same for a CPU model, unless the node's QEMU lacks one of its new flags. */
+void compute_capabilities_edit_model(struct atl_request *request, const ProtobufCMessage *input, void *user);
+
 void compute_capabilities_serve(struct compute_hardware *hardware);
 void compute_hardware_pci(struct compute_hardware *hardware, struct atl_request *request,
                           const Atoll__Hardware__V1__PciRequest *in);

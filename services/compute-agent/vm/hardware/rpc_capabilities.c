@@ -5,6 +5,7 @@
 #include "atoll/hardware/v1/hardware.msg.h"
 #include "bus/handlers.h"
 #include "core/hardware/names.h"
+#include "core/vm/cpu_flags.h"
 #include "io/process.h"
 #include "tool/qemu.h"
 #include "vm/hardware/hardware.h"
@@ -21,9 +22,41 @@ struct help_op {
     struct compute_hardware *hardware;
     struct atl_request *request;
     enum help_topic topic;
-    help_fn *reply;
+    help_fn *reply;                /* NULL: the request changes a CPU model */
+    const ProtobufCMessage *input; /* of that change */
     struct atl_buf output;
 };
+
+static const char *flags_of(struct atl_request *request, const ProtobufCMessage *input)
+{
+    return atl_message_text(atl_request_rpc(request)->input, input, "flags", atl_request_arena(request));
+}
+
+static void check_and_edit(const struct help_op *op, const char *help)
+{
+    struct atl_arena *arena = atl_request_arena(op->request);
+    const char *unknown = compute_cpu_flags_find_unknown(flags_of(op->request, op->input),
+                                                         compute_qemu_cpu_flags(help, arena), arena);
+    struct atl_errors *errors = atl_arena_new(arena, struct atl_errors);
+    struct atl_error error = {0};
+    if (unknown == NULL) {
+        compute_catalog_edit(op->hardware, op->request, op->input);
+        return;
+    }
+    (void)atl_fail(&error, ATL_E_INVALID, "flags",
+                   "QEMU has no flag '%.64s'; 'atoll hardware cpu-flag list' lists its flags", unknown);
+    atl_errors_add_as(errors, error.field, error.text, error.coding);
+    atl_request_fail(op->request, &error, errors);
+}
+
+static void use_help(const struct help_op *op)
+{
+    const char *help = op->hardware->help[op->topic];
+    if (op->reply != NULL)
+        op->reply(op->hardware, op->request, help);
+    else
+        check_and_edit(op, help);
+}
 
 static void run_qemu(struct compute_job *job, const struct compute_driver *driver, void *self)
 {
@@ -51,33 +84,47 @@ static void on_help(struct compute_job *job)
         free(op->hardware->help[op->topic]);
         op->hardware->help[op->topic] = atl_buf_steal(&op->output);
         op->hardware->help_read_at[op->topic] = atl_clock_monotonic();
-        op->reply(op->hardware, op->request, op->hardware->help[op->topic]);
+        use_help(op);
     } else {
         atl_request_fail(op->request, &job->error, NULL);
     }
     free_help_op(job);
 }
 
-static void read_help(struct compute_hardware *hardware, struct atl_request *request, enum help_topic topic,
-                      help_fn *reply)
+static void begin_help_op(const struct help_op *wanted)
 {
-    if (hardware->help[topic] != NULL &&
-        atl_clock_monotonic() - hardware->help_read_at[topic] < HELP_LIFETIME) {
-        reply(hardware, request, hardware->help[topic]);
+    struct compute_hardware *hardware = wanted->hardware;
+    struct atl_request *request = wanted->request;
+    if (hardware->help[wanted->topic] != NULL &&
+        atl_clock_monotonic() - hardware->help_read_at[wanted->topic] < HELP_LIFETIME) {
+        use_help(wanted);
         return;
     }
     struct atl_error error = {0};
     struct help_op *op = atl_new0(struct help_op);
+    *op = *wanted;
     /* No guest has this id. It limits these calls to one thread. */
-    *op = (struct help_op){.job = {.run = run_qemu, .done = on_help, .drop = free_help_op, .guest = 10},
-                           .hardware = hardware,
-                           .request = request,
-                           .topic = topic,
-                           .reply = reply};
+    op->job = (struct compute_job){.run = run_qemu, .done = on_help, .drop = free_help_op, .guest = 10};
     if (compute_hypervisor_call(hardware->hypervisor, &op->job, &error) != ATL_OK) {
         free_help_op(&op->job);
         atl_request_fail(request, &error, NULL);
     }
+}
+
+static void read_help(struct compute_hardware *hardware, struct atl_request *request, enum help_topic topic,
+                      help_fn *reply)
+{
+    begin_help_op(
+        &(const struct help_op){.hardware = hardware, .request = request, .topic = topic, .reply = reply});
+}
+
+void compute_capabilities_edit_model(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    if (flags_of(request, input) == NULL)
+        compute_catalog_edit(user, request, input);
+    else
+        begin_help_op(
+            &(const struct help_op){.hardware = user, .request = request, .topic = CPU_HELP, .input = input});
 }
 
 static Atoll__Hardware__V1__Cpu *build_cpu(const char *name, const char *base, struct atl_arena *arena)

@@ -90,15 +90,20 @@ static enum atl_code build_change(struct atl_request *request, const ProtobufCMe
     return ATL_OK;
 }
 
-static void change_entry(struct atl_request *request, const ProtobufCMessage *input, void *user)
+void compute_catalog_edit(struct compute_hardware *hardware, struct atl_request *request,
+                          const ProtobufCMessage *input)
 {
-    struct compute_hardware *hardware = user;
     const struct atl_edit edit = {.request = request,
                                   .input = input,
                                   .output = &pb_task_nothing_new(atl_request_arena(request))->base,
                                   .make = build_change,
                                   .user = hardware};
     atl_edit_begin(hardware->edits, &edit);
+}
+
+static void change_entry(struct atl_request *request, const ProtobufCMessage *input, void *user)
+{
+    compute_catalog_edit(user, request, input);
 }
 
 /* --- comparison with the hardware --- */
@@ -334,7 +339,8 @@ ATL_HANDLERS(mapping_v1_Mappings, struct compute_hardware, .Check = check_mappin
              .UpdateDir_any = change_entry, .DeleteDir_any = change_entry);
 
 ATL_HANDLERS(hardware_v1_CpuModels, struct compute_hardware, .List = list_models, .Get_any = get_entry,
-             .Create_any = change_entry, .Update_any = change_entry, .Delete_any = change_entry);
+             .Create_any = compute_capabilities_edit_model, .Update_any = compute_capabilities_edit_model,
+             .Delete_any = change_entry);
 
 struct compute_hardware *compute_hardware_open(struct compute_agent *compute,
                                                struct compute_hypervisor *hypervisor)
