@@ -185,6 +185,10 @@ static enum atl_code apply_report(struct create_op *create_op, const struct atl_
         return atl_fail(err, ATL_E_INTERNAL, NULL, "unpacked the template, but cannot detect its OS type");
     if (create_op->config->ostype == NULL) {
         create_op->config->ostype = ostype;
+        if (strcmp(ostype, "unmanaged") == 0 && image == NULL)
+            atl_task_warn(worker->task,
+                          "cannot detect the distribution, so Atoll writes no host name, resolver "
+                          "or network file; set ostype to choose one");
         atl_task_log(worker->task, "detected the OS type '%s'", ostype);
     }
     if (skipped != NULL)

@@ -1,8 +1,13 @@
 /* Generates the files of a hostile guest from any old content without crashing. */
 #include <string.h>
 
-#include "core/ct/helper_spec.h"
 #include "core/ct/setup.h"
+
+static bool has_no_file(const char *path)
+{
+    (void)path;
+    return false;
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -11,7 +16,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     static char name[] = "ct1";
     static char eth[] = "eth0";
     static char address[] = "10.0.0.5/24";
-    static char gateway[] = "10.0.0.1";
+    static char gateway[] = "10.0.1.1";
     static char hash[] = "$6$x";
     static char keys[] = "ssh-ed25519 A";
     struct atl_arena arena = {0};
@@ -33,9 +38,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     setup.ssh_keys = keys;
     struct compute_ct_file files[COMPUTE_CT_FILES_MAX];
     size_t count = compute_ct_setup_files(&setup, &arena, files);
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
+        if (files[i].is_in_home)
+            (void)compute_ct_setup_move_home(&files[i], old, &arena);
         (void)compute_ct_setup_text(&setup, files[i].path, old, &arena);
-    (void)compute_ct_ostype(old);
+    }
+    (void)compute_ct_setup_ostype(old, old, has_no_file);
     atl_arena_done(&arena);
     return 0;
 }

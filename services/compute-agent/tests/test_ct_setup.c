@@ -106,9 +106,40 @@ static void new_containers_of_each_distribution_are_as_recorded(void **state)
     (void)state;
     for (size_t i = 0; i < ATL_COUNT(cases); i++) {
         ATL_FREE_AT_EXIT char *config =
-            atl_format("hostname: web1\nostype: %s\n" NETS ROOT, compute_ct_ostype(cases[i].os_release));
+            atl_format("hostname: web1\nostype: %s\n" NETS ROOT,
+                       compute_ct_setup_ostype(cases[i].os_release, "", is_installed));
         installed = cases[i].installed;
         record(cases[i].name, config, true);
+    }
+    installed = "";
+}
+
+static void a_system_is_known_by_its_id_its_relatives_or_its_release_file(void **state)
+{
+    static const struct {
+        const char *os_release;
+        const char *lsb_release;
+        const char *file;
+        const char *ostype;
+    } cases[] = {
+        {"ID=kali\n", "", "", "debian"},
+        {"ID=\"ol\"\nID_LIKE=\"fedora\"\n", "", "", "centos"},
+        {"ID=\"openEuler\"\n", "", "", "centos"},
+        {"ID_LIKE=debian\nID=ubuntu\r\n", "", "/etc/debian_version", "ubuntu"},
+        {"ID=linuxmint\nID_LIKE='other ubuntu debian'\n", "", "", "ubuntu"},
+        {"ID=sled\nID_LIKE=suse", "", "", "opensuse"},
+        {"VERSION_ID=debian\nID=debianish\n", "", "", "unmanaged"},
+        {"", "DISTRIB_ID=Ubuntu\n", "/etc/debian_version", "ubuntu"},
+        {"ID=other\n", "", "/etc/debian_version", "debian"},
+        {"", "", "/etc/redhat-release", "centos"},
+        {"", "", "/etc/alpine-release", "alpine"},
+        {"", "", "", "unmanaged"},
+    };
+    (void)state;
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        installed = cases[i].file;
+        assert_string_equal(compute_ct_setup_ostype(cases[i].os_release, cases[i].lsb_release, is_installed),
+                            cases[i].ostype);
     }
     installed = "";
 }
@@ -137,6 +168,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(files_of_each_kind_of_system_are_as_recorded),
         cmocka_unit_test(new_containers_of_each_distribution_are_as_recorded),
+        cmocka_unit_test(a_system_is_known_by_its_id_its_relatives_or_its_release_file),
         cmocka_unit_test(only_an_unmanaged_clone_without_a_time_zone_needs_no_setup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -133,43 +133,6 @@ void compute_ct_start_add_plan(const struct compute_ct_plan *plan,
     pb_lxc_start_spec_set_debug(spec, plan->debug);
 }
 
-const char *compute_ct_ostype(const char *os_release)
-{
-    static const struct {
-        const char *id;
-        const char *ostype;
-    } table[] = {
-        {"debian", "debian"},
-        {"devuan", "devuan"},
-        {"ubuntu", "ubuntu"},
-        {"centos", "centos"},
-        {"rhel", "centos"},
-        {"rocky", "centos"},
-        {"almalinux", "centos"},
-        {"fedora", "fedora"},
-        {"alpine", "alpine"},
-        {"opensuse", "opensuse"},
-        {"opensuse-slowroll", "opensuse"},
-        {"sles", "opensuse"},
-        {"opensuse-leap", "opensuse"},
-        {"opensuse-tumbleweed", "opensuse"},
-        {"arch", "archlinux"},
-        {"archarm", "archlinux"},
-        {"gentoo", "gentoo"},
-        {"nixos", "nixos"},
-    };
-    for (const char *line = os_release; *line != '\0'; line = atl_text_next_line(line)) {
-        if (!atl_text_begins(line, "ID="))
-            continue;
-        const char *id = line + 3 + (line[3] == '"' || line[3] == '\'' ? 1 : 0);
-        size_t length = strcspn(id, "\"'\r\n");
-        for (size_t i = 0; i < ATL_COUNT(table); i++)
-            if (strlen(table[i].id) == length && strncmp(table[i].id, id, length) == 0)
-                return table[i].ostype;
-    }
-    return "unmanaged";
-}
-
 const char *compute_ct_option(const char *text, const char *name, struct atl_arena *arena)
 {
     size_t length = strlen(name);

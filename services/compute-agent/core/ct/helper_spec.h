@@ -24,9 +24,6 @@ Atoll__Lxc__V1__Mount *compute_ct_mount_build(const struct compute_ct_mount *mou
 void compute_ct_start_add_plan(const struct compute_ct_plan *plan,
                                const struct compute_ct_host_info *host_info, Atoll__Lxc__V1__StartSpec *spec);
 
-/* Derives the ostype from the text of /etc/os-release (may be ""). Unknown systems are "unmanaged". */
-const char *compute_ct_ostype(const char *os_release);
-
 /* Returns the value of a `name: value` line in a file such as datacenter.cfg, or NULL. */
 const char *compute_ct_option(const char *text, const char *name, struct atl_arena *arena);
 

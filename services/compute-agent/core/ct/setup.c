@@ -6,9 +6,7 @@
 #include "pure/buf.h"
 #include "pure/text.h"
 
-#define BEGIN         "# --- BEGIN ATOLL ---\n"
-#define END           "# --- END ATOLL ---\n"
-
+#define KEYS_FILE     "/.ssh/authorized_keys"
 #define GETTY_FOLDER  "/etc/systemd/system/container-getty@.service.d"
 #define TARGET_FOLDER "/etc/systemd/system/getty.target.d"
 
@@ -36,22 +34,6 @@ static char *move_to_arena(struct atl_arena *arena, struct atl_buf *text)
     return copy;
 }
 
-/* The text without our section. */
-static const char *without_section(const char *old, struct atl_arena *arena)
-{
-    const char *begin = old != NULL ? strstr(old, BEGIN) : NULL;
-    const char *end = begin != NULL ? strstr(begin, END) : NULL;
-    if (end == NULL)
-        return old;
-    return atl_arena_format(arena, "%.*s%s", (int)(begin - old), old, end + strlen(END));
-}
-
-/* Prepends our section to `rest`, which must not contain one and is copied unchanged. */
-static const char *with_section(const char *rest, const char *section, struct atl_arena *arena)
-{
-    return atl_arena_format(arena, BEGIN "%s" END "%s", section, rest ?: "");
-}
-
 static const char *short_hostname(struct atl_arena *arena, const char *hostname)
 {
     return atl_arena_strndup(arena, hostname, strcspn(hostname, "."));
@@ -77,7 +59,7 @@ static const char *hosts_text(const Atoll__Lxc__V1__Setup *setup, const char *ol
         setup->searchdomain != NULL && setup->searchdomain[0] != '\0'
             ? atl_arena_strndup(arena, setup->searchdomain, strcspn(setup->searchdomain, " ,;"))
             : NULL;
-    const char *rest = without_section(old, arena);
+    const char *rest = compute_ct_setup_without_sections(old, arena);
     if (rest == NULL || strstr(rest, "localhost") == NULL)
         atl_buf_text(&section, "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n");
     atl_buf_printf(&section, "%s ", own_address(setup, arena));
@@ -86,7 +68,7 @@ static const char *hosts_text(const Atoll__Lxc__V1__Setup *setup, const char *ol
     else if (domain != NULL)
         atl_buf_printf(&section, "%s.%s ", host, domain);
     atl_buf_printf(&section, "%s\n", host);
-    return with_section(rest, move_to_arena(arena, &section), arena);
+    return compute_ct_setup_with_section(move_to_arena(arena, &section), rest, arena);
 }
 
 static const char *resolv_text(const Atoll__Lxc__V1__Setup *setup, const char *old, struct atl_arena *arena)
@@ -101,8 +83,8 @@ static const char *resolv_text(const Atoll__Lxc__V1__Setup *setup, const char *o
         return NULL;
     }
     /* Replace the template's resolver, but keep lines that a user added outside our section. */
-    bool own = old != NULL && strstr(old, BEGIN) != NULL;
-    return with_section(own ? without_section(old, arena) : NULL, move_to_arena(arena, &section), arena);
+    const char *rest = compute_ct_setup_without_sections(old, arena);
+    return compute_ct_setup_with_section(move_to_arena(arena, &section), rest != old ? rest : NULL, arena);
 }
 
 /* Sets one field of root's line of passwd or shadow; a file without root gets the whole line. */
@@ -154,7 +136,7 @@ static const char *keys_text(const Atoll__Lxc__V1__Setup *setup, const char *old
     while (length > 0 && (keys[length - 1] == '\n' || keys[length - 1] == '\r'))
         length--;
     if (old != NULL) {
-        atl_buf_text(&text, old);
+        atl_buf_text(&text, compute_ct_setup_without_sections(old, arena));
         if (text.length > 0 && text.data[text.length - 1] != '\n')
             atl_buf_char(&text, '\n');
     }
@@ -211,11 +193,34 @@ size_t compute_ct_setup_files(const Atoll__Lxc__V1__Setup *setup, struct atl_are
                  (struct compute_ct_file){.path = "/etc/passwd", .mode = 0644, .only_existing = true});
     }
     if (first && setup->ssh_keys != NULL && setup->ssh_keys[0] != '\0')
-        add_file(
-            files, &count,
-            (struct compute_ct_file){
-                .path = "/root/.ssh/authorized_keys", .folder = "/root/.ssh", .mode = 0600, .secret = true});
+        add_file(files, &count,
+                 (struct compute_ct_file){.path = "/root" KEYS_FILE,
+                                          .folder = "/root/.ssh",
+                                          .mode = 0600,
+                                          .secret = true,
+                                          .is_in_home = true});
     return count;
+}
+
+static const char *find_root_home(const char *passwd, struct atl_arena *arena)
+{
+    enum { HOME_FIELD = 5 };
+    while (*passwd != '\0' && !atl_text_begins(passwd, "root:"))
+        passwd = atl_text_next_line(passwd);
+    char *rest = atl_arena_strndup(arena, passwd, strcspn(passwd, "\n"));
+    const char *field = NULL;
+    for (int i = 0; i <= HOME_FIELD; i++)
+        field = strsep(&rest, ":");
+    return field != NULL && field[0] == '/' ? field : "/root";
+}
+
+const char *compute_ct_setup_move_home(struct compute_ct_file *file, const char *passwd,
+                                       struct atl_arena *arena)
+{
+    const char *home = find_root_home(passwd, arena);
+    file->path = atl_arena_format(arena, "%s%s", home, file->path + strlen("/root"));
+    file->folder = atl_arena_format(arena, "%s%s", home, file->folder + strlen("/root"));
+    return home;
 }
 
 bool compute_ct_setup_is_empty(const Atoll__Lxc__V1__Setup *setup, struct atl_arena *arena)
@@ -248,7 +253,7 @@ const char *compute_ct_setup_text(const Atoll__Lxc__V1__Setup *setup, const char
         return text_if_changed(old, shadow_text(setup, old, arena));
     if (strcmp(path, "/etc/passwd") == 0)
         return text_if_changed(old, set_root_field(old, 1, "x", "root:x:0:0:root:/root:/bin/sh", arena));
-    if (strcmp(path, "/root/.ssh/authorized_keys") == 0)
+    if (atl_text_ends(path, KEYS_FILE))
         return text_if_changed(old, keys_text(setup, old, arena));
     return text_if_changed(old, compute_ct_setup_net_text(setup, path, old, arena));
 }

@@ -14,14 +14,21 @@ struct compute_ct_file {
     uint32_t mode;      /* for a new file; an existing file keeps its mode */
     bool only_existing; /* do not create a missing file */
     bool secret;
+    bool is_in_home;  /* see compute_ct_setup_move_home() */
     const char *copy; /* an outdated copy of the file; removed unless it is a link. May be NULL. */
 };
 
-enum { COMPUTE_CT_FILES_MAX = 80, COMPUTE_CT_FILE_BYTES = 1 << 20 };
+enum { COMPUTE_CT_FILES_MAX = 112, COMPUTE_CT_FILE_BYTES = 1 << 20 };
 
 /* Lists the files to update, in order. `files` has COMPUTE_CT_FILES_MAX entries. Returns the number used. */
 size_t compute_ct_setup_files(const Atoll__Lxc__V1__Setup *setup, struct atl_arena *arena,
                               struct compute_ct_file *files);
+
+/*
+ * Moves a file from /root to the home folder that the text of /etc/passwd gives to root. Returns that folder.
+ */
+const char *compute_ct_setup_move_home(struct compute_ct_file *file, const char *passwd,
+                                       struct atl_arena *arena);
 
 /* True if the setup changes nothing inside the guest, whichever files the guest has. */
 bool compute_ct_setup_is_empty(const Atoll__Lxc__V1__Setup *setup, struct atl_arena *arena);
@@ -42,6 +49,19 @@ const char *compute_ct_setup_network(const char *ostype, bool (*exists)(const ch
 
 /* Are network files written for this kind of system? */
 bool compute_ct_setup_writes_net(const char *ostype);
+
+/*
+ * Returns the ostype of a guest, or "unmanaged". The texts of its files os-release and lsb-release may be "".
+ * exists   tells whether the guest has a file
+ */
+const char *compute_ct_setup_ostype(const char *os_release, const char *lsb_release,
+                                    bool (*exists)(const char *path));
+
+/* Internal; implemented in setup_section.c. A section lies between the marks of Atoll or of Proxmox VE. */
+/* Returns `old` itself, which may be NULL, if it has no section. */
+const char *compute_ct_setup_without_sections(const char *old, struct atl_arena *arena);
+/* Returns a section with these lines, followed by `rest`, which may be NULL. */
+const char *compute_ct_setup_with_section(const char *lines, const char *rest, struct atl_arena *arena);
 
 /* Internal; implemented in setup_net.c. */
 size_t compute_ct_setup_net_files(const Atoll__Lxc__V1__Setup *setup, struct atl_arena *arena,

@@ -91,6 +91,19 @@ static bool is_in_subnet(const char *net, const char *gw)
     return atl_ip_is_v4(&gateway) != atl_ip_is_v4(&network.address) || atl_ip_network_has(&network, &gateway);
 }
 
+static bool is_dynamic_address(const char *ip)
+{
+    return atl_text_is(ip, "dhcp") || atl_text_is(ip, "auto");
+}
+
+/* True if the gateway needs its own route. Every link has the link-local addresses. */
+static bool is_off_link(const char *ip, const char *gw)
+{
+    if (!is_static_address(ip) || gw == NULL || is_in_subnet(ip, gw))
+        return false;
+    return strchr(gw, ':') == NULL || !is_in_subnet("fe80::/64", gw);
+}
+
 static char *move_to_arena(struct atl_arena *arena, struct atl_buf *text)
 {
     char *copy = atl_arena_strdup(arena, text->data ?: "");
@@ -221,35 +234,81 @@ static const char *own_options(const struct interfaces *file, size_t interface, 
     return atl_arena_format(file->arena, "%.*s%s", (int)(found - options), options, found + strlen(lines));
 }
 
+/* Alpine has BusyBox's ifup or ifupdown-ng, and both know less than Debian's ifupdown. */
+static bool has_small_ifup(const struct interfaces *file)
+{
+    return atl_text_is(file->setup->ostype, "alpine");
+}
+
+/* BusyBox takes no prefix length in `address`. */
+static void ifupdown_address(struct atl_buf *out, const struct interfaces *file, const char *ip)
+{
+    struct atl_cidr address;
+    if (!has_small_ifup(file) || !atl_cidr_from_text(ip, NULL, &address)) {
+        atl_buf_printf(out, "\taddress %s\n", ip);
+        return;
+    }
+    atl_buf_printf(out, "\taddress %.*s\n", (int)strcspn(ip, "/"), ip);
+    if (address.family == ATL_IPV6) {
+        atl_buf_printf(out, "\tnetmask %u\n", address.prefix);
+        return;
+    }
+    const uint32_t mask = (uint32_t)(UINT64_MAX << (32 - address.prefix));
+    atl_buf_printf(out, "\tnetmask %u.%u.%u.%u\n", mask >> 24, (mask >> 16) & 255, (mask >> 8) & 255,
+                   mask & 255);
+}
+
 static void ifupdown_v4(struct atl_buf *out, const struct interfaces *file, size_t interface)
 {
     const Atoll__Lxc__V1__SetupNet *net = file->setup->net[interface];
-    if (!is_static_address(net->ip))
-        atl_buf_printf(out, "iface %s inet %s\n", net->name,
-                       atl_text_is(net->ip, "dhcp") ? "dhcp" : "manual");
-    else
-        atl_buf_printf(out, "iface %s inet static\n\taddress %s\n", net->name, net->ip);
-    if (is_static_address(net->ip) && net->gw != NULL && is_in_subnet(net->ip, net->gw))
-        atl_buf_printf(out, "\tgateway %s\n", net->gw);
-    else if (is_static_address(net->ip) && net->gw != NULL)
+    const bool is_static = is_static_address(net->ip);
+    const char *dynamic = atl_text_is(net->ip, "dhcp") ? "dhcp" : "manual";
+    atl_buf_printf(out, "iface %s inet %s\n", net->name, is_static ? "static" : dynamic);
+    if (is_static)
+        ifupdown_address(out, file, net->ip);
+    if (is_off_link(net->ip, net->gw))
         atl_buf_text(out, route_lines(net->gw, net->name, file->arena));
+    else if (is_static && net->gw != NULL)
+        atl_buf_printf(out, "\tgateway %s\n", net->gw);
     atl_buf_printf(out, "%s\n", own_options(file, interface, false));
+}
+
+static void ifupdown_gateway6(struct atl_buf *out, const struct interfaces *file,
+                              const Atoll__Lxc__V1__SetupNet *net)
+{
+    const bool needs_route = is_off_link(net->ip6, net->gw6);
+    if (needs_route && has_small_ifup(file)) {
+        atl_buf_text(out, route_lines(net->gw6, net->name, file->arena));
+        return;
+    }
+    /* Debian's ifupdown ignores router advertisements only if the stanza has `gateway`. */
+    atl_buf_printf(out, "\tgateway %s\n", net->gw6);
+    if (!needs_route)
+        return;
+    /* ifupdown-ng does not treat the gateway as on the link. */
+    const char *lines =
+        atl_arena_format(file->arena, "\tpre-up ip link set %s up\n\tpre-up ip -6 route replace %s dev %s\n",
+                         net->name, net->gw6, net->name);
+    atl_buf_text(out, compute_ct_setup_with_section(lines, NULL, file->arena));
 }
 
 static void ifupdown_v6(struct atl_buf *out, const struct interfaces *file, size_t interface)
 {
     const Atoll__Lxc__V1__SetupNet *net = file->setup->net[interface];
     const char *options = own_options(file, interface, true);
-    if (atl_text_is(net->ip6, "auto") || atl_text_is(net->ip6, "dhcp"))
-        atl_buf_printf(out, "iface %s inet6 %s\n", net->name, net->ip6);
-    else if (is_static_address(net->ip6))
-        atl_buf_printf(out, "iface %s inet6 static\n\taddress %s\n", net->name, net->ip6);
-    else if (options[0] != '\0')
+    if (is_static_address(net->ip6)) {
+        atl_buf_printf(out, "iface %s inet6 static\n", net->name);
+        ifupdown_address(out, file, net->ip6);
+    } else if (is_dynamic_address(net->ip6)) {
+        /* BusyBox rejects a file with these methods. With `manual`, the kernel follows the router. */
+        atl_buf_printf(out, "iface %s inet6 %s\n", net->name, has_small_ifup(file) ? "manual" : net->ip6);
+    } else if (options[0] != '\0') {
         atl_buf_printf(out, "iface %s inet6 manual\n", net->name);
-    else
+    } else {
         return;
+    }
     if (is_static_address(net->ip6) && net->gw6 != NULL)
-        atl_buf_printf(out, "\tgateway %s\n", net->gw6);
+        ifupdown_gateway6(out, file, net);
     atl_buf_printf(out, "%s\n", options);
 }
 
@@ -260,9 +319,12 @@ static const char *ifupdown_text(const Atoll__Lxc__V1__Setup *setup, const char 
         .arena = arena,
         .options = atl_arena_array(arena, struct atl_buf, options_index(setup->n_net + 1, false))};
     struct atl_buf text = {0};
-    read_interfaces(&file, old ?: "");
-    atl_buf_printf(&text, "auto lo\niface lo inet loopback\n%siface lo inet6 loopback\n%s\n",
-                   own_options(&file, setup->n_net, false), own_options(&file, setup->n_net, true));
+    read_interfaces(&file, compute_ct_setup_without_sections(old ?: "", arena));
+    atl_buf_printf(&text, "auto lo\niface lo inet loopback\n%s", own_options(&file, setup->n_net, false));
+    const char *options6 = own_options(&file, setup->n_net, true);
+    if (!has_small_ifup(&file) || options6[0] != '\0') /* BusyBox fails, because the kernel has added ::1 */
+        atl_buf_printf(&text, "iface lo inet6 loopback\n%s", options6);
+    atl_buf_char(&text, '\n');
     for (size_t i = 0; i < setup->n_net; i++) {
         atl_buf_printf(&text, "auto %s\n", setup->net[i]->name);
         ifupdown_v4(&text, &file, i);
@@ -328,13 +390,32 @@ static const char *ifcfg_text(const Atoll__Lxc__V1__SetupNet *net, struct atl_ar
     return move_to_arena(arena, &text);
 }
 
+/* network-scripts runs a file with ADDRESS0=... as a script, so no other form of route can join it. */
+static bool has_numbered_routes(const char *text)
+{
+    for (const char *line = text ?: ""; *line != '\0'; line = atl_text_next_line(line))
+        if (atl_text_begins(line + strspn(line, " \t"), "ADDRESS"))
+            return true;
+    return false;
+}
+
+static const char *ifcfg_routes_text(const char *name, const char *ip, const char *gw, const char *old,
+                                     struct atl_arena *arena)
+{
+    const char *rest = compute_ct_setup_without_sections(old, arena);
+    if (!is_off_link(ip, gw) || has_numbered_routes(rest))
+        return rest;
+    const char *lines = atl_arena_format(arena, "%s dev %s\ndefault via %s dev %s\n", gw, name, gw, name);
+    return compute_ct_setup_with_section(lines, rest, arena);
+}
+
 /* --- NetworkManager --- */
 
 static void keyfile_address(struct atl_buf *out, const char *ip, const char *gw)
 {
     if (is_static_address(ip))
         atl_buf_printf(out, "method=manual\naddress1=%s\n", ip);
-    else if (atl_text_is(ip, "dhcp") || atl_text_is(ip, "auto"))
+    else if (is_dynamic_address(ip))
         atl_buf_text(out, "method=auto\n");
     else
         atl_buf_text(out, "method=disabled\n");
@@ -373,11 +454,11 @@ static const char *keyfile_text(const Atoll__Lxc__V1__Setup *setup, const Atoll_
                    net->name, net->name);
     atl_buf_text(&text, "\n[ipv4]\n");
     keyfile_address(&text, net->ip, net->gw);
-    if (is_static_address(net->ip))
+    if (is_static_address(net->ip) || is_dynamic_address(net->ip))
         keyfile_resolver(&text, setup, false);
     atl_buf_text(&text, "\n[ipv6]\n");
     keyfile_address(&text, net->ip6, net->gw6);
-    if (is_static_address(net->ip6))
+    if (is_static_address(net->ip6) || is_dynamic_address(net->ip6))
         keyfile_resolver(&text, setup, true);
     return move_to_arena(arena, &text);
 }
@@ -431,9 +512,10 @@ static const char *path_of(const Atoll__Lxc__V1__Setup *setup, const char *name,
     return atl_arena_format(arena, "%s/ifcfg-%s", folder, name);
 }
 
-static const char *routes_path(const char *name, struct atl_arena *arena)
+static const char *routes_path(enum family family, bool is_v6, const char *name, struct atl_arena *arena)
 {
-    return atl_arena_format(arena, "%s/ifroute-%s", families[FAMILY_WICKED].folder, name);
+    return atl_arena_format(arena, "%s/%sroute%s-%s", families[family].folder,
+                            family == FAMILY_WICKED ? "if" : "", is_v6 ? "6" : "", name);
 }
 
 size_t compute_ct_setup_net_files(const Atoll__Lxc__V1__Setup *setup, struct atl_arena *arena,
@@ -452,11 +534,14 @@ size_t compute_ct_setup_net_files(const Atoll__Lxc__V1__Setup *setup, struct atl
         files[0] = file;
         return 1;
     }
-    for (size_t i = 0; i < setup->n_net && count + 2 <= capacity; i++) {
+    for (size_t i = 0; i < setup->n_net && count + 3 <= capacity; i++) {
         file.path = path_of(setup, setup->net[i]->name, arena);
         files[count++] = file;
-        file.path = routes_path(setup->net[i]->name, arena);
-        if (family == FAMILY_WICKED)
+        file.path = routes_path(family, false, setup->net[i]->name, arena);
+        if (family == FAMILY_WICKED || family == FAMILY_IFCFG)
+            files[count++] = file;
+        file.path = routes_path(family, true, setup->net[i]->name, arena);
+        if (family == FAMILY_IFCFG)
             files[count++] = file;
     }
     return count;
@@ -482,10 +567,14 @@ const char *compute_ct_setup_net_text(const Atoll__Lxc__V1__Setup *setup, const 
     if (strcmp(path, preset_path) == 0)
         return "enable systemd-networkd.service\n";
     for (size_t i = 0; family != FAMILY_NONE && i < setup->n_net; i++) {
-        if (strcmp(path, path_of(setup, setup->net[i]->name, arena)) == 0)
-            return interface_text(setup, setup->net[i], arena);
-        if (strcmp(path, routes_path(setup->net[i]->name, arena)) == 0)
-            return wicked_routes_text(setup->net[i], arena);
+        const Atoll__Lxc__V1__SetupNet *net = setup->net[i];
+        if (strcmp(path, path_of(setup, net->name, arena)) == 0)
+            return interface_text(setup, net, arena);
+        if (strcmp(path, routes_path(family, true, net->name, arena)) == 0)
+            return ifcfg_routes_text(net->name, net->ip6, net->gw6, old, arena);
+        if (strcmp(path, routes_path(family, false, net->name, arena)) == 0)
+            return family == FAMILY_WICKED ? wicked_routes_text(net, arena)
+                                           : ifcfg_routes_text(net->name, net->ip, net->gw, old, arena);
     }
     return NULL;
 }

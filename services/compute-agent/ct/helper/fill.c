@@ -21,13 +21,19 @@ struct unpack_op {
     int fd; /* the archive; descriptor 4 inside the sandbox */
 };
 
+static const char *detect_ostype(void)
+{
+    size_t size = 0;
+    const char *path = compute_ct_file_exists("/etc/os-release") ? "/etc/os-release" : "/usr/lib/os-release";
+    ATL_FREE_AT_EXIT char *release = compute_ct_file_read(path, COMPUTE_CT_FILE_BYTES, &size);
+    ATL_FREE_AT_EXIT char *lsb = compute_ct_file_read("/etc/lsb-release", COMPUTE_CT_FILE_BYTES, &size);
+    return compute_ct_setup_ostype(release ?: "", lsb ?: "", compute_ct_file_exists);
+}
+
 /* The files to write depend on the OS type, which is detected from the template unless it is configured. */
 static enum atl_code configure_guest(Atoll__Lxc__V1__Setup *setup, struct atl_error *err)
 {
-    size_t size = 0;
-    ATL_FREE_AT_EXIT char *release = compute_ct_file_read("/etc/os-release", COMPUTE_CT_FILE_BYTES, &size);
-    ATL_FREE_AT_EXIT char *ostype =
-        atl_strdup(setup->ostype[0] != '\0' ? setup->ostype : compute_ct_ostype(release ?: ""));
+    ATL_FREE_AT_EXIT char *ostype = atl_strdup(setup->ostype[0] != '\0' ? setup->ostype : detect_ostype());
     (void)printf("ostype %s\n", ostype);
     char *given = setup->ostype;
     setup->ostype = ostype;

@@ -60,6 +60,8 @@ ATL_MUST_CHECK enum atl_code compute_ct_sandbox_run(const char *root, const Atol
                                                     int keep_fd, compute_ct_sandbox_fn *fn, void *user,
                                                     struct atl_error *err);
 
+bool compute_ct_file_exists(const char *path);
+
 /* True if the guest has .pve-ignore.NAME beside the file NAME. Call it inside the sandbox. */
 bool compute_ct_file_is_ignored(const char *path);
 

@@ -15,8 +15,7 @@
 /* Replaces the file atomically. A symbolic link is replaced, never followed. */
 static bool replace_file(const struct compute_ct_file *file, const char *text)
 {
-    char temporary[256];
-    (void)snprintf(temporary, sizeof temporary, "%s.atoll-new", file->path);
+    ATL_FREE_AT_EXIT char *temporary = atl_format("%s.atoll-new", file->path);
     const struct atl_fs_replace_options options = {
         .temporary = temporary, .mode = file->mode, .ignore_umask = true, .keep_attributes = true};
     return atl_fs_replace(file->path, text, strlen(text), &options, NULL) == ATL_OK;
@@ -53,9 +52,23 @@ static bool update_file(const Atoll__Lxc__V1__Setup *setup, const struct compute
     return replace_file(file, text);
 }
 
-static bool file_exists(const char *path)
+bool compute_ct_file_exists(const char *path)
 {
     return access(path, F_OK) == 0;
+}
+
+/* Creates root's home folder if it is missing. A real error fails the write of the file. */
+static void move_to_home(struct compute_ct_file *file, struct atl_arena *arena)
+{
+    size_t size = 0;
+    ATL_FREE_AT_EXIT char *passwd = compute_ct_file_read("/etc/passwd", COMPUTE_CT_FILE_BYTES, &size);
+    const char *home = compute_ct_setup_move_home(file, passwd ?: "", arena);
+    for (const char *slash = home; (slash = strchr(slash + 1, '/')) != NULL && slash[1] != '\0';) {
+        ATL_FREE_AT_EXIT char *parent = atl_format("%.*s", (int)(slash - home), home);
+        if (mkdir(parent, 0755) != 0 && errno != EEXIST)
+            return;
+    }
+    (void)mkdir(home, 0700);
 }
 
 enum atl_code compute_ct_setup_apply(const Atoll__Lxc__V1__Setup *given, struct atl_error *err)
@@ -63,11 +76,14 @@ enum atl_code compute_ct_setup_apply(const Atoll__Lxc__V1__Setup *given, struct 
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     Atoll__Lxc__V1__Setup probed = *given;
     const Atoll__Lxc__V1__Setup *setup = &probed;
-    pb_lxc_setup_copy_network(&probed, &arena, compute_ct_setup_network(given->ostype, file_exists));
-    pb_lxc_setup_set_systemd(&probed, file_exists("/lib/systemd/system/container-getty@.service"));
+    pb_lxc_setup_copy_network(&probed, &arena,
+                              compute_ct_setup_network(given->ostype, compute_ct_file_exists));
+    pb_lxc_setup_set_systemd(&probed, compute_ct_file_exists("/lib/systemd/system/container-getty@.service"));
     struct compute_ct_file files[COMPUTE_CT_FILES_MAX];
     size_t count = compute_ct_setup_files(setup, &arena, files);
     for (size_t i = 0; i < count; i++) {
+        if (files[i].is_in_home)
+            move_to_home(&files[i], &arena);
         if (update_file(setup, &files[i], &arena))
             continue;
         if (files[i].secret)
