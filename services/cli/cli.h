@@ -299,8 +299,20 @@ bool cli_is_new_position(const struct atl_rpc *rpc, const struct atl_param *para
 /* Prints the JSON data of an answer in the format that the options select. */
 ATL_MUST_CHECK enum atl_code cli_print_answer(const struct cli_args *args, const char *json,
                                               struct atl_error *err);
+/* From now on, cli_report_error() prints and exits as that link does. args is borrowed. */
+void cli_report_as_link(const struct cli_args *args);
 /* Prints an error, its invalid parameters and a hint to standard error. Returns the exit code. */
 int cli_report_error(const struct atl_error *err, const struct atl_errors *errors);
+
+/* Like cli_task_follow(), without the line of the result. Beside JSON or YAML, the log goes to standard
+ * error. */
+ATL_MUST_CHECK enum atl_code cli_links_follow(const struct cli_args *args,
+                                              const struct cli_transport *transport, const char *upid,
+                                              struct atl_error *err);
+/* Prints the lines that scripts expect after a successful command of a link. */
+void cli_links_print_outcome(const struct cli_args *args, const struct cli_transport *transport);
+int cli_links_report_error(const struct cli_args *args, const struct atl_error *err,
+                           const struct atl_errors *errors);
 
 /* `atoll completion bash` and `atoll completion man FOLDER`. Both return the exit code. */
 int cli_print_completion_script(void);

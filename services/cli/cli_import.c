@@ -9,6 +9,7 @@
 #include "cli.h"
 #include "core/cli_link.h"
 #include "pure/text.h"
+#include "pure/upid.h"
 
 static const char from[] = "import-from=";
 
@@ -92,7 +93,8 @@ static void print_line(const char *line, void *user)
     const char *drive = ((const struct import *)user)->drive->name;
     const size_t length = strlen(drive);
     const bool names_drive = strncmp(line, drive, length) == 0 && strncmp(line + length, ": ", 2) == 0;
-    (void)puts(names_drive ? line + length + 2 : line);
+    if (atl_log_line_read(line, NULL) != ATL_LINE_RESULT)
+        (void)puts(names_drive ? line + length + 2 : line);
 }
 
 static enum atl_code report_attached(const struct import *import, struct atl_error *err)
@@ -138,9 +140,9 @@ enum atl_code cli_import_disk(struct cli_args *args, const struct cli_transport 
             "--node %s "
             "--content import --filename FILE', then run 'qm importdisk %s STORAGE:import/NAME TARGET'",
             import.node, import.vmid);
-    if (code == ATL_OK)
-        code = cli_task_read(transport, cli_upid_of(arena, json.data), print_line, &import, err);
     if (code != ATL_OK)
         return code;
+    (void)printf("importing disk '%s' to VM %s ...\n", cli_link_value(args, "source"), import.vmid);
+    ATL_TRY(cli_task_read(transport, cli_upid_of(arena, json.data), print_line, &import, err));
     return is_temporary ? detach_disk(&import, err) : report_attached(&import, err);
 }

@@ -12,6 +12,7 @@
 #include "core/cli_ceph.h"
 #include "core/cli_children.h"
 #include "core/cli_link.h"
+#include "pure/text.h"
 
 static void print_error(const struct atl_error *err, const struct atl_errors *errors)
 {
@@ -24,8 +25,17 @@ static void print_error(const struct atl_error *err, const struct atl_errors *er
         (void)fprintf(stderr, "  %s: %s\n", errors->items[i].field, errors->items[i].text);
 }
 
+static const struct cli_args *link_args;
+
+void cli_report_as_link(const struct cli_args *args)
+{
+    link_args = args;
+}
+
 int cli_report_error(const struct atl_error *err, const struct atl_errors *errors)
 {
+    if (link_args != NULL)
+        return cli_links_report_error(link_args, err, errors);
     print_error(err, errors);
     const char *hint = cli_error_hint(err, errors);
     if (hint != NULL)
@@ -74,7 +84,8 @@ static void print_confirmation(const struct cli_args *args, const struct cli_tra
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     const struct atl_words *words = args->command->rpc->words;
     if (!cli_wants_table(args) || cli_is_download(args->command->rpc) ||
-        cli_link_flag(args, "quiet", false) || cli_link_flag(args, "noheader", false))
+        cli_link_flag(args, "quiet", false) || cli_link_flag(args, "noheader", false) ||
+        (args->is_link && !isatty(STDOUT_FILENO)))
         return;
     cli_confirm_done(args, json, &text);
     if (words != NULL && words->pending != NULL && args->command->shortcut == NULL) {
@@ -163,6 +174,18 @@ static const char *followed_task(const struct cli_command *command, const char *
     return (command->rpc->flags & ATL_R_TASK) ? cli_upid_of(arena, json) : NULL;
 }
 
+static enum atl_code confirm_command(const struct cli_args *args, const struct cli_transport *transport,
+                                     const struct cli_commands *commands, const char *json, bool has_followed,
+                                     struct atl_error *err)
+{
+    if (args->is_link)
+        cli_links_print_outcome(args, transport);
+    print_confirmation(args, transport, commands, json);
+    /* Scripts take the task's id from the last line of pvesh. */
+    return has_followed && atl_text_is(args->link.program, "pvesh") ? cli_print_answer(args, json, err)
+                                                                    : ATL_OK;
+}
+
 static int run_method(struct cli_args *args, const struct cli_transport *transport,
                       const struct cli_commands *commands, struct atl_arena *arena)
 {
@@ -177,12 +200,13 @@ static int run_method(struct cli_args *args, const struct cli_transport *transpo
     const char *upid = code == ATL_OK ? followed_task(args->command, json.data, arena) : NULL;
     bool follow = upid != NULL && !args->no_follow;
     if (follow)
-        code = cli_task_follow(transport, upid, &err);
+        code = args->is_link ? cli_links_follow(args, transport, upid, &err)
+                             : cli_task_follow(transport, upid, &err);
     else if (code == ATL_OK && !cli_is_download(args->command->rpc))
         code = cli_print_answer(args, json.data, &err);
     code = cli_backup_end(code, &err);
     if (code == ATL_OK && (follow || upid == NULL))
-        print_confirmation(args, transport, commands, json.data);
+        code = confirm_command(args, transport, commands, json.data, follow, &err);
     if (code == ATL_OK)
         code = finish_command(args, transport, &err);
     return code == ATL_OK ? 0 : cli_report_error(&err, &errors);

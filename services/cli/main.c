@@ -42,14 +42,17 @@ int main(int argc, char **argv)
     struct atl_error err = {0};
     struct atl_errors none = {0};
     struct cli_aliases aliases;
-    if (cli_aliases_translate(argc, (const char *const *)argv, &arena, &aliases, &err) != ATL_OK)
+    const enum atl_code code = cli_aliases_translate(argc, (const char *const *)argv, &arena, &aliases, &err);
+    if (aliases.is_link)
+        cli_report_as_link(args);
+    if (code != ATL_OK)
         return cli_report_error(&err, &none);
     if (aliases.help != NULL) {
         cli_aliases_help(aliases.help, &text);
         return fputs(text.data, stdout) == EOF;
     }
     args->is_link = aliases.is_link;
-    args->link = (struct cli_link){.form = aliases.form, .names = aliases.names};
+    args->link = (struct cli_link){.form = aliases.form, .program = aliases.program, .names = aliases.names};
     if (cli_args_parse(&commands, aliases.argc, aliases.argv, &arena, args, &err) != ATL_OK)
         return cli_report_error(&err, &none);
     hide_secrets(args, argc, argv, &arena);

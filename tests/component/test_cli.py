@@ -157,6 +157,51 @@ class CommandLine(unittest.TestCase):
         self.addCleanup(self.link, "pveum", "user", "delete", "anna@pve")
         self.env.rest.__class__(self.env.node.url, self.env.ca).login("anna@pve", "a good one")
 
+    def test_the_tables_of_pveum_and_pvesh_have_fixed_columns(self) -> None:
+        def cells(*words: str) -> list[list[str]]:
+            return [[cell.strip() for cell in line.split("│")[1:-1]] for line in self.link(*words).splitlines() if "│" in line]
+
+        self.link("pveum", "user", "add", "cell@pve", "--lastname", "Cell")
+        self.addCleanup(self.link, "pveum", "user", "delete", "cell@pve")
+        self.link("pveum", "acl", "modify", "/storage", "--users", "cell@pve", "--roles", "PVEDatastoreUser", "--propagate", "0")
+        self.assertIn(["cell@pve", "", "", "1", "0", "", "", "", "Cell", "pve", "", "", ""], cells("pveum", "user", "list"))
+        self.assertIn(["/storage", "PVEDatastoreUser", "user", "cell@pve", "0"], cells("pvesh", "get", "/access/acl"))
+        self.assertEqual(cells("pveum", "user", "permissions", "cell@pve", "--path", "/storage")[1:],
+                         [["/storage", "Datastore.AllocateSpace"], ["", "Datastore.Audit"]])
+        token = dict(cells("pveum", "user", "token", "add", "cell@pve", "ci", "--privsep", "0"))
+        self.assertEqual(list(token), ["key", "full-tokenid", "info", "value"])
+        self.atoll("api", "get", "/version", remote=True, token=f"{token['full-tokenid']}={token['value']}")
+
+    def test_links_print_the_lines_that_scripts_search(self) -> None:
+        created = self.link("qm", "create", "330", "--scsi0", "local:0.001,format=qcow2", "--ide2", "none,media=cdrom")
+        self.addCleanup(self.link, "qm", "destroy", "330")
+        self.assertRegex(created, r"\nscsi0: successfully created disk 'local:330/vm-330-disk-0.qcow2,[^\n]*size=\w+'\n$")
+        changed = self.link("qm", "set", "330", "--virtio1", "file=local:0.001", "--description", "ä:", "--cipassword", "secret")
+        self.assertRegex(changed, r"^update VM 330: -cipassword <hidden> -description ä: -virtio1 file=local:0.001\n"
+                                  r"virtio1: successfully created disk 'local:330/vm-330-disk-1\.[^\n]*'\n$")
+        for verb, mark in (("config", ""), ("pending", "cur ")):
+            lines = self.link("qm", verb, "330").splitlines()
+            self.assertIn(mark + "description: %C3%A4%3A", lines)
+            self.assertEqual(lines, sorted(lines, key=lambda line: line.split(":")[0]))
+        self.assertIn("cur cipassword: ", self.link("qm", "cloudinit", "pending", "330"))
+        volume = self.link("pvesm", "alloc", "local", "330", "vm-330-extra.raw", "1M").split("'")[1]
+        self.assertEqual(self.link("pvesm", "free", volume), f"Removed volume '{volume}'\n")
+
+        path = self.env.path("qemu", 330, "resize")
+        upid = json.loads(self.link("pvesh", "set", path, "--disk", "scsi0", "--size", "+1M", "--output-format", "json"))
+        self.assertEqual(self.env.rest.wait(upid), "OK")
+        self.assertRegex(self.link("pvesh", "set", path, "--disk", "scsi0", "--size", "+1M"), r"\nUPID:\S+:\n$")
+
+    def test_links_fail_with_255_or_for_a_missing_guest_with_2(self) -> None:
+        for line, code, message in (("qm config 998", 2, "Configuration file"), ("pct status 998", 2, "Configuration file"),
+                                    ("qm start 998", 255, "Configuration file"), ("qm other", 255, "qm has"),
+                                    ("pvesm list other", 255, "storage 'other'"),
+                                    ("qm create 998 --cores x", 255, "400 Parameter verification failed.\ncores: ")):
+            with self.subTest(line):
+                program, *words = line.split()
+                output, errors = self.atoll(*words, program=program, code=code)
+                self.assertEqual((output, errors[:len(message)]), ("", message))
+
     def test_unlock_removes_a_stale_lock(self) -> None:
         source = os.path.join(self.env.folder, "locked.conf")
         with open(source, "w", encoding="utf-8") as out:
@@ -184,7 +229,7 @@ class CommandLine(unittest.TestCase):
         self.env.rest.post("/access/users", userid="importer@pve")
         self.env.rest.put("/access/acl", path="/", users="importer@pve", roles="PVEAdmin")  # lacks Sys.Modify
         token = "importer@pve!all=" + self.env.rest.post("/access/users/importer@pve/token/all", privsep=0)["value"]
-        _, errors = self.atoll("importdisk", "313", self.image, "local", program="qm", remote=True, token=token, code=4)
+        _, errors = self.atoll("importdisk", "313", self.image, "local", program="qm", remote=True, token=token, code=255)
         self.assertRegex(errors, "atoll storage upload .* 'qm importdisk 313 STORAGE:import/NAME TARGET'")
 
     def test_a_missing_guest_among_several_nodes(self) -> None:

@@ -173,8 +173,8 @@ class Packages(ImportCase):
     def test_qm_prints_the_cause_of_a_refusal_once(self) -> None:
         members = {"app.ovf": OVF.encode(), DISK: to_vmdk(SYSTEM), "app.mf": manifest({DISK: b""})}
         done = self.qm("import", "100", self.put("bad.ova", archive(members)), "--storage", "local", "--bridge", "vmbr0")
-        self.assertRegex(done.stderr, f"(?m)^atoll: scsi0: local:import/bad.ova: '{DISK}' is damaged")
-        self.assertEqual((done.returncode, done.stderr.count("is damaged")), (2, 1), done)
+        self.assertRegex(done.stderr, f"(?m)^scsi0: local:import/bad.ova: '{DISK}' is damaged")
+        self.assertEqual((done.returncode, done.stderr.count("is damaged")), (255, 1), done)
 
     def test_the_task_checks_a_large_disk(self) -> None:
         self.put("app_disk1.vmdk", to_vmdk(SYSTEM, "monolithicSparse"))

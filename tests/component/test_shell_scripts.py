@@ -39,7 +39,7 @@ def output(script: str) -> str:
     return shell(script).stdout
 
 
-def error(script: str, code: int = 1) -> str:
+def error(script: str, code: int = 255) -> str:
     return shell(script, code).stderr
 
 
@@ -88,9 +88,9 @@ class RunningContainer(unittest.TestCase):
         self.assertEqual(output("stat -c %U:%a given taken; cat taken").split(), ["nobody:644", "root:640", "in"])
 
     def test_exec_is_refused_where_it_cannot_work(self) -> None:
-        self.assertIn("without --host", error(with_token(f"pct exec 101 --host {env.node.url} -- true"), 2))
-        self.assertIn("ATOLL_HOST does not lead", error(with_token("ATOLL_HOST=127.0.0.1:1 pct exec 101 true"), 2))
-        self.assertIn("does not exist", error("pct exec 999 true", 5))
+        self.assertIn("without --host", error(with_token(f"pct exec 101 --host {env.node.url} -- true")))
+        self.assertIn("ATOLL_HOST does not lead", error(with_token("ATOLL_HOST=127.0.0.1:1 pct exec 101 true")))
+        self.assertIn("does not exist", error("pct exec 999 true", 2))
         self.addCleanup(shell, "pct resume 101")
         self.assertIn("is paused", error("pct suspend 101; pct exec 101 true"))
 
@@ -115,8 +115,8 @@ class RunningContainer(unittest.TestCase):
               "echo short >sent; atoll ct push 101 sent /tmp/b; pct push 101 sent /tmp/c; pct push 101 /dev/null /tmp/c")
         self.assertEqual(output("pct exec 101 -- stat -c %u:%g:%a:%s /tmp/a /tmp/b /tmp/c; stat -c %U:%g:%a back").split(),
                          ["33:55:4750:2500000", "0:0:644:6", "0:0:644:0", "nobody:7:600"])
-        self.assertIn("has no 'daemon'", error("pct push 101 sent /tmp/b --user daemon", 2))
-        self.assertIn("/missing", error("pct pull 101 /missing back", 5))
+        self.assertIn("has no 'daemon'", error("pct push 101 sent /tmp/b --user daemon"))
+        self.assertIn("/missing", error("pct pull 101 /missing back"))
         self.assertEqual(output("stat -c %s back; pct pull 101 /tmp/b /dev/stdout | cat"), "2500000\nshort\n")
 
     def test_links_and_devices_of_a_container_do_not_reach_the_host(self) -> None:
@@ -124,11 +124,11 @@ class RunningContainer(unittest.TestCase):
         for vmid in (101, 102):
             shell(f"echo host >secret; echo new >sent; pct exec {vmid} -- sh -c "
                   f"'mkdir -p {env.folder}; ln -s {secret} /tmp/absolute; ln -s ../../../..{secret} /tmp/relative'")
-            self.assertIn("No such file", error(f"pct pull {vmid} /tmp/absolute stolen", 5))
+            self.assertIn("No such file", error(f"pct pull {vmid} /tmp/absolute stolen"))
             self.assertEqual(output(f"pct push {vmid} sent /tmp/relative; cat secret; pct exec {vmid} cat {secret}"),
                              "host\nnew\n")
             self.assertIn("Permission denied", error(f"pct push {vmid} sent /dev/null"))
-            self.assertIn("not a regular file", error(f"pct pull {vmid} /proc/version stolen", 2))
+            self.assertIn("not a regular file", error(f"pct pull {vmid} /proc/version stolen"))
         self.assertFalse(os.path.exists(os.path.join(env.folder, "stolen")))
 
 
@@ -210,7 +210,7 @@ class Others(unittest.TestCase):
         self.assertEqual(output("pvecm keygen key; stat -c %a:%s key"), "400:256\n")
         self.assertIn("exists", error("pvecm keygen key"))
         self.assertIn("not in a cluster", error("pvecm status"))
-        self.assertRegex(output("pveum user list"), r"root@pam +1 ")
+        self.assertRegex(output("pveum user list"), r"│ root@pam +│ +│ +│ 1 ")
         self.assertIn("pve-ssl.pem", output("pvecm updatecerts"))
         self.assertEqual(output("pvesm lvmscan"), output("pvesm scan lvm"))
 
@@ -238,7 +238,7 @@ class Others(unittest.TestCase):
         self.assertRegex(output("pveversion"), rf"^pve-manager/9\.0\.0/\S+ \(running kernel: {kernel}\)\n$")
         for script in ("pvesm path local:vztmpl/new.tar.zst", with_token("pvesm path local:vztmpl/new.tar.zst")):
             self.assertRegex(output(script), r"^/\S+/template/cache/new\.tar\.zst\n$")
-        self.assertIn("nowhere", error("pvesm path nowhere:vztmpl/new.tar.zst", 5))
+        self.assertIn("nowhere", error("pvesm path nowhere:vztmpl/new.tar.zst"))
         self.assertIn("Dr--d        101\n", output(f"pvesh ls /nodes/{env.name}/lxc"))
         self.assertIn(" version\n", output("pvesh ls /"))
         self.assertIn("--target-disk", output("qm disk import --help"))
@@ -246,7 +246,7 @@ class Others(unittest.TestCase):
     def test_imports_and_the_command_of_a_vm(self) -> None:
         self.addCleanup(shell, "qm destroy 220")
         shell(f"mkdir ovf; cp {TOP}/common/import/tests/corpus/fuzz_ovf/appliance.ovf ovf; truncate -s 1M far.raw")
-        self.assertIn("leads out of", error("ln -s ../far.raw ovf/disk.raw; qm importovf 220 ovf/appliance.ovf local", 2))
+        self.assertIn("leads out of", error("ln -s ../far.raw ovf/disk.raw; qm importovf 220 ovf/appliance.ovf local"))
         self.assertIn("memory: 96\n", output("mv far.raw ovf/disk.raw; qm importovf 220 ovf/appliance.ovf local --dryrun"))
         self.assertRegex(output("qm importovf 220 ovf/appliance.ovf local --format qcow2; qm config 220"),
                          r"(?s)cores: 2\n.*name: The-Appliance\n.*scsi0: local:220/vm-220-disk-0.qcow2")
@@ -277,7 +277,7 @@ class Others(unittest.TestCase):
             command.expect("qm> ")
             command.type("q\r")
             self.assertEqual(command.process.wait(60), 0)
-        self.assertIn("got timeout", error("qm wait 222 --timeout 1", 3))
+        self.assertIn("got timeout", error("qm wait 222 --timeout 1"))
         self.assertEqual(output("qm stop 222 >&2 & qm wait 222; qm status 222; wait"), "status: stopped\n")
 
 

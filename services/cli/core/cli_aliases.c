@@ -56,7 +56,7 @@ static const struct alias {
     {"qm", "guest passwd", "qemu agent password set", "vmid username", 0},
     {"qm", "monitor", "qemu monitor", "vmid command", CLI_FORM_MONITOR},
     {"qm", "cloudinit dump", "qemu cloudinit dump", "vmid type", 0},
-    {"qm", "cloudinit pending", "qemu cloudinit pending", "vmid", 0},
+    {"qm", "cloudinit pending", "qemu cloudinit pending", "vmid", CLI_FORM_PENDING},
     {"qm", "cloudinit update", "qemu cloudinit regenerate", "vmid", 0},
     {"qm", "importdisk", "qemu task set", "vmid source storage", CLI_FORM_IMPORT},
     {"qm", "disk import", "qemu task set", "vmid source storage", CLI_FORM_IMPORT},
@@ -122,8 +122,8 @@ static const struct alias {
     {"pvesm", "alloc", "storage volume create", "storage vmid filename size", CLI_FORM_CREATED},
     {"pvesm", "free", "storage volume delete", "volume", 0},
     {"pvesm", "path", "storage volume show", "volume", CLI_FORM_PATH},
-    {"pvesm", "add", "storage create", "type storage", 0},
-    {"pvesm", "set", "storage set", "storage", 0},
+    {"pvesm", "add", "storage create", "type storage", CLI_FORM_STORAGE},
+    {"pvesm", "set", "storage set", "storage", CLI_FORM_STORAGE},
     {"pvesm", "remove", "storage delete", "storage", 0},
     {"pvesm", "extractconfig", "backup config", "volume", 0},
     {"pvesm", "prune-backups", "storage backup prune", "storage", CLI_FORM_PRUNE},
@@ -452,6 +452,7 @@ static void translate_command(const struct alias *alias, int rest, bool wants_he
                                   .argc = w.argc,
                                   .is_link = true,
                                   .form = alias->form,
+                                  .program = alias->program,
                                   .names = alias->names,
                                   .usage = atl_arena_strdup(arena, usage.data)};
 }
@@ -494,7 +495,7 @@ enum atl_code cli_aliases_translate(int argc, const char *const *argv, struct at
 {
     const char *program = argc > 0 ? atl_path_name(argv[0]) : "";
     const struct alias *first = find_program(program);
-    *ret_aliases = (struct cli_aliases){.argv = argv, .argc = argc};
+    *ret_aliases = (struct cli_aliases){.argv = argv, .argc = argc, .is_link = first != NULL};
     if (first == NULL)
         return ATL_OK;
     const bool wants_help = argc > 1 && strcmp(argv[1], "help") == 0;

@@ -11,16 +11,17 @@
 struct cli_aliases {
     const char *const *argv; /* argv[0], noun, verb and arguments for atoll; lives in the arena */
     int argc;
-    const char *help;   /* the program to print help for, or NULL */
-    bool is_link;       /* called through a link such as qm */
-    enum cli_form form; /* output format of that program, also in a pipe */
-    const char *names;  /* see struct cli_link */
-    const char *usage;  /* "qm wait VMID" */
+    const char *help;    /* the program to print help for, or NULL */
+    bool is_link;        /* called through a link such as qm */
+    enum cli_form form;  /* output format of that program, also in a pipe */
+    const char *program; /* its name */
+    const char *names;   /* see struct cli_link */
+    const char *usage;   /* "qm wait VMID" */
 };
 
 /*
  * Translates the argv of main(). Leaves it unchanged if the program name is not a known link. Each word of a
- * command may be shortened. cli_args_parse() reads the options.
+ * command may be shortened. is_link is set after an error too. cli_args_parse() reads the options.
  * Errors: ATL_E_INVALID unknown or ambiguous command (the text lists the valid ones); ATL_E_UNIMPLEMENTED the
  * command is known but not implemented.
  */

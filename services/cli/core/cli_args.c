@@ -654,7 +654,9 @@ enum atl_code cli_args_parse(const struct cli_commands *commands, int argc, cons
                              struct atl_arena *arena, struct cli_args *ret_args, struct atl_error *err)
 {
     *ret_args = (struct cli_args){.is_link = ret_args->is_link,
-                                  .link = {.form = ret_args->link.form, .names = ret_args->link.names}};
+                                  .link = {.form = ret_args->link.form,
+                                           .program = ret_args->link.program,
+                                           .names = ret_args->link.names}};
     struct reader r = {
         .commands = commands, .arena = arena, .args = ret_args, .err = err, .argv = argv, .argc = argc};
     for (r.at = 1; r.at < argc; r.at++)

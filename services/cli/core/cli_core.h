@@ -98,8 +98,9 @@ enum cli_output {
 /* The parts of a command that only links such as qm have; see cli_link.h. */
 struct cli_link {
     enum cli_form form;
-    const char *names; /* of the positional arguments, separated by spaces; NULL: as for atoll */
-    const char *path;  /* of `pvesh ls` */
+    const char *program; /* such as "qm" */
+    const char *names;   /* of the positional arguments, separated by spaces; NULL: as for atoll */
+    const char *path;    /* of `pvesh ls` */
     struct atl_param options[16];
     size_t count;
     uint32_t timeout_s; /* 0: no limit */
@@ -144,7 +145,7 @@ const char *cli_args_value(const struct cli_args *args, const char *name);
 /*
  * Parses the command line. The path parameter `node` is an option; the other path parameters are positional,
  * in path order. Boolean options need no value. Secrets must be - (standard input) or @FILE. Only is_link,
- * link.form and link.names of ret_args are read.
+ * link.form, link.program and link.names of ret_args are read.
  * Errors: ATL_E_INVALID with a message that tells the user what to type.
  */
 ATL_MUST_CHECK enum atl_code cli_args_parse(const struct cli_commands *commands, int argc,
@@ -197,6 +198,7 @@ struct cli_table_options {
     size_t width;                            /* terminal width in columns; 0: no limit */
     int64_t (*zone_offset)(int64_t seconds); /* UTC offset of local time; NULL: UTC */
     bool has_no_header;
+    bool has_no_border; /* only the tables of cli_box.h have one */
     bool has_plain_numbers;
     bool has_plain_flags; /* 1 and 0 in place of yes, no and never */
 };

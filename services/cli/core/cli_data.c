@@ -6,16 +6,12 @@
 #include <string.h>
 #include <strings.h>
 
-#include "pure/arena.h"
-
-struct member {
-    const char *key; /* NULL in a list */
-    json_object *value;
-};
+#include "pure/array.h"
+#include "pure/json_read.h"
 
 static int by_key(const void *a, const void *b)
 {
-    return strcmp(((const struct member *)a)->key, ((const struct member *)b)->key);
+    return strcmp(((const struct cli_member *)a)->key, ((const struct cli_member *)b)->key);
 }
 
 static size_t count_members(json_object *data)
@@ -26,22 +22,59 @@ static size_t count_members(json_object *data)
 }
 
 /* data is a list or an object with members. */
-static const struct member *list_members(json_object *data, struct atl_arena *arena)
+static const struct cli_member *list_members(json_object *data, struct atl_arena *arena)
 {
     const size_t count = count_members(data);
-    struct member *members = atl_arena_array(arena, struct member, count);
+    struct cli_member *members = atl_arena_array(arena, struct cli_member, count + 1);
     if (json_object_is_type(data, json_type_array)) {
         for (size_t i = 0; i < count; i++)
             members[i].value = json_object_array_get_idx(data, i);
         return members;
     }
-    struct member *next = members;
+    struct cli_member *next = members;
     json_object_object_foreach(data, key, value)
     {
-        *next++ = (struct member){key, value};
+        *next++ = (struct cli_member){key, value};
     }
     qsort(members, count, sizeof *members, by_key);
     return members;
+}
+
+const struct cli_member *cli_data_members(json_object *data, struct atl_arena *arena)
+{
+    static const struct cli_member none;
+    return json_object_is_type(data, json_type_object) ? list_members(data, arena) : &none;
+}
+
+struct sorted_row {
+    json_object *row;
+    json_object *value;
+    size_t position;
+};
+
+static int by_value(const void *a, const void *b)
+{
+    const struct sorted_row *left = a;
+    const struct sorted_row *right = b;
+    const int order =
+        json_object_is_type(left->value, json_type_int) && json_object_is_type(right->value, json_type_int)
+            ? ATL_COMPARE(json_object_get_int64(left->value), json_object_get_int64(right->value))
+            : strcmp(json_object_get_string(left->value) ?: "", json_object_get_string(right->value) ?: "");
+    return order != 0 ? order : ATL_COMPARE(left->position, right->position);
+}
+
+void cli_data_sort(json_object *rows, const char *key)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const size_t count = atl_json_length(rows);
+    struct sorted_row *sorted = atl_arena_array(&arena, struct sorted_row, count + 1);
+    for (size_t i = 0; i < count; i++) {
+        json_object *row = json_object_get(atl_json_at(rows, i));
+        sorted[i] = (struct sorted_row){.row = row, .value = atl_json_get(row, key), .position = i};
+    }
+    qsort(sorted, count, sizeof *sorted, by_value);
+    for (size_t i = 0; i < count; i++)
+        (void)json_object_array_put_idx(rows, i, sorted[i].row);
 }
 
 static void add_compact(json_object *value, struct atl_buf *out)
@@ -56,6 +89,27 @@ static void add_quoted(const char *text, struct atl_buf *out)
     (void)json_object_put(string);
 }
 
+void cli_data_compact(json_object *data, struct atl_buf *out)
+{
+    const size_t count = count_members(data);
+    if (count == 0) {
+        add_compact(data, out);
+        return;
+    }
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct cli_member *members = list_members(data, &arena);
+    const char *brackets = members[0].key != NULL ? "{}" : "[]";
+    for (size_t i = 0; i < count; i++) {
+        atl_buf_char(out, i > 0 ? ',' : brackets[0]);
+        if (members[i].key != NULL) {
+            add_quoted(members[i].key, out);
+            atl_buf_char(out, ':');
+        }
+        cli_data_compact(members[i].value, out);
+    }
+    atl_buf_char(out, brackets[1]);
+}
+
 static void add_json(json_object *data, int indent, struct atl_arena *arena, struct atl_buf *out)
 {
     const size_t count = count_members(data);
@@ -63,7 +117,7 @@ static void add_json(json_object *data, int indent, struct atl_arena *arena, str
         add_compact(data, out);
         return;
     }
-    const struct member *members = list_members(data, arena);
+    const struct cli_member *members = list_members(data, arena);
     const char *brackets = members[0].key != NULL ? "{}" : "[]";
     atl_buf_char(out, brackets[0]);
     for (size_t i = 0; i < count; i++) {
@@ -121,7 +175,7 @@ static void add_yaml(json_object *data, int indent, struct atl_arena *arena, str
         atl_buf_char(out, '\n');
         return;
     }
-    const struct member *members = list_members(data, arena);
+    const struct cli_member *members = list_members(data, arena);
     for (size_t i = 0; i < count; i++) {
         atl_buf_printf(out, "%*s", i > 0 ? indent : 0, "");
         if (members[i].key == NULL) {
@@ -135,9 +189,14 @@ static void add_yaml(json_object *data, int indent, struct atl_arena *arena, str
     }
 }
 
-void cli_data_yaml(json_object *data, struct atl_buf *out)
+void cli_data_yaml_body(json_object *data, struct atl_buf *out)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    atl_buf_text(out, "---\n");
     add_yaml(data, 0, &arena, out);
+}
+
+void cli_data_yaml(json_object *data, struct atl_buf *out)
+{
+    atl_buf_text(out, "---\n");
+    cli_data_yaml_body(data, out);
 }

@@ -7,11 +7,12 @@
 
 #include "core/cli_data.h"
 #include "core/cli_units.h"
+#include "pure/json_read.h"
 #include "pure/worker_error.h"
 
 #define MEMBERS_TITLE "\nMembership information\n----------------------\n"
 
-enum { COLUMNS_MAX = 7, SNAPSHOT_NAME_WIDTH = 28 };
+enum { COLUMNS_MAX = 7, SNAPSHOT_NAME_WIDTH = 27 };
 
 enum cell_format {
     TEXT,
@@ -35,7 +36,7 @@ struct column {
 
 static const struct {
     enum cli_form form;
-    struct column columns[COLUMNS_MAX]; /* the first column grows to fit its texts */
+    struct column columns[COLUMNS_MAX]; /* the first column sorts the rows; see also fit_widths() */
 } layouts[] = {
     {CLI_FORM_QM_LIST,
      {{"VMID", "vmid", 10, NUMBER},
@@ -50,19 +51,19 @@ static const struct {
       {"Lock", "lock", -12, TEXT},
       {"Name", "name", -20, TEXT}}},
     {CLI_FORM_PVESM_STATUS,
-     {{"Name", "storage", -10, TEXT},
+     {{"Name", "storage", -1, TEXT},
       {"Type", "type", 10, TEXT},
       {"Status", "active", 10, STATE},
-      {"Total", "total", 15, KIB},
-      {"Used", "used", 15, KIB},
-      {"Available", "avail", 15, KIB},
+      {"Total (KiB)", "total", 15, KIB},
+      {"Used (KiB)", "used", 15, KIB},
+      {"Available (KiB)", "avail", 15, KIB},
       {"%", "used_fraction", 8, SHARE}}},
     {CLI_FORM_PVESM_LIST,
      {{"Volid", "volid", -5, TEXT},
       {"Format", "format", -7, TEXT},
       {"Type", "content", -9, TEXT},
-      {"Size", "size", 10, NUMBER},
-      {"VMID", "vmid", -4, TEXT}}},
+      {"Size", "size", 1, NUMBER},
+      {"VMID", "vmid", 0, TEXT}}},
     {CLI_FORM_PVECM_NODES,
      {{"Nodeid", "nodeid", 10, NUMBER}, {"Votes", "quorum_votes", 10, NUMBER}, {"Name", "node", -4, MEMBER}}},
 };
@@ -139,6 +140,8 @@ static void print_row(const struct column *columns, json_object *row, struct atl
         ATL_BUF_AT_EXIT struct atl_buf cell = {0};
         if (row != NULL)
             cell_text(&columns[i], row, &cell);
+        if (row != NULL && columns[i].width == 0 && cell.length == 0)
+            continue;
         atl_buf_printf(out, "%s%*s", i > 0 ? " " : "", columns[i].width,
                        row == NULL         ? columns[i].title
                        : cell.data ?: "");
@@ -146,10 +149,10 @@ static void print_row(const struct column *columns, json_object *row, struct atl
     atl_buf_char(out, '\n');
 }
 
-/* Returns the length of the longest text in a column, including its title. */
-static int needed_width(const struct column *column, json_object *list, size_t count)
+/* Returns the length of the longest text in a column, including the title. */
+static int needed_width(const struct column *column, const char *title, json_object *list, size_t count)
 {
-    size_t longest = strlen(column->title);
+    size_t longest = strlen(title);
     for (size_t i = 0; i < count; i++) {
         ATL_BUF_AT_EXIT struct atl_buf cell = {0};
         cell_text(column, json_object_array_get_idx(list, i), &cell);
@@ -159,49 +162,59 @@ static int needed_width(const struct column *column, json_object *list, size_t c
     return (int)longest;
 }
 
-static void print_rows(const struct column *layout, json_object *list,
+/* The volumes and their sizes get the room that they need. A storage's name gets one blank more. */
+static void fit_widths(enum cli_form form, struct column *columns, json_object *list, size_t count)
+{
+    enum { SIZE_COLUMN = 3 };
+    if (form == CLI_FORM_PVESM_STATUS)
+        columns[0].width = -needed_width(&columns[0], "", list, count) - 1;
+    if (form != CLI_FORM_PVESM_LIST)
+        return;
+    columns[0].width = -needed_width(&columns[0], columns[0].title, list, count);
+    columns[SIZE_COLUMN].width = needed_width(&columns[SIZE_COLUMN], columns[SIZE_COLUMN].title, list, count);
+}
+
+static void print_rows(enum cli_form form, const struct column *layout, json_object *list,
                        const struct cli_table_options *options, struct atl_buf *out)
 {
     const size_t width = options->width;
     struct column columns[COLUMNS_MAX];
     memcpy(columns, layout, sizeof columns);
     size_t count = json_object_is_type(list, json_type_array) ? json_object_array_length(list) : 0;
-    int first = needed_width(&columns[0], list, count);
-    if (columns[0].width < 0 && first > -columns[0].width)
-        columns[0].width = -first;
+    if (count == 0 && (form == CLI_FORM_QM_LIST || form == CLI_FORM_PCT_LIST))
+        return;
+    cli_data_sort(list, columns[0].key);
+    fit_widths(form, columns, list, count);
     size_t used = 0;
     size_t shown = 0;
     for (; shown < COLUMNS_MAX && columns[shown].title != NULL; shown++)
         used += (size_t)abs(columns[shown].width) + (shown > 0);
     for (size_t i = 0; width > 0 && used > width && i < shown; i++)
-        columns[i].width = (columns[i].width < 0 ? -1 : 1) * needed_width(&columns[i], list, count);
+        columns[i].width =
+            (columns[i].width < 0 ? -1 : 1) * needed_width(&columns[i], columns[i].title, list, count);
     if (!options->has_no_header)
         print_row(columns, NULL, out);
     for (size_t i = 0; i < count; i++)
         print_row(columns, json_object_array_get_idx(list, i), out);
 }
 
-/* Appends the rest of a line, with control characters and the reserved ones as %XX. */
-static void print_value(const char *value, const char *reserved, struct atl_buf *out)
+void cli_form_escape(const char *value, bool is_free_text, struct atl_buf *out)
 {
     for (const char *at = value; *at != '\0'; at++) {
         unsigned char byte = (unsigned char)*at;
-        if (byte < 0x20 || byte == 0x7f || strchr(reserved, byte) != NULL)
+        if (byte < 0x20 || byte == 0x7f || (is_free_text && (byte > 0x7f || byte == '%' || byte == ':')))
             atl_buf_printf(out, "%%%02X", byte);
         else
             atl_buf_char(out, *at);
     }
-    atl_buf_char(out, '\n');
 }
 
-/*
- * Appends "key: value" as one line. A description is free text, so its % and
- * : are escaped too. Other values keep them: sshkeys is already encoded, and a volume id has a colon.
- */
+/* Appends "key: value" as one line. */
 static void print_setting(const char *key, const char *value, struct atl_buf *out)
 {
     atl_buf_printf(out, "%s: ", key);
-    print_value(value, strcmp(key, "description") == 0 ? "%:" : "", out);
+    cli_form_escape(value, strcmp(key, "description") == 0, out);
+    atl_buf_char(out, '\n');
 }
 
 /* A container's raw LXC settings are pairs of key and value. */
@@ -220,14 +233,30 @@ static void print_pairs(json_object *pairs, struct atl_buf *out)
 
 static void print_keys(json_object *object, struct atl_buf *out)
 {
-    if (!json_object_is_type(object, json_type_object))
-        return;
-    json_object_object_foreach(object, key, value)
-    {
-        if (strcmp(key, "lxc") == 0 && json_object_is_type(value, json_type_array))
-            print_pairs(value, out);
-        else if (strcmp(key, "digest") != 0)
-            print_setting(key, value != NULL ? json_object_get_string(value) : "", out);
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    json_object *pairs = atl_json_member(object, "lxc", json_type_array);
+    for (const struct cli_member *at = cli_data_members(object, &arena); at->key != NULL; at++)
+        if (strcmp(at->key, "digest") != 0 && (pairs == NULL || at->value != pairs))
+            print_setting(at->key, json_object_get_string(at->value) ?: "", out);
+    if (pairs != NULL)
+        print_pairs(pairs, out);
+}
+
+/* Appends a guest's status. A tab indents the members of an object. */
+static void print_details(json_object *object, int depth, struct atl_buf *out)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    for (const struct cli_member *at = cli_data_members(object, &arena); at->key != NULL; at++) {
+        if (at->value == NULL || (depth == 0 && (strcmp(at->key, "cpu") == 0 || strcmp(at->key, "ha") == 0)))
+            continue;
+        for (int i = 0; i < depth; i++)
+            atl_buf_char(out, '\t');
+        if (!json_object_is_type(at->value, json_type_object)) {
+            print_setting(at->key, json_object_get_string(at->value), out);
+            continue;
+        }
+        atl_buf_printf(out, "%s:\n", at->key);
+        print_details(at->value, depth + 1, out);
     }
 }
 
@@ -307,7 +336,8 @@ static void print_section(json_object *row, struct atl_buf *out)
         if (strcmp(key, id_key) == 0 || strcmp(key, "type") == 0 || strcmp(key, "digest") == 0)
             continue;
         atl_buf_printf(out, "\t%s ", key);
-        print_value(json_object_get_string(value) ?: "", "", out);
+        cli_form_escape(json_object_get_string(value) ?: "", false, out);
+        atl_buf_char(out, '\n');
     }
     atl_buf_char(out, '\n');
 }
@@ -315,8 +345,10 @@ static void print_section(json_object *row, struct atl_buf *out)
 static void print_each(enum cli_form form, json_object *rows, struct atl_buf *out)
 {
     size_t count = json_object_is_type(rows, json_type_array) ? json_object_array_length(rows) : 0;
+    if (form == CLI_FORM_PENDING)
+        cli_data_sort(rows, "key");
     if (form == CLI_FORM_PVEAM_LIST)
-        atl_buf_printf(out, "%-60s %s\n", "NAME", "SIZE");
+        atl_buf_printf(out, "%-60s %-6s\n", "NAME", "SIZE");
     for (size_t i = 0; i < count; i++) {
         json_object *row = json_object_array_get_idx(rows, i);
         if (form == CLI_FORM_PENDING)
@@ -429,6 +461,10 @@ static void print_other(enum cli_form form, json_object *data, struct atl_buf *o
         atl_buf_text(out, json_object_get_string(data));
     else if (form == CLI_FORM_CREATED)
         atl_buf_printf(out, "successfully created '%s'\n", json_object_get_string(data) ?: "");
+    else if (form == CLI_FORM_DETAILS)
+        print_details(data, 0, out);
+    else if (form == CLI_FORM_STORAGE)
+        print_keys(atl_json_get(data, "config"), out);
     else if (form == CLI_FORM_PLUGINS)
         atl_buf_printf(out, "APIVER %d\nAPIAGE 0\n", ATL_WORKER_VERSION);
     else
@@ -460,7 +496,7 @@ enum atl_code cli_form_print(enum cli_form form, const char *json, const struct 
         if (layouts[i].form == form)
             columns = layouts[i].columns;
     if (columns != NULL)
-        print_rows(columns, data, options, out);
+        print_rows(form, columns, data, options, out);
     else if (form == CLI_FORM_KEYS)
         print_keys(data, out);
     else if (form == CLI_FORM_STATUS)

@@ -21,6 +21,7 @@ enum cli_form {
     CLI_FORM_HA_STATUS, /* "lrm n1 (active, ...)" */
     CLI_FORM_KEYS,      /* "memory: 2048" */
     CLI_FORM_STATUS,    /* "status: running" */
+    CLI_FORM_DETAILS,   /* the same with --verbose */
     CLI_FORM_PENDING,   /* "cur memory: 1024", "new memory: 2048", "del net1: ..." */
     CLI_FORM_PATH,      /* only the path */
     CLI_FORM_IMPORT,    /* cli_import.c runs several calls and prints the result */
@@ -44,11 +45,18 @@ enum cli_form {
     CLI_FORM_PLUGINS,  /* "APIVER 1" */
     CLI_FORM_CREATED,  /* "successfully created 'VOLUME'" */
     CLI_FORM_SECTIONS, /* "vm:100", then indented settings */
+    CLI_FORM_STORAGE,  /* nothing, unless the node has generated a key */
     CLI_FORM_KEYGEN,   /* calls no method */
 };
 
 /* Returns false if the answer is printed as the table of atoll. */
 bool cli_form_has_text(enum cli_form form);
+
+/*
+ * Appends a value with its control characters as %XX. In free text, it also escapes % and :, and the bytes
+ * beyond ASCII. Other values keep them: sshkeys is already encoded, and a volume id has a colon.
+ */
+void cli_form_escape(const char *value, bool is_free_text, struct atl_buf *out);
 
 struct cli_table_options;
 

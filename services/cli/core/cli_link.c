@@ -12,7 +12,7 @@ enum { EXEC_TIMEOUT_S = 30, SECONDS_MAX = 999999999 };
 static const struct cli_link_option options[] = {
     {CLI_FORM_NONE, "output-format", "FORMAT", "text, json, json-pretty or yaml."},
     {CLI_FORM_NONE, "noheader", NULL, "Omit the first line of a table."},
-    {CLI_FORM_NONE, "noborder", NULL, "Has no effect, because tables have no border."},
+    {CLI_FORM_NONE, "noborder", NULL, "Omit the borders of a table of pvesh or pveum."},
     {CLI_FORM_NONE, "human-readable", NULL, "With 0, tables show plain numbers."},
     {CLI_FORM_NONE, "quiet", NULL, "Do not print the answer."},
     {CLI_FORM_STATUS, "verbose", NULL, "Show all values."},
@@ -230,7 +230,7 @@ enum atl_code cli_link_finish(const struct cli_commands *commands, struct cli_ar
     const enum cli_form form = args->link.form;
     ATL_TRY(check_positionals(args, err));
     if (cli_link_flag(args, "verbose", false))
-        args->link.form = form == CLI_FORM_STATUS ? CLI_FORM_KEYS : CLI_FORM_VERSIONS;
+        args->link.form = form == CLI_FORM_STATUS ? CLI_FORM_DETAILS : CLI_FORM_VERSIONS;
     if (form == CLI_FORM_FACTORS && cli_args_value(args, "userid") == NULL)
         args->command = cli_commands_find(commands, "access", "all-factors list");
     if (form == CLI_FORM_CERTIFICATES && cli_link_flag(args, "force", false))

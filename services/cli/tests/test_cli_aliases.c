@@ -3,6 +3,7 @@
 
 #include "core/cli_aliases.h"
 #include "core/cli_children.h"
+#include "core/cli_columns.h"
 #include "core/cli_link.h"
 #include "core/cli_owner.h"
 
@@ -55,7 +56,8 @@ static const char *parsed(const char *line)
         return err.text;
     if (words.help != NULL)
         return "list of commands";
-    args = (struct cli_args){.is_link = words.is_link, .link = {.form = words.form, .names = words.names}};
+    args = (struct cli_args){.is_link = words.is_link,
+                             .link = {.form = words.form, .program = words.program, .names = words.names}};
     if (cli_args_parse(&commands, words.argc, words.argv, &arena, &args, &err) != ATL_OK)
         return err.text;
     const char *text = args.command == NULL ? ""
@@ -177,9 +179,26 @@ static void the_options_of_a_link_select_the_format(void **state)
     (void)state;
     static const char nodes[] = "[{\"node\":\"n1\",\"maxmem\":2048}]";
     static const char *const cases[][3] = {
-        {"pvesh get /nodes --output-format=json", nodes, "[{\"node\":\"n1\",\"maxmem\":2048}]\n"},
-        {"pvesh get /nodes --noborder --noheader", nodes, "n1    2.0 KiB\n"},
-        {"pvesh get /nodes --noheader --human-readable 0", nodes, "n1      2048\n"},
+        {"pvesh get /nodes --output-format=json", nodes, "[{\"maxmem\":2048,\"node\":\"n1\"}]\n"},
+        {"pvesh get /nodes --noborder",
+         "[{\"node\":\"n2\",\"uptime\":694805,\"cpu\":0.5},{\"node\":\"n1\",\"maxmem\":2048}]",
+         "node status    cpu level maxcpu   maxmem mem ssl_fingerprint      uptime\n"
+         "n1                              2.00 KiB                                \n"
+         "n2          50.00%                                           1w 1d 1h 5s\n"},
+        {"pvesh get /nodes --noborder --noheader --human-readable 0", nodes,
+         "n1                             2048                           \n"},
+        {"pveum group list --noheader", "[{\"groupid\":\"g\",\"comment\":\"한\\n\\u001bb\\n\"}]",
+         "┌─────────┬─────────┬───────┐\n"
+         "│ g       │ 한      │       │\n"
+         "│         │  b      │       │\n"
+         "└─────────┴─────────┴───────┘\n"},
+        {"pveum group list", "[]", ""},
+        {"pvesh get /cluster/log --noborder", "[{\"b\":true},{\"a\":{\"y\":[1],\"x\":null}}]",
+         "a                  b\n                   1\n{\"x\":null,\"y\":[1]} \n"},
+        {"pvesh get /nodes/n1/time --noborder", "{\"timezone\":\"UTC\",\"time\":60}",
+         "key      value\ntime     1970-01-01 00:01:00\ntimezone UTC\n"},
+        {"qm status 100 --verbose", "{\"vmid\":100,\"cpu\":0,\"ha\":{},\"nics\":{\"tap0\":{\"netin\":1}}}",
+         "nics:\n\ttap0:\n\t\tnetin: 1\nvmid: 100\n"},
         {"pvesh get /nodes --quiet", nodes, ""},
         {"pvesh get /nodes --output-f yaml",
          "[{\"b\":[\"no\",\"1\",\"x: y\",\"a\\nb\",\"10.0.0.1\"],\"a\":{\"c\":\"d\",\"e\":[]}}]",
@@ -195,9 +214,9 @@ static void the_options_of_a_link_select_the_format(void **state)
          "[{\"name\":\"current\",\"parent\":\"a\",\"description\":\"You are here!\"},"
          "{\"name\":\"b\",\"parent\":\"a\",\"snaptime\":60,\"description\":\"one\\ntwo\"},"
          "{\"name\":\"a\",\"snaptime\":1,\"description\":\"\"}]",
-         "`-> a                            1970-01-01 00:00:01     no-description\n"
-         " `-> b                           1970-01-01 00:01:00     one\n"
-         " `-> current                                             You are here!\n"},
+         "`-> a                           1970-01-01 00:00:01     no-description\n"
+         " `-> b                          1970-01-01 00:01:00     one\n"
+         " `-> current                                            You are here!\n"},
         {"pveversion -v",
          "{\"pveversion\":\"pve-manager/9.0.0/atoll-1\",\"current-kernel\":{\"release\":\"6\"}}",
          "proxmox-ve: 9.0.0 (running kernel: 6)\npve-manager: 9.0.0 (running version: 9.0.0/atoll-1)\natoll: "
@@ -210,6 +229,16 @@ static void the_options_of_a_link_select_the_format(void **state)
                       &err);
         assert_string_equal(text.length > 0 ? text.data : "", cases[i][2]);
     }
+}
+
+static void all_fixed_columns_belong_to_a_method(void **state)
+{
+    (void)state;
+    size_t count = 0;
+    for (const struct atl_service *const *service = atl_contract; *service != NULL; service++)
+        for (uint32_t i = 0; i < (*service)->count; i++)
+            count += cli_columns_find(&(*service)->rpcs[i]) != NULL;
+    assert_int_equal(count, cli_columns_count());
 }
 
 static void ls_lists_fixed_children_and_objects(void **state)
@@ -296,8 +325,8 @@ static void answers_have_the_format_that_scripts_expect(void **state)
          "[{\"storage\":\"local\",\"type\":\"dir\",\"active\":1,\"enabled\":1,\"total\":1048576,\"used\":"
          "524288,"
          "\"avail\":524288,\"used_fraction\":0.5}]",
-         "Name             Type     Status           Total            Used       Available        %\n"
-         "local             dir     active            1024             512             512   50.00%\n"},
+         "Name         Type     Status     Total (KiB)      Used (KiB) Available (KiB)        %\n"
+         "local         dir     active            1024             512             512   50.00%\n"},
         {CLI_FORM_STATUS, "{\"status\":\"running\",\"vmid\":100}", "status: running\n"},
         {CLI_FORM_STATUS, "{\"status\":\"running\",\"qmpstatus\":\"io-error\"}", "status: io-error\n"},
         {CLI_FORM_QM_LIST, "[{\"vmid\":101,\"name\":\"db\",\"status\":\"running\",\"qmpstatus\":\"paused\"}]",
@@ -308,7 +337,7 @@ static void answers_have_the_format_that_scripts_expect(void **state)
         {CLI_FORM_PENDING, "[{\"key\":\"memory\",\"value\":1024,\"pending\":2048}]",
          "cur memory: 1024\nnew memory: 2048\n"},
         {CLI_FORM_KEYS, "{\"description\":\"5%\\nlock: backup\",\"sshkeys\":\"a%20b\",\"ide0\":\"s:v\\r\"}",
-         "description: 5%25%0Alock%3A backup\nsshkeys: a%20b\nide0: s:v%0D\n"},
+         "description: 5%25%0Alock%3A backup\nide0: s:v%0D\nsshkeys: a%20b\n"},
         {CLI_FORM_PENDING, "[{\"key\":\"description\",\"value\":\"a\\nb\",\"pending\":\"c\\nd\"}]",
          "cur description: a%0Ab\nnew description: c%0Ad\n"},
         {CLI_FORM_HA_STATUS, "[{\"type\":\"quorum\",\"status\":\"OK\"}]", "quorum OK\n"},
@@ -408,6 +437,7 @@ int main(void)
         cmocka_unit_test(only_links_accept_unambiguous_prefixes),
         cmocka_unit_test(the_words_of_a_container_program_stay_as_they_are),
         cmocka_unit_test(the_options_of_a_link_select_the_format),
+        cmocka_unit_test(all_fixed_columns_belong_to_a_method),
         cmocka_unit_test(ls_lists_fixed_children_and_objects),
         cmocka_unit_test(owners_and_modes_are_read_strictly),
         cmocka_unit_test(the_columns_of_the_help_stay_apart),
