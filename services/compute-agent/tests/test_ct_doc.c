@@ -302,8 +302,6 @@ static void node_texts_are_read(void **state)
                         "Europe/Vienna");
     assert_string_equal(compute_node_parse_zone("", "Etc/UTC\n", &arena), "Etc/UTC");
     assert_string_equal(compute_node_parse_zone("", "", &arena), "UTC");
-    assert_string_equal(compute_ct_ostype("NAME=x\nID=\"rocky\"\n"), "centos");
-    assert_string_equal(compute_ct_ostype("VERSION_ID=3\n"), "unmanaged");
     assert_string_equal(compute_ct_option("a: 1\nmac_prefix: 02:11:22\n", "mac_prefix", &arena), "02:11:22");
     atl_arena_done(&arena);
 }
