@@ -163,7 +163,8 @@ class CommandLine(unittest.TestCase):
 
         self.link("pveum", "user", "add", "cell@pve", "--lastname", "Cell")
         self.addCleanup(self.link, "pveum", "user", "delete", "cell@pve")
-        self.link("pveum", "acl", "modify", "/storage", "--users", "cell@pve", "--roles", "PVEDatastoreUser", "--propagate", "0")
+        self.link("pveum", "acl", "modify", "/storage", "--users", "cell@pve", "--roles", "PVEDatastoreUser",
+                  "--propagate", "0")
         self.assertIn(["cell@pve", "", "", "1", "0", "", "", "", "Cell", "pve", "", "", ""], cells("pveum", "user", "list"))
         self.assertIn(["/storage", "PVEDatastoreUser", "user", "cell@pve", "0"], cells("pvesh", "get", "/access/acl"))
         self.assertEqual(cells("pveum", "user", "permissions", "cell@pve", "--path", "/storage")[1:],
@@ -176,7 +177,8 @@ class CommandLine(unittest.TestCase):
         created = self.link("qm", "create", "330", "--scsi0", "local:0.001,format=qcow2", "--ide2", "none,media=cdrom")
         self.addCleanup(self.link, "qm", "destroy", "330")
         self.assertRegex(created, r"\nscsi0: successfully created disk 'local:330/vm-330-disk-0.qcow2,[^\n]*size=\w+'\n$")
-        changed = self.link("qm", "set", "330", "--virtio1", "file=local:0.001", "--description", "ä:", "--cipassword", "secret")
+        changed = self.link("qm", "set", "330", "--virtio1", "file=local:0.001", "--description", "ä:",
+                            "--cipassword", "secret")
         self.assertRegex(changed, r"^update VM 330: -cipassword <hidden> -description ä: -virtio1 file=local:0.001\n"
                                   r"virtio1: successfully created disk 'local:330/vm-330-disk-1\.[^\n]*'\n$")
         for verb, mark in (("config", ""), ("pending", "cur ")):

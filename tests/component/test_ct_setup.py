@@ -170,14 +170,16 @@ class Setup(unittest.TestCase):
     def test_network_scripts_get_routes_to_a_gateway_outside_the_subnet(self) -> None:
         old = section("203.0.113.1 dev eth0", "default via 203.0.113.1 dev eth0") + "10.9.0.0/16 dev eth0\n"
         net, addresses, gateways = NETWORKS[1]
-        guest = Guest({"etc/os-release": None, "etc/redhat-release": "", SCRIPTS + "ifup-eth": "", SCRIPTS + "route-eth0": old}, net)
+        guest = Guest({"etc/os-release": None, "etc/redhat-release": "", SCRIPTS + "ifup-eth": "",
+                       SCRIPTS + "route-eth0": old}, net)
         # Debian lacks network-scripts. They pass each line to ip, as this does.
         commands = ["ip link set eth0 up", *(f"ip address add {address} dev eth0" for address in addresses),
                     *(f"ip route add {line}" for line in guest.settings(SCRIPTS + "route-eth0")),
                     *(f"ip -6 route add {line}" for line in guest.settings(SCRIPTS + "route6-eth0"))]
         self.assertEqual(bring_up("; ".join(commands))[1], gateways)
         guest.start_with(NETWORKS[0][0])
-        self.assertEqual((guest.read(SCRIPTS + "route-eth0"), guest.read(SCRIPTS + "route6-eth0")), ("10.9.0.0/16 dev eth0\n", ""))
+        self.assertEqual((guest.read(SCRIPTS + "route-eth0"), guest.read(SCRIPTS + "route6-eth0")),
+                         ("10.9.0.0/16 dev eth0\n", ""))
 
     def key_file(self) -> str:
         path = Path(node.top, "key.pub")

@@ -35,6 +35,8 @@ static bool add_box(const struct cli_args *args, const char *json, const struct 
                     struct atl_buf *out)
 {
     const bool is_pveum = atl_text_is(args->link.program, "pveum");
+    if (args->output != CLI_OUTPUT_AUTO && args->output != CLI_OUTPUT_TABLE)
+        return false;
     if (args->command == NULL || (!is_pveum && !atl_text_is(args->link.program, "pvesh")))
         return false;
     ATL_JSON_AT_EXIT json_object *data = json_tokener_parse(json);
@@ -59,7 +61,7 @@ enum atl_code cli_answer_text(const struct cli_args *args, const char *json, boo
     if (cli_form_has_text(form) &&
         (is_auto || (form == CLI_FORM_CHILDREN && args->output == CLI_OUTPUT_TABLE)))
         return cli_form_print(form, json, &options, out, err);
-    if ((is_auto || args->output == CLI_OUTPUT_TABLE) && add_box(args, json, &options, out))
+    if (add_box(args, json, &options, out))
         return ATL_OK;
     const bool is_for_pasting =
         args->command != NULL && (args->command->rpc == &atl_rpc_site_v1_Sites_Invite ||

@@ -1,12 +1,9 @@
 /* The columns that Proxmox VE's description of its API gives to the answers of GET. */
 #include "core/cli_columns.h"
 
-#include "pure/array.h"
+#include <string.h>
 
-static const struct answer {
-    const char *path;
-    const char *columns;
-} answers[] = {
+const struct cli_columns cli_all_columns[] = {
     {"/access", "subdir"},
     {"/access/acl", "path roleid type ugid | propagate"},
     {"/access/domains", "realm type | comment tfa"},
@@ -238,17 +235,15 @@ static const struct answer {
     {"/nodes/{node}/time", "localtime:g time:t"},
     {"/pools", "poolid | comment members"},
     {"/storage", "storage"},
+    {NULL, NULL},
 };
 
 const char *cli_columns_find(const struct atl_rpc *rpc)
 {
-    if (rpc == NULL || rpc->path == NULL || rpc->verb != ATL_GET)
+    if (rpc->path == NULL || rpc->verb != ATL_GET)
         return NULL;
-    const struct answer *answer = ATL_FIND(answers, ATL_COUNT(answers), path, rpc->path);
-    return answer != NULL ? answer->columns : NULL;
-}
-
-size_t cli_columns_count(void)
-{
-    return ATL_COUNT(answers);
+    const struct cli_columns *entry = cli_all_columns;
+    while (entry->path != NULL && strcmp(entry->path, rpc->path) != 0)
+        entry++;
+    return entry->columns;
 }

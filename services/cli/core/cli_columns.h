@@ -1,20 +1,22 @@
-/* The columns of the tables of pvesh and pveum. Scripts count them, so they do not follow Atoll's contract.
- */
+/* The columns of pvesh and pveum. Scripts count them, so they do not follow Atoll's contract. */
 #ifndef CLI_CORE_CLI_COLUMNS_H
 #define CLI_CORE_CLI_COLUMNS_H
 
 #include "pure/contract.h"
 
 /*
- * Returns the columns of a method's answer, separated by spaces, or NULL if the answer's keys decide. rpc may
- * be NULL. The columns after "|" are optional. For an object, the text has only the keys with a unit.
+ * Spaces separate the columns, and those after "|" are optional. An object lists only its keys with a unit.
  *
  * A letter after a colon marks a number: n plain, b bytes, d seconds, p a fraction, t a local time, g a time
  * in UTC. The letter y marks a value that is shown as YAML.
  */
-const char *cli_columns_find(const struct atl_rpc *rpc);
+struct cli_columns {
+    const char *path; /* of a GET; NULL ends the list */
+    const char *columns;
+};
+extern const struct cli_columns cli_all_columns[];
 
-/* Returns the number of methods that have columns. */
-size_t cli_columns_count(void);
+/* Returns the columns of a method's answer, or NULL if the answer's keys decide. */
+const char *cli_columns_find(const struct atl_rpc *rpc);
 
 #endif

@@ -238,7 +238,7 @@ static void all_fixed_columns_belong_to_a_method(void **state)
     for (const struct atl_service *const *service = atl_contract; *service != NULL; service++)
         for (uint32_t i = 0; i < (*service)->count; i++)
             count += cli_columns_find(&(*service)->rpcs[i]) != NULL;
-    assert_int_equal(count, cli_columns_count());
+    assert_null(cli_all_columns[count].path);
 }
 
 static void ls_lists_fixed_children_and_objects(void **state)
