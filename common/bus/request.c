@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "atoll/bus/v1/bus.msg.h"
+#include "bus/behalf.h"
 #include "bus/internal.h"
 #include "bus/packed.h"
 #include "io/log.h"
@@ -599,6 +600,14 @@ struct atl_arena *atl_request_arena(struct atl_request *request)
 const struct atl_principal *atl_request_principal(const struct atl_request *request)
 {
     return &request->principal;
+}
+
+void atl_request_act_for(struct atl_request *request, const char *owner)
+{
+    atl_assert(request->principal.user == NULL);
+    char *rest = atl_arena_strdup(request->arena, owner);
+    request->principal.user = strsep(&rest, "!");
+    request->principal.token = rest;
 }
 
 const struct atl_rpc *atl_request_rpc(const struct atl_request *request)

@@ -1,6 +1,6 @@
 find_package(OpenSSL REQUIRED)
 find_package(Threads REQUIRED)
-atl_core(storage_agent_core core/volume.c core/image.c core/plan.c core/config.c core/types.c core/volume_chunk.c
+atl_core(storage_agent_core core/volume.c core/image.c core/offer.c core/plan.c core/config.c core/types.c core/volume_chunk.c
   core/probe.c core/uses.c core/damage.c core/report.c core/prune.c core/secrets.c core/store_folder.c core/remains.c
   core/unlisted.c core/snapshot_overlay.c core/lun.c
   LIBS atl_identity atl_replica atl_ties atl_pbs_format atl_proto OpenSSL::Crypto)
@@ -24,7 +24,8 @@ target_sources(storage_agent_core PRIVATE core/lock.c core/chain.c core/history.
 target_sources(storage_agent_drivers PRIVATE worker/lock.c drivers/group.c drivers/chain.c drivers/chain_snapshot.c
   drivers/chain_volume.c drivers/dir_chain.c files/client.c files/files.c files/mount.c drivers/btrfs.c drivers/device_replica.c)
 target_link_libraries(storage_agent_drivers PUBLIC atl_store_client)
-target_sources(atoll-storage-agent PRIVATE worker/rpc_lock.c worker/secrets.c content/alias.c content/rpc_about.c)
+target_sources(atoll-storage-agent PRIVATE worker/rpc_lock.c worker/secrets.c content/alias.c content/rpc_about.c
+  content/import_draft.c content/rpc_tunnel.c)
 atl_service(storage-files helpers/files.c LIBS storage_agent_drivers)
 atl_service(storage-tar helpers/tar.c LIBS atl_file_streams)
 add_dependencies(atoll-storage-agent atoll-storage-files atoll-storage-tar atoll-confine)

@@ -1,7 +1,9 @@
 /* What the tasks of `pvesm export` and `pvesm import` share; see volume_tasks.h. */
 #include <poll.h>
 #include <string.h>
+#include <sys/socket.h>
 
+#include "atoll/remote/v1/tunnel.msg.h"
 #include "content/volume_tasks.h"
 #include "io/handover.h"
 
@@ -15,6 +17,26 @@ enum storage_format storage_stream_format(const char *text)
 bool storage_stream_is_native(const char *text)
 {
     return strchr(text, '+') == NULL;
+}
+
+/* The clean-up of a tunnel that has ended may have missed the volume, so the task removes it again. */
+static enum atl_code answer_tunnel(struct storage_stream *stream, enum atl_code code, struct atl_error *err)
+{
+    Atoll__Remote__V1__Imported answer = pb_remote_imported();
+    if (code == ATL_OK)
+        pb_remote_imported_set_volid(&answer, stream->imported);
+    else
+        answer.error = err->text;
+    uint8_t *bytes = atl_arena_alloc(stream->arena, protobuf_c_message_get_packed_size(&answer.base));
+    const size_t size = protobuf_c_message_pack(&answer.base, bytes);
+    if (send(stream->command, bytes, size, MSG_NOSIGNAL | MSG_DONTWAIT) >= 0 || code != ATL_OK)
+        return code;
+    struct storage_volume volume;
+    bool existed = false;
+    ATL_TRY(storage_volume_parse(stream->imported, NULL, &volume, err));
+    ATL_TRY(stream->target.driver->remove(stream->target.storage, &volume, &existed, err));
+    return atl_fail(err, ATL_E_CANCELLED, NULL, "the tunnel has ended, so '%s' was removed",
+                    stream->imported);
 }
 
 enum atl_code storage_stream_run(struct atl_task *task, storage_stream_fn *fn, struct atl_error *err)
@@ -41,6 +63,8 @@ enum atl_code storage_stream_run(struct atl_task *task, storage_stream_fn *fn, s
         code = stream.target.driver->activate(stream.target.storage, err);
     if (code == ATL_OK)
         code = fn(&stream, err);
+    if (stream.job->is_foreign && stream.command >= 0)
+        code = answer_tunnel(&stream, code, err);
     storage_close_fd(&stream.fd);
     storage_close_fd(&stream.command);
     return code;

@@ -58,7 +58,9 @@ static enum atl_code import_folder(struct storage_stream *stream, const struct s
 {
     struct storage_archive *archive = NULL;
     int to = -1;
-    ATL_TRY(storage_archive_unpack(slot->fd, NULL, &archive, &to, err));
+    ATL_TRY(stream->job->is_foreign
+                ? storage_archive_unpack_foreign(slot->fd, stream->job->any_owner, &archive, &to, err)
+                : storage_archive_unpack(slot->fd, NULL, &archive, &to, err));
     enum atl_code code = feed_archive(stream, to, err);
     const enum atl_code unpacked = storage_archive_end(&archive, code == ATL_OK ? err : NULL);
     return code == ATL_OK ? unpacked : code;
@@ -161,6 +163,16 @@ static enum atl_code read_size(const struct storage_stream *stream, uint64_t *re
     return ATL_OK;
 }
 
+static enum atl_code fill_slot(struct storage_stream *stream, const struct storage_slot *slot,
+                               uint64_t size_bytes, struct atl_error *err)
+{
+    ATL_TRY(storage_import_note_draft(stream, slot, err));
+    if (storage_stream_is_native(stream->job->format))
+        return storage_import_native(stream, slot, err);
+    return stream->format == STORAGE_SUBVOL ? import_folder(stream, slot, err)
+                                            : import_image(stream, slot, size_bytes, err);
+}
+
 static enum atl_code import_volume(struct storage_stream *stream, struct atl_error *err)
 {
     const bool is_native = storage_stream_is_native(stream->job->format);
@@ -174,19 +186,16 @@ static enum atl_code import_volume(struct storage_stream *stream, struct atl_err
     if (code != ATL_OK)
         return code;
     const char *volid = storage_volume_to_text(&slot.volume, stream->arena);
-    if (is_native)
-        code = storage_import_native(stream, &slot, err);
-    else if (stream->format == STORAGE_SUBVOL)
-        code = import_folder(stream, &slot, err);
-    else
-        code = import_image(stream, &slot, size_bytes, err);
+    code = fill_slot(stream, &slot, size_bytes, err);
     if (code == ATL_OK)
         code = stream->target.driver->commit(stream->target.storage, &slot, err);
-    if (code == ATL_OK)
-        atl_task_log(stream->meter.task, "successfully imported '%s'", volid);
-    else
+    if (code != ATL_OK) {
         stream->target.driver->discard(stream->target.storage, &slot);
-    return code;
+        return code;
+    }
+    atl_task_log(stream->meter.task, "successfully imported '%s'", volid);
+    stream->imported = volid;
+    return ATL_OK;
 }
 
 enum atl_code storage_import_task(struct atl_task *task, struct atl_error *err)

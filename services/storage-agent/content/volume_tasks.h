@@ -14,6 +14,8 @@ void storage_rpc_export(struct storage_agent *agent, struct atl_request *request
                         const Atoll__Local__V1__ExportRequest *in);
 void storage_rpc_import_stream(struct storage_agent *agent, struct atl_request *request,
                                const Atoll__Local__V1__ImportRequest *in);
+/* rpc_tunnel.c */
+void storage_serve_tunnel(struct storage_agent *agent);
 /* Errors: ATL_E_INVALID the storage takes no such volume, or its name has no owner or has a base. */
 ATL_MUST_CHECK enum atl_code storage_check_new_disk(const struct storage_definition *storage,
                                                     const struct storage_volume *volume, const char *field,
@@ -47,6 +49,7 @@ struct storage_stream {
     int fd;      /* the file or the pipe of the command */
     int command; /* its connection, which ends with it */
     uint8_t *block;
+    const char *imported; /* the new volume, once it exists */
 };
 
 /* Converts "raw+size" and the other names, which the codec has checked. */
@@ -62,6 +65,12 @@ ATL_MUST_CHECK enum atl_code storage_stream_run(struct atl_task *task, storage_s
 /* Like storage_meter_report(). It also fails if the command has ended. */
 ATL_MUST_CHECK enum atl_code storage_stream_report(struct storage_stream *stream, uint64_t done_bytes,
                                                    struct atl_error *err);
+
+/* import_draft.c. The task records its draft, and the agent calls the second function for each ended task. */
+ATL_MUST_CHECK enum atl_code storage_import_note_draft(const struct storage_stream *stream,
+                                                       const struct storage_slot *slot,
+                                                       struct atl_error *err);
+void storage_import_task_ended(struct storage_agent *agent, const struct atl_task_info *info);
 
 /* task_native.c. The import fills a slot that was reserved for a stream. */
 storage_stream_fn storage_export_native;

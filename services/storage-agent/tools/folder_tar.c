@@ -12,7 +12,7 @@
 
 struct storage_archive {
     pthread_t thread;
-    const char *action; /* "pack" or "unpack" */
+    const char *action; /* the argument of atoll-storage-tar */
     int folder;
     int tar_fd; /* tar's end of the pipe, closed when it has ended */
     int caller_fd;
@@ -78,16 +78,29 @@ enum atl_code storage_archive_pack(int folder, const atomic_bool *cancel,
     return start_thread(archive, ret_archive, ret_fd, err);
 }
 
-enum atl_code storage_archive_unpack(int folder, const atomic_bool *cancel,
+static enum atl_code start_unpacking(int folder, const atomic_bool *cancel, const char *action,
                                      struct storage_archive **ret_archive, int *ret_fd, struct atl_error *err)
 {
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) < 0)
         return fail_pipe(err);
-    struct storage_archive *archive = archive_new(folder, cancel, "unpack");
+    struct storage_archive *archive = archive_new(folder, cancel, action);
     archive->caller_fd = ends[1];
     archive->tar_fd = ends[0];
     return start_thread(archive, ret_archive, ret_fd, err);
+}
+
+enum atl_code storage_archive_unpack(int folder, const atomic_bool *cancel,
+                                     struct storage_archive **ret_archive, int *ret_fd, struct atl_error *err)
+{
+    return start_unpacking(folder, cancel, "unpack", ret_archive, ret_fd, err);
+}
+
+enum atl_code storage_archive_unpack_foreign(int folder, bool any_owner, struct storage_archive **ret_archive,
+                                             int *ret_fd, struct atl_error *err)
+{
+    return start_unpacking(folder, NULL, any_owner ? "receive" : "receive-unprivileged", ret_archive, ret_fd,
+                           err);
 }
 
 enum atl_code storage_archive_end(struct storage_archive **pointer, struct atl_error *err)
