@@ -1,6 +1,7 @@
 /*
- * Carries a console session (proto/atoll/console/v1/console.proto) over a WebSocket. The gateway reads from
- * one side only when the other has taken everything, so a slow side slows the other down.
+ * Carries a console session (proto/atoll/console/v1/console.proto) or a channel of a tunnel
+ * (proto/atoll/remote/v1/tunnel.proto) over a WebSocket. The gateway reads from one side only when the other
+ * has taken everything, so a slow side slows the other down.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -8,6 +9,8 @@
 #include <sys/socket.h>
 
 #include "atoll/console/v1/console.msg.h"
+#include "atoll/remote/v1/tunnel.atl.h"
+#include "atoll/remote/v1/tunnel.msg.h"
 #include "gateway.h"
 #include "pure/websocket.h"
 #include "stream/console.h"
@@ -26,13 +29,30 @@ struct gateway_console {
     struct atl_timer *ping;
     struct atl_ws_reader reader;
     struct atl_buf held; /* input that the session has not taken yet */
+    bool has_input;      /* since the last ping was due */
 };
+
+static bool is_tunnel(const struct gateway_call *call)
+{
+    return call->match.rpc != NULL && call->match.rpc->output == &atl_msg_remote_v1_SocketReply;
+}
+
+/* A client may close right after the last byte of a volume. A larger buffer takes the piece that is held. */
+static void flush_held(const struct gateway_console *console)
+{
+    const int size = 1 << 20; /* the kernel grants at least twice its default */
+    if (console->held.length == 0)
+        return;
+    (void)setsockopt(console->session.fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof size);
+    (void)send(console->session.fd, console->held.data, console->held.length, MSG_NOSIGNAL);
+}
 
 void gateway_console_free(struct gateway_call *call)
 {
     struct gateway_console *console = ATL_STEAL(call->console);
     if (console == NULL)
         return;
+    flush_held(console);
     atl_watch_free(console->watch);
     atl_timer_free(console->ping);
     atl_console_done(&console->session);
@@ -117,6 +137,7 @@ static size_t on_input(struct atl_http_request *request, const char *bytes, size
 {
     struct gateway_console *console = console_of(request);
     size_t taken = 0;
+    console->has_input = true;
     while (taken < size && console->held.length == 0) {
         size_t used = 0;
         enum atl_ws_event event =
@@ -140,9 +161,13 @@ static void on_drained(struct atl_http_request *request)
     update_watch(console_of(request));
 }
 
+/* A ping to a client that has closed resets the connection, and the rest of its volume would be lost. */
 static void on_ping(void *user)
 {
-    send_frame(user, ATL_WS_PING, NULL, 0);
+    struct gateway_console *console = user;
+    if (!is_tunnel(console->call) || (!console->has_input && console->held.length == 0))
+        send_frame(console, ATL_WS_PING, NULL, 0);
+    console->has_input = false;
 }
 
 /* --- the handshake --- */
@@ -197,7 +222,7 @@ static void on_offer(struct gateway_call *call, const struct atl_reply *reply)
 bool gateway_console_is_wanted(const struct gateway_call *call)
 {
     const struct atl_http_head *head = &call->request->head;
-    return call->match.rpc->output == &atl_msg_console_v1_WebsocketReply &&
+    return (call->match.rpc->output == &atl_msg_console_v1_WebsocketReply || is_tunnel(call)) &&
            strcmp(head->method, "GET") == 0 &&
            (head->http2 ? head->connect : atl_http_list_has(header_of(call, "upgrade"), "websocket"));
 }
@@ -212,6 +237,16 @@ bool gateway_console_check_handshake(struct gateway_call *call)
     return false;
 }
 
+static void attach_tunnel(struct gateway_call *call)
+{
+    Atoll__Remote__V1__SocketRequest input = pb_remote_socket_request();
+    pb_remote_socket_request_set_node(&input, call->node ?: call->gateway->options.node);
+    input.vmid = (uint32_t)strtoul(gateway_params_find(&call->params, "vmid"), NULL, 10);
+    pb_remote_socket_request_set_socket(&input, gateway_params_find(&call->params, "socket"));
+    pb_remote_socket_request_set_ticket(&input, gateway_params_find(&call->params, "ticket"));
+    gateway_call(call, &atl_rpc_remote_v1_Tunnels_Attach, &input.base, on_offer);
+}
+
 bool gateway_console_upgrade(struct gateway_call *call)
 {
     if (!gateway_console_is_wanted(call))
@@ -219,6 +254,10 @@ bool gateway_console_upgrade(struct gateway_call *call)
     gateway_lane_leave(call);
     if (!gateway_console_check_handshake(call))
         return true;
+    if (is_tunnel(call)) {
+        attach_tunnel(call);
+        return true;
+    }
     Atoll__Console__V1__AttachRequest input = pb_console_attach_request();
     pb_console_attach_request_set_node(&input, call->node ?: call->gateway->options.node);
     pb_console_attach_request_set_vncticket(&input, gateway_params_find(&call->params, "vncticket"));

@@ -5,3 +5,7 @@ target_sources(atoll-compute-agent PRIVATE affinity.c ct_volumes.c module.c move
 
 # Moving to another cluster.
 target_sources(atoll-compute-agent PRIVATE remote.c rpc_remote.c task_remote_source.c task_remote_target.c)
+
+# Receiving from Proxmox VE.
+target_sources(atoll-compute-agent PRIVATE mtunnel_commands.c mtunnel_import.c rpc_mtunnel.c rpc_mtunnel_admit.c
+  task_mtunnel.c)

@@ -32,6 +32,7 @@ static enum atl_code module_open(struct compute_agent *compute, void **ret_self,
     compute_vm_migration_serve(qemu);
     compute_ct_remote_serve(lxc);
     compute_ct_move_serve(lxc);
+    compute_mtunnel_serve(compute);
     *ret_self = qemu;
     return ATL_OK;
 }
@@ -47,14 +48,18 @@ static void module_close(void *self)
  */
 static void task_changed(void *self, const struct atl_task_info *info)
 {
-    if (info->state == ATL_TASK_STOPPED)
-        compute_vm_move_ended(self, info);
+    struct compute_vm_module *qemu = self;
+    if (info->state != ATL_TASK_STOPPED)
+        return;
+    compute_vm_move_ended(qemu, info);
+    compute_mtunnel_task_ended(qemu->compute, info);
 }
 
 static const struct atl_task_type tasks[] = {
-    {"qmigrate", compute_vm_task_migrate}, {"qmreceive", compute_vm_task_receive},
-    {"qmremote", compute_vm_task_remote},  {"vzmigrate", compute_ct_task_migrate},
-    {"vzremote", compute_ct_task_remote},
+    {"qmigrate", compute_vm_task_migrate},  {"qmreceive", compute_vm_task_receive},
+    {"qmremote", compute_vm_task_remote},   {"vzmigrate", compute_ct_task_migrate},
+    {"vzremote", compute_ct_task_remote},   {"qmtunnel", compute_vm_task_mtunnel},
+    {"vzmtunnel", compute_ct_task_mtunnel},
 };
 
 const struct compute_module compute_move_module = {

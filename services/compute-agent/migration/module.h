@@ -22,6 +22,11 @@ ATL_MUST_CHECK enum atl_code compute_guest_receive(struct compute_guest_task *ta
                                                    const Atoll__Remote__V1__IncomingRequest *incoming,
                                                    struct atl_error *err);
 
+/* Receiving a guest from Proxmox VE; see migration/mtunnel.h. */
+atl_task_fn compute_vm_task_mtunnel, compute_ct_task_mtunnel;
+void compute_mtunnel_serve(struct compute_agent *compute);
+void compute_mtunnel_task_ended(const struct compute_agent *compute, const struct atl_task_info *info);
+
 /* --- VMs --- */
 
 atl_handler_fn compute_vm_migrate, compute_vm_migrate_precondition;

@@ -5,6 +5,8 @@ foreach(name config update guest guest_states sample migrate ha_list cleanup add
   atl_unit_test(test_compute_${name} test_${name}.c LIBS compute_core atl_proto)
 endforeach()
 atl_fuzzer(fuzz_console_client fuzz_console_client.c LIBS compute_core)
+atl_fuzzer(fuzz_tunnel_control fuzz_tunnel_control.c LIBS compute_core atl_proto)
+atl_unit_test(test_tunnel_control test_tunnel_control.c LIBS compute_core atl_proto)
 atl_unit_test(test_compute_figures test_figures.c LIBS compute_core atl_proto)
 atl_unit_test(test_compute_restore test_restore.c LIBS compute_core atl_proto)
 atl_unit_test(test_compute_catalog test_catalog.c LIBS compute_core atl_proto)

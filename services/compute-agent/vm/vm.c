@@ -415,8 +415,9 @@ static const ProtobufCMessage *build_cleanup_spec(const struct compute_leftover 
 {
     const Atoll__Qemu__V1__Work *old = (const Atoll__Qemu__V1__Work *)leftover->spec;
     /* A creation without new volumes has no keep list, so its clean-up must not remove any volume. */
-    bool may_have_volumes = old != NULL && is_file_of_task(leftover->file, old, arena) &&
-                            (old->incoming != NULL || compute_has_new_volumes(old->config));
+    bool may_have_volumes =
+        old != NULL && is_file_of_task(leftover->file, old, arena) &&
+        (old->incoming != NULL || old->tunnel != NULL || compute_has_new_volumes(old->config));
     Atoll__Qemu__V1__Work *spec = compute_vm_task_spec_new(user, NULL, leftover->vmid, arena);
     if (may_have_volumes)
         *spec = *old;

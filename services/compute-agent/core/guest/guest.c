@@ -14,6 +14,7 @@ const struct compute_guest_kind compute_vm_kind = {
     .folder = "qemu-server",
     .ha_type = "vm",
     .create_task = "qmcreate",
+    .tunnel_task = "qmtunnel",
     .destroy_task = "qmdestroy",
 };
 
@@ -22,6 +23,7 @@ const struct compute_guest_kind compute_ct_kind = {
     .folder = "lxc",
     .ha_type = "ct",
     .create_task = "vzcreate",
+    .tunnel_task = "vzmtunnel",
     .destroy_task = "vzdestroy",
 };
 

@@ -10,6 +10,7 @@ struct compute_guest_kind {
     const char *folder;  /* below nodes/NODE/ in the tree */
     const char *ha_type; /* in resource ids: "vm", "ct" */
     const char *create_task;
+    const char *tunnel_task; /* it also fills a reservation */
     const char *destroy_task;
 };
 
