@@ -374,9 +374,7 @@ class Refusals(Case):
 
 def worker_of(upid: str) -> int:
     """The tasks of the node show the pids of its namespace."""
-    listed = subprocess.run(["pgrep", "-f", f"{env.folder}.*--task|--task.*{env.folder}"], capture_output=True,
-                            text=True, check=False).stdout.split()
-    return next(int(pid) for pid in listed if upid.encode() in Path(f"/proc/{pid}/cmdline").read_bytes())
+    return int(subprocess.check_output(["pgrep", "-o", "-f", "--", f"--task.*{env.folder}.*{upid}"]))
 
 
 class Interruptions(Case):
