@@ -61,9 +61,14 @@ ATL_MUST_CHECK enum atl_code cli_local_call_as_root(const struct cli_transport *
                                                     struct atl_arena *arena,
                                                     const ProtobufCMessage **ret_output,
                                                     struct atl_error *err);
+struct cli_http_status {
+    long status;
+    const char *error_codes; /* the header Atoll-Error, or NULL */
+};
 /* Appends the data of a REST answer, or returns its failure. body may be NULL. */
-ATL_MUST_CHECK enum atl_code cli_remote_read_answer(const char *body, long status, struct atl_buf *ret_json,
-                                                    struct atl_errors *errors, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code cli_remote_read_answer(const char *body, struct cli_http_status http,
+                                                    struct atl_buf *ret_json, struct atl_errors *errors,
+                                                    struct atl_error *err);
 /* True if the command is for another machine: with --host or --site. */
 bool cli_is_remote(const struct cli_args *args);
 /* Gives a new fleet from an image the user's public key, as a launch does. */

@@ -102,8 +102,14 @@ static void build_form(const struct atl_rpc *rpc, const struct atl_param *params
     }
 }
 
-static enum atl_code code_of_status(long status, const char *message)
+/* Some methods answer "exists" and "is missing" with 400, and a wrong parameter with 500. */
+static enum atl_code code_of_status(struct cli_http_status http, const char *message)
 {
+    static const enum atl_code named[] = {ATL_E_INVALID, ATL_E_ABSENT, ATL_E_EXISTS};
+    const long status = http.status;
+    for (size_t i = 0; i < ATL_COUNT(named); i++)
+        if (http.error_codes != NULL && strcmp(http.error_codes, atl_code_to_text(named[i])) == 0)
+            return named[i];
     switch (status) {
     case 400:
         return ATL_E_INVALID;
@@ -131,13 +137,13 @@ static void print_warnings(json_object *answer)
             cli_warn(json_object_get_string(json_object_array_get_idx(list, i)));
 }
 
-enum atl_code cli_remote_read_answer(const char *body, long status, struct atl_buf *ret_json,
+enum atl_code cli_remote_read_answer(const char *body, struct cli_http_status http, struct atl_buf *ret_json,
                                      struct atl_errors *errors, struct atl_error *err)
 {
     json_object *answer = body != NULL ? json_tokener_parse(body) : NULL;
     json_object *member = NULL;
     print_warnings(answer);
-    if (status == 200 && json_object_is_type(answer, json_type_object)) {
+    if (http.status == 200 && json_object_is_type(answer, json_type_object)) {
         member = json_object_object_get(answer, "data");
         atl_buf_text(ret_json, json_object_to_json_string_ext(member, JSON_C_TO_STRING_PLAIN));
         (void)json_object_put(answer);
@@ -147,7 +153,7 @@ enum atl_code cli_remote_read_answer(const char *body, long status, struct atl_b
     if (json_object_is_type(answer, json_type_object) &&
         json_object_object_get_ex(answer, "message", &member))
         message = json_object_get_string(member);
-    enum atl_code code = atl_fail(err, code_of_status(status, message), NULL, "%s", message);
+    enum atl_code code = atl_fail(err, code_of_status(http, message), NULL, "%s", message);
     if (json_object_is_type(answer, json_type_object) &&
         json_object_object_get_ex(answer, "errors", &member) &&
         json_object_is_type(member, json_type_object)) {
@@ -172,9 +178,10 @@ static enum atl_code send_call(struct remote *remote, struct atl_http_call call,
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s: %s", remote->base, why.text);
 
     const long status = atl_http_client_reply(remote->client)->status;
+    const struct cli_http_status http = {status, atl_http_client_header(remote->client, "atoll-error")};
     return remote->is_download && status == 200
                ? ATL_OK
-               : cli_remote_read_answer(remote->answer.data, status, ret_json, errors, err);
+               : cli_remote_read_answer(remote->answer.data, http, ret_json, errors, err);
 }
 
 static void on_progress(uint64_t sent_bytes, void *user)

@@ -59,7 +59,8 @@ static enum atl_code read_site_answer(const Atoll__Site__V1__Answer *answer, str
 {
     ATL_BUF_AT_EXIT struct atl_buf body = {0};
     atl_buf_add(&body, answer->body.data, answer->body.len);
-    return cli_remote_read_answer(body.data, answer->status, ret_json, errors, err);
+    return cli_remote_read_answer(body.data, (struct cli_http_status){answer->status, answer->error_codes},
+                                  ret_json, errors, err);
 }
 
 static bool copy_file(const struct cli_file *file, int fd)

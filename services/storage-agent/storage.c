@@ -4,6 +4,7 @@
 
 #include "atoll/image/v1/work.atl.h"
 #include "ceph/ceph.h"
+#include "content/volume_tasks.h"
 #include "disks/disks.h"
 #include "images/download.h"
 #include "import/import.h"
@@ -125,6 +126,7 @@ static void on_task_change(const struct atl_task_info *info, void *user)
         storage_pusher_task(agent->pusher, info);
     if (info->state != ATL_TASK_STOPPED)
         return;
+    storage_import_task_ended(agent, info);
     if (is_download && !atl_outcome_is_success(info->outcome)) /* the worker may have been killed */
         start_sweep(agent, sweep_downloads);
     else if (!is_download && strcmp(info->parts.type, "imgcopy") != 0)

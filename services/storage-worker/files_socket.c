@@ -16,7 +16,8 @@
 
 #define USER "atoll-storage"
 #define CAPABILITIES                                                                                         \
-    "-all,+chown,+dac_override,+fowner,+fsetid,+setfcap,+sys_admin,+mknod,+setuid,+setgid,+kill,+sys_ptrace"
+    "-all,+chown,+dac_override,+fowner,+fsetid,+setfcap,+sys_admin,+sys_chroot,+mknod,+setuid,+setgid,+"     \
+    "kill,+sys_ptrace"
 
 enum { HELPERS_MAX = 512 };
 

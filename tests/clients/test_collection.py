@@ -91,6 +91,16 @@ class Collection(unittest.TestCase):
         self.play("containers_end")
         self.assert_gone(610, 611)
 
+    def test_defaults_and_normal_forms(self) -> None:
+        rest = self.env.rest
+        rest.wait(rest.post(self.env.path("lxc"), vmid=620, rootfs="local:0", ostype="unmanaged",
+                            ostemplate=f"local:vztmpl/{os.path.basename(guests.TEMPLATE)}"))
+        self.addCleanup(lambda: rest.wait(rest.delete(self.env.path("lxc", 620), purge=1)))
+        rest.post("/cluster/backup", id="paused", schedule="sat 02:00", storage="other", vmid="620", mode="stop", enabled=0)
+        self.play("defaults")
+        self.addCleanup(lambda: rest.wait(rest.delete(self.env.path("qemu", 621))))
+        self.assertIn("CT620", self.read_inventory()["proxmox_all_lxc"]["hosts"])
+
     def test_vms(self) -> None:
         self.env.rest.post("/cluster/backup", id="nightly", schedule="*-02-29 02:00", storage="other", vmid="600",
                            mode="snapshot", enabled=1)

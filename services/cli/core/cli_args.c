@@ -450,8 +450,8 @@ static enum atl_code read_api(struct reader *r, const char *word)
     if (r->args->command != NULL || r->args->link.path != NULL)
         return atl_fail(r->err, ATL_E_INVALID, NULL, "unexpected argument '%s'", word);
     const char *path = r->args->is_link ? normalize_path(word, r->arena) : word;
-    r->args->command =
-        cli_commands_match(r->commands, r->args->verb, path, r->arena, r->args->params, &r->args->count);
+    r->args->command = cli_commands_match(r->commands, r->args->verb, path[0] != '\0' ? path : "/", r->arena,
+                                          r->args->params, &r->args->count);
     if (r->args->link.form == CLI_FORM_CHILDREN) /* a path may have children and no method */
         r->args->link.path = path;
     else if (r->args->command == NULL)

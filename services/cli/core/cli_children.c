@@ -15,7 +15,7 @@ static const char *find_rest(const char *pattern, const char *path)
         pattern += pattern_length;
         path += length;
     }
-    return pattern != NULL && *pattern == '/' && *path == '\0' ? pattern + 1 : NULL;
+    return pattern != NULL && *pattern == '/' && pattern[1] != '\0' && *path == '\0' ? pattern + 1 : NULL;
 }
 
 bool cli_children_need_rows(const struct cli_commands *commands, const char *path)

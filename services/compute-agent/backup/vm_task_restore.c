@@ -194,6 +194,7 @@ static enum atl_code replace_config(struct compute_vm_task *worker, const char *
     const struct compute_defaults defaults = {
         .random = random, .now = (int64_t)time(NULL), .qemu_version = version ?: "0.0"};
     compute_fill_defaults(&file, &defaults);
+    file.main->state->meta = worker->spec->restore->meta; /* its age decides on the hardware */
     config->boot = backed_up.boot;
     if (backed_up.vmgenid == NULL) /* the guest gets no new device */
         config->vmgenid = NULL;
@@ -442,8 +443,8 @@ static enum atl_code settle_restore(struct compute_op *op, struct atl_error *err
         ATL_TRY(stop_unfinished(worker, err));
     compute_vm_free_scratch(worker);
     delete_old_snapshots(worker);
-    /* Only a restored file has `meta`. The agent removes a file with this lock if the task cannot. */
-    if (is_new_guest(worker) && worker->file.main->state->meta == NULL) {
+    /* Only a restored file has `smbios1`. The agent removes a file with this lock if the task cannot. */
+    if (is_new_guest(worker) && worker->file.main->config->smbios1 == NULL) {
         worker->file.main->state->lock = atl_arena_strdup(&worker->arena, "create");
         (void)!compute_vm_write_note(worker, "given-up", "1", NULL);
     }

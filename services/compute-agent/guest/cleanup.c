@@ -58,6 +58,23 @@ static const struct atl_file *find_reservation(const struct compute_cleanup *cle
     return compute_guest_file(cleanup->options.compute, cleanup->options.kind, vmid);
 }
 
+/* Finds the newest task that may have made the reservation: a creation or a tunnel. */
+static bool find_creator(const struct compute_cleanup_options *options, uint32_t vmid,
+                         struct atl_task_info *ret_task)
+{
+    struct atl_task_info tunnel;
+    const bool has_creation =
+        options->find_creation != NULL
+            ? options->find_creation(options->compute, vmid, ret_task)
+            : compute_task_newest(options->compute, options->kind->create_task, vmid, ret_task);
+    if (!compute_task_newest(options->compute, options->kind->tunnel_task, vmid, &tunnel))
+        return has_creation;
+    if (!has_creation || tunnel.state != ATL_TASK_STOPPED ||
+        (ret_task->state == ATL_TASK_STOPPED && compute_task_is_newer(&tunnel, ret_task)))
+        *ret_task = tunnel;
+    return true;
+}
+
 /* Starts the destroy task if the id is reserved and no create task is running. */
 static void clean_up_guest(const struct compute_cleanup *cleanup, uint32_t vmid)
 {
@@ -69,9 +86,7 @@ static void clean_up_guest(const struct compute_cleanup *cleanup, uint32_t vmid)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const char *id = atl_arena_format(&arena, "%" PRIu32, vmid);
     struct atl_task_info task;
-    if (options->find_creation != NULL
-            ? options->find_creation(options->compute, vmid, &task)
-            : compute_task_newest(options->compute, kind->create_task, vmid, &task)) {
+    if (find_creator(options, vmid, &task)) {
         if (task.state != ATL_TASK_STOPPED)
             return;
         leftover.upid = task.upid;
@@ -196,7 +211,8 @@ void compute_cleanup_task_ended(struct compute_cleanup *cleanup, const struct at
     if (cleanup->check_timer == NULL || compute_task_succeeded(info))
         return;
     uint32_t vmid = (uint32_t)strtoul(info->parts.id, NULL, 10);
-    if (strcmp(info->parts.type, cleanup->options.kind->create_task) == 0)
+    if (strcmp(info->parts.type, cleanup->options.kind->create_task) == 0 ||
+        strcmp(info->parts.type, cleanup->options.kind->tunnel_task) == 0)
         clean_up_guest(cleanup, vmid);
     else if (strcmp(info->parts.type, cleanup->options.kind->destroy_task) == 0)
         schedule_retry(cleanup, vmid);

@@ -53,6 +53,10 @@ static void start_task(struct reserve_op *op, struct atl_revision reserved)
     }
     for (char *const *text = options->warnings; text != NULL && *text != NULL; text++)
         atl_request_warn(options->request, "%s", *text);
+    if (options->answer != NULL) {
+        options->answer(options->request, upid, options->user);
+        return;
+    }
     Atoll__Task__V1__TaskRef reply = pb_task_task_ref();
     reply.upid = upid;
     atl_request_reply(options->request, &reply.base);

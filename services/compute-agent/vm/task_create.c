@@ -34,7 +34,7 @@ static enum atl_code fill_defaults(struct compute_vm_task *worker, struct atl_er
     if (worker->file.main->config->pci_layout == NULL && !compute_is_arm(worker->file.main->config))
         pb_qemu_config_copy_pci_layout(worker->file.main->config, &worker->arena, "fixed");
     if (!worker->file.main->config->has_hardware_version && !compute_is_arm(worker->file.main->config))
-        pb_qemu_config_set_hardware_version(worker->file.main->config, COMPUTE_HARDWARE_VERSION);
+        pb_qemu_config_set_hardware_version(worker->file.main->config, compute_vm_choose_hardware(worker));
     return ATL_OK;
 }
 

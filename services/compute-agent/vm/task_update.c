@@ -36,6 +36,7 @@ void compute_vm_log_ignored(struct compute_vm_task *worker, const Atoll__Qemu__V
             atl_task_warn(worker->task,
                           "%s stays a read-only base volume, so the VM cannot start; make a full clone",
                           disk->name);
+    compute_vm_warn_of_older_node(worker, set);
     const char *missing = compute_vm_missing_model(worker, set);
     if (missing != NULL)
         atl_task_warn(worker->task, "%s", missing);
@@ -379,6 +380,14 @@ static enum atl_code remove_port(const struct hot *hot, const char *name, struct
     return ATL_OK;
 }
 
+/* Such an interface stays in the guest when its bridge changes. */
+static bool inherits_mtu(const struct hot *hot, const char *name)
+{
+    const Atoll__Qemu__V1__NetSlot *before = find_net(hot->before->main->config, name);
+    return compute_has_hardware_3(hot->guest.config) && before != NULL && !before->value->has_mtu &&
+           !find_net(hot->guest.config, name)->value->has_mtu;
+}
+
 /* A guest reads the MTU only when it finds the device. */
 static enum atl_code hotplug_net(struct hot *hot, enum compute_hot_kind kind, const char *name,
                                  struct atl_error *err)
@@ -395,8 +404,10 @@ static enum atl_code hotplug_net(struct hot *hot, enum compute_hot_kind kind, co
     (void)device_xml(hot, config, name, &xml); /* it has a port, so it is configured */
     const char *present = compute_domain_net(hot->domain, name, &worker->arena);
     if (kind == COMPUTE_HOT_NET_CHANGE && present != NULL &&
-        compute_net_guest_mtu(present) == compute_net_guest_mtu(xml.out.data))
+        (compute_net_guest_mtu(present) == compute_net_guest_mtu(xml.out.data) || inherits_mtu(hot, name))) {
+        compute_vm_warn_of_mtus(worker, hot->domain, &hot->machine, name);
         return compute_vm_connect_net(worker, name, present, err);
+    }
     if (present != NULL)
         ATL_TRY(remove_port(hot, name, err));
     return compute_vm_add_net(worker, name, xml.out.data, err);

@@ -8,6 +8,7 @@
 #include "pure/storage_map.h"
 #include "pure/text.h"
 #include "worker/api.h"
+#include "worker/move_tunnel.h"
 
 #define TOKEN_PATH " /access/users/{userid}/token/{tokenid}"
 
@@ -26,6 +27,7 @@ struct move {
     struct end from, to;
     struct site_guest guest;
     bool is_import;
+    struct site_tunnel_move tunnel; /* its guest is NULL unless the move takes this way */
     Atoll__Site__V1__MoveProposal *proposal;
     struct site_address address; /* the other end connects to it */
     const char *fingerprint;
@@ -161,6 +163,8 @@ static enum atl_code open_ends(struct atl_oneshot *call, struct move *move, stru
     if (strcmp(atl_json_text(move->to.link, "type"), "pve") == 0)
         return atl_fail(err, ATL_E_INVALID, "to", "a guest can move only to a site that runs Atoll");
     move->is_import = strcmp(atl_json_text(move->from.link, "type"), "pve") == 0;
+    if (move->in->via != NULL && !move->is_import)
+        return atl_fail(err, ATL_E_INVALID, "via", "only a move from Proxmox VE has this choice");
     return ATL_OK;
 }
 
@@ -179,7 +183,14 @@ static enum atl_code prepare_move(struct atl_oneshot *call, struct move *move, s
 
     const struct site_devices devices = site_devices_read(move->guest.type, settings, &move->scratch.arena);
     move->proposal = site_propose(move->in, move->guest.type, &devices, &hosts, &move->scratch.arena);
-    check_source(move, strcmp(atl_json_text(status, "status"), "stopped") != 0);
+    const bool is_running = strcmp(atl_json_text(status, "status"), "stopped") != 0;
+    const struct site_tunnel_move tunnel = {move->in, move->proposal, &move->guest, &move->to.api};
+    if (move->is_import && site_tunnel_choose(&tunnel, move->to.gateway, &devices, &hosts, is_running)) {
+        move->is_import = false;
+        move->tunnel = tunnel;
+    } else {
+        check_source(move, is_running);
+    }
     ATL_TRY(propose_id(move, err));
     if (move->is_import)
         return propose_address(move, &move->from, move->from.gateway, err);
@@ -377,6 +388,10 @@ static enum atl_code move_guest(struct atl_oneshot *call, const Atoll__Site__V1_
                  "guest %" PRIu32 " becomes %" PRIu32 " on node %s of site '%s'; storages %s; networks %s",
                  in->vmid, proposal->target_vmid, proposal->target_node, in->to ?: SITE_LOCAL,
                  proposal->target_storage, proposal->target_bridge ?: "none");
+    if (move.tunnel.guest != NULL)
+        return site_tunnel_transfer(
+            &move.tunnel, move.to.link != NULL ? atl_json_text(move.to.link, "tokenid") : move.to.api.person,
+            &move.address, move.fingerprint, err);
     return transfer_guest(call->task, &move, err);
 }
 

@@ -35,4 +35,5 @@ ATL_HANDLERS(local_v1_Storage, struct storage_agent, .Path = rpc_path, .Export =
 void storage_serve_path(struct storage_agent *agent)
 {
     ATL_SERVE(agent->bus, local_v1_Storage, agent);
+    storage_serve_tunnel(agent);
 }

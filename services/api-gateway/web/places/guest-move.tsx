@@ -82,11 +82,12 @@ function MoveForm({ guest, to }: GuestProps & { to: string }) {
             fixed={fixed}
             {...moveTexts()}
             initial={propose}
-            first={[...PROPOSED, 'delete']}
+            first={[...PROPOSED, 'via', 'delete']}
             extra={{ 'target-node': { type: 'string', required: true } }}
             absent={(values) => [
                 ...['target-storage', 'target-bridge'].filter((name) => !values[name]),
-                ...(findSite(currentSite)?.type === 'pve' ? ['delete', 'bwlimit'] : []),
+                ...(proposal.method === 'import' ? ['delete', 'bwlimit'] : []),
+                ...(findSite(currentSite)?.type === 'pve' ? [] : ['via']),
             ]}
             choices={{ 'target-node': nodes }}
             effective={{ address, 'target-vmid': toText(proposal['target-vmid']) }}

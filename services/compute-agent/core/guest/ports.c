@@ -43,7 +43,7 @@ Atoll__Network__V1__PortsRequest *compute_vm_ports(const Atoll__Qemu__V1__Config
         nic->mac = net->macaddr;
         nic->tag = (uint32_t)net->tag;
         nic->trunks = net->trunks;
-        nic->mtu = (uint32_t)net->mtu;
+        nic->mtu = net->model == NULL || strcmp(net->model, "virtio") == 0 ? (uint32_t)net->mtu : 0;
         nic->rate = net->rate;
         nic->link_down = net->link_down;
         nic->firewall = net->firewall;

@@ -11,7 +11,6 @@
 #include "core/guest/snapshots.h"
 #include "core/migration/ct.h"
 #include "core/vm/disks.h"
-#include "core/vm/domxml.h"
 #include "core/vm/update.h"
 #include "pure/array.h"
 #include "pure/text.h"
@@ -57,18 +56,6 @@ char *compute_arrival_rename(const char *text, const char *volid, const char *ne
 }
 
 /* --- VMs --- */
-
-/* The one place that decides the hardware of a VM from a tunnel. It is that of a restored VM of Proxmox VE.
- */
-static void choose_hardware(struct compute_file *file)
-{
-    Atoll__Qemu__V1__Config *config = file->main->config;
-    if (config->pci_layout != NULL)
-        return;
-    pb_qemu_config_copy_pci_layout(config, file->arena, "fixed");
-    if (!config->has_hardware_version && !compute_is_arm(config))
-        pb_qemu_config_set_hardware_version(config, COMPUTE_HARDWARE_VERSION);
-}
 
 static bool is_free_medium(const struct compute_disk *disk)
 {
@@ -138,7 +125,6 @@ enum atl_code compute_arrival_read_vm(const Atoll__Remote__V1__AdmitRequest *arr
     file.main->config = sent.main->config;
     file.main->state->meta = sent.main->state->meta;
     keep_cloudinit_state(&sent, &file);
-    choose_hardware(&file);
     const struct compute_disk *disks = compute_disks(file.main->config, arena);
     for (size_t i = 0; i < arrival->n_volume; i++) {
         const struct compute_disk *disk = disks;

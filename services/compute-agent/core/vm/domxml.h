@@ -223,7 +223,6 @@ size_t compute_boot_order(const Atoll__Qemu__V1__Config *config, struct atl_aren
 /* Returns the default boot order of a new VM: first disk, first CD drive, first network interface. */
 const char *compute_boot_default(const Atoll__Qemu__V1__Config *config, struct atl_arena *arena);
 
-enum { COMPUTE_HARDWARE_VERSION = ATL_HARDWARE_VERSION };
 /* Version 2 has the processor flags, disk identifiers and buses of Proxmox VE. */
 static inline bool compute_has_pve_hardware(const Atoll__Qemu__V1__Config *config)
 {

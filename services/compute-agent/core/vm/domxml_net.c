@@ -29,8 +29,9 @@ static void net_mtu(const struct compute_guest *guest, const Atoll__Qemu__V1__Ne
                     struct compute_xml *xml)
 {
     enum { ETHERNET_MTU = 1500 };
-    const bool inherits = !net->has_mtu && compute_has_hardware_3(guest->config) &&
-                          strcmp(net_model(net->model), "virtio") == 0;
+    if (strcmp(net_model(net->model), "virtio") != 0)
+        return;
+    const bool inherits = !net->has_mtu && compute_has_hardware_3(guest->config);
     uint64_t mtu = net->has_mtu && net->mtu > 0 ? (uint64_t)net->mtu : 0;
     if (mtu == 1 || inherits) /* use the MTU of the bridge */
         mtu = net->bridge != NULL ? bridge_mtu(guest->machine, net->bridge) : 0;

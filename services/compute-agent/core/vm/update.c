@@ -395,13 +395,14 @@ static bool hot_net(const struct update *update, const char *name, const Atoll__
     return device && (old->bridge != NULL) == (now->bridge != NULL);
 }
 
-/* A new device needs the xHCI controller, which cannot be plugged in. */
+/* A new device needs its controller, which cannot be plugged in. */
 static bool hot_usb(const struct update *update, const char *name, const Atoll__Qemu__V1__Usb *now,
                     enum compute_hot_kind *ret_kind)
 {
     const char *domain = update->change->domain;
     bool present = !is_missing(update, name) && find_usb(update->main, name) != NULL;
-    bool has_controller = domain == NULL || strstr(domain, "model='qemu-xhci'") != NULL;
+    bool has_controller =
+        domain == NULL || now == NULL || compute_domain_takes_usb(domain, update->main, now);
     *ret_kind = now != NULL ? COMPUTE_HOT_USB_ADD : COMPUTE_HOT_USB_REMOVE;
     return can_hotplug(update->main, name) &&
            (now == NULL || (!present && has_controller && !compute_usb_is_spice(now)));

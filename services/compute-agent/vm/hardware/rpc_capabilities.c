@@ -216,7 +216,8 @@ static void get_migration(struct compute_hardware *hardware, struct atl_request 
                           const Atoll__Hardware__V1__NodeRequest *in)
 {
     (void)hardware, (void)in;
-    const Atoll__Hardware__V1__MigrationReply reply = pb_hardware_migration_reply();
+    Atoll__Hardware__V1__MigrationReply reply = pb_hardware_migration_reply();
+    reply.has_dbus_vmstate = true; /* a live migration always takes the open connections along */
     atl_request_reply(request, &reply.base);
 }
 
