@@ -93,7 +93,8 @@ class Collection(unittest.TestCase):
 
     def test_defaults_and_normal_forms(self) -> None:
         rest = self.env.rest
-        rest.wait(rest.post(self.env.path("lxc"), vmid=620, rootfs="local:0", ostype="unmanaged",
+        rest.wait(rest.post(self.env.path("lxc"), vmid=620, rootfs="local:0", ostype="alpine",
+                            net0="name=eth0,bridge=vmbr0", nameserver="192.0.2.53,192.0.2.54",
                             ostemplate=f"local:vztmpl/{os.path.basename(guests.TEMPLATE)}"))
         self.addCleanup(lambda: rest.wait(rest.delete(self.env.path("lxc", 620), purge=1)))
         rest.post("/cluster/backup", id="paused", schedule="sat 02:00", storage="other", vmid="620", mode="stop", enabled=0)

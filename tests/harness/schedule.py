@@ -175,6 +175,8 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.live_settings": (*VM, *CT, SDN + "ports/", "proto/atoll/qemu/", "proto/atoll/lxc/",
                                 "tests/component/live_cases.py", "tests/support/engine_state.py"),
     "component.pending_at_stop": (COMPUTE + "vm/task_power.c", COMPUTE + "vm/vm.c", COMPUTE + "ct/task", COMPUTE + "ct/ct.c"),
+    "component.mtunnel": (COMPUTE + "migration/", COMPUTE + "core/migration/", STORAGE + "content/",
+                          "services/site-agent/worker/"),
     "component.options": ("proto/atoll/cluster/v1/options.proto", "proto/atoll/ha/v1/ha.proto",
                           "proto/atoll/node/v1/host.proto", "common/pure/cluster_options", COMPUTE + "guest/bandwidth",
                           CONFIG + "methods/rpc_options.c", "services/node-agent/system/config.c"),

@@ -18,11 +18,7 @@
       until: found.proxmox_vms[0].config.cores | default(1) == 2
       retries: 10
       delay: 1
-    - name: Change the container
-      community.proxmox.proxmox:
-        {node: "{{ node }}", vmid: 620, nameserver: "192.0.2.53,192.0.2.54", netif: {net0: "name=eth0,bridge=vmbr0,ip=manual"}}
-      tags: once  # the module compares the commas with the stored blanks
-    - name: Check the type of its interface
+    - name: Check the type of a container's interface
       community.proxmox.proxmox_vm_info: {vmid: 620, config: current}
       register: found
       failed_when: "'type=veth' not in found.proxmox_vms[0].config.net0"
