@@ -402,6 +402,7 @@ struct atl_bus {
     char *run_dir;
     char *version;
     struct atl_guard guard;
+    struct atl_revision written; /* see atl_bus_note_write() */
     bool starting;
     atl_ns opened_at; /* monotonic */
     uint64_t epoch;   /* epoch of our events: the wall clock in ns at the start */

@@ -22,11 +22,19 @@ static void send_to_waiters(struct atl_request *request, zmq_msg_t *header, zmq_
                            payload);
 }
 
+void atl_bus_note_write(struct atl_bus *bus, struct atl_revision revision)
+{
+    if (!atl_revision_reached(bus->written, revision))
+        bus->written = revision;
+}
+
 static void set_revision(struct atl_bus *bus, atl_bus_header *reply, Atoll__Bus__V1__Revision *revision)
 {
     if (bus->guard.revision == NULL)
         return;
-    *revision = atl_revision_to_message(bus->guard.revision(bus->guard.self));
+    const struct atl_revision cached = bus->guard.revision(bus->guard.self);
+    const bool lags = bus->written.epoch == cached.epoch && bus->written.number > cached.number;
+    *revision = atl_revision_to_message(lags ? bus->written : cached);
     reply->revision = revision;
 }
 

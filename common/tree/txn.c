@@ -4,6 +4,7 @@
 #include <sys/queue.h>
 
 #include "atoll/store/v1/store.msg.h"
+#include "bus/behalf.h"
 #include "io/current_task.h"
 #include "io/loop.h"
 #include "io/random.h"
@@ -155,6 +156,8 @@ static void on_reply(const struct atl_reply *reply, void *user)
     if (reply->code == ATL_OK) {
         const Atoll__Store__V1__TxnReply *done = (const void *)reply->output;
         op->result.revision = atl_revision_from_message(done->revision);
+        if (op->assertion.length > 0)
+            atl_bus_note_write(op->bus, op->result.revision);
     }
     for (size_t i = 0; op->on_warning != NULL && i < reply->warning_count; i++)
         op->on_warning(reply->warnings[i], op->warning_user);
