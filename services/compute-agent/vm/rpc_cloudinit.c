@@ -6,6 +6,7 @@
 #include "bus/handlers.h"
 #include "core/vm/cloudinit.h"
 #include "io/fs.h"
+#include "pure/text.h"
 #include "vm/task.h"
 #include "vm/vm.h"
 
@@ -32,6 +33,9 @@ static const Atoll__Qemu__V1__Config *parse_settings(const char *text, struct at
 static void add_setting(Atoll__Qemu__V1__CloudinitPendingReply *reply, const char *key, const char *written,
                         const char *configured, struct atl_arena *arena)
 {
+    static const char always_listed[] = "cicustom,cipassword,citype,ciuser,nameserver,searchdomain,sshkeys";
+    if (written != NULL && atl_text_is(configured, written) && !compute_list_has(always_listed, key))
+        return; /* as in Proxmox VE */
     Atoll__Qemu__V1__CloudinitSetting *entry = pb_qemu_cloudinit_setting_new(arena);
     bool secret = strcmp(key, "cipassword") == 0;
     pb_qemu_cloudinit_setting_set_key(entry, key);
