@@ -11,8 +11,8 @@ CHANGING = frozenset("""digest uptime cpu mem memhost disk diskread diskwrite ne
 # Their keys depend on the devices and on the build of QEMU.
 OPEN_OBJECTS = ("nics", "blockstat", "proxmox-support")
 # The first of these that tells the entries of a list apart is their key.
-ENTRY_KEYS = (("path", "ugid", "roleid"), *((name,) for name in """id volid vmid userid groupid roleid poolid tokenid storage realm
-    key sid rule zone vnet group cidr iface macro subdir name node ref""".split()))
+ENTRY_KEYS = (("path", "ugid", "roleid"), *((name,) for name in """id volid vmid userid groupid roleid poolid tokenid storage
+    realm key sid rule zone vnet group cidr iface macro subdir name node ref""".split()))
 UNORDERED = ("content", "privs", "users", "groups", "nodes", "resources")
 # The administrators of the two installations have different names and rules.
 ADMINISTRATOR = re.compile(r'"(userid|ugid)": "(\{user\}|\{caller\}|root@pam)')

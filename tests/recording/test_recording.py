@@ -10,7 +10,8 @@ from compare import Difference, compare
 from replay import Call, Player
 from support.node import NodeEnv
 from support.paths import TOP
-from support.wait import wait_until
+from support.rest import Rest, create_admin_token
+from support.wait import wait_for_api, wait_until
 
 HERE = pathlib.Path(__file__).resolve().parent
 MANUAL = pathlib.Path(TOP, "docs/reference/coming-from-proxmox-ve.md")
@@ -66,7 +67,9 @@ class Recording(unittest.TestCase):
         self.addCleanup(env.stop)
         # The node has its own /etc. The recorded one had a search domain.
         env.run("sh", "-c", "printf 'search example.test\\nnameserver 127.0.0.1\\n' >/etc/resolv.conf")
-        player = Player(env.rest, env.ca, env.name, env.folder)
+        token = create_admin_token(Rest(env.node.url, env.ca), env.password, "testbed")  # tasks show its name
+        wait_for_api("the node's first report", 30, lambda: env.rest.get("/nodes")[0]["ssl_fingerprint"])
+        player = Player(Rest(env.node.url, env.ca, token), env.ca, env.name, env.folder)
         self.addCleanup(player.link.close)
         faults = []
         for number, call in enumerate(CALLS, 1):
