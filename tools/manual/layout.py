@@ -57,7 +57,7 @@ def short_title(title: str) -> str:
 
 def contents(page: Document) -> str:
     deepest = 3 if len(page.headings) <= DEEP_CONTENTS_MAX else 2
-    items = [f'<li class="level{heading.level}"><a href="#{escape(heading.anchor)}">'
+    items = [("<li>" if heading.level == 2 else f'<li class="level{heading.level}">') + f'<a href="#{escape(heading.anchor)}">'
              f"{escape(short_title(heading.title))}</a></li>" for heading in page.headings if 2 <= heading.level <= deepest]
     if len(items) < 2:
         return ""

@@ -1,9 +1,16 @@
 """Writes the index that static/search.js searches. It is a script, because a page from file:// cannot fetch data."""
 import json
 
+from markdown_it.token import Token
+
 from .addresses import output_name
 from .book import Book
 from .document import Document, plain_text
+
+
+def names_a_section(tokens: list[Token]) -> bool:
+    """True for a cell that is only the link to a command or a method. The search finds that by its own heading."""
+    return [token.type for token in tokens] == ["link_open", "code_inline", "link_close"] and " " in tokens[1].content
 
 
 def sections(page: Document) -> list[tuple[str, str, list[str]]]:
@@ -17,7 +24,7 @@ def sections(page: Document) -> list[tuple[str, str, list[str]]]:
             texts.append([""])
         elif token.type in ("tr_open", "paragraph_open", "fence", "code_block"):
             texts[-1].append(token.content)
-        elif token.children and not in_title_or_table_head:
+        elif token.children and not in_title_or_table_head and not names_a_section(token.children):
             texts[-1][-1] += " " + plain_text(token.children)
     return [(heading.anchor if heading.level > 1 else "", heading.title,
              [" ".join(passage.split()) for passage in passages if passage.strip()])
