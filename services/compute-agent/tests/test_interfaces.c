@@ -6,7 +6,7 @@
 #include "core/vm/config.h"
 #include "core/vm/domxml.h"
 
-#define NET  "e1000=BC:24:11:00:00:0a,bridge=lan"
+#define NET  "virtio=BC:24:11:00:00:0a,bridge=lan"
 #define HELD "vnet=lan,prefix=64,ipam=pve,node=n1,vmid=200,mac=BC:24:11:00:00:0A,hostname=db,state="
 
 static Atoll__Qemu__V1__Config *config_with(const char *net, const char *ipconfig, struct atl_arena *arena)

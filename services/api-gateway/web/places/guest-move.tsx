@@ -60,7 +60,7 @@ function useProposal(fixed: Params) {
     const notes = (): FormNote[] => {
         if (last.key !== asked.key) return [{ text: t('checking'), tone: 'info', blocks: true }];
         const problems = last.error ? [describeError(last.error)] : (proposal.problems ?? []).map(say);
-        const warnings = (proposal.warnings ?? []).map((text): FormNote => ({ text: say(text), tone: 'warn' }));
+        const warnings = (proposal.warnings ?? []).map((text) => ({ text: say(text) }));
         if (!problems.length) return [{ text: t.known(proposal.method ?? ''), tone: 'info' }, ...warnings];
         const cure = { label: actions('checkAgain'), run: again };
         return problems.map((text, at) => ({ text, tone: 'bad', blocks: true, cure: at ? undefined : cure }));
