@@ -8,5 +8,4 @@ atl_library(gateway_shell gateway.c auth.c cookie.c site.c upload.c console.c sp
   LIBS atl_http_server gateway_core atl_cert atl_console atl_stream atl_io atl_proto)
 atl_service(api-gateway main.c LIBS gateway_shell)
 
-add_subdirectory(web)
 add_subdirectory(tests)

@@ -76,7 +76,7 @@ CLUSTER = {
     "tag-style.case-sensitive": Case("1", "common/tests/test_files.c:case-sensitive="),
     "tag-style.color-map": Case("web:ff0000", "tests/web/list_cases.py:color-map"),
     "tag-style.ordering": Case("config", "common/tests/test_files.c:ordering="),
-    "tag-style.shape": Case("full", "services/api-gateway/web/tests/actions.test.ts:shape="),
+    "tag-style.shape": Case("full", "services/web/tests/actions.test.ts:shape="),
     "u2f": Case("appid=x", REFUSED),
     "user-tag-access": Case("user-allow=none", "tests/component/test_tenants.py:user-tag-access"),
     "webauthn.allow-subdomains": Case("0", FACTORS_TEST + ":allow-subdomains"),

@@ -14,7 +14,8 @@ import support_path  # noqa: F401
 from support.paths import BUILD, TOP, binary
 
 MANUAL = Path(BUILD, "web", "docs")
-PLACES = Path(TOP, "services", "api-gateway", "web", "places")
+WEB = Path(TOP, "services", "web")
+PLACES = WEB / "pages"
 HELP = json.loads((PLACES / "help.json").read_text("utf-8"))
 
 
@@ -48,7 +49,7 @@ def exists(source: Path, address: str) -> bool:
 
 
 def read(name: str) -> str:
-    return next(PLACES.glob(f"{name}.ts*")).read_text("utf-8")
+    return next(PLACES.rglob(f"{name}.ts*")).read_text("utf-8")
 
 
 def words(listing: str) -> list[str]:
@@ -58,8 +59,8 @@ def words(listing: str) -> list[str]:
 def tabs_of(view: str) -> list[str]:
     """Finds the names of a place's tabs in its source. The first is the default."""
     if view == "storage":
-        return ["summary", *words(re.search(r"CONTENT_TYPES = \[(.*?)\]", read("../forms/choices"), re.S)[1]),
-                "permissions", "changes"]
+        choices = (WEB / "forms" / "choices.ts").read_text("utf-8")
+        return ["summary", *words(re.search(r"CONTENT_TYPES = \[(.*?)\]", choices, re.S)[1]), "permissions", "changes"]
     source = read(f"{view}-tabs" if view in ("guest", "node") else view)
     if named := re.findall(r"\{\s*name: '([\w-]+)',\s*(?:title|label):", source):
         return named
@@ -70,7 +71,7 @@ def tabs_of(view: str) -> list[str]:
 
 def keys_of_places() -> set[str]:
     source = read("places")
-    places = re.findall(r"\{ path: '([^']+)', view: lazy\(\(\) => import\('\./([\w-]+)'\)", source)
+    places = re.findall(r"\{ path: '([^']+)', view: lazy\(\(\) => import\('\./\w+/([\w-]+)'\)", source)
     assert len(places) == source.count("path: '"), "cannot read a line of places.ts"
     keys = {f"/guest/:vmid/:tab? {panel}" for panel in re.findall(r"\['([\w-]+)', lazy", read("guest-panels"))}
     for pattern, view in places:

@@ -15,6 +15,7 @@ GATE_BUDGET_S = {"packages": 120, "builds": 270, "checks": 90, "unit": 90, "node
 PART_S = 27 * 60  # leaves three of a part's 30 minutes for the build
 
 COMPUTE, CONFIG, GATEWAY = "services/compute-agent/", "services/config-store/", "services/api-gateway/"
+WEB = "services/web/"
 STORAGE, BACKUP, SDN = "services/storage-agent/", "services/backup-agent/", "services/sdn-agent/"
 HTTP_CLIENT = "common/http/client."
 HTTP_SERVER = ("common/http/server", "common/http/core/", "common/tls/")
@@ -72,13 +73,13 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "clients.clients": (*HTTP_SERVER, "proto/"),
     "clients.collection": ("tests/clients/", "proto/"),
     "clients.day": ("tests/clients/", "proto/"),
-    "web.ceph_setup": (GATEWAY + "web/places/ceph", "services/ceph-agent/core/setup"),
-    "web.failover": (GATEWAY + "web/places/ha", GATEWAY + "web/places/guest-failover", "tests/web/test_failover.py"),
-    "web.fleets": (GATEWAY + "web/", "services/fleet-agent/", "proto/atoll/fleet/", "proto/atoll/desktop/",
+    "web.ceph_setup": (WEB + "pages/ceph/", "services/ceph-agent/core/setup"),
+    "web.failover": (WEB + "pages/ha/", WEB + "pages/guest/guest-failover", "tests/web/test_failover.py"),
+    "web.fleets": (WEB, "services/fleet-agent/", "proto/atoll/fleet/", "proto/atoll/desktop/",
                    "tests/web/test_fleets.py"),
-    "web.firewall": (GATEWAY + "web/", "tests/web/test_firewall.py"),
-    "web.first_day": (GATEWAY + "web/",),
-    "web.identity": (GATEWAY + "web/", *IDENTITY),
+    "web.firewall": (WEB, "tests/web/test_firewall.py"),
+    "web.first_day": (WEB,),
+    "web.identity": (WEB, *IDENTITY),
     "component.objects": ("common/pure/collection", "common/tree/collection", "services/config-store/tree/objects",
                           "services/config-store/core/tree/removed", SDN + "zones/", SDN + "firewall/rpc"),
     "component.references": (*REFERENCES, "proto/"),
@@ -88,15 +89,15 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.pool_limits": IDENTITY,
     "component.identity": IDENTITY,
     "component.active_directory": (*IDENTITY, "tests/support/samba.py"),
-    "web.import_pve": (GATEWAY + "web/places/pve", "proto/atoll/import/", "tests/web/test_import_pve.py"),
-    "web.network": (GATEWAY + "web/", "tests/web/test_network.py"),
-    "web.node_network": (GATEWAY + "web/places/node-network", SDN + "host/"),
-    "web.places": (GATEWAY + "web/", "tests/support/page_rules.js", "tests/web/test_places.py"),
-    "web.kubernetes": (GATEWAY + "web/places/kubernetes", GATEWAY + "web/places/fleet", "proto/atoll/kubernetes/",
+    "web.import_pve": (WEB + "pages/import/pve", "proto/atoll/import/", "tests/web/test_import_pve.py"),
+    "web.network": (WEB, "tests/web/test_network.py"),
+    "web.node_network": (WEB + "pages/node/node-network", SDN + "host/"),
+    "web.places": (WEB, "tests/support/page_rules.js", "tests/web/test_places.py"),
+    "web.kubernetes": (WEB + "pages/fleet/", "proto/atoll/kubernetes/",
                        "tests/web/test_kubernetes.py"),
-    "web.sites": (GATEWAY + "web/", "proto/atoll/site/", "proto/atoll/recovery/", "tests/web/test_sites.py"),
-    "web.system": (GATEWAY + "web/places/node-", "tests/web/test_system.py"),
-    "web.web": (GATEWAY + "web/", "tests/web/"),
+    "web.sites": (WEB, "proto/atoll/site/", "proto/atoll/recovery/", "tests/web/test_sites.py"),
+    "web.system": (WEB + "pages/node/", "tests/web/test_system.py"),
+    "web.web": (WEB, "tests/web/"),
     "component.backup_jobs": (BACKUP + "jobs/", BACKUP + "core/jobs/", "common/tool/mail"),
     "component.certificates": (*HOST, *HTTP_SERVER),
     "component.notifications": (*HOST, HTTP_CLIENT),

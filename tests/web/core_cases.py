@@ -1,4 +1,4 @@
-"""Runs the unit tests of the page, services/api-gateway/web/tests/*.test.ts, in the browser."""
+"""Runs the unit tests of the page, services/web/tests/*.test.ts, in the browser."""
 import pathlib
 import subprocess
 

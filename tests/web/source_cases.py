@@ -5,7 +5,7 @@ import unittest
 
 from support.paths import BUILD, TOP
 
-SOURCE = pathlib.Path(TOP, "services", "api-gateway", "web")
+SOURCE = pathlib.Path(TOP, "services", "web")
 PAGE = pathlib.Path(BUILD, "web")
 COLOUR = re.compile(r"[:\s,(](#[0-9a-fA-F]{3,8}|(rgba?|hsla?|oklch)\(.*|white|black|red|green|blue|gr[ae]y)\s*[;,)]")
 
@@ -22,8 +22,9 @@ class Sources(unittest.TestCase):
             self.assertIsNone(COLOUR.search(rules), path)
 
     def test_core_is_pure(self) -> None:
-        for path in (SOURCE / "core").glob("*.ts"):
-            impure = re.search(r"from '\.\./(?!gen/)|\bfetch\(|\b(document|window|localStorage)\.\w|Date\.now",
+        for path in (SOURCE / "core").rglob("*.ts"):
+            outside = re.escape("../" * len(path.relative_to(SOURCE / "core").parts))
+            impure = re.search(rf"from '{outside}(?!gen/)|\bfetch\(|\b(document|window|localStorage)\.\w|Date\.now",
                                path.read_text(encoding="utf-8"))
             self.assertIsNone(impure, path)
 

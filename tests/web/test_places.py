@@ -150,7 +150,7 @@ class Places(unittest.TestCase):
         if first:
             self.fail("\n".join(["", *sorted(first.values())]))
         self.assertEqual(self.page.errors(), [])
-        help_table = json.loads(pathlib.Path(TOP, "services/api-gateway/web/places/help.json").read_bytes())
+        help_table = json.loads(pathlib.Path(TOP, "services/web/pages/help.json").read_bytes())
         # Ceph shows its tabs only once it is set up; test_ceph_setup.py inspects them.
         fixed = {key for key in help_table if ":" not in key and not key.startswith(("/ceph/", "/more", "/create/ct"))}
         self.assertEqual(fixed - set(visited), set())

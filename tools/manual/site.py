@@ -8,7 +8,7 @@ from .book import Book
 from .errors import ManualError
 
 STATIC = Path(__file__).resolve().parent / "static"
-PAGE_STYLE = "services/api-gateway/web/ui/style.css"
+PAGE_STYLE = "services/web/ui/style.css"
 
 
 def read_images(top: Path) -> dict[str, bytes]:

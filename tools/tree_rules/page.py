@@ -9,12 +9,12 @@ from . import Offence, Tree
 sys.path.append(str(Path(__file__).resolve().parents[1] / "contract"))
 import tables  # noqa: E402
 
-PAGE = "services/api-gateway/web/"
+PAGE = "services/web/"
 WORDING = PAGE + "core/wording.ts"
 FORMER_NAMES = "services/cli/core/cli_former.c"
 # In these files, "dir", "lvm" and "zfs" name kinds of mappings and of disk groups.
-OTHER_KINDS = tuple(PAGE + "places/" + name for name in ("disk-forms.tsx", "mapping-entries.tsx", "mappings.tsx",
-                                                         "settings-tabs.tsx"))
+OTHER_KINDS = tuple(PAGE + "pages/" + name for name in ("storage/disk-forms.tsx", "cluster/mapping-entries.tsx",
+                                                        "cluster/mappings.tsx", "cluster/settings-tabs.tsx"))
 
 
 def search_lines(pattern: str, texts: dict[str, str]) -> Iterator[tuple[str, int]]:

@@ -46,7 +46,7 @@ def parse() -> argparse.Namespace:
 
 def compile_packages() -> list[Path]:
     print(f"Building Atoll for Debian {layers.RELEASE}", flush=True)
-    run(sys.executable, f"{TOP}/services/api-gateway/web/build.py", f"--build-dir={TOP}/build",
+    run(sys.executable, f"{TOP}/services/web/build.py", f"--build-dir={TOP}/build",
         f"--packages={TOP}/build/web-packages", "fetch")
     builder = trees.Builder(layers.RELEASE)
     builder.provide()

@@ -1,9 +1,0 @@
-// The firewall of a node.
-import { may } from '../app/rights';
-import { nodeScope } from './firewall-scope';
-import { ScopeViews, type Part } from './firewall-views';
-
-export default function NodeFirewall({ node }: { node: string }) {
-    const log: Part[] = may(`/nodes/${node}`, 'Sys.Syslog') ? ['log'] : [];
-    return <ScopeViews scope={nodeScope(node)} parts={['status', 'rules', 'options', ...log, 'explain']} />;
-}

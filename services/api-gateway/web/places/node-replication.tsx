@@ -1,6 +1,0 @@
-// The replication jobs of a node.
-import { ReplicationJobs } from './replication-jobs';
-
-export default function NodeReplication({ node }: { node: string }) {
-    return <ReplicationJobs node={node} />;
-}

@@ -1,6 +1,0 @@
-// The shell of a node.
-import { ConsolePlace } from './console-place';
-
-export default function NodeShell({ node }: { node: string }) {
-    return <ConsolePlace node={node} />;
-}

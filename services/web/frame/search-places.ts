@@ -1,0 +1,103 @@
+// The places and tabs that the search knows.
+import { resourcesOf } from '../app/resources';
+import { may, seesNodes } from '../app/rights';
+import { hasPlace, sites } from '../app/sites';
+import { matchRoute } from '../core/route';
+import type { Resource } from '../core/resource';
+import type { Findable } from '../core/search';
+import { atSite } from '../core/site';
+import help from '../pages/help.json';
+import { tabsOfNode } from '../pages/node/node-tabs';
+import { addressOf, places } from '../pages/places';
+import { t as common } from '../texts/common';
+import { t } from '../texts/search';
+import { t as terms } from '../texts/terms';
+import type { IconName } from '../ui/icon';
+import { listedPlaces } from './content';
+
+const UPLOADED = ['iso', 'vztmpl', 'import'];
+/** The table of the help has a line for each tab but the first. */
+const TABS = [
+    '/access/users',
+    '/mappings/pci',
+    ...Object.keys(help).filter((key) => /^\/[\w-]+\/[\w-]+$/.test(key)),
+];
+
+export interface Destination extends Findable {
+    address: string;
+    /** An action has these in place of an address. */
+    icon?: IconName;
+    run?: () => void;
+}
+
+/** Returns the key, and the words that administrators use for it, in English and in the user's language. */
+export function termsOf(key: string): string {
+    const name = key.replace(/^\w+ /, '');
+    return terms.has(key) ? `${name} ${terms.english[key]} ${terms.known(key)}` : name;
+}
+
+function listPlaces(): Destination[] {
+    const listed = listedPlaces();
+    const own = listed.map((place) => ({
+        address: addressOf(place),
+        label: place.title!(),
+        terms: termsOf(addressOf(place)),
+    }));
+    const tabs = [...new Set(TABS)].flatMap((address) => {
+        const place = places.find(({ path }) => matchRoute(path, address));
+        if (!place || !listed.includes(place) || addressOf(place) === address) return [];
+        return [
+            {
+                address,
+                label: t.known(address.replace(/.*\//, '')),
+                detail: place.title!(),
+                terms: termsOf(address),
+            },
+        ];
+    });
+    return [...own, ...tabs];
+}
+
+function listNodeTabs({ node }: Resource): Destination[] {
+    return tabsOfNode(node).map(({ name, title }) => ({
+        address: `/node/${node}/${name}`,
+        label: title(),
+        detail: node,
+        terms: termsOf(`node ${name}`),
+    }));
+}
+
+function listStorageTabs({ name, node, content = '', shared }: Resource): Destination[] {
+    const detail = shared || !seesNodes() ? name : `${name} · ${node}`;
+    const mayUpload = may(`/storage/${name}`, 'Datastore.AllocateTemplate');
+    return content.split(',').flatMap((type) => {
+        const label = t.known(type);
+        const address = `/storage/${encodeURIComponent(name)}/${type}?node=${node}`;
+        const transfers = (['upload', 'download'] as const).map((action) => ({
+            address: `${address}&action=${action}`,
+            label: t(action, { what: label }),
+            detail,
+            terms: `${action} ${type}`,
+        }));
+        return [
+            { address, label, detail, terms: type },
+            ...(mayUpload && UPLOADED.includes(type) ? transfers : []),
+        ];
+    });
+}
+
+export function listDestinations(): Destination[] {
+    const storages = new Map(
+        resourcesOf('storage').map((storage) => [storage.shared ? storage.name : storage.id, storage]),
+    );
+    return [
+        ...listPlaces(),
+        ...sites.value.map(({ site, comment }) => ({
+            address: atSite(site, '/'),
+            label: common('siteNamed', { site }),
+            terms: comment,
+        })),
+        ...[...storages.values()].flatMap(listStorageTabs),
+        ...(seesNodes() ? resourcesOf('node').flatMap(listNodeTabs) : []),
+    ].filter(({ address }) => hasPlace(address));
+}

@@ -1,0 +1,76 @@
+// The access control list: all of it, or the entries of one path.
+import { call } from '../../app/api';
+import { toText } from '../../core/schema';
+import type { Choice } from '../../forms/choices';
+import type { Row } from '../../forms/data';
+import { labelOf, wordFor } from '../../forms/schema';
+import { Section } from '../../forms/section';
+import type { FormSpec } from '../../forms/use-form';
+import { t as access } from '../../texts/access';
+import { t } from '../../texts/sections';
+import { usePathChoices } from './access-paths';
+
+const SUBJECTS: Record<string, string> = { user: 'users', group: 'groups', token: 'tokens' };
+
+function removal(row: Row) {
+    const [path, roles, name] = [row.path, row.roleid, row.ugid].map(toText);
+    return {
+        title: t('removePermission', { name, role: roles, path }),
+        verb: t('remove'),
+        lost: [],
+        call: () => call('PUT /access/acl', { path, roles, [SUBJECTS[toText(row.type)]]: name, delete: 1 }),
+    };
+}
+
+function who(row: Row) {
+    return (
+        <>
+            {toText(row.ugid)}
+            <small class="muted instead-of-columns">{toText(row.roleid)}</small>
+        </>
+    );
+}
+
+function grantForm(paths: Choice[]): Partial<FormSpec> {
+    const kinds = Object.entries(SUBJECTS);
+    return {
+        method: 'PUT /access/acl',
+        extra: { subject: { type: 'string', required: true } },
+        initial: { subject: 'user' },
+        choices: { subject: kinds.map(([value]) => ({ value, label: wordFor('type', value) })) },
+        suggestions: { path: paths },
+        absent: ({ subject }) => kinds.filter(([kind]) => kind !== subject).map(([, name]) => name),
+        labels: { path: access('on'), subject: access('for') },
+        help: { path: '' },
+    };
+}
+
+export function Permissions({ path }: { path?: string }) {
+    const paths = usePathChoices();
+    const role = { title: labelOf('roleid'), cell: (row: Row) => toText(row.roleid), minor: true };
+    const read = async () =>
+        (await call('GET /access/acl', {}))
+            .filter((entry) => !path || entry.path === path)
+            .map((entry) => ({ ...entry, id: `${entry.path} ${entry.ugid} ${entry.roleid}` }));
+    return (
+        <Section
+            thing="permission"
+            title={t('permissions')}
+            api="/access/acl"
+            id="id"
+            params={path ? { path } : undefined}
+            read={read}
+            columns={[
+                { title: access('who'), cell: who },
+                ...(path ? [] : ['path']),
+                role,
+                'type',
+                'propagate',
+            ]}
+            first={['path', 'subject', 'users', 'groups', 'tokens', 'roles', 'propagate']}
+            empty={t(path ? 'noPermissionsHere' : 'noPermissions')}
+            add={grantForm(paths)}
+            remove={removal}
+        />
+    );
+}

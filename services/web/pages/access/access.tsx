@@ -1,0 +1,211 @@
+// Users, groups, roles, tokens, realms and permissions.
+import { call, session } from '../../app/api';
+import { go } from '../../app/router';
+import { useLoad } from '../../app/use-api';
+import { isOn, splitList, toText } from '../../core/schema';
+import { Secret } from '../../forms/answer';
+import type { Row } from '../../forms/data';
+import { Form } from '../../forms/form';
+import { labelOf } from '../../forms/schema';
+import { Section, type RowAction } from '../../forms/section';
+import { Subtabs } from '../../forms/subtabs';
+import { Card, Facts } from '../../ui/parts';
+import { t as factorWords } from '../../texts/factors';
+import { t } from '../../texts/sections';
+import { usePathChoices } from './access-paths';
+import { Permissions } from './access-permissions';
+import { AccessTabs } from './access-tabs';
+import { useNewUserForm } from './access-user-form';
+import { AuditLog } from '../activity/audit-log';
+import { recoveryForm, useConfirmation } from './factor-forms';
+import Factors from './factors';
+import type { PlaceProps } from '../places';
+import { SyncJobs } from './realm-sync';
+import { Realms } from './realms';
+
+const TOKEN = '/access/users/{userid}/token/{tokenid}';
+
+function Users() {
+    const password: RowAction = {
+        name: 'password',
+        icon: 'lock',
+        label: t('setPassword'),
+        applies: (row) => row['realm-type'] === 'pve' || row['realm-type'] === 'pam',
+        form: (row) => ({
+            method: 'PUT /access/password',
+            fixed: { userid: toText(row.userid) },
+            first: ['password', 'confirmation-password'],
+        }),
+    };
+    const confirmation = useConfirmation();
+    const recovery: RowAction = {
+        name: 'recovery',
+        icon: 'lock',
+        label: factorWords('recovery'),
+        note: factorWords('recoveryHint'),
+        form: (row) => recoveryForm({ userid: toText(row.userid), confirmation }),
+    };
+    const newUser = useNewUserForm();
+    const fullName = (row: Row) => `${toText(row.firstname)} ${toText(row.lastname)}`;
+    return (
+        <Section
+            thing="user"
+            title={t('users')}
+            api="/access/users"
+            id="userid"
+            read={() => call('GET /access/users', { full: 1 })}
+            columns={[
+                'userid',
+                { title: labelOf('name'), cell: fullName },
+                'enable',
+                'groups',
+                'expire',
+                'comment',
+            ]}
+            add={newUser}
+            edit={() => ({
+                hide: ['keys'],
+                first: ['firstname', 'lastname', 'email', 'groups', 'comment', 'enable', 'tfa-required'],
+            })}
+            actions={[password, recovery]}
+            remove={() => ({ lost: [t('lostUser')] })}
+        />
+    );
+}
+
+function Groups() {
+    return (
+        <Section
+            thing="group"
+            title={t('groups')}
+            api="/access/groups"
+            id="groupid"
+            columns={['groupid', 'users', 'comment']}
+            needs={['/access/groups', 'Group.Allocate']}
+            empty={t('noGroups')}
+            remove={() => ({ lost: [t('lostPermissions')], kept: [t('keptMembers')] })}
+        />
+    );
+}
+
+function Roles() {
+    const privileges = (row: Row) => <small>{splitList(toText(row.privs)).join(', ')}</small>;
+    return (
+        <Section
+            thing="role"
+            title={t('roles')}
+            api="/access/roles"
+            id="roleid"
+            columns={['roleid', 'special', { title: labelOf('privs'), cell: privileges, minor: true }]}
+            needs={['/access', 'Sys.Modify']}
+            edit={(row) => !isOn(row.special) && {}}
+            remove={(row) => !isOn(row.special) && { lost: [t('lostPermissions')] }}
+        />
+    );
+}
+
+async function readTokens(): Promise<Row[]> {
+    const users = await call('GET /access/users', { full: 1 });
+    return users.flatMap(({ userid, tokens = [] }) =>
+        tokens.map((token) => ({ ...token, userid, id: `${userid}!${token.tokenid}` })),
+    );
+}
+
+function showSecret(answer: unknown) {
+    const { value, 'full-tokenid': id } = answer as Row;
+    return <Secret text={`${toText(id)}=${toText(value)}`} />;
+}
+
+function Tokens() {
+    const address = (row: Row) => ({ userid: toText(row.userid), tokenid: toText(row.tokenid) });
+    const users = useLoad('users', () => call('GET /access/users', {})).data ?? [];
+    const regenerate: RowAction = {
+        name: 'regenerate',
+        icon: 'restart',
+        label: t('newSecret'),
+        note: t('newSecretLoss'),
+        form: (row) => ({
+            method: `PUT ${TOKEN}`,
+            fixed: { ...address(row), regenerate: 1 },
+            only: [],
+            result: showSecret,
+        }),
+    };
+    return (
+        <Section
+            thing="token"
+            title={t('tokens')}
+            api="/access/users/{userid}/token"
+            item={TOKEN}
+            id="id"
+            read={readTokens}
+            columns={[
+                { title: labelOf('tokenid'), cell: (row) => toText(row.id) },
+                'privsep',
+                'expire',
+                'comment',
+            ]}
+            first={['userid', 'tokenid', 'privsep', 'expire', 'comment']}
+            empty={t('noTokens')}
+            add={{
+                initial: { userid: session.value?.username ?? '' },
+                choices: { userid: users.map((user) => user.userid ?? '') },
+                help: { userid: '' },
+                result: showSecret,
+            }}
+            edit={(row) => ({
+                fixed: address(row),
+                hide: ['regenerate'],
+                reread: () => call(`GET ${TOKEN}`, address(row)),
+            })}
+            remove={(row) => ({ lost: [t('lostToken')], call: () => call(`DELETE ${TOKEN}`, address(row)) })}
+            actions={[regenerate]}
+        />
+    );
+}
+
+function showPrivileges(answer: unknown) {
+    const paths = Object.entries(answer as Record<string, Row>).filter(
+        ([, held]) => Object.keys(held).length > 0,
+    );
+    if (paths.length === 0) return <p>{t('noPrivileges')}</p>;
+    return <Facts facts={paths.sort().map(([path, held]) => [path, Object.keys(held).sort().join(', ')])} />;
+}
+
+function Check() {
+    const paths = usePathChoices();
+    const users = useLoad('users', () => call('GET /access/users', {})).data ?? [];
+    return (
+        <div class="page">
+            <Card title={t('checkTitle')}>
+                <Form
+                    title={t('check')}
+                    verb={t('check')}
+                    method="GET /access/permissions"
+                    first={['userid', 'path']}
+                    suggestions={{ path: paths, userid: users.map(({ userid = '' }) => userid) }}
+                    initial={{ userid: session.value?.username ?? '' }}
+                    result={showPrivileges}
+                    onClose={() => go('/access')}
+                />
+            </Card>
+        </div>
+    );
+}
+
+export default function Access({ params }: PlaceProps) {
+    const tabs = [
+        { name: 'users', title: t('users'), view: Users },
+        { name: 'groups', title: t('groups'), view: Groups },
+        { name: 'roles', title: t('roles'), view: Roles },
+        { name: 'tokens', title: t('tokens'), view: Tokens },
+        { name: 'permissions', title: t('permissions'), view: Permissions },
+        { name: 'factors', title: t('factors'), view: Factors },
+        { name: 'realms', title: t('realms'), view: Realms },
+        { name: 'sync', title: t('sync'), view: SyncJobs },
+
+        { name: 'audit', title: t('audit'), view: AuditLog },
+        { name: 'check', title: t('check'), view: Check },
+    ];
+    return <Subtabs label={t('access')} base="/access" tabs={tabs} current={params.tab} row={AccessTabs} />;
+}

@@ -1,0 +1,334 @@
+// The record of changes: who changed which setting, with a button to undo it.
+import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
+import { requestAnswer } from '../../app/api';
+import { findGuest } from '../../app/resources';
+import { isUnpluggable } from '../../core/guest/guest-config';
+import { differingParts } from '../../core/property';
+import { isOn } from '../../core/schema';
+import { parseUpid, placeOfTask } from '../../core/task';
+import { formatValue } from '../../forms/answer';
+import { runChange, useFresh } from '../../forms/data';
+import { labelOf, schemaOf } from '../../forms/schema';
+import type { Api } from '../../gen/api';
+import { Button } from '../../ui/button';
+import { confirm } from '../../ui/dialog';
+import { Note } from '../../ui/note';
+import { Card, Loaded } from '../../ui/parts';
+import { describeTask } from '../../ui/tasks';
+import { t } from '../../texts/changes';
+import { t as common } from '../../texts/common';
+import { formatTime } from '../../words/format';
+import './changes.css';
+
+type Row = Api['GET /cluster/changes']['out'][number];
+type Difference = NonNullable<Row['difference']>[number] & { key: string };
+type Entry = Omit<Row, 'difference'> & { id: string; time: number; difference?: Difference[] };
+
+export interface ChangeFilter {
+    /** Such as "guest/100". */
+    object?: string;
+    /** Kinds of objects, separated by commas. */
+    kind?: string;
+    user?: string;
+    /** Only the changes of the firewall rule with this id. */
+    rule?: string;
+}
+
+const PAGE_ENTRIES = 50;
+const MOST_ENTRIES = 5000;
+const FIRST_DIFFERENCES = 6;
+const METHODS_WITH_SWITCHES = [
+    'PUT /nodes/{node}/qemu/{vmid}/config',
+    'PUT /nodes/{node}/lxc/{vmid}/config',
+    'PUT /nodes/{node}/qemu/{vmid}/firewall/options',
+];
+const MASK = '**********';
+const PLACES: Record<string, string> = {
+    guest: '/guest',
+    node: '/node',
+    storage: '/storage',
+    pool: '/pools',
+    fleet: '/fleets',
+};
+
+/** Splits "guest/100" at its first slash. */
+function split(text = ''): [string, string] {
+    const [, kind = '', name = ''] = /^([^/]*)\/?(.*)$/s.exec(text) ?? [];
+    return [kind, name];
+}
+
+const isRule = (one: Difference) => one['old-pos'] !== undefined || one['new-pos'] !== undefined;
+const isSnapshotName = (one: Difference) => one.key === 'snapshot';
+const isUndone = (one: Difference) => !one.key.startsWith('unused');
+const isMove = (one: Difference) => isRule(one) && one.before === one.after;
+
+function ObjectName({ entry }: { entry: Entry }) {
+    const [kind, name] = split(entry.object);
+    const guest = kind === 'guest' && !entry.deleted ? findGuest(name) : undefined;
+    const own = { datacenter: '', firewall: '', permission: `/${name}` }[kind] ?? name;
+    const text = `${t.known(`kind-${kind}`)} ${guest ? `${name} (${guest.name})` : own}`;
+    if (!PLACES[kind] || entry.deleted) return <b>{text}</b>;
+    return (
+        <a href={`${PLACES[kind]}/${encodeURIComponent(name)}/changes`}>
+            <b>{text}</b>
+        </a>
+    );
+}
+
+function titleOf({ part, action, difference = [] }: Entry): string {
+    const [kind, name] = split(part);
+    const snapshot = difference.find(isSnapshotName);
+    if (snapshot) return t(snapshot.after ? 'snapshotTaken' : 'snapshotDeleted', { name });
+    if (kind === 'snapshot') return t('snapshotPart', { name });
+    if (kind !== 'firewall') return t.known(`action-${action}`);
+    const [section, set] = split(name);
+    return set ? t('ipsetPart', { name: set }) : t.known(`part-${section}`);
+}
+
+function keyOf(one: Difference): string {
+    if (isRule(one)) return t('rule', { pos: one['old-pos'] ?? one['new-pos'] ?? 0 });
+    const [kind, member] = split(one.key);
+    if (member && t.has(`kind-${kind}`)) return `${t.known(`kind-${kind}`)} ${member}`;
+    return t.has(`key-${one.key}`) ? t.known(`key-${one.key}`) : labelOf(one.key);
+}
+
+function isSwitch(key: string): boolean {
+    return METHODS_WITH_SWITCHES.some((method) => schemaOf(method).fields[key]?.type === 'boolean');
+}
+
+/** A value without words stands as the file has it. `template` is a switch in a guest, but an id in a fleet. */
+function valueOf(one: Difference, value: string): ComponentChildren {
+    if (one.hidden && value === MASK) return t('hidden');
+    if (isRule(one) && value.startsWith('|'))
+        return (
+            <>
+                <code>{value.slice(1)}</code> {t('disabledRule')}
+            </>
+        );
+    if (isSwitch(one.key) && !(Number(value) > 1)) return common(isOn(value) ? 'yes' : 'no');
+    const words = t.has(`value-${value}`) ? t.known(`value-${value}`) : formatValue(one.key, value);
+    return words === value ? <code>{value}</code> : words;
+}
+
+/** A new or a deleted object has only one side. */
+function Values({ one, action }: { one: Difference; action?: string }) {
+    if (isMove(one)) {
+        const positions = { from: one['old-pos'] ?? 0, to: one['new-pos'] ?? 0 };
+        return (
+            <>
+                {valueOf(one, one.after ?? '')} {t('moved', positions)}
+            </>
+        );
+    }
+    const unset = <span class="muted">{t('unset')}</span>;
+    const [old, now] = differingParts(one.before, one.after);
+    const before = old === undefined ? unset : <del title={one.before}>{valueOf(one, old)}</del>;
+    const after = now === undefined ? unset : <ins title={one.after}>{valueOf(one, now)}</ins>;
+    if (action !== 'change') return action === 'create' ? after : before;
+    return (
+        <>
+            {before} → {after}
+        </>
+    );
+}
+
+function Differences({ entry }: { entry: Entry }) {
+    const [isOpen, setOpen] = useState(false);
+    const all = (entry.difference ?? []).filter((one) => !isSnapshotName(one));
+    const shown = isOpen || all.length <= FIRST_DIFFERENCES + 1 ? all : all.slice(0, FIRST_DIFFERENCES);
+    return (
+        <>
+            {shown.length > 0 && (
+                <dl>
+                    {shown.map((one) => (
+                        <div key={one.key}>
+                            <dt title={one.key}>{keyOf(one)}</dt>
+                            <dd>
+                                <Values one={one} action={entry.action} />
+                            </dd>
+                        </div>
+                    ))}
+                </dl>
+            )}
+            {shown.length < all.length && (
+                <button type="button" class="link" onClick={() => setOpen(true)}>
+                    {t('moreSettings', { count: all.length - shown.length })}
+                </button>
+            )}
+            {entry.truncated ? <p class="muted">{t('truncated')}</p> : null}
+        </>
+    );
+}
+
+function Author({ entry }: { entry: Entry }) {
+    const task = parseUpid(entry.task);
+    const way = entry.via === 'config-fs' && t('inFolder', { node: entry.node ?? '' });
+    const who = entry.user ?? t(entry.via ? 'noUser' : 'unknownUser');
+    return (
+        <small class="muted">
+            {[formatTime(entry.time), who, way].filter(Boolean).join(' · ')}
+            {task && (
+                <>
+                    {' · '}
+                    <a class="underlined" href={placeOfTask(task.upid)}>
+                        {describeTask({ ...task, id: undefined })}
+                    </a>
+                </>
+            )}
+        </small>
+    );
+}
+
+function plugsRunningGuest({ object, part, difference = [] }: Entry): boolean {
+    const [kind, name] = split(object);
+    const guest = kind === 'guest' && !part ? findGuest(Number(name)) : undefined;
+    if (!guest || guest.status === 'stopped') return false;
+    return difference.some(
+        ({ key, before, after }) => !before !== !after && isUnpluggable(guest.type, { [key]: 'set' }, key),
+    );
+}
+
+/** An undo may cut the user off, like any other change of the firewall. */
+async function undo(entry: Entry): Promise<void> {
+    const fields = (
+        <div class="change">
+            <Differences entry={{ ...entry, difference: entry.difference?.filter(isUndone).map(reverse) }} />
+        </div>
+    );
+    if (
+        !(await confirm({
+            title: t('undoQuestion'),
+            verb: t('undoVerb'),
+            text: plugsRunningGuest(entry) ? `${t('undoText')} ${t('undoPlugs')}` : t('undoText'),
+            fields,
+            harmless: !plugsRunningGuest(entry),
+        }))
+    )
+        return;
+    const { change } = await import('../firewall/firewall-guard');
+    await runChange(t('undo'), change('POST /cluster/changes/{id}/undo', { id: entry.id }));
+}
+
+function reverse(one: Difference): Difference {
+    return {
+        ...one,
+        before: one.after,
+        after: one.before,
+        'old-pos': one['new-pos'],
+        'new-pos': one['old-pos'],
+    };
+}
+
+/** Returns the ids of the entries with a setting that a newer entry has too. The server refuses their undo. */
+function findOutdated(entries: Entry[]): Set<string> {
+    const seen = new Set<string>();
+    const outdated = new Set<string>();
+    for (const { id, object, part, difference = [] } of entries) {
+        const keys = difference.filter(isUndone).map(({ key }) => JSON.stringify([object, part, key]));
+        if (keys.some((key) => seen.has(key))) outdated.add(id);
+        for (const key of keys) seen.add(key);
+    }
+    return outdated;
+}
+
+function Change({
+    entry,
+    namesObject,
+    isOutdated,
+}: {
+    entry: Entry;
+    namesObject: boolean;
+    isOutdated: boolean;
+}) {
+    if (entry.action === 'gap') {
+        const until = formatTime(entry.time);
+        return (
+            <Note
+                text={
+                    entry.since
+                        ? t('gap', { since: formatTime(entry.since), until })
+                        : t('firstGap', { until })
+                }
+            />
+        );
+    }
+    return (
+        <>
+            <header>
+                <div class="grow">
+                    <div>
+                        {namesObject && <ObjectName entry={entry} />}
+                        {namesObject ? ` · ${titleOf(entry)}` : <b>{titleOf(entry)}</b>}{' '}
+                        {entry.deleted && entry.action !== 'delete' ? (
+                            <span class="tag">{t('deletedSince')}</span>
+                        ) : null}
+                    </div>
+                    <Author entry={entry} />
+                </div>
+                {entry.undoable ? (
+                    <Button
+                        icon="undo"
+                        refusal={isOutdated ? t('outdated') : undefined}
+                        onClick={() => void undo(entry)}
+                    >
+                        {t('undo')}
+                    </Button>
+                ) : null}
+            </header>
+            <Differences entry={entry} />
+        </>
+    );
+}
+
+export function ChangeList({ rule, ...filter }: ChangeFilter) {
+    const [limit, setLimit] = useState(rule ? 10 * PAGE_ENTRIES : PAGE_ENTRIES);
+    const params = { ...filter, limit };
+    const list = useFresh(JSON.stringify(filter), () =>
+        requestAnswer<Entry[]>('GET /cluster/changes', params),
+    );
+    const isWanted = (entry: Entry) =>
+        !rule || entry.action === 'gap' || entry.difference?.some(({ key }) => key === rule);
+    const outdated = findOutdated(list.data?.data ?? []);
+    const showOlder = () => {
+        setLimit(Math.min(2 * limit, MOST_ENTRIES));
+        list.reload();
+    };
+    return (
+        <Loaded from={list}>
+            {({ data: entries, warnings = [] }) => (
+                <div class="changes">
+                    {warnings.map((text) => (
+                        <Note key={text} text={text} />
+                    ))}
+                    {!entries.some(isWanted) && <p class="muted">{t('empty')}</p>}
+                    <ol aria-label={t('title')}>
+                        {entries.filter(isWanted).map((entry) => (
+                            <li key={entry.id} class="change">
+                                <Change
+                                    entry={entry}
+                                    namesObject={!filter.object}
+                                    isOutdated={outdated.has(entry.id)}
+                                />
+                            </li>
+                        ))}
+                    </ol>
+                    {entries.length >= limit && limit < MOST_ENTRIES && (
+                        <Button onClick={showOlder}>{t('older')}</Button>
+                    )}
+                </div>
+            )}
+        </Loaded>
+    );
+}
+
+/** The list as the content of a tab. */
+export default function ChangesTab(filter: ChangeFilter) {
+    return (
+        <div class="page">
+            <Card>
+                <ChangeList key={JSON.stringify(filter)} {...filter} />
+            </Card>
+        </div>
+    );
+}

@@ -1,0 +1,102 @@
+// A list of backups, newest first, for a storage. The time line of a guest shares its actions.
+import { call, request } from '../../app/api';
+import { findGuest } from '../../app/resources';
+import { query } from '../../app/router';
+import { isOn, toText } from '../../core/schema';
+import { formatValue } from '../../forms/answer';
+import type { Row } from '../../forms/data';
+import { openPanel } from '../../forms/panel';
+import { Section, type RowAction } from '../../forms/section';
+import { Button } from '../../ui/button';
+import { t as files } from '../../texts/backup-files';
+import { t } from '../../texts/backups';
+import { BackupFiles } from './backup-files';
+import { PrunePanel } from './backup-prune';
+import { BackupConfiguration, Restore } from './backup-restore';
+
+export const CONTENT = '/nodes/{node}/storage/{storage}/content';
+
+export const storageOf = (row: Row) => toText(row.volid).split(':')[0];
+
+export function nameOfBackup(row: Row): string {
+    return t('backupOf', { vmid: toText(row.vmid), time: formatValue('ctime', row.ctime) });
+}
+
+export function BackupState({ row }: { row: Row }) {
+    const verified = (row.verification as Row | undefined)?.state;
+    const marks = [
+        isOn(row.protected) && t('protected'),
+        row.encrypted && t('encrypted'),
+        verified === 'ok' && t('verified'),
+    ];
+    return (
+        <>
+            {marks.filter(Boolean).join(', ')} {verified === 'failed' && <b class="warn">{t('damaged')}</b>}
+        </>
+    );
+}
+
+/** `vmid` is the guest that a restore can replace; by default the one in the name of the backup. */
+export function backupActions(node: string, vmid?: number): RowAction[] {
+    // prettier-ignore
+    return [
+        { name: 'restore', icon: 'restart', label: t('restore'), view: (backup) => <Restore {...{ node, backup, vmid }} /> },
+        { name: 'files', icon: 'find', label: files('files'), wide: true, view: (backup) => <BackupFiles node={node} storage={storageOf(backup)} volume={toText(backup.volid)} /> },
+        { name: 'configuration', icon: 'list', label: t('configuration'), view: (backup) => <BackupConfiguration {...{ node, backup }} /> },
+    ];
+}
+
+/** How a section edits and deletes a backup. */
+export function backupChanges(node: string) {
+    const addressOf = (row: Row) => ({ node, storage: storageOf(row), volume: toText(row.volid) });
+    return {
+        edit: (row: Row) => ({
+            fixed: addressOf(row),
+            reread: async () => ({ ...(await call(`GET ${CONTENT}/{volume}`, addressOf(row))) }),
+        }),
+        remove: (row: Row) =>
+            !isOn(row.protected) && {
+                lost: [`${toText(row.volid)}, ${formatValue('size', row.size)}`],
+                call: () => request(`DELETE ${CONTENT}/{volume}`, addressOf(row)),
+            },
+    };
+}
+
+function guestOf(row: Row): string {
+    const vmid = toText(row.vmid);
+    const guest = findGuest(vmid);
+    return guest && guest.type === row.subtype
+        ? `${guest.name} (${vmid})`
+        : `${row.subtype === 'qemu' ? 'VM' : 'CT'} ${vmid}`;
+}
+
+export function StorageBackups({ node, storage }: { node: string; storage: string }) {
+    return (
+        <Section
+            thing="backup"
+            title={t('backups')}
+            api={CONTENT}
+            item={`${CONTENT}/{volume}`}
+            id="volid"
+            nameOf={nameOfBackup}
+            params={{ node, storage }}
+            read={() => call(`GET ${CONTENT}`, { node, storage, content: 'backup' })}
+            order={(a, b) => Number(b.ctime) - Number(a.ctime)}
+            columns={[
+                { title: t('time'), cell: (row) => formatValue('ctime', row.ctime) },
+                { title: t('guest'), cell: guestOf },
+                'size',
+                'format',
+                { title: t('state'), cell: (row) => <BackupState row={row} /> },
+                'notes',
+            ]}
+            empty={t('none')}
+            add={false}
+            {...backupChanges(node)}
+            actions={backupActions(node)}
+            panel={query.value.get('action') === 'prune' && <PrunePanel {...{ node, storage }} />}
+        >
+            <Button onClick={() => openPanel({ action: 'prune' })}>{t('prune')}</Button>
+        </Section>
+    );
+}

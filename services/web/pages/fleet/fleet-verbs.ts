@@ -1,0 +1,80 @@
+// The actions on a fleet. The list and the page of a fleet both show them.
+import { call } from '../../app/api';
+import { go, path } from '../../app/router';
+import { titleOf, type Fleet } from '../../core/fleet';
+import { noteChange, runChange } from '../../forms/data';
+import { t as common } from '../../texts/common';
+import { t } from '../../texts/fleets';
+import { t as forms } from '../../texts/forms';
+import { confirm } from '../../ui/dialog';
+import type { IconName } from '../../ui/icon';
+
+export interface Verb {
+    name: string;
+    icon: IconName;
+    label: string;
+    applies: (row: Fleet) => boolean;
+    run: (row: Fleet) => void;
+}
+
+const isPlain = ({ type }: Fleet) => type === 'plain';
+const isPool = ({ type }: Fleet) => type === 'desktop';
+const isPaused = ({ status }: Fleet) => status === 'paused';
+
+export const listOf = (row: Fleet) => (isPool(row) ? '/desktop-pools' : '/fleets');
+
+function send(row: Fleet, verb: 'update' | 'pause' | 'resume', label: string): void {
+    const answer = call(`POST /cluster/fleets/{fleet}/${verb}`, { fleet: row.fleet });
+    void runChange(`${label} · ${titleOf(row)}`, answer.finally(noteChange));
+}
+
+export const resume = (row: Fleet) => send(row, 'resume', t('resume'));
+
+export function fleetVerbs(): Verb[] {
+    const open =
+        (action: string) =>
+        ({ fleet }: Fleet) =>
+            go(`/fleets/${fleet}?action=${action}`);
+    // prettier-ignore
+    return [
+        { name: 'scale', icon: 'expand', label: t('scale'), applies: isPlain, run: open('scale') },
+        { name: 'update', icon: 'restart', label: t('update'), applies: isPlain, run: open('update') },
+        { name: 'publish', icon: 'upload', label: t('publish'), applies: isPool, run: (row) => send(row, 'update', t('publish')) },
+        { name: 'schedule', icon: 'history', label: t('schedule'), applies: isPool, run: open('schedule') },
+        { name: 'edit', icon: 'edit', label: common('edit'), applies: (row) => isPlain(row) || isPool(row), run: open('edit') },
+        { name: 'source', icon: 'template', label: t('changeSource'), applies: isPool, run: open('update') },
+        { name: 'pause', icon: 'pause', label: t('pause'), applies: (row) => !isPaused(row), run: (row) => send(row, 'pause', t('pause')) },
+        { name: 'resume', icon: 'play', label: t('resume'), applies: isPaused, run: resume },
+    ];
+}
+
+export interface Deletion {
+    lost: string[];
+    kept: string[];
+    typeName: string;
+    call: () => Promise<unknown>;
+}
+
+/** It forces the deletion only if the question has named desktops in use. */
+export function deletionOf(row: Fleet): Deletion {
+    const { fleet, 'in-use': count = 0 } = row;
+    return {
+        lost: [t('lostAll'), ...(count ? [t('lostInUse', { count })] : [])],
+        kept: [t('keptSource')],
+        typeName: fleet,
+        call: () => call('DELETE /cluster/fleets/{fleet}', { fleet, force: count ? 1 : 0 }),
+    };
+}
+
+/** Asks, and leaves for the list once the server has accepted the deletion. */
+export async function deleteShown(deletion: Deletion, list: string): Promise<void> {
+    const name = deletion.typeName;
+    if (!(await confirm({ title: forms('deleteQuestion', { name }), verb: common('delete'), ...deletion })))
+        return;
+    const shown = path.peek();
+    const answer = deletion.call().then((task) => {
+        if (path.peek() === shown) go(list);
+        return task;
+    });
+    await runChange(`${common('delete')} · ${name}`, answer, undefined, forms('deleted', { name }));
+}

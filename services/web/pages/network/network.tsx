@@ -1,0 +1,85 @@
+// The network of the cluster: zones, vnets, routing and addresses.
+import { mayBelow } from '../../app/rights';
+import { query } from '../../app/router';
+import { useFresh } from '../../forms/data';
+import { SubtabLinks, Subtabs } from '../../forms/subtabs';
+import { Loaded } from '../../ui/parts';
+import { t } from '../../texts/network';
+import { t as places } from '../../texts/places';
+import { Addresses } from './network-addresses';
+import { Controllers } from './network-controllers';
+import { SdnContext, readSdn } from './network-data';
+import { Fabrics } from './network-fabrics';
+import { PrefixLists, RouteMaps } from './network-filters';
+import { Overview } from './network-overview';
+import { PendingBar, Review } from './network-pending';
+import { Ipams, NameServers } from './network-servers';
+import { Vnets } from './network-vnets';
+import { Zones } from './network-zones';
+import type { PlaceProps } from '../places';
+import './network.css';
+
+const names = [
+    'overview',
+    'zones',
+    'vnets',
+    'addresses',
+    'ipams',
+    'dns',
+    'controllers',
+    'fabrics',
+    'route-maps',
+    'prefix-lists',
+] as const;
+
+const VIEWS = {
+    overview: Overview,
+    zones: Zones,
+    vnets: Vnets,
+    addresses: Addresses,
+    ipams: Ipams,
+    dns: NameServers,
+    controllers: Controllers,
+    fabrics: Fabrics,
+    'route-maps': RouteMaps,
+    'prefix-lists': PrefixLists,
+};
+
+/** The permissions of a tab lie below /sdn/NAME, or with those of the zones. */
+function isAllowed(name: string): boolean {
+    const path = name === 'vnets' || name === 'addresses' ? '/sdn/zones' : `/sdn/${name}`;
+    return name === 'overview' || mayBelow(path, 'SDN.Audit') || mayBelow(path, 'SDN.Allocate');
+}
+
+function TabRow({ current }: { current: string }) {
+    const links = names.filter(isAllowed).map((name) => ({ href: `/network/${name}`, title: t(name) }));
+    return (
+        <>
+            <SubtabLinks label={places('network')} links={links} current={current} />
+            <PendingBar />
+        </>
+    );
+}
+
+export default function Network({ params }: PlaceProps) {
+    const tabs = names.map((name) => ({ name, view: VIEWS[name], title: t(name) }));
+    return (
+        <Loaded from={useFresh('sdn', readSdn)}>
+            {(sdn) => (
+                <SdnContext.Provider value={sdn}>
+                    {query.value.get('action') === 'review' ? (
+                        <Review />
+                    ) : (
+                        <Subtabs
+                            label={places('network')}
+                            base="/network"
+                            tabs={tabs}
+                            current={params.tab}
+                            row={TabRow}
+                        />
+                    )}
+                </SdnContext.Provider>
+            )}
+        </Loaded>
+    );
+}

@@ -1,0 +1,288 @@
+// The backup stores of a node; with ?store=NAME, the snapshots or the sync jobs of one.
+import { lacks } from '../../app/rights';
+import { go, query } from '../../app/router';
+import { toText, toValues } from '../../core/schema';
+import { endsWithWarnings } from '../../core/wording';
+import { Answer } from '../../forms/answer';
+import { useFreshApi, type Row } from '../../forms/data';
+import { FormPanel } from '../../forms/form';
+import { closePanel, openPanel } from '../../forms/panel';
+import { Section, type RowAction } from '../../forms/section';
+import { Button } from '../../ui/button';
+import type { IconName } from '../../ui/icon';
+import { Loaded } from '../../ui/parts';
+import { t as s3 } from '../../texts/backup-s3';
+import { t } from '../../texts/backup-stores';
+import { formatBytes, formatTime } from '../../words/format';
+import {
+    absentFor,
+    addressOf,
+    BucketForm,
+    CopyForm,
+    describeLocation,
+    editStore,
+    Endpoints,
+    isInBucket,
+    isReadOnly,
+    Traffic,
+} from './node-backup-s3';
+
+const API = '/nodes/{node}/backup-stores';
+const SERVER = '/nodes/{node}/backup-server';
+
+interface StoreProps {
+    node: string;
+    store: string;
+}
+
+function LastRun({ row, job }: { row: Row; job: string }) {
+    const status = toText(row[`${job}-status`]);
+    if (!status) return <span class="muted">{t('never')}</span>;
+    if (status === 'running') return <span>{t('running')}</span>;
+    const tone = status === 'OK' ? 'ok' : endsWithWarnings(status) ? 'warn' : 'bad';
+    return <span class={tone}>{`${formatTime(Number(row[`${job}-time`]))} · ${status}`}</span>;
+}
+
+function Space({ row }: { row: Row }) {
+    if (row.error) return <span class="bad">{toText(row.error)}</span>;
+    if (isInBucket(row)) return <>{formatBytes(Number(row.used))}</>;
+    return <>{t('usage', { used: formatBytes(Number(row.used)), total: formatBytes(Number(row.total)) })}</>;
+}
+
+function ServerForm({ node }: { node: string }) {
+    return (
+        <Loaded from={useFreshApi<Row>(`GET ${SERVER}`, { node })}>
+            {(server) => (
+                <FormPanel
+                    title={t('server')}
+                    method={`PUT ${SERVER}`}
+                    fixed={{ node }}
+                    current={toValues(server)}
+                    first={['address', 'port']}
+                    onClose={closePanel}
+                />
+            )}
+        </Loaded>
+    );
+}
+
+function storeActions(node: string): RowAction[] {
+    const task = (name: string, icon: IconName, label: string, first: string[] = []): RowAction => ({
+        name,
+        icon,
+        label,
+        form: (row) => ({
+            method: `POST ${API}/{store}/${name}`,
+            fixed: { node, store: toText(row.store) },
+            first,
+        }),
+    });
+    const details = ({ store, port, fingerprint }: Row) => <Answer data={{ store, port, fingerprint }} />;
+    const writes = (row: Row) => !isReadOnly(row);
+    return [
+        { name: 'connection', icon: 'lock', label: t('connection'), view: details },
+        task('connect', 'storage', t('connect'), ['storage']),
+        task('verify', 'check', t('verify'), ['ignore-verified']),
+        {
+            ...task('prune', 'snapshot', t('prune'), ['prune-backups', 'dry-run']),
+            note: t('pruneNote'),
+            applies: writes,
+        },
+        { ...task('gc', 'restart', t('collect')), applies: writes },
+        {
+            name: 'copy',
+            icon: 'upload',
+            label: s3('copy'),
+            applies: (row) => !isInBucket(row),
+            run: (row) => go(addressOf(node, { store: toText(row.store), view: 'sync', action: 'copy' })),
+        },
+        {
+            name: 'refresh',
+            icon: 'history',
+            label: s3('refresh'),
+            applies: isInBucket,
+            form: (row) => ({
+                method: `PUT ${API}/{store}/s3-refresh`,
+                fixed: { node, store: toText(row.store) },
+            }),
+        },
+        {
+            name: 'traffic',
+            icon: 'info',
+            label: s3('traffic'),
+            applies: isInBucket,
+            view: (row) => <Traffic row={row} />,
+        },
+    ];
+}
+
+/** A store that only reads its bucket has no garbage, but it can fall behind. */
+function Upkeep({ row }: { row: Row }) {
+    if (!isReadOnly(row)) return <LastRun row={row} job="gc" />;
+    return (
+        <>
+            {s3('refreshed')} <LastRun row={row} job="refresh" />
+        </>
+    );
+}
+
+function Stores({ node }: { node: string }) {
+    const action = query.value.get('action');
+    return (
+        <Section
+            thing="backupStore"
+            title={t('stores')}
+            api={API}
+            id="store"
+            params={{ node }}
+            columns={[
+                'store',
+                { title: s3('location'), cell: describeLocation },
+                { title: t('space'), cell: (row) => <Space row={row} /> },
+                { title: t('collection'), cell: (row) => <Upkeep row={row} />, minor: true },
+                { title: t('verification'), cell: (row) => <LastRun row={row} job="verify" />, minor: true },
+            ]}
+            first={['store', 'path', 'storage', 'verify-schedule', 'prune-schedule', 'prune-backups']}
+            empty={t('noStores')}
+            add={{ wait: true, absent: () => absentFor({}) }}
+            edit={editStore}
+            link={(row) => addressOf(node, { store: toText(row.store) })}
+            remove={(row) => ({
+                verb: t('remove'),
+                kept: [isInBucket(row) ? s3('keepsBucket') : t('keepsFolder')],
+            })}
+            actions={storeActions(node)}
+            panel={
+                action === 'bucket' ? (
+                    <BucketForm node={node} />
+                ) : (
+                    action === 'server' && <ServerForm node={node} />
+                )
+            }
+        >
+            <Button
+                refusal={lacks(`/nodes/${node}`, 'Sys.Modify')}
+                onClick={() => openPanel({ action: 'server' })}
+            >
+                {t('server')}
+            </Button>
+            <Button
+                refusal={lacks(`/nodes/${node}`, 'Sys.Audit')}
+                onClick={() => go(addressOf(node, { view: 'endpoints' }))}
+            >
+                {s3('endpoints')}
+            </Button>
+            <Button
+                refusal={lacks(`/nodes/${node}`, 'Sys.Modify')}
+                onClick={() => openPanel({ action: 'bucket' })}
+            >
+                {s3('addStore')}
+            </Button>
+        </Section>
+    );
+}
+
+function Snapshots({ node, store, hasLocks }: StoreProps & { hasLocks: boolean }) {
+    const lock = {
+        title: s3('lockedUntil'),
+        cell: (row: Row) => (row['locked-until'] ? formatTime(Number(row['locked-until'])) : ''),
+    };
+    const form = (row: Row) => ({
+        method: `POST ${API}/{store}/change-owner`,
+        fixed: { node, store, ns: toText(row.ns), group: toText(row.group) },
+        first: ['owner'],
+    });
+    return (
+        <Section
+            thing="backup"
+            title={t('snapshots')}
+            api={`${API}/{store}/snapshots`}
+            id="snapshot"
+            params={{ node, store }}
+            columns={[
+                'snapshot',
+                { title: t('verification'), cell: (row) => toText(row.verification) },
+                ...(hasLocks ? [lock] : []),
+                'size',
+                'owner',
+                'encrypted',
+                'protected',
+                'comment',
+            ]}
+            empty={t('noSnapshots')}
+            actions={[{ name: 'owner', icon: 'lock', label: t('changeOwner'), form }]}
+        />
+    );
+}
+
+function Syncs({ node, store, stores }: StoreProps & { stores?: Row[] }) {
+    const method = `POST ${API}/{store}/sync/{id}/run`;
+    const form = (row: Row) => ({ method, fixed: { node, store, id: toText(row.id) } });
+    return (
+        <Section
+            thing="syncJob"
+            title={t('syncs')}
+            api={`${API}/{store}/sync`}
+            id="id"
+            params={{ node, store }}
+            columns={[
+                'id',
+                'direction',
+                'remote',
+                'schedule',
+                { title: t('lastRun'), cell: (row) => <LastRun row={row} job="last" /> },
+            ]}
+            first={['id', 'remote', 'direction', 'schedule', 'remove-vanished', 'resync-corrupt']}
+            needs={[`/datastore/${store}`, 'Datastore.Allocate']}
+            empty={t('noSyncs')}
+            actions={[{ name: 'run', icon: 'play', label: t('run'), form }]}
+            edit={(row) => ({ absent: () => (row.s3 ? ['resync-corrupt'] : []) })}
+            panel={
+                query.value.get('action') === 'copy' &&
+                stores && <CopyForm node={node} store={store} stores={stores} />
+            }
+        >
+            <Button
+                refusal={lacks(`/datastore/${store}`, 'Datastore.Allocate')}
+                onClick={() => openPanel({ action: 'copy' })}
+            >
+                {s3('copy')}
+            </Button>
+        </Section>
+    );
+}
+
+function OneStore({ node, store }: StoreProps) {
+    const stores = useFreshApi<Row[]>(`GET ${API}`, { node }).data;
+    const row = stores?.find((one) => one.store === store) ?? {};
+    const showsSyncs = query.value.get('view') === 'sync';
+    return (
+        <>
+            <nav class="subtabs" aria-label={store}>
+                <a href={addressOf(node)}>{t('stores')}</a>
+                <a href={addressOf(node, { store })} aria-current={showsSyncs ? undefined : 'page'}>
+                    {`${store} · ${t('snapshots')}`}
+                </a>
+                {!isInBucket(row) && (
+                    <a
+                        href={addressOf(node, { store, view: 'sync' })}
+                        aria-current={showsSyncs ? 'page' : undefined}
+                    >
+                        {t('syncs')}
+                    </a>
+                )}
+            </nav>
+            {showsSyncs ? (
+                <Syncs node={node} store={store} stores={stores} />
+            ) : (
+                <Snapshots node={node} store={store} hasLocks={Boolean(row['lock-mode'])} />
+            )}
+        </>
+    );
+}
+
+export default function NodeBackupStores({ node }: { node: string }) {
+    const store = query.value.get('store');
+    if (store) return <OneStore node={node} store={store} />;
+    return query.value.get('view') === 'endpoints' ? <Endpoints node={node} /> : <Stores node={node} />;
+}

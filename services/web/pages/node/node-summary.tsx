@@ -1,0 +1,13 @@
+// The summary of a node.
+import { may } from '../../app/rights';
+import { History } from '../../charts/history';
+import { NodeStatus } from './node-status';
+
+export default function NodeSummary({ node }: { node: string }) {
+    return (
+        <div class="page">
+            <NodeStatus node={node} />
+            {may(`/nodes/${node}`, 'Sys.Audit') && <History kind="node" of={{ node }} />}
+        </div>
+    );
+}

@@ -1,0 +1,96 @@
+// The table of places. The first match wins.
+import type { ComponentType } from 'preact';
+import { mayBelow } from '../app/rights';
+import type { RouteParams } from '../core/route';
+import { lazy } from '../ui/lazy';
+import { t } from '../texts/places';
+
+export interface PlaceProps {
+    params: RouteParams;
+}
+
+export interface Place {
+    /** See matchRoute(). */
+    path: string;
+    view: ComponentType<PlaceProps>;
+    /** The name in the search and among the tabs. Such a place must have only optional parameters. */
+    title?: () => string;
+    /** The place is a tab of the datacenter. The frame then draws the head and the tabs. */
+    tab?: boolean;
+    /** The tab has so many views that it draws a head and tabs of its own. */
+    hasHead?: boolean;
+    /** The address of the tab that stands for this one in the first row. */
+    under?: string;
+    /** Lists the place only for users with a privilege that begins with one of these. */
+    needs?: string[];
+    /** Lists the place only for users who pass this test. */
+    allows?: () => boolean;
+}
+
+/** The address of a place, without its optional parameters. */
+export function addressOf(place: Place): string {
+    return place.path.replace(/\/:.*/, '');
+}
+
+export const ACCESS_NEEDS = ['Sys.Audit', 'User.', 'Group.', 'Permissions.'];
+
+const seesFleets = () => mayBelow('/fleets', 'VM.Audit');
+
+// prettier-ignore
+export const places: Place[] = [
+    { path: '/', view: lazy(() => import('./home/home')), title: () => t('summary'), tab: true },
+    { path: '/guests', view: lazy(() => import('./guests/guests')), title: () => t('guests'), tab: true },
+    { path: '/nodes/:tab?', view: lazy(() => import('./node/nodes')), title: () => t('nodes'), tab: true, needs: ['Sys.'] },
+    // Further tabs of the datacenter
+    { path: '/storage', view: lazy(() => import('./storage/storages')), title: () => t('storage'), tab: true, needs: ['Datastore.'] },
+    { path: '/ceph/:tab?', view: lazy(() => import('./ceph/ceph')), title: () => 'Ceph', tab: true, hasHead: true, under: '/storage', needs: ['Sys.Audit'] },
+    { path: '/network/:tab?', view: lazy(() => import('./network/network')), title: () => t('network'), tab: true, needs: ['Sys.Audit', 'SDN.Audit', 'SDN.Allocate'] },
+    { path: '/firewall/:tab?', view: lazy(() => import('./firewall/firewall')), title: () => t('firewall'), tab: true, needs: ['Sys.Audit', 'SDN.Audit', 'SDN.Allocate'] },
+    { path: '/backup-jobs/:tab?', view: lazy(() => import('./backup/backup-jobs')), title: () => t('backupJobs'), tab: true, needs: ['Sys.Audit'] },
+    { path: '/pools', view: lazy(() => import('./access/pools')), title: () => t('pools'), tab: true, under: '/guests', needs: ['Pool.'] },
+    { path: '/fleets', view: lazy(() => import('./fleet/fleets')), title: () => t('fleets'), tab: true, under: '/guests', allows: seesFleets },
+    { path: '/desktop-pools', view: lazy(() => import('./fleet/desktop-pools')), title: () => t('desktopPools'), tab: true, under: '/guests', allows: seesFleets },
+    { path: '/kubernetes', view: lazy(() => import('./fleet/kubernetes')), title: () => 'Kubernetes', tab: true, under: '/guests', allows: seesFleets },
+    { path: '/ha/:tab?', view: lazy(() => import('./ha/ha')), title: () => t('ha'), tab: true, needs: ['Sys.Audit'] },
+    { path: '/replication', view: lazy(() => import('./backup/replication')), title: () => t('replication'), tab: true, under: '/backup-jobs', needs: ['VM.Replicate'] },
+    { path: '/recovery', view: lazy(() => import('./site/recovery')), title: () => t('recovery'), tab: true, under: '/backup-jobs', needs: ['Sys.Audit'] },
+    { path: '/sites', view: lazy(() => import('./site/sites')), title: () => t('sites'), tab: true, under: '/nodes', needs: ['Sys.Audit'] },
+    { path: '/sites/updates', view: lazy(() => import('./site/sites-updates')), title: () => t('siteUpdates'), tab: true, under: '/nodes', needs: ['Sys.Audit'] },
+    { path: '/access/event-keys', view: lazy(() => import('./cluster/event-keys')), title: () => t('eventKeys'), tab: true, under: '/settings', needs: ACCESS_NEEDS },
+    { path: '/access/:tab?', view: lazy(() => import('./access/access')), title: () => t('access'), tab: true, needs: ACCESS_NEEDS },
+    { path: '/mappings/:tab?', view: lazy(() => import('./cluster/mappings')), title: () => t('mappings'), tab: true, under: '/nodes', needs: ['Mapping.'] },
+    { path: '/settings', view: lazy(() => import('./cluster/cluster-options')), title: () => t('settings'), tab: true, needs: ['Sys.Audit'] },
+    { path: '/settings/metrics', view: lazy(() => import('./cluster/metric-servers')), title: () => t('metrics'), tab: true, under: '/settings', needs: ['Sys.Audit'] },
+    { path: '/settings/acme/:tab?', view: lazy(() => import('./cluster/acme')), title: () => 'ACME', tab: true, under: '/settings', needs: ['Sys.Modify'] },
+    { path: '/notifications/:tab?', view: lazy(() => import('./cluster/notifications')), title: () => t('notifications'), tab: true, under: '/settings', needs: ['Mapping.'] },
+    { path: '/settings/images', view: lazy(() => import('./create/image-sources')), title: () => t('imageSources'), tab: true, under: '/settings', needs: ['Sys.Audit'] },
+    { path: '/changes', view: lazy(() => import('./activity/changes')), title: () => t('changes'), tab: true, under: '/settings', needs: ['Sys.Audit'] },
+
+    // Guests and storages
+    { path: '/guest/:vmid/:tab?', view: lazy(() => import('./guest/guest')) },
+    { path: '/create/vm', view: lazy(() => import('./create/create')), title: () => t('createVm'), needs: ['VM.Allocate'] },
+    { path: '/create/ct', view: lazy(() => import('./create/create-container')), title: () => t('createCt'), needs: ['VM.Allocate'] },
+    { path: '/create/import', view: lazy(() => import('./import/import')), title: () => t('importMachines'), needs: ['VM.Allocate'] },
+    { path: '/create/pve', view: lazy(() => import('./import/pve')), title: () => t('importPve'), needs: ['Sys.Modify'] },
+    { path: '/pools/:pool/:tab?', view: lazy(() => import('./access/pool')) },
+    { path: '/storage/:storage/:tab?', view: lazy(() => import('./storage/storage')) },
+
+    // Fleets
+    { path: '/fleets/:fleet/:tab?', view: lazy(() => import('./fleet/fleet')) },
+    { path: '/desktops/:fleet', view: lazy(() => import('./fleet/desktop')) },
+    { path: '/kubernetes/:name', view: lazy(() => import('./fleet/kubernetes-cluster')) },
+
+    // Recovery plans
+    { path: '/create/plan', view: lazy(() => import('./site/recovery-form')) },
+    { path: '/recovery/:plan/edit', view: lazy(() => import('./site/recovery-form')) },
+    { path: '/recovery/:plan', view: lazy(() => import('./site/recovery-plan')) },
+
+    // Nodes, tasks and the user
+    { path: '/node/:node/:tab?', view: lazy(() => import('./node/node')) },
+    { path: '/tasks', view: lazy(() => import('./activity/tasks')), title: () => t('tasks') },
+    { path: '/task/:upid', view: lazy(() => import('./activity/task')) },
+    { path: '/log', view: lazy(() => import('./activity/cluster-log')), title: () => t('log'), needs: ['Sys.'] },
+    { path: '/me/:tab?', view: lazy(() => import('./access/me')), title: () => t('me') },
+    { path: '/keys', view: lazy(() => import('./access/keys')), title: () => t('keys') },
+    { path: '/more', view: lazy(() => import('./home/more')) },
+];

@@ -1,0 +1,98 @@
+// The list of recovery plans.
+import { say } from '../../app/messages';
+import { go } from '../../app/router';
+import { VERBS, type Plan } from '../../core/recovery';
+import type { Row } from '../../forms/data';
+import { Section, type RowAction } from '../../forms/section';
+import { t as common } from '../../texts/common';
+import { t as places } from '../../texts/places';
+import { t } from '../../texts/recovery';
+import { Button } from '../../ui/button';
+import type { Column } from '../../ui/parts';
+import { formatAge, formatDuration } from '../../words/format';
+import { BackupTabs } from '../backup/backup-tabs';
+import { describePlace, State } from './recovery-state';
+import { planRefusal, runVerb, VERB_ICONS, verbRefusal } from './recovery-verbs';
+
+function showStatus({ status, problem, unfenced, site = '' }: Plan) {
+    const detail = unfenced ? t('unfenced', { count: unfenced, site }) : say(problem ?? '');
+    return (
+        <>
+            <State state={status} />
+            {detail && <small class="warn">{detail}</small>}
+        </>
+    );
+}
+
+function columns(): Column<Row>[] {
+    const own: Column<Plan>[] = [
+        { title: common('name'), cell: ({ plan }) => plan },
+        { title: common('status'), cell: showStatus },
+        { title: common('guests'), cell: ({ count }) => count, minor: true },
+        { title: t('place'), cell: describePlace, minor: true },
+        {
+            title: t('dataAge'),
+            cell: ({ 'data-age': age }) => age !== undefined && formatDuration(age),
+            minor: true,
+        },
+        {
+            title: t('rehearsed'),
+            cell: ({ rehearsed }) => (rehearsed ? formatAge(rehearsed) : t('never')),
+            minor: true,
+        },
+        {
+            title: t('lastRun'),
+            cell: ({ verb, result }) => verb && <State verb={verb} state={result} />,
+            minor: true,
+        },
+    ];
+    return own as Column<Row>[];
+}
+
+function actions(): RowAction[] {
+    const edit = ({ plan }: Row) => go(`/recovery/${plan}/edit`);
+    return [
+        { name: 'edit', icon: 'edit', label: common('edit'), refusal: planRefusal(), run: edit },
+        ...VERBS.map((verb) => ({
+            name: verb,
+            icon: VERB_ICONS[verb],
+            label: t(verb),
+            applies: (row: Row) => !verbRefusal(row as Plan, verb),
+            run: (row: Row) => void runVerb(row as Plan, verb),
+        })),
+    ];
+}
+
+function removal({ place }: Row) {
+    return {
+        lost: [t('lostPlan')],
+        kept: [t('keptGuests')],
+        force: place === 'there' ? undefined : t('forceRemoval'),
+    };
+}
+
+export default function Recovery() {
+    return (
+        <>
+            <BackupTabs current="/recovery" />
+            <Section
+                thing="plan"
+                title={places('recovery')}
+                api="/cluster/recovery"
+                id="plan"
+                columns={columns()}
+                refusal={planRefusal}
+                empty={t('empty')}
+                link={({ plan }) => `/recovery/${plan}`}
+                add={false}
+                edit={() => false}
+                actions={actions()}
+                remove={removal}
+            >
+                <Button kind="main" icon="plus" refusal={planRefusal()} onClick={() => go('/create/plan')}>
+                    {common('add')}
+                </Button>
+            </Section>
+        </>
+    );
+}
