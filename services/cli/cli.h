@@ -3,8 +3,8 @@
 #define CLI_H
 
 #include "atoll/storage/v1/upload.pb-c.h"
-#include "core/cli_core.h"
-#include "core/cli_forms.h"
+#include "core/core.h"
+#include "core/forms.h"
 
 /* A console session that termproxy has opened. Everything is borrowed. */
 struct cli_session {

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "cli.h"
-#include "core/cli_aliases.h"
-#include "core/cli_link.h"
+#include "core/aliases.h"
+#include "core/link.h"
 
 /* Links accept secrets as arguments. Wipes them from the process list. */
 static void hide_secrets(struct cli_args *args, int argc, char **argv, struct atl_arena *arena)

@@ -33,7 +33,7 @@ ZONES = ("services/sdn-agent/zones/", "services/sdn-agent/core/zones/")
 HOST = ("services/compute-agent/host/", "services/node-agent/")
 IDENTITY = (CONFIG + "identity/", CONFIG + "core/identity/", "tests/support/identity.py")
 IMPORT = (CONFIG + "import/", CONFIG + "core/import/", "services/importer/pve/", "services/importer/core/pve/",
-          "services/cli/cli_pve.c")
+          "services/cli/pve.c")
 C_CODE = ("common/", "services/", "tools/simulate/")
 WORKER, PACKAGE = "services/storage-worker/", "deploy/package/"
 # Each kernel driver uses the frame of the worker, and storage-agent's driver for devices.
@@ -131,8 +131,8 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.import_pve": IMPORT,
     "component.import_vmware": (STORAGE + "import/", STORAGE + "core/import/", STORAGE + "drivers/esxi", "common/import/",
                                 "services/importer/machines/", "services/importer/core/machines/",
-                                COMPUTE + "backup/vm_import_live.c", "services/cli/cli_import_machine.c"),
-    "component.launch": (*DOWNLOAD, COMPUTE + "launch/", COMPUTE + "core/launch/", "services/cli/cli_launch.c"),
+                                COMPUTE + "backup/vm_import_live.c", "services/cli/import_machine.c"),
+    "component.launch": (*DOWNLOAD, COMPUTE + "launch/", COMPUTE + "core/launch/", "services/cli/launch.c"),
     "component.registry": DOWNLOAD,
     "component.events": (CONFIG + "events/", GATEWAY + "events.c", "tools/subscribe-"),
     "component.file_restore": (BACKUP + "mover/browse/", COMPUTE + "backup/file_"),
@@ -230,7 +230,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.fleet_settings": ("services/fleet-agent/", "proto/atoll/fleet/", "proto/atoll/desktop/",
                                  "proto/atoll/kubernetes/"),
     "testbed.fleets": ("services/fleet-agent/", CONFIG + "fleets/", "common/service/client."),
-    "testbed.sites": (*SITES, GATEWAY + "forward.c", "services/cli/cli_site.c", "common/http/websocket."),
+    "testbed.sites": (*SITES, GATEWAY + "forward.c", "services/cli/site.c", "common/http/websocket."),
     "testbed.recovery": (*SITES, COMPUTE + "backup/", "services/node-agent/proof/stage.c"),
     "testbed.remote": (*MOVE, "common/rest/"),
     "testbed.replication": (COMPUTE + "replica/", BACKUP + "replication/"),

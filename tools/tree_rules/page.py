@@ -11,7 +11,7 @@ import tables  # noqa: E402
 
 PAGE = "services/web/"
 WORDING = PAGE + "core/wording.ts"
-FORMER_NAMES = "services/cli/core/cli_former.c"
+FORMER_NAMES = "services/cli/core/former.c"
 # In these files, "dir", "lvm" and "zfs" name kinds of mappings and of disk groups.
 OTHER_KINDS = tuple(PAGE + "pages/" + name for name in ("storage/disk-forms.tsx", "cluster/mapping-entries.tsx",
                                                         "cluster/mappings.tsx", "cluster/settings-tabs.tsx"))

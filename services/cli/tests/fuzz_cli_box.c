@@ -1,7 +1,7 @@
 /* Draws the tables of pvesh from any answer. No escape of a server reaches the terminal. */
 #include <string.h>
 
-#include "core/cli_box.h"
+#include "core/box.h"
 #include "pure/json_read.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,7 +1,7 @@
 /* Fuzzes the reader of a container's passwd file. */
 #include <string.h>
 
-#include "core/cli_owner.h"
+#include "core/owner.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* Fuzzes the readers of text, password, token and SSH key files. */
 #include <string.h>
 
-#include "core/cli_text.h"
+#include "core/text.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

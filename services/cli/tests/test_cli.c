@@ -10,9 +10,9 @@
 #include "atoll/storage/v1/storage.atl.h"
 #include "atoll/store/v1/store.atl.h"
 #include "atoll/task/v1/task.atl.h"
-#include "core/cli_core.h"
-#include "core/cli_former.h"
-#include "core/cli_units.h"
+#include "core/core.h"
+#include "core/former.h"
+#include "core/units.h"
 
 struct fixture {
     struct atl_arena arena;

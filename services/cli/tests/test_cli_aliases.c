@@ -1,11 +1,11 @@
 /* Tests the translation of qm, pct and the other links, and their output formats. */
 #include "atl_test.h"
 
-#include "core/cli_aliases.h"
-#include "core/cli_children.h"
-#include "core/cli_columns.h"
-#include "core/cli_link.h"
-#include "core/cli_owner.h"
+#include "core/aliases.h"
+#include "core/children.h"
+#include "core/columns.h"
+#include "core/link.h"
+#include "core/owner.h"
 
 static struct atl_arena arena;
 static struct cli_commands commands;

@@ -1,7 +1,7 @@
 /* Password, token and SSH key files as people save them. */
 #include "atl_test.h"
 
-#include "core/cli_text.h"
+#include "core/text.h"
 
 #define BYTES(text) text, sizeof(text) - 1
 
