@@ -60,6 +60,18 @@ def symbol(prefix, full_name):
     return prefix + re.sub(r"^atoll\.", "", full_name).replace(".", "_")
 
 
+def expand_ranges(values: list[str]) -> list[str]:
+    """Replaces a value such as "mp[0-2]" by mp0, mp1 and mp2."""
+    result = []
+    for value in values:
+        found = re.fullmatch(r"(\w+)\[(\d+)-(\d+)\]", value)
+        if found is None:
+            result.append(value)
+            continue
+        result += [f"{found[1]}{number}" for number in range(int(found[2]), int(found[3]) + 1)]
+    return result
+
+
 class Field:
     def __init__(self, message, proto, index):
         self.message = message
@@ -82,7 +94,8 @@ class Field:
         return getattr(self.o, name) if self.o is not None and self.o.HasField(name) else None
 
     def list(self, name):
-        return list(getattr(self.o, name)) if self.o is not None else []
+        items = list(getattr(self.o, name)) if self.o is not None else []
+        return expand_ranges(items) if name == "value" else items
 
     def is_property(self):
         return self.sub is not None and self.sub.style == "PROPERTY"
