@@ -27,6 +27,8 @@ if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")
   set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g1") # enough for backtraces and profiles
   target_compile_options(atl_base_flags INTERFACE -D_FORTIFY_SOURCE=2 -fstack-protector-strong -fcf-protection)
   target_link_options(atl_base_flags INTERFACE -Wl,-z,relro,-z,now)
+  # Builds in different folders give equal programs. The last matching prefix counts.
+  add_compile_options(-ffile-prefix-map=${CMAKE_SOURCE_DIR}=. -ffile-prefix-map=${CMAKE_BINARY_DIR}=build)
   # The tables of the contract hold 50,000 pointers. Their plain relocations would cost each service 1.3 MiB.
   target_link_options(atl_base_flags INTERFACE -Wl,-z,pack-relative-relocs)
 endif()

@@ -20,7 +20,7 @@ class Options(unittest.TestCase):
         read = set(re.findall(r"(?:settings|config|given|settings\([\w>-]*\))->(\w+?)_?\b",
                               "".join(path.read_text() for path in sources)))
         unread = set()
-        for field, options in re.findall(r"optional \w+ (\w+?)_? = \d+(.*)", message):
+        for field, options in re.findall(r"optional \w+ (\w+?)_? = \d+(.*?);(?: +//[^\n]*)?$", message, re.S | re.M):
             key = next(iter(re.findall(r' name: "([^"]+)"', options)), field)
             if f'"{key}"' in accepted and field not in read:
                 unread.add(key)

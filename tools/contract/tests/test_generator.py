@@ -56,6 +56,10 @@ class Generator(unittest.TestCase):
     def test_a_field_inherits_and_overrides_its_preset(self) -> None:
         self.assertEqual(generate('preset: "node" summary: "Target."'), generate('format: "pve-node" summary: "Target."'))
 
+    def test_a_range_stands_for_its_values(self) -> None:
+        self.assertEqual(generate('value: "root" value: "mp[9-11]"'),
+                         generate('value: "root" value: "mp9" value: "mp10" value: "mp11"'))
+
     def test_a_nested_rule_may_use_a_preset(self) -> None:
         self.assertEqual(generate(perm='or: { preset: "cluster_audit" }'), generate(perm='or: { path: "/" all: "Sys.Audit" }'))
 
