@@ -144,7 +144,8 @@ void compute_config_drop_disk(Atoll__Qemu__V1__Config *config, const char *name,
 
 enum atl_code compute_file_take_disk(struct compute_file *file, const char *name,
                                      const Atoll__Qemu__V1__Config *from, const char *from_name,
-                                     const char *volid, bool running, struct atl_error *err)
+                                     const char *volid, uint64_t size_bytes, bool running,
+                                     struct atl_error *err)
 {
     struct atl_arena *arena = file->arena;
     struct atl_errors errors = {0};
@@ -158,7 +159,12 @@ enum atl_code compute_file_take_disk(struct compute_file *file, const char *name
         running && !is_unused_name(name) ? file->pending->config : file->main->config;
     const char *value = is_unused_name(name) ? volid : compute_setting_get(from, from_name, arena);
     ATL_TRY(compute_setting_set(config, name, value, arena, err));
-    compute_disk_set_volume(compute_disk_find(config, name, arena), volid, arena);
+    struct compute_disk *disk = compute_disk_find(config, name, arena);
+    compute_disk_set_volume(disk, volid, arena);
+    if (disk->drive != NULL && disk->drive->size == NULL) {
+        disk->drive->size = atl_arena_alloc(arena, ATL_NUMBER_MAX);
+        compute_size_format(size_bytes, disk->drive->size, ATL_NUMBER_MAX);
+    }
     (void)!compute_config_check(compute_config_next(file, arena), &errors); /* older faults do not count */
     for (size_t i = 0; i < errors.count; i++) {
         if (atl_text_begins(errors.items[i].field, name))

@@ -169,6 +169,8 @@ static enum atl_code add_to_target(struct compute_vm_task *worker, struct comput
     enum compute_state state = COMPUTE_STOPPED;
     struct compute_file file;
     char digest[ATL_DIGEST_SIZE];
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    ATL_TRY(compute_vm_volume_info(worker, find_disk(worker)->volid, &info, err));
     ATL_TRY(compute_guest_read_file(target, err));
     ATL_TRY(compute_file_read(target->file.bytes, target->file.size, &worker->arena, &file, err));
     atl_digest(target->file.bytes, target->file.size, digest);
@@ -176,7 +178,7 @@ static enum atl_code add_to_target(struct compute_vm_task *worker, struct comput
     ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err));
     ATL_TRY(worker->driver->state(worker->hypervisor, target->vmid, &state, err));
     ATL_TRY(compute_file_take_disk(&file, name, worker->file.main->config, worker->spec->disk, volid,
-                                   state != COMPUTE_STOPPED, err));
+                                   info->size_bytes, state != COMPUTE_STOPPED, err));
     if (compute_setting_given(file.pending->config, name))
         atl_task_log(worker->task, "VM %" PRIu32 " is running; it gets %s at its next start", target->vmid,
                      name);
