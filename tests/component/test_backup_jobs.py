@@ -145,7 +145,7 @@ class BackupJobs(unittest.TestCase):
         self.assertEqual(self.rest.get("/cluster/backup"), [])
         self.refused(400, "select guests", self.start, storage="backups")
         self.refused(400, "only with the command", self.start, vmid=100, dumpdir="/srv", stdout=1)
-        self.refused(500, "guest 999 does not exist", self.start, vmid="100,999", storage="backups")
+        self.refused(500, "guest 998 does not exist", self.start, vmid="998,999", storage="backups")
         self.refused(500, "No such job", self.rest.put, "/cluster/backup/absent", enabled=0)
         for path in ("absent", "absent/included_volumes"):
             self.refused(400, "No such job", self.rest.get, f"/cluster/backup/{path}")
@@ -205,6 +205,14 @@ class BackupJobs(unittest.TestCase):
         upid = self.start(vmid=101, storage="backups", script=self.hook, quiet=1)
         self.assertRaises(TaskError, self.rest.wait, upid)
         self.assertEqual(read_backups(self.log(upid)), {101: {"error", "failed"}})
+
+    def test_a_missing_guest_does_not_stop_the_others(self) -> None:
+        self.rest.wait(self.rest.post(self.env.path("qemu"), vmid=135))
+        self.addCleanup(lambda: self.rest.wait(self.rest.delete(self.env.path("qemu", 135))))
+        upid = self.start(vmid="99999,135", storage="backups")
+        self.assertRaisesRegex(TaskError, "guest 99999.*does not exist", self.rest.wait, upid)
+        self.assertIn("Finished Backup of VM 135", self.log(upid))
+        self.assertIn("Backup of VM 99999 failed", self.log(upid))
 
     def test_an_archive_with_bzip2_is_listed_and_restored(self) -> None:
         self.rest.wait(self.start(vmid=CONTAINER, storage="backups"))
@@ -364,7 +372,9 @@ class BackupJobs(unittest.TestCase):
         self.add_job("tried", RESTORE_TESTS, vmid="120,121")
         self.rest.post("/cluster/backup", id="only", schedule=NEVER, storage="backups", vmid="122")
         for kind, vmid, purge in (("qemu", 120, 1), ("qemu", 121, 0), ("lxc", 122, 1)):
-            self.assertEqual(self.rest.wait(self.rest.delete(self.env.path(kind, vmid), purge=purge)), "OK")
+            upid = self.rest.delete(self.env.path(kind, vmid), purge=purge)
+            self.assertEqual(self.rest.wait(upid), "OK")
+            self.assertEqual("WARN" in self.log(upid), not purge, self.log(upid))
         jobs = self.rest.get("/cluster/backup") + self.rest.get(RESTORE_TESTS)
         self.assertEqual({job["id"]: (job.get("vmid"), job.get("exclude"), job.get("all", 0)) for job in jobs},
                          {"some": ("100,1200,121", None, 0), "others": (None, None, 1), "tried": ("121", None, 0)})

@@ -88,7 +88,7 @@ static enum atl_code forget_guest(struct atl_request *request, const ProtobufCMe
         atl_txn_discard(txn, agent->tree_cache, backup_job_state_path(job->id, file.arena));
     }
 
-    pb_store_txn_request_set_keeps_references(&txn->request, true); /* the guest is gone already */
+    pb_store_txn_request_set_keeps_references(&txn->request, true); /* the guest is about to go */
     if (has_changed)
         atl_collection_store(agent->tree_cache, &file, NULL, txn);
     return ATL_OK;

@@ -100,7 +100,8 @@ static enum atl_code check_share(const struct vzdump_op *op, struct atl_error *e
     return check_task_count(op, err);
 }
 
-static enum atl_code add_guest(const struct vzdump_op *op, const struct backup_guest *guest,
+/* A missing guest must not cancel the backups of others, so the task reports it. */
+static enum atl_code add_guest(const struct vzdump_op *op, const struct backup_guest *guest, bool has_others,
                                struct atl_error *err)
 {
     const char *named = op->spec->settings->options->vmid;
@@ -109,9 +110,9 @@ static enum atl_code add_guest(const struct vzdump_op *op, const struct backup_g
     enum atl_code code = backup_jobs_permit(op->agent, op->request, "/vms/", id, "VM.Backup", err);
     if (code != ATL_OK)
         return code == ATL_E_DENIED && !is_named ? ATL_OK : code;
-    if (guest->node == NULL)
+    if (guest->node == NULL && !has_others)
         return atl_fail(err, ATL_E_ABSENT, "vmid", ATL_CODED("guest-absent", "guest %s does not exist"), id);
-    if (strcmp(guest->node, op->agent->node) == 0)
+    if (guest->node == NULL || strcmp(guest->node, op->agent->node) == 0)
         op->spec->vmid[op->spec->n_vmid++] = guest->vmid;
     else if (is_named)
         pb_backup_run_spec_add_warning(
@@ -128,8 +129,11 @@ static enum atl_code select_guests(const struct vzdump_op *op, struct atl_error 
                         ATL_CODED("job-needs-guests", "select guests with vmid, all or pool"));
     const struct backup_guests guests = backup_jobs_select(op->agent, options, op->arena);
     op->spec->vmid = atl_arena_array(op->arena, uint32_t, guests.count + 1);
+    bool has_existing = false;
     for (size_t i = 0; i < guests.count; i++)
-        ATL_TRY(add_guest(op, &guests.items[i], err));
+        has_existing |= guests.items[i].node != NULL;
+    for (size_t i = 0; i < guests.count; i++)
+        ATL_TRY(add_guest(op, &guests.items[i], has_existing, err));
     return ATL_OK;
 }
 

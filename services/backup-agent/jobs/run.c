@@ -306,6 +306,9 @@ static enum atl_code find_guest(struct backup_run *run, uint32_t vmid, struct at
     }
     set_stalled(run, false);
     const char *node = run->guest.node;
+    const char *named = run->spec->settings->options->vmid ?: "";
+    if (code == ATL_OK && node == NULL && named[0] != '\0' && !run->spec->scheduled)
+        return atl_fail(err, ATL_E_ABSENT, NULL, "the guest does not exist");
     if (code != ATL_OK || node == NULL || strcmp(node, atl_task_node(run->task)) == 0)
         return code;
     if (!run->spec->scheduled)

@@ -115,7 +115,6 @@ enum atl_code compute_ct_task_destroy(struct atl_task *task, struct atl_error *e
     if (request != NULL && request->has_destroy_unreferenced_disks && request->destroy_unreferenced_disks)
         free_unreferenced(&worker);
     worker.driver->clean(&worker.host, worker.vmid);
-    ATL_TRY(compute_guest_retire(&worker.guest, worker.spec->purge_jobs, err));
     compute_guest_leave_jobs(task, worker.vmid, worker.spec->purge_jobs);
-    return ATL_OK;
+    return compute_guest_retire(&worker.guest, worker.spec->purge_jobs, err);
 }

@@ -53,6 +53,5 @@ void compute_guest_leave_jobs(struct atl_task *task, uint32_t vmid, bool purges)
     if (atl_task_call_at(task, &call, &arena, &reply, &error) != ATL_OK)
         atl_task_warn_undone(task, "cannot remove the guest from the backup jobs: %s", error.text);
     else if (jobs.count > 0)
-        atl_task_log(task, "removed the guest from %s; a job that selected only this guest is gone",
-                     jobs.text);
+        atl_task_log(task, "removed the guest from %s; a job is deleted if it has no other guest", jobs.text);
 }

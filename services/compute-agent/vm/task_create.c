@@ -268,10 +268,10 @@ enum atl_code compute_vm_task_destroy(struct atl_task *task, struct atl_error *e
     enum atl_code code = ATL_OK;
     if (worker.spec->has_unreferenced && worker.spec->unreferenced)
         code = compute_guest_free_unreferenced(&worker.guest, &all, err);
-    if (code == ATL_OK)
-        code = compute_guest_retire(&worker.guest, worker.spec->purge_jobs, err);
-    if (code == ATL_OK)
+    if (code == ATL_OK) {
         compute_guest_leave_jobs(task, worker.spec->vmid, worker.spec->purge_jobs);
+        code = compute_guest_retire(&worker.guest, worker.spec->purge_jobs, err);
+    }
     compute_vm_release_devices(&worker);
     if (worker.file.main->config->ivshmem != NULL) /* a later VM with this id must not see the data */
         (void)unlink(atl_arena_format(&worker.arena, "/dev/shm/atoll-shm-%" PRIu32, worker.spec->vmid));
