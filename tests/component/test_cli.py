@@ -169,6 +169,11 @@ class CommandLine(unittest.TestCase):
         self.assertIn(["/storage", "PVEDatastoreUser", "user", "cell@pve", "0"], cells("pvesh", "get", "/access/acl"))
         self.assertEqual(cells("pveum", "user", "permissions", "cell@pve", "--path", "/storage")[1:],
                          [["/storage", "Datastore.AllocateSpace"], ["", "Datastore.Audit"]])
+        self.link("qm", "create", "331")
+        self.addCleanup(self.link, "qm", "destroy", "331")
+        head, *tasks = cells("pvenode", "task", "list", "--vmid", "331")
+        self.assertEqual(head, ["upid", "type", "id", "user", "starttime", "endtime", "status"])
+        self.assertEqual([(row[0][:5], row[1], row[6]) for row in tasks], [("UPID:", "qmcreate", "OK")])
         token = dict(cells("pveum", "user", "token", "add", "cell@pve", "ci", "--privsep", "0"))
         self.assertEqual(list(token), ["key", "full-tokenid", "info", "value"])
         self.atoll("api", "get", "/version", remote=True, token=f"{token['full-tokenid']}={token['value']}")
@@ -254,7 +259,7 @@ class CommandLine(unittest.TestCase):
                 rows = self.env.rest.get(re.sub(r"\{(.*?)\}", lambda name: values.get(name[1], "abc"), index))
                 self.assertTrue(rows)
                 for (name,) in (set(row.values()) for row in rows):
-                    self.assertTrue(any(f"{path}/".startswith(f"{index}/{name}/") for path in paths), name)
+                    self.assertTrue(any(f"{path}/".startswith(f"{index.rstrip('/')}/{name}/") for path in paths), name)
         self.assertIn("does not exist", self.atoll("storage", "index", "absent", code=5)[1])
         self.assertIn("does not exist", self.atoll("sdn", "vnet", "index", "absent", code=5)[1])
 

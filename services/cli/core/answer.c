@@ -2,6 +2,7 @@
 #include "atoll/access/v1/access.atl.h"
 #include "atoll/kubernetes/v1/kubernetes.atl.h"
 #include "atoll/site/v1/site.atl.h"
+#include "atoll/task/v1/task.atl.h"
 #include "core/box.h"
 #include "core/columns.h"
 #include "core/core.h"
@@ -30,18 +31,23 @@ static void add_data(const struct cli_args *args, json_object *data, const char 
     atl_buf_printf(out, "%s\n", is_pretty ? json_object_to_json_string_ext(data, style) : json);
 }
 
-/* Returns false if the answer gets no table of pvesh or pveum. */
+/* Returns false if the answer gets no table with borders. */
 static bool add_box(const struct cli_args *args, const char *json, const struct cli_table_options *options,
                     struct atl_buf *out)
 {
     const bool is_pveum = atl_text_is(args->link.program, "pveum");
     if (args->output != CLI_OUTPUT_AUTO && args->output != CLI_OUTPUT_TABLE)
         return false;
-    if (args->command == NULL || (!is_pveum && !atl_text_is(args->link.program, "pvesh")))
+    if (args->command == NULL)
+        return false;
+    const char *columns = cli_columns_find(args->command->rpc);
+    if (atl_text_is(args->link.program, "pvenode") && args->command->rpc == &atl_rpc_task_v1_Tasks_List)
+        columns = "| upid type id user starttime:t endtime:t status"; /* unsorted: the newest first */
+    else if (!is_pveum && !atl_text_is(args->link.program, "pvesh"))
         return false;
     ATL_JSON_AT_EXIT json_object *data = json_tokener_parse(json);
     if (!is_pveum || args->command->rpc != &atl_rpc_access_v1_Access_GetPermissions)
-        return cli_box_print(data, cli_columns_find(args->command->rpc), options, out);
+        return cli_box_print(data, columns, options, out);
     cli_box_permissions(data, options, out);
     return true;
 }
