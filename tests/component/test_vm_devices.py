@@ -531,7 +531,9 @@ class Devices(unittest.TestCase):
         self.assertEqual(self.pending(GUEST, "cloudinit"),
                          {"ciuser": 1, "cipassword": "**********", "cicustom": "vendor=local:snippets/vendor.yaml"})
         self.assertIn("**********", self.rest.get(url + "/dump", type="user"))
+        self.shell("mkdir -p /run/m && mount -t iso9660 -o ro /dev/sr0 /run/m")  # locks the tray
         self.rest.put(url)
+        self.shell("umount /run/m")
         self.assertEqual(self.pending(GUEST, "cloudinit"), {})
         wait_for_api("the snippet on the drive", 60, lambda: "from a snippet" in on_drive("vendor-data"))
         self.rest.put(self.url(GUEST), hotplug="cpu,memory,usb,cloudinit", delete="cicustom")

@@ -520,12 +520,16 @@ static enum atl_code libvirt_resize(void *self, uint32_t vmid, const char *targe
     return ATL_OK;
 }
 
-/* A firmware that resets the drive closes its tray again, and QEMU then refuses to change the medium. */
+/*
+ * A guest that has mounted a medium locks the tray, so a change needs force. A firmware that resets the drive
+ * closes its tray again, and QEMU then refuses to change the medium.
+ */
 static int update_device(virDomainPtr domain, const char *xml)
 {
     enum { TRIES_MAX = 3 };
     for (int tries = 1;; tries++) {
-        const int result = virDomainUpdateDeviceFlags(domain, xml, VIR_DOMAIN_AFFECT_LIVE);
+        const int result =
+            virDomainUpdateDeviceFlags(domain, xml, VIR_DOMAIN_AFFECT_LIVE | VIR_DOMAIN_DEVICE_MODIFY_FORCE);
         const virError *last = result < 0 ? virGetLastError() : NULL;
         if (last == NULL || last->code != VIR_ERR_INTERNAL_ERROR || tries == TRIES_MAX)
             return result;
