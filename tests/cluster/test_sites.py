@@ -203,7 +203,9 @@ class Sites(unittest.TestCase):
         wait_for("the poll", 30, lambda: self.find(site="pve", search="polled"))
 
         self.far.put("/nodes/n2/qemu/110/config", scsi1="local:0.01,backup=0")
-        problems = self.home.get("/cluster/sites/move", vmid=110, **{"from": "pve"})["problems"]
+        proposal = self.home.get("/cluster/sites/move", vmid=110, address=self.testbed.address(1), **{"from": "pve"})
+        self.assertEqual((proposal["method"], proposal["problems"]), ("tunnel", []), "the target has no backup store")
+        problems = self.home.get("/cluster/sites/move", vmid=110, via="import", **{"from": "pve"})["problems"]
         self.assertRegex("\n".join(problems), "(?s)a backup store.*'scsi1' is not in the backup")
         self.far.put("/nodes/n2/qemu/110/config", delete="scsi1")
 
