@@ -549,7 +549,7 @@ static void on_ready(void *self, struct atl_http_request *request)
     struct gateway *gateway = self;
     struct gateway_call *call = request->user;
     if (call == NULL) {
-        gateway_site_serve(&gateway->site, request);
+        gateway_documents_serve(&gateway->documents, request);
         return;
     }
     if (request->head.content_length < 0 && request->body.length > 0 && refuse_early(call))
@@ -570,10 +570,10 @@ struct gateway *gateway_new(const struct gateway_options *options, const struct 
     gateway->options = *options;
     gateway->router = gateway_router_new(contract, &gateway->arena);
     gateway->sessions = gateway_sessions_new();
-    gateway->site = (struct gateway_site){.loop = options->loop,
-                                          .node = options->node,
-                                          .openapi_file = options->openapi_file,
-                                          .web_folder = options->web_folder};
+    gateway->documents = (struct gateway_documents){.loop = options->loop,
+                                                    .node = options->node,
+                                                    .openapi_file = options->openapi_file,
+                                                    .web_folder = options->web_folder};
     return gateway;
 }
 
@@ -583,7 +583,7 @@ void gateway_free(struct gateway *gateway)
         return;
     if (gateway->connection_report != NULL)
         atl_call_cancel(gateway->connection_report);
-    gateway_site_done(&gateway->site);
+    gateway_documents_done(&gateway->documents);
     gateway_sessions_free(gateway->sessions);
     atl_arena_done(&gateway->arena);
     free(gateway);

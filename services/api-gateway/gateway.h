@@ -14,9 +14,9 @@
 #include "core/router.h"
 #include "core/sessions.h"
 #include "core/status.h"
+#include "documents.h"
 #include "http/server.h"
 #include "pure/throttle.h"
-#include "site.h"
 
 enum { GATEWAY_LANE_BUCKETS = 1021 };
 
@@ -38,7 +38,7 @@ struct gateway {
     struct gateway_router *router;
     struct gateway_sessions *sessions;
     struct gateway_lane *lanes[GATEWAY_LANE_BUCKETS];
-    struct gateway_site site;
+    struct gateway_documents documents;
     size_t relays; /* uploads to other nodes, each with a thread */
     struct atl_throttle throttle;
     LIST_HEAD(gateway_event_streams, gateway_event_stream) event_streams;

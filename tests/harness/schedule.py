@@ -68,7 +68,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "api.gateway_timed": (*HTTP_SERVER, GATEWAY + "core/"),
     "api.gateway_load": (*HTTP_SERVER, GATEWAY + "core/"),
     "api.gateway_site": (GATEWAY,),
-    "api.manual_browser": ("tools/manual/", GATEWAY + "site.c", GATEWAY + "core/static.c"),
+    "api.manual_browser": ("tools/manual/", GATEWAY + "documents.c", GATEWAY + "core/static.c"),
     "clients.automation": ("tests/clients/", "docs/guides/automation.md"),
     "clients.clients": (*HTTP_SERVER, "proto/"),
     "clients.collection": ("tests/clients/", "proto/"),

@@ -36,7 +36,7 @@ static void on_fleets_tick(void *user)
 {
     struct config_fleets *fleets = user;
     if (fleets->is_leading || !config_sites_have(fleets->config, "fleets.cfg") ||
-        !config_leads_chores(fleets->config))
+        !config_leads_jobs(fleets->config))
         return;
     const Atoll__Fleet__V1__ListRequest input = pb_fleet_list_request();
     fleets->is_leading = true;

@@ -20,7 +20,7 @@ const char *const config_site_task_types[] = {"sitemove", "sitebulk", "siteupgra
 const char *const config_recovery_task_types[] = {"plancheck",  "planrehearse", "planmove", "planrecover",
                                                   "planreturn", "plantend",     NULL};
 
-struct chore {
+struct job {
     const struct atl_rpc *rpc;
     unsigned int ticks; /* between two calls */
     bool is_running;
@@ -32,7 +32,7 @@ struct config_sites {
     struct atl_forwarder *worker;
     struct atl_timer *timer;
     unsigned int tick;
-    struct chore chores[3];
+    struct job jobs[3];
 };
 
 static enum atl_code prove_identity(struct config_service *config, struct atl_request *request,
@@ -92,7 +92,7 @@ struct atl_forwarder *config_worker_new(struct config_service *config,
                                               .user = config});
 }
 
-bool config_leads_chores(const struct config_service *config)
+bool config_leads_jobs(const struct config_service *config)
 {
     size_t count = 0;
     struct config_node_row *const *nodes = config_status_nodes(config_view_status(config->view), &count);
@@ -103,29 +103,28 @@ bool config_leads_chores(const struct config_service *config)
     return !config_store_frozen(config->store);
 }
 
-static void on_chore_done(ATL_UNUSED const ProtobufCMessage *output, const struct atl_error *error,
-                          void *user)
+static void on_job_done(ATL_UNUSED const ProtobufCMessage *output, const struct atl_error *error, void *user)
 {
-    struct chore *chore = user;
-    chore->is_running = false;
+    struct job *job = user;
+    job->is_running = false;
     if (error->code != ATL_OK)
-        atl_log(ATL_WARNING, "plans-not-tended", "%s has failed: %s", chore->rpc->name, error->text);
+        atl_log(ATL_WARNING, "plans-not-tended", "%s has failed: %s", job->rpc->name, error->text);
 }
 
 static void on_sites_tick(void *user)
 {
     struct config_sites *sites = user;
     config_site_relay_supervise(&sites->relay);
-    if (!config_sites_have(sites->config, ATL_PLANS_FILE) || !config_leads_chores(sites->config))
+    if (!config_sites_have(sites->config, ATL_PLANS_FILE) || !config_leads_jobs(sites->config))
         return;
 
     const Atoll__Recovery__V1__ListRequest input = pb_recovery_list_request();
     sites->tick++;
-    for (struct chore *chore = sites->chores; chore < sites->chores + ATL_COUNT(sites->chores); chore++) {
-        if (chore->is_running || sites->tick % chore->ticks != 0)
+    for (struct job *job = sites->jobs; job < sites->jobs + ATL_COUNT(sites->jobs); job++) {
+        if (job->is_running || sites->tick % job->ticks != 0)
             continue;
-        chore->is_running = true;
-        atl_forwarder_call(sites->worker, chore->rpc, &input.base, on_chore_done, chore);
+        job->is_running = true;
+        atl_forwarder_call(sites->worker, job->rpc, &input.base, on_job_done, job);
     }
 }
 
@@ -137,9 +136,9 @@ struct config_sites *config_sites_new(struct config_service *config,
     struct config_sites *sites = atl_new0(struct config_sites);
     *sites = (struct config_sites){.config = config,
                                    .relay = {.config = config, .supervisor = options->supervisor},
-                                   .chores = {{.rpc = &atl_rpc_recovery_v1_Plans_Tend, .ticks = 2},
-                                              {.rpc = &atl_rpc_recovery_v1_Plans_Review, .ticks = 6},
-                                              {.rpc = &atl_rpc_recovery_v1_Plans_Schedule, .ticks = 7}}};
+                                   .jobs = {{.rpc = &atl_rpc_recovery_v1_Plans_Tend, .ticks = 2},
+                                            {.rpc = &atl_rpc_recovery_v1_Plans_Review, .ticks = 6},
+                                            {.rpc = &atl_rpc_recovery_v1_Plans_Schedule, .ticks = 7}}};
     sites->worker = config_worker_new(config, options, "atoll-site-worker", services);
 
     config_site_relay_serve(&sites->relay);

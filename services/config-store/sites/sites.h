@@ -18,7 +18,7 @@ struct atl_forwarder *config_worker_new(struct config_service *config,
                                         const struct atl_service *const *services);
 /* The first node that is online does the periodic work. Two may believe so, so the work must compare its
  * state. */
-bool config_leads_chores(const struct config_service *config);
+bool config_leads_jobs(const struct config_service *config);
 
 /* --- shared by this folder --- */
 

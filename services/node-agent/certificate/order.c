@@ -2,7 +2,7 @@
 #include <openssl/sha.h>
 
 #include "atoll/certificate/v1/certificate.msg.h"
-#include "atoll/node/v1/chores.atl.h"
+#include "atoll/node/v1/periodic.atl.h"
 #include "certificate/acme.h"
 #include "certificate/files.h"
 #include "certificate/jws.h"

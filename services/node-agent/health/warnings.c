@@ -1,7 +1,7 @@
 /* Stores the findings as warnings and announces their changes; answers `atoll doctor`. */
 #include "atoll/cluster/v1/warnings.msg.h"
 #include "atoll/node/v1/care.msg.h"
-#include "atoll/node/v1/chores.atl.h"
+#include "atoll/node/v1/periodic.atl.h"
 #include "atoll/notification/v1/notification.msg.h"
 #include "health/checks.h"
 #include "io/fs.h"

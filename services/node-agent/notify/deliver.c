@@ -2,7 +2,7 @@
 #include <poll.h>
 #include <unistd.h>
 
-#include "atoll/node/v1/chores.atl.h"
+#include "atoll/node/v1/periodic.atl.h"
 #include "atoll/notification/v1/notification.msg.h"
 #include "core/mailbox.h"
 #include "core/matcher.h"

@@ -2,7 +2,7 @@
 #ifndef NODE_NOTIFY_NOTIFY_H
 #define NODE_NOTIFY_NOTIFY_H
 
-#include "atoll/node/v1/chores.pb-c.h"
+#include "atoll/node/v1/periodic.pb-c.h"
 #include "atoll/notification/v1/notification.pb-c.h"
 #include "core/entries.h"
 #include "program/host.h"

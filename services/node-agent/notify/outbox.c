@@ -1,5 +1,5 @@
 /* Accepts notifications, and shows what became of them. */
-#include "atoll/node/v1/chores.atl.h"
+#include "atoll/node/v1/periodic.atl.h"
 #include "atoll/notification/v1/notification.msg.h"
 #include "notify/notify.h"
 

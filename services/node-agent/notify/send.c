@@ -1,7 +1,7 @@
 /* Sends one message to one target: sendmail, SMTP, Gotify or a webhook. */
 #include <time.h>
 
-#include "atoll/node/v1/chores.msg.h"
+#include "atoll/node/v1/periodic.msg.h"
 #include "core/letter.h"
 #include "core/matcher.h"
 #include "core/text.h"

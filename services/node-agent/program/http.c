@@ -3,7 +3,7 @@
 
 #include <strings.h>
 
-#include "atoll/node/v1/chores.msg.h"
+#include "atoll/node/v1/periodic.msg.h"
 #include "io/process.h"
 #include "pure/lines.h"
 #include "pure/pack.h"

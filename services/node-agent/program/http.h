@@ -2,7 +2,7 @@
 #ifndef NODE_PROGRAM_HTTP_H
 #define NODE_PROGRAM_HTTP_H
 
-#include "atoll/node/v1/chores.pb-c.h"
+#include "atoll/node/v1/periodic.pb-c.h"
 #include "program/host.h"
 
 struct node_request {

@@ -1,7 +1,7 @@
 /* atoll-node-agent --transfer: makes one exchange with an HTTP or SMTP server, as the user nobody. */
 #include <unistd.h>
 
-#include "atoll/node/v1/chores.msg.h"
+#include "atoll/node/v1/periodic.msg.h"
 #include "core/text.h"
 #include "http/client.h"
 #include "io/fs.h"

@@ -3,8 +3,8 @@
 #include <sys/utsname.h>
 
 #include "atoll/node/v1/apt.msg.h"
-#include "atoll/node/v1/chores.atl.h"
 #include "atoll/node/v1/host.msg.h"
+#include "atoll/node/v1/periodic.atl.h"
 #include "atoll/notification/v1/notification.msg.h"
 #include "core/packages.h"
 #include "io/fs.h"

@@ -1,5 +1,5 @@
 /* Tests that this node reaches the API of another cluster, before a guest moves between them. */
-#include "atoll/node/v1/chores.msg.h"
+#include "atoll/node/v1/periodic.msg.h"
 #include "atoll/recovery/v1/recovery.msg.h"
 #include "program/http.h"
 

@@ -45,7 +45,7 @@ ATL_MUST_CHECK enum atl_code sdn_firewall_expect_bridge(struct sdn_firewall *fir
                                                         const Atoll__Network__V1__UplinkPlan *plan,
                                                         struct atl_error *err);
 
-/* Copies the words of core/firewall/site.h for the ports that differ from their files, to publish them. */
+/* Copies the words of core/firewall/facts.h for the ports that differ from their files, to publish them. */
 void sdn_firewall_note_differences(struct sdn_firewall *firewall, const char *words);
 
 /* These two leave the kernel to the next repair. */

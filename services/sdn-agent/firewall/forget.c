@@ -2,16 +2,16 @@
 #include <string.h>
 
 #include "addresses/state.h"
-#include "core/firewall/site.h"
+#include "core/firewall/facts.h"
 #include "drivers/conntrack.h"
 #include "firewall/state.h"
 #include "io/log.h"
 
 /* On a plain bridge, only the node's own network there tells the address of a guest from that of any host. */
-static bool is_neighbour(const char *site, const struct sdn_fw_holding *holding, struct atl_arena *arena)
+static bool is_neighbour(const char *facts, const struct sdn_fw_holding *holding, struct atl_arena *arena)
 {
     const struct atl_cidr address = atl_cidr_of(holding->address);
-    const struct atl_list cidrs = sdn_fw_site_values(site, "address", holding->bridge, arena);
+    const struct atl_list cidrs = sdn_fw_facts_values(facts, "address", holding->bridge, arena);
     bool is_inside = false;
     for (size_t i = 0; i < cidrs.count; i++) {
         const struct atl_cidr own = atl_cidr_of(cidrs.items[i]);
@@ -26,7 +26,7 @@ static void end_connections(const struct sdn_firewall *firewall, const struct sd
                             struct atl_arena *arena)
 {
     const struct sdn_config *zones = sdn_zones_running(firewall->sdn);
-    const char *site = sdn_fw_site(firewall, arena);
+    const char *facts = sdn_fw_facts(firewall, arena);
     struct sdn_conntrack_end *ends = atl_arena_array(arena, struct sdn_conntrack_end, ended->count);
     struct atl_error err = {0};
     size_t count = 0;
@@ -41,7 +41,7 @@ static void end_connections(const struct sdn_firewall *firewall, const struct sd
         if (holding->address[0] == '\0')
             count += sdn_fw_owner_of(&port, &ends[count].owner);
         else
-            count += vnet != NULL || is_neighbour(site, holding, arena);
+            count += vnet != NULL || is_neighbour(facts, holding, arena);
     }
     if (count > 0 && sdn_conntrack_remove(ends, count, &err) != ATL_OK)
         atl_log(ATL_WARNING, "firewall-failed", "the connections of a removed guest stay: %s", err.text);

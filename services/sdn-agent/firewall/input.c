@@ -7,7 +7,7 @@
 #include "atoll/store/v1/store.atl.h"
 #include "bus/directory.h"
 #include "core/addresses/users.h"
-#include "core/firewall/site.h"
+#include "core/firewall/facts.h"
 #include "firewall/state.h"
 #include "pure/acl.h"
 #include "pure/array.h"
@@ -177,7 +177,7 @@ static const struct sdn_fw_peer *read_peers(void *user, const char *node, struct
             continue;
         peers[count++] = (struct sdn_fw_peer){
             .name = *name,
-            .site = atl_arena_format(arena, "%s %s", listed->address, published_by(sdn, *name, arena)),
+            .facts = atl_arena_format(arena, "%s %s", listed->address, published_by(sdn, *name, arena)),
             .file = sdn_fw_read(sdn, ATL_FW_NODE, *name, arena),
             .is_suspended = sdn_fw_is_suspended(sdn->firewall, *name)};
     }
@@ -189,21 +189,22 @@ struct sdn_fw_input *sdn_fw_input_new(struct sdn_firewall *firewall, const char 
 {
     struct sdn *sdn = firewall->sdn;
     struct sdn_fw_input *input = atl_arena_new(arena, struct sdn_fw_input);
-    *input = (struct sdn_fw_input){
-        .cluster = sdn_fw_read(sdn, ATL_FW_CLUSTER, NULL, arena),
-        .zones = sdn_zones_running(sdn),
-        .names = firewall->names,
-        .local_networks =
-            strcmp(node, sdn->node) == 0 ? sdn_fw_local_networks(sdn, arena) : published_by(sdn, node, arena),
-        .peers = list_peers(sdn, arena),
-        .served_links = list_served_links(sdn, arena),
-        .node = node,
-        .site = strcmp(node, sdn->node) == 0 ? sdn_fw_site(firewall, arena) : published_by(sdn, node, arena),
-        .read_peers = read_peers,
-        .read_members = read_members,
-        .read_assigned = read_assigned,
-        .user = sdn,
-        .arena = arena};
+    *input = (struct sdn_fw_input){.cluster = sdn_fw_read(sdn, ATL_FW_CLUSTER, NULL, arena),
+                                   .zones = sdn_zones_running(sdn),
+                                   .names = firewall->names,
+                                   .local_networks = strcmp(node, sdn->node) == 0
+                                                         ? sdn_fw_local_networks(sdn, arena)
+                                                         : published_by(sdn, node, arena),
+                                   .peers = list_peers(sdn, arena),
+                                   .served_links = list_served_links(sdn, arena),
+                                   .node = node,
+                                   .facts = strcmp(node, sdn->node) == 0 ? sdn_fw_facts(firewall, arena)
+                                                                         : published_by(sdn, node, arena),
+                                   .read_peers = read_peers,
+                                   .read_members = read_members,
+                                   .read_assigned = read_assigned,
+                                   .user = sdn,
+                                   .arena = arena};
     return input;
 }
 
@@ -217,12 +218,12 @@ struct sdn_fw_input *sdn_fw_input_borrow(struct sdn_firewall *firewall, struct a
     return input;
 }
 
-bool sdn_fw_site_has_changed(const struct sdn_firewall *firewall)
+bool sdn_fw_facts_has_changed(const struct sdn_firewall *firewall)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     const struct sdn_fw_input *input = firewall->input;
     return strcmp(input->local_networks, sdn_fw_local_networks(firewall->sdn, &arena)) != 0 ||
-           strcmp(input->site, sdn_fw_site(firewall, &arena)) != 0 ||
+           strcmp(input->facts, sdn_fw_facts(firewall, &arena)) != 0 ||
            strcmp(input->peers, list_peers(firewall->sdn, &arena)) != 0 ||
            strcmp(input->served_links, list_served_links(firewall->sdn, &arena)) != 0;
 }
@@ -247,7 +248,7 @@ void sdn_fw_publish(const struct sdn_firewall *firewall)
     ATL_TXN_AT_EXIT struct atl_txn txn;
     atl_txn_init(&txn);
     const char *text =
-        atl_arena_format(&txn.arena, "%s%s%s%s", firewall->input->local_networks, firewall->input->site,
+        atl_arena_format(&txn.arena, "%s%s%s%s", firewall->input->local_networks, firewall->input->facts,
                          firewall->plugged ?: "", firewall->is_suspended ? " suspended" : "");
     if (strcmp(text, published_by(sdn, sdn->node, &txn.arena)) == 0 || atl_tree_cache_frozen(sdn->tree_cache))
         return;
@@ -287,7 +288,7 @@ bool sdn_fw_port_follow(const struct sdn_firewall *firewall, const char *node, s
     return sdn_fw_port_take_state(port,
                                   strcmp(node, sdn->node) == 0
                                       ? sdn->hooks.find_port(sdn->ports, port->name)
-                                      : sdn_fw_site_port(published_by(sdn, node, arena), port->name, arena));
+                                      : sdn_fw_facts_port(published_by(sdn, node, arena), port->name, arena));
 }
 
 void sdn_firewall_note_differences(struct sdn_firewall *firewall, const char *words)

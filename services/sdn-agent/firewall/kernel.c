@@ -6,8 +6,8 @@
 #include "apply/client.h"
 #include "atoll/network/v1/root.msg.h"
 #include "bus/directory.h"
+#include "core/firewall/facts.h"
 #include "core/firewall/options.h"
-#include "core/firewall/site.h"
 #include "drivers/port_links.h"
 #include "firewall/state.h"
 #include "io/fs.h"
@@ -101,7 +101,7 @@ const char *sdn_fw_local_networks(const struct sdn *sdn, struct atl_arena *arena
     return atl_arena_strdup(arena, networks.length > 0 ? networks.data : "");
 }
 
-const char *sdn_fw_site(const struct sdn_firewall *firewall, struct atl_arena *arena)
+const char *sdn_fw_facts(const struct sdn_firewall *firewall, struct atl_arena *arena)
 {
     ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
     ATL_BUF_AT_EXIT struct atl_buf links = {0};
@@ -110,7 +110,7 @@ const char *sdn_fw_site(const struct sdn_firewall *firewall, struct atl_arena *a
     const struct sdn_bridge_configs *bridges = sdn_read_bridges(firewall->sdn, &file, &scratch);
     const struct sdn_state state = read_addresses(firewall->sdn, &scratch);
     const struct sdn_config *zones = sdn_zones_running(firewall->sdn);
-    atl_buf_text(&words, sdn_fw_site_of_file(&file, bridges, &scratch));
+    atl_buf_text(&words, sdn_fw_facts_of_file(&file, bridges, &scratch));
     if (firewall->move[0] != '\0' && !sdn_list_has(words.data, firewall->move))
         atl_buf_printf(&words, " %s", firewall->move);
     for (size_t i = 0; i < state.address_count; i++) {

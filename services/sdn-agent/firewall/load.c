@@ -410,7 +410,7 @@ void sdn_firewall_repair(struct sdn_firewall *firewall)
         sdn_fw_publish(firewall);
         if (atl_loop_now(sdn->loop) >= firewall->move_until)
             firewall->move[0] = '\0';
-        if (sdn_fw_site_has_changed(firewall))
+        if (sdn_fw_facts_has_changed(firewall))
             sdn_fw_outdate(firewall);
     }
     sdn_firewall_update(firewall);
@@ -493,7 +493,7 @@ enum atl_code sdn_firewall_put_port(struct sdn_firewall *firewall, const struct 
 
 /* --- start and stop --- */
 
-static bool is_site_of_peer(const struct sdn_firewall *firewall, const char *path)
+static bool is_facts_of_peer(const struct sdn_firewall *firewall, const char *path)
 {
     const char *node = atl_text_after(path, SDN_FW_NODES_FOLDER);
     return node != NULL && strcmp(node, firewall->sdn->node) != 0;
@@ -512,7 +512,7 @@ static void on_file_change(const char *path, const struct atl_file *file, void *
     }
     if ((scope != ATL_FW_GUEST && scope != ATL_FW_SCOPES) || atl_text_begins(path, "sdn/running/") ||
         strcmp(path, "sdn/.version") == 0 || strcmp(path, "corosync.conf") == 0 ||
-        is_site_of_peer(firewall, path))
+        is_facts_of_peer(firewall, path))
         sdn_fw_outdate(firewall);
     firewall->may_have_new_members |= scope == ATL_FW_SCOPES;
     firewall->has_new_rules |= scope != ATL_FW_SCOPES;

@@ -4,7 +4,7 @@
 
 #include "atoll/task/v1/common.msg.h"
 #include "core/firewall/explain.h"
-#include "core/firewall/site.h"
+#include "core/firewall/facts.h"
 #include "firewall/state.h"
 #include "io/random.h"
 #include "pure/text.h"
@@ -134,12 +134,12 @@ static enum atl_code check_lockout(struct sdn_firewall *firewall, const struct s
         return ATL_OK;
     const struct sdn_fw_input *input = opened->context.input;
     const struct atl_cidr first = atl_cidr_of(sdn_list_split(input->local_networks, arena)[0]);
-    const char *link = sdn_fw_site_link(input->site, server, arena);
+    const char *link = sdn_fw_facts_link(input->facts, server, arena);
     if (link == NULL && strcmp(input->node, sdn->node) == 0)
         link = sdn_fw_link_of(sdn, server, arena); /* a vnet */
     if (link == NULL) {
         server = first.text;
-        link = sdn_fw_site_link(input->site, server, arena);
+        link = sdn_fw_facts_link(input->facts, server, arena);
     }
     if (!atl_ip_range_from_text(client, &source) || !atl_ip_range_from_text(server, &dest))
         return ATL_OK;

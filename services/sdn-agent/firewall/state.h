@@ -13,7 +13,7 @@
 #define SDN_FW_SUSPENDED_FILE "firewall.suspended"
 /* In its run folder, while a faulty rule keeps a last good chain. */
 #define SDN_FW_INVENTORY_FILE "firewall.loaded"
-/* Each node's management networks, the words of core/firewall/site.h, and "suspended". */
+/* Each node's management networks, the words of core/firewall/facts.h, and "suspended". */
 #define SDN_FW_NODES_FOLDER ".state/sdn/firewall/"
 
 /* A plugged port with firewall=1. */
@@ -73,7 +73,7 @@ struct sdn_firewall {
     atl_ns repair_due;
     char move[3 * SDN_NAME_MAX]; /* the word for an uplink that is about to become a bridge, or "" */
     atl_ns move_until;
-    char *plugged; /* the words of site.h for the ports that differ from their guests' files, or NULL */
+    char *plugged; /* the words of facts.h for the ports that differ from their guests' files, or NULL */
     struct atl_arena holdings_arena;
     struct sdn_fw_holdings holdings; /* of all guests, at the last comparison */
     bool has_new_holdings;
@@ -94,7 +94,7 @@ struct sdn_fw_input *sdn_fw_input_new(struct sdn_firewall *firewall, const char 
 /* Returns this node's compiler input. It also borrows from the loaded one, so do not change its files. */
 struct sdn_fw_input *sdn_fw_input_borrow(struct sdn_firewall *firewall, struct atl_arena *arena);
 /* Compares the parts of the loaded input that are not in the tree. */
-bool sdn_fw_site_has_changed(const struct sdn_firewall *firewall);
+bool sdn_fw_facts_has_changed(const struct sdn_firewall *firewall);
 uint64_t sdn_fw_members_hash(struct sdn_firewall *firewall);
 bool sdn_fw_is_suspended(const struct sdn_firewall *firewall, const char *node);
 void sdn_fw_publish(const struct sdn_firewall *firewall);
@@ -130,8 +130,8 @@ const char *sdn_fw_dhcp_advice(struct sdn *sdn, const struct sdn_fw_guest *guest
 
 /* Lists the addresses, with their prefixes, of the links with the default route and the cluster address. */
 const char *sdn_fw_local_networks(const struct sdn *sdn, struct atl_arena *arena);
-/* Returns the words of core/firewall/site.h for this node, each after a blank. */
-const char *sdn_fw_site(const struct sdn_firewall *firewall, struct atl_arena *arena);
+/* Returns the words of core/firewall/facts.h for this node, each after a blank. */
+const char *sdn_fw_facts(const struct sdn_firewall *firewall, struct atl_arena *arena);
 /* Returns the link that has this address, or NULL. */
 const char *sdn_fw_link_of(const struct sdn *sdn, const char *address, struct atl_arena *arena);
 /* Sets the sysctls and the helpers that the node's file asks for. A failure goes to kernel_error. */

@@ -5,7 +5,7 @@
 #include "addresses/state.h"
 #include "atoll/network/v1/port.msg.h"
 #include "core/addresses/users.h"
-#include "core/firewall/site.h"
+#include "core/firewall/facts.h"
 #include "firewall/state.h"
 #include "ports/keeper.h"
 #include "tree/cache_text.h"
@@ -71,7 +71,7 @@ void sdn_ports_note_differences(const struct sdn_port_keeper *keeper, const stru
             continue;
         struct sdn_port port = **found;
         if (sdn_fw_port_take_state(&port, running))
-            atl_buf_text(&words, sdn_fw_site_of_port(running, &arena));
+            atl_buf_text(&words, sdn_fw_facts_of_port(running, &arena));
     }
     sdn_firewall_note_differences(keeper->sdn->firewall, words.data ?: "");
 }

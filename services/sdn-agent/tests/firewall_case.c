@@ -26,7 +26,7 @@ static const struct sdn_fw_peer *read_peers(void *user, const char *node, struct
     struct sdn_fw_peer *peers = atl_arena_array(arena, struct sdn_fw_peer, 2);
     (void)node;
     peers[0] = (struct sdn_fw_peer){.name = "n2",
-                                    .site = zones_case_file(user, "site of n2", arena),
+                                    .facts = zones_case_file(user, "site of n2", arena),
                                     .file = firewall_case_file(user, "nodes/n2/host.fw", arena)};
     return peers;
 }
@@ -39,7 +39,7 @@ struct sdn_fw_input *firewall_case_input(const char *text, struct atl_arena *are
     struct sdn_fw_input *input = atl_arena_new(arena, struct sdn_fw_input);
     struct sdn_config *config = atl_arena_new(arena, struct sdn_config);
     *config = zones_case_read(zones, arena);
-    const char *site = zones_case_file(text, "site", arena);
+    const char *facts = zones_case_file(text, "site", arena);
     *input = (struct sdn_fw_input){
         .cluster = firewall_case_file(text, ATL_FW_CLUSTER_PATH, arena),
         .zones = config,
@@ -48,9 +48,9 @@ struct sdn_fw_input *firewall_case_input(const char *text, struct atl_arena *are
         .peers = "10.0.0.1 10.0.0.2",
         .served_links = "vmbr0",
         .node = "n1",
-        .site =
+        .facts =
             atl_arena_format(arena, "address=eth0=10.0.0.1/24 default=eth0 private=vmbr0=10.10.10.1/24 %.*s",
-                             (int)strcspn(site, "\n"), site),
+                             (int)strcspn(facts, "\n"), facts),
         .read_members = read_members,
         .read_peers = read_peers,
         .user = atl_arena_strdup(arena, text),

@@ -1,9 +1,9 @@
 /* Reads, writes, checks and compiles any files, and reads any bytes as a logged packet and as a listing. */
 #include <string.h>
 
+#include "core/firewall/facts.h"
 #include "core/firewall/log_line.h"
 #include "core/firewall/options.h"
-#include "core/firewall/site.h"
 #include "firewall_case.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -43,8 +43,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check_rewriting(text, ATL_FW_CLUSTER_PATH, &arena);
     check_rewriting(text, "firewall/100.fw", &arena);
     check_rewriting(text, "nodes/n1/host.fw", &arena);
-    (void)sdn_fw_site_port(text, "tap100i0", &arena);
-    (void)sdn_fw_site_link(text, "10.0.0.1", &arena);
+    (void)sdn_fw_facts_port(text, "tap100i0", &arena);
+    (void)sdn_fw_facts_link(text, "10.0.0.1", &arena);
     sdn_fw_counters_read(text, check_counter, NULL);
     struct sdn_fw_logged logged = {.prefix = ":1:2:a: DROP: ",
                                    .time = "",

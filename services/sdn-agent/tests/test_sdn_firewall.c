@@ -161,8 +161,8 @@ static void test_a_guest_behind_nat_is_neither_node_nor_management(void **state)
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct sdn_fw_context context = {.input = firewall_case_input(text, &arena), .arena = &arena};
     const struct sdn_fw_peer peer = {.name = "n2",
-                                     .site = "10.0.0.2 address=eth0=10.0.0.2/24 address=eth1=10.9.0.2/24 "
-                                             "address=vmbr0=10.10.20.1/24 private=vmbr0=10.10.20.1/24",
+                                     .facts = "10.0.0.2 address=eth0=10.0.0.2/24 address=eth1=10.9.0.2/24 "
+                                              "address=vmbr0=10.10.20.1/24 private=vmbr0=10.10.20.1/24",
                                      .file = firewall_case_file(text, "nodes/n2/host.fw", &arena)};
     const struct sdn_fw_chain chain =
         sdn_fw_nat_chain(&context, &peer, sdn_fw_nat_sources(context.input, &arena));

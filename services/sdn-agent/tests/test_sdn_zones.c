@@ -120,7 +120,7 @@ static void test_rt_import_keeps_the_routes_of_nodes_in_other_systems(void **sta
 /* A node with its files, and the tree that it shares with the others. */
 struct key_case {
     struct sdn_config config;
-    struct sdn_site site;
+    struct sdn_node_facts facts;
     struct atl_arena *arena;
     uint8_t keys_made;
 };
@@ -128,7 +128,7 @@ struct key_case {
 /* Does what a pass does before it sends its transaction. Returns the file that it would write. */
 static Atoll__Sdn__V1__FabricKeys *hold_keys(struct key_case *node, uint64_t generation)
 {
-    Atoll__Sdn__V1__FabricKeys *held = sdn_keys_to_hold(&node->config, &node->site, generation, node->arena);
+    Atoll__Sdn__V1__FabricKeys *held = sdn_keys_to_hold(&node->config, &node->facts, generation, node->arena);
     for (size_t i = 0; i < held->n_key; i++) {
         if (held->key[i]->has_private_key)
             continue;
@@ -137,8 +137,8 @@ static Atoll__Sdn__V1__FabricKeys *hold_keys(struct key_case *node, uint64_t gen
         pb_sdn_fabric_key_set_private_key(held->key[i], bytes, SDN_KEY_BYTES);
         pb_sdn_fabric_key_set_public_key(held->key[i], bytes, SDN_KEY_BYTES);
     }
-    node->site.held = held;
-    return sdn_keys_to_publish(&node->config, &node->site, node->arena);
+    node->facts.held = held;
+    return sdn_keys_to_publish(&node->config, &node->facts, node->arena);
 }
 
 static struct key_case make_key_case(const char *node, const char *members, struct atl_arena *arena)
@@ -147,7 +147,7 @@ static struct key_case make_key_case(const char *node, const char *members, stru
     const char *text =
         atl_arena_format(arena, "== fabrics.cfg\nwireguard_fabric: wg\n\tip_prefix 10.5.0.0/24\n%s", members);
     return (struct key_case){.config = zones_case_read(text, arena),
-                             .site = {.node = node, .nodes = nodes, .node_count = ATL_COUNT(nodes)},
+                             .facts = {.node = node, .nodes = nodes, .node_count = ATL_COUNT(nodes)},
                              .arena = arena};
 }
 
@@ -156,16 +156,16 @@ static void test_a_node_changes_its_key_once_the_others_can_know_it(void **state
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct key_case node = make_key_case("n1", "\tall_nodes 1\n", &arena);
     (void)state;
-    node.site.published = hold_keys(&node, 0);
-    assert_false(node.site.published->key[0]->has_private_key);
+    node.facts.published = hold_keys(&node, 0);
+    assert_false(node.facts.published->key[0]->has_private_key);
 
     (void)hold_keys(&node, 1); /* its transaction is lost */
     const Atoll__Sdn__V1__FabricKeys *file = hold_keys(&node, 1);
-    assert_int_equal(sdn_keys_in_use(&node.site, "wg")->private_key.data[0], 1);
-    node.site.published = file;
+    assert_int_equal(sdn_keys_in_use(&node.facts, "wg")->private_key.data[0], 1);
+    node.facts.published = file;
     (void)hold_keys(&node, 1);
-    assert_int_equal(sdn_keys_in_use(&node.site, "wg")->private_key.data[0], 2);
-    assert_int_equal(node.site.held->n_key, 1);
+    assert_int_equal(sdn_keys_in_use(&node.facts, "wg")->private_key.data[0], 2);
+    assert_int_equal(node.facts.held->n_key, 1);
     assert_int_equal(node.keys_made, 2);
 }
 
@@ -175,7 +175,7 @@ static void test_an_external_node_keeps_the_keys_from_changing(void **state)
     struct key_case node =
         make_key_case("n1", "\nwireguard_node: wg_n1\n\nwireguard_node: wg_far\n\trole external\n", &arena);
     (void)state;
-    node.site.published = hold_keys(&node, 0);
+    node.facts.published = hold_keys(&node, 0);
     (void)hold_keys(&node, 1);
     assert_int_equal(node.keys_made, 1);
 }
@@ -186,12 +186,12 @@ static void test_nodes_take_free_addresses_and_drop_removed_nodes(void **state)
     struct key_case first = make_key_case("n1", "\tall_nodes 1\n", &arena);
     struct key_case second = make_key_case("n2", "\tall_nodes 1\n", &arena);
     (void)state;
-    first.site.published = hold_keys(&second, 0);
-    second.site.published = first.site.published = hold_keys(&first, 0);
+    first.facts.published = hold_keys(&second, 0);
+    second.facts.published = first.facts.published = hold_keys(&first, 0);
     assert_string_equal(sdn_keys_find(hold_keys(&second, 0), "wg", "n1")->address, "10.5.0.2");
     assert_string_equal(sdn_keys_find(hold_keys(&second, 0), "wg", "n2")->address, "10.5.0.1");
 
-    first.site.node_count = 1;
+    first.facts.node_count = 1;
     assert_null(sdn_keys_find(hold_keys(&first, 0), "wg", "n2"));
     assert_string_equal(sdn_keys_find(hold_keys(&first, 0), "wg", "n1")->address, "10.5.0.2");
 }

@@ -71,7 +71,7 @@ static struct sdn_network make_kernel(struct atl_arena *arena)
 }
 
 /* In each WireGuard fabric, n1 and n2 have published a key. */
-static void add_keys(const struct sdn_config *config, struct sdn_site *site, struct atl_arena *arena)
+static void add_keys(const struct sdn_config *config, struct sdn_node_facts *facts, struct atl_arena *arena)
 {
     Atoll__Sdn__V1__FabricKeys *published = pb_sdn_fabric_keys_new(arena);
     for (size_t i = 0; i < config->files[SDN_FABRICS].count; i++) {
@@ -89,7 +89,7 @@ static void add_keys(const struct sdn_config *config, struct sdn_site *site, str
             pb_sdn_fabric_keys_add_key(published, arena, NULL, key);
         }
     }
-    site->published = site->held = published;
+    facts->published = facts->held = published;
 }
 
 const char *zones_case_compile(const char *text, struct atl_arena *arena)
@@ -98,20 +98,20 @@ const char *zones_case_compile(const char *text, struct atl_arena *arena)
         {"n1", "10.0.0.1", ""}, {"n2", "10.0.0.2", "far 10.9.0.2\n"}, {"n3", "10.0.0.3", ""}};
     const struct sdn_config config = zones_case_read(text, arena);
     const struct sdn_network kernel = make_kernel(arena);
-    struct sdn_site site = {.node = "n1",
-                            .nodes = nodes,
-                            .node_count = ATL_COUNT(nodes),
-                            .kernel = &kernel,
-                            .resolver = "search test\nnameserver 198.51.100.53\n"};
+    struct sdn_node_facts facts = {.node = "n1",
+                                   .nodes = nodes,
+                                   .node_count = ATL_COUNT(nodes),
+                                   .kernel = &kernel,
+                                   .resolver = "search test\nnameserver 198.51.100.53\n"};
     struct atl_error err = {0};
     if (sdn_config_check(&config, true, &err) != ATL_OK)
         return atl_arena_strdup(arena, err.text);
-    add_keys(&config, &site, arena);
+    add_keys(&config, &facts, arena);
     sdn_guest_nics_read("nodes/n2/qemu-server/200.conf", zones_case_file(text, "200.conf", arena), arena,
-                        &site.nics);
-    const struct sdn_wanted wanted = sdn_compile(&config, &site, arena);
+                        &facts.nics);
+    const struct sdn_wanted wanted = sdn_compile(&config, &facts, arena);
     const struct sdn_changes changes = sdn_plan_changes(&wanted.network, &kernel, arena);
-    const char *rules = sdn_zone_rules(&config, NULL, site.node, arena);
+    const char *rules = sdn_zone_rules(&config, NULL, facts.node, arena);
     const char *elements = rules != NULL ? strstr(rules, "add element") : "";
     const char *frr = "";
     if (sdn_routing_is_needed(wanted.routing))

@@ -93,9 +93,9 @@ enum atl_code sdn_check_gateway(struct sdn *sdn, const struct sdn_config *change
     if (!is_routed_here(sdn, changed, id) || is_routed_here(sdn, sdn_zones_pending(sdn), id))
         return ATL_OK;
     ATL_TRY(sdn_read_kernel(&arena, &kernel, err));
-    struct sdn_site site = sdn_read_site(sdn, false, &arena);
-    site.kernel = &kernel;
-    const struct sdn_used_networks used = sdn_used_networks_list(changed, &site, &arena);
+    struct sdn_node_facts facts = sdn_read_facts(sdn, false, &arena);
+    facts.kernel = &kernel;
+    const struct sdn_used_networks used = sdn_used_networks_list(changed, &facts, &arena);
     const struct sdn_gateway_conflict conflict = sdn_gateway_find_conflict(
         &used, (const void *)sdn_config_find(changed, SDN_SUBNETS, id)->message, true, &arena);
     return conflict.text == NULL ? ATL_OK : atl_fail(err, ATL_E_INVALID, field, "%s", conflict.text);

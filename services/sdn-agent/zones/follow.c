@@ -168,7 +168,7 @@ static void start_pass(struct sdn_zones *zones)
         pass->base = zones->last;
     zones->has_kernel_events = false;
     const struct sdn_config *config = &pass->snapshot->config;
-    pass->site = sdn_read_site(zones->sdn, has_vxlan_zone(config), &pass->arena);
+    pass->facts = sdn_read_facts(zones->sdn, has_vxlan_zone(config), &pass->arena);
     if (config->fault == NULL && load_rules(zones, pass->snapshot, &err) == ATL_OK &&
         sdn_keys_provide(zones->sdn, pass, &err) == ATL_OK &&
         atl_pool_add(zones->pool, &pass->job, &err) == ATL_OK)
@@ -190,7 +190,7 @@ void sdn_zones_on_kernel_change(struct sdn_zones *zones)
         schedule_pass(zones, KERNEL_DELAY);
 }
 
-static void on_site_change(const char *path, const struct atl_file *file, void *user)
+static void on_facts_change(const char *path, const struct atl_file *file, void *user)
 {
     struct sdn_zones *zones = user;
     (void)path;
@@ -214,7 +214,7 @@ void sdn_follow_start(struct sdn_zones *zones)
     zones->pool = atl_pool_new(
         &(const struct atl_pool_options){.loop = zones->sdn->loop, .threads = 1, .queue_max = 1});
     for (size_t i = 0; i < ATL_COUNT(folders); i++)
-        atl_tree_cache_on_change(zones->sdn->tree_cache, folders[i], on_site_change, zones);
+        atl_tree_cache_on_change(zones->sdn->tree_cache, folders[i], on_facts_change, zones);
     atl_tree_cache_on_batch(zones->sdn->tree_cache, on_batch, zones);
 }
 

@@ -20,9 +20,9 @@ static const void *read_message(const struct sdn *sdn, const char *path, const s
     return file != NULL ? atl_unpack(table, file->bytes, file->size, arena) : NULL;
 }
 
-void sdn_keys_read(const struct sdn *sdn, struct sdn_site *site, struct atl_arena *arena)
+void sdn_keys_read(const struct sdn *sdn, struct sdn_node_facts *facts, struct atl_arena *arena)
 {
-    site->published = read_message(sdn, SDN_KEYS_PATH, &atl_msg_sdn_v1_FabricKeys, arena);
+    facts->published = read_message(sdn, SDN_KEYS_PATH, &atl_msg_sdn_v1_FabricKeys, arena);
 }
 
 static bool is_stored(ProtobufCBinaryData wanted, const char *bytes, size_t size)
@@ -59,15 +59,15 @@ static enum atl_code update_held(const struct sdn *sdn, struct sdn_pass *pass, s
     if (code != ATL_OK && code != ATL_E_ABSENT)
         return code;
     if (stored.length > 0)
-        pass->site.held =
+        pass->facts.held =
             (const void *)atl_unpack(&atl_msg_sdn_v1_FabricKeys, stored.data, stored.length, arena);
 
-    Atoll__Sdn__V1__FabricKeys *keys = sdn_keys_to_hold(&pass->snapshot->config, &pass->site,
+    Atoll__Sdn__V1__FabricKeys *keys = sdn_keys_to_hold(&pass->snapshot->config, &pass->facts,
                                                         rotation != NULL ? rotation->generation : 0, arena);
     for (size_t i = 0; i < keys->n_key; i++)
         if (!keys->key[i]->has_private_key)
             ATL_TRY(generate_pair(keys->key[i], arena, err));
-    pass->site.held = keys;
+    pass->facts.held = keys;
     const ProtobufCBinaryData bytes = atl_pack(&keys->base, arena);
     return is_stored(bytes, stored.data, stored.length)
                ? ATL_OK
@@ -85,7 +85,7 @@ enum atl_code sdn_keys_provide(const struct sdn *sdn, struct sdn_pass *pass, str
     ATL_TRY(update_held(sdn, pass, err));
     const struct atl_file *file = atl_tree_cache_get(sdn->tree_cache, SDN_KEYS_PATH);
     const ProtobufCBinaryData bytes = atl_pack(
-        &sdn_keys_to_publish(&pass->snapshot->config, &pass->site, &pass->arena)->base, &pass->arena);
+        &sdn_keys_to_publish(&pass->snapshot->config, &pass->facts, &pass->arena)->base, &pass->arena);
     pass->awaits_keys = !is_stored(bytes, file != NULL ? file->bytes : NULL, file != NULL ? file->size : 0);
     if (!pass->awaits_keys)
         return ATL_OK;

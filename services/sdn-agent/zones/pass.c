@@ -11,18 +11,18 @@
 
 enum { ROUNDS_MAX = 5, STEPS_NAMED = 20, RESOLVER_BYTES_MAX = 1 << 16 };
 
-struct sdn_site sdn_read_site(const struct sdn *sdn, bool needs_guests, struct atl_arena *arena)
+struct sdn_node_facts sdn_read_facts(const struct sdn *sdn, bool needs_guests, struct atl_arena *arena)
 {
     const struct atl_directory *directory = sdn->program->directory;
     struct sdn_cluster_node *nodes =
         atl_arena_array(arena, struct sdn_cluster_node, atl_directory_count(directory) + 1);
-    struct sdn_site site = {.node = sdn->node, .nodes = nodes};
+    struct sdn_node_facts facts = {.node = sdn->node, .nodes = nodes};
     for (size_t i = 0; i < atl_directory_count(directory); i++) {
         const struct atl_directory_node *node = atl_directory_at(directory, i);
         const struct atl_file *ends =
             atl_tree_cache_get(sdn->tree_cache, atl_arena_format(arena, SDN_ENDS_FOLDER "%s", node->node));
         if (!node->associate)
-            nodes[site.node_count++] =
+            nodes[facts.node_count++] =
                 (struct sdn_cluster_node){.name = atl_arena_strdup(arena, node->node),
                                           .address = atl_arena_strdup(arena, node->address),
                                           .ends = ends != NULL ? atl_arena_strdup(arena, ends->bytes) : ""};
@@ -30,11 +30,11 @@ struct sdn_site sdn_read_site(const struct sdn *sdn, bool needs_guests, struct a
     ATL_BUF_AT_EXIT struct atl_buf resolver = {0};
     if (atl_fs_read("/etc/resolv.conf", RESOLVER_BYTES_MAX, NULL, &resolver, NULL) == ATL_OK &&
         resolver.length > 0)
-        site.resolver = atl_arena_strdup(arena, resolver.data);
-    sdn_keys_read(sdn, &site, arena);
+        facts.resolver = atl_arena_strdup(arena, resolver.data);
+    sdn_keys_read(sdn, &facts, arena);
     if (needs_guests)
-        site.nics = sdn_zones_nics(sdn, arena);
-    return site;
+        facts.nics = sdn_zones_nics(sdn, arena);
+    return facts;
 }
 
 enum atl_code sdn_read_kernel(struct atl_arena *arena, struct sdn_network *ret_kernel, struct atl_error *err)
@@ -94,8 +94,8 @@ static enum atl_code run_rounds(struct sdn_pass *pass, struct atl_error *err)
             pass->kernel = pass->base->kernel;
         else
             ATL_TRY(sdn_devices_read(devices, &pass->arena, &pass->kernel, err));
-        pass->site.kernel = &pass->kernel;
-        pass->wanted = sdn_compile(&pass->snapshot->config, &pass->site, &pass->arena);
+        pass->facts.kernel = &pass->kernel;
+        pass->wanted = sdn_compile(&pass->snapshot->config, &pass->facts, &pass->arena);
         const struct sdn_changes changes =
             sdn_plan_changes(&pass->wanted.network, &pass->kernel, &pass->arena);
         const size_t problem_count = pass->wanted.problems.count;

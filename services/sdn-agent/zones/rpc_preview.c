@@ -35,13 +35,13 @@ static enum atl_code preview(struct sdn *sdn, struct atl_request *request, Atoll
                              struct atl_error *err)
 {
     struct atl_arena *arena = atl_request_arena(request);
-    struct sdn_site site = sdn_read_site(sdn, false, arena);
+    struct sdn_node_facts facts = sdn_read_facts(sdn, false, arena);
     struct sdn_network kernel = {0};
     ATL_TRY(sdn_check_files(sdn, "the changes cannot be applied", arena, err));
     ATL_TRY(sdn_read_kernel(arena, &kernel, err));
-    site.kernel = &kernel;
-    const struct sdn_wanted before = sdn_compile(sdn_zones_running(sdn), &site, arena);
-    const struct sdn_wanted after = sdn_compile(sdn_zones_pending(sdn), &site, arena);
+    facts.kernel = &kernel;
+    const struct sdn_wanted before = sdn_compile(sdn_zones_running(sdn), &facts, arena);
+    const struct sdn_wanted after = sdn_compile(sdn_zones_pending(sdn), &facts, arena);
     pb_sdn_dry_run_reply_set_interfaces_diff(
         reply, sdn_host_diff("links", sdn_network_to_text(&before.network, arena),
                              sdn_network_to_text(&after.network, arena), arena));
@@ -51,8 +51,8 @@ static enum atl_code preview(struct sdn *sdn, struct atl_request *request, Atoll
     for (size_t i = 0; i < after.problems.count; i++)
         pb_sdn_dry_run_reply_add_problems(reply, arena, &capacity,
                                           sdn_problem_to_text(&after.problems.items[i], arena));
-    site.nics = sdn_zones_nics(sdn, arena);
-    add_guests(sdn, request, sdn_preview_effects(&before, &after, &site, arena), reply);
+    facts.nics = sdn_zones_nics(sdn, arena);
+    add_guests(sdn, request, sdn_preview_effects(&before, &after, &facts, arena), reply);
     return ATL_OK;
 }
 

@@ -84,15 +84,15 @@ enum atl_code sdn_answer_for_wireguard(struct sdn *sdn, struct atl_request *requ
 {
     struct atl_arena *arena = atl_request_arena(request);
     const struct sdn_config *config = sdn_zones_running(sdn);
-    struct sdn_site site = sdn_read_site(sdn, false, arena);
+    struct sdn_node_facts facts = sdn_read_facts(sdn, false, arena);
     struct sdn_network kernel = {0};
     if (!sdn_fabric_has_node(config, fabric, sdn->node))
         return atl_fail(err, ATL_E_ABSENT, "fabric", "node '%s' is not in an applied fabric '%s'", sdn->node,
                         fabric->id);
     ATL_TRY(sdn_read_kernel(arena, &kernel, err));
-    site.kernel = &kernel;
+    facts.kernel = &kernel;
 
-    const struct sdn_wanted wanted = sdn_compile(config, &site, arena);
+    const struct sdn_wanted wanted = sdn_compile(config, &facts, arena);
     const char *name = sdn_wireguard_link(config, fabric, sdn->node, arena);
     struct view view = {.kernel = &kernel,
                         .wanted = sdn_network_device(&wanted.network, name),

@@ -32,7 +32,7 @@ struct sdn_pass {
     struct sdn_zones *zones;
     struct sdn_snapshot *snapshot;
     struct atl_arena arena;
-    struct sdn_site site;
+    struct sdn_node_facts facts;
     struct sdn_network kernel; /* before the changes */
     struct sdn_wanted wanted;  /* its problems include the failed changes */
     struct atl_buf steps;      /* the first changes, for the log */
@@ -130,7 +130,7 @@ ATL_MUST_CHECK enum atl_code sdn_check_vnet_unused(const struct sdn_guest_nics *
 /* --- pass.c --- */
 
 /* Leaves the kernel out. */
-struct sdn_site sdn_read_site(const struct sdn *sdn, bool needs_guests, struct atl_arena *arena);
+struct sdn_node_facts sdn_read_facts(const struct sdn *sdn, bool needs_guests, struct atl_arena *arena);
 /* Errors: those of sdn_devices_read(). */
 ATL_MUST_CHECK enum atl_code sdn_read_kernel(struct atl_arena *arena, struct sdn_network *ret_kernel,
                                              struct atl_error *err);
@@ -141,9 +141,9 @@ void sdn_pass_free(struct sdn_pass **pass);
 
 /* --- keys.c --- */
 
-/* Adds the published keys to the site. */
-void sdn_keys_read(const struct sdn *sdn, struct sdn_site *site, struct atl_arena *arena);
-/* Makes the keys that the node lacks, adds its keys to the site of the pass, and publishes them. Errors:
+/* Adds the published keys to the facts. */
+void sdn_keys_read(const struct sdn *sdn, struct sdn_node_facts *facts, struct atl_arena *arena);
+/* Makes the keys that the node lacks, adds its keys to the facts of the pass, and publishes them. Errors:
  * ATL_E_IO. */
 ATL_MUST_CHECK enum atl_code sdn_keys_provide(const struct sdn *sdn, struct sdn_pass *pass,
                                               struct atl_error *err);

@@ -42,8 +42,8 @@ struct sdn_fw_set {
 
 /* Another node of the cluster. */
 struct sdn_fw_peer {
-    const char *name; /* NULL ends a list */
-    const char *site; /* its management addresses, and the words of site.h */
+    const char *name;  /* NULL ends a list */
+    const char *facts; /* its management addresses, and the words of facts.h */
     const struct atl_fw_file *file;
     bool is_suspended;
 };
@@ -57,7 +57,7 @@ struct sdn_fw_input {
     const char *peers;          /* list of the addresses of the other nodes and the witness */
     const char *served_links;   /* list of the bridges on which the node answers DHCP and DNS */
     const char *node;
-    const char *site; /* the words of site.h, or NULL */
+    const char *facts; /* the words of facts.h, or NULL */
     /* Lists the nodes except this one. Called only if the node has guests behind NAT. */
     const struct sdn_fw_peer *(*read_peers)(void *user, const char *node, struct atl_arena *arena);
     /* Called at most once, when a set follows guests. */

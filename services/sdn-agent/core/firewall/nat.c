@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "core/firewall/explain.h"
-#include "core/firewall/site.h"
+#include "core/firewall/facts.h"
 #include "core/zones/compile.h"
 
 static void add_all(struct atl_list *list, struct atl_list more, struct atl_arena *arena)
@@ -28,8 +28,8 @@ static const char *find_network(struct atl_list networks, const struct atl_cidr 
 struct sdn_fw_set *sdn_fw_nat_sources(const struct sdn_fw_input *input, struct atl_arena *arena)
 {
     struct atl_list networks = sdn_zone_rules_networks(input->zones, input->node, arena).translated;
-    add_all(&networks, sdn_fw_site_values(input->site, "nat", NULL, arena), arena);
-    add_all(&networks, sdn_fw_site_values(input->site, "private", NULL, arena), arena);
+    add_all(&networks, sdn_fw_facts_values(input->facts, "nat", NULL, arena), arena);
+    add_all(&networks, sdn_fw_facts_values(input->facts, "private", NULL, arena), arena);
     if (networks.count == 0)
         return NULL;
     struct sdn_fw_set *set = sdn_fw_set_new("nat/sources", arena);
@@ -45,9 +45,9 @@ struct atl_list sdn_fw_nat_targets(const struct sdn_fw_input *input, const struc
     struct atl_list targets = {0};
     if (peer->is_suspended || sdn_fw_why_open(input->cluster, peer->file, NULL) != NULL)
         return targets;
-    const struct atl_list hidden = sdn_fw_site_values(peer->site, "private", NULL, arena);
-    struct atl_list words = sdn_fw_site_values(peer->site, "address", NULL, arena);
-    for (const char *const *word = sdn_list_split(peer->site, arena); *word != NULL; word++)
+    const struct atl_list hidden = sdn_fw_facts_values(peer->facts, "private", NULL, arena);
+    struct atl_list words = sdn_fw_facts_values(peer->facts, "address", NULL, arena);
+    for (const char *const *word = sdn_list_split(peer->facts, arena); *word != NULL; word++)
         atl_list_append(&words, *word, arena);
     for (size_t i = 0; i < words.count; i++) {
         const struct atl_cidr address = atl_cidr_of(words.items[i]);
@@ -62,7 +62,7 @@ struct atl_list sdn_fw_nat_targets(const struct sdn_fw_input *input, const struc
 static struct sdn_fw_set *addresses_on_link(const struct sdn_fw_peer *peer, const struct sdn_fw_line *line,
                                             struct atl_arena *arena)
 {
-    const struct atl_list cidrs = sdn_fw_site_values(peer->site, "address", line->iface, arena);
+    const struct atl_list cidrs = sdn_fw_facts_values(peer->facts, "address", line->iface, arena);
     struct sdn_fw_set *set = sdn_fw_set_new(NULL, arena);
     for (size_t i = 0; i < cidrs.count; i++) {
         struct atl_ip_range range;
@@ -77,10 +77,10 @@ static struct sdn_fw_set *addresses_on_link(const struct sdn_fw_peer *peer, cons
 struct sdn_fw_chain sdn_fw_nat_chain(struct sdn_fw_context *context, const struct sdn_fw_peer *peer,
                                      struct sdn_fw_set *sources)
 {
-    const char *own_site = context->input->site;
-    context->input->site = peer->site;
+    const char *own_facts = context->input->facts;
+    context->input->facts = peer->facts;
     const struct sdn_fw_chain theirs = sdn_fw_node_chain(context, peer->file, SDN_FW_IN);
-    context->input->site = own_site;
+    context->input->facts = own_facts;
     struct sdn_fw_chain chain = {.name = atl_arena_format(context->arena, "nat-to-%s", peer->name),
                                  .fault = theirs.fault,
                                  .direction = SDN_FW_IN};
@@ -100,12 +100,12 @@ struct sdn_fw_chain sdn_fw_nat_chain(struct sdn_fw_context *context, const struc
 }
 
 /* The node takes its address in the network of the destination, or else that of its default route. */
-static struct atl_cidr choose_address(const char *site, const struct atl_cidr *dest, struct atl_arena *arena)
+static struct atl_cidr choose_address(const char *facts, const struct atl_cidr *dest, struct atl_arena *arena)
 {
-    const char *neighbour = find_network(sdn_fw_site_values(site, "address", NULL, arena), dest);
-    const struct atl_list links = sdn_fw_site_values(site, "default", NULL, arena);
+    const char *neighbour = find_network(sdn_fw_facts_values(facts, "address", NULL, arena), dest);
+    const struct atl_list links = sdn_fw_facts_values(facts, "default", NULL, arena);
     for (size_t i = 0; i < links.count && neighbour == NULL; i++) {
-        const struct atl_list cidrs = sdn_fw_site_values(site, "address", links.items[i], arena);
+        const struct atl_list cidrs = sdn_fw_facts_values(facts, "address", links.items[i], arena);
         for (size_t k = 0; k < cidrs.count; k++)
             if (atl_cidr_of(cidrs.items[k]).family == dest->family)
                 return atl_cidr_of(cidrs.items[k]);
@@ -119,13 +119,13 @@ const char *sdn_fw_nat_translate(const struct sdn_fw_input *input, const char *s
     const struct atl_cidr from = atl_cidr_of(source);
     const struct atl_cidr to = atl_cidr_of(dest);
     struct sdn_zone_networks networks = sdn_zone_rules_networks(input->zones, input->node, arena);
-    add_all(&networks.translated, sdn_fw_site_values(input->site, "nat", NULL, arena), arena);
-    add_all(&networks.routed, sdn_fw_site_values(input->site, "private", NULL, arena), arena);
+    add_all(&networks.translated, sdn_fw_facts_values(input->facts, "nat", NULL, arena), arena);
+    add_all(&networks.routed, sdn_fw_facts_values(input->facts, "private", NULL, arena), arena);
     const char *home = find_network(networks.translated, &from);
     if (home == NULL)
         return NULL;
     atl_list_append(&networks.routed, home, arena);
-    const struct atl_cidr own = choose_address(input->site, &to, arena);
+    const struct atl_cidr own = choose_address(input->facts, &to, arena);
     if (find_network(networks.routed, &to) != NULL || own.text[0] == '\0' || atl_cidr_order(&own, &to) == 0)
         return NULL;
     return atl_arena_strdup(arena, own.text);

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "core/firewall/site.h"
+#include "core/firewall/facts.h"
 #include "core/zones/compile.h"
 #include "pure/text.h"
 
@@ -21,7 +21,7 @@ static struct atl_list list_gateways(const struct sdn_fw_end *guest, struct atl_
     const Atoll__Sdn__V1__Zone *zone = zone_of_end(guest);
     struct atl_list gateways = {0};
     if (zone == NULL)
-        return sdn_fw_site_values(guest->input->site, "private", guest->port->bridge, arena);
+        return sdn_fw_facts_values(guest->input->facts, "private", guest->port->bridge, arena);
     const struct sdn_range subnets = sdn_config_subnets(guest->input->zones, zone->id);
     for (size_t i = 0; i < subnets.count && sdn_zone_holds_gateways(zone); i++) {
         const Atoll__Sdn__V1__Subnet *subnet = (const void *)subnets.items[i]->message;
@@ -64,7 +64,7 @@ const char *sdn_fw_path_sources(const struct sdn_fw_end ends[2], struct atl_aren
     const struct atl_list own =
         zone_of_end(&ends[1]) != NULL
             ? list_gateways(&ends[1], arena)
-            : sdn_fw_site_values(ends[0].input->site, "address", ends[1].port->bridge, arena);
+            : sdn_fw_facts_values(ends[0].input->facts, "address", ends[1].port->bridge, arena);
     for (size_t i = own.count; i > 0; i--)
         list = atl_arena_format(arena, "%s %s", own.items[i - 1], list ?: "");
     return list;
@@ -98,7 +98,7 @@ static bool stays_on_node(const struct sdn_fw_end *from, const struct sdn_fw_end
         return false;
     if (from->port != NULL && list_gateways(from, arena).count == 0)
         return share_bridge_name(from, to) && zone_of_end(to) != NULL;
-    return has_network_of(sdn_fw_site_values(from->input->site, "private", NULL, arena), dest) ||
+    return has_network_of(sdn_fw_facts_values(from->input->facts, "private", NULL, arena), dest) ||
            has_network_of(sdn_zone_rules_networks(from->input->zones, from->node_name, arena).routed, dest);
 }
 

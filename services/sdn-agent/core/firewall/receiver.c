@@ -3,8 +3,8 @@
 
 #include <string.h>
 
+#include "core/firewall/facts.h"
 #include "core/firewall/holdings.h"
-#include "core/firewall/site.h"
 
 static bool is_same_address(const char *text, const struct atl_cidr *address)
 {
@@ -20,7 +20,7 @@ static bool is_address_of_node(const struct sdn_fw_end *sender, const struct atl
     if (vnet != NULL && !sdn_zone_holds_gateways(sdn_config_zone(zones, vnet->zone)))
         return false;
 
-    const struct atl_list own = sdn_fw_site_values(sender->input->site, "address", NULL, arena);
+    const struct atl_list own = sdn_fw_facts_values(sender->input->facts, "address", NULL, arena);
     for (size_t i = 0; i < own.count; i++)
         if (is_same_address(own.items[i], address))
             return true;

@@ -4,7 +4,7 @@
 #include <strings.h>
 
 #include "core/firewall/chain.h"
-#include "core/firewall/site.h"
+#include "core/firewall/facts.h"
 #include "pure/array.h"
 #include "pure/number.h"
 #include "pure/text.h"
@@ -270,7 +270,7 @@ static void add_lines(struct sdn_fw_chain *chain, const struct sdn_fw_context *c
                       const char *const *rule, struct sdn_fw_line line)
 {
     const struct atl_list bridges =
-        line.iface != NULL ? sdn_fw_site_values(context->input->site, "moved", line.iface, context->arena)
+        line.iface != NULL ? sdn_fw_facts_values(context->input->facts, "moved", line.iface, context->arena)
                            : (struct atl_list){0};
     for (size_t i = 0; i <= bridges.count; i++) {
         if (i > 0)

@@ -86,7 +86,7 @@ const char *sdn_compiler_name(struct sdn_compiler *compiler, const char *prefix,
 
 static bool is_name_taken(const struct sdn_compiler *compiler, const char *name)
 {
-    const struct sdn_device *device = sdn_network_device(compiler->site->kernel, name);
+    const struct sdn_device *device = sdn_network_device(compiler->facts->kernel, name);
     return device != NULL && device->owner != SDN_OWN;
 }
 
@@ -103,7 +103,7 @@ struct sdn_zone_state *sdn_compiler_zone_of(const struct sdn_compiler *compiler,
 static void compile_zone(struct sdn_compiler *compiler, const Atoll__Sdn__V1__Zone *zone,
                          struct sdn_zone_state *state)
 {
-    if (!sdn_zone_has_node(zone, compiler->site->node))
+    if (!sdn_zone_has_node(zone, compiler->facts->node))
         return;
     compiler->purpose = (struct sdn_purpose){.zone = zone->id};
     *state = (struct sdn_zone_state){.zone = zone,
@@ -124,7 +124,7 @@ static void set_bridge_mac(const struct sdn_compiler *compiler, const Atoll__Sdn
     if (bridge->is_shared_gateway)
         sdn_mac_derive(NULL, zone->id, bridge->mac);
     else
-        sdn_mac_derive(compiler->site->node, bridge->name, bridge->mac);
+        sdn_mac_derive(compiler->facts->node, bridge->name, bridge->mac);
 }
 
 static void compile_vnet(struct sdn_compiler *compiler, const Atoll__Sdn__V1__Vnet *vnet)
@@ -132,7 +132,7 @@ static void compile_vnet(struct sdn_compiler *compiler, const Atoll__Sdn__V1__Vn
     const struct sdn_zone_state *state = sdn_compiler_zone_of(compiler, vnet->id);
     compiler->purpose = (struct sdn_purpose){.zone = vnet->zone, .vnet = vnet->id};
     if (state == NULL) {
-        if (sdn_zone_has_node(sdn_config_zone(compiler->config, vnet->zone), compiler->site->node))
+        if (sdn_zone_has_node(sdn_config_zone(compiler->config, vnet->zone), compiler->facts->node))
             sdn_compiler_report(compiler, true, "the node already has another interface of this name");
         return;
     }
@@ -176,7 +176,7 @@ static void compile_gateway(struct sdn_compiler *compiler, const struct sdn_used
     const struct sdn_gateway_conflict conflict =
         sdn_gateway_find_conflict(used, subnet, false, compiler->arena);
     /* Guests depend on a gateway that is in place, so a later change of the host does not remove it. */
-    const bool is_in_place = sdn_network_has_address(compiler->site->kernel, &own);
+    const bool is_in_place = sdn_network_has_address(compiler->facts->kernel, &own);
     if (conflict.text != NULL && (conflict.is_certain || !is_in_place))
         sdn_compiler_report(compiler, conflict.is_certain && !is_in_place, "%s", conflict.text);
     if (conflict.is_certain && !is_in_place)
@@ -194,12 +194,12 @@ static void allow_link_local(struct sdn_network *network)
     }
 }
 
-struct sdn_wanted sdn_compile(const struct sdn_config *config, const struct sdn_site *site,
+struct sdn_wanted sdn_compile(const struct sdn_config *config, const struct sdn_node_facts *facts,
                               struct atl_arena *arena)
 {
     struct sdn_compiler compiler = {
         .config = config,
-        .site = site,
+        .facts = facts,
         .arena = arena,
         .wanted = {.switch_uplinks = pb_sdn_switch_uplinks_new(arena)},
         .zones = atl_arena_array(arena, struct sdn_zone_state, config->files[SDN_ZONES].count + 1)};
@@ -208,7 +208,7 @@ struct sdn_wanted sdn_compile(const struct sdn_config *config, const struct sdn_
         compile_zone(&compiler, sdn_config_at(config, SDN_ZONES, i), &compiler.zones[i]);
     for (size_t i = 0; i < config->files[SDN_VNETS].count; i++)
         compile_vnet(&compiler, sdn_config_at(config, SDN_VNETS, i));
-    const struct sdn_used_networks used = sdn_used_networks_list(config, site, arena);
+    const struct sdn_used_networks used = sdn_used_networks_list(config, facts, arena);
     for (size_t i = 0; i < config->files[SDN_SUBNETS].count; i++)
         compile_gateway(&compiler, &used, sdn_config_at(config, SDN_SUBNETS, i));
     sdn_compile_remote_guests(&compiler);

@@ -17,7 +17,7 @@ struct sdn_cluster_node {
 };
 
 /* What a node knows besides the configuration. */
-struct sdn_site {
+struct sdn_node_facts {
     const char *node;
     const struct sdn_cluster_node *nodes; /* empty outside a cluster */
     size_t node_count;
@@ -55,8 +55,8 @@ struct sdn_wanted {
     bool forwards_ipv6;
 };
 
-/* The result borrows from the configuration and the site. It may be called in any thread. */
-struct sdn_wanted sdn_compile(const struct sdn_config *config, const struct sdn_site *site,
+/* The result borrows from the configuration and the facts. It may be called in any thread. */
+struct sdn_wanted sdn_compile(const struct sdn_config *config, const struct sdn_node_facts *facts,
                               struct atl_arena *arena);
 
 /* --- rules.c --- */
@@ -90,6 +90,6 @@ struct sdn_effect {
 };
 /* Lists the guests of the node that feel the step from one state to the other. The last entry has no nic. */
 const struct sdn_effect *sdn_preview_effects(const struct sdn_wanted *before, const struct sdn_wanted *after,
-                                             const struct sdn_site *site, struct atl_arena *arena);
+                                             const struct sdn_node_facts *facts, struct atl_arena *arena);
 
 #endif

@@ -21,7 +21,7 @@ static void compile_member(struct sdn_compiler *compiler, const char *fabric,
     add_if_given(compiler, dummy, member->ip6);
     for (size_t i = 0; i < member->n_interfaces; i++) {
         const Atoll__Sdn__V1__FabricInterface *interface = member->interfaces[i];
-        const struct sdn_device *link = sdn_network_device(compiler->site->kernel, interface->name);
+        const struct sdn_device *link = sdn_network_device(compiler->facts->kernel, interface->name);
         if (link == NULL) {
             sdn_compiler_report(compiler, true, "the node has no interface %s", interface->name);
             continue;
@@ -37,7 +37,7 @@ void sdn_compile_fabrics(struct sdn_compiler *compiler)
     for (size_t i = 0; i < compiler->config->files[SDN_FABRICS].count; i++) {
         const char *name = compiler->config->files[SDN_FABRICS].items[i].name;
         const Atoll__Sdn__V1__Fabric *member =
-            sdn_config_member(compiler->config, name, compiler->site->node);
+            sdn_config_member(compiler->config, name, compiler->facts->node);
         const Atoll__Sdn__V1__Fabric *fabric = sdn_config_at(compiler->config, SDN_FABRICS, i);
         if (sdn_fabric_is_wireguard(fabric) && !sdn_fabric_is_member(fabric))
             sdn_compile_wireguard(compiler, fabric);
@@ -105,7 +105,7 @@ static void add_static_vnis(const struct sdn_compiler *compiler, Atoll__Sdn__V1_
 void sdn_compile_routing(struct sdn_compiler *compiler)
 {
     const struct sdn_config *config = compiler->config;
-    const char *node = compiler->site->node;
+    const char *node = compiler->facts->node;
     Atoll__Sdn__V1__Routing *routing = pb_sdn_routing_new(compiler->arena);
     bool is_needed = false;
     pb_sdn_routing_set_node(routing, node);

@@ -12,7 +12,7 @@ enum { TAG_BYTES = 4 };
 static const struct sdn_device *bridge_of(const struct sdn_compiler *compiler,
                                           const struct sdn_zone_state *state)
 {
-    return sdn_network_device(compiler->site->kernel, state->zone->settings->bridge);
+    return sdn_network_device(compiler->facts->kernel, state->zone->settings->bridge);
 }
 
 static bool is_guest_port(const struct sdn_device *device)
@@ -26,7 +26,7 @@ static bool is_guest_port(const struct sdn_device *device)
 static const struct sdn_device *next_uplink(const struct sdn_compiler *compiler,
                                             const struct sdn_device *bridge, const struct sdn_device *last)
 {
-    const struct sdn_network *kernel = compiler->site->kernel;
+    const struct sdn_network *kernel = compiler->facts->kernel;
     for (size_t i = last != NULL ? (size_t)(last - kernel->devices) + 1 : 0; i < kernel->device_count; i++) {
         const struct sdn_device *port = &kernel->devices[i];
         if (port->master != NULL && strcmp(port->master, bridge->name) == 0 && !is_guest_port(port))
@@ -47,7 +47,7 @@ static const char *vlan_name(struct sdn_compiler *compiler, const struct sdn_dev
 /* The node's own address may lie in the VLAN. Putting that link into a bridge would cut the node off. */
 static bool is_used_by_host(struct sdn_compiler *compiler, const char *name, const char *master)
 {
-    const struct sdn_network *kernel = compiler->site->kernel;
+    const struct sdn_network *kernel = compiler->facts->kernel;
     const struct sdn_device *device = sdn_network_device(kernel, name);
     if (device == NULL || device->owner != SDN_FOREIGN)
         return false;
@@ -81,7 +81,7 @@ static bool open_vlan(struct sdn_compiler *compiler, const struct sdn_device *br
 static void add_switch_uplink(struct sdn_compiler *compiler, const struct sdn_device *bridge,
                               const char *name, uint32_t tag, const char *outer_protocol)
 {
-    const struct sdn_device *link = sdn_network_device(compiler->site->kernel, name);
+    const struct sdn_device *link = sdn_network_device(compiler->facts->kernel, name);
     Atoll__Sdn__V1__SwitchUplink *port = pb_sdn_switch_uplink_new(compiler->arena);
     pb_sdn_switch_uplink_set_name(port, name);
     pb_sdn_switch_uplink_copy_bridge(port, compiler->arena, bridge->name);

@@ -8,12 +8,12 @@ enum { ETHERNET_MTU = 1500, FIRST_TABLE = 100000, EXIT_LINKS_MAX = 64 };
 
 static bool is_host_address(const struct sdn_compiler *compiler, const struct sdn_device_address *address)
 {
-    return !address->is_own && sdn_network_device(compiler->site->kernel, address->link) != NULL;
+    return !address->is_own && sdn_network_device(compiler->facts->kernel, address->link) != NULL;
 }
 
 const char *sdn_compiler_link_with(const struct sdn_compiler *compiler, const struct atl_cidr *address)
 {
-    const struct sdn_network *kernel = compiler->site->kernel;
+    const struct sdn_network *kernel = compiler->facts->kernel;
     for (size_t i = 0; i < kernel->address_count; i++)
         if (atl_cidr_order(&kernel->addresses[i].address, address) == 0)
             return kernel->addresses[i].link;
@@ -36,7 +36,7 @@ static struct atl_cidr member_address(const Atoll__Sdn__V1__Fabric *member)
 static struct sdn_tunnel fabric_tunnel(struct sdn_compiler *compiler, const char *fabric)
 {
     const struct sdn_range members = sdn_config_members(compiler->config, fabric);
-    const Atoll__Sdn__V1__Fabric *own = sdn_config_member(compiler->config, fabric, compiler->site->node);
+    const Atoll__Sdn__V1__Fabric *own = sdn_config_member(compiler->config, fabric, compiler->facts->node);
     struct sdn_tunnel tunnel = {.peers =
                                     atl_arena_array(compiler->arena, struct atl_cidr, members.count + 1)};
     if (own == NULL) {
@@ -56,7 +56,7 @@ static const char *loopback_of(const struct sdn_compiler *compiler)
     for (size_t i = 0; i < compiler->config->files[SDN_CONTROLLERS].count; i++) {
         const Atoll__Sdn__V1__Controller *controller = sdn_config_at(compiler->config, SDN_CONTROLLERS, i);
         if (controller->settings->loopback != NULL &&
-            strcmp(controller->settings->node, compiler->site->node) == 0)
+            strcmp(controller->settings->node, compiler->facts->node) == 0)
             return controller->settings->loopback;
     }
     return NULL;
@@ -65,7 +65,7 @@ static const char *loopback_of(const struct sdn_compiler *compiler)
 /* Takes an address of the link, or without a link, one in the network of a peer. */
 static void choose_local(const struct sdn_compiler *compiler, const char *link, struct sdn_tunnel *tunnel)
 {
-    const struct sdn_network *kernel = compiler->site->kernel;
+    const struct sdn_network *kernel = compiler->facts->kernel;
     for (size_t i = 0; i < kernel->address_count; i++) {
         const struct sdn_device_address *own = &kernel->addresses[i];
         bool fits = link != NULL && strcmp(own->link, link) == 0 &&
@@ -86,17 +86,18 @@ struct sdn_tunnel sdn_compile_tunnel(struct sdn_compiler *compiler, const char *
         return sdn_compile_wireguard_tunnel(compiler, sdn_config_fabric(compiler->config, fabric));
     if (fabric != NULL)
         return fabric_tunnel(compiler, fabric);
-    const struct sdn_site *site = compiler->site;
+    const struct sdn_node_facts *facts = compiler->facts;
     const char *const *items = sdn_list_split(peers, compiler->arena);
-    const size_t most = peers != NULL ? strlen(peers) : site->node_count;
+    const size_t most = peers != NULL ? strlen(peers) : facts->node_count;
     struct sdn_tunnel tunnel = {
         .peers = atl_arena_array(compiler->arena, struct atl_cidr, most / (peers != NULL ? 2 : 1) + 1)};
     for (; *items != NULL; items++) {
         const struct atl_cidr address = atl_cidr_of(*items);
         add_end(&tunnel, address, sdn_compiler_link_with(compiler, &address) != NULL);
     }
-    for (size_t i = 0; i < site->node_count && peers == NULL; i++)
-        add_end(&tunnel, atl_cidr_of(site->nodes[i].address), strcmp(site->nodes[i].name, site->node) == 0);
+    for (size_t i = 0; i < facts->node_count && peers == NULL; i++)
+        add_end(&tunnel, atl_cidr_of(facts->nodes[i].address),
+                strcmp(facts->nodes[i].name, facts->node) == 0);
     const char *loopback = prefers_loopback ? loopback_of(compiler) : NULL;
     if (loopback != NULL || tunnel.local.text[0] == '\0')
         choose_local(compiler, loopback, &tunnel);
@@ -150,7 +151,7 @@ static void add_exit_link(struct sdn_compiler *compiler, const struct sdn_zone_s
 static void add_vrf(struct sdn_compiler *compiler, struct sdn_zone_state *state)
 {
     const Atoll__Sdn__V1__Zone *zone = state->zone;
-    const bool is_exit = sdn_zone_exits_at(zone, compiler->site->node);
+    const bool is_exit = sdn_zone_exits_at(zone, compiler->facts->node);
     state->vrf = sdn_compiler_name(compiler, "vrf", zone->id);
     (void)sdn_compiler_add(compiler, (struct sdn_device){.name = state->vrf,
                                                          .kind = SDN_KIND_VRF,
@@ -177,7 +178,7 @@ static struct sdn_tunnel evpn_tunnel(struct sdn_compiler *compiler, const Atoll_
     const Atoll__Sdn__V1__Controller *controller =
         sdn_config_controller(compiler->config, zone->settings->controller);
     const Atoll__Sdn__V1__ControllerSettings *settings = controller->settings;
-    if (settings->nodes != NULL && !sdn_list_has(settings->nodes, compiler->site->node))
+    if (settings->nodes != NULL && !sdn_list_has(settings->nodes, compiler->facts->node))
         return (struct sdn_tunnel){
             .fault =
                 atl_arena_format(compiler->arena, "controller %s does not include the node", controller->id)};
@@ -194,7 +195,7 @@ void sdn_compile_vxlan_zone(struct sdn_compiler *compiler, struct sdn_zone_state
     if (state->is_cut_off)
         sdn_compiler_report(compiler, true, "%s", state->tunnel.fault);
     const uint32_t overhead = overhead_of(&state->tunnel);
-    const struct sdn_device *underlay = sdn_network_device(compiler->site->kernel, state->tunnel.underlay);
+    const struct sdn_device *underlay = sdn_network_device(compiler->facts->kernel, state->tunnel.underlay);
     if (!settings->has_mtu)
         state->mtu = ETHERNET_MTU - overhead;
     if (underlay != NULL && underlay->mtu < state->mtu + overhead)
@@ -224,9 +225,9 @@ void sdn_compile_vxlan_uplink(struct sdn_compiler *compiler, const struct sdn_zo
                               compiler->arena);
 }
 
-static const struct sdn_cluster_node *find_node(const struct sdn_site *site, const char *name)
+static const struct sdn_cluster_node *find_node(const struct sdn_node_facts *facts, const char *name)
 {
-    return ATL_FIND(site->nodes, site->node_count, name, name);
+    return ATL_FIND(facts->nodes, facts->node_count, name, name);
 }
 
 /* The address of a node in the zone, as that node has published it, or else its cluster address. */
@@ -255,7 +256,7 @@ static void add_remote_guest(struct sdn_compiler *compiler, const struct sdn_gue
     if (!has_static_peers(state) || !nic->has_mac || nic->is_pending || sdn_mac_is_zero(nic->mac) ||
         (nic->mac[0] & 1) != 0)
         return;
-    const struct sdn_cluster_node *node = find_node(compiler->site, nic->node);
+    const struct sdn_cluster_node *node = find_node(compiler->facts, nic->node);
     if (node == NULL)
         return;
     struct sdn_entry entry = {.link = sdn_compiler_name(compiler, "vxlan", nic->bridge),
@@ -272,9 +273,9 @@ static void add_remote_guest(struct sdn_compiler *compiler, const struct sdn_gue
 void sdn_compile_remote_guests(struct sdn_compiler *compiler)
 {
     ATL_BUF_AT_EXIT struct atl_buf ends = {0};
-    const struct sdn_cluster_node *own = find_node(compiler->site, compiler->site->node);
-    for (size_t i = 0; i < compiler->site->nics.count; i++)
-        add_remote_guest(compiler, &compiler->site->nics.items[i]);
+    const struct sdn_cluster_node *own = find_node(compiler->facts, compiler->facts->node);
+    for (size_t i = 0; i < compiler->facts->nics.count; i++)
+        add_remote_guest(compiler, &compiler->facts->nics.items[i]);
     for (size_t i = 0; i < compiler->config->files[SDN_ZONES].count && own != NULL; i++) {
         const struct sdn_zone_state *state = &compiler->zones[i];
         const char *local = state->tunnel.local.text;

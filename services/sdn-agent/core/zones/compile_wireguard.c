@@ -141,7 +141,7 @@ static void add_address(struct mesh *mesh, enum atl_ip_family family, const char
     own.address.prefix = network.prefix;
     /* Guests depend on an address that is in place, so a later change of the host does not remove it. */
     const char *loss =
-        sdn_network_has_address(compiler->site->kernel, &own) ? NULL : find_loss(mesh, &network);
+        sdn_network_has_address(compiler->facts->kernel, &own) ? NULL : find_loss(mesh, &network);
     if (own.address.text[0] == '\0')
         sdn_compiler_report(compiler, true, "%s has no free address", prefix);
     else if (loss != NULL)
@@ -153,7 +153,7 @@ static void add_address(struct mesh *mesh, enum atl_ip_family family, const char
 static const struct sdn_device *find_underlay(const struct sdn_compiler *compiler,
                                               const struct sdn_wireguard_member *own)
 {
-    return sdn_network_device(compiler->site->kernel,
+    return sdn_network_device(compiler->facts->kernel,
                               sdn_compiler_link_with(compiler, &own->endpoint.address));
 }
 
@@ -186,15 +186,15 @@ void sdn_compile_wireguard(struct sdn_compiler *compiler, const Atoll__Sdn__V1__
     struct atl_arena *arena = compiler->arena;
     struct mesh mesh = {.compiler = compiler,
                         .fabric = fabric,
-                        .members = sdn_wireguard_members(compiler->config, compiler->site, fabric, arena)};
+                        .members = sdn_wireguard_members(compiler->config, compiler->facts, fabric, arena)};
     const struct sdn_wireguard_member *own = mesh.members.own;
     compiler->purpose = (struct sdn_purpose){.fabric = fabric->id};
     report_strangers(&mesh);
     if (own == NULL)
         return;
-    const Atoll__Sdn__V1__FabricKey *pair = sdn_keys_in_use(compiler->site, fabric->id);
+    const Atoll__Sdn__V1__FabricKey *pair = sdn_keys_in_use(compiler->facts, fabric->id);
     const struct sdn_device *underlay = find_underlay(compiler, own);
-    mesh.used = sdn_used_networks_list(compiler->config, compiler->site, arena);
+    mesh.used = sdn_used_networks_list(compiler->config, compiler->facts, arena);
     mesh.link_name = sdn_wireguard_link(compiler->config, fabric, own->name, arena);
     mesh.link = atl_arena_new(arena, struct sdn_wireguard);
     *mesh.link = (struct sdn_wireguard){.public_key = pair != NULL ? pair->public_key.data : NULL,
@@ -222,7 +222,7 @@ struct sdn_tunnel sdn_compile_wireguard_tunnel(struct sdn_compiler *compiler,
                                                const Atoll__Sdn__V1__Fabric *fabric)
 {
     const struct sdn_wireguard_members members =
-        sdn_wireguard_members(compiler->config, compiler->site, fabric, compiler->arena);
+        sdn_wireguard_members(compiler->config, compiler->facts, fabric, compiler->arena);
     struct sdn_tunnel tunnel = {.peers = atl_arena_array(compiler->arena, struct atl_cidr, members.count + 1),
                                 .wrapping = SDN_WIREGUARD_OVERHEAD};
     if (members.own == NULL || address_of(members.own)->text[0] == '\0') {

@@ -26,7 +26,7 @@ struct sdn_zone_state {
 
 struct sdn_compiler {
     const struct sdn_config *config;
-    const struct sdn_site *site;
+    const struct sdn_node_facts *facts;
     struct atl_arena *arena;
     struct sdn_wanted wanted;
     struct sdn_zone_state *zones; /* in the order of the file */

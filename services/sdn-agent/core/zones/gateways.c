@@ -75,21 +75,21 @@ const Atoll__Sdn__V1__Zone *sdn_gateway_zone(const struct sdn_config *config,
     return is_routed ? zone : NULL;
 }
 
-struct sdn_used_networks sdn_used_networks_list(const struct sdn_config *config, const struct sdn_site *site,
-                                                struct atl_arena *arena)
+struct sdn_used_networks sdn_used_networks_list(const struct sdn_config *config,
+                                                const struct sdn_node_facts *facts, struct atl_arena *arena)
 {
     struct sdn_used_networks used = {0};
-    for (size_t i = 0; i < site->node_count; i++) {
-        const struct sdn_cluster_node *node = &site->nodes[i];
+    for (size_t i = 0; i < facts->node_count; i++) {
+        const struct sdn_cluster_node *node = &facts->nodes[i];
         const char *loss = atl_arena_format(arena, "node %s at %s", node->name, node->address);
         add_used(&used, (struct sdn_used_network){.network = atl_cidr_of(node->address), .loss = loss},
                  arena);
     }
-    add_kernel(&used, site->kernel, arena);
-    add_name_servers(&used, site->resolver, arena);
+    add_kernel(&used, facts->kernel, arena);
+    add_name_servers(&used, facts->resolver, arena);
     for (size_t i = 0; i < config->files[SDN_SUBNETS].count; i++) {
         struct sdn_used_network item = {.subnet = sdn_config_at(config, SDN_SUBNETS, i)};
-        item.zone = sdn_gateway_zone(config, item.subnet, site->node);
+        item.zone = sdn_gateway_zone(config, item.subnet, facts->node);
         if (item.zone != NULL && sdn_subnet_network(item.subnet->id, &item.network))
             add_used(&used, item, arena);
     }

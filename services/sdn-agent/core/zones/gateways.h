@@ -21,8 +21,8 @@ struct sdn_used_networks {
 };
 
 /* The subnets come last, in the order of their file. The configuration may be unchecked. */
-struct sdn_used_networks sdn_used_networks_list(const struct sdn_config *config, const struct sdn_site *site,
-                                                struct atl_arena *arena);
+struct sdn_used_networks sdn_used_networks_list(const struct sdn_config *config,
+                                                const struct sdn_node_facts *facts, struct atl_arena *arena);
 
 struct sdn_gateway_conflict {
     const char *text; /* NULL: there is none */

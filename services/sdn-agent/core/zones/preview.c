@@ -61,13 +61,13 @@ static const char *effect_on(const struct sdn_wanted *before, const struct sdn_w
 }
 
 const struct sdn_effect *sdn_preview_effects(const struct sdn_wanted *before, const struct sdn_wanted *after,
-                                             const struct sdn_site *site, struct atl_arena *arena)
+                                             const struct sdn_node_facts *facts, struct atl_arena *arena)
 {
-    struct sdn_effect *effects = atl_arena_array(arena, struct sdn_effect, site->nics.count + 1);
+    struct sdn_effect *effects = atl_arena_array(arena, struct sdn_effect, facts->nics.count + 1);
     size_t count = 0;
-    for (size_t i = 0; i < site->nics.count; i++) {
-        const struct sdn_guest_nic *nic = &site->nics.items[i];
-        const char *text = strcmp(nic->node, site->node) == 0 ? effect_on(before, after, nic, arena) : NULL;
+    for (size_t i = 0; i < facts->nics.count; i++) {
+        const struct sdn_guest_nic *nic = &facts->nics.items[i];
+        const char *text = strcmp(nic->node, facts->node) == 0 ? effect_on(before, after, nic, arena) : NULL;
         if (text != NULL)
             effects[count++] = (struct sdn_effect){.nic = nic, .text = text};
     }

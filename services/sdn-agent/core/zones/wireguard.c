@@ -132,7 +132,7 @@ enum atl_code sdn_wireguard_check_member(const Atoll__Sdn__V1__Fabric *fabric,
 
 struct listing {
     const struct sdn_config *config;
-    const struct sdn_site *site;
+    const struct sdn_node_facts *facts;
     const Atoll__Sdn__V1__Fabric *fabric;
     struct atl_arena *arena;
     struct sdn_wireguard_members members;
@@ -151,7 +151,7 @@ static void add_member(struct listing *listing, const char *name, const char *cl
     const Atoll__Sdn__V1__Fabric *section = sdn_config_member(listing->config, fabric->id, name);
     const Atoll__Sdn__V1__MemberSettings *settings =
         section != NULL ? section->member : pb_sdn_member_settings_new(listing->arena);
-    const Atoll__Sdn__V1__FabricKey *entry = sdn_keys_find(listing->site->published, fabric->id, name);
+    const Atoll__Sdn__V1__FabricKey *entry = sdn_keys_find(listing->facts->published, fabric->id, name);
     struct sdn_wireguard_member member = {
         .name = name,
         .settings = settings,
@@ -164,8 +164,8 @@ static void add_member(struct listing *listing, const char *name, const char *cl
         (void)sdn_endpoint_read(settings->endpoint, &member.endpoint); /* it has been checked */
 
     if (fabric->settings->all_nodes) {
-        const struct atl_cidr taken = strcmp(name, listing->site->node) == 0
-                                          ? sdn_keys_own_address(listing->site, fabric)
+        const struct atl_cidr taken = strcmp(name, listing->facts->node) == 0
+                                          ? sdn_keys_own_address(listing->facts, fabric)
                                           : atl_cidr_of(entry != NULL ? entry->address : NULL);
         member.addresses[taken.family] = taken;
     }
@@ -173,18 +173,18 @@ static void add_member(struct listing *listing, const char *name, const char *cl
 }
 
 struct sdn_wireguard_members sdn_wireguard_members(const struct sdn_config *config,
-                                                   const struct sdn_site *site,
+                                                   const struct sdn_node_facts *facts,
                                                    const Atoll__Sdn__V1__Fabric *fabric,
                                                    struct atl_arena *arena)
 {
-    struct listing listing = {.config = config, .site = site, .fabric = fabric, .arena = arena};
-    const bool has_own = sdn_fabric_has_node(config, fabric, site->node);
-    const struct sdn_cluster_node *own = ATL_FIND(site->nodes, site->node_count, name, site->node);
+    struct listing listing = {.config = config, .facts = facts, .fabric = fabric, .arena = arena};
+    const bool has_own = sdn_fabric_has_node(config, fabric, facts->node);
+    const struct sdn_cluster_node *own = ATL_FIND(facts->nodes, facts->node_count, name, facts->node);
     if (has_own)
-        add_member(&listing, site->node, own != NULL ? own->address : NULL);
-    for (size_t i = 0; i < site->node_count; i++)
-        if (&site->nodes[i] != own && sdn_fabric_has_node(config, fabric, site->nodes[i].name))
-            add_member(&listing, site->nodes[i].name, site->nodes[i].address);
+        add_member(&listing, facts->node, own != NULL ? own->address : NULL);
+    for (size_t i = 0; i < facts->node_count; i++)
+        if (&facts->nodes[i] != own && sdn_fabric_has_node(config, fabric, facts->nodes[i].name))
+            add_member(&listing, facts->nodes[i].name, facts->nodes[i].address);
 
     const struct sdn_range sections = sdn_config_members(config, fabric->id);
     for (size_t i = 0; i < sections.count; i++) {

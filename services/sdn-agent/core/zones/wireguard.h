@@ -58,7 +58,7 @@ ATL_MUST_CHECK enum atl_code sdn_wireguard_check_member(const Atoll__Sdn__V1__Fa
 /* Leaves out internal nodes that are not in the cluster, so a removed node loses its access without an apply.
  */
 struct sdn_wireguard_members sdn_wireguard_members(const struct sdn_config *config,
-                                                   const struct sdn_site *site,
+                                                   const struct sdn_node_facts *facts,
                                                    const Atoll__Sdn__V1__Fabric *fabric,
                                                    struct atl_arena *arena);
 
@@ -69,20 +69,22 @@ const Atoll__Sdn__V1__FabricKey *sdn_keys_find(const Atoll__Sdn__V1__FabricKeys 
                                                const char *node);
 /* Returns the pair that the link must have, or NULL. A node keeps its old key until the tree has the new one.
  */
-const Atoll__Sdn__V1__FabricKey *sdn_keys_in_use(const struct sdn_site *site, const char *fabric);
+const Atoll__Sdn__V1__FabricKey *sdn_keys_in_use(const struct sdn_node_facts *facts, const char *fabric);
 /* For all_nodes: returns the address that this node has published, or else the first free one, or none. */
-struct atl_cidr sdn_keys_own_address(const struct sdn_site *site, const Atoll__Sdn__V1__Fabric *fabric);
+struct atl_cidr sdn_keys_own_address(const struct sdn_node_facts *facts,
+                                     const Atoll__Sdn__V1__Fabric *fabric);
 
 /*
  * Returns the pairs that the node must hold. The caller generates those that have no private key. A new
  * generation of the cluster's secrets brings new keys, except in a fabric with an external node, which could
  * not follow.
  */
-Atoll__Sdn__V1__FabricKeys *sdn_keys_to_hold(const struct sdn_config *config, const struct sdn_site *site,
-                                             uint64_t generation, struct atl_arena *arena);
+Atoll__Sdn__V1__FabricKeys *sdn_keys_to_hold(const struct sdn_config *config,
+                                             const struct sdn_node_facts *facts, uint64_t generation,
+                                             struct atl_arena *arena);
 /* Returns the published keys with those of this node up to date, and without those of removed nodes. */
-Atoll__Sdn__V1__FabricKeys *sdn_keys_to_publish(const struct sdn_config *config, const struct sdn_site *site,
-                                                struct atl_arena *arena);
+Atoll__Sdn__V1__FabricKeys *sdn_keys_to_publish(const struct sdn_config *config,
+                                                const struct sdn_node_facts *facts, struct atl_arena *arena);
 
 /* --- wireguard_rules.c --- */
 

@@ -21,22 +21,23 @@ const Atoll__Sdn__V1__FabricKey *sdn_keys_find(const Atoll__Sdn__V1__FabricKeys 
 }
 
 /* Returns the held pair whose public key is in the tree, or NULL. */
-static const Atoll__Sdn__V1__FabricKey *find_published_pair(const struct sdn_site *site, const char *fabric)
+static const Atoll__Sdn__V1__FabricKey *find_published_pair(const struct sdn_node_facts *facts,
+                                                            const char *fabric)
 {
-    const Atoll__Sdn__V1__FabricKey *entry = sdn_keys_find(site->published, fabric, site->node);
-    for (size_t i = 0; entry != NULL && site->held != NULL && i < site->held->n_key; i++) {
-        const Atoll__Sdn__V1__FabricKey *pair = site->held->key[i];
-        if (is_entry_of(pair, fabric, site->node) &&
+    const Atoll__Sdn__V1__FabricKey *entry = sdn_keys_find(facts->published, fabric, facts->node);
+    for (size_t i = 0; entry != NULL && facts->held != NULL && i < facts->held->n_key; i++) {
+        const Atoll__Sdn__V1__FabricKey *pair = facts->held->key[i];
+        if (is_entry_of(pair, fabric, facts->node) &&
             memcmp(pair->public_key.data, entry->public_key.data, SDN_KEY_BYTES) == 0)
             return pair;
     }
     return NULL;
 }
 
-const Atoll__Sdn__V1__FabricKey *sdn_keys_in_use(const struct sdn_site *site, const char *fabric)
+const Atoll__Sdn__V1__FabricKey *sdn_keys_in_use(const struct sdn_node_facts *facts, const char *fabric)
 {
     const Atoll__Sdn__V1__FabricKey *pair =
-        find_published_pair(site, fabric) ?: sdn_keys_find(site->held, fabric, site->node);
+        find_published_pair(facts, fabric) ?: sdn_keys_find(facts->held, fabric, facts->node);
     return pair != NULL && pair->private_key.len == SDN_KEY_BYTES ? pair : NULL;
 }
 
@@ -49,12 +50,12 @@ static bool is_taken(const Atoll__Sdn__V1__FabricKeys *keys, const char *fabric,
     return false;
 }
 
-struct atl_cidr sdn_keys_own_address(const struct sdn_site *site, const Atoll__Sdn__V1__Fabric *fabric)
+struct atl_cidr sdn_keys_own_address(const struct sdn_node_facts *facts, const Atoll__Sdn__V1__Fabric *fabric)
 {
     const struct atl_cidr network =
         sdn_wireguard_network(fabric->settings->ip_prefix ?: fabric->settings->ip6_prefix);
     const struct atl_cidr last = atl_cidr_last(&network, 0);
-    const Atoll__Sdn__V1__FabricKey *entry = sdn_keys_find(site->published, fabric->id, site->node);
+    const Atoll__Sdn__V1__FabricKey *entry = sdn_keys_find(facts->published, fabric->id, facts->node);
     struct atl_cidr address = atl_cidr_of(entry != NULL ? entry->address : NULL);
     if (address.text[0] != '\0' && atl_cidr_contains(&network, &address))
         return address;
@@ -62,7 +63,7 @@ struct atl_cidr sdn_keys_own_address(const struct sdn_site *site, const Atoll__S
     for (address = atl_cidr_next(&network);
          atl_cidr_contains(&network, &address) && atl_cidr_order(&address, &last) < 0;
          address = atl_cidr_next(&address))
-        if (!is_taken(site->published, fabric->id, &address))
+        if (!is_taken(facts->published, fabric->id, &address))
             return atl_cidr_of(address.text);
     return (struct atl_cidr){0};
 }
@@ -87,20 +88,21 @@ static void add_copy(Atoll__Sdn__V1__FabricKeys *keys, size_t *capacity, const A
     pb_sdn_fabric_keys_add_key(keys, arena, capacity, atl_arena_copy(arena, key, sizeof *key));
 }
 
-Atoll__Sdn__V1__FabricKeys *sdn_keys_to_hold(const struct sdn_config *config, const struct sdn_site *site,
-                                             uint64_t generation, struct atl_arena *arena)
+Atoll__Sdn__V1__FabricKeys *sdn_keys_to_hold(const struct sdn_config *config,
+                                             const struct sdn_node_facts *facts, uint64_t generation,
+                                             struct atl_arena *arena)
 {
     Atoll__Sdn__V1__FabricKeys *keys = pb_sdn_fabric_keys_new(arena);
     size_t capacity = 0;
     for (size_t i = 0; i < config->files[SDN_FABRICS].count; i++) {
         const Atoll__Sdn__V1__Fabric *fabric = sdn_config_at(config, SDN_FABRICS, i);
-        if (!needs_key(config, fabric, site->node))
+        if (!needs_key(config, fabric, facts->node))
             continue;
-        const Atoll__Sdn__V1__FabricKey *published = find_published_pair(site, fabric->id);
-        const Atoll__Sdn__V1__FabricKey *newest = sdn_keys_find(site->held, fabric->id, site->node);
+        const Atoll__Sdn__V1__FabricKey *published = find_published_pair(facts, fabric->id);
+        const Atoll__Sdn__V1__FabricKey *newest = sdn_keys_find(facts->held, fabric->id, facts->node);
         Atoll__Sdn__V1__FabricKey fresh = pb_sdn_fabric_key();
         fresh.fabric = fabric->id;
-        pb_sdn_fabric_key_set_node(&fresh, site->node);
+        pb_sdn_fabric_key_set_node(&fresh, facts->node);
         pb_sdn_fabric_key_set_generation(&fresh, generation);
         if (newest == NULL || newest->private_key.len != SDN_KEY_BYTES ||
             (newest->generation != generation && !has_external_node(config, fabric->id)))
@@ -114,11 +116,12 @@ Atoll__Sdn__V1__FabricKeys *sdn_keys_to_hold(const struct sdn_config *config, co
 }
 
 /* Returns what the tree must have about this node in the fabric, or NULL. */
-static Atoll__Sdn__V1__FabricKey *make_entry(const struct sdn_config *config, const struct sdn_site *site,
-                                             const char *name, struct atl_arena *arena)
+static Atoll__Sdn__V1__FabricKey *make_entry(const struct sdn_config *config,
+                                             const struct sdn_node_facts *facts, const char *name,
+                                             struct atl_arena *arena)
 {
     const Atoll__Sdn__V1__Fabric *fabric = sdn_config_fabric(config, name);
-    const Atoll__Sdn__V1__FabricKey *pair = sdn_keys_find(site->held, name, site->node);
+    const Atoll__Sdn__V1__FabricKey *pair = sdn_keys_find(facts->held, name, facts->node);
     if (fabric == NULL || pair == NULL)
         return NULL;
     Atoll__Sdn__V1__FabricKey *entry = pb_sdn_fabric_key_new(arena);
@@ -126,30 +129,31 @@ static Atoll__Sdn__V1__FabricKey *make_entry(const struct sdn_config *config, co
     entry->node = pair->node;
     entry->public_key = pair->public_key;
     if (fabric->settings->all_nodes)
-        pb_sdn_fabric_key_copy_address(entry, arena, sdn_keys_own_address(site, fabric).text);
+        pb_sdn_fabric_key_copy_address(entry, arena, sdn_keys_own_address(facts, fabric).text);
     return entry;
 }
 
 /* The entries keep their order, so that no node rewrites the file only to move its own. */
-Atoll__Sdn__V1__FabricKeys *sdn_keys_to_publish(const struct sdn_config *config, const struct sdn_site *site,
-                                                struct atl_arena *arena)
+Atoll__Sdn__V1__FabricKeys *sdn_keys_to_publish(const struct sdn_config *config,
+                                                const struct sdn_node_facts *facts, struct atl_arena *arena)
 {
     Atoll__Sdn__V1__FabricKeys *keys = pb_sdn_fabric_keys_new(arena);
     size_t capacity = 0;
-    for (size_t i = 0; site->published != NULL && i < site->published->n_key; i++) {
-        Atoll__Sdn__V1__FabricKey *entry = site->published->key[i];
-        if (strcmp(entry->node, site->node) == 0)
-            entry = make_entry(config, site, entry->fabric, arena);
-        else if (site->node_count > 0 && ATL_FIND(site->nodes, site->node_count, name, entry->node) == NULL)
+    for (size_t i = 0; facts->published != NULL && i < facts->published->n_key; i++) {
+        Atoll__Sdn__V1__FabricKey *entry = facts->published->key[i];
+        if (strcmp(entry->node, facts->node) == 0)
+            entry = make_entry(config, facts, entry->fabric, arena);
+        else if (facts->node_count > 0 &&
+                 ATL_FIND(facts->nodes, facts->node_count, name, entry->node) == NULL)
             entry = NULL;
         if (entry != NULL)
             pb_sdn_fabric_keys_add_key(keys, arena, &capacity, entry);
     }
 
-    for (size_t i = 0; i < site->held->n_key; i++) {
-        const char *fabric = site->held->key[i]->fabric;
-        Atoll__Sdn__V1__FabricKey *entry = make_entry(config, site, fabric, arena);
-        if (entry != NULL && sdn_keys_find(keys, fabric, site->node) == NULL)
+    for (size_t i = 0; i < facts->held->n_key; i++) {
+        const char *fabric = facts->held->key[i]->fabric;
+        Atoll__Sdn__V1__FabricKey *entry = make_entry(config, facts, fabric, arena);
+        if (entry != NULL && sdn_keys_find(keys, fabric, facts->node) == NULL)
             pb_sdn_fabric_keys_add_key(keys, arena, &capacity, entry);
     }
     return keys;

@@ -1,5 +1,5 @@
 /* Keeps the files of the web page and the manual in memory, and answers requests outside the API. */
-#include "site.h"
+#include "documents.h"
 
 #include <dirent.h>
 #include <stdlib.h>
@@ -12,10 +12,10 @@ enum { OPENAPI_MAX = 16 << 20, FILES_MAX = 512, PART_BYTES_MAX = 32 << 20, MANUA
 
 static const char text_type[] = "text/plain;charset=UTF-8";
 
-static void read_variant(const struct gateway_site *site, struct gateway_site_part *part, const char *path,
-                         const char *suffix, struct gateway_static_variant *variant)
+static void read_variant(const struct gateway_documents *documents, struct gateway_documents_part *part,
+                         const char *path, const char *suffix, struct gateway_static_variant *variant)
 {
-    ATL_FREE_AT_EXIT char *name = atl_format("%s%s%s", site->web_folder, path, suffix);
+    ATL_FREE_AT_EXIT char *name = atl_format("%s%s%s", documents->web_folder, path, suffix);
     struct atl_buf content ATL_BUF_AT_EXIT = {0};
     struct atl_error error = {0};
     size_t space = part->arena.used_bytes < PART_BYTES_MAX ? PART_BYTES_MAX - part->arena.used_bytes : 0;
@@ -29,7 +29,8 @@ static void read_variant(const struct gateway_site *site, struct gateway_site_pa
     variant->etag = gateway_static_etag(content.data, content.length, &part->arena);
 }
 
-static void read_file(const struct gateway_site *site, struct gateway_site_part *part, const char *path)
+static void read_file(const struct gateway_documents *documents, struct gateway_documents_part *part,
+                      const char *path)
 {
     struct gateway_static_file file = {.type = gateway_static_type(path)};
     if (file.type == NULL)
@@ -37,30 +38,30 @@ static void read_file(const struct gateway_site *site, struct gateway_site_part 
     file.path = atl_arena_strdup(&part->arena, path);
     if (part->files.count == FILES_MAX) {
         atl_log(ATL_WARNING, "web-file-unreadable", "'%s' has more than %d files; skipping '%s'",
-                site->web_folder, FILES_MAX, file.path);
+                documents->web_folder, FILES_MAX, file.path);
         return;
     }
-    read_variant(site, part, file.path, "", &file.variants[GATEWAY_PLAIN]);
-    read_variant(site, part, file.path, ".gz", &file.variants[GATEWAY_GZIP]);
-    read_variant(site, part, file.path, ".br", &file.variants[GATEWAY_BROTLI]);
+    read_variant(documents, part, file.path, "", &file.variants[GATEWAY_PLAIN]);
+    read_variant(documents, part, file.path, ".gz", &file.variants[GATEWAY_GZIP]);
+    read_variant(documents, part, file.path, ".br", &file.variants[GATEWAY_BROTLI]);
     if (file.variants[GATEWAY_PLAIN].bytes != NULL)
         part->files.items[part->files.count++] = file;
 }
 
 /* Reads the folder and `depth` levels below it. A name without a dot may be a folder. */
-static void read_folder(const struct gateway_site *site, struct gateway_site_part *part, const char *folder,
-                        int depth)
+static void read_folder(const struct gateway_documents *documents, struct gateway_documents_part *part,
+                        const char *folder, int depth)
 {
-    ATL_FREE_AT_EXIT char *location = atl_format("%s%s", site->web_folder, folder);
+    ATL_FREE_AT_EXIT char *location = atl_format("%s%s", documents->web_folder, folder);
     DIR *dir = opendir(location);
     if (dir == NULL)
         return;
     for (const struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
         ATL_FREE_AT_EXIT char *path = atl_format("%s/%s", folder, entry->d_name);
         if (strchr(entry->d_name, '.') == NULL && depth > 0)
-            read_folder(site, part, path, depth - 1);
+            read_folder(documents, part, path, depth - 1);
         else if (entry->d_name[0] != '.')
-            read_file(site, part, path);
+            read_file(documents, part, path);
     }
     (void)closedir(dir);
 }
@@ -72,14 +73,15 @@ static bool is_same_file(const struct stat *a, const struct stat *b)
 }
 
 /* Keeps the old files while index.html is missing, as it is during a build or an upgrade. */
-static void refresh_files(const struct gateway_site *site, struct gateway_site_part *part)
+static void refresh_files(const struct gateway_documents *documents, struct gateway_documents_part *part)
 {
-    atl_ns now = atl_loop_now(site->loop);
-    if (site->web_folder == NULL || now < part->check_at)
+    atl_ns now = atl_loop_now(documents->loop);
+    if (documents->web_folder == NULL || now < part->check_at)
         return;
     part->check_at = now + ATL_SECOND;
-    bool is_manual = part == &site->manual;
-    ATL_FREE_AT_EXIT char *path = atl_format("%s%s/index.html", site->web_folder, is_manual ? "/docs" : "");
+    bool is_manual = part == &documents->manual;
+    ATL_FREE_AT_EXIT char *path =
+        atl_format("%s%s/index.html", documents->web_folder, is_manual ? "/docs" : "");
     struct stat index;
     if (stat(path, &index) != 0 || is_same_file(&index, &part->index))
         return;
@@ -88,19 +90,19 @@ static void refresh_files(const struct gateway_site *site, struct gateway_site_p
     part->files = (struct gateway_static_files){
         .items = atl_arena_array(&part->arena, struct gateway_static_file, FILES_MAX)};
     if (is_manual) {
-        read_folder(site, part, "/docs", MANUAL_DEPTH);
+        read_folder(documents, part, "/docs", MANUAL_DEPTH);
         return;
     }
-    read_folder(site, part, "", 0);
-    read_folder(site, part, "/assets", 0);
+    read_folder(documents, part, "", 0);
+    read_folder(documents, part, "/assets", 0);
 }
 
-static bool serve_file(struct gateway_site *site, struct atl_http_request *request)
+static bool serve_file(struct gateway_documents *documents, struct atl_http_request *request)
 {
-    struct gateway_site_part *part =
-        gateway_static_is_manual(request->head.path) ? &site->manual : &site->page;
+    struct gateway_documents_part *part =
+        gateway_static_is_manual(request->head.path) ? &documents->manual : &documents->page;
     struct gateway_static_answer chosen;
-    refresh_files(site, part);
+    refresh_files(documents, part);
     if (!gateway_static_choose(&part->files, &request->head, &chosen))
         return false;
     struct atl_buf body ATL_BUF_AT_EXIT = {0}; /* a copy, because the answer may outlive the files */
@@ -116,15 +118,16 @@ static bool serve_file(struct gateway_site *site, struct atl_http_request *reque
     return true;
 }
 
-static bool serve_openapi(struct gateway_site *site, struct atl_http_request *request)
+static bool serve_openapi(struct gateway_documents *documents, struct atl_http_request *request)
 {
-    struct atl_buf *text = &site->openapi.plain;
-    if (text->length == 0 && (site->openapi_file == NULL ||
-                              atl_fs_read(site->openapi_file, OPENAPI_MAX - 1, NULL, text, NULL) != ATL_OK))
+    struct atl_buf *text = &documents->openapi.plain;
+    if (text->length == 0 &&
+        (documents->openapi_file == NULL ||
+         atl_fs_read(documents->openapi_file, OPENAPI_MAX - 1, NULL, text, NULL) != ATL_OK))
         return false;
     atl_http_request_reply(request, &(struct atl_http_answer){.status = 200,
                                                               .type = "application/json;charset=UTF-8",
-                                                              .document = &site->openapi});
+                                                              .document = &documents->openapi});
     return true;
 }
 
@@ -136,14 +139,15 @@ static void reply_text(struct atl_http_request *request, int status, const char 
                            &(struct atl_http_answer){.status = status, .type = text_type, .body = &body});
 }
 
-void gateway_site_serve(struct gateway_site *site, struct atl_http_request *request)
+void gateway_documents_serve(struct gateway_documents *documents, struct atl_http_request *request)
 {
     const struct atl_http_head *head = &request->head;
     if (strcmp(head->method, "GET") != 0 && strcmp(head->method, "HEAD") != 0) {
         reply_text(request, 501, "method not implemented\n");
         return;
     }
-    if (strcmp(head->path, "/openapi.json") == 0 ? serve_openapi(site, request) : serve_file(site, request))
+    if (strcmp(head->path, "/openapi.json") == 0 ? serve_openapi(documents, request)
+                                                 : serve_file(documents, request))
         return;
     if (strcmp(head->path, "/") != 0) {
         reply_text(request, 404, "no such file\n");
@@ -153,13 +157,13 @@ void gateway_site_serve(struct gateway_site *site, struct atl_http_request *requ
         request, 200,
         atl_arena_format(&request->arena,
                          "Atoll on node %s.\n\nThe API is at /api2/json, its description at /openapi.json.\n",
-                         site->node));
+                         documents->node));
 }
 
-void gateway_site_done(struct gateway_site *site)
+void gateway_documents_done(struct gateway_documents *documents)
 {
-    atl_buf_done(&site->openapi.plain);
-    atl_buf_done(&site->openapi.packed);
-    atl_arena_done(&site->page.arena);
-    atl_arena_done(&site->manual.arena);
+    atl_buf_done(&documents->openapi.plain);
+    atl_buf_done(&documents->openapi.packed);
+    atl_arena_done(&documents->page.arena);
+    atl_arena_done(&documents->manual.arena);
 }

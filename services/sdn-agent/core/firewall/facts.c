@@ -1,5 +1,5 @@
-/* Writes and reads the words about a node's network; see site.h. */
-#include "core/firewall/site.h"
+/* Writes and reads the words about a node's network; see facts.h. */
+#include "core/firewall/facts.h"
 
 #include <string.h>
 
@@ -7,8 +7,8 @@
 #include "pure/buf.h"
 #include "pure/text.h"
 
-const char *sdn_fw_site_of_file(const struct sdn_file *file, const struct sdn_bridge_configs *bridge_configs,
-                                struct atl_arena *arena)
+const char *sdn_fw_facts_of_file(const struct sdn_file *file, const struct sdn_bridge_configs *bridge_configs,
+                                 struct atl_arena *arena)
 {
     ATL_BUF_AT_EXIT struct atl_buf words = {0};
     atl_buf_text(&words, "");
@@ -28,22 +28,22 @@ const char *sdn_fw_site_of_file(const struct sdn_file *file, const struct sdn_br
     return atl_arena_strdup(arena, words.data);
 }
 
-struct atl_list sdn_fw_site_values(const char *site, const char *kind, const char *link,
-                                   struct atl_arena *arena)
+struct atl_list sdn_fw_facts_values(const char *facts, const char *kind, const char *link,
+                                    struct atl_arena *arena)
 {
     struct atl_list values = {0};
     const char *start =
         link != NULL ? atl_arena_format(arena, "%s=%s=", kind, link) : atl_arena_format(arena, "%s=", kind);
-    for (const char *const *word = sdn_list_split(site, arena); *word != NULL; word++)
+    for (const char *const *word = sdn_list_split(facts, arena); *word != NULL; word++)
         if (atl_text_after(*word, start) != NULL)
             atl_list_append(&values, strrchr(*word, '=') + 1, arena);
     return values;
 }
 
-const char *sdn_fw_site_link(const char *site, const char *address, struct atl_arena *arena)
+const char *sdn_fw_facts_link(const char *facts, const char *address, struct atl_arena *arena)
 {
     const struct atl_cidr wanted = atl_cidr_of(address);
-    for (const char *const *word = sdn_list_split(site, arena); *word != NULL; word++) {
+    for (const char *const *word = sdn_list_split(facts, arena); *word != NULL; word++) {
         const char *link = atl_text_after(*word, "address=");
         const char *end = link != NULL ? strrchr(link, '=') : NULL;
         if (end != NULL && wanted.text[0] != '\0' && strcmp(atl_cidr_of(end + 1).text, wanted.text) == 0)
@@ -62,15 +62,15 @@ bool sdn_fw_port_take_state(struct sdn_port *port, const struct sdn_port *runnin
     return true;
 }
 
-const char *sdn_fw_site_of_port(const struct sdn_port *running, struct atl_arena *arena)
+const char *sdn_fw_facts_of_port(const struct sdn_port *running, struct atl_arena *arena)
 {
     return atl_arena_format(arena, " plugged=%s=%d:%s", running->name, running->has_firewall,
                             running->bridge);
 }
 
-const struct sdn_port *sdn_fw_site_port(const char *site, const char *name, struct atl_arena *arena)
+const struct sdn_port *sdn_fw_facts_port(const char *facts, const char *name, struct atl_arena *arena)
 {
-    const struct atl_list values = sdn_fw_site_values(site, "plugged", name, arena);
+    const struct atl_list values = sdn_fw_facts_values(facts, "plugged", name, arena);
     const char *colon = values.count > 0 ? strchr(values.items[0], ':') : NULL;
     if (colon == NULL)
         return NULL;
