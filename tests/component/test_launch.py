@@ -180,7 +180,7 @@ class Launch(unittest.TestCase):
         self.assertEqual(self.shell("pveam available --section turnkeylinux"), "")
         self.shell(f"pveam download local {DEBIAN}; pveam download local {DEBIAN}; "
                    f"pct create 100 local:vztmpl/{DEBIAN} --rootfs 0")
-        self.assertRegex(self.shell("pveam list local"), rf"^NAME +SIZE\nlocal:vztmpl/{DEBIAN} +\d+\.\d\dMB\n$")
+        self.assertRegex(self.shell("pveam list local"), rf"^NAME +SIZE *\nlocal:vztmpl/{DEBIAN} +\d+\.\d\dMB\n$")
         self.assertEqual(self.server.count_downloads(".tar.xz"), 1)
         self.assertEqual(len(self.shell(f"pveam remove local:vztmpl/{DEBIAN} >/dev/null; pveam list local").splitlines()), 1)
 
