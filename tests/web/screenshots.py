@@ -1,10 +1,15 @@
 #!/usr/bin/python3
-"""Makes the screenshots of the manual in docs/images, on a cluster of three nodes with Ceph. Needs root and pngquant."""
+"""Makes the screenshots of the manual in docs/images, on a cluster of three nodes. Needs root and pngquant.
+
+Arguments name the pictures to make; the default is all. Only the picture "ceph" needs Ceph.
+"""
 import contextlib
 import os
 import pathlib
 import subprocess
+import sys
 import time
+from functools import partial
 
 import support_path  # noqa: F401
 from support.browser import Browser
@@ -15,6 +20,7 @@ from support.rest import ADMIN
 from support.skips import require_programs
 from support.testbed import Testbed
 from support.trial_disks import attach_trial_disk
+from support.wait import wait_for_api
 
 IMAGES = pathlib.Path(TOP, "docs", "images")
 WINDOW = (1360, 850)
@@ -30,7 +36,7 @@ SHOTS = (("guests", "/guests", "#content a", "wiki"), ("gallery", "/create/vm", 
 
 def add_guests(bed: Testbed) -> None:
     rest = bed.rest(1)
-    bed.upload_images()
+    bed.upload_images(("import", guests.DISK), ("vztmpl", guests.TEMPLATE))
     bed.atoll(1, "network", "create", "front", "10.20.0.0/24")
     bed.atoll(1, "network", "create", "back", "10.30.0.0/24")
     template = f"local:vztmpl/{os.path.basename(guests.TEMPLATE)}"
@@ -38,8 +44,12 @@ def add_guests(bed: Testbed) -> None:
         rest.wait(rest.post(f"/nodes/{node}/lxc", vmid=vmid, hostname=name, tags=tags, ostemplate=template, ostype="unmanaged",
                             rootfs="local:1", cores=1, memory=128, net0=f"name=eth0,bridge={network},ip=dhcp", start=1))
     for vmid, node, name, network, tags in MACHINES:
-        rest.wait(rest.post(f"/nodes/{node}/qemu", vmid=vmid, name=name, tags=tags, ostype="l26", cores=2, memory=2048,
-                            scsi0="local:8", net0=f"virtio,bridge={network}"))
+        rest.wait(rest.post(f"/nodes/{node}/qemu", vmid=vmid, name=name, tags=tags, ostype="l26", cores=2, memory=512,
+                            machine="q35", agent=1, serial0="socket", net0=f"virtio,bridge={network}", start=1,
+                            virtio0=f"local:0,import-from=local:import/{os.path.basename(guests.DISK)}"), 120)
+    for vmid, node, *_ in MACHINES:
+        wait_for_api(f"the agent of VM {vmid}", 180, partial(rest.get, f"/nodes/{node}/qemu/{vmid}/agent/info"))
+    time.sleep(20)  # for the load of the boot to leave the figures
 
 
 def add_ceph(bed: Testbed, cleanups: contextlib.ExitStack) -> None:
@@ -67,12 +77,14 @@ def main() -> None:
         bed.up(3)
         bed.make_cluster("demo")
         add_guests(bed)
-        add_ceph(bed, cleanups)
+        shots = [shot for shot in SHOTS if shot[0] in sys.argv[1:] or not sys.argv[1:]]
+        if any(shot[0] == "ceph" for shot in shots):
+            add_ceph(bed, cleanups)
         page = Browser(bed.node(1).url, "--hide-scrollbars")
         cleanups.callback(page.quit)
         page.log_in(ADMIN, bed.state["password"])
         page.resize(WINDOW)
-        for shot in SHOTS:
+        for shot in shots:
             take(page, *shot)
 
 
