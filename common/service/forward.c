@@ -66,7 +66,7 @@ static enum atl_code start_task(struct call *call, const Atoll__Bus__V1__Oneshot
     const struct atl_forwarder_options *options = &call->forwarder->options;
     struct atl_task_start start = {
         .type = answer->task_type, .id = answer->task_id ?: "", .spec = &call->message.base};
-    call->message.has_assertion = false; /* the specification is stored */
+    call->message.has_assertion = false; /* the task stores this message on disk */
     call->message.has_task_data = answer->has_task_data;
     call->message.task_data = answer->task_data;
 

@@ -33,7 +33,7 @@ struct create_op {
     const char *created[VOLUMES_MAX]; /* ids of new volumes, to be freed when the creation fails */
     size_t created_count;
     char *template_path;        /* of a template that the task has downloaded */
-    bool is_restore;            /* the quota of a folder gets room for the files of a full one */
+    bool is_restore;            /* raises a folder's quota, so that a full volume's files fit */
     bool in_use;                /* the file may name the new volumes */
     Atoll__Lxc__V1__Mount root; /* the root volume */
     char *template_key;         /* see AllocRequest; NULL: the storage must not keep the template's files */

@@ -129,7 +129,7 @@ ATL_MUST_CHECK enum atl_code sdn_check_vnet_unused(const struct sdn_guest_nics *
 
 /* --- pass.c --- */
 
-/* Leaves the kernel out. */
+/* Collects the facts of this node. The caller adds the kernel's network with sdn_read_kernel(). */
 struct sdn_node_facts sdn_read_facts(const struct sdn *sdn, bool needs_guests, struct atl_arena *arena);
 /* Errors: those of sdn_devices_read(). */
 ATL_MUST_CHECK enum atl_code sdn_read_kernel(struct atl_arena *arena, struct sdn_network *ret_kernel,

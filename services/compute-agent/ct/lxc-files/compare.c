@@ -81,7 +81,10 @@ static void put_header(const struct chunk *chunk, uint64_t offset, enum atl_pxar
     memcpy(chunk->present + part.in_chunk, header + part.in_range, part.size);
 }
 
-/* Empty files are not in the list, but have headers. A wrong guess only costs the fetch of the chunk. */
+/*
+ * Fills a gap between two listed files with the headers of empty files, which the list omits. If that guess
+ * is wrong, the chunk differs and is fetched.
+ */
 static void put_gap(const struct chunk *chunk, uint64_t start, uint64_t end)
 {
     const uint64_t skipped = chunk->start > start ? chunk->start - start : 0;

@@ -49,7 +49,7 @@ const char *sdn_state_path(const struct sdn_call *call, const char *name);
 
 /* Returns a small file of RUN/network-apply, or "". */
 const char *sdn_mark_read(const struct sdn_call *call, const char *name);
-/* Writes it for all to read. NULL removes it. */
+/* Writes a marker file that every user can read. A text of NULL removes the file. */
 enum atl_code sdn_mark_write(const struct sdn_call *call, const char *name, const char *text,
                              struct atl_error *err);
 
