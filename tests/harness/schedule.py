@@ -61,7 +61,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "fuzz.campaign": ("common/",),
     "tsan.threads": ("common/io/", "common/backup/", "common/stream/"),
     "sim.model": ("tests/model/",),
-    "sim.mutations": (*HA, "tools/ha-mutations.txt", "tools/mutations/", "tools/mutate-ha"),
+    "sim.mutations": (*HA, "tools/ha-mutations.txt", "tools/mutations/", "tools/mutate"),
     "sim.random": (*HA, "tools/simulate/"),
     "docs.documents": ("README.md", "HACKING.md", "deploy/node/", "deploy/quickstart"),
     "api.gateway": (*HTTP_SERVER, GATEWAY + "core/"),

@@ -22,7 +22,7 @@ class Mutations(unittest.TestCase):
         self.mutate("--unit", "--count", "12", "--seed", SEED)
 
     def mutate(self, *some: str) -> None:
-        run = subprocess.run([os.path.join(TOP, "tools", "mutate-ha"), "--build", BUILD, *some], capture_output=True,
+        run = subprocess.run([os.path.join(TOP, "tools", "mutate"), "--build", BUILD, *some], capture_output=True,
                              text=True, check=False)
         print(run.stdout)
         self.assertEqual(run.returncode, 0, run.stdout + run.stderr)
