@@ -1,7 +1,7 @@
 """Further rules of tools/check-tree, one module for each subject.
 
 check-tree calls each function of these modules whose name begins with `check_`. The function gets the tree, and yields its
-offences.
+offences. Each `yield` needs a small offence in tests/harness/test_tree_rules.py.
 """
 import dataclasses
 import re
