@@ -34,10 +34,11 @@ CLEAN_TREE: Files = {
     **dict.fromkeys(("common/io/file.h", "common/bus/bus.h", "common/tests/fake.h", "services/ha-crm/crm.h"), HEAD),
     "common/pure/storage_types.c": HEAD + '{.name = "dir"}, {.name = "nfs"}',
     "services/cli/core/former.c": HEAD + '{"qemu", "destroy", "delete"}',
-    # These files have the right to do what others must not.
+    # These files come close to an offence, or have the right to commit it.
     "common/io/lock.c": HEAD + "flock(fd, LOCK_EX);",
     "common/io/wait.c": HEAD + "nanosleep(&time, NULL);",
     "common/tool/qemu_img.c": HEAD + 'argv[0] = "qemu-img";',
+    "services/ha-crm/rows.c": HEAD + 'strcmp(atl_json_text(row, "type"), "lxc"); strcmp(atl_json_text(row, "level"), "error");',
     "services/ha-crm/main.c": HEAD + '#include "io/file.h"\nargv[0] = "ethtool";',
 }
 
@@ -95,6 +96,10 @@ CASES = (
     in_c(r'put("GET / HTTP/1.1\r\n");', "writes an HTTP request"),
     in_c(r'put("HTTP/1.1 200 OK\r\n");', "serves HTTP"),
     in_c("SSL_CTX_new(method);", "use tls/context.h"),
+    # json_texts.py
+    in_c('strstr(atl_json_text(answer, "message"), "is locked");', "decides by the wording"),
+    in_c('strcmp("OK",\n       atl_json_text(atl_json_at(tasks, 0), "exitstatus"));', "decides by the wording"),
+    in_c('atl_text_is(atl_json_text(storage, "type"), "nfs");', "compares the name of a storage type"),
     # page.py
     in_file(PAGE, "storage.type === 'nfs'", "compares the name of a storage type"),
     in_file(PAGE, "error.message.includes('locked')", "decides by the wording"),
