@@ -8,7 +8,8 @@ import sys
 from ctests import list_tests
 from long_tests import JOBS
 from results import read_durations
-from schedule import BACKGROUND, ENDURANCE, FOLDERS, GATE_TESTS, NODE_LEVELS, QUICK_LEVELS, is_in_gate
+from schedule import (BACKGROUND, ENDURANCE, FOLDERS, GATE_TESTS, NODE_LEVELS, QUICK_LEVELS, WITHOUT_NODE_TEST, is_in_gate,
+                      selection_faults)
 
 TOP = os.path.realpath(os.path.join(os.path.dirname(__file__), "..", ".."))
 IS_TEST = re.compile(r"(^|/)(test|component|fuzz|bench)_\w+\.(py|c)$")
@@ -58,7 +59,8 @@ def schedule_faults(folder: str, files: list[str]) -> list[str]:
             *(f"no file begins with {path}" for path in sorted({path for paths in FOLDERS.values() for path in paths})
               if not any(name.startswith(path) for name in files)),
             *(f"{name} runs alone, so it cannot be in the gate" for name, test in tests.items()
-              if test.runs_alone and is_in_gate(name))]
+              if test.runs_alone and is_in_gate(name)),
+            *selection_faults(files, FOLDERS, WITHOUT_NODE_TEST)]
 
 
 def main(folder: str) -> int:

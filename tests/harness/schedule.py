@@ -52,6 +52,16 @@ INSTALLER = ("deploy/image/", "tests/support/installer_")
 SITES = ("services/site-agent/", CONFIG + "sites/", "tests/support/sites.py")
 KUBERNETES = ("services/fleet-agent/kubernetes/", "services/fleet-agent/core/kubernetes/", "tests/support/kubernetes")
 LIVES = ("tests/life/",)
+# A resident service starts node-agent, ceph-agent, site-worker and fleet-agent through these.
+ON_DEMAND = ("common/service/forward.", "common/service/oneshot")
+API_CLIENT = ("common/service/client.",)
+CLUSTER_CORE = CONFIG + "core/cluster/"
+CLUSTER_FILES = (CLUSTER_CORE + "cluster_conf.", CLUSTER_CORE + "corosync_conf.")
+BACKUP_FRAME = (BACKUP + "backup.", BACKUP + "main.c")
+GATEWAY_CALLS = tuple(GATEWAY + name for name in ("main.c", "gateway.", "lanes.c", "core/pace.", "core/answer.", "core/params.",
+                                                  "core/router.", "core/status.", "audit.c"))
+GATEWAY_LOGINS = tuple(GATEWAY + name for name in ("auth.c", "cookie.c", "core/credential.", "core/sessions."))
+CONFIG_FRAME = (CONFIG + "config.", CONFIG + "main.c", CONFIG + "reply.c")
 # A change of a file that begins with one of these paths selects the test. So does a change of the test itself.
 FOLDERS: dict[str, tuple[str, ...]] = {
     "checks.analyzer": C_CODE,
@@ -70,7 +80,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "api.gateway_site": (GATEWAY,),
     "api.manual_browser": ("tools/manual/", GATEWAY + "site.c", GATEWAY + "core/static.c"),
     "clients.automation": ("tests/clients/", "docs/guides/automation.md"),
-    "clients.clients": (*HTTP_SERVER, "proto/"),
+    "clients.clients": (*HTTP_SERVER, "proto/", *GATEWAY_CALLS, *GATEWAY_LOGINS),
     "clients.collection": ("tests/clients/", "proto/"),
     "clients.day": ("tests/clients/", "proto/"),
     "web.ceph_setup": (WEB + "pages/ceph/", "services/ceph-agent/core/setup"),
@@ -78,7 +88,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "web.fleets": (WEB, "services/fleet-agent/", "proto/atoll/fleet/", "proto/atoll/desktop/",
                    "tests/web/test_fleets.py"),
     "web.firewall": (WEB, "tests/web/test_firewall.py"),
-    "web.first_day": (WEB,),
+    "web.first_day": (WEB, GATEWAY + "site.", GATEWAY + "core/static."),
     "web.identity": (WEB, *IDENTITY),
     "component.objects": ("common/pure/collection", "common/tree/collection", "services/config-store/tree/objects",
                           "services/config-store/core/tree/removed", SDN + "zones/", SDN + "firewall/rpc"),
@@ -87,7 +97,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.changes": CHANGES,
     "testbed.changes": (*CHANGES, CONFIG + "tree/", CONFIG + "cluster/start.c"),
     "component.pool_limits": IDENTITY,
-    "component.identity": IDENTITY,
+    "component.identity": (*IDENTITY, *GATEWAY_LOGINS),
     "component.active_directory": (*IDENTITY, "tests/support/samba.py"),
     "web.import_pve": (WEB + "pages/import/pve", "proto/atoll/import/", "tests/web/test_import_pve.py"),
     "web.network": (WEB, "tests/web/test_network.py"),
@@ -98,23 +108,25 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "web.sites": (WEB, "proto/atoll/site/", "proto/atoll/recovery/", "tests/web/test_sites.py"),
     "web.system": (WEB + "pages/node/", "tests/web/test_system.py"),
     "web.web": (WEB, "tests/web/"),
-    "component.backup_jobs": (BACKUP + "jobs/", BACKUP + "core/jobs/", "common/tool/mail"),
-    "component.certificates": (*HOST, *HTTP_SERVER),
+    "component.backup_jobs": (BACKUP + "jobs/", BACKUP + "core/jobs/", "common/tool/mail", *BACKUP_FRAME,
+                              CONFIG + "view/backup_jobs.c"),
+    "component.certificates": (*HOST, *HTTP_SERVER, GATEWAY + "cert_watch."),
     "component.notifications": (*HOST, HTTP_CLIENT),
     "component.warnings": HOST,
     "testbed.rolling_upgrade": HOST,
     "testbed.proof": ("services/node-agent/proof/", "services/node-agent/core/proof/", "deploy/guest-image/",
-                      SDN + "core/zones/probe", SDN + "zones/rpc_probe", SDN + "zones/rpc_check"),
-    "component.host": (*HOST, "common/tool/"),
+                      SDN + "core/zones/probe", SDN + "zones/rpc_probe", SDN + "zones/rpc_check", *API_CLIENT),
+    "component.host": (*HOST, "common/tool/", *ON_DEMAND, GATEWAY + "batch.c", GATEWAY + "core/batch."),
     "component.backup_storages": (STORAGE + "backup/",),
-    "component.backup_store": (BACKUP + "store/", BACKUP + "core/store/", BACKUP + "recover/", *HTTP_SERVER),
+    "component.backup_store": (BACKUP + "store/", BACKUP + "core/store/", BACKUP + "recover/", *HTTP_SERVER, *BACKUP_FRAME),
     "component.s3_minio": (BACKUP + "store/", BACKUP + "core/s3/", "common/http/client."),
     "component.s3_radosgw": (BACKUP + "store/s3/", BACKUP + "core/s3/"),
     "component.bus_link": ("common/bus/",),
-    "component.ceph_node": CEPH,
+    "component.ceph_node": (*CEPH, *ON_DEMAND),
     "component.cli": ("services/cli/", "tools/contract/"),
     "component.concurrent": (COMPUTE + "guest/", "common/tree/"),
-    "component.consoles": (COMPUTE + "console/", COMPUTE + "core/console/", GATEWAY + "console.c"),
+    "component.consoles": (COMPUTE + "console/", COMPUTE + "core/console/", GATEWAY + "console.c", GATEWAY + "spice.",
+                           GATEWAY + "core/tunnel."),
     "component.containers": (*CT, "common/tool/ext4"),
     "component.ct_backup": (COMPUTE + "backup/", *CT, "common/backup/", BACKUP + "mover/"),
     "component.vm_debian": VM,
@@ -125,7 +137,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.ct_lifecycle": (*CT, OPERATION, STORAGE),
     "component.ct_restore": (COMPUTE + "backup/ct_", COMPUTE + "ct/lxc-files/", "common/backup/extract",
                              BACKUP + "mover/files/"),
-    "component.cut_uploads": (GATEWAY + "upload.c", STORAGE),
+    "component.cut_uploads": (GATEWAY + "upload.c", GATEWAY + "core/multipart.", STORAGE),
     "component.device_backup": (COMPUTE + "backup/", STORAGE + "drivers/scratch.", STORAGE + "volumes/scratch."),
     "component.downloads": (*DOWNLOAD, HTTP_CLIENT),
     "component.import_pve": IMPORT,
@@ -134,12 +146,13 @@ FOLDERS: dict[str, tuple[str, ...]] = {
                                 COMPUTE + "backup/vm_import_live.c", "services/cli/import_machine.c"),
     "component.launch": (*DOWNLOAD, COMPUTE + "launch/", COMPUTE + "core/launch/", "services/cli/launch.c"),
     "component.registry": DOWNLOAD,
-    "component.events": (CONFIG + "events/", GATEWAY + "events.c", "tools/subscribe-"),
-    "component.file_restore": (BACKUP + "mover/browse/", COMPUTE + "backup/file_"),
+    "component.events": (CONFIG + "events/", CONFIG + "core/events/", CONFIG + "view/view.", GATEWAY + "events.c",
+                         "tools/subscribe-"),
+    "component.file_restore": (BACKUP + "mover/browse/", COMPUTE + "backup/file_", GATEWAY + "download.c"),
     "component.files": ("common/pure/", "common/tree/"),
     "component.guest_image": ("deploy/guest-image/",),
     "component.host_network": (SDN + "host/", SDN + "core/host/", SDN + "apply/", GATEWAY + "connection.c"),
-    "component.kill": ("common/bus/", "common/io/", "common/task/", "common/service/"),
+    "component.kill": ("common/bus/", "common/io/", "common/task/", "common/service/", *CONFIG_FRAME),
     "component.life": (COMPUTE, STORAGE),
     "component.many_guests": ("common/task/", STORAGE),
     "component.member": ("common/member/",),
@@ -184,13 +197,13 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.vm_snapshots": (*VM, OPERATION, STORAGE),
     "component.watchdog": ("services/watchdog/",),
     "testbed.addresses": (SDN + "addresses/", SDN + "core/addresses/", SDN + "dhcp."),
-    "testbed.associate": (GATEWAY + "cluster.c", CONFIG + "cluster/join/"),
+    "testbed.associate": (GATEWAY + "cluster.", CONFIG + "cluster/join/", CLUSTER_CORE + "rotation."),
     "testbed.backup_moves": (COMPUTE + "backup/", COMPUTE + "migration/vm_bitmaps.c"),
     "testbed.ceph": CEPH,
-    "testbed.cluster": (CONFIG + "cluster/", "common/member/"),
+    "testbed.cluster": (CONFIG + "cluster/", CLUSTER_CORE, "common/member/", *CONFIG_FRAME),
     "testbed.conversions": (*TRANSFERS, STORAGE + "files/", STORAGE + "helpers/", COMPUTE + "migration/"),
     "testbed.copy_volume": (STORAGE + "content/task_copy.c", *TRANSFERS),
-    "testbed.crash_points": (CONFIG + "cluster/",),
+    "testbed.crash_points": (CONFIG + "cluster/", *CLUSTER_FILES, CLUSTER_CORE + "rotation."),
     "testbed.failover": (*HA, OPERATION, COMPUTE + "vm/volumes/", COMPUTE + "replica/"),
     "testbed.life_device_replicas": (COMPUTE + "replica/", STORAGE + "drivers/device_replica.c"),
     "testbed.life_mixed": (STORAGE,),
@@ -209,13 +222,13 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "testbed.routing": ZONES,
     "testbed.zones": ZONES,
     "testbed.shared_group": (STORAGE + "worker/",),
-    "testbed.masters": (GATEWAY + "cluster.c", "common/bus/"),
+    "testbed.masters": (GATEWAY + "cluster.", "common/bus/", CONFIG + "view/view.", CONFIG + "view/status_relay."),
     "testbed.migration": MOVE,
     "testbed.migration_timed": MOVE,
     "testbed.identity": IDENTITY,
     "testbed.import_cluster": IMPORT,
-    "testbed.import_host": IMPORT,
-    "testbed.kubernetes": KUBERNETES,
+    "testbed.import_host": (*IMPORT, *API_CLIENT),
+    "testbed.kubernetes": (*KUBERNETES, *API_CLIENT),
     "testbed.launched": (COMPUTE + "launch/", "services/config-store/metrics/"),
     "testbed.move_ct": (*MOVE, COMPUTE + "ct/"),
     "testbed.nemesis": (CONFIG + "tree/", CONFIG + "methods/", "common/etcd/", "common/grpc/"),
@@ -229,18 +242,19 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "testbed.reach": (SDN, "tests/life/reach_"),
     "component.fleet_settings": ("services/fleet-agent/", "proto/atoll/fleet/", "proto/atoll/desktop/",
                                  "proto/atoll/kubernetes/"),
-    "testbed.fleets": ("services/fleet-agent/", CONFIG + "fleets/", "common/service/client."),
-    "testbed.sites": (*SITES, GATEWAY + "forward.c", "services/cli/site.c", "common/http/websocket."),
-    "testbed.recovery": (*SITES, COMPUTE + "backup/", "services/node-agent/proof/stage.c"),
+    "testbed.fleets": ("services/fleet-agent/", CONFIG + "fleets/", *API_CLIENT, *ON_DEMAND),
+    "testbed.sites": (*SITES, GATEWAY + "forward.c", "services/cli/site.c", "common/http/websocket.", *API_CLIENT, *ON_DEMAND),
+    "testbed.recovery": (*SITES, COMPUTE + "backup/", "services/node-agent/proof/stage.c", *API_CLIENT),
     "testbed.remote": (*MOVE, "common/rest/"),
-    "testbed.replication": (COMPUTE + "replica/", BACKUP + "replication/"),
+    "testbed.replication": (COMPUTE + "replica/", BACKUP + "replication/", BACKUP + "core/replication/", *BACKUP_FRAME),
     "testbed.config_fs": MOUNT,
-    "testbed.stranded": (CONFIG + "cluster/",),
+    "testbed.stranded": (CONFIG + "cluster/", CLUSTER_CORE + "stranded."),
     "testbed.testbed": ("tests/support/", "deploy/node/"),
     "testbed.released": ("proto/", "common/bus/", "common/service/", COMPUTE + "migration/"),
     "testbed.released_production": ("tests/formats/", "common/bus/", CONFIG + "tree/"),
     "testbed.upgrade": ("proto/", "tools/contract/"),
-    "testbed.witness": (CONFIG + "cluster/witness/",),
+    "testbed.witness": (CONFIG + "cluster/witness/", *CLUSTER_FILES, CLUSTER_CORE + "witness_conf.",
+                        CLUSTER_CORE + "rotation."),
     "debian13.debian13": ("deploy/", "tests/debian13/", COMPUTE + "drivers/libvirt"),
     "debian13.gate": ("deploy/packages.txt", "tests/harness/", "tools/cmake/", ".clang-"),
     "lab.lab": (PACKAGE, "docs/guides/installation.md"),
@@ -289,6 +303,11 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "lab.lab_random_shares": (*SHARES, *ISCSI, *LIVES),
     "lab.lab_clones": (*ZFS, *SHARES),
 }
+# Each source of the product must select a long test or a lab that runs a node. These prefixes need not, for the given reason.
+WITHOUT_NODE_TEST: dict[str, str] = {}
+LEVELS_WITHOUT_NODE = ("bus", "sim", "api")  # they run single programs, or fakes
+PRODUCT = ("common/", "services/", "proto/", "deploy/")
+SOURCE_SUFFIXES = (".c", ".h", ".proto", ".py", ".sh", ".ts", ".tsx", ".css", ".html")
 # Only `tests/run full`, or their names, run these. They repeat other tests for longer, or with further storage types.
 ENDURANCE = ("testbed.healthy", "debian13.gate", "lab.lab_life_zfs", "lab.lab_life_btrfs", "lab.lab_life_cifs",
              "lab.lab_life_lvm", "lab.lab_life_luns", "lab.lab_random_zfs", "lab.lab_random_lvm", "lab.lab_random_shares",
@@ -319,6 +338,19 @@ def selects(name: str, source: str, path: str) -> bool:
 def affected_tests(sources: Mapping[str, str], changed: Sequence[str]) -> list[str]:
     return [name for name, source in sources.items()
             if group_of(name) != "full" and any(selects(name, source, path) for path in changed)]
+
+
+def selection_faults(files: Sequence[str], folders: Mapping[str, tuple[str, ...]], excused: Mapping[str, str]) -> list[str]:
+    """Names the sources of the product that select no test on a node, and the excuses that are not needed."""
+    levels = set(NODE_LEVELS) - set(LEVELS_WITHOUT_NODE)
+    tested = tuple({path for name, paths in folders.items() if name.split(".")[0] in levels and name not in ENDURANCE
+                    for path in paths})
+    holes = [path for path in files if path.startswith(PRODUCT) and path.endswith(SOURCE_SUFFIXES)
+             and "tests" not in path.split("/") and not path.startswith(tested)]
+    return [*(f"{path} selects no test on a node; add it to FOLDERS, or give the reason in WITHOUT_NODE_TEST"
+              for path in holes if not any(reason and path.startswith(prefix) for prefix, reason in excused.items())),
+            *(f"WITHOUT_NODE_TEST no longer needs {prefix}" for prefix in excused
+              if not any(path.startswith(prefix) for path in holes))]
 
 
 def estimate_seconds(costs: Mapping[str, Cost]) -> int:

@@ -100,6 +100,19 @@ class Parts(unittest.TestCase):
             self.assertIn("lab.lab_" + lab, selected)
             self.assertFalse(set(selected) & set(schedule.ENDURANCE))
 
+    def test_a_change_of_the_forwarder_selects_the_programs_that_it_starts(self) -> None:
+        selected = schedule.affected_tests(self.sources, ["common/service/forward.c"])
+        self.assertLessEqual({"component.host", "component.ceph_node", "testbed.sites", "testbed.fleets"}, set(selected))
+
+    def test_a_source_without_a_test_on_a_node_needs_a_reason(self) -> None:
+        source = "services/one/main.c"
+        files = [source, "services/one/README.md", "services/one/tests/test_one.c", "tools/one.py"]
+        for test, excused, faults in (("component.one", {}, 0), ("lab.one", {}, 0), ("checks.analyzer", {}, 1),
+                                      ("sim.one", {}, 1), (schedule.ENDURANCE[0], {}, 1), ("sim.one", {source: "why"}, 0),
+                                      ("sim.one", {source: ""}, 1), ("component.one", {source: "why"}, 1)):
+            found = schedule.selection_faults(files, {test: ("services/one/",)}, excused)
+            self.assertEqual([source in fault for fault in found], [True] * faults, (test, excused))
+
     def test_a_run_resumes_with_the_tests_that_failed_or_changed(self) -> None:
         path = Path(self.enterContext(tempfile.TemporaryDirectory()), "passed.json")
         for name, has_passed in (("good", True), ("broken", True), ("broken", False)):
