@@ -44,10 +44,18 @@ JOBS: dict[str, Callable[[Report, list[str]], None]] = {
 }
 
 
+def outside_gate(registered: dict[str, ctests.Test]) -> dict[str, ctests.Test]:
+    tests = {name: test for name, test in sorted(registered.items()) if not schedule.is_in_gate(name)}
+    return {**{name: ctests.Test("tests/harness/" + name, name not in schedule.BACKGROUND) for name in JOBS}, **tests}
+
+
 def list_all() -> dict[str, ctests.Test]:
     configure("dev")
-    tests = {name: test for name, test in sorted(ctests.list_tests("dev").items()) if not schedule.is_in_gate(name)}
-    return {**{name: ctests.Test("tests/harness/" + name, name not in schedule.BACKGROUND) for name in JOBS}, **tests}
+    return outside_gate(ctests.list_tests("dev"))
+
+
+def costs_of(tests: dict[str, ctests.Test], seconds: dict[str, int]) -> dict[str, schedule.Cost]:
+    return {name: schedule.Cost(seconds.get(name, DEFAULT_S), test.runs_alone) for name, test in tests.items()}
 
 
 class Plan:
@@ -60,12 +68,10 @@ class Plan:
         self.names = self.group
 
     def costs(self, names: list[str]) -> dict[str, schedule.Cost]:
-        return {name: schedule.Cost(self.seconds.get(name, DEFAULT_S), self.tests[name].runs_alone) for name in names}
+        return costs_of({name: self.tests[name] for name in names}, self.seconds)
 
     def minutes(self, names: list[str]) -> int:
-        """The lab does not run beside other tests."""
-        labs, others = split_labs(names)
-        return round(sum(schedule.estimate_seconds(self.costs(group)) for group in (labs, others)) / 60)
+        return schedule.estimate_minutes(self.costs(names))
 
     def state_of(self, name: str) -> str:
         """Changes when a change selects the test, and with the depth of the run."""
@@ -105,11 +111,6 @@ class Plan:
         print(self.describe())
 
 
-def split_labs(names: list[str]) -> tuple[list[str], list[str]]:
-    labs = [name for name in names if name.split(".")[0] in schedule.LAB_LEVELS]
-    return labs, [name for name in names if name not in labs]
-
-
 class Run:
     def __init__(self, report: Report, plan: Plan, files: list[str]) -> None:
         self.report, self.plan, self.files = report, plan, files
@@ -145,7 +146,7 @@ def run(report: Report, plan: Plan, files: list[str]) -> None:
         return
     if not (build(report, "dev") and build(report, "release", targets=["programs"]) and make_guest_images(report)):
         return
-    labs, others = split_labs(plan.names)
+    labs, others = schedule.split_labs(plan.names)
     this_run = Run(report, plan, files)
     this_run.run_tests(others, divides_cores=False)
     this_run.run_tests(labs, divides_cores=True)

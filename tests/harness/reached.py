@@ -1,15 +1,18 @@
-"""Checks that some level runs each test, fuzzer and benchmark. Needs a configured build folder."""
+"""Checks that some level runs each test, fuzzer and benchmark, and checks the schedule and its hours in tests/README.md.
+
+Needs a configured build folder.
+"""
 import json
 import os
 import re
 import subprocess
 import sys
 
-from ctests import list_tests
-from long_tests import JOBS
+from ctests import Test, list_tests
+from long_tests import JOBS, costs_of, outside_gate
 from results import read_durations
-from schedule import (BACKGROUND, ENDURANCE, FOLDERS, GATE_TESTS, NODE_LEVELS, QUICK_LEVELS, WITHOUT_NODE_TEST, is_in_gate,
-                      selection_faults)
+from schedule import (BACKGROUND, ENDURANCE, FOLDERS, GATE_TESTS, NODE_LEVELS, QUICK_LEVELS, WITHOUT_NODE_TEST,
+                      describe_hours, is_in_gate, selection_faults)
 
 TOP = os.path.realpath(os.path.join(os.path.dirname(__file__), "..", ".."))
 IS_TEST = re.compile(r"(^|/)(test|component|fuzz|bench)_\w+\.(py|c)$")
@@ -49,6 +52,12 @@ def is_reached(name: str, known: str, made: dict[str, str], fuzzed: list[str]) -
     return re.search(rf"(^|[\s/\"@]){re.escape(made.get(name, '?'))}($|[\s\"])", known, re.M) is not None
 
 
+def hours_faults(tests: dict[str, Test], durations: dict[str, int]) -> list[str]:
+    hours = describe_hours(costs_of(outside_gate(tests), durations))
+    with open(os.path.join(TOP, "tests", "README.md"), encoding="utf-8") as text:
+        return [] if hours in " ".join(text.read().split()) else [f"by durations.txt, tests/README.md must say: {hours}"]
+
+
 def schedule_faults(folder: str, files: list[str]) -> list[str]:
     tests, durations = list_tests(folder), read_durations()
     scripts = [*JOBS, *(name for name, test in tests.items() if test.source.endswith(".py") and not is_in_gate(name))]
@@ -60,7 +69,8 @@ def schedule_faults(folder: str, files: list[str]) -> list[str]:
               if not any(name.startswith(path) for name in files)),
             *(f"{name} runs alone, so it cannot be in the gate" for name, test in tests.items()
               if test.runs_alone and is_in_gate(name)),
-            *selection_faults(files, FOLDERS, WITHOUT_NODE_TEST)]
+            *selection_faults(files, FOLDERS, WITHOUT_NODE_TEST),
+            *hours_faults(tests, durations)]
 
 
 def main(folder: str) -> int:

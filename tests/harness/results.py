@@ -21,9 +21,9 @@ def digest(files: Iterable[str]) -> str:
     return hashlib.sha256(b"".join(map(file_digest, files))).hexdigest()
 
 
-def read_durations() -> dict[str, int]:
-    rows = [line.split() for line in DURATIONS.read_text(encoding="utf-8").splitlines() if not line.startswith("#")]
-    return {name: int(seconds) for name, seconds in rows}
+def read_durations(path: Path = DURATIONS) -> dict[str, int]:
+    rows = [line.split() for line in path.read_text(encoding="utf-8").splitlines() if not line.startswith("#")]
+    return {name: int(seconds) for name, seconds, *_ in rows}
 
 
 class Passed:
@@ -45,8 +45,9 @@ class Passed:
             part.write_text(json.dumps(self.tests, indent=1), encoding="utf-8")
             part.replace(self.path)
 
-    def save_durations(self, names: Iterable[str]) -> None:
-        seconds = read_durations() | {name: self.tests[name]["seconds"] for name in names if name in self.tests}
-        heading = DURATIONS.read_text(encoding="utf-8").splitlines()[0]
-        rows = [f"{name} {seconds[name]}" for name in sorted(seconds)]
-        DURATIONS.write_text("\n".join([heading, *rows, ""]), encoding="utf-8")
+    def save_durations(self, names: Iterable[str], path: Path = DURATIONS) -> None:
+        lines = path.read_text(encoding="utf-8").splitlines()
+        heading = [line for line in lines if line.startswith("#")]
+        rows = {line.split()[0]: line for line in lines if line not in heading}
+        rows |= {name: f"{name} {self.tests[name]['seconds']} measured" for name in names if name in self.tests}
+        path.write_text("\n".join([*heading, *(rows[name] for name in sorted(rows)), ""]), encoding="utf-8")

@@ -1,5 +1,5 @@
 """Decides which tests belong to the gate, the long tests and the lab, and divides them into parts. This module does no I/O."""
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 # The gate runs every test of these levels, and the tests in GATE_TESTS, unless FOLDERS names a test.
@@ -361,6 +361,26 @@ def estimate_seconds(costs: Mapping[str, Cost]) -> int:
         lanes[lanes.index(min(lanes))] += seconds
     background = sum(cost.seconds for name, cost in costs.items() if name in BACKGROUND)
     return max(*lanes, background) + sum(cost.seconds for cost in costs.values() if cost.runs_alone)
+
+
+def split_labs(names: Collection[str]) -> tuple[list[str], list[str]]:
+    labs = [name for name in names if name.split(".")[0] in LAB_LEVELS]
+    return labs, [name for name in names if name not in labs]
+
+
+def estimate_minutes(costs: Mapping[str, Cost]) -> int:
+    """The lab does not run beside other tests."""
+    return round(sum(estimate_seconds({name: costs[name] for name in group}) for group in split_labs(costs)) / 60)
+
+
+def describe_hours(costs: Mapping[str, Cost]) -> str:
+    """Returns the words of tests/README.md about the time of all tests outside the gate."""
+    def hours(mode: str) -> int:
+        return round(estimate_minutes({name: cost for name, cost in costs.items() if mode in ("full", group_of(name))}) / 60)
+
+    in_turn = round(sum(cost.seconds for cost in costs.values()) / 3600)
+    return (f"the long tests take about {hours('long')} hours, the lab {hours('lab')} and `full` {hours('full')}; "
+            f"one after the other, all tests would take {in_turn}.")
 
 
 def fill_parts(costs: Mapping[str, Cost], capacity_s: int) -> list[list[str]]:

@@ -121,6 +121,21 @@ class Parts(unittest.TestCase):
         self.assertEqual([passed.has("good", "state"), passed.has("good", "other"), passed.has("broken", "state")],
                          [True, False, False])
 
+    def test_only_the_times_of_passed_runs_are_marked_as_measured(self) -> None:
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        passed, path = results.Passed(folder / "passed.json"), folder / "durations.txt"
+        path.write_text("# one\n# two\nbroken 100\ngood 100\nolder 7 measured\n")
+        passed.record("good", "state", 42, True)
+        passed.record("broken", "state", 3, False)
+        passed.save_durations(["good", "broken"], path)
+        self.assertEqual(path.read_text(), "# one\n# two\nbroken 100\ngood 42 measured\nolder 7 measured\n")
+        self.assertEqual(results.read_durations(path), {"broken": 100, "good": 42, "older": 7})
+
+    def test_the_hours_count_two_tests_at_once_and_the_lab_after_the_others(self) -> None:
+        hours = {"component.one": 2, "component.two": 2, "lab.one": 3, "lab.lab_clones": 5}
+        costs = {name: schedule.Cost(count * 3600, False) for name, count in hours.items()}
+        self.assertRegex(schedule.describe_hours(costs), "about 2 hours, the lab 3 and `full` 7; .* 12.$")
+
 
 class Guard(unittest.TestCase):
     def test_only_a_guarded_figure_that_is_a_third_worse_counts(self) -> None:
