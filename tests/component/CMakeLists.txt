@@ -4,6 +4,7 @@ target_link_libraries(atl_bus_probe PRIVATE atl_io atl_proto atl_pure atl_flags)
 set_target_properties(atl_bus_probe PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
 atl_script_test(component guest_image test_guest_image.py 180 ALONE)
+atl_script_test(component cases test_cases.py 300)
 atl_script_test(component confine test_confine.py 300)
 atl_script_test(component life test_life.py 400)
 atl_script_test(component kill test_kill.py 400 ALONE)

@@ -12,11 +12,11 @@ from pathlib import Path
 from typing import Any
 
 import support_path  # noqa: F401
+from support.cases import NodeCase
 from support.cli import atoll_command
 from support.commands import sh
-from support.node import NodeEnv
 from support.paths import TOP
-from support.rest import ApiError, Rest, TaskError
+from support.rest import TaskError
 from support.wait import wait_for
 
 PLAIN_BLOB = bytes.fromhex("42ab3807be8370a1")
@@ -24,8 +24,7 @@ DAY, NOON = 86400, 1769860800  # 2026-01-31T12:00:00Z
 SILENT_SERVER = "import socket, time; s = socket.create_server(('127.0.0.1', 18008)); print(flush=True); time.sleep(600)"
 
 
-class BackupStorages(unittest.TestCase):
-    env: NodeEnv
+class BackupStorages(NodeCase):
     top: Path
     fingerprint: str
 
@@ -39,17 +38,10 @@ class BackupStorages(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.env = NodeEnv()
-        cls.addClassCleanup(cls.env.stop)
+        super().setUpClass()
         cls.top = Path(cls.env.node.state_dir)
         wire = os.path.join(TOP, "tests", "formats", "pbswire.py")
         cls.fingerprint = cls.serve(wire, "serve", str(cls.top / "server"), "18007").split()[-1]
-
-    def refused(self, status: int, text: str, call: Any, *args: Any, **params: Any) -> None:
-        with self.assertRaises(ApiError) as caught:
-            call(*args, **params)
-        self.assertEqual(caught.exception.status, status, caught.exception)
-        self.assertIn(text, str(caught.exception))
 
     def add_server(self, storage: str, **changes: Any) -> Any:
         settings = {"server": "127.0.0.1", "port": 18007, "datastore": "test", "username": "test@pbs", "password": "secret",
@@ -88,11 +80,7 @@ class BackupStorages(unittest.TestCase):
         self.assertEqual(self.marks("archives", "keep-last=2"), ["keep", "keep", "remove", "protected", "renamed", "keep"])
         self.refused(400, "keep-all", self.marks, "archives", "keep-all=1,keep-last=1")
 
-        rest.post("/access/users", userid="owner@pve")
-        rest.put("/access/acl", path="/storage/archives", roles="PVEDatastoreUser", users="owner@pve")
-        rest.put("/access/acl", path="/vms/101", roles="PVEVMAdmin", users="owner@pve")
-        token = rest.post("/access/users/owner@pve/token/test", privsep=0)["value"]
-        owner = Rest(self.env.node.url, self.env.ca, f"owner@pve!test={token}")
+        owner = self.client("owner@pve", ("/storage/archives", "PVEDatastoreUser"), ("/vms/101", "PVEVMAdmin"))
         self.assertEqual([row["vmid"] for row in owner.get(prune)], [101])
         self.refused(403, "Datastore.Allocate", owner.delete, prune, **{"prune-backups": "keep-last=1"})
         self.refused(403, "VM.Backup", owner.delete, prune, vmid=100, **{"prune-backups": "keep-last=1"})

@@ -122,6 +122,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.s3_minio": (BACKUP + "store/", BACKUP + "core/s3/", "common/http/client."),
     "component.s3_radosgw": (BACKUP + "store/s3/", BACKUP + "core/s3/"),
     "component.bus_link": ("common/bus/",),
+    "component.cases": ("tests/support/cases.py", "tests/support/node.py", "tests/support/testbed.py"),
     "component.ceph_node": (*CEPH, *ON_DEMAND),
     "component.cli": ("services/cli/", "tools/contract/"),
     "component.concurrent": (COMPUTE + "guest/", "common/tree/"),
