@@ -17,6 +17,7 @@ from unittest import mock
 
 TOOLS = Path(__file__).resolve().parents[2] / "tools"
 sys.path.append(str(TOOLS))
+from tree_rules import helpers  # noqa: E402
 
 Files = dict[str, str | None]  # None removes the file
 Place = tuple[str, int]  # a file of rules, and a line
@@ -25,6 +26,7 @@ HEAD = "/* Made up. */\n"
 SOURCE = "services/watchdog/main.c"
 PAGE = "services/web/pages/one.tsx"
 ALERTS = "deploy/monitoring/alerts.yml"
+OLDER_TEST, SHELL = "tests/test_older.py", "def shell(script): pass\n"
 CLEAN_TREE: Files = {
     "LICENSE": "Apache License\n",
     **dict.fromkeys(("README.md", "HACKING.md", "tests/README.md", "docs/internals/style.md",
@@ -35,6 +37,9 @@ CLEAN_TREE: Files = {
     "common/pure/storage_types.c": HEAD + '{.name = "dir"}, {.name = "nfs"}',
     "services/cli/core/former.c": HEAD + '{"qemu", "destroy", "delete"}',
     # These files come close to an offence, or have the right to commit it.
+    helpers.OLDER: f"# Made up.\n{OLDER_TEST} shell\n",
+    OLDER_TEST: SHELL,
+    "tests/support/cases.py": SHELL,
     "common/io/lock.c": HEAD + "flock(fd, LOCK_EX);",
     "common/io/wait.c": HEAD + "nanosleep(&time, NULL);",
     "common/tool/qemu_img.c": HEAD + 'argv[0] = "qemu-img";',
@@ -91,6 +96,13 @@ CASES = (
     # basics.py
     in_c(r'printf("{\"name\":\"%s\"}", name);', "without escaping it"),
     in_c("inet_aton(text, &address);", "parses an IP address"),
+    # helpers.py
+    in_file("tests/test_new.py", SHELL, "defines shell()"),
+    in_file(OLDER_TEST, SHELL + "    def refused(self): pass", "defines refused()", line=2),
+    Case({OLDER_TEST: ""}, f"{helpers.OLDER}:2", "no longer defines shell()"),
+    Case({OLDER_TEST: SHELL + "def rest(): pass", helpers.OLDER: f"{OLDER_TEST} rest shell"}, f"{helpers.OLDER}:1",
+         "has grown"),
+    Case({OLDER_TEST: "", helpers.OLDER: ""}, f"{helpers.OLDER}:1", "has shrunk"),
     # http_rules.py
     in_c("#include <curl/curl.h>", "uses libcurl"),
     in_c(r'put("GET / HTTP/1.1\r\n");', "writes an HTTP request"),
@@ -171,7 +183,7 @@ class Rules(unittest.TestCase):
                 if text is not None:
                     Path(top, name).parent.mkdir(parents=True, exist_ok=True)
                     Path(top, name).write_text(text, encoding="utf-8")
-            with mock.patch.multiple(self.check_tree, TOP=top, offences=[]):
+            with mock.patch.multiple(self.check_tree, TOP=top, offences=[]), mock.patch.object(helpers, "OLDER_COUNT", 1):
                 code = self.check_tree.main()
         *offences, _summary = output.getvalue().splitlines()
         self.assertEqual(code, 1 if offences else 0)
