@@ -40,6 +40,8 @@ CLEAN_TREE: Files = {
     helpers.OLDER: f"# Made up.\n{OLDER_TEST} shell\n",
     OLDER_TEST: SHELL,
     "tests/support/cases.py": SHELL,
+    "services/ha-crm/anchored.h": HEAD + "struct crm_anchored {",
+    "services/ha-crm/tests/world.h": HEAD + "struct world {",
     "common/io/lock.c": HEAD + "flock(fd, LOCK_EX);",
     "common/io/wait.c": HEAD + "nanosleep(&time, NULL);",
     "common/tool/qemu_img.c": HEAD + 'argv[0] = "qemu-img";',
@@ -132,6 +134,10 @@ CASES = (
     # unused.py
     in_c("void watchdog_rest(void)\n{\n}", "never calls watchdog_rest()",
          others={"services/watchdog/tests/test_one.c": HEAD + "    watchdog_rest();"}),
+    # words.py
+    in_file("proto/atoll/dog/v1/chores.proto", "", "retired word 'chore'"),
+    in_c("struct watchdog_world {", "retired word 'world'"),
+    in_c("static struct passage {", "retired word 'passage'"),
 )
 
 
