@@ -100,6 +100,19 @@ class Parts(unittest.TestCase):
             self.assertIn("lab.lab_" + lab, selected)
             self.assertFalse(set(selected) & set(schedule.ENDURANCE))
 
+    def test_a_change_of_the_forwarder_selects_the_programs_that_it_starts(self) -> None:
+        selected = schedule.affected_tests(self.sources, ["common/service/forward.c"])
+        self.assertLessEqual({"component.host", "component.ceph_node", "testbed.sites", "testbed.fleets"}, set(selected))
+
+    def test_a_source_without_a_test_on_a_node_needs_a_reason(self) -> None:
+        source = "services/one/main.c"
+        files = [source, "services/one/README.md", "services/one/tests/test_one.c", "tools/one.py"]
+        for test, excused, faults in (("component.one", {}, 0), ("lab.one", {}, 0), ("checks.analyzer", {}, 1),
+                                      ("sim.one", {}, 1), (schedule.ENDURANCE[0], {}, 1), ("sim.one", {source: "why"}, 0),
+                                      ("sim.one", {source: ""}, 1), ("component.one", {source: "why"}, 1)):
+            found = schedule.selection_faults(files, {test: ("services/one/",)}, excused)
+            self.assertEqual([source in fault for fault in found], [True] * faults, (test, excused))
+
     def test_a_run_resumes_with_the_tests_that_failed_or_changed(self) -> None:
         path = Path(self.enterContext(tempfile.TemporaryDirectory()), "passed.json")
         for name, has_passed in (("good", True), ("broken", True), ("broken", False)):
@@ -107,6 +120,21 @@ class Parts(unittest.TestCase):
         passed = results.Passed(path)
         self.assertEqual([passed.has("good", "state"), passed.has("good", "other"), passed.has("broken", "state")],
                          [True, False, False])
+
+    def test_only_the_times_of_passed_runs_are_marked_as_measured(self) -> None:
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        passed, path = results.Passed(folder / "passed.json"), folder / "durations.txt"
+        path.write_text("# one\n# two\nbroken 100\ngood 100\nolder 7 measured\n")
+        passed.record("good", "state", 42, True)
+        passed.record("broken", "state", 3, False)
+        passed.save_durations(["good", "broken"], path)
+        self.assertEqual(path.read_text(), "# one\n# two\nbroken 100\ngood 42 measured\nolder 7 measured\n")
+        self.assertEqual(results.read_durations(path), {"broken": 100, "good": 42, "older": 7})
+
+    def test_the_hours_count_two_tests_at_once_and_the_lab_after_the_others(self) -> None:
+        hours = {"component.one": 2, "component.two": 2, "lab.one": 3, "lab.lab_clones": 5}
+        costs = {name: schedule.Cost(count * 3600, False) for name, count in hours.items()}
+        self.assertRegex(schedule.describe_hours(costs), "about 2 hours, the lab 3 and `full` 7; .* 12.$")
 
 
 class Guard(unittest.TestCase):
