@@ -88,7 +88,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "web.fleets": (WEB, "services/fleet-agent/", "proto/atoll/fleet/", "proto/atoll/desktop/",
                    "tests/web/test_fleets.py"),
     "web.firewall": (WEB, "tests/web/test_firewall.py"),
-    "web.first_day": (WEB, GATEWAY + "site.", GATEWAY + "core/static."),
+    "web.first_day": (WEB, GATEWAY + "documents.", GATEWAY + "core/static."),
     "web.identity": (WEB, *IDENTITY),
     "component.objects": ("common/pure/collection", "common/tree/collection", "services/config-store/tree/objects",
                           "services/config-store/core/tree/removed", SDN + "zones/", SDN + "firewall/rpc"),
