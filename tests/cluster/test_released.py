@@ -118,7 +118,7 @@ class Released(unittest.TestCase):
         self.assertEqual(self.get(NEW, f"/nodes/n{NEW}/qemu/150/config")["hardware-version"], 2)
         rest.put(f"/nodes/n{NEW}/qemu/150/config", **{"hardware-version": 3})
         with self.assertRaisesRegex(TaskError, "the target does not know hardware-version 3"):
-            run_task(rest, NEW, "qemu/150/migrate", target=f"n{OLD}")
+            rest.wait(rest.post(f"/nodes/n{NEW}/qemu/150/migrate", target=f"n{OLD}"), LIMIT_S)
 
     def test_4_a_lock_refuses_through_both_releases(self) -> None:
         for asked, node in ((NEW, OLD), (OLD, NEW)):

@@ -263,7 +263,6 @@ class Tasks(unittest.TestCase):
         config = self.rest.get(ct + "/config")
         self.assertEqual(config["tags"], "c;z")
         self.rest.put(ct + "/config", **config)
-        del config["digest"]
         self.assertCountEqual(self.rest.get(ct + "/pending"), [{"key": key, "value": config[key]} for key in config])
         move = self.rest.get(ct + "/migrate")
         self.assertEqual((move["allowed-nodes"], move["not-allowed-nodes"]), ([], {}))
