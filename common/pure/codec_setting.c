@@ -106,7 +106,8 @@ static bool falls_back(const struct atl_field *field)
 
 static bool is_prose(const struct atl_field *field)
 {
-    static const char *const names[] = {"comment", "consent-text", "description", "display-name", "location"};
+    static const char *const names[] = {"author",       "comment",  "consent-text",  "description",
+                                        "display-name", "location", "notes-template"};
     for (size_t i = 0; i < ATL_COUNT(names); i++)
         if (strcmp(field->name, names[i]) == 0)
             return true;

@@ -1,20 +1,12 @@
-/* Maps the files of the tree to their codec tables. */
+/* Reads and checks the files of the tree by their rows in file_kinds.c. */
 #include "pure/files.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "atoll/cluster/v1/options.atl.h"
-#include "atoll/fleet/v1/fleet.atl.h"
 #include "atoll/ha/v1/ha.atl.h"
-#include "atoll/image/v1/catalogue.atl.h"
-#include "atoll/kubernetes/v1/kubernetes.atl.h"
 #include "atoll/lxc/v1/lxc.atl.h"
-#include "atoll/qemu/v1/qemu.atl.h"
-#include "atoll/recovery/v1/recovery.atl.h"
-#include "atoll/sdn/v1/address.atl.h"
-#include "atoll/sdn/v1/config.atl.h"
-#include "atoll/site/v1/site.atl.h"
 #include "atoll/storage/v1/storage.atl.h"
 #include "pure/array.h"
 #include "pure/cluster_options.h"
@@ -24,71 +16,23 @@
 #include "pure/storage_types.h"
 #include "pure/text.h"
 
-static const struct kind {
-    const char *path; /* '*' stands for one name */
-    const struct atl_message *table;
-    const char *id_field;  /* for a section file, otherwise NULL */
-    const char *id_format; /* where the table has none */
-    bool guest;
-} kinds[] = {
-    {"nodes/*/qemu-server/*.conf", &atl_msg_qemu_v1_File, NULL, NULL, true},
-    {"nodes/*/lxc/*.conf", &atl_msg_lxc_v1_File, NULL, NULL, true},
-    {"datacenter.cfg", &atl_msg_cluster_v1_Datacenter, NULL, NULL, false},
-    {"storage.cfg", &atl_msg_storage_v1_Entry, "storage", "pve-storage-id", false},
-    {"images.cfg", &atl_msg_image_v1_Source, "id", NULL, false},
-    {"ha/resources.cfg", &atl_msg_ha_v1_Resource, "sid", "pve-vmid", false},
-    {"ha/rules.cfg", &atl_msg_ha_v1_Rule, "rule", NULL, false},
-    {"ha/groups.cfg", &atl_msg_ha_v1_Group, "group", NULL, false},
-    {"ha/fence.cfg", &atl_msg_ha_v1_Fencing, "node", NULL, false},
-    {"sdn/zones.cfg", &atl_msg_sdn_v1_Zone, "id", NULL, false},
-    {"sdn/vnets.cfg", &atl_msg_sdn_v1_Vnet, "id", NULL, false},
-    {"sdn/subnets.cfg", &atl_msg_sdn_v1_Subnet, "id", NULL, false},
-    {"sdn/ipams.cfg", &atl_msg_sdn_v1_Ipam, "id", NULL, false},
-    {"sdn/dns.cfg", &atl_msg_sdn_v1_NameServer, "id", NULL, false},
-    {"sdn/controllers.cfg", &atl_msg_sdn_v1_Controller, "id", NULL, false},
-    {"sdn/fabrics.cfg", &atl_msg_sdn_v1_Fabric, "id", NULL, false},
-    {"sdn/prefix-lists.cfg", &atl_msg_sdn_v1_PrefixList, "id", NULL, false},
-    {"sdn/route-maps.cfg", &atl_msg_sdn_v1_RouteRule, "id", NULL, false},
-    {"sites.cfg", &atl_msg_site_v1_Site, "site", NULL, false},
-    {"fleets.cfg", &atl_msg_fleet_v1_Fleet, "fleet", NULL, false},
-    {"kubernetes.cfg", &atl_msg_kubernetes_v1_Cluster, "name", NULL, false},
-    {"recovery.cfg", &atl_msg_recovery_v1_Plan, "plan", NULL, false},
-};
-
-bool atl_path_matches(const char *pattern, const char *path)
+/* Returns the row of a file that every service checks, or NULL. */
+static const struct atl_file_kind *kind_of(const char *path)
 {
-    for (; *pattern != '\0'; pattern++) {
-        if (*pattern == '*')
-            path += strcspn(path, pattern[1] == '.' ? "/." : "/");
-        else if (*pattern != *path++)
-            return false;
-    }
-    return *path == '\0';
-}
-
-static const struct kind *kind_of(const char *path)
-{
-    for (size_t i = 0; i < ATL_COUNT(kinds); i++)
-        if (atl_path_matches(kinds[i].path, path))
-            return &kinds[i];
-    return NULL;
-}
-
-bool atl_file_known(const char *path)
-{
-    return kind_of(path) != NULL;
+    const struct atl_file_kind *kind = atl_file_kind_of(path);
+    return kind != NULL && kind->check == ATL_CHECK_CODEC ? kind : NULL;
 }
 
 const struct atl_message *atl_file_table(const char *path, const char **ret_id_field)
 {
-    const struct kind *kind = kind_of(path);
-    if (kind == NULL)
+    const struct atl_file_kind *kind = atl_file_kind_of(path);
+    if (kind == NULL || kind->form == ATL_FORM_CATALOG)
         return NULL;
     *ret_id_field = kind->id_field;
     return kind->table;
 }
 
-static enum atl_code read_file(const struct kind *kind, const void *bytes, size_t size,
+static enum atl_code read_file(const struct atl_file_kind *kind, const void *bytes, size_t size,
                                struct atl_codec_text_reader *text)
 {
     return kind->id_field == NULL
@@ -136,12 +80,12 @@ static void check_raw_keys(const struct atl_section *section, struct atl_warning
     }
 }
 
-static void check_header(const struct kind *kind, const struct atl_section *section,
+static void check_header(const struct atl_file_kind *kind, const struct atl_section *section,
                          struct atl_warnings *warnings)
 {
     const char *name = section->name;
     const char *expected = NULL;
-    if (kind->id_field == NULL && !kind->guest && name[0] != '\0')
+    if (kind->id_field == NULL && kind->form != ATL_FORM_GUEST && name[0] != '\0')
         atl_warnings_add(warnings, section->line, name,
                          "this file has no sections; the lines below are ignored");
     if (kind->id_format != NULL && !atl_format_matches(kind->id_format, name, strlen(name), &expected))
@@ -156,7 +100,7 @@ static void check_header(const struct kind *kind, const struct atl_section *sect
         atl_cluster_options_warn_refused((const void *)section->message, warnings);
 }
 
-static void check_sections(const struct kind *kind, const struct atl_codec_text_reader *text)
+static void check_sections(const struct atl_file_kind *kind, const struct atl_codec_text_reader *text)
 {
     if (text->warnings == NULL || text->count == 0)
         return;
@@ -170,18 +114,109 @@ static void check_sections(const struct kind *kind, const struct atl_codec_text_
                              "line %u already starts a section of this name", sorted[i - 1].line);
 }
 
-void atl_file_check(const char *path, const void *bytes, size_t size, struct atl_warnings *warnings)
+static void check_with_codec(const struct atl_file_kind *kind, const void *bytes, size_t size,
+                             struct atl_warnings *warnings)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_codec_text_reader text = {.arena = &arena, .warnings = warnings};
-    const struct kind *kind = kind_of(path);
-    if (kind != NULL && read_file(kind, bytes, size, &text) == ATL_OK)
+    if (read_file(kind, bytes, size, &text) == ATL_OK)
         check_sections(kind, &text);
 }
 
-static bool is_unread_device(const struct kind *kind, const struct atl_section *section, const char *key)
+/* Two services read jobs.cfg. Each table gets only its own sections, on their original lines. */
+static void check_jobs(const struct atl_file_kind *kind, const void *bytes, size_t size,
+                       struct atl_warnings *warnings)
 {
-    const struct atl_field *field = kind->guest ? atl_message_field(kind->table, key) : NULL;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    ATL_BUF_AT_EXIT struct atl_buf backups = {0};
+    ATL_BUF_AT_EXIT struct atl_buf syncs = {0};
+    struct atl_codec_text_reader all = {.arena = &arena};
+    struct atl_lines lines;
+    if (read_file(kind, bytes, size, &all) != ATL_OK || all.count == 0 ||
+        atl_lines_init(&lines, bytes, size, &arena, warnings) != ATL_OK) {
+        check_with_codec(kind, bytes, size, warnings);
+        return;
+    }
+
+    bool is_sync = false;
+    size_t next = 0;
+    for (const char *line; (line = atl_lines_next(&lines)) != NULL;) {
+        if (next < all.count && all.sections[next].line == lines.number)
+            is_sync = atl_text_is(atl_message_text(kind->table, all.sections[next++].message, "type", &arena),
+                                  "realm-sync");
+        atl_buf_printf(&backups, "%s\n", is_sync ? "" : line);
+        atl_buf_printf(&syncs, "%s\n", is_sync ? line : "");
+    }
+    const struct atl_file_kind of_syncs = {.table = kind->second_table, .id_field = kind->id_field};
+    check_with_codec(kind, backups.data, backups.length, warnings);
+    check_with_codec(&of_syncs, syncs.data, syncs.length, warnings);
+}
+
+/* Returns why compute-agent ignores a setting of a mapping or a CPU model, or NULL. */
+static const char *catalog_fault(const struct atl_file_kind *kind, const struct atl_param *setting,
+                                 struct atl_arena *arena)
+{
+    struct atl_errors errors = {0};
+    ProtobufCMessage *message = NULL;
+    if (atl_message_field(kind->second_table, setting->name) == NULL)
+        return "unknown key";
+    const bool is_valid =
+        strcmp(setting->name, "map") == 0
+            ? atl_property_decode(kind->table, setting->value, "map", arena, &message, &errors) == ATL_OK &&
+                  atl_validate(kind->table, message, &errors) == ATL_OK
+            : atl_params_decode(kind->second_table, setting, 1, arena, &message, &errors) == ATL_OK;
+    return is_valid ? NULL : atl_arena_format(arena, "%s: %s", errors.items[0].field, errors.items[0].text);
+}
+
+static void check_catalog(const struct atl_file_kind *kind, const void *bytes, size_t size,
+                          struct atl_warnings *warnings)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_lines lines;
+    bool has_id = false;
+    if (atl_lines_init(&lines, bytes, size, &arena, warnings) != ATL_OK)
+        return;
+    for (char *line; (line = atl_lines_next(&lines)) != NULL;) {
+        const bool is_indented = line[0] == ' ' || line[0] == '\t';
+        line = atl_text_trim(line);
+        if (line[0] == '\0' || line[0] == '#')
+            continue;
+        has_id = has_id || !is_indented;
+        if (!is_indented)
+            continue;
+        const size_t length = strcspn(line, " \t");
+        const struct atl_param setting = {atl_arena_strndup(&arena, line, length),
+                                          atl_text_trim(line + length)};
+        const char *fault =
+            has_id ? catalog_fault(kind, &setting, &arena) : "no name comes before this setting";
+        if (fault != NULL)
+            atl_warnings_add(warnings, lines.number, setting.name, "%s; the line is ignored", fault);
+    }
+}
+
+void atl_file_check_as(const struct atl_file_kind *kind, const void *bytes, size_t size,
+                       struct atl_warnings *warnings)
+{
+    atl_assert(kind->table != NULL || kind->form == ATL_FORM_CATALOG);
+    if (kind->form == ATL_FORM_JOBS)
+        check_jobs(kind, bytes, size, warnings);
+    else if (kind->form == ATL_FORM_CATALOG)
+        check_catalog(kind, bytes, size, warnings);
+    else
+        check_with_codec(kind, bytes, size, warnings);
+}
+
+void atl_file_check(const char *path, const void *bytes, size_t size, struct atl_warnings *warnings)
+{
+    const struct atl_file_kind *kind = kind_of(path);
+    if (kind != NULL)
+        atl_file_check_as(kind, bytes, size, warnings);
+}
+
+static bool is_unread_device(const struct atl_file_kind *kind, const struct atl_section *section,
+                             const char *key)
+{
+    const struct atl_field *field = kind->form == ATL_FORM_GUEST ? atl_message_field(kind->table, key) : NULL;
     return field != NULL && field->sub != NULL && field->sub->count > 1 &&
            !atl_message_given(kind->table, section->message, key);
 }
@@ -199,7 +234,7 @@ char *atl_file_read(const char *path, const void *bytes, size_t size, struct atl
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     struct atl_buf out = {0};
     struct atl_codec_text_reader text = {.arena = &arena, .warnings = warnings};
-    const struct kind *kind = kind_of(path);
+    const struct atl_file_kind *kind = kind_of(path);
     if (kind == NULL || read_file(kind, bytes, size, &text) != ATL_OK)
         return atl_strdup("");
     check_sections(kind, &text);
@@ -215,7 +250,7 @@ char *atl_file_read(const char *path, const void *bytes, size_t size, struct atl
     if (kind->id_field != NULL)
         atl_sections_encode(kind->table, "type", kind->id_field, text.sections, text.count, &out);
     else
-        atl_guest_encode(kind->table, text.sections, kind->guest ? text.count : 1, &out);
+        atl_guest_encode(kind->table, text.sections, kind->form == ATL_FORM_GUEST ? text.count : 1, &out);
     return atl_buf_steal(&out);
 }
 

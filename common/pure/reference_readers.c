@@ -34,7 +34,7 @@ static bool read_name(struct atl_linked_file *file, const char *bytes, size_t si
     return true;
 }
 
-const struct atl_link_reader atl_read_name = {.read = read_name};
+static const struct atl_link_reader name_reader = {.read = read_name};
 
 /* --- the settings of a guest, a node or the cluster --- */
 
@@ -48,8 +48,7 @@ static const char *place_of(const struct atl_section *section, struct atl_arena 
 
 static bool read_settings(struct atl_linked_file *file, const char *bytes, size_t size)
 {
-    const char *id_field = NULL;
-    const struct atl_message *table = atl_link_format_table(file->format, &id_field);
+    const struct atl_message *table = file->format->table;
     struct atl_section *sections = NULL;
     size_t count = 0;
     if (atl_guest_decode(table, bytes, size, file->arena, &sections, &count, NULL) != ATL_OK)
@@ -67,7 +66,7 @@ static bool read_settings(struct atl_linked_file *file, const char *bytes, size_
     return true;
 }
 
-const struct atl_link_reader atl_read_settings = {.read = read_settings};
+static const struct atl_link_reader settings_reader = {.read = read_settings};
 
 /* --- section files --- */
 
@@ -131,9 +130,8 @@ static void add_section(struct atl_linked_file *file, const struct atl_objects *
 
 static bool read_sections(struct atl_linked_file *file, const char *bytes, size_t size)
 {
-    const char *id_field = NULL;
-    const struct atl_message *table = atl_link_format_table(file->format, &id_field);
-    const struct atl_objects *objects = file->content = open_sections(file, table, id_field, bytes, size);
+    const struct atl_objects *objects = file->content =
+        open_sections(file, file->format->table, file->format->id_field, bytes, size);
     for (size_t i = 0; objects != NULL && i < objects->count; i++)
         add_section(file, objects, &objects->items[i]);
     return objects != NULL;
@@ -151,7 +149,7 @@ static void write_sections(struct atl_linked_file *file, struct atl_buf *out)
     atl_objects_write(objects, out);
 }
 
-const struct atl_link_reader atl_read_sections = {.read = read_sections, .write = write_sections};
+static const struct atl_link_reader sections_reader = {.read = read_sections, .write = write_sections};
 
 /* The jobs that synchronize realms have a table of their own. No removal changes them. */
 static bool read_jobs(struct atl_linked_file *file, const char *bytes, size_t size)
@@ -163,7 +161,7 @@ static bool read_jobs(struct atl_linked_file *file, const char *bytes, size_t si
     return read_sections(file, bytes, size);
 }
 
-const struct atl_link_reader atl_read_jobs = {
+static const struct atl_link_reader jobs_reader = {
     .read = read_jobs, .write = write_sections, .tables = {&atl_msg_access_v1_SyncJob}};
 
 /* --- mappings and CPU models: a line that ends in the id, then indented lines --- */
@@ -227,7 +225,7 @@ static void write_catalog(struct atl_linked_file *file, struct atl_buf *out)
             atl_buf_printf(out, "%s\n", catalog->items[i]);
 }
 
-const struct atl_link_reader atl_read_catalog = {.read = read_catalog, .write = write_catalog};
+static const struct atl_link_reader catalog_reader = {.read = read_catalog, .write = write_catalog};
 
 /* --- the firewall --- */
 
@@ -346,7 +344,7 @@ static void write_firewall(struct atl_linked_file *file, struct atl_buf *out)
     atl_fw_file_write(firewall, out);
 }
 
-const struct atl_link_reader atl_read_firewall = {
+static const struct atl_link_reader firewall_reader = {
     .read = read_firewall,
     .update = update_entry,
     .write = write_firewall,
@@ -412,8 +410,19 @@ static bool read_accounts(struct atl_linked_file *file, const char *bytes, size_
     return true;
 }
 
-const struct atl_link_reader atl_read_accounts = {
+static const struct atl_link_reader accounts_reader = {
     .read = read_accounts,
     .tables = {&atl_msg_access_v1_UsersRow, &atl_msg_access_v1_GroupsRow, &atl_msg_access_v1_AclRow,
                &atl_msg_pool_v1_UpdatePoolRequest},
     .defines = BIT(USER) | BIT(TOKEN) | BIT(ROLE) | BIT(GROUP) | BIT(POOL)};
+
+const struct atl_link_reader *atl_link_reader_of(const struct atl_file_kind *format)
+{
+    static const struct atl_link_reader *const readers[] = {
+        [ATL_FORM_SECTIONS] = &sections_reader, [ATL_FORM_JOBS] = &jobs_reader,
+        [ATL_FORM_SETTINGS] = &settings_reader, [ATL_FORM_GUEST] = &settings_reader,
+        [ATL_FORM_CATALOG] = &catalog_reader,   [ATL_FORM_FIREWALL] = &firewall_reader,
+        [ATL_FORM_ACCOUNTS] = &accounts_reader, [ATL_FORM_NAME] = &name_reader};
+    atl_assert(format->form < ATL_COUNT(readers));
+    return readers[format->form];
+}

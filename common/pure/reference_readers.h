@@ -14,13 +14,8 @@ struct atl_link_reader {
     uint64_t defines;                    /* besides the format's kind */
 };
 
-extern const struct atl_link_reader atl_read_settings, atl_read_sections, atl_read_jobs, atl_read_catalog,
-    atl_read_firewall, atl_read_accounts, atl_read_name;
-
-/* Returns the table of the format's records, and the id field of a section file. Both may be NULL. */
-const struct atl_message *atl_link_format_table(const struct atl_link_format *format,
-                                                const char **ret_id_field);
-/* Returns the new entry, which has its acl_path if the format has a folder. */
+const struct atl_link_reader *atl_link_reader_of(const struct atl_file_kind *format);
+/* Returns the new entry, which has its acl_path if the objects of the file have permissions. */
 struct atl_object *atl_linked_file_define(struct atl_linked_file *file, enum atl_object_kind kind,
                                           const char *name);
 /* Adds a record with its references. */

@@ -1,16 +1,8 @@
-/* Knows the files that have objects or references, and applies the marks to them. */
+/* Applies the marks to the files that have objects or references. */
 #include "pure/references.h"
 
 #include <string.h>
 
-#include "atoll/access/v1/realms.atl.h"
-#include "atoll/backup/v1/jobs.atl.h"
-#include "atoll/certificate/v1/certificate.atl.h"
-#include "atoll/mapping/v1/mapping.atl.h"
-#include "atoll/node/v1/host.atl.h"
-#include "atoll/notification/v1/notification.atl.h"
-#include "atoll/pool/v1/pool.atl.h"
-#include "atoll/replication/v1/replication.atl.h"
 #include "pure/array.h"
 #include "pure/codec_fields.h"
 #include "pure/files.h"
@@ -20,93 +12,32 @@
 
 enum { USERS_NAMED = 10 };
 
-#define SECTIONS &atl_read_sections
-#define NONE     ATL_OBJECT_NONE
-
-const struct atl_link_format atl_link_formats[] = {
-    {"nodes/*/qemu-server/*.conf", &atl_read_settings, NULL, NULL, "VM", NONE, NULL},
-    {"nodes/*/lxc/*.conf", &atl_read_settings, NULL, NULL, "container", NONE, NULL},
-    {"nodes/*/config", &atl_read_settings, &atl_msg_node_v1_NodeConfig, NULL, "node", NONE, NULL},
-    {"datacenter.cfg", &atl_read_settings, NULL, NULL, NULL, NONE, NULL},
-    {"firewall/*.fw", &atl_read_firewall, NULL, NULL, NULL, NONE, NULL},
-    {"nodes/*/host.fw", &atl_read_firewall, NULL, NULL, NULL, NONE, NULL},
-    {"sdn/firewall/*.fw", &atl_read_firewall, NULL, NULL, NULL, NONE, NULL},
-    {"user.cfg", &atl_read_accounts, NULL, NULL, NULL, NONE, NULL},
-    {"pools.cfg", SECTIONS, &atl_msg_pool_v1_PoolSection, "poolid", "limits of pool", NONE, NULL},
-    {"pool-names.cfg", SECTIONS, &atl_msg_pool_v1_PoolName, "poolid", "name of pool", NONE, NULL},
-    {"domains.cfg", SECTIONS, &atl_msg_access_v1_Realm, "realm", "realm", ATL_OBJECT_REALM, "/access/realm/"},
-    {"storage.cfg", SECTIONS, NULL, NULL, "storage", ATL_OBJECT_STORAGE, "/storage/"},
-    {"jobs.cfg", &atl_read_jobs, &atl_msg_backup_v1_JobEntry, "id", "job", ATL_OBJECT_JOB, NULL},
-    {"replication.cfg", SECTIONS, &atl_msg_replication_v1_JobSection, "id", "replication job", ATL_OBJECT_JOB,
-     NULL},
-    {"notifications.cfg", SECTIONS, &atl_msg_notification_v1_Entry, "name", "target", ATL_OBJECT_TARGET,
-     NULL},
-    {"priv/acme/plugins.cfg", SECTIONS, &atl_msg_certificate_v1_Plugin, "plugin", "ACME plugin",
-     ATL_OBJECT_ACME_PLUGIN, NULL},
-    {"priv/acme/*", &atl_read_name, NULL, NULL, NULL, ATL_OBJECT_ACME_ACCOUNT, NULL},
-    {"ha/resources.cfg", SECTIONS, NULL, NULL, "resource", ATL_OBJECT_HA_RESOURCE, NULL},
-    {"ha/rules.cfg", SECTIONS, NULL, NULL, "HA rule", NONE, NULL},
-    {"ha/groups.cfg", SECTIONS, NULL, NULL, "HA group", ATL_OBJECT_HA_GROUP, NULL},
-    {"ha/fence.cfg", SECTIONS, NULL, NULL, "fence device", NONE, NULL},
-    {"mapping/pci.cfg", &atl_read_catalog, &atl_msg_mapping_v1_PciEntry, NULL, "PCI mapping",
-     ATL_OBJECT_PCI_MAPPING, "/mapping/pci/"},
-    {"mapping/usb.cfg", &atl_read_catalog, &atl_msg_mapping_v1_UsbEntry, NULL, "USB mapping",
-     ATL_OBJECT_USB_MAPPING, "/mapping/usb/"},
-    {"mapping/directory.cfg", &atl_read_catalog, &atl_msg_mapping_v1_DirEntry, NULL, "folder mapping",
-     ATL_OBJECT_DIR_MAPPING, "/mapping/dir/"},
-    {"virtual-guest/cpu-models.conf", &atl_read_catalog, NULL, NULL, NULL, ATL_OBJECT_CPU_MODEL,
-     "/mapping/cpu/"},
-    {"sdn/zones.cfg", SECTIONS, NULL, NULL, "zone", ATL_OBJECT_ZONE, "/sdn/zones/"},
-    {"sdn/vnets.cfg", SECTIONS, NULL, NULL, "vnet", ATL_OBJECT_VNET, NULL},
-    {"sdn/subnets.cfg", SECTIONS, NULL, NULL, "subnet", NONE, NULL},
-    {"sdn/controllers.cfg", SECTIONS, NULL, NULL, "controller", ATL_OBJECT_CONTROLLER, "/sdn/controllers/"},
-    {"sdn/fabrics.cfg", SECTIONS, NULL, NULL, "fabric", ATL_OBJECT_FABRIC, "/sdn/fabrics/"},
-    {"sdn/prefix-lists.cfg", SECTIONS, NULL, NULL, "prefix list", ATL_OBJECT_PREFIX_LIST,
-     "/sdn/prefix-lists/"},
-    {"sdn/route-maps.cfg", SECTIONS, NULL, NULL, "route map entry", ATL_OBJECT_ROUTE_MAP, "/sdn/route-maps/"},
-    {"sdn/ipams.cfg", SECTIONS, NULL, NULL, "IPAM", ATL_OBJECT_IPAM, "/sdn/ipams/"},
-    {"sdn/dns.cfg", SECTIONS, NULL, NULL, "DNS server", ATL_OBJECT_DNS_SERVER, "/sdn/dns/"},
-    {"sites.cfg", SECTIONS, NULL, NULL, "site", ATL_OBJECT_SITE, "/sites/"},
-    {"fleets.cfg", SECTIONS, NULL, NULL, "fleet", ATL_OBJECT_FLEET, "/fleets/"},
-    {"kubernetes.cfg", SECTIONS, NULL, NULL, "Kubernetes cluster", NONE, NULL},
-    {"recovery.cfg", SECTIONS, NULL, NULL, "recovery plan", NONE, NULL},
-    {0},
-};
-
 /* --- formats --- */
 
 /* The applied copy of a file in sdn/ has the format of that file. */
-const struct atl_link_format *atl_link_format_of(const char *path)
+const struct atl_file_kind *atl_link_format_of(const char *path)
 {
     const char *applied = atl_text_after(path, ATL_APPLIED_SDN);
-    for (const struct atl_link_format *format = atl_link_formats; format->path != NULL; format++)
+    for (const struct atl_file_kind *format = atl_file_kinds; format->path != NULL; format++)
         if (applied != NULL ? atl_text_is(applied, atl_text_after(format->path, "sdn/"))
                             : atl_path_matches(format->path, path))
             return format;
     return NULL;
 }
 
-const struct atl_message *atl_link_format_table(const struct atl_link_format *format,
-                                                const char **ret_id_field)
+uint64_t atl_link_format_names(const struct atl_file_kind *format)
 {
-    *ret_id_field = format->id_field;
-    return format->table ?: atl_file_table(format->path, ret_id_field);
-}
-
-uint64_t atl_link_format_names(const struct atl_link_format *format)
-{
-    const char *id_field = NULL;
-    const struct atl_message *table = atl_link_format_table(format, &id_field);
-    uint64_t kinds = table != NULL ? atl_references_kinds(table) : 0;
-    for (const struct atl_message *const *more = format->reader->tables; *more != NULL; more++)
+    uint64_t kinds = format->table != NULL ? atl_references_kinds(format->table) : 0;
+    for (const struct atl_message *const *more = atl_link_reader_of(format)->tables; *more != NULL; more++)
         kinds |= atl_references_kinds(*more);
     return kinds;
 }
 
-uint64_t atl_link_format_defines(const struct atl_link_format *format)
+uint64_t atl_link_format_defines(const struct atl_file_kind *format)
 {
     const uint64_t bridges = format->defines == ATL_OBJECT_VNET ? UINT64_C(1) << ATL_OBJECT_BRIDGE : 0;
-    return format->reader->defines | bridges | (format->defines != NONE ? UINT64_C(1) << format->defines : 0);
+    return atl_link_reader_of(format)->defines | bridges |
+           (format->defines != ATL_OBJECT_NONE ? UINT64_C(1) << format->defines : 0);
 }
 
 /* --- reading --- */
@@ -114,11 +45,12 @@ uint64_t atl_link_format_defines(const struct atl_link_format *format)
 struct atl_object *atl_linked_file_define(struct atl_linked_file *file, enum atl_object_kind kind,
                                           const char *name)
 {
-    const char *folder = file->format->acl_folder;
-    ATL_PUSH(file->arena, &file->objects,
-             (struct atl_object){kind, name,
-                                 folder != NULL ? atl_arena_format(file->arena, "%s%s", folder, name) : NULL,
-                                 NULL});
+    const char *folder = file->format->acl_path;
+    const char *acl_path =
+        file->format->has_permissions
+            ? atl_arena_format(file->arena, "%s%s%s", folder, atl_text_ends(folder, "/") ? "" : "/", name)
+            : NULL;
+    ATL_PUSH(file->arena, &file->objects, (struct atl_object){kind, name, acl_path, NULL});
     return &file->objects.items[file->objects.count - 1];
 }
 
@@ -144,7 +76,7 @@ void atl_linked_file_add(struct atl_linked_file *file, struct atl_record record)
 
 static struct atl_linked_file *new_file(const char *path, struct atl_arena *arena)
 {
-    const struct atl_link_format *format = atl_link_format_of(path);
+    const struct atl_file_kind *format = atl_link_format_of(path);
     const char *node = atl_text_after(path, "nodes/");
     if (format == NULL)
         return NULL;
@@ -161,7 +93,8 @@ struct atl_linked_file *atl_linked_file_read(const char *path, const void *bytes
                                              struct atl_arena *arena)
 {
     struct atl_linked_file *file = new_file(path, arena);
-    return file != NULL && file->format->reader->read(file, size > 0 ? bytes : "", size) ? file : NULL;
+    return file != NULL && atl_link_reader_of(file->format)->read(file, size > 0 ? bytes : "", size) ? file
+                                                                                                     : NULL;
 }
 
 struct atl_linked_file *atl_linked_file_of_firewall(struct atl_fw_file *firewall, struct atl_arena *arena)
@@ -177,8 +110,8 @@ struct atl_linked_file *atl_linked_file_of_firewall(struct atl_fw_file *firewall
 static void note_change(const struct atl_linked_file *file, struct atl_record *record)
 {
     record->is_changed = true;
-    if (file->format->reader->update != NULL)
-        file->format->reader->update(record);
+    if (atl_link_reader_of(file->format)->update != NULL)
+        atl_link_reader_of(file->format)->update(record);
 }
 
 void atl_linked_file_rename(struct atl_linked_file *file, const struct atl_use *use, const char *item)
@@ -230,7 +163,7 @@ bool atl_linked_file_is_changed(const struct atl_linked_file *file)
 void atl_linked_file_write(struct atl_linked_file *file, struct atl_buf *out)
 {
     atl_buf_text(out, "");
-    file->format->reader->write(file, out);
+    atl_link_reader_of(file->format)->write(file, out);
 }
 
 /* --- messages --- */

@@ -7,7 +7,8 @@
 
 #include "pure/buf.h"
 #include "pure/error.h"
-#include "pure/marks.h" /* IWYU pragma: export */
+#include "pure/file_kinds.h" /* IWYU pragma: export */
+#include "pure/marks.h"      /* IWYU pragma: export */
 
 struct atl_fw_file;
 
@@ -51,7 +52,7 @@ struct atl_linked_file {
     } uses;
 
     /* These belong to the reader. */
-    const struct atl_link_format *format;
+    const struct atl_file_kind *format;
     struct atl_arena *arena;
     void *content;
     struct {
@@ -61,27 +62,14 @@ struct atl_linked_file {
     } records;
 };
 
-/* One kind of file. */
-struct atl_link_format {
-    const char *path; /* '*' stands for one name */
-    const struct atl_link_reader *reader;
-    const struct atl_message *table; /* NULL: that of files.h, or the reader knows it */
-    const char *id_field;
-    const char *noun;             /* of a section */
-    enum atl_object_kind defines; /* firewall files and user.cfg also define other kinds */
-    const char *acl_folder;
-};
-/* The entry after the last one has no path. */
-extern const struct atl_link_format atl_link_formats[];
-
-/* Returns NULL if such a file has neither objects nor references. */
-const struct atl_link_format *atl_link_format_of(const char *path);
+/* Returns the row of a file or of its applied copy, or NULL. */
+const struct atl_file_kind *atl_link_format_of(const char *path);
 /* Returns the kinds that such a file can name, each as the bit 1 << kind. */
-uint64_t atl_link_format_names(const struct atl_link_format *format);
+uint64_t atl_link_format_names(const struct atl_file_kind *format);
 /* Returns the kinds that it can define, in the same form. */
-uint64_t atl_link_format_defines(const struct atl_link_format *format);
+uint64_t atl_link_format_defines(const struct atl_file_kind *format);
 
-/* Returns NULL for a path without a format, and for a file that is not text. */
+/* Returns NULL for a path without a row, and for a file that is not text. */
 struct atl_linked_file *atl_linked_file_read(const char *path, const void *bytes, size_t size,
                                              struct atl_arena *arena);
 /* Does the same for a firewall file that is already parsed. */

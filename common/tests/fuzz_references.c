@@ -5,7 +5,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static const char *path_of(const struct atl_link_format *format, struct atl_arena *arena)
+static const char *path_of(const struct atl_file_kind *format, struct atl_arena *arena)
 {
     char *path = atl_arena_strdup(arena, format->path);
     for (char *star = strchr(path, '*'); star != NULL; star = strchr(star, '*'))
@@ -15,11 +15,11 @@ static const char *path_of(const struct atl_link_format *format, struct atl_aren
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    for (const struct atl_link_format *format = atl_link_formats; format->path != NULL; format++) {
+    for (const struct atl_file_kind *format = atl_file_kinds; format->path != NULL; format++) {
         ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
         ATL_BUF_AT_EXIT struct atl_buf text = {0};
         struct atl_linked_file *file = atl_linked_file_read(path_of(format, &arena), data, size, &arena);
-        if (file == NULL || format->reader->write == NULL)
+        if (file == NULL || atl_link_reader_of(format)->write == NULL)
             continue;
 
         for (size_t i = 0; i < file->uses.count; i++)

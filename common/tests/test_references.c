@@ -44,12 +44,9 @@ static void stored_references_have_marks(void **state)
     ATL_BUF_AT_EXIT struct atl_buf found = {0};
     (void)state;
     atl_buf_text(&found, "");
-    for (const struct atl_link_format *format = atl_link_formats; format->path != NULL; format++) {
-        const char *id_field = NULL;
-        const struct atl_message *table = atl_link_format_table(format, &id_field);
-        if (table != NULL)
-            find_unmarked(table, id_field, &found);
-    }
+    for (const struct atl_file_kind *kind = atl_file_kinds; kind->path != NULL; kind++)
+        if (kind->table != NULL)
+            find_unmarked(kind->table, kind->id_field, &found);
     /* No file keeps import-from, and the source of a replication follows its guest. A recovery plan names
      * objects of another site. */
     assert_string_equal(found.data, "atoll.qemu.v1.Drive.import-from\n"

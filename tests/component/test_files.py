@@ -108,6 +108,18 @@ class Files(unittest.TestCase):
         self.doCleanups()
         self.assertEqual(self.warnings("/cluster/status"), "")
 
+    def test_the_status_lists_the_faults_of_files_that_put_does_not_check(self) -> None:
+        files = {"jobs.cfg": "realm-sync: s\n\tcolour red\n\trealm pve\n\tenabled 0\n",
+                 "mapping/usb.cfg": "key\n\tcolour red\n",
+                 f"nodes/{self.env.name}/config": "ksm: 1\ncolour: red\n"}
+        for path, text in files.items():
+            self.assertEqual(self.plant(path, text.encode()), "")
+        self.plant("sdn/dns.cfg", b"powerdns: names\n\tcolour red\n")
+        lines = self.atoll("cluster", "status").stderr
+        self.assertCountEqual(re.findall(r"(\S+):\d+: ", lines), [*files, "sdn/dns.cfg"], lines)
+        self.doCleanups()
+        self.assertEqual(self.warnings("/cluster/status"), "")
+
     def test_warnings_need_the_right_to_read_the_file(self) -> None:
         value = self.env.rest.post("/access/users/" + self.env.token.split("!")[0] + "/token/few", privsep=1)
         name = value["full-tokenid"]

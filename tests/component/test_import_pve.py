@@ -115,6 +115,8 @@ class Life(ImportCase):
         wait_for("the removal", 30, lambda: not self.env.run("rm", "/dev/shm/pve/qemu-server/200.conf", check=False).returncode)
 
     def assert_repeats_change_nothing(self, name: str, *sources: pathlib.Path) -> None:
+        # The sample's datacenter.cfg has a setting that Atoll does not implement.
+        self.assertNotRegex(self.env.atoll("cluster", "status").stderr, r"((?<!datacenter)\.cfg|/config):")
         self.env.atoll("export", "pve", str(self.folder / name))
         for source in (*sources, self.folder / name):
             report = self.run_import(source)

@@ -114,6 +114,7 @@ class Objects(unittest.TestCase):
             with self.subTest(kind.folder):
                 self.add(kind)
                 self.change(kind)
+        self.assertNotRegex(self.env.atoll("cluster", "status").stderr, r"\.(cfg|conf):")
         self.rest.post("/pools", poolid="shop")
         self.rest.put("/pools/shop", storage="kept,local")
         self.rest.put("/access/acl", path="/storage/local", users="ann@pve", roles="PVEAuditor")

@@ -141,7 +141,7 @@ static enum atl_code check_list(struct reader *reader, const Atoll__Changes__V1_
     const struct atl_list kinds = atl_list_from_text(in->kind, atl_request_arena(reader->request));
     ATL_TRY(refresh_viewer(reader, err));
     for (size_t i = 0; i < kinds.count; i++)
-        if (config_change_kind_of(kinds.items[i]) == NULL)
+        if (config_change_kind_of(kinds.items[i]).name == NULL)
             return atl_fail(err, ATL_E_INVALID, "kind", "'%s' is no known kind of object", kinds.items[i]);
     if (in->deleted)
         ATL_TRY(atl_subject_need(&reader->subject, "/", (const char *const[]){"Sys.Syslog", NULL}, err));

@@ -1,4 +1,5 @@
 atl_unit_test(test_config_tree test_config_tree.c LIBS config_store_core)
+atl_unit_test(test_config_faults test_config_faults.c LIBS config_store_core)
 atl_unit_test(test_config_datacenter test_config_datacenter.c LIBS config_store_core)
 atl_unit_test(test_config_plan test_config_plan.c LIBS config_store_core)
 atl_unit_test(test_config_ha_guard test_config_ha_guard.c LIBS config_store_core)

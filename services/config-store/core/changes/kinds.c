@@ -9,71 +9,50 @@
 #include "pure/fnv.h"
 #include "pure/text.h"
 
-#define MAPPING "Mapping.Audit Mapping.Use Mapping.Modify"
-#define SDN     "SDN.Audit SDN.Allocate"
-
-/* The privileges are those of the methods that show the object. visibility.c has the exceptions. */
-static const struct config_change_kind change_kinds[] = {
+/*
+ * The kinds that are not the sections of one file; pure/file_kinds.c has those. The privileges are those of
+ * the methods that show the object. visibility.c has the exceptions.
+ */
+static const struct config_change_kind other_kinds[] = {
     {"guest", NULL, "/vms/", "VM.Audit"},
     {"node", NULL, "/", "Sys.Audit"},
     {"file", NULL, "/", "Sys.Syslog"},
-    {"datacenter", "datacenter.cfg", "/", "Sys.Audit"},
-    {"storage", "storage.cfg", "/storage/", "Datastore.Audit Datastore.AllocateSpace Datastore.Allocate"},
-    {"image-source", "images.cfg", "/", "Sys.Audit"},
     {"user", "user.cfg", "/access/groups", "Sys.Audit User.Modify"},
     {"token", "user.cfg", "/access/groups", "User.Modify"},
     {"group", "user.cfg", "/access/groups/", "Sys.Audit Group.Allocate"},
     {"role", "user.cfg", "/access", "Sys.Audit"},
     {"permission", "user.cfg", "/access", "Sys.Audit"},
     {"pool", "user.cfg", "/pool/", "Pool.Audit"},
-    {"realm", "domains.cfg", "/access/realm", "Sys.Audit Realm.Allocate"},
-    {"job", "jobs.cfg", "/", "Sys.Audit"},
-    {"replication", "replication.cfg", "/vms/", "VM.Audit"},
-    {"notification", "notifications.cfg", "/mapping/notifications", "Mapping.Audit Mapping.Modify"},
-    {"metric-server", "status.cfg", "/", "Sys.Audit"},
-    {"acme-plugin", "priv/acme/plugins.cfg", "/", "Sys.Modify"},
-    {"ha-resource", "ha/resources.cfg", "/", "Sys.Audit"},
-    {"ha-rule", "ha/rules.cfg", "/", "Sys.Audit"},
-    {"ha-group", "ha/groups.cfg", "/", "Sys.Audit"},
-    {"fence-device", "ha/fence.cfg", "/", "Sys.Audit"},
-    {"pci-mapping", "mapping/pci.cfg", "/mapping/pci/", MAPPING},
-    {"usb-mapping", "mapping/usb.cfg", "/mapping/usb/", MAPPING},
-    {"dir-mapping", "mapping/directory.cfg", "/mapping/dir/", MAPPING},
-    {"cpu-model", "virtual-guest/cpu-models.conf", "/mapping/cpu/", MAPPING},
     {"firewall", ATL_FW_CLUSTER_PATH, "/", "Sys.Audit"},
     {"security-group", ATL_FW_CLUSTER_PATH, "/", "Sys.Audit"},
     {"ipset", ATL_FW_CLUSTER_PATH, "/", "Sys.Audit"},
     {"alias", ATL_FW_CLUSTER_PATH, "/", "Sys.Audit"},
-    {"zone", "sdn/zones.cfg", "/sdn/zones/", SDN},
-    {"vnet", "sdn/vnets.cfg", "/sdn/zones", SDN},
-    {"subnet", "sdn/subnets.cfg", "/sdn/zones", SDN},
-    {"controller", "sdn/controllers.cfg", "/sdn/controllers/", SDN},
-    {"fabric", "sdn/fabrics.cfg", "/sdn/fabrics/", SDN},
-    {"prefix-list", "sdn/prefix-lists.cfg", "/sdn/prefix-lists/", SDN},
-    {"route-map", "sdn/route-maps.cfg", "/sdn/route-maps/", SDN},
-    {"ipam", "sdn/ipams.cfg", "/sdn/ipams/", SDN},
-    {"dns", "sdn/dns.cfg", "/sdn/dns/", SDN},
-    {"fleet", "fleets.cfg", "/fleets/", "VM.Audit"},
-    {"kubernetes", "kubernetes.cfg", "/fleets/", "VM.Audit"},
-    {"site", "sites.cfg", "/sites/", "Sys.Audit"},
-    {"recovery-plan", "recovery.cfg", "/sites", "Sys.Audit"},
 };
 
-const struct config_change_kind *config_change_kind_of(const char *object)
+static struct config_change_kind kind_of_sections(const struct atl_file_kind *file)
 {
-    const size_t length = strcspn(object, "/");
-    for (size_t i = 0; i < ATL_COUNT(change_kinds); i++)
-        if (atl_text_after(object, change_kinds[i].name) == object + length)
-            return &change_kinds[i];
-    return NULL;
+    return (struct config_change_kind){file->change, file->path, file->acl_path, file->privileges};
 }
 
-const struct config_change_kind *config_change_kind_in(const char *path)
+struct config_change_kind config_change_kind_of(const char *object)
 {
-    for (size_t i = 0; i < ATL_COUNT(change_kinds); i++)
-        if (atl_text_is(change_kinds[i].home, path))
-            return &change_kinds[i];
-    return NULL;
+    const char *end = object + strcspn(object, "/");
+    for (size_t i = 0; i < ATL_COUNT(other_kinds); i++)
+        if (atl_text_after(object, other_kinds[i].name) == end)
+            return other_kinds[i];
+    for (const struct atl_file_kind *file = atl_file_kinds; file->path != NULL; file++)
+        if (file->change != NULL && atl_text_after(object, file->change) == end)
+            return kind_of_sections(file);
+    return (struct config_change_kind){0};
+}
+
+struct config_change_kind config_change_kind_in(const char *path)
+{
+    for (size_t i = 0; i < ATL_COUNT(other_kinds); i++)
+        if (atl_text_is(other_kinds[i].home, path))
+            return other_kinds[i];
+    const struct atl_file_kind *file = atl_file_kind_of(path);
+    return file != NULL && file->change != NULL ? kind_of_sections(file) : (struct config_change_kind){0};
 }
 
 /* Vim tests a folder with the file 4913. */
@@ -119,13 +98,12 @@ const char *config_changes_scope_of_path(const char *path, struct atl_arena *are
     const char *owner = config_changes_owner(path, arena);
     if (owner != NULL)
         return config_changes_scope_of_object(owner);
-    return config_change_kind_in(path) != NULL ? path : NULL;
+    return config_change_kind_in(path).name != NULL ? path : NULL;
 }
 
 const char *config_changes_scope_of_object(const char *object)
 {
-    const struct config_change_kind *kind = config_change_kind_of(object);
-    return kind != NULL && kind->home != NULL ? kind->home : object;
+    return config_change_kind_of(object).home ?: object;
 }
 
 uint64_t config_changes_fingerprint(const char *path, const void *bytes, size_t size)

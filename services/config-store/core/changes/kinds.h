@@ -11,10 +11,10 @@ struct config_change_kind {
     const char *privileges; /* one of these lets a user read the object */
 };
 
-/* Takes an object or the name of a kind. Returns NULL for an unknown kind. */
-const struct config_change_kind *config_change_kind_of(const char *object);
-/* Returns the kind whose objects are the sections of this file, or NULL. */
-const struct config_change_kind *config_change_kind_in(const char *path);
+/* Takes an object or the name of a kind. The result for an unknown kind is all zero. */
+struct config_change_kind config_change_kind_of(const char *object);
+/* Returns the kind whose objects are the sections of this file, or all zero. */
+struct config_change_kind config_change_kind_in(const char *path);
 
 /* Returns false for state, locks and the temporary files of editors. */
 bool config_changes_follows(const char *path);

@@ -3,12 +3,10 @@
 
 #include "atoll/access/v1/realms.atl.h"
 #include "atoll/lxc/v1/lxc.atl.h"
-#include "atoll/metrics/v1/metrics.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "core/changes/sheets.h"
 #include "pure/files.h"
 #include "pure/lines.h"
-#include "pure/references.h"
 #include "pure/text.h"
 #include "pure/volid.h"
 
@@ -200,20 +198,6 @@ bool config_read_guest(struct config_sheets *sheets, const struct config_changed
 
 /* --- the settings of a node or of the cluster --- */
 
-/* Returns NULL for a file that the codec does not read. */
-static const struct atl_message *table_of(const char *path, const char **ret_id_field)
-{
-    const struct atl_link_format *format = atl_link_format_of(path);
-    if (strcmp(path, "status.cfg") == 0) {
-        *ret_id_field = "id";
-        return &atl_msg_metrics_v1_Server;
-    }
-    if (format == NULL || format->table == NULL)
-        return atl_file_table(path, ret_id_field);
-    *ret_id_field = format->id_field;
-    return format->table;
-}
-
 bool config_read_settings(struct config_sheets *sheets, const struct config_changed_file *file)
 {
     const char *id_field = NULL;
@@ -222,7 +206,7 @@ bool config_read_settings(struct config_sheets *sheets, const struct config_chan
 
     const char *object = config_changes_owner(file->path, sheets->arena) ?: "datacenter/options";
     struct section_writer writer = {.sheet = config_sheet_of(sheets, object, NULL),
-                                    .table = table_of(file->path, &id_field),
+                                    .table = atl_file_table(file->path, &id_field),
                                     .skipped = "",
                                     .secret = ""};
     for (writer.side = CONFIG_BEFORE; writer.side < CONFIG_SIDES; writer.side++) {
@@ -252,14 +236,13 @@ static struct section_file section_file_of(const char *path)
     const bool is_private = strcmp(path, NOTIFICATION_SECRETS) == 0;
     const bool is_of_pools = strcmp(path, "pools.cfg") == 0 || strcmp(path, "pool-names.cfg") == 0;
     const char *home = is_private ? "notifications.cfg" : path;
-    const struct config_change_kind *kind =
-        is_of_pools ? config_change_kind_of("pool") : config_change_kind_in(home);
+    const char *kind = is_of_pools ? "pool" : config_change_kind_in(home).name;
     struct section_file file = {.secret = is_private ? NULL : "", .defines = !is_private && !is_of_pools};
     if (kind == NULL)
         return file;
 
-    file.kind = kind->name;
-    file.table = table_of(home, &file.id_field);
+    file.kind = kind;
+    file.table = atl_file_table(home, &file.id_field);
     if (strcmp(path, "notifications.cfg") == 0)
         file.secret = " url header body ";
     return file;
@@ -366,9 +349,8 @@ static void write_pairs_of(struct config_sheet *sheet, enum config_side side, ch
 
 bool config_read_plain_lines(struct config_sheets *sheets, const struct config_changed_file *file)
 {
-    const struct config_change_kind *kind = config_change_kind_in(file->path);
-    const bool is_catalog =
-        kind != NULL && (atl_text_ends(kind->name, "-mapping") || strcmp(kind->name, "cpu-model") == 0);
+    const struct atl_file_kind *kind = atl_file_kind_of(file->path);
+    const bool is_catalog = kind != NULL && kind->form == ATL_FORM_CATALOG;
     char *texts[CONFIG_SIDES];
     if (!is_catalog && !names_have(" ceph.conf corosync.conf vzdump.conf ", file->path))
         return false;
@@ -376,7 +358,7 @@ bool config_read_plain_lines(struct config_sheets *sheets, const struct config_c
     config_texts_of(file, texts, sheets->arena);
     for (enum config_side side = CONFIG_BEFORE; side < CONFIG_SIDES; side++) {
         if (is_catalog) {
-            write_catalog_of(sheets, kind->name, side, texts[side]);
+            write_catalog_of(sheets, kind->change, side, texts[side]);
             continue;
         }
         struct config_sheet *sheet =

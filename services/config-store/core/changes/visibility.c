@@ -80,22 +80,22 @@ static enum atl_code check_readable(struct config_viewer *viewer, const Atoll__C
     enum { PRIVILEGES_MAX = 3 };
     struct atl_arena arena ATL_ARENA_AT_EXIT = {0};
     const char *object = stored->entry->object;
-    const struct config_change_kind *kind = config_change_kind_of(object);
+    const struct config_change_kind kind = config_change_kind_of(object);
     const char *names[PRIVILEGES_MAX + 1] = {0};
     atl_privs any = 0;
-    if (kind == NULL || strchr(object, '/') == NULL)
+    if (kind.name == NULL || strchr(object, '/') == NULL)
         return atl_fail(err, ATL_E_INVALID, "object",
                         "'%s' is no known kind of object; write guest/100, "
                         "node/NAME, storage/NAME or an object from the list of all changes",
                         object);
 
-    char *rest = atl_arena_strdup(&arena, kind->privileges);
+    char *rest = atl_arena_strdup(&arena, kind.privileges);
     for (size_t i = 0; i < PRIVILEGES_MAX && (names[i] = atl_text_item(&rest, "")) != NULL; i++)
         any |= atl_priv_from_text(names[i]);
     const char *account = atl_text_after(object, "user/") ?: atl_text_after(object, "token/");
     if (account != NULL && may_read_account(viewer->subject, account, any, &arena))
         return ATL_OK;
-    return atl_subject_need(viewer->subject, acl_path_of(viewer, kind, stored, &arena), names, err);
+    return atl_subject_need(viewer->subject, acl_path_of(viewer, &kind, stored, &arena), names, err);
 }
 
 enum atl_code config_viewer_check_object(struct config_viewer *viewer, const char *object,
@@ -115,10 +115,10 @@ enum atl_code config_viewer_check_object(struct config_viewer *viewer, const cha
 /* Finds an object that vanished without an entry. */
 static bool has_vanished(const struct config_tree *tree, const char *object)
 {
-    const struct config_change_kind *kind = config_change_kind_of(object);
+    const char *home = config_change_kind_of(object).home;
     if (atl_text_begins(object, "guest/"))
         return config_changes_guest_file(tree, object) == NULL;
-    return kind != NULL && kind->home != NULL && config_tree_get(tree, kind->home) == NULL;
+    return home != NULL && config_tree_get(tree, home) == NULL;
 }
 
 enum config_visibility config_viewer_judge(struct config_viewer *viewer,

@@ -5,11 +5,6 @@
 #include <strings.h>
 
 #include "atoll/access/v1/realms.atl.h"
-#include "atoll/backup/v1/jobs.atl.h"
-#include "atoll/metrics/v1/metrics.atl.h"
-#include "atoll/node/v1/host.atl.h"
-#include "atoll/notification/v1/notification.atl.h"
-#include "atoll/replication/v1/replication.atl.h"
 #include "core/tree/faults.h"
 #include "pure/array.h"
 #include "pure/codec_text.h"
@@ -25,14 +20,11 @@ struct config_doc_kind {
     bool is_indented; /* `type: id` and indented lines, not `[name]` and `key: value` */
 };
 
-/* The files that pure/files.h does not know. */
+/* The files that an import takes line by line, although they have a table or are not indented. */
 static const struct config_doc_kind kinds[] = {
-    {"jobs.cfg", &atl_msg_backup_v1_JobEntry, "id", true},
-    {"replication.cfg", &atl_msg_replication_v1_JobSection, "id", true},
-    {"domains.cfg", &atl_msg_access_v1_Realm, "realm", true},
-    {"status.cfg", &atl_msg_metrics_v1_Server, "id", true},
-    {"notifications.cfg", &atl_msg_notification_v1_Entry, "name", true},
-    {"nodes/*/config", &atl_msg_node_v1_NodeConfig, NULL, false},
+    {"pools.cfg", NULL, NULL, true},
+    {"pool-names.cfg", NULL, NULL, true},
+    {"priv/acme/plugins.cfg", NULL, NULL, true},
     {"*.fw", NULL, NULL, false},
     {"ceph.conf", NULL, NULL, false},
 };

@@ -31,7 +31,7 @@ static void add_objects(struct search *search, const struct atl_linked_file *fil
     }
 }
 
-static void load_below(struct search *search, const struct atl_link_format *format, const char *prefix)
+static void load_below(struct search *search, const struct atl_file_kind *format, const char *prefix)
 {
     const struct config_tree *tree = search->tree;
     for (size_t at = config_tree_seek(tree, prefix);
@@ -46,7 +46,7 @@ static void load_below(struct search *search, const struct atl_link_format *form
 static void load_kind(struct search *search, enum atl_object_kind kind)
 {
     const uint64_t bit = UINT64_C(1) << kind;
-    for (const struct atl_link_format *format = atl_link_formats; format->path != NULL; format++) {
+    for (const struct atl_file_kind *format = atl_file_kinds; format->path != NULL; format++) {
         if ((atl_link_format_defines(format) & bit & ~search->loaded_kinds) == 0)
             continue;
         const char *path = atl_arena_strndup(search->arena, format->path, strcspn(format->path, "*"));

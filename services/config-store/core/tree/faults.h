@@ -11,7 +11,7 @@ enum {
     CONFIG_FAULTS_GUESTS = 1024, /* faulty guests that one list looks at */
 };
 
-/* Adds the warnings of the reader of that path. Returns false if the path has no reader. */
+/* Adds the warnings of the reader of that path. Returns false if `atoll store` does not check the file. */
 bool config_file_check(const char *path, const void *bytes, size_t size, struct atl_warnings *warnings);
 
 struct config_faults;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "pure/array.h"
+#include "pure/file_kinds.h"
 
 static bool part_valid(const char *part, size_t length)
 {
@@ -112,18 +113,19 @@ struct rights {
 };
 
 /*
+ * `write` has the folders, and the files without a row in pure/file_kinds.c; the rows name their own writers.
  * Agents write locks (.state/lock/) only through Lock, Unlock and RenewLock. The gateway has no row and thus
  * no access.
  */
 static const struct rights table[] = {
-    {"backup-agent", {""}, {"priv/"}, {"jobs.cfg", "replication.cfg", ".state/replica/", ".state/backup/"}},
+    {"backup-agent", {""}, {"priv/"}, {".state/replica/", ".state/backup/"}},
     {"cli", {""}, {NULL}, {""}},
     {"compute-agent",
      {"", "priv/acme/", "priv/notifications.cfg", "priv/pve-root-ca.key"},
      {"priv/"},
      {"nodes/*/qemu-server/", "nodes/*/lxc/", "firewall/", "mapping/", "virtual-guest/", ".state/compute/",
-      ".state/replica/", "retired/", "nodes/*/config", "priv/acme/", "pve-root-ca.pem", "notifications.cfg",
-      "priv/notifications.cfg", "priv/pve-root-ca.key"}},
+      ".state/replica/", "retired/", "priv/acme/", "pve-root-ca.pem", "priv/notifications.cfg",
+      "priv/pve-root-ca.key"}},
     {"config-fs", {"", ".state/lock/"}, {".state/"}, {""}},
     {"config-store", {""}, {NULL}, {""}},
     {"ha-crm",
@@ -131,17 +133,14 @@ static const struct rights table[] = {
      {"priv/"},
      {"ha/", "priv/ha/", ".state/ha/", "nodes/*/qemu-server/", "nodes/*/lxc/"}},
     {"ha-lrm", {""}, {"priv/"}, {".state/ha/"}},
-    {"sdn-agent",
-     {"", "priv/sdn/"},
-     {"priv/"},
-     {"sdn/", "priv/sdn/", "firewall/", "nodes/*/host.fw", ".state/sdn/"}},
+    {"sdn-agent", {"", "priv/sdn/"}, {"priv/"}, {"sdn/", "priv/sdn/", "firewall/", ".state/sdn/"}},
     {"site-agent", {"", "priv/sites/"}, {"priv/"}, {NULL}},
     {"storage-agent",
      {"", "priv/storage/", "priv/ceph/", "priv/zfs/", "priv/ceph.client.admin.keyring",
       "priv/ceph.mon.keyring"},
      {"priv/"},
-     {"storage.cfg", "images.cfg", "priv/storage/", "priv/ceph/", "priv/zfs/", ".state/storage/", "retired/",
-      "ceph.conf", "priv/ceph.client.admin.keyring", "priv/ceph.mon.keyring"}},
+     {"priv/storage/", "priv/ceph/", "priv/zfs/", ".state/storage/", "retired/", "ceph.conf",
+      "priv/ceph.client.admin.keyring", "priv/ceph.mon.keyring"}},
 };
 
 static bool any_matches(const char *const *patterns, const char *path)
@@ -169,10 +168,23 @@ bool config_may_read(const char *service, const char *path)
     return any_matches(rights->read, path) && !any_matches(rights->hidden, path);
 }
 
+/* A '*' of the table also matches an empty name, which no valid path has. */
+static bool is_listed_writer(const char *service, const char *path)
+{
+    const struct atl_file_kind *kind = strstr(path, "//") == NULL ? atl_file_kind_of(path) : NULL;
+    for (const char *at = kind != NULL ? kind->writers : NULL; at != NULL && *at != '\0'; at += *at == ' ') {
+        const size_t length = strcspn(at, " ");
+        if (length == strlen(service) && strncmp(at, service, length) == 0)
+            return true;
+        at += length;
+    }
+    return false;
+}
+
 bool config_may_write(const char *service, const char *path)
 {
     const struct rights *rights = find_rights(service);
     if (strcmp(service, "config-fs") == 0 && config_path_below(path, ".state/"))
         return false;
-    return rights != NULL && any_matches(rights->write, path);
+    return rights != NULL && (any_matches(rights->write, path) || is_listed_writer(service, path));
 }

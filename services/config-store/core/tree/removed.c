@@ -171,7 +171,7 @@ static void compare_file(struct run *run, const char *path, struct text before)
 
 static bool is_compared(const char *path)
 {
-    const struct atl_link_format *format = atl_link_format_of(path);
+    const struct atl_file_kind *format = atl_link_format_of(path);
     /* A replication job ends with its guest, or long after the request for it. */
     return format != NULL && format->defines != ATL_OBJECT_NONE && strcmp(path, "replication.cfg") != 0;
 }
@@ -254,7 +254,7 @@ static bool is_own_file(const struct round *round, const char *path)
     return false;
 }
 
-static void follow_format(struct run *run, const struct round *round, const struct atl_link_format *format,
+static void follow_format(struct run *run, const struct round *round, const struct atl_file_kind *format,
                           const char *prefix)
 {
     const struct config_tree *tree = run->removal->tree;
@@ -279,7 +279,7 @@ static enum atl_code follow_references(struct run *run, bool may_refuse, struct 
     for (size_t i = 0; i < round.gone.count; i++)
         round.kinds |= UINT64_C(1) << round.gone.items[i].kind;
 
-    for (const struct atl_link_format *format = atl_link_formats; format->path != NULL; format++) {
+    for (const struct atl_file_kind *format = atl_file_kinds; format->path != NULL; format++) {
         if (strcmp(format->path, USERS) == 0 || (atl_link_format_names(format) & round.kinds) == 0)
             continue;
         const char *applied = twin_of(format->path, run->arena);
