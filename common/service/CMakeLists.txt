@@ -3,5 +3,3 @@ target_sources(atl_io PRIVATE service.c worker_client.c)
 target_sources(atl_store_client PRIVATE cluster.c forward.c notify.c oneshot.c oneshot_tree.c)
 set_source_files_properties(service.c TARGET_DIRECTORY atl_io
   PROPERTIES COMPILE_DEFINITIONS "ATL_VERSION=\"${PROJECT_VERSION}\"")
-# A library of its own, because it links the tables of all methods.
-atl_library(atl_client client.c LIBS atl_store_client)

@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include "agent.h"
+#include "atoll/cluster/v1/cluster.msg.h"
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "pure/text.h"
 
@@ -83,29 +84,31 @@ static enum atl_code inspect_fleet(struct atl_oneshot *call, const Atoll__Fleet_
 static bool has_lost_job(const struct fleet_world *world, const Atoll__Fleet__V1__Record *record, int64_t now)
 {
     struct atl_upid parts;
-    json_object *status = NULL;
+    const Atoll__Task__V1__GetStatusReply *status = NULL;
     if (record->job == NULL || atl_upid_from_text(record->job, &parts, NULL) != ATL_OK)
         return now - record->worked > JOB_START_S;
     const Atoll__Cluster__V1__ResourcesRow *node =
         atl_map_get(&world->rows, atl_arena_format(world->call->arena, "node/%s", parts.node));
     if (node == NULL || !atl_text_is(node->status, "online"))
         return true;
-    const enum atl_code code = fleet_task_read(world->call, record->job, &status, NULL);
-    return code == ATL_OK ? strcmp(atl_json_text(status, "status"), "stopped") == 0 : !fleet_is_silence(code);
+    const enum atl_code code = atl_client_read_task(fleet_root(world->call), record->job, &status, NULL);
+    return code == ATL_OK ? atl_text_is(status->status, "stopped") : !fleet_is_silence(code);
 }
 
 static enum atl_code choose_ids(struct pass *pass, struct fleet *fleet, struct atl_error *err)
 {
     for (size_t i = 0; i < fleet->members.count; i++) {
         Atoll__Fleet__V1__Record *record = fleet->members.items[i]->record;
-        json_object *id = NULL;
         if (!fleet->members.items[i]->starts_job || record->vmid != 0 || record->phase != FLEET_PREPARING)
             continue;
-        const char *skip = pass->ids.count > 0 ? atl_list_to_text(&pass->ids, fleet->arena) : NULL;
-        ATL_TRY(fleet_call(fleet_api_of_owner(pass->world.call, fleet->settings), "GET /cluster/nextid",
-                           FLEET_PARAMS({"skip", skip}), &id, err));
-        record->vmid = (uint32_t)json_object_get_int(id);
-        atl_list_add(&pass->ids, json_object_get_string(id), fleet->arena);
+        Atoll__Cluster__V1__GetNextIdRequest request = pb_cluster_get_next_id_request();
+        const Atoll__Cluster__V1__GetNextIdReply *id = NULL;
+        if (pass->ids.count > 0)
+            pb_cluster_get_next_id_request_set_skip(&request, atl_list_to_text(&pass->ids, fleet->arena));
+        ATL_TRY(atl_client_call(fleet_client(fleet_api_of_owner(pass->world.call, fleet->settings)),
+                                &atl_rpc_cluster_v1_Cluster_GetNextId, &request.base, &id, err));
+        record->vmid = id->vmid;
+        atl_list_add(&pass->ids, atl_arena_format(fleet->arena, "%" PRIu32, id->vmid), fleet->arena);
     }
     return ATL_OK;
 }
@@ -135,7 +138,7 @@ static void start_job(struct atl_oneshot *call, const struct fleet *fleet,
     request.mark = record->mark;
     request.turn = record->turn;
     request.name = record->name;
-    const struct atl_client owner = {call, call->arena, fleet->settings->policy->owner};
+    const struct atl_client owner = {&atl_client_bus, call, call->arena, fleet->settings->policy->owner};
     (void)!atl_client_call(&owner, &atl_rpc_fleet_v1_Fleets_Work, &request.base, NULL, NULL);
 }
 

@@ -12,26 +12,28 @@ static enum atl_code move_guest(struct fleet_job *job, struct atl_error *err)
     const char *target = job->member.record->node;
     if (atl_text_is(job->member.guest.node, target))
         return ATL_OK;
-    return fleet_guest_run(job->owner, &job->member.guest, "POST /migrate", FLEET_PARAMS({"target", target}),
-                           err);
+    const char *upid = NULL;
+    ATL_TRY(
+        atl_guest_migrate(fleet_client(job->owner), fleet_guest_ref(&job->member.guest), target, &upid, err));
+    return upid != NULL ? fleet_task_wait(job->call, upid, err) : ATL_OK;
 }
 
 static enum atl_code convert_guest(struct fleet_job *job, struct atl_error *err)
 {
     return job->member.guest.is_template
                ? ATL_OK
-               : fleet_guest_run(job->owner, &job->member.guest, "POST /template", NULL, err);
+               : fleet_guest_run(job->owner, &job->member.guest, ATL_GUEST_MAKE_TEMPLATE, err);
 }
 
 /* The task of a guest under high availability only asks for the change. */
 static enum atl_code switch_guest(struct fleet_job *job, bool is_on, struct atl_error *err)
 {
-    json_object *upid = NULL;
+    const char *upid = NULL;
     struct atl_upid parts;
-    ATL_TRY(fleet_guest_call(job->owner, &job->member.guest,
-                             is_on ? "POST /status/start" : "POST /status/stop", NULL, &upid, err));
-    ATL_TRY(atl_upid_from_text(json_object_get_string(upid), &parts, err));
-    ATL_TRY(fleet_task_wait(job->call, json_object_get_string(upid), err));
+    ATL_TRY(atl_guest_act(fleet_client(job->owner), fleet_guest_ref(&job->member.guest),
+                          is_on ? ATL_GUEST_START : ATL_GUEST_STOP, &upid, err));
+    ATL_TRY(atl_upid_from_text(upid, &parts, err));
+    ATL_TRY(fleet_task_wait(job->call, upid, err));
 
     struct atl_wait wait =
         atl_task_wait(job->call->task, atl_text_begins(parts.type, "ha") ? 3 * ATL_MINUTE : 0, ATL_SECOND);
@@ -54,7 +56,7 @@ static enum atl_code stop_guest(struct fleet_job *job, struct atl_error *err)
 /* The deletion frees only the volumes that the guest owns and uses. */
 static enum atl_code delete_guest(struct fleet_job *job, struct atl_error *err)
 {
-    return fleet_guest_run(job->owner, &job->member.guest, "DELETE ", FLEET_PARAMS({"purge", "1"}), err);
+    return fleet_guest_run(job->owner, &job->member.guest, ATL_GUEST_PURGE, err);
 }
 
 static enum atl_code run_hook(struct fleet_job *job, fleet_step_fn *hook, struct atl_error *err)
@@ -69,13 +71,14 @@ static enum atl_code prepare_member(struct fleet_job *job, struct atl_error *err
 
 static enum atl_code drain_member(struct fleet_job *job, struct atl_error *err)
 {
-    if (atl_json_number(job->config, "protection") != 0 && job->member.record->stage >= FLEET_CONFIGURED)
+    if (job->config.settings.protection && job->member.record->stage >= FLEET_CONFIGURED)
         return atl_fail(err, ATL_E_STATE, NULL,
                         "guest %" PRIu32 " is protected; remove its protection, or take it out of the fleet",
                         job->member.record->vmid);
-    if (atl_json_number(job->config, "protection") != 0) /* it has come from the template */
-        ATL_TRY(fleet_guest_call(job->owner, &job->member.guest, "PUT /config",
-                                 FLEET_PARAMS({"protection", "0"}), NULL, err));
+    if (job->config.settings.protection) /* it has come from the template */
+        ATL_TRY(atl_guest_configure(fleet_client(job->owner), fleet_guest_ref(&job->member.guest),
+                                    (struct atl_guest_settings){.has_protection = true, .protection = false},
+                                    NULL, err));
     return run_hook(job, job->kind->drain, err);
 }
 
@@ -153,7 +156,7 @@ static enum atl_code run_steps(struct fleet_job *job, struct atl_error *err)
     struct fleet_member *member = &job->member;
     unsigned int runs[ATL_COUNT(steps)] = {0};
     for (enum fleet_step step = FLEET_CREATE; step < FLEET_AWAIT_READY;) {
-        job->config = NULL;
+        job->config = (struct atl_guest_config){0};
         if (member->record->creation == NULL)
             fleet_guest_observe(call, member->record, &member->guest, &job->config);
         step = fleet_next_step(member->record, &member->guest, atl_clock_wall_seconds());

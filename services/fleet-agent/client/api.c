@@ -4,24 +4,20 @@
 #include <stdlib.h>
 
 #include "atoll/access/v1/audit.atl.h"
-#include "pure/array.h"
+#include "atoll/cluster/v1/cluster.msg.h"
+#include "atoll/qemu/v1/qemu.msg.h"
 #include "pure/audit.h"
 #include "pure/text.h"
-#include "task/wait.h"
-
-static json_object *answers; /* of the innermost scope */
 
 struct fleet_scope fleet_scope_enter(struct atl_oneshot *call)
 {
-    const struct fleet_scope scope = {call, call->arena, ATL_STEAL(answers)};
+    const struct fleet_scope scope = {call, call->arena};
     call->arena = atl_new0(struct atl_arena);
     return scope;
 }
 
 void fleet_scope_leave(struct fleet_scope *scope)
 {
-    (void)json_object_put(answers);
-    answers = scope->outer_answers;
     atl_arena_done(scope->call->arena);
     free(scope->call->arena);
     scope->call->arena = scope->outer_arena;
@@ -46,11 +42,9 @@ bool fleet_is_silence(enum atl_code code)
 
 /* The periodic questions to guest agents would crowd all else out of the audit log. */
 static void record_change(const struct atl_client *client, const struct atl_rpc *rpc,
-                          const struct atl_param *params, size_t count, enum atl_code code)
+                          const ProtobufCMessage *input, enum atl_code code)
 {
-    ProtobufCMessage *input = NULL;
-    if (rpc->verb == ATL_GET || strstr(rpc->path, "/agent/") != NULL ||
-        atl_params_decode(rpc->input, params, count, client->arena, &input, NULL) != ATL_OK)
+    if (rpc->verb == ATL_GET || strstr(rpc->path, "/agent/") != NULL)
         return;
     const char *failure = code == ATL_E_DENIED ? "denied" : "failed";
     const struct atl_audited change = {.rpc = rpc,
@@ -58,64 +52,45 @@ static void record_change(const struct atl_client *client, const struct atl_rpc 
                                        .user = client->user ?: "root@pam",
                                        .address = "fleet",
                                        .result = code == ATL_OK ? "ok" : failure};
-    (void)!atl_oneshot_call(client->call, &atl_rpc_access_v1_Audit_AddAuditEntry,
+    (void)!atl_oneshot_call(client->link, &atl_rpc_access_v1_Audit_AddAuditEntry,
                             &atl_audit_entry(&change, client->arena)->base, NULL, NULL);
 }
 
-static enum atl_code send_lists(struct fleet_api api, const char *method,
-                                const struct atl_param *const lists[2], json_object **ret_data,
-                                struct atl_error *err)
+static enum atl_code call_and_record(const struct atl_client *client, const struct atl_rpc *rpc,
+                                     const ProtobufCMessage *input, const ProtobufCMessage **ret_output,
+                                     struct atl_error *err)
 {
-    const struct atl_client client = {api.call, api.call->arena, api.user};
-    const struct atl_rpc *rpc = atl_client_route(method);
-    if (rpc == NULL)
-        return atl_fail(err, ATL_E_UNIMPLEMENTED, NULL, "there is no method %s", method);
-
-    struct atl_param *params = NULL;
-    size_t count = 0;
-    size_t capacity = 0;
-    for (size_t i = 0; i < 2; i++)
-        for (const struct atl_param *param = lists[i]; param != NULL && param->name != NULL; param++)
-            if (param->value != NULL)
-                ATL_APPEND(client.arena, params, count, &capacity, *param);
-
-    json_object *data = NULL;
-    const enum atl_code code = atl_client_request(&client, rpc, params, count, &data, err);
-    record_change(&client, rpc, params, count, code);
-    ATL_TRY(code);
-    answers = answers ?: json_object_new_array();
-    (void)json_object_array_add(answers, data);
-    if (ret_data != NULL)
-        *ret_data = data;
-    return ATL_OK;
+    const enum atl_code code = atl_client_bus.call(client, rpc, input, ret_output, err);
+    record_change(client, rpc, input, code);
+    return code;
 }
 
-enum atl_code fleet_call(struct fleet_api api, const char *method, const struct atl_param *params,
-                         json_object **ret_data, struct atl_error *err)
+const struct atl_client *fleet_client(struct fleet_api api)
 {
-    return send_lists(api, method, (const struct atl_param *const[]){params, NULL}, ret_data, err);
+    static const struct atl_transport audited_bus = {.call = call_and_record};
+    const struct atl_client client = {&audited_bus, api.call, api.call->arena, api.user};
+    return atl_arena_copy(client.arena, &client, sizeof client);
 }
 
-enum atl_code fleet_guest_call(struct fleet_api api, const struct fleet_guest *guest, const char *method,
-                               const struct atl_param *params, json_object **ret_data, struct atl_error *err)
+const struct atl_client *fleet_root(struct atl_oneshot *call)
 {
-    const int verb = (int)strcspn(method, " ");
-    const char *route = atl_arena_format(api.call->arena, "%.*s /nodes/{node}/%s/{vmid}%s", verb, method,
-                                         guest->is_container ? "lxc" : "qemu", method + verb + 1);
-    const struct atl_param *const lists[] = {
-        FLEET_PARAMS({"node", guest->node}, {"vmid", fleet_number(api.call, guest->vmid)}), params};
-    return send_lists(api, route, lists, ret_data, err);
-}
-
-enum atl_code fleet_guest_run(struct fleet_api api, const struct fleet_guest *guest, const char *method,
-                              const struct atl_param *params, struct atl_error *err)
-{
-    json_object *upid = NULL;
-    ATL_TRY(fleet_guest_call(api, guest, method, params, &upid, err));
-    return upid != NULL ? fleet_task_wait(api.call, json_object_get_string(upid), err) : ATL_OK;
+    return fleet_client((struct fleet_api){call, NULL});
 }
 
 /* --- guests --- */
+
+struct atl_guest_ref fleet_guest_ref(const struct fleet_guest *guest)
+{
+    return (struct atl_guest_ref){guest->node, guest->vmid, guest->is_container};
+}
+
+enum atl_code fleet_guest_run(struct fleet_api api, const struct fleet_guest *guest,
+                              enum atl_guest_action action, struct atl_error *err)
+{
+    const char *upid = NULL;
+    ATL_TRY(atl_guest_act(fleet_client(api), fleet_guest_ref(guest), action, &upid, err));
+    return upid != NULL ? fleet_task_wait(api.call, upid, err) : ATL_OK;
+}
 
 void fleet_guest_set_status(struct fleet_guest *guest, const char *status, const char *qmp_status,
                             const char *lock, const char *ha_state)
@@ -133,77 +108,98 @@ void fleet_guest_set_status(struct fleet_guest *guest, const char *status, const
 }
 
 /* Sets the node and the type of the guest. Errors: ATL_E_ABSENT no guest has the id. */
-static enum atl_code locate_guest(struct fleet_api root, struct fleet_guest *guest)
+static enum atl_code locate_guest(const struct atl_client *root, struct fleet_guest *guest)
 {
-    const char *id = fleet_number(root.call, guest->vmid);
-    json_object *guests = NULL;
-    if (id == NULL ||
-        fleet_call(root, "GET /cluster/nextid", FLEET_PARAMS({"vmid", id}), NULL, NULL) == ATL_OK)
+    Atoll__Cluster__V1__GetNextIdRequest id = pb_cluster_get_next_id_request();
+    pb_cluster_get_next_id_request_set_vmid(&id, guest->vmid);
+    if (guest->vmid == 0 ||
+        atl_client_call(root, &atl_rpc_cluster_v1_Cluster_GetNextId, &id.base, NULL, NULL) == ATL_OK)
         return ATL_E_ABSENT;
-    if (fleet_call(root, "GET /cluster/resources", FLEET_PARAMS({"type", "vm"}), &guests, NULL) != ATL_OK)
-        return ATL_E_UNAVAILABLE;
 
-    json_object *entry = atl_json_find(guests, "vmid", id);
-    guest->node = atl_json_text(entry, "node");
-    guest->is_container = strcmp(atl_json_text(entry, "type"), "lxc") == 0;
-    return entry != NULL ? ATL_OK : ATL_E_UNAVAILABLE;
+    Atoll__Cluster__V1__ListResourcesRequest request = pb_cluster_list_resources_request();
+    const Atoll__Cluster__V1__ListResourcesReply *guests = NULL;
+    pb_cluster_list_resources_request_set_type(&request, "vm");
+    if (atl_client_call(root, &atl_rpc_cluster_v1_Cluster_ListResources, &request.base, &guests, NULL) !=
+        ATL_OK)
+        return ATL_E_UNAVAILABLE;
+    for (size_t i = 0; i < guests->n_entry; i++) {
+        if (guests->entry[i]->vmid != guest->vmid)
+            continue;
+        guest->node = guests->entry[i]->node ?: "";
+        guest->is_container = atl_text_is(guests->entry[i]->type, "lxc");
+        return ATL_OK;
+    }
+    guest->node = "";
+    return ATL_E_UNAVAILABLE;
 }
 
 void fleet_guest_observe(struct atl_oneshot *call, const Atoll__Fleet__V1__Record *record,
-                         struct fleet_guest *guest, json_object **ret_config)
+                         struct fleet_guest *guest, struct atl_guest_config *ret_config)
 {
-    const struct fleet_api root = {call, NULL};
-    json_object *config = NULL;
-    json_object *status = NULL;
+    const struct atl_client *root = fleet_root(call);
+    struct atl_guest_config config;
+    struct atl_guest_status status;
     *guest = (struct fleet_guest){
         .vmid = record->vmid, .node = guest->node ?: record->node, .is_container = record->is_container};
     if (record->stage == FLEET_NEW ||
-        fleet_guest_call(root, guest, "GET /config", NULL, &config, NULL) != ATL_OK) {
+        atl_guest_read_config(root, fleet_guest_ref(guest), &config, NULL) != ATL_OK) {
         const enum atl_code code = locate_guest(root, guest);
         guest->presence = code == ATL_E_ABSENT ? FLEET_ABSENT : FLEET_UNKNOWN;
-        if (code != ATL_OK || fleet_guest_call(root, guest, "GET /config", NULL, &config, NULL) != ATL_OK)
+        if (code != ATL_OK || atl_guest_read_config(root, fleet_guest_ref(guest), &config, NULL) != ATL_OK)
             return;
     }
-    if (fleet_guest_call(root, guest, "GET /status/current", NULL, &status, NULL) != ATL_OK)
+    if (atl_guest_read_status(root, fleet_guest_ref(guest), &status, NULL) != ATL_OK)
         return;
 
-    guest->presence =
-        strstr(atl_json_text(config, "description"), record->mark) != NULL ? FLEET_PRESENT : FLEET_FOREIGN;
-    guest->is_template = atl_json_number(config, "template") != 0;
-    fleet_guest_set_status(guest, atl_json_text(status, "status"), atl_json_text(status, "qmpstatus"),
-                           atl_json_text(config, "lock"), NULL);
+    guest->presence = strstr(config.description ?: "", record->mark) != NULL ? FLEET_PRESENT : FLEET_FOREIGN;
+    guest->is_template = config.is_template;
+    fleet_guest_set_status(guest, status.status, status.qmp_status, config.lock, NULL);
     if (ret_config != NULL)
         *ret_config = config;
 }
 
-/* --- tasks --- */
+/* --- the guest agent --- */
 
-enum atl_code fleet_task_read(struct atl_oneshot *call, const char *upid, json_object **ret_status,
-                              struct atl_error *err)
+enum atl_code fleet_agent_ping(struct fleet_api api, const struct fleet_guest *guest, struct atl_error *err)
 {
-    struct atl_upid parts;
-    ATL_TRY(atl_upid_from_text(upid, &parts, err));
-    return fleet_call((struct fleet_api){call, NULL}, "GET /nodes/{node}/tasks/{upid}/status",
-                      FLEET_PARAMS({"node", parts.node}, {"upid", upid}), ret_status, err);
+    Atoll__Qemu__V1__AgentPingRequest request = pb_qemu_agent_ping_request();
+    pb_qemu_agent_ping_request_set_node(&request, guest->node);
+    pb_qemu_agent_ping_request_set_vmid(&request, guest->vmid);
+    return atl_client_call(fleet_client(api), &atl_rpc_qemu_v1_Qemu_AgentPing, &request.base, NULL, err);
 }
+
+enum atl_code fleet_agent_exec(struct fleet_api api, const struct fleet_guest *guest,
+                               const char *const command[3], const char *input, int64_t *ret_pid,
+                               struct atl_error *err)
+{
+    Atoll__Qemu__V1__AgentExecRequest request = pb_qemu_agent_exec_request();
+    const Atoll__Qemu__V1__AgentExecReply *process = NULL;
+    pb_qemu_agent_exec_request_set_node(&request, guest->node);
+    pb_qemu_agent_exec_request_set_vmid(&request, guest->vmid);
+    pb_qemu_agent_exec_request_set_command(&request, command, 3);
+    pb_qemu_agent_exec_request_set_input_data(&request, input);
+    ATL_TRY(
+        atl_client_call(fleet_client(api), &atl_rpc_qemu_v1_Qemu_AgentExec, &request.base, &process, err));
+    *ret_pid = process->pid;
+    return ATL_OK;
+}
+
+enum atl_code fleet_agent_read_process(struct fleet_api api, const struct fleet_guest *guest, int64_t pid,
+                                       const Atoll__Qemu__V1__AgentExecStatusReply **ret_process,
+                                       struct atl_error *err)
+{
+    Atoll__Qemu__V1__AgentExecStatusRequest request = pb_qemu_agent_exec_status_request();
+    pb_qemu_agent_exec_status_request_set_node(&request, guest->node);
+    pb_qemu_agent_exec_status_request_set_vmid(&request, guest->vmid);
+    pb_qemu_agent_exec_status_request_set_pid(&request, pid);
+    return atl_client_call(fleet_client(api), &atl_rpc_qemu_v1_Qemu_AgentExecStatus, &request.base,
+                           ret_process, err);
+}
+
+/* --- tasks --- */
 
 enum atl_code fleet_task_wait(struct atl_oneshot *call, const char *upid, struct atl_error *err)
 {
-    struct atl_wait wait = atl_wait_begin(ATL_NO_TIMEOUT, 50 * ATL_MS);
-    wait.cancel = call->task != NULL ? atl_task_cancel(call->task) : NULL;
-    while (atl_wait_pause(&wait)) {
-        FLEET_SCOPE(call);
-        json_object *status = NULL;
-        ATL_TRY(fleet_task_read(call, upid, &status, err));
-        const char *result = atl_json_text(status, "exitstatus");
-        if (strcmp(atl_json_text(status, "status"), "stopped") == 0)
-            return atl_outcome_is_success(atl_outcome_from_text(result))
-                       ? ATL_OK
-                       : atl_fail(err, ATL_E_STATE, NULL, "%s", result);
-        if (call->task != NULL && atl_json_text(status, "progress-text")[0] != '\0')
-            atl_task_progress(call->task, atl_json_real(status, "progress"), "%s",
-                              atl_json_text(status, "progress-text"));
-        wait.period = wait.period < 400 * ATL_MS ? wait.period * 3 / 2 : wait.period;
-    }
-    return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
+    return atl_client_wait_task(fleet_root(call), upid, (struct atl_client_wait){.own_task = call->task},
+                                err);
 }

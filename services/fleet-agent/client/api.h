@@ -2,24 +2,21 @@
 #ifndef FLEET_CLIENT_API_H
 #define FLEET_CLIENT_API_H
 
+#include "client/bus.h"
+#include "client/guest.h"
 #include "core/fleet.h"
-#include "service/client.h"
 
 ATL_ONESHOT_DECLARE(fleet_v1_Fleets);
 
-/* Parameters as REST has them. Those without a value are left out. */
-#define FLEET_PARAMS(...) ((const struct atl_param[]){__VA_ARGS__, {NULL, NULL}})
-
 /*
  * All results live in the arena of the call. FLEET_SCOPE() gives the call another arena until the end of
- * the block, and then frees it with the JSON answers. Use it in each loop that may last long.
+ * the block, and then frees it. Use it in each loop that may last long.
  */
 #define FLEET_SCOPE(call)                                                                                    \
     ATL_CLEANUP(fleet_scope_leave) ATL_UNUSED struct fleet_scope scope = fleet_scope_enter(call)
 struct fleet_scope {
     struct atl_oneshot *call;
     struct atl_arena *outer_arena;
-    json_object *outer_answers;
 };
 struct fleet_scope fleet_scope_enter(struct atl_oneshot *call);
 void fleet_scope_leave(struct fleet_scope *scope);
@@ -31,35 +28,39 @@ struct fleet_api {
 /* The calls fail with ATL_E_DENIED if the fleet has no owner. */
 struct fleet_api fleet_api_of_owner(struct atl_oneshot *call, const Atoll__Fleet__V1__Fleet *settings);
 
+/* Returns a client that records its changes in the audit log. It is valid in the present FLEET_SCOPE(). */
+const struct atl_client *fleet_client(struct fleet_api api);
+/* The same for root. */
+const struct atl_client *fleet_root(struct atl_oneshot *call);
+
 /* Returns NULL for 0. */
 const char *fleet_number(const struct atl_oneshot *call, int64_t number);
 /* True for the failures that say only that a service or node did not answer. */
 bool fleet_is_silence(enum atl_code code);
 
-/* method: "GET /nodes/{node}/status". params and ret_data may be NULL. */
-ATL_MUST_CHECK enum atl_code fleet_call(struct fleet_api api, const char *method,
-                                        const struct atl_param *params, json_object **ret_data,
-                                        struct atl_error *err);
-/* method: "POST /status/start" below the guest's path, or "DELETE ". */
-ATL_MUST_CHECK enum atl_code fleet_guest_call(struct fleet_api api, const struct fleet_guest *guest,
-                                              const char *method, const struct atl_param *params,
-                                              json_object **ret_data, struct atl_error *err);
-/* Also waits for the task that the method starts. */
+struct atl_guest_ref fleet_guest_ref(const struct fleet_guest *guest);
+/* Starts the action, and waits for its task. */
 ATL_MUST_CHECK enum atl_code fleet_guest_run(struct fleet_api api, const struct fleet_guest *guest,
-                                             const char *method, const struct atl_param *params,
-                                             struct atl_error *err);
+                                             enum atl_guest_action action, struct atl_error *err);
 /* Asks the guest's node. record->vmid may be 0. guest->node is tried first. ret_config may be NULL. */
 void fleet_guest_observe(struct atl_oneshot *call, const Atoll__Fleet__V1__Record *record,
-                         struct fleet_guest *guest, json_object **ret_config);
+                         struct fleet_guest *guest, struct atl_guest_config *ret_config);
 /* Sets the facts that follow from these values of a status. Each may be NULL. */
 void fleet_guest_set_status(struct fleet_guest *guest, const char *status, const char *qmp_status,
                             const char *lock, const char *ha_state);
 
-/* Returns the answer of the task's status method. */
-ATL_MUST_CHECK enum atl_code fleet_task_read(struct atl_oneshot *call, const char *upid,
-                                             json_object **ret_status, struct atl_error *err);
-/* Shows the task's progress in the own task. Errors: ATL_E_STATE it has failed; ATL_E_CANCELLED the own task
- * was stopped. */
+/* These three call the guest agent of a VM. */
+ATL_MUST_CHECK enum atl_code fleet_agent_ping(struct fleet_api api, const struct fleet_guest *guest,
+                                              struct atl_error *err);
+/* command has the program and two arguments. input may be NULL. */
+ATL_MUST_CHECK enum atl_code fleet_agent_exec(struct fleet_api api, const struct fleet_guest *guest,
+                                              const char *const command[3], const char *input,
+                                              int64_t *ret_pid, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code fleet_agent_read_process(
+    struct fleet_api api, const struct fleet_guest *guest, int64_t pid,
+    const Atoll__Qemu__V1__AgentExecStatusReply **ret_process, struct atl_error *err);
+
+/* Waits as atl_client_wait_task() does, without patience. A stop leaves the other task running. */
 ATL_MUST_CHECK enum atl_code fleet_task_wait(struct atl_oneshot *call, const char *upid,
                                              struct atl_error *err);
 

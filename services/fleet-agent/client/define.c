@@ -2,8 +2,13 @@
 #include <ctype.h>
 
 #include "atoll/fleet/v1/fleet.msg.h"
+#include "atoll/guest/v1/launch.msg.h"
+#include "atoll/lxc/v1/launch.atl.h"
+#include "atoll/network/v1/network.msg.h"
+#include "atoll/qemu/v1/launch.atl.h"
 #include "client/world.h"
 #include "pure/acl_site.h"
+#include "pure/array.h"
 #include "pure/number.h"
 #include "pure/text.h"
 
@@ -98,28 +103,44 @@ static enum atl_code check_image(struct definition *new, struct atl_error *err)
         !atl_text_is(settings->type, "kubernetes"))
         atl_oneshot_warn(new->world->call,
                          "a cloud image has no password; give sshkeys to log in to the members");
-    const enum atl_code code =
-        fleet_call(fleet_api_of_owner(new->world->call, settings),
-                   makes_containers(new) ? "GET /nodes/{node}/launch/lxc" : "GET /nodes/{node}/launch/qemu",
-                   FLEET_PARAMS({"node", new->fleet.nodes.items[0].name}, {"image", settings->image},
-                                {"storage", settings->blueprint->storage}),
-                   NULL, err);
+    Atoll__Guest__V1__PreviewRequest request = pb_guest_preview_request();
+    pb_guest_preview_request_set_node(&request, new->fleet.nodes.items[0].name);
+    request.image = settings->image;
+    request.storage = settings->blueprint->storage;
+    const enum atl_code code = atl_client_call(fleet_client(fleet_api_of_owner(new->world->call, settings)),
+                                               makes_containers(new) ? &atl_rpc_lxc_v1_Launcher_Preview
+                                                                     : &atl_rpc_qemu_v1_Launcher_Preview,
+                                               &request.base, NULL, err);
     if (code != ATL_E_INVALID && code != ATL_E_ABSENT)
         return code;
     const struct atl_error cause = *err;
     return atl_fail(err, ATL_E_INVALID, "from", "no guest has this name, and a launch fails: %s", cause.text);
 }
 
-static bool has_cloud_init_drive(json_object *config)
+static bool is_cloud_init_drive(const Atoll__Qemu__V1__Drive *drive)
 {
-    json_object_object_foreach(config, key, value)
-    {
-        const char *text = json_object_get_string(value) ?: "";
-        if (!atl_text_is(key, "description") && strstr(text, "-cloudinit") != NULL &&
-            strstr(text, "media=cdrom") != NULL)
-            return true;
-    }
-    return false;
+    return drive != NULL && strstr(drive->file ?: "", "-cloudinit") != NULL &&
+           atl_text_is(drive->media, "cdrom");
+}
+
+static bool has_cloud_init_drive(const Atoll__Qemu__V1__Config *vm)
+{
+    bool has_drive = false;
+    for (size_t i = 0; i < vm->n_ide; i++)
+        has_drive |= is_cloud_init_drive(vm->ide[i]->value);
+    for (size_t i = 0; i < vm->n_sata; i++)
+        has_drive |= is_cloud_init_drive(vm->sata[i]->value);
+    for (size_t i = 0; i < vm->n_scsi; i++)
+        has_drive |= is_cloud_init_drive(vm->scsi[i]->value);
+    return has_drive;
+}
+
+static bool has_fixed_address(const struct atl_guest_settings *settings)
+{
+    const char *address = settings->ct_net0 != NULL ? settings->ct_net0->ip : NULL;
+    if (settings->vm_ipconfig0 != NULL)
+        address = settings->vm_ipconfig0->ip;
+    return address != NULL && isdigit((unsigned char)address[0]);
 }
 
 static enum atl_code check_template(struct definition *new, struct atl_error *err)
@@ -137,13 +158,12 @@ static enum atl_code check_template(struct definition *new, struct atl_error *er
         return atl_fail(err, ATL_E_INVALID, blueprint->has_disk_size ? "disk-size" : "sshkeys",
                         "a clone takes this from guest %s", id);
 
-    json_object *config = NULL;
-    ATL_TRY(fleet_guest_call((struct fleet_api){call, NULL}, source, "GET /config", NULL, &config, err));
-    const char *address = strstr(atl_json_text(config, source->is_container ? "net0" : "ipconfig0"), "ip=");
-    if (address != NULL && isdigit((unsigned char)address[3]))
+    struct atl_guest_config config;
+    ATL_TRY(atl_guest_read_config(fleet_root(call), fleet_guest_ref(source), &config, err));
+    if (has_fixed_address(&config.settings))
         return atl_fail(err, ATL_E_INVALID, "from",
                         "all members would get the fixed address of guest %s; set it to dhcp", id);
-    if (blueprint->sshkeys != NULL && !has_cloud_init_drive(config))
+    if (blueprint->sshkeys != NULL && config.vm != NULL && !has_cloud_init_drive(config.vm))
         atl_oneshot_warn(call, "sshkeys has no effect, because the source has no cloud-init drive");
     if (atl_text_is(blueprint->guest, source->is_container ? "vm" : "ct"))
         atl_oneshot_warn(call, "guest has no effect, because a clone is of the same kind as its source");
@@ -163,11 +183,13 @@ static enum atl_code check_bridge(struct definition *new, struct atl_error *err)
     if (bridge == NULL)
         return ATL_OK;
     for (size_t i = 0; i < new->fleet.nodes.count; i++) {
-        json_object *bridges = NULL;
-        ATL_TRY(fleet_call(fleet_api_of_owner(new->world->call, new->settings), "GET /nodes/{node}/network",
-                           FLEET_PARAMS({"node", new->fleet.nodes.items[i].name}, {"type", "any_bridge"}),
-                           &bridges, err));
-        if (atl_json_find(bridges, "iface", bridge) != NULL)
+        Atoll__Network__V1__ListRequest request = pb_network_list_request();
+        const Atoll__Network__V1__ListReply *bridges = NULL;
+        pb_network_list_request_set_node(&request, new->fleet.nodes.items[i].name);
+        pb_network_list_request_set_type(&request, "any_bridge");
+        ATL_TRY(atl_client_call(fleet_client(fleet_api_of_owner(new->world->call, new->settings)),
+                                &atl_rpc_network_v1_Network_List, &request.base, &bridges, err));
+        if (ATL_FIND_POINTER(bridges->entry, bridges->n_entry, iface, bridge) != NULL)
             return ATL_OK;
     }
     return atl_fail(err, ATL_E_INVALID, "bridge", "no node has a bridge or vnet '%s' that the owner may use",

@@ -37,14 +37,13 @@ static const char *describe_work(struct atl_oneshot *call, const struct fleet *f
 {
     for (size_t i = 0; i < fleet->members.count; i++) {
         const Atoll__Fleet__V1__Record *record = fleet->members.items[i]->record;
-        json_object *status = NULL;
         if (!record->is_busy || record->job == NULL)
             continue;
-        if (fleet_task_read(call, record->job, &status, NULL) != ATL_OK ||
-            atl_json_text(status, "progress-text")[0] == '\0')
+        const Atoll__Task__V1__GetStatusReply *status = NULL;
+        if (atl_client_read_task(fleet_root(call), record->job, &status, NULL) != ATL_OK ||
+            status->progress_text == NULL || status->progress_text[0] == '\0')
             break;
-        return atl_arena_format(call->arena, "; %s: %s", record->name,
-                                atl_json_text(status, "progress-text"));
+        return atl_arena_format(call->arena, "; %s: %s", record->name, status->progress_text);
     }
     return "";
 }

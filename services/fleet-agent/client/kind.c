@@ -9,7 +9,7 @@ enum atl_code fleet_check_agent(struct fleet_job *job, struct atl_error *err)
 {
     if (!atl_text_is(job->settings->policy->ready_when, "agent"))
         return ATL_OK;
-    return fleet_guest_call(job->owner, &job->member.guest, "POST /agent/ping", NULL, NULL, err);
+    return fleet_agent_ping(job->owner, &job->member.guest, err);
 }
 
 static enum atl_code read_own_record(const struct fleet_job *job, struct fleet_member *member,

@@ -13,7 +13,7 @@ struct fleet_job {
     bool is_deleting; /* the whole fleet */
     uint32_t turn;
     struct fleet_member member;
-    json_object *config; /* of the guest; NULL if it has none */
+    struct atl_guest_config config; /* of the guest; zero if it has none */
 };
 
 /*

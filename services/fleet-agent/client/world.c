@@ -45,11 +45,9 @@ static enum atl_code read_accounts(struct fleet_world *world, struct atl_error *
 enum atl_code fleet_world_read(struct fleet_world *world, struct atl_error *err)
 {
     struct atl_oneshot *call = world->call;
-    const ProtobufCMessage *output = NULL;
-    ATL_TRY(atl_client_call(&(const struct atl_client){call, call->arena, NULL},
-                            &atl_rpc_cluster_v1_Cluster_ListResources,
-                            &pb_cluster_list_resources_request_new(call->arena)->base, &output, err));
-    world->resources = (const void *)output;
+    ATL_TRY(atl_client_call(fleet_root(call), &atl_rpc_cluster_v1_Cluster_ListResources,
+                            &pb_cluster_list_resources_request_new(call->arena)->base, &world->resources,
+                            err));
     for (size_t i = 0; i < world->resources->n_entry; i++) {
         Atoll__Cluster__V1__ResourcesRow *row = world->resources->entry[i];
         atl_map_put(&world->rows, row->has_vmid ? atl_path_name(row->id) : row->id, row, call->arena);

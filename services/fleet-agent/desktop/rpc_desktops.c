@@ -1,5 +1,6 @@
 /* The methods of desktop pools. */
 #include "atoll/desktop/v1/desktop.msg.h"
+#include "atoll/task/v1/task.msg.h"
 #include "desktop/desktop.h"
 #include "pure/fnv.h"
 #include "pure/text.h"
@@ -159,23 +160,25 @@ static enum atl_code wake_desktop(const struct seat *seat, struct atl_error *err
 {
     struct atl_oneshot *call = seat->world.call;
     const struct fleet_guest *guest = &seat->member->guest;
-    json_object *tasks = NULL;
-    ATL_TRY(fleet_call((struct fleet_api){call, NULL}, "GET /nodes/{node}/tasks",
-                       FLEET_PARAMS({"node", guest->node}, {"vmid", fleet_number(call, guest->vmid)},
-                                    {"source", "all"}, {"limit", "1"},
-                                    {"typefilter", guest->is_container ? "vzstart" : "qmstart"}),
-                       &tasks, err));
-    json_object *last = atl_json_at(tasks, 0);
-    const int64_t ended = atl_json_number(last, "endtime");
+    Atoll__Task__V1__ListRequest request = pb_task_list_request();
+    const Atoll__Task__V1__ListReply *tasks = NULL;
+    pb_task_list_request_set_node(&request, guest->node);
+    pb_task_list_request_set_vmid(&request, guest->vmid);
+    pb_task_list_request_set_source(&request, "all");
+    pb_task_list_request_set_limit(&request, 1);
+    pb_task_list_request_set_typefilter(&request, guest->is_container ? "vzstart" : "qmstart");
+    ATL_TRY(atl_client_call(fleet_root(call), &atl_rpc_task_v1_Tasks_List, &request.base, &tasks, err));
+
+    const Atoll__Task__V1__Summary *last = tasks->n_entry > 0 ? tasks->entry[0] : NULL;
+    const int64_t ended = last != NULL ? last->endtime : 0;
     if (guest->is_locked || (last != NULL && (ended == 0 || ended >= seat->fleet.now)))
         return ATL_OK;
-    if (seat->fleet.now - ended < FLEET_RETRY_S &&
-        !atl_outcome_is_success(atl_outcome_from_text(atl_json_text(last, "status"))))
+    if (last != NULL && seat->fleet.now - ended < FLEET_RETRY_S &&
+        !atl_outcome_is_success(atl_outcome_from_text(last->status ?: "")))
         return atl_fail(err, ATL_E_STATE, NULL, ATL_CODED("desktop-start", "your desktop does not start: %s"),
-                        atl_json_text(last, "status"));
-    return fleet_guest_call((struct fleet_api){call, seat->user}, guest,
-                            guest->is_running ? "POST /status/resume" : "POST /status/start", NULL, NULL,
-                            err);
+                        last->status ?: "");
+    return atl_guest_act(fleet_client((struct fleet_api){call, seat->user}), fleet_guest_ref(guest),
+                         guest->is_running ? ATL_GUEST_RESUME : ATL_GUEST_START, NULL, err);
 }
 
 static void warn_about_earlier_desktop(const struct seat *seat)

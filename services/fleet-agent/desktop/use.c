@@ -1,4 +1,6 @@
 /* The rights of a desktop's user, and the ways in which a use ends. */
+#include "atoll/access/v1/access.msg.h"
+#include "atoll/qemu/v1/qemu.msg.h"
 #include "desktop/desktop.h"
 #include "io/wait.h"
 #include "pure/text.h"
@@ -18,11 +20,13 @@ bool fleet_desktop_admits(const struct atl_acl *acl, const Atoll__Fleet__V1__Fle
 static enum atl_code set_right(struct fleet_api api, const Atoll__Fleet__V1__Record *record, bool is_granted,
                                struct atl_error *err)
 {
-    const char *path = atl_arena_format(api.call->arena, "/vms/%" PRIu32, record->vmid);
-    return fleet_call(api, "PUT /access/acl",
-                      FLEET_PARAMS({"path", path}, {"users", record->user}, {"roles", FLEET_DESKTOP_ROLE},
-                                   {"delete", is_granted ? NULL : "1"}),
-                      NULL, err);
+    Atoll__Access__V1__UpdateAclRequest request = pb_access_update_acl_request();
+    request.path = atl_arena_format(api.call->arena, "/vms/%" PRIu32, record->vmid);
+    request.users = record->user;
+    pb_access_update_acl_request_set_roles(&request, FLEET_DESKTOP_ROLE);
+    if (!is_granted)
+        pb_access_update_acl_request_set_delete(&request, true);
+    return atl_client_call(fleet_client(api), &atl_rpc_access_v1_Access_UpdateAcl, &request.base, NULL, err);
 }
 
 enum atl_code fleet_desktop_grant(struct fleet_api owner, const Atoll__Fleet__V1__Record *record,
@@ -35,6 +39,16 @@ enum atl_code fleet_desktop_revoke(struct atl_oneshot *call, const Atoll__Fleet_
                                    struct atl_error *err)
 {
     return set_right((struct fleet_api){call, NULL}, record, false, err);
+}
+
+static enum atl_code hibernate_vm(struct fleet_api actor, const struct fleet_guest *guest,
+                                  struct atl_error *err)
+{
+    Atoll__Qemu__V1__SuspendRequest request = pb_qemu_suspend_request();
+    pb_qemu_suspend_request_set_node(&request, guest->node);
+    pb_qemu_suspend_request_set_vmid(&request, guest->vmid);
+    pb_qemu_suspend_request_set_todisk(&request, true);
+    return atl_client_call(fleet_client(actor), &atl_rpc_qemu_v1_Qemu_Suspend, &request.base, NULL, err);
 }
 
 enum atl_code fleet_desktop_end_use(struct fleet_api actor, const struct fleet *fleet,
@@ -56,28 +70,26 @@ enum atl_code fleet_desktop_end_use(struct fleet_api actor, const struct fleet *
         return fleet_desktop_revoke(call, record, err);
     if (!member->guest.is_running)
         return ATL_OK;
-    return fleet_guest_call(actor, &member->guest,
-                            hibernates ? "POST /status/suspend" : "POST /status/shutdown",
-                            FLEET_PARAMS({"todisk", hibernates ? "1" : NULL}), NULL, err);
+    if (hibernates)
+        return hibernate_vm(actor, &member->guest, err);
+    return atl_guest_act(fleet_client(actor), fleet_guest_ref(&member->guest), ATL_GUEST_SHUT_DOWN, NULL,
+                         err);
 }
 
 /* An agent that is silent, or that names no user, does not mean idle. */
 static bool is_idle(struct fleet_api owner, const struct fleet_guest *guest)
 {
-    json_object *started = NULL;
-    if (fleet_guest_call(owner, guest, "POST /agent/exec",
-                         FLEET_PARAMS({"command", "/bin/sh"}, {"command", "-c"}, {"command", IDLE_TEST}),
-                         &started, NULL) != ATL_OK)
+    int64_t pid = 0;
+    if (fleet_agent_exec(owner, guest, (const char *const[]){"/bin/sh", "-c", IDLE_TEST}, NULL, &pid, NULL) !=
+        ATL_OK)
         return false;
 
-    const char *pid = fleet_number(owner.call, atl_json_number(started, "pid"));
     for (struct atl_wait wait = atl_wait_begin(5 * ATL_SECOND, 100 * ATL_MS); atl_wait_pause(&wait);) {
-        json_object *status = NULL;
-        if (fleet_guest_call(owner, guest, "GET /agent/exec-status", FLEET_PARAMS({"pid", pid}), &status,
-                             NULL) != ATL_OK)
+        const Atoll__Qemu__V1__AgentExecStatusReply *process = NULL;
+        if (fleet_agent_read_process(owner, guest, pid, &process, NULL) != ATL_OK)
             return false;
-        if (atl_json_number(status, "exited") != 0)
-            return atl_text_is(json_object_get_string(atl_json_get(status, "exitcode")), "0");
+        if (process->exited)
+            return process->has_exitcode && process->exitcode == 0;
     }
     return false;
 }

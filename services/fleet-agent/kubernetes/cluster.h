@@ -65,6 +65,9 @@ const Atoll__Kubernetes__V1__NodeHealth *fleet_kube_health_of(const struct fleet
 
 /* --- guest.c --- */
 
+/* The variables of a step: pairs of a name and a value. */
+#define FLEET_KUBE_VARIABLES(...) ((const struct atl_param[]){__VA_ARGS__, {NULL, NULL}})
+
 struct fleet_kube_step {
     const char *name; /* in node.sh */
     const char *text; /* for the progress and for errors */

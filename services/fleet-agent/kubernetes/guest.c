@@ -38,29 +38,52 @@ static void write_script(const struct fleet_kube *kube, const struct fleet_kube_
 }
 
 /* It follows a migration, and checks the mark: no other guest may get the cluster's secrets. */
-static enum atl_code call_agent(const struct fleet_kube *kube, const struct fleet_member *member,
-                                const char *method, const struct atl_param *params, json_object **ret_data,
-                                struct atl_error *err)
+static enum atl_code find_agent(const struct fleet_kube *kube, const struct fleet_member *member,
+                                struct fleet_guest *guest, struct atl_error *err)
 {
-    struct fleet_guest guest = member->guest;
-    fleet_guest_observe(kube->call, member->record, &guest, NULL);
-    if (guest.presence != FLEET_PRESENT || !guest.is_running)
+    *guest = member->guest;
+    fleet_guest_observe(kube->call, member->record, guest, NULL);
+    if (guest->presence != FLEET_PRESENT || !guest->is_running)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s does not run, or its host is silent",
                         member->record->name);
-    const enum atl_code code = fleet_guest_call(kube->owner, &guest, method, params, ret_data, err);
+    return ATL_OK;
+}
+
+/* Each failure of an agent counts as silence, unless the owner lacks a right. */
+static enum atl_code judge_agent(const struct fleet_member *member, enum atl_code code, struct atl_error *err)
+{
     if (code == ATL_OK || code == ATL_E_DENIED)
         return code;
     return atl_fail_at(err, ATL_E_UNAVAILABLE, NULL, member->record->name, err->text, err->coding);
 }
 
-static enum atl_code read_result(struct atl_task *task, const struct fleet_kube_step *step,
-                                 json_object *result, struct atl_arena *arena, struct atl_error *err)
+static enum atl_code start_process(const struct fleet_kube *kube, const struct fleet_kube_step *step,
+                                   const char *script, int64_t *ret_pid, struct atl_error *err)
 {
-    const char *output = atl_json_text(result, "out-data");
-    const char *errors = atl_json_text(result, "err-data");
-    if (strlen(output) > OUTPUT_MAX || atl_json_number(result, "out-truncated") != 0)
+    struct fleet_guest guest;
+    const char *const command[] = {"/bin/bash", "-s", step->name};
+    ATL_TRY(find_agent(kube, step->in, &guest, err));
+    return judge_agent(step->in, fleet_agent_exec(kube->owner, &guest, command, script, ret_pid, err), err);
+}
+
+static enum atl_code read_process(const struct fleet_kube *kube, const struct fleet_kube_step *step,
+                                  int64_t pid, const Atoll__Qemu__V1__AgentExecStatusReply **ret_process,
+                                  struct atl_error *err)
+{
+    struct fleet_guest guest;
+    ATL_TRY(find_agent(kube, step->in, &guest, err));
+    return judge_agent(step->in, fleet_agent_read_process(kube->owner, &guest, pid, ret_process, err), err);
+}
+
+static enum atl_code read_result(struct atl_task *task, const struct fleet_kube_step *step,
+                                 const Atoll__Qemu__V1__AgentExecStatusReply *result, struct atl_arena *arena,
+                                 struct atl_error *err)
+{
+    const char *output = result->out_data ?: "";
+    const char *errors = result->err_data ?: "";
+    if (strlen(output) > OUTPUT_MAX || result->out_truncated)
         return atl_fail(err, ATL_E_STATE, NULL, "%s gave too much output", step->text);
-    if (atl_json_get(result, "exitcode") != NULL && atl_json_number(result, "exitcode") == 0) {
+    if (result->has_exitcode && result->exitcode == 0) {
         if (step->ret_output != NULL)
             *step->ret_output = atl_arena_strdup(arena, output);
         return ATL_OK;
@@ -76,7 +99,7 @@ static enum atl_code read_result(struct atl_task *task, const struct fleet_kube_
 }
 
 static enum atl_code await_step(const struct fleet_kube *kube, const struct fleet_kube_step *step,
-                                const char *pid, struct atl_error *err)
+                                int64_t pid, struct atl_error *err)
 {
     struct atl_oneshot *call = kube->call;
     struct atl_arena *arena = call->arena;
@@ -84,12 +107,11 @@ static enum atl_code await_step(const struct fleet_kube *kube, const struct flee
     atl_ns answered = atl_clock_monotonic();
     while (atl_wait_pause(&wait)) {
         FLEET_SCOPE(call);
-        json_object *result = NULL;
+        const Atoll__Qemu__V1__AgentExecStatusReply *result = NULL;
         if (step->done > 0)
             atl_task_progress(call->task, step->done, "%s", step->text);
-        const enum atl_code code =
-            call_agent(kube, step->in, "GET /agent/exec-status", FLEET_PARAMS({"pid", pid}), &result, err);
-        if (atl_json_number(result, "exited") != 0)
+        const enum atl_code code = read_process(kube, step, pid, &result, err);
+        if (result != NULL && result->exited)
             return read_result(call->task, step, result, arena, err);
         if (code == ATL_OK)
             answered = atl_clock_monotonic();
@@ -115,18 +137,16 @@ enum atl_code fleet_kube_run(const struct fleet_kube *kube, struct fleet_kube_st
         atl_task_log(call->task, "%s", step.text);
 
     ATL_BUF_AT_EXIT struct atl_buf script = {0};
-    json_object *process = NULL;
+    int64_t pid = 0;
     write_script(kube, &step, &script);
-    const struct atl_param *params = FLEET_PARAMS({"command", "/bin/bash"}, {"command", "-s"},
-                                                  {"command", step.name}, {"input-data", script.data});
 
     /* A job or an inspection is repeated anyway, but a busy agent must not stop an upgrade. */
     struct atl_wait wait =
         atl_wait_begin(kube->job == NULL && step.limit == 0 ? AGENT_PATIENCE : 0, 2 * ATL_SECOND);
     enum atl_code code;
     do {
-        code = call_agent(kube, step.in, "POST /agent/exec", params, &process, err);
+        code = start_process(kube, &step, script.data, &pid, err);
     } while (fleet_is_silence(code) && atl_wait_pause(&wait));
     ATL_TRY(code);
-    return await_step(kube, &step, fleet_number(call, atl_json_number(process, "pid")), err);
+    return await_step(kube, &step, pid, err);
 }

@@ -1,4 +1,5 @@
 /* The steps with which a member of a fleet enters and leaves its cluster. */
+#include "atoll/qemu/v1/qemu.msg.h"
 #include "kubernetes/cluster.h"
 #include "pure/text.h"
 #include "task/wait.h"
@@ -35,11 +36,16 @@ static enum atl_code configure_node(struct fleet_job *job, struct atl_error *err
     ATL_TRY(fleet_kube_pin_address(&node.kube, &job->member.guest, err));
 
     /* The pod network derives its MTU from the interface, which thus takes that of the vnet. */
-    ATL_TRY(fleet_guest_call(job->owner, &job->member.guest, "GET /config", NULL, &job->config, err));
-    const char *net = atl_json_text(job->config, "net0");
-    net = strstr(net, ",mtu=") == NULL ? atl_arena_format(job->call->arena, "%s,mtu=1", net) : NULL;
-    return fleet_guest_call(job->owner, &job->member.guest, "PUT /config",
-                            FLEET_PARAMS({"onboot", "1"}, {"net0", net}), NULL, err);
+    const struct atl_client *owner = fleet_client(job->owner);
+    const struct atl_guest_ref guest = fleet_guest_ref(&job->member.guest);
+    ATL_TRY(atl_guest_read_config(owner, guest, &job->config, err));
+    Atoll__Qemu__V1__Net net = pb_qemu_net();
+    if (job->config.settings.vm_net0 != NULL)
+        net = *job->config.settings.vm_net0;
+    const struct atl_guest_settings settings = {
+        .has_onboot = true, .onboot = true, .vm_net0 = net.has_mtu ? NULL : &net};
+    pb_qemu_net_set_mtu(&net, 1);
+    return atl_guest_configure(owner, guest, settings, NULL, err);
 }
 
 static enum atl_code await_agent(struct fleet_job *job, struct atl_error *err)
@@ -53,7 +59,7 @@ static enum atl_code await_agent(struct fleet_job *job, struct atl_error *err)
         fleet_guest_observe(job->call, job->member.record, &guest, NULL);
         if (guest.presence != FLEET_PRESENT || !guest.is_running)
             return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the guest has stopped, or its host is silent");
-        const enum atl_code code = fleet_guest_call(job->owner, &guest, "POST /agent/ping", NULL, NULL, err);
+        const enum atl_code code = fleet_agent_ping(job->owner, &guest, err);
         if (code == ATL_OK || code == ATL_E_DENIED)
             return code;
         ATL_TRY(fleet_job_check(job, err));
@@ -89,7 +95,7 @@ static enum atl_code enter_cluster(struct node_job *node, struct atl_error *err)
     const char *keys =
         node->is_control ? atl_arena_strndup(kube->call->arena, node->keys.bytes, node->keys.size) : "";
     return FLEET_KUBE_RUN(kube, err, "join", "kubeadm join", .in = node->self, .done = 0.65,
-                          .variables = FLEET_PARAMS({"INVITATION", invitation}, {"KEYS", keys}));
+                          .variables = FLEET_KUBE_VARIABLES({"INVITATION", invitation}, {"KEYS", keys}));
 }
 
 static enum atl_code connect_pods(struct node_job *node, struct atl_error *err)
@@ -152,17 +158,17 @@ static enum atl_code leave_cluster(struct fleet_job *job, bool drains, struct at
 
 static enum atl_code drain_node(struct fleet_job *job, struct atl_error *err)
 {
-    struct fleet_guest *guest = &job->member.guest;
     struct atl_error cause = {0};
     ATL_TRY(leave_cluster(job, true, err));
-    ATL_TRY(fleet_guest_call(job->owner, guest, "GET /config", NULL, &job->config, err));
-    const char *drives = fleet_kube_foreign_drives(job->config, guest->vmid, job->call->arena);
+    const struct atl_client *owner = fleet_client(job->owner);
+    const struct atl_guest_ref guest = fleet_guest_ref(&job->member.guest);
+    ATL_TRY(atl_guest_read_config(owner, guest, &job->config, err));
+    const char *drives = fleet_kube_foreign_drives(job->config.vm, guest.vmid, job->call->arena);
     if (drives == NULL)
         return ATL_OK;
     atl_task_log(job->call->task, "detaching %s", drives);
     /* A dead guest releases no drive. Its deletion spares these volumes, too. */
-    if (fleet_guest_call(job->owner, guest, "PUT /config", FLEET_PARAMS({"delete", drives}), NULL, &cause) !=
-        ATL_OK)
+    if (atl_guest_configure(owner, guest, (struct atl_guest_settings){0}, drives, &cause) != ATL_OK)
         atl_oneshot_warn(job->call, cause.text);
     return ATL_OK;
 }

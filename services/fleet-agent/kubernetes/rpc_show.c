@@ -21,7 +21,7 @@ static Atoll__Kubernetes__V1__NodeRow *make_node_row(const struct fleet_kube *ku
     const Atoll__Fleet__V1__MemberRow *guest = fleet_member_row(member, arena);
     const Atoll__Kubernetes__V1__NodeHealth *health = fleet_kube_health_of(kube, member);
     Atoll__Kubernetes__V1__NodeRow *row = pb_kubernetes_node_row_new(arena);
-    json_object *task = NULL;
+    const Atoll__Task__V1__GetStatusReply *task = NULL;
     pb_kubernetes_node_row_set_role(row, fleet_kube_is_control(kube, member) ? "control" : "worker");
     pb_kubernetes_node_row_set_status(row, describe_node(kube, member));
     row->name = guest->name;
@@ -30,8 +30,8 @@ static Atoll__Kubernetes__V1__NodeRow *make_node_row(const struct fleet_kube *ku
     row->node = guest->node;
     row->detail = guest->error;
     if (member->record->is_busy && guest->task != NULL &&
-        fleet_task_read(kube->call, guest->task, &task, NULL) == ATL_OK)
-        row->detail = atl_json_trimmed(task, "progress-text", arena);
+        atl_client_read_task(fleet_root(kube->call), guest->task, &task, NULL) == ATL_OK)
+        row->detail = atl_text_is(task->progress_text, "") ? NULL : task->progress_text;
     if (health != NULL) {
         row->version = health->version;
         row->address = health->address;
@@ -156,8 +156,9 @@ static enum atl_code issue_kubeconfig(struct atl_oneshot *call,
         if (fleet_is_serving(kube.members[i]))
             code = FLEET_KUBE_RUN(&kube, err, "kubeconfig", "signing the certificate", .in = kube.members[i],
                                   .ret_output = &output, .limit = 100 * ATL_SECOND,
-                                  .variables = FLEET_PARAMS({"PERSON", kube.world.caller},
-                                                            {"HOURS", fleet_number(call, in->hours ?: 24)}));
+                                  .variables =
+                                      FLEET_KUBE_VARIABLES({"PERSON", kube.world.caller},
+                                                           {"HOURS", fleet_number(call, in->hours ?: 24)}));
     ATL_TRY(code);
     answer->text = fleet_kube_write_kubeconfig(kube.cluster, output, call->arena);
     if (answer->text == NULL)

@@ -7,12 +7,12 @@
 static enum atl_code read_claim(const struct fleet_kube *kube, struct atl_file *file, struct atl_error *err)
 {
     struct atl_oneshot *call = kube->call;
-    json_object *status = NULL;
+    const Atoll__Task__V1__GetStatusReply *status = NULL;
     ATL_TRY(atl_oneshot_read(call, fleet_path(call->arena, kube->cluster->name, "upgrade"), file, err));
     const char *upid = atl_arena_strndup(call->arena, file->bytes, file->size);
     if ((call->task == NULL || !atl_text_is(upid, atl_task_upid(call->task))) &&
-        fleet_task_read(call, upid, &status, NULL) == ATL_OK &&
-        !atl_text_is(atl_json_text(status, "status"), "stopped"))
+        atl_client_read_task(fleet_root(call), upid, &status, NULL) == ATL_OK &&
+        !atl_text_is(status->status, "stopped"))
         return atl_fail(err, ATL_E_STATE, NULL, "cluster '%s' is being upgraded", kube->cluster->name);
     return ATL_OK;
 }
@@ -100,7 +100,7 @@ static enum atl_code upgrade_node(const struct fleet_kube *kube, size_t index, s
     if (health == NULL || !atl_text_is(health->version, kube->cluster->upgrade_to)) {
         if (index >= kube->control_count)
             ATL_TRY(FLEET_KUBE_RUN(kube, err, "upgrade", "kubeadm upgrade", .in = node, .done = done,
-                                   .variables = FLEET_PARAMS({"ACTION", "node"})));
+                                   .variables = FLEET_KUBE_VARIABLES({"ACTION", "node"})));
         ATL_TRY(FLEET_KUBE_RUN(kube, err, "drain", "moving the pods away", .in = kube->speaker, .about = node,
                                .done = done));
         ATL_TRY(FLEET_KUBE_RUN(kube, err, "restart", "replacing the kubelet", .in = node, .done = done));
@@ -117,7 +117,7 @@ static enum atl_code upgrade_nodes(const struct fleet_kube *kube, struct atl_err
     ATL_TRY(store_versions(kube, kube->cluster->version, target, err));
     for (size_t i = 0; i < kube->control_count && !atl_text_is(kube->cluster->version, target); i++)
         ATL_TRY(FLEET_KUBE_RUN(kube, err, "upgrade", "kubeadm upgrade", .in = kube->members[i], .done = 0.1,
-                               .variables = FLEET_PARAMS({"ACTION", i == 0 ? "apply" : "node"})));
+                               .variables = FLEET_KUBE_VARIABLES({"ACTION", i == 0 ? "apply" : "node"})));
     ATL_TRY(store_versions(kube, target, target, err));
     for (size_t i = 0; i < kube->member_count; i++)
         ATL_TRY(upgrade_node(kube, i, err));

@@ -1,5 +1,7 @@
 /* Gives a cluster a storage for the CSI plugin, and a token for that storage and for its own guests. */
+#include "atoll/access/v1/access.msg.h"
 #include "atoll/kubernetes/v1/kubernetes.msg.h"
+#include "atoll/storage/v1/storage.msg.h"
 #include "kubernetes/cluster.h"
 #include "pure/text.h"
 
@@ -17,27 +19,54 @@ enum atl_code fleet_kube_grant(const struct fleet_kube *kube, const char *folder
 {
     if (!has_token(kube))
         return ATL_OK;
-    const char *path = atl_arena_format(kube->call->arena, "%s%s", folder, name);
-    return fleet_call(kube->owner, "PUT /access/acl",
-                      FLEET_PARAMS({"path", path}, {"tokens", kube->cluster->token}, {"roles", VOLUMES_ROLE}),
-                      NULL, err);
+    Atoll__Access__V1__UpdateAclRequest request = pb_access_update_acl_request();
+    request.path = atl_arena_format(kube->call->arena, "%s%s", folder, name);
+    request.tokens = kube->cluster->token;
+    pb_access_update_acl_request_set_roles(&request, VOLUMES_ROLE);
+    return atl_client_call(fleet_client(kube->owner), &atl_rpc_access_v1_Access_UpdateAcl, &request.base,
+                           NULL, err);
 }
 
-static enum atl_code call_token(const struct fleet_kube *kube, const char *verb, struct atl_param option,
-                                json_object **ret_data, struct atl_error *err)
+static void split_token(const struct fleet_kube *kube, char **ret_user, char **ret_name)
 {
-    char *token = atl_arena_strdup(kube->call->arena, kube->cluster->token);
-    const char *user = strsep(&token, "!");
-    return fleet_call(kube->owner,
-                      atl_arena_format(kube->call->arena, "%s /access/users/{userid}/token/{tokenid}", verb),
-                      FLEET_PARAMS({"userid", user}, {"tokenid", token}, option), ret_data, err);
+    *ret_name = atl_arena_strdup(kube->call->arena, kube->cluster->token);
+    *ret_user = strsep(ret_name, "!");
+}
+
+static enum atl_code create_token(const struct fleet_kube *kube, const char **ret_secret,
+                                  struct atl_error *err)
+{
+    Atoll__Access__V1__CreateTokenRequest request = pb_access_create_token_request();
+    const Atoll__Access__V1__CreateTokenReply *reply = NULL;
+    split_token(kube, &request.userid, &request.tokenid);
+    pb_access_create_token_request_set_privsep(&request, true);
+    ATL_TRY(atl_client_call(fleet_client(kube->owner), &atl_rpc_access_v1_Access_CreateToken, &request.base,
+                            &reply, err));
+    *ret_secret = reply->value ?: "";
+    return ATL_OK;
+}
+
+static enum atl_code renew_token(const struct fleet_kube *kube, const char **ret_secret,
+                                 struct atl_error *err)
+{
+    Atoll__Access__V1__UpdateTokenRequest request = pb_access_update_token_request();
+    const Atoll__Access__V1__UpdateTokenReply *reply = NULL;
+    split_token(kube, &request.userid, &request.tokenid);
+    pb_access_update_token_request_set_regenerate(&request, true);
+    ATL_TRY(atl_client_call(fleet_client(kube->owner), &atl_rpc_access_v1_Access_UpdateToken, &request.base,
+                            &reply, err));
+    *ret_secret = reply->value ?: "";
+    return ATL_OK;
 }
 
 enum atl_code fleet_kube_delete_token(const struct fleet_kube *kube, struct atl_error *err)
 {
     if (!has_token(kube))
         return ATL_OK;
-    return call_token(kube, "DELETE", (struct atl_param){0}, NULL, err);
+    Atoll__Access__V1__DeleteTokenRequest request = pb_access_delete_token_request();
+    split_token(kube, &request.userid, &request.tokenid);
+    return atl_client_call(fleet_client(kube->owner), &atl_rpc_access_v1_Access_DeleteToken, &request.base,
+                           NULL, err);
 }
 
 static enum atl_code require_unused_storage(const struct fleet_kube *kube, const char *storage,
@@ -45,14 +74,16 @@ static enum atl_code require_unused_storage(const struct fleet_kube *kube, const
 {
     for (size_t i = 0; i < kube->world.resources->n_entry; i++) {
         const Atoll__Cluster__V1__ResourcesRow *row = kube->world.resources->entry[i];
-        json_object *volumes = NULL;
         if (!atl_text_is(row->storage, storage))
             continue;
-        ATL_TRY(fleet_call((struct fleet_api){kube->call, NULL},
-                           "GET /nodes/{node}/storage/{storage}/content",
-                           FLEET_PARAMS({"node", row->node}, {"storage", storage}), &volumes, err));
-        for (size_t k = 0; k < atl_json_length(volumes); k++)
-            if (strstr(atl_json_text(atl_json_at(volumes, k), "volid"), "-pvc-") == NULL)
+        Atoll__Storage__V1__ListContentRequest request = pb_storage_list_content_request();
+        const Atoll__Storage__V1__ListContentReply *volumes = NULL;
+        request.node = row->node;
+        request.storage = row->storage;
+        ATL_TRY(atl_client_call(fleet_root(kube->call), &atl_rpc_storage_v1_Storage_ListContent,
+                                &request.base, &volumes, err));
+        for (size_t k = 0; k < volumes->n_entry; k++)
+            if (strstr(volumes->entry[k]->volid ?: "", "-pvc-") == NULL)
                 return atl_fail(err, ATL_E_INVALID, "storage",
                                 "'%s' has other volumes, which the cluster could read and delete", storage);
     }
@@ -73,13 +104,29 @@ static enum atl_code check_volumes(struct atl_oneshot *call, const Atoll__Kubern
             return atl_fail(err, ATL_E_INVALID, "storage", "cluster '%s' already has the storage '%s'",
                             other->name, other->volumes);
     }
+    Atoll__Storage__V1__GetRequest request = pb_storage_get_request();
+    request.storage = in->storage;
     ATL_TRY(
-        fleet_call(kube.owner, "GET /storage/{storage}", FLEET_PARAMS({"storage", in->storage}), NULL, err));
+        atl_client_call(fleet_client(kube.owner), &atl_rpc_storage_v1_Storage_Get, &request.base, NULL, err));
     return require_unused_storage(&kube, in->storage, err);
 }
 
+static enum atl_code ensure_role(const struct fleet_kube *kube, struct atl_error *err)
+{
+    Atoll__Access__V1__GetRoleRequest query = pb_access_get_role_request();
+    pb_access_get_role_request_set_roleid(&query, VOLUMES_ROLE);
+    if (atl_client_call(fleet_client(kube->owner), &atl_rpc_access_v1_Access_GetRole, &query.base, NULL,
+                        NULL) == ATL_OK)
+        return ATL_OK;
+    Atoll__Access__V1__CreateRoleRequest request = pb_access_create_role_request();
+    pb_access_create_role_request_set_roleid(&request, VOLUMES_ROLE);
+    pb_access_create_role_request_set_privs(&request, VOLUMES_PRIVILEGES);
+    return atl_client_call(fleet_client((struct fleet_api){kube->call, kube->world.caller}),
+                           &atl_rpc_access_v1_Access_CreateRole, &request.base, NULL, err);
+}
+
 /* The section names the token before it exists, so a repeated call never takes over the token of a person. */
-static enum atl_code make_token(struct fleet_kube *kube, json_object **ret_token, struct atl_error *err)
+static enum atl_code make_token(struct fleet_kube *kube, const char **ret_secret, struct atl_error *err)
 {
     Atoll__Kubernetes__V1__Cluster *cluster = kube->cluster;
     const bool is_own = cluster->token != NULL;
@@ -90,24 +137,20 @@ static enum atl_code make_token(struct fleet_kube *kube, json_object **ret_token
     const bool exists = has_token(kube);
     if (exists && !is_own)
         return atl_fail(err, ATL_E_EXISTS, NULL, "token %s already exists; delete it", cluster->token);
-    if (fleet_call(kube->owner, "GET /access/roles/{roleid}", FLEET_PARAMS({"roleid", VOLUMES_ROLE}), NULL,
-                   NULL) != ATL_OK)
-        ATL_TRY(fleet_call((struct fleet_api){kube->call, kube->world.caller}, "POST /access/roles",
-                           FLEET_PARAMS({"roleid", VOLUMES_ROLE}, {"privs", VOLUMES_PRIVILEGES}), NULL, err));
+    ATL_TRY(ensure_role(kube, err));
     ATL_TRY(fleet_kube_commit(kube, NULL, err));
-    return call_token(kube, exists ? "PUT" : "POST",
-                      (struct atl_param){exists ? "regenerate" : "privsep", "1"}, ret_token, err);
+    return (exists ? renew_token : create_token)(kube, ret_secret, err);
 }
 
 static enum atl_code enable_volumes(struct atl_oneshot *call, const Atoll__Kubernetes__V1__VolumesRequest *in,
                                     struct atl_error *err)
 {
     struct fleet_kube kube = {.call = call};
-    json_object *token = NULL;
+    const char *secret = "";
     ATL_TRY(fleet_kube_open(&kube, in->name, err));
     ATL_TRY(fleet_kube_survey(&kube, err));
     kube.cluster->volumes = in->storage;
-    ATL_TRY(make_token(&kube, &token, err));
+    ATL_TRY(make_token(&kube, &secret, err));
     ATL_TRY(fleet_kube_open(&kube, in->name, err));
     ATL_TRY(fleet_kube_grant(&kube, "/storage/", in->storage, err));
     for (size_t i = 0; i < kube.member_count; i++) {
@@ -120,10 +163,10 @@ static enum atl_code enable_volumes(struct atl_oneshot *call, const Atoll__Kuber
             ATL_TRY(fleet_kube_grant(&kube, "/vms/", fleet_number(call, guest.vmid), err));
     }
     return FLEET_KUBE_RUN(&kube, err, "volumes", "installing the CSI plugin", .in = kube.speaker, .done = 0.5,
-                          .variables = FLEET_PARAMS({"STORAGE", in->storage}, {"URL", in->url},
-                                                    {"INSECURE", in->insecure ? "true" : "false"},
-                                                    {"TOKEN_ID", kube.cluster->token},
-                                                    {"TOKEN", atl_json_text(token, "value")}));
+                          .variables =
+                              FLEET_KUBE_VARIABLES({"STORAGE", in->storage}, {"URL", in->url},
+                                                   {"INSECURE", in->insecure ? "true" : "false"},
+                                                   {"TOKEN_ID", kube.cluster->token}, {"TOKEN", secret}));
 }
 
 ATL_ONESHOT(kubernetes_v1_Clusters_EnableVolumes) = {

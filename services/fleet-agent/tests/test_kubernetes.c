@@ -1,5 +1,6 @@
 /* The decisions about Kubernetes clusters. */
 #include "atl_test.h"
+#include "atoll/qemu/v1/qemu.atl.h"
 
 #include "atoll/kubernetes/v1/kubernetes.msg.h"
 #include "core/kubernetes/kubernetes.h"
@@ -98,10 +99,14 @@ static void texts_cannot_leave_their_quotes_or_their_line(ATL_UNUSED void **stat
 
 static void only_the_volumes_of_other_ids_are_foreign(ATL_UNUSED void **state)
 {
-    ATL_JSON_AT_EXIT json_object *config = json_tokener_parse(
-        "{'scsi0': 'a:900/base-900-disk-0.raw/100/vm-100-disk-0.qcow2', 'scsi1': 'none,media=cdrom',"
-        "'scsi2': 'vm-100-a:vm-1000-disk-0', 'scsi30': 'a:9999/vm-9999-pvc-1.raw,serial=a/b'}");
-    assert_string_equal(fleet_kube_foreign_drives(config, 100, &arena), "scsi2,scsi30");
+    const struct atl_param drives[] = {{"scsi0", "a:900/base-900-disk-0.raw/100/vm-100-disk-0.qcow2"},
+                                       {"scsi1", "none,media=cdrom"},
+                                       {"scsi2", "vm-100-a:vm-1000-disk-0"},
+                                       {"scsi30", "a:9999/vm-9999-pvc-1.raw,serial=a/b"}};
+    ProtobufCMessage *config = NULL;
+    assert_int_equal(
+        atl_params_decode(&atl_msg_qemu_v1_Config, drives, ATL_COUNT(drives), &arena, &config, NULL), ATL_OK);
+    assert_string_equal(fleet_kube_foreign_drives((const void *)config, 100, &arena), "scsi2,scsi30");
 }
 
 int main(void)

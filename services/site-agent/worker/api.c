@@ -2,11 +2,11 @@
 #include "worker/api.h"
 
 #include "atoll/site/v1/view.msg.h"
+#include "client/bus.h"
 #include "core/exchange.h"
 #include "core/settings.h"
 #include "pure/array.h"
 #include "pure/text.h"
-#include "service/client.h"
 #include "task/wait.h"
 
 static const char *const verbs[] = {"GET", "POST", "PUT", "DELETE"};
@@ -54,19 +54,41 @@ enum atl_code site_api_require_admin(const struct site_api *api, struct atl_erro
 
 /* --- calls --- */
 
+/* method: "GET /nodes/{node}/status". Returns NULL if there is none. */
+static const struct atl_rpc *find_route(const char *method)
+{
+    for (const struct atl_service *const *service = atl_contract; *service != NULL; service++)
+        for (const struct atl_rpc *rpc = (*service)->rpcs; rpc < (*service)->rpcs + (*service)->count; rpc++)
+            if (atl_text_is(rpc->path, strchr(method, '/')) && atl_text_begins(method, verbs[rpc->verb]))
+                return rpc;
+    return NULL;
+}
+
 enum atl_code site_api_send(const struct site_api *api, const char *node, const struct atl_rpc *rpc,
                             const ProtobufCMessage *input, const ProtobufCMessage **ret_output,
                             struct atl_error *err)
 {
-    const struct atl_client client = {api->call, &api->scratch->arena, NULL};
+    const struct atl_client client = {&atl_client_bus, api->call, &api->scratch->arena, NULL};
     return atl_client_send(&client, rpc, input, (struct atl_call_options){.node = node}, ret_output, err);
 }
 
 static enum atl_code call_here(const struct site_api *api, const struct site_request *request,
                                json_object **ret_data, struct atl_error *err)
 {
-    const struct atl_client client = {api->call, &api->scratch->arena, NULL};
-    return atl_client_request(&client, request->rpc, request->params, request->count, ret_data, err);
+    const struct atl_client client = {&atl_client_bus, api->call, &api->scratch->arena, NULL};
+    const struct atl_rpc *rpc = request->rpc;
+    struct atl_errors errors = {0};
+    ProtobufCMessage *input = NULL;
+    if (atl_params_decode(rpc->input, request->params, request->count, client.arena, &input, &errors) !=
+        ATL_OK)
+        return atl_fail(err, ATL_E_STATE, NULL, "%s: %s", errors.items[0].field, errors.items[0].text);
+
+    const ProtobufCMessage *output = NULL;
+    ATL_TRY(atl_client_call(&client, rpc, input, &output, err));
+    ATL_BUF_AT_EXIT struct atl_buf json = {0};
+    atl_json_encode(rpc->output, output, &json, NULL);
+    *ret_data = json_tokener_parse(json.data);
+    return ATL_OK;
 }
 
 static enum atl_code call_there(const struct site_api *api, const struct site_request *request,
@@ -120,7 +142,7 @@ static enum atl_code send_request(const struct site_api *api, const struct site_
 enum atl_code site_api_call(const struct site_api *api, const char *method, const struct atl_param *params,
                             json_object **ret_data, struct atl_error *err)
 {
-    struct site_request request = {.rpc = atl_client_route(method)};
+    struct site_request request = {.rpc = find_route(method)};
     add_params(&request, params, &api->scratch->arena);
     return send_request(api, &request, ret_data, err);
 }
@@ -139,7 +161,7 @@ enum atl_code site_guest_call(const struct site_guest *guest, const char *method
                             ? atl_arena_format(&scratch->arena, "%.*s /nodes/{node}/%s/{vmid}%s",
                                                (int)(rest - method), method, guest->type, rest + 1)
                             : atl_arena_format(&scratch->arena, "POST /nodes/{node}/%s", guest->type);
-    struct site_request request = {.rpc = atl_client_route(route)};
+    struct site_request request = {.rpc = find_route(route)};
     add_params(&request, SITE_PARAMS({"node", guest->node}, {"vmid", site_number(scratch, guest->vmid)}),
                &scratch->arena);
     add_params(&request, params, &scratch->arena);

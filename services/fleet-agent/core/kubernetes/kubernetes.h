@@ -3,9 +3,9 @@
 #define FLEET_CORE_KUBERNETES_H
 
 #include "atoll/kubernetes/v1/kubernetes.atl.h"
+#include "atoll/qemu/v1/qemu.pb-c.h"
 #include "pure/codec.h"
 #include "pure/ip.h"
-#include "pure/json_read.h"
 
 /* --- health.c --- */
 
@@ -65,7 +65,9 @@ const char *fleet_kube_last_lines(const char *output, size_t limit, struct atl_a
 char *fleet_kube_write_kubeconfig(const Atoll__Kubernetes__V1__Cluster *cluster, const char *output,
                                   struct atl_arena *arena);
 /* Returns the SCSI drives of a VM's configuration whose volumes belong to another id, with commas; or NULL.
+ * config may be NULL.
  */
-const char *fleet_kube_foreign_drives(json_object *config, uint32_t vmid, struct atl_arena *arena);
+const char *fleet_kube_foreign_drives(const Atoll__Qemu__V1__Config *config, uint32_t vmid,
+                                      struct atl_arena *arena);
 
 #endif

@@ -2,8 +2,6 @@
 #include "core/kubernetes/kubernetes.h"
 #include "pure/text.h"
 
-enum { SCSI_DRIVES = 31 };
-
 void fleet_kube_add_variable(struct atl_buf *script, const char *name, const char *value)
 {
     atl_buf_printf(script, "%s='", name);
@@ -31,14 +29,15 @@ const char *fleet_kube_last_lines(const char *output, size_t limit, struct atl_a
     return atl_arena_strdup(arena, space != NULL && space[1] != '\0' ? space + 1 : cut);
 }
 
-const char *fleet_kube_foreign_drives(json_object *config, uint32_t vmid, struct atl_arena *arena)
+const char *fleet_kube_foreign_drives(const Atoll__Qemu__V1__Config *config, uint32_t vmid,
+                                      struct atl_arena *arena)
 {
     const char *own = atl_arena_format(arena, "vm-%u-", vmid);
     const char *list = NULL;
-    for (unsigned int i = 0; i < SCSI_DRIVES; i++) {
-        const char *key = atl_arena_format(arena, "scsi%u", i);
-        const char *drive = atl_json_text(config, key);
-        const char *colon = strchr(atl_arena_strndup(arena, drive, strcspn(drive, ",")), ':');
+    for (size_t i = 0; config != NULL && i < config->n_scsi; i++) {
+        const Atoll__Qemu__V1__Drive *drive = config->scsi[i]->value;
+        const char *key = atl_arena_format(arena, "scsi%u", config->scsi[i]->index);
+        const char *colon = drive != NULL && drive->file != NULL ? strchr(drive->file, ':') : NULL;
         const char *name = colon != NULL ? atl_path_name(colon + 1) : "";
         if (atl_text_begins(name, "vm-") && !atl_text_begins(name, own))
             list = list != NULL ? atl_arena_format(arena, "%s,%s", list, key) : key;

@@ -1,5 +1,5 @@
-/* Calls the public methods of the cluster over the bus; see client.h. */
-#include "service/client.h"
+/* Calls the public methods of the cluster over the bus; see bus.h. */
+#include "client/bus.h"
 
 #include "atoll/store/v1/identity.msg.h"
 #include "pure/assertion.h"
@@ -18,16 +18,6 @@ const char *atl_client_caller(struct atl_oneshot *call)
     atl_assert(code == ATL_OK); /* config-store has verified it */
     return caller.token != NULL ? atl_arena_format(call->arena, "%s!%s", caller.user, caller.token)
                                 : caller.user;
-}
-
-const struct atl_rpc *atl_client_route(const char *method)
-{
-    static const char *const verbs[] = {"GET", "POST", "PUT", "DELETE"};
-    for (const struct atl_service *const *service = atl_contract; *service != NULL; service++)
-        for (const struct atl_rpc *rpc = (*service)->rpcs; rpc < (*service)->rpcs + (*service)->count; rpc++)
-            if (atl_text_is(rpc->path, strchr(method, '/')) && atl_text_begins(method, verbs[rpc->verb]))
-                return rpc;
-    return NULL;
 }
 
 struct bus_answer {
@@ -55,7 +45,7 @@ enum atl_code atl_client_send(const struct atl_client *client, const struct atl_
                               const ProtobufCMessage *input, struct atl_call_options options,
                               const ProtobufCMessage **ret_output, struct atl_error *err)
 {
-    struct atl_oneshot *call = client->call;
+    struct atl_oneshot *call = client->link;
     struct atl_bus *bus = NULL;
     ATL_TRY(atl_oneshot_bus(call, &bus, err));
     if (atl_text_is(options.node, call->node) || strcmp(rpc->service->server, "config-store") == 0)
@@ -77,10 +67,14 @@ enum atl_code atl_client_send(const struct atl_client *client, const struct atl_
 }
 
 /* Each call gets a new assertion, because the service then waits for all earlier changes of the tree. */
-enum atl_code atl_client_call(const struct atl_client *client, const struct atl_rpc *rpc,
-                              const ProtobufCMessage *input, const ProtobufCMessage **ret_output,
-                              struct atl_error *err)
+static enum atl_code call_as_user(const struct atl_client *client, const struct atl_rpc *rpc,
+                                  const ProtobufCMessage *input, const ProtobufCMessage **ret_output,
+                                  struct atl_error *err)
 {
+    struct atl_errors errors = {0};
+    if (atl_validate(rpc->input, input, &errors) != ATL_OK)
+        return atl_fail(err, ATL_E_STATE, NULL, "%s: %s", errors.items[0].field, errors.items[0].text);
+
     Atoll__Store__V1__LocalAssertionRequest login = pb_store_local_assertion_request();
     const ProtobufCMessage *reply = NULL;
     pb_store_local_assertion_request_set_authid(&login, client->user);
@@ -95,20 +89,4 @@ enum atl_code atl_client_call(const struct atl_client *client, const struct atl_
     return atl_client_send(client, rpc, input, options, ret_output, err);
 }
 
-enum atl_code atl_client_request(const struct atl_client *client, const struct atl_rpc *rpc,
-                                 const struct atl_param *params, size_t count, json_object **ret_data,
-                                 struct atl_error *err)
-{
-    struct atl_errors errors = {0};
-    ProtobufCMessage *input = NULL;
-    if (atl_params_decode(rpc->input, params, count, client->arena, &input, &errors) != ATL_OK ||
-        atl_validate(rpc->input, input, &errors) != ATL_OK)
-        return atl_fail(err, ATL_E_STATE, NULL, "%s: %s", errors.items[0].field, errors.items[0].text);
-
-    const ProtobufCMessage *output = NULL;
-    ATL_TRY(atl_client_call(client, rpc, input, &output, err));
-    ATL_BUF_AT_EXIT struct atl_buf json = {0};
-    atl_json_encode(rpc->output, output, &json, NULL);
-    *ret_data = json_tokener_parse(json.data);
-    return ATL_OK;
-}
+const struct atl_transport atl_client_bus = {.call = call_as_user};

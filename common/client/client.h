@@ -1,0 +1,67 @@
+/*
+ * Calls the public methods of a cluster with their typed messages. The functions block.
+ *
+ *     Atoll__Pool__V1__ListPoolsRequest request = pb_pool_list_pools_request();
+ *     const Atoll__Pool__V1__ListPoolsReply *pools = NULL;
+ *     ATL_TRY(atl_client_call(client, &atl_rpc_pool_v1_Pools_ListPools, &request.base, &pools, err));
+ */
+#ifndef ATL_CLIENT_CLIENT_H
+#define ATL_CLIENT_CLIENT_H
+
+#include "atoll/task/v1/common.atl.h"
+#include "atoll/task/v1/task.atl.h"
+#include "pure/codec.h"
+#include "task/task.h"
+
+struct atl_client;
+
+/* The way to a cluster. client/bus.h has the one to the own cluster. */
+struct atl_transport {
+    /* Makes one call with a deadline, and returns a message of `rpc->output` in the client's arena. */
+    enum atl_code (*call)(const struct atl_client *client, const struct atl_rpc *rpc,
+                          const ProtobufCMessage *input, const ProtobufCMessage **ret_output,
+                          struct atl_error *err);
+};
+
+/* All members are borrowed. */
+struct atl_client {
+    const struct atl_transport *transport;
+    void *link;              /* the state of the transport */
+    struct atl_arena *arena; /* gets the answers */
+    const char *user;        /* or a token; NULL: root@pam */
+};
+
+/*
+ * input must be the request of the method. ret_reply is the address of a pointer to the method's reply, or
+ * NULL. Each optional text and inlined message of the reply may be NULL.
+ */
+ATL_MUST_CHECK enum atl_code atl_client_call(const struct atl_client *client, const struct atl_rpc *rpc,
+                                             const ProtobufCMessage *input, void *ret_reply,
+                                             struct atl_error *err);
+/* The same for a method that answers with a task. *ret_upid is NULL if it has started none. ret_upid may be
+ * NULL. */
+ATL_MUST_CHECK enum atl_code atl_client_start_task(const struct atl_client *client, const struct atl_rpc *rpc,
+                                                   const ProtobufCMessage *input, const char **ret_upid,
+                                                   struct atl_error *err);
+
+/* Asks the node of the task, and does not wait. */
+ATL_MUST_CHECK enum atl_code atl_client_read_task(const struct atl_client *client, const char *upid,
+                                                  const Atoll__Task__V1__GetStatusReply **ret_status,
+                                                  struct atl_error *err);
+
+struct atl_client_wait {
+    struct atl_task *own_task; /* shows the progress, and its stop ends the wait; may be NULL */
+    atl_ns patience;           /* how long the node may be silent; 0: the first silence ends the wait */
+    bool passes_stop;          /* a stop of the own task also stops the other one */
+};
+
+/*
+ * Waits for the end of a task, without a time limit. It notices a stop within a second, and leaves nothing in
+ * the arena. A task that has only warned is a success.
+ * Errors: ATL_E_STATE the task has failed, with its exit status; ATL_E_CANCELLED the own task was stopped;
+ * those of the status method.
+ */
+ATL_MUST_CHECK enum atl_code atl_client_wait_task(const struct atl_client *client, const char *upid,
+                                                  struct atl_client_wait options, struct atl_error *err);
+
+#endif

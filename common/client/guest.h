@@ -1,0 +1,89 @@
+/* The methods that VMs and containers both have. Results live in the client's arena. The functions block. */
+#ifndef ATL_CLIENT_GUEST_H
+#define ATL_CLIENT_GUEST_H
+
+#include "atoll/lxc/v1/lxc.atl.h"
+#include "atoll/qemu/v1/qemu.atl.h"
+#include "client/client.h"
+
+struct atl_guest_ref {
+    const char *node;
+    uint32_t vmid;
+    bool is_container;
+};
+
+/* NULL and 0 mean "not set". The settings of the other kind of guest are ignored. */
+struct atl_guest_settings {
+    bool has_onboot;
+    bool onboot;
+    bool has_protection;
+    bool protection;
+    int64_t cores;
+    int64_t memory_mib;
+    const char *tags;
+    const Atoll__Lxc__V1__Net *ct_net0;
+    const Atoll__Qemu__V1__Net *vm_net0;
+    const Atoll__Qemu__V1__Ipconfig *vm_ipconfig0;
+    const char *vm_sshkeys;
+};
+
+struct atl_guest_config {
+    struct atl_guest_settings settings;
+    const char *description; /* may be NULL */
+    const char *lock;        /* may be NULL */
+    bool is_template;
+    const Atoll__Qemu__V1__Config *vm; /* all settings of a VM; NULL for a container */
+};
+
+/* Each may be NULL. */
+struct atl_guest_status {
+    const char *status;
+    const char *qmp_status;
+};
+
+ATL_MUST_CHECK enum atl_code atl_guest_read_config(const struct atl_client *client,
+                                                   struct atl_guest_ref guest,
+                                                   struct atl_guest_config *ret_config,
+                                                   struct atl_error *err);
+ATL_MUST_CHECK enum atl_code atl_guest_read_status(const struct atl_client *client,
+                                                   struct atl_guest_ref guest,
+                                                   struct atl_guest_status *ret_status,
+                                                   struct atl_error *err);
+/* deleted names the settings to remove, with commas; it may be NULL. */
+ATL_MUST_CHECK enum atl_code atl_guest_configure(const struct atl_client *client, struct atl_guest_ref guest,
+                                                 struct atl_guest_settings settings, const char *deleted,
+                                                 struct atl_error *err);
+
+/* --- These start a task, and return it as atl_client_start_task() does. --- */
+
+enum atl_guest_action {
+    ATL_GUEST_START,
+    ATL_GUEST_STOP,
+    ATL_GUEST_SHUT_DOWN,
+    ATL_GUEST_RESUME,
+    ATL_GUEST_MAKE_TEMPLATE, /* a container has no task for it */
+    ATL_GUEST_PURGE,         /* deletes the guest, and removes it from jobs and from HA */
+};
+ATL_MUST_CHECK enum atl_code atl_guest_act(const struct atl_client *client, struct atl_guest_ref guest,
+                                           enum atl_guest_action action, const char **ret_upid,
+                                           struct atl_error *err);
+/* Migrates a guest that does not run. */
+ATL_MUST_CHECK enum atl_code atl_guest_migrate(const struct atl_client *client, struct atl_guest_ref guest,
+                                               const char *target, const char **ret_upid,
+                                               struct atl_error *err);
+
+/* Each text may be NULL. */
+struct atl_guest_clone {
+    uint32_t vmid;
+    const char *name; /* the host name of a container */
+    const char *description;
+    const char *pool;
+    const char *storage;
+    const char *target;
+    bool is_full; /* false: the default of the source */
+};
+ATL_MUST_CHECK enum atl_code atl_guest_clone(const struct atl_client *client, struct atl_guest_ref source,
+                                             struct atl_guest_clone clone, const char **ret_upid,
+                                             struct atl_error *err);
+
+#endif
