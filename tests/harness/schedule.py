@@ -54,7 +54,7 @@ KUBERNETES = ("services/fleet-agent/kubernetes/", "services/fleet-agent/core/kub
 LIVES = ("tests/life/",)
 # A resident service starts node-agent, ceph-agent, site-worker and fleet-agent through these.
 ON_DEMAND = ("common/service/forward.", "common/service/oneshot")
-API_CLIENT = ("common/service/client.",)
+API_CLIENT = ("common/client/",)
 CLUSTER_CORE = CONFIG + "core/cluster/"
 CLUSTER_FILES = (CLUSTER_CORE + "cluster_conf.", CLUSTER_CORE + "corosync_conf.")
 BACKUP_FRAME = (BACKUP + "backup.", BACKUP + "main.c")

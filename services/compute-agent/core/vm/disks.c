@@ -144,9 +144,10 @@ void compute_config_drop_disk(Atoll__Qemu__V1__Config *config, const char *name,
 
 enum atl_code compute_file_take_disk(struct compute_file *file, const char *name,
                                      const Atoll__Qemu__V1__Config *from, const char *from_name,
-                                     const char *volid, uint64_t size_bytes, bool running,
+                                     const Atoll__Storage__V1__VolumeInfo *volume, bool running,
                                      struct atl_error *err)
 {
+    const char *volid = volume->volid;
     struct atl_arena *arena = file->arena;
     struct atl_errors errors = {0};
     if (file->main->config->template_)
@@ -163,7 +164,7 @@ enum atl_code compute_file_take_disk(struct compute_file *file, const char *name
     compute_disk_set_volume(disk, volid, arena);
     if (disk->drive != NULL && disk->drive->size == NULL) {
         disk->drive->size = atl_arena_alloc(arena, ATL_NUMBER_MAX);
-        compute_size_format(size_bytes, disk->drive->size, ATL_NUMBER_MAX);
+        compute_size_format(volume->size_bytes, disk->drive->size, ATL_NUMBER_MAX);
     }
     (void)!compute_config_check(compute_config_next(file, arena), &errors); /* older faults do not count */
     for (size_t i = 0; i < errors.count; i++) {

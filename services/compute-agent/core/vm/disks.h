@@ -2,6 +2,7 @@
 #ifndef COMPUTE_CORE_VM_DISKS_H
 #define COMPUTE_CORE_VM_DISKS_H
 
+#include "atoll/storage/v1/volume.pb-c.h"
 #include "core/guest/snapshots.h"
 #include "core/vm/config.h"
 
@@ -45,14 +46,15 @@ char *compute_config_digest(const Atoll__Qemu__V1__Config *config, struct atl_ar
 /* Removes a disk from the settings and from the boot order. */
 void compute_config_drop_disk(Atoll__Qemu__V1__Config *config, const char *name, struct atl_arena *arena);
 /*
- * Adds the disk `from_name` of another guest to the file, as `name` and with a new volume id. A drive gets
+ * Adds the disk `from_name` of another guest to the file, as `name` and with the id of `volume`. A drive gets
  * the size of its volume, which an unused disk lacks. For a running guest the change is pending. Errors:
  * ATL_E_INVALID the name is in use, or does not suit the disk.
  */
 ATL_MUST_CHECK enum atl_code compute_file_take_disk(struct compute_file *file, const char *name,
                                                     const Atoll__Qemu__V1__Config *from,
-                                                    const char *from_name, const char *volid,
-                                                    uint64_t size_bytes, bool running, struct atl_error *err);
+                                                    const char *from_name,
+                                                    const Atoll__Storage__V1__VolumeInfo *volume,
+                                                    bool running, struct atl_error *err);
 
 struct compute_snapshots compute_file_snapshots(struct compute_file *file);
 /* Returns the settings of a section. Its config and state are never NULL. */

@@ -177,8 +177,10 @@ static enum atl_code add_to_target(struct compute_vm_task *worker, struct comput
     ATL_TRY(atl_digest_check(digest, move->target_digest, err));
     ATL_TRY(compute_guest_check_unlocked(&compute_vm_kind, file.main->state->lock, err));
     ATL_TRY(worker->driver->state(worker->hypervisor, target->vmid, &state, err));
-    ATL_TRY(compute_file_take_disk(&file, name, worker->file.main->config, worker->spec->disk, volid,
-                                   info->size_bytes, state != COMPUTE_STOPPED, err));
+    Atoll__Storage__V1__VolumeInfo renamed = *info;
+    renamed.volid = atl_arena_strdup(&worker->arena, volid);
+    ATL_TRY(compute_file_take_disk(&file, name, worker->file.main->config, worker->spec->disk, &renamed,
+                                   state != COMPUTE_STOPPED, err));
     if (compute_setting_given(file.pending->config, name))
         atl_task_log(worker->task, "VM %" PRIu32 " is running; it gets %s at its next start", target->vmid,
                      name);
