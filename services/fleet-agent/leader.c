@@ -32,7 +32,7 @@ struct inspection {
 };
 
 struct pass {
-    struct fleet_world world;
+    struct fleet_inventory inventory;
     struct atl_list ids; /* that members have, but no guest */
     size_t jobs;
 };
@@ -71,27 +71,28 @@ static void start_inspection(struct leader *leader, const char *name)
 static enum atl_code inspect_fleet(struct atl_oneshot *call, const Atoll__Fleet__V1__FleetRequest *in,
                                    struct atl_error *err)
 {
-    struct fleet_world world = {.call = call};
+    struct fleet_inventory inventory = {.call = call};
     struct fleet fleet;
-    ATL_TRY(fleet_open(&world, in->fleet, &fleet, err));
+    ATL_TRY(fleet_open(&inventory, in->fleet, &fleet, err));
     const struct fleet_kind *kind = fleet_kind_of(fleet.settings);
-    return kind->inspect != NULL ? kind->inspect(&world, &fleet, err) : ATL_OK;
+    return kind->inspect != NULL ? kind->inspect(&inventory, &fleet, err) : ATL_OK;
 }
 
 /* --- one fleet --- */
 
 /* A job on a silent node counts as lost. If it lives, it notices the next turn before its next step. */
-static bool has_lost_job(const struct fleet_world *world, const Atoll__Fleet__V1__Record *record, int64_t now)
+static bool has_lost_job(const struct fleet_inventory *inventory, const Atoll__Fleet__V1__Record *record,
+                         int64_t now)
 {
     struct atl_upid parts;
     const Atoll__Task__V1__GetStatusReply *status = NULL;
     if (record->job == NULL || atl_upid_from_text(record->job, &parts, NULL) != ATL_OK)
         return now - record->worked > JOB_START_S;
     const Atoll__Cluster__V1__ResourcesRow *node =
-        atl_map_get(&world->rows, atl_arena_format(world->call->arena, "node/%s", parts.node));
+        atl_map_get(&inventory->rows, atl_arena_format(inventory->call->arena, "node/%s", parts.node));
     if (node == NULL || !atl_text_is(node->status, "online"))
         return true;
-    const enum atl_code code = atl_client_read_task(fleet_root(world->call), record->job, &status, NULL);
+    const enum atl_code code = atl_client_read_task(fleet_root(inventory->call), record->job, &status, NULL);
     return code == ATL_OK ? atl_text_is(status->status, "stopped") : !fleet_is_silence(code);
 }
 
@@ -105,7 +106,7 @@ static enum atl_code choose_ids(struct pass *pass, struct fleet *fleet, struct a
         const Atoll__Cluster__V1__GetNextIdReply *id = NULL;
         if (pass->ids.count > 0)
             pb_cluster_get_next_id_request_set_skip(&request, atl_list_to_text(&pass->ids, fleet->arena));
-        ATL_TRY(atl_client_call(fleet_client(fleet_api_of_owner(pass->world.call, fleet->settings)),
+        ATL_TRY(atl_client_call(fleet_client(fleet_api_of_owner(pass->inventory.call, fleet->settings)),
                                 &atl_rpc_cluster_v1_Cluster_GetNextId, &request.base, &id, err));
         record->vmid = id->vmid;
         atl_list_add(&pass->ids, atl_arena_format(fleet->arena, "%" PRIu32, id->vmid), fleet->arena);
@@ -113,19 +114,19 @@ static enum atl_code choose_ids(struct pass *pass, struct fleet *fleet, struct a
     return ATL_OK;
 }
 
-static enum atl_code store_plan(const struct fleet_world *world, struct fleet *fleet)
+static enum atl_code store_plan(const struct fleet_inventory *inventory, struct fleet *fleet)
 {
     if (fleet->changes == 0 && strcmp(fleet->problem ?: "", fleet->head->problem ?: "") == 0)
         return ATL_OK;
     ATL_TXN_AT_EXIT struct atl_txn txn;
     atl_txn_init(&txn);
     pb_fleet_head_set_problem(fleet->head, fleet->problem);
-    fleet_txn_compare(&txn, FLEET_FILE, world->file.revision);
+    fleet_txn_compare(&txn, FLEET_FILE, inventory->file.revision);
     fleet_txn_put_head(&txn, fleet);
     for (size_t i = 0; i < fleet->members.count; i++)
         if (fleet->members.items[i]->is_changed)
             fleet_txn_put_member(&txn, fleet, fleet->members.items[i]);
-    return atl_oneshot_commit(world->call, &txn, NULL);
+    return atl_oneshot_commit(inventory->call, &txn, NULL);
 }
 
 /* A job that does not start is found lost later. */
@@ -147,24 +148,24 @@ static void on_last_file(const char *path, ATL_UNUSED const struct atl_file *fil
     atl_txn_delete(txn, path);
 }
 
-static void remove_fleet(struct fleet_world world, const struct fleet *fleet)
+static void remove_fleet(struct fleet_inventory inventory, const struct fleet *fleet)
 {
     const char *name = fleet->settings->fleet;
     ATL_TXN_AT_EXIT struct atl_txn txn;
     atl_txn_init(&txn);
-    atl_objects_remove(&world.fleets, atl_objects_find(&world.fleets, name));
-    fleet_txn_put_settings(&txn, &world);
+    atl_objects_remove(&inventory.fleets, atl_objects_find(&inventory.fleets, name));
+    fleet_txn_put_settings(&txn, &inventory);
     fleet_txn_compare(&txn, fleet_path(fleet->arena, name, "head"), fleet->head_revision);
-    atl_tree_cache_each(world.cache, fleet_path(fleet->arena, name, ""), on_last_file, &txn);
-    (void)!atl_oneshot_commit(world.call, &txn, NULL); /* the next pass tries again */
+    atl_tree_cache_each(inventory.cache, fleet_path(fleet->arena, name, ""), on_last_file, &txn);
+    (void)!atl_oneshot_commit(inventory.call, &txn, NULL); /* the next pass tries again */
 }
 
-static bool has_active_owner(const struct fleet_world *world, const struct fleet *fleet)
+static bool has_active_owner(const struct fleet_inventory *inventory, const struct fleet *fleet)
 {
     struct atl_subject subject;
     char *token = atl_arena_strdup(fleet->arena, fleet->settings->policy->owner ?: "");
     const char *user = strsep(&token, "!");
-    return atl_subject_init(&subject, world->acl, user, token, fleet->now, fleet->arena, NULL) == ATL_OK;
+    return atl_subject_init(&subject, inventory->acl, user, token, fleet->now, fleet->arena, NULL) == ATL_OK;
 }
 
 static void lead_fleet(struct pass *pass, struct fleet *fleet)
@@ -173,13 +174,13 @@ static void lead_fleet(struct pass *pass, struct fleet *fleet)
     const Atoll__Fleet__V1__Head head = *fleet->head;
     struct atl_error error = {0};
     if (head.is_deleting && fleet->members.count == 0) {
-        remove_fleet(pass->world, fleet);
+        remove_fleet(pass->inventory, fleet);
         return;
     }
 
     if (kind->shape != NULL)
-        kind->shape(&pass->world, fleet);
-    if (has_active_owner(&pass->world, fleet))
+        kind->shape(&pass->inventory, fleet);
+    if (has_active_owner(&pass->inventory, fleet))
         fleet_plan(fleet, pass->jobs < ALL_JOBS_MAX ? ALL_JOBS_MAX - pass->jobs : 0);
     else
         fleet->problem = "its owner is disabled, expired or deleted; set another";
@@ -188,24 +189,24 @@ static void lead_fleet(struct pass *pass, struct fleet *fleet)
         fleet->members.count = fleet->changes = 0;
         fleet->problem = atl_arena_strdup(fleet->arena, error.text);
     }
-    if (store_plan(&pass->world, fleet) != ATL_OK)
+    if (store_plan(&pass->inventory, fleet) != ATL_OK)
         return;
 
     for (size_t i = 0; i < fleet->members.count; i++) {
         pass->jobs += fleet->members.items[i]->starts_job;
         if (fleet->members.items[i]->starts_job)
-            start_job(pass->world.call, fleet, fleet->members.items[i]->record);
+            start_job(pass->inventory.call, fleet, fleet->members.items[i]->record);
     }
 }
 
 /* --- all fleets --- */
 
-static bool is_first_node(const struct fleet_world *world)
+static bool is_first_node(const struct fleet_inventory *inventory)
 {
-    for (size_t i = 0; i < world->resources->n_entry; i++) {
-        const Atoll__Cluster__V1__ResourcesRow *row = world->resources->entry[i];
+    for (size_t i = 0; i < inventory->resources->n_entry; i++) {
+        const Atoll__Cluster__V1__ResourcesRow *row = inventory->resources->entry[i];
         if (atl_text_is(row->type, "node") && atl_text_is(row->status, "online") &&
-            strcmp(row->node, world->call->node) < 0)
+            strcmp(row->node, inventory->call->node) < 0)
             return false;
     }
     return true;
@@ -218,26 +219,28 @@ static void survey_members(struct pass *pass, const struct fleet *fleet, bool re
         const Atoll__Fleet__V1__Record *record = member->record;
         pass->jobs += record->is_busy != 0;
         member->has_lost_job =
-            reviews_jobs && record->is_busy && has_lost_job(&pass->world, record, fleet->now);
+            reviews_jobs && record->is_busy && has_lost_job(&pass->inventory, record, fleet->now);
         if (record->vmid != 0 && (record->is_busy || member->guest.node == NULL))
-            atl_list_add(&pass->ids, fleet_number(pass->world.call, record->vmid), fleet->arena);
+            atl_list_add(&pass->ids, fleet_format_integer(pass->inventory.call, record->vmid), fleet->arena);
     }
 }
 
 static enum atl_code run_pass(struct leader *leader, struct atl_error *err)
 {
     FLEET_SCOPE(leader->call);
-    struct pass pass = {.world = {.call = leader->call, .cache = leader->cache}};
-    ATL_TRY(fleet_world_read(&pass.world, err));
-    leader->has_ended = pass.world.file.size == 0 || !is_first_node(&pass.world);
+    struct pass pass = {.inventory = {.call = leader->call, .cache = leader->cache}};
+    ATL_TRY(fleet_inventory_read(&pass.inventory, err));
+    leader->has_ended = pass.inventory.file.size == 0 || !is_first_node(&pass.inventory);
     if (leader->has_ended)
         return ATL_OK;
 
-    struct fleet *fleets = atl_arena_array(leader->call->arena, struct fleet, pass.world.fleets.count + 1);
+    struct fleet *fleets =
+        atl_arena_array(leader->call->arena, struct fleet, pass.inventory.fleets.count + 1);
     size_t count = 0;
-    for (size_t i = 0; i < pass.world.fleets.count; i++)
-        count += fleet_settings_at(&pass.world, i) != NULL &&
-                 fleet_load(&pass.world, pass.world.fleets.items[i].name, &fleets[count], NULL) == ATL_OK;
+    for (size_t i = 0; i < pass.inventory.fleets.count; i++)
+        count +=
+            fleet_settings_at(&pass.inventory, i) != NULL &&
+            fleet_load(&pass.inventory, pass.inventory.fleets.items[i].name, &fleets[count], NULL) == ATL_OK;
 
     const bool reviews_jobs = atl_clock_monotonic() >= leader->next_review;
     for (size_t i = 0; i < count; i++)

@@ -6,15 +6,15 @@
 static enum atl_code list_fleets(struct atl_oneshot *call, const Atoll__Fleet__V1__ListRequest *in,
                                  struct atl_error *err)
 {
-    struct fleet_world world = {.call = call};
+    struct fleet_inventory inventory = {.call = call};
     Atoll__Fleet__V1__FleetList *list = pb_fleet_fleet_list_new(call->arena);
     size_t capacity = 0;
-    ATL_TRY(fleet_world_read(&world, err));
-    for (size_t i = 0; i < world.fleets.count; i++) {
-        const Atoll__Fleet__V1__Fleet *settings = fleet_settings_at(&world, i);
-        const char *name = world.fleets.items[i].name ?: "";
+    ATL_TRY(fleet_inventory_read(&inventory, err));
+    for (size_t i = 0; i < inventory.fleets.count; i++) {
+        const Atoll__Fleet__V1__Fleet *settings = fleet_settings_at(&inventory, i);
+        const char *name = inventory.fleets.items[i].name ?: "";
         struct fleet fleet;
-        if (!fleet_caller_may(&world, name, "VM.Audit"))
+        if (!fleet_caller_may(&inventory, name, "VM.Audit"))
             continue;
         if (settings == NULL)
             atl_oneshot_warn(call, atl_arena_format(call->arena,
@@ -23,7 +23,7 @@ static enum atl_code list_fleets(struct atl_oneshot *call, const Atoll__Fleet__V
                                                     name));
         if (settings == NULL || !atl_text_is(settings->type, in->type ?: settings->type))
             continue;
-        ATL_TRY(fleet_load(&world, name, &fleet, err));
+        ATL_TRY(fleet_load(&inventory, name, &fleet, err));
         pb_fleet_fleet_list_add_entry(list, call->arena, &capacity, fleet_row(&fleet));
     }
     call->output = &list->base;
@@ -33,11 +33,11 @@ static enum atl_code list_fleets(struct atl_oneshot *call, const Atoll__Fleet__V
 static enum atl_code get_fleet(struct atl_oneshot *call, const Atoll__Fleet__V1__FleetRequest *in,
                                struct atl_error *err)
 {
-    struct fleet_world world = {.call = call};
+    struct fleet_inventory inventory = {.call = call};
     struct fleet fleet;
-    ATL_TRY(fleet_open(&world, in->fleet, &fleet, err));
+    ATL_TRY(fleet_open(&inventory, in->fleet, &fleet, err));
     Atoll__Fleet__V1__FleetRow *row = fleet_row(&fleet);
-    pb_fleet_fleet_row_copy_digest(row, call->arena, world.fleets.digest);
+    pb_fleet_fleet_row_copy_digest(row, call->arena, inventory.fleets.digest);
     call->output = &row->base;
     return ATL_OK;
 }
@@ -48,7 +48,7 @@ static enum atl_code list_members(struct atl_oneshot *call, const Atoll__Fleet__
     Atoll__Fleet__V1__MemberList *list = pb_fleet_member_list_new(call->arena);
     size_t capacity = 0;
     struct fleet fleet;
-    ATL_TRY(fleet_open(&(struct fleet_world){.call = call}, in->fleet, &fleet, err));
+    ATL_TRY(fleet_open(&(struct fleet_inventory){.call = call}, in->fleet, &fleet, err));
     for (size_t i = 0; i < fleet.members.count; i++)
         pb_fleet_member_list_add_entry(list, call->arena, &capacity,
                                        fleet_member_row(fleet.members.items[i], call->arena));
@@ -68,24 +68,24 @@ static enum atl_code change_fleet(struct atl_oneshot *call, const void *in, stru
 }
 
 /* Commits the head, and with `has_settings` also fleets.cfg. */
-static enum atl_code commit_fleet(const struct fleet_world *world, const struct fleet *fleet,
+static enum atl_code commit_fleet(const struct fleet_inventory *inventory, const struct fleet *fleet,
                                   bool has_settings, struct atl_error *err)
 {
     ATL_TXN_AT_EXIT struct atl_txn txn;
     atl_txn_init(&txn);
     fleet_txn_put_head(&txn, fleet);
     if (has_settings)
-        fleet_txn_put_settings(&txn, world);
-    world->call->task_id = fleet->settings->fleet;
-    return atl_oneshot_commit(world->call, &txn, err);
+        fleet_txn_put_settings(&txn, inventory);
+    inventory->call->task_id = fleet->settings->fleet;
+    return atl_oneshot_commit(inventory->call, &txn, err);
 }
 
 static enum atl_code scale_fleet(struct atl_oneshot *call, const Atoll__Fleet__V1__ScaleRequest *in,
                                  struct atl_error *err)
 {
-    struct fleet_world world = {.call = call};
+    struct fleet_inventory inventory = {.call = call};
     struct fleet fleet;
-    ATL_TRY(fleet_open(&world, in->fleet, &fleet, err));
+    ATL_TRY(fleet_open(&inventory, in->fleet, &fleet, err));
     ATL_TRY(fleet_require_unmanaged(fleet.settings, err));
     if (fleet_is_pool(fleet.settings))
         return atl_fail(err, ATL_E_INVALID, "fleet", "'%s' is a desktop pool; set its spares and max",
@@ -93,25 +93,25 @@ static enum atl_code scale_fleet(struct atl_oneshot *call, const Atoll__Fleet__V
     if (fleet.head->is_deleting)
         return atl_fail(err, ATL_E_STATE, NULL, "fleet '%s' is being deleted", in->fleet);
     if (in->count > fleet.settings->count)
-        ATL_TRY(fleet_check_room(&world, &fleet, in->count, err));
+        ATL_TRY(fleet_check_room(&inventory, &fleet, in->count, err));
     ATL_TRY(atl_objects_change(
-        &world.fleets, &(struct atl_change){.verb = ATL_PUT, .table = call->rpc->input, .input = &in->base},
-        err));
+        &inventory.fleets,
+        &(struct atl_change){.verb = ATL_PUT, .table = call->rpc->input, .input = &in->base}, err));
     fleet_resume(&fleet);
-    return commit_fleet(&world, &fleet, true, err);
+    return commit_fleet(&inventory, &fleet, true, err);
 }
 
 static enum atl_code switch_fleet(struct atl_oneshot *call, const Atoll__Fleet__V1__FleetRequest *in,
                                   struct atl_error *err)
 {
-    struct fleet_world world = {.call = call};
+    struct fleet_inventory inventory = {.call = call};
     struct fleet fleet;
-    ATL_TRY(fleet_open(&world, in->fleet, &fleet, err));
+    ATL_TRY(fleet_open(&inventory, in->fleet, &fleet, err));
     if (call->rpc == &atl_rpc_fleet_v1_Fleets_Pause)
         fleet.head->is_paused = true;
     else
         fleet_resume(&fleet);
-    return commit_fleet(&world, &fleet, false, err);
+    return commit_fleet(&inventory, &fleet, false, err);
 }
 
 static enum atl_code require_unused(const struct fleet_member *member, struct atl_error *err)
@@ -126,22 +126,22 @@ static enum atl_code require_unused(const struct fleet_member *member, struct at
 static enum atl_code delete_fleet(struct atl_oneshot *call, const Atoll__Fleet__V1__DeleteRequest *in,
                                   struct atl_error *err)
 {
-    struct fleet_world world = {.call = call};
+    struct fleet_inventory inventory = {.call = call};
     struct fleet fleet;
-    ATL_TRY(fleet_open(&world, in->fleet, &fleet, err));
+    ATL_TRY(fleet_open(&inventory, in->fleet, &fleet, err));
     ATL_TRY(fleet_require_unmanaged(fleet.settings, err));
     for (size_t i = 0; i < fleet.members.count && !in->force; i++)
         ATL_TRY(require_unused(fleet.members.items[i], err));
     fleet_resume(&fleet);
     fleet.head->is_deleting = true;
-    return commit_fleet(&world, &fleet, false, err);
+    return commit_fleet(&inventory, &fleet, false, err);
 }
 
 static enum atl_code delete_member(struct atl_oneshot *call, const Atoll__Fleet__V1__DeleteMemberRequest *in,
                                    struct atl_error *err)
 {
     struct fleet fleet;
-    ATL_TRY(fleet_open(&(struct fleet_world){.call = call}, in->fleet, &fleet, err));
+    ATL_TRY(fleet_open(&(struct fleet_inventory){.call = call}, in->fleet, &fleet, err));
     const struct fleet_member *member = fleet_find_member(&fleet, in->member);
     if (member == NULL)
         return atl_fail(err, ATL_E_ABSENT, "member", "fleet '%s' has no member '%s'", in->fleet, in->member);

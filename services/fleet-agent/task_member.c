@@ -179,11 +179,11 @@ static enum atl_code open_job(struct fleet_job *job, const Atoll__Fleet__V1__Wor
                               struct atl_error *err)
 {
     struct atl_oneshot *call = job->call;
-    struct fleet_world world = {.call = call};
+    struct fleet_inventory inventory = {.call = call};
     struct atl_section *section = NULL;
     struct atl_file file;
-    ATL_TRY(fleet_world_read_settings(&world, err));
-    ATL_TRY(atl_objects_require(&world.fleets, in->fleet, &section, err));
+    ATL_TRY(fleet_inventory_read_settings(&inventory, err));
+    ATL_TRY(atl_objects_require(&inventory.fleets, in->fleet, &section, err));
     ATL_TRY(atl_oneshot_read(call, fleet_path(call->arena, in->fleet, "head"), &file, err));
     const Atoll__Fleet__V1__Head *head =
         (const void *)atl_unpack(&atl_msg_fleet_v1_Head, file.bytes, file.size, call->arena);

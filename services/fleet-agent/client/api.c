@@ -28,7 +28,7 @@ struct fleet_api fleet_api_of_owner(struct atl_oneshot *call, const Atoll__Fleet
     return (struct fleet_api){call, settings->policy->owner ?: "the owner of the fleet"};
 }
 
-const char *fleet_number(const struct atl_oneshot *call, int64_t number)
+const char *fleet_format_integer(const struct atl_oneshot *call, int64_t number)
 {
     return number != 0 ? atl_arena_format(call->arena, "%" PRId64, number) : NULL;
 }

@@ -34,7 +34,7 @@ const struct atl_client *fleet_client(struct fleet_api api);
 const struct atl_client *fleet_root(struct atl_oneshot *call);
 
 /* Returns NULL for 0. */
-const char *fleet_number(const struct atl_oneshot *call, int64_t number);
+const char *fleet_format_integer(const struct atl_oneshot *call, int64_t number);
 /* True for the failures that say only that a service or node did not answer. */
 bool fleet_is_silence(enum atl_code code);
 

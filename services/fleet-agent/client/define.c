@@ -6,30 +6,30 @@
 #include "atoll/lxc/v1/launch.atl.h"
 #include "atoll/network/v1/network.msg.h"
 #include "atoll/qemu/v1/launch.atl.h"
-#include "client/world.h"
+#include "client/inventory.h"
 #include "pure/acl_site.h"
 #include "pure/array.h"
 #include "pure/number.h"
 #include "pure/text.h"
 
 struct definition {
-    struct fleet_world *world;
+    struct fleet_inventory *inventory;
     Atoll__Fleet__V1__Fleet *settings;
     struct fleet fleet;
     struct atl_subject owner;
 };
 
-static bool may_act_as(struct fleet_world *world, const char *owner)
+static bool may_act_as(struct fleet_inventory *inventory, const char *owner)
 {
-    const char *rest = atl_text_after(owner, world->caller);
+    const char *rest = atl_text_after(owner, inventory->caller);
     return (rest != NULL && (rest[0] == '\0' || rest[0] == '!')) ||
-           atl_subject_administers(&world->subject, "/");
+           atl_subject_administers(&inventory->subject, "/");
 }
 
-enum atl_code fleet_require_owner(struct fleet_world *world, const Atoll__Fleet__V1__Fleet *settings,
+enum atl_code fleet_require_owner(struct fleet_inventory *inventory, const Atoll__Fleet__V1__Fleet *settings,
                                   struct atl_error *err)
 {
-    if (may_act_as(world, settings->policy->owner ?: ""))
+    if (may_act_as(inventory, settings->policy->owner ?: ""))
         return ATL_OK;
     return atl_fail(err, ATL_E_DENIED, NULL,
                     "Permission check failed (only its owner or an administrator may change fleet '%s')",
@@ -56,7 +56,7 @@ void fleet_resume(struct fleet *fleet)
 static enum atl_code require_of_owner(struct definition *new, const char *folder, const char *name,
                                       const char *privilege, struct atl_error *err)
 {
-    return atl_subject_need(&new->owner, atl_arena_format(new->world->call->arena, "%s%s", folder, name),
+    return atl_subject_need(&new->owner, atl_arena_format(new->inventory->call->arena, "%s%s", folder, name),
                             (const char *const[]){privilege, NULL}, err);
 }
 
@@ -67,11 +67,11 @@ static enum atl_code set_source(struct definition *new, const char *from, struct
     const bool is_id = atl_uint_from_text(from, &vmid);
     if (is_id)
         ATL_TRY(require_of_owner(new, "/vms/", from, "VM.Clone", err));
-    if (is_id && atl_map_get(&new->world->rows, from) == NULL)
+    if (is_id && atl_map_get(&new->inventory->rows, from) == NULL)
         return atl_fail(err, ATL_E_INVALID, "from", "guest %s does not exist", from);
 
-    for (size_t i = 0; !is_id && i < new->world->resources->n_entry; i++) {
-        const Atoll__Cluster__V1__ResourcesRow *row = new->world->resources->entry[i];
+    for (size_t i = 0; !is_id && i < new->inventory->resources->n_entry; i++) {
+        const Atoll__Cluster__V1__ResourcesRow *row = new->inventory->resources->entry[i];
         if (!row->has_vmid || !atl_text_is(row->name, from) ||
             require_of_owner(new, "/vms/", atl_path_name(row->id), "VM.Clone", NULL) != ATL_OK)
             continue;
@@ -80,7 +80,7 @@ static enum atl_code set_source(struct definition *new, const char *from, struct
                             "guests %" PRIu64 " and %" PRIu32 " have this name; give an id", vmid, row->vmid);
         vmid = row->vmid;
     }
-    pb_fleet_fleet_set_template(new->settings, fleet_number(new->world->call, (int64_t)vmid));
+    pb_fleet_fleet_set_template(new->settings, fleet_format_integer(new->inventory->call, (int64_t)vmid));
     pb_fleet_fleet_set_image(new->settings, vmid != 0 ? NULL : from);
     if (strstr(from, ":vztmpl/") != NULL && new->settings->blueprint->guest == NULL)
         pb_fleet_blueprint_set_guest(new->settings->blueprint, "ct");
@@ -101,16 +101,16 @@ static enum atl_code check_image(struct definition *new, struct atl_error *err)
                         "install a guest from the ISO image, and name that guest");
     if (settings->blueprint->sshkeys == NULL && !makes_containers(new) &&
         !atl_text_is(settings->type, "kubernetes"))
-        atl_oneshot_warn(new->world->call,
+        atl_oneshot_warn(new->inventory->call,
                          "a cloud image has no password; give sshkeys to log in to the members");
     Atoll__Guest__V1__PreviewRequest request = pb_guest_preview_request();
     pb_guest_preview_request_set_node(&request, new->fleet.nodes.items[0].name);
     request.image = settings->image;
     request.storage = settings->blueprint->storage;
-    const enum atl_code code = atl_client_call(fleet_client(fleet_api_of_owner(new->world->call, settings)),
-                                               makes_containers(new) ? &atl_rpc_lxc_v1_Launcher_Preview
-                                                                     : &atl_rpc_qemu_v1_Launcher_Preview,
-                                               &request.base, NULL, err);
+    const enum atl_code code = atl_client_call(
+        fleet_client(fleet_api_of_owner(new->inventory->call, settings)),
+        makes_containers(new) ? &atl_rpc_lxc_v1_Launcher_Preview : &atl_rpc_qemu_v1_Launcher_Preview,
+        &request.base, NULL, err);
     if (code != ATL_E_INVALID && code != ATL_E_ABSENT)
         return code;
     const struct atl_error cause = *err;
@@ -145,10 +145,10 @@ static bool has_fixed_address(const struct atl_guest_settings *settings)
 
 static enum atl_code check_template(struct definition *new, struct atl_error *err)
 {
-    struct atl_oneshot *call = new->world->call;
+    struct atl_oneshot *call = new->inventory->call;
     const struct fleet_guest *source = &new->fleet.source;
     const Atoll__Fleet__V1__Blueprint *blueprint = new->settings->blueprint;
-    const char *id = fleet_number(call, source->vmid);
+    const char *id = fleet_format_integer(call, source->vmid);
     ATL_TRY(require_of_owner(new, "/vms/", id, "VM.Clone", err));
     if (fleet_find_member(&new->fleet, id) != NULL)
         return atl_fail(err, ATL_E_INVALID, "from", "guest %s is a member of this fleet; clone it first", id);
@@ -187,7 +187,7 @@ static enum atl_code check_bridge(struct definition *new, struct atl_error *err)
         const Atoll__Network__V1__ListReply *bridges = NULL;
         pb_network_list_request_set_node(&request, new->fleet.nodes.items[i].name);
         pb_network_list_request_set_type(&request, "any_bridge");
-        ATL_TRY(atl_client_call(fleet_client(fleet_api_of_owner(new->world->call, new->settings)),
+        ATL_TRY(atl_client_call(fleet_client(fleet_api_of_owner(new->inventory->call, new->settings)),
                                 &atl_rpc_network_v1_Network_List, &request.base, &bridges, err));
         if (ATL_FIND_POINTER(bridges->entry, bridges->n_entry, iface, bridge) != NULL)
             return ATL_OK;
@@ -204,7 +204,7 @@ static enum atl_code check_blueprint(struct definition *new, struct atl_error *e
     if (blueprint->pool != NULL &&
         require_of_owner(new, "/pool/", blueprint->pool, "VM.Allocate", NULL) != ATL_OK)
         ATL_TRY(require_of_owner(new, "/vms", "", "VM.Allocate", err));
-    if (blueprint->pool != NULL && atl_acl_pool(new->world->acl, blueprint->pool) == NULL)
+    if (blueprint->pool != NULL && atl_acl_pool(new->inventory->acl, blueprint->pool) == NULL)
         return atl_fail(err, ATL_E_INVALID, "pool", "pool '%s' does not exist", blueprint->pool);
     if (blueprint->storage != NULL)
         ATL_TRY(require_of_owner(new, "/storage/", blueprint->storage, "Datastore.AllocateSpace", err));
@@ -221,14 +221,14 @@ static enum atl_code check_blueprint(struct definition *new, struct atl_error *e
 static enum atl_code check_policy(struct definition *new, struct atl_error *err)
 {
     const Atoll__Fleet__V1__Fleet *settings = new->settings;
-    const struct atl_acl *acl = new->world->acl;
+    const struct atl_acl *acl = new->inventory->acl;
     if (settings->group != NULL && atl_acl_group(acl, settings->group) == NULL)
         return atl_fail(err, ATL_E_INVALID, "group", "group '%s' does not exist", settings->group);
 
     const struct atl_list nodes = atl_list_from_text(settings->policy->nodes, new->fleet.arena);
     for (size_t i = 0; i < nodes.count; i++)
-        if (atl_map_get(&new->world->rows, atl_arena_format(new->fleet.arena, "node/%s", nodes.items[i])) ==
-            NULL)
+        if (atl_map_get(&new->inventory->rows,
+                        atl_arena_format(new->fleet.arena, "node/%s", nodes.items[i])) == NULL)
             return atl_fail(err, ATL_E_INVALID, "nodes", "node '%s' does not exist", nodes.items[i]);
 
     if (makes_containers(new) &&
@@ -236,22 +236,22 @@ static enum atl_code check_policy(struct definition *new, struct atl_error *err)
         return atl_fail(err, ATL_E_INVALID, settings->seats->has_idle_minutes ? "idle-minutes" : "ready-when",
                         "this needs a guest agent, and a container has none");
     if (settings->seats->has_peak_minutes && settings->seats->schedule == NULL)
-        atl_oneshot_warn(new->world->call, "peak-minutes has no effect without a schedule");
+        atl_oneshot_warn(new->inventory->call, "peak-minutes has no effect without a schedule");
     if (settings->seats->idle_action != NULL && !settings->seats->has_idle_minutes)
-        atl_oneshot_warn(new->world->call, "idle-action has no effect without idle-minutes");
+        atl_oneshot_warn(new->inventory->call, "idle-action has no effect without idle-minutes");
     return ATL_OK;
 }
 
 static void warn_about_desktops(const struct definition *new)
 {
-    struct atl_oneshot *call = new->world->call;
+    struct atl_oneshot *call = new->inventory->call;
     struct atl_error cause = {0};
-    if (fleet_check_room(new->world, &new->fleet, fleet_limit(new->settings), &cause) == ATL_E_INVALID)
+    if (fleet_check_room(new->inventory, &new->fleet, fleet_limit(new->settings), &cause) == ATL_E_INVALID)
         atl_oneshot_warn(
             call,
             atl_arena_format(call->arena, "%s; lower max, or the fleet pauses at that limit", cause.text));
 
-    const struct atl_group *group = atl_acl_group(new->world->acl, new->settings->group ?: "");
+    const struct atl_group *group = atl_acl_group(new->inventory->acl, new->settings->group ?: "");
     size_t outsiders = 0;
     for (size_t i = 0; group != NULL && i < new->fleet.members.count; i++) {
         const struct fleet_member *member = new->fleet.members.items[i];
@@ -269,19 +269,19 @@ static void warn_about_desktops(const struct definition *new)
 static enum atl_code set_owner(struct definition *new, const Atoll__Fleet__V1__Fleet *before,
                                struct atl_error *err)
 {
-    struct fleet_world *world = new->world;
+    struct fleet_inventory *inventory = new->inventory;
     Atoll__Fleet__V1__Policy *policy = new->settings->policy;
     if (before != NULL)
-        ATL_TRY(fleet_require_owner(world, before, err));
-    pb_fleet_policy_set_owner(policy, policy->owner ?: world->caller);
-    if (!may_act_as(world, policy->owner))
+        ATL_TRY(fleet_require_owner(inventory, before, err));
+    pb_fleet_policy_set_owner(policy, policy->owner ?: inventory->caller);
+    if (!may_act_as(inventory, policy->owner))
         return atl_fail(err, ATL_E_DENIED, NULL,
                         "Permission check failed (only an administrator may name another owner)");
     const char *owner = policy->owner;
-    if (!atl_text_is(owner, "root@pam") && atl_acl_user(world->acl, owner) == NULL &&
-        atl_acl_token(world->acl, owner) == NULL)
+    if (!atl_text_is(owner, "root@pam") && atl_acl_user(inventory->acl, owner) == NULL &&
+        atl_acl_token(inventory->acl, owner) == NULL)
         return atl_fail(err, ATL_E_INVALID, "owner", "there is no user or token '%s'", owner);
-    atl_subject_assume(&new->owner, world->acl, policy->owner, world->call->arena);
+    atl_subject_assume(&new->owner, inventory->acl, policy->owner, inventory->call->arena);
     return ATL_OK;
 }
 
@@ -293,20 +293,20 @@ static void set_defaults(Atoll__Fleet__V1__Fleet *settings)
         pb_fleet_fleet_set_count(settings, 1);
 }
 
-enum atl_code fleet_define(struct fleet_world *world, struct atl_change *change, struct atl_txn *txn,
+enum atl_code fleet_define(struct fleet_inventory *inventory, struct atl_change *change, struct atl_txn *txn,
                            struct atl_error *err)
 {
-    ATL_TRY(atl_objects_change(&world->fleets, change, err));
-    struct definition new = {.world = world, .settings = change->after};
+    ATL_TRY(atl_objects_change(&inventory->fleets, change, err));
+    struct definition new = {.inventory = inventory, .settings = change->after};
     const bool is_version = change->verb == ATL_POST || change->table == &atl_msg_fleet_v1_UpdateRequest;
-    const char *from = atl_message_text(change->table, change->input, "from", world->call->arena);
+    const char *from = atl_message_text(change->table, change->input, "from", inventory->call->arena);
     pb_fleet_fleet_set_version(new.settings, new.settings->version + is_version);
     set_defaults(new.settings);
     ATL_TRY(set_owner(&new, change->before, err));
     if (from != NULL)
         ATL_TRY(set_source(&new, from, err));
 
-    ATL_TRY(fleet_load(world, change->id, &new.fleet, err));
+    ATL_TRY(fleet_load(inventory, change->id, &new.fleet, err));
     if (change->verb == ATL_POST && new.fleet.members.count > 0)
         return atl_fail(err, ATL_E_INVALID, "fleet",
                         "a fleet of this name was cut from " FLEET_FILE
@@ -322,19 +322,19 @@ enum atl_code fleet_define(struct fleet_world *world, struct atl_change *change,
     if (fleet_is_pool(new.settings))
         warn_about_desktops(&new);
     else if (is_version)
-        ATL_TRY(fleet_check_room(world, &new.fleet, new.settings->count, err));
+        ATL_TRY(fleet_check_room(inventory, &new.fleet, new.settings->count, err));
     fleet_txn_put_head(txn, &new.fleet);
     return ATL_OK;
 }
 
 enum atl_code fleet_answer_change(struct atl_oneshot *call, struct atl_change change, struct atl_error *err)
 {
-    struct fleet_world world = {.call = call};
+    struct fleet_inventory inventory = {.call = call};
     ATL_TXN_AT_EXIT struct atl_txn txn;
     atl_txn_init(&txn);
     change.table = call->rpc->input;
-    ATL_TRY(fleet_world_read(&world, err));
-    ATL_TRY(fleet_define(&world, &change, &txn, err));
+    ATL_TRY(fleet_inventory_read(&inventory, err));
+    ATL_TRY(fleet_define(&inventory, &change, &txn, err));
 
     const Atoll__Fleet__V1__Fleet *settings = change.after;
     if (change.type != NULL && strcmp(change.type, settings->type) != 0)
@@ -342,7 +342,7 @@ enum atl_code fleet_answer_change(struct atl_oneshot *call, struct atl_change ch
                         change.type);
     if (change.table == &atl_msg_fleet_v1_UpdateRequest)
         ATL_TRY(fleet_require_unmanaged(settings, err));
-    fleet_txn_put_settings(&txn, &world);
+    fleet_txn_put_settings(&txn, &inventory);
     call->task_id = change.id;
     return atl_oneshot_commit(call, &txn, err);
 }

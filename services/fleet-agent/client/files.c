@@ -1,7 +1,7 @@
 /* The files of a fleet in the tree. */
 #include <string.h>
 
-#include "client/world.h"
+#include "client/inventory.h"
 #include "pure/pack.h"
 
 const char *fleet_path(struct atl_arena *arena, const char *name, const char *file)
@@ -34,11 +34,11 @@ void fleet_txn_put(struct atl_txn *txn, const char *path, struct atl_revision re
     atl_txn_put(txn, path, bytes.data, bytes.len);
 }
 
-void fleet_txn_put_settings(struct atl_txn *txn, const struct fleet_world *world)
+void fleet_txn_put_settings(struct atl_txn *txn, const struct fleet_inventory *inventory)
 {
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
-    atl_objects_write(&world->fleets, &text);
-    atl_oneshot_put(txn, &world->file, text.data ?: "");
+    atl_objects_write(&inventory->fleets, &text);
+    atl_oneshot_put(txn, &inventory->file, text.data ?: "");
 }
 
 void fleet_txn_put_head(struct atl_txn *txn, const struct fleet *fleet)

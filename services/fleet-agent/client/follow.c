@@ -1,5 +1,5 @@
 /* The task that a user sees while a fleet works. The work does not depend on it. */
-#include "client/world.h"
+#include "client/inventory.h"
 #include "pure/text.h"
 #include "task/wait.h"
 
@@ -53,9 +53,9 @@ static enum atl_code report_fleet(struct follower *follower, const char *name, s
 {
     struct atl_oneshot *call = follower->call;
     FLEET_SCOPE(call);
-    struct fleet_world world = {.call = call};
+    struct fleet_inventory inventory = {.call = call};
     struct fleet fleet;
-    ATL_TRY(fleet_open(&world, name, &fleet, err));
+    ATL_TRY(fleet_open(&inventory, name, &fleet, err));
     for (size_t i = 0; i < fleet.members.count; i++)
         log_member(follower, fleet.members.items[i]);
 

@@ -2,7 +2,7 @@
 #ifndef FLEET_CLIENT_KIND_H
 #define FLEET_CLIENT_KIND_H
 
-#include "client/world.h"
+#include "client/inventory.h"
 
 /* The task that builds or removes one member. The record and the guest are read again before each step. */
 struct fleet_job {
@@ -34,9 +34,9 @@ struct fleet_kind {
 
     /* Sets is_serial, is_apart, is_held or a problem. The leader calls it in each pass, so it only reads the
      * cache. */
-    void (*shape)(struct fleet_world *world, struct fleet *fleet);
+    void (*shape)(struct fleet_inventory *inventory, struct fleet *fleet);
     /* Runs every half minute in a process of its own. It may retire members. */
-    enum atl_code (*inspect)(struct fleet_world *world, struct fleet *fleet, struct atl_error *err);
+    enum atl_code (*inspect)(struct fleet_inventory *inventory, struct fleet *fleet, struct atl_error *err);
 };
 
 /* The check of the plain kind, which follows `ready-when`. */

@@ -1,21 +1,21 @@
 /* Finds a fleet that could not fit into the limits of its pool even if the pool had no other guest. */
 #include "atoll/pool/v1/pool.msg.h"
-#include "client/world.h"
+#include "client/inventory.h"
 
 enum { MEBIBYTE = 1 << 20 };
 
 /* Returns MiB, or 0 if an image decides. */
-static int64_t memory_of_member(const struct fleet_world *world, const struct fleet *fleet)
+static int64_t memory_of_member(const struct fleet_inventory *inventory, const struct fleet *fleet)
 {
     const Atoll__Cluster__V1__ResourcesRow *source =
-        atl_map_get(&world->rows, fleet->settings->template_ ?: "");
+        atl_map_get(&inventory->rows, fleet->settings->template_ ?: "");
     if (fleet->settings->blueprint->has_memory)
         return fleet->settings->blueprint->memory;
     return source != NULL ? source->maxmem / MEBIBYTE : 0;
 }
 
-enum atl_code fleet_check_room(const struct fleet_world *world, const struct fleet *fleet, uint32_t members,
-                               struct atl_error *err)
+enum atl_code fleet_check_room(const struct fleet_inventory *inventory, const struct fleet *fleet,
+                               uint32_t members, struct atl_error *err)
 {
     const Atoll__Fleet__V1__Blueprint *blueprint = fleet->settings->blueprint;
     if (blueprint->pool == NULL)
@@ -23,8 +23,8 @@ enum atl_code fleet_check_room(const struct fleet_world *world, const struct fle
     Atoll__Pool__V1__ListPoolsRequest request = pb_pool_list_pools_request();
     const Atoll__Pool__V1__ListPoolsReply *pools = NULL;
     pb_pool_list_pools_request_set_poolid(&request, blueprint->pool);
-    ATL_TRY(atl_client_call(fleet_root(world->call), &atl_rpc_pool_v1_Pools_ListPools, &request.base, &pools,
-                            err));
+    ATL_TRY(atl_client_call(fleet_root(inventory->call), &atl_rpc_pool_v1_Pools_ListPools, &request.base,
+                            &pools, err));
     const Atoll__Pool__V1__PoolLimits *limits = pools->n_entry > 0 ? pools->entry[0]->limits : NULL;
     if (limits == NULL)
         return ATL_OK;
@@ -36,7 +36,7 @@ enum atl_code fleet_check_room(const struct fleet_world *world, const struct fle
         int64_t each;
     } needs[] = {{"max-guests", limits->max_guests, 1},
                  {"max-cores", limits->max_cores, blueprint->cores},
-                 {"max-memory", limits->max_memory, memory_of_member(world, fleet)}};
+                 {"max-memory", limits->max_memory, memory_of_member(inventory, fleet)}};
     for (size_t i = 0; i < ATL_COUNT(needs); i++) {
         const int64_t limit = needs[i].limit;
         const int64_t needed = needs[i].each * (members + has_base);

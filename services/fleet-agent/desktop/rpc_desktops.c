@@ -8,7 +8,7 @@
 
 /* One user's place in one pool. */
 struct seat {
-    struct fleet_world world;
+    struct fleet_inventory inventory;
     struct fleet fleet;
     const char *user;
     struct atl_file guard; /* each claim of the user writes it, so two at once do not get two desktops */
@@ -16,29 +16,29 @@ struct seat {
 };
 
 /* A token with privileges of its own is in no group. */
-static bool admits_caller(const struct fleet_world *world, const Atoll__Fleet__V1__Fleet *settings)
+static bool admits_caller(const struct fleet_inventory *inventory, const Atoll__Fleet__V1__Fleet *settings)
 {
-    return settings != NULL && !world->subject.separate &&
-           fleet_desktop_admits(world->acl, settings, world->subject.user);
+    return settings != NULL && !inventory->subject.separate &&
+           fleet_desktop_admits(inventory->acl, settings, inventory->subject.user);
 }
 
 /* user NULL: the caller. */
 static enum atl_code open_seat(struct seat *seat, const char *name, const char *user, struct atl_error *err)
 {
-    struct atl_oneshot *call = seat->world.call;
-    ATL_TRY(fleet_world_read(&seat->world, err));
-    if (user == NULL && !admits_caller(&seat->world, atl_objects_get(&seat->world.fleets, name))) {
+    struct atl_oneshot *call = seat->inventory.call;
+    ATL_TRY(fleet_inventory_read(&seat->inventory, err));
+    if (user == NULL && !admits_caller(&seat->inventory, atl_objects_get(&seat->inventory.fleets, name))) {
         (void)atl_fail(err, ATL_E_DENIED, NULL,
                        "Permission check failed (pool '%s' does not exist, or you are not in its group)",
                        name);
         return ATL_E_DENIED;
     }
 
-    seat->user = user ?: seat->world.subject.user;
+    seat->user = user ?: seat->inventory.subject.user;
     const char *file = atl_arena_format(call->arena, "seat-%" PRIu32,
                                         atl_fnv32_text(ATL_FNV32_INIT, seat->user) % FLEET_SEAT_FILES);
     ATL_TRY(atl_oneshot_read(call, fleet_path(call->arena, name, file), &seat->guard, err));
-    ATL_TRY(fleet_load(&seat->world, name, &seat->fleet, err));
+    ATL_TRY(fleet_load(&seat->inventory, name, &seat->fleet, err));
     seat->member = fleet_find_desktop(&seat->fleet, seat->user);
     return ATL_OK;
 }
@@ -88,22 +88,22 @@ static Atoll__Desktop__V1__Card *make_card(const struct fleet *fleet, const stru
 
 static enum atl_code list_cards(struct atl_oneshot *call, ATL_UNUSED const void *in, struct atl_error *err)
 {
-    struct fleet_world world = {.call = call};
+    struct fleet_inventory inventory = {.call = call};
     Atoll__Desktop__V1__CardList *list = pb_desktop_card_list_new(call->arena);
-    ATL_TRY(fleet_world_read_settings(&world, err));
-    if (world.fleets.count > 0) /* the page asks for every user */
-        ATL_TRY(fleet_world_read(&world, err));
-    for (size_t i = 0; i < world.fleets.count; i++) {
+    ATL_TRY(fleet_inventory_read_settings(&inventory, err));
+    if (inventory.fleets.count > 0) /* the page asks for every user */
+        ATL_TRY(fleet_inventory_read(&inventory, err));
+    for (size_t i = 0; i < inventory.fleets.count; i++) {
         struct fleet fleet;
-        if (!admits_caller(&world, fleet_settings_at(&world, i)))
+        if (!admits_caller(&inventory, fleet_settings_at(&inventory, i)))
             continue;
-        ATL_TRY(fleet_load(&world, world.fleets.items[i].name, &fleet, err));
-        const struct fleet_member *member = fleet_find_desktop(&fleet, world.subject.user);
+        ATL_TRY(fleet_load(&inventory, inventory.fleets.items[i].name, &fleet, err));
+        const struct fleet_member *member = fleet_find_desktop(&fleet, inventory.subject.user);
         Atoll__Desktop__V1__Card *card = make_card(&fleet, member);
         const bool has_none =
             member == NULL || (!member->record->is_granted && member->record->phase == FLEET_READY);
         if (has_none &&
-            (strcmp(card->status, "preparing") == 0 || fleet_claim(&fleet, world.subject.user) != NULL))
+            (strcmp(card->status, "preparing") == 0 || fleet_claim(&fleet, inventory.subject.user) != NULL))
             pb_desktop_card_set_status(card, "available");
         pb_desktop_card_list_add_entry(list, call->arena, NULL, card);
     }
@@ -125,14 +125,14 @@ static enum atl_code store_claim(const struct seat *seat, struct atl_error *err)
     if (fleet->changes > 0) /* a new member must not outlive its pool */
         fleet_txn_compare(&txn, fleet_path(fleet->arena, fleet->settings->fleet, "head"),
                           fleet->head_revision);
-    return atl_oneshot_commit(seat->world.call, &txn, err);
+    return atl_oneshot_commit(seat->inventory.call, &txn, err);
 }
 
 /* The user gets the right only on a guest with the mark, and loses it again if the member has gone meanwhile.
  */
 static enum atl_code hand_over(const struct seat *seat, struct atl_error *err)
 {
-    struct atl_oneshot *call = seat->world.call;
+    struct atl_oneshot *call = seat->inventory.call;
     struct fleet_member *member = seat->member;
     const struct fleet_api owner = fleet_api_of_owner(call, seat->fleet.settings);
     const Atoll__Fleet__V1__Record *claimed = member->record;
@@ -158,7 +158,7 @@ static enum atl_code hand_over(const struct seat *seat, struct atl_error *err)
 /* Starts or resumes the guest, unless a task does so already. */
 static enum atl_code wake_desktop(const struct seat *seat, struct atl_error *err)
 {
-    struct atl_oneshot *call = seat->world.call;
+    struct atl_oneshot *call = seat->inventory.call;
     const struct fleet_guest *guest = &seat->member->guest;
     Atoll__Task__V1__ListRequest request = pb_task_list_request();
     const Atoll__Task__V1__ListReply *tasks = NULL;
@@ -188,7 +188,7 @@ static void warn_about_earlier_desktop(const struct seat *seat)
         if (atl_text_is(member->record->user, seat->user) && fleet_is_alive(member) &&
             fleet_is_abandoned(member) && fleet_is_personal(&seat->fleet, member->record))
             atl_oneshot_warn(
-                seat->world.call,
+                seat->inventory.call,
                 atl_arena_format(seat->fleet.arena,
                                  "you get a new desktop; only an administrator can give you %s again",
                                  member->record->name));
@@ -198,7 +198,7 @@ static void warn_about_earlier_desktop(const struct seat *seat)
 static enum atl_code connect_desktop(struct atl_oneshot *call, const Atoll__Fleet__V1__FleetRequest *in,
                                      struct atl_error *err)
 {
-    struct seat seat = {.world.call = call};
+    struct seat seat = {.inventory.call = call};
     ATL_TRY(open_seat(&seat, in->fleet, NULL, err));
     const bool had_none = seat.member == NULL;
     seat.member = fleet_claim(&seat.fleet, seat.user);
@@ -231,11 +231,11 @@ static enum atl_code connect_desktop(struct atl_oneshot *call, const Atoll__Flee
 static enum atl_code assign_desktop(struct atl_oneshot *call, const Atoll__Desktop__V1__AssignRequest *in,
                                     struct atl_error *err)
 {
-    struct seat seat = {.world.call = call};
+    struct seat seat = {.inventory.call = call};
     ATL_TRY(open_seat(&seat, in->fleet, in->userid, err));
-    ATL_TRY(fleet_require_owner(&seat.world, seat.fleet.settings, err));
+    ATL_TRY(fleet_require_owner(&seat.inventory, seat.fleet.settings, err));
     struct fleet_member *member = fleet_find_member(&seat.fleet, in->member);
-    if (!fleet_desktop_admits(seat.world.acl, seat.fleet.settings, in->userid))
+    if (!fleet_desktop_admits(seat.inventory.acl, seat.fleet.settings, in->userid))
         return atl_fail(err, ATL_E_INVALID, "userid", "%s is not in the group of pool '%s'", in->userid,
                         in->fleet);
     if (member != NULL)
@@ -270,7 +270,7 @@ static enum atl_code assign_desktop(struct atl_oneshot *call, const Atoll__Deskt
 static enum atl_code return_desktop(struct atl_oneshot *call, const Atoll__Fleet__V1__FleetRequest *in,
                                     struct atl_error *err)
 {
-    struct seat seat = {.world.call = call};
+    struct seat seat = {.inventory.call = call};
     ATL_TRY(open_seat(&seat, in->fleet, NULL, err));
     if (seat.member == NULL)
         return atl_fail(err, ATL_E_STATE, NULL, ATL_CODED("desktop-none", "you have no desktop of pool '%s'"),
@@ -281,14 +281,14 @@ static enum atl_code return_desktop(struct atl_oneshot *call, const Atoll__Fleet
 static enum atl_code get_rdp_file(struct atl_oneshot *call, const Atoll__Fleet__V1__FleetRequest *in,
                                   struct atl_error *err)
 {
-    struct seat seat = {.world.call = call};
+    struct seat seat = {.inventory.call = call};
     ATL_TRY(open_seat(&seat, in->fleet, NULL, err));
     if (seat.member == NULL || !seat.member->has_right || !fleet_is_serving(seat.member))
         return atl_fail(err, ATL_E_STATE, NULL, "you have no running desktop of pool '%s'; connect first",
                         in->fleet);
 
     const Atoll__Cluster__V1__ResourcesRow *row =
-        atl_map_get(&seat.world.rows, fleet_number(call, seat.member->record->vmid));
+        atl_map_get(&seat.inventory.rows, fleet_format_integer(call, seat.member->record->vmid));
     Atoll__Desktop__V1__RdpFile *file = pb_desktop_rdp_file_new(call->arena);
     file->text = fleet_rdp_file(row->ip, seat.user, call->arena);
     if (file->text == NULL)

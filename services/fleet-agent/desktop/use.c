@@ -94,25 +94,25 @@ static bool is_idle(struct fleet_api owner, const struct fleet_guest *guest)
     return false;
 }
 
-static enum atl_code inspect_desktop(const struct fleet_world *world, const struct fleet *fleet,
+static enum atl_code inspect_desktop(const struct fleet_inventory *inventory, const struct fleet *fleet,
                                      struct fleet_member *member, struct atl_error *err)
 {
-    FLEET_SCOPE(world->call);
+    FLEET_SCOPE(inventory->call);
     const Atoll__Fleet__V1__Seats *seats = fleet->settings->seats;
-    const struct fleet_api owner = fleet_api_of_owner(world->call, fleet->settings);
+    const struct fleet_api owner = fleet_api_of_owner(inventory->call, fleet->settings);
     Atoll__Fleet__V1__Record *record = member->record;
     if (!member->has_right)
         return ATL_OK;
-    const bool has_left =
-        fleet->settings->group != NULL && !fleet_desktop_admits(world->acl, fleet->settings, record->user);
+    const bool has_left = fleet->settings->group != NULL &&
+                          !fleet_desktop_admits(inventory->acl, fleet->settings, record->user);
     if (has_left || (record->phase == FLEET_REMOVING && member->guest.presence == FLEET_PRESENT))
-        return fleet_desktop_revoke(world->call, record, err);
+        return fleet_desktop_revoke(inventory->call, record, err);
 
     const bool idles = seats->has_idle_minutes && fleet_is_serving(member) && is_idle(owner, &member->guest);
     const int64_t now = atl_clock_wall_seconds();
     if (idles != (record->idle_since != 0)) {
         record->idle_since = idles ? now : 0;
-        return fleet_store_member(world->call, fleet, member, err);
+        return fleet_store_member(inventory->call, fleet, member, err);
     }
     if (!idles || now - record->idle_since < (int64_t)seats->idle_minutes * 60)
         return ATL_OK;
@@ -120,11 +120,12 @@ static enum atl_code inspect_desktop(const struct fleet_world *world, const stru
 }
 
 /* It begins at a random member, so that slow agents cannot keep the others waiting for ever. */
-static enum atl_code inspect_pool(struct fleet_world *world, struct fleet *fleet, struct atl_error *err)
+static enum atl_code inspect_pool(struct fleet_inventory *inventory, struct fleet *fleet,
+                                  struct atl_error *err)
 {
     enum atl_code code = ATL_OK;
     for (size_t i = 0; i < fleet->members.count; i++)
-        code = inspect_desktop(world, fleet,
+        code = inspect_desktop(inventory, fleet,
                                fleet->members.items[(fleet->seed / 2 + i) % fleet->members.count], err)
                    ?: code;
     return code;
@@ -138,7 +139,7 @@ static enum atl_code revoke_right(struct fleet_job *job, ATL_UNUSED struct atl_e
     return ATL_OK;
 }
 
-static void check_group(ATL_UNUSED struct fleet_world *world, struct fleet *fleet)
+static void check_group(ATL_UNUSED struct fleet_inventory *inventory, struct fleet *fleet)
 {
     if (fleet->settings->group == NULL && !fleet->head->is_deleting)
         fleet->problem = "its group was deleted; set another";

@@ -54,24 +54,24 @@ enum atl_code fleet_kube_check_version(const char *version, struct atl_arena *ar
 
 enum atl_code fleet_kube_read(struct fleet_kube *kube, struct atl_error *err)
 {
-    kube->world = (struct fleet_world){.call = kube->call};
+    kube->inventory = (struct fleet_inventory){.call = kube->call};
     kube->clusters = (struct atl_objects){.collection = &fleet_kube_collection, .arena = kube->call->arena};
     ATL_TRY(atl_oneshot_read(kube->call, FLEET_KUBE_FILE, &kube->file, err));
-    ATL_TRY(fleet_world_read(&kube->world, err));
-    kube->owner = (struct fleet_api){kube->call, kube->world.caller};
+    ATL_TRY(fleet_inventory_read(&kube->inventory, err));
+    kube->owner = (struct fleet_api){kube->call, kube->inventory.caller};
     return atl_objects_read(&kube->clusters, kube->file.bytes, kube->file.size, err);
 }
 
 static enum atl_code load_fleets(struct fleet_kube *kube, bool of_control, size_t *capacity,
                                  struct atl_error *err)
 {
-    for (size_t i = 0; i < kube->world.fleets.count; i++) {
-        const Atoll__Fleet__V1__Fleet *settings = fleet_settings_at(&kube->world, i);
+    for (size_t i = 0; i < kube->inventory.fleets.count; i++) {
+        const Atoll__Fleet__V1__Fleet *settings = fleet_settings_at(&kube->inventory, i);
         if (settings == NULL || !atl_text_is(settings->part_of, kube->cluster->name) ||
             atl_text_is(settings->fleet, settings->part_of) != of_control)
             continue;
         struct fleet *fleet = &kube->fleets[kube->fleet_count++];
-        ATL_TRY(fleet_load(&kube->world, settings->fleet, fleet, err));
+        ATL_TRY(fleet_load(&kube->inventory, settings->fleet, fleet, err));
         for (size_t k = 0; k < fleet->members.count; k++)
             if (!fleet->members.items[k]->record->is_base)
                 ATL_APPEND(fleet->arena, kube->members, kube->member_count, capacity,
@@ -87,7 +87,7 @@ enum atl_code fleet_kube_load(struct fleet_kube *kube, const char *name, struct 
     size_t capacity = 0;
     ATL_TRY(atl_objects_require(&kube->clusters, name, &section, err));
     kube->cluster = (void *)section->message;
-    kube->fleets = atl_arena_array(arena, struct fleet, kube->world.fleets.count + 1);
+    kube->fleets = atl_arena_array(arena, struct fleet, kube->inventory.fleets.count + 1);
     kube->fleet_count = kube->member_count = 0;
     ATL_TRY(load_fleets(kube, true, &capacity, err));
     kube->control_count = kube->member_count;

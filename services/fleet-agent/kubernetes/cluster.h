@@ -16,7 +16,7 @@ extern const char fleet_kube_versions[];
 struct fleet_kube {
     struct atl_oneshot *call;
     const struct fleet_job *job; /* may be NULL */
-    struct fleet_world world;
+    struct fleet_inventory inventory;
     struct atl_file file;
     struct atl_objects clusters;
 
@@ -45,7 +45,7 @@ ATL_MUST_CHECK enum atl_code fleet_kube_check_version(const char *version, struc
                                                       struct atl_error *err);
 char *fleet_kube_keys_path(const char *name, struct atl_arena *arena);
 
-/* Set `call` before. Reads the world and the file of all clusters. */
+/* Set `call` before. Reads the inventory and the file of all clusters. */
 ATL_MUST_CHECK enum atl_code fleet_kube_read(struct fleet_kube *kube, struct atl_error *err);
 /* Selects one cluster of that file. Errors: ATL_E_ABSENT. */
 ATL_MUST_CHECK enum atl_code fleet_kube_load(struct fleet_kube *kube, const char *name,
@@ -93,7 +93,8 @@ ATL_MUST_CHECK enum atl_code fleet_kube_survey(struct fleet_kube *kube, struct a
 /* Stores a new survey, so that the end of a task shows its result. */
 ATL_MUST_CHECK enum atl_code fleet_kube_refresh(struct atl_oneshot *call, const char *name,
                                                 struct atl_error *err);
-enum atl_code fleet_kube_inspect(struct fleet_world *world, struct fleet *fleet, struct atl_error *err);
+enum atl_code fleet_kube_inspect(struct fleet_inventory *inventory, struct fleet *fleet,
+                                 struct atl_error *err);
 
 /* --- network.c --- */
 

@@ -27,7 +27,7 @@ static void write_script(const struct fleet_kube *kube, const struct fleet_kube_
         {"CSI_MANIFEST", own->csi_manifest ?: usual->csi_manifest},
         {"NODE", step->about->record->name},
         {"ROLE", fleet_kube_is_control(kube, step->about) ? "control" : "worker"},
-        {"VMID", fleet_number(kube->call, step->about->record->vmid)},
+        {"VMID", fleet_format_integer(kube->call, step->about->record->vmid)},
         {"ZONE", step->about->guest.node},
     };
     for (size_t i = 0; i < ATL_COUNT(variables); i++)

@@ -129,9 +129,10 @@ static enum atl_code renew_certificates(const struct fleet_kube *kube, struct at
     return ATL_OK;
 }
 
-enum atl_code fleet_kube_inspect(struct fleet_world *world, struct fleet *fleet, struct atl_error *err)
+enum atl_code fleet_kube_inspect(struct fleet_inventory *inventory, struct fleet *fleet,
+                                 struct atl_error *err)
 {
-    struct fleet_kube kube = {.call = world->call};
+    struct fleet_kube kube = {.call = inventory->call};
     struct atl_error cause = {0};
     if (!atl_text_is(fleet->settings->fleet, fleet->settings->part_of) || fleet->head->is_deleting)
         return ATL_OK;

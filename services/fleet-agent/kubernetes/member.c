@@ -120,7 +120,8 @@ static enum atl_code prepare_node(struct fleet_job *job, struct atl_error *err)
     const char *state = "";
     ATL_TRY(await_agent(job, err));
     ATL_TRY(open_node(job, &node, err));
-    ATL_TRY(fleet_kube_grant(&node.kube, "/vms/", fleet_number(job->call, job->member.record->vmid), err));
+    ATL_TRY(fleet_kube_grant(&node.kube, "/vms/", fleet_format_integer(job->call, job->member.record->vmid),
+                             err));
     ATL_TRY(
         FLEET_KUBE_RUN(&node.kube, err, "packages", "installing containerd", .in = node.self, .done = 0.55));
     ATL_TRY(FLEET_KUBE_RUN(&node.kube, err, "install", "installing Kubernetes", .in = node.self, .done = 0.6,
@@ -181,15 +182,15 @@ static enum atl_code forget_node(struct fleet_job *job, struct atl_error *err)
 /* --- the plan --- */
 
 /* Workers wait for the first control node, and all nodes wait for the upgrade of the control nodes. */
-static void shape_fleet(struct fleet_world *world, struct fleet *fleet)
+static void shape_fleet(struct fleet_inventory *inventory, struct fleet *fleet)
 {
     const char *name = fleet->settings->part_of ?: "";
-    const struct atl_file *file = atl_tree_cache_get(world->cache, FLEET_KUBE_FILE);
+    const struct atl_file *file = atl_tree_cache_get(inventory->cache, FLEET_KUBE_FILE);
     struct atl_objects clusters = {.collection = &fleet_kube_collection, .arena = fleet->arena};
     struct atl_section *section = NULL;
     struct fleet control;
     fleet->is_serial = atl_text_is(fleet->settings->fleet, name);
-    fleet->is_apart = fleet->is_serial && world->node_count >= fleet->wanted;
+    fleet->is_apart = fleet->is_serial && inventory->node_count >= fleet->wanted;
     fleet->is_held = true;
     if (file == NULL || atl_objects_read(&clusters, file->bytes, file->size, NULL) != ATL_OK ||
         atl_objects_require(&clusters, name, &section, NULL) != ATL_OK) {
@@ -199,7 +200,7 @@ static void shape_fleet(struct fleet_world *world, struct fleet *fleet)
 
     const Atoll__Kubernetes__V1__Cluster *cluster = (const void *)section->message;
     if (!atl_text_is(cluster->upgrade_to ?: cluster->version, cluster->version) ||
-        fleet_load(world, name, &control, NULL) != ATL_OK)
+        fleet_load(inventory, name, &control, NULL) != ATL_OK)
         return;
     fleet->is_held = !fleet->is_serial;
     for (size_t i = 0; i < control.members.count; i++)

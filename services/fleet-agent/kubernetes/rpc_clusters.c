@@ -10,7 +10,7 @@ static enum atl_code check_control_count(const struct fleet_kube *kube, uint32_t
 {
     if (count % 2 == 0)
         return atl_fail(err, ATL_E_INVALID, "control-nodes", "etcd needs 1, 3 or 5 control nodes");
-    if (count > kube->world.node_count)
+    if (count > kube->inventory.node_count)
         atl_oneshot_warn(kube->call,
                          "there are fewer hosts than control nodes, so some of these share a host");
     return ATL_OK;
@@ -33,7 +33,7 @@ static enum atl_code add_fleet(struct fleet_kube *kube, const char *group,
                                 .table = &atl_msg_fleet_v1_CreateRequest,
                                 .input = &request.base,
                                 .type = "kubernetes"};
-    const enum atl_code code = fleet_define(&kube->world, &change, txn, err);
+    const enum atl_code code = fleet_define(&kube->inventory, &change, txn, err);
     if (code != ATL_OK)
         return atl_fail_as(err, code, atl_text_is(err->field, "from") ? "image" : NULL, err->text,
                            err->coding);
@@ -67,7 +67,7 @@ static enum atl_code add_first_fleets(struct fleet_kube *kube, const Atoll__Kube
     request.blueprint->cores = in->cores ?: CORES;
     request.blueprint->memory = in->memory ?: MEMORY_MIB;
     ATL_TRY(add_fleet(kube, "workers", request, txn, err));
-    fleet_txn_put_settings(txn, &kube->world);
+    fleet_txn_put_settings(txn, &kube->inventory);
     return ATL_OK;
 }
 
@@ -142,8 +142,8 @@ static enum atl_code scale_workers(struct fleet_kube *kube, const Atoll__Kuberne
                                    struct atl_txn *txn, struct atl_error *err)
 {
     const char *group = in->group ?: "workers";
-    Atoll__Fleet__V1__Fleet *settings =
-        atl_objects_get(&kube->world.fleets, atl_arena_format(kube->call->arena, "%s-%s", in->name, group));
+    Atoll__Fleet__V1__Fleet *settings = atl_objects_get(
+        &kube->inventory.fleets, atl_arena_format(kube->call->arena, "%s-%s", in->name, group));
     if (settings != NULL && atl_text_is(settings->part_of, in->name)) {
         settings->count = in->workers;
         return in->has_cores || in->has_memory
@@ -155,7 +155,7 @@ static enum atl_code scale_workers(struct fleet_kube *kube, const Atoll__Kuberne
     const Atoll__Fleet__V1__Fleet *control = kube->fleets[0].settings;
     Atoll__Fleet__V1__Blueprint blueprint = *control->blueprint;
     Atoll__Fleet__V1__CreateRequest request = pb_fleet_create_request();
-    ATL_TRY(fleet_require_owner(&kube->world, control, err));
+    ATL_TRY(fleet_require_owner(&kube->inventory, control, err));
     pb_fleet_blueprint_set_cores(&blueprint, in->cores ?: CORES);
     pb_fleet_blueprint_set_memory(&blueprint, in->memory ?: MEMORY_MIB);
     pb_fleet_create_request_set_count(&request, in->workers);
@@ -187,12 +187,12 @@ static enum atl_code scale_cluster(struct atl_oneshot *call, const Atoll__Kubern
         return atl_fail(err, ATL_E_STATE, NULL, "finish the upgrade to %s first", kube.cluster->upgrade_to);
     if (in->has_control_nodes) {
         ATL_TRY(check_control_count(&kube, in->control_nodes, err));
-        pb_fleet_fleet_set_count(atl_objects_get(&kube.world.fleets, in->name), in->control_nodes);
+        pb_fleet_fleet_set_count(atl_objects_get(&kube.inventory.fleets, in->name), in->control_nodes);
     }
     if (in->has_workers)
         ATL_TRY(scale_workers(&kube, in, &txn, err));
     resume_fleets(&kube, false, &txn);
-    fleet_txn_put_settings(&txn, &kube.world);
+    fleet_txn_put_settings(&txn, &kube.inventory);
     return fleet_kube_commit(&kube, &txn, err);
 }
 

@@ -42,7 +42,7 @@ static Atoll__Kubernetes__V1__NodeRow *make_node_row(const struct fleet_kube *ku
 /* A migration or a failover may have brought two control nodes together. */
 static char *find_shared_host(const struct fleet_kube *kube)
 {
-    for (size_t i = 0; i < kube->control_count && kube->control_count <= kube->world.node_count; i++)
+    for (size_t i = 0; i < kube->control_count && kube->control_count <= kube->inventory.node_count; i++)
         for (size_t k = 0; k < i; k++)
             if (fleet_is_serving(kube->members[i]) &&
                 atl_text_is(kube->members[i]->guest.node, kube->members[k]->guest.node))
@@ -107,7 +107,7 @@ static enum atl_code list_clusters(struct atl_oneshot *call, ATL_UNUSED const vo
     ATL_TRY(fleet_kube_read(&kube, err));
     for (size_t i = 0; i < kube.clusters.count; i++) {
         const char *name = kube.clusters.items[i].name;
-        if (name == NULL || !fleet_caller_may(&kube.world, name, "VM.Audit"))
+        if (name == NULL || !fleet_caller_may(&kube.inventory, name, "VM.Audit"))
             continue;
         if (fleet_kube_load(&kube, name, &cause) == ATL_OK)
             pb_kubernetes_cluster_list_add_entry(list, call->arena, NULL, make_cluster_row(&kube));
@@ -154,11 +154,11 @@ static enum atl_code issue_kubeconfig(struct atl_oneshot *call,
         atl_fail(err, ATL_E_STATE, NULL, "cluster '%s' has no control node that is ready", in->name);
     for (size_t i = 0; i < kube.control_count && code != ATL_OK; i++)
         if (fleet_is_serving(kube.members[i]))
-            code = FLEET_KUBE_RUN(&kube, err, "kubeconfig", "signing the certificate", .in = kube.members[i],
-                                  .ret_output = &output, .limit = 100 * ATL_SECOND,
-                                  .variables =
-                                      FLEET_KUBE_VARIABLES({"PERSON", kube.world.caller},
-                                                           {"HOURS", fleet_number(call, in->hours ?: 24)}));
+            code = FLEET_KUBE_RUN(
+                &kube, err, "kubeconfig", "signing the certificate", .in = kube.members[i],
+                .ret_output = &output, .limit = 100 * ATL_SECOND,
+                .variables = FLEET_KUBE_VARIABLES({"PERSON", kube.inventory.caller},
+                                                  {"HOURS", fleet_format_integer(call, in->hours ?: 24)}));
     ATL_TRY(code);
     answer->text = fleet_kube_write_kubeconfig(kube.cluster, output, call->arena);
     if (answer->text == NULL)

@@ -11,7 +11,7 @@
 
 static bool has_token(const struct fleet_kube *kube)
 {
-    return kube->cluster->token != NULL && atl_acl_token(kube->world.acl, kube->cluster->token) != NULL;
+    return kube->cluster->token != NULL && atl_acl_token(kube->inventory.acl, kube->cluster->token) != NULL;
 }
 
 enum atl_code fleet_kube_grant(const struct fleet_kube *kube, const char *folder, const char *name,
@@ -72,8 +72,8 @@ enum atl_code fleet_kube_delete_token(const struct fleet_kube *kube, struct atl_
 static enum atl_code require_unused_storage(const struct fleet_kube *kube, const char *storage,
                                             struct atl_error *err)
 {
-    for (size_t i = 0; i < kube->world.resources->n_entry; i++) {
-        const Atoll__Cluster__V1__ResourcesRow *row = kube->world.resources->entry[i];
+    for (size_t i = 0; i < kube->inventory.resources->n_entry; i++) {
+        const Atoll__Cluster__V1__ResourcesRow *row = kube->inventory.resources->entry[i];
         if (!atl_text_is(row->storage, storage))
             continue;
         Atoll__Storage__V1__ListContentRequest request = pb_storage_list_content_request();
@@ -96,7 +96,7 @@ static enum atl_code check_volumes(struct atl_oneshot *call, const Atoll__Kubern
     struct fleet_kube kube = {.call = call};
     call->task_id = in->name;
     ATL_TRY(fleet_kube_open(&kube, in->name, err));
-    ATL_TRY(fleet_require_owner(&kube.world, kube.fleets[0].settings, err));
+    ATL_TRY(fleet_require_owner(&kube.inventory, kube.fleets[0].settings, err));
     for (size_t i = 0; i < kube.clusters.count; i++) {
         const Atoll__Kubernetes__V1__Cluster *other = (const void *)kube.clusters.items[i].message;
         if (other != NULL && other->volumes != NULL &&
@@ -121,7 +121,7 @@ static enum atl_code ensure_role(const struct fleet_kube *kube, struct atl_error
     Atoll__Access__V1__CreateRoleRequest request = pb_access_create_role_request();
     pb_access_create_role_request_set_roleid(&request, VOLUMES_ROLE);
     pb_access_create_role_request_set_privs(&request, VOLUMES_PRIVILEGES);
-    return atl_client_call(fleet_client((struct fleet_api){kube->call, kube->world.caller}),
+    return atl_client_call(fleet_client((struct fleet_api){kube->call, kube->inventory.caller}),
                            &atl_rpc_access_v1_Access_CreateRole, &request.base, NULL, err);
 }
 
@@ -160,7 +160,7 @@ static enum atl_code enable_volumes(struct atl_oneshot *call, const Atoll__Kuber
             return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "the host of %s is silent",
                             kube.members[i]->record->name);
         if (guest.presence == FLEET_PRESENT)
-            ATL_TRY(fleet_kube_grant(&kube, "/vms/", fleet_number(call, guest.vmid), err));
+            ATL_TRY(fleet_kube_grant(&kube, "/vms/", fleet_format_integer(call, guest.vmid), err));
     }
     return FLEET_KUBE_RUN(&kube, err, "volumes", "installing the CSI plugin", .in = kube.speaker, .done = 0.5,
                           .variables =

@@ -3,18 +3,18 @@
 #include "atoll/storage/v1/storage.atl.h"
 #include "proof/proof.h"
 
-static void read_site(struct atl_oneshot *call, struct node_proof_site *site)
+static void read_host(struct atl_oneshot *call, struct node_proof_host *host)
 {
     struct atl_error error = {0};
     const void *node = NULL;
     const void *storages = NULL;
-    if (node_proof_call(call, site->name, &atl_rpc_cluster_v1_ProofNodes_Describe, NULL, &node, &error) !=
+    if (node_proof_call(call, host->name, &atl_rpc_cluster_v1_ProofNodes_Describe, NULL, &node, &error) !=
             ATL_OK ||
-        node_proof_call(call, site->name, &atl_rpc_storage_v1_Storage_ListOnNode,
+        node_proof_call(call, host->name, &atl_rpc_storage_v1_Storage_ListOnNode,
                         NODE_PARAMS({"enabled", "1"}, {"format", "1"}), &storages, &error) != ATL_OK)
-        site->fault = atl_arena_strdup(call->arena, error.text);
-    site->node = node;
-    site->storages = storages;
+        host->fault = atl_arena_strdup(call->arena, error.text);
+    host->node = node;
+    host->storages = storages;
 }
 
 /* If Ceph cannot tell, the node stays. */
@@ -49,17 +49,17 @@ enum atl_code node_proof_read_facts(struct atl_oneshot *call, const Atoll__Clust
 {
     struct node_proof_facts facts = {0};
     ATL_TRY(read_cluster(call, scope->fence, &facts, err));
-    facts.sites = atl_arena_array(call->arena, struct node_proof_site, facts.status->n_entry + 1);
+    facts.hosts = atl_arena_array(call->arena, struct node_proof_host, facts.status->n_entry + 1);
     for (size_t i = 0; i < facts.status->n_entry; i++) {
         const Atoll__Cluster__V1__StatusRow *row = facts.status->entry[i];
         if (strcmp(row->type, "node") != 0)
             continue;
-        struct node_proof_site *site = &facts.sites[facts.site_count++];
-        *site = (struct node_proof_site){.name = row->name};
+        struct node_proof_host *host = &facts.hosts[facts.host_count++];
+        *host = (struct node_proof_host){.name = row->name};
         if (row->online && node_proof_includes(scope, row->name))
-            read_site(call, site);
+            read_host(call, host);
         else
-            site->fault = "it is offline";
+            host->fault = "it is offline";
     }
     *ret_facts = facts;
     return ATL_OK;

@@ -67,9 +67,9 @@ static enum atl_code prepare_guest(struct node_proof *proof, const struct node_g
 static enum atl_code ask_for_reset(struct node_proof *proof, const char *node, bool *ret_was_reset,
                                    struct atl_error *err)
 {
-    const struct node_proof_site *site = ATL_FIND(proof->facts.sites, proof->facts.site_count, name, node);
-    atl_assert(site != NULL); /* the plan has only known nodes */
-    const char *before = site->node->boot;
+    const struct node_proof_host *host = ATL_FIND(proof->facts.hosts, proof->facts.host_count, name, node);
+    atl_assert(host != NULL); /* the plan has only known nodes */
+    const char *before = host->node->boot;
     const void *output = NULL;
     ATL_TRY(node_proof_call(proof->call, node, &atl_rpc_cluster_v1_ProofNodes_Describe, NULL, &output, err));
     *ret_was_reset = !atl_text_is(((const Atoll__Cluster__V1__ProofNode *)output)->boot, before);

@@ -82,10 +82,10 @@ enum atl_code node_proof_create_guest(struct node_proof *proof, const struct nod
                                       const char *bridge, struct atl_error *err)
 {
     struct atl_oneshot *call = proof->call;
-    const struct node_proof_site *site =
-        ATL_FIND(proof->facts.sites, proof->facts.site_count, name, guest->node);
-    atl_assert(site != NULL); /* the plan has only known nodes */
-    const char *images = site->node->images;
+    const struct node_proof_host *host =
+        ATL_FIND(proof->facts.hosts, proof->facts.host_count, name, guest->node);
+    atl_assert(host != NULL); /* the plan has only known nodes */
+    const char *images = host->node->images;
     const char *size = atl_arena_format(call->arena, "%g", NODE_PROOF_DISK_MIB / 1024.0);
     const char *memory = node_proof_number(call, NODE_PROOF_GUEST_MIB);
     const char *vmid = node_proof_number(call, guest->vmid);

@@ -131,10 +131,10 @@ static Atoll__Cluster__V1__Proof *begin_result(struct atl_oneshot *call, const s
     pb_cluster_proof_set_started(result, atl_clock_wall_seconds());
     pb_cluster_proof_set_version(result, atl_version());
     pb_cluster_proof_set_upid(result, atl_task_upid(call->task));
-    for (const struct node_proof_site *site = facts->sites; site < facts->sites + facts->site_count; site++) {
-        if (site->fault != NULL)
+    for (const struct node_proof_host *host = facts->hosts; host < facts->hosts + facts->host_count; host++) {
+        if (host->fault != NULL)
             continue;
-        Atoll__Cluster__V1__ProofNode *node = atl_arena_copy(call->arena, site->node, sizeof *node);
+        Atoll__Cluster__V1__ProofNode *node = atl_arena_copy(call->arena, host->node, sizeof *node);
         node->images = node->boot = NULL;
         node->has_available = false;
         pb_cluster_proof_add_nodes(result, call->arena, NULL, node);

@@ -77,7 +77,7 @@ void node_proof_test_host(struct node_proof *proof)
     struct atl_error error = {0};
     const void *output = NULL;
     report_latency(proof, node_proof_check(proof, "fsync"), NULL);
-    if (proof->facts.site_count < 2)
+    if (proof->facts.host_count < 2)
         return;
     if (node_proof_call(proof->call, proof->call->node, &atl_rpc_cluster_v1_ClusterConfig_ListConfigNodes,
                         NULL, &output, &error) != ATL_OK) {

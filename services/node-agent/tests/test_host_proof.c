@@ -31,7 +31,7 @@ static struct node_proof_facts make_facts(unsigned int votes, struct atl_arena *
                                                                    ROOMY ",\"select_existing\":1") "]",
         "[]", "[" STORAGE("both", "images,rootdir", ROOMY) "," STORAGE("dump", "backup", ROOMY) "]"};
     struct node_proof_facts facts = {
-        .own = "n1", .sites = atl_arena_array(arena, struct node_proof_site, 3), .site_count = 3};
+        .own = "n1", .hosts = atl_arena_array(arena, struct node_proof_host, 3), .host_count = 3};
     facts.status = decode(&atl_msg_cluster_v1_GetStatusReply,
                           atl_arena_format(arena,
                                            "[{\"id\":\"c\",\"name\":\"c\",\"type\":\"cluster\",\"quorate\":1,"
@@ -40,11 +40,11 @@ static struct node_proof_facts make_facts(unsigned int votes, struct atl_arena *
                           arena);
     facts.guests = decode(&atl_msg_cluster_v1_ListResourcesReply,
                           "[{\"id\":\"qemu/100\",\"type\":\"qemu\",\"node\":\"n2\",\"vmid\":100}]", arena);
-    for (size_t i = 0; i < facts.site_count; i++) {
+    for (size_t i = 0; i < facts.host_count; i++) {
         Atoll__Cluster__V1__ProofNode *node = pb_cluster_proof_node_new(arena);
         pb_cluster_proof_node_set_available(node, UINT64_C(4) << 30);
         pb_cluster_proof_node_set_images(node, "/images");
-        facts.sites[i] = (struct node_proof_site){
+        facts.hosts[i] = (struct node_proof_host){
             .name = names[i],
             .node = node,
             .storages = decode(&atl_msg_storage_v1_ListOnNodeReply, storages[i], arena)};

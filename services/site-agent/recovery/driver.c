@@ -17,89 +17,90 @@ static site_step_fn *const step_functions[SITE_STEPS] = {
     [SITE_VERIFY] = site_step_verify,      [SITE_FINISH] = site_step_finish,
 };
 
-void site_passage_await_task(struct site_passage *passage, const struct site_api *api, json_object *upid)
+void site_guest_run_await_task(struct site_guest_run *guest_run, const struct site_api *api,
+                               json_object *upid)
 {
-    passage->task_api = api;
-    passage->task = atl_arena_strdup(api->call->arena, json_object_get_string(upid) ?: "");
+    guest_run->task_api = api;
+    guest_run->task = atl_arena_strdup(api->call->arena, json_object_get_string(upid) ?: "");
 }
 
-enum atl_code site_passage_await(struct site_passage *passage, const struct site_guest *guest,
-                                 const char *method, const struct atl_param *params, struct atl_error *err)
+enum atl_code site_guest_run_await(struct site_guest_run *guest_run, const struct site_guest *guest,
+                                   const char *method, const struct atl_param *params, struct atl_error *err)
 {
     json_object *upid = NULL;
     ATL_TRY(site_guest_call(guest, method, params, &upid, err));
-    site_passage_await_task(passage, guest->api, upid);
+    site_guest_run_await_task(guest_run, guest->api, upid);
     return ATL_OK;
 }
 
-static enum site_step step_of(const struct site_passage *passage)
+static enum site_step step_of(const struct site_guest_run *guest_run)
 {
-    return passage->steps != 0 ? (enum site_step)__builtin_ctz(passage->steps) : SITE_STEPS;
+    return guest_run->steps != 0 ? (enum site_step)__builtin_ctz(guest_run->steps) : SITE_STEPS;
 }
 
-static void begin_step(struct site_run *run, struct site_passage *passage)
+static void begin_step(struct site_run *run, struct site_guest_run *guest_run)
 {
-    const char *name = site_step_names[step_of(passage)];
-    passage->began = atl_clock_monotonic();
-    atl_task_log(run->call->task, "guest %" PRIu32 ": %s", passage->member->vmid, name);
-    if (passage->report->error != NULL)
+    const char *name = site_step_names[step_of(guest_run)];
+    guest_run->began = atl_clock_monotonic();
+    atl_task_log(run->call->task, "guest %" PRIu32 ": %s", guest_run->member->vmid, name);
+    if (guest_run->report->error != NULL)
         return; /* the report keeps the step that has failed */
-    pb_recovery_guest_report_set_step(passage->report, name);
-    pb_recovery_guest_report_set_state(passage->report, "working");
+    pb_recovery_guest_report_set_step(guest_run->report, name);
+    pb_recovery_guest_report_set_state(guest_run->report, "working");
     run->report_has_changed = true;
 }
 
-static enum atl_code take_turn(struct site_run *run, struct site_passage *passage, struct atl_error *err)
+static enum atl_code take_turn(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)
 {
-    const enum site_step step = step_of(passage);
+    const enum site_step step = step_of(guest_run);
     struct site_progress progress = {.has_ended = true};
     if (step == SITE_STEPS)
         return ATL_OK;
-    if (passage->task != NULL)
-        ATL_TRY(site_task_poll(passage->task_api, passage->task, &progress, err));
-    passage->task_done = progress.done;
-    if (!progress.has_ended || atl_clock_monotonic() < passage->next_turn)
+    if (guest_run->task != NULL)
+        ATL_TRY(site_task_poll(guest_run->task_api, guest_run->task, &progress, err));
+    guest_run->task_done = progress.done;
+    if (!progress.has_ended || atl_clock_monotonic() < guest_run->next_turn)
         return ATL_OK;
 
-    if (passage->turn == 0)
-        begin_step(run, passage);
-    passage->task = NULL;
-    passage->goes_on = false;
-    ATL_TRY(step_functions[step](run, passage, err));
+    if (guest_run->turn == 0)
+        begin_step(run, guest_run);
+    guest_run->task = NULL;
+    guest_run->goes_on = false;
+    ATL_TRY(step_functions[step](run, guest_run, err));
     atl_crash_at(run->call->state_dir, "config-store/plan-crash-at", site_step_names[step]);
-    passage->turn++;
-    if (passage->task != NULL || passage->goes_on)
+    guest_run->turn++;
+    if (guest_run->task != NULL || guest_run->goes_on)
         return ATL_OK;
 
-    pb_recovery_guest_report_add_done(passage->report, run->call->arena, NULL, site_step_names[step]);
-    passage->steps &= ~SITE_STEP(step);
-    passage->turn = 0;
-    if (passage->report->error == NULL)
-        pb_recovery_guest_report_set_state(passage->report, passage->steps != 0 ? "waiting" : "ok");
+    pb_recovery_guest_report_add_done(guest_run->report, run->call->arena, NULL, site_step_names[step]);
+    guest_run->steps &= ~SITE_STEP(step);
+    guest_run->turn = 0;
+    if (guest_run->report->error == NULL)
+        pb_recovery_guest_report_set_state(guest_run->report, guest_run->steps != 0 ? "waiting" : "ok");
     run->report_has_changed = true;
     return ATL_OK;
 }
 
 /* Goes on until the guest must wait. */
-static void advance_guest(struct site_run *run, struct site_passage *passage, enum site_step last)
+static void advance_guest(struct site_run *run, struct site_guest_run *guest_run, enum site_step last)
 {
     struct atl_error error = {0};
     do {
         site_scratch_done(&run->scratch);
-        if (take_turn(run, passage, &error) == ATL_OK)
+        if (take_turn(run, guest_run, &error) == ATL_OK)
             continue;
-        site_passage_fail(run, passage, error.text);
-        passage->turn = 0;
-        passage->task = NULL;
-    } while (passage->turn == 0 && step_of(passage) <= last && !run->has_lost_state);
+        site_guest_run_fail(run, guest_run, error.text);
+        guest_run->turn = 0;
+        guest_run->task = NULL;
+    } while (guest_run->turn == 0 && step_of(guest_run) <= last && !run->has_lost_state);
 }
 
-static void show_progress(struct site_run *run, const struct site_passage *current)
+static void show_progress(struct site_run *run, const struct site_guest_run *current)
 {
     double left = 0;
     for (size_t i = 0; i < run->count; i++)
-        left += __builtin_popcount(run->passages[i].steps) -
-                (run->passages[i].task != NULL ? run->passages[i].task_done : 0);
+        left += __builtin_popcount(run->guest_runs[i].steps) -
+                (run->guest_runs[i].task != NULL ? run->guest_runs[i].task_done : 0);
     atl_task_progress(run->call->task, 1 - left / (double)run->step_count, "guest %" PRIu32 ": %s",
                       current->member->vmid, site_step_names[step_of(current)]);
     if (run->report_has_changed)
@@ -108,19 +109,19 @@ static void show_progress(struct site_run *run, const struct site_passage *curre
 
 /* Returns a guest that has not reached the end, or NULL. Guests that start or stop may depend on each other.
  */
-static const struct site_passage *run_round(struct site_run *run, int group, enum site_step last)
+static const struct site_guest_run *run_round(struct site_run *run, int group, enum site_step last)
 {
-    const struct site_passage *first = NULL;
+    const struct site_guest_run *first = NULL;
     size_t busy = 0;
-    for (struct site_passage *passage = run->passages;
-         passage < run->passages + run->count && !run->has_lost_state; passage++) {
-        if (step_of(passage) > last ||
-            (group == SITE_ALL_GROUPS ? busy == COPIES_AT_ONCE : passage->rank != group))
+    for (struct site_guest_run *guest_run = run->guest_runs;
+         guest_run < run->guest_runs + run->count && !run->has_lost_state; guest_run++) {
+        if (step_of(guest_run) > last ||
+            (group == SITE_ALL_GROUPS ? busy == COPIES_AT_ONCE : guest_run->rank != group))
             continue;
-        advance_guest(run, passage, last);
-        if (step_of(passage) > last)
+        advance_guest(run, guest_run, last);
+        if (step_of(guest_run) > last)
             continue;
-        first = first ?: passage;
+        first = first ?: guest_run;
         busy++;
     }
     return first;
@@ -129,7 +130,7 @@ static const struct site_passage *run_round(struct site_run *run, int group, enu
 enum atl_code site_run_advance(struct site_run *run, int group, enum site_step last, struct atl_error *err)
 {
     for (; !atl_task_stopped(run->call->task); atl_task_pause(run->call->task, SITE_POLL_PERIOD)) {
-        const struct site_passage *current = run_round(run, group, last);
+        const struct site_guest_run *current = run_round(run, group, last);
         if (run->has_lost_state)
             return site_run_save(run, err);
         if (current == NULL)
@@ -138,8 +139,9 @@ enum atl_code site_run_advance(struct site_run *run, int group, enum site_step l
     }
 
     /* A guest depends on its live restore. */
-    for (const struct site_passage *passage = run->passages; passage < run->passages + run->count; passage++)
-        if (passage->task != NULL && passage->live_task == NULL)
-            site_task_stop(passage->task_api, passage->task);
+    for (const struct site_guest_run *guest_run = run->guest_runs; guest_run < run->guest_runs + run->count;
+         guest_run++)
+        if (guest_run->task != NULL && guest_run->live_task == NULL)
+            site_task_stop(guest_run->task_api, guest_run->task);
     return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
 }

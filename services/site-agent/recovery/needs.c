@@ -305,10 +305,10 @@ enum atl_code site_needs_create(struct site_run *run, struct atl_error *err)
     return site_run_save(run, err);
 }
 
-void site_needs_attach(struct site_run *run, const struct site_passage *passage)
+void site_needs_attach(struct site_run *run, const struct site_guest_run *guest_run)
 {
-    const Atoll__Recovery__V1__Member *member = passage->member;
-    const char *id = site_number(&run->scratch, passage->target.vmid);
+    const Atoll__Recovery__V1__Member *member = guest_run->member;
+    const char *id = site_number(&run->scratch, guest_run->target.vmid);
     const char *own = site_number(&run->scratch, member->vmid);
     for (size_t i = 0; i < run->state->n_needs; i++)
         if (strcmp(run->state->needs[i]->kind, PERMISSION) == 0 &&

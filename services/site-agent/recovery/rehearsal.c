@@ -36,13 +36,13 @@ static enum atl_code set_bridges(struct site_run *run, size_t count, struct atl_
 
 enum atl_code site_rehearsal_begin(struct site_run *run, struct atl_error *err)
 {
-    for (const struct site_passage *passage = run->passages; passage < run->passages + run->count;
-         passage++) {
-        if (passage->steps != 0)
-            pb_recovery_state_set_stage_node(run->state, passage->target.node);
-        for (size_t i = 0; i < passage->devices.count; i++)
-            if (passage->devices.items[i].kind == SITE_NETWORK)
-                atl_list_add(&run->networks, network_of(&passage->devices.items[i], run->call->arena),
+    for (const struct site_guest_run *guest_run = run->guest_runs; guest_run < run->guest_runs + run->count;
+         guest_run++) {
+        if (guest_run->steps != 0)
+            pb_recovery_state_set_stage_node(run->state, guest_run->target.node);
+        for (size_t i = 0; i < guest_run->devices.count; i++)
+            if (guest_run->devices.items[i].kind == SITE_NETWORK)
+                atl_list_add(&run->networks, network_of(&guest_run->devices.items[i], run->call->arena),
                              run->call->arena);
     }
     ATL_TRY(site_run_save(run, err));
@@ -83,9 +83,9 @@ static void isolate_section(struct site_run *run, const struct site_guest *copy,
         atl_message_merge(table, section->message, interfaces, arena);
 }
 
-enum atl_code site_step_isolate(struct site_run *run, struct site_passage *passage, struct atl_error *err)
+enum atl_code site_step_isolate(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)
 {
-    const struct site_guest *copy = &passage->target;
+    const struct site_guest *copy = &guest_run->target;
     struct atl_arena *arena = &run->scratch.arena;
     struct atl_file file;
     struct atl_file rules;

@@ -10,7 +10,7 @@
 enum { SITE_REPORTS_KEPT = 20 };
 
 /* One guest in a run. Its texts are in the arena of the call. */
-struct site_passage {
+struct site_guest_run {
     Atoll__Recovery__V1__Member *member;
     Atoll__Recovery__V1__GuestReport *report;
     const Atoll__Recovery__V1__Group *group; /* NULL: none */
@@ -61,7 +61,7 @@ struct site_run {
     size_t note_capacity;
     bool report_has_changed;
 
-    struct site_passage *passages; /* in the order of their start */
+    struct site_guest_run *guest_runs; /* in the order of their start */
     size_t count;
     size_t step_count;        /* of all guests, for the progress */
     struct atl_list networks; /* of a rehearsal; each gets a bridge */
@@ -88,7 +88,7 @@ Atoll__Recovery__V1__Report *site_report_read(struct site_run *run, uint32_t num
 void site_report_write(struct site_run *run);
 ATL_PRINTF(2, 3) void site_report_note(struct site_run *run, const char *format, ...);
 /* Ends the run for this guest. */
-void site_passage_fail(struct site_run *run, struct site_passage *passage, const char *text);
+void site_guest_run_fail(struct site_run *run, struct site_guest_run *guest_run, const char *text);
 
 /* --- members.c and needs.c --- */
 
@@ -102,28 +102,30 @@ void site_needs_review(struct site_run *run);
 /* Creates the objects that this cluster lacks. A failure of one becomes a note. */
 ATL_MUST_CHECK enum atl_code site_needs_create(struct site_run *run, struct atl_error *err);
 /* Gives a guest that has come here its pool and its permissions. */
-void site_needs_attach(struct site_run *run, const struct site_passage *passage);
+void site_needs_attach(struct site_run *run, const struct site_guest_run *guest_run);
 
 /* --- survey.c --- */
 
-/* Makes the passages, with their steps. */
-void site_run_list_passages(struct site_run *run);
+/* Lists the guests of the run, with their steps. */
+void site_run_list_guest_runs(struct site_run *run);
 /* Finds the backup and the node of each guest, or fails that guest. It changes nothing. */
 ATL_MUST_CHECK enum atl_code site_run_survey(struct site_run *run, struct atl_error *err);
 /* Returns the configuration in the guest's backup, as JSON and as the file. ret_file may be NULL. */
-ATL_MUST_CHECK enum atl_code site_passage_read_backup(const struct site_passage *passage, const char *node,
-                                                      json_object **ret_settings, const char **ret_file,
-                                                      struct atl_error *err);
+ATL_MUST_CHECK enum atl_code site_guest_run_read_backup(const struct site_guest_run *guest_run,
+                                                        const char *node, json_object **ret_settings,
+                                                        const char **ret_file, struct atl_error *err);
 
 /* --- driver.c --- */
 
-/* A step is over when its function returns without site_passage_await() or `goes_on`. */
-typedef enum atl_code site_step_fn(struct site_run *run, struct site_passage *passage, struct atl_error *err);
+/* A step is over when its function returns without site_guest_run_await() or `goes_on`. */
+typedef enum atl_code site_step_fn(struct site_run *run, struct site_guest_run *guest_run,
+                                   struct atl_error *err);
 /* Calls a method of a guest that starts a task. */
-ATL_MUST_CHECK enum atl_code site_passage_await(struct site_passage *passage, const struct site_guest *guest,
-                                                const char *method, const struct atl_param *params,
-                                                struct atl_error *err);
-void site_passage_await_task(struct site_passage *passage, const struct site_api *api, json_object *upid);
+ATL_MUST_CHECK enum atl_code site_guest_run_await(struct site_guest_run *guest_run,
+                                                  const struct site_guest *guest, const char *method,
+                                                  const struct atl_param *params, struct atl_error *err);
+void site_guest_run_await_task(struct site_guest_run *guest_run, const struct site_api *api,
+                               json_object *upid);
 
 enum { SITE_ALL_GROUPS = -1 };
 /* Takes the guests of a group through their steps up to `last`. Only a stop of the task is an error. */

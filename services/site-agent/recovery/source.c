@@ -4,13 +4,14 @@
 #include "recovery/run.h"
 
 /* It prunes nothing, and leaves no file out. */
-static enum atl_code start_backup(struct site_run *run, struct site_passage *passage,
+static enum atl_code start_backup(struct site_run *run, struct site_guest_run *guest_run,
                                   const struct site_guest *guest, bool is_rescue, struct atl_error *err)
 {
     json_object *upid = NULL;
     struct atl_arena *arena = &run->scratch.arena;
-    const char *purpose =
-        run->verb == SITE_RETURN ? atl_arena_format(arena, SITE_RETURN_NOTE, passage->member->vmid) : "Move";
+    const char *purpose = run->verb == SITE_RETURN
+                              ? atl_arena_format(arena, SITE_RETURN_NOTE, guest_run->member->vmid)
+                              : "Move";
     const char *note = atl_arena_format(arena, "%s, recovery plan %s", is_rescue ? SITE_RESCUE_NOTE : purpose,
                                         run->plan->plan);
     ATL_TRY(
@@ -20,20 +21,20 @@ static enum atl_code start_backup(struct site_run *run, struct site_passage *pas
                                   {"mode", "snapshot"}, {"remove", "0"}, {"stdexcludes", "0"},
                                   {"notes-template", note}, {"protected", is_rescue ? "1" : NULL}),
                       &upid, err));
-    site_passage_await_task(passage, guest->api, upid);
-    passage->backup_task = passage->task;
+    site_guest_run_await_task(guest_run, guest->api, upid);
+    guest_run->backup_task = guest_run->task;
     return ATL_OK;
 }
 
-enum atl_code site_step_backup(struct site_run *run, struct site_passage *passage, struct atl_error *err)
+enum atl_code site_step_backup(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)
 {
-    const struct site_guest *source = &passage->source;
-    if (passage->turn == 0)
-        return start_backup(run, passage, source, false, err);
+    const struct site_guest *source = &guest_run->source;
+    if (guest_run->turn == 0)
+        return start_backup(run, guest_run, source, false, err);
 
     json_object *backups = NULL;
     struct atl_upid task;
-    ATL_TRY(atl_upid_from_text(passage->backup_task, &task, err));
+    ATL_TRY(atl_upid_from_text(guest_run->backup_task, &task, err));
     ATL_TRY(
         site_api_call(source->api, "GET /nodes/{node}/storage/{storage}/content",
                       SITE_PARAMS({"node", source->node}, {"storage", run->write_storage},
@@ -42,70 +43,71 @@ enum atl_code site_step_backup(struct site_run *run, struct site_passage *passag
     json_object *newest = site_plan_choose_backup(backups, source->vmid, source->type, 0);
     const char *name = strchr(atl_json_text(newest, "volid"), ':');
     char *backup = atl_arena_format(run->call->arena, "%s%s", run->read_storage, name ?: "");
-    if (name == NULL || atl_json_number(newest, "ctime") < task.start || atl_text_is(backup, passage->backup))
+    if (name == NULL || atl_json_number(newest, "ctime") < task.start ||
+        atl_text_is(backup, guest_run->backup))
         return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' does not list its new backup",
                         run->write_storage);
-    passage->backup = passage->report->backup = backup;
+    guest_run->backup = guest_run->report->backup = backup;
     return ATL_OK;
 }
 
-enum atl_code site_step_backup_ahead(struct site_run *run, struct site_passage *passage,
+enum atl_code site_step_backup_ahead(struct site_run *run, struct site_guest_run *guest_run,
                                      struct atl_error *err)
 {
     bool runs = true;
-    if (passage->turn == 0 && passage->member->is_unsettled)
-        ATL_TRY(site_guest_runs(&passage->source, &runs, err));
+    if (guest_run->turn == 0 && guest_run->member->is_unsettled)
+        ATL_TRY(site_guest_runs(&guest_run->source, &runs, err));
     if (runs)
-        return site_step_backup(run, passage, err);
-    passage->steps &= ~SITE_STEP(SITE_COPY_AHEAD); /* an earlier run has stopped it */
+        return site_step_backup(run, guest_run, err);
+    guest_run->steps &= ~SITE_STEP(SITE_COPY_AHEAD); /* an earlier run has stopped it */
     return ATL_OK;
 }
 
-static enum atl_code remember_source(struct site_run *run, struct site_passage *passage, bool runs,
+static enum atl_code remember_source(struct site_run *run, struct site_guest_run *guest_run, bool runs,
                                      struct atl_error *err)
 {
     const char *ha_state = "";
-    ATL_TRY(site_guest_read_ha(&passage->source, &ha_state, err));
-    pb_recovery_member_set_has_ha(passage->member, ha_state[0] != '\0' && strcmp(ha_state, "ignored") != 0);
-    pb_recovery_member_set_runs(passage->member, runs);
-    pb_recovery_member_set_is_unsettled(passage->member, true);
+    ATL_TRY(site_guest_read_ha(&guest_run->source, &ha_state, err));
+    pb_recovery_member_set_has_ha(guest_run->member, ha_state[0] != '\0' && strcmp(ha_state, "ignored") != 0);
+    pb_recovery_member_set_runs(guest_run->member, runs);
+    pb_recovery_member_set_is_unsettled(guest_run->member, true);
     return site_run_save(run, err);
 }
 
 /* A forced stop would lose what the guest has not flushed, so a guest that does not shut down ends the move.
  */
-enum atl_code site_step_stop(struct site_run *run, struct site_passage *passage, struct atl_error *err)
+enum atl_code site_step_stop(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)
 {
     json_object *settings = NULL;
     bool runs = false;
-    ATL_TRY(site_guest_runs(&passage->source, &runs, err));
-    if (passage->turn > 0)
+    ATL_TRY(site_guest_runs(&guest_run->source, &runs, err));
+    if (guest_run->turn > 0)
         return runs ? atl_fail(err, ATL_E_STATE, NULL, "it still runs after its shutdown") : ATL_OK;
 
-    if (!passage->member->is_unsettled)
-        ATL_TRY(remember_source(run, passage, runs, err));
-    ATL_TRY(site_guest_unlock(run, &passage->source, &settings, err));
-    ATL_TRY(site_guest_set_ha(&passage->source, "ignored", err));
-    passage->down_since = atl_clock_wall_seconds();
-    return runs ? site_passage_await(passage, &passage->source, "POST /status/shutdown",
-                                     SITE_PARAMS({"timeout", "600"}), err)
+    if (!guest_run->member->is_unsettled)
+        ATL_TRY(remember_source(run, guest_run, runs, err));
+    ATL_TRY(site_guest_unlock(run, &guest_run->source, &settings, err));
+    ATL_TRY(site_guest_set_ha(&guest_run->source, "ignored", err));
+    guest_run->down_since = atl_clock_wall_seconds();
+    return runs ? site_guest_run_await(guest_run, &guest_run->source, "POST /status/shutdown",
+                                       SITE_PARAMS({"timeout", "600"}), err)
                 : ATL_OK;
 }
 
-enum atl_code site_step_lock(struct site_run *run, struct site_passage *passage, struct atl_error *err)
+enum atl_code site_step_lock(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)
 {
-    return site_guest_hold(run, &passage->source, err);
+    return site_guest_hold(run, &guest_run->source, err);
 }
 
 /* A locked guest cannot be backed up, so someone may have started it before the lock. */
-static enum atl_code check_still_stopped(struct site_run *run, const struct site_passage *passage,
+static enum atl_code check_still_stopped(struct site_run *run, const struct site_guest_run *guest_run,
                                          struct atl_error *err)
 {
-    const struct site_guest *source = &passage->source;
+    const struct site_guest *source = &guest_run->source;
     json_object *status = NULL;
     json_object *starts = NULL;
     struct atl_upid backup;
-    ATL_TRY(atl_upid_from_text(passage->backup_task, &backup, err));
+    ATL_TRY(atl_upid_from_text(guest_run->backup_task, &backup, err));
     ATL_TRY(site_guest_call(source, "GET /status/current", NULL, &status, err));
     ATL_TRY(site_api_call(source->api, "GET /nodes/{node}/tasks",
                           SITE_PARAMS({"node", source->node},
@@ -125,22 +127,22 @@ static enum atl_code check_still_stopped(struct site_run *run, const struct site
 }
 
 /* A live restore needs a free id: afterwards, a guest with that id counts as the recovered one. */
-static enum atl_code remove_copy(struct site_passage *passage, struct atl_error *err)
+static enum atl_code remove_copy(struct site_guest_run *guest_run, struct atl_error *err)
 {
-    passage->has_copy = false;
-    return site_passage_await(passage, &passage->target, "DELETE ",
-                              SITE_PARAMS({"skiplock", "1"}, {"purge", "1"}), err);
+    guest_run->has_copy = false;
+    return site_guest_run_await(guest_run, &guest_run->target, "DELETE ",
+                                SITE_PARAMS({"skiplock", "1"}, {"purge", "1"}), err);
 }
 
-enum atl_code site_step_switch(struct site_run *run, struct site_passage *passage, struct atl_error *err)
+enum atl_code site_step_switch(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)
 {
-    Atoll__Recovery__V1__Member *member = passage->member;
-    const bool is_live = (passage->steps & SITE_STEP(SITE_LIVE_RESTORE)) != 0;
-    if (is_live && passage->has_copy)
-        return remove_copy(passage, err);
+    Atoll__Recovery__V1__Member *member = guest_run->member;
+    const bool is_live = (guest_run->steps & SITE_STEP(SITE_LIVE_RESTORE)) != 0;
+    if (is_live && guest_run->has_copy)
+        return remove_copy(guest_run, err);
     if (run->verb != SITE_RECOVER) {
-        ATL_TRY(check_still_stopped(run, passage, err));
-        pb_recovery_guest_report_set_data_age(passage->report, 0);
+        ATL_TRY(check_still_stopped(run, guest_run, err));
+        pb_recovery_guest_report_set_data_age(guest_run->report, 0);
     }
 
     pb_recovery_member_set_is_here(member, run->verb != SITE_RETURN);
@@ -148,9 +150,9 @@ enum atl_code site_step_switch(struct site_run *run, struct site_passage *passag
     pb_recovery_member_set_needs_rescue(member, member->is_here);
     pb_recovery_member_set_needs_fence(member, run->verb == SITE_RECOVER);
     pb_recovery_member_set_runs(member, member->runs || run->verb == SITE_RECOVER);
-    pb_recovery_member_set_restoring(member, is_live ? passage->backup : NULL);
+    pb_recovery_member_set_restoring(member, is_live ? guest_run->backup : NULL);
     ATL_TRY(site_run_save(run, err));
-    pb_recovery_guest_report_set_place(passage->report, member->is_here ? "here" : "there");
+    pb_recovery_guest_report_set_place(guest_run->report, member->is_here ? "here" : "there");
     return ATL_OK;
 }
 
@@ -206,17 +208,17 @@ enum atl_code site_member_fence(struct site_run *run, Atoll__Recovery__V1__Membe
     return site_run_save(run, err);
 }
 
-enum atl_code site_step_rescue(struct site_run *run, struct site_passage *passage, struct atl_error *err)
+enum atl_code site_step_rescue(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)
 {
     json_object *settings = NULL;
-    if (passage->turn == 0 && passage->has_copy) {
-        pb_recovery_member_set_needs_fence(passage->member, true); /* the backup needs it unlocked */
+    if (guest_run->turn == 0 && guest_run->has_copy) {
+        pb_recovery_member_set_needs_fence(guest_run->member, true); /* the backup needs it unlocked */
         ATL_TRY(site_run_save(run, err));
-        ATL_TRY(site_guest_unlock(run, &passage->target, &settings, err));
-        return start_backup(run, passage, &passage->target, true, err);
+        ATL_TRY(site_guest_unlock(run, &guest_run->target, &settings, err));
+        return start_backup(run, guest_run, &guest_run->target, true, err);
     }
-    if (passage->has_copy)
-        ATL_TRY(site_guest_hold(run, &passage->target, err));
-    passage->member->needs_fence = passage->member->needs_rescue = false;
+    if (guest_run->has_copy)
+        ATL_TRY(site_guest_hold(run, &guest_run->target, err));
+    guest_run->member->needs_fence = guest_run->member->needs_rescue = false;
     return site_run_save(run, err);
 }

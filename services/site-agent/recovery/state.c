@@ -175,13 +175,13 @@ void site_report_note(struct site_run *run, const char *format, ...)
                                      atl_arena_strdup(run->call->arena, text));
 }
 
-void site_passage_fail(struct site_run *run, struct site_passage *passage, const char *text)
+void site_guest_run_fail(struct site_run *run, struct site_guest_run *guest_run, const char *text)
 {
-    passage->steps = 0;
-    pb_recovery_guest_report_set_state(passage->report, "failed");
-    if (passage->report->error == NULL)
-        pb_recovery_guest_report_copy_error(passage->report, run->call->arena, text);
+    guest_run->steps = 0;
+    pb_recovery_guest_report_set_state(guest_run->report, "failed");
+    if (guest_run->report->error == NULL)
+        pb_recovery_guest_report_copy_error(guest_run->report, run->call->arena, text);
     run->report_has_changed = true;
     if (run->call->task != NULL)
-        atl_task_log(run->call->task, "guest %" PRIu32 ": %s", passage->member->vmid, text);
+        atl_task_log(run->call->task, "guest %" PRIu32 ": %s", guest_run->member->vmid, text);
 }

@@ -20,27 +20,27 @@ struct survey {
 
 static int by_start_order(const void *one, const void *other)
 {
-    const struct site_passage *left = one;
-    const struct site_passage *right = other;
+    const struct site_guest_run *left = one;
+    const struct site_guest_run *right = other;
     return ATL_COMPARE(left->rank, right->rank) ?: ATL_COMPARE(left->member->vmid, right->member->vmid);
 }
 
-void site_run_list_passages(struct site_run *run)
+void site_run_list_guest_runs(struct site_run *run)
 {
     struct atl_arena *arena = run->call->arena;
     run->count = run->report->n_guests = run->state->n_members;
-    run->passages = atl_arena_array(arena, struct site_passage, run->count + 1);
+    run->guest_runs = atl_arena_array(arena, struct site_guest_run, run->count + 1);
     for (size_t i = 0; i < run->count; i++) {
         Atoll__Recovery__V1__Member *member = run->state->members[i];
         const Atoll__Recovery__V1__GroupSlot *slot = site_plan_group(run->plan, member);
         Atoll__Recovery__V1__GuestReport *report = pb_recovery_guest_report_new(arena);
-        run->passages[i] =
-            (struct site_passage){.member = member,
-                                  .report = report,
-                                  .group = slot != NULL ? slot->value : NULL,
-                                  .rank = slot != NULL ? (int)slot->index : SITE_LAST_GROUP,
-                                  .steps = site_plan_steps(run->verb, member, run->options->live),
-                                  .down_since = run->report->head->started};
+        run->guest_runs[i] =
+            (struct site_guest_run){.member = member,
+                                    .report = report,
+                                    .group = slot != NULL ? slot->value : NULL,
+                                    .rank = slot != NULL ? (int)slot->index : SITE_LAST_GROUP,
+                                    .steps = site_plan_steps(run->verb, member, run->options->live),
+                                    .down_since = run->report->head->started};
 
         report->name = member->name;
         report->type = member->type;
@@ -49,26 +49,26 @@ void site_run_list_passages(struct site_run *run)
         if (slot != NULL)
             pb_recovery_guest_report_set_group(report, slot->index);
         pb_recovery_guest_report_set_place(report, member->is_here ? "here" : "there");
-        pb_recovery_guest_report_set_state(report, run->passages[i].steps != 0 ? "waiting" : "skipped");
+        pb_recovery_guest_report_set_state(report, run->guest_runs[i].steps != 0 ? "waiting" : "skipped");
     }
 
-    qsort(run->passages, run->count, sizeof *run->passages, by_start_order);
+    qsort(run->guest_runs, run->count, sizeof *run->guest_runs, by_start_order);
     run->report->guests = atl_arena_array(arena, Atoll__Recovery__V1__GuestReport *, run->count + 1);
     for (size_t i = 0; i < run->count; i++)
-        run->report->guests[i] = run->passages[i].report;
+        run->report->guests[i] = run->guest_runs[i].report;
 }
 
-enum atl_code site_passage_read_backup(const struct site_passage *passage, const char *node,
-                                       json_object **ret_settings, const char **ret_file,
-                                       struct atl_error *err)
+enum atl_code site_guest_run_read_backup(const struct site_guest_run *guest_run, const char *node,
+                                         json_object **ret_settings, const char **ret_file,
+                                         struct atl_error *err)
 {
-    const struct site_api *api = passage->target.api;
+    const struct site_api *api = guest_run->target.api;
     json_object *text = NULL;
     if (site_api_call(api, "GET /nodes/{node}/vzdump/extractconfig",
-                      SITE_PARAMS({"node", node}, {"volume", passage->backup}), &text, err) != ATL_OK)
-        return atl_fail_from(err, err, "cannot read %s: %s", passage->backup, err->text);
+                      SITE_PARAMS({"node", node}, {"volume", guest_run->backup}), &text, err) != ATL_OK)
+        return atl_fail_from(err, err, "cannot read %s: %s", guest_run->backup, err->text);
     const char *file = json_object_get_string(text) ?: "";
-    *ret_settings = site_scratch_keep(api->scratch, site_guest_settings(passage->member->type, file));
+    *ret_settings = site_scratch_keep(api->scratch, site_guest_settings(guest_run->member->type, file));
     if (ret_file != NULL)
         *ret_file = file;
     return ATL_OK;
@@ -82,11 +82,11 @@ static const Atoll__Recovery__V1__Member *find_member(const struct site_run *run
     return NULL;
 }
 
-static enum atl_code choose_backup(struct survey *survey, struct site_passage *passage,
+static enum atl_code choose_backup(struct survey *survey, struct site_guest_run *guest_run,
                                    json_object **ret_settings, struct atl_error *err)
 {
     struct site_run *run = survey->run;
-    Atoll__Recovery__V1__Member *member = passage->member;
+    Atoll__Recovery__V1__Member *member = guest_run->member;
     json_object *backup = site_plan_choose_backup(
         survey->backups, member->vmid, member->type[0] != '\0' ? member->type : NULL, run->options->before);
     /* A return leaves its last backup under the id that the guest had here. */
@@ -102,18 +102,18 @@ static enum atl_code choose_backup(struct survey *survey, struct site_passage *p
                         run->read_storage, run->options->has_before ? " before that time" : "");
     pb_recovery_member_set_type(member,
                                 strcmp(atl_json_text(backup, "subtype"), "lxc") == 0 ? "lxc" : "qemu");
-    passage->report->type = member->type;
-    passage->steps = site_plan_steps(run->verb, member, run->options->live);
-    passage->backup = passage->report->backup =
+    guest_run->report->type = member->type;
+    guest_run->steps = site_plan_steps(run->verb, member, run->options->live);
+    guest_run->backup = guest_run->report->backup =
         atl_arena_strdup(run->call->arena, atl_json_text(backup, "volid"));
 
     const int64_t age = run->report->head->started - atl_json_number(backup, "ctime");
-    pb_recovery_guest_report_set_data_age(passage->report, age > 0 ? age : 0);
+    pb_recovery_guest_report_set_data_age(guest_run->report, age > 0 ? age : 0);
     if (age > run->report->goal)
         site_report_note(run,
                          "the data of guest %" PRIu32 " is %" PRId64 " minutes old, and the goal is %" PRId64,
                          member->vmid, age / 60, run->report->goal / 60);
-    return site_passage_read_backup(passage, survey->hosts.items[0].node, ret_settings, NULL, err);
+    return site_guest_run_read_backup(guest_run, survey->hosts.items[0].node, ret_settings, NULL, err);
 }
 
 /*
@@ -136,36 +136,36 @@ static bool reaches_backups(struct survey *survey, const struct site_api *api, c
     return !survey->has_failed_list;
 }
 
-static enum atl_code read_source(struct survey *survey, struct site_passage *passage,
+static enum atl_code read_source(struct survey *survey, struct site_guest_run *guest_run,
                                  json_object **ret_settings, struct atl_error *err)
 {
     json_object *storages = NULL;
-    passage->source =
+    guest_run->source =
         site_guest_find(survey->from, survey->source_guests,
-                        survey->from->site != NULL ? passage->member->vmid : passage->report->local_vmid);
-    ATL_TRY(site_guest_wait_idle(&passage->source, err));
+                        survey->from->site != NULL ? guest_run->member->vmid : guest_run->report->local_vmid);
+    ATL_TRY(site_guest_wait_idle(&guest_run->source, err));
     ATL_TRY(
-        site_guest_call(&passage->source, "GET /config", SITE_PARAMS({"current", "1"}), ret_settings, err));
-    if (strcmp(passage->source.type, passage->member->type) != 0)
+        site_guest_call(&guest_run->source, "GET /config", SITE_PARAMS({"current", "1"}), ret_settings, err));
+    if (strcmp(guest_run->source.type, guest_run->member->type) != 0)
         return atl_fail(err, ATL_E_STATE, NULL, "it is a template, a locked copy or another guest");
 
     ATL_TRY(site_api_call(survey->from, "GET /nodes/{node}/storage",
-                          SITE_PARAMS({"node", passage->source.node}, {"content", "backup"}), &storages,
+                          SITE_PARAMS({"node", guest_run->source.node}, {"content", "backup"}), &storages,
                           err));
-    if (!reaches_backups(survey, survey->from, passage->source.node, storages, survey->run->write_storage))
+    if (!reaches_backups(survey, survey->from, guest_run->source.node, storages, survey->run->write_storage))
         return atl_fail(err, ATL_E_STATE, NULL, "its node %s has no active storage '%s' for backups%s",
-                        passage->source.node, survey->run->write_storage,
+                        guest_run->source.node, survey->run->write_storage,
                         survey->run->verb == SITE_MOVE ? "; check the plan's source-storage" : "");
     return ATL_OK;
 }
 
 /* On the way here, the member keeps its devices, so that they find their places on the way back. */
-static enum atl_code read_devices(const struct survey *survey, struct site_passage *passage,
+static enum atl_code read_devices(const struct survey *survey, struct site_guest_run *guest_run,
                                   json_object *settings, struct atl_error *err)
 {
     struct site_run *run = survey->run;
     struct atl_arena *arena = run->call->arena;
-    Atoll__Recovery__V1__Member *member = passage->member;
+    Atoll__Recovery__V1__Member *member = guest_run->member;
     const struct site_devices all = site_devices_read(member->type, settings, arena);
     ATL_JSON_AT_EXIT json_object *kept = json_object_new_object();
     for (size_t i = 0; i < all.count; i++) {
@@ -178,7 +178,7 @@ static enum atl_code read_devices(const struct survey *survey, struct site_passa
                              member->vmid);
         if (atl_text_begins(device->key, "unused"))
             continue;
-        ATL_PUSH(arena, &passage->devices, *device);
+        ATL_PUSH(arena, &guest_run->devices, *device);
         (void)json_object_object_add(kept, device->key, json_object_new_string(device->value));
     }
 
@@ -193,30 +193,30 @@ static enum atl_code read_devices(const struct survey *survey, struct site_passa
     }
     ATL_JSON_AT_EXIT json_object *former = json_tokener_parse(member->settings ?: "");
     const struct site_devices originals = site_devices_read(member->type, former, arena);
-    passage->mapping.originals = atl_arena_copy(arena, &originals, sizeof originals);
+    guest_run->mapping.originals = atl_arena_copy(arena, &originals, sizeof originals);
     return ATL_OK;
 }
 
-static enum atl_code check_target_id(const struct survey *survey, struct site_passage *passage,
+static enum atl_code check_target_id(const struct survey *survey, struct site_guest_run *guest_run,
                                      struct atl_error *err)
 {
     json_object *settings = NULL;
-    if (passage->target.node == NULL)
+    if (guest_run->target.node == NULL)
         return ATL_OK;
-    ATL_TRY(site_guest_call(&passage->target, "GET /config", NULL, &settings, err));
-    passage->has_copy = site_list_has(atl_json_text(settings, "tags"), survey->run->standby_tag) &&
-                        strcmp(passage->target.type, passage->member->type) == 0;
-    if (!passage->has_copy)
+    ATL_TRY(site_guest_call(&guest_run->target, "GET /config", NULL, &settings, err));
+    guest_run->has_copy = site_list_has(atl_json_text(settings, "tags"), survey->run->standby_tag) &&
+                          strcmp(guest_run->target.type, guest_run->member->type) == 0;
+    if (!guest_run->has_copy)
         return atl_fail(err, ATL_E_EXISTS, NULL, "another guest has the id %" PRIu32 " at the target; %s",
-                        passage->target.vmid,
+                        guest_run->target.vmid,
                         survey->run->verb == SITE_RETURN ? "move or delete it"
                                                          : "give the plan an id-offset");
 
     /* A container keeps such a volume as an unused one. */
     const struct site_devices old =
-        site_devices_read(passage->target.type, settings, &survey->run->scratch.arena);
+        site_devices_read(guest_run->target.type, settings, &survey->run->scratch.arena);
     const char *lost =
-        site_guest_is_vm(&passage->target) ? site_devices_find_lost(&old, &passage->devices) : NULL;
+        site_guest_is_vm(&guest_run->target) ? site_devices_find_lost(&old, &guest_run->devices) : NULL;
     if (lost != NULL)
         return atl_fail(
             err, ATL_E_STATE, NULL,
@@ -227,20 +227,20 @@ static enum atl_code check_target_id(const struct survey *survey, struct site_pa
 }
 
 /* No backup holds snapshots, and a restore deletes those of the guest that it overwrites. */
-static enum atl_code check_snapshots(const struct survey *survey, const struct site_passage *passage,
+static enum atl_code check_snapshots(const struct survey *survey, const struct site_guest_run *guest_run,
                                      struct atl_error *err)
 {
     json_object *list = NULL; /* one of its entries is the present state */
     if (survey->from != NULL)
-        ATL_TRY(site_guest_call(&passage->source, "GET /snapshot", NULL, &list, err));
+        ATL_TRY(site_guest_call(&guest_run->source, "GET /snapshot", NULL, &list, err));
     if (atl_json_length(list) > 1)
         site_report_note(survey->run,
                          "the snapshots of guest %" PRIu32 " stay behind, and a move back has to delete them",
-                         passage->member->vmid);
-    if (!passage->has_copy)
+                         guest_run->member->vmid);
+    if (!guest_run->has_copy)
         return ATL_OK;
 
-    ATL_TRY(site_guest_call(&passage->target, "GET /snapshot", NULL, &list, err));
+    ATL_TRY(site_guest_call(&guest_run->target, "GET /snapshot", NULL, &list, err));
     if (atl_json_length(list) <= 1)
         return ATL_OK;
     if (survey->from != NULL && !survey->run->may_delete_snapshots)
@@ -248,30 +248,31 @@ static enum atl_code check_snapshots(const struct survey *survey, const struct s
             err, ATL_E_STATE, "delete-snapshots",
             "the old guest at the target would lose its snapshots; allow that with delete-snapshots");
     site_report_note(survey->run, "a restore deletes the snapshots of the old guest %" PRIu32,
-                     passage->target.vmid);
+                     guest_run->target.vmid);
     return ATL_OK;
 }
 
 /* A copy stays on its node. */
-static enum atl_code choose_node(struct survey *survey, struct site_passage *passage, struct atl_error *err)
+static enum atl_code choose_node(struct survey *survey, struct site_guest_run *guest_run,
+                                 struct atl_error *err)
 {
     const char *obstacle = NULL;
     site_hosts_sort(&survey->hosts);
     for (struct site_host *host = survey->hosts.items; host < survey->hosts.items + survey->hosts.count;
          host++) {
-        if (passage->has_copy && strcmp(host->node, passage->target.node) != 0)
+        if (guest_run->has_copy && strcmp(host->node, guest_run->target.node) != 0)
             continue;
-        const char *found = site_host_find_obstacle(host, passage->member->type, &passage->devices,
-                                                    &passage->mapping, &survey->run->scratch.arena);
+        const char *found = site_host_find_obstacle(host, guest_run->member->type, &guest_run->devices,
+                                                    &guest_run->mapping, &survey->run->scratch.arena);
         obstacle = obstacle ?: found;
         if (found != NULL)
             continue;
 
-        passage->target.node = host->node;
-        passage->target.type = passage->member->type;
+        guest_run->target.node = host->node;
+        guest_run->target.type = guest_run->member->type;
         if (survey->run->verb == SITE_REHEARSE) /* closed bridges do not span nodes */
             survey->hosts = (struct site_hosts){.items = host, .count = 1};
-        if (!__builtin_sub_overflow(host->free_memory, passage->member->memory, &host->free_memory) &&
+        if (!__builtin_sub_overflow(host->free_memory, guest_run->member->memory, &host->free_memory) &&
             host->free_memory >= 0)
             return ATL_OK;
         if (survey->run->verb == SITE_REHEARSE)
@@ -284,25 +285,25 @@ static enum atl_code choose_node(struct survey *survey, struct site_passage *pas
 }
 
 /* Runs the checks of a start on the settings in the backup. The survey has checked the disks and networks. */
-static enum atl_code check_start(struct site_run *run, const struct site_passage *passage,
+static enum atl_code check_start(struct site_run *run, const struct site_guest_run *guest_run,
                                  struct atl_error *err)
 {
     struct atl_arena *arena = &run->scratch.arena;
     json_object *settings = NULL;
     const char *text = NULL;
-    ATL_TRY(site_passage_read_backup(passage, passage->target.node, &settings, &text, err));
+    ATL_TRY(site_guest_run_read_backup(guest_run, guest_run->target.node, &settings, &text, err));
     Atoll__Start__V1__GuestFile *file = pb_start_guest_file_new(arena);
-    file->vmid = passage->target.vmid;
-    file->is_vm = site_guest_is_vm(&passage->target);
+    file->vmid = guest_run->target.vmid;
+    file->is_vm = site_guest_is_vm(&guest_run->target);
     pb_start_guest_file_set_text(file, text);
-    for (size_t i = 0; i < passage->devices.count; i++)
-        if (passage->devices.items[i].kind != SITE_HOST_PATH || file->is_vm)
-            pb_start_guest_file_add_assumed(file, arena, NULL, passage->devices.items[i].key);
+    for (size_t i = 0; i < guest_run->devices.count; i++)
+        if (guest_run->devices.items[i].kind != SITE_HOST_PATH || file->is_vm)
+            pb_start_guest_file_add_assumed(file, arena, NULL, guest_run->devices.items[i].key);
 
     Atoll__Start__V1__CheckRequest request = pb_start_check_request();
     const ProtobufCMessage *output = NULL;
     pb_start_check_request_add_guest(&request, arena, NULL, file);
-    ATL_TRY(site_api_send(&run->here, passage->target.node, &atl_rpc_start_v1_StartChecks_Check,
+    ATL_TRY(site_api_send(&run->here, guest_run->target.node, &atl_rpc_start_v1_StartChecks_Check,
                           &request.base, &output, err));
     const Atoll__Start__V1__CheckReply *reply = (const void *)output;
     for (size_t i = 0; i < reply->n_finding; i++)
@@ -311,37 +312,38 @@ static enum atl_code check_start(struct site_run *run, const struct site_passage
     return ATL_OK;
 }
 
-static enum atl_code survey_guest(struct survey *survey, struct site_passage *passage, struct atl_error *err)
+static enum atl_code survey_guest(struct survey *survey, struct site_guest_run *guest_run,
+                                  struct atl_error *err)
 {
     struct site_run *run = survey->run;
-    const bool has_arrived = run->verb != SITE_REHEARSE && (passage->steps & SITE_STEP(SITE_SWITCH)) == 0;
-    passage->mapping = (struct site_mapping){.storages = run->plan->settings->storage_map,
-                                             .bridges = run->plan->settings->bridge_map};
+    const bool has_arrived = run->verb != SITE_REHEARSE && (guest_run->steps & SITE_STEP(SITE_SWITCH)) == 0;
+    guest_run->mapping = (struct site_mapping){.storages = run->plan->settings->storage_map,
+                                               .bridges = run->plan->settings->bridge_map};
     if (run->verb == SITE_REHEARSE) {
         while (atl_json_get(survey->target_guests, site_number(&run->scratch, survey->next_temporary_id)) !=
                NULL)
             survey->next_temporary_id++;
-        passage->report->local_vmid = survey->next_temporary_id++;
+        guest_run->report->local_vmid = survey->next_temporary_id++;
     }
-    passage->target =
+    guest_run->target =
         site_guest_find(survey->to, survey->target_guests,
-                        run->verb == SITE_RETURN ? passage->member->vmid : passage->report->local_vmid);
-    if (has_arrived && (passage->target.node != NULL || passage->member->restoring == NULL)) {
-        passage->has_copy = true;
+                        run->verb == SITE_RETURN ? guest_run->member->vmid : guest_run->report->local_vmid);
+    if (has_arrived && (guest_run->target.node != NULL || guest_run->member->restoring == NULL)) {
+        guest_run->has_copy = true;
         return ATL_OK;
     }
 
     json_object *settings = NULL;
-    passage->backup = has_arrived ? passage->member->restoring : NULL;
+    guest_run->backup = has_arrived ? guest_run->member->restoring : NULL;
     if (has_arrived)
-        ATL_TRY(site_passage_read_backup(passage, survey->hosts.items[0].node, &settings, NULL, err));
+        ATL_TRY(site_guest_run_read_backup(guest_run, survey->hosts.items[0].node, &settings, NULL, err));
     else
-        ATL_TRY((survey->from != NULL ? read_source : choose_backup)(survey, passage, &settings, err));
-    ATL_TRY(read_devices(survey, passage, settings, err));
-    ATL_TRY(check_target_id(survey, passage, err));
-    ATL_TRY(check_snapshots(survey, passage, err));
-    ATL_TRY(choose_node(survey, passage, err));
-    return run->verb == SITE_CHECK && !run->skips_start_checks ? check_start(run, passage, err) : ATL_OK;
+        ATL_TRY((survey->from != NULL ? read_source : choose_backup)(survey, guest_run, &settings, err));
+    ATL_TRY(read_devices(survey, guest_run, settings, err));
+    ATL_TRY(check_target_id(survey, guest_run, err));
+    ATL_TRY(check_snapshots(survey, guest_run, err));
+    ATL_TRY(choose_node(survey, guest_run, err));
+    return run->verb == SITE_CHECK && !run->skips_start_checks ? check_start(run, guest_run, err) : ATL_OK;
 }
 
 /* A restore that an interrupted run has left behind may still create or remove its guest. */
@@ -351,12 +353,12 @@ static enum atl_code index_target(struct survey *survey, struct atl_error *err)
     ATL_TRY(site_api_index_guests(survey->to, &survey->target_guests, err));
     if (run->verb == SITE_CHECK || run->verb == SITE_REHEARSE)
         return ATL_OK;
-    for (const struct site_passage *passage = run->passages; passage < run->passages + run->count;
-         passage++) {
-        const struct site_guest guest =
-            site_guest_find(survey->to, survey->target_guests,
-                            run->verb == SITE_RETURN ? passage->member->vmid : passage->report->local_vmid);
-        if (passage->steps != 0 && passage->member->restoring == NULL)
+    for (const struct site_guest_run *guest_run = run->guest_runs; guest_run < run->guest_runs + run->count;
+         guest_run++) {
+        const struct site_guest guest = site_guest_find(
+            survey->to, survey->target_guests,
+            run->verb == SITE_RETURN ? guest_run->member->vmid : guest_run->report->local_vmid);
+        if (guest_run->steps != 0 && guest_run->member->restoring == NULL)
             ATL_TRY(site_guest_wait_idle(&guest, err));
     }
     return site_api_index_guests(survey->to, &survey->target_guests, err);
@@ -397,10 +399,11 @@ static void refuse_guests_of(struct site_run *run, const struct site_run *other)
 {
     const char *cause =
         atl_arena_format(run->call->arena, "plan '%s' has already brought it here", other->plan->plan);
-    for (struct site_passage *passage = run->passages; passage < run->passages + run->count; passage++) {
-        const Atoll__Recovery__V1__Member *twin = find_member(other, passage->member->vmid);
-        if (twin != NULL && twin->is_here && !passage->member->is_here && passage->steps != 0)
-            site_passage_fail(run, passage, cause);
+    for (struct site_guest_run *guest_run = run->guest_runs; guest_run < run->guest_runs + run->count;
+         guest_run++) {
+        const Atoll__Recovery__V1__Member *twin = find_member(other, guest_run->member->vmid);
+        if (twin != NULL && twin->is_here && !guest_run->member->is_here && guest_run->steps != 0)
+            site_guest_run_fail(run, guest_run, cause);
     }
 }
 
@@ -434,16 +437,16 @@ enum atl_code site_run_survey(struct site_run *run, struct atl_error *err)
     ATL_TRY(check_other_plans(run, err));
 
     for (size_t i = 0; i < run->count; i++) {
-        struct site_passage *passage = &run->passages[i];
+        struct site_guest_run *guest_run = &run->guest_runs[i];
         struct atl_error error = {0};
         if (run->call->task != NULL && atl_task_stopped(run->call->task))
             return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
         if (run->call->task != NULL)
             atl_task_progress(run->call->task, run->verb == SITE_CHECK ? (double)i / (double)run->count : 0,
-                              "checking guest %" PRIu32, passage->member->vmid);
-        if (passage->steps != 0 && survey_guest(&survey, passage, &error) != ATL_OK)
-            site_passage_fail(run, passage, error.text);
-        pb_recovery_guest_report_set_node(passage->report, passage->target.node);
+                              "checking guest %" PRIu32, guest_run->member->vmid);
+        if (guest_run->steps != 0 && survey_guest(&survey, guest_run, &error) != ATL_OK)
+            site_guest_run_fail(run, guest_run, error.text);
+        pb_recovery_guest_report_set_node(guest_run->report, guest_run->target.node);
     }
     return ATL_OK;
 }

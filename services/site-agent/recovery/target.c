@@ -18,7 +18,7 @@ static void append_params(struct param_list *list, const struct atl_param *param
 }
 
 /* Returns the setting that replaces the one in the backup, or NULL. The target lacks the CD images. */
-static const char *adapt_device(struct site_run *run, const struct site_passage *passage,
+static const char *adapt_device(struct site_run *run, const struct site_guest_run *guest_run,
                                 const struct site_device *device)
 {
     struct atl_arena *arena = &run->scratch.arena;
@@ -28,19 +28,19 @@ static const char *adapt_device(struct site_run *run, const struct site_passage 
         return site_rehearsal_network(run, device);
     return device->place[0] != '\0'
                ? site_property_set(device->value, "bridge",
-                                   site_mapping_apply(&passage->mapping, device, arena), arena)
+                                   site_mapping_apply(&guest_run->mapping, device, arena), arena)
                : NULL;
 }
 
 /* Until its release, the guest has the tag of a copy, and does not start with its node. */
-static enum atl_code start_restore(struct site_run *run, struct site_passage *passage,
+static enum atl_code start_restore(struct site_run *run, struct site_guest_run *guest_run,
                                    const struct atl_param *more, struct atl_error *err)
 {
     struct atl_arena *arena = &run->scratch.arena;
     json_object *settings = NULL;
-    ATL_TRY(site_passage_read_backup(passage, passage->target.node, &settings, NULL, err));
-    const struct site_devices devices = site_devices_read(passage->target.type, settings, arena);
-    const bool is_vm = site_guest_is_vm(&passage->target);
+    ATL_TRY(site_guest_run_read_backup(guest_run, guest_run->target.node, &settings, NULL, err));
+    const struct site_devices devices = site_devices_read(guest_run->target.type, settings, arena);
+    const bool is_vm = site_guest_is_vm(&guest_run->target);
     const char *tags = run->verb == SITE_REHEARSE
                            ? site_rehearsal_tag(run)
                            : site_tags_change(atl_json_text(settings, "tags"), run->standby_tag, true, arena);
@@ -48,127 +48,128 @@ static enum atl_code start_restore(struct site_run *run, struct site_passage *pa
     struct param_list params = {0};
     append_params(
         &params,
-        SITE_PARAMS({is_vm ? "archive" : "ostemplate", passage->backup}, {"restore", is_vm ? NULL : "1"},
+        SITE_PARAMS({is_vm ? "archive" : "ostemplate", guest_run->backup}, {"restore", is_vm ? NULL : "1"},
                     {"tags", tags}, {"onboot", "0"}, {"protection", "0"},
-                    {"storage-map", site_mapping_pairs(&passage->mapping, &devices, SITE_DISK, arena)}),
+                    {"storage-map", site_mapping_pairs(&guest_run->mapping, &devices, SITE_DISK, arena)}),
         arena);
     append_params(&params, more, arena);
     for (size_t i = 0; i < devices.count; i++)
         ATL_PUSH(arena, &params,
-                 (struct atl_param){devices.items[i].key, adapt_device(run, passage, &devices.items[i])});
+                 (struct atl_param){devices.items[i].key, adapt_device(run, guest_run, &devices.items[i])});
     ATL_PUSH(arena, &params, (struct atl_param){0});
-    return site_passage_await(passage, &passage->target, "CREATE", params.items, err);
+    return site_guest_run_await(guest_run, &guest_run->target, "CREATE", params.items, err);
 }
 
-enum atl_code site_step_restore(struct site_run *run, struct site_passage *passage, struct atl_error *err)
+enum atl_code site_step_restore(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)
 {
     if (run->verb == SITE_REHEARSE) {
-        const char *mark = atl_arena_format(&run->scratch.arena, ATL_REHEARSAL_MARK, passage->target.vmid);
-        return passage->turn == 0 ? start_restore(run, passage, SITE_PARAMS({"description", mark}), err)
-                                  : ATL_OK;
+        const char *mark = atl_arena_format(&run->scratch.arena, ATL_REHEARSAL_MARK, guest_run->target.vmid);
+        return guest_run->turn == 0 ? start_restore(run, guest_run, SITE_PARAMS({"description", mark}), err)
+                                    : ATL_OK;
     }
-    if (passage->turn == 0) {
-        const char *over_copy = passage->has_copy ? "1" : NULL;
+    if (guest_run->turn == 0) {
+        const char *over_copy = guest_run->has_copy ? "1" : NULL;
         return start_restore(
-            run, passage,
+            run, guest_run,
             SITE_PARAMS({"force", over_copy}, {"in-place", over_copy},
-                        {"in-place-base", site_guest_is_vm(&passage->target) ? passage->copied : NULL}),
+                        {"in-place-base", site_guest_is_vm(&guest_run->target) ? guest_run->copied : NULL}),
             err);
     }
-    passage->has_copy = true;
-    passage->copied = passage->backup;
-    return site_guest_hold(run, &passage->target, err);
+    guest_run->has_copy = true;
+    guest_run->copied = guest_run->backup;
+    return site_guest_hold(run, &guest_run->target, err);
 }
 
 /* An earlier run may have left a restore that still runs, that has failed, or that is complete. */
-static enum atl_code resume_live_restore(struct site_run *run, struct site_passage *passage,
+static enum atl_code resume_live_restore(struct site_run *run, struct site_guest_run *guest_run,
                                          struct atl_error *err)
 {
     json_object *upid = NULL;
     json_object *settings = NULL;
-    passage->backup = passage->report->backup = passage->member->restoring;
-    ATL_TRY(site_guest_find_task(&passage->target, &upid, err));
+    guest_run->backup = guest_run->report->backup = guest_run->member->restoring;
+    ATL_TRY(site_guest_find_task(&guest_run->target, &upid, err));
     if (upid != NULL) {
-        site_passage_await_task(passage, passage->target.api, upid);
+        site_guest_run_await_task(guest_run, guest_run->target.api, upid);
         return ATL_OK;
     }
-    if (passage->has_copy)
-        ATL_TRY(site_guest_call(&passage->target, "GET /config", NULL, &settings, err));
-    if (passage->has_copy && strcmp(atl_json_text(settings, "lock"), "restore") != 0)
+    if (guest_run->has_copy)
+        ATL_TRY(site_guest_call(&guest_run->target, "GET /config", NULL, &settings, err));
+    if (guest_run->has_copy && strcmp(atl_json_text(settings, "lock"), "restore") != 0)
         return ATL_OK;
-    return start_restore(run, passage, SITE_PARAMS({"live-restore", "1"}, {"keep-writes", "1"}), err);
+    return start_restore(run, guest_run, SITE_PARAMS({"live-restore", "1"}, {"keep-writes", "1"}), err);
 }
 
-enum atl_code site_step_live_restore(struct site_run *run, struct site_passage *passage,
+enum atl_code site_step_live_restore(struct site_run *run, struct site_guest_run *guest_run,
                                      struct atl_error *err)
 {
-    if (passage->turn == 0) {
-        ATL_TRY(resume_live_restore(run, passage, err));
-        passage->live_task = ATL_STEAL(passage->task);
+    if (guest_run->turn == 0) {
+        ATL_TRY(resume_live_restore(run, guest_run, err));
+        guest_run->live_task = ATL_STEAL(guest_run->task);
     }
-    if (passage->live_task == NULL)
+    if (guest_run->live_task == NULL)
         return ATL_OK;
 
     struct site_progress progress = {0};
     bool runs = false;
-    ATL_TRY(site_task_poll(passage->target.api, passage->live_task, &progress, err));
+    ATL_TRY(site_task_poll(guest_run->target.api, guest_run->live_task, &progress, err));
     /* At first the guest has no file. */
-    passage->goes_on =
-        !progress.has_ended && (site_guest_runs(&passage->target, &runs, NULL) != ATL_OK || !runs);
+    guest_run->goes_on =
+        !progress.has_ended && (site_guest_runs(&guest_run->target, &runs, NULL) != ATL_OK || !runs);
     return ATL_OK;
 }
 
-static enum atl_code restore_settings(struct site_run *run, const struct site_passage *passage,
+static enum atl_code restore_settings(struct site_run *run, const struct site_guest_run *guest_run,
                                       struct atl_error *err)
 {
     json_object *settings = NULL;
-    ATL_TRY(site_guest_unlock(run, &passage->target, &settings, err));
+    ATL_TRY(site_guest_unlock(run, &guest_run->target, &settings, err));
     if (!site_list_has(atl_json_text(settings, "tags"), run->standby_tag))
         return ATL_OK;
     const char *tags =
         site_tags_change(atl_json_text(settings, "tags"), run->standby_tag, false, &run->scratch.arena);
     const struct atl_param change =
         tags[0] != '\0' ? (struct atl_param){"tags", tags} : (struct atl_param){"delete", "tags"};
-    return site_guest_call(&passage->target, "PUT /config",
-                           SITE_PARAMS(change, {"onboot", passage->member->onboot ? "1" : NULL},
-                                       {"protection", passage->member->protection ? "1" : NULL}),
+    return site_guest_call(&guest_run->target, "PUT /config",
+                           SITE_PARAMS(change, {"onboot", guest_run->member->onboot ? "1" : NULL},
+                                       {"protection", guest_run->member->protection ? "1" : NULL}),
                            NULL, err);
 }
 
-enum atl_code site_step_release(struct site_run *run, struct site_passage *passage, struct atl_error *err)
+enum atl_code site_step_release(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)
 {
-    if (passage->live_task == NULL) /* a live restore locks the guest until its end */
-        ATL_TRY(restore_settings(run, passage, err));
-    if (passage->member->is_here)
-        site_needs_attach(run, passage);
-    if (!passage->member->runs)
-        passage->steps &= ~(SITE_STEP(SITE_START) | SITE_STEP(SITE_VERIFY));
+    if (guest_run->live_task == NULL) /* a live restore locks the guest until its end */
+        ATL_TRY(restore_settings(run, guest_run, err));
+    if (guest_run->member->is_here)
+        site_needs_attach(run, guest_run);
+    if (!guest_run->member->runs)
+        guest_run->steps &= ~(SITE_STEP(SITE_START) | SITE_STEP(SITE_VERIFY));
     return ATL_OK;
 }
 
-enum atl_code site_step_start(ATL_UNUSED struct site_run *run, struct site_passage *passage,
+enum atl_code site_step_start(ATL_UNUSED struct site_run *run, struct site_guest_run *guest_run,
                               struct atl_error *err)
 {
-    bool runs = passage->turn > 0;
+    bool runs = guest_run->turn > 0;
     if (!runs)
-        ATL_TRY(site_guest_runs(&passage->target, &runs, err));
-    return runs ? ATL_OK : site_passage_await(passage, &passage->target, "POST /status/start", NULL, err);
+        ATL_TRY(site_guest_runs(&guest_run->target, &runs, err));
+    return runs ? ATL_OK
+                : site_guest_run_await(guest_run, &guest_run->target, "POST /status/start", NULL, err);
 }
 
-enum atl_code site_step_finish(struct site_run *run, struct site_passage *passage, struct atl_error *err)
+enum atl_code site_step_finish(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)
 {
-    Atoll__Recovery__V1__Member *member = passage->member;
-    if (passage->live_task != NULL && passage->turn == 0) {
-        passage->task = passage->live_task;
+    Atoll__Recovery__V1__Member *member = guest_run->member;
+    if (guest_run->live_task != NULL && guest_run->turn == 0) {
+        guest_run->task = guest_run->live_task;
         return ATL_OK;
     }
-    if (passage->live_task != NULL)
-        ATL_TRY(restore_settings(run, passage, err));
+    if (guest_run->live_task != NULL)
+        ATL_TRY(restore_settings(run, guest_run, err));
 
     struct atl_error error = {0};
     if (member->has_ha &&
-        site_guest_set_ha(&passage->target, member->runs ? "started" : "stopped", &error) != ATL_OK)
-        site_report_note(run, "guest %" PRIu32 " is not under high availability: %s", passage->target.vmid,
+        site_guest_set_ha(&guest_run->target, member->runs ? "started" : "stopped", &error) != ATL_OK)
+        site_report_note(run, "guest %" PRIu32 " is not under high availability: %s", guest_run->target.vmid,
                          error.text);
     member->is_unsettled = false;
     member->restoring = NULL;

@@ -10,8 +10,8 @@ static enum atl_code check_guests(const struct site_run *run, struct atl_error *
     const Atoll__Recovery__V1__GuestReport *first = NULL;
     size_t count = 0;
     for (size_t i = 0; i < run->count; i++)
-        if (run->passages[i].report->error != NULL && count++ == 0)
-            first = run->passages[i].report;
+        if (run->guest_runs[i].report->error != NULL && count++ == 0)
+            first = run->guest_runs[i].report;
     if (first == NULL)
         return ATL_OK;
     if (count == 1)
@@ -23,7 +23,7 @@ static enum atl_code check_guests(const struct site_run *run, struct atl_error *
 static bool has_step(const struct site_run *run, enum site_step step)
 {
     for (size_t i = 0; i < run->count; i++)
-        if ((run->passages[i].steps & SITE_STEP(step)) != 0)
+        if ((run->guest_runs[i].steps & SITE_STEP(step)) != 0)
             return true;
     return false;
 }
@@ -69,15 +69,16 @@ static enum atl_code carry_guests(struct site_run *run, struct atl_error *err)
 /* The guests that have not switched start again where they were. */
 static void turn_back(struct site_run *run)
 {
-    for (struct site_passage *passage = run->passages; passage < run->passages + run->count; passage++) {
-        if (passage->source.node == NULL || (passage->member->is_here != 0) == (run->verb == SITE_MOVE))
+    for (struct site_guest_run *guest_run = run->guest_runs; guest_run < run->guest_runs + run->count;
+         guest_run++) {
+        if (guest_run->source.node == NULL || (guest_run->member->is_here != 0) == (run->verb == SITE_MOVE))
             continue;
-        passage->steps =
-            site_plan_steps(run->verb == SITE_MOVE ? SITE_RETURN : SITE_MOVE, passage->member, false);
-        passage->target = passage->source;
-        pb_recovery_guest_report_set_node(passage->report, passage->source.node);
-        if (passage->steps != 0)
-            site_report_note(run, "guest %" PRIu32 " stays at its source", passage->member->vmid);
+        guest_run->steps =
+            site_plan_steps(run->verb == SITE_MOVE ? SITE_RETURN : SITE_MOVE, guest_run->member, false);
+        guest_run->target = guest_run->source;
+        pb_recovery_guest_report_set_node(guest_run->report, guest_run->source.node);
+        if (guest_run->steps != 0)
+            site_report_note(run, "guest %" PRIu32 " stays at its source", guest_run->member->vmid);
     }
 }
 
@@ -108,13 +109,14 @@ static void shield_backups(struct site_run *run)
     struct atl_error error = {0};
     if (site_sync_pause(run, &error) != ATL_OK)
         site_report_note(run, "the sync is not paused: %s", error.text);
-    for (const struct site_passage *passage = run->passages; passage < run->passages + run->count; passage++)
-        if (passage->steps != 0 && passage->backup != NULL &&
+    for (const struct site_guest_run *guest_run = run->guest_runs; guest_run < run->guest_runs + run->count;
+         guest_run++)
+        if (guest_run->steps != 0 && guest_run->backup != NULL &&
             site_api_call(&run->here, "PUT /nodes/{node}/storage/{storage}/content/{volume}",
-                          SITE_PARAMS({"node", passage->target.node}, {"storage", run->read_storage},
-                                      {"volume", passage->backup}, {"protected", "1"}),
+                          SITE_PARAMS({"node", guest_run->target.node}, {"storage", run->read_storage},
+                                      {"volume", guest_run->backup}, {"protected", "1"}),
                           NULL, &error) != ATL_OK)
-            site_report_note(run, "%s is not protected: %s", passage->backup, error.text);
+            site_report_note(run, "%s is not protected: %s", guest_run->backup, error.text);
 }
 
 static enum atl_code recover_guests(struct site_run *run, struct atl_error *err)
@@ -131,13 +133,14 @@ static enum atl_code recover_guests(struct site_run *run, struct atl_error *err)
 
 static void mark_passed(struct site_run *run, const char *step)
 {
-    for (struct site_passage *passage = run->passages; passage < run->passages + run->count; passage++) {
-        if (passage->steps == 0)
+    for (struct site_guest_run *guest_run = run->guest_runs; guest_run < run->guest_runs + run->count;
+         guest_run++) {
+        if (guest_run->steps == 0)
             continue;
-        pb_recovery_guest_report_set_state(passage->report, "ok");
-        pb_recovery_guest_report_set_step(passage->report, step);
+        pb_recovery_guest_report_set_state(guest_run->report, "ok");
+        pb_recovery_guest_report_set_step(guest_run->report, step);
         if (step != NULL)
-            pb_recovery_guest_report_add_done(passage->report, run->call->arena, NULL, step);
+            pb_recovery_guest_report_add_done(guest_run->report, run->call->arena, NULL, step);
     }
 }
 
@@ -214,7 +217,7 @@ static enum atl_code prepare_run(struct site_run *run, struct atl_error *err)
         return atl_fail_from(err, &error, "cannot remove the last rehearsal: %s", error.text);
 
     ATL_TRY(site_members_refresh(run, err));
-    site_run_list_passages(run);
+    site_run_list_guest_runs(run);
     if (needs_site)
         ATL_TRY(site_sync_check(run, err));
     if (run->verb == SITE_RETURN && has_step(run, SITE_BACKUP))
@@ -238,7 +241,7 @@ static enum atl_code do_work(struct site_run *run, struct atl_error *err)
         if (has_step(run, step))
             pb_recovery_report_add_steps(run->report, run->call->arena, NULL, site_step_names[step]);
     for (size_t i = 0; i < run->count; i++)
-        run->step_count += (size_t)__builtin_popcount(run->passages[i].steps);
+        run->step_count += (size_t)__builtin_popcount(run->guest_runs[i].steps);
     site_report_write(run);
     if (run->verb == SITE_REHEARSE)
         return rehearse_guests(run, err);
@@ -271,11 +274,11 @@ static enum atl_code begin_report(struct site_run *run, struct atl_error *err)
 static void log_results(struct site_run *run)
 {
     for (size_t i = 0; run->call->task != NULL && i < run->count; i++) {
-        const Atoll__Recovery__V1__GuestReport *guest = run->passages[i].report;
+        const Atoll__Recovery__V1__GuestReport *guest = run->guest_runs[i].report;
         ATL_BUF_AT_EXIT struct atl_buf line = {0};
         atl_buf_printf(&line, "guest %" PRIu32 " (%s): %s, belongs to %s", guest->vmid,
                        guest->name ?: "no name", guest->state,
-                       run->passages[i].member->is_here ? "this site" : run->plan->site);
+                       run->guest_runs[i].member->is_here ? "this site" : run->plan->site);
         if (guest->has_data_age)
             atl_buf_printf(&line, ", data age %" PRId64 " min %" PRId64 " s", guest->data_age / 60,
                            guest->data_age % 60);

@@ -66,11 +66,11 @@ static void skip_step(struct planner *planner, Atoll__Cluster__V1__ProofStep *st
 
 /* --- storages --- */
 
-static const Atoll__Storage__V1__OnNodeRow *find_storage(const struct node_proof_site *site, const char *name)
+static const Atoll__Storage__V1__OnNodeRow *find_storage(const struct node_proof_host *host, const char *name)
 {
-    for (size_t i = 0; site->fault == NULL && i < site->storages->n_entry; i++)
-        if (strcmp(site->storages->entry[i]->storage, name) == 0)
-            return site->storages->entry[i];
+    for (size_t i = 0; host->fault == NULL && i < host->storages->n_entry; i++)
+        if (strcmp(host->storages->entry[i]->storage, name) == 0)
+            return host->storages->entry[i];
     return NULL;
 }
 
@@ -82,7 +82,7 @@ static bool is_chosen(const struct planner *planner, const Atoll__Storage__V1__O
 }
 
 /* Returns the finding that keeps the test off the storage, or NULL. */
-static const char *find_obstacle(const struct node_proof_site *site,
+static const char *find_obstacle(const struct node_proof_host *host,
                                  const Atoll__Storage__V1__OnNodeRow *storage)
 {
     if (!storage->active)
@@ -91,16 +91,16 @@ static const char *find_obstacle(const struct node_proof_site *site,
         return "foreign-volumes";
     if (storage->total > 0 && (storage->avail < GIB || storage->used_fraction > FULL_SHARE))
         return "little-space";
-    return site->node->available < GIB ? "little-memory" : NULL;
+    return host->node->available < GIB ? "little-memory" : NULL;
 }
 
 /* Prefers the storage of the guest, and then the one with the most room. */
-static const char *choose_backup(const struct node_proof_site *site, const char *own)
+static const char *choose_backup(const struct node_proof_host *host, const char *own)
 {
     const Atoll__Storage__V1__OnNodeRow *best = NULL;
-    for (size_t i = 0; i < site->storages->n_entry; i++) {
-        const Atoll__Storage__V1__OnNodeRow *storage = site->storages->entry[i];
-        if (!names(storage->content, "backup") || find_obstacle(site, storage) != NULL)
+    for (size_t i = 0; i < host->storages->n_entry; i++) {
+        const Atoll__Storage__V1__OnNodeRow *storage = host->storages->entry[i];
+        if (!names(storage->content, "backup") || find_obstacle(host, storage) != NULL)
             continue;
         if (strcmp(storage->storage, own) == 0)
             return own;
@@ -111,13 +111,13 @@ static const char *choose_backup(const struct node_proof_site *site, const char 
 }
 
 /* The next node that can take the guest, so that each node also receives one. */
-static const char *choose_target(const struct planner *planner, const struct node_proof_site *site,
+static const char *choose_target(const struct planner *planner, const struct node_proof_host *host,
                                  const char *name)
 {
     const struct node_proof_facts *facts = planner->facts;
-    for (size_t i = 1; i < facts->site_count; i++) {
-        const struct node_proof_site *other =
-            &facts->sites[((size_t)(site - facts->sites) + i) % facts->site_count];
+    for (size_t i = 1; i < facts->host_count; i++) {
+        const struct node_proof_host *other =
+            &facts->hosts[((size_t)(host - facts->hosts) + i) % facts->host_count];
         const Atoll__Storage__V1__OnNodeRow *storage = find_storage(other, name);
         if (storage != NULL && node_proof_includes(planner->scope, other->name) &&
             find_obstacle(other, storage) == NULL)
@@ -137,19 +137,19 @@ static void place_step(Atoll__Cluster__V1__ProofStep *step, const Atoll__Storage
             pb_cluster_proof_step_set_format(step, "qcow2");
 }
 
-static void plan_storage(struct planner *planner, const struct node_proof_site *site,
+static void plan_storage(struct planner *planner, const struct node_proof_host *host,
                          const Atoll__Storage__V1__OnNodeRow *storage, const char *guest)
 {
-    Atoll__Cluster__V1__ProofStep *step = add_step(planner, "storage", site->name, "");
+    Atoll__Cluster__V1__ProofStep *step = add_step(planner, "storage", host->name, "");
     const bool is_vm = strcmp(guest, "vm") == 0;
     place_step(step, storage, guest);
-    if (find_obstacle(site, storage) != NULL) {
-        skip_step(planner, step, find_obstacle(site, storage));
+    if (find_obstacle(host, storage) != NULL) {
+        skip_step(planner, step, find_obstacle(host, storage));
         return;
     }
     pb_cluster_proof_step_set_snapshots(step, storage->snapshots);
-    pb_cluster_proof_step_set_backup(step, choose_backup(site, storage->storage));
-    pb_cluster_proof_step_set_target(step, choose_target(planner, site, storage->storage));
+    pb_cluster_proof_step_set_backup(step, choose_backup(host, storage->storage));
+    pb_cluster_proof_step_set_target(step, choose_target(planner, host, storage->storage));
     step->text = atl_arena_format(
         planner->arena, "Writes known bytes in a %s on %s%s, and compares them after %sa clone%s%s%s%s.",
         is_vm ? "VM" : "container", storage->storage, is_vm ? ", measures the disk" : "",
@@ -158,37 +158,37 @@ static void plan_storage(struct planner *planner, const struct node_proof_site *
 }
 
 static const Atoll__Storage__V1__OnNodeRow *choose_for_vm(const struct planner *planner,
-                                                          const struct node_proof_site *site,
+                                                          const struct node_proof_host *host,
                                                           bool must_be_shared)
 {
-    for (size_t i = 0; i < site->storages->n_entry; i++) {
-        const Atoll__Storage__V1__OnNodeRow *storage = site->storages->entry[i];
-        if (is_chosen(planner, storage, "images") && find_obstacle(site, storage) == NULL &&
+    for (size_t i = 0; i < host->storages->n_entry; i++) {
+        const Atoll__Storage__V1__OnNodeRow *storage = host->storages->entry[i];
+        if (is_chosen(planner, storage, "images") && find_obstacle(host, storage) == NULL &&
             (storage->shared || !must_be_shared))
             return storage;
     }
     return NULL;
 }
 
-static void plan_node(struct planner *planner, const struct node_proof_site *site)
+static void plan_node(struct planner *planner, const struct node_proof_host *host)
 {
-    const Atoll__Storage__V1__OnNodeRow *first = choose_for_vm(planner, site, false);
+    const Atoll__Storage__V1__OnNodeRow *first = choose_for_vm(planner, host, false);
     Atoll__Cluster__V1__ProofStep *speed =
-        add_step(planner, "speed", site->name,
+        add_step(planner, "speed", host->name,
                  "Compares the processor and the network of a VM with the host, on a bridge without an "
                  "uplink. If the firewall is on, it closes a port of that VM.");
     if (first != NULL)
         place_step(speed, first, "vm");
     else
-        skip_step(planner, speed, site->node->available < GIB ? "little-memory" : "no-storage");
+        skip_step(planner, speed, host->node->available < GIB ? "little-memory" : "no-storage");
 
-    for (size_t i = 0; i < site->storages->n_entry; i++) {
-        const Atoll__Storage__V1__OnNodeRow *storage = site->storages->entry[i];
+    for (size_t i = 0; i < host->storages->n_entry; i++) {
+        const Atoll__Storage__V1__OnNodeRow *storage = host->storages->entry[i];
         const bool has_vms = is_chosen(planner, storage, "images");
         if (has_vms)
-            plan_storage(planner, site, storage, "vm");
-        if (is_chosen(planner, storage, "rootdir") && (!has_vms || find_obstacle(site, storage) == NULL))
-            plan_storage(planner, site, storage, "ct");
+            plan_storage(planner, host, storage, "vm");
+        if (is_chosen(planner, storage, "rootdir") && (!has_vms || find_obstacle(host, storage) == NULL))
+            plan_storage(planner, host, storage, "ct");
     }
 }
 
@@ -239,8 +239,8 @@ const char *node_proof_find_risk(const struct node_proof_facts *facts, const cha
 static void plan_fence(struct planner *planner, const char *node)
 {
     const struct node_proof_facts *facts = planner->facts;
-    const struct node_proof_site *site = ATL_FIND(facts->sites, facts->site_count, name, node);
-    if (site == NULL || site->fault != NULL || !node_proof_includes(planner->scope, node)) {
+    const struct node_proof_host *host = ATL_FIND(facts->hosts, facts->host_count, name, node);
+    if (host == NULL || host->fault != NULL || !node_proof_includes(planner->scope, node)) {
         add_problem(planner, "fence: node %s is not among the tested nodes", node);
         return;
     }
@@ -251,7 +251,7 @@ static void plan_fence(struct planner *planner, const char *node)
     Atoll__Cluster__V1__ProofStep *step = add_step(
         planner, "fence", node,
         "Puts a VM under high availability, lets the watchdog RESET THE NODE, and times the recovery.");
-    const Atoll__Storage__V1__OnNodeRow *shared = choose_for_vm(planner, site, true);
+    const Atoll__Storage__V1__OnNodeRow *shared = choose_for_vm(planner, host, true);
     if (shared != NULL)
         place_step(step, shared, "vm");
 }
@@ -264,13 +264,13 @@ static void check_names(struct planner *planner)
     const struct atl_list nodes = atl_list_from_text(planner->scope->nodes, planner->arena);
     const struct atl_list storages = atl_list_from_text(planner->scope->storages, planner->arena);
     for (size_t i = 0; i < nodes.count; i++)
-        if (ATL_FIND(facts->sites, facts->site_count, name, nodes.items[i]) == NULL)
+        if (ATL_FIND(facts->hosts, facts->host_count, name, nodes.items[i]) == NULL)
             add_problem(planner, "nodes: the cluster has no node %s", nodes.items[i]);
 
     for (size_t i = 0; i < storages.count; i++) {
         bool is_known = false;
-        for (size_t k = 0; k < facts->site_count; k++) {
-            const Atoll__Storage__V1__OnNodeRow *row = find_storage(&facts->sites[k], storages.items[i]);
+        for (size_t k = 0; k < facts->host_count; k++) {
+            const Atoll__Storage__V1__OnNodeRow *row = find_storage(&facts->hosts[k], storages.items[i]);
             is_known |= row != NULL && (names(row->content, "images") || names(row->content, "rootdir"));
         }
         if (!is_known)
@@ -279,15 +279,15 @@ static void check_names(struct planner *planner)
     }
 }
 
-static bool is_ready(struct planner *planner, const struct node_proof_site *site)
+static bool is_ready(struct planner *planner, const struct node_proof_host *host)
 {
-    if (site->fault != NULL)
-        add_problem(planner, "node %s does not answer: %s; leave it out with the option nodes", site->name,
-                    site->fault);
-    else if (site->node->images == NULL)
+    if (host->fault != NULL)
+        add_problem(planner, "node %s does not answer: %s; leave it out with the option nodes", host->name,
+                    host->fault);
+    else if (host->node->images == NULL)
         add_problem(planner, "node %s lacks the guest images; install the package atoll-guest-images there",
-                    site->name);
-    return site->fault == NULL;
+                    host->name);
+    return host->fault == NULL;
 }
 
 Atoll__Cluster__V1__ProofPlan *node_proof_plan(const Atoll__Cluster__V1__ProofScope *scope,
@@ -295,7 +295,7 @@ Atoll__Cluster__V1__ProofPlan *node_proof_plan(const Atoll__Cluster__V1__ProofSc
 {
     struct planner planner = {
         .scope = scope, .facts = facts, .arena = arena, .plan = pb_cluster_proof_plan_new(arena)};
-    const struct node_proof_site *end = facts->sites + facts->site_count;
+    const struct node_proof_host *end = facts->hosts + facts->host_count;
     planner.plan->limits =
         atl_arena_format(arena,
                          "The test runs at most two guests at a time, each with one processor and %d MiB. It "
@@ -303,18 +303,18 @@ Atoll__Cluster__V1__ProofPlan *node_proof_plan(const Atoll__Cluster__V1__ProofSc
                          "takes no address in your networks, and removes all that it creates.",
                          NODE_PROOF_GUEST_MIB);
     check_names(&planner);
-    for (const struct node_proof_site *site = facts->sites; site < end; site++)
-        if (node_proof_includes(scope, site->name) && is_ready(&planner, site))
+    for (const struct node_proof_host *host = facts->hosts; host < end; host++)
+        if (node_proof_includes(scope, host->name) && is_ready(&planner, host))
             (void)add_step(
-                &planner, "host", site->name,
+                &planner, "host", host->name,
                 "Measures the latency of fsync under the store, and of the links to the other nodes.");
     (void)add_step(
         &planner, "network", NULL,
         "Sends small and full-sized frames between the nodes, on each vnet, bridge and VLAN of a guest.");
 
-    for (const struct node_proof_site *site = facts->sites; site < end; site++)
-        if (node_proof_includes(scope, site->name) && site->fault == NULL)
-            plan_node(&planner, site);
+    for (const struct node_proof_host *host = facts->hosts; host < end; host++)
+        if (node_proof_includes(scope, host->name) && host->fault == NULL)
+            plan_node(&planner, host);
     if (scope->fence != NULL)
         plan_fence(&planner, scope->fence);
     return planner.plan;

@@ -13,7 +13,7 @@
 enum { NODE_PROOF_GUEST_MIB = 256, NODE_PROOF_DISK_MIB = 64 };
 
 /* What one node has answered. */
-struct node_proof_site {
+struct node_proof_host {
     const char *name;
     const char *fault; /* why it has not answered, or NULL */
     const Atoll__Cluster__V1__ProofNode *node;
@@ -24,8 +24,8 @@ struct node_proof_facts {
     const char *own; /* the node that runs the test */
     const Atoll__Cluster__V1__GetStatusReply *status;
     const Atoll__Cluster__V1__ListResourcesReply *guests; /* only for a test with a fence */
-    struct node_proof_site *sites;                        /* all nodes of the cluster */
-    size_t site_count;
+    struct node_proof_host *hosts;                        /* all nodes of the cluster */
+    size_t host_count;
     const char *ceph_risk; /* why Ceph needs the node to be fenced, or NULL */
 };
 

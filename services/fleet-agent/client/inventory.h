@@ -1,6 +1,6 @@
 /* Reads the fleets with the state of their guests, and stores their changes. The functions block. */
-#ifndef FLEET_CLIENT_WORLD_H
-#define FLEET_CLIENT_WORLD_H
+#ifndef FLEET_CLIENT_INVENTORY_H
+#define FLEET_CLIENT_INVENTORY_H
 
 #include "atoll/cluster/v1/cluster.pb-c.h"
 #include "client/api.h"
@@ -8,7 +8,7 @@
 
 enum { FLEET_SEAT_FILES = 64 };
 
-struct fleet_world {
+struct fleet_inventory {
     struct atl_oneshot *call;
     const struct atl_tree_cache *cache; /* only the leader has one, and only it sees the marks */
     struct atl_file file;               /* fleets.cfg */
@@ -22,21 +22,22 @@ struct fleet_world {
     size_t node_count;
 };
 
-/* --- world.c --- */
+/* --- inventory.c --- */
 
 /* Set `call` and perhaps `cache` before. The first function reads only `file` and `fleets`. */
-ATL_MUST_CHECK enum atl_code fleet_world_read_settings(struct fleet_world *world, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code fleet_world_read(struct fleet_world *world, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code fleet_inventory_read_settings(struct fleet_inventory *inventory,
+                                                           struct atl_error *err);
+ATL_MUST_CHECK enum atl_code fleet_inventory_read(struct fleet_inventory *inventory, struct atl_error *err);
 /* Returns the settings in a section of `fleets`, or NULL if it is faulty. */
-const Atoll__Fleet__V1__Fleet *fleet_settings_at(const struct fleet_world *world, size_t index);
+const Atoll__Fleet__V1__Fleet *fleet_settings_at(const struct fleet_inventory *inventory, size_t index);
 /* Errors: ATL_E_ABSENT; ATL_E_STATE a file of the fleet is damaged. */
-ATL_MUST_CHECK enum atl_code fleet_load(struct fleet_world *world, const char *name, struct fleet *fleet,
-                                        struct atl_error *err);
-/* Reads the world, and loads one fleet. */
-ATL_MUST_CHECK enum atl_code fleet_open(struct fleet_world *world, const char *name, struct fleet *fleet,
-                                        struct atl_error *err);
+ATL_MUST_CHECK enum atl_code fleet_load(struct fleet_inventory *inventory, const char *name,
+                                        struct fleet *fleet, struct atl_error *err);
+/* Reads the inventory, and loads one fleet. */
+ATL_MUST_CHECK enum atl_code fleet_open(struct fleet_inventory *inventory, const char *name,
+                                        struct fleet *fleet, struct atl_error *err);
 /* True if the caller has the privilege on the fleet. */
-bool fleet_caller_may(struct fleet_world *world, const char *name, const char *privilege);
+bool fleet_caller_may(struct fleet_inventory *inventory, const char *name, const char *privilege);
 
 /* --- files.c --- */
 
@@ -47,7 +48,7 @@ void fleet_txn_compare(struct atl_txn *txn, const char *path, struct atl_revisio
 /* message NULL deletes the file. */
 void fleet_txn_put(struct atl_txn *txn, const char *path, struct atl_revision revision,
                    const ProtobufCMessage *message);
-void fleet_txn_put_settings(struct atl_txn *txn, const struct fleet_world *world);
+void fleet_txn_put_settings(struct atl_txn *txn, const struct fleet_inventory *inventory);
 void fleet_txn_put_head(struct atl_txn *txn, const struct fleet *fleet);
 void fleet_txn_put_member(struct atl_txn *txn, const struct fleet *fleet, const struct fleet_member *member);
 /* Commits one record. Errors: ATL_E_CONFLICT it has changed. */
@@ -60,16 +61,16 @@ ATL_MUST_CHECK enum atl_code fleet_reread_member(struct atl_oneshot *call, const
 /* --- define.c --- */
 
 /*
- * Applies a request (ATL_POST or ATL_PUT) to `world->fleets`, checks the result, and adds the head to the
+ * Applies a request (ATL_POST or ATL_PUT) to `inventory->fleets`, checks the result, and adds the head to the
  * transaction. fleet_txn_put_settings() must follow. The parameter `from` names the source.
  */
-ATL_MUST_CHECK enum atl_code fleet_define(struct fleet_world *world, struct atl_change *change,
+ATL_MUST_CHECK enum atl_code fleet_define(struct fleet_inventory *inventory, struct atl_change *change,
                                           struct atl_txn *txn, struct atl_error *err);
 /* Answers a method that creates a fleet of this type, or changes one. */
 ATL_MUST_CHECK enum atl_code fleet_answer_change(struct atl_oneshot *call, struct atl_change change,
                                                  struct atl_error *err);
 /* Errors: ATL_E_DENIED the caller is neither the owner nor an administrator. */
-ATL_MUST_CHECK enum atl_code fleet_require_owner(struct fleet_world *world,
+ATL_MUST_CHECK enum atl_code fleet_require_owner(struct fleet_inventory *inventory,
                                                  const Atoll__Fleet__V1__Fleet *settings,
                                                  struct atl_error *err);
 /* Errors: ATL_E_STATE a Kubernetes cluster manages the fleet. */
@@ -90,7 +91,8 @@ atl_oneshot_fn fleet_follow_task;
 /* --- room.c --- */
 
 /* Errors: ATL_E_INVALID so many members can never fit into the limits of their pool. */
-ATL_MUST_CHECK enum atl_code fleet_check_room(const struct fleet_world *world, const struct fleet *fleet,
-                                              uint32_t members, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code fleet_check_room(const struct fleet_inventory *inventory,
+                                              const struct fleet *fleet, uint32_t members,
+                                              struct atl_error *err);
 
 #endif

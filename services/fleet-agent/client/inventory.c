@@ -1,5 +1,5 @@
 /* Builds the core's view of a fleet from the tree and from the cluster's resources. */
-#include "client/world.h"
+#include "client/inventory.h"
 
 #include "atoll/cluster/v1/cluster.msg.h"
 #include "atoll/fleet/v1/fleet.msg.h"
@@ -11,73 +11,75 @@
 #include "pure/text.h"
 
 /* A cached file is valid only until the next call. */
-static enum atl_code read_file(const struct fleet_world *world, const char *path, struct atl_file *ret_file,
-                               struct atl_error *err)
+static enum atl_code read_file(const struct fleet_inventory *inventory, const char *path,
+                               struct atl_file *ret_file, struct atl_error *err)
 {
-    if (world->cache == NULL)
-        ATL_TRY(atl_oneshot_read(world->call, path, ret_file, err));
+    if (inventory->cache == NULL)
+        ATL_TRY(atl_oneshot_read(inventory->call, path, ret_file, err));
     else
-        *ret_file = *(atl_tree_cache_get(world->cache, path) ?: &(const struct atl_file){.bytes = ""});
+        *ret_file = *(atl_tree_cache_get(inventory->cache, path) ?: &(const struct atl_file){.bytes = ""});
     ret_file->path = path;
     return ATL_OK;
 }
 
-enum atl_code fleet_world_read_settings(struct fleet_world *world, struct atl_error *err)
+enum atl_code fleet_inventory_read_settings(struct fleet_inventory *inventory, struct atl_error *err)
 {
-    ATL_TRY(read_file(world, FLEET_FILE, &world->file, err));
-    world->fleets = (struct atl_objects){.collection = &fleet_collection, .arena = world->call->arena};
-    return atl_objects_read(&world->fleets, world->file.bytes, world->file.size, err);
+    ATL_TRY(read_file(inventory, FLEET_FILE, &inventory->file, err));
+    inventory->fleets =
+        (struct atl_objects){.collection = &fleet_collection, .arena = inventory->call->arena};
+    return atl_objects_read(&inventory->fleets, inventory->file.bytes, inventory->file.size, err);
 }
 
-static enum atl_code read_accounts(struct fleet_world *world, struct atl_error *err)
+static enum atl_code read_accounts(struct fleet_inventory *inventory, struct atl_error *err)
 {
     struct atl_file users;
-    ATL_TRY(read_file(world, "user.cfg", &users, err));
-    if (world->acl != NULL && atl_revision_equal(users.revision, world->acl_revision))
+    ATL_TRY(read_file(inventory, "user.cfg", &users, err));
+    if (inventory->acl != NULL && atl_revision_equal(users.revision, inventory->acl_revision))
         return ATL_OK;
-    world->acl = atl_acl_parse(users.bytes, users.size, world->call->arena, NULL);
-    world->acl_revision = users.revision;
-    world->caller = atl_client_caller(world->call);
-    atl_subject_assume(&world->subject, world->acl, world->caller, world->call->arena);
+    inventory->acl = atl_acl_parse(users.bytes, users.size, inventory->call->arena, NULL);
+    inventory->acl_revision = users.revision;
+    inventory->caller = atl_client_caller(inventory->call);
+    atl_subject_assume(&inventory->subject, inventory->acl, inventory->caller, inventory->call->arena);
     return ATL_OK;
 }
 
-enum atl_code fleet_world_read(struct fleet_world *world, struct atl_error *err)
+enum atl_code fleet_inventory_read(struct fleet_inventory *inventory, struct atl_error *err)
 {
-    struct atl_oneshot *call = world->call;
+    struct atl_oneshot *call = inventory->call;
     ATL_TRY(atl_client_call(fleet_root(call), &atl_rpc_cluster_v1_Cluster_ListResources,
-                            &pb_cluster_list_resources_request_new(call->arena)->base, &world->resources,
+                            &pb_cluster_list_resources_request_new(call->arena)->base, &inventory->resources,
                             err));
-    for (size_t i = 0; i < world->resources->n_entry; i++) {
-        Atoll__Cluster__V1__ResourcesRow *row = world->resources->entry[i];
-        atl_map_put(&world->rows, row->has_vmid ? atl_path_name(row->id) : row->id, row, call->arena);
-        world->node_count += atl_text_is(row->type, "node");
+    for (size_t i = 0; i < inventory->resources->n_entry; i++) {
+        Atoll__Cluster__V1__ResourcesRow *row = inventory->resources->entry[i];
+        atl_map_put(&inventory->rows, row->has_vmid ? atl_path_name(row->id) : row->id, row, call->arena);
+        inventory->node_count += atl_text_is(row->type, "node");
     }
-    ATL_TRY(read_accounts(world, err));
-    return fleet_world_read_settings(world, err);
+    ATL_TRY(read_accounts(inventory, err));
+    return fleet_inventory_read_settings(inventory, err);
 }
 
-const Atoll__Fleet__V1__Fleet *fleet_settings_at(const struct fleet_world *world, size_t index)
+const Atoll__Fleet__V1__Fleet *fleet_settings_at(const struct fleet_inventory *inventory, size_t index)
 {
-    const struct atl_section *section = &world->fleets.items[index];
-    return fleet_collection.is_usable(section) && atl_objects_find(&world->fleets, section->name) == section
+    const struct atl_section *section = &inventory->fleets.items[index];
+    return fleet_collection.is_usable(section) &&
+                   atl_objects_find(&inventory->fleets, section->name) == section
                ? (const void *)section->message
                : NULL;
 }
 
-bool fleet_caller_may(struct fleet_world *world, const char *name, const char *privilege)
+bool fleet_caller_may(struct fleet_inventory *inventory, const char *name, const char *privilege)
 {
-    return atl_subject_may(&world->subject, atl_arena_format(world->call->arena, "/fleets/%s", name), 0,
-                           atl_priv_from_text(privilege));
+    return atl_subject_may(&inventory->subject, atl_arena_format(inventory->call->arena, "/fleets/%s", name),
+                           0, atl_priv_from_text(privilege));
 }
 
 /* --- guests --- */
 
 /* A node that has left the cluster is not silent. */
-static bool is_silent(const struct fleet_world *world, const char *node)
+static bool is_silent(const struct fleet_inventory *inventory, const char *node)
 {
     const Atoll__Cluster__V1__ResourcesRow *row =
-        atl_map_get(&world->rows, atl_arena_format(world->call->arena, "node/%s", node ?: ""));
+        atl_map_get(&inventory->rows, atl_arena_format(inventory->call->arena, "node/%s", node ?: ""));
     return row != NULL && !atl_text_is(row->status, "online");
 }
 
@@ -87,12 +89,13 @@ static const char *guest_path(const struct fleet_guest *guest, struct atl_arena 
                             guest->is_container ? "lxc" : "qemu-server", guest->vmid);
 }
 
-static struct fleet_guest find_guest(const struct fleet_world *world, uint32_t vmid)
+static struct fleet_guest find_guest(const struct fleet_inventory *inventory, uint32_t vmid)
 {
-    const Atoll__Cluster__V1__ResourcesRow *row = atl_map_get(&world->rows, fleet_number(world->call, vmid));
+    const Atoll__Cluster__V1__ResourcesRow *row =
+        atl_map_get(&inventory->rows, fleet_format_integer(inventory->call, vmid));
     if (row == NULL)
         return (struct fleet_guest){.presence = FLEET_ABSENT, .vmid = vmid};
-    struct fleet_guest guest = {.presence = is_silent(world, row->node) ? FLEET_UNKNOWN : FLEET_PRESENT,
+    struct fleet_guest guest = {.presence = is_silent(inventory, row->node) ? FLEET_UNKNOWN : FLEET_PRESENT,
                                 .vmid = vmid,
                                 .node = row->node,
                                 .is_container = atl_text_is(row->type, "lxc"),
@@ -111,45 +114,48 @@ static bool has_desktop_role(const struct atl_acl *acl, const Atoll__Fleet__V1__
     return found < acl->rule_count && atl_rule_compare(&acl->rules[found], &rule) == 0;
 }
 
-static void observe_member(const struct fleet_world *world, struct fleet_member *member)
+static void observe_member(const struct fleet_inventory *inventory, struct fleet_member *member)
 {
     const Atoll__Fleet__V1__Record *record = member->record;
     struct fleet_guest *guest = &member->guest;
-    *guest = find_guest(world, record->vmid);
-    member->has_right = record->user != NULL && has_desktop_role(world->acl, record, world->call->arena);
+    *guest = find_guest(inventory, record->vmid);
+    member->has_right =
+        record->user != NULL && has_desktop_role(inventory->acl, record, inventory->call->arena);
 
     /* A new guest has no status for a moment. */
-    if (guest->presence == FLEET_UNKNOWN && record->is_busy && !is_silent(world, guest->node))
+    if (guest->presence == FLEET_UNKNOWN && record->is_busy && !is_silent(inventory, guest->node))
         guest->presence = FLEET_PRESENT;
     if (guest->presence == FLEET_ABSENT && record->requested != 0 &&
-        is_silent(world, record->source != 0 ? record->source_node : record->node))
+        is_silent(inventory, record->source != 0 ? record->source_node : record->node))
         guest->presence = FLEET_UNKNOWN;
-    if (guest->presence != FLEET_PRESENT || world->cache == NULL)
+    if (guest->presence != FLEET_PRESENT || inventory->cache == NULL)
         return;
-    const struct atl_file *file = atl_tree_cache_get(world->cache, guest_path(guest, world->call->arena));
+    const struct atl_file *file =
+        atl_tree_cache_get(inventory->cache, guest_path(guest, inventory->call->arena));
     if (file != NULL && strstr(file->bytes, record->mark) == NULL)
         guest->presence = FLEET_FOREIGN;
 }
 
 /* --- storages and nodes --- */
 
-static const Atoll__Cluster__V1__ResourcesRow *find_storage(const struct fleet_world *world, const char *node,
-                                                            const char *storage)
+static const Atoll__Cluster__V1__ResourcesRow *find_storage(const struct fleet_inventory *inventory,
+                                                            const char *node, const char *storage)
 {
-    return atl_map_get(&world->rows, atl_arena_format(world->call->arena, "storage/%s/%s", node, storage));
+    return atl_map_get(&inventory->rows,
+                       atl_arena_format(inventory->call->arena, "storage/%s/%s", node, storage));
 }
 
 /* Collects the storages that hold the disks of the source. */
-static enum atl_code observe_source(const struct fleet_world *world, struct fleet *fleet,
+static enum atl_code observe_source(const struct fleet_inventory *inventory, struct fleet *fleet,
                                     struct atl_list *storages, struct atl_error *err)
 {
     struct atl_file file;
     uint64_t vmid = 0;
     (void)atl_uint_from_text(fleet->settings->template_ ?: "0", &vmid);
-    fleet->source = find_guest(world, (uint32_t)vmid);
+    fleet->source = find_guest(inventory, (uint32_t)vmid);
     if (fleet->source.presence == FLEET_ABSENT)
         return ATL_OK;
-    ATL_TRY(read_file(world, guest_path(&fleet->source, fleet->arena), &file, err));
+    ATL_TRY(read_file(inventory, guest_path(&fleet->source, fleet->arena), &file, err));
 
     const struct atl_linked_file *links =
         atl_linked_file_read(file.path, file.bytes, file.size, fleet->arena);
@@ -159,49 +165,49 @@ static enum atl_code observe_source(const struct fleet_world *world, struct flee
         if (to->mark->kind != ATL_OBJECT_STORAGE || atl_text_begins(to->setting, "unused") ||
             strstr(to->item, ":snippets/") != NULL)
             continue;
-        const Atoll__Cluster__V1__ResourcesRow *row = find_storage(world, fleet->source.node, to->name);
-        fleet->source_is_shared &= world->node_count == 1 || (row != NULL && row->shared);
+        const Atoll__Cluster__V1__ResourcesRow *row = find_storage(inventory, fleet->source.node, to->name);
+        fleet->source_is_shared &= inventory->node_count == 1 || (row != NULL && row->shared);
         if (strstr(to->item, ":iso/") == NULL)
             atl_list_add(storages, to->name, fleet->arena);
     }
     return ATL_OK;
 }
 
-static void observe_node(const struct fleet_world *world, struct fleet *fleet,
+static void observe_node(const struct fleet_inventory *inventory, struct fleet *fleet,
                          const Atoll__Cluster__V1__ResourcesRow *node, const struct atl_list *storages)
 {
     struct fleet_node candidate = {.name = node->node, .free_memory = node->maxmem - node->mem};
     bool is_usable = atl_text_is(node->status, "online") && !node->maintenance;
     for (size_t i = 0; i < storages->count; i++) {
-        const Atoll__Cluster__V1__ResourcesRow *row = find_storage(world, node->node, storages->items[i]);
+        const Atoll__Cluster__V1__ResourcesRow *row = find_storage(inventory, node->node, storages->items[i]);
         if (row == NULL)
             return;
         is_usable &= atl_text_is(row->status, "available");
         candidate.is_full |= row->disk > row->maxdisk - row->maxdisk / 50;
-        fleet->storage_is_shared &= row->shared || world->node_count == 1;
+        fleet->storage_is_shared &= row->shared || inventory->node_count == 1;
     }
     if (is_usable)
         ATL_PUSH(fleet->arena, &fleet->nodes, candidate);
 }
 
-static enum atl_code observe_places(const struct fleet_world *world, struct fleet *fleet,
+static enum atl_code observe_places(const struct fleet_inventory *inventory, struct fleet *fleet,
                                     struct atl_error *err)
 {
     const char *storage = fleet->settings->blueprint->storage;
     struct atl_list storages = {0};
-    ATL_TRY(observe_source(world, fleet, &storages, err));
+    ATL_TRY(observe_source(inventory, fleet, &storages, err));
     if (storage != NULL) {
         fleet->storage_is_another = storages.count > atl_list_has(&storages, storage);
         storages = atl_list_from_text(storage, fleet->arena);
     }
 
     const struct atl_list allowed = atl_list_from_text(fleet->settings->policy->nodes, fleet->arena);
-    fleet->storage_is_shared = storages.count > 0 || fleet->source_is_shared || world->node_count == 1;
-    for (size_t i = 0; i < world->resources->n_entry; i++) {
-        const Atoll__Cluster__V1__ResourcesRow *row = world->resources->entry[i];
+    fleet->storage_is_shared = storages.count > 0 || fleet->source_is_shared || inventory->node_count == 1;
+    for (size_t i = 0; i < inventory->resources->n_entry; i++) {
+        const Atoll__Cluster__V1__ResourcesRow *row = inventory->resources->entry[i];
         if (!row->has_vmid && atl_text_is(row->type, "node") &&
             (allowed.count == 0 || atl_list_has(&allowed, row->node)))
-            observe_node(world, fleet, row, &storages);
+            observe_node(inventory, fleet, row, &storages);
     }
     return ATL_OK;
 }
@@ -228,26 +234,27 @@ static void on_state_file(const char *path, const struct atl_file *file, void *u
     }
 }
 
-static enum atl_code read_state(const struct fleet_world *world, struct fleet *fleet, struct atl_error *err)
+static enum atl_code read_state(const struct fleet_inventory *inventory, struct fleet *fleet,
+                                struct atl_error *err)
 {
     const char *folder = fleet_path(fleet->arena, fleet->settings->fleet, "");
     struct atl_file *files = NULL;
     size_t count = 0;
-    if (world->cache != NULL)
-        atl_tree_cache_each(world->cache, folder, on_state_file, fleet);
+    if (inventory->cache != NULL)
+        atl_tree_cache_each(inventory->cache, folder, on_state_file, fleet);
     else
-        ATL_TRY(atl_oneshot_list(world->call, folder, &files, &count, err));
+        ATL_TRY(atl_oneshot_list(inventory->call, folder, &files, &count, err));
     for (size_t i = 0; i < count; i++)
         on_state_file(files[i].path, &files[i], fleet);
     return fleet->problem == NULL ? ATL_OK : atl_fail(err, ATL_E_STATE, NULL, "%s", fleet->problem);
 }
 
-enum atl_code fleet_load(struct fleet_world *world, const char *name, struct fleet *fleet,
+enum atl_code fleet_load(struct fleet_inventory *inventory, const char *name, struct fleet *fleet,
                          struct atl_error *err)
 {
-    struct atl_arena *arena = world->call->arena;
+    struct atl_arena *arena = inventory->call->arena;
     struct atl_section *section = NULL;
-    ATL_TRY(atl_objects_require(&world->fleets, name, &section, err));
+    ATL_TRY(atl_objects_require(&inventory->fleets, name, &section, err));
     *fleet = (struct fleet){.arena = arena,
                             .now = atl_clock_wall_seconds(),
                             .settings = (const void *)section->message,
@@ -256,17 +263,17 @@ enum atl_code fleet_load(struct fleet_world *world, const char *name, struct fle
     atl_random_bytes_or_abort(&fleet->seed, sizeof fleet->seed);
 
     /* The rights must not be older than the records, or a new desktop would look abandoned. */
-    ATL_TRY(read_state(world, fleet, err));
+    ATL_TRY(read_state(inventory, fleet, err));
     if (fleet_is_pool(fleet->settings))
-        ATL_TRY(read_accounts(world, err));
+        ATL_TRY(read_accounts(inventory, err));
     for (size_t i = 0; i < fleet->members.count; i++)
-        observe_member(world, fleet->members.items[i]);
-    return observe_places(world, fleet, err);
+        observe_member(inventory, fleet->members.items[i]);
+    return observe_places(inventory, fleet, err);
 }
 
-enum atl_code fleet_open(struct fleet_world *world, const char *name, struct fleet *fleet,
+enum atl_code fleet_open(struct fleet_inventory *inventory, const char *name, struct fleet *fleet,
                          struct atl_error *err)
 {
-    ATL_TRY(fleet_world_read(world, err));
-    return fleet_load(world, name, fleet, err);
+    ATL_TRY(fleet_inventory_read(inventory, err));
+    return fleet_load(inventory, name, fleet, err);
 }
