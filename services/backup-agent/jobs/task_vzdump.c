@@ -293,6 +293,8 @@ static void log_job(struct backup_run *run)
     if (run->spec->job != NULL)
         atl_buf_printf(&words, " --job-id %s", run->spec->job);
     backup_run_log(run, "INFO", "starting new backup job: vzdump%s", words.data);
+    if (run->spec->n_vmid == 0)
+        backup_run_log(run, "INFO", "0 selected: this node has no guest to back up");
 }
 
 enum atl_code backup_task_vzdump(struct atl_task *task, struct atl_error *err)
