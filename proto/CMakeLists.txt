@@ -27,7 +27,7 @@ set(STAGE ${CMAKE_BINARY_DIR}/gen-stage)
 file(MAKE_DIRECTORY ${STAGE})
 add_custom_command(OUTPUT ${tables} ${GEN}/contract.atl.c ${GEN}/openapi.json ${GEN}/contract.json
   ${GEN}/marks.atl.c ${GEN}/marks.json ${GEN}/reference.json ${GEN}/web/api.ts ${GEN}/web/methods.json ${GEN}/web/forms.api.json
-  ${GEN}/web/storage-types.json ${GEN}/web/thresholds.json
+  ${GEN}/web/storage-types.json ${GEN}/web/thresholds.json ${GEN}/workers.atl.c ${GEN}/workers.atl.h
   COMMAND ${PROTOC} -I${CMAKE_CURRENT_SOURCE_DIR} -I/usr/include --plugin=protoc-gen-atoll=${plugin}
           --atoll_out=${STAGE} ${protos}
   COMMAND ${CMAKE_COMMAND} -DFROM=${STAGE} -DTO=${GEN} -P ${CMAKE_SOURCE_DIR}/tools/cmake/CopyChanged.cmake
@@ -52,7 +52,8 @@ foreach(package ${packages})
   list(APPEND units ${GEN}/${package}-unit.c)
 endforeach()
 
-add_library(atl_proto STATIC ${units} ${sources} ${tables} ${GEN}/contract.atl.c ${GEN}/marks.atl.c)
+add_library(atl_proto STATIC ${units} ${sources} ${tables} ${GEN}/contract.atl.c ${GEN}/marks.atl.c
+  ${GEN}/workers.atl.c)
 target_link_libraries(atl_proto PUBLIC PkgConfig::PROTOBUFC PRIVATE atl_base_flags)
 target_include_directories(atl_proto PUBLIC ${GEN} PRIVATE ${CMAKE_SOURCE_DIR}/common)
 target_compile_options(atl_proto PRIVATE -w)

@@ -8,6 +8,7 @@
 #include "io/log.h"
 #include "io/process.h"
 #include "pure/pack.h"
+#include "service/periodic.h"
 #include "tree/txn_author.h"
 
 /* Users cannot take the last processes, which the services need. */
@@ -28,7 +29,8 @@ struct call {
 struct atl_forwarder {
     struct atl_forwarder_options options;
     char *path;
-    TAILQ_HEAD(, call) calls; /* the oldest first */
+    struct atl_periodic *periodic; /* may be NULL */
+    TAILQ_HEAD(, call) calls;      /* the oldest first */
     size_t count;
     size_t running;
 };
@@ -57,7 +59,8 @@ static void report_failure(const struct call *call, const struct atl_error *erro
 
 static enum atl_code fail_invalid_answer(const struct call *call, struct atl_error *err)
 {
-    return atl_fail(err, ATL_E_INTERNAL, NULL, "%s gave an invalid answer", call->forwarder->options.program);
+    return atl_fail(err, ATL_E_INTERNAL, NULL, "%s gave an invalid answer",
+                    call->forwarder->options.worker->program);
 }
 
 static enum atl_code start_task(struct call *call, const Atoll__Bus__V1__OneshotAnswer *answer,
@@ -80,11 +83,10 @@ static enum atl_code start_task(struct call *call, const Atoll__Bus__V1__Oneshot
 static enum atl_code use_answer(struct call *call, const Atoll__Bus__V1__OneshotAnswer *answer,
                                 struct atl_error *err)
 {
-    const struct atl_forwarder_options *options = &call->forwarder->options;
     for (size_t i = 0; call->request != NULL && i < answer->n_warning; i++)
         atl_request_warn(call->request, "%s", answer->warning[i]);
-    if (answer->next_method != NULL && options->on_next_method != NULL)
-        options->on_next_method(answer->next_method, options->user);
+    if (answer->next_method != NULL)
+        atl_periodic_hasten(call->forwarder->periodic, answer->next_method);
 
     if (answer->code != ATL_OK) {
         (void)atl_fail_as(err, (enum atl_code)answer->code, answer->field, answer->text, answer->coding);
@@ -107,7 +109,7 @@ static enum atl_code use_answer(struct call *call, const Atoll__Bus__V1__Oneshot
 
 static enum atl_code read_answer(struct call *call, const struct atl_process_end *end, struct atl_error *err)
 {
-    const char *program = call->forwarder->options.program;
+    const char *program = call->forwarder->options.worker->program;
     if (end->timed_out)
         return atl_fail(err, ATL_E_DEADLINE, NULL, "%s did not answer in time", program);
 
@@ -118,7 +120,7 @@ static enum atl_code read_answer(struct call *call, const struct atl_process_end
         return use_answer(call, answer, err);
     atl_log(ATL_ERROR, "host-call-failed", "%s failed in %s: %s", program, call->rpc->name, end->errors);
     return atl_fail(err, ATL_E_INTERNAL, NULL, "%s failed; see the log of %s", program,
-                    call->forwarder->options.services[0]->server);
+                    call->forwarder->options.worker->server);
 }
 
 static void start_waiting_calls(struct atl_forwarder *forwarder);
@@ -140,7 +142,8 @@ static enum atl_code start_process(struct call *call, struct atl_error *err)
 {
     struct atl_forwarder *forwarder = call->forwarder;
     if (call->request != NULL && atl_request_remaining(call->request) <= 0)
-        return atl_fail(err, ATL_E_DEADLINE, NULL, "%s is busy; try again", forwarder->options.program);
+        return atl_fail(err, ATL_E_DEADLINE, NULL, "%s is busy; try again",
+                        forwarder->options.worker->program);
 
     const ProtobufCBinaryData input = atl_pack(&call->message.base, &call->arena);
     const struct atl_process_options options = {.argv = (const char *const[]){forwarder->path, NULL},
@@ -181,7 +184,7 @@ static void add_call(const struct call *wanted, const ProtobufCMessage *input)
     if (forwarder->count >= (is_of_user(wanted->request) ? CALLS_OF_USERS_MAX : CALLS_MAX)) {
         struct atl_error error = {0};
         (void)atl_fail(&error, ATL_E_UNAVAILABLE, NULL, "%s has too many requests; try again",
-                       options->program);
+                       options->worker->program);
         report_failure(wanted, &error);
         return;
     }
@@ -220,11 +223,12 @@ struct atl_forwarder *atl_forwarder_new(const struct atl_forwarder_options *opti
 {
     struct atl_forwarder *forwarder = atl_new0(struct atl_forwarder);
     forwarder->options = *options;
-    forwarder->path = atl_process_sibling_dup(options->program);
+    forwarder->path = atl_process_sibling_dup(options->worker->program);
     TAILQ_INIT(&forwarder->calls);
 
-    for (const struct atl_service *const *service = options->services; *service != NULL; service++)
+    for (const struct atl_service *const *service = options->worker->services; *service != NULL; service++)
         atl_bus_serve_all(options->bus, *service, on_request, forwarder);
+    forwarder->periodic = atl_periodic_new(forwarder, &forwarder->options);
     return forwarder;
 }
 
@@ -237,11 +241,7 @@ void atl_forwarder_free(struct atl_forwarder **forwarder)
         atl_process_free(call->process);
         free_call(*forwarder, call);
     }
+    atl_periodic_free(&(*forwarder)->periodic);
     free((*forwarder)->path);
     free(ATL_STEAL(*forwarder));
-}
-
-const char *atl_forwarder_program(const struct atl_forwarder *forwarder)
-{
-    return forwarder->path;
 }

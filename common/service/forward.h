@@ -1,30 +1,31 @@
 /*
- * Serves methods on the bus by running a program for each call (service/oneshot.h), and starts the tasks that
- * the program asks for. Callers thus keep the name of the resident service, whichever release they have.
+ * Serves the methods of a worker on the bus by running its program for each call (service/oneshot.h), starts
+ * their tasks, and calls the periodic ones. The contract says which these are (pure/workers.h). Callers keep
+ * the name of the resident service, whichever release they have.
  */
 #ifndef ATL_SERVICE_FORWARD_H
 #define ATL_SERVICE_FORWARD_H
 
 #include "atoll/bus/v1/oneshot.pb-c.h"
+#include "pure/workers.h"
 #include "service/service.h"
 
 struct atl_forwarder;
 
 struct atl_forwarder_options {
-    const char *program; /* its name; it lies beside this program */
+    const struct atl_worker *worker; /* its program lies beside this one */
     struct atl_loop *loop;
     struct atl_bus *bus;
     const char *node;
     const char *run_dir;
     const char *state_dir;
-    const struct atl_service *const *services; /* NULL-terminated */
     /* Sets the rights of the caller. request NULL: the service itself calls. May be NULL. */
     void (*grant)(const struct atl_request *request, Atoll__Bus__V1__OneshotCall *call, void *user);
     /* Starts a task, and answers the request unless that is NULL. */
     enum atl_code (*start_task)(struct atl_request *request, const struct atl_task_start *start, void *user,
                                 struct atl_error *err);
-    /* Gets the `next_method` of an answer. May be NULL. */
-    void (*on_next_method)(const char *name, void *user);
+    /* Judges the conditions of a periodic method that is due. May be NULL. */
+    bool (*allows_work)(const struct atl_work *work, void *user);
     void *user;
 };
 
@@ -32,8 +33,6 @@ struct atl_forwarder_options {
 struct atl_forwarder *atl_forwarder_new(const struct atl_forwarder_options *options);
 /* Kills the running calls, without callbacks. Tasks continue. */
 void atl_forwarder_free(struct atl_forwarder **forwarder);
-/* Returns the program's path, for atl_tasks_options.program. */
-const char *atl_forwarder_program(const struct atl_forwarder *forwarder);
 
 /* output is borrowed. It is NULL after a failure, and if the call has started a task. */
 typedef void atl_forwarder_fn(const ProtobufCMessage *output, const struct atl_error *error, void *user);

@@ -37,9 +37,9 @@ static enum atl_code dispatch(struct atl_oneshot *call, const void *bytes, size_
     struct atl_errors errors = {0};
     if (input == NULL || atl_validate(call->rpc->input, input, &errors) != ATL_OK)
         return atl_fail(err, ATL_E_INVALID, NULL, "%s does not understand the call; restart %s",
-                        this_program->name, this_program->service);
+                        this_program->worker->program, this_program->worker->server);
 
-    call->service = this_program->service;
+    call->service = this_program->worker->server;
     call->node = call->request->node;
     call->run_dir = call->request->run_dir;
     call->state_dir = call->request->state_dir;
@@ -75,7 +75,7 @@ static void add_results(const struct atl_oneshot *call, Atoll__Bus__V1__OneshotA
     if (call->skips_task)
         return;
 
-    pb_bus_oneshot_answer_set_task_type(answer, call->task_type);
+    pb_bus_oneshot_answer_set_task_type(answer, atl_worker_task_type(this_program->worker, call->rpc));
     pb_bus_oneshot_answer_set_task_id(answer, call->task_id);
     answer->has_task_data = call->task_data != NULL;
     if (call->task_data != NULL)
@@ -116,7 +116,8 @@ int atl_oneshot_main(const struct atl_oneshot_program *program, int argc, char *
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
     ATL_BUF_AT_EXIT struct atl_buf bytes = {0};
     if (argc != 1 || isatty(STDIN_FILENO) || !atl_fs_read_fd(STDIN_FILENO, ATL_BUS_MESSAGE_MAX, &bytes)) {
-        (void)fprintf(stderr, "%s is internal: %s runs it\n", program->name, program->service);
+        (void)fprintf(stderr, "%s is internal: %s runs it\n", program->worker->program,
+                      program->worker->server);
         return 2;
     }
 

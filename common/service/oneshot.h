@@ -4,10 +4,8 @@
  * from the bus and runs the program (service/forward.h). The program calls others under that service's name.
  *
  *     methods.h   ATL_ONESHOT_DECLARE(node_v1_NodePackages);
- *     packages.c  ATL_ONESHOT(node_v1_NodePackages_Refresh) = {.task_type = "aptupdate", .work = refresh};
- *     main.c      ATL_ONESHOT_DISPATCH(node_v1_NodePackages);
- *                 static const struct atl_oneshot_service services[] =
- * {ATL_ONESHOT_SERVICE(node_v1_NodePackages)};
+ *     packages.c  ATL_ONESHOT(node_v1_NodePackages_Refresh) = {.work = refresh};
+ *     main.c      ATL_ONESHOT_PROGRAM(program, node_agent);
  *
  * The compiler refuses a handler with the wrong input, and the linker a missing or repeated method.
  */
@@ -17,6 +15,7 @@
 #include "atoll/bus/v1/oneshot.pb-c.h"
 #include "task/task.h"
 #include "tree/txn.h"
+#include "workers.atl.h"
 
 /* One call, or one task. All results live in its arena. */
 struct atl_oneshot {
@@ -38,7 +37,6 @@ struct atl_oneshot {
     bool skips_task;                   /* the method has a task, but there is no work */
 
     /* The rest is private. */
-    const char *task_type;
     Atoll__Bus__V1__OneshotAnswer answer;
     bool lost_race; /* a transaction failed because a file had changed */
     struct atl_bus *bus;
@@ -54,8 +52,7 @@ struct atl_oneshot_service {
 };
 
 struct atl_oneshot_program {
-    const char *name;    /* "atoll-node-agent" */
-    const char *service; /* "compute-agent" */
+    const struct atl_worker *worker;
     const struct atl_oneshot_service *services;
     size_t service_count;
 };
@@ -111,8 +108,7 @@ ATL_MUST_CHECK enum atl_code atl_oneshot_write_message(struct atl_oneshot *call,
  *
  *     answer     enum atl_code fn(struct atl_oneshot *call, const INPUT *in, struct atl_error *err)
  *                Answers the call, or checks it before its task.
- *     task_type  The service starts this task after `answer`.
- *     work       The task's function, with the same form.
+ *     work       The function of the task that the method's option `work` names, with the same form.
  *
  * answer_any and work_any take an atl_oneshot_fn, for methods with different inputs.
  */
@@ -121,29 +117,33 @@ ATL_MUST_CHECK enum atl_code atl_oneshot_write_message(struct atl_oneshot *call,
 
 #define ATL_ONESHOT_DECLARE(service) ATL_METHODS_##service(ATL_ONESHOT_TYPE, service) struct atl_oneshot
 
+/* Defines a struct atl_oneshot_program with all services that the contract gives to the worker. */
+#define ATL_ONESHOT_PROGRAM(variable, worker) \
+    ATL_SERVICES_##worker(ATL_ONESHOT_DISPATCH) \
+    static const struct atl_oneshot_service variable##_services[] = {ATL_SERVICES_##worker(ATL_ONESHOT_SERVICE)}; \
+    static const struct atl_oneshot_program variable = {&atl_worker_##worker, variable##_services, \
+                                                        ATL_COUNT(variable##_services)}
+
+/* The rest is private. */
+
 #define ATL_ONESHOT_DISPATCH(service) \
     static enum atl_code atl_dispatch_##service(struct atl_oneshot *call, const void *input, struct atl_error *err) \
     { \
         switch (call->rpc->index) { ATL_METHODS_##service(ATL_ONESHOT_CASE, service) } \
         return ATL_E_UNIMPLEMENTED; \
-    } \
-    struct atl_oneshot
+    }
 
-#define ATL_ONESHOT_SERVICE(service) {&atl_svc_##service, atl_dispatch_##service}
-
-/* The rest is private. */
+#define ATL_ONESHOT_SERVICE(service) {&atl_svc_##service, atl_dispatch_##service},
 
 #define ATL_ONESHOT_TYPE(service, index, method, input_type) \
     extern const struct atl_oneshot_##service##_##method { \
         enum atl_code (*answer)(struct atl_oneshot *, const input_type *, struct atl_error *); \
         enum atl_code (*work)(struct atl_oneshot *, const input_type *, struct atl_error *); \
         atl_oneshot_fn *answer_any, *work_any; \
-        const char *task_type; \
     } atl_oneshot_##service##_##method;
 
 #define ATL_ONESHOT_CASE(service, index, method, input_type) \
     case index: \
-        call->task_type = atl_oneshot_##service##_##method.task_type; \
         return call->task != NULL ? ATL_ONESHOT_RUN(atl_oneshot_##service##_##method, work) \
                                   : ATL_ONESHOT_RUN(atl_oneshot_##service##_##method, answer);
 

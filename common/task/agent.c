@@ -15,13 +15,14 @@
 #include "pure/array.h"
 #include "pure/codec.h"
 #include "pure/text.h"
+#include "pure/workers.h"
 #include "task/history.h"
 #include "task/spare.h"
 #include "task/spool.h"
 #include "task/standby.h"
 #include "task/unlisted.h"
 
-enum { KEPT_MAX = 1000, RUNNING_DEFAULT = 8, QUEUE_DEFAULT = 256, LANES_MAX = 8, FULL_QUEUES_MAX = 4 };
+enum { KEPT_MAX = 1000, RUNNING_DEFAULT = 8, QUEUE_DEFAULT = 256, LANES_MAX = 12, FULL_QUEUES_MAX = 4 };
 #define KEPT_FOR      (7 * 24 * 3600) /* seconds */
 #define RECHECK_DELAY (50 * ATL_MS)
 
@@ -60,6 +61,7 @@ struct atl_tasks {
     atl_task_change_fn *on_change;
     void *user;
     const char *(*program)(const char *type, void *user);
+    const struct atl_worker *const *workers;
     const char *const *urgent_types;
     bool (*is_session)(const char *type);
     bool shares_lanes;
@@ -299,7 +301,9 @@ static const char *program_of(const struct task *task)
 static enum atl_code start_process(struct task *task, const char *dir, int lock, struct atl_error *err)
 {
     const struct atl_tasks *tasks = task->tasks;
-    const char *program = program_of(task);
+    const struct atl_worker *worker = atl_worker_of_task(tasks->workers, task->parts.type);
+    ATL_FREE_AT_EXIT char *path = worker != NULL ? atl_process_sibling_dup(worker->program) : NULL;
+    const char *program = path ?: program_of(task);
     if (tasks->standby != NULL && program == own_program)
         task->process = atl_standby_take(tasks->standby, dir, lock, on_process_end, task);
     if (task->process != NULL)
@@ -691,6 +695,23 @@ static enum atl_code create_folders(const struct atl_tasks *tasks, struct atl_er
     return ATL_OK;
 }
 
+static void add_lane(struct atl_tasks *tasks, const char *const *types, unsigned int running_max)
+{
+    atl_assert(tasks->lane_count < LANES_MAX);
+    tasks->lanes[tasks->lane_count++] = (struct lane){.types = types, .running_max = running_max};
+}
+
+static void add_lanes(struct atl_tasks *tasks, const struct atl_tasks_options *options)
+{
+    add_lane(tasks, NULL, options->running_max > 0 ? options->running_max : RUNNING_DEFAULT);
+    for (size_t i = 0; i < options->lane_count; i++)
+        add_lane(tasks, options->lanes[i].types, options->lanes[i].running_max);
+    for (const struct atl_worker *const *worker = options->workers; worker != NULL && *worker != NULL;
+         worker++)
+        for (size_t i = 0; i < (*worker)->lane_count; i++)
+            add_lane(tasks, (*worker)->lanes[i].task_types, (*worker)->lanes[i].slots);
+}
+
 static enum atl_code open_spool(const struct atl_tasks_options *options, const char *unlisted_dir,
                                 struct atl_tasks **ret_tasks, struct atl_error *err)
 {
@@ -703,14 +724,10 @@ static enum atl_code open_spool(const struct atl_tasks_options *options, const c
     tasks->unlisted = unlisted_dir != NULL;
     tasks->dir = unlisted_dir != NULL ? atl_strdup(unlisted_dir)
                                       : atl_format("%s/tasks/%s", options->state_dir, options->service);
-    tasks->lanes[0].running_max = options->running_max > 0 ? options->running_max : RUNNING_DEFAULT;
     tasks->shares_lanes = options->shares_lanes;
     tasks->secret_specs = options->secret_specs;
-    tasks->lane_count = options->lane_count + 1;
-    atl_assert(tasks->lane_count <= LANES_MAX);
-    for (size_t i = 0; i < options->lane_count; i++)
-        tasks->lanes[i + 1] =
-            (struct lane){.types = options->lanes[i].types, .running_max = options->lanes[i].running_max};
+    add_lanes(tasks, options);
+    tasks->workers = options->workers;
     tasks->queue_max = options->queue_max > 0 ? options->queue_max : QUEUE_DEFAULT;
     tasks->on_change = options->on_change;
     tasks->user = options->user;

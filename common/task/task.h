@@ -53,6 +53,7 @@ struct atl_task_info {
  * ---------------------------------------------------------------------------------------------- */
 
 struct atl_tasks;
+struct atl_worker;
 
 /* Called from the loop when a task has started and when it has ended. info is borrowed. */
 typedef void atl_task_change_fn(const struct atl_task_info *info, void *user);
@@ -78,6 +79,9 @@ struct atl_tasks_options {
      * Its main() must call atl_task_main(). If the callback or its result is NULL, this program is used.
      */
     const char *(*program)(const char *type, void *user);
+    /* The agent's workers of the contract (pure/workers.h), with their programs and lanes. NULL-terminated,
+     * or NULL. */
+    const struct atl_worker *const *workers;
     /* Types of tasks that must start on a full disk (spare.h); static, NULL-terminated, or NULL. Their
      * folders may be lost at a reboot, so no recovery may depend on their spec or notes. */
     const char *const *urgent_types;
@@ -85,7 +89,7 @@ struct atl_tasks_options {
      * so the caller must limit them. May be NULL. */
     bool (*is_session)(const char *type);
     const struct atl_task_lane *lanes; /* copied; may be NULL */
-    size_t lane_count;                 /* at most 7 */
+    size_t lane_count;                 /* at most 11, with those of the workers */
     /* A user other than root@pam gets a slot only while it holds fewer than are free, so that it leaves room
      * for others. queue_max then counts for each user. */
     bool shares_lanes;

@@ -41,6 +41,7 @@
 #include "task/request.h"
 #include "tree/cache_text.h"
 #include "vm/volumes/rpc.h"
+#include "workers.atl.h"
 
 static const struct compute_module *const all_modules[] = {
     &compute_vm_module,           &compute_ha_module,        &compute_ct_module,
@@ -72,10 +73,9 @@ static const char *const check_tasks[] = {"qmcheck", "vzcheck", "startcheck", NU
 /* These wait for the guest's operating system. */
 static const char *const shutdown_tasks[] = {"qmshutdown", "qmreboot", "vzshutdown", "vzreboot", NULL};
 /* These wait for other tasks, so they must not hold the slots of those. */
-static const char *const parent_tasks[] = {"startall",     "stopall",    "suspendall",    "migrateall",
-                                           "drain",        "bulk-start", "bulk-shutdown", "bulk-suspend",
-                                           "bulk-migrate", "hastart",    "hastop",        "hashutdown",
-                                           "hamigrate",    "prove",      "provecleanup",  NULL};
+static const char *const parent_tasks[] = {
+    "startall",     "stopall",      "suspendall", "migrateall", "drain",      "bulk-start", "bulk-shutdown",
+    "bulk-suspend", "bulk-migrate", "hastart",    "hastop",     "hashutdown", "hamigrate",  NULL};
 static const struct atl_task_lane lanes[] = {
     {quick_tasks, 16}, {start_tasks, 16}, {shutdown_tasks, 64}, {parent_tasks, 32}, {check_tasks, 8}};
 
@@ -221,6 +221,7 @@ enum atl_code compute_open(struct atl_program *program, const struct compute_opt
                                             .lane_count = ATL_COUNT(lanes),
                                             .on_change = on_task_changed,
                                             .program = task_program,
+                                            .workers = atl_workers_of_compute_agent,
                                             .urgent_types = urgent_tasks,
                                             .is_session = compute_task_is_console,
                                             .shares_lanes = true,

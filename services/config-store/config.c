@@ -11,7 +11,6 @@
 #include "cluster/cluster.h"
 #include "cluster/crash.h"
 #include "events/events.h"
-#include "fleets/fleets.h"
 #include "identity/audit.h"
 #include "identity/identity.h"
 #include "import/import.h"
@@ -22,6 +21,7 @@
 #include "tree/drivers/backend_options.h"
 #include "view/status_relay.h"
 #include "view/view.h"
+#include "workers/workers.h"
 
 /*
  * The first commit hook, so that the authorizer knows new users and node keys before any client is notified.
@@ -137,7 +137,7 @@ static enum atl_code open_modules(struct config_service *config, const struct co
     config->metrics = config_metrics_new(config, options->history_step_s);
     config->imports = config_imports_new(config);
     config->sites = config_sites_new(config, options);
-    config->fleets = config_fleets_new(config, options);
+    config->workers = config_workers_new(config, options);
     return open_cluster(config, options->tasks_dir, start, err);
 }
 
@@ -148,9 +148,7 @@ struct atl_tasks *config_task_runner(const struct config_service *config)
 
 const char *config_task_program(const struct config_service *config, const char *type)
 {
-    const char *program =
-        config_imports_program(config->imports, type) ?: config_sites_program(config->sites, type);
-    return program ?: config_fleets_program(config->fleets, type);
+    return config_imports_program(config->imports, type);
 }
 
 const struct atl_membership *config_membership(const struct config_service *config)
@@ -188,7 +186,7 @@ void config_service_free(struct config_service **pointer)
         return;
     config_cluster_close(&config->cluster);
     config_identity_free(&config->identity); /* early, because its callbacks use the other modules */
-    config_fleets_free(&config->fleets);
+    config_workers_free(&config->workers);
     config_sites_free(&config->sites);
     config_imports_free(&config->imports);
     config_metrics_free(&config->metrics);

@@ -26,7 +26,7 @@ struct config_cluster;
 struct config_metrics;
 struct config_imports;
 struct config_sites;
-struct config_fleets;
+struct config_workers;
 
 struct config_service {
     const struct atl_program *program;
@@ -46,7 +46,7 @@ struct config_service {
     struct config_cluster *cluster;
     struct config_imports *imports;
     struct config_sites *sites;
-    struct config_fleets *fleets;
+    struct config_workers *workers;
 };
 
 struct config_service_options {
@@ -81,6 +81,7 @@ Atoll__Bus__V1__Revision *config_new_revision(struct atl_arena *arena, uint64_t 
 
 /* Returns a file as text, including queued changes; "" if it is missing. Borrowed until the next change. */
 const char *config_text_ahead(const struct config_service *config, const char *path, size_t *ret_size);
+bool config_file_has_content(const struct config_service *config, const char *path);
 /* Returns "ATOLL_PROXY=URL", which tells a helper the cluster's proxy, or NULL if there is none. */
 const char *config_proxy_variable(const struct config_service *config, struct atl_arena *arena);
 
@@ -88,12 +89,6 @@ const char *config_proxy_variable(const struct config_service *config, struct at
 struct atl_tasks *config_task_runner(const struct config_service *config);
 /* NULL-terminated. One of these tasks runs at a time. */
 extern const char *const config_import_task_types[];
-/* NULL-terminated: the actions across sites, and the runs of recovery plans. */
-extern const char *const config_site_task_types[];
-extern const char *const config_recovery_task_types[];
-/* NULL-terminated: the tasks that users start for fleets, and the jobs of members. */
-extern const char *const config_fleet_task_types[];
-extern const char *const config_member_task_types[];
 /* Returns the separate program for a type of task, or NULL. */
 const char *config_task_program(const struct config_service *config, const char *type);
 /* Returns NULL outside a cluster. */

@@ -54,3 +54,9 @@ Atoll__Bus__V1__Revision *config_new_revision(struct atl_arena *arena, uint64_t 
 {
     return atl_revision_new_message(arena, (struct atl_revision){.epoch = epoch, .number = number});
 }
+
+bool config_file_has_content(const struct config_service *config, const char *path)
+{
+    const struct config_file *file = config_tree_get(config_store_tree(config->store), path);
+    return file != NULL && file->size > 0;
+}

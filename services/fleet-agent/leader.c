@@ -4,6 +4,7 @@
 #include "agent.h"
 #include "atoll/cluster/v1/cluster.msg.h"
 #include "atoll/fleet/v1/fleet.msg.h"
+#include "pure/leader.h"
 #include "pure/text.h"
 
 #define TERM           (10 * ATL_MINUTE) /* config-store then starts another leader */
@@ -201,15 +202,15 @@ static void lead_fleet(struct pass *pass, struct fleet *fleet)
 
 /* --- all fleets --- */
 
-static bool is_first_node(const struct fleet_inventory *inventory)
+static bool leads_cluster(const struct fleet_inventory *inventory)
 {
+    struct atl_list online = {0};
     for (size_t i = 0; i < inventory->resources->n_entry; i++) {
         const Atoll__Cluster__V1__ResourcesRow *row = inventory->resources->entry[i];
-        if (atl_text_is(row->type, "node") && atl_text_is(row->status, "online") &&
-            strcmp(row->node, inventory->call->node) < 0)
-            return false;
+        if (atl_text_is(row->type, "node") && atl_text_is(row->status, "online"))
+            atl_list_add(&online, row->node, inventory->call->arena);
     }
-    return true;
+    return atl_node_leads(inventory->call->node, &online);
 }
 
 static void survey_members(struct pass *pass, const struct fleet *fleet, bool reviews_jobs)
@@ -230,7 +231,7 @@ static enum atl_code run_pass(struct leader *leader, struct atl_error *err)
     FLEET_SCOPE(leader->call);
     struct pass pass = {.inventory = {.call = leader->call, .cache = leader->cache}};
     ATL_TRY(fleet_inventory_read(&pass.inventory, err));
-    leader->has_ended = pass.inventory.file.size == 0 || !is_first_node(&pass.inventory);
+    leader->has_ended = pass.inventory.file.size == 0 || !leads_cluster(&pass.inventory);
     if (leader->has_ended)
         return ATL_OK;
 

@@ -4,9 +4,7 @@
 #include "kubernetes/cluster.h"
 #include "pure/array.h"
 
-ATL_ONESHOT_DISPATCH(fleet_v1_Fleets);
-ATL_ONESHOT_DISPATCH(desktop_v1_Desktops);
-ATL_ONESHOT_DISPATCH(kubernetes_v1_Clusters);
+ATL_ONESHOT_PROGRAM(program, fleet_agent);
 
 const struct fleet_kind *fleet_kind_of(const Atoll__Fleet__V1__Fleet *settings)
 {
@@ -17,10 +15,5 @@ const struct fleet_kind *fleet_kind_of(const Atoll__Fleet__V1__Fleet *settings)
 
 int main(int argc, char **argv)
 {
-    static const struct atl_oneshot_service services[] = {ATL_ONESHOT_SERVICE(fleet_v1_Fleets),
-                                                          ATL_ONESHOT_SERVICE(desktop_v1_Desktops),
-                                                          ATL_ONESHOT_SERVICE(kubernetes_v1_Clusters)};
-    static const struct atl_oneshot_program program = {"atoll-fleet-agent", "config-store", services,
-                                                       ATL_COUNT(services)};
     return atl_oneshot_main(&program, argc, argv);
 }

@@ -171,17 +171,12 @@ static enum atl_code delete_member(struct atl_oneshot *call, const Atoll__Fleet_
 
 ATL_ONESHOT(fleet_v1_Fleets_List) = {.answer = list_fleets};
 ATL_ONESHOT(fleet_v1_Fleets_Get) = {.answer = get_fleet};
-ATL_ONESHOT(fleet_v1_Fleets_Create) = {
-    .answer_any = create_fleet, .task_type = "fleetcreate", .work_any = fleet_follow_task};
+ATL_ONESHOT(fleet_v1_Fleets_Create) = {.answer_any = create_fleet, .work_any = fleet_follow_task};
 ATL_ONESHOT(fleet_v1_Fleets_Change) = {.answer_any = change_fleet};
-ATL_ONESHOT(fleet_v1_Fleets_Scale) = {
-    .answer = scale_fleet, .task_type = "fleetscale", .work_any = fleet_follow_task};
-ATL_ONESHOT(fleet_v1_Fleets_Update) = {
-    .answer_any = change_fleet, .task_type = "fleetupdate", .work_any = fleet_follow_task};
+ATL_ONESHOT(fleet_v1_Fleets_Scale) = {.answer = scale_fleet, .work_any = fleet_follow_task};
+ATL_ONESHOT(fleet_v1_Fleets_Update) = {.answer_any = change_fleet, .work_any = fleet_follow_task};
 ATL_ONESHOT(fleet_v1_Fleets_Pause) = {.answer = switch_fleet};
-ATL_ONESHOT(fleet_v1_Fleets_Resume) = {
-    .answer = switch_fleet, .task_type = "fleetresume", .work_any = fleet_follow_task};
-ATL_ONESHOT(fleet_v1_Fleets_Delete) = {
-    .answer = delete_fleet, .task_type = "fleetdelete", .work_any = fleet_follow_task};
+ATL_ONESHOT(fleet_v1_Fleets_Resume) = {.answer = switch_fleet, .work_any = fleet_follow_task};
+ATL_ONESHOT(fleet_v1_Fleets_Delete) = {.answer = delete_fleet, .work_any = fleet_follow_task};
 ATL_ONESHOT(fleet_v1_Fleets_ListMembers) = {.answer = list_members};
 ATL_ONESHOT(fleet_v1_Fleets_DeleteMember) = {.answer = delete_member};

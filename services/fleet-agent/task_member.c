@@ -218,4 +218,4 @@ static enum atl_code name_job(struct atl_oneshot *call, const Atoll__Fleet__V1__
     return ATL_OK;
 }
 
-ATL_ONESHOT(fleet_v1_Fleets_Work) = {.answer = name_job, .task_type = "fleetmember", .work = work_on_member};
+ATL_ONESHOT(fleet_v1_Fleets_Work) = {.answer = name_job, .work = work_on_member};

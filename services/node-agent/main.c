@@ -9,30 +9,7 @@
 #include "program/host.h"
 #include "program/http.h"
 
-ATL_ONESHOT_DISPATCH(node_v1_NodeSettings);
-ATL_ONESHOT_DISPATCH(node_v1_NodeServices);
-ATL_ONESHOT_DISPATCH(node_v1_NodePackages);
-ATL_ONESHOT_DISPATCH(node_v1_NodeChecks);
-ATL_ONESHOT_DISPATCH(node_v1_NodeUpgrades);
-ATL_ONESHOT_DISPATCH(node_v1_Doctor);
-ATL_ONESHOT_DISPATCH(node_v1_HostChores);
-ATL_ONESHOT_DISPATCH(cluster_v1_Proofs);
-ATL_ONESHOT_DISPATCH(cluster_v1_ProofNodes);
-ATL_ONESHOT_DISPATCH(recovery_v1_Stage);
-ATL_ONESHOT_DISPATCH(certificate_v1_Certificates);
-ATL_ONESHOT_DISPATCH(certificate_v1_Acme);
-ATL_ONESHOT_DISPATCH(notification_v1_Notifications);
-ATL_ONESHOT_DISPATCH(notification_v1_Outbox);
-
-static const struct atl_oneshot_service services[] = {
-    ATL_ONESHOT_SERVICE(node_v1_NodeSettings),   ATL_ONESHOT_SERVICE(node_v1_NodeServices),
-    ATL_ONESHOT_SERVICE(node_v1_NodePackages),   ATL_ONESHOT_SERVICE(node_v1_NodeChecks),
-    ATL_ONESHOT_SERVICE(node_v1_NodeUpgrades),   ATL_ONESHOT_SERVICE(node_v1_Doctor),
-    ATL_ONESHOT_SERVICE(node_v1_HostChores),     ATL_ONESHOT_SERVICE(certificate_v1_Certificates),
-    ATL_ONESHOT_SERVICE(certificate_v1_Acme),    ATL_ONESHOT_SERVICE(notification_v1_Notifications),
-    ATL_ONESHOT_SERVICE(notification_v1_Outbox), ATL_ONESHOT_SERVICE(cluster_v1_Proofs),
-    ATL_ONESHOT_SERVICE(cluster_v1_ProofNodes),  ATL_ONESHOT_SERVICE(recovery_v1_Stage),
-};
+ATL_ONESHOT_PROGRAM(program, node_agent);
 
 /*
  * Becomes nobody, or exits. It sets the parent-death signal afterwards, because a change of the user clears
@@ -61,10 +38,6 @@ static void run_exposed_part(int argc, char **argv)
 
 int main(int argc, char **argv)
 {
-    static const struct atl_oneshot_program program = {.name = "atoll-node-agent",
-                                                       .service = "compute-agent",
-                                                       .services = services,
-                                                       .service_count = ATL_COUNT(services)};
     run_exposed_part(argc, argv);
     return atl_oneshot_main(&program, argc, argv);
 }

@@ -13,6 +13,7 @@
 #include "pure/ties.h"
 #include "remains/remains.h"
 #include "storage.h"
+#include "workers.atl.h"
 
 /* compute-agent runs 64 tasks that move data. Each gets a thread, so that no guest waits for another. */
 enum { THREADS = 64, QUEUE_MAX = 256, COPY_THREADS = 64, COPY_QUEUE_MAX = 64, MOVE_THREADS = 16 };
@@ -30,9 +31,8 @@ static const char *const urgent_tasks[] = {"imgdel", "prunebackups", NULL};
 
 /* A download lasts as long as its server likes, so it must not delay the other tasks. */
 static const char *const download_tasks[] = {"download", "ociregistrypull", "imageupdate", NULL};
-/* These wait for ZFS or Ceph, which can take days. */
-static const char *const pool_tasks[] = {"zfsscrub",        "zfsreplace", "zfsattach",     "cephreplaceosd",
-                                         "cephbulkrestart", "cephsetup",  "cephcreateosd", NULL};
+/* These wait for ZFS, which can take days. */
+static const char *const pool_tasks[] = {"zfsscrub", "zfsreplace", "zfsattach", NULL};
 static const struct atl_task_lane lanes[] = {{download_tasks, DOWNLOADS_MAX}, {pool_tasks, POOL_TASKS_MAX}};
 
 static const struct atl_message *const secret_specs[] = {&atl_msg_image_v1_DownloadJob,
@@ -133,11 +133,6 @@ static void on_task_change(const struct atl_task_info *info, void *user)
         storage_sweeper_wake(agent->sweeper);
 }
 
-static const char *choose_program(const char *type, void *user)
-{
-    return storage_ceph_task_program(user, type);
-}
-
 static void on_cache_batch(void *user)
 {
     struct storage_agent *agent = user;
@@ -198,7 +193,7 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
                                       .run_dir = program->run_dir,
                                       .state_dir = program->state_dir,
                                       .on_change = on_task_change,
-                                      .program = choose_program,
+                                      .workers = atl_workers_of_storage_agent,
                                       .urgent_types = urgent_tasks,
                                       .lanes = lanes,
                                       .lane_count = ATL_COUNT(lanes),

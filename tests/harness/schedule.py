@@ -49,11 +49,12 @@ TRANSFERS = (STORAGE + "transfer/", STORAGE + "tools/", STORAGE + "volumes/rpc_m
 REFERENCES = ("common/pure/marks", "common/pure/reference", CONFIG + "core/tree/", "tests/support/references.py")
 CHANGES = (CONFIG + "changes/", CONFIG + "core/changes/", "common/tree/txn")
 INSTALLER = ("deploy/image/", "tests/support/installer_")
-SITES = ("services/site-agent/", CONFIG + "sites/", "tests/support/sites.py")
+SITES = ("services/site-agent/", CONFIG + "sites/", CONFIG + "workers/", "tests/support/sites.py")
 KUBERNETES = ("services/fleet-agent/kubernetes/", "services/fleet-agent/core/kubernetes/", "tests/support/kubernetes")
 LIVES = ("tests/life/",)
 # A resident service starts node-agent, ceph-agent, site-worker and fleet-agent through these.
-ON_DEMAND = ("common/service/forward.", "common/service/oneshot")
+ON_DEMAND = ("common/service/forward.", "common/service/oneshot", "common/service/periodic.", "common/pure/workers.",
+             "common/pure/leader.", "proto/atoll/api/v1/workers.proto", "tools/contract/workers.py")
 API_CLIENT = ("common/client/",)
 CLUSTER_CORE = CONFIG + "core/cluster/"
 CLUSTER_FILES = (CLUSTER_CORE + "cluster_conf.", CLUSTER_CORE + "corosync_conf.")
@@ -243,7 +244,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "testbed.reach": (SDN, "tests/life/reach_"),
     "component.fleet_settings": ("services/fleet-agent/", "proto/atoll/fleet/", "proto/atoll/desktop/",
                                  "proto/atoll/kubernetes/"),
-    "testbed.fleets": ("services/fleet-agent/", CONFIG + "fleets/", *API_CLIENT, *ON_DEMAND),
+    "testbed.fleets": ("services/fleet-agent/", CONFIG + "workers/", *API_CLIENT, *ON_DEMAND),
     "testbed.sites": (*SITES, GATEWAY + "forward.c", "services/cli/site.c", "common/http/websocket.", *API_CLIENT, *ON_DEMAND),
     "testbed.recovery": (*SITES, COMPUTE + "backup/", "services/node-agent/proof/stage.c", *API_CLIENT),
     "testbed.remote": (*MOVE, "common/rest/"),

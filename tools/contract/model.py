@@ -22,6 +22,7 @@ COPIES = ["CLONE", "SNAPSHOT", "BACKUP", "RESTORE", "TEST_RESTORE"]
 VERBS = ["get", "post", "put", "delete"]
 OPTIONS = "atoll/api/v1/options.proto"
 PRESETS = "atoll/api/v1/presets.proto"
+WORKERS = "atoll/api/v1/workers.proto"
 
 
 def extension(name):
@@ -138,6 +139,7 @@ class Method:
         self.input = messages[proto.input_type.lstrip(".")]
         self.output = messages[proto.output_type.lstrip(".")]
         self.rest = option(proto.options, "rest")
+        self.work = option(proto.options, "work")
         self.callers = list(option(proto.options, "caller") or [])
         self.verb = self.path = None
         self.bus_idempotent = bool(option(proto.options, "bus_idempotent"))
@@ -194,6 +196,8 @@ class Service:
         self.server = option(proto.options, "server")
         if not self.server:
             raise ContractError(f"{self.full_name}: a service needs the option server")
+        self.served_by = option(proto.options, "served_by")
+        self.off_bus = bool(option(proto.options, "off_bus"))
         self.has_deputies = bool(option(proto.options, "has_deputies"))
         self.symbol = symbol("atl_svc_", self.full_name)
         self.methods = [Method(self, m, i, messages) for i, m in enumerate(proto.method)]
@@ -201,7 +205,8 @@ class Service:
 
 class Contract:
     def __init__(self, request):
-        self.files = [f for f in request.file_to_generate if f not in (OPTIONS, PRESETS)]
+        self.files = [f for f in request.file_to_generate if f not in (OPTIONS, PRESETS, WORKERS)]
+        self.workers = [w for p in request.proto_file if p.name == WORKERS for w in option(p.options, "worker")]
         self.messages, self.services, self.by_file = {}, [], {}
         wanted = [p for p in request.proto_file if p.name.startswith("atoll/") and p.name != OPTIONS]
         self.expand_presets(wanted)

@@ -120,45 +120,42 @@ static enum atl_code serve_task(struct atl_oneshot *call, const void *input, con
 }
 
 /* Defines a method with a task. The further arguments are the members of its struct task_method. */
-#define TASK(method, type, message, ...)                                                                     \
+#define TASK(method, message, ...)                                                                           \
     static enum atl_code serve_##method(struct atl_oneshot *call, const void *input, struct atl_error *err)  \
     {                                                                                                        \
         return serve_task(                                                                                   \
             call, input,                                                                                     \
             &(const struct task_method){.input = &atl_msg_ceph_v1_##message, .work = __VA_ARGS__}, err);     \
     }                                                                                                        \
-    ATL_ONESHOT(ceph_v1_##method) = {                                                                        \
-        .answer_any = serve_##method, .task_type = (type), .work_any = serve_##method}
+    ATL_ONESHOT(ceph_v1_##method) = {.answer_any = serve_##method, .work_any = serve_##method}
 
-TASK(Cluster_Purge, "cephpurge", ClusterRequest, ceph_purge, .check = check_purge);
-TASK(Cluster_Install, "cephinstall", NodeRequest, ceph_install, .precedes_setup = true);
-TASK(Cluster_SetFlags, "cephsetflags", SetFlagsRequest, ceph_set_flags);
-TASK(Cluster_Setup, "cephsetup", SetupRequest, ceph_setup, .check = ceph_check_setup, .precedes_setup = true);
-TASK(Daemons_AddMonitor, "cephcreatemon", AddMonitorRequest, ceph_create_monitor, .id = "monid");
-TASK(Daemons_CreateMonitor, "cephcreatemon", AddMonitorRequest, ceph_create_monitor, .id = "monid");
-TASK(Daemons_DestroyMonitor, "cephdestroymon", MonitorRequest, ceph_destroy_monitor, .id = "monid");
-TASK(Daemons_AddManager, "cephcreatemgr", AddManagerRequest, ceph_create_manager, .id = "id");
-TASK(Daemons_CreateManager, "cephcreatemgr", AddManagerRequest, ceph_create_manager, .id = "id");
-TASK(Daemons_DestroyManager, "cephdestroymgr", ManagerRequest, ceph_destroy_manager, .id = "id");
-TASK(Daemons_AddServer, "cephcreatemds", AddServerRequest, ceph_create_server, .id = "name");
-TASK(Daemons_CreateServer, "cephcreatemds", AddServerRequest, ceph_create_server, .id = "name");
-TASK(Daemons_DestroyServer, "cephdestroymds", DestroyServerRequest, ceph_destroy_server, .id = "name");
-TASK(Daemons_Start, "srvstart", StopRequest, ceph_start_daemons, .id = "service");
-TASK(Daemons_Stop, "srvstop", StopRequest, ceph_stop_daemons, .id = "service");
-TASK(Daemons_Restart, "srvrestart", StopRequest, ceph_restart_daemons, .id = "service");
-TASK(Daemons_RestartAll, "cephbulkrestart", RestartAllRequest, ceph_restart_all, .id = "service-type");
-TASK(Daemons_RestartOsds, "cephbulkrestart", RestartOsdsRequest, ceph_restart_osds, .id = "service-type");
-TASK(Osds_Create, "cephcreateosd", CreateOsdRequest, ceph_create_osd, .id = "dev", .check = check_new_osd);
-TASK(Osds_Destroy, "cephdestroyosd", DestroyOsdRequest, ceph_destroy_osd, .id = "osdid");
-TASK(Osds_Replace, "cephreplaceosd", ReplaceOsdRequest, ceph_replace_osd, .id = "osdid");
-TASK(Pools_Create, "cephcreatepool", CreatePoolRequest, ceph_create_pool, .id = "name",
-     .check = check_new_pool);
-TASK(Pools_Update, "cephsetpool", UpdatePoolRequest, ceph_update_pool, .id = "name");
-TASK(Pools_Destroy, "cephdestroypool", DestroyPoolRequest, ceph_destroy_pool, .id = "name",
-     .check = ceph_check_pool_removal);
-TASK(Pools_AddFileSystem, "cephfscreate", AddFileSystemRequest, ceph_create_file_system, .id = "name",
+TASK(Cluster_Purge, ClusterRequest, ceph_purge, .check = check_purge);
+TASK(Cluster_Install, NodeRequest, ceph_install, .precedes_setup = true);
+TASK(Cluster_SetFlags, SetFlagsRequest, ceph_set_flags);
+TASK(Cluster_Setup, SetupRequest, ceph_setup, .check = ceph_check_setup, .precedes_setup = true);
+TASK(Daemons_AddMonitor, AddMonitorRequest, ceph_create_monitor, .id = "monid");
+TASK(Daemons_CreateMonitor, AddMonitorRequest, ceph_create_monitor, .id = "monid");
+TASK(Daemons_DestroyMonitor, MonitorRequest, ceph_destroy_monitor, .id = "monid");
+TASK(Daemons_AddManager, AddManagerRequest, ceph_create_manager, .id = "id");
+TASK(Daemons_CreateManager, AddManagerRequest, ceph_create_manager, .id = "id");
+TASK(Daemons_DestroyManager, ManagerRequest, ceph_destroy_manager, .id = "id");
+TASK(Daemons_AddServer, AddServerRequest, ceph_create_server, .id = "name");
+TASK(Daemons_CreateServer, AddServerRequest, ceph_create_server, .id = "name");
+TASK(Daemons_DestroyServer, DestroyServerRequest, ceph_destroy_server, .id = "name");
+TASK(Daemons_Start, StopRequest, ceph_start_daemons, .id = "service");
+TASK(Daemons_Stop, StopRequest, ceph_stop_daemons, .id = "service");
+TASK(Daemons_Restart, StopRequest, ceph_restart_daemons, .id = "service");
+TASK(Daemons_RestartAll, RestartAllRequest, ceph_restart_all, .id = "service-type");
+TASK(Daemons_RestartOsds, RestartOsdsRequest, ceph_restart_osds, .id = "service-type");
+TASK(Osds_Create, CreateOsdRequest, ceph_create_osd, .id = "dev", .check = check_new_osd);
+TASK(Osds_Destroy, DestroyOsdRequest, ceph_destroy_osd, .id = "osdid");
+TASK(Osds_Replace, ReplaceOsdRequest, ceph_replace_osd, .id = "osdid");
+TASK(Pools_Create, CreatePoolRequest, ceph_create_pool, .id = "name", .check = check_new_pool);
+TASK(Pools_Update, UpdatePoolRequest, ceph_update_pool, .id = "name");
+TASK(Pools_Destroy, DestroyPoolRequest, ceph_destroy_pool, .id = "name", .check = ceph_check_pool_removal);
+TASK(Pools_AddFileSystem, AddFileSystemRequest, ceph_create_file_system, .id = "name",
      .check = check_new_file_system);
-TASK(Pools_CreateFileSystem, "cephfscreate", AddFileSystemRequest, ceph_create_file_system, .id = "name",
+TASK(Pools_CreateFileSystem, AddFileSystemRequest, ceph_create_file_system, .id = "name",
      .check = check_new_file_system);
-TASK(Pools_DestroyFileSystem, "cephdestroyfs", DestroyFileSystemRequest, ceph_destroy_file_system,
-     .id = "name", .check = ceph_check_file_system_removal);
+TASK(Pools_DestroyFileSystem, DestroyFileSystemRequest, ceph_destroy_file_system, .id = "name",
+     .check = ceph_check_file_system_removal);

@@ -19,6 +19,7 @@
 #include "identity/rpc_realms.h"
 #include "io/log.h"
 #include "view/view.h"
+#include "workers.atl.h"
 
 #define TICK           ATL_SECOND
 #define RELOAD_TIMEOUT (10 * ATL_SECOND)
@@ -324,11 +325,7 @@ static enum atl_code open_tasks(struct config_cluster *cluster, const char *dir,
         &atl_msg_cluster_v1_ClusterWork, &atl_msg_access_v1_SyncWork, &atl_msg_import_v1_Work, NULL};
     static const char *const sync_types[] = {CONFIG_SYNC_TASK, NULL};
     const struct atl_task_lane lanes[] = {{.types = sync_types, .running_max = 4},
-                                          {.types = config_import_task_types, .running_max = 1},
-                                          {.types = config_site_task_types, .running_max = 8},
-                                          {.types = config_recovery_task_types, .running_max = 16},
-                                          {.types = config_fleet_task_types, .running_max = 32},
-                                          {.types = config_member_task_types, .running_max = 256}};
+                                          {.types = config_import_task_types, .running_max = 1}};
     const struct atl_tasks_options options = {.loop = cluster->config->loop,
                                               .service = "config-store",
                                               .node = program->node,
@@ -340,6 +337,7 @@ static enum atl_code open_tasks(struct config_cluster *cluster, const char *dir,
                                               .secret_specs = secret_specs,
                                               .on_change = on_task,
                                               .program = find_program,
+                                              .workers = atl_workers_of_config_store,
                                               .user = cluster};
     return atl_tasks_open(&options, &cluster->tasks, err);
 }

@@ -1,2 +1,2 @@
-# The way to site-agent and atoll-site-worker.
+# The way to site-agent.
 target_sources(config_store_shell PRIVATE relay.c sites.c)

@@ -20,12 +20,6 @@ struct relay_op { /* lives as long as its request */
     atl_ns patient_until;
 };
 
-bool config_sites_have(const struct config_service *config, const char *path)
-{
-    const struct config_file *file = config_tree_get(config_store_tree(config->store), path);
-    return file != NULL && file->size > 0;
-}
-
 static bool agent_runs(const struct config_site_relay *relay)
 {
     ATL_FREE_AT_EXIT char *path = atl_format("%s/site-agent.ready", relay->config->program->run_dir);
@@ -50,7 +44,8 @@ static void on_agent_switched(struct atl_pool_job *job)
 void config_site_relay_supervise(struct config_site_relay *relay)
 {
     const atl_ns now = atl_clock_monotonic();
-    const bool is_needed = now < relay->needed_until || config_sites_have(relay->config, ATL_SITES_FILE);
+    const bool is_needed =
+        now < relay->needed_until || config_file_has_content(relay->config, ATL_SITES_FILE);
     if (is_needed == agent_runs(relay) || relay->is_switching || now < relay->next_start)
         return;
 
@@ -129,7 +124,7 @@ static void on_view_request(struct atl_request *request, const ProtobufCMessage 
     struct config_site_relay *relay = user;
     if (atl_request_rpc(request) == &atl_rpc_site_v1_View_Probe) {
         relay->needed_until = atl_clock_monotonic() + 40 * ATL_SECOND;
-    } else if (!config_sites_have(relay->config, ATL_SITES_FILE)) {
+    } else if (!config_file_has_content(relay->config, ATL_SITES_FILE)) {
         answer_without_sites(relay->config, request, input);
         return;
     }

@@ -1,5 +1,4 @@
-/* Runs site-agent while it is needed, and passes the methods of sites and recovery plans on (decision 0044).
- */
+/* Runs site-agent while it is needed, and passes its methods on (decision 0044). */
 #ifndef CONFIG_SITES_SITES_H
 #define CONFIG_SITES_SITES_H
 
@@ -9,16 +8,6 @@
 struct config_sites *config_sites_new(struct config_service *config,
                                       const struct config_service_options *options);
 void config_sites_free(struct config_sites **sites);
-/* Returns the worker for a type of task, or NULL. */
-const char *config_sites_program(const struct config_sites *sites, const char *type);
-
-/* Serves the services with a program that may start tasks of config-store. */
-struct atl_forwarder *config_worker_new(struct config_service *config,
-                                        const struct config_service_options *options, const char *name,
-                                        const struct atl_service *const *services);
-/* The first node that is online does the periodic work. Two may believe so, so the work must compare its
- * state. */
-bool config_leads_jobs(const struct config_service *config);
 
 /* --- shared by this folder --- */
 
@@ -37,7 +26,5 @@ struct config_site_relay {
 void config_site_relay_serve(struct config_site_relay *relay);
 /* Starts or stops site-agent, if that is due. */
 void config_site_relay_supervise(struct config_site_relay *relay);
-/* True if the file of the tree has content. */
-bool config_sites_have(const struct config_service *config, const char *path);
 
 #endif

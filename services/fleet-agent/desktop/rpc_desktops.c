@@ -307,8 +307,7 @@ static enum atl_code change_pool(struct atl_oneshot *call, const void *in, struc
 }
 
 ATL_ONESHOT(desktop_v1_Desktops_List) = {.answer_any = list_cards};
-ATL_ONESHOT(desktop_v1_Desktops_Create) = {
-    .answer_any = change_pool, .task_type = "fleetcreate", .work_any = fleet_follow_task};
+ATL_ONESHOT(desktop_v1_Desktops_Create) = {.answer_any = change_pool, .work_any = fleet_follow_task};
 ATL_ONESHOT(desktop_v1_Desktops_Change) = {.answer_any = change_pool};
 ATL_ONESHOT(desktop_v1_Desktops_Connect) = {.answer = connect_desktop};
 ATL_ONESHOT(desktop_v1_Desktops_GiveBack) = {.answer = return_desktop};

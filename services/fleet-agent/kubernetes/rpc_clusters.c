@@ -231,10 +231,7 @@ static enum atl_code delete_cluster(struct atl_oneshot *call, const Atoll__Kuber
     return fleet_kube_commit(&kube, &txn, err);
 }
 
-ATL_ONESHOT(kubernetes_v1_Clusters_Create) = {
-    .answer = create_cluster, .task_type = "kubecreate", .work_any = follow_cluster};
+ATL_ONESHOT(kubernetes_v1_Clusters_Create) = {.answer = create_cluster, .work_any = follow_cluster};
 ATL_ONESHOT(kubernetes_v1_Clusters_Update) = {.answer = update_cluster};
-ATL_ONESHOT(kubernetes_v1_Clusters_Scale) = {
-    .answer = scale_cluster, .task_type = "kubescale", .work_any = follow_cluster};
-ATL_ONESHOT(kubernetes_v1_Clusters_Delete) = {
-    .answer = begin_deletion, .task_type = "kubedelete", .work = delete_cluster};
+ATL_ONESHOT(kubernetes_v1_Clusters_Scale) = {.answer = scale_cluster, .work_any = follow_cluster};
+ATL_ONESHOT(kubernetes_v1_Clusters_Delete) = {.answer = begin_deletion, .work = delete_cluster};

@@ -138,5 +138,4 @@ static enum atl_code upgrade_cluster(struct atl_oneshot *call,
     return fleet_kube_refresh(call, in->name, err);
 }
 
-ATL_ONESHOT(kubernetes_v1_Clusters_Upgrade) = {
-    .answer = check_upgrade, .task_type = "kubeupgrade", .work = upgrade_cluster};
+ATL_ONESHOT(kubernetes_v1_Clusters_Upgrade) = {.answer = check_upgrade, .work = upgrade_cluster};

@@ -169,5 +169,4 @@ static enum atl_code enable_volumes(struct atl_oneshot *call, const Atoll__Kuber
                                                    {"TOKEN_ID", kube.cluster->token}, {"TOKEN", secret}));
 }
 
-ATL_ONESHOT(kubernetes_v1_Clusters_EnableVolumes) = {
-    .answer = check_volumes, .task_type = "kubevolumes", .work = enable_volumes};
+ATL_ONESHOT(kubernetes_v1_Clusters_EnableVolumes) = {.answer = check_volumes, .work = enable_volumes};

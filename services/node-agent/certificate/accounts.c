@@ -287,9 +287,6 @@ ATL_ONESHOT(certificate_v1_Acme_GetAccount) = {.answer = get_account};
 ATL_ONESHOT(certificate_v1_Acme_GetMeta) = {.answer = get_meta};
 ATL_ONESHOT(certificate_v1_Acme_GetTerms) = {.answer = get_meta};
 ATL_ONESHOT(certificate_v1_Acme_ListDirectories) = {.answer = list_directories};
-ATL_ONESHOT(certificate_v1_Acme_RegisterAccount) = {
-    .answer = check_register, .task_type = "acmeregister", .work = register_account};
-ATL_ONESHOT(certificate_v1_Acme_UpdateAccount) = {
-    .answer = check_update, .task_type = "acmeupdate", .work = update_account};
-ATL_ONESHOT(certificate_v1_Acme_Deactivate) = {
-    .answer = check_deactivate, .task_type = "acmedeactivate", .work = deactivate};
+ATL_ONESHOT(certificate_v1_Acme_RegisterAccount) = {.answer = check_register, .work = register_account};
+ATL_ONESHOT(certificate_v1_Acme_UpdateAccount) = {.answer = check_update, .work = update_account};
+ATL_ONESHOT(certificate_v1_Acme_Deactivate) = {.answer = check_deactivate, .work = deactivate};

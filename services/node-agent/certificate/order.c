@@ -261,11 +261,8 @@ static enum atl_code check_certificates(struct atl_oneshot *call, const Atoll__N
     return call->skips_task ? node_renew_own(call, err) : ATL_OK;
 }
 
-ATL_ONESHOT(certificate_v1_Certificates_Order) = {
-    .answer = check_order, .task_type = "acmenewcert", .work_any = order_certificate};
-ATL_ONESHOT(certificate_v1_Certificates_Renew) = {
-    .answer = check_renewal, .task_type = "acmerenew", .work_any = order_certificate};
-ATL_ONESHOT(certificate_v1_Certificates_Revoke) = {
-    .answer = check_revocation, .task_type = "acmerevoke", .work = revoke_certificate};
-ATL_ONESHOT(node_v1_HostChores_RenewCertificate) = {
-    .answer = check_certificates, .task_type = "acmerenew", .work_any = order_certificate};
+ATL_ONESHOT(certificate_v1_Certificates_Order) = {.answer = check_order, .work_any = order_certificate};
+ATL_ONESHOT(certificate_v1_Certificates_Renew) = {.answer = check_renewal, .work_any = order_certificate};
+ATL_ONESHOT(certificate_v1_Certificates_Revoke) = {.answer = check_revocation, .work = revoke_certificate};
+ATL_ONESHOT(node_v1_HostChores_RenewCertificate) = {.answer = check_certificates,
+                                                    .work_any = order_certificate};

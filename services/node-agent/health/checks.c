@@ -13,6 +13,7 @@
 #include "certificate/files.h"
 #include "notify/notify.h"
 #include "pure/json_read.h"
+#include "pure/leader.h"
 #include "pure/smart.h"
 #include "pure/text.h"
 #include "system/system.h"
@@ -70,8 +71,8 @@ static bool stands_in(struct atl_oneshot *call, const struct node_checks *checks
     struct atl_file file;
     struct atl_error ignored = {0};
     size_t count = 0;
-    if (checks->earlier.count == 0 || atl_oneshot_read(call, "storage.cfg", &file, &ignored) != ATL_OK ||
-        file.size == 0)
+    if (atl_node_leads(call->node, &checks->online) ||
+        atl_oneshot_read(call, "storage.cfg", &file, &ignored) != ATL_OK || file.size == 0)
         return false;
     struct atl_section *sections = NULL;
     if (atl_sections_decode(&atl_msg_storage_v1_Entry, "type", "storage", file.bytes, file.size, call->arena,
@@ -88,10 +89,11 @@ static bool stands_in(struct atl_oneshot *call, const struct node_checks *checks
         return false;
 
     const struct atl_list nodes = atl_list_from_text(allowed, call->arena);
-    for (size_t i = 0; i < checks->earlier.count; i++)
-        if (atl_list_has(&nodes, checks->earlier.items[i]))
-            return false;
-    return true;
+    struct atl_list users = {0};
+    for (size_t i = 0; i < checks->online.count; i++)
+        if (atl_list_has(&nodes, checks->online.items[i]))
+            atl_list_add(&users, checks->online.items[i], call->arena);
+    return atl_node_leads(call->node, &users);
 }
 
 /*
@@ -262,12 +264,8 @@ static enum atl_code check_cluster(struct atl_oneshot *call, struct node_checks 
 {
     const Atoll__Cluster__V1__GetStatusReply *status = NULL;
     ATL_TRY(node_read_status(call, &status, err));
-    for (size_t i = 0; i < status->n_entry; i++)
-        if (strcmp(status->entry[i]->type, "node") == 0 && status->entry[i]->online &&
-            strcmp(status->entry[i]->name, call->node) < 0)
-            atl_list_add(&checks->earlier, status->entry[i]->name, call->arena);
-
-    checks->leads = checks->earlier.count == 0;
+    checks->online = node_list_online(status, call->arena);
+    checks->leads = atl_node_leads(call->node, &checks->online);
     node_judge_quorum(&checks->cluster, status);
     if (checks->leads || checks->is_thorough)
         compare_clocks(call, checks, status);

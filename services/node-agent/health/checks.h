@@ -12,7 +12,7 @@ struct node_checks {
     struct node_findings cluster;
     bool is_thorough;          /* also run the costly checks; they are due once an hour */
     bool leads;                /* this node keeps the warnings of the cluster */
-    struct atl_list earlier;   /* the online nodes whose names come before this one's */
+    struct atl_list online;    /* the names of the nodes */
     struct atl_list unchecked; /* "KIND: REASON" for each check that could not run */
     struct node_guests guests; /* after node_read_guests() */
     bool has_guests;
@@ -30,6 +30,8 @@ bool node_is_own_service(const char *name);
 /* backups.c */
 ATL_MUST_CHECK enum atl_code node_check_backups(struct atl_oneshot *call, struct node_checks *checks,
                                                 struct atl_error *err);
+
+struct atl_list node_list_online(const Atoll__Cluster__V1__GetStatusReply *status, struct atl_arena *arena);
 
 /* facts.c: these ask the other services of this node. */
 ATL_MUST_CHECK enum atl_code node_read_status(struct atl_oneshot *call,

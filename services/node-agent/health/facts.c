@@ -15,6 +15,15 @@ enum atl_code node_read_status(struct atl_oneshot *call,
     return ATL_OK;
 }
 
+struct atl_list node_list_online(const Atoll__Cluster__V1__GetStatusReply *status, struct atl_arena *arena)
+{
+    struct atl_list online = {0};
+    for (size_t i = 0; i < status->n_entry; i++)
+        if (strcmp(status->entry[i]->type, "node") == 0 && status->entry[i]->online)
+            atl_list_add(&online, status->entry[i]->name, arena);
+    return online;
+}
+
 enum atl_code node_read_resources(struct atl_oneshot *call, const char *type,
                                   const Atoll__Cluster__V1__ListResourcesReply **ret_rows,
                                   struct atl_error *err)

@@ -12,6 +12,7 @@
 #include "atoll/storage/v1/storage.atl.h"
 #include "io/fs.h"
 #include "proof/proof.h"
+#include "pure/leader.h"
 #include "pure/retired.h"
 #include "pure/text.h"
 #include "task/wait.h"
@@ -200,14 +201,9 @@ enum atl_code node_proof_read_result(struct atl_oneshot *call, struct atl_file *
 static bool falls_to_this_node(struct atl_oneshot *call, const Atoll__Cluster__V1__GetStatusReply *status,
                                const char *owner)
 {
-    const Atoll__Cluster__V1__StatusRow *row = find_node(status, owner);
-    if (row != NULL && row->online)
-        return strcmp(owner, call->node) == 0;
-    for (size_t i = 0; i < status->n_entry; i++)
-        if (strcmp(status->entry[i]->type, "node") == 0 && status->entry[i]->online &&
-            strcmp(status->entry[i]->name, call->node) < 0)
-            return false;
-    return true;
+    const struct atl_list online = node_list_online(status, call->arena);
+    return atl_list_has(&online, owner) ? strcmp(owner, call->node) == 0
+                                        : atl_node_leads(call->node, &online);
 }
 
 /* Keeps the files that this node must work on. */
@@ -298,5 +294,4 @@ static enum atl_code remove_leftovers(struct atl_oneshot *call, const Atoll__Nod
     return code;
 }
 
-ATL_ONESHOT(cluster_v1_Proofs_Tidy) = {
-    .answer = check_leftovers, .task_type = "provecleanup", .work = remove_leftovers};
+ATL_ONESHOT(cluster_v1_Proofs_Tidy) = {.answer = check_leftovers, .work = remove_leftovers};

@@ -280,6 +280,6 @@ static enum atl_code prove(struct atl_oneshot *call, const Atoll__Cluster__V1__P
     return code;
 }
 
-ATL_ONESHOT(cluster_v1_Proofs_Prove) = {.answer = check_plan, .task_type = "prove", .work = prove};
+ATL_ONESHOT(cluster_v1_Proofs_Prove) = {.answer = check_plan, .work = prove};
 ATL_ONESHOT(cluster_v1_Proofs_GetProofPlan) = {.answer = get_plan};
 ATL_ONESHOT(cluster_v1_Proofs_GetProof) = {.answer = get_proof};

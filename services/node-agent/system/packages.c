@@ -188,7 +188,6 @@ static enum atl_code refresh_daily(struct atl_oneshot *call, const Atoll__Node__
 ATL_ONESHOT(node_v1_NodePackages_ListUpdates) = {.answer = list_packages};
 ATL_ONESHOT(node_v1_NodePackages_ListVersions) = {.answer = list_packages};
 ATL_ONESHOT(node_v1_NodePackages_GetChangelog) = {.answer = get_changelog};
-ATL_ONESHOT(node_v1_NodePackages_Refresh) = {.task_type = "aptupdate", .work = refresh};
-ATL_ONESHOT(node_v1_NodePackages_Install) = {.task_type = "aptupgrade", .work = install};
-ATL_ONESHOT(node_v1_HostChores_RefreshPackages) = {
-    .answer = check_daily_refresh, .task_type = "aptupdate", .work = refresh_daily};
+ATL_ONESHOT(node_v1_NodePackages_Refresh) = {.work = refresh};
+ATL_ONESHOT(node_v1_NodePackages_Install) = {.work = install};
+ATL_ONESHOT(node_v1_HostChores_RefreshPackages) = {.answer = check_daily_refresh, .work = refresh_daily};

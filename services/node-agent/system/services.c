@@ -136,11 +136,7 @@ static enum atl_code control(struct atl_oneshot *call, const Atoll__Node__V1__Se
 
 ATL_ONESHOT(node_v1_NodeServices_ListServices) = {.answer = list_services};
 ATL_ONESHOT(node_v1_NodeServices_GetService) = {.answer = get_service};
-ATL_ONESHOT(node_v1_NodeServices_StartService) = {
-    .answer = check_control, .task_type = "srvstart", .work = control};
-ATL_ONESHOT(node_v1_NodeServices_StopService) = {
-    .answer = check_control, .task_type = "srvstop", .work = control};
-ATL_ONESHOT(node_v1_NodeServices_RestartService) = {
-    .answer = check_control, .task_type = "srvrestart", .work = control};
-ATL_ONESHOT(node_v1_NodeServices_ReloadService) = {
-    .answer = check_control, .task_type = "srvreload", .work = control};
+ATL_ONESHOT(node_v1_NodeServices_StartService) = {.answer = check_control, .work = control};
+ATL_ONESHOT(node_v1_NodeServices_StopService) = {.answer = check_control, .work = control};
+ATL_ONESHOT(node_v1_NodeServices_RestartService) = {.answer = check_control, .work = control};
+ATL_ONESHOT(node_v1_NodeServices_ReloadService) = {.answer = check_control, .work = control};

@@ -287,5 +287,4 @@ static enum atl_code upgrade_node(struct atl_oneshot *call, const Atoll__Node__V
 ATL_ONESHOT(node_v1_NodeUpgrades_Upgrade) = {.answer = begin_upgrade};
 ATL_ONESHOT(node_v1_NodeUpgrades_GetUpgrade) = {.answer = get_upgrade};
 ATL_ONESHOT(node_v1_NodeUpgrades_CancelUpgrade) = {.answer = cancel_upgrade};
-ATL_ONESHOT(node_v1_NodeUpgrades_Resume) = {
-    .answer = check_turn, .task_type = "nodeupgrade", .work = upgrade_node};
+ATL_ONESHOT(node_v1_NodeUpgrades_Resume) = {.answer = check_turn, .work = upgrade_node};

@@ -102,7 +102,6 @@ static enum atl_code tend_plan(struct atl_oneshot *call, ATL_UNUSED const void *
 }
 
 ATL_ONESHOT(recovery_v1_Plans_Review) = {.answer_any = review_plans};
-ATL_ONESHOT(recovery_v1_Plans_Schedule) = {
-    .answer_any = rehearse_on_schedule, .task_type = "planrehearse", .work_any = rehearse_on_schedule};
-ATL_ONESHOT(recovery_v1_Plans_Tend) = {
-    .answer_any = tend_plan, .task_type = "plantend", .work_any = tend_plan};
+ATL_ONESHOT(recovery_v1_Plans_Schedule) = {.answer_any = rehearse_on_schedule,
+                                           .work_any = rehearse_on_schedule};
+ATL_ONESHOT(recovery_v1_Plans_Tend) = {.answer_any = tend_plan, .work_any = tend_plan};

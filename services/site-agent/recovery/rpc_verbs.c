@@ -53,12 +53,8 @@ static enum atl_code run_verb(struct atl_oneshot *call, const void *in, struct a
     return run.verb == SITE_RECOVER ? check_recovery(&run, err) : ATL_OK;
 }
 
-ATL_ONESHOT(recovery_v1_Plans_Check) = {
-    .answer_any = run_verb, .task_type = "plancheck", .work_any = run_verb};
-ATL_ONESHOT(recovery_v1_Plans_Rehearse) = {
-    .answer_any = run_verb, .task_type = "planrehearse", .work_any = run_verb};
-ATL_ONESHOT(recovery_v1_Plans_Move) = {.answer_any = run_verb, .task_type = "planmove", .work_any = run_verb};
-ATL_ONESHOT(recovery_v1_Plans_Recover) = {
-    .answer_any = run_verb, .task_type = "planrecover", .work_any = run_verb};
-ATL_ONESHOT(recovery_v1_Plans_MoveBack) = {
-    .answer_any = run_verb, .task_type = "planreturn", .work_any = run_verb};
+ATL_ONESHOT(recovery_v1_Plans_Check) = {.answer_any = run_verb, .work_any = run_verb};
+ATL_ONESHOT(recovery_v1_Plans_Rehearse) = {.answer_any = run_verb, .work_any = run_verb};
+ATL_ONESHOT(recovery_v1_Plans_Move) = {.answer_any = run_verb, .work_any = run_verb};
+ATL_ONESHOT(recovery_v1_Plans_Recover) = {.answer_any = run_verb, .work_any = run_verb};
+ATL_ONESHOT(recovery_v1_Plans_MoveBack) = {.answer_any = run_verb, .work_any = run_verb};

@@ -132,4 +132,4 @@ static enum atl_code run_bulk(struct atl_oneshot *call, const Atoll__Site__V1__B
                : atl_fail(err, ATL_E_STATE, NULL, "%zu of %zu guests have failed", bulk.failed, in->n_guests);
 }
 
-ATL_ONESHOT(site_v1_Sites_Bulk) = {.answer = check_bulk, .task_type = "sitebulk", .work = run_bulk};
+ATL_ONESHOT(site_v1_Sites_Bulk) = {.answer = check_bulk, .work = run_bulk};

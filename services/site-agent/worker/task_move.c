@@ -396,4 +396,4 @@ static enum atl_code move_guest(struct atl_oneshot *call, const Atoll__Site__V1_
 }
 
 ATL_ONESHOT(site_v1_Sites_ProposeMove) = {.answer = propose_move};
-ATL_ONESHOT(site_v1_Sites_Move) = {.answer = move_guest, .task_type = "sitemove", .work = move_guest};
+ATL_ONESHOT(site_v1_Sites_Move) = {.answer = move_guest, .work = move_guest};

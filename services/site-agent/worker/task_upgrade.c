@@ -90,5 +90,4 @@ static enum atl_code run_upgrade(struct atl_oneshot *call, const Atoll__Site__V1
     return ATL_OK;
 }
 
-ATL_ONESHOT(site_v1_Sites_Upgrade) = {
-    .answer = check_upgrade, .task_type = "siteupgrade", .work = run_upgrade};
+ATL_ONESHOT(site_v1_Sites_Upgrade) = {.answer = check_upgrade, .work = run_upgrade};

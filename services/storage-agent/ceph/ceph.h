@@ -12,8 +12,6 @@
 
 /* forward.c: serves the methods of ceph-agent. */
 struct atl_forwarder *storage_ceph_forwarder_new(struct storage_agent *agent);
-/* Returns the path of ceph-agent if it runs the tasks of this type, and NULL otherwise. */
-const char *storage_ceph_task_program(const struct storage_agent *agent, const char *type);
 
 /* rpc_node.c: writes the node's record if it has changed. `host` may be NULL. */
 void storage_ceph_publish(struct storage_agent *agent, const Atoll__Ceph__V1__Host *host);

@@ -1,11 +1,7 @@
 /* Forwards the methods about the nodes' own Ceph cluster to ceph-agent. */
 #include "atoll/bus/v1/oneshot.msg.h"
-#include "atoll/ceph/v1/cluster.atl.h"
-#include "atoll/ceph/v1/daemon.atl.h"
-#include "atoll/ceph/v1/osd.atl.h"
-#include "atoll/ceph/v1/pool.atl.h"
 #include "ceph/ceph.h"
-#include "pure/text.h"
+#include "workers.atl.h"
 
 static bool has_privilege(const struct storage_agent *agent, const struct atl_request *request,
                           const char *path, const char *privilege)
@@ -33,22 +29,13 @@ static enum atl_code start_ceph_task(struct atl_request *request, const struct a
 
 struct atl_forwarder *storage_ceph_forwarder_new(struct storage_agent *agent)
 {
-    static const struct atl_service *const services[] = {&atl_svc_ceph_v1_Cluster, &atl_svc_ceph_v1_Daemons,
-                                                         &atl_svc_ceph_v1_Osds, &atl_svc_ceph_v1_Pools, NULL};
-    return atl_forwarder_new(&(const struct atl_forwarder_options){.program = "atoll-ceph-agent",
+    return atl_forwarder_new(&(const struct atl_forwarder_options){.worker = &atl_worker_ceph_agent,
                                                                    .loop = agent->loop,
                                                                    .bus = agent->bus,
                                                                    .node = agent->node,
                                                                    .run_dir = agent->program->run_dir,
                                                                    .state_dir = agent->program->state_dir,
-                                                                   .services = services,
                                                                    .grant = grant,
                                                                    .start_task = start_ceph_task,
                                                                    .user = agent});
-}
-
-const char *storage_ceph_task_program(const struct storage_agent *agent, const char *type)
-{
-    return atl_text_begins(type, "ceph") || atl_text_begins(type, "srv") ? atl_forwarder_program(agent->ceph)
-                                                                         : NULL;
 }

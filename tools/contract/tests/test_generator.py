@@ -36,6 +36,15 @@ service More {
   rpc Other(Request) returns (Rows) { option (atoll.api.v1.rest) = { %s perm: { user: true } }; }
 }
 """
+WORKER = """service Jobs {
+  option (atoll.api.v1.server) = "config-store";
+  option (atoll.api.v1.served_by) = "%s";
+  rpc Run(Request) returns (Request) {
+    option (atoll.api.v1.work) = { %s };
+    option (atoll.api.v1.rest) = { post: "/run" cli: "job run" task: true perm: { user: true } };
+  }
+}
+"""
 
 
 def generate(field: str = "", perm: str = "user: true", more: str = "",
@@ -45,7 +54,8 @@ def generate(field: str = "", perm: str = "user: true", more: str = "",
         Path(folder, "atoll").mkdir()
         Path(folder, "atoll/demo.proto").write_text(PROTO % (field, perm) + more)
         result = subprocess.run(["protoc", f"-I{folder}", f"-I{TOP}/proto", "-I/usr/include", f"--atoll_out={folder}",
-                                 f"--plugin={TOP}/tools/protoc-gen-atoll", "atoll/api/v1/presets.proto", "atoll/demo.proto"],
+                                 f"--plugin={TOP}/tools/protoc-gen-atoll", "atoll/api/v1/presets.proto",
+                                 "atoll/api/v1/workers.proto", "atoll/demo.proto"],
                                 capture_output=True, text=True, check=False)
         if result.returncode != 0:
             raise ValueError(result.stderr)
@@ -59,6 +69,20 @@ class Generator(unittest.TestCase):
     def test_a_range_stands_for_its_values(self) -> None:
         self.assertEqual(generate('value: "root" value: "mp[9-11]"'),
                          generate('value: "root" value: "mp9" value: "mp10" value: "mp11"'))
+
+    def test_a_task_gets_the_default_lane_of_its_worker(self) -> None:
+        def tables(work: str) -> str:
+            return generate(more=WORKER % ("fleet-agent", work), names=("workers.atl.c",))
+        self.assertEqual(tables('task: "demo"'), tables('task: "demo" lane: "fleets"'))
+        self.assertNotEqual(tables('task: "demo"'), tables('task: "demo" lane: "members"'))
+
+    def test_a_misspelt_worker_or_lane_and_a_missing_task_are_errors(self) -> None:
+        for worker, work, text in (("fleet-agnt", 'task: "demo"', "no worker 'fleet-agnt'"),
+                                   ("node-agent", 'task: "demo"', "no worker 'node-agent'"),
+                                   ("fleet-agent", 'task: "demo" lane: "fleet"', "no lane 'fleet'"),
+                                   ("fleet-agent", "period_s: 5", "name the type of its task")):
+            with self.subTest(text), self.assertRaisesRegex(ValueError, text):
+                generate(more=WORKER % (worker, work))
 
     def test_a_nested_rule_may_use_a_preset(self) -> None:
         self.assertEqual(generate(perm='or: { preset: "cluster_audit" }'), generate(perm='or: { path: "/" all: "Sys.Audit" }'))
