@@ -31,6 +31,11 @@ struct atl_worker {
     size_t work_count;
     const struct atl_worker_lane *lanes;
     size_t lane_count;
+    /* options.proto explains the rest. The lists have names of methods, and are NULL-terminated or NULL. */
+    const char *const *as_root;
+    const char *const *as_server;
+    bool has_own_user;
+    bool keeps_fleets;
 };
 
 /* Times are seconds since 1970. The work is also due if the clock was set back. */

@@ -146,7 +146,9 @@ static enum atl_code start_process(struct call *call, struct atl_error *err)
                         forwarder->options.worker->program);
 
     const ProtobufCBinaryData input = atl_pack(&call->message.base, &call->arena);
-    const struct atl_process_options options = {.argv = (const char *const[]){forwarder->path, NULL},
+    const char *const argv[] = {forwarder->options.launcher, forwarder->path, NULL};
+    const struct atl_process_options options = {.argv =
+                                                    forwarder->options.worker->has_own_user ? argv : argv + 1,
                                                 .input = (const char *)input.data,
                                                 .input_size = input.len,
                                                 .capture = ATL_PROCESS_CAPTURE_MAX,
@@ -217,6 +219,16 @@ void atl_forwarder_call(struct atl_forwarder *forwarder, const struct atl_rpc *r
                         const ProtobufCMessage *input, atl_forwarder_fn *done, void *user)
 {
     add_call(&(const struct call){.forwarder = forwarder, .rpc = rpc, .done = done, .user = user}, input);
+}
+
+bool atl_forwarder_runs_for(const struct atl_forwarder *forwarder, const uint8_t *assertion, size_t size)
+{
+    for (const struct call *call = TAILQ_FIRST(&forwarder->calls); call != NULL;
+         call = TAILQ_NEXT(call, link))
+        if (call->process != NULL && size > 0 && call->message.assertion.len == size &&
+            atl_equal_secret(call->message.assertion.data, assertion, size))
+            return true;
+    return false;
 }
 
 struct atl_forwarder *atl_forwarder_new(const struct atl_forwarder_options *options)

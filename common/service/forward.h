@@ -14,6 +14,7 @@ struct atl_forwarder;
 
 struct atl_forwarder_options {
     const struct atl_worker *worker; /* its program lies beside this one */
+    const char *launcher;            /* the path of atoll-worker-launch, if the worker has its own user */
     struct atl_loop *loop;
     struct atl_bus *bus;
     const char *node;
@@ -33,6 +34,9 @@ struct atl_forwarder_options {
 struct atl_forwarder *atl_forwarder_new(const struct atl_forwarder_options *options);
 /* Kills the running calls, without callbacks. Tasks continue. */
 void atl_forwarder_free(struct atl_forwarder **forwarder);
+
+/* True if a running call has this assertion. */
+bool atl_forwarder_runs_for(const struct atl_forwarder *forwarder, const uint8_t *assertion, size_t size);
 
 /* output is borrowed. It is NULL after a failure, and if the call has started a task. */
 typedef void atl_forwarder_fn(const ProtobufCMessage *output, const struct atl_error *error, void *user);

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include "atoll/bus/v1/oneshot.msg.h"
@@ -39,7 +40,8 @@ static enum atl_code dispatch(struct atl_oneshot *call, const void *bytes, size_
         return atl_fail(err, ATL_E_INVALID, NULL, "%s does not understand the call; restart %s",
                         this_program->worker->program, this_program->worker->server);
 
-    call->service = this_program->worker->server;
+    call->has_own_user = this_program->worker->has_own_user;
+    call->service = call->has_own_user ? this_program->worker->name : this_program->worker->server;
     call->node = call->request->node;
     call->run_dir = call->request->run_dir;
     call->state_dir = call->request->state_dir;
@@ -53,6 +55,8 @@ static enum atl_code run_task(struct atl_task *task, struct atl_error *err)
     struct atl_oneshot call = {.arena = &arena, .task = task};
     const enum atl_code code =
         dispatch(&call, atl_task_packed_spec(task).data, atl_task_packed_spec(task).len, err);
+    if (call.has_own_user)
+        atl_bus_close(&call.bus);
     atl_directory_free(&call.directory);
     return code;
 }
@@ -110,6 +114,9 @@ void atl_oneshot_warn(struct atl_oneshot *call, const char *text)
 int atl_oneshot_main(const struct atl_oneshot_program *program, int argc, char **argv)
 {
     this_program = program;
+    /* Other processes of the worker's user must not read the assertion or the answers of this one. */
+    if (program->worker->has_own_user)
+        (void)prctl(PR_SET_DUMPABLE, 0);
     if (atl_task_is_worker(argc, argv))
         return atl_task_main(argc, argv, &(const struct atl_task_type){"*", run_task}, 1);
 

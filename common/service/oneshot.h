@@ -2,6 +2,7 @@
  * The frame of a service that starts on demand: one process answers one call, or does the work of one task.
  * Its code may block, and an idle node holds none of its libraries. A resident service takes the requests
  * from the bus and runs the program (service/forward.h). The program calls others under that service's name.
+ * If it has its own user, it reaches only the tree, and config-store makes its other calls (decision 0053).
  *
  *     methods.h   ATL_ONESHOT_DECLARE(node_v1_NodePackages);
  *     packages.c  ATL_ONESHOT(node_v1_NodePackages_Refresh) = {.work = refresh};
@@ -20,7 +21,8 @@
 /* One call, or one task. All results live in its arena. */
 struct atl_oneshot {
     struct atl_arena *arena;
-    const char *service; /* the resident service */
+    const char
+        *service; /* the name on the bus: that of the resident service, unless the worker has its own user */
     const char *node;
     const char *run_dir;
     const char *state_dir;
@@ -37,6 +39,7 @@ struct atl_oneshot {
     bool skips_task;                   /* the method has a task, but there is no work */
 
     /* The rest is private. */
+    bool has_own_user;
     Atoll__Bus__V1__OneshotAnswer answer;
     bool lost_race; /* a transaction failed because a file had changed */
     struct atl_bus *bus;
@@ -80,6 +83,18 @@ ATL_MUST_CHECK enum atl_code atl_oneshot_call(struct atl_oneshot *call, const st
 ATL_MUST_CHECK enum atl_code atl_oneshot_call_node(struct atl_oneshot *call, const char *node,
                                                    const struct atl_rpc *rpc, const ProtobufCMessage *input,
                                                    const void **ret_output, struct atl_error *err);
+struct atl_oneshot_passed {
+    const struct atl_rpc *rpc;
+    const ProtobufCMessage *input;
+    const char *node; /* NULL: this node */
+    const char *user; /* or a token; NULL: config-store calls under its own name */
+    atl_ns deadline;  /* 0: that of the method */
+};
+/* Calls through config-store, for a worker with its own user. ret_output may be NULL. */
+ATL_MUST_CHECK enum atl_code atl_oneshot_pass(struct atl_oneshot *call,
+                                              const struct atl_oneshot_passed *passed,
+                                              struct atl_arena *arena, const ProtobufCMessage **ret_output,
+                                              struct atl_error *err);
 /* Reads a file of the tree. A missing file is empty and has the revision zero. */
 ATL_MUST_CHECK enum atl_code atl_oneshot_read(struct atl_oneshot *call, const char *path,
                                               struct atl_file *ret_file, struct atl_error *err);

@@ -1,4 +1,4 @@
-/* Calls other services, and reads and writes the tree, under the name of the resident service. */
+/* Calls other services, and reads and writes the tree, for a worker. */
 #include <string.h>
 
 #include "atoll/store/v1/store.msg.h"
@@ -14,10 +14,10 @@ static enum atl_code open_bus(struct atl_oneshot *call, struct atl_error *err)
 {
     if (call->bus != NULL)
         return ATL_OK;
-    if (call->task != NULL)
+    if (call->task != NULL && !call->has_own_user)
         return atl_task_bus(call->task, &call->bus, err);
     if (call->loop == NULL)
-        call->loop = atl_loop_new();
+        call->loop = call->task != NULL ? atl_task_loop(call->task) : atl_loop_new();
     const struct atl_bus_options options = {.loop = call->loop,
                                             .service = call->service,
                                             .node = call->node,
@@ -39,8 +39,12 @@ enum atl_code atl_oneshot_call(struct atl_oneshot *call, const struct atl_rpc *r
     const ProtobufCMessage *output = NULL;
     const struct atl_call_options options = {.deadline = CALL_TIMEOUT,
                                              .task = call->task != NULL ? atl_task_upid(call->task) : NULL};
+    const struct atl_oneshot_passed passed = {.rpc = rpc, .input = input, .deadline = CALL_TIMEOUT};
     ATL_TRY(open_bus(call, err));
-    ATL_TRY(atl_bus_call_wait(call->bus, rpc, input, &options, call->arena, &output, err));
+    if (call->has_own_user && rpc->service != &atl_svc_store_v1_Store)
+        ATL_TRY(atl_oneshot_pass(call, &passed, call->arena, &output, err));
+    else
+        ATL_TRY(atl_bus_call_wait(call->bus, rpc, input, &options, call->arena, &output, err));
     if (ret_output != NULL)
         *ret_output = output;
     return ATL_OK;

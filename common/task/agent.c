@@ -62,6 +62,7 @@ struct atl_tasks {
     void *user;
     const char *(*program)(const char *type, void *user);
     const struct atl_worker *const *workers;
+    const char *launcher;
     const char *const *urgent_types;
     bool (*is_session)(const char *type);
     bool shares_lanes;
@@ -284,9 +285,11 @@ static int lock_spool(const char *dir)
 
 static const char own_program[] = "/proc/self/exe";
 
-#define WORKER_COMMAND(tasks, program, dir)                                                                  \
-    ((const char *const[]){program, "--task", dir, "--service", (tasks)->service, "--node", (tasks)->node,   \
-                           "--run-dir", (tasks)->run_dir, "--state-dir", (tasks)->state_dir, NULL})
+/* The last arguments are the program, and perhaps its launcher before it. */
+#define WORKER_COMMAND(tasks, dir, ...)                                                                      \
+    ((const char *const[]){__VA_ARGS__, "--task", dir, "--service", (tasks)->service, "--node",              \
+                           (tasks)->node, "--run-dir", (tasks)->run_dir, "--state-dir", (tasks)->state_dir,  \
+                           NULL})
 
 static const char *program_of(const struct task *task)
 {
@@ -308,8 +311,12 @@ static enum atl_code start_process(struct task *task, const char *dir, int lock,
         task->process = atl_standby_take(tasks->standby, dir, lock, on_process_end, task);
     if (task->process != NULL)
         return ATL_OK;
+    const bool is_launched = worker != NULL && worker->has_own_user;
+    if (is_launched)
+        ATL_TRY(atl_spool_share(dir, err));
+    const char *const *argv = WORKER_COMMAND(tasks, dir, tasks->launcher, program);
     const struct atl_process_options options = {
-        .argv = WORKER_COMMAND(tasks, program, dir), .pass = &lock, .pass_count = 1};
+        .argv = is_launched ? argv : argv + 1, .pass = &lock, .pass_count = 1};
     return atl_process_start(tasks->loop, &options, on_process_end, task, &task->process, err);
 }
 
@@ -728,6 +735,7 @@ static enum atl_code open_spool(const struct atl_tasks_options *options, const c
     tasks->secret_specs = options->secret_specs;
     add_lanes(tasks, options);
     tasks->workers = options->workers;
+    tasks->launcher = options->launcher;
     tasks->queue_max = options->queue_max > 0 ? options->queue_max : QUEUE_DEFAULT;
     tasks->on_change = options->on_change;
     tasks->user = options->user;
@@ -736,7 +744,7 @@ static enum atl_code open_spool(const struct atl_tasks_options *options, const c
     tasks->is_session = options->is_session;
     tasks->history = atl_history_new(tasks->dir);
     if (options->has_standby)
-        tasks->standby = atl_standby_new(tasks->loop, WORKER_COMMAND(tasks, own_program, ""),
+        tasks->standby = atl_standby_new(tasks->loop, WORKER_COMMAND(tasks, "", own_program),
                                          strlen(tasks->dir) + sizeof "/" ATL_SPARE "/" + ATL_UPID_MAX);
     tasks->closing = true; /* no starts or notifications until the spool is read */
     enum atl_code code = create_folders(tasks, err);

@@ -45,6 +45,22 @@ bool atl_spool_read(const char *dir, const char *name, size_t max_size, struct a
     return join_path(path, dir, name) && atl_fs_read(path, max_size, &options, buf, NULL) == ATL_OK;
 }
 
+static bool share_file(const char *dir, const char *name, mode_t mode)
+{
+    char path[PATH_MAX];
+    if (!join_path(path, dir, name))
+        return false;
+    ATL_CLOSE_AT_EXIT int fd = open(path, O_RDONLY | O_CREAT | O_NONBLOCK | O_CLOEXEC | O_NOFOLLOW, 0600);
+    return fd >= 0 && fchmod(fd, mode) == 0;
+}
+
+enum atl_code atl_spool_share(const char *dir, struct atl_error *err)
+{
+    if (!share_file(dir, "spec", 0644) || !share_file(dir, "log", 0666))
+        return atl_fail(err, ATL_E_IO, NULL, "cannot open '%s' to its worker: %s", dir, strerror(errno));
+    return ATL_OK;
+}
+
 /* --- status --- */
 
 static const char *const state_names[] = {

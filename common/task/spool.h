@@ -43,4 +43,10 @@ void atl_spool_remove(const char *dir);
 /* Returns the last component of a path. */
 const char *atl_spool_name(const char *path);
 
+/*
+ * Lets a worker with another user read the specification and write the log. Only the folder keeps others out.
+ * Errors: ATL_E_IO.
+ */
+ATL_MUST_CHECK enum atl_code atl_spool_share(const char *dir, struct atl_error *err);
+
 #endif

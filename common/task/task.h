@@ -82,6 +82,7 @@ struct atl_tasks_options {
     /* The agent's workers of the contract (pure/workers.h), with their programs and lanes. NULL-terminated,
      * or NULL. */
     const struct atl_worker *const *workers;
+    const char *launcher; /* borrowed; the path of atoll-worker-launch, if one of them has its own user */
     /* Types of tasks that must start on a full disk (spare.h); static, NULL-terminated, or NULL. Their
      * folders may be lost at a reboot, so no recovery may depend on their spec or notes. */
     const char *const *urgent_types;

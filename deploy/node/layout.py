@@ -31,10 +31,12 @@ def read_services():
     return services
 
 
-SERVICES = read_services()
+PROGRAMS = read_services()
+WORKERS = ("fleet-agent", "site-worker")  # config-store runs these through atoll-worker-launch; they have no unit
+SERVICES = [service for service in PROGRAMS if service.name not in WORKERS]
 ON_DEMAND = ("site-agent",)  # config-store starts and stops these
 RESIDENT = [service for service in SERVICES if service.name not in ON_DEMAND]
-USERS = {service.name: service.user for service in SERVICES}
+USERS = {service.name: service.user for service in PROGRAMS}
 
 
 def group_of(caller):
@@ -107,7 +109,7 @@ def each_run_path(run_dir, folder, file):
     folder(os.path.join(run_dir, "stream", "storage-agent"), "atoll-storage", "atoll-gateway", 0o2750)
     folder(os.path.join(run_dir, "stream", "compute-agent"), "root", "atoll-gateway", 0o2750)
     folder(os.path.join(run_dir, "stream", "site-agent"), "atoll-site", "atoll-gateway", 0o2750)
-    for service in SERVICES:
+    for service in PROGRAMS:
         folder(os.path.join(run_dir, service.name), service.user, group_of(service.name), 0o755)
 
 
@@ -145,14 +147,15 @@ def pam_helper(state_dir):
     return os.path.join(state_dir, "libexec", "atoll-pam-helper")
 
 
-def install_pam_helper(bin_dir, state_dir):
-    """Installs the only setuid program, for config-store's group only. It cannot be in /run, which is mounted nosuid."""
-    source, path = os.path.join(bin_dir, "atoll-pam-helper"), pam_helper(state_dir)
-    if not os.path.exists(source):
-        return
-    make_folder(os.path.dirname(path))
-    part = path + ".part"
-    shutil.copyfile(source, part)
-    os.chown(part, 0, grp.getgrnam(group_of("config-store")).gr_gid)
-    os.chmod(part, 0o4750)
-    os.replace(part, path)
+def install_setuid_programs(bin_dir: str, state_dir: str) -> None:
+    """Installs them for config-store's group only. They cannot be in /run, which is mounted nosuid."""
+    folder = os.path.dirname(pam_helper(state_dir))
+    for name in ("atoll-pam-helper", "atoll-worker-launch"):
+        source, part = os.path.join(bin_dir, name), os.path.join(folder, name + ".part")
+        if not os.path.exists(source):
+            continue
+        make_folder(folder)
+        shutil.copyfile(source, part)
+        os.chown(part, 0, grp.getgrnam(group_of("config-store")).gr_gid)
+        os.chmod(part, 0o4750)
+        os.replace(part, os.path.join(folder, name))

@@ -196,7 +196,7 @@ class Node:
         os.makedirs(self.private, exist_ok=True)
         os.makedirs(self.service_dir, exist_ok=True)
         os.makedirs(self.log_dir, exist_ok=True)
-        layout.install_pam_helper(self.bin_dir, self.state_dir)
+        layout.install_setuid_programs(self.bin_dir, self.state_dir)
         subprocess.run([os.path.join(layout.TOP, "deploy", "node", "keep-firmware.sh"), self.state_dir], check=True)
         self.write_interfaces()
         supervisor.write_services(self)
@@ -320,7 +320,7 @@ class Node:
 
     def change_programs(self):
         """Restarts the services one by one from this build, like a package upgrade."""
-        layout.install_pam_helper(self.bin_dir, self.state_dir)
+        layout.install_setuid_programs(self.bin_dir, self.state_dir)
         supervisor.write_services(self)
         for row in self.services():
             if row["name"].startswith("atoll-"):

@@ -64,8 +64,8 @@ def stop_timeout(name: str) -> int:
     return 330 if name == "ha-lrm" else 15
 
 
-# The capability limit of config-store's setuid PAM helper. It needs chown because a password change writes a new
-# shadow file, which belongs to the group shadow.
+# The capability limit of config-store's setuid programs. They need chown because a password change writes a new
+# shadow file, which belongs to the group shadow, and because a worker gets the folder of its task.
 HELPERS = {"config-store": "+setuid,+setgid,+audit_write,+dac_read_search,+chown"}
 
 

@@ -26,11 +26,10 @@ target_include_directories(config_store_shell PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}
 atl_service(config-store main.c LIBS config_store_shell)
 
 # Each folder adds its own files to these targets.
-foreach(subject tree identity view events changes metrics cluster mount import)
+foreach(subject tree identity view events changes metrics cluster mount import workers)
   add_subdirectory(core/${subject})
   add_subdirectory(${subject})
 endforeach()
 add_subdirectory(sites)
-add_subdirectory(workers)
 add_subdirectory(methods)
 add_subdirectory(tests)

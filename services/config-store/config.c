@@ -115,6 +115,10 @@ static enum atl_code open_modules(struct config_service *config, const struct co
     config->changes = config_changes_new(config);
     char *helper ATL_FREE_AT_EXIT = options->pam_helper != NULL ? atl_strdup(options->pam_helper)
                                                                 : atl_process_sibling_dup("atoll-pam-helper");
+    /* Both setuid programs lie in one folder. */
+    const char *slash = strrchr(helper, '/');
+    config->worker_launcher =
+        atl_format("%.*satoll-worker-launch", slash != NULL ? (int)(slash + 1 - helper) : 0, helper);
     ATL_TRY(config_identity_open(config, helper, &config->identity, err));
     load_authorizer(config);
     config->watchers = config_watchers_new(config);
@@ -134,6 +138,7 @@ static enum atl_code open_modules(struct config_service *config, const struct co
     config_serve_pools(config);
     config_serve_directory(config);
     config_serve_wake(config->bus);
+    config_serve_workers(config);
     config->metrics = config_metrics_new(config, options->history_step_s);
     config->imports = config_imports_new(config);
     config->sites = config_sites_new(config, options);
@@ -199,5 +204,6 @@ void config_service_free(struct config_service **pointer)
     config_status_relay_close(&config->status_relay);
     config_store_close(&config->store);
     atl_authorizer_free(&config->authorizer);
+    free(config->worker_launcher);
     free(config);
 }

@@ -47,6 +47,7 @@ struct config_service {
     struct config_imports *imports;
     struct config_sites *sites;
     struct config_workers *workers;
+    char *worker_launcher; /* its path */
 };
 
 struct config_service_options {

@@ -142,7 +142,7 @@ enum atl_code fleet_create_guest(struct fleet_job *job, struct atl_error *err)
     const enum atl_code code = request_guest(job, notes, &upid, err);
     if (code != ATL_OK)
         return end_failed_creation(job, code, err);
-    atl_crash_at(job->call->state_dir, "config-store/fleet-crash-at", "requested");
+    atl_crash_at(job->call->run_dir, "fleet-agent/crash-at", "requested");
     pb_fleet_record_set_creation(job->member.record, upid);
     return fleet_job_save(job, err);
 }

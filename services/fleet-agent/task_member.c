@@ -169,7 +169,7 @@ static enum atl_code run_steps(struct fleet_job *job, struct atl_error *err)
                           steps[step].text);
         if (steps[step].run != NULL)
             ATL_TRY(steps[step].run(job, err));
-        atl_crash_at(call->state_dir, "config-store/fleet-crash-at", steps[step].text);
+        atl_crash_at(call->run_dir, "fleet-agent/crash-at", steps[step].text);
         ATL_TRY(fleet_job_change(job, step != FLEET_FORGET ? note_step : NULL, &step, err));
     }
     return ATL_OK;

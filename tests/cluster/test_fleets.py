@@ -162,7 +162,7 @@ class Fleets(unittest.TestCase):
             self.atoll(f"ct delete {vmid} --force 1")
 
     def test_04_each_step_survives_a_kill(self) -> None:
-        points = Path(self.testbed.node(1).state_dir, "config-store", "fleet-crash-at")
+        points = Path(self.testbed.node(1).run_dir, "fleet-agent", "crash-at")
         points.write_text("requested\nmoving\nconfiguring\nstarting\npreparing\nchecking\n"
                           "draining\nstopping\ndeleting\nforgetting\n", "utf-8")
         points.chmod(0o666)

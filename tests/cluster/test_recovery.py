@@ -118,7 +118,7 @@ class Recovery(unittest.TestCase):
         return dict(self.home.get(f"{PLAN}/report", run=0 if verb == "check" else None))
 
     def arm(self, step: str) -> None:
-        path = Path(self.testbed.node(1).state_dir, "config-store", "plan-crash-at")
+        path = Path(self.testbed.node(1).run_dir, "site-worker", "crash-at")
         path.write_text(step + "\n", "utf-8")
         path.chmod(0o666)
 

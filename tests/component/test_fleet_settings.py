@@ -1,6 +1,10 @@
 #!/usr/bin/python3
 """Each setting of a fleet, a desktop pool and a Kubernetes cluster acts, is refused, or warns. The protos supply the list."""
+import contextlib
+import grp
 import os
+import pwd
+import subprocess
 import unittest
 from pathlib import Path
 from typing import Any
@@ -103,6 +107,25 @@ class Settings(unittest.TestCase):
                 with self.subTest(source=source, settings=list(part)):
                     self.assertNotIn("no effect", warnings_of(self.rest, "POST", FLEETS, **request, **values_of(part)))
                     self.assert_shapes(f"{FLEETS}/web", part)
+
+    def test_fleet_agent_has_its_own_user_and_ends_with_its_launcher(self) -> None:
+        def leader() -> dict[str, list[str]] | None:
+            for status in Path("/proc").glob("[0-9]*/status"):
+                with contextlib.suppress(OSError):
+                    facts = {line.partition(":")[0]: line.split()[1:] for line in status.read_text("utf-8").splitlines()}
+                    parent = Path("/proc", facts["PPid"][0], "cmdline").read_text("utf-8")
+                    if parent.startswith(self.env.node.state_dir) and facts["Name"] == ["atoll-fleet-age"]:
+                        return facts
+            return None
+        self.rest.wait(self.rest.post(FLEETS, fleet="none", count=0, **{"from": CT}), 300)
+        self.addCleanup(lambda: self.rest.wait(self.rest.delete(f"{FLEETS}/none"), 300))
+        facts = wait_for("the leader", 30, leader)
+        user = pwd.getpwnam("atoll-fleet")
+        self.assertEqual(facts["Uid"], [str(user.pw_uid)] * 4)
+        self.assertEqual({*facts["Gid"], *facts["Groups"]}, {str(user.pw_gid), str(grp.getgrnam("atoll").gr_gid)})
+        self.assertEqual((facts["CapPrm"], facts["NoNewPrivs"]), (["0" * 16], ["1"]))
+        subprocess.run(["setpriv", "--reuid=atoll-config", "kill", "-KILL", facts["PPid"][0]], check=True)
+        wait_for("its end", 30, lambda: not Path("/proc", facts["Pid"][0], "exe").exists())
 
     def test_nodes_of_kubernetes_have_the_settings(self) -> None:
         self.rest.post(KUBERNETES, **values_of(CONTROL_SHAPES), **WORKER_SETTINGS,

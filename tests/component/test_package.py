@@ -87,7 +87,7 @@ class Installation(unittest.TestCase):
     def test_users_match_the_launcher(self):
         with open(self.path("usr/lib/sysusers.d/atoll.conf"), encoding="utf-8") as text:
             users = {line.split()[1] for line in text if line.startswith("u ")}
-        self.assertEqual(users, {s.user for s in layout.SERVICES if s.user != "root"})
+        self.assertEqual(users, {s.user for s in layout.PROGRAMS if s.user != "root"})
         base = self.path("sysusers")
         os.makedirs(os.path.join(base, "etc"))
         run("systemd-sysusers", f"--root={base}", self.path("usr/lib/sysusers.d/atoll.conf"))

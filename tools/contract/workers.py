@@ -82,6 +82,15 @@ def add_array(writer: Writer, declaration: str, name: str, rows: list[str]) -> s
     return f"{name}, {len(rows)}"
 
 
+def method_names(contract: model.Contract, worker: Any, names: list[str]) -> list[str]:
+    known = {method.full_name for service in contract.services for method in service.methods}
+    full_names = [name if name == "*" else "atoll." + name for name in names]
+    for name in full_names:
+        if name != "*" and name not in known:
+            raise ContractError(f"{worker.name}: there is no method {name}")
+    return full_names
+
+
 def add_worker(writer: Writer, contract: model.Contract, worker: Any) -> None:
     name = c_name(worker.name)
     methods = works_of(contract, worker)
@@ -93,7 +102,10 @@ def add_worker(writer: Writer, contract: model.Contract, worker: Any) -> None:
     writer.lines.append(f"static const struct atl_service *const {name}_services[] = {{{on_bus}NULL}};")
     members = [quoted(worker.name), quoted("atoll-" + worker.name), quoted(worker.server), f"{name}_services",
                add_array(writer, "atl_work", f"{name}_works", [work_row(method) for method in methods]),
-               add_array(writer, "atl_worker_lane", f"{name}_lanes", lanes)]
+               add_array(writer, "atl_worker_lane", f"{name}_lanes", lanes),
+               writer.text_list(method_names(contract, worker, worker.as_root)),
+               writer.text_list(method_names(contract, worker, worker.as_server)),
+               str(worker.has_own_user).lower(), str(worker.keeps_fleets).lower()]
     writer.lines.append(f"const struct atl_worker atl_worker_{name} = {{{', '.join(members)}}};")
 
 

@@ -338,6 +338,7 @@ static enum atl_code open_tasks(struct config_cluster *cluster, const char *dir,
                                               .on_change = on_task,
                                               .program = find_program,
                                               .workers = atl_workers_of_config_store,
+                                              .launcher = cluster->config->worker_launcher,
                                               .user = cluster};
     return atl_tasks_open(&options, &cluster->tasks, err);
 }

@@ -14,7 +14,7 @@ atl_program(atoll-auth-helper)
 add_dependencies(atoll-config-store atoll-auth-helper)
 install(TARGETS atoll-auth-helper RUNTIME DESTINATION libexec/atoll)
 
-# The one program that needs root: installed setuid, executable for config-store's group alone.
+# It is installed setuid, and only config-store's group may run it.
 add_executable(atoll-pam-helper pam-helper/main.c)
 target_link_libraries(atoll-pam-helper PRIVATE ${PAM_LIBRARY} ${crypt} atl_flags)
 atl_program(atoll-pam-helper)

@@ -37,6 +37,11 @@ bool config_identity_csrf_valid(struct config_identity *identity, const char *te
 ATL_MUST_CHECK enum atl_code config_identity_ticket_user(struct config_identity *identity, const char *ticket,
                                                          struct atl_arena *arena, const char **ret_user,
                                                          struct atl_error *err);
+/* Prepares the assertion of a user or token that has not logged in. Errors: ATL_E_DENIED it is not active. */
+ATL_MUST_CHECK enum atl_code config_identity_name_caller(const struct config_service *config,
+                                                         const char *authid, struct atl_arena *arena,
+                                                         struct atl_assertion *ret_caller,
+                                                         struct atl_error *err);
 /* Signs an assertion. The caller sets user, token, session and has_stamp; this function fills in the rest. */
 const uint8_t *config_identity_assert(struct config_identity *identity, struct atl_assertion *assertion,
                                       struct atl_arena *arena, size_t *ret_size);

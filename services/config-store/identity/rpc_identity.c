@@ -102,17 +102,26 @@ static enum atl_code handle_authenticate(struct config_service *config, struct a
     return ATL_OK;
 }
 
+enum atl_code config_identity_name_caller(const struct config_service *config, const char *authid,
+                                          struct atl_arena *arena, struct atl_assertion *ret_caller,
+                                          struct atl_error *err)
+{
+    const char *token = strchr(authid, '!');
+    *ret_caller = (struct atl_assertion){.user = atl_arena_strndup(arena, authid, strcspn(authid, "!")),
+                                         .token = token != NULL ? token + 1 : NULL,
+                                         .has_stamp = strcmp(authid, "root@pam") != 0};
+    if (ret_caller->has_stamp &&
+        check_user(config, ret_caller->user, ret_caller->token, arena, NULL) != ATL_OK)
+        return atl_fail(err, ATL_E_DENIED, NULL, "%s is disabled, expired or deleted", authid);
+    return ATL_OK;
+}
+
 static enum atl_code handle_local(struct config_service *config, struct atl_request *request,
                                   const Atoll__Store__V1__LocalAssertionRequest *in, struct atl_error *err)
 {
-    struct atl_arena *arena = atl_request_arena(request);
-    const char *authid = in->authid ?: "root@pam";
-    const char *token = strchr(authid, '!');
-    const struct atl_assertion caller = {.user = atl_arena_strndup(arena, authid, strcspn(authid, "!")),
-                                         .token = token != NULL ? token + 1 : NULL,
-                                         .has_stamp = strcmp(authid, "root@pam") != 0};
-    if (caller.has_stamp && check_user(config, caller.user, caller.token, arena, NULL) != ATL_OK)
-        return atl_fail(err, ATL_E_DENIED, NULL, "%s is disabled, expired or deleted", authid);
+    struct atl_assertion caller;
+    ATL_TRY(config_identity_name_caller(config, in->authid ?: "root@pam", atl_request_arena(request), &caller,
+                                        err));
     reply_assertion(config, request, caller);
     return ATL_OK;
 }

@@ -22,6 +22,7 @@
 #include "pure/text.h"
 #include "tree/file_edit.h"
 #include "tree/retry.h"
+#include "workers/workers.h"
 
 enum { PAGE_BYTES_MAX = 4 << 20, PAGE_FILES_MAX = 4096, PREFIXES_MAX = 32 };
 
@@ -488,6 +489,8 @@ static bool attempt_txn(void *user)
     struct atl_error error;
     enum atl_code code = build_txn(write_op->config, atl_request_principal(request), write_op->input,
                                    atl_request_arena(request), &txn, &write_op->notes, &error);
+    if (code == ATL_OK)
+        code = config_workers_guard_txn(write_op->config, request, &txn, &error);
     if (code == ATL_OK && atl_request_remaining(request) <= 0)
         code = atl_fail(&error, ATL_E_DEADLINE, NULL, "too many changes were queued before this one");
     if (code != ATL_OK) {

@@ -60,4 +60,5 @@ atl_unit_test(test_config_edits test_config_edits.c service_etcd.c LIBS config_f
 atl_unit_test(test_config_disk_cache test_config_disk_cache.c LIBS config_etcd_rig LABEL component TIMEOUT 180)
 atl_unit_test(test_config_etcd_late test_config_etcd_late.c LIBS config_etcd_rig -Wl,--wrap=atl_etcd_call LABEL component)
 atl_unit_test(test_config_tree_file test_config_tree_file.c LIBS config_store_shell LABEL component)
+atl_unit_test(test_config_workers test_config_workers.c LIBS config_fixture)
 atl_unit_test(test_config_join_token test_config_join_token.c memory_backend.c LIBS config_store_shell)

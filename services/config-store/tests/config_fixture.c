@@ -59,6 +59,8 @@ void config_fixture_init_node(struct config_fixture *fixture, const char *node)
                                           "run/bus/config-store/cli",
                                           "run/bus/config-store/api-gateway",
                                           "run/bus/config-store/compute-agent",
+                                          "run/bus/config-store/config-store",
+                                          "run/bus/config-store/fleet-agent",
                                           "run/bus/config-store/storage-agent"};
     *fixture = (struct config_fixture){.dir = "/tmp/atl-cfg-XXXXXX", .node = node};
     if (mkdtemp(fixture->dir) == NULL)
@@ -72,6 +74,7 @@ void config_fixture_init_node(struct config_fixture *fixture, const char *node)
     fixture->gateway = open_bus(fixture, "api-gateway");
     fixture->compute = open_bus(fixture, "compute-agent");
     fixture->storage = open_bus(fixture, "storage-agent");
+    fixture->fleets = open_bus(fixture, "fleet-agent");
 }
 
 enum atl_code config_fixture_call(struct config_fixture *fixture, struct atl_bus *from,
@@ -150,6 +153,7 @@ void config_fixture_done(struct config_fixture *fixture)
     atl_bus_close(&fixture->gateway);
     atl_bus_close(&fixture->compute);
     atl_bus_close(&fixture->storage);
+    atl_bus_close(&fixture->fleets);
     atl_loop_free(fixture->loop);
     atl_arena_done(&fixture->arena);
     if (nftw(fixture->dir, remove_one, 16, FTW_DEPTH | FTW_PHYS) != 0)

@@ -22,6 +22,7 @@ struct config_fixture {
     struct atl_bus *gateway;
     struct atl_bus *compute;
     struct atl_bus *storage;
+    struct atl_bus *fleets;
     struct atl_arena arena; /* holds the replies; tests may reset it */
 };
 

@@ -21,9 +21,7 @@ struct definition {
 
 static bool may_act_as(struct fleet_inventory *inventory, const char *owner)
 {
-    const char *rest = atl_text_after(owner, inventory->caller);
-    return (rest != NULL && (rest[0] == '\0' || rest[0] == '!')) ||
-           atl_subject_administers(&inventory->subject, "/");
+    return atl_may_act_as(inventory->caller, &inventory->subject, owner);
 }
 
 enum atl_code fleet_require_owner(struct fleet_inventory *inventory, const Atoll__Fleet__V1__Fleet *settings,

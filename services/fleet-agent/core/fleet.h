@@ -5,11 +5,12 @@
 #include "atoll/fleet/v1/fleet.atl.h"
 #include "pure/calendar.h"
 #include "pure/collection.h"
+#include "pure/owner.h"
 #include "pure/revision.h"
 
 #define FLEET_FILE         "fleets.cfg"
 #define FLEET_FOLDER       ".state/fleet/"
-#define FLEET_DESKTOP_ROLE "PVEDesktopUser"
+#define FLEET_DESKTOP_ROLE ATL_DESKTOP_ROLE
 
 enum {
     FLEET_FAILURES_MAX = 3,

@@ -67,7 +67,7 @@ static enum atl_code take_turn(struct site_run *run, struct site_guest_run *gues
     guest_run->task = NULL;
     guest_run->goes_on = false;
     ATL_TRY(step_functions[step](run, guest_run, err));
-    atl_crash_at(run->call->state_dir, "config-store/plan-crash-at", site_step_names[step]);
+    atl_crash_at(run->call->run_dir, "site-worker/crash-at", site_step_names[step]);
     guest_run->turn++;
     if (guest_run->task != NULL || guest_run->goes_on)
         return ATL_OK;

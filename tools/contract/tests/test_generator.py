@@ -36,6 +36,13 @@ service More {
   rpc Other(Request) returns (Rows) { option (atoll.api.v1.rest) = { %s perm: { user: true } }; }
 }
 """
+WORKERS = """syntax = "proto2";
+package atoll.api.v1;
+import "atoll/api/v1/options.proto";
+option (worker) = { name: "node-agent" server: "compute-agent" };
+option (worker) = { name: "fleet-agent" server: "config-store" as_root: "%s"
+                    lane: { name: "fleets" slots: 2 is_default: true } lane: { name: "members" slots: 3 } };
+"""
 WORKER = """service Jobs {
   option (atoll.api.v1.server) = "config-store";
   option (atoll.api.v1.served_by) = "%s";
@@ -47,11 +54,12 @@ WORKER = """service Jobs {
 """
 
 
-def generate(field: str = "", perm: str = "user: true", more: str = "",
+def generate(field: str = "", perm: str = "user: true", more: str = "", as_root: str = "*",
              names: tuple[str, ...] = ("atoll/demo.atl.c", "openapi.json")) -> str:
     """Returns the text of the named files. Raises ValueError with the generator's error."""
     with tempfile.TemporaryDirectory() as folder:
-        Path(folder, "atoll").mkdir()
+        Path(folder, "atoll/api/v1").mkdir(parents=True)
+        Path(folder, "atoll/api/v1/workers.proto").write_text(WORKERS % as_root)
         Path(folder, "atoll/demo.proto").write_text(PROTO % (field, perm) + more)
         result = subprocess.run(["protoc", f"-I{folder}", f"-I{TOP}/proto", "-I/usr/include", f"--atoll_out={folder}",
                                  f"--plugin={TOP}/tools/protoc-gen-atoll", "atoll/api/v1/presets.proto",
@@ -83,6 +91,9 @@ class Generator(unittest.TestCase):
                                    ("fleet-agent", "period_s: 5", "name the type of its task")):
             with self.subTest(text), self.assertRaisesRegex(ValueError, text):
                 generate(more=WORKER % (worker, work))
+        self.assertIn('"atoll.demo.v1.Demo.Set"', generate(as_root="demo.v1.Demo.Set", names=("workers.atl.c",)))
+        with self.assertRaisesRegex(ValueError, "no method atoll.demo.v1.Demo.Get"):
+            generate(as_root="demo.v1.Demo.Get")
 
     def test_a_nested_rule_may_use_a_preset(self) -> None:
         self.assertEqual(generate(perm='or: { preset: "cluster_audit" }'), generate(perm='or: { path: "/" all: "Sys.Audit" }'))

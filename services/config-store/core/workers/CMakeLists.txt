@@ -1,0 +1,1 @@
+target_sources(config_store_core PRIVATE rights.c)

@@ -1,0 +1,89 @@
+/* The rights of the workers; see rights.h. */
+#include "core/workers/rights.h"
+
+#include <string.h>
+
+#include "atoll/access/v1/access.atl.h"
+#include "atoll/fleet/v1/fleet.atl.h"
+#include "pure/collection.h"
+#include "pure/owner.h"
+
+/* Lists the owners that fleet-agent reads from the text. A faulty section has none. */
+static struct atl_list list_owners(const char *text, size_t size, struct atl_arena *arena)
+{
+    static const struct atl_collection fleets = {
+        .path = CONFIG_FLEETS, .table = &atl_msg_fleet_v1_Fleet, .id_field = "fleet", .noun = "fleet"};
+    struct atl_objects objects = {.collection = &fleets, .arena = arena};
+    struct atl_list owners = {0};
+    if (atl_objects_read(&objects, text, size, NULL) != ATL_OK)
+        return owners;
+    for (size_t i = 0; i < objects.count; i++) {
+        const Atoll__Fleet__V1__Fleet *fleet = (const void *)objects.items[i].message;
+        if (fleet != NULL && fleet->policy != NULL && fleet->policy->owner != NULL)
+            atl_list_add(&owners, fleet->policy->owner, arena);
+    }
+    return owners;
+}
+
+static bool caller_may_act_as(const struct config_worker_facts *facts, const char *user)
+{
+    if (facts->caller == NULL)
+        return false;
+    struct atl_subject subject;
+    atl_subject_assume(&subject, facts->acl, facts->caller, facts->arena);
+    return atl_may_act_as(facts->caller, &subject, user);
+}
+
+static bool names_method(const char *const *names, const struct atl_rpc *rpc)
+{
+    for (; names != NULL && *names != NULL; names++)
+        if (strcmp(*names, "*") == 0 || strcmp(*names, rpc->name) == 0)
+            return true;
+    return false;
+}
+
+/* The owner of a pool may have lost the right to change permissions, and the user must still lose the
+ * desktop. */
+static bool takes_desktop_away(const struct atl_rpc *rpc, const ProtobufCMessage *input)
+{
+    const Atoll__Access__V1__UpdateAclRequest *request = (const void *)input;
+    return rpc == &atl_rpc_access_v1_Access_UpdateAcl && request->has_delete_ && request->delete_ &&
+           atl_text_is(request->roles, ATL_DESKTOP_ROLE) && atl_text_begins(request->path, "/vms/");
+}
+
+static bool may_call_as(const struct config_worker_facts *facts, const struct atl_rpc *rpc,
+                        const ProtobufCMessage *input, const char *user)
+{
+    const struct atl_worker *worker = facts->worker;
+    const bool is_root = strcmp(user, "root@pam") == 0;
+    if ((is_root && names_method(worker->as_root, rpc)) || caller_may_act_as(facts, user))
+        return true;
+    if (!worker->keeps_fleets)
+        return false;
+    const struct atl_list owners = list_owners(facts->fleets, facts->fleets_size, facts->arena);
+    return atl_list_has(&owners, user) || (is_root && takes_desktop_away(rpc, input));
+}
+
+enum atl_code config_worker_check_call(const struct config_worker_facts *facts, const struct atl_rpc *rpc,
+                                       const ProtobufCMessage *input, const char *user, struct atl_error *err)
+{
+    /* A method without a permission ignores the user, and would see only the name of config-store. */
+    const bool is_allowed = user != NULL ? rpc->perm != NULL && may_call_as(facts, rpc, input, user)
+                                         : names_method(facts->worker->as_server, rpc);
+    if (is_allowed)
+        return ATL_OK;
+    return atl_fail(err, ATL_E_DENIED, NULL, "%s may not call %s as %s", facts->worker->name, rpc->name,
+                    user ?: facts->worker->server);
+}
+
+enum atl_code config_worker_check_owners(const struct config_worker_facts *facts, const char *text,
+                                         size_t size, struct atl_error *err)
+{
+    const struct atl_list before = list_owners(facts->fleets, facts->fleets_size, facts->arena);
+    const struct atl_list after = list_owners(text, size, facts->arena);
+    for (size_t i = 0; i < after.count; i++)
+        if (!atl_list_has(&before, after.items[i]) && !caller_may_act_as(facts, after.items[i]))
+            return atl_fail(err, ATL_E_DENIED, "owner", "%s may not make %s the owner of a fleet",
+                            facts->worker->name, after.items[i]);
+    return ATL_OK;
+}

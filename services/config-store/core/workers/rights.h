@@ -1,0 +1,28 @@
+/* Decides which calls config-store makes for a worker, and which owners a worker may give to fleets. */
+#ifndef CONFIG_CORE_WORKERS_RIGHTS_H
+#define CONFIG_CORE_WORKERS_RIGHTS_H
+
+#include "pure/acl.h"
+#include "pure/workers.h"
+
+#define CONFIG_FLEETS "fleets.cfg"
+
+struct config_worker_facts {
+    const struct atl_worker *worker;
+    const char *caller; /* the user or token of the worker's own call or task; NULL: it has none */
+    const struct atl_acl *acl;
+    const char *fleets; /* the text of fleets.cfg */
+    size_t fleets_size;
+    struct atl_arena *arena;
+};
+
+/* user NULL: config-store would call under its own name. Errors: ATL_E_DENIED. */
+ATL_MUST_CHECK enum atl_code config_worker_check_call(const struct config_worker_facts *facts,
+                                                      const struct atl_rpc *rpc,
+                                                      const ProtobufCMessage *input, const char *user,
+                                                      struct atl_error *err);
+/* Judges a new text of fleets.cfg. Errors: ATL_E_DENIED it has an owner as whom the worker may not act. */
+ATL_MUST_CHECK enum atl_code config_worker_check_owners(const struct config_worker_facts *facts,
+                                                        const char *text, size_t size, struct atl_error *err);
+
+#endif
