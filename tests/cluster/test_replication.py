@@ -117,6 +117,11 @@ class Replication(HaStatus, unittest.TestCase):
             return (status["source"], status["target"]) == (f"n{source}", f"n{target}")
         wait_for_api("the reversed job", LIMIT_S, direction)
 
+    def wait_for_end_of_tasks(self, node: int, vmid: int) -> None:
+        """A node hears of the end of another node's task a moment later, and refuses a recovery until then."""
+        wait_for_api("the end of the tasks", LIMIT_S, lambda: all(
+            "endtime" in task for task in self.testbed.rest(node).get("/cluster/tasks") if task["id"] == str(vmid)))
+
     def arm(self, node: int, point: str) -> None:
         with open(os.path.join(self.testbed.node(node).state_dir, "compute-agent", "crash-at"), "w", encoding="utf-8") as file:
             file.write(point + "\n")
@@ -227,6 +232,7 @@ class Replication(HaStatus, unittest.TestCase):
         # A linked clone keeps the template on its node, and keeps its base after a recovery.
         self.task(1, vmid, "clone", newid=512)
         self.assertRaisesRegex(Exception, "512 is a linked clone", self.task, 1, vmid, "migrate", target="n2")
+        self.wait_for_end_of_tasks(2, vmid)
         self.testbed.atoll(2, "replication", "recover", job, "--node", "n2")
         self.wait_direction(job, 2, 1)
         self.replicate(2, job, fails=True)
@@ -243,6 +249,7 @@ class Replication(HaStatus, unittest.TestCase):
         paths = disks(511)
         self.create_job(2, 511, 1)
         self.task(2, 511, "template")
+        self.wait_for_end_of_tasks(1, 511)
         self.testbed.atoll(1, "replication", "recover", "511-0", "--node", "n1")
         self.assertEqual(self.sums(1, paths), wanted)
         self.remove_guest(1, "qemu/511")

@@ -328,8 +328,11 @@ static void check_state(const char *path, const struct atl_file *file, void *use
         delete_file(repair, file);
 }
 
-/* A guest may be deleted right after a migration. Its job must still reverse, to remove the right replica. */
-static void follow_last_owner(struct backup_replication_view *view, struct backup_replication_job *job)
+/*
+ * A guest may be deleted right after a migration. Its job must still reverse, to remove the right replica.
+ * The deletion itself may have marked the job for removal. Returns true if the job has changed.
+ */
+static bool follow_last_owner(struct backup_replication_view *view, struct backup_replication_job *job)
 {
     const struct atl_file *file =
         atl_tree_cache_get(view->agent->tree_cache, atl_replica_path(job->vmid, view->arena));
@@ -339,8 +342,7 @@ static void follow_last_owner(struct backup_replication_view *view, struct backu
     const Atoll__Replication__V1__Replica *arrived =
         settings->source != NULL ? atl_replica_find(record, settings->source) : NULL;
     const bool is_behind = arrived != NULL && arrived->is_final; /* the job has followed before the record */
-    if (record != NULL && settings->remove_job == NULL && !is_behind)
-        (void)backup_replication_follow(job, record->owner, view->arena);
+    return record != NULL && !is_behind && backup_replication_follow(job, record->owner, view->arena);
 }
 
 static void follow_guests(struct repair *repair, int64_t now)
@@ -352,9 +354,8 @@ static void follow_guests(struct repair *repair, int64_t now)
         if (guest != NULL && strcmp(guest->node, view->agent->node) != 0)
             continue;
         Atoll__Replication__V1__JobState *state = backup_replication_state(view, job);
-        if (guest == NULL)
-            follow_last_owner(view, job);
-        if (!backup_replication_follow(job, guest != NULL ? guest->node : NULL, view->arena))
+        const bool is_reversed = guest == NULL && follow_last_owner(view, job);
+        if (!backup_replication_follow(job, guest != NULL ? guest->node : NULL, view->arena) && !is_reversed)
             continue;
         repair->count++;
         if (strcmp(state->target, job->section->target) == 0)
