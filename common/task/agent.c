@@ -212,16 +212,6 @@ static struct task *add_task(struct atl_tasks *tasks, const struct atl_upid *par
 
 /* --- finishing --- */
 
-/* The clean-up after a killed worker reads the specification later, but needs no secret. */
-static void erase_secrets(const char *dir)
-{
-    char from[PATH_MAX + 16];
-    char to[PATH_MAX + 16];
-    (void)snprintf(from, sizeof from, "%s/spec.public", dir);
-    (void)snprintf(to, sizeof to, "%s/spec", dir);
-    (void)rename(from, to); /* most tasks have no secret */
-}
-
 static void finish_task(struct task *task, enum atl_outcome outcome, const char *detail)
 {
     struct atl_tasks *tasks = task->tasks;
@@ -231,7 +221,7 @@ static void finish_task(struct task *task, enum atl_outcome outcome, const char 
     atl_spool_status_read(dir, &info);
     if (info.state != ATL_TASK_STOPPED)
         atl_spool_finish(dir, &info, outcome, detail);
-    erase_secrets(dir);
+    atl_spool_erase_secrets(dir);
     task->state = ATL_TASK_STOPPED;
     notify_change(task);
     purge_old_tasks(tasks);
@@ -406,51 +396,6 @@ static bool is_queue_full(const struct atl_tasks *tasks, const struct lane *lane
            count_own(tasks, lane, user, ATL_TASK_QUEUED) >= tasks->queue_max;
 }
 
-static void format_hex(char *to, const uint8_t *bytes, size_t size)
-{
-    for (size_t i = 0; i < size; i++)
-        (void)snprintf(to + 2 * i, 3, "%02x", bytes[i]);
-}
-
-/* Writes the specification without its secrets, if it has any. */
-static enum atl_code write_public_spec(const struct atl_tasks *tasks, const char *dir,
-                                       const ProtobufCMessage *spec, const uint8_t *packed,
-                                       struct atl_error *err)
-{
-    const struct atl_message *const *table = tasks->secret_specs;
-    while (table != NULL && *table != NULL && (*table)->descriptor != spec->descriptor)
-        table++;
-    if (table == NULL || *table == NULL)
-        return ATL_OK;
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    const size_t size = protobuf_c_message_get_packed_size(spec);
-    ProtobufCMessage *copy = atl_unpack(*table, packed, size, &arena);
-    if (copy == NULL || !atl_message_erase_secrets(*table, copy))
-        return ATL_OK;
-    uint8_t *bytes = atl_arena_alloc(&arena, size + 1);
-    return atl_spool_write(dir, "spec.public", bytes, protobuf_c_message_pack(copy, bytes), 0600, err);
-}
-
-static enum atl_code create_spool(const struct atl_tasks *tasks, const char *dir,
-                                  const struct atl_task_start *start, struct atl_error *err)
-{
-    char about[64] = "version 1\nrequest ";
-    if (mkdir(dir, 0750) != 0)
-        return atl_fail(err, ATL_E_IO, NULL, "cannot create '%s': %s", dir, strerror(errno));
-    size_t size = protobuf_c_message_get_packed_size(start->spec);
-    ATL_FREE_AT_EXIT uint8_t *packed = atl_alloc0(size + 1);
-    (void)protobuf_c_message_pack(start->spec, packed);
-    format_hex(about + strlen(about), start->request_id, ATL_REQUEST_ID_SIZE);
-    enum atl_code code = atl_spool_write(dir, "spec", packed, size, 0600, err);
-    if (code == ATL_OK)
-        code = write_public_spec(tasks, dir, start->spec, packed, err);
-    if (code == ATL_OK) /* written last: a folder without it is incomplete */
-        code = atl_spool_write(dir, "about", about, strlen(about), 0640, err);
-    if (code != ATL_OK)
-        atl_spool_remove(dir);
-    return code;
-}
-
 static enum atl_code build_upid(const struct atl_tasks *tasks, const struct atl_task_start *start,
                                 struct atl_upid *parts, char upid[ATL_UPID_MAX], struct atl_error *err)
 {
@@ -485,7 +430,7 @@ static enum atl_code create_task_folder(const struct atl_tasks *tasks, const str
         if (spare)
             atl_spare_draw(tasks->dir);
         spool_dir(tasks, spare, upid, dir);
-        if (create_spool(tasks, dir, start, &error) == ATL_OK) {
+        if (atl_spool_create(tasks->secret_specs, dir, start, &error) == ATL_OK) {
             *ret_spare = spare;
             return ATL_OK;
         }
@@ -634,7 +579,7 @@ static void adopt_task(struct atl_tasks *tasks, const char *upid)
     atl_spool_status_read(dir, &info);
     task->state = info.state;
     if (info.state == ATL_TASK_STOPPED) {
-        erase_secrets(dir);
+        atl_spool_erase_secrets(dir);
         return;
     }
     task->state = ATL_TASK_RUNNING;

@@ -43,6 +43,12 @@ void atl_spool_remove(const char *dir);
 /* Returns the last component of a path. */
 const char *atl_spool_name(const char *path);
 
+/* secret_specs is that of struct atl_tasks_options. A failure leaves no folder. Errors: ATL_E_IO. */
+ATL_MUST_CHECK enum atl_code atl_spool_create(const struct atl_message *const *secret_specs, const char *dir,
+                                              const struct atl_task_start *start, struct atl_error *err);
+/* The clean-up after a killed worker reads the specification later, but needs no secret. */
+void atl_spool_erase_secrets(const char *dir);
+
 /*
  * Lets a worker with another user read the specification and write the log. Only the folder keeps others out.
  * Errors: ATL_E_IO.

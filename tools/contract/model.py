@@ -222,9 +222,8 @@ class Contract:
                     field.sub = self.messages[field.proto.type_name.lstrip(".")]
         for proto in wanted:
             for service in proto.service:
-                made = Service(proto.package, service, proto.name, self.messages)
-                self.services.append(made)
-                self.by_file[proto.name][1].append(made)
+                self.services.append(Service(proto.package, service, proto.name, self.messages))
+                self.by_file[proto.name][1].append(self.services[-1])
         self.check()
         methods = [method for service in self.services for method in service.methods]
         commands.check(methods)
