@@ -7,7 +7,7 @@ file(MAKE_DIRECTORY ${GEN})
 file(GLOB_RECURSE protos RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS atoll/*.proto)
 list(SORT protos)
 set(sources)
-set(tables)
+set(tables ${GEN}/method_types.h)
 set(plugin ${CMAKE_SOURCE_DIR}/tools/protoc-gen-atoll)
 file(GLOB plugin_modules CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tools/contract/*.py)
 # Only the generator reads the options. No C file includes them, so a new option compiles nothing again.

@@ -43,7 +43,7 @@ static enum atl_code read_status(const struct atl_client *client, const char *up
     pb_task_get_status_request_set_upid(&request, upid);
     if (is_held)
         pb_task_get_status_request_set_wait(&request, HOLD_S);
-    return atl_client_call(client, &atl_rpc_task_v1_Tasks_GetStatus, &request.base, ret_status, err);
+    return ATL_CALL(client, task_v1_Tasks_GetStatus, &request, ret_status, err);
 }
 
 enum atl_code atl_client_read_task(const struct atl_client *client, const char *upid,
@@ -72,7 +72,7 @@ static enum atl_code stop_task(const struct atl_client *client, const char *upid
     Atoll__Task__V1__StopRequest request = pb_task_stop_request();
     pb_task_stop_request_set_node(&request, parts.node);
     pb_task_stop_request_set_upid(&request, upid);
-    return atl_client_call(client, &atl_rpc_task_v1_Tasks_Stop, &request.base, NULL, err);
+    return ATL_CALL(client, task_v1_Tasks_Stop, &request, NULL, err);
 }
 
 static enum atl_code read_outcome(const Atoll__Task__V1__GetStatusReply *status, struct atl_error *err)

@@ -3,13 +3,14 @@
  *
  *     Atoll__Pool__V1__ListPoolsRequest request = pb_pool_list_pools_request();
  *     const Atoll__Pool__V1__ListPoolsReply *pools = NULL;
- *     ATL_TRY(atl_client_call(client, &atl_rpc_pool_v1_Pools_ListPools, &request.base, &pools, err));
+ *     ATL_TRY(ATL_CALL(client, pool_v1_Pools_ListPools, &request, &pools, err));
  */
 #ifndef ATL_CLIENT_CLIENT_H
 #define ATL_CLIENT_CLIENT_H
 
 #include "atoll/task/v1/common.atl.h"
 #include "atoll/task/v1/task.atl.h"
+#include "method_types.h"
 #include "pure/codec.h"
 #include "task/task.h"
 
@@ -32,14 +33,20 @@ struct atl_client {
 };
 
 /*
- * input must be the request of the method. ret_reply is the address of a pointer to the method's reply, or
- * NULL. Each optional text and inlined message of the reply may be NULL.
+ * Calls a method, such as pool_v1_Pools_ListPools. The compiler checks the types of the request and the
+ * reply. ret_reply is the address of a pointer to the reply, or NULL. Each optional text and inlined message
+ * of the reply may be NULL.
  */
+#define ATL_CALL(client, method, request, ret_reply, err)                                                    \
+    atl_client_call(client, ATL_REQUEST(method, request), (const ATL_OUTPUT_##method **){ret_reply}, err)
+/* Expands to the two arguments `rpc` and `input` of a function. The compiler checks the request's type. */
+#define ATL_REQUEST(method, request) &atl_rpc_##method, &((const ATL_INPUT_##method *){request})->base
+
+/* Calls a method that is chosen at run time. An assertion checks the request, and nothing the reply. */
 ATL_MUST_CHECK enum atl_code atl_client_call(const struct atl_client *client, const struct atl_rpc *rpc,
                                              const ProtobufCMessage *input, void *ret_reply,
                                              struct atl_error *err);
-/* The same for a method that answers with a task. *ret_upid is NULL if it has started none. ret_upid may be
- * NULL. */
+/* Calls a method that answers with a task. *ret_upid is NULL if it has started none. ret_upid may be NULL. */
 ATL_MUST_CHECK enum atl_code atl_client_start_task(const struct atl_client *client, const struct atl_rpc *rpc,
                                                    const ProtobufCMessage *input, const char **ret_upid,
                                                    struct atl_error *err);

@@ -55,7 +55,7 @@ static enum atl_code launch_container(const struct fleet_job *job, const char *n
         pb_lxc_config_set_cores(request.config, blueprint->cores);
     if (blueprint->memory != 0)
         pb_lxc_config_set_memory(request.config, blueprint->memory);
-    return atl_client_start_task(fleet_client(job->owner), &atl_rpc_lxc_v1_Launcher_Launch, &request.base,
+    return atl_client_start_task(fleet_client(job->owner), ATL_REQUEST(lxc_v1_Launcher_Launch, &request),
                                  ret_upid, err);
 }
 
@@ -86,7 +86,7 @@ static enum atl_code launch_vm(const struct fleet_job *job, const char *notes, c
         request.config->memory = pb_qemu_memory_new(arena);
         pb_qemu_memory_set_current(request.config->memory, blueprint->memory);
     }
-    return atl_client_start_task(fleet_client(job->owner), &atl_rpc_qemu_v1_Launcher_Launch, &request.base,
+    return atl_client_start_task(fleet_client(job->owner), ATL_REQUEST(qemu_v1_Launcher_Launch, &request),
                                  ret_upid, err);
 }
 

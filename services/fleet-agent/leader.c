@@ -107,8 +107,8 @@ static enum atl_code choose_ids(struct pass *pass, struct fleet *fleet, struct a
         const Atoll__Cluster__V1__GetNextIdReply *id = NULL;
         if (pass->ids.count > 0)
             pb_cluster_get_next_id_request_set_skip(&request, atl_list_to_text(&pass->ids, fleet->arena));
-        ATL_TRY(atl_client_call(fleet_client(fleet_api_of_owner(pass->inventory.call, fleet->settings)),
-                                &atl_rpc_cluster_v1_Cluster_GetNextId, &request.base, &id, err));
+        ATL_TRY(ATL_CALL(fleet_client(fleet_api_of_owner(pass->inventory.call, fleet->settings)),
+                         cluster_v1_Cluster_GetNextId, &request, &id, err));
         record->vmid = id->vmid;
         atl_list_add(&pass->ids, atl_arena_format(fleet->arena, "%" PRIu32, id->vmid), fleet->arena);
     }
@@ -141,7 +141,7 @@ static void start_job(struct atl_oneshot *call, const struct fleet *fleet,
     request.turn = record->turn;
     request.name = record->name;
     const struct atl_client owner = {&atl_client_bus, call, call->arena, fleet->settings->policy->owner};
-    (void)!atl_client_call(&owner, &atl_rpc_fleet_v1_Fleets_Work, &request.base, NULL, NULL);
+    (void)!ATL_CALL(&owner, fleet_v1_Fleets_Work, &request, NULL, NULL);
 }
 
 static void on_last_file(const char *path, ATL_UNUSED const struct atl_file *file, void *txn)

@@ -112,15 +112,13 @@ static enum atl_code locate_guest(const struct atl_client *root, struct fleet_gu
 {
     Atoll__Cluster__V1__GetNextIdRequest id = pb_cluster_get_next_id_request();
     pb_cluster_get_next_id_request_set_vmid(&id, guest->vmid);
-    if (guest->vmid == 0 ||
-        atl_client_call(root, &atl_rpc_cluster_v1_Cluster_GetNextId, &id.base, NULL, NULL) == ATL_OK)
+    if (guest->vmid == 0 || ATL_CALL(root, cluster_v1_Cluster_GetNextId, &id, NULL, NULL) == ATL_OK)
         return ATL_E_ABSENT;
 
     Atoll__Cluster__V1__ListResourcesRequest request = pb_cluster_list_resources_request();
     const Atoll__Cluster__V1__ListResourcesReply *guests = NULL;
     pb_cluster_list_resources_request_set_type(&request, "vm");
-    if (atl_client_call(root, &atl_rpc_cluster_v1_Cluster_ListResources, &request.base, &guests, NULL) !=
-        ATL_OK)
+    if (ATL_CALL(root, cluster_v1_Cluster_ListResources, &request, &guests, NULL) != ATL_OK)
         return ATL_E_UNAVAILABLE;
     for (size_t i = 0; i < guests->n_entry; i++) {
         if (guests->entry[i]->vmid != guest->vmid)
@@ -165,7 +163,7 @@ enum atl_code fleet_agent_ping(struct fleet_api api, const struct fleet_guest *g
     Atoll__Qemu__V1__AgentPingRequest request = pb_qemu_agent_ping_request();
     pb_qemu_agent_ping_request_set_node(&request, guest->node);
     pb_qemu_agent_ping_request_set_vmid(&request, guest->vmid);
-    return atl_client_call(fleet_client(api), &atl_rpc_qemu_v1_Qemu_AgentPing, &request.base, NULL, err);
+    return ATL_CALL(fleet_client(api), qemu_v1_Qemu_AgentPing, &request, NULL, err);
 }
 
 enum atl_code fleet_agent_exec(struct fleet_api api, const struct fleet_guest *guest,
@@ -178,8 +176,7 @@ enum atl_code fleet_agent_exec(struct fleet_api api, const struct fleet_guest *g
     pb_qemu_agent_exec_request_set_vmid(&request, guest->vmid);
     pb_qemu_agent_exec_request_set_command(&request, command, 3);
     pb_qemu_agent_exec_request_set_input_data(&request, input);
-    ATL_TRY(
-        atl_client_call(fleet_client(api), &atl_rpc_qemu_v1_Qemu_AgentExec, &request.base, &process, err));
+    ATL_TRY(ATL_CALL(fleet_client(api), qemu_v1_Qemu_AgentExec, &request, &process, err));
     *ret_pid = process->pid;
     return ATL_OK;
 }
@@ -192,8 +189,7 @@ enum atl_code fleet_agent_read_process(struct fleet_api api, const struct fleet_
     pb_qemu_agent_exec_status_request_set_node(&request, guest->node);
     pb_qemu_agent_exec_status_request_set_vmid(&request, guest->vmid);
     pb_qemu_agent_exec_status_request_set_pid(&request, pid);
-    return atl_client_call(fleet_client(api), &atl_rpc_qemu_v1_Qemu_AgentExecStatus, &request.base,
-                           ret_process, err);
+    return ATL_CALL(fleet_client(api), qemu_v1_Qemu_AgentExecStatus, &request, ret_process, err);
 }
 
 /* --- tasks --- */

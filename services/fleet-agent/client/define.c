@@ -185,8 +185,8 @@ static enum atl_code check_bridge(struct definition *new, struct atl_error *err)
         const Atoll__Network__V1__ListReply *bridges = NULL;
         pb_network_list_request_set_node(&request, new->fleet.nodes.items[i].name);
         pb_network_list_request_set_type(&request, "any_bridge");
-        ATL_TRY(atl_client_call(fleet_client(fleet_api_of_owner(new->inventory->call, new->settings)),
-                                &atl_rpc_network_v1_Network_List, &request.base, &bridges, err));
+        ATL_TRY(ATL_CALL(fleet_client(fleet_api_of_owner(new->inventory->call, new->settings)),
+                         network_v1_Network_List, &request, &bridges, err));
         if (ATL_FIND_POINTER(bridges->entry, bridges->n_entry, iface, bridge) != NULL)
             return ATL_OK;
     }

@@ -46,9 +46,8 @@ static enum atl_code read_accounts(struct fleet_inventory *inventory, struct atl
 enum atl_code fleet_inventory_read(struct fleet_inventory *inventory, struct atl_error *err)
 {
     struct atl_oneshot *call = inventory->call;
-    ATL_TRY(atl_client_call(fleet_root(call), &atl_rpc_cluster_v1_Cluster_ListResources,
-                            &pb_cluster_list_resources_request_new(call->arena)->base, &inventory->resources,
-                            err));
+    ATL_TRY(ATL_CALL(fleet_root(call), cluster_v1_Cluster_ListResources,
+                     pb_cluster_list_resources_request_new(call->arena), &inventory->resources, err));
     for (size_t i = 0; i < inventory->resources->n_entry; i++) {
         Atoll__Cluster__V1__ResourcesRow *row = inventory->resources->entry[i];
         atl_map_put(&inventory->rows, row->has_vmid ? atl_path_name(row->id) : row->id, row, call->arena);

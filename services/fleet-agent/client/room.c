@@ -23,8 +23,7 @@ enum atl_code fleet_check_room(const struct fleet_inventory *inventory, const st
     Atoll__Pool__V1__ListPoolsRequest request = pb_pool_list_pools_request();
     const Atoll__Pool__V1__ListPoolsReply *pools = NULL;
     pb_pool_list_pools_request_set_poolid(&request, blueprint->pool);
-    ATL_TRY(atl_client_call(fleet_root(inventory->call), &atl_rpc_pool_v1_Pools_ListPools, &request.base,
-                            &pools, err));
+    ATL_TRY(ATL_CALL(fleet_root(inventory->call), pool_v1_Pools_ListPools, &request, &pools, err));
     const Atoll__Pool__V1__PoolLimits *limits = pools->n_entry > 0 ? pools->entry[0]->limits : NULL;
     if (limits == NULL)
         return ATL_OK;

@@ -167,7 +167,7 @@ static enum atl_code wake_desktop(const struct seat *seat, struct atl_error *err
     pb_task_list_request_set_source(&request, "all");
     pb_task_list_request_set_limit(&request, 1);
     pb_task_list_request_set_typefilter(&request, guest->is_container ? "vzstart" : "qmstart");
-    ATL_TRY(atl_client_call(fleet_root(call), &atl_rpc_task_v1_Tasks_List, &request.base, &tasks, err));
+    ATL_TRY(ATL_CALL(fleet_root(call), task_v1_Tasks_List, &request, &tasks, err));
 
     const Atoll__Task__V1__Summary *last = tasks->n_entry > 0 ? tasks->entry[0] : NULL;
     const int64_t ended = last != NULL ? last->endtime : 0;

@@ -26,7 +26,7 @@ static enum atl_code set_right(struct fleet_api api, const Atoll__Fleet__V1__Rec
     pb_access_update_acl_request_set_roles(&request, FLEET_DESKTOP_ROLE);
     if (!is_granted)
         pb_access_update_acl_request_set_delete(&request, true);
-    return atl_client_call(fleet_client(api), &atl_rpc_access_v1_Access_UpdateAcl, &request.base, NULL, err);
+    return ATL_CALL(fleet_client(api), access_v1_Access_UpdateAcl, &request, NULL, err);
 }
 
 enum atl_code fleet_desktop_grant(struct fleet_api owner, const Atoll__Fleet__V1__Record *record,
@@ -48,7 +48,7 @@ static enum atl_code hibernate_vm(struct fleet_api actor, const struct fleet_gue
     pb_qemu_suspend_request_set_node(&request, guest->node);
     pb_qemu_suspend_request_set_vmid(&request, guest->vmid);
     pb_qemu_suspend_request_set_todisk(&request, true);
-    return atl_client_call(fleet_client(actor), &atl_rpc_qemu_v1_Qemu_Suspend, &request.base, NULL, err);
+    return ATL_CALL(fleet_client(actor), qemu_v1_Qemu_Suspend, &request, NULL, err);
 }
 
 enum atl_code fleet_desktop_end_use(struct fleet_api actor, const struct fleet *fleet,

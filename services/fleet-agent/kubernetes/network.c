@@ -26,13 +26,13 @@ static enum atl_code read_zone(const struct atl_client *root, struct subnet *sub
     const Atoll__Sdn__V1__ZoneRow *zone = NULL;
     pb_sdn_get_zone_request_set_zone(&request, subnet->zone);
     pb_sdn_get_zone_request_set_running(&request, true);
-    ATL_TRY(atl_client_call(root, &atl_rpc_sdn_v1_Zones_Get, &request.base, &zone, err));
+    ATL_TRY(ATL_CALL(root, sdn_v1_Zones_Get, &request, &zone, err));
     subnet->has_dhcp = zone->settings != NULL && zone->settings->dhcp != NULL;
 
     const char *name = zone->settings != NULL ? zone->settings->ipam : NULL;
     Atoll__Sdn__V1__GetIpamRequest ipam = pb_sdn_get_ipam_request();
     pb_sdn_get_ipam_request_set_ipam(&ipam, name != NULL && name[0] != '\0' ? name : "pve");
-    return atl_client_call(root, &atl_rpc_sdn_v1_Ipams_Status, &ipam.base, &subnet->addresses, err);
+    return ATL_CALL(root, sdn_v1_Ipams_Status, &ipam, &subnet->addresses, err);
 }
 
 static enum atl_code read_subnet(const struct fleet_kube *kube, struct subnet *subnet, struct atl_error *err)
@@ -41,7 +41,7 @@ static enum atl_code read_subnet(const struct fleet_kube *kube, struct subnet *s
     Atoll__Sdn__V1__ListVnetsRequest request = pb_sdn_list_vnets_request();
     const Atoll__Sdn__V1__SubnetList *subnets = NULL;
     pb_sdn_list_vnets_request_set_running(&request, true);
-    ATL_TRY(atl_client_call(root, &atl_rpc_sdn_v1_Subnets_ListAll, &request.base, &subnets, err));
+    ATL_TRY(ATL_CALL(root, sdn_v1_Subnets_ListAll, &request, &subnets, err));
     for (size_t i = 0; i < subnets->n_entry; i++) {
         const Atoll__Sdn__V1__SubnetRow *row = subnets->entry[i];
         *subnet = (struct subnet){
@@ -109,7 +109,7 @@ enum atl_code fleet_kube_choose_network(struct fleet_kube *kube, struct atl_erro
     Atoll__Sdn__V1__CreateNetworkRequest request = pb_sdn_create_network_request();
     pb_sdn_create_network_request_set_name(&request, DEFAULT_NETWORK);
     pb_sdn_create_network_request_set_cidr(&request, DEFAULT_SUBNET);
-    if (atl_client_start_task(fleet_client(kube->owner), &atl_rpc_sdn_v1_Sdn_CreateNetwork, &request.base,
+    if (atl_client_start_task(fleet_client(kube->owner), ATL_REQUEST(sdn_v1_Sdn_CreateNetwork, &request),
                               &upid, err) != ATL_OK)
         return atl_fail_from(err, err, "cannot create the network " DEFAULT_NETWORK ", so name another: %s",
                              err->text);

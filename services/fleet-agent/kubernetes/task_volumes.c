@@ -23,8 +23,7 @@ enum atl_code fleet_kube_grant(const struct fleet_kube *kube, const char *folder
     request.path = atl_arena_format(kube->call->arena, "%s%s", folder, name);
     request.tokens = kube->cluster->token;
     pb_access_update_acl_request_set_roles(&request, VOLUMES_ROLE);
-    return atl_client_call(fleet_client(kube->owner), &atl_rpc_access_v1_Access_UpdateAcl, &request.base,
-                           NULL, err);
+    return ATL_CALL(fleet_client(kube->owner), access_v1_Access_UpdateAcl, &request, NULL, err);
 }
 
 static void split_token(const struct fleet_kube *kube, char **ret_user, char **ret_name)
@@ -40,8 +39,7 @@ static enum atl_code create_token(const struct fleet_kube *kube, const char **re
     const Atoll__Access__V1__CreateTokenReply *reply = NULL;
     split_token(kube, &request.userid, &request.tokenid);
     pb_access_create_token_request_set_privsep(&request, true);
-    ATL_TRY(atl_client_call(fleet_client(kube->owner), &atl_rpc_access_v1_Access_CreateToken, &request.base,
-                            &reply, err));
+    ATL_TRY(ATL_CALL(fleet_client(kube->owner), access_v1_Access_CreateToken, &request, &reply, err));
     *ret_secret = reply->value ?: "";
     return ATL_OK;
 }
@@ -53,8 +51,7 @@ static enum atl_code renew_token(const struct fleet_kube *kube, const char **ret
     const Atoll__Access__V1__UpdateTokenReply *reply = NULL;
     split_token(kube, &request.userid, &request.tokenid);
     pb_access_update_token_request_set_regenerate(&request, true);
-    ATL_TRY(atl_client_call(fleet_client(kube->owner), &atl_rpc_access_v1_Access_UpdateToken, &request.base,
-                            &reply, err));
+    ATL_TRY(ATL_CALL(fleet_client(kube->owner), access_v1_Access_UpdateToken, &request, &reply, err));
     *ret_secret = reply->value ?: "";
     return ATL_OK;
 }
@@ -65,8 +62,7 @@ enum atl_code fleet_kube_delete_token(const struct fleet_kube *kube, struct atl_
         return ATL_OK;
     Atoll__Access__V1__DeleteTokenRequest request = pb_access_delete_token_request();
     split_token(kube, &request.userid, &request.tokenid);
-    return atl_client_call(fleet_client(kube->owner), &atl_rpc_access_v1_Access_DeleteToken, &request.base,
-                           NULL, err);
+    return ATL_CALL(fleet_client(kube->owner), access_v1_Access_DeleteToken, &request, NULL, err);
 }
 
 static enum atl_code require_unused_storage(const struct fleet_kube *kube, const char *storage,
@@ -80,8 +76,7 @@ static enum atl_code require_unused_storage(const struct fleet_kube *kube, const
         const Atoll__Storage__V1__ListContentReply *volumes = NULL;
         request.node = row->node;
         request.storage = row->storage;
-        ATL_TRY(atl_client_call(fleet_root(kube->call), &atl_rpc_storage_v1_Storage_ListContent,
-                                &request.base, &volumes, err));
+        ATL_TRY(ATL_CALL(fleet_root(kube->call), storage_v1_Storage_ListContent, &request, &volumes, err));
         for (size_t k = 0; k < volumes->n_entry; k++)
             if (strstr(volumes->entry[k]->volid ?: "", "-pvc-") == NULL)
                 return atl_fail(err, ATL_E_INVALID, "storage",
@@ -106,8 +101,7 @@ static enum atl_code check_volumes(struct atl_oneshot *call, const Atoll__Kubern
     }
     Atoll__Storage__V1__GetRequest request = pb_storage_get_request();
     request.storage = in->storage;
-    ATL_TRY(
-        atl_client_call(fleet_client(kube.owner), &atl_rpc_storage_v1_Storage_Get, &request.base, NULL, err));
+    ATL_TRY(ATL_CALL(fleet_client(kube.owner), storage_v1_Storage_Get, &request, NULL, err));
     return require_unused_storage(&kube, in->storage, err);
 }
 
@@ -115,14 +109,13 @@ static enum atl_code ensure_role(const struct fleet_kube *kube, struct atl_error
 {
     Atoll__Access__V1__GetRoleRequest query = pb_access_get_role_request();
     pb_access_get_role_request_set_roleid(&query, VOLUMES_ROLE);
-    if (atl_client_call(fleet_client(kube->owner), &atl_rpc_access_v1_Access_GetRole, &query.base, NULL,
-                        NULL) == ATL_OK)
+    if (ATL_CALL(fleet_client(kube->owner), access_v1_Access_GetRole, &query, NULL, NULL) == ATL_OK)
         return ATL_OK;
     Atoll__Access__V1__CreateRoleRequest request = pb_access_create_role_request();
     pb_access_create_role_request_set_roleid(&request, VOLUMES_ROLE);
     pb_access_create_role_request_set_privs(&request, VOLUMES_PRIVILEGES);
-    return atl_client_call(fleet_client((struct fleet_api){kube->call, kube->inventory.caller}),
-                           &atl_rpc_access_v1_Access_CreateRole, &request.base, NULL, err);
+    return ATL_CALL(fleet_client((struct fleet_api){kube->call, kube->inventory.caller}),
+                    access_v1_Access_CreateRole, &request, NULL, err);
 }
 
 /* The section names the token before it exists, so a repeated call never takes over the token of a person. */
