@@ -2,13 +2,14 @@
 #include "client/client.h"
 
 #include "atoll/task/v1/task.msg.h"
+#include "io/wait.h"
 #include "pure/text.h"
-#include "task/wait.h"
 
 /* The node holds a request so long. The progress and a stop of the own task are noticed between two. */
 enum { HOLD_S = 1 };
-/* For a node that lacks the parameter `wait`, or answers at once because it holds too many requests. */
-#define POLL_PERIOD (250 * ATL_MS)
+/* The pause between two requests that the node does not hold. It grows with the age of the wait. */
+#define PAUSE_MIN (20 * ATL_MS)
+#define PAUSE_MAX ATL_SECOND
 
 enum atl_code atl_client_call(const struct atl_client *client, const struct atl_rpc *rpc,
                               const ProtobufCMessage *input, void *ret_reply, struct atl_error *err)
@@ -52,13 +53,19 @@ enum atl_code atl_client_read_task(const struct atl_client *client, const char *
     return read_status(client, upid, false, ret_status, err);
 }
 
-/* An older node refuses `wait` as not implemented, and Proxmox VE as invalid. That clears *may_hold. */
+static bool is_unanswered(enum atl_code code)
+{
+    return code == ATL_E_UNAVAILABLE || code == ATL_E_DEADLINE || code == ATL_E_CANCELLED;
+}
+
+/* Older nodes and Proxmox VE refuse `wait`, with a code that depends on the transport. That clears *may_hold.
+ */
 static enum atl_code await_status(const struct atl_client *client, const char *upid, bool *may_hold,
                                   const Atoll__Task__V1__GetStatusReply **ret_status, struct atl_error *err)
 {
     if (*may_hold) {
         const enum atl_code code = read_status(client, upid, true, ret_status, err);
-        if (code != ATL_E_UNIMPLEMENTED && code != ATL_E_INVALID)
+        if (code == ATL_OK || is_unanswered(code))
             return code;
         *may_hold = false;
     }
@@ -80,7 +87,8 @@ static enum atl_code read_outcome(const Atoll__Task__V1__GetStatusReply *status,
     const char *result = status->exitstatus ?: "";
     if (atl_outcome_is_success(atl_outcome_from_text(result)))
         return ATL_OK;
-    return atl_fail(err, ATL_E_STATE, NULL, "%s", result);
+    return atl_fail(err, ATL_E_STATE, NULL, "%s",
+                    result[0] != '\0' ? result : "the task ended without a result");
 }
 
 static void show_progress(struct atl_task *task, const Atoll__Task__V1__GetStatusReply *status)
@@ -89,36 +97,84 @@ static void show_progress(struct atl_task *task, const Atoll__Task__V1__GetStatu
         atl_task_progress(task, status->progress, "%s", status->progress_text);
 }
 
+struct wait_op {
+    struct atl_client client; /* has an arena for one request */
+    const char *upid;
+    struct atl_client_wait options;
+    atl_ns answered;
+    bool may_hold;
+    bool has_passed_stop;
+    bool has_ended;
+};
+
+/* Fails if the wait must end because of a stop. */
+static enum atl_code handle_stop(struct wait_op *op, struct atl_error *err)
+{
+    const struct atl_client_wait *options = &op->options;
+    struct atl_error cause = {0};
+    enum atl_code code = ATL_OK;
+    if (options->own_task != NULL && atl_task_stopped(options->own_task))
+        code = atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
+    else if (options->go_on != NULL)
+        code = options->go_on(options->user, err);
+    if (code == ATL_OK || !options->passes_stop)
+        return code;
+
+    op->has_passed_stop = op->has_passed_stop || stop_task(&op->client, op->upid, &cause) == ATL_OK;
+    if (options->awaits_stop)
+        return ATL_OK;
+    if (!op->has_passed_stop && options->own_task != NULL)
+        atl_task_warn(options->own_task, "cannot stop the task %s: %s", op->upid, cause.text);
+    return code;
+}
+
+/* Fails if the wait must end because of this error of the status method. */
+static enum atl_code judge_error(const struct wait_op *op, const struct atl_error *error,
+                                 struct atl_error *err)
+{
+    const bool is_silence = op->options.tolerates_errors || is_unanswered(error->code);
+    if (is_silence && atl_clock_monotonic() - op->answered < op->options.patience)
+        return ATL_OK;
+    if (op->options.tolerates_errors)
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s", error->text);
+    return atl_fail_from(err, error, "%s", error->text);
+}
+
+static enum atl_code poll_task(struct wait_op *op, struct atl_error *err)
+{
+    const Atoll__Task__V1__GetStatusReply *status = NULL;
+    struct atl_error error = {0};
+    error.code = await_status(&op->client, op->upid, &op->may_hold, &status, &error);
+    if (error.code != ATL_OK)
+        return judge_error(op, &error, err);
+
+    op->answered = atl_clock_monotonic();
+    if (op->options.on_status != NULL)
+        op->options.on_status(op->options.user, &op->client);
+    op->has_ended = atl_text_is(status->status, "stopped");
+    if (op->has_ended)
+        return read_outcome(status, err);
+    show_progress(op->options.own_task, status);
+    return ATL_OK;
+}
+
 enum atl_code atl_client_wait_task(const struct atl_client *client, const char *upid,
                                    struct atl_client_wait options, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    struct atl_client poller = *client;
-    poller.arena = &arena;
-    const atomic_bool *cancel = options.own_task != NULL ? atl_task_cancel(options.own_task) : NULL;
-    atl_ns answered = atl_clock_monotonic();
-    bool may_hold = true;
-    while (cancel == NULL || !atomic_load(cancel)) {
+    const atl_ns began = atl_clock_monotonic();
+    struct wait_op op = {
+        .client = *client, .upid = upid, .options = options, .answered = began, .may_hold = true};
+    op.client.arena = &arena;
+    for (;; atl_arena_reset(&arena)) {
+        ATL_TRY(handle_stop(&op, err));
         const atl_ns asked = atl_clock_monotonic();
-        const Atoll__Task__V1__GetStatusReply *status = NULL;
-        const enum atl_code code = await_status(&poller, upid, &may_hold, &status, err);
-        const atl_ns now = atl_clock_monotonic();
-        if (code == ATL_OK && atl_text_is(status->status, "stopped"))
-            return read_outcome(status, err);
-        if (code == ATL_OK) {
-            answered = now;
-            show_progress(options.own_task, status);
-        } else if ((code != ATL_E_UNAVAILABLE && code != ATL_E_DEADLINE) ||
-                   now - answered >= options.patience) {
-            return code;
-        }
-        atl_arena_reset(&arena);
-        if (now - asked < POLL_PERIOD)
-            (void)atl_wait_sleep(POLL_PERIOD - (now - asked), cancel);
+        ATL_TRY(poll_task(&op, err));
+        if (op.has_ended)
+            return ATL_OK;
+        const atl_ns pause = PAUSE_MIN + (asked - began) / 20;
+        const atl_ns rest = asked + (pause < PAUSE_MAX ? pause : PAUSE_MAX) - atl_clock_monotonic();
+        if (rest > 0)
+            (void)atl_wait_sleep(rest, NULL);
     }
-
-    struct atl_error cause = {0};
-    if (options.passes_stop && stop_task(&poller, upid, &cause) != ATL_OK)
-        atl_task_warn(options.own_task, "cannot stop the task %s: %s", upid, cause.text);
-    return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
 }

@@ -16,7 +16,7 @@
 
 struct atl_client;
 
-/* The way to a cluster. client/bus.h has the one to the own cluster. */
+/* The way to a cluster. client/bus.h and client/service.h have those to the own cluster. */
 struct atl_transport {
     /* Makes one call with a deadline, and returns a message of `rpc->output` in the client's arena. */
     enum atl_code (*call)(const struct atl_client *client, const struct atl_rpc *rpc,
@@ -59,14 +59,22 @@ ATL_MUST_CHECK enum atl_code atl_client_read_task(const struct atl_client *clien
 struct atl_client_wait {
     struct atl_task *own_task; /* shows the progress, and its stop ends the wait; may be NULL */
     atl_ns patience;           /* how long the node may be silent; 0: the first silence ends the wait */
+    bool tolerates_errors;     /* each error of the status method counts as silence */
     bool passes_stop;          /* a stop of the own task also stops the other one */
+    bool awaits_stop;          /* with passes_stop: the wait lasts until the other task has ended */
+
+    /* Runs before each request. A failure acts as a stop of the own task, with this error. May be NULL. */
+    enum atl_code (*go_on)(void *user, struct atl_error *err);
+    /* Runs after each answer, also the last. The client's arena lasts until it returns. May be NULL. */
+    void (*on_status)(void *user, const struct atl_client *client);
+    void *user;
 };
 
 /*
  * Waits for the end of a task, without a time limit. It notices a stop within a second, and leaves nothing in
  * the arena. A task that has only warned is a success.
  * Errors: ATL_E_STATE the task has failed, with its exit status; ATL_E_CANCELLED the own task was stopped;
- * those of the status method.
+ * ATL_E_UNAVAILABLE with tolerates_errors, the patience has ended; otherwise those of the status method.
  */
 ATL_MUST_CHECK enum atl_code atl_client_wait_task(const struct atl_client *client, const char *upid,
                                                   struct atl_client_wait options, struct atl_error *err);

@@ -14,11 +14,13 @@ struct world {
     atl_ns silent_from;
     atl_ns silent_until;
     enum atl_code refusal; /* of the parameter `wait` */
+    enum atl_code silence; /* ATL_OK: ATL_E_UNAVAILABLE */
     enum atl_code stop_result;
-    atomic_bool is_stopped; /* the own task */
+    bool is_stopped; /* the own task */
     int requests;
     int stops;
     int warnings;
+    int answers;
     double progress;
 };
 static struct world world;
@@ -35,9 +37,9 @@ bool atl_wait_sleep(atl_ns time, ATL_UNUSED const atomic_bool *cancel)
     return true;
 }
 
-const atomic_bool *atl_task_cancel(ATL_UNUSED const struct atl_task *task)
+bool atl_task_stopped(ATL_UNUSED const struct atl_task *task)
 {
-    return &world.is_stopped;
+    return world.is_stopped;
 }
 
 void atl_task_progress(ATL_UNUSED struct atl_task *task, double done, ATL_UNUSED const char *format, ...)
@@ -62,7 +64,7 @@ static enum atl_code call_node(const struct atl_client *client, const struct atl
     assert_string_equal(request->node, "n2");
     world.requests++;
     if (world.now >= world.silent_from && world.now < world.silent_until)
-        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "silent");
+        return atl_fail(err, world.silence ?: ATL_E_UNAVAILABLE, NULL, "silent");
     if (request->has_wait && world.refusal != ATL_OK)
         return atl_fail(err, world.refusal, "wait", "unknown");
 
@@ -102,11 +104,11 @@ static void a_failure_or_a_missing_result_is_an_error(ATL_UNUSED void **state)
 
 static void a_node_that_refuses_to_wait_is_polled(ATL_UNUSED void **state)
 {
-    const enum atl_code refusals[] = {ATL_E_UNIMPLEMENTED, ATL_E_INVALID};
+    const enum atl_code refusals[] = {ATL_E_UNIMPLEMENTED, ATL_E_INVALID, ATL_E_STATE /* over HTTPS */};
     for (size_t i = 0; i < ATL_COUNT(refusals); i++) {
-        world = (struct world){.ends = ATL_SECOND, .result = "OK", .refusal = refusals[i]};
+        world = (struct world){.ends = 10 * ATL_MINUTE, .result = "OK", .refusal = refusals[i]};
         assert_int_equal(wait_for_task((struct atl_client_wait){0}, NULL), ATL_OK);
-        assert_int_equal(world.requests, 1 + 5);
+        assert_in_range(world.requests, 600, 700); /* once a second, after a faster start */
     }
 }
 
@@ -139,6 +141,48 @@ static void a_stop_reaches_the_other_task_only_on_request(ATL_UNUSED void **stat
     assert_int_equal(world.warnings, 1);
 }
 
+static void other_errors_count_as_silence_only_on_request(ATL_UNUSED void **state)
+{
+    const struct {
+        struct atl_client_wait options;
+        enum atl_code code;
+    } cases[] = {{{.patience = ATL_MINUTE}, ATL_E_DENIED},
+                 {{.patience = ATL_SECOND, .tolerates_errors = true}, ATL_E_UNAVAILABLE},
+                 {{.patience = ATL_MINUTE, .tolerates_errors = true}, ATL_OK}};
+    for (size_t i = 0; i < ATL_COUNT(cases); i++) {
+        world = (struct world){.result = "OK", .silent_until = 10 * ATL_SECOND, .silence = ATL_E_DENIED};
+        assert_int_equal(wait_for_task(cases[i].options, NULL), cases[i].code);
+    }
+}
+
+static enum atl_code fail_after_two_seconds(ATL_UNUSED void *user, struct atl_error *err)
+{
+    return world.now < 2 * ATL_SECOND ? ATL_OK : atl_fail(err, ATL_E_CONFLICT, NULL, "lost");
+}
+
+static void count_answer(ATL_UNUSED void *user, ATL_UNUSED const struct atl_client *client)
+{
+    world.answers++;
+}
+
+static void a_failed_check_is_a_stop_that_may_be_awaited(ATL_UNUSED void **state)
+{
+    const struct world start = {.ends = 5 * ATL_SECOND, .result = "interrupted"};
+    struct atl_client_wait options = {.go_on = fail_after_two_seconds, .on_status = count_answer};
+    world = start;
+    assert_int_equal(wait_for_task(options, NULL), ATL_E_CONFLICT);
+    assert_true(world.answers == 2 && world.stops == 0);
+
+    options.passes_stop = options.awaits_stop = true;
+    world = start;
+    assert_int_equal(wait_for_task(options, NULL), ATL_E_STATE);
+    assert_true(world.answers == 5 && world.stops == 1);
+    world = start;
+    world.stop_result = ATL_E_UNAVAILABLE;
+    assert_int_equal(wait_for_task(options, NULL), ATL_E_STATE);
+    assert_int_equal(world.stops, 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -147,6 +191,8 @@ int main(void)
         cmocka_unit_test(a_node_that_refuses_to_wait_is_polled),
         cmocka_unit_test(the_patience_counts_from_the_last_answer),
         cmocka_unit_test(a_stop_reaches_the_other_task_only_on_request),
+        cmocka_unit_test(other_errors_count_as_silence_only_on_request),
+        cmocka_unit_test(a_failed_check_is_a_stop_that_may_be_awaited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
