@@ -12,7 +12,7 @@ file(GLOB sources CONFIGURE_DEPENDS *.c program/*.c system/*.c certificate/*.c n
   proof/*.c)
 # jansson, which cjose uses, shares two names with json-c. Our calls must reach json-c, so it comes first.
 atl_service(node-agent ${sources}
-  LIBS PkgConfig::NODE_JSON node_agent_core atl_http_client atl_store_client atl_unit_bus atl_proto
+  LIBS PkgConfig::NODE_JSON node_agent_core atl_http_client atl_client atl_unit_bus atl_proto
   PkgConfig::NODE_SYSTEMD PkgConfig::NODE_JOSE)
 
 add_executable(atoll-acme-responder certificate/responder/main.c)

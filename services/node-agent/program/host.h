@@ -53,10 +53,6 @@ ATL_MUST_CHECK enum atl_code node_lock(struct atl_oneshot *call, const char *nam
 /* Runs a program and returns its output. Errors: as atl_process_run(). */
 ATL_MUST_CHECK enum atl_code node_run(struct atl_oneshot *call, const char *const *argv, atl_ns timeout,
                                       char **ret_output, struct atl_error *err);
-/* Errors: ATL_E_STATE with the error of the task; ATL_E_CANCELLED the wait is over; those of a node that
- * stays silent. */
-ATL_MUST_CHECK enum atl_code node_wait_for_task(struct atl_oneshot *call, const char *node, const char *upid,
-                                                struct atl_wait wait, struct atl_error *err);
 /* Returns true at most once in a period, also across restarts. The state file `name` keeps the last time. */
 bool node_take_turn(struct atl_oneshot *call, const char *name, int64_t period_s);
 /* Returns a text that changes with each restart of the node. */

@@ -1,20 +1,20 @@
 /* Asks the nodes for what the plan of an acceptance test depends on. */
-#include "atoll/ceph/v1/daemon.atl.h"
-#include "atoll/storage/v1/storage.atl.h"
+#include "atoll/ceph/v1/daemon.msg.h"
+#include "atoll/storage/v1/storage.msg.h"
 #include "proof/proof.h"
 
 static void read_host(struct atl_oneshot *call, struct node_proof_host *host)
 {
     struct atl_error error = {0};
-    const void *node = NULL;
-    const void *storages = NULL;
-    if (node_proof_call(call, host->name, &atl_rpc_cluster_v1_ProofNodes_Describe, NULL, &node, &error) !=
-            ATL_OK ||
-        node_proof_call(call, host->name, &atl_rpc_storage_v1_Storage_ListOnNode,
-                        NODE_PARAMS({"enabled", "1"}, {"format", "1"}), &storages, &error) != ATL_OK)
+    Atoll__Storage__V1__ListOnNodeRequest request = pb_storage_list_on_node_request();
+    pb_storage_list_on_node_request_set_node(&request, host->name);
+    pb_storage_list_on_node_request_set_enabled(&request, true);
+    pb_storage_list_on_node_request_set_format(&request, true);
+    if (ATL_CALL(node_client(call), cluster_v1_ProofNodes_Describe,
+                 node_proof_node_request(call, host->name, 0), &host->node, &error) != ATL_OK ||
+        ATL_CALL(node_client(call), storage_v1_Storage_ListOnNode, &request, &host->storages, &error) !=
+            ATL_OK)
         host->fault = atl_arena_strdup(call->arena, error.text);
-    host->node = node;
-    host->storages = storages;
 }
 
 /* If Ceph cannot tell, the node stays. */
@@ -23,7 +23,6 @@ static enum atl_code read_cluster(struct atl_oneshot *call, const char *fenced,
 {
     struct atl_file ceph;
     struct atl_error cause = {0};
-    const void *output = NULL;
     facts->own = call->node;
     facts->ceph_risk = NULL;
     ATL_TRY(node_read_status(call, &facts->status, err));
@@ -34,13 +33,16 @@ static enum atl_code read_cluster(struct atl_oneshot *call, const char *fenced,
     if (ceph.size == 0)
         return ATL_OK;
 
-    if (node_proof_call(call, call->node, &atl_rpc_ceph_v1_Daemons_GetSafety,
-                        NODE_PARAMS({"service", "node"}, {"id", fenced}, {"action", "stop"}), &output,
-                        &cause) != ATL_OK)
+    const Atoll__Ceph__V1__Safety *safety = NULL;
+    Atoll__Ceph__V1__SafetyRequest request = pb_ceph_safety_request();
+    pb_ceph_safety_request_set_node(&request, call->node);
+    pb_ceph_safety_request_set_service(&request, "node");
+    pb_ceph_safety_request_set_id(&request, fenced);
+    pb_ceph_safety_request_set_action(&request, "stop");
+    if (ATL_CALL(node_client(call), ceph_v1_Daemons_GetSafety, &request, &safety, &cause) != ATL_OK)
         facts->ceph_risk = atl_arena_strdup(call->arena, cause.text);
-    else if (!((const Atoll__Ceph__V1__Safety *)output)->safe)
-        facts->ceph_risk =
-            ((const Atoll__Ceph__V1__Safety *)output)->status ?: "not all data would stay available";
+    else if (!safety->safe)
+        facts->ceph_risk = safety->status ?: "not all data would stay available";
     return ATL_OK;
 }
 

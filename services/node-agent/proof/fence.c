@@ -1,6 +1,6 @@
 /* Lets the watchdog reset an empty node, and times the recovery of the test's own guest. */
 #include "atoll/cluster/v1/proof.msg.h"
-#include "atoll/ha/v1/ha.atl.h"
+#include "atoll/ha/v1/ha.msg.h"
 #include "atoll/ha/v1/state.atl.h"
 #include "proof/proof.h"
 #include "pure/array.h"
@@ -40,7 +40,7 @@ static bool is_armed(struct atl_oneshot *call, const char *node)
 }
 
 /* Without a shared storage, the VM has no disks and no bytes to compare. */
-static enum atl_code prepare_guest(struct node_proof *proof, const struct node_guest *guest,
+static enum atl_code prepare_guest(struct node_proof *proof, const struct atl_guest_ref *guest,
                                    const char **ret_known, struct atl_error *err)
 {
     struct atl_oneshot *call = proof->call;
@@ -49,10 +49,11 @@ static enum atl_code prepare_guest(struct node_proof *proof, const struct node_g
         ATL_TRY(node_proof_start_guest(call, guest, err));
         ATL_TRY(node_proof_run_script(call, guest, NODE_PROOF_WRITE, ret_known, err));
     }
-    ATL_TRY(node_proof_call(call, call->node, &atl_rpc_ha_v1_Ha_AddResource,
-                            NODE_PARAMS({"sid", atl_arena_format(call->arena, "vm:%" PRIu32, guest->vmid)},
-                                        {"failback", "0"}, {"auto-rebalance", "0"}),
-                            NULL, err));
+    Atoll__Ha__V1__AddResourceRequest request = pb_ha_add_resource_request();
+    request.sid = atl_arena_format(call->arena, "vm:%" PRIu32, guest->vmid);
+    pb_ha_add_resource_request_set_failback(&request, false);
+    pb_ha_add_resource_request_set_auto_rebalance(&request, false);
+    ATL_TRY(ATL_CALL(node_client(call), ha_v1_Ha_AddResource, &request, NULL, err));
 
     for (struct atl_wait wait = atl_task_wait(call->task, ARM_TIMEOUT, ATL_SECOND); atl_wait_pause(&wait);)
         if (atl_text_is(find_running(call, guest->vmid), guest->node) && is_armed(call, guest->node))
@@ -70,15 +71,16 @@ static enum atl_code ask_for_reset(struct node_proof *proof, const char *node, b
     const struct node_proof_host *host = ATL_FIND(proof->facts.hosts, proof->facts.host_count, name, node);
     atl_assert(host != NULL); /* the plan has only known nodes */
     const char *before = host->node->boot;
-    const void *output = NULL;
-    ATL_TRY(node_proof_call(proof->call, node, &atl_rpc_cluster_v1_ProofNodes_Describe, NULL, &output, err));
-    *ret_was_reset = !atl_text_is(((const Atoll__Cluster__V1__ProofNode *)output)->boot, before);
+    const Atoll__Cluster__V1__ProofNode *now = NULL;
+    ATL_TRY(ATL_CALL(node_client(proof->call), cluster_v1_ProofNodes_Describe,
+                     node_proof_node_request(proof->call, node, 0), &now, err));
+    *ret_was_reset = !atl_text_is(now->boot, before);
     return ATL_OK;
 }
 
 /* Returns the node that runs the guest again, or NULL. A node that boots faster than the manager waits keeps
  * it. */
-static const char *wait_for_recovery(struct node_proof *proof, const struct node_guest *guest)
+static const char *wait_for_recovery(struct node_proof *proof, const struct atl_guest_ref *guest)
 {
     bool was_down = false;
     for (struct atl_wait wait = atl_task_wait(proof->call->task, RECOVERY_TIMEOUT, 250 * ATL_MS);
@@ -95,7 +97,8 @@ static const char *wait_for_recovery(struct node_proof *proof, const struct node
     return NULL;
 }
 
-static void time_recovery(struct node_proof *proof, struct node_guest guest, const char *known, atl_ns began)
+static void time_recovery(struct node_proof *proof, struct atl_guest_ref guest, const char *known,
+                          atl_ns began)
 {
     struct atl_error error = {0};
     const char *node = wait_for_recovery(proof, &guest);
@@ -137,7 +140,7 @@ static void time_return(struct node_proof *proof, const char *node, atl_ns began
 void node_proof_test_fence(struct node_proof *proof)
 {
     struct atl_oneshot *call = proof->call;
-    const struct node_guest guest = {proof->step->node, proof->vmid, true};
+    const struct atl_guest_ref guest = {proof->step->node, proof->vmid, false};
     struct atl_error error = {0};
     const char *known = NULL;
     const atl_ns created = atl_clock_monotonic();
@@ -145,8 +148,8 @@ void node_proof_test_fence(struct node_proof *proof)
     if (code == ATL_OK)
         code = node_proof_require_dispensable(proof, &error);
     if (code == ATL_OK)
-        code = node_proof_call(call, guest.node, &atl_rpc_cluster_v1_ProofNodes_Stall,
-                               NODE_PARAMS({"vmid", node_proof_number(call, guest.vmid)}), NULL, &error);
+        code = ATL_CALL(node_client(call), cluster_v1_ProofNodes_Stall,
+                        node_proof_node_request(call, guest.node, guest.vmid), NULL, &error);
     if (!node_proof_report_outcome(proof, "start", created, code, &error))
         return;
 

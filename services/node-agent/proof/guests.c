@@ -1,8 +1,7 @@
-/* Calls the methods of other services, and drives the guests of an acceptance test. */
+/* Drives the guests of an acceptance test. */
 #include "atoll/cluster/v1/proof.msg.h"
-#include "atoll/lxc/v1/lxc.atl.h"
-#include "atoll/qemu/v1/qemu.atl.h"
-#include "atoll/task/v1/common.pb-c.h"
+#include "atoll/lxc/v1/lxc.msg.h"
+#include "atoll/qemu/v1/qemu.msg.h"
 #include "proof/proof.h"
 #include "pure/array.h"
 #include "pure/temporary.h"
@@ -14,49 +13,27 @@
 #define BOOT_TIMEOUT   (5 * ATL_MINUTE)
 #define SCRIPT_TIMEOUT (3 * ATL_MINUTE)
 
-enum atl_code node_proof_call(struct atl_oneshot *call, const char *node, const struct atl_rpc *rpc,
-                              const struct atl_param *params, const void **ret_output, struct atl_error *err)
+enum atl_code node_proof_await_task(struct atl_oneshot *call, const char *upid, struct atl_error *err)
 {
-    struct atl_param *all = NULL;
-    size_t count = 0;
-    size_t capacity = 0;
-    if (atl_message_field(rpc->input, "node") != NULL)
-        ATL_APPEND(call->arena, all, count, &capacity, ((struct atl_param){"node", node}));
-    for (; params != NULL && params->name != NULL; params++)
-        if (params->value != NULL)
-            ATL_APPEND(call->arena, all, count, &capacity, *params);
-
-    ProtobufCMessage *input = NULL;
-    struct atl_errors errors = {0};
-    if (atl_params_decode(rpc->input, all, count, call->arena, &input, &errors) != ATL_OK)
-        return atl_fail(err, ATL_E_INTERNAL, NULL, "%s: %s: %s", rpc->name, errors.items[0].field,
-                        errors.items[0].text);
-    if (call->task == NULL)
-        return atl_oneshot_call_node(call, node, rpc, input, ret_output, err);
-
-    const ProtobufCMessage *output = NULL;
-    const struct atl_task_call remote = {
-        .rpc = rpc, .input = input, .node = strcmp(node, call->node) != 0 ? node : NULL};
-    ATL_TRY(atl_task_call_at(call->task, &remote, call->arena, &output, err));
-    if (ret_output != NULL)
-        *ret_output = output;
-    return ATL_OK;
+    return node_await_task(call, upid, TASK_TIMEOUT, err);
 }
 
-enum atl_code node_proof_run_task(struct atl_oneshot *call, const char *node, const struct atl_rpc *rpc,
-                                  const struct atl_param *params, struct atl_error *err)
+enum atl_code node_proof_run_task(struct atl_oneshot *call, const struct atl_rpc *rpc,
+                                  const ProtobufCMessage *input, struct atl_error *err)
 {
-    const void *output = NULL;
-    ATL_TRY(node_proof_call(call, node, rpc, params, &output, err));
-    const char *upid = ((const Atoll__Task__V1__TaskRef *)output)->upid;
-    if (upid == NULL || upid[0] == '\0')
-        return ATL_OK;
-    return node_wait_for_task(call, node, upid, atl_task_wait(call->task, TASK_TIMEOUT, POLL_PERIOD), err);
+    const char *upid = NULL;
+    ATL_TRY(atl_client_start_task(node_client(call), rpc, input, &upid, err));
+    return node_proof_await_task(call, upid, err);
 }
 
-const char *node_proof_number(struct atl_oneshot *call, uint32_t number)
+Atoll__Cluster__V1__ProofNodeRequest *node_proof_node_request(struct atl_oneshot *call, const char *node,
+                                                              uint32_t vmid)
 {
-    return atl_arena_format(call->arena, "%" PRIu32, number);
+    Atoll__Cluster__V1__ProofNodeRequest *request = pb_cluster_proof_node_request_new(call->arena);
+    pb_cluster_proof_node_request_set_node(request, node);
+    if (vmid != 0)
+        pb_cluster_proof_node_request_set_vmid(request, vmid);
+    return request;
 }
 
 const char *node_proof_description(struct atl_oneshot *call, uint32_t vmid)
@@ -69,16 +46,77 @@ const char *node_proof_bridge(struct atl_oneshot *call, uint32_t vmid)
     return atl_arena_format(call->arena, "proof%" PRIu32, vmid);
 }
 
-static const char *new_disk(const struct node_proof *proof, const char *size, const char *more)
+static char *new_volume(const struct node_proof *proof, uint32_t size_mib)
 {
-    const Atoll__Cluster__V1__ProofStep *step = proof->step;
-    if (step->storage == NULL)
-        return NULL;
-    return atl_arena_format(proof->call->arena, "%s:%s%s%s%s", step->storage, size,
-                            step->format != NULL ? ",format=" : "", step->format ?: "", more);
+    return atl_arena_format(proof->call->arena, "%s:%g", proof->step->storage, size_mib / 1024.0);
 }
 
-enum atl_code node_proof_create_guest(struct node_proof *proof, const struct node_guest *guest,
+static enum atl_code create_container(struct node_proof *proof, const struct atl_guest_ref *guest,
+                                      const char *images, struct atl_error *err)
+{
+    struct atl_arena *arena = proof->call->arena;
+    Atoll__Lxc__V1__Config ct = pb_lxc_config();
+    pb_lxc_config_set_description(&ct, node_proof_description(proof->call, guest->vmid));
+    pb_lxc_config_set_hostname(&ct, "proof");
+    pb_lxc_config_set_memory(&ct, NODE_PROOF_GUEST_MIB);
+    pb_lxc_config_set_swap(&ct, 0);
+    pb_lxc_config_set_cores(&ct, 1);
+    pb_lxc_config_set_unprivileged(&ct, true);
+    pb_lxc_config_set_ostype(&ct, "unmanaged");
+    ct.rootfs = pb_lxc_rootfs_new(arena);
+    ct.rootfs->volume = new_volume(proof, NODE_PROOF_DISK_MIB);
+
+    Atoll__Lxc__V1__CreateRequest *request = ATL_GUEST_REQUEST(lxc_create_request, arena, *guest);
+    request->ostemplate = atl_arena_format(arena, "%s/atoll-busybox_1_amd64.tar.gz", images);
+    request->config = &ct;
+    return node_proof_run_task(proof->call, ATL_REQUEST(lxc_v1_Lxc_Create, request), err);
+}
+
+static Atoll__Qemu__V1__Drive *add_disk(const struct node_proof *proof, Atoll__Qemu__V1__Config *vm,
+                                        uint32_t size_mib)
+{
+    struct atl_arena *arena = proof->call->arena;
+    Atoll__Qemu__V1__VirtioSlot *slot = pb_qemu_virtio_slot_new(arena);
+    slot->index = (uint32_t)vm->n_virtio;
+    slot->value = pb_qemu_drive_new(arena);
+    slot->value->file = new_volume(proof, size_mib);
+    slot->value->format = proof->step->format;
+    pb_qemu_config_add_virtio(vm, arena, NULL, slot);
+    return slot->value;
+}
+
+static void add_network_card(Atoll__Qemu__V1__Config *vm, const char *bridge, struct atl_arena *arena)
+{
+    Atoll__Qemu__V1__NetSlot *slot = pb_qemu_net_slot_new(arena);
+    slot->value = pb_qemu_net_new(arena);
+    pb_qemu_net_set_model(slot->value, "virtio");
+    pb_qemu_net_set_bridge(slot->value, bridge);
+    pb_qemu_net_set_firewall(slot->value, true);
+    pb_qemu_config_add_net(vm, arena, NULL, slot);
+}
+
+/* Returns the settings of a VM without disks and network. */
+static Atoll__Qemu__V1__Config *new_vm(const char *description, struct atl_arena *arena)
+{
+    Atoll__Qemu__V1__Config *vm = pb_qemu_config_new(arena);
+    pb_qemu_config_set_description(vm, description);
+    pb_qemu_config_set_name(vm, "proof");
+    pb_qemu_config_set_cores(vm, 1);
+    pb_qemu_config_set_ostype(vm, "l26");
+    vm->memory = pb_qemu_memory_new(arena);
+    pb_qemu_memory_set_current(vm->memory, NODE_PROOF_GUEST_MIB);
+    vm->agent = pb_qemu_agent_options_new(arena);
+    pb_qemu_agent_options_set_enabled(vm->agent, true);
+    vm->machine = pb_qemu_machine_new(arena);
+    pb_qemu_machine_set_type(vm->machine, "q35");
+
+    Atoll__Qemu__V1__SerialSlot *serial = pb_qemu_serial_slot_new(arena);
+    pb_qemu_serial_slot_set_value(serial, "socket");
+    pb_qemu_config_add_serial(vm, arena, NULL, serial);
+    return vm;
+}
+
+enum atl_code node_proof_create_guest(struct node_proof *proof, const struct atl_guest_ref *guest,
                                       const char *bridge, struct atl_error *err)
 {
     struct atl_oneshot *call = proof->call;
@@ -86,103 +124,98 @@ enum atl_code node_proof_create_guest(struct node_proof *proof, const struct nod
         ATL_FIND(proof->facts.hosts, proof->facts.host_count, name, guest->node);
     atl_assert(host != NULL); /* the plan has only known nodes */
     const char *images = host->node->images;
-    const char *size = atl_arena_format(call->arena, "%g", NODE_PROOF_DISK_MIB / 1024.0);
-    const char *memory = node_proof_number(call, NODE_PROOF_GUEST_MIB);
-    const char *vmid = node_proof_number(call, guest->vmid);
-    const char *description = node_proof_description(call, guest->vmid);
-    if (!guest->is_vm)
-        return node_proof_run_task(
-            call, guest->node, &atl_rpc_lxc_v1_Lxc_Create,
-            NODE_PARAMS(
-                {"vmid", vmid}, {"description", description}, {"hostname", "proof"}, {"memory", memory},
-                {"swap", "0"}, {"cores", "1"}, {"unprivileged", "1"}, {"ostype", "unmanaged"},
-                {"rootfs", new_disk(proof, size, "")},
-                {"ostemplate", atl_arena_format(call->arena, "%s/atoll-busybox_1_amd64.tar.gz", images)}),
-            err);
+    if (guest->is_container)
+        return create_container(proof, guest, images, err);
 
-    const char *source = atl_arena_format(call->arena, ",import-from=%s/atoll-guest.qcow2", images);
-    return node_proof_run_task(
-        call, guest->node, &atl_rpc_qemu_v1_Qemu_Create,
-        NODE_PARAMS({"vmid", vmid}, {"description", description}, {"name", "proof"}, {"memory", memory},
-                    {"cores", "1"}, {"agent", "1"}, {"ostype", "l26"}, {"machine", "q35"},
-                    {"serial0", "socket"}, {"virtio0", new_disk(proof, "0", source)},
-                    {"virtio1", bridge == NULL ? new_disk(proof, size, "") : NULL},
-                    {"boot", proof->step->storage != NULL ? "order=virtio0" : NULL},
-                    {"net0", bridge != NULL
-                                 ? atl_arena_format(call->arena, "virtio,bridge=%s,firewall=1", bridge)
-                                 : NULL}),
-        err);
+    Atoll__Qemu__V1__Config *vm = new_vm(node_proof_description(call, guest->vmid), call->arena);
+    if (proof->step->storage != NULL) {
+        add_disk(proof, vm, 0)->import_from = atl_arena_format(call->arena, "%s/atoll-guest.qcow2", images);
+        vm->boot = pb_qemu_boot_new(call->arena);
+        pb_qemu_boot_set_order(vm->boot, "virtio0");
+    }
+    if (bridge != NULL)
+        add_network_card(vm, bridge, call->arena);
+    else if (proof->step->storage != NULL)
+        (void)add_disk(proof, vm, NODE_PROOF_DISK_MIB);
+
+    Atoll__Qemu__V1__CreateRequest *request = ATL_GUEST_REQUEST(qemu_create_request, call->arena, *guest);
+    request->config = vm;
+    return node_proof_run_task(call, ATL_REQUEST(qemu_v1_Qemu_Create, request), err);
 }
 
-static enum atl_code run_in_container(struct atl_oneshot *call, const struct node_guest *guest,
+static enum atl_code run_in_container(struct atl_oneshot *call, const struct atl_guest_ref *guest,
                                       const char *script, const char **ret_output, struct atl_error *err)
 {
-    const void *output = NULL;
-    ATL_TRY(node_proof_call(call, guest->node, &atl_rpc_cluster_v1_ProofNodes_RunInContainer,
-                            NODE_PARAMS({"vmid", node_proof_number(call, guest->vmid)}, {"script", script}),
-                            &output, err));
-    *ret_output = ((const Atoll__Cluster__V1__ProofOutput *)output)->text;
+    Atoll__Cluster__V1__ProofScript *request = ATL_GUEST_REQUEST(cluster_proof_script, call->arena, *guest);
+    const Atoll__Cluster__V1__ProofOutput *output = NULL;
+    pb_cluster_proof_script_set_script(request, script);
+    ATL_TRY(ATL_CALL(node_client(call), cluster_v1_ProofNodes_RunInContainer, request, &output, err));
+    *ret_output = output->text;
     return ATL_OK;
 }
 
-enum atl_code node_proof_wait_for_guest(struct atl_oneshot *call, const struct node_guest *guest,
+enum atl_code node_proof_wait_for_guest(struct atl_oneshot *call, const struct atl_guest_ref *guest,
                                         struct atl_error *err)
 {
     struct atl_wait wait = atl_task_wait(call->task, BOOT_TIMEOUT, 2 * POLL_PERIOD);
     struct atl_error cause = {0};
     const char *ignored = NULL;
+    const Atoll__Qemu__V1__AgentPingRequest *ping =
+        ATL_GUEST_REQUEST(qemu_agent_ping_request, call->arena, *guest);
     do {
-        if ((guest->is_vm
-                 ? node_proof_call(call, guest->node, &atl_rpc_qemu_v1_Qemu_AgentPing,
-                                   NODE_PARAMS({"vmid", node_proof_number(call, guest->vmid)}), NULL, &cause)
-                 : run_in_container(call, guest, "test -e /run/ready", &ignored, &cause)) == ATL_OK)
+        if ((guest->is_container
+                 ? run_in_container(call, guest, "test -e /run/ready", &ignored, &cause)
+                 : ATL_CALL(node_client(call), qemu_v1_Qemu_AgentPing, ping, NULL, &cause)) == ATL_OK)
             return ATL_OK;
     } while (atl_wait_pause(&wait));
     return atl_fail(err, ATL_E_DEADLINE, NULL, "the guest did not come up: %s", cause.text);
 }
 
-enum atl_code node_proof_start_guest(struct atl_oneshot *call, const struct node_guest *guest,
+enum atl_code node_proof_start_guest(struct atl_oneshot *call, const struct atl_guest_ref *guest,
                                      struct atl_error *err)
 {
-    ATL_TRY(node_proof_run_task(call, guest->node,
-                                guest->is_vm ? &atl_rpc_qemu_v1_Qemu_Start : &atl_rpc_lxc_v1_Lxc_Start,
-                                NODE_PARAMS({"vmid", node_proof_number(call, guest->vmid)}), err));
+    const char *upid = NULL;
+    ATL_TRY(atl_guest_act(node_client(call), *guest, ATL_GUEST_START, &upid, err));
+    ATL_TRY(node_proof_await_task(call, upid, err));
     return node_proof_wait_for_guest(call, guest, err);
 }
 
-enum atl_code node_proof_stop_guest(struct atl_oneshot *call, const struct node_guest *guest,
+enum atl_code node_proof_stop_guest(struct atl_oneshot *call, const struct atl_guest_ref *guest,
                                     struct atl_error *err)
 {
-    const struct atl_rpc *status =
-        guest->is_vm ? &atl_rpc_qemu_v1_Qemu_GetStatus : &atl_rpc_lxc_v1_Lxc_GetStatus;
-    const char *vmid = node_proof_number(call, guest->vmid);
-    const void *output = NULL;
-    ATL_TRY(node_proof_call(call, guest->node, status, NODE_PARAMS({"vmid", vmid}), &output, err));
-    if (atl_text_is(atl_message_text(status->output, output, "status", call->arena), "stopped"))
+    struct atl_guest_status status;
+    ATL_TRY(atl_guest_read_status(node_client(call), *guest, &status, err));
+    if (atl_text_is(status.status, "stopped"))
         return ATL_OK;
-    return node_proof_run_task(call, guest->node,
-                               guest->is_vm ? &atl_rpc_qemu_v1_Qemu_Stop : &atl_rpc_lxc_v1_Lxc_Stop,
-                               NODE_PARAMS({"vmid", vmid}, {"skiplock", "1"}), err);
+    if (guest->is_container) {
+        Atoll__Lxc__V1__StopRequest *request = ATL_GUEST_REQUEST(lxc_stop_request, call->arena, *guest);
+        pb_lxc_stop_request_set_skiplock(request, true);
+        return node_proof_run_task(call, ATL_REQUEST(lxc_v1_Lxc_Stop, request), err);
+    }
+    Atoll__Qemu__V1__StopRequest *request = ATL_GUEST_REQUEST(qemu_stop_request, call->arena, *guest);
+    pb_qemu_stop_request_set_skiplock(request, true);
+    return node_proof_run_task(call, ATL_REQUEST(qemu_v1_Qemu_Stop, request), err);
 }
 
-static enum atl_code run_in_vm(struct atl_oneshot *call, const struct node_guest *guest, const char *script,
-                               const char **ret_output, struct atl_error *err)
+static enum atl_code run_in_vm(struct atl_oneshot *call, const struct atl_guest_ref *guest,
+                               const char *script, const char **ret_output, struct atl_error *err)
 {
-    const char *vmid = node_proof_number(call, guest->vmid);
-    const void *output = NULL;
-    ATL_TRY(node_proof_call(
-        call, guest->node, &atl_rpc_qemu_v1_Qemu_AgentExec,
-        NODE_PARAMS({"vmid", vmid}, {"command", "/bin/sh"}, {"command", "-c"}, {"command", script}), &output,
-        err));
-    const char *pid =
-        atl_arena_format(call->arena, "%" PRId64, ((const Atoll__Qemu__V1__AgentExecReply *)output)->pid);
+    const struct atl_client *client = node_client(call);
+    const char *const command[] = {"/bin/sh", "-c", script};
+    const Atoll__Qemu__V1__AgentExecReply *process = NULL;
+    Atoll__Qemu__V1__AgentExecRequest *request =
+        ATL_GUEST_REQUEST(qemu_agent_exec_request, call->arena, *guest);
+    pb_qemu_agent_exec_request_set_command(request, command, ATL_COUNT(command));
+    ATL_TRY(ATL_CALL(client, qemu_v1_Qemu_AgentExec, request, &process, err));
+    Atoll__Qemu__V1__AgentExecStatusRequest *query =
+        ATL_GUEST_REQUEST(qemu_agent_exec_status_request, call->arena, *guest);
+    pb_qemu_agent_exec_status_request_set_pid(query, process->pid);
 
     /* The guest has one processor, so each question takes time from its measurement. */
     for (struct atl_wait wait = atl_task_wait(call->task, SCRIPT_TIMEOUT, 3 * POLL_PERIOD);
          atl_wait_pause(&wait);) {
-        const enum atl_code code = node_proof_call(call, guest->node, &atl_rpc_qemu_v1_Qemu_AgentExecStatus,
-                                                   NODE_PARAMS({"vmid", vmid}, {"pid", pid}), &output, err);
-        const Atoll__Qemu__V1__AgentExecStatusReply *status = output;
+        const Atoll__Qemu__V1__AgentExecStatusReply *status = NULL;
+        const enum atl_code code = ATL_CALL(client, qemu_v1_Qemu_AgentExecStatus, query, &status, err);
         if (code != ATL_OK && code != ATL_E_DEADLINE && code != ATL_E_UNAVAILABLE)
             return code;
         if (code != ATL_OK || !status->exited)
@@ -196,11 +229,11 @@ static enum atl_code run_in_vm(struct atl_oneshot *call, const struct node_guest
     return atl_fail(err, ATL_E_DEADLINE, NULL, "a command in the guest did not end within three minutes");
 }
 
-enum atl_code node_proof_run_script(struct atl_oneshot *call, const struct node_guest *guest,
+enum atl_code node_proof_run_script(struct atl_oneshot *call, const struct atl_guest_ref *guest,
                                     enum node_proof_script script, const char **ret_output,
                                     struct atl_error *err)
 {
-    if (guest->is_vm)
+    if (!guest->is_container)
         return run_in_vm(call, guest, node_proof_script(script, "T=/dev/vdb S=/tmp/source", call->arena),
                          ret_output, err);
     return run_in_container(call, guest, node_proof_script(script, "T=/known", call->arena), ret_output, err);

@@ -5,11 +5,11 @@
 #include <unistd.h>
 
 #include "atoll/cluster/v1/proof.msg.h"
-#include "atoll/ha/v1/ha.atl.h"
-#include "atoll/lxc/v1/lxc.atl.h"
-#include "atoll/lxc/v1/volumes.atl.h"
-#include "atoll/qemu/v1/qemu.atl.h"
-#include "atoll/storage/v1/storage.atl.h"
+#include "atoll/ha/v1/ha.msg.h"
+#include "atoll/lxc/v1/lxc.msg.h"
+#include "atoll/lxc/v1/volumes.msg.h"
+#include "atoll/qemu/v1/qemu.msg.h"
+#include "atoll/storage/v1/storage.msg.h"
 #include "io/fs.h"
 #include "proof/proof.h"
 #include "pure/leader.h"
@@ -20,7 +20,7 @@
 /* A request of a killed test may still create its guest. */
 enum { LATE_REQUEST_S = 50 };
 
-static enum atl_code find_guest(struct atl_oneshot *call, struct node_guest *guest, struct atl_file *file,
+static enum atl_code find_guest(struct atl_oneshot *call, struct atl_guest_ref *guest, struct atl_file *file,
                                 struct atl_error *err)
 {
     const Atoll__Cluster__V1__GetStatusReply *status = NULL;
@@ -29,10 +29,10 @@ static enum atl_code find_guest(struct atl_oneshot *call, struct node_guest *gue
         const Atoll__Cluster__V1__StatusRow *row = status->entry[i / 2];
         if (strcmp(row->type, "node") != 0)
             continue;
-        guest->is_vm = i % 2 == 0;
+        guest->is_container = i % 2 != 0;
         ATL_TRY(atl_oneshot_read(call,
                                  atl_arena_format(call->arena, "nodes/%s/%s/%" PRIu32 ".conf", row->name,
-                                                  guest->is_vm ? "qemu-server" : "lxc", guest->vmid),
+                                                  guest->is_container ? "lxc" : "qemu-server", guest->vmid),
                                  file, err));
         if (atl_oneshot_is_absent(file))
             continue;
@@ -49,30 +49,38 @@ static enum atl_code leave_ha(struct atl_oneshot *call, uint32_t vmid, struct at
     ATL_TRY(atl_oneshot_read(call, "ha/resources.cfg", &record, err));
     if (strstr(record.bytes, sid + strlen("vm:")) == NULL)
         return ATL_OK;
-    const enum atl_code code = node_proof_call(call, call->node, &atl_rpc_ha_v1_Ha_RemoveResource,
-                                               NODE_PARAMS({"sid", sid}), NULL, err);
+    Atoll__Ha__V1__RemoveResourceRequest request = pb_ha_remove_resource_request();
+    pb_ha_remove_resource_request_set_sid(&request, sid);
+    const enum atl_code code = ATL_CALL(node_client(call), ha_v1_Ha_RemoveResource, &request, NULL, err);
     return code == ATL_E_ABSENT ? ATL_OK : code;
 }
 
-static enum atl_code delete_guest(struct atl_oneshot *call, const struct node_guest *guest, bool is_locked,
+static enum atl_code delete_guest(struct atl_oneshot *call, const struct atl_guest_ref *guest, bool is_locked,
                                   struct atl_error *err)
 {
-    const char *vmid = node_proof_number(call, guest->vmid);
     ATL_TRY(leave_ha(call, guest->vmid, err));
-    if (is_locked && !guest->is_vm) /* the deletion of a container has no skiplock */
-        ATL_TRY(node_proof_run_task(call, guest->node, &atl_rpc_lxc_v1_LxcVolumes_Repair,
-                                    NODE_PARAMS({"vmid", vmid}), err));
+    if (is_locked && guest->is_container) { /* the deletion of a container has no skiplock */
+        const Atoll__Lxc__V1__ContainerRef *ct = ATL_GUEST_REQUEST(lxc_container_ref, call->arena, *guest);
+        ATL_TRY(node_proof_run_task(call, ATL_REQUEST(lxc_v1_LxcVolumes_Repair, ct), err));
+    }
     ATL_TRY(node_proof_stop_guest(call, guest, err));
-    return node_proof_run_task(
-        call, guest->node, guest->is_vm ? &atl_rpc_qemu_v1_Qemu_Delete : &atl_rpc_lxc_v1_Lxc_Delete,
-        NODE_PARAMS({"vmid", vmid}, {"purge", "1"}, {"destroy-unreferenced-disks", "1"},
-                    {guest->is_vm ? "skiplock" : "force", "1"}),
-        err);
+    if (guest->is_container) {
+        Atoll__Lxc__V1__DeleteRequest *request = ATL_GUEST_REQUEST(lxc_delete_request, call->arena, *guest);
+        pb_lxc_delete_request_set_purge(request, true);
+        pb_lxc_delete_request_set_destroy_unreferenced_disks(request, true);
+        pb_lxc_delete_request_set_force(request, true);
+        return node_proof_run_task(call, ATL_REQUEST(lxc_v1_Lxc_Delete, request), err);
+    }
+    Atoll__Qemu__V1__DeleteRequest *request = ATL_GUEST_REQUEST(qemu_delete_request, call->arena, *guest);
+    pb_qemu_delete_request_set_purge(request, true);
+    pb_qemu_delete_request_set_destroy_unreferenced_disks(request, true);
+    pb_qemu_delete_request_set_skiplock(request, true);
+    return node_proof_run_task(call, ATL_REQUEST(qemu_v1_Qemu_Delete, request), err);
 }
 
 enum atl_code node_proof_remove_guest(struct atl_oneshot *call, uint32_t vmid, struct atl_error *err)
 {
-    struct node_guest guest = {.vmid = vmid};
+    struct atl_guest_ref guest = {.vmid = vmid};
     struct atl_file file;
     ATL_TRY(find_guest(call, &guest, &file, err));
     if (guest.node == NULL)
@@ -100,24 +108,29 @@ struct place {
 static enum atl_code remove_volumes(struct atl_oneshot *call, const struct place *place, uint32_t vmid,
                                     struct atl_error *err)
 {
-    const void *output = NULL;
+    const Atoll__Storage__V1__ListContentReply *volumes = NULL;
+    Atoll__Storage__V1__ListContentRequest query = pb_storage_list_content_request();
+    pb_storage_list_content_request_set_node(&query, place->node);
+    pb_storage_list_content_request_set_storage(&query, place->storage);
+    pb_storage_list_content_request_set_vmid(&query, vmid);
+    pb_storage_list_content_request_set_content(&query, place->content);
     const enum atl_code code =
-        node_proof_call(call, place->node, &atl_rpc_storage_v1_Storage_ListContent,
-                        NODE_PARAMS({"storage", place->storage}, {"vmid", node_proof_number(call, vmid)},
-                                    {"content", place->content}),
-                        &output, err);
+        ATL_CALL(node_client(call), storage_v1_Storage_ListContent, &query, &volumes, err);
     if (code == ATL_E_ABSENT)
         atl_task_warn(call->task,
                       "storage %s no longer exists; its disks may still hold data of guest %" PRIu32,
                       place->storage, vmid);
     if (code != ATL_OK)
         return code == ATL_E_ABSENT ? ATL_OK : code;
-    const Atoll__Storage__V1__ListContentReply *volumes = output;
-    for (size_t i = 0; i < volumes->n_entry; i++)
+
+    Atoll__Storage__V1__DeleteVolumeRequest request = pb_storage_delete_volume_request();
+    request.node = query.node;
+    request.storage = query.storage;
+    for (size_t i = 0; i < volumes->n_entry; i++) {
+        request.volume = volumes->entry[i]->volid;
         if (volumes->entry[i]->vmid == vmid)
-            ATL_TRY(node_proof_run_task(
-                call, place->node, &atl_rpc_storage_v1_Storage_DeleteVolume,
-                NODE_PARAMS({"storage", place->storage}, {"volume", volumes->entry[i]->volid}), err));
+            ATL_TRY(node_proof_run_task(call, ATL_REQUEST(storage_v1_Storage_DeleteVolume, &request), err));
+    }
     return ATL_OK;
 }
 
@@ -127,10 +140,9 @@ static enum atl_code restore_node(struct atl_oneshot *call, const Atoll__Cluster
     const bool is_fence = strcmp(step->area, "fence") == 0;
     if (!is_fence && strcmp(step->area, "speed") != 0)
         return ATL_OK;
-    return node_proof_call(
-        call, step->node, &atl_rpc_cluster_v1_ProofNodes_Restore,
-        NODE_PARAMS({"vmid", node_proof_number(call, vmid)}, {"was_stalled", is_fence ? "1" : NULL}), NULL,
-        err);
+    Atoll__Cluster__V1__ProofNodeRequest *request = node_proof_node_request(call, step->node, vmid);
+    request->has_was_stalled = request->was_stalled = is_fence;
+    return ATL_CALL(node_client(call), cluster_v1_ProofNodes_Restore, request, NULL, err);
 }
 
 static const Atoll__Cluster__V1__StatusRow *find_node(const Atoll__Cluster__V1__GetStatusReply *status,
@@ -148,7 +160,7 @@ static enum atl_code remove_with_disks(struct atl_oneshot *call,
                                        const Atoll__Cluster__V1__ProofStep *step, uint32_t vmid,
                                        struct atl_error *err)
 {
-    struct node_guest other = {.vmid = vmid};
+    struct atl_guest_ref other = {.vmid = vmid};
     struct atl_file file;
     ATL_TRY(node_proof_remove_guest(call, vmid, err));
     ATL_TRY(find_guest(call, &other, &file, err));

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "atoll/cluster/v1/proof.msg.h"
-#include "atoll/storage/v1/volume.atl.h"
+#include "atoll/storage/v1/volume.msg.h"
 #include "io/fs.h"
 #include "io/wait.h"
 #include "proof/proof.h"
@@ -47,25 +47,32 @@ static enum atl_code run_script(struct atl_oneshot *call, enum node_proof_script
 static enum atl_code measure_disk(struct atl_oneshot *call, const Atoll__Cluster__V1__ProofMeasurement *in,
                                   char **ret_text, struct atl_error *err)
 {
-    const void *output = NULL;
-    ATL_TRY(node_proof_call(call, call->node, &atl_rpc_storage_v1_Volumes_Alloc,
-                            NODE_PARAMS({"storage", in->storage}, {"vmid", node_proof_number(call, in->vmid)},
-                                        {"purpose", "images"}, {"format", "raw"}, {"may_be_dirty", "1"},
-                                        {"size_bytes", node_proof_number(call, NODE_PROOF_DISK_MIB << 20)}),
-                            &output, err));
-    const char *volid = ((const Atoll__Storage__V1__AllocatedVolume *)output)->volid;
-    const struct atl_param *hold =
-        NODE_PARAMS({"volid", volid}, {"holder_pid", node_proof_number(call, (uint32_t)getpid())});
-    enum atl_code code =
-        node_proof_call(call, call->node, &atl_rpc_storage_v1_Volumes_Prepare, hold, &output, err);
+    const struct atl_client *client = node_client(call);
+    const Atoll__Storage__V1__AllocatedVolume *volume = NULL;
+    Atoll__Storage__V1__AllocRequest request = pb_storage_alloc_request();
+    if (in->storage == NULL)
+        return atl_fail(err, ATL_E_INVALID, "storage", "the measurement of a disk needs a storage");
+    pb_storage_alloc_request_set_storage(&request, in->storage);
+    pb_storage_alloc_request_set_vmid(&request, in->vmid);
+    pb_storage_alloc_request_set_purpose(&request, "images");
+    pb_storage_alloc_request_set_format(&request, "raw");
+    pb_storage_alloc_request_set_may_be_dirty(&request, true);
+    pb_storage_alloc_request_set_size_bytes(&request, (uint64_t)NODE_PROOF_DISK_MIB << 20);
+    ATL_TRY(ATL_CALL(client, storage_v1_Volumes_Alloc, &request, &volume, err));
+
+    const Atoll__Storage__V1__VolumeInfo *info = NULL;
+    Atoll__Storage__V1__PathRequest hold = pb_storage_path_request();
+    hold.volid = volume->volid;
+    pb_storage_path_request_set_holder_pid(&hold, (uint32_t)getpid());
+    enum atl_code code = ATL_CALL(client, storage_v1_Volumes_Prepare, &hold, &info, err);
     if (code == ATL_OK)
-        code = run_script(call, NODE_PROOF_DISK, "T=$1 S=/proc/self/fd/3",
-                          ((const Atoll__Storage__V1__VolumeInfo *)output)->path, ret_text, err);
+        code = run_script(call, NODE_PROOF_DISK, "T=$1 S=/proc/self/fd/3", info->path, ret_text, err);
 
     struct atl_error ignored = {0};
-    (void)!node_proof_call(call, call->node, &atl_rpc_storage_v1_Volumes_Release, hold, NULL, &ignored);
-    (void)!node_proof_call(call, call->node, &atl_rpc_storage_v1_Volumes_Free, NODE_PARAMS({"volid", volid}),
-                           NULL, &ignored);
+    Atoll__Storage__V1__FreeRequest removal = pb_storage_free_request();
+    removal.volid = volume->volid;
+    (void)!ATL_CALL(client, storage_v1_Volumes_Release, &hold, NULL, &ignored);
+    (void)!ATL_CALL(client, storage_v1_Volumes_Free, &removal, NULL, &ignored);
     return code;
 }
 

@@ -1,6 +1,6 @@
 /* Turns the findings of sdn-agent's probes into checks: one for each network and kind of fault. */
 #include "atoll/cluster/v1/proof.msg.h"
-#include "atoll/sdn/v1/sdn.atl.h"
+#include "atoll/sdn/v1/sdn.msg.h"
 #include "proof/proof.h"
 #include "pure/text.h"
 
@@ -36,14 +36,14 @@ void node_proof_test_networks(struct node_proof *proof)
     struct atl_arena *arena = proof->call->arena;
     struct atl_error error = {0};
     struct atl_list reported = {0};
-    const void *output = NULL;
-    if (node_proof_call(proof->call, proof->call->node, &atl_rpc_sdn_v1_Sdn_Check,
-                        NODE_PARAMS({"bridges", "1"}), &output, &error) != ATL_OK) {
+    const Atoll__Sdn__V1__CheckReply *probes = NULL;
+    Atoll__Sdn__V1__CheckRequest request = pb_sdn_check_request();
+    pb_sdn_check_request_set_bridges(&request, true);
+    if (ATL_CALL(node_client(proof->call), sdn_v1_Sdn_Check, &request, &probes, &error) != ATL_OK) {
         node_proof_report(proof, node_proof_check(proof, "reach"), "step-failed", error.text);
         return;
     }
 
-    const Atoll__Sdn__V1__CheckReply *probes = output;
     for (size_t i = 0; i < probes->n_entry; i++) {
         const Atoll__Sdn__V1__Finding *probe = probes->entry[i];
         Atoll__Cluster__V1__ProofCheck *check = node_proof_check(proof, "reach");

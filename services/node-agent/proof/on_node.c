@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "atoll/cluster/v1/proof.msg.h"
-#include "atoll/local/v1/local.atl.h"
-#include "atoll/node/v1/node.atl.h"
+#include "atoll/local/v1/local.msg.h"
+#include "atoll/node/v1/node.msg.h"
 #include "io/process.h"
 #include "proof/proof.h"
 #include "pure/text.h"
@@ -38,9 +38,10 @@ static enum atl_code describe_node(struct atl_oneshot *call, const Atoll__Cluste
                                    struct atl_error *err)
 {
     (void)in;
-    const void *output = NULL;
-    ATL_TRY(node_proof_call(call, call->node, &atl_rpc_node_v1_Nodes_GetStatus, NULL, &output, err));
-    const Atoll__Node__V1__GetStatusReply *status = output;
+    const Atoll__Node__V1__GetStatusReply *status = NULL;
+    Atoll__Node__V1__GetStatusRequest request = pb_node_get_status_request();
+    pb_node_get_status_request_set_node(&request, call->node);
+    ATL_TRY(ATL_CALL(node_client(call), node_v1_Nodes_GetStatus, &request, &status, err));
     const char *maker = read_line(call, "/sys/class/dmi/id/sys_vendor");
     Atoll__Cluster__V1__ProofNode *node = pb_cluster_proof_node_new(call->arena);
     pb_cluster_proof_node_set_node(node, call->node);
@@ -61,12 +62,12 @@ static enum atl_code describe_node(struct atl_oneshot *call, const Atoll__Cluste
 enum atl_code node_proof_run_in_container(struct atl_oneshot *call, uint32_t id, const char *script,
                                           atl_ns timeout, char **ret_output, struct atl_error *err)
 {
-    const char *vmid = node_proof_number(call, id);
-    const void *output = NULL;
-    ATL_TRY(node_proof_call(call, call->node, &atl_rpc_local_v1_Lxc_Exec, NODE_PARAMS({"vmid", vmid}),
-                            &output, err));
-    const struct atl_lxc_attach attach = {.lxc_path = ((const Atoll__Local__V1__Entrance *)output)->lxc_path,
-                                          .name = vmid,
+    const Atoll__Local__V1__Entrance *entrance = NULL;
+    Atoll__Local__V1__ExecRequest request = pb_local_exec_request();
+    pb_local_exec_request_set_vmid(&request, id);
+    ATL_TRY(ATL_CALL(node_client(call), local_v1_Lxc_Exec, &request, &entrance, err));
+    const struct atl_lxc_attach attach = {.lxc_path = entrance->lxc_path,
+                                          .name = atl_arena_format(call->arena, "%" PRIu32, id),
                                           .program = ATL_ARGS("/bin/sh", "-c", script)};
     struct atl_tool tool = atl_lxc_attach(&attach, call->arena);
     tool.timeout = timeout;

@@ -2,15 +2,14 @@
 #ifndef NODE_PROOF_PROOF_H
 #define NODE_PROOF_PROOF_H
 
+#include "client/guest_request.h"
 #include "core/proof/proof.h"
 #include "health/checks.h"
+#include "program/client.h"
 
 #define NODE_PROOF_PATH      ".state/compute/proof"
 #define NODE_PROOF_LEFTOVERS ".state/compute/proof-leftovers/"
 #define NODE_PROOF_LOCK      "proof" /* the task of the test, or of its clean-up, holds it */
-
-/* Parameters as REST has them. Those without a value are left out. */
-#define NODE_PARAMS(...) ((const struct atl_param[]){__VA_ARGS__, {NULL, NULL}})
 
 struct node_proof {
     struct atl_oneshot *call;
@@ -20,12 +19,6 @@ struct node_proof {
     const Atoll__Cluster__V1__ProofStep *step; /* the current one */
     uint32_t vmid;                             /* the guests have this id and the next */
     bool is_emulated;                          /* on the node of the step */
-};
-
-struct node_guest {
-    const char *node;
-    uint32_t vmid;
-    bool is_vm;
 };
 
 /* --- on_node.c; the rehearsals of recovery plans use these too --- */
@@ -39,31 +32,33 @@ ATL_MUST_CHECK enum atl_code node_proof_run_in_container(struct atl_oneshot *cal
 
 /* --- guests.c --- */
 
-/* Calls a method on a node, and adds the parameter `node` if the method has it. params and ret_output may be
- * NULL. */
-ATL_MUST_CHECK enum atl_code node_proof_call(struct atl_oneshot *call, const char *node,
-                                             const struct atl_rpc *rpc, const struct atl_param *params,
-                                             const void **ret_output, struct atl_error *err);
-/* The same for a method that starts a task. It waits for that task. */
-ATL_MUST_CHECK enum atl_code node_proof_run_task(struct atl_oneshot *call, const char *node,
-                                                 const struct atl_rpc *rpc, const struct atl_param *params,
-                                                 struct atl_error *err);
-const char *node_proof_number(struct atl_oneshot *call, uint32_t number);
+/* Calls a method that starts a task, and waits for that task. ATL_REQUEST() gives rpc and input. */
+ATL_MUST_CHECK enum atl_code node_proof_run_task(struct atl_oneshot *call, const struct atl_rpc *rpc,
+                                                 const ProtobufCMessage *input, struct atl_error *err);
+/* Waits for a task of the test. upid may be NULL. */
+ATL_MUST_CHECK enum atl_code node_proof_await_task(struct atl_oneshot *call, const char *upid,
+                                                   struct atl_error *err);
+/* Returns a request in the arena of the call. vmid may be 0. */
+Atoll__Cluster__V1__ProofNodeRequest *node_proof_node_request(struct atl_oneshot *call, const char *node,
+                                                              uint32_t vmid);
 const char *node_proof_description(struct atl_oneshot *call, uint32_t vmid);
 const char *node_proof_bridge(struct atl_oneshot *call, uint32_t vmid);
 
 /* Creates the guest on the storage of the step; a VM without one gets no disks. `bridge` may be NULL. */
-ATL_MUST_CHECK enum atl_code node_proof_create_guest(struct node_proof *proof, const struct node_guest *guest,
-                                                     const char *bridge, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code node_proof_create_guest(struct node_proof *proof,
+                                                     const struct atl_guest_ref *guest, const char *bridge,
+                                                     struct atl_error *err);
 /* Waits until a running guest can run scripts. */
 ATL_MUST_CHECK enum atl_code node_proof_wait_for_guest(struct atl_oneshot *call,
-                                                       const struct node_guest *guest, struct atl_error *err);
-ATL_MUST_CHECK enum atl_code node_proof_start_guest(struct atl_oneshot *call, const struct node_guest *guest,
-                                                    struct atl_error *err);
+                                                       const struct atl_guest_ref *guest,
+                                                       struct atl_error *err);
+ATL_MUST_CHECK enum atl_code node_proof_start_guest(struct atl_oneshot *call,
+                                                    const struct atl_guest_ref *guest, struct atl_error *err);
 /* Does nothing if the guest is stopped. */
-ATL_MUST_CHECK enum atl_code node_proof_stop_guest(struct atl_oneshot *call, const struct node_guest *guest,
-                                                   struct atl_error *err);
-ATL_MUST_CHECK enum atl_code node_proof_run_script(struct atl_oneshot *call, const struct node_guest *guest,
+ATL_MUST_CHECK enum atl_code node_proof_stop_guest(struct atl_oneshot *call,
+                                                   const struct atl_guest_ref *guest, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code node_proof_run_script(struct atl_oneshot *call,
+                                                   const struct atl_guest_ref *guest,
                                                    enum node_proof_script script, const char **ret_output,
                                                    struct atl_error *err);
 
@@ -95,16 +90,16 @@ bool node_proof_report_outcome(struct node_proof *proof, const char *name, atl_n
                                const struct atl_error *error);
 /* Compares the guest's bytes with the sums `known`, and reports the operation that came before. */
 bool node_proof_report_bytes(struct node_proof *proof, const char *name, atl_ns began,
-                             const struct node_guest *guest, const char *known);
+                             const struct atl_guest_ref *guest, const char *known);
 
 /* --- the steps; each reports its own failures --- */
 
-void node_proof_test_host(struct node_proof *proof);                                 /* speed.c */
-void node_proof_test_speed(struct node_proof *proof);                                /* speed.c */
-void node_proof_test_disk(struct node_proof *proof, const struct node_guest *guest); /* speed.c */
-void node_proof_test_networks(struct node_proof *proof);                             /* networks.c */
-void node_proof_test_storage(struct node_proof *proof);                              /* storage.c */
-void node_proof_test_fence(struct node_proof *proof);                                /* fence.c */
+void node_proof_test_host(struct node_proof *proof);                                    /* speed.c */
+void node_proof_test_speed(struct node_proof *proof);                                   /* speed.c */
+void node_proof_test_disk(struct node_proof *proof, const struct atl_guest_ref *guest); /* speed.c */
+void node_proof_test_networks(struct node_proof *proof);                                /* networks.c */
+void node_proof_test_storage(struct node_proof *proof);                                 /* storage.c */
+void node_proof_test_fence(struct node_proof *proof);                                   /* fence.c */
 
 /* --- leftovers.c --- */
 

@@ -63,7 +63,7 @@ bool node_proof_report_outcome(struct node_proof *proof, const char *name, atl_n
 }
 
 bool node_proof_report_bytes(struct node_proof *proof, const char *name, atl_ns began,
-                             const struct node_guest *guest, const char *known)
+                             const struct atl_guest_ref *guest, const char *known)
 {
     struct atl_error error = {0};
     const char *sums = NULL;

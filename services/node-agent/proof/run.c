@@ -3,7 +3,7 @@
 
 #include "atoll/cluster/v1/proof.msg.h"
 #include "atoll/node/v1/host.msg.h"
-#include "atoll/storage/v1/remains.atl.h"
+#include "atoll/storage/v1/remains.msg.h"
 #include "io/fs.h"
 #include "io/random.h"
 #include "proof/proof.h"
@@ -83,17 +83,17 @@ static enum atl_code is_id_free(struct atl_oneshot *call,
                                 const Atoll__Cluster__V1__ListResourcesReply *guests, uint32_t vmid,
                                 bool *ret_is_free, struct atl_error *err)
 {
-    const void *output = NULL;
+    const Atoll__Storage__V1__ListIdsReply *found = NULL;
+    Atoll__Storage__V1__FindRemainsRequest request = pb_storage_find_remains_request();
     struct atl_file record;
     *ret_is_free = false;
     for (size_t i = 0; i < guests->n_entry; i++)
         if (guests->entry[i]->vmid == vmid)
             return ATL_OK;
     ATL_TRY(atl_oneshot_read(call, atl_retired_path(vmid, call->arena), &record, err));
-    ATL_TRY(node_proof_call(call, call->node, &atl_rpc_storage_v1_Remains_SearchIds,
-                            NODE_PARAMS({"vmid", node_proof_number(call, vmid)}), &output, err));
-    *ret_is_free =
-        ((const Atoll__Storage__V1__ListIdsReply *)output)->n_remnant == 0 && atl_oneshot_is_absent(&record);
+    pb_storage_find_remains_request_set_vmid(&request, vmid);
+    ATL_TRY(ATL_CALL(node_client(call), storage_v1_Remains_SearchIds, &request, &found, err));
+    *ret_is_free = found->n_remnant == 0 && atl_oneshot_is_absent(&record);
     return ATL_OK;
 }
 

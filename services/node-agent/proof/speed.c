@@ -1,6 +1,7 @@
 /* The figures of a node, in a VM and on the host, and the check of the firewall. */
-#include "atoll/cluster/v1/config.atl.h"
+#include "atoll/cluster/v1/config.msg.h"
 #include "atoll/cluster/v1/proof.msg.h"
+#include "atoll/firewall/v1/common.msg.h"
 #include "atoll/firewall/v1/firewall.atl.h"
 #include "proof/proof.h"
 #include "task/wait.h"
@@ -10,12 +11,15 @@
 static enum atl_code measure(struct node_proof *proof, const char *what, const char *address,
                              const char **ret_text, struct atl_error *err)
 {
-    const void *output = NULL;
-    ATL_TRY(node_proof_call(proof->call, proof->step->node, &atl_rpc_cluster_v1_ProofNodes_Measure,
-                            NODE_PARAMS({"what", what}, {"vmid", node_proof_number(proof->call, proof->vmid)},
-                                        {"storage", proof->step->storage}, {"address", address}),
-                            &output, err));
-    *ret_text = ((const Atoll__Cluster__V1__ProofOutput *)output)->text;
+    const Atoll__Cluster__V1__ProofOutput *output = NULL;
+    Atoll__Cluster__V1__ProofMeasurement request = pb_cluster_proof_measurement();
+    pb_cluster_proof_measurement_set_node(&request, proof->step->node);
+    pb_cluster_proof_measurement_set_what(&request, what);
+    pb_cluster_proof_measurement_set_vmid(&request, proof->vmid);
+    pb_cluster_proof_measurement_set_storage(&request, proof->step->storage);
+    pb_cluster_proof_measurement_set_address(&request, address);
+    ATL_TRY(ATL_CALL(node_client(proof->call), cluster_v1_ProofNodes_Measure, &request, &output, err));
+    *ret_text = output->text;
     return ATL_OK;
 }
 
@@ -32,7 +36,7 @@ static enum atl_code time_on_host(struct node_proof *proof, const char *what, en
     return node_proof_read_figures(script, text, ret_figures) ? ATL_OK : fail_unreadable(text, err);
 }
 
-static enum atl_code time_in_guest(struct node_proof *proof, const struct node_guest *guest,
+static enum atl_code time_in_guest(struct node_proof *proof, const struct atl_guest_ref *guest,
                                    enum node_proof_script script, double ret_figures[2],
                                    struct atl_error *err)
 {
@@ -75,17 +79,17 @@ static void test_links(struct node_proof *proof, const Atoll__Cluster__V1__Confi
 void node_proof_test_host(struct node_proof *proof)
 {
     struct atl_error error = {0};
-    const void *output = NULL;
+    const Atoll__Cluster__V1__ListConfigNodesRequest request = pb_cluster_list_config_nodes_request();
+    const Atoll__Cluster__V1__ListConfigNodesReply *nodes = NULL;
     report_latency(proof, node_proof_check(proof, "fsync"), NULL);
     if (proof->facts.host_count < 2)
         return;
-    if (node_proof_call(proof->call, proof->call->node, &atl_rpc_cluster_v1_ClusterConfig_ListConfigNodes,
-                        NULL, &output, &error) != ATL_OK) {
+    if (ATL_CALL(node_client(proof->call), cluster_v1_ClusterConfig_ListConfigNodes, &request, &nodes,
+                 &error) != ATL_OK) {
         node_proof_report(proof, node_proof_check(proof, "link"), "step-failed", error.text);
         return;
     }
 
-    const Atoll__Cluster__V1__ListConfigNodesReply *nodes = output;
     for (size_t i = 0; i < nodes->n_entry; i++)
         for (size_t k = 0; k < proof->result->n_nodes; k++)
             if (strcmp(proof->result->nodes[k]->node, nodes->entry[i]->node) == 0)
@@ -95,7 +99,7 @@ void node_proof_test_host(struct node_proof *proof)
 /* --- a VM against the host --- */
 
 /* Some storages have no path for the host, such as Ceph without the kernel's client. */
-void node_proof_test_disk(struct node_proof *proof, const struct node_guest *guest)
+void node_proof_test_disk(struct node_proof *proof, const struct atl_guest_ref *guest)
 {
     struct atl_error error = {0};
     double inside[2] = {0};
@@ -111,7 +115,7 @@ void node_proof_test_disk(struct node_proof *proof, const struct node_guest *gue
     node_proof_report_figure(proof, node_proof_check(proof, "disk-latency"), inside[1], host[1], "ms");
 }
 
-static void report_rate(struct node_proof *proof, const char *name, const struct node_guest *guest)
+static void report_rate(struct node_proof *proof, const char *name, const struct atl_guest_ref *guest)
 {
     struct atl_error error = {0};
     double inside[2] = {0};
@@ -169,11 +173,11 @@ static void test_firewall(struct node_proof *proof)
 {
     Atoll__Cluster__V1__ProofCheck *check = node_proof_check(proof, "firewall");
     struct atl_error error = {0};
-    const void *output = NULL;
+    const Atoll__Firewall__V1__ClusterRequest request = pb_firewall_cluster_request();
+    const Atoll__Firewall__V1__ClusterOptionsRow *row = NULL;
     bool is_closed = false;
-    enum atl_code code = node_proof_call(proof->call, proof->call->node,
-                                         &atl_rpc_firewall_v1_Options_GetCluster, NULL, &output, &error);
-    const Atoll__Firewall__V1__ClusterOptionsRow *row = output;
+    enum atl_code code =
+        ATL_CALL(node_client(proof->call), firewall_v1_Options_GetCluster, &request, &row, &error);
     if (code == ATL_OK && (row->options == NULL || row->options->enable == 0))
         node_proof_report(proof, check, "firewall-off", NULL);
     else if (code != ATL_OK || close_port(proof, &is_closed, &error) != ATL_OK)
@@ -182,14 +186,14 @@ static void test_firewall(struct node_proof *proof)
         node_proof_report(proof, check, is_closed ? NULL : "port-open", NULL);
 }
 
-static enum atl_code start_listener(struct node_proof *proof, const struct node_guest *guest,
+static enum atl_code start_listener(struct node_proof *proof, const struct atl_guest_ref *guest,
                                     struct atl_error *err)
 {
     struct atl_oneshot *call = proof->call;
     const char *text = NULL;
     uint64_t has_kvm = 0;
-    ATL_TRY(node_proof_call(call, guest->node, &atl_rpc_cluster_v1_ProofNodes_AddBridge,
-                            NODE_PARAMS({"vmid", node_proof_number(call, guest->vmid)}), NULL, err));
+    ATL_TRY(ATL_CALL(node_client(call), cluster_v1_ProofNodes_AddBridge,
+                     node_proof_node_request(call, guest->node, guest->vmid), NULL, err));
     ATL_TRY(node_proof_create_guest(proof, guest, node_proof_bridge(call, guest->vmid), err));
     ATL_TRY(node_proof_start_guest(call, guest, err));
     ATL_TRY(node_proof_run_script(call, guest, NODE_PROOF_LISTEN, &text, err));
@@ -201,7 +205,7 @@ static enum atl_code start_listener(struct node_proof *proof, const struct node_
 
 void node_proof_test_speed(struct node_proof *proof)
 {
-    const struct node_guest guest = {proof->step->node, proof->vmid, true};
+    const struct atl_guest_ref guest = {proof->step->node, proof->vmid, false};
     struct atl_error error = {0};
     const atl_ns began = atl_clock_monotonic();
     proof->is_emulated = false;

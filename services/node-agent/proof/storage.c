@@ -1,11 +1,12 @@
 /* Writes known bytes in a guest, and compares them after each operation that copies or moves its disks. */
-#include "atoll/backup/v1/vzdump.atl.h"
+#include "atoll/backup/v1/vzdump.msg.h"
 #include "atoll/cluster/v1/proof.msg.h"
-#include "atoll/lxc/v1/lxc.atl.h"
-#include "atoll/lxc/v1/volumes.atl.h"
-#include "atoll/qemu/v1/qemu.atl.h"
-#include "atoll/qemu/v1/volumes.atl.h"
-#include "atoll/storage/v1/storage.atl.h"
+#include "atoll/guest/v1/snapshot.msg.h"
+#include "atoll/lxc/v1/lxc.msg.h"
+#include "atoll/lxc/v1/volumes.msg.h"
+#include "atoll/qemu/v1/qemu.msg.h"
+#include "atoll/qemu/v1/volumes.msg.h"
+#include "atoll/storage/v1/storage.msg.h"
 #include "proof/proof.h"
 
 #define SNAPSHOT "proof"
@@ -14,16 +15,15 @@ struct trial {
     struct node_proof *proof;
     struct atl_oneshot *call;
     const Atoll__Cluster__V1__ProofStep *step;
-    struct node_guest guest;
-    struct node_guest copy;
-    const char *vmid;  /* of the guest */
+    struct atl_guest_ref guest;
+    struct atl_guest_ref copy;
     const char *known; /* the sums of its bytes */
 };
 
 /* Runs an operation, and compares the bytes of the guest that results from it. */
 static bool try_operation(struct trial *trial, const char *name,
                           enum atl_code (*run)(struct trial *, struct atl_error *),
-                          const struct node_guest *result)
+                          const struct atl_guest_ref *result)
 {
     struct atl_error error = {0};
     const atl_ns began = atl_clock_monotonic();
@@ -52,27 +52,39 @@ static enum atl_code write_bytes(struct trial *trial, struct atl_error *err)
 /* Other bytes replace the known ones afterwards, so that only a rollback can bring those back. */
 static enum atl_code take_snapshot(struct trial *trial, struct atl_error *err)
 {
-    const struct node_guest *guest = &trial->guest;
-    ATL_TRY(node_proof_run_task(trial->call, guest->node,
-                                guest->is_vm ? &atl_rpc_qemu_v1_Snapshots_Snapshot
-                                             : &atl_rpc_lxc_v1_LxcVolumes_CreateSnapshot,
-                                NODE_PARAMS({"vmid", trial->vmid}, {"snapname", SNAPSHOT}), err));
+    struct atl_oneshot *call = trial->call;
+    if (trial->guest.is_container) {
+        Atoll__Lxc__V1__CreateSnapshotRequest *request =
+            ATL_GUEST_REQUEST(lxc_create_snapshot_request, call->arena, trial->guest);
+        pb_lxc_create_snapshot_request_set_snapname(request, SNAPSHOT);
+        ATL_TRY(node_proof_run_task(call, ATL_REQUEST(lxc_v1_LxcVolumes_CreateSnapshot, request), err));
+    } else {
+        Atoll__Qemu__V1__SnapshotRequest *request =
+            ATL_GUEST_REQUEST(qemu_snapshot_request, call->arena, trial->guest);
+        pb_qemu_snapshot_request_set_snapname(request, SNAPSHOT);
+        ATL_TRY(node_proof_run_task(call, ATL_REQUEST(qemu_v1_Snapshots_Snapshot, request), err));
+    }
     return write_bytes(trial, err);
 }
 
 static enum atl_code roll_back(struct trial *trial, struct atl_error *err)
 {
-    const struct node_guest *guest = &trial->guest;
-    const struct atl_param *params = NODE_PARAMS({"vmid", trial->vmid}, {"snapname", SNAPSHOT});
-    ATL_TRY(node_proof_run_task(trial->call, guest->node,
-                                guest->is_vm ? &atl_rpc_qemu_v1_Snapshots_Rollback
-                                             : &atl_rpc_lxc_v1_LxcVolumes_Rollback,
-                                params, err));
-    ATL_TRY(node_proof_run_task(trial->call, guest->node,
-                                guest->is_vm ? &atl_rpc_qemu_v1_Snapshots_DeleteSnapshot
-                                             : &atl_rpc_lxc_v1_LxcVolumes_DeleteSnapshot,
-                                params, err));
-    return node_proof_start_guest(trial->call, guest, err);
+    struct atl_oneshot *call = trial->call;
+    const struct atl_guest_ref *guest = &trial->guest;
+    Atoll__Guest__V1__RollbackRequest *rollback =
+        ATL_GUEST_REQUEST(guest_rollback_request, call->arena, *guest);
+    Atoll__Guest__V1__DeleteSnapshotRequest *removal =
+        ATL_GUEST_REQUEST(guest_delete_snapshot_request, call->arena, *guest);
+    pb_guest_rollback_request_set_snapname(rollback, SNAPSHOT);
+    pb_guest_delete_snapshot_request_set_snapname(removal, SNAPSHOT);
+    if (guest->is_container) {
+        ATL_TRY(node_proof_run_task(call, ATL_REQUEST(lxc_v1_LxcVolumes_Rollback, rollback), err));
+        ATL_TRY(node_proof_run_task(call, ATL_REQUEST(lxc_v1_LxcVolumes_DeleteSnapshot, removal), err));
+    } else {
+        ATL_TRY(node_proof_run_task(call, ATL_REQUEST(qemu_v1_Snapshots_Rollback, rollback), err));
+        ATL_TRY(node_proof_run_task(call, ATL_REQUEST(qemu_v1_Snapshots_DeleteSnapshot, removal), err));
+    }
+    return node_proof_start_guest(call, guest, err);
 }
 
 static bool try_snapshot(struct trial *trial)
@@ -92,15 +104,16 @@ static bool try_snapshot(struct trial *trial)
 static enum atl_code clone_guest(struct trial *trial, struct atl_error *err)
 {
     struct atl_oneshot *call = trial->call;
-    const struct node_guest *guest = &trial->guest;
-    if (!guest->is_vm)
+    const struct atl_guest_ref *guest = &trial->guest;
+    if (guest->is_container)
         ATL_TRY(node_proof_stop_guest(call, guest, err));
-    const enum atl_code code = node_proof_run_task(
-        call, guest->node, guest->is_vm ? &atl_rpc_qemu_v1_Disks_Clone : &atl_rpc_lxc_v1_LxcVolumes_Clone,
-        NODE_PARAMS({"vmid", trial->vmid}, {"newid", node_proof_number(call, trial->copy.vmid)},
-                    {"full", "1"}, {"description", node_proof_description(call, trial->copy.vmid)}),
-        err);
-    if (!guest->is_vm)
+    const struct atl_guest_clone clone = {.vmid = trial->copy.vmid,
+                                          .description = node_proof_description(call, trial->copy.vmid),
+                                          .is_full = true};
+    const char *upid = NULL;
+    const enum atl_code code = atl_guest_clone(node_client(call), *guest, clone, &upid, err)
+                                   ?: node_proof_await_task(call, upid, err);
+    if (guest->is_container)
         ATL_TRY(node_proof_start_guest(call, guest, code == ATL_OK ? err : NULL));
     return code != ATL_OK ? code : node_proof_start_guest(call, &trial->copy, err);
 }
@@ -108,49 +121,87 @@ static enum atl_code clone_guest(struct trial *trial, struct atl_error *err)
 /* It sends no report, prunes nothing, and does not wait long behind another backup. */
 static enum atl_code back_up(struct trial *trial, struct atl_error *err)
 {
-    return node_proof_run_task(
-        trial->call, trial->guest.node, &atl_rpc_backup_v1_Vzdump_CreateBackup,
-        NODE_PARAMS({"vmid", trial->vmid}, {"storage", trial->step->backup}, {"mode", "snapshot"},
-                    {"compress", "zstd"}, {"remove", "0"}, {"protected", "0"}, {"lockwait", "5"},
-                    {"notification-mode", "legacy-sendmail"}, {"mailnotification", "failure"},
-                    {"notes-template", node_proof_description(trial->call, trial->guest.vmid)}),
-        err);
+    Atoll__Backup__V1__VzdumpOptions options = pb_backup_vzdump_options();
+    options.vmid = atl_arena_format(trial->call->arena, "%" PRIu32, trial->guest.vmid);
+    options.storage = trial->step->backup;
+    pb_backup_vzdump_options_set_mode(&options, "snapshot");
+    pb_backup_vzdump_options_set_compress(&options, "zstd");
+    pb_backup_vzdump_options_set_remove(&options, false);
+    pb_backup_vzdump_options_set_protected(&options, false);
+    pb_backup_vzdump_options_set_lockwait(&options, 5);
+    pb_backup_vzdump_options_set_notification_mode(&options, "legacy-sendmail");
+    pb_backup_vzdump_options_set_mailnotification(&options, "failure");
+    pb_backup_vzdump_options_set_notes_template(&options,
+                                                node_proof_description(trial->call, trial->guest.vmid));
+
+    Atoll__Backup__V1__VzdumpRequest request = pb_backup_vzdump_request();
+    pb_backup_vzdump_request_set_node(&request, trial->guest.node);
+    request.settings = pb_backup_vzdump_settings_new(trial->call->arena);
+    request.settings->options = &options;
+    return node_proof_run_task(trial->call, ATL_REQUEST(backup_v1_Vzdump_CreateBackup, &request), err);
+}
+
+static enum atl_code create_copy(struct trial *trial, char *volid, struct atl_error *err)
+{
+    struct atl_oneshot *call = trial->call;
+    const char *description = node_proof_description(call, trial->copy.vmid);
+    if (trial->copy.is_container) {
+        Atoll__Lxc__V1__CreateRequest *request =
+            ATL_GUEST_REQUEST(lxc_create_request, call->arena, trial->copy);
+        request->ostemplate = volid;
+        request->storage = trial->step->storage;
+        request->config = pb_lxc_config_new(call->arena);
+        pb_lxc_config_set_description(request->config, description);
+        pb_lxc_create_request_set_restore(request, true);
+        return node_proof_run_task(call, ATL_REQUEST(lxc_v1_Lxc_Create, request), err);
+    }
+    Atoll__Qemu__V1__CreateRequest *request =
+        ATL_GUEST_REQUEST(qemu_create_request, call->arena, trial->copy);
+    request->archive = volid;
+    request->storage = trial->step->storage;
+    request->config = pb_qemu_config_new(call->arena);
+    pb_qemu_config_set_description(request->config, description);
+    return node_proof_run_task(call, ATL_REQUEST(qemu_v1_Qemu_Create, request), err);
 }
 
 static enum atl_code restore(struct trial *trial, struct atl_error *err)
 {
     struct atl_oneshot *call = trial->call;
-    const struct node_guest *copy = &trial->copy;
-    const void *output = NULL;
+    const struct atl_guest_ref *copy = &trial->copy;
     ATL_TRY(node_proof_remove_guest(call, copy->vmid, err));
-    ATL_TRY(node_proof_call(call, copy->node, &atl_rpc_storage_v1_Storage_ListContent,
-                            NODE_PARAMS({"storage", trial->step->backup}, {"vmid", trial->vmid},
-                                        {"content", "backup"}, {"latest", "1"}),
-                            &output, err));
-    const Atoll__Storage__V1__ListContentReply *backups = output;
+
+    const Atoll__Storage__V1__ListContentReply *backups = NULL;
+    Atoll__Storage__V1__ListContentRequest *query =
+        ATL_GUEST_REQUEST(storage_list_content_request, call->arena, trial->guest);
+    query->storage = trial->step->backup;
+    pb_storage_list_content_request_set_content(query, "backup");
+    pb_storage_list_content_request_set_latest(query, true);
+    ATL_TRY(ATL_CALL(node_client(call), storage_v1_Storage_ListContent, query, &backups, err));
     if (backups->n_entry == 0)
         return atl_fail(err, ATL_E_ABSENT, NULL, "storage %s does not list the backup", trial->step->backup);
 
-    ATL_TRY(node_proof_run_task(
-        call, copy->node, copy->is_vm ? &atl_rpc_qemu_v1_Qemu_Create : &atl_rpc_lxc_v1_Lxc_Create,
-        NODE_PARAMS({"vmid", node_proof_number(call, copy->vmid)},
-                    {copy->is_vm ? "archive" : "ostemplate", backups->entry[0]->volid},
-                    {"restore", copy->is_vm ? NULL : "1"}, {"storage", trial->step->storage},
-                    {"description", node_proof_description(call, copy->vmid)}),
-        err));
+    ATL_TRY(create_copy(trial, backups->entry[0]->volid, err));
     return node_proof_start_guest(call, copy, err);
 }
 
 static enum atl_code migrate(struct trial *trial, struct atl_error *err)
 {
-    struct node_guest *guest = &trial->guest;
+    struct atl_guest_ref *guest = &trial->guest;
     ATL_TRY(node_proof_remove_guest(trial->call, trial->copy.vmid, err));
-    ATL_TRY(node_proof_run_task(trial->call, guest->node,
-                                guest->is_vm ? &atl_rpc_qemu_v1_Qemu_Migrate : &atl_rpc_lxc_v1_Lxc_Migrate,
-                                NODE_PARAMS({"vmid", trial->vmid}, {"target", trial->step->target},
-                                            {guest->is_vm ? "online" : "restart", "1"},
-                                            {"with-local-disks", guest->is_vm ? "1" : NULL}),
-                                err));
+    if (guest->is_container) {
+        Atoll__Lxc__V1__MigrateRequest *request =
+            ATL_GUEST_REQUEST(lxc_migrate_request, trial->call->arena, *guest);
+        request->target = trial->step->target;
+        pb_lxc_migrate_request_set_restart(request, true);
+        ATL_TRY(node_proof_run_task(trial->call, ATL_REQUEST(lxc_v1_Lxc_Migrate, request), err));
+    } else {
+        Atoll__Qemu__V1__MigrateRequest *request =
+            ATL_GUEST_REQUEST(qemu_migrate_request, trial->call->arena, *guest);
+        request->target = trial->step->target;
+        pb_qemu_migrate_request_set_online(request, true);
+        pb_qemu_migrate_request_set_with_local_disks(request, true);
+        ATL_TRY(node_proof_run_task(trial->call, ATL_REQUEST(qemu_v1_Qemu_Migrate, request), err));
+    }
     guest->node = trial->step->target;
     return node_proof_wait_for_guest(trial->call, guest, err);
 }
@@ -162,9 +213,8 @@ void node_proof_test_storage(struct node_proof *proof)
     struct trial trial = {.proof = proof,
                           .call = proof->call,
                           .step = step,
-                          .guest = {step->node, proof->vmid, is_vm},
-                          .copy = {step->node, proof->vmid + 1, is_vm},
-                          .vmid = node_proof_number(proof->call, proof->vmid)};
+                          .guest = {step->node, proof->vmid, !is_vm},
+                          .copy = {step->node, proof->vmid + 1, !is_vm}};
     if (!try_operation(&trial, "create", create_guest, NULL))
         return;
     if (is_vm)

@@ -8,6 +8,7 @@
 #include "atoll/node/v1/care.msg.h"
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/task/v1/common.pb-c.h"
+#include "program/client.h"
 #include "pure/drain.h"
 #include "pure/text.h"
 #include "task/wait.h"
@@ -77,8 +78,8 @@ static enum atl_code migrate(struct atl_oneshot *call, const Atoll__Cluster__V1_
     if (atl_oneshot_call_node(call, guest->node,
                               is_vm ? &atl_rpc_qemu_v1_Qemu_Migrate : &atl_rpc_lxc_v1_Lxc_Migrate,
                               is_vm ? &vm.base : &container.base, &output, &why) != ATL_OK ||
-        node_wait_for_task(call, guest->node, ((const Atoll__Task__V1__TaskRef *)output)->upid,
-                           atl_task_wait(call->task, 24 * ATL_HOUR, ATL_SECOND), &why) != ATL_OK)
+        node_await_task(call, ((const Atoll__Task__V1__TaskRef *)output)->upid, 24 * ATL_HOUR, &why) !=
+            ATL_OK)
         return atl_fail(err, ATL_E_STATE, NULL, "guest %" PRIu32 " cannot move to node %s: %s", guest->vmid,
                         target, why.text);
     return ATL_OK;
