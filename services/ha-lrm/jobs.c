@@ -238,8 +238,8 @@ static void poll_task(void *user)
     job->timer = NULL;
     pb_task_get_status_request_set_node(&request, job->lrm->node);
     request.upid = job->upid;
-    job->call = atl_bus_call(job->lrm->bus, atl_contract_rpc("atoll.task.v1.Tasks.GetStatus"), &request.base,
-                             NULL, on_task_status, job);
+    job->call = atl_bus_call(job->lrm->bus, &atl_rpc_task_v1_Tasks_GetStatus, &request.base, NULL,
+                             on_task_status, job);
 }
 
 void lrm_job_begin(struct lrm *lrm, const Atoll__Ha__V1__Job *order)

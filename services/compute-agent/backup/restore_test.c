@@ -11,6 +11,7 @@
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
 #include "atoll/task/v1/common.pb-c.h"
+#include "client/service.h"
 #include "guest/guest.h"
 #include "io/fs.h"
 #include "pure/fnv.h"
@@ -102,26 +103,19 @@ static void pause_test(const struct test *test, atl_ns duration)
     (void)atl_loop_wait(atl_task_loop(test->task), NULL, duration);
 }
 
+/* Starts a task and waits for its end, also across a restart of the agent. */
 static enum atl_code run_task(struct test *test, const struct atl_rpc *rpc, const struct atl_param *more,
                               struct atl_error *err)
 {
+    const struct atl_client client = {.transport = &atl_client_service, .link = test->task};
+    const struct atl_client_wait options = {.own_task = test->is_cleaning ? NULL : test->task,
+                                            .patience = ATL_NO_TIMEOUT,
+                                            .passes_stop = true,
+                                            .awaits_stop = true};
     const ProtobufCMessage *output = NULL;
-    struct atl_task_info info = {0};
-    bool may_stop = !test->is_cleaning;
     ATL_TRY(call_method(test, rpc, more, &output, err));
-    while (info.state != ATL_TASK_STOPPED) {
-        atl_assert(output != NULL);
-        const char *upid = ((const Atoll__Task__V1__TaskRef *)output)->upid;
-        if (may_stop && atl_task_stopped(test->task))
-            may_stop = atl_task_stop(test->reader, upid, NULL) != ATL_OK;
-        pause_test(test, POLL_PERIOD);
-        ATL_TRY(atl_task_status(test->reader, upid, &info, err));
-        if (info.progress >= 0 && !test->is_cleaning)
-            atl_task_progress(test->task, info.progress, "%s", info.progress_text);
-    }
-    if (!compute_task_succeeded(&info))
-        return atl_fail(err, ATL_E_UNKNOWN, NULL, "%s", info.exit);
-    return ATL_OK;
+    atl_assert(output != NULL);
+    return atl_client_wait_task(&client, ((const Atoll__Task__V1__TaskRef *)output)->upid, options, err);
 }
 
 static enum atl_code read_running(struct test *test, bool *ret_running, struct atl_error *err)
