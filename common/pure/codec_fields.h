@@ -223,8 +223,17 @@ struct atl_codec_reader {
     size_t seen_count;
     size_t seen_capacity;
     bool in_property;
-    bool lenient; /* the text comes from a file that a person may have written */
+    bool lenient;   /* the text comes from a file that a person may have written */
+    bool is_remote; /* the JSON comes from another cluster; see remote.h */
 };
+
+struct json_object;
+/* Reads the data of an answer and its siblings. Returns NULL if the data has another shape. */
+ProtobufCMessage *atl_codec_read_remote(const struct atl_message *table, struct json_object *answer,
+                                        struct atl_arena *arena, struct atl_error *err);
+/* Keeps a copy of a member for atl_remote_unread(). */
+void atl_codec_keep_unread(ProtobufCMessage *message, const char *name, const char *text,
+                           struct atl_arena *arena);
 
 /*
  * Returns the table's spelling of the key if it differs only in case, '-' and '_'. Otherwise returns the key

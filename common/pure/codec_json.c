@@ -4,8 +4,10 @@
 
 #include "pure/array.h"
 #include "pure/codec_fields.h"
+#include "pure/json_read.h"
 #include "pure/json_strict.h"
 #include "pure/nul_list.h"
+#include "pure/number.h"
 #include "pure/utf8.h"
 
 static void release_json(json_object **object)
@@ -246,6 +248,22 @@ static const char *text_of(const struct atl_field *field, json_object *json, str
     return json_object_to_json_string_ext(json, JSON_C_TO_STRING_PLAIN | JSON_C_TO_STRING_NOSLASHESCAPE);
 }
 
+/* Perl writes false as "", true as any number, and a whole number with a fraction or an exponent. */
+static const char *adapt_remote_text(const struct atl_field *field, const char *text, struct atl_arena *arena)
+{
+    double number = 0;
+    if (field->kind == ATL_KIND_BOOL && (text[0] == '\0' || atl_double_from_text(text, &number)))
+        return number != 0 ? "1" : "0";
+    if (field->kind != ATL_KIND_INT && field->kind != ATL_KIND_UINT)
+        return text;
+    if (strcmp(text, "true") == 0 || strcmp(text, "false") == 0)
+        return text[0] == 't' ? "1" : "0";
+    if (strpbrk(text, ".eE") != NULL && atl_double_from_text(text, &number) && number > -9e18 &&
+        number < 9e18)
+        return atl_arena_format(arena, "%" PRId64, (int64_t)number);
+    return text;
+}
+
 static void read_value(struct atl_codec_reader *reader, ProtobufCMessage *message,
                        const struct atl_field *field, json_object *json, const char *name)
 {
@@ -261,7 +279,9 @@ static void read_value(struct atl_codec_reader *reader, ProtobufCMessage *messag
         return;
     }
     struct atl_codec_target target = {.field = field, .holder = message};
-    atl_codec_parse_field(reader, &target, name, text_of(field, json, reader->arena));
+    const char *text = text_of(field, json, reader->arena);
+    atl_codec_parse_field(reader, &target, name,
+                          reader->is_remote ? adapt_remote_text(field, text, reader->arena) : text);
 }
 
 static void read_list(struct atl_codec_reader *reader, ProtobufCMessage *message,
@@ -348,6 +368,34 @@ static bool find_member(const struct atl_message *table, ProtobufCMessage *messa
     return true;
 }
 
+/* Returns false if the message has no place for the member. */
+static bool read_member(struct atl_codec_reader *reader, const struct atl_message *table,
+                        ProtobufCMessage *message, const char *name, json_object *value)
+{
+    struct atl_codec_target target;
+    if (table->style == ATL_STYLE_MAP) {
+        read_entry(reader, table, message, name, value);
+        return true;
+    }
+    if (find_member(table, message, name, value, &target)) {
+        read_target(reader, &target, value, name);
+        return true;
+    }
+    const struct atl_field *map = inlined_map(table);
+    if (map != NULL)
+        read_entry(reader, map->sub, atl_codec_inlined(message, map), name, value);
+    return map != NULL;
+}
+
+/* A fault in the member stays in a reader of its own. */
+static void read_remote_member(struct atl_arena *arena, const struct atl_message *table,
+                               ProtobufCMessage *message, const char *name, json_object *value)
+{
+    struct atl_codec_reader reader = {.arena = arena, .is_remote = true};
+    if (value != NULL && (!read_member(&reader, table, message, name, value) || reader.faults.count > 0))
+        atl_codec_keep_unread(message, name, text_of(&(const struct atl_field){0}, value, arena), arena);
+}
+
 static void read_members(struct atl_codec_reader *reader, const struct atl_message *table,
                          ProtobufCMessage *message, json_object *json, const char *name)
 {
@@ -355,16 +403,12 @@ static void read_members(struct atl_codec_reader *reader, const struct atl_messa
         atl_codec_fault(&reader->faults, name, "expected an object in the answer");
         return;
     }
-    const struct atl_field *map = inlined_map(table);
     json_object_object_foreach(json, member, value)
     {
-        struct atl_codec_target target;
-        if (table->style == ATL_STYLE_MAP)
-            read_entry(reader, table, message, member, value);
-        else if (find_member(table, message, member, value, &target))
-            read_target(reader, &target, value, member);
-        else if (map != NULL)
-            read_entry(reader, map->sub, atl_codec_inlined(message, map), member, value);
+        if (reader->is_remote)
+            read_remote_member(reader->arena, table, message, member, value);
+        else
+            (void)read_member(reader, table, message, member, value);
     }
 }
 
@@ -377,7 +421,8 @@ static ProtobufCMessage *read_message(struct atl_codec_reader *reader, const str
     case ATL_STYLE_NOTHING:
         break;
     case ATL_STYLE_PROPERTY:
-        if (!json_object_is_type(json, json_type_string)) {
+        if (!json_object_is_type(json, json_type_string) &&
+            !(reader->is_remote && json_object_is_type(json, json_type_int))) {
             atl_codec_fault(&reader->faults, name, "expected a property string in the answer");
             return NULL;
         }
@@ -409,6 +454,24 @@ enum atl_code atl_json_decode(const struct atl_message *table, const char *text,
                            errors.items[0].coding);
     *ret_message = message;
     return ATL_OK;
+}
+
+ProtobufCMessage *atl_codec_read_remote(const struct atl_message *table, json_object *answer,
+                                        struct atl_arena *arena, struct atl_error *err)
+{
+    struct atl_errors errors = {0};
+    struct atl_codec_reader reader = {.arena = arena, .faults = {.errors = &errors}, .is_remote = true};
+    ProtobufCMessage *message = read_message(&reader, table, atl_json_get(answer, "data"), "data");
+    if (reader.faults.count > 0) {
+        (void)atl_fail(err, ATL_E_STATE, NULL, "%s", errors.items[0].text);
+        return NULL;
+    }
+    for (uint32_t i = 0; table->style == ATL_STYLE_LIST && i < table->count; i++) {
+        const char *name = table->fields[i].name;
+        if (&table->fields[i] != atl_codec_data_field(table))
+            read_remote_member(arena, table, message, name, atl_json_get(answer, name));
+    }
+    return message;
 }
 
 /* The strict mode of json-c 0.18 takes bytes above 127 for control characters, so they pass without that
