@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "http/client.h"
+#include "pure/remote.h"
 #include "pure/url.h"
 
 enum { HEADERS_MAX = 8, HTTP_OK = 200 };
@@ -150,6 +151,20 @@ enum atl_code atl_peer_call(struct atl_peer *peer, const char *method, const cha
         atl_format("https://%s/api2/json%s%s%s", peer->endpoint, path, query[0] != '\0' ? "?" : "", query);
     ATL_TRY(send_request(peer, method, url, has_body ? form : NULL, err));
     return parse_answer(peer, ret_data, err);
+}
+
+enum atl_code atl_peer_call_method(struct atl_peer *peer, const struct atl_rpc *rpc,
+                                   const ProtobufCMessage *input, struct atl_arena *arena,
+                                   const ProtobufCMessage **ret_output, struct atl_error *err)
+{
+    struct atl_remote_request request;
+    struct json_object *data = NULL;
+    ATL_TRY(atl_remote_request_write(rpc, input, arena, &request, err));
+    atl_buf_text(&peer->form, request.form);
+    ATL_TRY(atl_peer_call(peer, atl_remote_verb(rpc), request.path, &data, err));
+    json_object_put(data);
+    const struct atl_http_reply *reply = atl_http_client_reply(peer->client);
+    return atl_remote_reply_read(rpc, reply->body.data, reply->body.length, arena, ret_output, err);
 }
 
 static enum atl_code call_for_data(struct atl_peer *peer, const char *method, const char *path,

@@ -5,7 +5,9 @@
 #ifndef ATL_REST_PEER_H
 #define ATL_REST_PEER_H
 
+#include "pure/arena.h"
 #include "pure/buf.h"
+#include "pure/contract.h"
 #include "pure/error.h"
 
 struct atl_peer;
@@ -40,6 +42,13 @@ ATL_MUST_CHECK enum atl_code atl_peer_get(struct atl_peer *peer, const char *pat
 /* Like these two, with any method. The data may be NULL. */
 ATL_MUST_CHECK enum atl_code atl_peer_call(struct atl_peer *peer, const char *method, const char *path,
                                            struct json_object **ret_data, struct atl_error *err);
+/*
+ * Calls a method of the contract that has a path. The reply is read leniently (pure/remote.h), into the
+ * arena. Errors: see atl_peer_post() and atl_remote_request_write().
+ */
+ATL_MUST_CHECK enum atl_code atl_peer_call_method(struct atl_peer *peer, const struct atl_rpc *rpc,
+                                                  const ProtobufCMessage *input, struct atl_arena *arena,
+                                                  const ProtobufCMessage **ret_output, struct atl_error *err);
 /* Returns the fingerprint that the peer has last shown, or "". */
 const char *atl_peer_seen_fingerprint(const struct atl_peer *peer);
 /* Returns the local IP address of the last request; borrowed until the next request. */

@@ -6,8 +6,8 @@ file(GLOB planner CONFIGURE_DEPENDS core/pve/*.c)
 atl_core(importer_pve_core ${planner} LIBS config_store_core)
 target_include_directories(importer_pve_core PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 atl_library(importer_pve_readers pve/database.c pve/unpack.c LIBS importer_pve_core atl_os PkgConfig::ARCHIVE PkgConfig::SQLITE)
-atl_service(import-pve pve/api.c pve/main.c pve/move.c pve/start_checks.c pve/task_confirm.c pve/task_export.c pve/task_import.c pve/transfer.c
-  pve/tree.c LIBS importer_pve_readers atl_store_client atl_rest)
+atl_service(import-pve pve/api.c pve/facts.c pve/main.c pve/move.c pve/start_checks.c pve/task_confirm.c pve/task_export.c
+  pve/task_import.c pve/transfer.c pve/tree.c LIBS importer_pve_readers atl_client atl_rest)
 add_dependencies(atoll-config-store atoll-import-pve)
 
 # The machines of other hypervisors: OVA, OVF and ESXi.

@@ -142,7 +142,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.cut_uploads": (GATEWAY + "upload.c", GATEWAY + "core/multipart.", STORAGE),
     "component.device_backup": (COMPUTE + "backup/", STORAGE + "drivers/scratch.", STORAGE + "volumes/scratch."),
     "component.downloads": (*DOWNLOAD, HTTP_CLIENT),
-    "component.import_pve": IMPORT,
+    "component.import_pve": (*IMPORT, *API_CLIENT),
     "component.import_vmware": (STORAGE + "import/", STORAGE + "core/import/", STORAGE + "drivers/esxi", "common/import/",
                                 "services/importer/machines/", "services/importer/core/machines/",
                                 COMPUTE + "backup/vm_import_live.c", "services/cli/import_machine.c"),

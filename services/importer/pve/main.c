@@ -16,8 +16,9 @@ static const struct {
 
 static enum atl_code run_task(struct atl_task *task, struct atl_error *err)
 {
-    struct importer_worker worker = {
-        .task = task, .here = {.worker = &worker}, .source = {.worker = &worker}};
+    struct importer_worker worker = {.task = task};
+    importer_side_init(&worker.here, &worker);
+    importer_side_init(&worker.source, &worker);
     ATL_TRY(ATL_TASK_SPEC(task, atoll__import__v1__work, &worker.work, err));
 
     enum atl_code code = atl_task_bus(task, &worker.bus, err);

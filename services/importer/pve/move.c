@@ -2,10 +2,14 @@
  * Moves one guest from the running source. The guest never runs twice: it arrives only when it is stopped and
  * locked there, and it returns there only when it is certain not to run here.
  */
+#include "atoll/backup/v1/vzdump.msg.h"
 #include "atoll/import/v1/pve.msg.h"
+#include "atoll/lxc/v1/lxc.msg.h"
+#include "atoll/qemu/v1/qemu.msg.h"
 #include "core/import/document.h"
 #include "core/pve/remote.h"
 #include "pure/pack.h"
+#include "pure/text.h"
 #include "pve/worker.h"
 #include "task/undone.h"
 #include "task/wait.h"
@@ -20,45 +24,85 @@ struct move_op {
     bool is_vm;
 };
 
-static const char *path_of(const struct move_op *op, const char *rest)
+static struct atl_guest_ref locate_guest(const struct move_op *op, const struct importer_side *side)
 {
-    return atl_arena_format(&op->worker->arena, "/nodes/{node}/%s/{vmid}%s", op->move->kind, rest);
+    return (struct atl_guest_ref){side->peer != NULL ? op->move->source_node : op->move->node,
+                                  op->move->number, !op->is_vm};
 }
 
-#define SOURCE_CALL(op, verb, rest, ...)                                                                     \
-    IMPORTER_CALL(verb, path_of(op, rest), {"node", (op)->move->source_node}, {"vmid", (op)->move->vmid},    \
-                  __VA_ARGS__)
+#define REQUEST_ON(op, side, kind) ATL_GUEST_REQUEST(kind, &(op)->worker->arena, locate_guest(op, side))
 
-static enum atl_code read_status(const struct move_op *op, const struct importer_side *side,
-                                 json_object **ret_status, struct atl_error *err)
+struct move_status {
+    bool runs; /* also if the status is unknown */
+    bool is_locked;
+    bool is_migrating; /* the lock is "migrate" */
+};
+
+static struct move_status judge_status(const char *status, const char *lock)
 {
-    const char *node = side->peer != NULL ? op->move->source_node : op->move->node;
-    return importer_side_call(
-        side,
-        IMPORTER_CALL(ATL_GET, path_of(op, "/status/current"), {"node", node}, {"vmid", op->move->vmid}),
-        ret_status, err);
+    return (struct move_status){!atl_text_is(status, "stopped"), lock != NULL, atl_text_is(lock, "migrate")};
+}
+
+/* Leaves nothing in the worker's arena, because the waits call it often. */
+static enum atl_code read_status(const struct move_op *op, const struct importer_side *side,
+                                 struct move_status *ret_status, struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct atl_guest_ref guest = locate_guest(op, side);
+    struct atl_client client = side->client;
+    client.arena = &arena;
+    if (op->is_vm) {
+        const Atoll__Qemu__V1__GetStatusRequest *request =
+            ATL_GUEST_REQUEST(qemu_get_status_request, &arena, guest);
+        const Atoll__Qemu__V1__GetStatusReply *vm = NULL;
+        ATL_TRY(ATL_CALL(&client, qemu_v1_Qemu_GetStatus, request, &vm, err));
+        *ret_status = judge_status(vm->status, vm->lock);
+        return ATL_OK;
+    }
+    const Atoll__Lxc__V1__GetStatusRequest *request =
+        ATL_GUEST_REQUEST(lxc_get_status_request, &arena, guest);
+    const Atoll__Lxc__V1__GetStatusReply *ct = NULL;
+    ATL_TRY(ATL_CALL(&client, lxc_v1_Lxc_GetStatus, request, &ct, err));
+    *ret_status = judge_status(ct->status, ct->lock);
+    return ATL_OK;
 }
 
 static enum atl_code check_running(const struct move_op *op, const struct importer_side *side, bool *ret_runs,
                                    struct atl_error *err)
 {
-    ATL_JSON_AT_EXIT json_object *status = NULL;
-    const enum atl_code code = read_status(op, side, &status, err);
-    *ret_runs = strcmp(atl_json_text(status, "status"), "stopped") != 0;
-    return code;
+    struct move_status status;
+    ATL_TRY(read_status(op, side, &status, err));
+    *ret_runs = status.runs;
+    return ATL_OK;
+}
+
+static struct move_op new_op(struct importer_worker *worker, const struct importer_move *move)
+{
+    return (struct move_op){.worker = worker,
+                            .move = move,
+                            .note = move->note != NULL ? *move->note : pb_import_move_note(),
+                            .is_vm = strcmp(move->kind, "qemu") == 0};
+}
+
+bool importer_runs_on_source(struct importer_worker *worker, const struct importer_move *move)
+{
+    const struct move_op op = new_op(worker, move);
+    bool runs = true;
+    return check_running(&op, &worker->source, &runs, NULL) != ATL_OK || runs;
 }
 
 static enum atl_code start_guest(const struct move_op *op, const struct importer_side *side,
                                  struct atl_error *err)
 {
-    const char *node = side->peer != NULL ? op->move->source_node : op->move->node;
     bool runs = false;
     ATL_TRY(check_running(op, side, &runs, err));
     if (runs || !op->note.running)
         return ATL_OK;
-    return importer_side_run(
-        side, IMPORTER_CALL(ATL_POST, path_of(op, "/status/start"), {"node", node}, {"vmid", op->move->vmid}),
-        err);
+    if (op->is_vm)
+        return importer_side_run(
+            side, ATL_REQUEST(qemu_v1_Qemu_Start, REQUEST_ON(op, side, qemu_start_request)), err);
+    return importer_side_run(side, ATL_REQUEST(lxc_v1_Lxc_Start, REQUEST_ON(op, side, lxc_start_request)),
+                             err);
 }
 
 static enum atl_code store_note(struct move_op *op, bool keeps, struct atl_error *err)
@@ -77,13 +121,30 @@ static enum atl_code store_note(struct move_op *op, bool keeps, struct atl_error
 
 /* --- the source --- */
 
-static enum atl_code set_on_source(const struct move_op *op, const char *name, const char *value,
-                                   struct atl_error *err)
+/* deleted names a setting to remove, or is NULL. */
+static enum atl_code configure_source(const struct move_op *op, struct atl_guest_settings settings,
+                                      const char *deleted, struct atl_error *err)
 {
-    const bool skips = op->is_vm && strcmp(name, "delete") == 0 && strcmp(value, "lock") == 0;
-    return importer_side_call(
-        &op->worker->source,
-        SOURCE_CALL(op, ATL_PUT, "/config", {name, value}, {"skiplock", skips ? "1" : NULL}), NULL, err);
+    const struct importer_side *source = &op->worker->source;
+    return atl_guest_configure(&source->client, locate_guest(op, source), settings, deleted, err);
+}
+
+/* Sets the guest's lock on the source, or removes it if `lock` is NULL. */
+static enum atl_code set_lock(const struct move_op *op, const char *lock, struct atl_error *err)
+{
+    const struct importer_side *source = &op->worker->source;
+    const char *deleted = lock == NULL ? "lock" : NULL;
+    if (op->is_vm) {
+        Atoll__Qemu__V1__UpdateConfigRequest *request = REQUEST_ON(op, source, qemu_update_config_request);
+        pb_qemu_update_config_request_set_lock(request, lock);
+        pb_qemu_update_config_request_set_delete(request, deleted);
+        request->has_skiplock = request->skiplock = lock == NULL;
+        return ATL_CALL(&source->client, qemu_v1_Qemu_UpdateConfig, request, NULL, err);
+    }
+    Atoll__Lxc__V1__UpdateConfigRequest *request = REQUEST_ON(op, source, lxc_update_config_request);
+    pb_lxc_update_config_request_set_lock(request, lock);
+    pb_lxc_update_config_request_set_delete(request, deleted);
+    return ATL_CALL(&source->client, lxc_v1_Lxc_UpdateConfig, request, NULL, err);
 }
 
 static const char *command_of(const struct move_op *op)
@@ -97,9 +158,9 @@ static const char *command_of(const struct move_op *op)
  */
 static enum atl_code check_locked(const struct move_op *op, bool *ret_is_locked, struct atl_error *err)
 {
-    ATL_JSON_AT_EXIT json_object *status = NULL;
+    struct move_status status;
     ATL_TRY(read_status(op, &op->worker->source, &status, err));
-    *ret_is_locked = strcmp(atl_json_text(status, "lock"), "migrate") == 0;
+    *ret_is_locked = status.is_migrating;
     return ATL_OK;
 }
 
@@ -127,17 +188,15 @@ static enum atl_code lock_source(struct move_op *op, struct atl_error *err)
     struct atl_error error = {0};
     pb_import_move_note_set_locked(&op->note, true);
     ATL_TRY(store_note(op, true, err));
-    ATL_TRY(importer_side_call(
-        &op->worker->source,
-        SOURCE_CALL(op, ATL_PUT, "/config", {"onboot", op->note.onboot ? "0" : NULL}, {"protection", "1"}),
-        NULL, err));
+    const struct atl_guest_settings marks = {
+        .has_onboot = op->note.onboot, .has_protection = true, .protection = true};
+    ATL_TRY(configure_source(op, marks, NULL, err));
 
     /*
      * Try "migrate", then "backup". Atoll reserves the first for its own tasks in a container, and Proxmox VE
      * may reserve both for root@pam.
      */
-    if (set_on_source(op, "lock", "migrate", &error) == ATL_OK ||
-        set_on_source(op, "lock", "backup", NULL) == ATL_OK)
+    if (set_lock(op, "migrate", &error) == ATL_OK || set_lock(op, "backup", NULL) == ATL_OK)
         return ATL_OK;
 
     atl_task_warn(op->worker->task,
@@ -149,7 +208,7 @@ static enum atl_code lock_source(struct move_op *op, struct atl_error *err)
 static enum atl_code remove_lock(const struct move_op *op, struct atl_error *err)
 {
     struct atl_error error = {0};
-    if (set_on_source(op, "delete", "lock", &error) == ATL_OK)
+    if (set_lock(op, NULL, &error) == ATL_OK)
         return ATL_OK;
     return atl_fail(err, error.code, NULL, "cannot remove its lock (%s); run there as root: %s unlock %s",
                     error.text, command_of(op), op->move->vmid);
@@ -157,19 +216,36 @@ static enum atl_code remove_lock(const struct move_op *op, struct atl_error *err
 
 static enum atl_code unlock_source(struct move_op *op, struct atl_error *err)
 {
-    ATL_JSON_AT_EXIT json_object *status = NULL;
+    struct move_status status;
     if (!op->note.locked)
         return ATL_OK;
 
     ATL_TRY(read_status(op, &op->worker->source, &status, err));
-    if (atl_json_get(status, "lock") != NULL)
+    if (status.is_locked)
         ATL_TRY(remove_lock(op, err));
     if (op->note.onboot)
-        ATL_TRY(set_on_source(op, "onboot", "1", err));
+        ATL_TRY(
+            configure_source(op, (struct atl_guest_settings){.has_onboot = true, .onboot = true}, NULL, err));
     if (!op->note.protection)
-        ATL_TRY(set_on_source(op, "delete", "protection", err));
+        ATL_TRY(configure_source(op, (struct atl_guest_settings){0}, "protection", err));
     op->note.locked = false;
     return store_note(op, true, err);
+}
+
+static enum atl_code shut_down(const struct move_op *op, uint32_t timeout_s, struct atl_error *err)
+{
+    const struct importer_side *source = &op->worker->source;
+    const bool forces = op->worker->work->request->force_stop;
+    if (op->is_vm) {
+        Atoll__Qemu__V1__ShutdownRequest *request = REQUEST_ON(op, source, qemu_shutdown_request);
+        pb_qemu_shutdown_request_set_timeout(request, timeout_s);
+        request->has_forcestop = request->forcestop = forces;
+        return importer_side_run(source, ATL_REQUEST(qemu_v1_Qemu_Shutdown, request), err);
+    }
+    Atoll__Lxc__V1__ShutdownRequest *request = REQUEST_ON(op, source, lxc_shutdown_request);
+    pb_lxc_shutdown_request_set_timeout(request, timeout_s);
+    request->has_forcestop = request->forcestop = forces;
+    return importer_side_run(source, ATL_REQUEST(lxc_v1_Lxc_Shutdown, request), err);
 }
 
 /*
@@ -184,12 +260,7 @@ static enum atl_code stop_source(struct move_op *op, struct atl_error *err)
     bool runs = true;
     atl_task_log(op->worker->task, "shutting guest %s down on the source", op->move->vmid);
 
-    enum atl_code code = importer_side_run(
-        &op->worker->source,
-        SOURCE_CALL(op, ATL_POST, "/status/shutdown",
-                    {"timeout", atl_arena_format(&op->worker->arena, "%" PRIu32, timeout_s)},
-                    {"forceStop", request->force_stop ? "1" : NULL}),
-        err);
+    enum atl_code code = shut_down(op, timeout_s, err);
     while (code == ATL_OK && (code = check_running(op, &op->worker->source, &runs, err)) == ATL_OK && runs)
         code = atl_wait_pause(&wait)
                    ? importer_worker_go_on(op->worker, err)
@@ -202,13 +273,21 @@ static enum atl_code back_up(struct move_op *op, const char *what, struct atl_er
     struct importer_worker *worker = op->worker;
     const char *before = NULL;
     atl_task_log(worker->task, "copying %s of guest %s", what, op->move->vmid);
-    ATL_TRY(importer_transfer_find(worker, op->move->vmid, &before, err));
-    ATL_TRY(importer_side_run(&worker->source,
-                              IMPORTER_CALL(ATL_POST, "/nodes/{node}/vzdump", {"node", op->move->source_node},
-                                            {"vmid", op->move->vmid}, {"storage", ATL_IMPORT_STORAGE},
-                                            {"mode", "snapshot"}, {"remove", "0"}, {"stdexcludes", "0"}),
-                              err));
-    ATL_TRY(importer_transfer_find(worker, op->move->vmid, &op->archive, err));
+    ATL_TRY(importer_transfer_find(worker, op->move->number, &before, err));
+
+    Atoll__Backup__V1__VzdumpOptions options = pb_backup_vzdump_options();
+    pb_backup_vzdump_options_set_vmid(&options, op->move->vmid);
+    pb_backup_vzdump_options_set_storage(&options, ATL_IMPORT_STORAGE);
+    pb_backup_vzdump_options_set_mode(&options, "snapshot");
+    pb_backup_vzdump_options_set_remove(&options, false);
+    pb_backup_vzdump_options_set_stdexcludes(&options, false);
+    Atoll__Backup__V1__VzdumpRequest request = pb_backup_vzdump_request();
+    pb_backup_vzdump_request_set_node(&request, op->move->source_node);
+    request.settings = pb_backup_vzdump_settings_new(&worker->arena);
+    request.settings->options = &options;
+    ATL_TRY(importer_side_run(&worker->source, ATL_REQUEST(backup_v1_Vzdump_CreateBackup, &request), err));
+
+    ATL_TRY(importer_transfer_find(worker, op->move->number, &op->archive, err));
     if (op->archive == NULL || atl_text_is(before, op->archive))
         return atl_fail(err, ATL_E_STATE, NULL, "the source has made no new backup");
     return ATL_OK;
@@ -257,27 +336,43 @@ static enum atl_code write_guest(const struct move_op *op, struct atl_error *err
     return importer_worker_send(op->worker, &txn, err);
 }
 
+/* Returns a message of this table with the settings that differ from the backup. One that it cannot read is
+ * an error. */
+static enum atl_code decode_settings(const struct move_op *op, const struct atl_message *table,
+                                     ProtobufCMessage **ret_config, struct atl_error *err)
+{
+    struct atl_arena *arena = &op->worker->arena;
+    struct atl_errors *errors = atl_arena_new(arena, struct atl_errors);
+    if (atl_params_decode(table, op->move->settings, op->move->setting_count, arena, ret_config, errors) !=
+        ATL_OK)
+        return atl_fail(err, ATL_E_INVALID, NULL, "%s: %s", errors->items[0].field, errors->items[0].text);
+    return ATL_OK;
+}
+
 static enum atl_code restore_guest(const struct move_op *op, struct atl_error *err)
 {
-    const Atoll__Import__V1__ImportRequest *request = op->worker->work->request;
-    const struct importer_move *move = op->move;
-    const bool is_live = op->note.running && (!request->has_live_restore || request->live_restore);
-    const struct atl_param fixed[] = {{"node", move->node},
-                                      {"vmid", move->vmid},
-                                      {op->is_vm ? "archive" : "ostemplate", op->archive},
-                                      {"storage", move->storage},
-                                      {"pool", move->pool},
-                                      {"live-restore", is_live ? "1" : NULL},
-                                      {"restore", "1"}};
-    const size_t count = ATL_COUNT(fixed) - op->is_vm;
-    struct atl_param *params =
-        atl_arena_array(&op->worker->arena, struct atl_param, count + move->setting_count + 1);
-    memcpy(params, fixed, count * sizeof *params);
-    memcpy(params + count, move->settings, move->setting_count * sizeof *params);
-    return importer_side_run(
-        &op->worker->here,
-        (struct importer_call){ATL_POST, op->is_vm ? "/nodes/{node}/qemu" : "/nodes/{node}/lxc", params},
-        err);
+    const Atoll__Import__V1__ImportRequest *import = op->worker->work->request;
+    const struct importer_side *here = &op->worker->here;
+    const bool is_live = op->note.running && (!import->has_live_restore || import->live_restore);
+    ProtobufCMessage *config = NULL;
+    ATL_TRY(decode_settings(op, op->is_vm ? &atl_msg_qemu_v1_Config : &atl_msg_lxc_v1_Config, &config, err));
+    if (op->is_vm) {
+        Atoll__Qemu__V1__CreateRequest *request = REQUEST_ON(op, here, qemu_create_request);
+        pb_qemu_create_request_set_archive(request, op->archive);
+        pb_qemu_create_request_set_storage(request, op->move->storage);
+        pb_qemu_create_request_set_pool(request, op->move->pool);
+        request->has_live_restore = request->live_restore = is_live;
+        request->config = (Atoll__Qemu__V1__Config *)config;
+        return importer_side_run(here, ATL_REQUEST(qemu_v1_Qemu_Create, request), err);
+    }
+    Atoll__Lxc__V1__CreateRequest *request = REQUEST_ON(op, here, lxc_create_request);
+    pb_lxc_create_request_set_ostemplate(request, op->archive);
+    pb_lxc_create_request_set_restore(request, true);
+    pb_lxc_create_request_set_storage(request, op->move->storage);
+    pb_lxc_create_request_set_pool(request, op->move->pool);
+    request->has_live_restore = request->live_restore = is_live;
+    request->config = (Atoll__Lxc__V1__Config *)config;
+    return importer_side_run(here, ATL_REQUEST(lxc_v1_Lxc_Create, request), err);
 }
 
 /* True for the errors after which the request may still take effect. */
@@ -294,11 +389,13 @@ static enum atl_code remove_guest(const struct move_op *op, struct atl_error *er
     ATL_TRY(check_running(op, &op->worker->here, &runs, err));
     if (runs)
         return atl_fail(err, ATL_E_STATE, NULL, "it runs here");
+    const struct importer_side *here = &op->worker->here;
+    if (op->move->way == IMPORTER_BY_BACKUP && op->is_vm)
+        return importer_side_run(
+            here, ATL_REQUEST(qemu_v1_Qemu_Delete, REQUEST_ON(op, here, qemu_delete_request)), err);
     if (op->move->way == IMPORTER_BY_BACKUP)
         return importer_side_run(
-            &op->worker->here,
-            IMPORTER_CALL(ATL_DELETE, path_of(op, ""), {"node", op->move->node}, {"vmid", op->move->vmid}),
-            err);
+            here, ATL_REQUEST(lxc_v1_Lxc_Delete, REQUEST_ON(op, here, lxc_delete_request)), err);
 
     ATL_TXN_AT_EXIT struct atl_txn txn;
     atl_txn_init(&txn);
@@ -308,7 +405,8 @@ static enum atl_code remove_guest(const struct move_op *op, struct atl_error *er
 
 static enum atl_code check_absent(const struct move_op *op, struct atl_error *err)
 {
-    const enum atl_code code = read_status(op, &op->worker->here, NULL, err);
+    struct move_status status;
+    const enum atl_code code = read_status(op, &op->worker->here, &status, err);
     if (code == ATL_OK)
         return atl_fail(err, ATL_E_EXISTS, NULL, "this cluster has a guest with its id");
     return code == ATL_E_ABSENT ? ATL_OK : code;
@@ -348,9 +446,7 @@ static enum atl_code begin_move(struct move_op *op, bool *ret_runs, struct atl_e
     struct importer_source scratch = {.arena = &worker->arena};
     struct importer_remote remote = {
         .get = importer_worker_get_source, .user = worker, .source = &scratch, .err = err};
-    const char *text =
-        importer_remote_guest(&remote, atl_arena_format(&worker->arena, "/nodes/%s/%s/%s", move->source_node,
-                                                        move->kind, move->vmid));
+    const char *text = importer_remote_guest(&remote, move->source_node, move->kind, move->vmid);
     if (remote.code == ATL_OK)
         ATL_TRY(check_running(op, &worker->source, ret_runs, err));
     else
@@ -399,10 +495,7 @@ static enum atl_code run_move(struct move_op *op, struct atl_error *err)
 enum atl_code importer_worker_move(struct importer_worker *worker, const struct importer_move *move,
                                    struct atl_error *err)
 {
-    struct move_op op = {.worker = worker,
-                         .move = move,
-                         .note = move->note != NULL ? *move->note : pb_import_move_note(),
-                         .is_vm = strcmp(move->kind, "qemu") == 0};
+    struct move_op op = new_op(worker, move);
     if (move->way == IMPORTER_ARRIVED)
         ATL_TRY(check_stopped(&op, err));
     else
@@ -410,7 +503,7 @@ enum atl_code importer_worker_move(struct importer_worker *worker, const struct 
     if (move->way == IMPORTER_ARRIVED)
         ATL_TRY(start_guest(&op, &worker->here, err));
     if (move->store != NULL)
-        importer_transfer_forget(worker, move->vmid);
+        importer_transfer_forget(worker, move->number);
     ATL_TRY(store_note(&op, false, err));
     atl_task_log(worker->task, "guest %s is on node '%s'; the source keeps a stopped guest as the way back",
                  move->vmid, move->node);

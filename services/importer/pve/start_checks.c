@@ -5,18 +5,6 @@
 /* The import's lock must be renewed between the calls, and QEMU may need a second for each VM. */
 enum { GUESTS_AT_ONCE = 8 };
 
-static bool runs_on_source(struct importer_worker *worker, const struct importer_move *move)
-{
-    ATL_JSON_AT_EXIT json_object *status = NULL;
-    if (move == NULL)
-        return false;
-    const char *path = atl_arena_format(&worker->arena, "/nodes/{node}/%s/{vmid}/status/current", move->kind);
-    (void)importer_side_call(&worker->source,
-                             IMPORTER_CALL(ATL_GET, path, {"node", move->source_node}, {"vmid", move->vmid}),
-                             &status, NULL); /* without an answer, it counts as running */
-    return strcmp(atl_json_text(status, "status"), "stopped") != 0;
-}
-
 /* The guests belong to one node. */
 static enum atl_code check_batch(struct importer_worker *worker, struct importer_import *import,
                                  const struct importer_start *const *starts, size_t count,
@@ -39,8 +27,8 @@ static enum atl_code check_batch(struct importer_worker *worker, struct importer
         const Atoll__Start__V1__Finding *finding = reply->finding[i];
         bool runs = false;
         for (size_t k = 0; k < count && finding->is_fault; k++)
-            runs =
-                runs || (starts[k]->file->vmid == finding->vmid && runs_on_source(worker, starts[k]->move));
+            runs = runs || (starts[k]->file->vmid == finding->vmid && starts[k]->move != NULL &&
+                            importer_runs_on_source(worker, starts[k]->move));
         importer_add_start_finding(import, finding, runs);
     }
     return ATL_OK;

@@ -1,5 +1,7 @@
 /* Tasks "pveconfirm" and "pvecancel": end the wait of the imported objects. */
 #include "atoll/firewall/v1/common.msg.h"
+#include "atoll/firewall/v1/firewall.msg.h"
+#include "atoll/sdn/v1/sdn.msg.h"
 #include "pve/worker.h"
 
 /*
@@ -10,20 +12,20 @@ static enum atl_code enable_network(struct importer_worker *worker, const Atoll_
                                     struct atl_error *err)
 {
     const Atoll__Import__V1__ConfirmRequest *request = worker->work->confirm;
-    const Atoll__Firewall__V1__Guard guard =
-        request != NULL && request->guard != NULL ? *request->guard : pb_firewall_guard();
-    const struct importer_call enable =
-        IMPORTER_CALL(ATL_PUT, "/cluster/firewall/options", {"enable", "1"},
-                      {"force", guard.force ? "1" : NULL}, {"allow-client", guard.allow_client ? "1" : NULL},
-                      {"client-address", guard.client_address}, {"server-address", guard.server_address});
+    const Atoll__Sdn__V1__ApplyRequest apply = pb_sdn_apply_request();
+    Atoll__Firewall__V1__SetClusterOptionsRequest enable = pb_firewall_set_cluster_options_request();
+    enable.guard = request != NULL ? request->guard : NULL;
+    enable.options = pb_firewall_cluster_options_new(&worker->arena);
+    pb_firewall_cluster_options_set_enable(enable.options, 1);
     struct atl_error error = {0};
-    if (status->firewall && importer_side_call(&worker->here, enable, NULL, &error) != ATL_OK)
+    if (status->firewall &&
+        ATL_CALL(&worker->here.client, firewall_v1_Options_SetCluster, &enable, NULL, &error) != ATL_OK)
         return atl_fail_from(err, &error, "cannot enable the firewall: %s", error.text);
 
     if (status->firewall)
         atl_task_log(worker->task, "enabled the firewall");
     if (status->sdn &&
-        importer_side_run(&worker->here, IMPORTER_CALL(ATL_PUT, "/cluster/sdn", {0}), &error) != ATL_OK)
+        importer_side_run(&worker->here, ATL_REQUEST(sdn_v1_Sdn_Apply, &apply), &error) != ATL_OK)
         return atl_fail(err, error.code, NULL,
                         "cannot apply the SDN configuration: %s; correct it, and confirm again", error.text);
     return ATL_OK;

@@ -1,5 +1,4 @@
 /* Task "pveimport": reads the source, plans, writes the report, stores the files and moves the guests. */
-#include <glob.h>
 #include <unistd.h>
 
 #include "atoll/firewall/v1/files.msg.h"
@@ -14,7 +13,6 @@
 #include "pve/worker.h"
 
 enum { CHECKED_BYTES = 128 << 10, ANSWER_BYTES_MAX = 64 << 20 };
-#define LINKS "/sys/class/net/"
 
 /* --- the source --- */
 
@@ -52,8 +50,9 @@ static const char *endpoint_of(const char *host, struct atl_arena *arena)
 static enum atl_code explain_certificate(const char *endpoint, struct atl_error *err)
 {
     struct atl_peer *probe = atl_peer_new(endpoint, "");
-    ATL_JSON_AT_EXIT json_object *data = NULL;
-    if (atl_peer_call(probe, "GET", "/version", &data, NULL) == ATL_E_DENIED)
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *version = NULL;
+    if (importer_read_version(probe, &arena, &version, NULL) == ATL_E_DENIED)
         (void)atl_fail(err, ATL_E_DENIED, "fingerprint",
                        "the certificate of %s is not trusted; if 'pvenode cert info' there shows it too, "
                        "give the fingerprint %s",
@@ -76,7 +75,7 @@ static enum atl_code read_cluster(struct importer_worker *worker, struct importe
     const Atoll__Import__V1__ImportRequest *request = worker->work->request;
     const char *endpoint = endpoint_of(request->source, &worker->arena);
     struct importer_remote remote = {.get = get_with_progress, .user = worker, .source = source, .err = err};
-    ATL_JSON_AT_EXIT json_object *version = NULL;
+    const char *version = NULL;
     if (endpoint == NULL)
         return atl_fail(err, ATL_E_INVALID, "source", "with a token, the source must be HOST or HOST:PORT");
 
@@ -87,71 +86,17 @@ static enum atl_code read_cluster(struct importer_worker *worker, struct importe
                                         atl_text_after(request->token, scheme) == NULL ? scheme : "",
                                         request->token));
 
-    const enum atl_code code = atl_peer_call(worker->source.peer, "GET", "/version", &version, err);
+    const enum atl_code code = importer_read_version(worker->source.peer, &worker->arena, &version, err);
     if (code != ATL_OK)
         return code == ATL_E_UNAVAILABLE && request->fingerprint == NULL ? explain_certificate(endpoint, err)
                                                                          : code;
 
-    atl_task_log(worker->task, "%s has version %s", endpoint, atl_json_text(version, "version"));
+    atl_task_log(worker->task, "%s has version %s", endpoint, version);
     importer_remote_read(&remote, request);
     return remote.code;
 }
 
 /* --- this cluster --- */
-
-static enum atl_code list_names(struct importer_worker *worker, struct importer_call call, const char *key,
-                                struct atl_list *names, struct atl_error *err)
-{
-    ATL_JSON_AT_EXIT json_object *rows = NULL;
-    enum atl_code code = importer_worker_go_on(worker, err);
-    if (code == ATL_OK)
-        code = importer_side_call(&worker->here, call, &rows, err);
-    for (size_t i = 0; i < atl_json_length(rows); i++)
-        if (atl_json_get(atl_json_at(rows, i), "backend") == NULL) /* a store in a bucket takes no backups */
-            atl_list_append(names, atl_arena_strdup(&worker->arena, atl_json_text(atl_json_at(rows, i), key)),
-                            &worker->arena);
-    return code;
-}
-
-/* Adds the bridges that this node's kernel has. The interfaces file lacks those of other network managers. */
-static void add_own_bridges(struct importer_worker *worker, struct atl_list *names)
-{
-    glob_t found = {0};
-    if (glob(LINKS "*/bridge", 0, NULL, &found) != 0)
-        return;
-    for (size_t i = 0; i < found.gl_pathc; i++) {
-        const char *name = found.gl_pathv[i] + strlen(LINKS);
-        atl_list_append(names, atl_arena_strndup(&worker->arena, name, strcspn(name, "/")), &worker->arena);
-    }
-    globfree(&found);
-}
-
-static enum atl_code list_fact(void *user, const struct importer_fact_query *query, struct atl_list *names,
-                               struct atl_error *err)
-{
-    const struct {
-        const char *path;
-        const char *key;
-        struct atl_param filters[2];
-    } facts[] = {
-        [IMPORTER_CPUS] = {"/nodes/{node}/capabilities/qemu/cpu", "name", {{0}}},
-        [IMPORTER_MACHINES] = {"/nodes/{node}/capabilities/qemu/machines", "id", {{0}}},
-        [IMPORTER_BRIDGES] = {"/nodes/{node}/network", "iface", {{"type", "any_bridge"}}},
-        [IMPORTER_STORES] = {"/nodes/{node}/backup-stores", "store", {{0}}},
-        [IMPORTER_STORAGES] = {"/nodes/{node}/storage",
-                               "storage",
-                               {{"content", query->of}, {"enabled", "1"}}},
-        [IMPORTER_VOLUMES] = {"/nodes/{node}/storage/{storage}/content", "volid", {{"storage", query->of}}},
-    };
-    const struct atl_param *filters = facts[query->fact].filters;
-    struct importer_worker *worker = user;
-    if (query->fact == IMPORTER_BRIDGES && strcmp(query->node, atl_task_node(worker->task)) == 0)
-        add_own_bridges(worker, names);
-    return list_names(
-        worker,
-        IMPORTER_CALL(ATL_GET, facts[query->fact].path, {"node", query->node}, filters[0], filters[1]),
-        facts[query->fact].key, names, err);
-}
 
 static Atoll__Firewall__V1__FileToCheck *new_file(const char *path, const void *bytes, size_t size,
                                                   struct atl_arena *arena)
@@ -258,7 +203,7 @@ enum atl_code importer_worker_import(struct importer_worker *worker, struct atl_
                                    .tree = &worker->tree,
                                    .changes = &worker->changes,
                                    .node = atl_task_node(worker->task),
-                                   .list = list_fact,
+                                   .list = importer_worker_list_fact,
                                    .user = worker};
     if (!request->dry_run)
         ATL_TRY(importer_worker_lock(worker, err));
@@ -266,7 +211,7 @@ enum atl_code importer_worker_import(struct importer_worker *worker, struct atl_
         ATL_TRY(read_cluster(worker, &source, err));
     else
         ATL_TRY(read_upload(worker, &source, err));
-    ATL_TRY(list_names(worker, IMPORTER_CALL(ATL_GET, "/nodes", {0}), "node", &input.nodes, err));
+    ATL_TRY(importer_worker_list_nodes(worker, &input.nodes, err));
     ATL_TRY(importer_worker_load_tree(worker, err));
     atl_list_sort(&input.nodes);
     atl_random_bytes_or_abort(input.random, sizeof input.random);

@@ -2,6 +2,7 @@
 #ifndef IMPORTER_PVE_WORKER_H
 #define IMPORTER_PVE_WORKER_H
 
+#include "client/guest_request.h"
 #include "core/pve/import.h"
 #include "pure/import_lock.h"
 #include "pure/json_read.h"
@@ -15,7 +16,8 @@ struct importer_worker;
 /* One of the two clusters. */
 struct importer_side {
     struct importer_worker *worker;
-    struct atl_peer *peer; /* NULL: this cluster */
+    struct atl_peer *peer;    /* NULL: this cluster */
+    struct atl_client client; /* has the worker's arena; it calls this cluster as root@pam */
 };
 
 struct importer_worker {
@@ -59,27 +61,27 @@ ATL_MUST_CHECK enum atl_code importer_worker_send(struct importer_worker *worker
 
 /* --- api.c --- */
 
-/* A REST call. The path has its parameters in braces, as in the contract. A NULL value is not sent. */
-struct importer_call {
-    enum atl_verb verb;
-    const char *path;
-    const struct atl_param *params; /* ends with a NULL name */
-};
-#define IMPORTER_CALL(verb, path, ...)                                                                       \
-    ((struct importer_call){verb, path, (const struct atl_param[]){__VA_ARGS__, {NULL, NULL}}})
-
+void importer_side_init(struct importer_side *side, struct importer_worker *worker);
 /*
- * Makes a REST call to one side; to this cluster as root@pam. The caller frees *ret_data. ret_data may be
- * NULL.
+ * Calls a method. If that starts a task, it copies its log, waits for it, and passes a stop on. ATL_REQUEST()
+ * gives rpc and input.
  */
-enum atl_code importer_side_call(const struct importer_side *side, struct importer_call call,
-                                 json_object **ret_data, struct atl_error *err);
-/* Like importer_side_call(). If that starts a task, it copies its log, waits for it, and passes a stop on. */
-enum atl_code importer_side_run(const struct importer_side *side, struct importer_call call,
-                                struct atl_error *err);
+ATL_MUST_CHECK enum atl_code importer_side_run(const struct importer_side *side, const struct atl_rpc *rpc,
+                                               const ProtobufCMessage *input, struct atl_error *err);
+/* Reads the source's version once. *ret_version is in the arena. Errors: those of atl_peer_call_method(). */
+ATL_MUST_CHECK enum atl_code importer_read_version(struct atl_peer *peer, struct atl_arena *arena,
+                                                   const char **ret_version, struct atl_error *err);
 /* The `get` function of struct importer_remote. `user` is the worker. */
 enum atl_code importer_worker_get_source(void *user, const char *path, json_object **ret_data,
                                          struct atl_error *err);
+
+/* --- facts.c --- */
+
+ATL_MUST_CHECK enum atl_code importer_worker_list_nodes(struct importer_worker *worker,
+                                                        struct atl_list *names, struct atl_error *err);
+/* The `list` function of struct importer_input. `user` is the worker. */
+enum atl_code importer_worker_list_fact(void *user, const struct importer_fact_query *query,
+                                        struct atl_list *names, struct atl_error *err);
 
 /* --- start_checks.c --- */
 
@@ -96,10 +98,12 @@ ATL_MUST_CHECK enum atl_code importer_transfer_open(struct importer_worker *work
 /* Removes that storage and its account, also after an interrupted run. */
 void importer_transfer_close(struct importer_worker *worker);
 /* Returns the guest's newest backup on that storage, in the worker's arena, or NULL. */
-ATL_MUST_CHECK enum atl_code importer_transfer_find(struct importer_worker *worker, const char *vmid,
+ATL_MUST_CHECK enum atl_code importer_transfer_find(struct importer_worker *worker, uint32_t vmid,
                                                     const char **ret_volid, struct atl_error *err);
-void importer_transfer_forget(struct importer_worker *worker, const char *vmid);
+void importer_transfer_forget(struct importer_worker *worker, uint32_t vmid);
 
+/* Returns true unless the source says that the guest is stopped. */
+bool importer_runs_on_source(struct importer_worker *worker, const struct importer_move *move);
 /*
  * Moves one guest here. After a failure, the guest is on the source as before, unless the log says otherwise.
  */

@@ -50,6 +50,7 @@ enum importer_move_way { IMPORTER_BY_SHARED_STORAGE, IMPORTER_BY_BACKUP, IMPORTE
 struct importer_move {
     enum importer_move_way way;
     const char *vmid;
+    uint32_t number;  /* the same id */
     const char *kind; /* "qemu" or "lxc" */
     const char *source_node;
     const char *source_text; /* its file when the plan was made */

@@ -315,6 +315,7 @@ void importer_plan_moves(struct importer_import *import)
         const struct importer_guest *guest = import->guests.items[i].value;
         struct importer_move move = {.way = IMPORTER_ARRIVED,
                                      .vmid = guest->vmid,
+                                     .number = guest->old.vmid,
                                      .kind = guest->old.type == CONFIG_QEMU ? "qemu" : "lxc",
                                      .source_node = guest->old.node,
                                      .source_text = guest->file->bytes,

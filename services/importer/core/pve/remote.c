@@ -102,9 +102,16 @@ static void add_pending(struct importer_remote *remote, const char *path, struct
         atl_buf_printf(out, "delete: %s\n", atl_list_to_text(&deleted, arena));
 }
 
-const char *importer_remote_guest(struct importer_remote *remote, const char *path)
+static const char *guest_path(const char *node, const char *kind, const char *vmid, struct atl_arena *arena)
+{
+    return atl_arena_format(arena, "/nodes/%s/%s/%s", node, kind, vmid);
+}
+
+const char *importer_remote_guest(struct importer_remote *remote, const char *node, const char *kind,
+                                  const char *vmid)
 {
     struct atl_arena *arena = remote->source->arena;
+    const char *path = guest_path(node, kind, vmid, arena);
     ATL_BUF_AT_EXIT struct atl_buf out = {0};
     ATL_JSON_AT_EXIT json_object *settings = importer_remote_get(remote, "%s/config?current=1", path);
     ATL_JSON_AT_EXIT json_object *snapshots = importer_remote_get(remote, "%s/snapshot", path);
@@ -132,12 +139,13 @@ static void read_guest(struct importer_remote *remote, json_object *row, const c
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     const bool is_vm = strcmp(atl_json_text(row, "type"), "qemu") == 0;
     const char *node = atl_url_escape(atl_json_text(row, "node"), arena);
-    const char *path = atl_arena_format(arena, "/nodes/%s/%s/%s", node, is_vm ? "qemu" : "lxc", vmid);
-    atl_buf_text(&text, importer_remote_guest(remote, path));
+    const char *kind = is_vm ? "qemu" : "lxc";
+    atl_buf_text(&text, importer_remote_guest(remote, node, kind, vmid));
     importer_remote_add(
         remote, atl_arena_format(arena, "nodes/%s/%s/%s.conf", node, is_vm ? "qemu-server" : "lxc", vmid),
         &text);
-    importer_remote_read_firewall(remote, path, atl_arena_format(arena, "firewall/%s.fw", vmid));
+    importer_remote_read_firewall(remote, guest_path(node, kind, vmid, arena),
+                                  atl_arena_format(arena, "firewall/%s.fw", vmid));
 }
 
 /* Adds the guest to a pool, and creates the parents of a nested pool. */

@@ -19,8 +19,9 @@ struct importer_remote {
 
 /* Adds the storages, the selected guests with their pools, and the firewall. */
 void importer_remote_read(struct importer_remote *remote, const Atoll__Import__V1__ImportRequest *request);
-/* Returns the file of the guest at a path such as /nodes/pve1/qemu/100, in the arena of the source. */
-const char *importer_remote_guest(struct importer_remote *remote, const char *path);
+/* Returns the file of a guest, in the arena of the source. kind is "qemu" or "lxc". */
+const char *importer_remote_guest(struct importer_remote *remote, const char *node, const char *kind,
+                                  const char *vmid);
 
 /* --- for this folder --- */
 
