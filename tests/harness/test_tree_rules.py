@@ -127,6 +127,9 @@ CASES = (
     in_c('argv[0] = "ethtool";', "as services/ha-crm/main.c does"),
     in_c('strstr(message, "no such file");', "compares a message"),
     in_c("flock(fd, LOCK_EX);", "use io/lock.h"),
+    # routes.py
+    in_c('call("GET /cluster/resources");', "names a route"),
+    in_c('call(peer, "DELETE", "/storage/one");', "names a route"),
     # sections.py
     in_c("atl_sections_encode(table);", "writes a section file by hand"),
     in_c('atl_fail(err, ATL_E_INVALID, "delete", "no");', "use atl_deletion_check()"),
