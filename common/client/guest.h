@@ -2,8 +2,10 @@
 #ifndef ATL_CLIENT_GUEST_H
 #define ATL_CLIENT_GUEST_H
 
+#include "atoll/guest/v1/snapshot.atl.h"
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/qemu/v1/qemu.atl.h"
+#include "atoll/remote/v1/remote.atl.h"
 #include "client/client.h"
 
 struct atl_guest_ref {
@@ -11,6 +13,15 @@ struct atl_guest_ref {
     uint32_t vmid;
     bool is_container;
 };
+
+/* Returns a request in the client's arena that names the guest. kind: qemu_start_request */
+#define ATL_GUEST_REQUEST(kind, client, guest)                                                               \
+    ({                                                                                                       \
+        __auto_type request_ = pb_##kind##_new((client)->arena);                                             \
+        pb_##kind##_set_node(request_, (guest).node);                                                        \
+        pb_##kind##_set_vmid(request_, (guest).vmid);                                                        \
+        request_;                                                                                            \
+    })
 
 /* NULL and 0 mean "not set". The settings of the other kind of guest are ignored. */
 struct atl_guest_settings {
@@ -25,26 +36,45 @@ struct atl_guest_settings {
     const Atoll__Qemu__V1__Net *vm_net0;
     const Atoll__Qemu__V1__Ipconfig *vm_ipconfig0;
     const char *vm_sshkeys;
+    const char *new_lock; /* only a change reads this and the next */
+    bool vm_skips_lock;
 };
 
 struct atl_guest_config {
     struct atl_guest_settings settings;
+    const char *name;        /* or the host name; may be NULL */
     const char *description; /* may be NULL */
     const char *lock;        /* may be NULL */
     bool is_template;
     const Atoll__Qemu__V1__Config *vm; /* all settings of a VM; NULL for a container */
+    const ProtobufCMessage *reply;     /* the whole GetConfigReply of its kind */
 };
 
 /* Each may be NULL. */
 struct atl_guest_status {
     const char *status;
     const char *qmp_status;
+    const char *lock;
 };
 
 ATL_MUST_CHECK enum atl_code atl_guest_read_config(const struct atl_client *client,
                                                    struct atl_guest_ref guest,
                                                    struct atl_guest_config *ret_config,
                                                    struct atl_error *err);
+/* Reads the settings without the pending changes. */
+ATL_MUST_CHECK enum atl_code atl_guest_read_current_config(const struct atl_client *client,
+                                                           struct atl_guest_ref guest,
+                                                           struct atl_guest_config *ret_config,
+                                                           struct atl_error *err);
+/* Lists the snapshots, and one entry for the present state. */
+ATL_MUST_CHECK enum atl_code atl_guest_list_snapshots(const struct atl_client *client,
+                                                      struct atl_guest_ref guest,
+                                                      const Atoll__Guest__V1__ListSnapshotsReply **ret_list,
+                                                      struct atl_error *err);
+/* Fails with the cause if the guest cannot migrate to another cluster. */
+ATL_MUST_CHECK enum atl_code atl_guest_check_remote(const struct atl_client *client,
+                                                    struct atl_guest_ref guest, bool deletes_source,
+                                                    struct atl_error *err);
 ATL_MUST_CHECK enum atl_code atl_guest_read_status(const struct atl_client *client,
                                                    struct atl_guest_ref guest,
                                                    struct atl_guest_status *ret_status,
@@ -60,17 +90,40 @@ enum atl_guest_action {
     ATL_GUEST_START,
     ATL_GUEST_STOP,
     ATL_GUEST_SHUT_DOWN,
+    ATL_GUEST_REBOOT,
+    ATL_GUEST_SUSPEND,
     ATL_GUEST_RESUME,
     ATL_GUEST_MAKE_TEMPLATE, /* a container has no task for it */
-    ATL_GUEST_PURGE,         /* deletes the guest, and removes it from jobs and from HA */
+    ATL_GUEST_DELETE,
+    ATL_GUEST_PURGE, /* deletes the guest, and removes it from jobs and from HA */
 };
 ATL_MUST_CHECK enum atl_code atl_guest_act(const struct atl_client *client, struct atl_guest_ref guest,
                                            enum atl_guest_action action, const char **ret_upid,
                                            struct atl_error *err);
+/* Stops a guest even if it has a lock. */
+ATL_MUST_CHECK enum atl_code atl_guest_stop_locked(const struct atl_client *client,
+                                                   struct atl_guest_ref guest, const char **ret_upid,
+                                                   struct atl_error *err);
+/* Shuts a guest down. The task fails if it still runs after the timeout. */
+ATL_MUST_CHECK enum atl_code atl_guest_shut_down(const struct atl_client *client, struct atl_guest_ref guest,
+                                                 int64_t timeout_s, const char **ret_upid,
+                                                 struct atl_error *err);
 /* Migrates a guest that does not run. */
 ATL_MUST_CHECK enum atl_code atl_guest_migrate(const struct atl_client *client, struct atl_guest_ref guest,
                                                const char *target, const char **ret_upid,
                                                struct atl_error *err);
+
+struct atl_guest_remote {
+    const Atoll__Remote__V1__Target *target;
+    bool has_bwlimit;
+    uint64_t bwlimit_kib;
+    bool vm_may_run;
+};
+/* Migrates a guest to another cluster. A container that runs restarts there. */
+ATL_MUST_CHECK enum atl_code atl_guest_migrate_remote(const struct atl_client *client,
+                                                      struct atl_guest_ref guest,
+                                                      struct atl_guest_remote remote, const char **ret_upid,
+                                                      struct atl_error *err);
 
 /* Each text may be NULL. */
 struct atl_guest_clone {
