@@ -30,7 +30,7 @@ static struct atl_guest_ref locate_guest(const struct move_op *op, const struct 
                                   op->move->number, !op->is_vm};
 }
 
-#define REQUEST_ON(op, side, kind) ATL_GUEST_REQUEST(kind, &(op)->worker->arena, locate_guest(op, side))
+#define REQUEST_ON(op, side, kind) ATL_GUEST_REQUEST(kind, &(side)->client, locate_guest(op, side))
 
 struct move_status {
     bool runs; /* also if the status is unknown */
@@ -53,14 +53,14 @@ static enum atl_code read_status(const struct move_op *op, const struct importer
     client.arena = &arena;
     if (op->is_vm) {
         const Atoll__Qemu__V1__GetStatusRequest *request =
-            ATL_GUEST_REQUEST(qemu_get_status_request, &arena, guest);
+            ATL_GUEST_REQUEST(qemu_get_status_request, &client, guest);
         const Atoll__Qemu__V1__GetStatusReply *vm = NULL;
         ATL_TRY(ATL_CALL(&client, qemu_v1_Qemu_GetStatus, request, &vm, err));
         *ret_status = judge_status(vm->status, vm->lock);
         return ATL_OK;
     }
     const Atoll__Lxc__V1__GetStatusRequest *request =
-        ATL_GUEST_REQUEST(lxc_get_status_request, &arena, guest);
+        ATL_GUEST_REQUEST(lxc_get_status_request, &client, guest);
     const Atoll__Lxc__V1__GetStatusReply *ct = NULL;
     ATL_TRY(ATL_CALL(&client, lxc_v1_Lxc_GetStatus, request, &ct, err));
     *ret_status = judge_status(ct->status, ct->lock);

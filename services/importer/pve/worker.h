@@ -2,7 +2,7 @@
 #ifndef IMPORTER_PVE_WORKER_H
 #define IMPORTER_PVE_WORKER_H
 
-#include "client/guest_request.h"
+#include "client/guest.h"
 #include "core/pve/import.h"
 #include "pure/import_lock.h"
 #include "pure/json_read.h"

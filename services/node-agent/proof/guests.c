@@ -66,7 +66,8 @@ static enum atl_code create_container(struct node_proof *proof, const struct atl
     ct.rootfs = pb_lxc_rootfs_new(arena);
     ct.rootfs->volume = new_volume(proof, NODE_PROOF_DISK_MIB);
 
-    Atoll__Lxc__V1__CreateRequest *request = ATL_GUEST_REQUEST(lxc_create_request, arena, *guest);
+    Atoll__Lxc__V1__CreateRequest *request =
+        ATL_GUEST_REQUEST(lxc_create_request, node_client(proof->call), *guest);
     request->ostemplate = atl_arena_format(arena, "%s/atoll-busybox_1_amd64.tar.gz", images);
     request->config = &ct;
     return node_proof_run_task(proof->call, ATL_REQUEST(lxc_v1_Lxc_Create, request), err);
@@ -138,7 +139,8 @@ enum atl_code node_proof_create_guest(struct node_proof *proof, const struct atl
     else if (proof->step->storage != NULL)
         (void)add_disk(proof, vm, NODE_PROOF_DISK_MIB);
 
-    Atoll__Qemu__V1__CreateRequest *request = ATL_GUEST_REQUEST(qemu_create_request, call->arena, *guest);
+    Atoll__Qemu__V1__CreateRequest *request =
+        ATL_GUEST_REQUEST(qemu_create_request, node_client(call), *guest);
     request->config = vm;
     return node_proof_run_task(call, ATL_REQUEST(qemu_v1_Qemu_Create, request), err);
 }
@@ -146,7 +148,8 @@ enum atl_code node_proof_create_guest(struct node_proof *proof, const struct atl
 static enum atl_code run_in_container(struct atl_oneshot *call, const struct atl_guest_ref *guest,
                                       const char *script, const char **ret_output, struct atl_error *err)
 {
-    Atoll__Cluster__V1__ProofScript *request = ATL_GUEST_REQUEST(cluster_proof_script, call->arena, *guest);
+    Atoll__Cluster__V1__ProofScript *request =
+        ATL_GUEST_REQUEST(cluster_proof_script, node_client(call), *guest);
     const Atoll__Cluster__V1__ProofOutput *output = NULL;
     pb_cluster_proof_script_set_script(request, script);
     ATL_TRY(ATL_CALL(node_client(call), cluster_v1_ProofNodes_RunInContainer, request, &output, err));
@@ -161,7 +164,7 @@ enum atl_code node_proof_wait_for_guest(struct atl_oneshot *call, const struct a
     struct atl_error cause = {0};
     const char *ignored = NULL;
     const Atoll__Qemu__V1__AgentPingRequest *ping =
-        ATL_GUEST_REQUEST(qemu_agent_ping_request, call->arena, *guest);
+        ATL_GUEST_REQUEST(qemu_agent_ping_request, node_client(call), *guest);
     do {
         if ((guest->is_container
                  ? run_in_container(call, guest, "test -e /run/ready", &ignored, &cause)
@@ -188,11 +191,11 @@ enum atl_code node_proof_stop_guest(struct atl_oneshot *call, const struct atl_g
     if (atl_text_is(status.status, "stopped"))
         return ATL_OK;
     if (guest->is_container) {
-        Atoll__Lxc__V1__StopRequest *request = ATL_GUEST_REQUEST(lxc_stop_request, call->arena, *guest);
+        Atoll__Lxc__V1__StopRequest *request = ATL_GUEST_REQUEST(lxc_stop_request, node_client(call), *guest);
         pb_lxc_stop_request_set_skiplock(request, true);
         return node_proof_run_task(call, ATL_REQUEST(lxc_v1_Lxc_Stop, request), err);
     }
-    Atoll__Qemu__V1__StopRequest *request = ATL_GUEST_REQUEST(qemu_stop_request, call->arena, *guest);
+    Atoll__Qemu__V1__StopRequest *request = ATL_GUEST_REQUEST(qemu_stop_request, node_client(call), *guest);
     pb_qemu_stop_request_set_skiplock(request, true);
     return node_proof_run_task(call, ATL_REQUEST(qemu_v1_Qemu_Stop, request), err);
 }
@@ -204,11 +207,11 @@ static enum atl_code run_in_vm(struct atl_oneshot *call, const struct atl_guest_
     const char *const command[] = {"/bin/sh", "-c", script};
     const Atoll__Qemu__V1__AgentExecReply *process = NULL;
     Atoll__Qemu__V1__AgentExecRequest *request =
-        ATL_GUEST_REQUEST(qemu_agent_exec_request, call->arena, *guest);
+        ATL_GUEST_REQUEST(qemu_agent_exec_request, node_client(call), *guest);
     pb_qemu_agent_exec_request_set_command(request, command, ATL_COUNT(command));
     ATL_TRY(ATL_CALL(client, qemu_v1_Qemu_AgentExec, request, &process, err));
     Atoll__Qemu__V1__AgentExecStatusRequest *query =
-        ATL_GUEST_REQUEST(qemu_agent_exec_status_request, call->arena, *guest);
+        ATL_GUEST_REQUEST(qemu_agent_exec_status_request, node_client(call), *guest);
     pb_qemu_agent_exec_status_request_set_pid(query, process->pid);
 
     /* The guest has one processor, so each question takes time from its measurement. */

@@ -60,18 +60,21 @@ static enum atl_code delete_guest(struct atl_oneshot *call, const struct atl_gue
 {
     ATL_TRY(leave_ha(call, guest->vmid, err));
     if (is_locked && guest->is_container) { /* the deletion of a container has no skiplock */
-        const Atoll__Lxc__V1__ContainerRef *ct = ATL_GUEST_REQUEST(lxc_container_ref, call->arena, *guest);
+        const Atoll__Lxc__V1__ContainerRef *ct =
+            ATL_GUEST_REQUEST(lxc_container_ref, node_client(call), *guest);
         ATL_TRY(node_proof_run_task(call, ATL_REQUEST(lxc_v1_LxcVolumes_Repair, ct), err));
     }
     ATL_TRY(node_proof_stop_guest(call, guest, err));
     if (guest->is_container) {
-        Atoll__Lxc__V1__DeleteRequest *request = ATL_GUEST_REQUEST(lxc_delete_request, call->arena, *guest);
+        Atoll__Lxc__V1__DeleteRequest *request =
+            ATL_GUEST_REQUEST(lxc_delete_request, node_client(call), *guest);
         pb_lxc_delete_request_set_purge(request, true);
         pb_lxc_delete_request_set_destroy_unreferenced_disks(request, true);
         pb_lxc_delete_request_set_force(request, true);
         return node_proof_run_task(call, ATL_REQUEST(lxc_v1_Lxc_Delete, request), err);
     }
-    Atoll__Qemu__V1__DeleteRequest *request = ATL_GUEST_REQUEST(qemu_delete_request, call->arena, *guest);
+    Atoll__Qemu__V1__DeleteRequest *request =
+        ATL_GUEST_REQUEST(qemu_delete_request, node_client(call), *guest);
     pb_qemu_delete_request_set_purge(request, true);
     pb_qemu_delete_request_set_destroy_unreferenced_disks(request, true);
     pb_qemu_delete_request_set_skiplock(request, true);

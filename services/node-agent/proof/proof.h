@@ -2,7 +2,7 @@
 #ifndef NODE_PROOF_PROOF_H
 #define NODE_PROOF_PROOF_H
 
-#include "client/guest_request.h"
+#include "client/guest.h"
 #include "core/proof/proof.h"
 #include "health/checks.h"
 #include "program/client.h"

@@ -55,12 +55,12 @@ static enum atl_code take_snapshot(struct trial *trial, struct atl_error *err)
     struct atl_oneshot *call = trial->call;
     if (trial->guest.is_container) {
         Atoll__Lxc__V1__CreateSnapshotRequest *request =
-            ATL_GUEST_REQUEST(lxc_create_snapshot_request, call->arena, trial->guest);
+            ATL_GUEST_REQUEST(lxc_create_snapshot_request, node_client(call), trial->guest);
         pb_lxc_create_snapshot_request_set_snapname(request, SNAPSHOT);
         ATL_TRY(node_proof_run_task(call, ATL_REQUEST(lxc_v1_LxcVolumes_CreateSnapshot, request), err));
     } else {
         Atoll__Qemu__V1__SnapshotRequest *request =
-            ATL_GUEST_REQUEST(qemu_snapshot_request, call->arena, trial->guest);
+            ATL_GUEST_REQUEST(qemu_snapshot_request, node_client(call), trial->guest);
         pb_qemu_snapshot_request_set_snapname(request, SNAPSHOT);
         ATL_TRY(node_proof_run_task(call, ATL_REQUEST(qemu_v1_Snapshots_Snapshot, request), err));
     }
@@ -72,9 +72,9 @@ static enum atl_code roll_back(struct trial *trial, struct atl_error *err)
     struct atl_oneshot *call = trial->call;
     const struct atl_guest_ref *guest = &trial->guest;
     Atoll__Guest__V1__RollbackRequest *rollback =
-        ATL_GUEST_REQUEST(guest_rollback_request, call->arena, *guest);
+        ATL_GUEST_REQUEST(guest_rollback_request, node_client(call), *guest);
     Atoll__Guest__V1__DeleteSnapshotRequest *removal =
-        ATL_GUEST_REQUEST(guest_delete_snapshot_request, call->arena, *guest);
+        ATL_GUEST_REQUEST(guest_delete_snapshot_request, node_client(call), *guest);
     pb_guest_rollback_request_set_snapname(rollback, SNAPSHOT);
     pb_guest_delete_snapshot_request_set_snapname(removal, SNAPSHOT);
     if (guest->is_container) {
@@ -147,7 +147,7 @@ static enum atl_code create_copy(struct trial *trial, char *volid, struct atl_er
     const char *description = node_proof_description(call, trial->copy.vmid);
     if (trial->copy.is_container) {
         Atoll__Lxc__V1__CreateRequest *request =
-            ATL_GUEST_REQUEST(lxc_create_request, call->arena, trial->copy);
+            ATL_GUEST_REQUEST(lxc_create_request, node_client(call), trial->copy);
         request->ostemplate = volid;
         request->storage = trial->step->storage;
         request->config = pb_lxc_config_new(call->arena);
@@ -156,7 +156,7 @@ static enum atl_code create_copy(struct trial *trial, char *volid, struct atl_er
         return node_proof_run_task(call, ATL_REQUEST(lxc_v1_Lxc_Create, request), err);
     }
     Atoll__Qemu__V1__CreateRequest *request =
-        ATL_GUEST_REQUEST(qemu_create_request, call->arena, trial->copy);
+        ATL_GUEST_REQUEST(qemu_create_request, node_client(call), trial->copy);
     request->archive = volid;
     request->storage = trial->step->storage;
     request->config = pb_qemu_config_new(call->arena);
@@ -172,7 +172,7 @@ static enum atl_code restore(struct trial *trial, struct atl_error *err)
 
     const Atoll__Storage__V1__ListContentReply *backups = NULL;
     Atoll__Storage__V1__ListContentRequest *query =
-        ATL_GUEST_REQUEST(storage_list_content_request, call->arena, trial->guest);
+        ATL_GUEST_REQUEST(storage_list_content_request, node_client(call), trial->guest);
     query->storage = trial->step->backup;
     pb_storage_list_content_request_set_content(query, "backup");
     pb_storage_list_content_request_set_latest(query, true);
@@ -190,13 +190,13 @@ static enum atl_code migrate(struct trial *trial, struct atl_error *err)
     ATL_TRY(node_proof_remove_guest(trial->call, trial->copy.vmid, err));
     if (guest->is_container) {
         Atoll__Lxc__V1__MigrateRequest *request =
-            ATL_GUEST_REQUEST(lxc_migrate_request, trial->call->arena, *guest);
+            ATL_GUEST_REQUEST(lxc_migrate_request, node_client(trial->call), *guest);
         request->target = trial->step->target;
         pb_lxc_migrate_request_set_restart(request, true);
         ATL_TRY(node_proof_run_task(trial->call, ATL_REQUEST(lxc_v1_Lxc_Migrate, request), err));
     } else {
         Atoll__Qemu__V1__MigrateRequest *request =
-            ATL_GUEST_REQUEST(qemu_migrate_request, trial->call->arena, *guest);
+            ATL_GUEST_REQUEST(qemu_migrate_request, node_client(trial->call), *guest);
         request->target = trial->step->target;
         pb_qemu_migrate_request_set_online(request, true);
         pb_qemu_migrate_request_set_with_local_disks(request, true);
