@@ -190,14 +190,9 @@ enum atl_code node_proof_stop_guest(struct atl_oneshot *call, const struct atl_g
     ATL_TRY(atl_guest_read_status(node_client(call), *guest, &status, err));
     if (atl_text_is(status.status, "stopped"))
         return ATL_OK;
-    if (guest->is_container) {
-        Atoll__Lxc__V1__StopRequest *request = ATL_GUEST_REQUEST(lxc_stop_request, node_client(call), *guest);
-        pb_lxc_stop_request_set_skiplock(request, true);
-        return node_proof_run_task(call, ATL_REQUEST(lxc_v1_Lxc_Stop, request), err);
-    }
-    Atoll__Qemu__V1__StopRequest *request = ATL_GUEST_REQUEST(qemu_stop_request, node_client(call), *guest);
-    pb_qemu_stop_request_set_skiplock(request, true);
-    return node_proof_run_task(call, ATL_REQUEST(qemu_v1_Qemu_Stop, request), err);
+    const char *upid = NULL;
+    ATL_TRY(atl_guest_stop_locked(node_client(call), *guest, &upid, err));
+    return node_proof_await_task(call, upid, err);
 }
 
 static enum atl_code run_in_vm(struct atl_oneshot *call, const struct atl_guest_ref *guest,
