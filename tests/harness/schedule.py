@@ -55,7 +55,7 @@ LIVES = ("tests/life/",)
 # A resident service starts node-agent, ceph-agent, site-worker and fleet-agent through these.
 ON_DEMAND = ("common/service/forward.", "common/service/oneshot", "common/service/periodic.", "common/pure/workers.",
              "common/pure/leader.", "proto/atoll/api/v1/workers.proto", "tools/contract/workers.py")
-API_CLIENT = ("common/client/",)
+API_CLIENT = ("common/client/", "common/pure/remote.")
 CLUSTER_CORE = CONFIG + "core/cluster/"
 CLUSTER_FILES = (CLUSTER_CORE + "cluster_conf.", CLUSTER_CORE + "corosync_conf.")
 BACKUP_FRAME = (BACKUP + "backup.", BACKUP + "main.c")

@@ -8,9 +8,6 @@ from .programs import MESSAGE_TABLES
 STORAGE_TYPES = "common/pure/storage_types.c"
 MESSAGE_KEYS = "message|errors?|exitstatus|reason|desc"
 COMPARISON = r"\b(?:str(?:case)?str|strn?(?:case)?cmp|atl_text_\w+)\(\s*"
-KNOWS_STORAGE_TYPES = {
-    ("pbs", "services/site-agent/recovery/survey.c"),  # a busy backup server may only seem inactive
-}
 
 
 def find_comparisons(tree: Tree, keys: str, other: str) -> Iterator[tuple[str, int, str]]:
@@ -30,6 +27,5 @@ def check_messages_from_json(tree: Tree) -> Iterator[Offence]:
 
 def check_storage_types_from_json(tree: Tree) -> Iterator[Offence]:
     types = "|".join(re.findall(r'\.name = "(\w+)"', tree.texts[STORAGE_TYPES]))
-    for name, line, literal in find_comparisons(tree, r"\w*type", f'"(?:{types})"'):
-        if (literal.strip('"'), name) not in KNOWS_STORAGE_TYPES:
-            yield name, line, f"compares the name of a storage type; give its row in {STORAGE_TYPES} an ability"
+    for name, line, _ in find_comparisons(tree, r"\w*type", f'"(?:{types})"'):
+        yield name, line, f"compares the name of a storage type; give its row in {STORAGE_TYPES} an ability"

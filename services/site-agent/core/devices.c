@@ -3,35 +3,11 @@
 
 #include <stdlib.h>
 
-#include "atoll/lxc/v1/lxc.atl.h"
-#include "atoll/qemu/v1/qemu.atl.h"
 #include "pure/acl.h"
 #include "pure/array.h"
+#include "pure/json_read.h"
 #include "pure/storage_map.h"
 #include "pure/text.h"
-
-const struct atl_message *site_guest_table(const char *type)
-{
-    return strcmp(type, "lxc") == 0 ? &atl_msg_lxc_v1_File : &atl_msg_qemu_v1_File;
-}
-
-json_object *site_guest_settings(const char *type, const char *file)
-{
-    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
-    json_object *settings = json_object_new_object();
-    struct atl_section *sections = NULL;
-    size_t count = 0;
-    if (atl_guest_decode(site_guest_table(type), file, strlen(file), &arena, &sections, &count, NULL) !=
-            ATL_OK ||
-        count == 0)
-        return settings;
-
-    struct atl_param *params = NULL;
-    atl_params_encode(site_guest_table(type), sections->message, &arena, &params, &count);
-    for (size_t i = 0; i < count; i++)
-        (void)json_object_object_add(settings, params[i].name, json_object_new_string(params[i].value));
-    return settings;
-}
 
 static bool is_part(const char *part, const char *key)
 {
@@ -82,29 +58,67 @@ static bool read_volume(struct site_device *device, struct atl_arena *arena)
     return true;
 }
 
+/* A newer site may have a kind of device that this version lacks. Its size or its bridge shows it. */
 static bool read_device(const char *type, struct site_device *device, struct atl_arena *arena)
 {
     const struct atl_field *field = atl_message_field(site_guest_table(type), device->key);
-    if (field == NULL)
-        return false;
-    if ((field->traits & ATL_S_HOLDS_VOLUME) != 0 || strcmp(field->name, "rootfs") == 0)
+    if (field == NULL && strchr(device->key, '.') != NULL)
+        return false; /* a raw setting of LXC */
+    if (field != NULL
+            ? (field->traits & ATL_S_HOLDS_VOLUME) != 0 || strcmp(field->name, "rootfs") == 0
+            : site_property_get(device->value, "size", arena) != NULL && strchr(device->value, ':') != NULL)
         return read_volume(device, arena);
     device->kind = SITE_NETWORK;
     device->place = site_property_get(device->value, "bridge", arena) ?: "";
-    return strcmp(field->name, "net") == 0;
+    return field != NULL ? strcmp(field->name, "net") == 0 : device->place[0] != '\0';
 }
 
-struct site_devices site_devices_read(const char *type, json_object *settings, struct atl_arena *arena)
+static void add_device(struct site_devices *devices, const char *type, struct atl_param setting,
+                       struct atl_arena *arena)
+{
+    struct site_device device = {.key = atl_arena_strdup(arena, setting.name),
+                                 .value = atl_arena_strdup(arena, setting.value)};
+    if (read_device(type, &device, arena))
+        ATL_PUSH(arena, devices, device);
+}
+
+struct site_devices site_devices_read(const char *type, const struct atl_params *all, struct atl_arena *arena)
 {
     struct site_devices devices = {0};
-    if (!json_object_is_type(settings, json_type_object))
+    for (size_t i = 0; i < all->count; i++)
+        add_device(&devices, type, all->items[i], arena);
+    return devices;
+}
+
+enum atl_code site_devices_check(const char *type, const struct site_devices *devices,
+                                 struct atl_arena *arena, struct atl_error *err)
+{
+    struct atl_params interfaces = {0};
+    ProtobufCMessage *config = NULL;
+    for (size_t i = 0; i < devices->count; i++)
+        if (devices->items[i].kind == SITE_NETWORK)
+            ATL_PUSH(arena, &interfaces, (struct atl_param){devices->items[i].key, devices->items[i].value});
+    return site_guest_decode(type, &interfaces, arena, &config, err);
+}
+
+char *site_devices_to_text(const struct site_devices *devices, struct atl_arena *arena)
+{
+    ATL_JSON_AT_EXIT json_object *object = json_object_new_object();
+    for (size_t i = 0; i < devices->count; i++)
+        (void)json_object_object_add(object, devices->items[i].key,
+                                     json_object_new_string(devices->items[i].value));
+    return atl_arena_strdup(arena, json_object_to_json_string_ext(object, JSON_C_TO_STRING_PLAIN));
+}
+
+struct site_devices site_devices_from_text(const char *type, const char *text, struct atl_arena *arena)
+{
+    ATL_JSON_AT_EXIT json_object *object = json_tokener_parse(text ?: "");
+    struct site_devices devices = {0};
+    if (!json_object_is_type(object, json_type_object))
         return devices;
-    json_object_object_foreach(settings, key, value)
+    json_object_object_foreach(object, key, value)
     {
-        struct site_device device = {.key = atl_arena_strdup(arena, key),
-                                     .value = atl_arena_strdup(arena, json_object_get_string(value) ?: "")};
-        if (read_device(type, &device, arena))
-            ATL_PUSH(arena, &devices, device);
+        add_device(&devices, type, (struct atl_param){key, json_object_get_string(value) ?: ""}, arena);
     }
     return devices;
 }
@@ -164,12 +178,11 @@ char *site_mapping_pairs(const struct site_mapping *mapping, const struct site_d
     return pairs.count > 0 ? atl_list_to_text(&pairs, arena) : atl_arena_strdup(arena, "1");
 }
 
-bool site_storage_accepts(json_object *storage, const char *content)
+bool site_storage_accepts(const Atoll__Storage__V1__OnNodeRow *storage, const char *content)
 {
     if (strcmp(content, "backup") != 0)
         content = strcmp(content, "lxc") == 0 ? "rootdir" : "images";
-    return atl_json_number(storage, "active") != 0 &&
-           strstr(atl_json_text(storage, "content"), content) != NULL;
+    return storage != NULL && storage->active && strstr(storage->content ?: "", content) != NULL;
 }
 
 const char *site_host_find_obstacle(const struct site_host *host, const char *type,
@@ -180,12 +193,12 @@ const char *site_host_find_obstacle(const struct site_host *host, const char *ty
         const struct site_device *device = &devices->items[i];
         const char *place = site_mapping_apply(mapping, device, arena);
         if (device->kind == SITE_DISK &&
-            !site_storage_accepts(atl_json_find(host->storages, "storage", place), type))
+            !site_storage_accepts(SITE_FIND_ROW(host->storages, storage, place), type))
             return atl_arena_format(arena, "%s: node %s has no active storage '%s' for the disks of %s",
                                     device->key, host->node, place,
                                     strcmp(type, "lxc") == 0 ? "containers" : "VMs");
         if (device->kind == SITE_NETWORK && place[0] != '\0' && host->bridges != NULL &&
-            atl_json_find(host->bridges, "iface", place) == NULL)
+            SITE_FIND_ROW(host->bridges, iface, place) == NULL)
             return atl_arena_format(arena, "%s: node %s has no network '%s'", device->key, host->node, place);
     }
     return NULL;

@@ -2,8 +2,19 @@
 #ifndef SITE_CORE_DEVICES_H
 #define SITE_CORE_DEVICES_H
 
-#include "pure/codec.h"
-#include "pure/json_read.h"
+#include "atoll/network/v1/network.pb-c.h"
+#include "atoll/storage/v1/storage.pb-c.h"
+#include "core/guest.h"
+#include "pure/text.h"
+
+/* Returns the first row of a list reply with this text in a member, or NULL. The member may be NULL. */
+#define SITE_FIND_ROW(list, member, text)                                                                    \
+    ({                                                                                                       \
+        size_t site_at_ = 0;                                                                                 \
+        while (site_at_ < (list)->n_entry && !atl_text_is((list)->entry[site_at_]->member, text))            \
+            site_at_++;                                                                                      \
+        site_at_ < (list)->n_entry ? (list)->entry[site_at_] : NULL;                                         \
+    })
 
 enum site_device_kind {
     SITE_DISK,
@@ -26,12 +37,16 @@ struct site_devices {
     size_t capacity;
 };
 
-/* type: "qemu" or "lxc". */
-const struct atl_message *site_guest_table(const char *type);
-/* Returns the current settings in a guest's file as a JSON object of texts. The caller frees it. */
-json_object *site_guest_settings(const char *type, const char *file);
-/* settings: the answer of GET .../config, or NULL. The result has copies. */
-struct site_devices site_devices_read(const char *type, json_object *settings, struct atl_arena *arena);
+/* Finds the devices in all settings of a guest. type: "qemu" or "lxc". The result has copies. */
+struct site_devices site_devices_read(const char *type, const struct atl_params *all,
+                                      struct atl_arena *arena);
+/* Fails with the cause if this version cannot decode an interface, which a restore must rewrite. */
+ATL_MUST_CHECK enum atl_code site_devices_check(const char *type, const struct site_devices *devices,
+                                                struct atl_arena *arena, struct atl_error *err);
+/* Writes the devices as the JSON object that the state of a plan stores. */
+char *site_devices_to_text(const struct site_devices *devices, struct atl_arena *arena);
+/* Reads that object. text may be NULL. */
+struct site_devices site_devices_from_text(const char *type, const char *text, struct atl_arena *arena);
 
 /* Returns a disk of a VM that no backup of it has, and that a restore of `next` would replace; or NULL. */
 const char *site_devices_find_lost(const struct site_devices *present, const struct site_devices *next);
@@ -54,12 +69,12 @@ const char *site_mapping_apply(const struct site_mapping *mapping, const struct 
 char *site_mapping_pairs(const struct site_mapping *mapping, const struct site_devices *devices,
                          enum site_device_kind kind, struct atl_arena *arena);
 
-/* A node that may get guests. The JSON is borrowed. */
+/* A node that may get guests. The lists are borrowed. */
 struct site_host {
     const char *node;
     int64_t free_memory;
-    json_object *storages; /* GET /nodes/NODE/storage */
-    json_object *bridges;  /* GET /nodes/NODE/network?type=any_bridge; NULL: networks do not matter */
+    const Atoll__Storage__V1__ListOnNodeReply *storages;
+    const Atoll__Network__V1__ListReply *bridges; /* NULL: networks do not matter */
 };
 
 struct site_hosts {
@@ -70,7 +85,7 @@ struct site_hosts {
 
 /* storage is an entry of site_host.storages, or NULL. content: "qemu" or "lxc" for their disks, or "backup".
  */
-bool site_storage_accepts(json_object *storage, const char *content);
+bool site_storage_accepts(const Atoll__Storage__V1__OnNodeRow *storage, const char *content);
 /* Returns why the node cannot take these devices, or NULL. */
 const char *site_host_find_obstacle(const struct site_host *host, const char *type,
                                     const struct site_devices *devices, const struct site_mapping *mapping,

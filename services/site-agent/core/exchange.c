@@ -2,20 +2,35 @@
 #include "core/exchange.h"
 
 #include "atoll/site/v1/view.msg.h"
+#include "atoll/task/v1/task.atl.h"
 #include "pure/json_write.h"
+#include "pure/remote.h"
 #include "pure/text.h"
 #include "pure/upid.h"
-#include "pure/url.h"
 
 #define PATH_BYTES "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~/%:@!+=,"
+
+Atoll__Site__V1__Call *site_call_new(const struct atl_rpc *rpc, const ProtobufCMessage *input,
+                                     struct atl_arena *arena)
+{
+    struct atl_param *params = NULL;
+    size_t count = 0;
+    ATL_BUF_AT_EXIT struct atl_buf form = {0};
+    atl_params_encode(rpc->input, input, arena, &params, &count);
+    atl_form_encode(params, count, &form);
+    Atoll__Site__V1__Call *call = pb_site_call_new(arena);
+    pb_site_call_set_verb(call, atl_remote_verb(rpc));
+    pb_site_call_set_method(call, rpc->name);
+    pb_site_call_set_form(call, atl_arena_strdup(arena, form.data ?: ""), form.length);
+    return call;
+}
 
 enum atl_code site_request_read(const Atoll__Site__V1__Call *call, struct atl_arena *arena,
                                 struct site_request *ret_request, struct atl_error *err)
 {
-    static const char *const verbs[] = {"GET", "POST", "PUT", "DELETE", ""};
     struct site_request request = {.rpc = call->method != NULL ? atl_contract_rpc(call->method) : NULL};
     if (call->method != NULL && (request.rpc == NULL || request.rpc->path == NULL ||
-                                 strcmp(verbs[request.rpc->verb], call->verb) != 0))
+                                 strcmp(atl_remote_verb(request.rpc), call->verb) != 0))
         return atl_fail(err, ATL_E_INVALID, "method", "'%s' is not a method for %s", call->method,
                         call->verb);
     if (call->form.len > 0)
@@ -25,42 +40,18 @@ enum atl_code site_request_read(const Atoll__Site__V1__Call *call, struct atl_ar
     return ATL_OK;
 }
 
-static enum atl_code write_segment(const struct site_request *request, const char *name, struct atl_buf *out,
-                                   struct atl_error *err)
-{
-    const char *value = site_request_value(request, name) ?: "";
-    const bool may_have_slashes = strcmp(name, "volume") == 0 || strcmp(name, "cidr") == 0 ||
-                                  strcmp(name, "subnet") == 0 || strcmp(name, "poolid") == 0;
-    /* A site may decode the path before it splits it. */
-    if (value[strspn(value, ".")] == '\0' || (!may_have_slashes && strpbrk(value, "/%?#") != NULL))
-        return atl_fail(err, ATL_E_INVALID, name, "'%s' cannot be a part of a path", value);
-    atl_url_add_escaped(out, value, ATL_URL_UNRESERVED);
-    return ATL_OK;
-}
-
-static enum atl_code write_method_path(const struct site_request *request, struct atl_arena *arena,
-                                       struct atl_buf *out, struct atl_error *err)
-{
-    for (const char *at = request->rpc->path; *at != '\0'; at++) {
-        if (*at != '{') {
-            atl_buf_char(out, *at);
-            continue;
-        }
-        const char *name = atl_arena_strndup(arena, at + 1, strcspn(at + 1, "}"));
-        ATL_TRY(write_segment(request, name, out, err));
-        at += strlen(name) + 1;
-    }
-    return ATL_OK;
-}
-
-static enum atl_code write_foreign_path(const char *path, struct atl_buf *out, struct atl_error *err)
+static enum atl_code write_foreign_request(const char *path, const struct site_request *request,
+                                           struct atl_arena *arena, struct atl_remote_request *ret_request,
+                                           struct atl_error *err)
 {
     if (path[0] != '/' || path[strspn(path, PATH_BYTES)] != '\0' || strstr(path, "/.") != NULL)
         return atl_fail(err, ATL_E_INVALID, NULL, "'%s' is not a path of the API", path);
     if (atl_text_begins(path, "/sites/"))
         return atl_fail(err, ATL_E_INVALID, NULL,
                         "the view does not reach the sites of a site; add them here");
-    atl_buf_text(out, path);
+    ATL_BUF_AT_EXIT struct atl_buf form = {0};
+    atl_form_encode(request->params, request->count, &form);
+    *ret_request = (struct atl_remote_request){path, atl_arena_strdup(arena, form.data ?: "")};
     return ATL_OK;
 }
 
@@ -68,24 +59,15 @@ enum atl_code site_request_write(const Atoll__Site__V1__Call *call, const struct
                                  struct atl_arena *arena, struct site_target *ret_target,
                                  struct atl_error *err)
 {
-    ATL_BUF_AT_EXIT struct atl_buf path = {0};
-    ATL_TRY(request->rpc != NULL ? write_method_path(request, arena, &path, err)
-                                 : write_foreign_path(call->path ?: "", &path, err));
-
-    struct atl_param *others = atl_arena_array(arena, struct atl_param, request->count + 1);
-    size_t count = 0;
-    for (size_t i = 0; i < request->count; i++)
-        if (request->rpc == NULL ||
-            strstr(request->rpc->path, atl_arena_format(arena, "{%s}", request->params[i].name)) == NULL)
-            others[count++] = request->params[i];
-    ATL_BUF_AT_EXIT struct atl_buf form = {0};
-    atl_form_encode(others, count, &form);
-
+    struct atl_remote_request remote = {.path = "", .form = ""};
+    ATL_TRY(request->rpc != NULL
+                ? atl_remote_params_write(request->rpc, request->params, request->count, arena, &remote, err)
+                : write_foreign_request(call->path ?: "", request, arena, &remote, err));
     const bool has_body = call->verb[0] == 'P' && call->upload_type == NULL;
-    if (!has_body && form.length > 0)
-        atl_buf_printf(&path, "?%s", form.data);
-    *ret_target = (struct site_target){.path = atl_arena_strdup(arena, path.data),
-                                       .body = has_body ? atl_arena_strdup(arena, form.data ?: "") : NULL};
+    const bool has_query = !has_body && remote.form[0] != '\0';
+    *ret_target = (struct site_target){
+        .path = has_query ? atl_arena_format(arena, "%s?%s", remote.path, remote.form) : remote.path,
+        .body = has_body ? remote.form : NULL};
     return ATL_OK;
 }
 
@@ -134,16 +116,9 @@ static enum atl_code code_of_status(unsigned int status)
     return status == 403 ? ATL_E_DENIED : ATL_E_STATE;
 }
 
-enum atl_code site_answer_data(const Atoll__Site__V1__Answer *answer, json_object **data,
-                               struct atl_error *err)
+static enum atl_code read_failure(const Atoll__Site__V1__Answer *answer, struct atl_error *err)
 {
     ATL_JSON_AT_EXIT json_object *parsed = atl_json_parse((const char *)answer->body.data, answer->body.len);
-    if (answer->status == 200) {
-        (void)json_object_put(*data);
-        *data = json_object_get(atl_json_get(parsed, "data"));
-        return ATL_OK;
-    }
-
     const enum atl_code code = code_of_status(answer->status);
     const char *message = atl_json_text(parsed, "message");
     json_object *errors = atl_json_member(parsed, "errors", json_type_object);
@@ -152,6 +127,30 @@ enum atl_code site_answer_data(const Atoll__Site__V1__Answer *answer, json_objec
     const struct json_object_iterator first = json_object_iter_begin(errors);
     const char *name = json_object_iter_peek_name(&first);
     return atl_fail(err, code, NULL, "%s: %s", name, atl_json_text(errors, name));
+}
+
+enum atl_code site_answer_data(const Atoll__Site__V1__Answer *answer, json_object **data,
+                               struct atl_error *err)
+{
+    if (answer->status != 200)
+        return read_failure(answer, err);
+    ATL_JSON_AT_EXIT json_object *parsed = atl_json_parse((const char *)answer->body.data, answer->body.len);
+    (void)json_object_put(*data);
+    *data = json_object_get(atl_json_get(parsed, "data"));
+    return ATL_OK;
+}
+
+enum atl_code site_answer_reply(const Atoll__Site__V1__Answer *answer, const struct atl_rpc *rpc,
+                                const ProtobufCMessage *input, struct atl_arena *arena,
+                                const ProtobufCMessage **ret_reply, struct atl_error *err)
+{
+    if (answer->status == 200)
+        return atl_remote_reply_read(rpc, (const char *)answer->body.data, answer->body.len, arena, ret_reply,
+                                     err);
+    if (answer->status == 400 && rpc == &atl_rpc_task_v1_Tasks_GetStatus &&
+        ((const Atoll__Task__V1__GetStatusRequest *)input)->has_wait)
+        return atl_fail(err, ATL_E_UNIMPLEMENTED, "wait", "the site refuses the parameter");
+    return read_failure(answer, err);
 }
 
 const char *site_answer_task(const Atoll__Site__V1__Answer *answer, struct atl_arena *arena)

@@ -7,6 +7,9 @@
 
 enum { SITE_STATUS_AWAY = 595, SITE_STATUS_BROKEN = 596 };
 
+/* Writes the call for site-agent. The caller adds the site and the person. */
+Atoll__Site__V1__Call *site_call_new(const struct atl_rpc *rpc, const ProtobufCMessage *input,
+                                     struct atl_arena *arena);
 /* Errors: ATL_E_INVALID. */
 ATL_MUST_CHECK enum atl_code site_request_read(const Atoll__Site__V1__Call *call, struct atl_arena *arena,
                                                struct site_request *ret_request, struct atl_error *err);
@@ -36,6 +39,14 @@ Atoll__Site__V1__Answer *site_answer_read(long status, const char *reason, const
  */
 ATL_MUST_CHECK enum atl_code site_answer_data(const Atoll__Site__V1__Answer *answer, json_object **data,
                                               struct atl_error *err);
+/*
+ * Returns the typed reply to a request, or the failure as site_answer_data() does. A site that refuses the
+ * parameter `wait` of a task's status gives ATL_E_UNIMPLEMENTED.
+ */
+ATL_MUST_CHECK enum atl_code site_answer_reply(const Atoll__Site__V1__Answer *answer,
+                                               const struct atl_rpc *rpc, const ProtobufCMessage *input,
+                                               struct atl_arena *arena, const ProtobufCMessage **ret_reply,
+                                               struct atl_error *err);
 /* Returns the task that the answer names, or NULL. */
 const char *site_answer_task(const Atoll__Site__V1__Answer *answer, struct atl_arena *arena);
 

@@ -10,23 +10,22 @@ static void list_choices(Atoll__Site__V1__MoveProposal *proposal, const struct s
 {
     int64_t most_space = -1;
     size_t capacity = 0;
-    for (size_t i = 0; i < atl_json_length(host->storages); i++) {
-        json_object *storage = atl_json_at(host->storages, i);
+    for (size_t i = 0; i < host->storages->n_entry; i++) {
+        const Atoll__Storage__V1__OnNodeRow *storage = host->storages->entry[i];
         if (!site_storage_accepts(storage, type))
             continue;
-        char *name = atl_arena_strdup(arena, atl_json_text(storage, "storage"));
+        char *name = atl_arena_strdup(arena, storage->storage ?: "");
         ATL_APPEND(arena, proposal->storages, proposal->n_storages, &capacity, name);
-        if (atl_json_number(storage, "avail") <= most_space)
+        if (storage->avail <= most_space)
             continue;
-        most_space = atl_json_number(storage, "avail");
+        most_space = storage->avail;
         proposal->storages[proposal->n_storages - 1] = proposal->storages[0];
         proposal->storages[0] = name;
     }
 
     capacity = 0;
-    for (size_t i = 0; i < atl_json_length(host->bridges); i++)
-        pb_site_move_proposal_add_bridges(proposal, arena, &capacity,
-                                          atl_json_text(atl_json_at(host->bridges, i), "iface"));
+    for (size_t i = 0; i < host->bridges->n_entry; i++)
+        pb_site_move_proposal_add_bridges(proposal, arena, &capacity, host->bridges->entry[i]->iface ?: "");
 }
 
 static const char *propose_map(char *const *choices, size_t count, struct atl_arena *arena)

@@ -7,11 +7,10 @@
 /* True if the import would need a backup store: a disk is not on a shared storage that the node has too. */
 bool site_tunnel_needs_copy(const struct site_devices *devices, const struct site_host *host);
 
-/*
- * Returns the setting for which the source needs Sys.Modify on the target, or NULL. settings: the answer of
- * GET .../config. storages: that of GET /storage on the source.
- */
-const char *site_tunnel_find_host_need(const char *type, json_object *settings, json_object *storages,
+/* Returns the setting for which the source needs Sys.Modify on the target, or NULL. storages: those of the
+ * source. */
+const char *site_tunnel_find_host_need(const struct site_guest_settings *settings,
+                                       const Atoll__Storage__V1__ListReply *storages,
                                        struct atl_arena *arena);
 
 #endif

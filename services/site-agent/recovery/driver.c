@@ -17,20 +17,10 @@ static site_step_fn *const step_functions[SITE_STEPS] = {
     [SITE_VERIFY] = site_step_verify,      [SITE_FINISH] = site_step_finish,
 };
 
-void site_guest_run_await_task(struct site_guest_run *guest_run, const struct site_api *api,
-                               json_object *upid)
+void site_guest_run_await(struct site_guest_run *guest_run, const struct site_api *api, const char *upid)
 {
     guest_run->task_api = api;
-    guest_run->task = atl_arena_strdup(api->call->arena, json_object_get_string(upid) ?: "");
-}
-
-enum atl_code site_guest_run_await(struct site_guest_run *guest_run, const struct site_guest *guest,
-                                   const char *method, const struct atl_param *params, struct atl_error *err)
-{
-    json_object *upid = NULL;
-    ATL_TRY(site_guest_call(guest, method, params, &upid, err));
-    site_guest_run_await_task(guest_run, guest->api, upid);
-    return ATL_OK;
+    guest_run->task = atl_arena_strdup(api->call->arena, upid ?: "");
 }
 
 static enum site_step step_of(const struct site_guest_run *guest_run)
@@ -86,7 +76,7 @@ static void advance_guest(struct site_run *run, struct site_guest_run *guest_run
 {
     struct atl_error error = {0};
     do {
-        site_scratch_done(&run->scratch);
+        atl_arena_done(&run->scratch);
         if (take_turn(run, guest_run, &error) == ATL_OK)
             continue;
         site_guest_run_fail(run, guest_run, error.text);

@@ -2,59 +2,62 @@
 #include <stdlib.h>
 
 #include "atoll/recovery/v1/recovery.msg.h"
+#include "atoll/site/v1/view.msg.h"
+#include "pure/lines.h"
 #include "pure/map.h"
 #include "pure/text.h"
 #include "recovery/run.h"
 
-static Atoll__Recovery__V1__Member *read_entry(json_object *entry, struct atl_arena *arena)
+/* Returns a copy without the blanks at its ends, or NULL in place of an empty one. text may be NULL. */
+static char *copy_trimmed(const char *text, struct atl_arena *arena)
+{
+    char *copy = atl_text_trim(atl_arena_strdup(arena, text ?: ""));
+    return copy[0] != '\0' ? copy : NULL;
+}
+
+static Atoll__Recovery__V1__Member *read_entry(const Atoll__Cluster__V1__ResourcesRow *row,
+                                               struct atl_arena *arena)
 {
     Atoll__Recovery__V1__Member *member = pb_recovery_member_new(arena);
-    const char *ha_state = atl_json_text(entry, "hastate");
-    member->vmid = (uint32_t)atl_json_number(entry, "vmid");
-    member->name = atl_json_trimmed(entry, "name", arena);
-    member->pool = atl_json_trimmed(entry, "pool", arena);
-    member->tags = atl_json_trimmed(entry, "tags", arena);
-    pb_recovery_member_set_type(member, strcmp(atl_json_text(entry, "type"), "lxc") == 0 ? "lxc" : "qemu");
-    pb_recovery_member_set_memory(member, (uint64_t)atl_json_number(entry, "maxmem"));
+    const char *ha_state = row->hastate ?: "";
+    member->vmid = row->vmid;
+    member->name = copy_trimmed(row->name, arena);
+    member->pool = copy_trimmed(row->pool, arena);
+    member->tags = copy_trimmed(row->tags, arena);
+    pb_recovery_member_set_type(member, atl_text_is(row->type, "lxc") ? "lxc" : "qemu");
+    pb_recovery_member_set_memory(member, (uint64_t)row->maxmem);
     pb_recovery_member_set_has_ha(member, ha_state[0] != '\0' && strcmp(ha_state, "ignored") != 0);
     return member;
 }
 
-static bool is_candidate(json_object *entry)
+static bool is_candidate(const Atoll__Cluster__V1__ResourcesRow *row)
 {
-    return atl_json_number(entry, "template") == 0 &&
-           atl_json_number(entry, "vmid") < SITE_FIRST_TEMPORARY_ID &&
-           (strstr(atl_json_text(entry, "tags"), SITE_STANDBY_TAG) == NULL ||
-            atl_json_text(entry, "lock")[0] == '\0');
+    return row->has_vmid && !row->template_ && row->vmid < SITE_FIRST_TEMPORARY_ID &&
+           (strstr(row->tags ?: "", SITE_STANDBY_TAG) == NULL || row->lock == NULL || row->lock[0] == '\0');
 }
 
 static void put_member(struct site_run *run, struct atl_map *members, Atoll__Recovery__V1__Member *member)
 {
-    const char *id = site_number(&run->scratch, member->vmid);
+    const char *id = site_format_id(&run->scratch, member->vmid);
     if (atl_map_get(members, id) == NULL)
-        atl_map_put(members, id, member, &run->scratch.arena);
+        atl_map_put(members, id, member, &run->scratch);
 }
 
-/* Returns whether the site has a guest of the plan. */
-static bool add_from_site(struct site_run *run, struct atl_map *members, json_object *guests)
+/* Returns whether the guest belongs to the plan. */
+static bool add_from_site(struct site_run *run, struct atl_map *members,
+                          const Atoll__Cluster__V1__ResourcesRow *row)
 {
-    bool has_any = false;
-    json_object_object_foreach(guests, id, entry)
-    {
-        (void)id;
-        Atoll__Recovery__V1__Member *member = read_entry(entry, run->call->arena);
-        if (!is_candidate(entry) || !site_plan_selects(run->plan, member))
-            continue;
-        put_member(run, members, member);
-        has_any = true;
-    }
-    return has_any;
+    Atoll__Recovery__V1__Member *member = read_entry(row, run->call->arena);
+    if (!is_candidate(row) || !site_plan_selects(run->plan, member))
+        return false;
+    put_member(run, members, member);
+    return true;
 }
 
 /* The survey takes the type of such a guest from its backup. */
 static void add_named(struct site_run *run, struct atl_map *members)
 {
-    const struct atl_list ids = site_plan_named_ids(run->plan, &run->scratch.arena);
+    const struct atl_list ids = site_plan_named_ids(run->plan, &run->scratch);
     for (size_t i = 0; i < ids.count; i++) {
         Atoll__Recovery__V1__Member *member = pb_recovery_member_new(run->call->arena);
         member->vmid = (uint32_t)strtoul(ids.items[i], NULL, 10);
@@ -63,28 +66,33 @@ static void add_named(struct site_run *run, struct atl_map *members)
     }
 }
 
-static json_object *read_site(struct site_run *run)
+/* Returns whether the site has told its guests. */
+static bool read_site(struct site_run *run, struct atl_map *ret_guests)
 {
-    json_object *guests = NULL;
     struct atl_error error = {0};
     if (run->verb == SITE_RECOVER) /* a site that answers may be in the hands of an intruder */
-        return NULL;
-    if (site_api_index_guests(&run->there, &guests, &error) != ATL_OK)
-        site_report_note(run, "the plan uses what it last knew about the site: %s", error.text);
-    return guests;
+        return false;
+    if (site_api_index_guests(&run->there, ret_guests, &error) == ATL_OK)
+        return true;
+    site_report_note(run, "the plan uses what it last knew about the site: %s", error.text);
+    return false;
 }
 
 /* The view may have seen guests that came after the last check. */
 static void add_last_seen(struct site_run *run, struct atl_map *members)
 {
-    json_object *rows = NULL;
+    Atoll__Site__V1__Query query = pb_site_query();
+    const Atoll__Site__V1__ResourceList *rows = NULL;
     struct atl_error error = {0};
-    if (site_api_call(&run->here, "GET /cluster/sites/resources",
-                      SITE_PARAMS({"site", run->plan->site}, {"type", "vm"}), &rows, &error) != ATL_OK) {
+    pb_site_query_set_site(&query, run->plan->site);
+    pb_site_query_set_type(&query, "vm");
+    if (ATL_CALL(site_client(&run->here), site_v1_View_ListResources, &query, &rows, &error) != ATL_OK) {
         site_report_note(run, "guests that came after the last check may be missing: %s", error.text);
         return;
     }
-    (void)add_from_site(run, members, site_scratch_keep(&run->scratch, atl_json_index(rows, "vmid")));
+    for (size_t i = 0; i < rows->n_entry; i++)
+        if (rows->entry[i]->row != NULL)
+            (void)add_from_site(run, members, rows->entry[i]->row);
 }
 
 enum atl_code site_members_refresh(struct site_run *run, struct atl_error *err)
@@ -96,12 +104,15 @@ enum atl_code site_members_refresh(struct site_run *run, struct atl_error *err)
             put_member(run, &members, state->members[i]);
 
     /* A site without any of the guests may have been wiped, and then the old list is needed. */
-    json_object *guests = read_site(run);
-    const bool is_current = guests != NULL && add_from_site(run, &members, guests);
+    struct atl_map guests = {0};
+    const bool has_answered = read_site(run, &guests);
+    bool is_current = false;
+    for (size_t i = 0; i < guests.count; i++)
+        is_current |= add_from_site(run, &members, guests.items[i].value);
     for (size_t i = 0; !is_current && i < state->n_members; i++)
         if (site_plan_selects(run->plan, state->members[i]))
             put_member(run, &members, state->members[i]);
-    if (guests == NULL && !run->options->force)
+    if (!has_answered && !run->options->force)
         add_last_seen(run, &members);
     add_named(run, &members);
     if (members.count > SITE_MEMBERS_MAX)
@@ -116,7 +127,7 @@ enum atl_code site_members_refresh(struct site_run *run, struct atl_error *err)
                         run->plan->site);
 
     struct atl_error error = {0};
-    if (is_current && site_needs_collect(run, guests, &error) != ATL_OK)
+    if (is_current && site_needs_collect(run, &guests, &error) != ATL_OK)
         site_report_note(run, "the plan keeps its former pools, permissions and firewall objects: %s",
                          error.text);
     return site_run_save(run, err);

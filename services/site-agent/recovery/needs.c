@@ -1,12 +1,15 @@
 /*
- * The objects of the other site that its guests need here. The plan keeps only the listed parameters of each,
- * so a site cannot make this cluster do anything else.
+ * The objects of the other site that its guests need here. The plan keeps only the parameters that objects.c
+ * copies, so a site cannot make this cluster do anything else.
  */
 #include <strings.h>
 
+#include "atoll/access/v1/access.msg.h"
+#include "atoll/pool/v1/pool.msg.h"
 #include "atoll/recovery/v1/recovery.msg.h"
 #include "pure/array.h"
 #include "pure/text.h"
+#include "recovery/objects.h"
 #include "recovery/run.h"
 
 #define PERMISSION "permission"
@@ -15,37 +18,35 @@ enum { ALIAS, SET, SECURITY_GROUP, ROLE, USER_GROUP, POOL, KINDS };
 
 static const struct need_kind {
     const char *name;
-    const char *path; /* lists and creates them */
-    const char *key;
-    const char *fields;
-    const char *entries; /* the same for the entries of one, or NULL */
-    const char *entry_fields;
+    site_objects_fn *list;
+    site_entries_fn *list_entries; /* may be NULL */
 } need_kinds[KINDS] = {
-    {"alias", "/cluster/firewall/aliases", "name", "cidr comment", NULL, NULL},
-    {"set", "/cluster/firewall/ipset", "name", "comment", "/cluster/firewall/ipset/{name}",
-     "cidr nomatch comment"},
-    {"security group", "/cluster/firewall/groups", "group", "comment", "/cluster/firewall/groups/{group}",
-     "type action enable macro iface source dest proto dport sport icmp-type log comment"},
-    {"role", "/access/roles", "roleid", "privs", NULL, NULL},
-    {"group", "/access/groups", "groupid", "comment", NULL, NULL},
-    {"pool", "/pools", "poolid", "comment", NULL, NULL}, /* its entries are permissions */
+    {"alias", site_list_aliases, NULL},
+    {"set", site_list_sets, site_list_set_entries},
+    {"security group", site_list_security_groups, site_list_group_rules},
+    {"role", site_list_roles, NULL},
+    {"group", site_list_user_groups, NULL},
+    {"pool", site_list_pools, NULL}, /* its entries are permissions */
 };
 
-static enum atl_code call_path(const struct site_api *api, const char *verb, const char *path,
-                               const struct atl_param *params, json_object **ret_data, struct atl_error *err)
+/* The firewall ignores the case of names. */
+static const struct site_object *find_object(const struct site_objects *list, const struct need_kind *kind,
+                                             const char *name)
 {
-    return site_api_call(api, atl_arena_format(&api->scratch->arena, "%s %s", verb, path), params, ret_data,
-                         err);
+    for (size_t i = 0; i < list->count; i++)
+        if ((kind <= &need_kinds[SECURITY_GROUP] ? strcasecmp : strcmp)(list->items[i].name, name) == 0)
+            return &list->items[i];
+    return NULL;
 }
 
-/* The firewall ignores the case of names. */
-static json_object *find_object(json_object *list, const struct need_kind *kind, const char *name)
+static char *write_form(const struct atl_rpc *rpc, const ProtobufCMessage *request, struct atl_arena *arena)
 {
-    for (size_t i = 0; i < atl_json_length(list); i++)
-        if ((kind <= &need_kinds[SECURITY_GROUP] ? strcasecmp : strcmp)(
-                atl_json_text(atl_json_at(list, i), kind->key), name) == 0)
-            return atl_json_at(list, i);
-    return NULL;
+    struct atl_param *params = NULL;
+    size_t count = 0;
+    ATL_BUF_AT_EXIT struct atl_buf form = {0};
+    atl_params_encode(rpc->input, request, arena, &params, &count);
+    atl_form_encode(params, count, &form);
+    return atl_arena_strdup(arena, form.data ?: "");
 }
 
 /* --- at the other site --- */
@@ -53,30 +54,13 @@ static json_object *find_object(json_object *list, const struct need_kind *kind,
 struct collector {
     struct site_run *run;
     struct atl_arena *arena;
-    json_object *lists[KINDS];
-    json_object *permissions;
+    struct site_objects lists[KINDS];
+    const Atoll__Access__V1__ListAclReply *permissions;
     struct atl_list wanted[KINDS];
     Atoll__Recovery__V1__State found;
     size_t capacity;
+    size_t form_capacity; /* of the last need */
 };
-
-static char *write_form(const struct atl_param *first, json_object *object, const char *fields,
-                        struct atl_arena *arena)
-{
-    const struct atl_list names = atl_list_from_text(fields, arena);
-    struct atl_param params[16];
-    size_t count = 0;
-    for (; first->name != NULL; first++)
-        params[count++] = *first;
-    for (size_t i = 0; i < names.count; i++) {
-        params[count] =
-            (struct atl_param){names.items[i], json_object_get_string(atl_json_get(object, names.items[i]))};
-        count += params[count].value != NULL;
-    }
-    ATL_BUF_AT_EXIT struct atl_buf form = {0};
-    atl_form_encode(params, count, &form);
-    return atl_arena_strdup(arena, form.data);
-}
 
 /* A pool needs its parents. */
 static void want_pool(struct collector *collector, const char *pool)
@@ -88,18 +72,18 @@ static void want_pool(struct collector *collector, const char *pool)
 }
 
 /* entries: rules, or the members of a set. A name that the cluster does not define is dropped later. */
-static void want_named_by(struct collector *collector, json_object *entries)
+static void want_named_by(struct collector *collector, const struct site_objects *entries)
 {
     struct atl_arena *arena = collector->arena;
-    for (size_t i = 0; i < atl_json_length(entries); i++) {
-        json_object *entry = atl_json_at(entries, i);
-        if (strcmp(atl_json_text(entry, "type"), "group") == 0)
-            atl_list_add(&collector->wanted[SECURITY_GROUP], atl_json_text(entry, "action"), arena);
+    for (size_t i = 0; i < entries->count; i++) {
+        const Atoll__Firewall__V1__Rule *rule = entries->items[i].rule;
+        if (rule != NULL && atl_text_is(rule->type, "group"))
+            atl_list_add(&collector->wanted[SECURITY_GROUP], rule->action ?: "", arena);
 
-        const struct atl_list names =
-            atl_list_from_text(atl_arena_format(arena, "%s,%s,%s", atl_json_text(entry, "source"),
-                                                atl_json_text(entry, "dest"), atl_json_text(entry, "cidr")),
-                               arena);
+        const struct atl_list names = atl_list_from_text(
+            rule != NULL ? atl_arena_format(arena, "%s,%s", rule->source ?: "", rule->dest ?: "")
+                         : entries->items[i].name,
+            arena);
         for (size_t k = 0; k < names.count; k++) {
             const char *name = atl_text_after(names.items[k], "+") ?: names.items[k];
             want_pool(collector, atl_text_after(name, "pool/") ?: "");
@@ -119,90 +103,107 @@ static Atoll__Recovery__V1__Need *add_need(struct collector *collector, const ch
     return need;
 }
 
+/* The subject comes first, where older nodes look for it. */
+static char *write_permission(const Atoll__Access__V1__AclRow *row, struct atl_arena *arena)
+{
+    Atoll__Access__V1__UpdateAclRequest subject = pb_access_update_acl_request();
+    Atoll__Access__V1__UpdateAclRequest grant = pb_access_update_acl_request();
+    if (atl_text_is(row->type, "group"))
+        subject.groups = row->ugid;
+    else if (strchr(row->ugid, '!') != NULL)
+        subject.tokens = row->ugid;
+    else
+        subject.users = row->ugid;
+    grant.roles = row->roleid;
+    grant.has_propagate = row->has_propagate;
+    grant.propagate = row->propagate;
+    return atl_arena_format(arena, "%s&%s",
+                            write_form(ATL_REQUEST(access_v1_Access_UpdateAcl, &subject), arena),
+                            write_form(ATL_REQUEST(access_v1_Access_UpdateAcl, &grant), arena));
+}
+
 static void add_permissions(struct collector *collector, Atoll__Recovery__V1__Need *need, const char *folder)
 {
-    for (size_t i = 0; i < atl_json_length(collector->permissions); i++) {
-        json_object *rule = atl_json_at(collector->permissions, i);
-        if (!atl_text_is(atl_text_after(atl_json_text(rule, "path"), folder), need->name))
+    for (size_t i = 0; i < collector->permissions->n_entry; i++) {
+        const Atoll__Access__V1__AclRow *row = collector->permissions->entry[i];
+        if (!atl_text_is(atl_text_after(row->path, folder), need->name))
             continue;
-        const char *subject = atl_json_text(rule, "ugid");
-        const char *role = atl_json_text(rule, "roleid");
-        const bool is_group = strcmp(atl_json_text(rule, "type"), "group") == 0;
-        const char *person = strchr(subject, '!') != NULL ? "tokens" : "users";
-        atl_list_add(&collector->wanted[ROLE], role, collector->arena);
-        if (is_group)
-            atl_list_add(&collector->wanted[USER_GROUP], subject, collector->arena);
-        pb_recovery_need_add_forms(
-            need, collector->arena, NULL,
-            write_form(SITE_PARAMS({is_group ? "groups" : person, subject}, {"roles", role}), rule,
-                       "propagate", collector->arena));
+        atl_list_add(&collector->wanted[ROLE], row->roleid, collector->arena);
+        if (atl_text_is(row->type, "group"))
+            atl_list_add(&collector->wanted[USER_GROUP], row->ugid, collector->arena);
+        pb_recovery_need_add_forms(need, collector->arena, NULL, write_permission(row, collector->arena));
     }
 }
 
 static enum atl_code collect_guest(struct collector *collector, const Atoll__Recovery__V1__Member *member,
-                                   json_object *guests, struct atl_error *err)
+                                   const struct atl_map *guests, struct atl_error *err)
 {
     const struct site_guest guest = site_guest_find(&collector->run->there, guests, member->vmid);
     if (guest.node == NULL)
         return ATL_OK;
     want_pool(collector, member->pool ?: "");
     add_permissions(collector,
-                    add_need(collector, PERMISSION, site_number(&collector->run->scratch, member->vmid)),
+                    add_need(collector, PERMISSION, site_format_id(&collector->run->scratch, member->vmid)),
                     "/vms/");
 
-    json_object *entries = NULL;
-    json_object *sets = NULL;
-    ATL_TRY(site_guest_call(&guest, "GET /firewall/rules", NULL, &entries, err));
-    want_named_by(collector, entries);
-    ATL_TRY(site_guest_call(&guest, "GET /firewall/ipset", NULL, &sets, err));
-    for (size_t i = 0; i < atl_json_length(sets); i++) {
-        ATL_TRY(site_guest_call(&guest, "GET /firewall/ipset/{name}",
-                                SITE_PARAMS({"name", atl_json_text(atl_json_at(sets, i), "name")}), &entries,
-                                err));
-        want_named_by(collector, entries);
-    }
+    struct site_objects entries = {0};
+    ATL_TRY(site_list_guest_entries(&guest, &entries, err));
+    want_named_by(collector, &entries);
+    return ATL_OK;
+}
+
+/* Without one of its parameters, a rule or an entry could admit more than it does at its site. */
+static enum atl_code add_form(struct collector *collector, Atoll__Recovery__V1__Need *need,
+                              const struct atl_rpc *create, const struct site_object *object,
+                              struct atl_error *err)
+{
+    const struct atl_params unread = atl_remote_unread(object->row, &collector->run->scratch);
+    for (size_t i = 0; i < unread.count; i++)
+        if (atl_message_field(create->input, unread.items[i].name) != NULL)
+            return atl_fail(err, ATL_E_STATE, NULL, "cannot read '%s' in the %s %s", unread.items[i].name,
+                            need->kind, need->name);
+    pb_recovery_need_add_forms(need, collector->arena, &collector->form_capacity,
+                               write_form(create, object->request, collector->arena));
     return ATL_OK;
 }
 
 static enum atl_code collect_object(struct collector *collector, const struct need_kind *kind,
                                     const char *name, struct atl_error *err)
 {
-    json_object *object = find_object(collector->lists[kind - need_kinds], kind, name);
+    const struct site_objects *list = &collector->lists[kind - need_kinds];
+    const struct site_object *object = find_object(list, kind, name);
     if (object == NULL)
         return ATL_OK;
     Atoll__Recovery__V1__Need *need = add_need(collector, kind->name, name);
-    const struct atl_param *id = SITE_PARAMS({kind->key, name});
-    size_t capacity = 0;
-    pb_recovery_need_add_forms(need, collector->arena, &capacity,
-                               write_form(id, object, kind->fields, collector->arena));
+    collector->form_capacity = 0;
+    ATL_TRY(add_form(collector, need, list->create, object, err));
     if (kind == &need_kinds[POOL])
         add_permissions(collector, need, "/pool/");
-    if (kind->entries == NULL)
+    if (kind->list_entries == NULL)
         return ATL_OK;
 
-    json_object *entries = NULL;
-    ATL_TRY(call_path(&collector->run->there, "GET", kind->entries, id, &entries, err));
-    want_named_by(collector, entries);
-    for (size_t i = atl_json_length(entries); i > 0; i--) /* a new rule goes to the top */
-        pb_recovery_need_add_forms(
-            need, collector->arena, &capacity,
-            write_form(id, atl_json_at(entries, i - 1), kind->entry_fields, collector->arena));
+    struct site_objects entries = {0};
+    ATL_TRY(kind->list_entries(&collector->run->there, name, &entries, err));
+    want_named_by(collector, &entries);
+    for (size_t i = entries.count; i > 0; i--) /* a new rule goes to the top */
+        ATL_TRY(add_form(collector, need, entries.create, &entries.items[i - 1], err));
     return ATL_OK;
 }
 
-enum atl_code site_needs_collect(struct site_run *run, json_object *guests, struct atl_error *err)
+enum atl_code site_needs_collect(struct site_run *run, const struct atl_map *guests, struct atl_error *err)
 {
     /* Each kind names only later ones, so the objects are created from the last to the first. */
     static const int order[] = {SECURITY_GROUP, SET, ALIAS, POOL, USER_GROUP, ROLE};
     struct collector collector = {.run = run, .arena = run->call->arena, .found = pb_recovery_state()};
-    ATL_TRY(site_api_call(&run->there, "GET /access/acl", NULL, &collector.permissions, err));
+    ATL_TRY(ATL_CALL(site_client(&run->there), access_v1_Access_ListAcl,
+                     pb_access_list_acl_request_new(&run->scratch), &collector.permissions, err));
     for (size_t i = 0; i < run->state->n_members; i++)
         ATL_TRY(collect_guest(&collector, run->state->members[i], guests, err));
 
     for (const int *kind = order; kind < order + KINDS; kind++) {
         const struct atl_list names = collector.wanted[*kind];
         collector.wanted[*kind] = (struct atl_list){0};
-        ATL_TRY(call_path(&run->there, "GET", need_kinds[*kind].path, NULL, &collector.lists[*kind], err));
+        ATL_TRY(need_kinds[*kind].list(&run->there, &collector.lists[*kind], err));
         for (size_t i = names.count; i > 0; i--)
             ATL_TRY(collect_object(&collector, &need_kinds[*kind], names.items[i - 1], err));
     }
@@ -213,31 +214,57 @@ enum atl_code site_needs_collect(struct site_run *run, json_object *guests, stru
 
 /* --- here --- */
 
-/* Returns the parameters of the form, and `path` unless it is NULL. */
-static const struct atl_param *read_form(struct site_run *run, const char *form, const char *path)
+static enum atl_code read_form(struct site_run *run, const struct atl_rpc *rpc, const char *form,
+                               ProtobufCMessage **ret_request, struct atl_error *err)
 {
     struct atl_param *params = NULL;
     size_t count = 0;
-    (void)!atl_form_params(form, strlen(form), &run->scratch.arena, &params, &count,
-                           NULL); /* the method refuses an empty form */
-    struct atl_param *all = atl_arena_array(&run->scratch.arena, struct atl_param, count + 2);
-    for (size_t i = 0; i < count; i++)
-        all[i] = params[i];
-    all[count] = (struct atl_param){"path", path};
-    return all;
+    struct atl_errors errors = {0};
+    ATL_TRY(atl_form_params(form, strlen(form), &run->scratch, &params, &count, err));
+    if (atl_params_decode(rpc->input, params, count, &run->scratch, ret_request, &errors) == ATL_OK)
+        return ATL_OK;
+    (void)atl_fail(err, ATL_E_STATE, NULL, "%s: %s", errors.items[0].field, errors.items[0].text);
+    return ATL_E_STATE;
+}
+
+static enum atl_code send_form(struct site_run *run, const struct atl_rpc *rpc, const char *form,
+                               struct atl_error *err)
+{
+    ProtobufCMessage *request = NULL;
+    ATL_TRY(read_form(run, rpc, form, &request, err));
+    return atl_client_call(site_client(&run->here), rpc, request, NULL, err);
+}
+
+/* The form of a permission has no path, because the guest may get another id. */
+static const char *add_path(struct site_run *run, const char *form, const char *path)
+{
+    Atoll__Access__V1__UpdateAclRequest request = pb_access_update_acl_request();
+    pb_access_update_acl_request_set_path(&request, path);
+    return atl_arena_format(&run->scratch, "%s&%s", form,
+                            write_form(ATL_REQUEST(access_v1_Access_UpdateAcl, &request), &run->scratch));
+}
+
+/* Returns NULL unless the form is the permission of a user. */
+static const char *find_user(struct site_run *run, const char *form)
+{
+    ProtobufCMessage *request = NULL;
+    if (read_form(run, &atl_rpc_access_v1_Access_UpdateAcl, add_path(run, form, "/"), &request, NULL) !=
+        ATL_OK)
+        return NULL;
+    return ((const Atoll__Access__V1__UpdateAclRequest *)request)->users;
 }
 
 void site_needs_review(struct site_run *run)
 {
-    json_object *users = NULL;
-    if (site_api_call(&run->here, "GET /access/users", NULL, &users, NULL) != ATL_OK)
+    const Atoll__Access__V1__ListUsersReply *users = NULL;
+    if (ATL_CALL(site_client(&run->here), access_v1_Access_ListUsers,
+                 pb_access_list_users_request_new(&run->scratch), &users, NULL) != ATL_OK)
         return;
     for (size_t i = 0; i < run->state->n_needs; i++) {
         for (size_t k = 0; k < run->state->needs[i]->n_forms; k++) {
-            const struct atl_param *first = read_form(run, run->state->needs[i]->forms[k], NULL);
-            if (strcmp(first->name, "users") == 0 && atl_json_find(users, "userid", first->value) == NULL)
-                site_report_note(run, "user %s has permissions on the guests, but does not exist here",
-                                 first->value);
+            const char *user = find_user(run, run->state->needs[i]->forms[k]);
+            if (user != NULL && SITE_FIND_ROW(users, userid, user) == NULL)
+                site_report_note(run, "user %s has permissions on the guests, but does not exist here", user);
         }
     }
 }
@@ -247,23 +274,22 @@ static void grant_permissions(struct site_run *run, const Atoll__Recovery__V1__N
 {
     struct atl_error error = {0};
     for (size_t i = first; i < need->n_forms; i++)
-        if (site_api_call(&run->here, "PUT /access/acl", read_form(run, need->forms[i], path), NULL,
-                          &error) != ATL_OK)
+        if (send_form(run, &atl_rpc_access_v1_Access_UpdateAcl, add_path(run, need->forms[i], path),
+                      &error) != ATL_OK)
             site_report_note(run, "a permission on %s is missing: %s", path, error.text);
 }
 
 static enum atl_code create_entries(struct site_run *run, const struct need_kind *kind,
                                     const Atoll__Recovery__V1__Need *need, struct atl_error *err)
 {
-    if (kind->entries == NULL) {
-        grant_permissions(run, need, 1, atl_arena_format(&run->scratch.arena, "/pool/%s", need->name));
+    if (kind->list_entries == NULL) {
+        grant_permissions(run, need, 1, atl_arena_format(&run->scratch, "/pool/%s", need->name));
         return ATL_OK;
     }
-    json_object *present = NULL;
-    ATL_TRY(call_path(&run->here, "GET", kind->entries, SITE_PARAMS({kind->key, need->name}), &present, err));
-    for (size_t i = 1 + atl_json_length(present); i < need->n_forms; i++)
-        ATL_TRY(
-            call_path(&run->here, "POST", kind->entries, read_form(run, need->forms[i], NULL), NULL, err));
+    struct site_objects present = {0};
+    ATL_TRY(kind->list_entries(&run->here, need->name, &present, err));
+    for (size_t i = 1 + present.count; i < need->n_forms; i++)
+        ATL_TRY(send_form(run, present.create, need->forms[i], err));
     return ATL_OK;
 }
 
@@ -272,9 +298,9 @@ static enum atl_code create_object(struct site_run *run, const struct need_kind 
                                    const Atoll__Recovery__V1__Need *need, struct atl_error *err)
 {
     char *title = atl_arena_format(run->call->arena, "%s/%s", need->kind, need->name);
-    json_object *list = NULL;
-    ATL_TRY(call_path(&run->here, "GET", kind->path, NULL, &list, err));
-    const bool exists = find_object(list, kind, need->name) != NULL;
+    struct site_objects list = {0};
+    ATL_TRY(kind->list(&run->here, &list, err));
+    const bool exists = find_object(&list, kind, need->name) != NULL;
     if (exists && !atl_text_is(run->state->creating, title))
         return ATL_OK;
     /* These two sets act on the nodes, without any rule. */
@@ -286,7 +312,7 @@ static enum atl_code create_object(struct site_run *run, const struct need_kind 
     run->state->creating = title;
     ATL_TRY(site_run_save(run, err));
     if (!exists)
-        ATL_TRY(call_path(&run->here, "POST", kind->path, read_form(run, need->forms[0], NULL), NULL, err));
+        ATL_TRY(send_form(run, list.create, need->forms[0], err));
     ATL_TRY(create_entries(run, kind, need, err));
     run->state->creating = NULL;
     atl_task_log(run->call->task, "created the %s %s", need->kind, need->name);
@@ -305,27 +331,37 @@ enum atl_code site_needs_create(struct site_run *run, struct atl_error *err)
     return site_run_save(run, err);
 }
 
+static bool is_in_pool(struct site_run *run, const char *pool, uint32_t vmid)
+{
+    Atoll__Pool__V1__ListPoolsRequest request = pb_pool_list_pools_request();
+    const Atoll__Pool__V1__ListPoolsReply *pools = NULL;
+    pb_pool_list_pools_request_set_poolid(&request, pool);
+    if (ATL_CALL(site_client(&run->here), pool_v1_Pools_ListPools, &request, &pools, NULL) != ATL_OK ||
+        pools->n_entry == 0)
+        return false;
+    for (size_t i = 0; i < pools->entry[0]->n_members; i++)
+        if (pools->entry[0]->members[i]->vmid == vmid)
+            return true;
+    return false;
+}
+
 void site_needs_attach(struct site_run *run, const struct site_guest_run *guest_run)
 {
     const Atoll__Recovery__V1__Member *member = guest_run->member;
-    const char *id = site_number(&run->scratch, guest_run->target.vmid);
-    const char *own = site_number(&run->scratch, member->vmid);
+    const char *id = site_format_id(&run->scratch, guest_run->target.vmid);
+    const char *own = site_format_id(&run->scratch, member->vmid);
     for (size_t i = 0; i < run->state->n_needs; i++)
         if (strcmp(run->state->needs[i]->kind, PERMISSION) == 0 &&
             strcmp(run->state->needs[i]->name, own) == 0)
-            grant_permissions(run, run->state->needs[i], 0,
-                              atl_arena_format(&run->scratch.arena, "/vms/%s", id));
-    if (member->pool == NULL)
+            grant_permissions(run, run->state->needs[i], 0, atl_arena_format(&run->scratch, "/vms/%s", id));
+    if (member->pool == NULL || is_in_pool(run, member->pool, guest_run->target.vmid))
         return;
 
-    json_object *pools = NULL;
+    Atoll__Pool__V1__UpdatePoolRequest request = pb_pool_update_pool_request();
     struct atl_error error = {0};
-    if (site_api_call(&run->here, "GET /pools", SITE_PARAMS({"poolid", member->pool}), &pools, NULL) ==
-            ATL_OK &&
-        atl_json_find(atl_json_get(atl_json_at(pools, 0), "members"), "vmid", id) != NULL)
-        return;
-    if (site_api_call(&run->here, "PUT /pools",
-                      SITE_PARAMS({"poolid", member->pool}, {"vms", id}, {"allow-move", "1"}), NULL,
-                      &error) != ATL_OK)
+    pb_pool_update_pool_request_set_poolid(&request, member->pool);
+    pb_pool_update_pool_request_set_vms(&request, id);
+    pb_pool_update_pool_request_set_allow_move(&request, true);
+    if (ATL_CALL(site_client(&run->here), pool_v1_Pools_UpdatePool, &request, NULL, &error) != ATL_OK)
         site_report_note(run, "guest %s is not in its pool: %s", id, error.text);
 }

@@ -77,7 +77,7 @@ static bool can_fence(struct site_run *run)
 {
     for (size_t i = 0; i < run->state->n_members; i++)
         if (run->state->members[i]->needs_fence)
-            return site_api_call(&run->there, "GET /version", NULL, NULL, NULL) == ATL_OK;
+            return site_api_ping(&run->there, NULL) == ATL_OK;
     return false;
 }
 

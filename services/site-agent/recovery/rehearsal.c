@@ -9,13 +9,13 @@
 
 static char *bridge_prefix(struct site_run *run)
 {
-    return atl_arena_format(&run->scratch.arena, "rh%08" PRIx32 "n",
+    return atl_arena_format(&run->scratch, "rh%08" PRIx32 "n",
                             atl_fnv32_text(ATL_FNV32_INIT, run->plan->plan));
 }
 
 const char *site_rehearsal_tag(struct site_run *run)
 {
-    return atl_arena_format(&run->scratch.arena, "rehearsal-%s", run->plan->plan);
+    return atl_arena_format(&run->scratch, "rehearsal-%s", run->plan->plan);
 }
 
 /* Guests meet in the rehearsal if they share a bridge and a VLAN at their site. */
@@ -30,8 +30,8 @@ static enum atl_code set_bridges(struct site_run *run, size_t count, struct atl_
     Atoll__Recovery__V1__NetworksRequest request = pb_recovery_networks_request();
     request.prefix = bridge_prefix(run);
     request.count = (uint32_t)count;
-    return site_api_send(&run->here, run->state->stage_node, &atl_rpc_recovery_v1_Stage_SetNetworks,
-                         &request.base, NULL, err);
+    return site_api_send(&run->here, run->state->stage_node,
+                         ATL_REQUEST(recovery_v1_Stage_SetNetworks, &request), NULL, err);
 }
 
 enum atl_code site_rehearsal_begin(struct site_run *run, struct atl_error *err)
@@ -52,7 +52,7 @@ enum atl_code site_rehearsal_begin(struct site_run *run, struct atl_error *err)
 const char *site_rehearsal_network(struct site_run *run, const struct site_device *device)
 {
     static const char *const dropped[] = {"tag", "trunks", "firewall", "mtu"};
-    struct atl_arena *arena = &run->scratch.arena;
+    struct atl_arena *arena = &run->scratch;
     const char *network = network_of(device, arena);
     const size_t index = ATL_SEEK(at, run->networks.count, strcmp(run->networks.items[at], network) < 0);
     const char *value = site_property_set(device->value, "bridge",
@@ -65,7 +65,7 @@ const char *site_rehearsal_network(struct site_run *run, const struct site_devic
 /* As for a test restore, but the interfaces on the closed bridges stay, with their addresses. */
 static void isolate_section(struct site_run *run, const struct site_guest *copy, struct atl_section *section)
 {
-    struct atl_arena *arena = &run->scratch.arena;
+    struct atl_arena *arena = &run->scratch;
     const struct atl_message *table = site_guest_table(copy->type);
     struct atl_param *params = NULL;
     size_t count = 0;
@@ -86,7 +86,7 @@ static void isolate_section(struct site_run *run, const struct site_guest *copy,
 enum atl_code site_step_isolate(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)
 {
     const struct site_guest *copy = &guest_run->target;
-    struct atl_arena *arena = &run->scratch.arena;
+    struct atl_arena *arena = &run->scratch;
     struct atl_file file;
     struct atl_file rules;
     struct atl_section *sections = NULL;
@@ -116,42 +116,41 @@ enum atl_code site_step_isolate(struct site_run *run, struct site_guest_run *gue
 static enum atl_code remove_rehearsed(struct site_run *run, const struct site_guest *copy,
                                       struct atl_error *err)
 {
-    json_object *data = NULL;
+    struct atl_guest_config config = {0};
+    const char *upid = NULL;
     bool runs = false;
     ATL_TRY(site_guest_wait_idle(copy, err));
-    const enum atl_code code = site_guest_call(copy, "GET /config", NULL, &data, err);
-    if (code != ATL_OK || !site_list_has(atl_json_text(data, "tags"), site_rehearsal_tag(run)))
+    const enum atl_code code = atl_guest_read_config(SITE_GUEST(copy), &config, err);
+    if (code != ATL_OK || !site_list_has(config.settings.tags, site_rehearsal_tag(run)))
         return code == ATL_E_ABSENT ? ATL_OK : code; /* a restore that fails removes its guest */
 
     ATL_TRY(site_guest_runs(copy, &runs, err));
     if (runs) {
-        ATL_TRY(site_guest_call(copy, "POST /status/stop", NULL, &data, err));
-        ATL_TRY(site_task_wait(copy->api, data, err));
+        ATL_TRY(atl_guest_act(SITE_GUEST(copy), ATL_GUEST_STOP, &upid, err));
+        ATL_TRY(site_api_wait_task(copy->api, upid, err));
     }
-    ATL_TRY(site_guest_call(copy, "DELETE ", NULL, &data, err));
-    ATL_TRY(site_task_wait(copy->api, data, err));
+    ATL_TRY(atl_guest_act(SITE_GUEST(copy), ATL_GUEST_DELETE, &upid, err));
+    ATL_TRY(site_api_wait_task(copy->api, upid, err));
     atl_task_log(run->call->task, "removed the copy %" PRIu32, copy->vmid);
     return ATL_OK;
 }
 
 enum atl_code site_rehearsal_remove(struct site_run *run, struct atl_error *err)
 {
-    json_object *guests = NULL;
-    json_object *nodes = NULL;
+    struct atl_map guests = {0};
+    const Atoll__Cluster__V1__ListNodesReply *nodes = NULL;
     if (run->state->stage_node == NULL)
         return ATL_OK;
-    ATL_TRY(site_api_call(&run->here, "GET /nodes", NULL, &nodes, err));
-    if (atl_json_find(nodes, "node", run->state->stage_node) == NULL) { /* it has left the cluster */
+    ATL_TRY(site_api_list_nodes(&run->here, &nodes, err));
+    if (SITE_FIND_ROW(nodes, node, run->state->stage_node) == NULL) { /* it has left the cluster */
         run->state->stage_node = NULL;
         return site_run_save(run, err);
     }
 
     ATL_TRY(site_api_index_guests(&run->here, &guests, err));
-    json_object_object_foreach(guests, id, entry)
-    {
-        (void)id;
-        const struct site_guest copy =
-            site_guest_find(&run->here, guests, (uint32_t)atl_json_number(entry, "vmid"));
+    for (size_t i = 0; i < guests.count; i++) {
+        const Atoll__Cluster__V1__ResourcesRow *row = guests.items[i].value;
+        const struct site_guest copy = site_guest_find(&run->here, &guests, row->vmid);
         if (copy.vmid >= SITE_FIRST_REHEARSAL_ID && atl_text_is(copy.node, run->state->stage_node))
             ATL_TRY(remove_rehearsed(run, &copy, err));
     }

@@ -1,5 +1,6 @@
 /* Lists, creates, changes and removes recovery plans, and shows their reports. */
 #include "atoll/recovery/v1/recovery.msg.h"
+#include "atoll/storage/v1/storage.msg.h"
 #include "core/settings.h"
 #include "pure/text.h"
 #include "recovery/run.h"
@@ -33,7 +34,7 @@ static enum atl_code check_names(struct atl_oneshot *call, const Atoll__Recovery
 {
     SITE_RUN_AT_EXIT struct site_run run = {.call = call, .plan = plan};
     struct site_file sites;
-    json_object *storages = NULL;
+    const Atoll__Storage__V1__ListReply *storages = NULL;
     run.here = site_api_of(call, &run.scratch, NULL);
     run.there = site_api_of(call, &run.scratch, plan->site);
     ATL_TRY(site_api_require_admin(&run.there, err));
@@ -41,8 +42,10 @@ static enum atl_code check_names(struct atl_oneshot *call, const Atoll__Recovery
     if (atl_objects_find(&sites.objects, plan->site) == NULL)
         return atl_fail(err, ATL_E_INVALID, "site", "site '%s' does not exist", plan->site);
 
-    ATL_TRY(site_api_call(&run.here, "GET /storage", NULL, &storages, err));
-    if (!site_list_has(atl_json_text(atl_json_find(storages, "storage", plan->storage), "content"), "backup"))
+    ATL_TRY(ATL_CALL(site_client(&run.here), storage_v1_Storage_List,
+                     pb_storage_list_request_new(&run.scratch), &storages, err));
+    const Atoll__Storage__V1__Entry *storage = SITE_FIND_ROW(storages, storage, plan->storage);
+    if (storage == NULL || storage->config == NULL || !site_list_has(storage->config->content, "backup"))
         return atl_fail(err, ATL_E_INVALID, "storage", "there is no storage '%s' for backups", plan->storage);
     return site_sync_check(&run, err) == ATL_OK ? ATL_OK
                                                 : atl_fail_as(err, ATL_E_INVALID, "sync", err->text, NULL);

@@ -5,14 +5,13 @@
 /* Only silence counts as a loss. A site that refuses the token or has another certificate runs its guests. */
 static enum atl_code require_silence(struct site_run *run, struct atl_error *err)
 {
-    json_object *link = NULL;
+    const Atoll__Site__V1__SiteRow *link = NULL;
     struct atl_error cause = {0};
-    if (site_api_call(&run->there, "GET /version", NULL, NULL, &cause) == ATL_OK)
+    if (site_api_ping(&run->there, &cause) == ATL_OK)
         return atl_fail(err, ATL_E_INVALID, "force",
                         "site '%s' answers; use 'move', which loses nothing, or add force", run->plan->site);
-    ATL_TRY(
-        site_api_call(&run->here, "GET /sites/{site}", SITE_PARAMS({"site", run->plan->site}), &link, err));
-    if (atl_json_number(link, "silent") != 0)
+    ATL_TRY(site_api_read_link(&run->there, &link, err));
+    if (link->silent)
         return ATL_OK;
     return atl_fail(err, ATL_E_INVALID, "force",
                     "site '%s' is not silent at all its addresses, so its guests may still run (%s); "

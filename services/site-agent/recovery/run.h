@@ -45,7 +45,7 @@ struct site_run {
     const Atoll__Recovery__V1__RecoverRequest *options; /* never NULL */
     bool may_delete_snapshots;
 
-    struct site_scratch scratch; /* emptied between two turns */
+    struct atl_arena scratch; /* emptied between two turns */
     struct site_api here, there;
     bool site_is_atoll;      /* site_run_fence() sets it */
     bool skips_start_checks; /* they are costly, so a periodic check repeats them only after a failure */
@@ -95,7 +95,7 @@ void site_guest_run_fail(struct site_run *run, struct site_guest_run *guest_run,
 /* Reads the guests and what they need from the site. Without an answer, the plan keeps what it knows. */
 ATL_MUST_CHECK enum atl_code site_members_refresh(struct site_run *run, struct atl_error *err);
 /* guests: the index of the site. */
-ATL_MUST_CHECK enum atl_code site_needs_collect(struct site_run *run, json_object *guests,
+ATL_MUST_CHECK enum atl_code site_needs_collect(struct site_run *run, const struct atl_map *guests,
                                                 struct atl_error *err);
 /* Notes the users that have permissions there, and do not exist here. */
 void site_needs_review(struct site_run *run);
@@ -110,9 +110,10 @@ void site_needs_attach(struct site_run *run, const struct site_guest_run *guest_
 void site_run_list_guest_runs(struct site_run *run);
 /* Finds the backup and the node of each guest, or fails that guest. It changes nothing. */
 ATL_MUST_CHECK enum atl_code site_run_survey(struct site_run *run, struct atl_error *err);
-/* Returns the configuration in the guest's backup, as JSON and as the file. ret_file may be NULL. */
+/* Returns the configuration in the guest's backup, and its text. ret_file may be NULL. */
 ATL_MUST_CHECK enum atl_code site_guest_run_read_backup(const struct site_guest_run *guest_run,
-                                                        const char *node, json_object **ret_settings,
+                                                        const char *node,
+                                                        struct site_guest_settings *ret_settings,
                                                         const char **ret_file, struct atl_error *err);
 
 /* --- driver.c --- */
@@ -120,12 +121,8 @@ ATL_MUST_CHECK enum atl_code site_guest_run_read_backup(const struct site_guest_
 /* A step is over when its function returns without site_guest_run_await() or `goes_on`. */
 typedef enum atl_code site_step_fn(struct site_run *run, struct site_guest_run *guest_run,
                                    struct atl_error *err);
-/* Calls a method of a guest that starts a task. */
-ATL_MUST_CHECK enum atl_code site_guest_run_await(struct site_guest_run *guest_run,
-                                                  const struct site_guest *guest, const char *method,
-                                                  const struct atl_param *params, struct atl_error *err);
-void site_guest_run_await_task(struct site_guest_run *guest_run, const struct site_api *api,
-                               json_object *upid);
+/* Lets the step go on when the task has ended. upid may be NULL, which fails the step. */
+void site_guest_run_await(struct site_guest_run *guest_run, const struct site_api *api, const char *upid);
 
 enum { SITE_ALL_GROUPS = -1 };
 /* Takes the guests of a group through their steps up to `last`. Only a stop of the task is an error. */
@@ -141,7 +138,7 @@ site_step_fn site_step_verify, site_step_isolate;
 
 /* Stops and locks the old guest at a site that was lost. guests: the index of the site. */
 ATL_MUST_CHECK enum atl_code site_member_fence(struct site_run *run, Atoll__Recovery__V1__Member *member,
-                                               json_object *guests, struct atl_error *err);
+                                               const struct atl_map *guests, struct atl_error *err);
 
 /* Creates the closed bridges. */
 ATL_MUST_CHECK enum atl_code site_rehearsal_begin(struct site_run *run, struct atl_error *err);
@@ -153,26 +150,39 @@ ATL_MUST_CHECK enum atl_code site_rehearsal_remove(struct site_run *run, struct 
 
 /* --- guests.c --- */
 
-bool site_guest_is_vm(const struct site_guest *guest);
-ATL_MUST_CHECK enum atl_code site_guest_runs(const struct site_guest *guest, bool *ret_runs,
-                                             struct atl_error *err);
+/* Lists the tasks of a guest. source: "active" or "all". type may be NULL. */
+ATL_MUST_CHECK enum atl_code site_guest_list_tasks(const struct site_guest *guest, const char *source,
+                                                   const char *type,
+                                                   const Atoll__Task__V1__ListReply **ret_tasks,
+                                                   struct atl_error *err);
 /* Finds a task that works on the guest. *ret_upid is NULL if there is none. */
-ATL_MUST_CHECK enum atl_code site_guest_find_task(const struct site_guest *guest, json_object **ret_upid,
+ATL_MUST_CHECK enum atl_code site_guest_find_task(const struct site_guest *guest, const char **ret_upid,
                                                   struct atl_error *err);
 /* Waits until there is none, such as one that an interrupted run has left. */
 ATL_MUST_CHECK enum atl_code site_guest_wait_idle(const struct site_guest *guest, struct atl_error *err);
 /* Locks a stopped guest, and marks it as a copy of the plan. */
 ATL_MUST_CHECK enum atl_code site_guest_hold(struct site_run *run, const struct site_guest *guest,
                                              struct atl_error *err);
-/* Removes that lock, and returns the settings. Errors: ATL_E_CONFLICT the guest has another lock. */
+/* Removes that lock, and returns the tags. ret_tags may be NULL. Errors: ATL_E_CONFLICT the guest has another
+ * lock. */
 ATL_MUST_CHECK enum atl_code site_guest_unlock(struct site_run *run, const struct site_guest *guest,
-                                               json_object **ret_settings, struct atl_error *err);
+                                               const char **ret_tags, struct atl_error *err);
 /* Returns the state that HA wants for the guest, or "" if it has no resource. */
 ATL_MUST_CHECK enum atl_code site_guest_read_ha(const struct site_guest *guest, const char **ret_state,
                                                 struct atl_error *err);
 /* Creates the resource if it is missing, except for the state "ignored". */
 ATL_MUST_CHECK enum atl_code site_guest_set_ha(const struct site_guest *guest, const char *state,
                                                struct atl_error *err);
+
+/* --- storages.c --- */
+
+ATL_MUST_CHECK enum atl_code site_storage_read(const struct site_api *api, const char *storage,
+                                               const Atoll__Storage__V1__Config **ret_config,
+                                               struct atl_error *err);
+/* Lists the backups on a storage. vmid 0: those of all guests. ret_backups may be NULL. */
+ATL_MUST_CHECK enum atl_code site_storage_list_backups(
+    const struct site_api *api, const char *node, const char *storage, uint32_t vmid,
+    const Atoll__Storage__V1__ListContentReply **ret_backups, struct atl_error *err);
 
 /* --- sync.c; these do nothing for a plan without a sync job --- */
 

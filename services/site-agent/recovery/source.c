@@ -1,27 +1,40 @@
 /* The steps for the guest that is left behind. */
+#include "atoll/backup/v1/vzdump.msg.h"
+#include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/recovery/v1/recovery.msg.h"
+#include "pure/array.h"
 #include "pure/text.h"
 #include "recovery/run.h"
+
+enum { SHUTDOWN_TIMEOUT_S = 600 };
 
 /* It prunes nothing, and leaves no file out. */
 static enum atl_code start_backup(struct site_run *run, struct site_guest_run *guest_run,
                                   const struct site_guest *guest, bool is_rescue, struct atl_error *err)
 {
-    json_object *upid = NULL;
-    struct atl_arena *arena = &run->scratch.arena;
+    const char *upid = NULL;
+    struct atl_arena *arena = &run->scratch;
     const char *purpose = run->verb == SITE_RETURN
                               ? atl_arena_format(arena, SITE_RETURN_NOTE, guest_run->member->vmid)
                               : "Move";
     const char *note = atl_arena_format(arena, "%s, recovery plan %s", is_rescue ? SITE_RESCUE_NOTE : purpose,
                                         run->plan->plan);
-    ATL_TRY(
-        site_api_call(guest->api, "POST /nodes/{node}/vzdump",
-                      SITE_PARAMS({"node", guest->node}, {"vmid", site_number(&run->scratch, guest->vmid)},
-                                  {"storage", is_rescue ? run->site_storage : run->write_storage},
-                                  {"mode", "snapshot"}, {"remove", "0"}, {"stdexcludes", "0"},
-                                  {"notes-template", note}, {"protected", is_rescue ? "1" : NULL}),
-                      &upid, err));
-    site_guest_run_await_task(guest_run, guest->api, upid);
+    Atoll__Backup__V1__VzdumpOptions options = pb_backup_vzdump_options();
+    pb_backup_vzdump_options_set_vmid(&options, site_format_id(arena, guest->vmid));
+    pb_backup_vzdump_options_set_storage(&options, is_rescue ? run->site_storage : run->write_storage);
+    pb_backup_vzdump_options_set_mode(&options, "snapshot");
+    pb_backup_vzdump_options_set_remove(&options, false);
+    pb_backup_vzdump_options_set_stdexcludes(&options, false);
+    pb_backup_vzdump_options_set_notes_template(&options, note);
+    options.has_protected_ = options.protected_ = is_rescue;
+
+    Atoll__Backup__V1__VzdumpRequest request = pb_backup_vzdump_request();
+    pb_backup_vzdump_request_set_node(&request, guest->node);
+    request.settings = pb_backup_vzdump_settings_new(arena);
+    request.settings->options = &options;
+    ATL_TRY(atl_client_start_task(site_guest_client(guest),
+                                  ATL_REQUEST(backup_v1_Vzdump_CreateBackup, &request), &upid, err));
+    site_guest_run_await(guest_run, guest->api, upid);
     guest_run->backup_task = guest_run->task;
     return ATL_OK;
 }
@@ -32,19 +45,16 @@ enum atl_code site_step_backup(struct site_run *run, struct site_guest_run *gues
     if (guest_run->turn == 0)
         return start_backup(run, guest_run, source, false, err);
 
-    json_object *backups = NULL;
+    const Atoll__Storage__V1__ListContentReply *backups = NULL;
     struct atl_upid task;
     ATL_TRY(atl_upid_from_text(guest_run->backup_task, &task, err));
-    ATL_TRY(
-        site_api_call(source->api, "GET /nodes/{node}/storage/{storage}/content",
-                      SITE_PARAMS({"node", source->node}, {"storage", run->write_storage},
-                                  {"content", "backup"}, {"vmid", site_number(&run->scratch, source->vmid)}),
-                      &backups, err));
-    json_object *newest = site_plan_choose_backup(backups, source->vmid, source->type, 0);
-    const char *name = strchr(atl_json_text(newest, "volid"), ':');
+    ATL_TRY(site_storage_list_backups(source->api, source->node, run->write_storage, source->vmid, &backups,
+                                      err));
+    const Atoll__Storage__V1__ContentRow *newest =
+        site_plan_choose_backup(backups, source->vmid, source->type, 0);
+    const char *name = newest != NULL ? strchr(newest->volid, ':') : NULL;
     char *backup = atl_arena_format(run->call->arena, "%s%s", run->read_storage, name ?: "");
-    if (name == NULL || atl_json_number(newest, "ctime") < task.start ||
-        atl_text_is(backup, guest_run->backup))
+    if (name == NULL || newest->ctime < task.start || atl_text_is(backup, guest_run->backup))
         return atl_fail(err, ATL_E_STATE, NULL, "storage '%s' does not list its new backup",
                         run->write_storage);
     guest_run->backup = guest_run->report->backup = backup;
@@ -78,7 +88,7 @@ static enum atl_code remember_source(struct site_run *run, struct site_guest_run
  */
 enum atl_code site_step_stop(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)
 {
-    json_object *settings = NULL;
+    const char *upid = NULL;
     bool runs = false;
     ATL_TRY(site_guest_runs(&guest_run->source, &runs, err));
     if (guest_run->turn > 0)
@@ -86,12 +96,14 @@ enum atl_code site_step_stop(struct site_run *run, struct site_guest_run *guest_
 
     if (!guest_run->member->is_unsettled)
         ATL_TRY(remember_source(run, guest_run, runs, err));
-    ATL_TRY(site_guest_unlock(run, &guest_run->source, &settings, err));
+    ATL_TRY(site_guest_unlock(run, &guest_run->source, NULL, err));
     ATL_TRY(site_guest_set_ha(&guest_run->source, "ignored", err));
     guest_run->down_since = atl_clock_wall_seconds();
-    return runs ? site_guest_run_await(guest_run, &guest_run->source, "POST /status/shutdown",
-                                       SITE_PARAMS({"timeout", "600"}), err)
-                : ATL_OK;
+    if (!runs)
+        return ATL_OK;
+    ATL_TRY(atl_guest_shut_down(SITE_GUEST(&guest_run->source), SHUTDOWN_TIMEOUT_S, &upid, err));
+    site_guest_run_await(guest_run, guest_run->source.api, upid);
+    return ATL_OK;
 }
 
 enum atl_code site_step_lock(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)
@@ -100,27 +112,22 @@ enum atl_code site_step_lock(struct site_run *run, struct site_guest_run *guest_
 }
 
 /* A locked guest cannot be backed up, so someone may have started it before the lock. */
-static enum atl_code check_still_stopped(struct site_run *run, const struct site_guest_run *guest_run,
-                                         struct atl_error *err)
+static enum atl_code check_still_stopped(const struct site_guest_run *guest_run, struct atl_error *err)
 {
     const struct site_guest *source = &guest_run->source;
-    json_object *status = NULL;
-    json_object *starts = NULL;
+    struct atl_guest_status status;
+    const Atoll__Task__V1__ListReply *starts = NULL;
     struct atl_upid backup;
     ATL_TRY(atl_upid_from_text(guest_run->backup_task, &backup, err));
-    ATL_TRY(site_guest_call(source, "GET /status/current", NULL, &status, err));
-    ATL_TRY(site_api_call(source->api, "GET /nodes/{node}/tasks",
-                          SITE_PARAMS({"node", source->node},
-                                      {"vmid", site_number(&run->scratch, source->vmid)}, {"source", "all"},
-                                      {"typefilter", site_guest_is_vm(source) ? "qmstart" : "vzstart"}),
-                          &starts, err));
+    ATL_TRY(atl_guest_read_status(SITE_GUEST(source), &status, err));
+    ATL_TRY(
+        site_guest_list_tasks(source, "all", site_guest_is_vm(source) ? "qmstart" : "vzstart", &starts, err));
 
-    bool has_run =
-        strcmp(atl_json_text(status, "status"), "stopped") != 0 || atl_json_text(status, "lock")[0] == '\0';
-    for (size_t i = 0; i < atl_json_length(starts); i++) {
-        json_object *start = atl_json_at(starts, i);
-        has_run |= atl_json_number(start, "starttime") >= backup.start &&
-                   atl_outcome_is_success(atl_outcome_from_text(atl_json_text(start, "status")));
+    bool has_run = !atl_text_is(status.status, "stopped") || status.lock == NULL || status.lock[0] == '\0';
+    for (size_t i = 0; i < starts->n_entry; i++) {
+        const Atoll__Task__V1__Summary *start = starts->entry[i];
+        has_run |= start->starttime >= backup.start &&
+                   atl_outcome_is_success(atl_outcome_from_text(start->status ?: ""));
     }
     return has_run ? atl_fail(err, ATL_E_CONFLICT, NULL, "it was started or unlocked after its last backup")
                    : ATL_OK;
@@ -129,9 +136,16 @@ static enum atl_code check_still_stopped(struct site_run *run, const struct site
 /* A live restore needs a free id: afterwards, a guest with that id counts as the recovered one. */
 static enum atl_code remove_copy(struct site_guest_run *guest_run, struct atl_error *err)
 {
+    const struct atl_client *client = site_guest_client(&guest_run->target);
+    Atoll__Qemu__V1__DeleteRequest *request =
+        ATL_GUEST_REQUEST(qemu_delete_request, client, site_guest_ref(&guest_run->target));
+    const char *upid = NULL;
+    pb_qemu_delete_request_set_skiplock(request, true);
+    pb_qemu_delete_request_set_purge(request, true);
     guest_run->has_copy = false;
-    return site_guest_run_await(guest_run, &guest_run->target, "DELETE ",
-                                SITE_PARAMS({"skiplock", "1"}, {"purge", "1"}), err);
+    ATL_TRY(atl_client_start_task(client, ATL_REQUEST(qemu_v1_Qemu_Delete, request), &upid, err));
+    site_guest_run_await(guest_run, guest_run->target.api, upid);
+    return ATL_OK;
 }
 
 enum atl_code site_step_switch(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)
@@ -141,7 +155,7 @@ enum atl_code site_step_switch(struct site_run *run, struct site_guest_run *gues
     if (is_live && guest_run->has_copy)
         return remove_copy(guest_run, err);
     if (run->verb != SITE_RECOVER) {
-        ATL_TRY(check_still_stopped(run, guest_run, err));
+        ATL_TRY(check_still_stopped(guest_run, err));
         pb_recovery_guest_report_set_data_age(guest_run->report, 0);
     }
 
@@ -160,14 +174,14 @@ enum atl_code site_step_switch(struct site_run *run, struct site_guest_run *gues
 
 static enum atl_code stop_and_hold(struct site_run *run, const struct site_guest *old, struct atl_error *err)
 {
-    json_object *upid = NULL;
+    const char *upid = NULL;
     bool runs = false;
     ATL_TRY(site_guest_set_ha(old, "ignored", err));
     ATL_TRY(site_guest_runs(old, &runs, err));
     if (runs) {
-        ATL_TRY(site_guest_call(old, "POST /status/stop",
-                                SITE_PARAMS({"skiplock", run->site_is_atoll ? "1" : NULL}), &upid, err));
-        ATL_TRY(site_task_wait(old->api, upid, err));
+        ATL_TRY(run->site_is_atoll ? atl_guest_stop_locked(SITE_GUEST(old), &upid, err)
+                                   : atl_guest_act(SITE_GUEST(old), ATL_GUEST_STOP, &upid, err));
+        ATL_TRY(site_api_wait_task(old->api, upid, err));
     }
     ATL_TRY(site_guest_wait_idle(old, err));
     ATL_TRY(site_guest_hold(run, old, err));
@@ -178,25 +192,29 @@ static enum atl_code stop_and_hold(struct site_run *run, const struct site_guest
 /* A site that was installed anew may have given the id to another guest. A network card tells them apart
  * best. */
 static bool is_old_guest(struct site_run *run, const Atoll__Recovery__V1__Member *member,
-                         const struct site_guest *old, json_object *settings)
+                         const struct site_guest *old, const struct atl_guest_config *config)
 {
-    ATL_JSON_AT_EXIT json_object *known = json_tokener_parse(member->settings ?: "");
-    const char *name =
-        atl_json_trimmed(settings, site_guest_is_vm(old) ? "name" : "hostname", &run->scratch.arena);
-    const char *card = atl_json_trimmed(known, "net0", &run->scratch.arena);
-    return strcmp(old->type, member->type) == 0 &&
-           (name == NULL || member->name == NULL || strcmp(name, member->name) == 0 ||
-            atl_text_is(card, atl_json_text(settings, "net0")));
+    if (strcmp(old->type, member->type) != 0)
+        return false;
+    if (config->name == NULL || config->name[0] == '\0' || member->name == NULL ||
+        strcmp(config->name, member->name) == 0)
+        return true;
+    const struct site_devices known = site_devices_from_text(member->type, member->settings, &run->scratch);
+    const struct site_device *card = ATL_FIND(known.items, known.count, key, "net0");
+    const struct site_guest_settings settings = site_guest_settings_from_reply(config->reply, &run->scratch);
+    const char *present = site_guest_setting(&settings.all, "net0");
+    return card != NULL && present != NULL &&
+           atl_setting_same(site_guest_table(old->type), "net0", card->value, present);
 }
 
 enum atl_code site_member_fence(struct site_run *run, Atoll__Recovery__V1__Member *member,
-                                json_object *guests, struct atl_error *err)
+                                const struct atl_map *guests, struct atl_error *err)
 {
     const struct site_guest old = site_guest_find(&run->there, guests, member->vmid);
-    json_object *settings = NULL;
+    struct atl_guest_config config = {0};
     if (old.node != NULL)
-        ATL_TRY(site_guest_call(&old, "GET /config", NULL, &settings, err));
-    if (old.node != NULL && is_old_guest(run, member, &old, settings)) {
+        ATL_TRY(atl_guest_read_config(SITE_GUEST(&old), &config, err));
+    if (old.node != NULL && is_old_guest(run, member, &old, &config)) {
         ATL_TRY(stop_and_hold(run, &old, err));
         atl_task_log(run->call->task, "the old guest %" PRIu32 " at site '%s' is stopped and locked",
                      member->vmid, run->plan->site);
@@ -210,11 +228,10 @@ enum atl_code site_member_fence(struct site_run *run, Atoll__Recovery__V1__Membe
 
 enum atl_code site_step_rescue(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)
 {
-    json_object *settings = NULL;
     if (guest_run->turn == 0 && guest_run->has_copy) {
         pb_recovery_member_set_needs_fence(guest_run->member, true); /* the backup needs it unlocked */
         ATL_TRY(site_run_save(run, err));
-        ATL_TRY(site_guest_unlock(run, &guest_run->target, &settings, err));
+        ATL_TRY(site_guest_unlock(run, &guest_run->target, NULL, err));
         return start_backup(run, guest_run, &guest_run->target, true, err);
     }
     if (guest_run->has_copy)

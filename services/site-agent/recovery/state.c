@@ -43,7 +43,7 @@ enum atl_code site_run_open(struct site_run *run, struct atl_oneshot *call, cons
 
 void site_run_done(struct site_run *run)
 {
-    site_scratch_done(&run->scratch);
+    atl_arena_done(&run->scratch);
 }
 
 /* A task whose node does not answer counts as dead. If it lives, its next save fails. */
@@ -58,7 +58,7 @@ const char *site_run_find_owner(struct site_run *run)
     struct atl_upid owner;
     if (!is_alive(run, run->state->owner) || atl_upid_from_text(run->state->owner, &owner, NULL) != ATL_OK)
         return NULL;
-    return atl_arena_strdup(&run->scratch.arena, owner.type);
+    return atl_arena_strdup(&run->scratch, owner.type);
 }
 
 enum atl_code site_run_claim(struct site_run *run, struct atl_error *err)
@@ -123,7 +123,7 @@ bool site_run_has_moved(const struct site_run *run)
 /* The runs take turns in the files from 1 on. */
 static const char *report_path(struct site_run *run, uint32_t number)
 {
-    return atl_arena_format(&run->scratch.arena, SITE_PLAN_FOLDER "run-%" PRIu32, run->plan->plan,
+    return atl_arena_format(&run->scratch, SITE_PLAN_FOLDER "run-%" PRIu32, run->plan->plan,
                             number > 0 ? (number - 1) % SITE_REPORTS_KEPT + 1 : 0);
 }
 

@@ -1,19 +1,22 @@
 /* Finds what each guest needs for a run. A check is this survey without the run. */
 #include <stdlib.h>
 
+#include "atoll/backup/v1/config.msg.h"
 #include "atoll/recovery/v1/recovery.msg.h"
 #include "atoll/start/v1/check.msg.h"
+#include "atoll/storage/v1/storage.msg.h"
 #include "pure/array.h"
 #include "pure/fnv.h"
+#include "pure/storage_types.h"
 #include "pure/text.h"
 #include "recovery/run.h"
 
 struct survey {
     struct site_run *run;
     const struct site_api *from, *to; /* from is NULL if the guests come from their backups */
-    json_object *source_guests, *target_guests;
+    struct atl_map source_guests, target_guests;
     struct site_hosts hosts; /* of the target, which can read the backups */
-    json_object *backups;
+    const Atoll__Storage__V1__ListContentReply *backups;
     uint32_t next_temporary_id;
     bool has_failed_list; /* a dead backup server delays the survey only once */
 };
@@ -59,18 +62,20 @@ void site_run_list_guest_runs(struct site_run *run)
 }
 
 enum atl_code site_guest_run_read_backup(const struct site_guest_run *guest_run, const char *node,
-                                         json_object **ret_settings, const char **ret_file,
+                                         struct site_guest_settings *ret_settings, const char **ret_file,
                                          struct atl_error *err)
 {
     const struct site_api *api = guest_run->target.api;
-    json_object *text = NULL;
-    if (site_api_call(api, "GET /nodes/{node}/vzdump/extractconfig",
-                      SITE_PARAMS({"node", node}, {"volume", guest_run->backup}), &text, err) != ATL_OK)
+    Atoll__Backup__V1__ExtractConfigRequest request = pb_backup_extract_config_request();
+    const Atoll__Backup__V1__ExtractConfigReply *file = NULL;
+    pb_backup_extract_config_request_set_node(&request, node);
+    pb_backup_extract_config_request_set_volume(&request, guest_run->backup);
+    if (ATL_CALL(site_client(api), backup_v1_BackupConfigs_ExtractConfig, &request, &file, err) != ATL_OK ||
+        site_guest_settings_from_file(guest_run->member->type, file->value ?: "", api->scratch, ret_settings,
+                                      err) != ATL_OK)
         return atl_fail_from(err, err, "cannot read %s: %s", guest_run->backup, err->text);
-    const char *file = json_object_get_string(text) ?: "";
-    *ret_settings = site_scratch_keep(api->scratch, site_guest_settings(guest_run->member->type, file));
     if (ret_file != NULL)
-        *ret_file = file;
+        *ret_file = file->value ?: "";
     return ATL_OK;
 }
 
@@ -83,31 +88,29 @@ static const Atoll__Recovery__V1__Member *find_member(const struct site_run *run
 }
 
 static enum atl_code choose_backup(struct survey *survey, struct site_guest_run *guest_run,
-                                   json_object **ret_settings, struct atl_error *err)
+                                   struct site_guest_settings *ret_settings, struct atl_error *err)
 {
     struct site_run *run = survey->run;
     Atoll__Recovery__V1__Member *member = guest_run->member;
-    json_object *backup = site_plan_choose_backup(
+    const Atoll__Storage__V1__ContentRow *backup = site_plan_choose_backup(
         survey->backups, member->vmid, member->type[0] != '\0' ? member->type : NULL, run->options->before);
     /* A return leaves its last backup under the id that the guest had here. */
-    json_object *returned = site_plan_choose_backup(
+    const Atoll__Storage__V1__ContentRow *returned = site_plan_choose_backup(
         survey->backups, member->vmid + run->plan->settings->id_offset, member->type, run->options->before);
-    const char *note = atl_arena_format(&run->scratch.arena, SITE_RETURN_NOTE, member->vmid);
-    if (atl_text_begins(atl_json_text(returned, "notes"), note) &&
-        atl_json_number(returned, "ctime") > atl_json_number(backup, "ctime") &&
+    const char *note = atl_arena_format(&run->scratch, SITE_RETURN_NOTE, member->vmid);
+    if (returned != NULL && atl_text_begins(returned->notes ?: "", note) &&
+        (backup == NULL || returned->ctime > backup->ctime) &&
         find_member(run, member->vmid + run->plan->settings->id_offset) == NULL)
         backup = returned;
     if (backup == NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL, "storage '%s' has no usable backup of it%s",
                         run->read_storage, run->options->has_before ? " before that time" : "");
-    pb_recovery_member_set_type(member,
-                                strcmp(atl_json_text(backup, "subtype"), "lxc") == 0 ? "lxc" : "qemu");
+    pb_recovery_member_set_type(member, atl_text_is(backup->subtype, "lxc") ? "lxc" : "qemu");
     guest_run->report->type = member->type;
     guest_run->steps = site_plan_steps(run->verb, member, run->options->live);
-    guest_run->backup = guest_run->report->backup =
-        atl_arena_strdup(run->call->arena, atl_json_text(backup, "volid"));
+    guest_run->backup = guest_run->report->backup = atl_arena_strdup(run->call->arena, backup->volid);
 
-    const int64_t age = run->report->head->started - atl_json_number(backup, "ctime");
+    const int64_t age = run->report->head->started - backup->ctime;
     pb_recovery_guest_report_set_data_age(guest_run->report, age > 0 ? age : 0);
     if (age > run->report->goal)
         site_report_note(run,
@@ -121,37 +124,34 @@ static enum atl_code choose_backup(struct survey *survey, struct site_guest_run 
  * under load, so a list of backups decides.
  */
 static bool reaches_backups(struct survey *survey, const struct site_api *api, const char *node,
-                            json_object *storages, const char *name)
+                            const Atoll__Storage__V1__ListOnNodeReply *storages, const char *name)
 {
-    json_object *storage = atl_json_find(storages, "storage", name);
-    json_object *backups = NULL;
+    const Atoll__Storage__V1__OnNodeRow *storage = SITE_FIND_ROW(storages, storage, name);
     if (site_storage_accepts(storage, "backup"))
         return true;
-    if (survey->has_failed_list || !atl_text_is(atl_json_text(storage, "type"), "pbs"))
+    if (survey->has_failed_list || storage == NULL ||
+        atl_storage_type_of(storage->type ?: "")->kind != ATL_STORAGE_BACKUP_SERVER)
         return false;
-    survey->has_failed_list =
-        site_api_call(api, "GET /nodes/{node}/storage/{storage}/content",
-                      SITE_PARAMS({"node", node}, {"storage", name}, {"content", "backup"}), &backups,
-                      NULL) != ATL_OK;
+    survey->has_failed_list = site_storage_list_backups(api, node, name, 0, NULL, NULL) != ATL_OK;
     return !survey->has_failed_list;
 }
 
 static enum atl_code read_source(struct survey *survey, struct site_guest_run *guest_run,
-                                 json_object **ret_settings, struct atl_error *err)
+                                 struct site_guest_settings *ret_settings, struct atl_error *err)
 {
-    json_object *storages = NULL;
     guest_run->source =
-        site_guest_find(survey->from, survey->source_guests,
+        site_guest_find(survey->from, &survey->source_guests,
                         survey->from->site != NULL ? guest_run->member->vmid : guest_run->report->local_vmid);
     ATL_TRY(site_guest_wait_idle(&guest_run->source, err));
-    ATL_TRY(
-        site_guest_call(&guest_run->source, "GET /config", SITE_PARAMS({"current", "1"}), ret_settings, err));
+    ATL_TRY(site_guest_read_settings(&guest_run->source, true, ret_settings, err));
     if (strcmp(guest_run->source.type, guest_run->member->type) != 0)
         return atl_fail(err, ATL_E_STATE, NULL, "it is a template, a locked copy or another guest");
 
-    ATL_TRY(site_api_call(survey->from, "GET /nodes/{node}/storage",
-                          SITE_PARAMS({"node", guest_run->source.node}, {"content", "backup"}), &storages,
-                          err));
+    Atoll__Storage__V1__ListOnNodeRequest request = pb_storage_list_on_node_request();
+    const Atoll__Storage__V1__ListOnNodeReply *storages = NULL;
+    pb_storage_list_on_node_request_set_node(&request, guest_run->source.node);
+    pb_storage_list_on_node_request_set_content(&request, "backup");
+    ATL_TRY(ATL_CALL(site_client(survey->from), storage_v1_Storage_ListOnNode, &request, &storages, err));
     if (!reaches_backups(survey, survey->from, guest_run->source.node, storages, survey->run->write_storage))
         return atl_fail(err, ATL_E_STATE, NULL, "its node %s has no active storage '%s' for backups%s",
                         guest_run->source.node, survey->run->write_storage,
@@ -161,13 +161,12 @@ static enum atl_code read_source(struct survey *survey, struct site_guest_run *g
 
 /* On the way here, the member keeps its devices, so that they find their places on the way back. */
 static enum atl_code read_devices(const struct survey *survey, struct site_guest_run *guest_run,
-                                  json_object *settings, struct atl_error *err)
+                                  const struct site_guest_settings *settings, struct atl_error *err)
 {
     struct site_run *run = survey->run;
     struct atl_arena *arena = run->call->arena;
     Atoll__Recovery__V1__Member *member = guest_run->member;
-    const struct site_devices all = site_devices_read(member->type, settings, arena);
-    ATL_JSON_AT_EXIT json_object *kept = json_object_new_object();
+    const struct site_devices all = site_devices_read(member->type, &settings->all, arena);
     for (size_t i = 0; i < all.count; i++) {
         const struct site_device *device = &all.items[i];
         if (device->is_left_out && survey->from != NULL)
@@ -179,20 +178,18 @@ static enum atl_code read_devices(const struct survey *survey, struct site_guest
         if (atl_text_begins(device->key, "unused"))
             continue;
         ATL_PUSH(arena, &guest_run->devices, *device);
-        (void)json_object_object_add(kept, device->key, json_object_new_string(device->value));
     }
+    ATL_TRY(site_devices_check(member->type, &guest_run->devices, &run->scratch, err));
 
     if (!member->is_unsettled) {
-        pb_recovery_member_set_onboot(member, atl_json_number(settings, "onboot") != 0);
-        pb_recovery_member_set_protection(member, atl_json_number(settings, "protection") != 0);
+        pb_recovery_member_set_onboot(member, settings->onboot);
+        pb_recovery_member_set_protection(member, settings->protection);
     }
     if (run->verb != SITE_RETURN) {
-        pb_recovery_member_copy_settings(member, arena,
-                                         json_object_to_json_string_ext(kept, JSON_C_TO_STRING_PLAIN));
+        member->settings = site_devices_to_text(&guest_run->devices, arena);
         return ATL_OK;
     }
-    ATL_JSON_AT_EXIT json_object *former = json_tokener_parse(member->settings ?: "");
-    const struct site_devices originals = site_devices_read(member->type, former, arena);
+    const struct site_devices originals = site_devices_from_text(member->type, member->settings, arena);
     guest_run->mapping.originals = atl_arena_copy(arena, &originals, sizeof originals);
     return ATL_OK;
 }
@@ -200,11 +197,11 @@ static enum atl_code read_devices(const struct survey *survey, struct site_guest
 static enum atl_code check_target_id(const struct survey *survey, struct site_guest_run *guest_run,
                                      struct atl_error *err)
 {
-    json_object *settings = NULL;
+    struct site_guest_settings settings = {0};
     if (guest_run->target.node == NULL)
         return ATL_OK;
-    ATL_TRY(site_guest_call(&guest_run->target, "GET /config", NULL, &settings, err));
-    guest_run->has_copy = site_list_has(atl_json_text(settings, "tags"), survey->run->standby_tag) &&
+    ATL_TRY(site_guest_read_settings(&guest_run->target, false, &settings, err));
+    guest_run->has_copy = site_list_has(settings.tags, survey->run->standby_tag) &&
                           strcmp(guest_run->target.type, guest_run->member->type) == 0;
     if (!guest_run->has_copy)
         return atl_fail(err, ATL_E_EXISTS, NULL, "another guest has the id %" PRIu32 " at the target; %s",
@@ -214,7 +211,7 @@ static enum atl_code check_target_id(const struct survey *survey, struct site_gu
 
     /* A container keeps such a volume as an unused one. */
     const struct site_devices old =
-        site_devices_read(guest_run->target.type, settings, &survey->run->scratch.arena);
+        site_devices_read(guest_run->target.type, &settings.all, &survey->run->scratch);
     const char *lost =
         site_guest_is_vm(&guest_run->target) ? site_devices_find_lost(&old, &guest_run->devices) : NULL;
     if (lost != NULL)
@@ -230,18 +227,18 @@ static enum atl_code check_target_id(const struct survey *survey, struct site_gu
 static enum atl_code check_snapshots(const struct survey *survey, const struct site_guest_run *guest_run,
                                      struct atl_error *err)
 {
-    json_object *list = NULL; /* one of its entries is the present state */
+    const Atoll__Guest__V1__ListSnapshotsReply *list = NULL; /* one of its entries is the present state */
     if (survey->from != NULL)
-        ATL_TRY(site_guest_call(&guest_run->source, "GET /snapshot", NULL, &list, err));
-    if (atl_json_length(list) > 1)
+        ATL_TRY(atl_guest_list_snapshots(SITE_GUEST(&guest_run->source), &list, err));
+    if (list != NULL && list->n_data > 1)
         site_report_note(survey->run,
                          "the snapshots of guest %" PRIu32 " stay behind, and a move back has to delete them",
                          guest_run->member->vmid);
     if (!guest_run->has_copy)
         return ATL_OK;
 
-    ATL_TRY(site_guest_call(&guest_run->target, "GET /snapshot", NULL, &list, err));
-    if (atl_json_length(list) <= 1)
+    ATL_TRY(atl_guest_list_snapshots(SITE_GUEST(&guest_run->target), &list, err));
+    if (list->n_data <= 1)
         return ATL_OK;
     if (survey->from != NULL && !survey->run->may_delete_snapshots)
         return atl_fail(
@@ -263,7 +260,7 @@ static enum atl_code choose_node(struct survey *survey, struct site_guest_run *g
         if (guest_run->has_copy && strcmp(host->node, guest_run->target.node) != 0)
             continue;
         const char *found = site_host_find_obstacle(host, guest_run->member->type, &guest_run->devices,
-                                                    &guest_run->mapping, &survey->run->scratch.arena);
+                                                    &guest_run->mapping, &survey->run->scratch);
         obstacle = obstacle ?: found;
         if (found != NULL)
             continue;
@@ -288,8 +285,8 @@ static enum atl_code choose_node(struct survey *survey, struct site_guest_run *g
 static enum atl_code check_start(struct site_run *run, const struct site_guest_run *guest_run,
                                  struct atl_error *err)
 {
-    struct atl_arena *arena = &run->scratch.arena;
-    json_object *settings = NULL;
+    struct atl_arena *arena = &run->scratch;
+    struct site_guest_settings settings = {0};
     const char *text = NULL;
     ATL_TRY(site_guest_run_read_backup(guest_run, guest_run->target.node, &settings, &text, err));
     Atoll__Start__V1__GuestFile *file = pb_start_guest_file_new(arena);
@@ -303,8 +300,8 @@ static enum atl_code check_start(struct site_run *run, const struct site_guest_r
     Atoll__Start__V1__CheckRequest request = pb_start_check_request();
     const ProtobufCMessage *output = NULL;
     pb_start_check_request_add_guest(&request, arena, NULL, file);
-    ATL_TRY(site_api_send(&run->here, guest_run->target.node, &atl_rpc_start_v1_StartChecks_Check,
-                          &request.base, &output, err));
+    ATL_TRY(site_api_send(&run->here, guest_run->target.node,
+                          ATL_REQUEST(start_v1_StartChecks_Check, &request), &output, err));
     const Atoll__Start__V1__CheckReply *reply = (const void *)output;
     for (size_t i = 0; i < reply->n_finding; i++)
         if (reply->finding[i]->is_fault)
@@ -320,26 +317,26 @@ static enum atl_code survey_guest(struct survey *survey, struct site_guest_run *
     guest_run->mapping = (struct site_mapping){.storages = run->plan->settings->storage_map,
                                                .bridges = run->plan->settings->bridge_map};
     if (run->verb == SITE_REHEARSE) {
-        while (atl_json_get(survey->target_guests, site_number(&run->scratch, survey->next_temporary_id)) !=
-               NULL)
+        while (atl_map_get(&survey->target_guests,
+                           site_format_id(&run->scratch, survey->next_temporary_id)) != NULL)
             survey->next_temporary_id++;
         guest_run->report->local_vmid = survey->next_temporary_id++;
     }
     guest_run->target =
-        site_guest_find(survey->to, survey->target_guests,
+        site_guest_find(survey->to, &survey->target_guests,
                         run->verb == SITE_RETURN ? guest_run->member->vmid : guest_run->report->local_vmid);
     if (has_arrived && (guest_run->target.node != NULL || guest_run->member->restoring == NULL)) {
         guest_run->has_copy = true;
         return ATL_OK;
     }
 
-    json_object *settings = NULL;
+    struct site_guest_settings settings = {0};
     guest_run->backup = has_arrived ? guest_run->member->restoring : NULL;
     if (has_arrived)
         ATL_TRY(site_guest_run_read_backup(guest_run, survey->hosts.items[0].node, &settings, NULL, err));
     else
         ATL_TRY((survey->from != NULL ? read_source : choose_backup)(survey, guest_run, &settings, err));
-    ATL_TRY(read_devices(survey, guest_run, settings, err));
+    ATL_TRY(read_devices(survey, guest_run, &settings, err));
     ATL_TRY(check_target_id(survey, guest_run, err));
     ATL_TRY(check_snapshots(survey, guest_run, err));
     ATL_TRY(choose_node(survey, guest_run, err));
@@ -356,7 +353,7 @@ static enum atl_code index_target(struct survey *survey, struct atl_error *err)
     for (const struct site_guest_run *guest_run = run->guest_runs; guest_run < run->guest_runs + run->count;
          guest_run++) {
         const struct site_guest guest = site_guest_find(
-            survey->to, survey->target_guests,
+            survey->to, &survey->target_guests,
             run->verb == SITE_RETURN ? guest_run->member->vmid : guest_run->report->local_vmid);
         if (guest_run->steps != 0 && guest_run->member->restoring == NULL)
             ATL_TRY(site_guest_wait_idle(&guest, err));
@@ -374,7 +371,7 @@ static enum atl_code read_sites(struct survey *survey, struct atl_error *err)
         if (run->verb == SITE_REHEARSE)
             all.items[i].bridges = NULL;
         if (reaches_backups(survey, survey->to, all.items[i].node, all.items[i].storages, run->read_storage))
-            ATL_PUSH(&run->scratch.arena, &survey->hosts, all.items[i]);
+            ATL_PUSH(&run->scratch, &survey->hosts, all.items[i]);
     }
     if (survey->hosts.count == 0) {
         (void)atl_fail(err, ATL_E_STATE, NULL,
@@ -389,10 +386,8 @@ static enum atl_code read_sites(struct survey *survey, struct atl_error *err)
     if (site_sync_refresh(run, &all, &stale) != ATL_OK)
         site_report_note(run, "storage '%s' may not list the newest backups: %s", run->read_storage,
                          stale.text);
-    return site_api_call(survey->to, "GET /nodes/{node}/storage/{storage}/content",
-                         SITE_PARAMS({"node", survey->hosts.items[0].node}, {"storage", run->read_storage},
-                                     {"content", "backup"}),
-                         &survey->backups, err);
+    return site_storage_list_backups(survey->to, survey->hosts.items[0].node, run->read_storage, 0,
+                                     &survey->backups, err);
 }
 
 static void refuse_guests_of(struct site_run *run, const struct site_run *other)
@@ -410,15 +405,15 @@ static void refuse_guests_of(struct site_run *run, const struct site_run *other)
 /* Several plans may have the same guest, but it must not run here twice. */
 static enum atl_code check_other_plans(struct site_run *run, struct atl_error *err)
 {
-    json_object *plans = NULL;
+    const Atoll__Recovery__V1__PlanList *plans = NULL;
     if (run->call->task == NULL || run->verb == SITE_REHEARSE)
         return ATL_OK;
-    ATL_TRY(site_api_call(&run->here, "GET /cluster/recovery", NULL, &plans, err));
-    for (size_t i = 0; i < atl_json_length(plans); i++) {
+    ATL_TRY(ATL_CALL(site_client(&run->here), recovery_v1_Plans_List,
+                     pb_recovery_list_request_new(&run->scratch), &plans, err));
+    for (size_t i = 0; i < plans->n_entry; i++) {
         SITE_RUN_AT_EXIT struct site_run other = {0};
-        const char *id = atl_json_text(atl_json_at(plans, i), "plan");
-        if (strcmp(id, run->plan->plan) == 0 ||
-            strcmp(atl_json_text(atl_json_at(plans, i), "site"), run->plan->site) != 0)
+        const char *id = plans->entry[i]->plan ?: "";
+        if (strcmp(id, run->plan->plan) == 0 || !atl_text_is(plans->entry[i]->site, run->plan->site))
             continue;
         ATL_TRY(site_run_open(&other, run->call, id, err));
         refuse_guests_of(run, &other);

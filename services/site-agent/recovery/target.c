@@ -1,27 +1,27 @@
 /* The steps for the guest that arrives. */
+#include "atoll/lxc/v1/lxc.msg.h"
+#include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/recovery/v1/recovery.msg.h"
 #include "pure/array.h"
 #include "pure/temporary.h"
 #include "pure/text.h"
 #include "recovery/run.h"
 
-struct param_list {
-    struct atl_param *items;
-    size_t count;
-    size_t capacity;
+struct restore {
+    const char *description; /* NULL: that of the backup */
+    bool is_over_copy;
+    bool is_live; /* only for a VM */
+    /* start_restore() fills the rest. */
+    const char *tags;
+    const char *storage_map;
+    ProtobufCMessage *devices; /* a Config with the settings that replace those in the backup */
 };
-
-static void append_params(struct param_list *list, const struct atl_param *params, struct atl_arena *arena)
-{
-    for (; params->name != NULL; params++)
-        ATL_PUSH(arena, list, *params);
-}
 
 /* Returns the setting that replaces the one in the backup, or NULL. The target lacks the CD images. */
 static const char *adapt_device(struct site_run *run, const struct site_guest_run *guest_run,
                                 const struct site_device *device)
 {
-    struct atl_arena *arena = &run->scratch.arena;
+    struct atl_arena *arena = &run->scratch;
     if (device->kind != SITE_NETWORK)
         return device->kind == SITE_DISC ? "none,media=cdrom" : NULL;
     if (run->verb == SITE_REHEARSE)
@@ -32,49 +32,83 @@ static const char *adapt_device(struct site_run *run, const struct site_guest_ru
                : NULL;
 }
 
+static enum atl_code restore_vm(const struct site_guest_run *guest_run, const struct restore *restore,
+                                const char **ret_upid, struct atl_error *err)
+{
+    const struct atl_client *client = site_guest_client(&guest_run->target);
+    Atoll__Qemu__V1__CreateRequest *request =
+        ATL_GUEST_REQUEST(qemu_create_request, client, site_guest_ref(&guest_run->target));
+    pb_qemu_create_request_set_archive(request, guest_run->backup);
+    pb_qemu_create_request_set_storage_map(request, restore->storage_map);
+    request->has_force = request->force = restore->is_over_copy;
+    request->has_in_place = request->in_place = restore->is_over_copy;
+    pb_qemu_create_request_set_in_place_base(request, restore->is_over_copy ? guest_run->copied : NULL);
+    request->has_live_restore = request->live_restore = restore->is_live;
+    request->has_keep_writes = request->keep_writes = restore->is_live;
+
+    request->config = (void *)restore->devices;
+    pb_qemu_config_set_description(request->config, restore->description);
+    pb_qemu_config_set_tags(request->config, restore->tags);
+    pb_qemu_config_set_onboot(request->config, false);
+    pb_qemu_config_set_protection(request->config, false);
+    return atl_client_start_task(client, ATL_REQUEST(qemu_v1_Qemu_Create, request), ret_upid, err);
+}
+
+static enum atl_code restore_container(const struct site_guest_run *guest_run, const struct restore *restore,
+                                       const char **ret_upid, struct atl_error *err)
+{
+    const struct atl_client *client = site_guest_client(&guest_run->target);
+    Atoll__Lxc__V1__CreateRequest *request =
+        ATL_GUEST_REQUEST(lxc_create_request, client, site_guest_ref(&guest_run->target));
+    pb_lxc_create_request_set_ostemplate(request, guest_run->backup);
+    pb_lxc_create_request_set_restore(request, true);
+    pb_lxc_create_request_set_storage_map(request, restore->storage_map);
+    request->has_force = request->force = restore->is_over_copy;
+    request->has_in_place = request->in_place = restore->is_over_copy;
+
+    request->config = (void *)restore->devices;
+    pb_lxc_config_set_description(request->config, restore->description);
+    pb_lxc_config_set_tags(request->config, restore->tags);
+    pb_lxc_config_set_onboot(request->config, false);
+    pb_lxc_config_set_protection(request->config, false);
+    return atl_client_start_task(client, ATL_REQUEST(lxc_v1_Lxc_Create, request), ret_upid, err);
+}
+
 /* Until its release, the guest has the tag of a copy, and does not start with its node. */
 static enum atl_code start_restore(struct site_run *run, struct site_guest_run *guest_run,
-                                   const struct atl_param *more, struct atl_error *err)
+                                   struct restore restore, struct atl_error *err)
 {
-    struct atl_arena *arena = &run->scratch.arena;
-    json_object *settings = NULL;
-    ATL_TRY(site_guest_run_read_backup(guest_run, guest_run->target.node, &settings, NULL, err));
-    const struct site_devices devices = site_devices_read(guest_run->target.type, settings, arena);
-    const bool is_vm = site_guest_is_vm(&guest_run->target);
-    const char *tags = run->verb == SITE_REHEARSE
-                           ? site_rehearsal_tag(run)
-                           : site_tags_change(atl_json_text(settings, "tags"), run->standby_tag, true, arena);
-
-    struct param_list params = {0};
-    append_params(
-        &params,
-        SITE_PARAMS({is_vm ? "archive" : "ostemplate", guest_run->backup}, {"restore", is_vm ? NULL : "1"},
-                    {"tags", tags}, {"onboot", "0"}, {"protection", "0"},
-                    {"storage-map", site_mapping_pairs(&guest_run->mapping, &devices, SITE_DISK, arena)}),
-        arena);
-    append_params(&params, more, arena);
+    struct atl_arena *arena = &run->scratch;
+    const struct site_guest *target = &guest_run->target;
+    struct site_guest_settings settings = {.tags = ""};
+    ATL_TRY(site_guest_run_read_backup(guest_run, target->node, &settings, NULL, err));
+    const struct site_devices devices = site_devices_read(target->type, &settings.all, arena);
+    struct atl_params changes = {0};
     for (size_t i = 0; i < devices.count; i++)
-        ATL_PUSH(arena, &params,
+        ATL_PUSH(arena, &changes,
                  (struct atl_param){devices.items[i].key, adapt_device(run, guest_run, &devices.items[i])});
-    ATL_PUSH(arena, &params, (struct atl_param){0});
-    return site_guest_run_await(guest_run, &guest_run->target, "CREATE", params.items, err);
+    ATL_TRY(site_guest_decode(target->type, &changes, arena, &restore.devices, err));
+    restore.storage_map = site_mapping_pairs(&guest_run->mapping, &devices, SITE_DISK, arena);
+    restore.tags = run->verb == SITE_REHEARSE
+                       ? site_rehearsal_tag(run)
+                       : site_tags_change(settings.tags, run->standby_tag, true, arena);
+
+    const char *upid = NULL;
+    ATL_TRY((site_guest_is_vm(target) ? restore_vm : restore_container)(guest_run, &restore, &upid, err));
+    site_guest_run_await(guest_run, target->api, upid);
+    return ATL_OK;
 }
 
 enum atl_code site_step_restore(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)
 {
     if (run->verb == SITE_REHEARSE) {
-        const char *mark = atl_arena_format(&run->scratch.arena, ATL_REHEARSAL_MARK, guest_run->target.vmid);
-        return guest_run->turn == 0 ? start_restore(run, guest_run, SITE_PARAMS({"description", mark}), err)
-                                    : ATL_OK;
+        const char *mark = atl_arena_format(&run->scratch, ATL_REHEARSAL_MARK, guest_run->target.vmid);
+        return guest_run->turn == 0
+                   ? start_restore(run, guest_run, (struct restore){.description = mark}, err)
+                   : ATL_OK;
     }
-    if (guest_run->turn == 0) {
-        const char *over_copy = guest_run->has_copy ? "1" : NULL;
-        return start_restore(
-            run, guest_run,
-            SITE_PARAMS({"force", over_copy}, {"in-place", over_copy},
-                        {"in-place-base", site_guest_is_vm(&guest_run->target) ? guest_run->copied : NULL}),
-            err);
-    }
+    if (guest_run->turn == 0)
+        return start_restore(run, guest_run, (struct restore){.is_over_copy = guest_run->has_copy}, err);
     guest_run->has_copy = true;
     guest_run->copied = guest_run->backup;
     return site_guest_hold(run, &guest_run->target, err);
@@ -84,19 +118,19 @@ enum atl_code site_step_restore(struct site_run *run, struct site_guest_run *gue
 static enum atl_code resume_live_restore(struct site_run *run, struct site_guest_run *guest_run,
                                          struct atl_error *err)
 {
-    json_object *upid = NULL;
-    json_object *settings = NULL;
+    const char *upid = NULL;
+    struct atl_guest_config config = {0};
     guest_run->backup = guest_run->report->backup = guest_run->member->restoring;
     ATL_TRY(site_guest_find_task(&guest_run->target, &upid, err));
     if (upid != NULL) {
-        site_guest_run_await_task(guest_run, guest_run->target.api, upid);
+        site_guest_run_await(guest_run, guest_run->target.api, upid);
         return ATL_OK;
     }
     if (guest_run->has_copy)
-        ATL_TRY(site_guest_call(&guest_run->target, "GET /config", NULL, &settings, err));
-    if (guest_run->has_copy && strcmp(atl_json_text(settings, "lock"), "restore") != 0)
+        ATL_TRY(atl_guest_read_config(SITE_GUEST(&guest_run->target), &config, err));
+    if (guest_run->has_copy && !atl_text_is(config.lock, "restore"))
         return ATL_OK;
-    return start_restore(run, guest_run, SITE_PARAMS({"live-restore", "1"}, {"keep-writes", "1"}), err);
+    return start_restore(run, guest_run, (struct restore){.is_live = true}, err);
 }
 
 enum atl_code site_step_live_restore(struct site_run *run, struct site_guest_run *guest_run,
@@ -121,18 +155,16 @@ enum atl_code site_step_live_restore(struct site_run *run, struct site_guest_run
 static enum atl_code restore_settings(struct site_run *run, const struct site_guest_run *guest_run,
                                       struct atl_error *err)
 {
-    json_object *settings = NULL;
-    ATL_TRY(site_guest_unlock(run, &guest_run->target, &settings, err));
-    if (!site_list_has(atl_json_text(settings, "tags"), run->standby_tag))
+    const char *tags = "";
+    ATL_TRY(site_guest_unlock(run, &guest_run->target, &tags, err));
+    if (!site_list_has(tags, run->standby_tag))
         return ATL_OK;
-    const char *tags =
-        site_tags_change(atl_json_text(settings, "tags"), run->standby_tag, false, &run->scratch.arena);
-    const struct atl_param change =
-        tags[0] != '\0' ? (struct atl_param){"tags", tags} : (struct atl_param){"delete", "tags"};
-    return site_guest_call(&guest_run->target, "PUT /config",
-                           SITE_PARAMS(change, {"onboot", guest_run->member->onboot ? "1" : NULL},
-                                       {"protection", guest_run->member->protection ? "1" : NULL}),
-                           NULL, err);
+    tags = site_tags_change(tags, run->standby_tag, false, &run->scratch);
+    struct atl_guest_settings change = {.tags = tags[0] != '\0' ? tags : NULL};
+    change.has_onboot = change.onboot = guest_run->member->onboot;
+    change.has_protection = change.protection = guest_run->member->protection;
+    return atl_guest_configure(SITE_GUEST(&guest_run->target), change, change.tags == NULL ? "tags" : NULL,
+                               err);
 }
 
 enum atl_code site_step_release(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)
@@ -152,8 +184,12 @@ enum atl_code site_step_start(ATL_UNUSED struct site_run *run, struct site_guest
     bool runs = guest_run->turn > 0;
     if (!runs)
         ATL_TRY(site_guest_runs(&guest_run->target, &runs, err));
-    return runs ? ATL_OK
-                : site_guest_run_await(guest_run, &guest_run->target, "POST /status/start", NULL, err);
+    if (runs)
+        return ATL_OK;
+    const char *upid = NULL;
+    ATL_TRY(atl_guest_act(SITE_GUEST(&guest_run->target), ATL_GUEST_START, &upid, err));
+    site_guest_run_await(guest_run, guest_run->target.api, upid);
+    return ATL_OK;
 }
 
 enum atl_code site_step_finish(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)

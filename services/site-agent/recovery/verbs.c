@@ -1,5 +1,6 @@
 /* The order of the work in check, rehearse, move, recover and return. */
 #include "atoll/recovery/v1/recovery.msg.h"
+#include "atoll/storage/v1/storage.msg.h"
 #include "pure/text.h"
 #include "recovery/run.h"
 
@@ -103,6 +104,17 @@ static enum atl_code move_guests(struct site_run *run, struct atl_error *err)
 
 /* --- the other verbs --- */
 
+static enum atl_code protect_backup(struct site_run *run, const struct site_guest_run *guest_run,
+                                    struct atl_error *err)
+{
+    Atoll__Storage__V1__UpdateVolumeRequest request = pb_storage_update_volume_request();
+    pb_storage_update_volume_request_set_node(&request, guest_run->target.node);
+    pb_storage_update_volume_request_set_storage(&request, run->read_storage);
+    pb_storage_update_volume_request_set_volume(&request, guest_run->backup);
+    pb_storage_update_volume_request_set_protected(&request, true);
+    return ATL_CALL(site_client(&run->here), storage_v1_Storage_UpdateVolume, &request, NULL, err);
+}
+
 /* Neither failure must keep the guests down. A bucket, for example, cannot be changed. */
 static void shield_backups(struct site_run *run)
 {
@@ -112,10 +124,7 @@ static void shield_backups(struct site_run *run)
     for (const struct site_guest_run *guest_run = run->guest_runs; guest_run < run->guest_runs + run->count;
          guest_run++)
         if (guest_run->steps != 0 && guest_run->backup != NULL &&
-            site_api_call(&run->here, "PUT /nodes/{node}/storage/{storage}/content/{volume}",
-                          SITE_PARAMS({"node", guest_run->target.node}, {"storage", run->read_storage},
-                                      {"volume", guest_run->backup}, {"protected", "1"}),
-                          NULL, &error) != ATL_OK)
+            protect_backup(run, guest_run, &error) != ATL_OK)
             site_report_note(run, "%s is not protected: %s", guest_run->backup, error.text);
 }
 
@@ -162,18 +171,17 @@ static enum atl_code rehearse_guests(struct site_run *run, struct atl_error *err
 
 enum atl_code site_run_fence(struct site_run *run, struct atl_error *err)
 {
-    json_object *guests = NULL;
-    json_object *link = NULL;
-    ATL_TRY(
-        site_api_call(&run->here, "GET /sites/{site}", SITE_PARAMS({"site", run->plan->site}), &link, err));
-    run->site_is_atoll = strcmp(atl_json_text(link, "type"), "atoll") == 0;
+    struct atl_map guests = {0};
+    const Atoll__Site__V1__SiteRow *link = NULL;
+    ATL_TRY(site_api_read_link(&run->there, &link, err));
+    run->site_is_atoll = atl_text_is(link->type, "atoll");
     ATL_TRY(site_api_index_guests(&run->there, &guests, err));
 
     enum atl_code code = ATL_OK;
     for (size_t i = 0; i < run->state->n_members; i++) {
         Atoll__Recovery__V1__Member *member = run->state->members[i];
         struct atl_error error = {0};
-        if (member->needs_fence && site_member_fence(run, member, guests, &error) != ATL_OK)
+        if (member->needs_fence && site_member_fence(run, member, &guests, &error) != ATL_OK)
             code = atl_fail(err, ATL_E_STATE, NULL, "cannot lock the old guest %" PRIu32 ": %s", member->vmid,
                             error.text);
     }
@@ -183,9 +191,9 @@ enum atl_code site_run_fence(struct site_run *run, struct atl_error *err)
 static enum atl_code read_key(const struct site_api *api, const char *storage, bool *ret_has_key,
                               struct atl_error *err)
 {
-    json_object *settings = NULL;
-    ATL_TRY(site_api_call(api, "GET /storage/{storage}", SITE_PARAMS({"storage", storage}), &settings, err));
-    *ret_has_key = atl_json_text(settings, "encryption-key")[0] != '\0';
+    const Atoll__Storage__V1__Config *config = NULL;
+    ATL_TRY(site_storage_read(api, storage, &config, err));
+    *ret_has_key = config->encryption_key != NULL && config->encryption_key[0] != '\0';
     return ATL_OK;
 }
 

@@ -2,10 +2,11 @@
  * addresses. */
 #include <string.h>
 
-#include "core/devices.h"
+#include "atoll/storage/v1/storage.msg.h"
 #include "core/exchange.h"
 #include "core/recovery/plan.h"
 #include "core/settings.h"
+#include "core/tunnel.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -17,7 +18,33 @@ static void read_lists(json_object *list, const char *text)
     }
     ATL_JSON_AT_EXIT json_object *event = atl_json_parse(text, strlen(text));
     (void)site_rows_apply(list, atl_json_get(event, "data"));
-    (void)site_plan_choose_backup(list, 100, NULL, 0);
+}
+
+static const void *read_reply(const struct atl_rpc *rpc, const char *text, struct atl_arena *arena)
+{
+    const ProtobufCMessage *reply = NULL;
+    return atl_remote_reply_read(rpc, text, strlen(text), arena, &reply, NULL) == ATL_OK ? reply : NULL;
+}
+
+static void use_devices(const char *type, struct site_devices devices, struct atl_arena *arena)
+{
+    (void)!site_devices_check(type, &devices, arena, NULL);
+    (void)site_mapping_pairs(&(struct site_mapping){"a:b,c", "v:w", &devices}, &devices, SITE_DISK, arena);
+}
+
+static void read_guest(bool is_vm, const char *text, struct atl_arena *arena)
+{
+    const char *type = is_vm ? "qemu" : "lxc";
+    const ProtobufCMessage *reply =
+        read_reply(is_vm ? &atl_rpc_qemu_v1_Qemu_GetConfig : &atl_rpc_lxc_v1_Lxc_GetConfig, text, arena);
+    struct site_guest_settings settings = {0};
+    if (reply != NULL)
+        settings = site_guest_settings_from_reply(reply, arena);
+    else if (site_guest_settings_from_file(type, text, arena, &settings, NULL) != ATL_OK)
+        return;
+    (void)site_tunnel_find_host_need(&settings, pb_storage_list_reply_new(arena), arena);
+    use_devices(type, site_devices_read(type, &settings.all, arena), arena);
+    use_devices(type, site_devices_from_text(type, text, arena), arena);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -32,9 +59,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     read_lists(list, text);
 
-    ATL_JSON_AT_EXIT json_object *settings = atl_json_parse(text, strlen(text));
-    const struct site_devices devices = site_devices_read(size % 2 == 0 ? "qemu" : "lxc", settings, &arena);
-    (void)site_mapping_pairs(&(struct site_mapping){"a:b,c", "v:w", &devices}, &devices, SITE_DISK, &arena);
+    const Atoll__Storage__V1__ListContentReply *backups =
+        read_reply(&atl_rpc_storage_v1_Storage_ListContent, text, &arena);
+    if (backups != NULL)
+        (void)site_plan_choose_backup(backups, 100, NULL, 0);
+    read_guest(size % 2 == 0, text, &arena);
     (void)site_sockets_listen(text, 22);
 
     Atoll__Site__V1__Invitation *invitation = NULL;

@@ -2,8 +2,10 @@
 #include "atl_test.h"
 
 #include "atoll/recovery/v1/recovery.msg.h"
+#include "atoll/storage/v1/storage.atl.h"
 #include "core/devices.h"
 #include "core/recovery/plan.h"
+#include "pure/json_write.h"
 
 static void no_verb_overwrites_a_guest_at_its_own_site(ATL_UNUSED void **state)
 {
@@ -31,20 +33,29 @@ static void no_verb_overwrites_a_guest_at_its_own_site(ATL_UNUSED void **state)
 
 static void the_newest_sound_backup_counts(ATL_UNUSED void **state)
 {
-    ATL_JSON_AT_EXIT json_object *backups = json_tokener_parse(
-        "[{'vmid':100,'subtype':'qemu','ctime':20}, {'vmid':100,'subtype':'qemu','ctime':10},"
-        "{'vmid':100,'subtype':'lxc','ctime':30}, {'vmid':101,'subtype':'qemu','ctime':40},"
-        "{'vmid':100,'subtype':'qemu','ctime':50,'verification':{'state':'failed'}},"
-        "{'vmid':100,'subtype':'qemu','ctime':60,'notes':'" SITE_RESCUE_NOTE "'}]");
-    assert_ptr_equal(site_plan_choose_backup(backups, 100, "qemu", 0), atl_json_at(backups, 0));
-    assert_int_equal(atl_json_number(site_plan_choose_backup(backups, 100, "qemu", 20), "ctime"), 10);
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *body = atl_json_format(
+        &arena, "{'data':[{'volid':'a','vmid':'100','subtype':'qemu','ctime':20},"
+                "{'volid':'b','vmid':100,'subtype':'qemu','ctime':10},"
+                "{'volid':'c','vmid':100,'subtype':'lxc','ctime':30},"
+                "{'volid':'d','vmid':101,'subtype':'qemu','ctime':40},"
+                "{'volid':'e','vmid':100,'subtype':'qemu','ctime':50,'verification':{'state':'failed'}},"
+                "{'volid':'f','vmid':100,'subtype':'qemu','ctime':60,'notes':'" SITE_RESCUE_NOTE "'}]}");
+    const ProtobufCMessage *reply = NULL;
+    assert_int_equal(atl_remote_reply_read(&atl_rpc_storage_v1_Storage_ListContent, body, strlen(body),
+                                           &arena, &reply, NULL),
+                     ATL_OK);
+    const Atoll__Storage__V1__ListContentReply *backups = (const void *)reply;
+    assert_string_equal(site_plan_choose_backup(backups, 100, "qemu", 0)->volid, "a");
+    assert_string_equal(site_plan_choose_backup(backups, 100, "qemu", 20)->volid, "b");
     assert_null(site_plan_choose_backup(backups, 100, "qemu", 10));
 }
 
 static struct site_devices read_container(const char *file, struct atl_arena *arena)
 {
-    ATL_JSON_AT_EXIT json_object *settings = site_guest_settings("lxc", file);
-    return site_devices_read("lxc", settings, arena);
+    struct site_guest_settings settings;
+    assert_int_equal(site_guest_settings_from_file("lxc", file, arena, &settings, NULL), ATL_OK);
+    return site_devices_read("lxc", &settings.all, arena);
 }
 
 static void devices_find_their_places_on_the_way_back(ATL_UNUSED void **state)

@@ -1,7 +1,11 @@
 /* Calls this cluster over the bus, and a site through site-agent. */
 #include "worker/api.h"
 
+#include "atoll/cluster/v1/cluster.msg.h"
+#include "atoll/network/v1/network.msg.h"
+#include "atoll/site/v1/site.msg.h"
 #include "atoll/site/v1/view.msg.h"
+#include "atoll/storage/v1/storage.msg.h"
 #include "client/bus.h"
 #include "core/exchange.h"
 #include "core/settings.h"
@@ -9,28 +13,7 @@
 #include "pure/text.h"
 #include "task/wait.h"
 
-static const char *const verbs[] = {"GET", "POST", "PUT", "DELETE"};
-
-void site_scratch_done(struct site_scratch *scratch)
-{
-    (void)json_object_put(scratch->answers);
-    atl_arena_done(&scratch->arena);
-    *scratch = (struct site_scratch){0};
-}
-
-json_object *site_scratch_keep(struct site_scratch *scratch, json_object *object)
-{
-    scratch->answers = scratch->answers ?: json_object_new_array();
-    (void)json_object_array_add(scratch->answers, object);
-    return object;
-}
-
-const char *site_number(struct site_scratch *scratch, int64_t number)
-{
-    return atl_arena_format(&scratch->arena, "%" PRId64, number);
-}
-
-struct site_api site_api_of(struct atl_oneshot *call, struct site_scratch *scratch, const char *site)
+struct site_api site_api_of(struct atl_oneshot *call, struct atl_arena *scratch, const char *site)
 {
     return (struct site_api){.call = call,
                              .scratch = scratch,
@@ -40,7 +23,7 @@ struct site_api site_api_of(struct atl_oneshot *call, struct site_scratch *scrat
 
 enum atl_code site_api_require_admin(const struct site_api *api, struct atl_error *err)
 {
-    struct atl_arena *arena = &api->scratch->arena;
+    struct atl_arena *arena = api->scratch;
     struct atl_file users;
     struct atl_subject subject;
     ATL_TRY(atl_oneshot_read(api->call, "user.cfg", &users, err));
@@ -54,155 +37,187 @@ enum atl_code site_api_require_admin(const struct site_api *api, struct atl_erro
 
 /* --- calls --- */
 
-/* method: "GET /nodes/{node}/status". Returns NULL if there is none. */
-static const struct atl_rpc *find_route(const char *method)
-{
-    for (const struct atl_service *const *service = atl_contract; *service != NULL; service++)
-        for (const struct atl_rpc *rpc = (*service)->rpcs; rpc < (*service)->rpcs + (*service)->count; rpc++)
-            if (atl_text_is(rpc->path, strchr(method, '/')) && atl_text_begins(method, verbs[rpc->verb]))
-                return rpc;
-    return NULL;
-}
-
 enum atl_code site_api_send(const struct site_api *api, const char *node, const struct atl_rpc *rpc,
                             const ProtobufCMessage *input, const ProtobufCMessage **ret_output,
                             struct atl_error *err)
 {
-    const struct atl_client client = {&atl_client_bus, api->call, &api->scratch->arena, NULL};
+    const struct atl_client client = {&atl_client_bus, api->call, api->scratch, NULL};
     return atl_client_send(&client, rpc, input, (struct atl_call_options){.node = node}, ret_output, err);
 }
 
-static enum atl_code call_here(const struct site_api *api, const struct site_request *request,
-                               json_object **ret_data, struct atl_error *err)
+struct api_link {
+    struct atl_client client;
+    struct site_api api;
+    const char *refusal; /* every call fails with this text; may be NULL */
+};
+
+static enum atl_code call_once(const struct site_api *api, const struct atl_rpc *rpc,
+                               const ProtobufCMessage *input, const ProtobufCMessage **ret_output,
+                               struct atl_error *err)
 {
-    const struct atl_client client = {&atl_client_bus, api->call, &api->scratch->arena, NULL};
-    const struct atl_rpc *rpc = request->rpc;
-    struct atl_errors errors = {0};
-    ProtobufCMessage *input = NULL;
-    if (atl_params_decode(rpc->input, request->params, request->count, client.arena, &input, &errors) !=
-        ATL_OK)
-        return atl_fail(err, ATL_E_STATE, NULL, "%s: %s", errors.items[0].field, errors.items[0].text);
+    const struct atl_client bus = {&atl_client_bus, api->call, api->scratch, NULL};
+    if (api->site == NULL)
+        return atl_client_bus.call(&bus, rpc, input, ret_output, err);
 
-    const ProtobufCMessage *output = NULL;
-    ATL_TRY(atl_client_call(&client, rpc, input, &output, err));
-    ATL_BUF_AT_EXIT struct atl_buf json = {0};
-    atl_json_encode(rpc->output, output, &json, NULL);
-    *ret_data = json_tokener_parse(json.data);
-    return ATL_OK;
-}
-
-static enum atl_code call_there(const struct site_api *api, const struct site_request *request,
-                                json_object **ret_data, struct atl_error *err)
-{
-    ATL_BUF_AT_EXIT struct atl_buf form = {0};
-    atl_form_encode(request->params, request->count, &form);
-    Atoll__Site__V1__Call input = pb_site_call();
-    pb_site_call_set_site(&input, api->site);
-    pb_site_call_set_verb(&input, verbs[request->rpc->verb]);
-    pb_site_call_set_method(&input, request->rpc->name);
-    pb_site_call_set_form(&input, form.data, form.length);
-    pb_site_call_set_person(&input, api->person);
-
-    const ProtobufCMessage *output = NULL;
-    const bool is_read = request->rpc->verb == ATL_GET;
-    const enum atl_code code =
-        site_api_send(api, NULL, is_read ? &atl_rpc_site_v1_View_Read : &atl_rpc_site_v1_View_Change,
-                      &input.base, &output, err);
+    Atoll__Site__V1__Call *call = site_call_new(rpc, input, api->scratch);
+    const ProtobufCMessage *answer = NULL;
+    pb_site_call_set_site(call, api->site);
+    pb_site_call_set_person(call, api->person);
+    const enum atl_code code = site_api_send(
+        api, NULL, rpc->verb == ATL_GET ? &atl_rpc_site_v1_View_Read : &atl_rpc_site_v1_View_Change,
+        &call->base, &answer, err);
     if (code != ATL_OK)
         return code == ATL_E_UNKNOWN ? ATL_E_UNAVAILABLE : code; /* site-agent has restarted */
-    return site_answer_data((const void *)output, ret_data, err);
+    return site_answer_reply((const void *)answer, rpc, input, api->scratch, ret_output, err);
 }
 
-static void add_params(struct site_request *request, const struct atl_param *params, struct atl_arena *arena)
+static enum atl_code call_patiently(const struct atl_client *client, const struct atl_rpc *rpc,
+                                    const ProtobufCMessage *input, const ProtobufCMessage **ret_output,
+                                    struct atl_error *err)
 {
-    size_t capacity = request->count;
-    for (; params != NULL && params->name != NULL; params++)
-        if (params->value != NULL)
-            ATL_APPEND(arena, request->params, request->count, &capacity, *params);
-}
+    const struct api_link *link = client->link;
+    struct site_api api = link->api;
+    api.scratch = client->arena;
+    if (link->refusal != NULL)
+        return atl_fail(err, ATL_E_ABSENT, NULL, "%s", link->refusal);
 
-static enum atl_code send_request(const struct site_api *api, const struct site_request *request,
-                                  json_object **ret_data, struct atl_error *err)
-{
-    atl_assert(request->rpc != NULL);
-    struct atl_wait wait = atl_wait_begin(request->rpc->verb == ATL_GET ? api->patience : 0, ATL_SECOND);
-    wait.cancel = api->call->task != NULL ? atl_task_cancel(api->call->task) : NULL;
-    json_object *data = NULL;
+    struct atl_wait wait = atl_wait_begin(rpc->verb == ATL_GET ? api.patience : 0, ATL_SECOND);
+    wait.cancel = api.call->task != NULL ? atl_task_cancel(api.call->task) : NULL;
     enum atl_code code = ATL_OK;
     do
-        code = (api->site != NULL ? call_there : call_here)(api, request, &data, err);
+        code = call_once(&api, rpc, input, ret_output, err);
     while ((code == ATL_E_UNAVAILABLE || code == ATL_E_DEADLINE) && atl_wait_pause(&wait));
-
-    (void)site_scratch_keep(api->scratch, data);
-    if (code == ATL_OK && ret_data != NULL)
-        *ret_data = data;
     return code;
 }
 
-enum atl_code site_api_call(const struct site_api *api, const char *method, const struct atl_param *params,
-                            json_object **ret_data, struct atl_error *err)
+static const struct atl_client *make_client(const struct site_api *api, const char *refusal)
 {
-    struct site_request request = {.rpc = find_route(method)};
-    add_params(&request, params, &api->scratch->arena);
-    return send_request(api, &request, ret_data, err);
+    static const struct atl_transport transport = {.call = call_patiently};
+    struct api_link *link = atl_arena_new(api->scratch, struct api_link);
+    *link = (struct api_link){{&transport, link, api->scratch, NULL}, *api, refusal};
+    return &link->client;
+}
+
+const struct atl_client *site_client(const struct site_api *api)
+{
+    return make_client(api, NULL);
+}
+
+enum atl_code site_api_read_link(const struct site_api *api, const Atoll__Site__V1__SiteRow **ret_link,
+                                 struct atl_error *err)
+{
+    const struct site_api here = site_api_of(api->call, api->scratch, NULL);
+    Atoll__Site__V1__SiteRequest request = pb_site_site_request();
+    pb_site_site_request_set_site(&request, api->site);
+    return ATL_CALL(site_client(&here), site_v1_View_Get, &request, ret_link, err);
+}
+
+enum atl_code site_api_ping(const struct site_api *api, struct atl_error *err)
+{
+    return ATL_CALL(site_client(api), cluster_v1_Cluster_GetVersion,
+                    pb_cluster_get_version_request_new(api->scratch), NULL, err);
 }
 
 /* --- guests and nodes --- */
 
-enum atl_code site_guest_call(const struct site_guest *guest, const char *method,
-                              const struct atl_param *params, json_object **ret_data, struct atl_error *err)
+const char *site_format_id(struct atl_arena *arena, uint32_t vmid)
 {
-    struct site_scratch *scratch = guest->api->scratch;
-    if (guest->node == NULL)
-        return atl_fail(err, ATL_E_ABSENT, NULL, "guest %" PRIu32 " does not exist at site '%s'", guest->vmid,
-                        guest->api->site ?: SITE_LOCAL);
-    const char *rest = strchr(method, ' ');
-    const char *route = rest != NULL
-                            ? atl_arena_format(&scratch->arena, "%.*s /nodes/{node}/%s/{vmid}%s",
-                                               (int)(rest - method), method, guest->type, rest + 1)
-                            : atl_arena_format(&scratch->arena, "POST /nodes/{node}/%s", guest->type);
-    struct site_request request = {.rpc = find_route(route)};
-    add_params(&request, SITE_PARAMS({"node", guest->node}, {"vmid", site_number(scratch, guest->vmid)}),
-               &scratch->arena);
-    add_params(&request, params, &scratch->arena);
-    return send_request(guest->api, &request, ret_data, err);
+    return atl_arena_format(arena, "%" PRIu32, vmid);
 }
 
-enum atl_code site_api_index_guests(const struct site_api *api, json_object **ret_index,
-                                    struct atl_error *err)
+bool site_guest_is_vm(const struct site_guest *guest)
 {
-    json_object *guests = NULL;
-    ATL_TRY(site_api_call(api, "GET /cluster/resources", SITE_PARAMS({"type", "vm"}), &guests, err));
-    *ret_index = site_scratch_keep(api->scratch, atl_json_index(guests, "vmid"));
+    return strcmp(guest->type, "qemu") == 0;
+}
+
+const struct atl_client *site_guest_client(const struct site_guest *guest)
+{
+    const struct site_api *api = guest->api;
+    if (guest->node != NULL)
+        return site_client(api);
+    return make_client(api, atl_arena_format(api->scratch, "guest %" PRIu32 " does not exist at site '%s'",
+                                             guest->vmid, api->site ?: SITE_LOCAL));
+}
+
+struct atl_guest_ref site_guest_ref(const struct site_guest *guest)
+{
+    return (struct atl_guest_ref){guest->node, guest->vmid, !site_guest_is_vm(guest)};
+}
+
+enum atl_code site_guest_read_settings(const struct site_guest *guest, bool is_current,
+                                       struct site_guest_settings *ret_settings, struct atl_error *err)
+{
+    struct atl_guest_config config;
+    ATL_TRY((is_current ? atl_guest_read_current_config : atl_guest_read_config)(SITE_GUEST(guest), &config,
+                                                                                 err));
+    *ret_settings = site_guest_settings_from_reply(config.reply, guest->api->scratch);
     return ATL_OK;
 }
 
-struct site_guest site_guest_find(const struct site_api *api, json_object *index, uint32_t vmid)
+enum atl_code site_guest_runs(const struct site_guest *guest, bool *ret_runs, struct atl_error *err)
 {
-    json_object *entry = atl_json_get(index, site_number(api->scratch, vmid));
-    return (struct site_guest){api, strcmp(atl_json_text(entry, "type"), "lxc") == 0 ? "lxc" : "qemu",
-                               atl_json_trimmed(entry, "node", api->call->arena), vmid};
+    struct atl_guest_status status;
+    ATL_TRY(atl_guest_read_status(SITE_GUEST(guest), &status, err));
+    *ret_runs = !atl_text_is(status.status, "stopped");
+    return ATL_OK;
+}
+
+enum atl_code site_api_index_guests(const struct site_api *api, struct atl_map *ret_index,
+                                    struct atl_error *err)
+{
+    Atoll__Cluster__V1__ListResourcesRequest request = pb_cluster_list_resources_request();
+    const Atoll__Cluster__V1__ListResourcesReply *guests = NULL;
+    pb_cluster_list_resources_request_set_type(&request, "vm");
+    ATL_TRY(ATL_CALL(site_client(api), cluster_v1_Cluster_ListResources, &request, &guests, err));
+    *ret_index = (struct atl_map){0};
+    for (size_t i = 0; i < guests->n_entry; i++)
+        if (guests->entry[i]->has_vmid)
+            atl_map_put(ret_index, site_format_id(api->scratch, guests->entry[i]->vmid), guests->entry[i],
+                        api->scratch);
+    return ATL_OK;
+}
+
+struct site_guest site_guest_find(const struct site_api *api, const struct atl_map *index, uint32_t vmid)
+{
+    const Atoll__Cluster__V1__ResourcesRow *row = atl_map_get(index, site_format_id(api->scratch, vmid));
+    if (row == NULL || row->node == NULL || row->node[0] == '\0')
+        return (struct site_guest){api, "qemu", NULL, vmid};
+    return (struct site_guest){api, atl_text_is(row->type, "lxc") ? "lxc" : "qemu",
+                               atl_arena_strdup(api->call->arena, row->node), vmid};
+}
+
+static bool read_host(const struct site_api *api, struct site_host *host)
+{
+    Atoll__Storage__V1__ListOnNodeRequest storages = pb_storage_list_on_node_request();
+    Atoll__Network__V1__ListRequest bridges = pb_network_list_request();
+    pb_storage_list_on_node_request_set_node(&storages, host->node);
+    pb_storage_list_on_node_request_set_enabled(&storages, true);
+    pb_network_list_request_set_node(&bridges, host->node);
+    pb_network_list_request_set_type(&bridges, "any_bridge");
+    return ATL_CALL(site_client(api), storage_v1_Storage_ListOnNode, &storages, &host->storages, NULL) ==
+               ATL_OK &&
+           ATL_CALL(site_client(api), network_v1_Network_List, &bridges, &host->bridges, NULL) == ATL_OK;
+}
+
+enum atl_code site_api_list_nodes(const struct site_api *api,
+                                  const Atoll__Cluster__V1__ListNodesReply **ret_nodes, struct atl_error *err)
+{
+    return ATL_CALL(site_client(api), cluster_v1_Cluster_ListNodes,
+                    pb_cluster_list_nodes_request_new(api->scratch), ret_nodes, err);
 }
 
 enum atl_code site_api_list_hosts(const struct site_api *api, struct site_hosts *ret_hosts,
                                   struct atl_error *err)
 {
-    json_object *nodes = NULL;
+    const Atoll__Cluster__V1__ListNodesReply *nodes = NULL;
     struct site_hosts hosts = {0};
-    ATL_TRY(site_api_call(api, "GET /nodes", NULL, &nodes, err));
-    for (size_t i = 0; i < atl_json_length(nodes); i++) {
-        json_object *node = atl_json_at(nodes, i);
-        struct site_host host = {.node = atl_arena_strdup(api->call->arena, atl_json_text(node, "node"))};
-        (void)__builtin_sub_overflow(atl_json_number(node, "maxmem"), atl_json_number(node, "mem"),
-                                     &host.free_memory);
-        if (strcmp(atl_json_text(node, "status"), "online") == 0 &&
-            site_api_call(api, "GET /nodes/{node}/storage",
-                          SITE_PARAMS({"node", host.node}, {"enabled", "1"}), &host.storages,
-                          NULL) == ATL_OK &&
-            site_api_call(api, "GET /nodes/{node}/network",
-                          SITE_PARAMS({"node", host.node}, {"type", "any_bridge"}), &host.bridges,
-                          NULL) == ATL_OK)
-            ATL_PUSH(&api->scratch->arena, &hosts, host);
+    ATL_TRY(site_api_list_nodes(api, &nodes, err));
+    for (size_t i = 0; i < nodes->n_entry; i++) {
+        const Atoll__Cluster__V1__NodesRow *node = nodes->entry[i];
+        struct site_host host = {.node = atl_arena_strdup(api->call->arena, node->node ?: "")};
+        (void)__builtin_sub_overflow(node->maxmem, node->mem, &host.free_memory);
+        if (atl_text_is(node->status, "online") && read_host(api, &host))
+            ATL_PUSH(api->scratch, &hosts, host);
     }
     site_hosts_sort(&hosts);
     *ret_hosts = hosts;

@@ -2,51 +2,49 @@
 #ifndef SITE_WORKER_API_H
 #define SITE_WORKER_API_H
 
+#include "atoll/cluster/v1/cluster.atl.h"
 #include "atoll/recovery/v1/recovery.atl.h"
 #include "atoll/site/v1/site.atl.h"
+#include "atoll/site/v1/view.atl.h"
+#include "client/guest.h"
 #include "core/devices.h"
 #include "pure/collection.h"
+#include "pure/map.h"
 #include "service/oneshot.h"
 
 ATL_ONESHOT_DECLARE(site_v1_Sites);
 ATL_ONESHOT_DECLARE(recovery_v1_Plans);
 
-/* Parameters as REST has them. Those without a value are left out. */
-#define SITE_PARAMS(...) ((const struct atl_param[]){__VA_ARGS__, {NULL, NULL}})
 #define SITE_POLL_PERIOD (250 * ATL_MS)
-
-/* Owns answers and texts. It starts zeroed, and can be used again after site_scratch_done(). */
-struct site_scratch {
-    struct atl_arena arena;
-    json_object *answers;
-};
-#define SITE_SCRATCH_AT_EXIT ATL_CLEANUP(site_scratch_done)
-void site_scratch_done(struct site_scratch *scratch);
-/* Takes the object, and returns it. */
-json_object *site_scratch_keep(struct site_scratch *scratch, json_object *object);
-const char *site_number(struct site_scratch *scratch, int64_t number);
 
 struct site_api {
     struct atl_oneshot *call;
-    struct site_scratch *scratch;
-    const char *site;   /* NULL: this cluster, as root */
-    const char *person; /* site-agent checks this user's rights */
-    atl_ns patience;    /* how long a GET waits for a service or site that is away */
+    struct atl_arena *scratch; /* gets the answers */
+    const char *site;          /* NULL: this cluster, as root */
+    const char *person;        /* site-agent checks this user's rights */
+    atl_ns patience;           /* how long a GET waits for a service or site that is away */
 };
 
 /* site may be NULL or "local". The person is the user of the call or task. */
-struct site_api site_api_of(struct atl_oneshot *call, struct site_scratch *scratch, const char *site);
+struct site_api site_api_of(struct atl_oneshot *call, struct atl_arena *scratch, const char *site);
 /* Errors: ATL_E_DENIED the person lacks the role Administrator there. */
 ATL_MUST_CHECK enum atl_code site_api_require_admin(const struct site_api *api, struct atl_error *err);
 
-/* method: "GET /nodes/{node}/status". params and ret_data may be NULL. The scratch owns the data. */
-ATL_MUST_CHECK enum atl_code site_api_call(const struct site_api *api, const char *method,
-                                           const struct atl_param *params, json_object **ret_data,
-                                           struct atl_error *err);
+/* Returns a client in the scratch. A site's answers are read as pure/remote.h describes. */
+const struct atl_client *site_client(const struct site_api *api);
 /* Calls a method of this cluster that has no path, as config-store. ret_output may be NULL. */
 ATL_MUST_CHECK enum atl_code site_api_send(const struct site_api *api, const char *node,
                                            const struct atl_rpc *rpc, const ProtobufCMessage *input,
                                            const ProtobufCMessage **ret_output, struct atl_error *err);
+
+/* Reads what this cluster knows about the link to the site, without asking the site. */
+ATL_MUST_CHECK enum atl_code site_api_read_link(const struct site_api *api,
+                                                const Atoll__Site__V1__SiteRow **ret_link,
+                                                struct atl_error *err);
+/* Asks for the version, to learn whether the site answers. */
+ATL_MUST_CHECK enum atl_code site_api_ping(const struct site_api *api, struct atl_error *err);
+/* Formats a guest's id. */
+const char *site_format_id(struct atl_arena *arena, uint32_t vmid);
 
 struct site_guest {
     const struct site_api *api;
@@ -54,20 +52,49 @@ struct site_guest {
     const char *node; /* NULL: not known */
     uint32_t vmid;
 };
-/* method: "POST /status/start" below the guest's path, "DELETE ", or "CREATE". */
-ATL_MUST_CHECK enum atl_code site_guest_call(const struct site_guest *guest, const char *method,
-                                             const struct atl_param *params, json_object **ret_data,
+bool site_guest_is_vm(const struct site_guest *guest);
+/* Returns a client for the methods of the guest. Its calls fail with ATL_E_ABSENT if the node is not known.
+ */
+const struct atl_client *site_guest_client(const struct site_guest *guest);
+struct atl_guest_ref site_guest_ref(const struct site_guest *guest);
+/* Expands to the two arguments `client` and `guest` of the functions in client/guest.h. */
+#define SITE_GUEST(guest) site_guest_client(guest), site_guest_ref(guest)
+/* is_current: without the pending changes. */
+ATL_MUST_CHECK enum atl_code site_guest_read_settings(const struct site_guest *guest, bool is_current,
+                                                      struct site_guest_settings *ret_settings,
+                                                      struct atl_error *err);
+ATL_MUST_CHECK enum atl_code site_guest_runs(const struct site_guest *guest, bool *ret_runs,
                                              struct atl_error *err);
-/* Returns an object with the entries of /cluster/resources by the guests' ids. */
-ATL_MUST_CHECK enum atl_code site_api_index_guests(const struct site_api *api, json_object **ret_index,
+
+/* Maps the ids of the guests to their Atoll__Cluster__V1__ResourcesRow. */
+ATL_MUST_CHECK enum atl_code site_api_index_guests(const struct site_api *api, struct atl_map *ret_index,
                                                    struct atl_error *err);
 /* Finds a guest in that index. The texts are in the arena of the call. Its node is NULL if it is missing. */
-struct site_guest site_guest_find(const struct site_api *api, json_object *index, uint32_t vmid);
+struct site_guest site_guest_find(const struct site_api *api, const struct atl_map *index, uint32_t vmid);
+ATL_MUST_CHECK enum atl_code site_api_list_nodes(const struct site_api *api,
+                                                 const Atoll__Cluster__V1__ListNodesReply **ret_nodes,
+                                                 struct atl_error *err);
 /* Lists the nodes that answer, the one with the most free memory first. */
 ATL_MUST_CHECK enum atl_code site_api_list_hosts(const struct site_api *api, struct site_hosts *ret_hosts,
                                                  struct atl_error *err);
 
-/* --- tasks --- */
+/* --- tokens.c --- */
+
+/* The texts are borrowed. */
+struct site_token {
+    const char *user;
+    const char *name;
+    bool is_separate; /* it has only the rights that it is given */
+    int64_t life_s;   /* 0: it does not expire */
+};
+/* Returns a token with a random name for a move. owner is a user, or a token of that user. */
+struct site_token site_token_for_move(const char *owner, int64_t life_s, struct atl_arena *arena);
+/* Returns USER!NAME=SECRET in the scratch. */
+ATL_MUST_CHECK enum atl_code site_token_create(const struct site_api *api, const struct site_token *token,
+                                               const char **ret_text, struct atl_error *err);
+ATL_MUST_CHECK enum atl_code site_token_delete(const struct site_api *api, const struct site_token *token);
+
+/* --- tasks.c --- */
 
 struct site_progress {
     bool has_ended;
@@ -78,9 +105,10 @@ struct site_progress {
 ATL_MUST_CHECK enum atl_code site_task_poll(const struct site_api *api, const char *upid,
                                             struct site_progress *ret_progress, struct atl_error *err);
 void site_task_stop(const struct site_api *api, const char *upid);
-/* Waits for the task that `data` names, and shows its progress. Stops it if the own task is stopped. */
-ATL_MUST_CHECK enum atl_code site_task_wait(const struct site_api *api, json_object *data,
-                                            struct atl_error *err);
+/* Waits as atl_client_wait_task() does, with two minutes of patience, and passes a stop on. upid may be NULL,
+ * which is an error. */
+ATL_MUST_CHECK enum atl_code site_api_wait_task(const struct site_api *api, const char *upid,
+                                                struct atl_error *err);
 
 /* --- section files --- */
 

@@ -1,4 +1,6 @@
 /* Invites another cluster, and adds, changes and removes sites. */
+#include "atoll/access/v1/access.msg.h"
+#include "atoll/cluster/v1/cluster.msg.h"
 #include "atoll/site/v1/site.msg.h"
 #include "atoll/site/v1/view.msg.h"
 #include "core/settings.h"
@@ -31,11 +33,12 @@ static enum atl_code provide_key(struct atl_oneshot *call, char **ret_public_key
 
 static enum atl_code list_own_addresses(const struct site_api *here, char **ret_text, struct atl_error *err)
 {
-    json_object *status = NULL;
+    const Atoll__Cluster__V1__GetStatusReply *status = NULL;
     struct atl_list addresses = {0};
-    ATL_TRY(site_api_call(here, "GET /cluster/status", NULL, &status, err));
-    for (size_t i = 0; i < atl_json_length(status) && addresses.count < SITE_ADDRESSES_MAX; i++) {
-        const char *address = atl_json_text(atl_json_at(status, i), "ip");
+    ATL_TRY(ATL_CALL(site_client(here), cluster_v1_Cluster_GetStatus,
+                     pb_cluster_get_status_request_new(here->scratch), &status, err));
+    for (size_t i = 0; i < status->n_entry && addresses.count < SITE_ADDRESSES_MAX; i++) {
+        const char *address = status->entry[i]->ip ?: "";
         if (address[0] != '\0' && !atl_text_begins(address, "127."))
             atl_list_add(&addresses, address, here->call->arena);
     }
@@ -45,43 +48,49 @@ static enum atl_code list_own_addresses(const struct site_api *here, char **ret_
                                           "the nodes know no address of their own; give one");
 }
 
+static enum atl_code grant_user(const struct site_api *here, const char *user, const char *path,
+                                const char *role, struct atl_error *err)
+{
+    Atoll__Access__V1__UpdateAclRequest request = pb_access_update_acl_request();
+    pb_access_update_acl_request_set_path(&request, path);
+    pb_access_update_acl_request_set_users(&request, user);
+    pb_access_update_acl_request_set_roles(&request, role);
+    return ATL_CALL(site_client(here), access_v1_Access_UpdateAcl, &request, NULL, err);
+}
+
 /* The user has no password, so only the token can act as it. */
 static enum atl_code create_account(const struct site_api *here, const char *user, char **ret_token,
                                     struct atl_error *err)
 {
-    json_object *token = NULL;
-    if (site_api_call(here, "GET /access/users/{userid}", SITE_PARAMS({"userid", user}), NULL, NULL) ==
-        ATL_OK)
+    const struct atl_client *client = site_client(here);
+    Atoll__Access__V1__GetUserRequest query = pb_access_get_user_request();
+    pb_access_get_user_request_set_userid(&query, user);
+    if (ATL_CALL(client, access_v1_Access_GetUser, &query, NULL, NULL) == ATL_OK)
         return atl_fail(err, ATL_E_INVALID, "name",
                         "the user %s exists; choose another name, or delete that user to end its link", user);
-    ATL_TRY(site_api_call(
-        here, "POST /access/users",
-        SITE_PARAMS(
-            {"userid", user},
-            {"comment", atl_arena_format(here->call->arena, "Another site, invited by %s", here->person)}),
-        NULL, err));
+    Atoll__Access__V1__CreateUserRequest creation = pb_access_create_user_request();
+    pb_access_create_user_request_set_userid(&creation, user);
+    creation.comment = atl_arena_format(here->scratch, "Another site, invited by %s", here->person);
+    ATL_TRY(ATL_CALL(client, access_v1_Access_CreateUser, &creation, NULL, err));
 
-    if (site_api_call(here, "POST /access/users/{userid}/token/{tokenid}",
-                      SITE_PARAMS({"userid", user}, {"tokenid", "link"}, {"privsep", "0"}), &token,
-                      err) != ATL_OK ||
-        site_api_call(here, "PUT /access/acl",
-                      SITE_PARAMS({"path", "/sites"}, {"users", user}, {"roles", "NoAccess"}), NULL,
-                      err) != ATL_OK ||
-        site_api_call(here, "PUT /access/acl",
-                      SITE_PARAMS({"path", "/"}, {"users", user}, {"roles", "Administrator"}), NULL,
-                      err) != ATL_OK) {
-        (void)!site_api_call(here, "DELETE /access/users/{userid}", SITE_PARAMS({"userid", user}), NULL,
-                             NULL);
+    const char *token = NULL;
+    if (site_token_create(here, &(const struct site_token){.user = user, .name = "link"}, &token, err) !=
+            ATL_OK ||
+        grant_user(here, user, "/sites", "NoAccess", err) != ATL_OK ||
+        grant_user(here, user, "/", "Administrator", err) != ATL_OK) {
+        Atoll__Access__V1__DeleteUserRequest deletion = pb_access_delete_user_request();
+        pb_access_delete_user_request_set_userid(&deletion, user);
+        (void)!ATL_CALL(client, access_v1_Access_DeleteUser, &deletion, NULL, NULL);
         return err->code;
     }
-    *ret_token = atl_arena_format(here->call->arena, "%s!link=%s", user, atl_json_text(token, "value"));
+    *ret_token = atl_arena_strdup(here->call->arena, token);
     return ATL_OK;
 }
 
 static enum atl_code invite(struct atl_oneshot *call, const Atoll__Site__V1__InviteRequest *in,
                             struct atl_error *err)
 {
-    SITE_SCRATCH_AT_EXIT struct site_scratch scratch = {0};
+    ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
     const struct site_api here = site_api_of(call, &scratch, NULL);
     Atoll__Site__V1__Invitation invitation = pb_site_invitation();
     struct site_addresses addresses;
@@ -147,10 +156,10 @@ static enum atl_code check_site(struct atl_oneshot *call, struct atl_change *cha
     if (probe.token == NULL)
         return atl_fail(err, ATL_E_INVALID, "token", "a token has the form USER@REALM!NAME=SECRET");
 
-    SITE_SCRATCH_AT_EXIT struct site_scratch scratch = {0};
+    ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
     const struct site_api here = site_api_of(call, &scratch, NULL);
     const ProtobufCMessage *output = NULL;
-    ATL_TRY(site_api_send(&here, NULL, &atl_rpc_site_v1_View_Probe, &probe.base, &output, err));
+    ATL_TRY(site_api_send(&here, NULL, ATL_REQUEST(site_v1_View_Probe, &probe), &output, err));
     const Atoll__Site__V1__Site *found = atl_repack(output, &atl_msg_site_v1_Site, call->arena);
     probe.site->type = found->type;
     probe.site->authority = found->authority;

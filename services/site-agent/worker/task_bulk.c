@@ -1,7 +1,9 @@
 /* Starts or stops many guests of several sites, a few at a time. */
 #include <stdlib.h>
 
+#include "atoll/access/v1/access.msg.h"
 #include "core/settings.h"
+#include "pure/array.h"
 #include "pure/map.h"
 #include "pure/text.h"
 #include "task/wait.h"
@@ -11,7 +13,7 @@ enum { GUESTS_MAX = 1000, AT_ONCE = 8 };
 
 struct bulk_site {
     struct site_api api;
-    json_object *guests;
+    struct atl_map guests;
     struct atl_error error; /* of the list */
 };
 
@@ -23,8 +25,8 @@ struct bulk_slot {
 
 struct bulk {
     struct atl_oneshot *call;
-    const char *action;
-    struct site_scratch lasting, passing;
+    enum atl_guest_action action;
+    struct atl_arena lasting, passing;
     struct atl_map sites;
     size_t ended, failed;
 };
@@ -34,18 +36,21 @@ static enum atl_code check_bulk(struct atl_oneshot *call, const Atoll__Site__V1_
 {
     if (in->n_guests > GUESTS_MAX)
         return atl_fail(err, ATL_E_INVALID, "guests", "give at most %d guests", GUESTS_MAX);
-    SITE_SCRATCH_AT_EXIT struct site_scratch scratch = {0};
+    ATL_ARENA_AT_EXIT struct atl_arena scratch = {0};
     struct atl_list sites = {0};
     for (size_t i = 0; i < in->n_guests; i++)
         atl_list_add(&sites, atl_arena_strndup(call->arena, in->guests[i], strcspn(in->guests[i], "/")),
                      call->arena);
 
     /* The worker acts as root in this cluster. site-agent answers the other question without the site. */
+    Atoll__Access__V1__GetPermissionsRequest request = pb_access_get_permissions_request();
+    pb_access_get_permissions_request_set_path(&request, "/");
     for (size_t i = 0; i < sites.count; i++) {
         const struct site_api api = site_api_of(call, &scratch, sites.items[i]);
-        const enum atl_code code = api.site == NULL ? ATL_OK
-                                                    : site_api_call(&api, "GET /access/permissions",
-                                                                    SITE_PARAMS({"path", "/"}), NULL, err);
+        const enum atl_code code =
+            api.site == NULL
+                ? ATL_OK
+                : ATL_CALL(site_client(&api), access_v1_Access_GetPermissions, &request, NULL, err);
         if (api.site == NULL || code == ATL_E_ABSENT)
             ATL_TRY(site_api_require_admin(&api, err));
         ATL_TRY(code);
@@ -77,16 +82,16 @@ static enum atl_code begin_action(struct bulk *bulk, struct bulk_slot *slot, str
     if (site->error.code != ATL_OK)
         return atl_fail_from(err, &site->error, "%s", site->error.text);
 
-    json_object *data = NULL;
+    const char *upid = NULL;
+    bool runs = false;
     const struct site_guest guest =
-        site_guest_find(&site->api, site->guests, (uint32_t)strtoul(atl_path_name(slot->name), NULL, 10));
-    ATL_TRY(site_guest_call(&guest, "GET /status/current", NULL, &data, err));
-    if ((strcmp(atl_json_text(data, "status"), "stopped") == 0) != (strcmp(bulk->action, "start") == 0))
+        site_guest_find(&site->api, &site->guests, (uint32_t)strtoul(atl_path_name(slot->name), NULL, 10));
+    ATL_TRY(site_guest_runs(&guest, &runs, err));
+    if (runs == (bulk->action == ATL_GUEST_START))
         return ATL_OK;
-    ATL_TRY(
-        site_guest_call(&guest, atl_arena_format(arena, "POST /status/%s", bulk->action), NULL, &data, err));
+    ATL_TRY(atl_guest_act(SITE_GUEST(&guest), bulk->action, &upid, err));
     slot->api = &site->api;
-    slot->upid = atl_arena_strdup(arena, json_object_get_string(data) ?: "");
+    slot->upid = atl_arena_strdup(arena, upid ?: "");
     return ATL_OK;
 }
 
@@ -106,10 +111,20 @@ static void advance_slot(struct bulk *bulk, struct bulk_slot *slot)
     *slot = (struct bulk_slot){0};
 }
 
+static const struct bulk_action {
+    const char *name;
+    enum atl_guest_action action;
+} bulk_actions[] = {{"start", ATL_GUEST_START},     {"shutdown", ATL_GUEST_SHUT_DOWN},
+                    {"stop", ATL_GUEST_STOP},       {"reboot", ATL_GUEST_REBOOT},
+                    {"suspend", ATL_GUEST_SUSPEND}, {"resume", ATL_GUEST_RESUME}};
+
 static enum atl_code run_bulk(struct atl_oneshot *call, const Atoll__Site__V1__BulkRequest *in,
                               struct atl_error *err)
 {
-    struct bulk bulk = {.call = call, .action = in->action};
+    const struct bulk_action *action = ATL_FIND(bulk_actions, ATL_COUNT(bulk_actions), name, in->action);
+    if (action == NULL)
+        return atl_fail(err, ATL_E_UNIMPLEMENTED, "action", "'%s' is not implemented", in->action);
+    struct bulk bulk = {.call = call, .action = action->action};
     struct bulk_slot slots[AT_ONCE] = {0};
     for (size_t next = 0; bulk.ended < in->n_guests && !atl_task_stopped(call->task);
          atl_task_pause(call->task, SITE_POLL_PERIOD)) {
@@ -119,12 +134,12 @@ static enum atl_code run_bulk(struct atl_oneshot *call, const Atoll__Site__V1__B
             if (slot->name != NULL)
                 advance_slot(&bulk, slot);
         }
-        site_scratch_done(&bulk.passing);
+        atl_arena_done(&bulk.passing);
         atl_task_progress(call->task, (double)bulk.ended / (double)in->n_guests, "%zu of %zu guests",
                           bulk.ended, in->n_guests);
     }
 
-    site_scratch_done(&bulk.lasting);
+    atl_arena_done(&bulk.lasting);
     if (bulk.ended < in->n_guests)
         return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
     return bulk.failed == 0

@@ -1,54 +1,51 @@
 /* Follows and stops the tasks of this cluster or of a site. */
+#include "atoll/task/v1/task.msg.h"
 #include "pure/text.h"
 #include "task/wait.h"
 #include "worker/api.h"
 
-static enum atl_code call_task(const struct site_api *api, const char *method, const char *upid,
-                               json_object **ret_data, struct atl_error *err)
-{
-    struct atl_upid parts;
-    ATL_TRY(atl_upid_from_text(upid, &parts, err));
-    return site_api_call(api, method, SITE_PARAMS({"node", parts.node}, {"upid", upid}), ret_data, err);
-}
+#define TASK_FAILURE "%s (task %s on node %s)"
 
 enum atl_code site_task_poll(const struct site_api *api, const char *upid, struct site_progress *ret_progress,
                              struct atl_error *err)
 {
-    json_object *status = NULL;
-    ATL_TRY(call_task(api, "GET /nodes/{node}/tasks/{upid}/status", upid, &status, err));
-    const bool has_ended = strcmp(atl_json_text(status, "status"), "stopped") == 0;
-    const char *result = atl_json_text(status, "exitstatus");
+    const Atoll__Task__V1__GetStatusReply *status = NULL;
+    ATL_TRY(atl_client_read_task(site_client(api), upid, &status, err));
+    const bool has_ended = atl_text_is(status->status, "stopped");
+    const char *result = status->exitstatus ?: "";
     if (has_ended && !atl_outcome_is_success(atl_outcome_from_text(result)))
-        return atl_fail(err, ATL_E_UNKNOWN, NULL, "%s (task %s on node %s)", result,
-                        atl_json_text(status, "type"), atl_json_text(status, "node"));
-    *ret_progress = (struct site_progress){has_ended, atl_json_real(status, "progress"),
-                                           atl_json_text(status, "progress-text")};
+        return atl_fail(err, ATL_E_UNKNOWN, NULL, TASK_FAILURE, result, status->type ?: "",
+                        status->node ?: "");
+    *ret_progress = (struct site_progress){has_ended, status->progress, status->progress_text ?: ""};
     return ATL_OK;
+}
+
+static enum atl_code request_stop(const struct site_api *api, const char *upid, struct atl_error *err)
+{
+    struct atl_upid parts;
+    ATL_TRY(atl_upid_from_text(upid, &parts, err));
+    Atoll__Task__V1__StopRequest request = pb_task_stop_request();
+    pb_task_stop_request_set_node(&request, parts.node);
+    pb_task_stop_request_set_upid(&request, upid);
+    return ATL_CALL(site_client(api), task_v1_Tasks_Stop, &request, NULL, err);
 }
 
 void site_task_stop(const struct site_api *api, const char *upid)
 {
     struct atl_error error = {0};
-    if (call_task(api, "DELETE /nodes/{node}/tasks/{upid}", upid, NULL, &error) != ATL_OK)
+    if (request_stop(api, upid, &error) != ATL_OK)
         atl_task_warn(api->call->task, "cannot stop the task %s: %s", upid, error.text);
 }
 
-enum atl_code site_task_wait(const struct site_api *api, json_object *data, struct atl_error *err)
+enum atl_code site_api_wait_task(const struct site_api *api, const char *upid, struct atl_error *err)
 {
-    struct atl_task *task = api->call->task;
-    const char *upid = json_object_get_string(data) ?: "";
-    for (; !atl_task_stopped(task); atl_task_pause(task, SITE_POLL_PERIOD)) {
-        SITE_SCRATCH_AT_EXIT struct site_scratch scratch = {0};
-        struct site_api patient = *api;
-        struct site_progress progress = {.text = ""};
-        patient.scratch = &scratch;
-        patient.patience = 2 * ATL_MINUTE;
-        ATL_TRY(site_task_poll(&patient, upid, &progress, err));
-        if (progress.has_ended)
-            return ATL_OK;
-        if (progress.text[0] != '\0')
-            atl_task_progress(task, progress.done, "%s", progress.text);
-    }
-    site_task_stop(api, upid);
-    return atl_fail(err, ATL_E_CANCELLED, NULL, "the task was stopped");
+    const struct atl_client_wait options = {
+        .own_task = api->call->task, .patience = 2 * ATL_MINUTE, .passes_stop = true};
+    struct site_api prompt = *api;
+    struct atl_upid parts;
+    prompt.patience = 0;
+    ATL_TRY(atl_upid_from_text(upid ?: "", &parts, err));
+    const enum atl_code code = atl_client_wait_task(site_client(&prompt), upid, options, err);
+    return code == ATL_E_STATE ? atl_fail_from(err, err, TASK_FAILURE, err->text, parts.type, parts.node)
+                               : code;
 }

@@ -159,20 +159,21 @@ int64_t site_plan_goal_s(const Atoll__Recovery__V1__Plan *plan)
     return (int64_t)(plan->settings->has_max_age ? plan->settings->max_age : DEFAULT_AGE_MINUTES) * 60;
 }
 
-json_object *site_plan_choose_backup(json_object *backups, uint32_t vmid, const char *type, int64_t before)
+const Atoll__Storage__V1__ContentRow *site_plan_choose_backup(
+    const Atoll__Storage__V1__ListContentReply *backups, uint32_t vmid, const char *type, int64_t before)
 {
-    json_object *newest = NULL;
-    for (size_t i = 0; i < atl_json_length(backups); i++) {
-        json_object *backup = atl_json_at(backups, i);
-        if (atl_json_number(backup, "vmid") != vmid ||
-            (type != NULL && strcmp(atl_json_text(backup, "subtype"), type) != 0))
+    const Atoll__Storage__V1__ContentRow *newest = NULL;
+    for (size_t i = 0; i < backups->n_entry; i++) {
+        const Atoll__Storage__V1__ContentRow *backup = backups->entry[i];
+        if (backup->vmid != vmid || backup->volid == NULL ||
+            (type != NULL && strcmp(backup->subtype ?: "", type) != 0))
             continue;
         /* A rescued guest is older than its backup's time says. */
         const bool is_sound =
-            strcmp(atl_json_text(atl_json_get(backup, "verification"), "state"), "failed") != 0 &&
-            !atl_text_begins(atl_json_text(backup, "notes"), SITE_RESCUE_NOTE);
-        const int64_t time = atl_json_number(backup, "ctime");
-        if (is_sound && (before == 0 || time < before) && time > atl_json_number(newest, "ctime"))
+            (backup->verification == NULL || !atl_text_is(backup->verification->state, "failed")) &&
+            !atl_text_begins(backup->notes ?: "", SITE_RESCUE_NOTE);
+        if (is_sound && (before == 0 || backup->ctime < before) &&
+            backup->ctime > (newest != NULL ? newest->ctime : 0))
             newest = backup;
     }
     return newest;

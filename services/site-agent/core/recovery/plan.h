@@ -3,8 +3,8 @@
 #define SITE_CORE_RECOVERY_PLAN_H
 
 #include "atoll/recovery/v1/recovery.pb-c.h"
+#include "atoll/storage/v1/storage.pb-c.h"
 #include "pure/collection.h"
-#include "pure/json_read.h"
 
 #define SITE_STANDBY_TAG "standby-" /* with the plan's name: a locked copy, which the plan may overwrite */
 #define SITE_RETURN_NOTE "Return of guest %" PRIu32 " to its site"
@@ -57,7 +57,8 @@ const Atoll__Recovery__V1__GroupSlot *site_plan_group(const Atoll__Recovery__V1_
 int64_t site_plan_goal_s(const Atoll__Recovery__V1__Plan *plan);
 
 /* backups: the content of a storage. type NULL: any. before 0: no limit. Returns NULL if none fits. */
-json_object *site_plan_choose_backup(json_object *backups, uint32_t vmid, const char *type, int64_t before);
+const Atoll__Storage__V1__ContentRow *site_plan_choose_backup(
+    const Atoll__Storage__V1__ListContentReply *backups, uint32_t vmid, const char *type, int64_t before);
 
 /* True if a list of tags or ids has the item. Both may be NULL. */
 bool site_list_has(const char *list, const char *item);
