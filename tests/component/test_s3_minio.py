@@ -46,6 +46,7 @@ class Minio(s3_cases.ProviderCases):
         home.rest.post("/cluster/recovery", plan="shop", site="branch", storage="shop", guests=300, **{"storage-map": "spare"})
         back_up("newer")
         env.stop()
+        wait_for("the silence of the site", 60, lambda: home.rest.get("/sites/branch")["silent"])
 
         home.finish(home.rest.call("POST", "/cluster/recovery/shop/recover", {"confirm": 1}, 120))
         status = home.rest.get(home.env.path("lxc", 300, "status", "current"))
