@@ -18,14 +18,6 @@ const char *atl_client_caller(struct atl_oneshot *call)
                                 : caller.user;
 }
 
-enum atl_code atl_client_send(const struct atl_client *client, const struct atl_rpc *rpc,
-                              const ProtobufCMessage *input, struct atl_call_options options,
-                              const ProtobufCMessage **ret_output, struct atl_error *err)
-{
-    const struct atl_oneshot_passed passed = {rpc, input, options.node, NULL, options.deadline};
-    return atl_oneshot_pass(client->link, &passed, client->arena, ret_output, err);
-}
-
 static enum atl_code call_as_user(const struct atl_client *client, const struct atl_rpc *rpc,
                                   const ProtobufCMessage *input, const ProtobufCMessage **ret_output,
                                   struct atl_error *err)

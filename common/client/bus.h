@@ -14,12 +14,4 @@ extern const struct atl_transport atl_client_bus;
 /* Returns the user or token of the call or task, or root@pam if a service has called. */
 const char *atl_client_caller(struct atl_oneshot *call);
 
-/*
- * Calls as config-store. Of the options, only the node and the deadline count. The client must have the link
- * of the bus. ret_output may be NULL.
- */
-ATL_MUST_CHECK enum atl_code atl_client_send(const struct atl_client *client, const struct atl_rpc *rpc,
-                                             const ProtobufCMessage *input, struct atl_call_options options,
-                                             const ProtobufCMessage **ret_output, struct atl_error *err);
-
 #endif

@@ -4,10 +4,7 @@ from collections.abc import Iterator
 from . import Offence, Tree
 
 ROUTE = r'"(?:GET|POST|PUT|DELETE)(?: |",\s*")/(?![^"]* HTTP/)'
-MAY_HAVE_ROUTES = (
-    "services/backup-agent/store/",  # serves the protocol of backup clients, which the contract lacks
-    "services/site-agent/",  # still calls by routes
-)
+MAY_HAVE_ROUTES = "services/backup-agent/store/"  # serves the protocol of backup clients, which the contract lacks
 
 
 def check_no_route_is_a_string(tree: Tree) -> Iterator[Offence]:

@@ -41,8 +41,8 @@ enum atl_code site_api_send(const struct site_api *api, const char *node, const 
                             const ProtobufCMessage *input, const ProtobufCMessage **ret_output,
                             struct atl_error *err)
 {
-    const struct atl_client client = {&atl_client_bus, api->call, api->scratch, NULL};
-    return atl_client_send(&client, rpc, input, (struct atl_call_options){.node = node}, ret_output, err);
+    const struct atl_oneshot_passed passed = {.rpc = rpc, .input = input, .node = node};
+    return atl_oneshot_pass(api->call, &passed, api->scratch, ret_output, err);
 }
 
 struct api_link {
