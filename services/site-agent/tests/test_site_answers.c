@@ -37,6 +37,11 @@ const atomic_bool *atl_task_cancel(ATL_UNUSED const struct atl_task *task)
     return NULL;
 }
 
+bool atl_task_stopped(const struct atl_task *task)
+{
+    return atomic_load(atl_task_cancel(task));
+}
+
 void atl_task_progress(ATL_UNUSED struct atl_task *task, ATL_UNUSED double done,
                        ATL_UNUSED const char *format, ...)
 {
