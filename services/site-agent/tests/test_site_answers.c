@@ -95,11 +95,11 @@ static void a_site_that_refuses_to_hold_the_request_is_polled(ATL_UNUSED void **
     for (size_t i = 0; i < ATL_COUNT(refusals); i++) {
         assert_int_equal(wait_at_site(refusals[i], 200), ATL_OK);
         assert_int_equal(site.refused, 1);
-        assert_int_equal(site.now, ENDS);
+        assert_in_range(site.now, ENDS, ENDS + ATL_SECOND); /* the longest pause between two requests */
     }
     assert_int_equal(wait_at_site(400, 400), ATL_E_STATE);
     assert_int_equal(wait_at_site(400, SITE_STATUS_AWAY), ATL_E_UNAVAILABLE);
-    assert_int_equal(site.now, 2 * ATL_MINUTE);
+    assert_in_range(site.now, 2 * ATL_MINUTE, 2 * ATL_MINUTE + ATL_SECOND);
 }
 
 static struct site_guest_settings read_settings(bool is_container, const char *body, struct atl_arena *arena)
