@@ -26,7 +26,8 @@ static enum atl_code call_as_user(const struct atl_client *client, const struct 
     if (atl_validate(rpc->input, input, &errors) != ATL_OK)
         return atl_fail(err, ATL_E_STATE, NULL, "%s: %s", errors.items[0].field, errors.items[0].text);
 
-    struct atl_oneshot_passed passed = {.rpc = rpc, .input = input, .user = client->user ?: "root@pam"};
+    struct atl_oneshot_passed passed = {
+        .rpc = rpc, .input = input, .user = client->user, .as_root = client->user == NULL};
     if (atl_text_begins(rpc->path ?: "", "/nodes/"))
         passed.node = atl_message_text(rpc->input, input, "node", client->arena);
     return atl_oneshot_pass(client->link, &passed, client->arena, ret_output, err);

@@ -7,6 +7,7 @@
 
 /*
  * Its link is the struct atl_oneshot. It calls as the client's user, on the node that the path names.
+ * Without a user it calls as root, which the worker's entry in proto/atoll/api/v1/workers.proto must allow.
  * Errors: ATL_E_STATE the request is invalid, which is no fault of the program's own caller.
  */
 extern const struct atl_transport atl_client_bus;

@@ -87,7 +87,8 @@ struct atl_oneshot_passed {
     const struct atl_rpc *rpc;
     const ProtobufCMessage *input;
     const char *node; /* NULL: this node */
-    const char *user; /* or a token; NULL: config-store calls under its own name */
+    const char *user; /* or a token; without it and as_root, config-store calls under its own name */
+    bool as_root;     /* for a method in the worker's list of that name */
     atl_ns deadline;  /* 0: that of the method */
 };
 /* Calls through config-store, for a worker with its own user. ret_output may be NULL. */

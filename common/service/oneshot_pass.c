@@ -36,6 +36,7 @@ enum atl_code atl_oneshot_pass(struct atl_oneshot *call, const struct atl_onesho
     request.input = atl_pack(passed->input, arena);
     pb_store_worker_call_set_method(&request, rpc->name);
     pb_store_worker_call_set_user(&request, passed->user);
+    pb_store_worker_call_set_as_root(&request, passed->as_root);
     if (!atl_text_is(passed->node, call->node) && !atl_text_is(rpc->service->server, "config-store"))
         pb_store_worker_call_set_node(&request, passed->node);
 

@@ -15,6 +15,7 @@
 #define FLEET_OF(owner) "plain: web\n\towner " owner "\n"
 #define USERS           "user:ann@pve:1:0:::\nuser:bob@pve:1:0:::\nacl:1:/vms/100:bob@pve:PVEDesktopUser:\n"
 
+static const char as_root[] = "root, by the list of the worker";
 static struct config_fixture f;
 static struct atl_error err;
 
@@ -35,7 +36,8 @@ static enum atl_code pass(const struct atl_rpc *rpc, const ProtobufCMessage *inp
     const void *answer = NULL;
     call.input = atl_pack(input, &f.arena);
     pb_store_worker_call_set_method(&call, rpc->name);
-    pb_store_worker_call_set_user(&call, user);
+    pb_store_worker_call_set_user(&call, user != as_root ? user : NULL);
+    pb_store_worker_call_set_as_root(&call, user == as_root);
     ATL_TRY(
         config_fixture_call(&f, f.fleets, &atl_rpc_store_v1_Workers_PassOnce, &call, options, &answer, &err));
     return (enum atl_code)((const Atoll__Bus__V1__OneshotAnswer *)answer)->code;
@@ -54,7 +56,7 @@ static enum atl_code change_right_as_root(const char *path, const char *role, bo
     pb_access_update_acl_request_set_users(&request, "bob@pve");
     pb_access_update_acl_request_set_roles(&request, role);
     pb_access_update_acl_request_set_delete(&request, deletes);
-    return pass(&atl_rpc_access_v1_Access_UpdateAcl, &request.base, "root@pam", NULL);
+    return pass(&atl_rpc_access_v1_Access_UpdateAcl, &request.base, as_root, NULL);
 }
 
 static int set_up(ATL_UNUSED void **state)
@@ -79,13 +81,14 @@ static void it_acts_only_as_the_owner_of_a_fleet(ATL_UNUSED void **state)
     assert_atl_ok(list_users("ann@pve", NULL), &err);
     assert_int_equal(list_users("bob@pve", NULL), ATL_E_DENIED);
     assert_int_equal(list_users("root@pam", NULL), ATL_E_DENIED);
+    assert_int_equal(list_users(as_root, NULL), ATL_E_DENIED);
     assert_int_equal(list_users(NULL, NULL), ATL_E_DENIED);
 }
 
 static void root_only_observes_and_takes_desktops_away(ATL_UNUSED void **state)
 {
     assert_atl_ok(pass(&atl_rpc_cluster_v1_Cluster_ListResources,
-                       &pb_cluster_list_resources_request_new(&f.arena)->base, "root@pam", NULL),
+                       &pb_cluster_list_resources_request_new(&f.arena)->base, as_root, NULL),
                   &err);
     assert_int_equal(change_right_as_root("/vms/100", "PVEDesktopUser", false), ATL_E_DENIED);
     assert_int_equal(change_right_as_root("/vms/100", "NoAccess", true), ATL_E_DENIED);

@@ -4,6 +4,7 @@
 #include "bus/handlers.h"
 #include "bus/packed.h"
 #include "identity/identity.h"
+#include "io/log.h"
 #include "pure/codec.h"
 #include "workers/workers.h"
 
@@ -40,7 +41,11 @@ static enum atl_code pass_call(struct config_service *config, struct atl_request
     struct config_worker_facts facts;
     if (!config_worker_facts_of(config, request, &facts))
         return atl_fail(err, ATL_E_DENIED, NULL, "only a worker may call");
-    ATL_TRY(config_worker_check_call(&facts, rpc, input, in->user, err));
+    if (config_worker_check_call(&facts, in, rpc, input, err) != ATL_OK) {
+        atl_log(ATL_WARNING, "worker-refused", "%s",
+                err->text); /* the worker may take the refusal for silence */
+        return err->code;
+    }
 
     /* The assertion is empty without a user, so that the call does not inherit that of its parent. */
     struct atl_call_options options = {.deadline = atl_request_remaining(request),
@@ -48,9 +53,9 @@ static enum atl_code pass_call(struct config_service *config, struct atl_request
                                        .parent = request,
                                        .request_id = atl_request_id(request),
                                        .node = in->node};
-    if (in->user != NULL) {
+    if (in->user != NULL || in->as_root) {
         struct atl_assertion caller;
-        ATL_TRY(config_identity_name_caller(config, in->user, arena, &caller, err));
+        ATL_TRY(config_identity_name_caller(config, in->user ?: "root@pam", arena, &caller, err));
         options.assertion = config_identity_assert(config->identity, &caller, arena, &options.assertion_size);
     }
     atl_call_keep_packed(atl_bus_call(config->bus, rpc, input, &options, on_passed_reply, request));

@@ -51,29 +51,30 @@ static bool takes_desktop_away(const struct atl_rpc *rpc, const ProtobufCMessage
            atl_text_is(request->roles, ATL_DESKTOP_ROLE) && atl_text_begins(request->path, "/vms/");
 }
 
-static bool may_call_as(const struct config_worker_facts *facts, const struct atl_rpc *rpc,
-                        const ProtobufCMessage *input, const char *user)
+static bool may_call(const struct config_worker_facts *facts, const Atoll__Store__V1__WorkerCall *call,
+                     const struct atl_rpc *rpc, const ProtobufCMessage *input)
 {
     const struct atl_worker *worker = facts->worker;
-    const bool is_root = strcmp(user, "root@pam") == 0;
-    if ((is_root && names_method(worker->as_root, rpc)) || caller_may_act_as(facts, user))
-        return true;
-    if (!worker->keeps_fleets)
+    if (call->user == NULL && !call->as_root)
+        return names_method(worker->as_server, rpc);
+    if (rpc->perm == NULL) /* the method would ignore the user, and see only the name of config-store */
         return false;
+    if (call->user == NULL)
+        return names_method(worker->as_root, rpc) || (worker->keeps_fleets && takes_desktop_away(rpc, input));
+    if (caller_may_act_as(facts, call->user))
+        return true;
     const struct atl_list owners = list_owners(facts->fleets, facts->fleets_size, facts->arena);
-    return atl_list_has(&owners, user) || (is_root && takes_desktop_away(rpc, input));
+    return worker->keeps_fleets && atl_list_has(&owners, call->user);
 }
 
-enum atl_code config_worker_check_call(const struct config_worker_facts *facts, const struct atl_rpc *rpc,
-                                       const ProtobufCMessage *input, const char *user, struct atl_error *err)
+enum atl_code config_worker_check_call(const struct config_worker_facts *facts,
+                                       const Atoll__Store__V1__WorkerCall *call, const struct atl_rpc *rpc,
+                                       const ProtobufCMessage *input, struct atl_error *err)
 {
-    /* A method without a permission ignores the user, and would see only the name of config-store. */
-    const bool is_allowed = user != NULL ? rpc->perm != NULL && may_call_as(facts, rpc, input, user)
-                                         : names_method(facts->worker->as_server, rpc);
-    if (is_allowed)
+    if (may_call(facts, call, rpc, input))
         return ATL_OK;
     return atl_fail(err, ATL_E_DENIED, NULL, "%s may not call %s as %s", facts->worker->name, rpc->name,
-                    user ?: facts->worker->server);
+                    call->user ?: (call->as_root ? "root@pam" : facts->worker->server));
 }
 
 enum atl_code config_worker_check_owners(const struct config_worker_facts *facts, const char *text,

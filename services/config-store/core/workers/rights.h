@@ -2,6 +2,7 @@
 #ifndef CONFIG_CORE_WORKERS_RIGHTS_H
 #define CONFIG_CORE_WORKERS_RIGHTS_H
 
+#include "atoll/store/v1/workers.pb-c.h"
 #include "pure/acl.h"
 #include "pure/workers.h"
 
@@ -16,11 +17,11 @@ struct config_worker_facts {
     struct atl_arena *arena;
 };
 
-/* user NULL: config-store would call under its own name. Errors: ATL_E_DENIED. */
+/* `input` is the unpacked one of the call. Errors: ATL_E_DENIED. */
 ATL_MUST_CHECK enum atl_code config_worker_check_call(const struct config_worker_facts *facts,
+                                                      const Atoll__Store__V1__WorkerCall *call,
                                                       const struct atl_rpc *rpc,
-                                                      const ProtobufCMessage *input, const char *user,
-                                                      struct atl_error *err);
+                                                      const ProtobufCMessage *input, struct atl_error *err);
 /* Judges a new text of fleets.cfg. Errors: ATL_E_DENIED it has an owner as whom the worker may not act. */
 ATL_MUST_CHECK enum atl_code config_worker_check_owners(const struct config_worker_facts *facts,
                                                         const char *text, size_t size, struct atl_error *err);
