@@ -203,13 +203,13 @@ static bool retry_after_unavailable(struct atl_call *call, const atl_bus_header 
     return try_next_instance(call, not_executed) || (not_executed && atl_bus_call_retry(call, true));
 }
 
-/* An older node refuses a key_order that it does not know. Each repetition has one less, so they end. */
-static bool retry_without_key_order(struct atl_call *call, const char *path, struct atl_arena *arena)
+/* An older node refuses even a needless field that it lacks. Each repetition has one less, so they end. */
+static bool retry_without_needless(struct atl_call *call, const char *path, struct atl_arena *arena)
 {
     const struct atl_message *table = call->rpc->input;
     ProtobufCMessage *input =
         atl_unpack(table, zmq_msg_data(&call->payload), zmq_msg_size(&call->payload), arena);
-    if (input == NULL || !atl_newer_drop_key_order(table, input, path))
+    if (input == NULL || !atl_newer_drop_needless(table, input, path))
         return false;
     (void)zmq_msg_close(&call->payload);
     atl_bus_message_pack(input, &call->payload);
@@ -233,7 +233,7 @@ void atl_bus_call_answered(struct atl_call *call, const atl_bus_header *header, 
     if (reply.code == ATL_E_UNAVAILABLE && retry_after_unavailable(call, header, not_executed))
         return;
     if (reply.code == ATL_E_UNIMPLEMENTED && not_executed && header->field != NULL &&
-        retry_without_key_order(call, header->field, arena))
+        retry_without_needless(call, header->field, arena))
         return;
     reply.sent = !not_executed || call->retries > 0;
     reply.warnings = header->warnings;

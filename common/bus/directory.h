@@ -17,7 +17,7 @@ enum {
     ATL_DIRECTORY_NODES = 256,   /* further records are ignored */
     ATL_DIRECTORY_KEYS = 16,     /* services of a node */
     ATL_DIRECTORY_RECORD = 4096, /* bytes of a packed record */
-    ATL_PROTOCOL_MINOR = 1,      /* our minor protocol version; 1 knows hardware-version 3 */
+    ATL_PROTOCOL_MINOR = 2,      /* our minor protocol version; 1 knows hardware-version 3, 2 identities */
 };
 #define ATL_DIRECTORY_PREFIX ".state/directory/"
 

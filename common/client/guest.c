@@ -228,13 +228,13 @@ static struct guest_call choose_vm_call(const struct atl_client *client, struct 
         return GUEST_CALL(atl_rpc_qemu_v1_Qemu_Resume, qemu_resume_request, client, guest);
     case ATL_GUEST_MAKE_TEMPLATE:
         return GUEST_CALL(atl_rpc_qemu_v1_Disks_Template, qemu_template_request, client, guest);
-    case ATL_GUEST_DELETE:
-        return GUEST_CALL(atl_rpc_qemu_v1_Qemu_Delete, qemu_delete_request, client, guest);
     case ATL_GUEST_PURGE:
+    case ATL_GUEST_DISCARD:
         break;
     }
     Atoll__Qemu__V1__DeleteRequest *request = ATL_GUEST_REQUEST(qemu_delete_request, client, guest);
     pb_qemu_delete_request_set_purge(request, true);
+    request->has_for_good = request->for_good = action == ATL_GUEST_DISCARD;
     return (struct guest_call){&atl_rpc_qemu_v1_Qemu_Delete, &request->base};
 }
 
@@ -256,13 +256,13 @@ static struct guest_call choose_container_call(const struct atl_client *client, 
         return GUEST_CALL(atl_rpc_lxc_v1_Lxc_Resume, lxc_resume_request, client, guest);
     case ATL_GUEST_MAKE_TEMPLATE:
         return GUEST_CALL(atl_rpc_lxc_v1_LxcVolumes_Template, lxc_container_ref, client, guest);
-    case ATL_GUEST_DELETE:
-        return GUEST_CALL(atl_rpc_lxc_v1_Lxc_Delete, lxc_delete_request, client, guest);
     case ATL_GUEST_PURGE:
+    case ATL_GUEST_DISCARD:
         break;
     }
     Atoll__Lxc__V1__DeleteRequest *request = ATL_GUEST_REQUEST(lxc_delete_request, client, guest);
     pb_lxc_delete_request_set_purge(request, true);
+    request->has_for_good = request->for_good = action == ATL_GUEST_DISCARD;
     return (struct guest_call){&atl_rpc_lxc_v1_Lxc_Delete, &request->base};
 }
 

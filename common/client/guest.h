@@ -94,8 +94,8 @@ enum atl_guest_action {
     ATL_GUEST_SUSPEND,
     ATL_GUEST_RESUME,
     ATL_GUEST_MAKE_TEMPLATE, /* a container has no task for it */
-    ATL_GUEST_DELETE,
-    ATL_GUEST_PURGE, /* deletes the guest, and removes it from jobs and from HA */
+    ATL_GUEST_PURGE,         /* deletes the guest, and removes it from jobs and from HA */
+    ATL_GUEST_DISCARD,       /* the same for a throwaway, which skips the bin */
 };
 ATL_MUST_CHECK enum atl_code atl_guest_act(const struct atl_client *client, struct atl_guest_ref guest,
                                            enum atl_guest_action action, const char **ret_upid,

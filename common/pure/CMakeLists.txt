@@ -19,3 +19,5 @@ atl_core(atl_replica replica_record.c LIBS atl_pure atl_proto)
 
 atl_core(atl_references marks.c references.c reference_readers.c firewall_file.c firewall_read.c
   LIBS atl_identity atl_pure atl_proto)
+
+atl_core(atl_bin bin.c LIBS atl_identity atl_pure atl_proto)

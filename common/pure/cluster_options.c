@@ -34,6 +34,14 @@ uint64_t atl_cluster_limit_kib_s(const char *text, enum atl_transfer transfer)
     return kib_s <= UINT32_MAX ? kib_s : 0; /* no disk is that fast, and callers multiply the limit */
 }
 
+uint32_t atl_cluster_bin_days(const char *text)
+{
+    enum { DAYS_MAX = 365 };
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const uint32_t days = decode_options(text, &arena)->bin;
+    return days < DAYS_MAX ? days : DAYS_MAX;
+}
+
 char *atl_cluster_migration_network(const char *text, struct atl_arena *arena)
 {
     const Atoll__Cluster__V1__MigrationOptions *migration = decode_options(text, arena)->migration;

@@ -163,6 +163,9 @@ ATL_MUST_CHECK enum atl_code cli_call_all_nodes(const struct cli_args *args,
                                                 const struct cli_transport *transport,
                                                 struct atl_buf *ret_json, struct atl_error *err);
 
+/* bin.c. If the task has put a guest into the bin, shows the command that brings it back on a terminal. */
+void cli_bin_print_undo(const struct cli_args *args, const struct cli_transport *transport, const char *upid);
+
 /* Returns the task id if the answer is a single string, otherwise NULL. */
 char *cli_upid_of(struct atl_arena *arena, const char *json);
 /* Like cli_task_follow(), but prints only the warnings, to standard error. */

@@ -207,6 +207,8 @@ static int run_method(struct cli_args *args, const struct cli_transport *transpo
     code = cli_backup_end(code, &err);
     if (code == ATL_OK && (follow || upid == NULL))
         code = confirm_command(args, transport, commands, json.data, follow, &err);
+    if (code == ATL_OK && follow)
+        cli_bin_print_undo(args, transport, upid);
     if (code == ATL_OK)
         code = finish_command(args, transport, &err);
     return code == ATL_OK ? 0 : cli_report_error(&err, &errors);

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "atoll/bin/v1/record.atl.h"
 #include "atoll/bus/v1/oneshot.atl.h"
 #include "atoll/lxc/v1/helper.atl.h"
 #include "atoll/node/v1/host.msg.h"
@@ -15,6 +16,7 @@
 #include "atoll/start/v1/check.atl.h"
 #include "backup/backup.h"
 #include "backup/file_restore.h"
+#include "bin/bin.h"
 #include "check/module.h"
 #include "core/ct/helper_spec.h"
 #include "core/node/host_info.h"
@@ -50,6 +52,7 @@ static const struct compute_module *const all_modules[] = {
     &compute_vm_backup_module,    &compute_ct_backup_module, &compute_job_assist_module,
     &compute_file_restore_module, &compute_replica_module,   &compute_local_module,
     &compute_launch_module,       &compute_host_module,      &compute_check_module,
+    &compute_bin_module,
 };
 static_assert(ATL_COUNT(all_modules) <= COMPUTE_MODULES_MAX, "room for all parts");
 
@@ -58,10 +61,10 @@ static_assert(ATL_COUNT(all_modules) <= COMPUTE_MODULES_MAX, "room for all parts
 enum { TASK_TYPES_MAX = 192 };
 
 /* Tasks that stop a guest's writes or free space. They must start when the disk is full. */
-static const char *const urgent_tasks[] = {"qmstop",     "qmshutdown",       "qmpause",    "qmconfig",
-                                           "qmdestroy",  "vzstop",           "vzshutdown", "vzsuspend",
-                                           "vzdestroy",  "hastop",           "hashutdown", "stopall",
-                                           "suspendall", "qmconfig-cleanup", NULL};
+static const char *const urgent_tasks[] = {
+    "qmstop",     "qmshutdown",       "qmpause",   "qmconfig",  "qmdestroy",  "vzstop",
+    "vzshutdown", "vzsuspend",        "vzdestroy", "hastop",    "hashutdown", "stopall",
+    "suspendall", "qmconfig-cleanup", "binempty",  "binsettle", NULL};
 
 /* Tasks that move data take long, and all types that no lane names count as such. */
 enum { DATA_TASKS_MAX = 64 };
@@ -70,18 +73,19 @@ static const char *const quick_tasks[] = {
     "vzsuspend", "vzresume",  "vzhotplug", "qmconfig-cleanup", "qmusb",    "qmefikeys", NULL};
 static const char *const start_tasks[] = {"qmstart", "vzstart", NULL};
 static const char *const check_tasks[] = {"qmcheck", "vzcheck", "startcheck", NULL};
+static const char *const bin_task_types[] = {"binkeep", "binrestore", "binsettle", "binempty", NULL};
 /* These wait for the guest's operating system. */
 static const char *const shutdown_tasks[] = {"qmshutdown", "qmreboot", "vzshutdown", "vzreboot", NULL};
 /* These wait for other tasks, so they must not hold the slots of those. */
 static const char *const parent_tasks[] = {
     "startall",     "stopall",      "suspendall", "migrateall", "drain",      "bulk-start", "bulk-shutdown",
     "bulk-suspend", "bulk-migrate", "hastart",    "hastop",     "hashutdown", "hamigrate",  NULL};
-static const struct atl_task_lane lanes[] = {
-    {quick_tasks, 16}, {start_tasks, 16}, {shutdown_tasks, 64}, {parent_tasks, 32}, {check_tasks, 8}};
+static const struct atl_task_lane lanes[] = {{quick_tasks, 16},  {start_tasks, 16}, {shutdown_tasks, 64},
+                                             {parent_tasks, 32}, {check_tasks, 8},  {bin_task_types, 16}};
 
-static const struct atl_message *const secret_specs[] = {&atl_msg_qemu_v1_Work, &atl_msg_lxc_v1_TaskSpec,
-                                                         &atl_msg_bus_v1_OneshotCall, &atl_msg_start_v1_Work,
-                                                         NULL};
+static const struct atl_message *const secret_specs[] = {
+    &atl_msg_qemu_v1_Work,  &atl_msg_lxc_v1_TaskSpec, &atl_msg_bus_v1_OneshotCall,
+    &atl_msg_start_v1_Work, &atl_msg_bin_v1_Work,     NULL};
 
 void compute_attach_modules(void)
 {
@@ -168,6 +172,7 @@ static enum atl_code open_tree(struct compute_agent *compute, struct atl_error *
                                     ATL_TIES_ZONES,
                                     ATL_REPLICA_RECORDS,
                                     ATL_RETIRED_FOLDER,
+                                    ATL_BIN_FOLDER,
                                     own,
                                     NULL};
     compute->tree_cache = atl_tree_cache_open(compute->bus, prefixes);

@@ -56,7 +56,9 @@ static enum atl_code stop_guest(struct fleet_job *job, struct atl_error *err)
 /* The deletion frees only the volumes that the guest owns and uses. */
 static enum atl_code delete_guest(struct fleet_job *job, struct atl_error *err)
 {
-    return fleet_guest_run(job->owner, &job->member.guest, ATL_GUEST_PURGE, err);
+    const bool is_kept = fleet_keeps_in_bin(job->settings, job->member.record);
+    return fleet_guest_run(job->owner, &job->member.guest, is_kept ? ATL_GUEST_PURGE : ATL_GUEST_DISCARD,
+                           err);
 }
 
 static enum atl_code run_hook(struct fleet_job *job, fleet_step_fn *hook, struct atl_error *err)

@@ -13,6 +13,7 @@
 #include "pure/ties.h"
 #include "remains/remains.h"
 #include "storage.h"
+#include "volumes/bin.h"
 #include "workers.atl.h"
 
 /* compute-agent runs 64 tasks that move data. Each gets a thread, so that no guest waits for another. */
@@ -177,6 +178,7 @@ static const char *const cached_paths[] = {ATL_AUTHORIZER_PREFIXES,
                                            "replication.cfg",
                                            ATL_REPLICA_RECORDS,
                                            ATL_RETIRED_FOLDER,
+                                           ATL_BIN_FOLDER,
                                            ATL_TIES_ZONES,
                                            ATL_TIES_VNETS,
                                            ATL_TIES_RULES,
@@ -222,6 +224,7 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     agent->pusher = storage_pusher_new(agent);
     agent->lister = storage_lister_new(agent->loop);
     agent->sweeper = storage_sweeper_new(agent);
+    agent->bin_keeper = storage_bin_keeper_new(agent);
     agent->tidy_timer = atl_loop_timer(agent->loop, TIDY_PERIOD, TIDY_PERIOD, start_tidying, agent);
     agent->scrub_timer =
         atl_loop_timer(agent->loop, ATL_MINUTE, ATL_MINUTE, storage_disks_start_scrubs, agent);
@@ -239,6 +242,7 @@ static enum atl_code open_modules(struct storage_agent *agent, struct atl_error 
     storage_serve_ceph_storages(agent);
     storage_serve_storage(agent);
     storage_serve_volumes(agent);
+    storage_serve_kept(agent);
     storage_serve_conversions(agent);
     storage_serve_locks(agent);
     storage_serve_backups(agent);
@@ -288,6 +292,7 @@ void storage_stop(void *self)
     atl_edits_free(&agent->edits);
     if (agent->tasks != NULL)
         atl_tasks_close(&agent->tasks);
+    storage_bin_keeper_free(&agent->bin_keeper);
     storage_sweeper_free(&agent->sweeper);
     atl_authorizer_free(&agent->authorizer);
     atl_cluster_close(&agent->cluster);

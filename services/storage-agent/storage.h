@@ -25,6 +25,7 @@ struct storage_copies;
 struct storage_pusher;
 struct storage_sweeper;
 struct storage_lister;
+struct storage_bin_keeper;
 struct storage_claim;
 struct storage_ceph_keeper;
 
@@ -51,6 +52,7 @@ struct storage_agent {
     struct storage_pusher *pusher;
     struct storage_sweeper *sweeper;
     struct storage_lister *lister;
+    struct storage_bin_keeper *bin_keeper;
     struct atl_edits *edits;
     struct atl_timer *tidy_timer;
     struct atl_timer *scrub_timer;

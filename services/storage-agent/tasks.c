@@ -5,11 +5,14 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "atoll/bin/v1/bin.atl.h"
+#include "atoll/bin/v1/record.msg.h"
 #include "atoll/storage/v1/job.pb-c.h"
 #include "backup/listing.h"
 #include "backup/server.h"
 #include "content/volume_tasks.h"
 #include "disks/disks.h"
+#include "drivers/bin.h"
 #include "images/download.h"
 #include "storage.h"
 #include "tools/source.h"
@@ -31,6 +34,18 @@ enum atl_code storage_task_target(struct atl_task *task, const char *storage_cfg
 
 /* --- imgdel --- */
 
+static enum atl_code offer_to_bin(struct atl_task *task, const char *volid, uint32_t vmid,
+                                  struct atl_error *err)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    Atoll__Bin__V1__KeepRequest request = pb_bin_keep_request();
+    const ProtobufCMessage *output = NULL;
+    request.vmid = vmid;
+    pb_bin_keep_request_set_volid(&request, volid);
+    pb_bin_keep_request_set_user(&request, atl_task_parts(task)->user);
+    return atl_task_call(task, &atl_rpc_bin_v1_Bin_Keep, &request.base, 0, &arena, &output, err);
+}
+
 static enum atl_code remove_volume(struct atl_task *task, struct atl_error *err)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
@@ -41,10 +56,14 @@ static enum atl_code remove_volume(struct atl_task *task, struct atl_error *err)
     bool was_there = false;
     ATL_TRY(storage_volume_parse(job->volid, "volume", &volume, err));
     ATL_TRY(storage_task_target(task, job->storage_cfg, volume.storage, &arena, &target, err));
+    if (job->tries_bin)
+        ATL_TRY(offer_to_bin(task, job->volid, volume.vmid, err));
     if (job->is_active)
         storage_health_assume(target.storage);
+    ATL_TRY(storage_bin_remove_clones(target.storage, &volume, err));
     ATL_TRY(target.driver->remove(target.storage, &volume, &was_there, err));
-    atl_task_log(task, was_there ? "Removed volume '%s'" : "Volume '%s' does not exist", job->volid);
+    atl_task_log(task, was_there || job->tries_bin ? "Removed volume '%s'" : "Volume '%s' does not exist",
+                 job->volid);
     return ATL_OK;
 }
 

@@ -5,6 +5,7 @@ The tests run in the order of their names. The first run builds that commit, so 
 """
 import fcntl
 import os
+import tempfile
 import unittest
 from typing import Any
 
@@ -149,6 +150,41 @@ class Released(unittest.TestCase):
                      == ["running"] * 8)
         self.vm.task(OLD, "migrate", target="n3", online=1, **{"with-local-disks": 1})
         self.assertEqual(self.vm.run(3, BOOT_ID), self.boot)
+
+
+class Bin(unittest.TestCase):
+    def test_an_older_node_leaves_kept_volumes_alone(self) -> None:
+        folder = self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp"))
+        os.chmod(folder, 0o755)
+        testbed = Testbed(f"bin{os.getpid()}", build_released())
+        self.addCleanup(testbed.down)
+        testbed.up(3)
+        testbed.make_cluster()
+
+        def upgrade(node: int) -> None:
+            testbed.change_build(node, BUILD)
+            wait_for_api("all nodes", LIMIT_S, lambda: all(map(testbed.sees_all, testbed.numbers())))
+        upgrade(NEW)
+        new, old = testbed.rest(NEW), testbed.rest(OLD)
+        with self.assertRaisesRegex(ApiError, "has an older version"):
+            new.put("/cluster/options", bin=3)
+        testbed.atoll(NEW, "store", "put", "datacenter.cfg", "-", "--force", "1", text_in="bin: 3\n")  # as if OLD joined later
+        new.post("/storage", storage="all", type="dir", path=folder, shared=1, content="images")
+        run_task(new, NEW, "qemu", vmid=VM, memory=64, scsi0="all:0.004,format=qcow2")
+        run_task(new, NEW, f"qemu/{VM}/snapshot", snapname="old")
+        new.wait(new.delete(f"/nodes/n{NEW}/qemu/{VM}"))
+
+        self.assertEqual(old.get(f"/nodes/n{OLD}/storage/all/content"), [])
+        run_task(old, OLD, "qemu", vmid=VM, memory=64, scsi0="all:0.004,format=qcow2")
+        testbed.atoll(OLD, "vm", "rescan")
+        self.assertNotIn("unused0", old.get(f"/nodes/n{OLD}/qemu/{VM}/config"))
+        new.wait(new.delete(f"/nodes/n{OLD}/qemu/{VM}", **{"for-good": 1, "destroy-unreferenced-disks": 1}))
+
+        upgrade(OLD)
+        upgrade(3)
+        new.put("/cluster/options", bin=2)
+        new.wait(testbed.rest(3).post(f"/cluster/bin/{VM}/restore", target=f"n{OLD}"))
+        run_task(new, OLD, f"qemu/{VM}/snapshot/old/rollback", start=1)
 
 
 class Production(unittest.TestCase):

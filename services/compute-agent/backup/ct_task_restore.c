@@ -23,6 +23,7 @@
 #include "core/guest/restore.h"
 #include "ct/hooks.h"
 #include "guest/crash.h"
+#include "guest/task_bin.h"
 #include "guest/task_volumes.h"
 #include "io/fs.h"
 #include "pure/firewall_path.h"
@@ -284,6 +285,15 @@ static char *build_first_journal(struct compute_ct_task *worker, const char *for
     return atl_arena_format(&worker->arena, "stay-locked %s%s", lock, foreign);
 }
 
+static enum atl_code announce_replaced(struct compute_ct_task *worker, struct atl_bin *ret_entries,
+                                       struct atl_error *err)
+{
+    struct compute_bin_drop drop = {
+        .before = worker->guest.file.bytes, .is_replaced = true, .name = worker->doc.now->config->hostname};
+    drop.volumes = (const char *const *)compute_ct_doc_volumes(&worker->doc, &drop.volume_count);
+    return compute_bin_announce(&worker->guest, &drop, ret_entries, err);
+}
+
 enum atl_code compute_ct_task_restore(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
@@ -296,6 +306,9 @@ enum atl_code compute_ct_task_restore(struct atl_task *task, struct atl_error *e
         compute_restore_passes_lock(state->lock, state->unfinished_restore, wants_in_place), err));
     const struct compute_ct_doc *in_place = wants_in_place ? plan_reuse(&worker) : NULL;
     const char *foreign = list_foreign_volumes(&worker);
+    struct atl_bin replaced = {0};
+    if (in_place == NULL && state->unfinished_restore == NULL)
+        ATL_TRY(announce_replaced(&worker, &replaced, err));
     enum atl_code code =
         compute_ct_journal_write(&worker, "disk", build_first_journal(&worker, foreign), err);
     const struct compute_ct_doc old = worker.doc;
@@ -310,6 +323,8 @@ enum atl_code compute_ct_task_restore(struct atl_task *task, struct atl_error *e
     }
     if (code == ATL_OK || !atl_task_stopped(task)) /* otherwise the agent repairs the container */
         compute_ct_journal_undo(&worker);
+    if (code == ATL_OK)
+        compute_bin_collect(&worker.guest, &replaced);
     if (code == ATL_OK && worker.spec->create->lock != NULL && compute_ct_doc_lock(&worker.doc) == NULL)
         code = compute_ct_journal_write(&worker, worker.spec->create->lock, NULL, err);
     return code == ATL_OK ? compute_ct_finish_create(&worker, err) : code;

@@ -19,6 +19,7 @@
 #include "core/vm/restore.h"
 #include "guest/crash.h"
 #include "guest/ha.h"
+#include "guest/task_bin.h"
 #include "io/fs.h"
 #include "io/random.h"
 #include "migration/move.h"
@@ -32,6 +33,7 @@ struct restore_task {
     struct compute_vm_task worker;                   /* must be the first member */
     const Atoll__Storage__V1__VolumeInfo **in_place; /* NULL: all disks get new volumes */
     bool was_unfinished;
+    struct atl_bin replaced; /* the entry of the guest that had the id */
     struct compute_vm_live_drives live;
 };
 
@@ -85,7 +87,15 @@ static enum atl_code check_restore(struct compute_op *op, struct atl_error *err)
     task->was_unfinished = worker->file.main->state->unfinished_restore != NULL;
     if (restore->in_place)
         task->in_place = compute_vm_plan_in_place(worker);
-    return ATL_OK;
+    if (task->in_place != NULL || task->was_unfinished)
+        return ATL_OK;
+    struct compute_bin_drop drop = {.volumes = compute_file_volumes(&worker->file, worker->spec->vmid),
+                                    .before = worker->guest.file.bytes,
+                                    .is_replaced = true,
+                                    .name = worker->file.main->config->name};
+    while (drop.volumes[drop.volume_count] != NULL)
+        drop.volume_count++;
+    return compute_bin_announce(&worker->guest, &drop, &task->replaced, err);
 }
 
 /* --- volumes --- */
@@ -493,6 +503,8 @@ enum atl_code compute_vm_task_restore(struct atl_task *task, struct atl_error *e
     struct compute_vm_task *worker = &state.worker;
     ATL_TRY(compute_vm_task_init(worker, task, err));
     enum atl_code code = compute_vm_operate(worker, &operation, err);
+    if (code == ATL_OK) /* otherwise the old file may still return, and the agent collects after that */
+        compute_bin_collect(&worker->guest, &state.replaced);
     if (code == ATL_OK && worker->spec->upid == NULL)
         return start_restored(worker, err);
     release_id(worker);

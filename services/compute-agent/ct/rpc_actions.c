@@ -255,6 +255,7 @@ enum atl_code compute_ct_rpc_delete(struct compute_ct_module *module, struct atl
     Atoll__Lxc__V1__TaskSpec *spec = compute_ct_task_spec_new(module, in->vmid, atl_request_arena(request));
     Atoll__Lxc__V1__DeleteRequest copy = *in;
     copy.has_purge = copy.purge = forget;
+    copy.has_for_good = copy.for_good = compute_guest_skips_bin(request, in->for_good);
     spec->remove = &copy;
     pb_lxc_task_spec_set_purge_jobs(spec, in->purge);
     pb_lxc_task_spec_set_force(spec, force);

@@ -8,6 +8,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/ct/slots.h"
 #include "ct/ct.h"
+#include "guest/keep_current.h"
 
 enum atl_code compute_ct_rpc_list_snapshots(struct compute_ct_module *module, struct atl_request *request,
                                             const Atoll__Guest__V1__ListSnapshotsRequest *in,
@@ -120,6 +121,7 @@ enum atl_code compute_ct_rpc_roll_back(struct compute_ct_module *module, struct 
     if (spec == NULL)
         return ATL_OK;
     ATL_TRY(check_rollback(module, request, in, err));
+    ATL_TRY(compute_keep_current_plan(module->compute, request, in, &spec->keeps_current_as, err));
     pb_lxc_task_spec_set_restart(spec, in->start);
     compute_ct_start_task(module, request, "vzrollback", spec);
     return ATL_OK;

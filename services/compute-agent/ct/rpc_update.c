@@ -5,9 +5,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "atoll/bin/v1/bin.atl.h"
+#include "atoll/bin/v1/record.msg.h"
 #include "atoll/lxc/v1/lxc.atl.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "atoll/task/v1/common.msg.h"
+#include "core/bin/text.h"
 #include "core/ct/hotplug.h"
 #include "core/ct/mount_map.h"
 #include "core/ct/update.h"
@@ -21,7 +24,9 @@
 #include "io/log.h"
 #include "io/random.h"
 #include "node/push.h"
+#include "pure/cluster_options.h"
 #include "pure/tags.h"
+#include "task/request.h"
 #include "tree/txn.h"
 #include "tree/txn_author.h"
 
@@ -80,6 +85,44 @@ static void free_volume(struct update_op *update_op, const char *volume)
     update_op->pending_frees++;
     (void)atl_bus_call(update_op->module->compute->bus, &atl_rpc_storage_v1_Volumes_Free, &request.base,
                        &options, on_volume_freed, update_op);
+}
+
+struct dropped_volume { /* in the request's arena */
+    struct update_op *update_op;
+    const char *volid;
+};
+
+static void on_offered_to_bin(const struct atl_reply *reply, void *user)
+{
+    const struct dropped_volume *dropped = user;
+    if (reply->code != ATL_OK) {
+        on_volume_freed(reply, dropped->update_op);
+        return;
+    }
+    free_volume(dropped->update_op, dropped->volid);
+    dropped->update_op->pending_frees--;
+}
+
+static void drop_volume(struct update_op *update_op, const char *volid, struct atl_revision written)
+{
+    struct compute_agent *compute = update_op->module->compute;
+    struct atl_arena *arena = atl_request_arena(update_op->request);
+    Atoll__Bin__V1__KeepRequest request = pb_bin_keep_request();
+    ATL_BUF_AT_EXIT struct atl_buf before = {0};
+    if (atl_cluster_bin_days(compute_datacenter_text(compute)) == 0) {
+        free_volume(update_op, volid);
+        return;
+    }
+    compute_ct_doc_write(&update_op->before, &before);
+    request.vmid = update_op->in->vmid;
+    request.setting = compute_bin_setting_of(before.data ?: "", volid, arena);
+    pb_bin_keep_request_set_volid(&request, volid);
+    pb_bin_keep_request_set_user(&request, atl_task_owner(update_op->request));
+    update_op->pending_frees++;
+    (void)atl_bus_call(
+        compute->bus, &atl_rpc_bin_v1_Bin_Keep, &request.base,
+        &(const struct atl_call_options){.min_revision = written}, on_offered_to_bin,
+        atl_arena_copy(arena, &(struct dropped_volume){update_op, volid}, sizeof(struct dropped_volume)));
 }
 
 static void free_volumes_and_fail(struct update_op *update_op)
@@ -148,7 +191,7 @@ static void on_committed(const struct atl_txn_result *result, void *user)
     }
     for (size_t i = 0; i < update_op->change.freed_count; i++)
         if (compute_ct_volume_owned(update_op->change.freed[i], update_op->in->vmid))
-            free_volume(update_op, update_op->change.freed[i]);
+            drop_volume(update_op, update_op->change.freed[i], result->revision);
         else
             atl_request_warn(
                 update_op->request,

@@ -5,6 +5,7 @@
 #include "ct/journal.h"
 #include "guest/ha.h"
 #include "guest/purge.h"
+#include "guest/task_bin.h"
 #include "guest/task_volumes.h"
 #include "task/undone.h"
 
@@ -92,6 +93,22 @@ static enum atl_code check_and_stop(struct compute_ct_task *worker, bool force, 
     return compute_ct_stop_guest(worker, config->hookscript, err);
 }
 
+static enum atl_code delete_into_bin(struct compute_ct_task *worker, bool *ret_is_kept, struct atl_error *err)
+{
+    const Atoll__Lxc__V1__DeleteRequest *request = worker->spec->remove;
+    struct compute_bin_deletion deletion = {.name = worker->doc.now->config->hostname,
+                                            .lock = compute_ct_doc_lock(&worker->doc),
+                                            .is_for_good = request == NULL || request->for_good,
+                                            .takes_unreferenced =
+                                                request != NULL && request->destroy_unreferenced_disks,
+                                            .purges = worker->spec->purge_jobs};
+    deletion.volumes = (const char *const *)compute_ct_doc_volumes(&worker->doc, &deletion.volume_count);
+    const enum atl_code code = compute_bin_delete(&worker->guest, &deletion, ret_is_kept, err);
+    if (*ret_is_kept)
+        worker->driver->clean(&worker->host, worker->vmid);
+    return code;
+}
+
 enum atl_code compute_ct_task_destroy(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
@@ -101,6 +118,10 @@ enum atl_code compute_ct_task_destroy(struct atl_task *task, struct atl_error *e
     ATL_TRY(compute_ct_read_config(&worker, err));
     ATL_TRY(compute_guest_check_fleets(task, worker.vmid, err));
     ATL_TRY(check_and_stop(&worker, worker.spec->has_force && worker.spec->force, err));
+    bool is_kept = false;
+    ATL_TRY(delete_into_bin(&worker, &is_kept, err));
+    if (is_kept)
+        return ATL_OK;
     if (worker.spec->remove != NULL && worker.spec->remove->purge)
         ATL_TRY(compute_ha_remove(task, &compute_ct_kind, worker.vmid, err));
     /* This lock prevents a start, but allows another attempt to destroy the container. */

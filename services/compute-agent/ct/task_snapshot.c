@@ -4,6 +4,7 @@
 #include "atoll/storage/v1/volume.atl.h"
 #include "core/ct/slots.h"
 #include "ct/journal.h"
+#include "guest/keep_current.h"
 #include "io/loop.h"
 #include "pure/volid.h"
 
@@ -202,7 +203,10 @@ enum atl_code compute_ct_step_delete_snapshot(struct compute_ct_task *worker, ch
 enum atl_code compute_ct_task_roll_back(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_CT_TASK_AT_EXIT struct compute_ct_task worker = {.lock_fd = -1};
-    ATL_TRY(compute_ct_task_open(&worker, task, err));
+    ATL_TRY(compute_ct_task_init_unlocked(&worker, task, err));
+    ATL_TRY(compute_keep_current(&worker.guest, worker.spec->keeps_current_as, worker.spec->snapname, err));
+    ATL_TRY(compute_ct_task_lock(&worker, err));
+    ATL_TRY(compute_ct_read_config(&worker, err));
     struct compute_ct_op ct =
         compute_ct_op(&worker, &compute_rollback_operation,
                       atl_arena_format(&worker.arena, "rollback %s", worker.spec->snapname));

@@ -7,6 +7,7 @@
 #include "io/log.h"
 #include "pure/firewall_path.h"
 #include "pure/retired.h"
+#include "tree/bin.h"
 #include "tree/txn.h"
 #include "tree/txn_author.h"
 
@@ -151,6 +152,8 @@ static void reserve_id(struct reserve_op *op)
     atl_txn_absent(&txn, op->path);
     atl_txn_put_guest(&txn, op->path, op->text, strlen(op->text), options->pool);
     copy_firewall(options, &txn);
+    if (options->bin_entry != NULL)
+        atl_bin_put(&txn, options->bin_entry);
     atl_txn_send_as(options->compute->bus, atl_txn_author_of(options->request), &txn,
                     COMPUTE_GUEST_RESERVE_S * ATL_SECOND, on_reserved, op);
 }

@@ -71,6 +71,11 @@ static void on_released(const struct atl_reply *reply, void *user)
         atl_log(ATL_INFO, "volume-left", "cannot release a volume: %s", reply->error.text);
 }
 
+bool compute_guest_skips_bin(const struct atl_request *request, bool is_for_good)
+{
+    return is_for_good || atl_request_principal(request)->user == NULL;
+}
+
 void compute_guest_release_volume(const struct compute_agent *compute, const char *volid)
 {
     ATL_ARENA_AT_EXIT struct atl_arena arena = {0};

@@ -22,6 +22,9 @@ const struct atl_task_info *compute_guest_active_tasks(const struct compute_agen
                                                        struct atl_arena *arena, size_t *ret_count);
 bool compute_guest_has_active_task(const struct compute_agent *compute, uint32_t vmid);
 
+/* A service that deletes without a user deletes its own throwaway. */
+bool compute_guest_skips_bin(const struct atl_request *request, bool is_for_good);
+
 /* Releases a volume of a guest that has stopped, without waiting for the storage-agent. */
 void compute_guest_release_volume(const struct compute_agent *compute, const char *volid);
 

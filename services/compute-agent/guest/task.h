@@ -26,6 +26,8 @@ struct compute_guest_task {
     struct atl_file file; /* bytes of the last read, revision of the last read or write */
     struct atl_treelock lock;
     atl_ns locked_at;
+    struct atl_revision
+        bin_revision; /* storage-agent must know the entries up to here before it frees a volume */
 };
 
 /* --- configuration file (task.c) --- */

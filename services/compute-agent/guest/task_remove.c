@@ -12,7 +12,8 @@ static enum atl_code free_volume(struct compute_guest_task *guest, const char *v
                                  const Atoll__Storage__V1__FreeReply **ret_reply, struct atl_error *err)
 {
     struct atl_wait wait = atl_wait_tries(100, 100 * ATL_MS);
-    const struct atl_call_options options = {.node = guest->storage_node, .task = atl_task_upid(guest->task)};
+    const struct atl_call_options options = {
+        .node = guest->storage_node, .task = atl_task_upid(guest->task), .min_revision = guest->bin_revision};
     Atoll__Storage__V1__FreeRequest request = pb_storage_free_request();
     const ProtobufCMessage *output = NULL;
     struct atl_bus *bus = NULL;
@@ -33,6 +34,8 @@ void compute_guest_log_freed(struct atl_task *task, const char *volid, const cha
                              const Atoll__Storage__V1__FreeReply *reply)
 {
     ATL_FREE_AT_EXIT char *place = node != NULL ? atl_format(" on node '%s'", node) : NULL;
+    if (reply->enters_bin)
+        return;
     if (reply->kept != NULL)
         atl_task_warn(task, "%s", reply->kept);
     else if (reply->was_there)

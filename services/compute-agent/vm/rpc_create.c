@@ -336,6 +336,7 @@ static enum atl_code check_delete(struct compute_vm_module *qemu, struct atl_req
     (*ret_spec)->has_skiplock = skiplock;
     (*ret_spec)->skiplock = skiplock;
     (*ret_spec)->has_purge = (*ret_spec)->purge = forget;
+    pb_qemu_work_set_for_good(*ret_spec, compute_guest_skips_bin(request, in->for_good));
     pb_qemu_work_set_purge_jobs(*ret_spec, in->purge);
     (*ret_spec)->has_unreferenced = in->has_destroy_unreferenced_disks;
     (*ret_spec)->unreferenced = in->destroy_unreferenced_disks;

@@ -9,6 +9,7 @@
 #include "core/vm/disks.h"
 #include "guest/ha.h"
 #include "guest/purge.h"
+#include "guest/task_bin.h"
 #include "guest/task_launch.h"
 #include "guest/task_volumes.h"
 #include "io/random.h"
@@ -251,6 +252,32 @@ void compute_vm_remove_run_dir(const struct compute_vm_task *worker)
             compute_vm_note_path(atl_task_run_dir(worker->task), worker->spec->vmid, notes[i], &arena));
 }
 
+static enum atl_code delete_into_bin(struct compute_vm_task *worker, bool *ret_is_kept, struct atl_error *err)
+{
+    struct compute_bin_deletion deletion = {.name = worker->file.main->config->name,
+                                            .lock = worker->file.main->state->lock,
+                                            .volumes =
+                                                compute_file_volumes(&worker->file, worker->spec->vmid),
+                                            .is_for_good = worker->spec->for_good,
+                                            .takes_unreferenced = worker->spec->unreferenced,
+                                            .purges = worker->spec->purge_jobs};
+    while (deletion.volumes[deletion.volume_count] != NULL)
+        deletion.volume_count++;
+    return compute_bin_delete(&worker->guest, &deletion, ret_is_kept, err);
+}
+
+static enum atl_code delete_for_good(struct compute_vm_task *worker, struct atl_error *err)
+{
+    bool all = true; /* ignored: remaining volumes only cause warnings */
+    if (worker->spec->purge)
+        ATL_TRY(compute_ha_remove(worker->task, &compute_vm_kind, worker->spec->vmid, err));
+    free_own_volumes(worker);
+    if (worker->spec->unreferenced)
+        ATL_TRY(compute_guest_free_unreferenced(&worker->guest, &all, err));
+    compute_guest_leave_jobs(worker->task, worker->spec->vmid, worker->spec->purge_jobs);
+    return compute_guest_retire(&worker->guest, worker->spec->purge_jobs, err);
+}
+
 enum atl_code compute_vm_task_destroy(struct atl_task *task, struct atl_error *err)
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
@@ -261,17 +288,10 @@ enum atl_code compute_vm_task_destroy(struct atl_task *task, struct atl_error *e
     ATL_TRY(check_destroy(&worker, err));
     ATL_TRY(compute_guest_check_fleets(task, worker.spec->vmid, err));
     ATL_TRY(check_bases(&worker, err));
-    if (worker.spec->purge)
-        ATL_TRY(compute_ha_remove(task, &compute_vm_kind, worker.spec->vmid, err));
-    free_own_volumes(&worker);
-    bool all = true; /* ignored: remaining volumes only cause warnings */
-    enum atl_code code = ATL_OK;
-    if (worker.spec->has_unreferenced && worker.spec->unreferenced)
-        code = compute_guest_free_unreferenced(&worker.guest, &all, err);
-    if (code == ATL_OK) {
-        compute_guest_leave_jobs(task, worker.spec->vmid, worker.spec->purge_jobs);
-        code = compute_guest_retire(&worker.guest, worker.spec->purge_jobs, err);
-    }
+    bool is_kept = false;
+    enum atl_code code = delete_into_bin(&worker, &is_kept, err);
+    if (code == ATL_OK && !is_kept)
+        code = delete_for_good(&worker, err);
     compute_vm_release_devices(&worker);
     if (worker.file.main->config->ivshmem != NULL) /* a later VM with this id must not see the data */
         (void)unlink(atl_arena_format(&worker.arena, "/dev/shm/atoll-shm-%" PRIu32, worker.spec->vmid));

@@ -10,6 +10,7 @@
 #include "core/vm/disks.h"
 #include "drivers/libvirt_start.h"
 #include "guest/hook.h"
+#include "guest/task_bin.h"
 #include "guest/task_volumes.h"
 #include "io/fs.h"
 #include "pure/text.h"
@@ -25,9 +26,18 @@ static const atl_ns poll_period = 100 * ATL_MS;
 /* After a resume QEMU repeats the failed request at once, and pauses again if it still fails. */
 static const atl_ns io_retry_time = 2 * ATL_SECOND;
 
-static void free_dropped(struct compute_vm_task *worker, const struct compute_update_plan *plan)
+static enum atl_code write_and_drop(struct compute_vm_task *worker, const struct compute_update_plan *plan,
+                                    struct atl_error *err)
 {
+    const struct compute_bin_drop drop = {
+        .volumes = plan->freed, .volume_count = plan->freed_count, .before = worker->guest.file.bytes};
+    struct atl_bin entries = {0};
+    ATL_TRY(compute_bin_announce(&worker->guest, &drop, &entries, err));
+    ATL_TRY(compute_vm_write_config(worker, err));
+    atl_task_log(worker->task, "applied the pending changes");
     compute_guest_free_volumes(&worker->guest, plan->freed, plan->freed_count);
+    compute_bin_collect(&worker->guest, &entries);
+    return ATL_OK;
 }
 
 /* Takes the disks that this node lacks out of the pending changes, and returns them. */
@@ -58,10 +68,7 @@ static enum atl_code write_pending(struct compute_vm_task *worker, struct atl_er
     *worker->file.pending->config = held;
     if (worker->guest.check != NULL)
         return ATL_OK;
-    ATL_TRY(compute_vm_write_config(worker, err));
-    atl_task_log(worker->task, "applied the pending changes");
-    free_dropped(worker, &plan);
-    return ATL_OK;
+    return write_and_drop(worker, &plan, err);
 }
 
 /* Writes pending changes to the configuration before the guest starts. */

@@ -9,6 +9,7 @@
 #include "core/vm/disks.h"
 #include "core/vm/request.h"
 #include "guest/crash.h"
+#include "guest/task_bin.h"
 #include "guest/task_volumes.h"
 #include "pure/array.h"
 #include "pure/text.h"
@@ -554,6 +555,10 @@ static enum atl_code apply_change(struct compute_vm_task *worker, struct compute
     if (code != ATL_OK)
         return code;
     compute_vm_note_loose_volumes(worker, created, plan.freed, plan.freed_count);
+    const struct compute_bin_drop drop = {
+        .volumes = plan.freed, .volume_count = plan.freed_count, .before = worker->guest.file.bytes};
+    struct atl_bin entries = {0};
+    ATL_TRY(compute_bin_announce(&worker->guest, &drop, &entries, err));
     compute_crash_at_step(worker->task, "vm-config-plugged");
     code = compute_vm_write_config(worker, err);
     created->in_use = created->in_use || compute_guest_may_be_written(code);
@@ -563,6 +568,7 @@ static enum atl_code apply_change(struct compute_vm_task *worker, struct compute
     log_earlier_unplugs(&hot);
     compute_vm_log_ignored(worker, change->set);
     compute_guest_free_volumes(&worker->guest, plan.freed, plan.freed_count);
+    compute_bin_collect(&worker->guest, &entries);
     return refusal.code == ATL_OK ? ATL_OK
                                   : atl_fail_for(err, refusal.reason, refusal.field, "%s", refusal.text);
 }

@@ -172,6 +172,8 @@ void fleet_note_error(Atoll__Fleet__V1__Record *record, const char *error, bool 
 
 /* True if the member keeps its files when its use ends. */
 bool fleet_is_personal(const struct fleet *fleet, const Atoll__Fleet__V1__Record *record);
+/* False for a throwaway: the member of a plain fleet, or a desktop without personal data. */
+bool fleet_keeps_in_bin(const Atoll__Fleet__V1__Fleet *settings, const Atoll__Fleet__V1__Record *record);
 /* Notes that the user may have reached the desktop. */
 void fleet_note_use(const struct fleet *fleet, Atoll__Fleet__V1__Record *record);
 bool fleet_is_abandoned(const struct fleet_member *member);

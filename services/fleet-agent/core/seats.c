@@ -7,6 +7,15 @@
 
 enum { BOOT_S = 120 };
 
+bool fleet_keeps_in_bin(const Atoll__Fleet__V1__Fleet *settings, const Atoll__Fleet__V1__Record *record)
+{
+    if (!atl_text_is(settings->type, "desktop"))
+        return atl_text_is(settings->type, "kubernetes");
+    if (record->is_base) /* linked clones in the bin need it */
+        return !fleet_is_fresh(settings);
+    return record->has_data && (record->is_personal || !fleet_is_fresh(settings));
+}
+
 bool fleet_is_personal(const struct fleet *fleet, const Atoll__Fleet__V1__Record *record)
 {
     return record->has_data && (record->is_personal || !fleet_is_fresh(fleet->settings));

@@ -390,12 +390,16 @@ static enum atl_code remove_guest(const struct move_op *op, struct atl_error *er
     if (runs)
         return atl_fail(err, ATL_E_STATE, NULL, "it runs here");
     const struct importer_side *here = &op->worker->here;
-    if (op->move->way == IMPORTER_BY_BACKUP && op->is_vm)
-        return importer_side_run(
-            here, ATL_REQUEST(qemu_v1_Qemu_Delete, REQUEST_ON(op, here, qemu_delete_request)), err);
-    if (op->move->way == IMPORTER_BY_BACKUP)
-        return importer_side_run(
-            here, ATL_REQUEST(lxc_v1_Lxc_Delete, REQUEST_ON(op, here, lxc_delete_request)), err);
+    if (op->move->way == IMPORTER_BY_BACKUP && op->is_vm) {
+        Atoll__Qemu__V1__DeleteRequest *request = REQUEST_ON(op, here, qemu_delete_request);
+        pb_qemu_delete_request_set_for_good(request, true);
+        return importer_side_run(here, ATL_REQUEST(qemu_v1_Qemu_Delete, request), err);
+    }
+    if (op->move->way == IMPORTER_BY_BACKUP) {
+        Atoll__Lxc__V1__DeleteRequest *request = REQUEST_ON(op, here, lxc_delete_request);
+        pb_lxc_delete_request_set_for_good(request, true);
+        return importer_side_run(here, ATL_REQUEST(lxc_v1_Lxc_Delete, request), err);
+    }
 
     ATL_TXN_AT_EXIT struct atl_txn txn;
     atl_txn_init(&txn);

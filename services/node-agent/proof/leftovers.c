@@ -71,6 +71,7 @@ static enum atl_code delete_guest(struct atl_oneshot *call, const struct atl_gue
         pb_lxc_delete_request_set_purge(request, true);
         pb_lxc_delete_request_set_destroy_unreferenced_disks(request, true);
         pb_lxc_delete_request_set_force(request, true);
+        pb_lxc_delete_request_set_for_good(request, true);
         return node_proof_run_task(call, ATL_REQUEST(lxc_v1_Lxc_Delete, request), err);
     }
     Atoll__Qemu__V1__DeleteRequest *request =
@@ -78,6 +79,7 @@ static enum atl_code delete_guest(struct atl_oneshot *call, const struct atl_gue
     pb_qemu_delete_request_set_purge(request, true);
     pb_qemu_delete_request_set_destroy_unreferenced_disks(request, true);
     pb_qemu_delete_request_set_skiplock(request, true);
+    pb_qemu_delete_request_set_for_good(request, true);
     return node_proof_run_task(call, ATL_REQUEST(qemu_v1_Qemu_Delete, request), err);
 }
 
@@ -129,6 +131,7 @@ static enum atl_code remove_volumes(struct atl_oneshot *call, const struct place
     Atoll__Storage__V1__DeleteVolumeRequest request = pb_storage_delete_volume_request();
     request.node = query.node;
     request.storage = query.storage;
+    pb_storage_delete_volume_request_set_for_good(&request, true);
     for (size_t i = 0; i < volumes->n_entry; i++) {
         request.volume = volumes->entry[i]->volid;
         if (volumes->entry[i]->vmid == vmid)

@@ -129,7 +129,7 @@ static enum atl_code remove_rehearsed(struct site_run *run, const struct site_gu
         ATL_TRY(atl_guest_act(SITE_GUEST(copy), ATL_GUEST_STOP, &upid, err));
         ATL_TRY(site_api_wait_task(copy->api, upid, err));
     }
-    ATL_TRY(atl_guest_act(SITE_GUEST(copy), ATL_GUEST_DELETE, &upid, err));
+    ATL_TRY(atl_guest_act(SITE_GUEST(copy), ATL_GUEST_DISCARD, &upid, err));
     ATL_TRY(site_api_wait_task(copy->api, upid, err));
     atl_task_log(run->call->task, "removed the copy %" PRIu32, copy->vmid);
     return ATL_OK;

@@ -142,6 +142,8 @@ static enum atl_code remove_copy(struct site_guest_run *guest_run, struct atl_er
     const char *upid = NULL;
     pb_qemu_delete_request_set_skiplock(request, true);
     pb_qemu_delete_request_set_purge(request, true);
+    if (guest_run->target.api->site == NULL) /* another site may not know the parameter */
+        pb_qemu_delete_request_set_for_good(request, true);
     guest_run->has_copy = false;
     ATL_TRY(atl_client_start_task(client, ATL_REQUEST(qemu_v1_Qemu_Delete, request), &upid, err));
     site_guest_run_await(guest_run, guest_run->target.api, upid);

@@ -12,6 +12,7 @@
 #include "content/volume_tasks.h"
 #include "core/chain.h"
 #include "core/lun.h"
+#include "pure/cluster_options.h"
 #include "pure/json_write.h"
 #include "pure/text.h"
 #include "remains/remains.h"
@@ -586,6 +587,10 @@ static void start_removal(struct storage_job *job)
                                                    storage_health_peek(job->storage, &usage) &&
                                                    !usage.needs_lock && !usage.wipes);
     spec.volid = atl_arena_strdup(&job->arena, storage_volume_to_text(&job->volume, &job->arena));
+    const struct atl_file *options = atl_tree_cache_get(job->agent->tree_cache, "datacenter.cfg");
+    pb_storage_remove_job_set_tries_bin(
+        &spec, !remove->for_good && options != NULL && atl_cluster_bin_days(options->bytes) > 0 &&
+                   job->volume.vmid != 0 && job->volume.content != STORAGE_BACKUP);
     const char *id = job->volume.vmid != 0
                          ? atl_arena_format(&job->arena, "%u@%s", job->volume.vmid, job->volume.storage)
                          : job->volume.storage;

@@ -17,6 +17,7 @@
 #include "atoll/storage/v1/job.msg.h"
 #include "atoll/storage/v1/storage.pb-c.h"
 #include "atoll/storage/v1/upload.msg.h"
+#include "drivers/bin.h"
 #include "io/log.h"
 #include "io/random.h"
 #include "storage.h"
@@ -396,7 +397,9 @@ static void open_slot(struct storage_job *job)
     if (job->code == ATL_OK)
         job->code = job->driver->read_usage(job->storage, &usage, &job->err);
     if (job->code == ATL_OK && !stream->has_announced_size)
-        stream->max_size = usage.avail_bytes;
+        stream->max_size = usage.avail_bytes += storage_bin_bytes(job->storage);
+    if (job->code == ATL_OK)
+        storage_bin_make_room(job->storage, stream->max_size, &usage);
     if (job->code == ATL_OK && usage.avail_bytes < stream->max_size)
         job->code = atl_fail(&job->err, ATL_E_LIMIT, NULL,
                              "not enough space on storage '%s': the upload has up to %" PRIu64

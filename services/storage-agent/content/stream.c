@@ -5,6 +5,7 @@
 
 #include "atoll/remote/v1/tunnel.msg.h"
 #include "content/volume_tasks.h"
+#include "drivers/bin.h"
 #include "io/handover.h"
 
 enum storage_format storage_stream_format(const char *text)
@@ -34,6 +35,7 @@ static enum atl_code answer_tunnel(struct storage_stream *stream, enum atl_code 
     struct storage_volume volume;
     bool existed = false;
     ATL_TRY(storage_volume_parse(stream->imported, NULL, &volume, err));
+    ATL_TRY(storage_bin_remove_clones(stream->target.storage, &volume, err));
     ATL_TRY(stream->target.driver->remove(stream->target.storage, &volume, &existed, err));
     return atl_fail(err, ATL_E_CANCELLED, NULL, "the tunnel has ended, so '%s' was removed",
                     stream->imported);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "core/history.h"
+#include "drivers/bin.h"
 
 static enum atl_code device_activate(const struct storage_definition *storage, struct atl_error *err)
 {
@@ -206,7 +207,7 @@ static enum atl_code device_grow(const struct storage_definition *storage,
     if (code == ATL_OK && volume->format == STORAGE_SUBVOL && old_bytes == 0)
         return atl_fail(err, ATL_E_INVALID, "size", "'%s' has no size limit", volume->name);
     if (code == ATL_OK && size_bytes > old_bytes) {
-        code = storage_worker_call(storage, &call, err);
+        code = storage_bin_call(storage, &call, size_bytes - old_bytes, err);
         code = code == ATL_OK ? device_inspect(storage, volume, &info, err) : code;
     }
     *ret_size = info.size_bytes;
@@ -266,7 +267,7 @@ static enum atl_code device_snapshot(const struct storage_snapshot *snapshot, bo
 {
     struct storage_worker_call call = snapshot_call(snapshot, ATL_VERB_SNAPSHOT);
     ATL_TRY(storage_holders_evict(snapshot->storage, snapshot->volume, snapshot->name, err));
-    return draft ? ATL_OK : storage_worker_call(snapshot->storage, &call, err);
+    return draft ? ATL_OK : storage_bin_call(snapshot->storage, &call, 0, err);
 }
 
 static enum atl_code device_find_snapshot(const struct storage_snapshot *snapshot, struct atl_error *err)
@@ -335,6 +336,8 @@ static enum atl_code device_check_copy(const struct storage_definition *storage,
     struct storage_usage usage = {0};
     (void)source;
     ATL_TRY(device_read_usage(storage, &usage, err));
+    if (usage.is_zeroed)
+        storage_bin_make_room(storage, bytes, &usage);
     if (!usage.is_zeroed || bytes <= usage.avail_bytes)
         return ATL_OK;
     return atl_fail(err, ATL_E_LIMIT, NULL,

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "core/history.h"
+#include "drivers/bin.h"
 #include "drivers/device.h"
 #include "io/lock.h"
 #include "pure/text.h"
@@ -132,7 +133,7 @@ static enum atl_code create_as(const struct storage_definition *storage, const s
                                        .size_bytes = plan->size_bytes,
                                        .vmid = plan->volume.vmid,
                                        .folder = plan->volume.format == STORAGE_SUBVOL};
-    return storage_worker_call(storage, &call, err);
+    return storage_bin_call(storage, &call, plan->size_bytes, err);
 }
 
 static enum atl_code remove_draft(const struct storage_definition *storage, const char *name,
@@ -233,7 +234,7 @@ enum atl_code device_fit(const struct storage_definition *storage, struct storag
         .verb = ATL_VERB_RESIZE, .volume = slot->temporary, .size_bytes = storage_size_round(size_bytes)};
     ATL_TRY(close_draft(storage, slot, err));
     if (size_bytes > slot->device_bytes)
-        ATL_TRY(storage_worker_call(storage, &call, err));
+        ATL_TRY(storage_bin_call(storage, &call, size_bytes - slot->device_bytes, err));
     return open_draft(storage, slot, size_bytes, err);
 }
 
@@ -405,7 +406,7 @@ static enum atl_code make_for_template(const struct storage_definition *storage,
 {
     struct storage_worker_call *call = user;
     call->volume = plan->volume.file;
-    return storage_worker_call(storage, call, err);
+    return storage_bin_call(storage, call, 0, err);
 }
 
 enum atl_code device_alloc_for_template(const struct storage_definition *storage, struct storage_plan *plan,
@@ -433,10 +434,10 @@ static enum atl_code make_clone(const struct storage_definition *storage, const 
                                 void *user, struct atl_error *err)
 {
     const struct storage_volume *base = user;
-    return storage_worker_call(
+    return storage_bin_call(
         storage,
         &(struct storage_worker_call){.verb = ATL_VERB_CLONE, .volume = base->file, .to = plan->volume.file},
-        err);
+        0, err);
 }
 
 enum atl_code device_link(const struct storage_definition *storage, const struct storage_volume *base,

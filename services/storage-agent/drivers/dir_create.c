@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "drivers/bin.h"
 #include "io/lock.h"
 #include "pure/text.h"
 #include "tools/run.h"
@@ -328,6 +329,10 @@ static enum atl_code write_image(const struct storage_definition *storage, const
                    ? files_fail(err, "cannot set the size of the volume in", storage->path)
                    : ATL_OK;
 
+    struct storage_usage usage = {0};
+    if (storage->preallocation > STORAGE_PREALLOCATE_METADATA &&
+        dir_read_usage(storage, &usage, NULL) == ATL_OK)
+        storage_bin_make_room(storage, size, &usage);
     const char *mode = format != STORAGE_VMDK ? preallocation_text(storage->preallocation) : NULL;
     const uint64_t step = control != NULL ? storage_plan_step(storage, format, size) : size;
     enum atl_code code = ATL_OK;

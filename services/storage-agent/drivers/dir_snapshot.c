@@ -13,6 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "drivers/bin.h"
 #include "pure/foreign.h"
 #include "tools/run.h"
 
@@ -62,6 +63,7 @@ enum atl_code dir_check_space(const struct storage_definition *storage, uint64_t
 {
     struct storage_usage usage = {0};
     ATL_TRY(storage_driver_dir.read_usage(storage, &usage, err));
+    storage_bin_make_room(storage, bytes, &usage);
     if (bytes <= usage.avail_bytes)
         return ATL_OK;
     return atl_fail(err, ATL_E_LIMIT, NULL,

@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "drivers/bin.h"
 #include "io/lock.h"
 #include "io/process.h"
 #include "worker/worker.h"
@@ -87,7 +88,7 @@ enum atl_code storage_scratch_create(const struct storage_definition *storage,
         return fail_record(err);
     enum atl_code code = may_exist ? remove_volume(storage, volume, err) : ATL_OK;
     if (code == ATL_OK)
-        code = storage_worker_call(storage, &call, err);
+        code = storage_bin_call(storage, &call, size_bytes, err);
     (void)futimens(record, NULL); /* HOLD_WITHIN_S counts from now */
     return code;
 }

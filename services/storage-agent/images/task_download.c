@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "atoll/image/v1/work.msg.h"
+#include "drivers/bin.h"
 #include "images/download.h"
 #include "pure/fnv.h"
 #include "task/undone.h"
@@ -72,6 +73,7 @@ static enum atl_code open_slot(struct download_op *op, struct storage_slot *ret_
 {
     struct storage_usage usage = {0};
     enum atl_code code = op->target.driver->read_usage(op->target.storage, &usage, err);
+    usage.avail_bytes += storage_bin_bytes(op->target.storage);
     const uint64_t reserve = usage.avail_bytes / RESERVE_SHARE;
     *ret_free_bytes = usage.avail_bytes - (reserve < RESERVE_MAX ? reserve : RESERVE_MAX);
     return code == ATL_OK ? op->target.driver->begin_download(op->target.storage, ret_slot, err) : code;

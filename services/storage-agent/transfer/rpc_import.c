@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "drivers/bin.h"
 #include "import/import.h"
 #include "tools/run.h"
 #include "tools/source.h"
@@ -51,7 +52,8 @@ static enum atl_code unpack_source(struct storage_copy *copy, struct storage_slo
                                           .from = copy->source,
                                           .offset = origin->disk != NULL ? origin->disk->offset : 0,
                                           .to = scratch->fd,
-                                          .free_bytes = usage.avail_bytes / 2, /* leave half for the volume */
+                                          /* leave half for the volume */
+                                          .free_bytes = (usage.avail_bytes + storage_bin_bytes(storage)) / 2,
                                           .limit_bytes_s = copy->limit_bytes_s,
                                           .cancel = &copy->cancel};
     if (code == ATL_OK)

@@ -11,6 +11,7 @@
 
 #include "atoll/storage/v1/volume.msg.h"
 #include "core/history.h"
+#include "drivers/bin.h"
 #include "files/mount.h"
 #include "stream/address.h"
 #include "tools/folder_tar.h"
@@ -248,6 +249,8 @@ static void prepare_receive(struct storage_job *job)
     job->code = copy->driver->activate(copy->storage, &job->err);
     if (job->code == ATL_OK)
         job->code = copy->driver->read_usage(copy->storage, &usage, &job->err);
+    if (job->code == ATL_OK)
+        storage_bin_make_room(copy->storage, receive_op->used_bytes, &usage);
     if (job->code == ATL_OK && usage.avail_bytes < receive_op->used_bytes)
         job->code = atl_fail(&job->err, ATL_E_LIMIT, "storage",
                              "not enough space on storage '%s': the volume needs %" PRIu64 " bytes, %" PRIu64

@@ -7,11 +7,14 @@
 #include "bus/handlers.h"
 #include "content/alias.h"
 #include "core/history.h"
+#include "drivers/bin.h"
 #include "drivers/device.h"
 #include "drivers/scratch.h"
 #include "import/import.h"
 #include "pure/storage_types.h"
+#include "pure/volid.h"
 #include "transfer/copy_job.h"
+#include "volumes/bin.h"
 #include "volumes/rpc_replica.h"
 #include "volumes/scratch.h"
 
@@ -194,13 +197,29 @@ static void free_volume(struct storage_job *job)
     else if (alias != NULL)
         storage_job_in_use(job, alias);
     else
-        job->code = storage_check_may_delete(job->storage, &job->err);
+        job->code = storage_check_may_delete(job->storage, &job->err)
+                        ?: storage_bin_remove_clones(job->storage, &job->volume, &job->err);
     if (alias != NULL || job->code != ATL_OK)
         return;
     job->code = job->driver->remove(job->storage, &job->volume, &was_there, &job->err);
     Atoll__Storage__V1__FreeReply *reply = pb_storage_free_reply_new(&job->arena);
     pb_storage_free_reply_set_was_there(reply, was_there);
     job->output = &reply->base;
+}
+
+static bool enters_bin(struct storage_job *job)
+{
+    const struct atl_bin *bin = storage_bin_keeper_entries(job->agent->bin_keeper);
+    const char *volid = storage_volume_to_text(&job->volume, &job->arena);
+    for (size_t i = 0; i < bin->count; i++) {
+        const Atoll__Bin__V1__Record *record = bin->items[i].record;
+        const bool is_dropped = atl_bin_state_of(record) == ATL_BIN_MOVING && record->transit->is_dropped &&
+                                strcmp(record->node, job->agent->node) == 0;
+        for (size_t k = 0; is_dropped && k < record->n_volume; k++)
+            if (atl_volid_same(record->volume[k]->volid, volid))
+                return true;
+    }
+    return false;
 }
 
 static void rpc_free(struct storage_agent *agent, struct atl_request *request,
@@ -225,6 +244,11 @@ static void rpc_free(struct storage_agent *agent, struct atl_request *request,
         answer_kept(job, params->guest, "does not own it");
     } else if (params->has_guest && job->storage->entry->imported) {
         answer_kept(job, params->guest, "has it on a storage that waits for the confirmation of an import");
+    } else if (use == NULL && enters_bin(job)) {
+        Atoll__Storage__V1__FreeReply *reply = pb_storage_free_reply_new(&job->arena);
+        pb_storage_free_reply_set_enters_bin(reply, true);
+        job->output = &reply->base;
+        storage_job_end(job);
     } else if (use == NULL) {
         storage_copies_stop_streams(job->agent->copies, &job->volume, NULL);
         job->extra = storage_alias_candidates(job);
@@ -362,7 +386,7 @@ static void check_storage(struct storage_job *job)
         if (code != ATL_OK && reply->reason == NULL)
             reply->reason = atl_arena_strdup(&job->arena, err.text);
         reply->has_avail_bytes = reply->has_total_bytes = code == ATL_OK;
-        reply->avail_bytes = usage.avail_bytes;
+        reply->avail_bytes += usage.avail_bytes;
         reply->total_bytes = usage.total_bytes;
         pb_storage_check_reply_set_thin(reply, storage_plan_is_thin(job->storage, usage.is_zeroed));
         pb_storage_check_reply_set_quotas(reply, usage.has_quotas);
@@ -376,6 +400,9 @@ static void describe_storage(struct storage_job *job, Atoll__Storage__V1__CheckR
 {
     const struct storage_definition *storage = job->storage;
     reply->has_active = true;
+    /* The bin gives its space to whoever needs it. */
+    reply->avail_bytes = atl_bin_bytes_at(storage_bin_keeper_entries(job->agent->bin_keeper),
+                                          (struct atl_bin_place){storage->id, job->agent->node});
     pb_storage_check_reply_set_enabled(reply, !storage->disabled);
     pb_storage_check_reply_set_on_node(reply, storage_is_on_node(storage, job->agent->node));
     pb_storage_check_reply_set_shared(reply, storage->shared);

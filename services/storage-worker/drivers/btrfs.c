@@ -479,11 +479,9 @@ static enum atl_code btrfs_rename(struct worker_call *call, struct atl_error *er
     ATL_TRY(open_place(call, call->in->to, true, &to, err));
     char **names = read_snapshots(&from);
     const bool continues = from.fd < 0 && to.fd >= 0 && names[0] != NULL;
-    bool is_done = continues ||
-                   renameat2(from.folder, from.volume.name, to.folder, to.volume.name, RENAME_NOREPLACE) == 0;
+    bool is_done = continues || worker_btrfs_move(from.folder, from.volume.name, to.folder, to.volume.name);
     for (; is_done && *names != NULL; names++)
-        is_done = renameat2(from.folder, entry_of(&from, *names), to.folder, entry_of(&to, *names),
-                            RENAME_NOREPLACE) == 0;
+        is_done = worker_btrfs_move(from.folder, entry_of(&from, *names), to.folder, entry_of(&to, *names));
     return is_done && worker_btrfs_commit(to.folder) ? ATL_OK : fail_change("rename", call->in->volume, err);
 }
 

@@ -22,6 +22,8 @@ bool worker_btrfs_snapshot(int source, int folder, const char *name, bool is_rea
 /* Succeeds if the entry is missing. Also removes the subvolumes that a container has created in it. */
 bool worker_btrfs_delete(int folder, const char *name);
 bool worker_btrfs_protect(int subvolume);
+/* Renames without replacing. A read-only subvolume can change its folder too. */
+bool worker_btrfs_move(int from_folder, const char *from, int to_folder, const char *to);
 /* Does nothing without quotas, or for 0. */
 bool worker_btrfs_limit(int subvolume, uint64_t bytes);
 /* Waits until all changes are on the disk. */

@@ -4,6 +4,7 @@
 #include <linux/btrfs.h>
 #include <linux/btrfs_tree.h>
 #include <linux/openat2.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -124,6 +125,21 @@ bool worker_btrfs_delete(int folder, const char *name)
     ATL_CLOSE_AT_EXIT int subvolume = worker_btrfs_open(folder, name);
     return subvolume >= 0 && delete_children(subvolume, 0) &&
            run_on_entry(folder, BTRFS_IOC_SNAP_DESTROY, name);
+}
+
+bool worker_btrfs_move(int from_folder, const char *from, int to_folder, const char *to)
+{
+    const uint64_t writable = 0;
+    if (renameat2(from_folder, from, to_folder, to, RENAME_NOREPLACE) == 0)
+        return true;
+    ATL_CLOSE_AT_EXIT int subvolume = errno == EROFS ? worker_btrfs_open(from_folder, from) : -1;
+    if (subvolume < 0 || ioctl(subvolume, BTRFS_IOC_SUBVOL_SETFLAGS, &writable) < 0)
+        return false;
+    const int reason = renameat2(from_folder, from, to_folder, to, RENAME_NOREPLACE) == 0 ? 0 : errno;
+    if (!worker_btrfs_protect(subvolume))
+        return false;
+    errno = reason;
+    return reason == 0;
 }
 
 bool worker_btrfs_protect(int subvolume)

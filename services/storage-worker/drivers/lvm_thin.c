@@ -82,6 +82,26 @@ static enum atl_code thin_remove(struct worker_call *call, struct atl_error *err
     return remove_if_listed(call, &lvs, lv->name, err);
 }
 
+/* The volume goes first. If only the new name exists, an interrupted call has left snapshots behind. */
+static enum atl_code thin_rename(struct worker_call *call, struct atl_error *err)
+{
+    struct worker_lvs lvs = {0};
+    const struct worker_lv *lv = NULL;
+    const char *prefix = worker_lvm_snapshot_name(call, "");
+    const enum atl_code code = worker_lvm_find(call, &lvs, &lv, err);
+    if (code == ATL_OK)
+        ATL_TRY(WORKER_LVM(call, err, "lvrename", call->settings->vgname, lv->name, call->in->to));
+    else if (code != ATL_E_ABSENT || lv != NULL || worker_lvs_find(&lvs, call->in->to) == NULL)
+        return code;
+    for (size_t i = 0; i < lvs.count; i++) {
+        const char *snapshot = atl_text_after(lvs.items[i].name, prefix);
+        if (snapshot != NULL)
+            ATL_TRY(WORKER_LVM(call, err, "lvrename", call->settings->vgname, lvs.items[i].name,
+                               atl_arena_format(call->arena, "snap_%s_%s", call->in->to, snapshot)));
+    }
+    return ATL_OK;
+}
+
 static enum atl_code thin_snapshot(struct worker_call *call, struct atl_error *err)
 {
     struct worker_lvs lvs = {0};
@@ -142,7 +162,7 @@ const struct worker_verb worker_lvmthin[] = {
     {ATL_VERB_CREATE, thin_create},
     {ATL_VERB_REMOVE, thin_remove},
     {ATL_VERB_RESIZE, worker_lvm_resize},
-    {ATL_VERB_RENAME, worker_lvm_rename},
+    {ATL_VERB_RENAME, thin_rename},
     {ATL_VERB_ACTIVATE, worker_lvm_activate},
     {ATL_VERB_DEACTIVATE, worker_lvm_deactivate},
     {ATL_VERB_SNAPSHOT, thin_snapshot},

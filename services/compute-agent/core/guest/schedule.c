@@ -57,18 +57,38 @@ static struct compute_schedule_step step_of(const struct compute_snapshots *file
     return (struct compute_schedule_step){.name = count > keep ? oldest : NULL, .deletes = true};
 }
 
+char *compute_schedule_undo_name(int64_t until, struct atl_arena *arena)
+{
+    return atl_arena_format(arena, COMPUTE_SCHEDULE_UNDO "%" PRId64 "-%02d%02d%02d", date_of(until / 86400),
+                            (int)(until % 86400 / 3600), (int)(until % 3600 / 60), (int)(until % 60));
+}
+
+static const char *find_expired_undo(const struct compute_snapshots *file, int64_t now)
+{
+    const char *due = compute_schedule_undo_name(now, file->arena);
+    for (size_t i = 1; i < *file->count; i++) {
+        const char *name = (*file->sections)[i].name;
+        const char *stamp = atl_text_after(name, COMPUTE_SCHEDULE_UNDO);
+        if (stamp != NULL && strlen(name) == strlen(due) && stamp[strspn(stamp, "0123456789-")] == '\0' &&
+            strcmp(name, due) <= 0)
+            return name;
+    }
+    return NULL;
+}
+
 struct compute_schedule_step compute_schedule_next(const struct compute_snapshots *file, int64_t now)
 {
     const char *schedule = compute_snapshots_get(file, *file->sections, "snapshot-schedule");
     const char *is_template = compute_snapshots_get(file, *file->sections, "template");
+    const struct compute_schedule_step expired = {.name = find_expired_undo(file, now), .deletes = true};
     struct compute_schedule_step step = {0};
     if (schedule == NULL || (is_template != NULL && strcmp(is_template, "1") == 0))
-        return step;
+        return expired;
     for (enum period period = HOURLY; period < PERIODS && step.name == NULL; period++) {
         const char *entry = strstr(schedule, period_names[period]);
         const char *count = entry != NULL ? strchr(entry, '=') : NULL;
         if (count != NULL)
             step = step_of(file, period, strtoul(count + 1, NULL, 10), now);
     }
-    return step;
+    return step.name != NULL ? step : expired;
 }

@@ -17,4 +17,8 @@ struct compute_schedule_step {
 /* Returns the next step for the setting `snapshot-schedule`. now: seconds since 1970, not negative. */
 struct compute_schedule_step compute_schedule_next(const struct compute_snapshots *file, int64_t now);
 
+#define COMPUTE_SCHEDULE_UNDO "undo-until-"
+/* Returns the name of a snapshot that the schedule deletes at this time: undo-until-20270131-235959. */
+char *compute_schedule_undo_name(int64_t until, struct atl_arena *arena);
+
 #endif

@@ -4,6 +4,7 @@
 #include "atoll/qemu/v1/volumes.msg.h"
 #include "atoll/storage/v1/volume.msg.h"
 #include "bus/handlers.h"
+#include "guest/keep_current.h"
 #include "pure/volid.h"
 #include "vm/volumes/rpc.h"
 
@@ -124,6 +125,8 @@ static void rpc_rollback(struct compute_vm_module *qemu, struct atl_request *req
     if (compute_vm_prepare_operation(&start, "rollback") && may_roll_back(&start, in->snapname)) {
         start.spec->operation->snapname = in->snapname;
         start.spec->has_start = start.spec->start = in->start;
+        (void)!compute_keep_current_plan(qemu->compute, request, in, &start.spec->keeps_current_as,
+                                         &start.error);
     }
     compute_vm_start_operation(&start);
 }

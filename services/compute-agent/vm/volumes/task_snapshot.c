@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "atoll/storage/v1/volume.msg.h"
+#include "guest/keep_current.h"
 #include "io/random.h"
 #include "pure/foreign.h"
 #include "pure/volid.h"
@@ -306,6 +307,9 @@ enum atl_code compute_vm_task_rollback(struct atl_task *task, struct atl_error *
 {
     COMPUTE_VM_TASK_AT_EXIT struct compute_vm_task worker;
     ATL_TRY(compute_vm_task_init(&worker, task, err));
+    if (worker.spec->upid == NULL)
+        ATL_TRY(compute_keep_current(&worker.guest, worker.spec->keeps_current_as,
+                                     worker.spec->operation->snapname, err));
     ATL_TRY(compute_vm_operate(&worker, &compute_rollback_operation, err));
     return worker.spec->upid == NULL ? start_after_rollback(&worker, err) : ATL_OK;
 }

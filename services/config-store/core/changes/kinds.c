@@ -67,7 +67,8 @@ bool config_changes_follows(const char *path)
     /* Logins write priv/tfa/, and config-store rotates the keys of tickets. */
     static const char *const state[] = {
         "retired/",      ATL_APPLIED_SDN, "sdn/addresses/",   "priv/tfa/",   "priv/ipam.db",
-        "priv/csrf.key", "nodes/*/.lxc/", "priv/authkey.key", "authkey.pub", "nodes/*/.qemu-server/"};
+        "priv/csrf.key", "nodes/*/.lxc/", "priv/authkey.key", "authkey.pub", "nodes/*/.qemu-server/",
+        "bin/"};
     if (path[0] == '.')
         return false;
     for (size_t i = 0; i < ATL_COUNT(state); i++)

@@ -29,6 +29,8 @@ void config_datacenter_reduce(Atoll__Cluster__V1__Datacenter *options)
     seen.tag_style = options->tag_style;
     seen.user_tag_access = options->user_tag_access;
     seen.registered_tags = options->registered_tags;
+    seen.has_bin = options->has_bin;
+    seen.bin = options->bin;
     *options = seen;
 }
 

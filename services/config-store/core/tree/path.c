@@ -124,7 +124,7 @@ static const struct rights table[] = {
      {"", "priv/acme/", "priv/notifications.cfg", "priv/pve-root-ca.key"},
      {"priv/"},
      {"nodes/*/qemu-server/", "nodes/*/lxc/", "firewall/", "mapping/", "virtual-guest/", ".state/compute/",
-      ".state/replica/", "retired/", "priv/acme/", "pve-root-ca.pem", "priv/notifications.cfg",
+      ".state/replica/", "retired/", "bin/", "priv/acme/", "pve-root-ca.pem", "priv/notifications.cfg",
       "priv/pve-root-ca.key"}},
     {"config-fs", {"", ".state/lock/"}, {".state/"}, {""}},
     {"config-store", {""}, {NULL}, {""}},
@@ -146,7 +146,7 @@ static const struct rights table[] = {
      {"", "priv/storage/", "priv/ceph/", "priv/zfs/", "priv/ceph.client.admin.keyring",
       "priv/ceph.mon.keyring"},
      {"priv/"},
-     {"priv/storage/", "priv/ceph/", "priv/zfs/", ".state/storage/", "retired/", "ceph.conf",
+     {"priv/storage/", "priv/ceph/", "priv/zfs/", ".state/storage/", "retired/", "bin/", "ceph.conf",
       "priv/ceph.client.admin.keyring", "priv/ceph.mon.keyring"}},
 };
 

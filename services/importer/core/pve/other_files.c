@@ -20,7 +20,7 @@ static const struct {
     {".version .members .vmlist .clusterlog .rrd .debug .state/* priv/lock/* ha/manager_status "
      "ha/crm_commands "
      "nodes/*/lrm_status* sdn/.* sdn/running/* sdn/mac-cache.json priv/macs.db priv/ipam.db import/* "
-     "retired/* *.tmp.*",
+     "retired/* bin/* *.tmp.*",
      "it is a state of the running source"},
     {"local qemu-server lxc openvz local/* qemu-server/* lxc/* openvz/*",
      "it is a link to the folder of a node"},

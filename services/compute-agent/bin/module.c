@@ -1,0 +1,234 @@
+/* Lists and empties the bin, and settles the entries that a killed task has left in transit. */
+#include <stdlib.h>
+
+#include "atoll/bin/v1/bin.msg.h"
+#include "atoll/bin/v1/record.msg.h"
+#include "bin/bin.h"
+#include "bus/handlers.h"
+#include "guest/guest.h"
+#include "io/log.h"
+#include "pure/array.h"
+#include "pure/text.h"
+
+/* --- the methods --- */
+
+static int compare_newest_first(const void *left, const void *right)
+{
+    const struct atl_bin_entry *one = left;
+    const struct atl_bin_entry *other = right;
+    return ATL_COMPARE(other->record->time, one->record->time)
+               ?: atl_revision_compare(other->revision, one->revision);
+}
+
+enum atl_code compute_bin_list(const struct compute_agent *compute, struct atl_request *request,
+                               enum atl_bin_access access, struct atl_bin *ret_bin, struct atl_error *err)
+{
+    struct atl_subject subject;
+    ATL_TRY(atl_authorizer_subject(compute->authorizer, atl_request_principal(request), &subject, err));
+    struct atl_bin bin = atl_bin_from_cache(compute->tree_cache, atl_request_arena(request));
+    size_t count = 0;
+    for (size_t i = 0; i < bin.count; i++)
+        if (atl_bin_state_of(bin.items[i].record) == ATL_BIN_KEPT &&
+            atl_bin_access_of(bin.items[i].record, &subject) >= access)
+            bin.items[count++] = bin.items[i];
+    bin.count = count;
+    if (count > 1)
+        qsort(bin.items, count, sizeof *bin.items, compare_newest_first);
+    *ret_bin = bin;
+    return ATL_OK;
+}
+
+static const struct atl_bin_entry *find_named(const struct atl_bin *bin, const char *id)
+{
+    for (size_t i = 0; strchr(id, '-') == NULL && i < bin->count; i++)
+        if (bin->items[i].record->vmid == strtoul(id, NULL, 10) && !atl_bin_is_volume(bin->items[i].record))
+            return &bin->items[i];
+    return atl_bin_find(bin, id);
+}
+
+/* An entry that the caller may not see gives the same answer as a missing one. */
+enum atl_code compute_bin_require(const struct compute_agent *compute, struct atl_request *request,
+                                  const char *id, struct atl_bin_entry *ret_entry, struct atl_error *err)
+{
+    struct atl_bin bin = {0};
+    ATL_TRY(compute_bin_list(compute, request, ATL_BIN_OWNED, &bin, err));
+    const struct atl_bin_entry *entry = find_named(&bin, id);
+    if (entry != NULL) {
+        *ret_entry = *entry;
+        return ATL_OK;
+    }
+    ATL_TRY(compute_bin_list(compute, request, ATL_BIN_VISIBLE, &bin, err));
+    if (find_named(&bin, id) != NULL) {
+        (void)atl_fail(err, ATL_E_DENIED, "entry", "entry '%s' needs Datastore.Allocate on all its storages",
+                       id);
+        return ATL_E_DENIED;
+    }
+    (void)atl_fail(err, ATL_E_ABSENT, "entry", "the bin has no entry '%s'", id);
+    return ATL_E_ABSENT;
+}
+
+static Atoll__Bin__V1__Entry *describe_entry(const Atoll__Bin__V1__Record *record, struct atl_arena *arena)
+{
+    Atoll__Bin__V1__Entry *row = pb_bin_entry_new(arena);
+    struct atl_upid task;
+    row->entry = record->id;
+    row->type = record->type;
+    row->vmid = record->vmid;
+    row->name = record->name;
+    row->node = record->node;
+    row->pool = record->pool;
+    row->time = record->time;
+    row->expires = record->expires;
+    row->task = record->deletion;
+    row->setting = record->setting;
+    if (record->deletion != NULL && atl_upid_from_text(record->deletion, &task, NULL) == ATL_OK)
+        pb_bin_entry_copy_user(row, arena, task.user);
+    for (size_t i = 0; i < record->n_volume; i++) {
+        row->size += record->volume[i]->used_bytes;
+        pb_bin_entry_add_volume(row, arena, NULL, record->volume[i]->volid);
+    }
+    return row;
+}
+
+static enum atl_code list_entries(struct compute_agent *compute, struct atl_request *request,
+                                  ATL_UNUSED const Atoll__Bin__V1__ListRequest *in, struct atl_error *err)
+{
+    struct atl_arena *arena = atl_request_arena(request);
+    Atoll__Bin__V1__EntryList reply = pb_bin_entry_list();
+    struct atl_bin bin = {0};
+    size_t capacity = 0;
+    ATL_TRY(compute_bin_list(compute, request, ATL_BIN_VISIBLE, &bin, err));
+    for (size_t i = 0; i < bin.count; i++)
+        pb_bin_entry_list_add_entry(&reply, arena, &capacity, describe_entry(bin.items[i].record, arena));
+    return atl_request_reply(request, &reply.base);
+}
+
+static enum atl_code empty_bin(struct compute_agent *compute, struct atl_request *request,
+                               const Atoll__Bin__V1__EmptyRequest *in, struct atl_error *err)
+{
+    Atoll__Bin__V1__Work spec = pb_bin_work();
+    struct atl_bin_entry one = {0};
+    struct atl_bin bin = {.items = &one, .count = 1};
+    size_t capacity = 0;
+    if ((in->entry != NULL) == (bool)in->all)
+        return atl_fail(err, ATL_E_INVALID, "entry", "give either entry or all");
+    ATL_TRY(in->all ? compute_bin_list(compute, request, ATL_BIN_OWNED, &bin, err)
+                    : compute_bin_require(compute, request, in->entry, &one, err));
+    for (size_t i = 0; i < bin.count; i++)
+        pb_bin_work_add_entry(&spec, atl_request_arena(request), &capacity, bin.items[i].record->id);
+    compute_task_reply(compute, request, "binempty", "", &spec.base);
+    return ATL_OK;
+}
+
+ATL_HANDLERS(bin_v1_Bin, struct compute_agent, .ListEntries_try = list_entries,
+             .Restore_try = compute_bin_restore, .Empty_try = empty_bin, .Keep_try = compute_bin_keep);
+
+/* --- entries in transit --- */
+
+struct bin_module {
+    struct compute_agent *compute;
+    struct atl_timer *timer;
+    bool may_have_transit;
+    struct atl_revision rested; /* of the tree in the last round */
+    atl_ns pause;               /* after a failed task; it doubles */
+    atl_ns next_try_at;
+};
+
+static void start_settling(struct compute_agent *compute, const struct atl_bin_entry *entry,
+                           struct atl_arena *arena)
+{
+    Atoll__Bin__V1__Work spec = pb_bin_work();
+    struct atl_error error = {0};
+    pb_bin_work_add_entry(&spec, arena, NULL, entry->record->id);
+    spec.revision = atl_revision_new_message(arena, entry->revision);
+    if (compute_task_begin_internal(compute, "binsettle",
+                                    atl_arena_format(arena, "%" PRIu32, entry->record->transit->vmid),
+                                    &spec.base, NULL, &error) != ATL_OK)
+        atl_log(ATL_ERROR, "clean-up-failed", "cannot settle entry %s of the bin: %s", entry->record->id,
+                error.text);
+}
+
+/* The repair of an interrupted restore may still bring the old file back, with its volumes. */
+static bool is_at_rest(const struct compute_agent *compute, const Atoll__Bin__V1__Record *record)
+{
+    const uint32_t vmid = record->transit->vmid;
+    const struct atl_file *file =
+        record->transit->is_dropped && !atl_bin_is_volume(record)
+            ? compute_guest_file(compute, compute_guest_kind_from_text(record->type), vmid)
+            : NULL;
+    return !compute_guest_has_active_task(compute, vmid) &&
+           (file == NULL || strstr(file->bytes, "\njournal: ") == NULL);
+}
+
+/* A restore writes its record before its task starts, so only a record that has rested for a round is due. */
+static void settle_entries(void *user)
+{
+    struct bin_module *module = user;
+    struct compute_agent *compute = module->compute;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct atl_revision rested = module->rested;
+    module->rested = atl_tree_cache_revision(compute->tree_cache);
+    if (!module->may_have_transit || atl_clock_monotonic() < module->next_try_at ||
+        atl_tree_cache_frozen(compute->tree_cache))
+        return;
+
+    const struct atl_bin bin = atl_bin_from_cache(compute->tree_cache, &arena);
+    module->may_have_transit = false;
+    for (size_t i = 0; i < bin.count; i++) {
+        const Atoll__Bin__V1__Record *record = bin.items[i].record;
+        const enum atl_bin_state state = atl_bin_state_of(record);
+        if ((state != ATL_BIN_MOVING && state != ATL_BIN_RETURNED) ||
+            strcmp(record->transit->node, compute->options.node) != 0)
+            continue;
+        module->may_have_transit = true;
+        if (atl_revision_compare(bin.items[i].revision, rested) <= 0 && is_at_rest(compute, record))
+            start_settling(compute, &bin.items[i], &arena);
+    }
+}
+
+static void on_bin_change(ATL_UNUSED const char *path, ATL_UNUSED const struct atl_file *file, void *user)
+{
+    ((struct bin_module *)user)->may_have_transit = true;
+}
+
+static void on_bin_task_change(void *self, const struct atl_task_info *info)
+{
+    struct bin_module *module = self;
+    if (info->state != ATL_TASK_STOPPED || strcmp(info->parts.type, "binsettle") != 0)
+        return;
+    if (compute_task_succeeded(info))
+        module->pause = 0;
+    else if (module->pause < 5 * ATL_MINUTE)
+        module->pause = module->pause * 2 + ATL_SECOND;
+    module->next_try_at = atl_clock_monotonic() + module->pause;
+}
+
+static enum atl_code open_bin(struct compute_agent *compute, void **ret_self,
+                              ATL_UNUSED struct atl_error *err)
+{
+    struct bin_module *module = atl_new0(struct bin_module);
+    module->compute = compute;
+    module->timer = atl_loop_timer(compute->loop, ATL_SECOND, ATL_SECOND, settle_entries, module);
+    atl_tree_cache_on_change(compute->tree_cache, ATL_BIN_FOLDER, on_bin_change, module);
+    ATL_SERVE(compute->bus, bin_v1_Bin, compute);
+    *ret_self = module;
+    return ATL_OK;
+}
+
+static void close_bin(void *self)
+{
+    atl_timer_free(((struct bin_module *)self)->timer);
+    free(self);
+}
+
+static const struct atl_task_type bin_tasks[] = {{"binrestore", compute_bin_task_restore},
+                                                 {"binsettle", compute_bin_task_settle},
+                                                 {"binempty", compute_bin_task_empty},
+                                                 {"binkeep", compute_bin_task_keep}};
+
+const struct compute_module compute_bin_module = {.name = "bin",
+                                                  .open = open_bin,
+                                                  .close = close_bin,
+                                                  .tasks = bin_tasks,
+                                                  .task_count = ATL_COUNT(bin_tasks),
+                                                  .task_changed = on_bin_task_change};

@@ -1,0 +1,203 @@
+/* The file of a guest on its way into the bin and back; see text.h. */
+#include "core/bin/text.h"
+
+#include <stdlib.h>
+
+#include "core/vm/config.h"
+#include "pure/array.h"
+#include "pure/text.h"
+#include "pure/volid.h"
+
+#define PLACEHOLDER_MARK "#atoll-bin "
+#define HEX_DIGITS       "0123456789abcdefABCDEF"
+
+enum { MAC_LENGTH = 17, MAC_PREFIX_LENGTH = 9, UUID_LENGTH = 36, UNUSED_MAX = 256 };
+
+/* It asks for the least that a guest can have, so that no limit of a pool refuses a deletion. */
+char *compute_bin_placeholder(const Atoll__Bin__V1__Record *record, struct atl_arena *arena)
+{
+    const char *key = strcmp(record->type, "qemu") == 0 ? "name" : "hostname";
+    return atl_arena_format(
+        arena, PLACEHOLDER_MARK "%s\ncores: 1\nlock: " COMPUTE_BIN_LOCK "\nmemory: 16\n%s", record->id,
+        record->name != NULL ? atl_arena_format(arena, "%s: %s\n", key, record->name) : "");
+}
+
+char *compute_bin_entry_of(const char *text, struct atl_arena *arena)
+{
+    for (const char *line = text; *line != '\0'; line = atl_text_next_line(line)) {
+        const char *id = atl_text_after(line, PLACEHOLDER_MARK);
+        if (id != NULL && strstr(line, "\nlock: " COMPUTE_BIN_LOCK "\n") != NULL)
+            return atl_arena_strndup(arena, id, strspn(id, HEX_DIGITS "-"));
+    }
+    return NULL;
+}
+
+/* --- volumes --- */
+
+struct placing {
+    const Atoll__Bin__V1__Record *record;
+    uint32_t vmid;
+    struct atl_list *lost;
+    struct atl_arena *arena;
+};
+
+/* Returns NULL for a lost volume. */
+static const char *place_word(const struct placing *placing, const char *word)
+{
+    const Atoll__Bin__V1__Record *record = placing->record;
+    if (atl_volid_owner(word) != record->vmid)
+        return word;
+    for (size_t i = 0; i < record->n_volume; i++)
+        if (atl_volid_same(word, record->volume[i]->volid))
+            return record->volume[i]->place;
+    const char *name = strchr(word, ':') + 1;
+    const char *cloud_init = strstr(name, "-cloudinit");
+    if (cloud_init != NULL) /* each start writes it anew */
+        return atl_arena_format(
+            placing->arena, "%.*s%svm-%" PRIu32 "%s", (int)(name - word), word,
+            strchr(name, '/') != NULL ? atl_arena_format(placing->arena, "%" PRIu32 "/", placing->vmid) : "",
+            placing->vmid, cloud_init);
+    atl_list_add(placing->lost, word, placing->arena);
+    return NULL;
+}
+
+/* Returns false if the line names a lost volume. */
+static bool place_line(const struct placing *placing, const char *line, struct atl_buf *out)
+{
+    const char *at = line + strcspn(line, ":= \t\n");
+    atl_buf_add(out, line, (size_t)(at - line));
+    for (const char *separators = ":= \t\"'"; *at != '\n' && *at != '\0'; separators = ",= \t\"'") {
+        const size_t gap = strspn(at, separators);
+        const size_t length = strcspn(at + gap, ",= \t\"'\n");
+        const char *word = place_word(placing, atl_arena_strndup(placing->arena, at + gap, length));
+        if (word == NULL)
+            return false;
+        atl_buf_add(out, at, gap);
+        atl_buf_text(out, word);
+        at += gap + length;
+    }
+    atl_buf_char(out, '\n');
+    return true;
+}
+
+char *compute_bin_place_volumes(const char *text, const Atoll__Bin__V1__Record *record, uint32_t vmid,
+                                struct atl_list *lost, struct atl_arena *arena)
+{
+    const struct placing placing = {record, vmid, lost, arena};
+    ATL_BUF_AT_EXIT struct atl_buf out = {0};
+    ATL_BUF_AT_EXIT struct atl_buf placed = {0};
+    for (const char *line = text; *line != '\0'; line = atl_text_next_line(line)) {
+        atl_buf_reset(&placed);
+        if (line[0] == '#' || atl_text_begins(line, "description"))
+            atl_buf_add(&out, line, (size_t)(atl_text_next_line(line) - line));
+        else if (place_line(&placing, line, &placed))
+            atl_buf_text(&out, placed.data);
+    }
+    return atl_arena_strdup(arena, out.data ?: "");
+}
+
+char *compute_bin_setting_of(const char *text, const char *volid, struct atl_arena *arena)
+{
+    for (const char *line = text; *line != '\0' && *line != '['; line = atl_text_next_line(line))
+        if (atl_volid_named(line, strcspn(line, "\n"), volid))
+            return atl_arena_strndup(arena, line, strcspn(line, ":= "));
+    return NULL;
+}
+
+char *compute_bin_add_unused(const char *text, const char *volid, struct atl_arena *arena)
+{
+    bool is_used[UNUSED_MAX] = {false};
+    const char *end = text;
+    for (; *end != '\0' && *end != '['; end = atl_text_next_line(end)) {
+        const char *number = atl_text_after(end, "unused");
+        if (number != NULL)
+            is_used[strtoul(number, NULL, 10) % UNUSED_MAX] = true;
+    }
+    while (end > text && end[-1] == '\n')
+        end--;
+    for (int i = 0; i < UNUSED_MAX; i++)
+        if (!is_used[i])
+            return atl_arena_format(arena, "%.*s\nunused%d: %s%s", (int)(end - text), text, i, volid,
+                                    *end != '\0' ? end : "\n");
+    return NULL;
+}
+
+/* --- addresses --- */
+
+/* Returns the address in a line of net0 or smbios1, or NULL. */
+static const char *find_address(const char *line, size_t *ret_length)
+{
+    const bool is_net = atl_text_begins(line, "net");
+    if (!is_net && !atl_text_begins(line, "smbios1"))
+        return NULL;
+    *ret_length = is_net ? MAC_LENGTH : UUID_LENGTH;
+    for (const char *at = line; *(at += strcspn(at, "=\n")) == '=';) {
+        at++;
+        if (is_net
+                ? strspn(at, HEX_DIGITS ":") == MAC_LENGTH && at[2] == ':' &&
+                      strchr(", \t\r\n", at[MAC_LENGTH]) != NULL
+                : strspn(at, HEX_DIGITS "-") == UUID_LENGTH && atl_text_begins(at - strlen("uuid="), "uuid="))
+            return at;
+    }
+    return NULL;
+}
+
+struct compute_bin_address *compute_bin_list_addresses(const char *text, struct atl_arena *arena)
+{
+    struct compute_bin_address *addresses = NULL;
+    struct atl_list seen = {0};
+    size_t count = 0;
+    size_t capacity = 0;
+    for (const char *line = text; *line != '\0'; line = atl_text_next_line(line)) {
+        size_t length = 0;
+        const char *found = find_address(line, &length);
+        const char *value = found != NULL ? atl_arena_strndup(arena, found, length) : NULL;
+        if (value == NULL || atl_list_has(&seen, value))
+            continue;
+        atl_list_add(&seen, value, arena);
+        ATL_APPEND(
+            arena, addresses, count, &capacity,
+            (struct compute_bin_address){atl_arena_strndup(arena, line, strcspn(line, ":= ")), value, false});
+    }
+    ATL_APPEND(arena, addresses, count, &capacity, (struct compute_bin_address){0});
+    return addresses;
+}
+
+static bool is_same_address(const char *found, size_t length, const char *address)
+{
+    return found != NULL && strlen(address) == length && strncasecmp(found, address, length) == 0;
+}
+
+void compute_bin_mark_taken(struct compute_bin_address *addresses, const char *other)
+{
+    for (const char *line = other; *line != '\0'; line = atl_text_next_line(line)) {
+        size_t length = 0;
+        const char *found = find_address(line, &length);
+        for (struct compute_bin_address *address = addresses; found != NULL && address->setting != NULL;
+             address++)
+            address->is_taken |= is_same_address(found, length, address->value);
+    }
+}
+
+char *compute_bin_new_address(const char *old, const uint8_t random[COMPUTE_BIN_RANDOM_BYTES],
+                              struct atl_arena *arena)
+{
+    if (strlen(old) == MAC_LENGTH)
+        return atl_arena_format(arena, "%.*s%02X:%02X:%02X", MAC_PREFIX_LENGTH, old, random[0], random[1],
+                                random[2]);
+    char *uuid = atl_arena_alloc(arena, COMPUTE_UUID_SIZE);
+    compute_uuid(random, uuid);
+    return uuid;
+}
+
+char *compute_bin_replace_address(const char *text, const char *old, const char *new, struct atl_arena *arena)
+{
+    char *copy = atl_arena_strdup(arena, text);
+    for (const char *line = text; *line != '\0'; line = atl_text_next_line(line)) {
+        size_t length = 0;
+        const char *found = find_address(line, &length);
+        if (is_same_address(found, length, old))
+            memcpy(copy + (found - text), new, length);
+    }
+    return copy;
+}

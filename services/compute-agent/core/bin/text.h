@@ -1,0 +1,45 @@
+/* The file of a guest on its way into the bin and back. Pure; results live in the arena. */
+#ifndef COMPUTE_CORE_BIN_TEXT_H
+#define COMPUTE_CORE_BIN_TEXT_H
+
+#include "core/guest/guest.h"
+#include "pure/bin.h"
+
+#define COMPUTE_BIN_LOCK "destroyed"
+
+/* Returns the locked file that holds the guest's id while its volumes are renamed. It names no volume. */
+char *compute_bin_placeholder(const Atoll__Bin__V1__Record *record, struct atl_arena *arena);
+/* Returns the id of the entry if the text is a placeholder, otherwise NULL. */
+char *compute_bin_entry_of(const char *text, struct atl_arena *arena);
+
+/*
+ * Replaces each kept volume with its `place`. Removes the settings with other volumes of the old id, because
+ * another guest may own them by now, and adds these volumes to `lost`.
+ */
+char *compute_bin_place_volumes(const char *text, const Atoll__Bin__V1__Record *record, uint32_t vmid,
+                                struct atl_list *lost, struct atl_arena *arena);
+
+/* Returns the setting of the present configuration that names the volume, or NULL. */
+char *compute_bin_setting_of(const char *text, const char *volid, struct atl_arena *arena);
+/* Returns the text with the volume as an unused one, or NULL if no such setting is free. */
+char *compute_bin_add_unused(const char *text, const char *volid, struct atl_arena *arena);
+
+/* A MAC address or a system UUID, which two guests must not share. */
+struct compute_bin_address {
+    const char *setting; /* NULL ends a list */
+    const char *value;
+    bool is_taken;
+};
+enum { COMPUTE_BIN_RANDOM_BYTES = 16 };
+
+struct compute_bin_address *compute_bin_list_addresses(const char *text, struct atl_arena *arena);
+/* Marks those that the file of another guest has. */
+void compute_bin_mark_taken(struct compute_bin_address *addresses, const char *other);
+/* Returns a new value. A MAC address keeps its prefix. */
+char *compute_bin_new_address(const char *old, const uint8_t random[COMPUTE_BIN_RANDOM_BYTES],
+                              struct atl_arena *arena);
+/* Replaces the address in all sections, but not in the notes. */
+char *compute_bin_replace_address(const char *text, const char *old, const char *new,
+                                  struct atl_arena *arena);
+
+#endif

@@ -1,0 +1,75 @@
+/*
+ * Moves a guest into the bin, for task workers (decision 0055). These functions block.
+ *
+ * One transaction replaces the guest's file with a placeholder and writes the record. From then on, each
+ * interruption of a deletion or of a restore ends with compute_bin_settle(), which needs only the record.
+ */
+#ifndef COMPUTE_GUEST_TASK_BIN_H
+#define COMPUTE_GUEST_TASK_BIN_H
+
+#include "atoll/storage/v1/kept.pb-c.h"
+#include "guest/task.h"
+#include "tree/bin.h"
+
+struct compute_bin_deletion {
+    const char *name; /* may be NULL */
+    const char *lock; /* may be NULL */
+    const char *const *volumes;
+    size_t volume_count;
+    bool is_for_good;
+    bool takes_unreferenced;
+    bool purges;
+};
+
+/*
+ * Deletes the guest, whose file the caller has read, if the bin keeps it. Otherwise it changes nothing, and
+ * leaves *ret_is_kept false.
+ */
+ATL_MUST_CHECK enum atl_code compute_bin_delete(struct compute_guest_task *guest,
+                                                const struct compute_bin_deletion *deletion,
+                                                bool *ret_is_kept, struct atl_error *err);
+
+/* The volumes that a guest is about to lose. */
+struct compute_bin_drop {
+    const char *const *volumes;
+    size_t volume_count;
+    const char *before;  /* the file that names them; may be NULL */
+    const char *setting; /* where they were attached, if there is no such file */
+    bool is_replaced;    /* another guest takes the id: one entry keeps the file and all volumes */
+    const char *name;    /* of a replaced guest; may be NULL */
+};
+/*
+ * Records the volumes that the bin keeps, before the guest's file stops naming them. From then on, their
+ * removal does nothing. compute_bin_collect(), or else the agent, moves those that the file no longer names
+ * into the bin.
+ */
+ATL_MUST_CHECK enum atl_code compute_bin_announce(struct compute_guest_task *guest,
+                                                  const struct compute_bin_drop *drop,
+                                                  struct atl_bin *ret_entries, struct atl_error *err);
+/* Only warns of a failure. */
+void compute_bin_collect(struct compute_guest_task *guest, const struct atl_bin *entries);
+
+/* Returns the guest of an entry in transit. Its file is not read yet. */
+struct compute_guest_task compute_bin_guest_of(struct atl_task *task, const Atoll__Bin__V1__Record *record,
+                                               struct atl_arena *arena);
+/* Reads the guest's file. Errors: ATL_E_ABSENT it is missing, or is not the entry's placeholder. */
+ATL_MUST_CHECK enum atl_code compute_bin_read_placeholder(struct compute_guest_task *guest,
+                                                          const struct atl_bin_entry *entry,
+                                                          struct atl_error *err);
+/* Writes the record, and the guest's file unless `text` is NULL. Errors: ATL_E_CONFLICT one has changed. */
+ATL_MUST_CHECK enum atl_code compute_bin_write(struct compute_guest_task *guest, struct atl_bin_entry *entry,
+                                               const char *text, struct atl_error *err);
+/* Moves all volumes of an entry in the state "moving" into the bin, and deletes its placeholder. */
+ATL_MUST_CHECK enum atl_code compute_bin_settle(struct compute_guest_task *guest, struct atl_bin_entry *entry,
+                                                struct atl_error *err);
+
+/* Calls a method of KeptVolumes once storage-agent has seen this revision. It waits for a restart of that
+ * agent. */
+ATL_MUST_CHECK enum atl_code compute_bin_call_storage(
+    struct compute_guest_task *guest, const struct atl_rpc *rpc, const ProtobufCMessage *input,
+    struct atl_revision revision, const ProtobufCMessage **ret_output, struct atl_error *err);
+/* Returns a file of the tree, or "" if it is missing. */
+ATL_MUST_CHECK enum atl_code compute_bin_read_text(const struct compute_guest_task *guest, const char *path,
+                                                   const char **ret_text, struct atl_error *err);
+
+#endif

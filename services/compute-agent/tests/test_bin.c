@@ -1,0 +1,138 @@
+/* The decisions of the bin, and the file of a guest on its way back. */
+#include "atl_test.h"
+
+#include "atoll/bin/v1/record.msg.h"
+#include "core/bin/text.h"
+#include "pure/array.h"
+
+static void a_volume_is_kept_only_if_that_harms_nothing(void **state)
+{
+    (void)state;
+    Atoll__Bin__V1__VolumeFacts facts = {
+        .can_rename = true, .storage_total_bytes = 100, .storage_used_bytes = 80};
+    assert_int_equal(atl_bin_judge_volume(&facts), ATL_BIN_IS_KEPT);
+    facts.storage_used_bytes++;
+    assert_int_equal(atl_bin_judge_volume(&facts), ATL_BIN_IS_TOO_FULL);
+    facts.wipes = true;
+    assert_int_equal(atl_bin_judge_volume(&facts), ATL_BIN_MUST_WIPE);
+    facts.can_rename = false;
+    assert_int_equal(atl_bin_judge_volume(&facts), ATL_BIN_CANNOT_RENAME);
+    facts.is_foreign = true;
+    assert_false(atl_bin_fate_destroys(atl_bin_judge_volume(&facts)));
+}
+
+static void a_guest_is_kept_with_any_of_its_volumes(void **state)
+{
+    (void)state;
+    const Atoll__Bin__V1__VolumeFacts *const volumes[] = {&(Atoll__Bin__V1__VolumeFacts){.can_rename = false},
+                                                          &(Atoll__Bin__V1__VolumeFacts){.can_rename = true}};
+    struct atl_bin_deletion deletion = {.days = 1, .volumes = volumes};
+    assert_int_equal(atl_bin_judge_guest(&deletion), ATL_BIN_IS_KEPT);
+    deletion.volume_count = 1;
+    assert_int_equal(atl_bin_judge_guest(&deletion), ATL_BIN_HAS_NO_VOLUME);
+    deletion.volume_count = 2;
+    assert_int_equal(atl_bin_judge_guest(&deletion), ATL_BIN_IS_KEPT);
+    deletion.is_incomplete = true;
+    assert_int_equal(atl_bin_judge_guest(&deletion), ATL_BIN_IS_INCOMPLETE);
+    deletion.is_for_good = true;
+    assert_int_equal(atl_bin_judge_guest(&deletion), ATL_BIN_IS_SKIPPED);
+    deletion.days = 0;
+    assert_int_equal(atl_bin_judge_guest(&deletion), ATL_BIN_IS_OFF);
+}
+
+/* The id is also the time of the deletion. */
+static Atoll__Bin__V1__Record *add_entry(struct atl_bin *bin, uint32_t vmid, const char *pool, uint64_t bytes,
+                                         struct atl_arena *arena)
+{
+    Atoll__Bin__V1__Record *record = pb_bin_record_new(arena);
+    Atoll__Bin__V1__Volume *volume = pb_bin_volume_new(arena);
+    record->id = atl_arena_format(arena, "%" PRIu32 "-abcdef", vmid);
+    record->time = record->expires = record->vmid = vmid;
+    atl_bin_set_state(record, ATL_BIN_KEPT);
+    pb_bin_record_set_type(record, "qemu");
+    pb_bin_record_set_node(record, "n1");
+    pb_bin_record_set_pool(record, pool);
+    volume->volid = atl_arena_format(arena, "one:vm-%" PRIu32 "-disk-0", vmid);
+    volume->kept = atl_bin_kept_name(record->id, 0, volume->volid, arena);
+    volume->used_bytes = bytes;
+    pb_bin_record_add_volume(record, arena, NULL, volume);
+    ATL_PUSH(arena, bin, (struct atl_bin_entry){.record = record});
+    return record;
+}
+
+static void the_oldest_of_the_largest_pool_goes_first_but_a_template_after_its_clones(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_bin bin = {0};
+    const struct atl_bin_place here = {"one", "n1"};
+    (void)add_entry(&bin, 100, NULL, 30, &arena);
+    Atoll__Bin__V1__Record *clone = add_entry(&bin, 102, "large", 20, &arena);
+    Atoll__Bin__V1__Record *template = add_entry(&bin, 101, "large", 20, &arena);
+    assert_ptr_equal(atl_bin_choose(&bin, here)->record, template);
+    assert_null(atl_bin_choose(&bin, (struct atl_bin_place){"one", "n2"}));
+    assert_null(atl_bin_choose(&bin, (struct atl_bin_place){"on", "n1"}));
+    assert_false(atl_bin_has_expired(&bin, template, 100));
+    assert_true(atl_bin_has_expired(&bin, template, 101));
+
+    pb_bin_volume_set_parent(clone->volume[0], "base-101-disk-0");
+    pb_bin_volume_add_clone(template->volume[0], &arena, NULL, clone->volume[0]->kept);
+    assert_ptr_equal(atl_bin_choose(&bin, here)->record, clone);
+    assert_false(atl_bin_has_expired(&bin, template, 1000));
+    pb_bin_record_set_state(clone, "of-a-later-release");
+    assert_false(atl_bin_has_expired(&bin, clone, 1000));
+    assert_int_equal(atl_bin_bytes_at(&bin, here), 50);
+}
+
+static enum atl_bin_access access_of(const Atoll__Bin__V1__Record *record, const char *rule,
+                                     struct atl_arena *arena)
+{
+    const char *text = atl_arena_format(arena, "user:ann@pve:1:0::::::\npool:lab::::\nacl:1:%s:\n", rule);
+    struct atl_subject subject;
+    atl_subject_assume(&subject, atl_acl_parse(text, strlen(text), arena, NULL), "ann@pve", arena);
+    return atl_bin_access_of(record, &subject);
+}
+
+static void an_owner_needs_the_right_then_and_now(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_bin bin = {0};
+    Atoll__Bin__V1__Record *record = add_entry(&bin, 100, "lab", 1, &arena);
+    assert_int_equal(access_of(record, "/pool/lab:ann@pve:PVEVMAdmin", &arena), ATL_BIN_HIDDEN);
+    assert_int_equal(access_of(record, "/storage/one:ann@pve:PVEDatastoreAdmin", &arena), ATL_BIN_OWNED);
+    pb_bin_record_add_owner(record, &arena, NULL, atl_arena_strdup(&arena, "ann@pve"));
+    assert_int_equal(access_of(record, "/pool/lab:ann@pve:PVEVMAdmin", &arena), ATL_BIN_OWNED);
+    assert_int_equal(access_of(record, "/pool/lab:ann@pve:PVEVMUser", &arena), ATL_BIN_HIDDEN);
+}
+
+static void a_guest_does_not_name_a_volume_that_was_not_kept(void **state)
+{
+    (void)state;
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_bin bin = {0};
+    struct atl_list lost = {0};
+    Atoll__Bin__V1__Record *record = add_entry(&bin, 100, NULL, 1, &arena);
+    pb_bin_volume_set_place(record->volume[0], "one:vm-101-disk-3");
+    assert_string_equal(compute_bin_place_volumes(
+                            "#one:vm-100-disk-0\nscsi0: one:vm-100-disk-0,size=1G\nscsi1: two:vm-100-disk-0\n"
+                            "scsi2: one:vm-200-disk-0\n\n[old]\nscsi0: file=one:vm-100-disk-0\n",
+                            record, 101, &lost, &arena),
+                        "#one:vm-100-disk-0\nscsi0: one:vm-101-disk-3,size=1G\n"
+                        "scsi2: one:vm-200-disk-0\n\n[old]\nscsi0: file=one:vm-101-disk-3\n");
+    assert_int_equal(lost.count, 1);
+    assert_string_equal(compute_bin_entry_of(compute_bin_placeholder(record, &arena), &arena), record->id);
+    assert_null(compute_bin_entry_of("#atoll-bin 100-abcdef\nmemory: 16\n", &arena));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_volume_is_kept_only_if_that_harms_nothing),
+        cmocka_unit_test(a_guest_is_kept_with_any_of_its_volumes),
+        cmocka_unit_test(the_oldest_of_the_largest_pool_goes_first_but_a_template_after_its_clones),
+        cmocka_unit_test(an_owner_needs_the_right_then_and_now),
+        cmocka_unit_test(a_guest_does_not_name_a_volume_that_was_not_kept),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,224 @@
+/* Removes entries of the bin; see bin.h. */
+#include "drivers/bin.h"
+
+#include "drivers/kept.h"
+#include "io/log.h"
+#include "io/wait.h"
+#include "tree/bin.h"
+
+enum { CONFLICTS_MAX = 10 };
+
+struct bin_session {
+    const struct storage_definition *storage;
+    struct atl_bin_place place;
+    struct atl_arena arena;
+    struct atl_loop *loop;
+    struct atl_bus *bus; /* its own, because the caller is a thread or a task */
+    struct storage_kept_lock lock;
+    struct atl_bin bin;
+    uint64_t freed_bytes;
+};
+
+static void close_session(struct bin_session *session)
+{
+    storage_kept_unlock(&session->lock);
+    if (session->bus != NULL)
+        atl_bus_close(&session->bus);
+    if (session->loop != NULL)
+        atl_loop_free(ATL_STEAL(session->loop));
+    atl_arena_done(&session->arena);
+}
+#define SESSION_AT_EXIT ATL_CLEANUP(close_session)
+
+static enum atl_code open_session(struct bin_session *session, const struct storage_definition *storage,
+                                  bool locks, struct atl_error *err)
+{
+    session->storage = storage;
+    session->place = (struct atl_bin_place){storage->id, storage_process_node()};
+    session->loop = atl_loop_new();
+    const struct atl_bus_options options = {.loop = session->loop,
+                                            .service = "storage-agent",
+                                            .node = storage_process_node(),
+                                            .run_dir = storage_process_run_dir(),
+                                            .client_only = true};
+    ATL_TRY(atl_bus_open(&options, &session->bus, err));
+    if (locks)
+        ATL_TRY(storage_kept_lock(storage->id, &session->lock, err));
+    return atl_bin_list_wait(session->bus, &session->arena, &session->bin, err);
+}
+
+/* The jobs of other storages change the record at the same time. */
+static enum atl_code forget_volume(struct bin_session *session, struct atl_bin_entry *entry, const char *kept,
+                                   struct atl_error *err)
+{
+    for (int conflicts = 0;; conflicts++) {
+        for (size_t i = entry->record->n_volume; i > 0; i--)
+            if (strcmp(entry->record->volume[i - 1]->kept, kept) == 0)
+                atl_bin_drop_volume(entry->record, i - 1);
+        enum atl_code code = atl_bin_write_wait(session->bus, entry, err);
+        if (code != ATL_E_CONFLICT || conflicts == CONFLICTS_MAX)
+            return code;
+        code = atl_bin_get_wait(session->bus, entry->record->id, &session->arena, entry, err);
+        if (code != ATL_OK)
+            return code == ATL_E_ABSENT ? ATL_OK : code;
+    }
+}
+
+static enum atl_code remove_volumes(struct bin_session *session, struct atl_bin_entry *entry,
+                                    struct atl_error *err)
+{
+    const struct storage_driver *driver = NULL;
+    ATL_TRY(storage_driver_require(session->storage, &driver, err));
+    ATL_TRY(storage_check_may_delete(session->storage, err));
+    for (size_t i = 0; i < entry->record->n_volume;) {
+        const Atoll__Bin__V1__Volume *recorded = entry->record->volume[i++];
+        struct storage_volume volume;
+        bool existed = false;
+        if (!atl_bin_volume_is_at(entry->record, recorded, session->place))
+            continue;
+        ATL_TRY(storage_kept_volume(recorded, &volume, err));
+        ATL_TRY(driver->remove(session->storage, &volume, &existed, err));
+        session->freed_bytes += recorded->used_bytes;
+        ATL_TRY(forget_volume(session, entry, recorded->kept, err));
+        i = 0;
+    }
+    return ATL_OK;
+}
+
+/* After a failure, the session leaves the entry alone. */
+static enum atl_code remove_early(struct bin_session *session, struct atl_bin_entry *entry,
+                                  const char *reason, struct atl_error *err)
+{
+    enum atl_code code = ATL_OK;
+    if (atl_bin_state_of(entry->record) == ATL_BIN_KEPT) {
+        atl_bin_set_state(entry->record, ATL_BIN_REMOVING);
+        code = atl_bin_write_wait(session->bus, entry, err);
+        if (code == ATL_OK)
+            atl_log(ATL_WARNING, "bin-removed-early", "entry %s leaves the bin early: storage '%s' %s",
+                    entry->record->id, session->storage->id, reason);
+    }
+    if (code == ATL_OK)
+        code = remove_volumes(session, entry, err);
+    if (code != ATL_OK)
+        atl_bin_set_state(entry->record, ATL_BIN_UNKNOWN);
+    return code;
+}
+
+/* Some storages free the space only later, so the recorded sizes decide. */
+static void free_bytes(struct bin_session *session, uint64_t bytes, const char *reason)
+{
+    for (struct atl_bin_entry *entry = NULL;
+         session->freed_bytes < bytes && (entry = atl_bin_choose(&session->bin, session->place)) != NULL;) {
+        struct atl_error error = {0};
+        const enum atl_code code = remove_early(session, entry, reason, &error);
+        if (code != ATL_OK && code != ATL_E_CONFLICT)
+            atl_log(ATL_WARNING, "bin-not-removed", "cannot remove entry %s of the bin: %s",
+                    entry->record->id, error.text);
+        if (code == ATL_E_UNAVAILABLE || code == ATL_E_DEADLINE)
+            break;
+    }
+    if (session->freed_bytes > 0)
+        storage_health_forget(session->storage->id);
+}
+
+/* Returns the freed bytes. A request that can never fit must not empty the bin. */
+static uint64_t free_for(const struct storage_definition *storage, uint64_t bytes, uint64_t avail_bytes)
+{
+    SESSION_AT_EXIT struct bin_session session = {0};
+    const uint64_t missing = bytes > avail_bytes ? bytes - avail_bytes : 1;
+    if (open_session(&session, storage, true, NULL) != ATL_OK ||
+        atl_bin_bytes_at(&session.bin, session.place) < missing)
+        return 0;
+    free_bytes(&session, missing, "needs its space for new data");
+    return session.freed_bytes;
+}
+
+void storage_bin_make_room(const struct storage_definition *storage, uint64_t bytes,
+                           struct storage_usage *usage)
+{
+    if (bytes > usage->avail_bytes)
+        usage->avail_bytes += free_for(storage, bytes, usage->avail_bytes);
+}
+
+enum atl_code storage_bin_call(const struct storage_definition *storage, struct storage_worker_call *call,
+                               uint64_t bytes, struct atl_error *err)
+{
+    enum atl_code code = storage_worker_call(storage, call, err);
+    while (code == ATL_E_LIMIT) {
+        struct storage_usage usage = {0};
+        struct atl_wait wait = atl_wait_tries(3, ATL_SECOND);
+        storage_health_forget(storage->id);
+        if (storage_health_read(storage, STORAGE_FRESH, &usage, NULL) != ATL_OK ||
+            free_for(storage, bytes, usage.avail_bytes) == 0)
+            break;
+        do
+            code = storage_worker_call(storage, call, err);
+        while (code == ATL_E_LIMIT && atl_wait_pause(&wait));
+    }
+    return code;
+}
+
+uint64_t storage_bin_bytes(const struct storage_definition *storage)
+{
+    SESSION_AT_EXIT struct bin_session session = {0};
+    return open_session(&session, storage, false, NULL) == ATL_OK
+               ? atl_bin_bytes_at(&session.bin, session.place)
+               : 0;
+}
+
+bool storage_bin_relieve(const struct storage_definition *storage, const struct storage_usage *usage)
+{
+    SESSION_AT_EXIT struct bin_session session = {0};
+    const uint64_t used_bytes = storage_usage_taken(usage);
+    if (!atl_bin_is_above(used_bytes, usage->total_bytes, ATL_BIN_FULL_PERCENT) ||
+        open_session(&session, storage, true, NULL) != ATL_OK)
+        return false;
+    free_bytes(&session, used_bytes - usage->total_bytes / 100 * ATL_BIN_FULL_PERCENT,
+               "is more than 80 % full");
+    return session.freed_bytes > 0;
+}
+
+enum atl_code storage_bin_remove(const struct storage_definition *storage, const struct atl_list *ids,
+                                 struct atl_error *err)
+{
+    SESSION_AT_EXIT struct bin_session session = {0};
+    enum atl_code code = ATL_OK;
+    ATL_TRY(open_session(&session, storage, true, err));
+    for (size_t i = 0; i < ids->count; i++) {
+        struct atl_bin_entry *entry = atl_bin_find(&session.bin, ids->items[i]);
+        if (entry != NULL && atl_bin_state_of(entry->record) == ATL_BIN_REMOVING)
+            code = remove_volumes(&session, entry, code == ATL_OK ? err : NULL) ?: code;
+    }
+    storage_health_forget(storage->id);
+    return code;
+}
+
+static bool has_clone_of(const struct bin_session *session, const Atoll__Bin__V1__Record *record,
+                         const char *base)
+{
+    for (size_t i = 0; i < record->n_volume; i++)
+        if (atl_bin_volume_is_at(record, record->volume[i], session->place) &&
+            atl_bin_depends_on(&session->bin, record->volume[i], base))
+            return true;
+    return false;
+}
+
+enum atl_code storage_bin_remove_clones(const struct storage_definition *storage,
+                                        const struct storage_volume *volume, struct atl_error *err)
+{
+    SESSION_AT_EXIT struct bin_session session = {0};
+    if (!volume->base)
+        return ATL_OK;
+    ATL_TRY(open_session(&session, storage, true, err));
+    for (size_t i = 0; i < session.bin.count; i++) {
+        struct atl_bin_entry *entry = &session.bin.items[i];
+        const enum atl_bin_state state = atl_bin_state_of(entry->record);
+        if (!has_clone_of(&session, entry->record, volume->name))
+            continue;
+        if (state != ATL_BIN_KEPT && state != ATL_BIN_REMOVING)
+            return atl_fail(err, ATL_E_STATE, NULL,
+                            "a linked clone of '%s' is entering or leaving the bin; try again", volume->name);
+        ATL_TRY(remove_early(&session, entry, "loses the base of its linked clone", err));
+    }
+    return ATL_OK;
+}

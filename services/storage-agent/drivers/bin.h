@@ -1,0 +1,36 @@
+/*
+ * Removes entries of the bin (pure/bin.h). All functions block, and work in a thread or in a task.
+ *
+ * A record is marked before its first volume goes, so nobody restores half an entry. These functions remove
+ * only the volumes on one storage; volumes/bin_keeper.c removes the rest of a marked entry.
+ */
+#ifndef STORAGE_DRIVERS_BIN_H
+#define STORAGE_DRIVERS_BIN_H
+
+#include "drivers/driver.h"
+#include "pure/bin.h"
+#include "worker/worker.h"
+
+/* Removes entries until usage->avail_bytes reaches `bytes`, and updates it. Does nothing if the bin is too
+ * small. */
+void storage_bin_make_room(const struct storage_definition *storage, uint64_t bytes,
+                           struct storage_usage *usage);
+/* Like storage_worker_call(), but removes entries while the storage is too full. bytes: the needed space, or
+ * 0. */
+ATL_MUST_CHECK enum atl_code storage_bin_call(const struct storage_definition *storage,
+                                              struct storage_worker_call *call, uint64_t bytes,
+                                              struct atl_error *err);
+/* Returns the space that the entries would free. For writers of an unknown amount; the keeper makes room. */
+uint64_t storage_bin_bytes(const struct storage_definition *storage);
+
+/* Removes entries until the storage is at most 80 % full. Returns whether it has removed any. */
+bool storage_bin_relieve(const struct storage_definition *storage, const struct storage_usage *usage);
+/* Removes the volumes of these marked entries. */
+ATL_MUST_CHECK enum atl_code storage_bin_remove(const struct storage_definition *storage,
+                                                const struct atl_list *ids, struct atl_error *err);
+/* Call it before the removal of a volume: it removes the entries with linked clones of a base volume. */
+ATL_MUST_CHECK enum atl_code storage_bin_remove_clones(const struct storage_definition *storage,
+                                                       const struct storage_volume *volume,
+                                                       struct atl_error *err);
+
+#endif
