@@ -50,6 +50,7 @@ class Timeline(BackupCase):
         page.find("dialog .bad", "Roll back")
         page.inspect("snapshot-rollback")
         self.assertEqual(self.config(7450)["cores"], 2)
+        page.find("dialog [name=keep-current]:checked").click()
         page.press("Roll back")
         page.find("[data-id=current]", "based on installed")
         self.assertNotIn("cores", self.config(7450))

@@ -19,7 +19,8 @@ export type RiskKind =
     | 'backupMissed'
     | 'replicationFailed'
     | 'uncovered'
-    | 'noBackupStorage';
+    | 'noBackupStorage'
+    | 'noBin';
 
 export interface Risk {
     kind: RiskKind;
@@ -38,6 +39,7 @@ export interface ClusterFacts {
     uncovered: Api['GET /cluster/backup-info/not-backed-up']['out'];
     ceph?: Api['GET /cluster/ceph/health']['out'];
     jobs?: Api['GET /cluster/backup']['out'];
+    options?: Api['GET /cluster/options']['out'][];
 }
 
 const NAMED_MAX = 3;
@@ -155,6 +157,11 @@ function coverageRisk(resources: Resource[], { uncovered }: ClusterFacts): Risk 
     return { kind: 'uncovered', values, cure: `/backup-jobs/jobs?add=1${chosen}` };
 }
 
+/** An administrator who sets the option to 0 has decided. */
+function binRisk({ options = [] }: ClusterFacts): Risk | false {
+    return options.some(({ bin }) => bin === undefined) && { kind: 'noBin', values: {}, cure: '/bin' };
+}
+
 /** Tells whether a warning of the nodes already says the same. */
 export function isWarnedOf({ kind, values }: Risk, warnings: Api['GET /cluster/warnings']['out']): boolean {
     const ids = warnings.map(({ id }) => id);
@@ -215,6 +222,7 @@ export function findRisks(resources: Resource[], facts: ClusterFacts): Risk[] {
         ...jobRisks(facts),
         coverageRisk(resources, facts),
         ...haRisks(resources, facts),
+        binRisk(facts),
     ].filter((risk) => risk !== false);
     return [...all.filter(({ urgent }) => urgent), ...all.filter(({ urgent }) => !urgent)];
 }

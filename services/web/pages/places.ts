@@ -51,6 +51,7 @@ export const places: Place[] = [
     { path: '/fleets', view: lazy(() => import('./fleet/fleets')), title: () => t('fleets'), tab: true, under: '/guests', allows: seesFleets },
     { path: '/desktop-pools', view: lazy(() => import('./fleet/desktop-pools')), title: () => t('desktopPools'), tab: true, under: '/guests', allows: seesFleets },
     { path: '/kubernetes', view: lazy(() => import('./fleet/kubernetes')), title: () => 'Kubernetes', tab: true, under: '/guests', allows: seesFleets },
+    { path: '/bin', view: lazy(() => import('./guests/guests-bin')), title: () => t('bin'), tab: true, under: '/guests', needs: ['VM.Allocate', 'Datastore.Allocate'] },
     { path: '/ha/:tab?', view: lazy(() => import('./ha/ha')), title: () => t('ha'), tab: true, needs: ['Sys.Audit'] },
     { path: '/replication', view: lazy(() => import('./backup/replication')), title: () => t('replication'), tab: true, under: '/backup-jobs', needs: ['VM.Replicate'] },
     { path: '/recovery', view: lazy(() => import('./site/recovery')), title: () => t('recovery'), tab: true, under: '/backup-jobs', needs: ['Sys.Audit'] },

@@ -20,6 +20,7 @@ const FIRST = [
     'consent-text',
     'tag-style',
     'next-id',
+    'bin',
     'ha',
     'crs',
     'http_proxy',

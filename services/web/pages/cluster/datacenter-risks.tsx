@@ -36,7 +36,7 @@ async function readFacts() {
         incomplete ||= rows === undefined;
         return rows ?? [];
     };
-    const [status, ha, runs, uncovered, ceph, warnings, imports, jobs, far] = await Promise.all([
+    const [status, ha, runs, uncovered, ceph, warnings, imports, jobs, far, options] = await Promise.all([
         read(() => call('GET /cluster/status', {})),
         read(() => call('GET /cluster/ha/status/current', { verbose: 1 })),
         read(() => call('GET /cluster/backup-info/runs', {})),
@@ -46,8 +46,9 @@ async function readFacts() {
         read(async () => [await call('GET /cluster/import/pve', {})]),
         read(() => call('GET /cluster/backup', {})),
         read(async () => (isLocal && hasSites.peek() ? call('GET /cluster/sites/warnings', {}) : [])),
+        read(async () => (isLocal ? [await call('GET /cluster/options', {})] : [])),
     ]);
-    return { status, ha, runs, uncovered, ceph, warnings, imports, jobs, far, incomplete };
+    return { status, ha, runs, uncovered, ceph, warnings, imports, jobs, far, options, incomplete };
 }
 
 /** The sites that can tell the user about their backup jobs and their Ceph. */

@@ -1,9 +1,11 @@
 // Deletes guests, after a confirmation that names what is lost and what is kept.
 import type { ComponentChildren } from 'preact';
+import { call } from '../../app/api';
 import { nameGuests, requestGuest, runForGuests } from '../../app/guest-calls';
 import { readLastBackups, WEEK_SECONDS } from '../../app/last-backups';
 import { hasMethod } from '../../app/methods';
 import { go, path } from '../../app/router';
+import { isLocal } from '../../app/site';
 import { waitForTask } from '../../app/tasks';
 import { ownDisks, sizeBytes } from '../../core/guest/guest-config';
 import type { Guest } from '../../core/resource';
@@ -12,6 +14,7 @@ import type { Row } from '../../forms/data';
 import { ask } from '../../ui/dialog';
 import { GuestNames } from '../../ui/guest-names';
 import { notifyError } from '../../ui/notices';
+import { t as bin } from '../../texts/bin';
 import { t as common } from '../../texts/common';
 import { formatAge, formatBytes, formatTime } from '../../words/format';
 import { t } from '../../texts/guest';
@@ -85,13 +88,15 @@ async function askAndDelete(guests: Guest[]): Promise<void> {
     const { lost, kept, backedUp, list } = await (one
         ? consequencesOfOne(guests[0])
         : consequencesOfMany(guests));
+    const isHere = isLocal && guests.every(({ site }) => !site); // another site has its own option
+    const days = isHere && (await call('GET /cluster/options', {})).bin;
     const running = guests.some((guest) => guest.status !== 'stopped');
     const options = await ask({
         title: t('deleteQuestion', { name: nameGuests(guests) }),
         verb: common('delete'),
         text: running ? t('stoppedFirst') : undefined,
-        lost,
-        kept,
+        lost: days ? [] : lost,
+        kept: days ? [bin('kept', { count: days }), ...kept] : kept,
         typeName: backedUp && !running ? undefined : one ? guests[0].name : String(guests.length),
         fields: (
             <>

@@ -2,6 +2,7 @@
 import { useState } from 'preact/hooks';
 import { requestGuest } from '../../app/guest-calls';
 import { lacks, may } from '../../app/rights';
+import { isAtollAt } from '../../app/sites';
 import { waitForTask } from '../../app/tasks';
 import { formatOfDisk, isUnused, ownDisks, type Disk } from '../../core/guest/guest-config';
 import type { Guest } from '../../core/resource';
@@ -86,21 +87,36 @@ export function TakeSnapshot({ guest, obstacle }: GuestProps & { obstacle?: Form
 export async function rollBack(guest: Guest, snapshot: Row): Promise<void> {
     const name = snapshotTitle(snapshot);
     const runs = guest.status !== 'stopped';
+    const canKeep = isAtollAt(guest.site) && may(`/vms/${guest.vmid}`, 'VM.Snapshot');
     const answer = await ask({
         title: t('rollBackQuestion', { guest: guest.name, name }),
         verb: t('rollBack'),
         text: runs ? t('rollBackStops') : undefined,
         lost: [t('rollBackLoss', { time: formatTime(Number(snapshot.snaptime ?? 0)) })],
         kept: [t('keptSnapshots')],
-        fields: !snapshot.vmstate && (
-            <label class="check">
-                <input type="checkbox" name="start" defaultChecked={runs} />
-                {t('startAfterwards')}
-            </label>
+        fields: (
+            <>
+                {canKeep && (
+                    <label class="check">
+                        <input type="checkbox" name="keep-current" defaultChecked />
+                        {t('keepCurrent')}
+                    </label>
+                )}
+                {!snapshot.vmstate && (
+                    <label class="check">
+                        <input type="checkbox" name="start" defaultChecked={runs} />
+                        {t('startAfterwards')}
+                    </label>
+                )}
+            </>
         ),
     });
     if (!answer) return;
-    const params = { snapname: String(snapshot.name), start: answer.has('start') ? 1 : undefined };
+    const params = {
+        snapname: String(snapshot.name),
+        start: answer.has('start') ? 1 : undefined,
+        'keep-current': answer.has('keep-current') ? 1 : undefined,
+    };
     await runChange(
         `${t('rollBack')} · ${name}`,
         requestGuest(guest, 'POST', '/snapshot/{snapname}/rollback', params),

@@ -1,0 +1,93 @@
+// The bin: deleted guests, each with one button that brings it back.
+import { call } from '../../app/api';
+import { may } from '../../app/rights';
+import { runChange, useFresh } from '../../forms/data';
+import type { Api } from '../../gen/api';
+import { t } from '../../texts/bin';
+import { t as common } from '../../texts/common';
+import { Button } from '../../ui/button';
+import { confirm } from '../../ui/dialog';
+import { Note } from '../../ui/note';
+import { Card, Empty, Loaded, Table, type Column } from '../../ui/parts';
+import { formatAge, formatBytes, formatTime } from '../../words/format';
+
+type Entry = Api['GET /cluster/bin']['out'][number];
+
+const USUAL_DAYS = 3;
+
+const nameOf = ({ vmid, name }: Entry) => (name ? `${name} (${vmid})` : String(vmid));
+
+function restore(row: Entry) {
+    const name = nameOf(row);
+    return runChange(
+        t('restoring', { name }),
+        call('POST /cluster/bin/{entry}/restore', { entry: String(row.entry) }),
+    );
+}
+
+async function remove(row: Entry) {
+    const title = t('removeQuestion', { name: nameOf(row) });
+    if (await confirm({ title, verb: t('remove'), lost: [...(row.volume ?? []), t('lostSettings')] }))
+        await runChange(t('remove'), call('DELETE /cluster/bin', { entry: row.entry }));
+}
+
+async function empty(rows: Entry[]) {
+    const typeName = String(rows.length);
+    if (await confirm({ title: t('emptyQuestion'), verb: t('empty'), lost: rows.map(nameOf), typeName }))
+        await runChange(t('empty'), call('DELETE /cluster/bin', { all: true }));
+}
+
+function columns(): Column<Entry>[] {
+    return [
+        { title: common('name'), cell: nameOf },
+        { title: t('deleted'), cell: ({ time = 0 }) => formatAge(time) },
+        { title: common('user'), cell: ({ user }) => user, minor: true },
+        { title: common('node'), cell: ({ node }) => node, minor: true },
+        { title: t('size'), cell: ({ size = 0 }) => formatBytes(size), minor: true },
+        { title: t('expires'), cell: ({ expires = 0 }) => formatTime(expires), minor: true },
+        {
+            title: common('actions'),
+            cell: (row) => (
+                <>
+                    <Button onClick={() => restore(row)}>{t('restore')}</Button>{' '}
+                    <Button
+                        kind="bare"
+                        icon="trash"
+                        label={t('removeNamed', { name: nameOf(row) })}
+                        onClick={() => remove(row)}
+                    />
+                </>
+            ),
+        },
+    ];
+}
+
+function Days() {
+    const { data: options } = useFresh('bin-days', () => call('GET /cluster/options', {}));
+    if (!options) return null;
+    if (options.bin) return <p class="muted">{t('about', { count: options.bin })}</p>;
+    const run = () => runChange(t('turnOn'), call('PUT /cluster/options', { bin: USUAL_DAYS }));
+    return <Note text={t('off')} cure={may('/', 'Sys.Modify') ? { label: t('turnOn'), run } : undefined} />;
+}
+
+export default function Bin() {
+    return (
+        <>
+            <Days />
+            <Loaded from={useFresh('bin', () => call('GET /cluster/bin', {}))}>
+                {(rows) =>
+                    rows.length === 0 ? (
+                        <Empty title={t('none')} />
+                    ) : (
+                        <Card
+                            title={t('title')}
+                            action={<Button onClick={() => empty(rows)}>{t('empty')}</Button>}
+                        >
+                            <Table label={t('title')} columns={columns()} rows={rows} />
+                        </Card>
+                    )
+                }
+            </Loaded>
+        </>
+    );
+}

@@ -1,0 +1,31 @@
+"""The bin. Guest ids 7980 to 7989."""
+from support.forms import FormCase
+
+
+class Bin(FormCase):
+    def test_one_button_turns_it_on_and_one_brings_a_guest_back(self) -> None:
+        rest, page = self.env.rest, self.page
+        rest.put("/cluster/options", delete="bin")
+        self.addCleanup(rest.put, "/cluster/options", delete="bin")
+        page.open("/")
+        page.find(".risks")
+        page.wait("the offer", lambda: [button.click() for button in page.all("button", "Show all")] is not None
+                  and page.all("a", "Turn the bin on"))
+        page.click("a", "Turn the bin on")
+        page.press("Keep deleted guests for 3 days")
+        page.find("p", "stays here for 3 days")
+
+        for vmid, name in ((7980, "gone"), (7981, "shop")):
+            rest.wait(rest.post(self.env.path("qemu"), vmid=vmid, name=name, scsi0="local:0.01"))
+            rest.wait(rest.delete(self.env.path("qemu", vmid)))
+        page.open("/bin")
+        page.find("td", "shop (7981)")
+        page.inspect("bin")
+        page.press("Bring it back")
+        page.gone("td", "shop (7981)")
+        page.find(".notice", "done")
+        self.addCleanup(lambda: rest.wait(rest.delete(self.env.path("qemu", 7981), **{"for-good": 1})))
+        self.assertIn("vm-7981-disk-0", self.config(7981)["scsi0"])
+        page.press("Delete gone (7980) for good")
+        page.press("Delete for good", "dialog")
+        page.wait("the empty bin", lambda: "The bin is empty" in page.text())
