@@ -200,6 +200,49 @@ class Step:
         self.check_and_remove(restored)
         return life
 
+    def delete_and_return(self) -> Life | None:
+        """Another guest has the id meanwhile. After a kill the step still brings the guest back, and then reports the kill."""
+        life, rest, kills = self.life, self.world.rest(self.life), []
+        node = f"/nodes/{self.world.name(life.node)}"
+        is_roomy = all(row["used"] < row["total"] / 2 for row in rest.get(f"{node}/storage") if row["storage"] in STORAGES)
+        if life.state == "hibernated" or not rest.get("/cluster/options").get("bin") or not is_roomy or self.has_job():
+            return None
+        self.life = life = self.stop() or life
+        self.expected = None
+        older = {row["entry"] for row in rest.get("/cluster/bin")}
+
+        def attempt(verb: str, path: str, **params: Any) -> list[str]:
+            """Returns the guest's entry in the bin, or nothing if the guest is in its place."""
+            try:
+                self.world.finish(life, self.world.begin(life, verb, path, **params))
+            except Refused as refusal:
+                if not str(refusal).startswith("interrupted"):
+                    raise
+                kills.append(refusal)
+            wait_for_api("the bin to settle", LIMIT_S, lambda: not rest.get(f"{node}/tasks", source="active") and all(
+                row.get("lock") != "destroyed" for row in rest.get(f"{node}/{self.world.kind}")) and (
+                    find_entry() or self.life.vmid in (row["vmid"] for row in rest.get(f"{node}/{self.world.kind}"))), 0.1)
+            return find_entry()
+
+        def find_entry() -> list[str]:
+            return [row["entry"] for row in rest.get("/cluster/bin") if row["entry"] not in older]
+
+        if entry := attempt("delete", self.world.path(life)):
+            other = self.world.create(life.vmid)
+            if other.state == "running":
+                self.world.do(other, "post", "status/stop")
+            if self.chance.random() < 0.5:
+                self.life = life.but(vmid=self.new_id())
+            else:
+                self.world.do(other, "delete", "", **{"for-good": 1})
+            while attempt("post", f"/cluster/bin/{entry[0]}/restore", newid=self.life.vmid):
+                pass
+            if self.life.vmid != life.vmid:
+                self.world.do(other, "delete", "", **{"for-good": 1})
+        if kills:
+            raise kills[0]
+        return self.life
+
     # --- other nodes ---
 
     def migrate(self) -> Life | None:
@@ -280,6 +323,8 @@ OPERATIONS: dict[str, tuple[Operation, int, str]] = {
     "clone": (Step.clone, 2, "vm-clone-locked vm-clone-disk vm-clone-copied"), "template": (Step.template, 2, ""),
     "back up": (Step.back_up, 2, ""), "restore": (Step.restore, 3, ""), "migrate": (Step.migrate, 2, ""),
     "replicate": (Step.replicate, 1, ""), "fail over": (Step.fail_over, 1, ""),
+    "delete and return": (Step.delete_and_return, 3, "bin-recorded bin-volume-in bin-id-freed bin-id-reserved "
+                                                     "bin-belongings-back bin-volume-out bin-guest-back"),
 }
 # Limits that the manual states. Any other refusal is a failure.
 REFUSALS = re.compile("|".join((

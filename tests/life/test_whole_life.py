@@ -56,7 +56,7 @@ def cut_power(world: World, life: Life) -> None:
 def outcomes(step: Step, planned: Planned) -> list[Life]:
     """Runs the step. Returns the models that are right afterwards."""
     operation, _, points = OPERATIONS[planned.operation]
-    own = [point for point in points.split() if point.startswith("vm" if step.is_vm else "ct")]
+    own = [point for point in points.split() if point.startswith(("bin", "vm" if step.is_vm else "ct"))]
     point = planned.point or (step.chance.choice(own) if planned.fault and own else None)
 
     def was_reached() -> bool:
@@ -168,6 +168,7 @@ def print_qemu_errors(testbed: Testbed) -> None:
 
 def run(storages: Folders, options: argparse.Namespace) -> int:
     failures = 0
+    storages.testbed.rest(1).put("/cluster/options", bin=3)
     for kind, seed in lives(options):
         world = VmWorld(storages, seed % 2 == 0) if kind == "vm" else CtWorld(storages)
         began = time.monotonic()
