@@ -4,6 +4,7 @@
 
 #include "pure/codec_text.h"
 #include "pure/guest_comments.h"
+#include "pure/guest_identity.h"
 #include "pure/number.h"
 #include "pure/text.h"
 #include "pure/url.h"
@@ -35,6 +36,7 @@ static const char *comment_text(const char *raw, struct atl_arena *arena)
 static void write_comment_line(const char *line, size_t length, struct atl_buf *out)
 {
     static const char digits[] = "0123456789ABCDEF";
+    const size_t start = out->length;
     atl_buf_char(out, '#');
     for (size_t i = 0; i < length; i++) {
         unsigned char c = (unsigned char)line[i];
@@ -46,7 +48,14 @@ static void write_comment_line(const char *line, size_t length, struct atl_buf *
             atl_buf_char(out, (char)c);
         }
     }
-    atl_buf_char(out, '\n');
+    atl_buf_text(out, "\n");
+    if (!atl_guest_identity_is_line(out->data + start))
+        return;
+
+    /* No note may set the identity, so this one gets its first letter escaped. */
+    ATL_FREE_AT_EXIT char *rest = atl_strdup(out->data + start + 2);
+    out->length = start;
+    atl_buf_printf(out, "#%%%02X%s", (unsigned char)line[0], rest);
 }
 
 static void write_comment(const char *text, struct atl_buf *out)
@@ -206,6 +215,8 @@ enum atl_code atl_codec_guest_read(struct atl_codec_text_reader *text, const str
     atl_codec_text_section(text, "");
     for (const char *line; (line = atl_lines_next(&text->lines)) != NULL;) {
         line += atl_text_blanks(line);
+        if (atl_guest_identity_is_line(line)) /* config-store keeps it */
+            continue;
         if (line[0] == '#')
             parse_comment(&guest, line + 1);
         else if (line[0] == '[')

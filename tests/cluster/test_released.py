@@ -5,6 +5,7 @@ The tests run in the order of their names. The first run builds that commit, so 
 """
 import fcntl
 import os
+import re
 import tempfile
 import unittest
 from typing import Any
@@ -13,6 +14,7 @@ import support_path  # noqa: F401
 from support.cli import atoll_command
 from support.commands import run
 from support.deploy import guests
+from support.guest_identity import identity_in, without_identity
 from support.paths import BUILD, TOP
 from support.rest import ApiError, Rest, TaskError
 from support.skips import require_root
@@ -141,14 +143,40 @@ class Released(unittest.TestCase):
             self.assertEqual((entry["summary"], "user" in entry), ("+description: recorded", has_user))
         wait_for_api("no gap", 60, lambda: all(row["action"] != "gap" for row in self.get(NEW, "/cluster/changes?limit=5000")))
 
+    def identities(self) -> dict[int, str | None]:
+        folders = {"qemu": "qemu-server", "lxc": "lxc"}
+        return {row["vmid"]: identity_in(self.testbed.atoll(
+            NEW, "store", "show", f"nodes/{row['node']}/{folders[row['type']]}/{row['vmid']}.conf").stdout, row["vmid"])
+            for row in self.get(NEW, "/cluster/resources?type=vm")}
+
     def test_5_the_upgrade_of_the_others_disturbs_no_guest(self) -> None:
-        for node in (2, 3):
-            self.upgrade(node)
+        rest, locked, changed = self.testbed.rest(NEW), f"/nodes/n{NEW}/lxc/201", f"/nodes/n{NEW}/qemu/101"
+        run_task(rest, NEW, "qemu", vmid=151, memory=64)
+        run_task(rest, NEW, "qemu/151/snapshot", snapname="one")
+        rest.put(f"{changed}/config", cores=2)
+        rest.put(f"{locked}/config", lock="backup")
+
+        def observe() -> list[Any]:
+            answers = [rest.get(f"{changed}/pending"), rest.get(f"/nodes/n{NEW}/qemu/151/snapshot")]
+            return [re.sub("[0-9a-f]{40}", "DIGEST", str(answers)), rest.get(f"{locked}/config"),
+                    [row["id"] for row in rest.get("/cluster/changes", limit=5000) if row["object"].startswith("guest/")]]
+
+        self.upgrade(2)
+        before = observe()
+        self.assertEqual(set(self.identities().values()), {None})
+        self.upgrade(3)
+        wait_for_api("identities", 60, lambda: [vmid for vmid, found in self.identities().items() if not found] == [201])
+        self.assertEqual(observe(), before)
+        self.testbed.atoll(NEW, "ct", "unlock", "201")
+        rest.wait(rest.delete(f"/nodes/n{NEW}/qemu/151"))
+        identities = self.identities()
+        self.assertEqual(len(set(identities.values()) - {None}), 8)
         self.assertEqual(self.vm.run(OLD, BOOT_ID), self.boot)
         wait_for_api("the same changes", 60, lambda: self.get(3, "/cluster/changes") == self.get(NEW, "/cluster/changes"))
         wait_for_api("all guests", 30, lambda: [row["status"] for row in self.get(3, "/cluster/resources?type=vm")]
                      == ["running"] * 8)
         self.vm.task(OLD, "migrate", target="n3", online=1, **{"with-local-disks": 1})
+        self.assertEqual(self.identities(), identities)
         self.assertEqual(self.vm.run(3, BOOT_ID), self.boot)
 
 
@@ -240,7 +268,7 @@ class Production(unittest.TestCase):
     def state(self, node: int) -> list[Any]:
         ann = Rest(self.testbed.node(node).url, self.testbed.state["cacert"][str(node)])
         ann.login("ann@pve", PASSWORD)
-        return [self.testbed.exec(node, "sh", "-ec", FILES).stdout, self.open_ports(), self.vm.run(1, BOOT_ID),
+        return [without_identity(self.testbed.exec(node, "sh", "-ec", FILES).stdout), self.open_ports(), self.vm.run(1, BOOT_ID),
                 [row["vmid"] for row in ann.get("/cluster/resources", type="vm")]]
 
     def backup(self, node: int, storage: str, vmid: int) -> str:

@@ -7,6 +7,7 @@ import unittest
 from typing import cast
 
 import support_path  # noqa: F401
+from support.guest_identity import without_identity
 from support.manual import blocks
 from support.node import NodeEnv
 from support.paths import BUILD
@@ -64,14 +65,14 @@ class Files(unittest.TestCase):
         shell("echo 'cores: 1' >lxc/450.conf; mkdir priv/lock/old; cp -a . $T/copy; rmdir priv/lock/old")
         shell("tar -C $T/copy -czf $T/pve.tar.gz .")
         shell("rm lxc/450.conf; atoll pool delete web; cd $T\n" + blocks("etc-pve", "Restoring the whole folder")[0])
-        self.assertEqual(shell("cat lxc/450.conf; rm lxc/450.conf; test ! -e priv/lock/old"), "cores: 1\n")
+        self.assertEqual(without_identity(shell("cat lxc/450.conf; rm lxc/450.conf; test ! -e priv/lock/old")), "cores: 1\n")
         wait_for("the pool", 30, lambda: "web" in [pool["poolid"] for pool in env.rest.get("/pools")])
 
     def test_tools_that_copy_and_append(self) -> None:
         shell("echo a >made; chmod 600 made; mv made moved; chown nobody moved; mkdir new; chmod 700 new; rm -r moved new")
         self.assertEqual(len(set(shell("stat -c %y .members; sleep 1.5; stat -c %y .members").splitlines())), 1)
         shell("printf 'memory: 64\\ncores: 1\\n' >qemu-server/470.conf; echo 'memory: 99' >>qemu-server/470.conf")
-        self.assertEqual(shell("cat qemu-server/470.conf; rm qemu-server/470.conf").splitlines(), ["cores: 1", "memory: 99"])
+        self.assertEqual(without_identity(shell("cat qemu-server/470.conf; rm qemu-server/470.conf")), "cores: 1\nmemory: 99\n")
 
     def test_only_root_reads_secrets_or_writes(self) -> None:
         shell("echo s | tee priv/s local/priv/s local/s.key")
@@ -182,7 +183,7 @@ class Guests(unittest.TestCase):
 
     def test_a_faulty_file_is_kept_and_warns(self) -> None:
         self.assertIn("did you mean 'cores'", shell("echo 'corez: 2' >qemu-server/105.conf; qm config 105"))
-        self.assertEqual(shell("cat qemu-server/105.conf"), "corez: 2\n")
+        self.assertEqual(without_identity(shell("cat qemu-server/105.conf")), "corez: 2\n")
 
 
 class Service(unittest.TestCase):

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import support_path  # noqa: F401
+from support.guest_identity import without_identity
 from support.node import NodeEnv
 from support.paths import binary
 from support.rest import Rest
@@ -56,7 +57,7 @@ class Files(unittest.TestCase):
         return done.stderr
 
     def show(self, path: str) -> str:
-        return self.atoll("store", "show", path).stdout
+        return without_identity(self.atoll("store", "show", path).stdout)
 
     def warnings(self, path: str, token: str = "", **change: Any) -> str:
         headers = {"Content-Type": "application/json", "Authorization": "PVEAPIToken=" + (token or self.env.token)}
@@ -169,12 +170,12 @@ class Files(unittest.TestCase):
         self.assertEqual(self.show(self.vm), "cores: 1\n")
         self.assertIn("'mmeory'", self.atoll("store", "put", self.vm, source, "--force").stderr)
         stored = json.loads(self.atoll("store", "get", self.vm).stdout)["file"]["content"]
-        self.assertEqual(bytes.fromhex(stored), b"cores: 2\nmmeory: 1G\n")
+        self.assertEqual(without_identity(bytes.fromhex(stored).decode()), "cores: 2\nmmeory: 1G\n")
 
     def test_edit_returns_to_the_faulty_line(self) -> None:
         self.plant(self.vm, b"cores: 1\n")
-        editor = 'if [ "$1" = +2 ]; then sed -i s/mmeory/memory/ "$2"; else echo "mmeory: 1G" >>"$1"; fi'
-        self.assertIn(f"{self.vm}:2: 'mmeory'", self.atoll("store", "edit", self.vm, editor=editor).stderr)
+        editor = 'if [ "$1" = +3 ]; then sed -i s/mmeory/memory/ "$2"; else echo "mmeory: 1G" >>"$1"; fi'
+        self.assertIn(f"{self.vm}:3: 'mmeory'", self.atoll("store", "edit", self.vm, editor=editor).stderr)
         self.assertIn("not changed", self.atoll("store", "edit", self.vm, editor="true").stdout)
         self.atoll("store", "edit", self.vm, editor=': >"$1"; false', code=1)
         self.atoll("store", "edit", self.vm, editor='[ "$1" = +1 ] || echo nonsense >"$1"', code=2)

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import support_path  # noqa: F401
+from support.guest_identity import without_identity
 from support.node import NodeEnv
 from support.paths import TOP
 from support.rest import ApiError, Rest, TaskError
@@ -189,7 +190,7 @@ class VmBackup(VmCase):
         run(sys.executable, FORMATS / "vma.py", "extract", self.archive_path(100), self.top / "work" / "100")
         self.assert_same(self.disk(100, "scsi0"), self.top / "work" / "100" / "drive-scsi0.raw")
         text = self.env.rest.get(self.env.path("vzdump", "extractconfig"), volume=self.backups("files", 100)[0])
-        self.assertEqual(text, (self.top / "work" / "100" / "qemu-server.conf").read_text())
+        self.assertEqual(text, without_identity((self.top / "work" / "100" / "qemu-server.conf").read_text()))
         self.assertIn("#qmdump#map:tpmstate0:drive-tpmstate0-backup:local:raw:\n", text)
 
     def test_a_foreign_archive_restores_and_keeps_its_firewall_rules(self) -> None:

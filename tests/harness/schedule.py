@@ -188,6 +188,8 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.vm_disks": VM,
     "component.vm_power": VM,
     "component.vm_settings": VM,
+    "component.guest_identity": ("common/pure/guest_identity.", "common/pure/retention.", CONFIG + "core/tree/guest_identities.",
+                                 COMPUTE + "backup/", STORAGE + "backup/"),
     "component.letters": ("common/pure/letters.", "common/pure/codec_guest.c", CONFIG + "core/view/", OPERATION,
                           STORAGE + "drivers/dir"),
     "component.live_settings": (*VM, *CT, SDN + "ports/", "proto/atoll/qemu/", "proto/atoll/lxc/",

@@ -32,6 +32,7 @@ struct restore_op { /* in the request's arena */
     Atoll__Lxc__V1__TaskSpec *spec;
     bool replaces;
     struct compute_ct_doc present; /* if it replaces */
+    uint32_t origin;               /* the id in the name of the backup; 0: none */
     bool revives;                  /* the backup is of a guest with this id */
     struct atl_error error;
 };
@@ -194,6 +195,9 @@ static void on_contents(const Atoll__Backup__V1__FilesContents *contents, void *
         fail_request(op);
         return;
     }
+    op->spec->identity = compute_backup_choose_identity(
+        op->request, &(const struct compute_backup_return){op->origin, contents->config, op->create.vmid,
+                                                           op->create.unique});
     /* VM.Backup alone does not allow changing the firewall. */
     if (!op->replaces ||
         require_privilege(op, guest_path(op, op->create.vmid), "VM.Config.Network", NULL) == ATL_OK)
@@ -248,6 +252,7 @@ static void on_place(const struct atl_reply *reply, void *user)
     }
     if (place->restore_bwlimit <= 0)
         use_cluster_limit(op);
+    op->origin = place->vmid;
     op->revives = compute_backup_revives(place, op->create.vmid);
     compute_ct_backup_describe(op->module->compute, op->request, place, on_contents, op);
 }

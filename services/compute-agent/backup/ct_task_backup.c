@@ -23,6 +23,7 @@
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
 #include "io/fs.h"
+#include "pure/guest_identity.h"
 #include "task/undone.h"
 #include "tree/txn.h"
 
@@ -62,7 +63,9 @@ static enum atl_code describe_guest(struct backup_op *op, struct atl_error *err)
     struct compute_ct_task *worker = op->worker;
     Atoll__Backup__V1__FilesContents *contents = pb_backup_files_contents_new(&worker->arena);
     const enum atl_code code = compute_guest_read_firewall(&worker->guest, &contents->firewall, err);
-    contents->config = compute_ct_backup_config(&worker->doc);
+    contents->config =
+        atl_guest_identity_write(compute_ct_backup_config(&worker->doc),
+                                 compute_guest_identity(&worker->guest), worker->vmid, &worker->arena);
     op->transfer.job->contents = contents;
     op->transfer.spec->config = contents->config;
     op->transfer.spec->firewall = contents->firewall;

@@ -27,6 +27,7 @@
 #include "guest/task_volumes.h"
 #include "io/fs.h"
 #include "pure/firewall_path.h"
+#include "pure/guest_identity.h"
 #include "pure/text.h"
 #include "pure/volid.h"
 #include "tree/txn.h"
@@ -162,11 +163,13 @@ static enum atl_code commit_files(struct compute_ct_task *worker, struct atl_err
     ATL_TXN_AT_EXIT struct atl_txn txn;
     struct atl_bus *bus = NULL;
     const char *firewall = worker->spec->firewall;
+    const char *identity = worker->spec->create->restore ? worker->spec->identity : ATL_GUEST_IDENTITY_NEW;
     compute_ct_doc_write(&worker->doc, &text);
+    const char *whole = atl_guest_identity_write(text.data, identity, worker->vmid, &worker->arena);
     atl_txn_init(&txn);
     txn.patient = true;
     atl_txn_compare(&txn, worker->guest.file.path, worker->guest.file.revision);
-    atl_txn_put(&txn, worker->guest.file.path, text.data, text.length);
+    atl_txn_put(&txn, worker->guest.file.path, whole, strlen(whole));
     if (firewall != NULL) {
         atl_task_log(worker->task, "restoring the firewall rules and options of the backup");
         atl_txn_put(&txn, atl_firewall_path(worker->vmid, &worker->arena), firewall, strlen(firewall));

@@ -15,6 +15,7 @@
 #include "guest/guest.h"
 #include "io/fs.h"
 #include "pure/fnv.h"
+#include "pure/guest_identity.h"
 #include "pure/isolate.h"
 #include "pure/temporary.h"
 #include "task/undone.h"
@@ -313,8 +314,9 @@ static enum atl_code isolate_guest(struct test *test, struct guest_file *guest, 
     atl_txn_init(&txn);
     atl_guest_isolate(test->methods.file, guest->settings, test->vmid, &test->arena);
     atl_guest_encode(test->methods.file, guest->settings, 1, &text);
+    const char *whole = atl_guest_identity_write(text.data, ATL_GUEST_IDENTITY_NEW, test->vmid, &test->arena);
     atl_txn_compare(&txn, guest->file.path, guest->file.revision);
-    atl_txn_put(&txn, guest->file.path, text.data, text.length);
+    atl_txn_put(&txn, guest->file.path, whole, strlen(whole));
     return atl_txn_send_wait(guest->bus, &txn, 0, &test->revision, err);
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "core/guest/guest.h"
+#include "pure/guest_identity.h"
 #include "pure/import_lock.h"
 #include "pure/text.h"
 
@@ -48,4 +49,13 @@ bool compute_backup_revives(const Atoll__Backup__V1__BackupPlace *place, uint32_
 {
     return place->has_vmid && place->vmid == vmid &&
            atl_text_after(place->volid, ATL_IMPORT_STORAGE ":") == NULL;
+}
+
+char *compute_backup_choose_identity(struct atl_request *request, const struct compute_backup_return *restore)
+{
+    struct atl_arena *arena = atl_request_arena(request);
+    const uint32_t origin = restore->origin;
+    const char *saved = atl_guest_identity_read(restore->config, strlen(restore->config), origin, arena);
+    return atl_arena_copy_text(
+        arena, atl_guest_identity_of_return(saved, origin != restore->vmid, restore->is_unique));
 }

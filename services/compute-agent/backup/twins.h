@@ -15,4 +15,15 @@ void compute_backup_warn_about_mac(const struct compute_agent *compute, struct a
 /* True if the backup is of a guest that had this id in this cluster. */
 bool compute_backup_revives(const Atoll__Backup__V1__BackupPlace *place, uint32_t vmid);
 
+/* A restore, for the decision on the identity. */
+struct compute_backup_return {
+    uint32_t origin;    /* the id in the name of the backup; 0: none */
+    const char *config; /* in the backup */
+    uint32_t vmid;
+    bool is_unique;
+};
+/* Returns the identity that the restored guest claims, or NULL. */
+char *compute_backup_choose_identity(struct atl_request *request,
+                                     const struct compute_backup_return *restore);
+
 #endif

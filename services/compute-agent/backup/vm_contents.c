@@ -8,6 +8,7 @@
 #include "backup/vm_backup.h"
 #include "guest/create.h"
 #include "pure/archive_name.h"
+#include "pure/guest_identity.h"
 #include "pure/pack.h"
 
 enum { READERS_MAX = 32, OUTPUT_MAX = 2 << 20 };
@@ -208,14 +209,16 @@ static void reply_for_vm(const Atoll__Backup__V1__BackupPlace *place,
 {
     Atoll__Backup__V1__ExtractConfigReply reply = pb_backup_extract_config_reply();
     (void)place;
-    reply.value = compute_backup_mask_config(contents->config, atl_request_arena(request));
+    struct atl_arena *arena = atl_request_arena(request);
+    reply.value =
+        compute_backup_mask_config(atl_guest_identity_write(contents->config, NULL, 0, arena), arena);
     atl_request_reply(request, &reply.base);
 }
 
 static void reply_for_container(const Atoll__Backup__V1__FilesContents *contents, void *request)
 {
     Atoll__Backup__V1__ExtractConfigReply reply = pb_backup_extract_config_reply();
-    reply.value = contents->config;
+    reply.value = atl_guest_identity_write(contents->config, NULL, 0, atl_request_arena(request));
     atl_request_reply(request, &reply.base);
 }
 

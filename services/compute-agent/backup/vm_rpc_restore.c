@@ -274,6 +274,9 @@ static void on_contents(const Atoll__Backup__V1__BackupPlace *place,
             op->plan.omitted);
     if (op->present != NULL && !op->resumes && op->in->pool != NULL)
         atl_request_warn(op->request, "pool: has no effect: an existing VM stays in its pool");
+    op->plan.restore->identity = compute_backup_choose_identity(
+        op->request,
+        &(const struct compute_backup_return){place->vmid, contents->config, op->in->vmid, op->in->unique});
     check_firewall(op);
     avoid_uuid_conflict(op);
     warn_about_macs(op);

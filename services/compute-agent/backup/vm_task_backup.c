@@ -9,6 +9,7 @@
 #include "backup/vm_backup.h"
 #include "guest/crash.h"
 #include "io/fs.h"
+#include "pure/guest_identity.h"
 #include "task/undone.h"
 #include "tree/txn.h"
 
@@ -99,9 +100,12 @@ static enum atl_code collect_contents(struct backup *backup, struct atl_error *e
     }
     if (code != ATL_OK)
         return code;
+    const char *settings = atl_guest_identity_write(text.data ?: "", compute_guest_identity(&worker->guest),
+                                                    worker->spec->vmid, &worker->arena);
+    ATL_BUF_AT_EXIT struct atl_buf maps = {0};
     for (size_t i = 0; i < backup->source_count; i++)
-        compute_backup_write_map(backup->sources[i].disk, backup->sources[i].format, &text);
-    backup->mover.job->contents->config = atl_arena_strdup(&worker->arena, text.length > 0 ? text.data : "");
+        compute_backup_write_map(backup->sources[i].disk, backup->sources[i].format, &maps);
+    backup->mover.job->contents->config = atl_arena_format(&worker->arena, "%s%s", settings, maps.data ?: "");
     return compute_guest_read_firewall(&backup->worker->guest, &backup->mover.job->contents->firewall, err);
 }
 

@@ -24,6 +24,7 @@
 #include "io/random.h"
 #include "migration/move.h"
 #include "pure/firewall_path.h"
+#include "pure/guest_identity.h"
 #include "pure/volid.h"
 #include "task/undone.h"
 #include "tree/txn.h"
@@ -211,7 +212,9 @@ static enum atl_code replace_config(struct compute_vm_task *worker, const char *
     compute_restore_keep_volumes(worker->file.main->config, worker->spec->restore, worker->spec->vmid, &file);
     worker->file = file;
     compute_vm_log_ignored(worker, config);
-    return compute_vm_write_config(worker, err);
+    ATL_BUF_AT_EXIT struct atl_buf text = {0};
+    compute_file_write(&file, &text);
+    return compute_guest_write_with_identity(&worker->guest, text.data, worker->spec->restore->identity, err);
 }
 
 static void write_firewall(struct compute_vm_task *worker)
@@ -380,7 +383,9 @@ static enum atl_code restore_running(struct compute_vm_mover *mover,
     struct compute_vm_task *worker = mover->worker;
     ATL_BUF_AT_EXIT struct atl_buf previous = {0};
     compute_file_write(&worker->file, &previous);
-    ATL_TRY(write_durable_note(worker, "previous", previous.data, err));
+    const char *text = atl_guest_identity_write(previous.data, compute_guest_identity(&worker->guest),
+                                                worker->spec->vmid, &worker->arena);
+    ATL_TRY(write_durable_note(worker, "previous", text, err));
     ATL_TRY(replace_config(worker, NULL, err));
     ATL_TRY(compute_vm_restore_live(mover, drives, err));
     return write_durable_note(worker, "complete", "1", err);
@@ -435,6 +440,16 @@ static enum atl_code restore_guest(struct compute_op *op, struct atl_error *err)
     return ATL_OK;
 }
 
+static enum atl_code return_to_previous(struct compute_vm_task *worker, const char *previous,
+                                        struct atl_error *err)
+{
+    const char *identity =
+        atl_guest_identity_read(previous, strlen(previous), worker->spec->vmid, &worker->arena);
+    ATL_TRY(compute_file_read(previous, strlen(previous), &worker->arena, &worker->file, err));
+    return identity != NULL ? compute_guest_write_with_identity(&worker->guest, previous, identity, err)
+                            : ATL_OK;
+}
+
 static enum atl_code settle_restore(struct compute_op *op, struct atl_error *err)
 {
     struct compute_vm_task *worker = op->worker;
@@ -445,7 +460,7 @@ static enum atl_code settle_restore(struct compute_op *op, struct atl_error *err
         compute_vm_release_devices(worker);
         (void)unlink(compute_vm_socket_path(worker, "nbd-out.sock"));
         if (code == ATL_OK)
-            code = compute_file_read(previous, strlen(previous), &worker->arena, &worker->file, err);
+            code = return_to_previous(worker, previous, err);
     }
     if (code != ATL_OK)
         return code;

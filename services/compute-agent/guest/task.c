@@ -8,6 +8,7 @@
 #include "atoll/pool/v1/pool.msg.h"
 #include "atoll/storage/v1/remains.msg.h"
 #include "pure/firewall_path.h"
+#include "pure/guest_identity.h"
 #include "pure/retired.h"
 #include "tree/txn.h"
 
@@ -63,6 +64,19 @@ enum atl_code compute_guest_write_file(struct compute_guest_task *guest, const s
 {
     atl_assert(text != NULL);
     return change_file(guest, text, NULL, err);
+}
+
+enum atl_code compute_guest_write_with_identity(struct compute_guest_task *guest, const char *text,
+                                                const char *identity, struct atl_error *err)
+{
+    ATL_BUF_AT_EXIT struct atl_buf whole = {0};
+    atl_buf_text(&whole, atl_guest_identity_write(text, identity, guest->vmid, guest->arena));
+    return change_file(guest, &whole, NULL, err);
+}
+
+char *compute_guest_identity(const struct compute_guest_task *guest)
+{
+    return atl_guest_identity_read(guest->file.bytes, guest->file.size, guest->vmid, guest->arena);
 }
 
 bool compute_guest_may_be_written(enum atl_code code)

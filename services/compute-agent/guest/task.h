@@ -39,6 +39,12 @@ ATL_MUST_CHECK enum atl_code compute_guest_write_file(struct compute_guest_task 
                                                       const struct atl_buf *text, struct atl_error *err);
 ATL_MUST_CHECK enum atl_code compute_guest_delete_file(struct compute_guest_task *guest,
                                                        struct atl_error *err);
+/* Writes the file and claims an identity (pure/guest_identity.h). NULL keeps the present one. */
+ATL_MUST_CHECK enum atl_code compute_guest_write_with_identity(struct compute_guest_task *guest,
+                                                               const char *text, const char *identity,
+                                                               struct atl_error *err);
+/* Returns the identity in the file that was last read, or NULL. */
+char *compute_guest_identity(const struct compute_guest_task *guest);
 /* Writes the files of two guests in one transaction. Read them again before the next write. */
 ATL_MUST_CHECK enum atl_code compute_guest_write_both(const struct compute_guest_task *guest,
                                                       const struct atl_buf *text,

@@ -13,6 +13,7 @@
 #include "io/random.h"
 #include "migration/mtunnel.h"
 #include "pure/cluster_options.h"
+#include "pure/guest_identity.h"
 #include "pure/hardware.h"
 #include "pure/tags.h"
 #include "vm/vm.h"
@@ -164,7 +165,11 @@ enum atl_code compute_mtunnel_admit(struct compute_agent *compute, struct atl_re
     if (in->config != NULL)
         ATL_TRY((strcmp(task.type, compute_vm_kind.tunnel_task) == 0 ? admit_vm : admit_ct)(&admission, &text,
                                                                                             err));
-    admission.reply.config = text.data;
+    if (text.data != NULL) { /* a guest that returns from Proxmox VE has kept its line */
+        const char *identity = atl_guest_identity_read(in->config, strlen(in->config), 0, admission.arena);
+        admission.reply.config =
+            atl_guest_identity_write(text.data, identity, admission.vmid, admission.arena);
+    }
     pb_remote_admit_reply_set_may_modify_host(&admission.reply, compute_may_modify_host(compute, request));
     pb_remote_admit_reply_set_limit_kib_s(
         &admission.reply, atl_cluster_limit_kib_s(compute_datacenter_text(compute), ATL_TRANSFER_MIGRATION));

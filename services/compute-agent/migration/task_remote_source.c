@@ -14,6 +14,7 @@
 #include "migration/module.h"
 #include "migration/remote.h"
 #include "migration/task_vm_source.h"
+#include "pure/guest_identity.h"
 #include "pure/storage_map.h"
 #include "pure/volid.h"
 #include "rest/peer.h"
@@ -147,7 +148,9 @@ static enum atl_code start_target(struct source *source, bool start, struct atl_
 
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     compute_remote_write(&copy, NULL, &text);
-    atl_peer_param(source->peer, "config", text.data ?: "");
+    atl_peer_param(source->peer, "config",
+                   atl_guest_identity_write(text.data ?: "", compute_guest_identity(source->task),
+                                            source->target_vmid, arena));
     for (size_t i = 0; i < source->guest.volume_count; i++)
         atl_peer_param(source->peer, "volume", source->volumes[i]);
     atl_peer_param(source->peer, "ipv6", strchr(atl_peer_address(source->peer), ':') != NULL ? "1" : "0");

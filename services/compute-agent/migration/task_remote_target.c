@@ -2,6 +2,7 @@
 #include "atoll/storage/v1/volume.msg.h"
 #include "migration/module.h"
 #include "migration/remote.h"
+#include "pure/guest_identity.h"
 
 static enum atl_code receive_volume(struct compute_guest_task *task, struct compute_remote_guest *guest,
                                     const Atoll__Remote__V1__IncomingRequest *incoming, size_t index,
@@ -43,5 +44,7 @@ enum atl_code compute_guest_receive(struct compute_guest_task *task,
         ATL_TRY(receive_volume(task, &guest, incoming, i, err));
     ATL_BUF_AT_EXIT struct atl_buf text = {0};
     compute_remote_write(&guest, NULL, &text);
-    return compute_guest_write_file(task, &text, err);
+    const char *identity =
+        atl_guest_identity_read(incoming->config, strlen(incoming->config), task->vmid, task->arena);
+    return compute_guest_write_with_identity(task, text.data ?: "", identity, err);
 }

@@ -11,6 +11,7 @@
 #include "core/ct/volume.h"
 #include "core/vm/backup.h"
 #include "ct/lxc-files/files.h"
+#include "pure/guest_identity.h"
 
 enum { TEXT_BYTES_MAX = 65536, PATTERN_BYTES_MAX = 64, VMID = 101 };
 
@@ -62,6 +63,9 @@ static void restore_vm(const char *text, size_t choice, struct atl_arena *arena)
         pb_backup_image_contents_add_disk(&contents, arena, NULL, disk);
     }
     (void)compute_backup_mask_config(text, arena);
+    const char *claimed = atl_guest_identity_carry(text, text, strlen(text), VMID, arena);
+    const char *renewed = atl_guest_identity_write(claimed, ATL_GUEST_IDENTITY_NEW, VMID, arena);
+    atl_assert(strcmp(renewed, atl_guest_identity_write(renewed, ATL_GUEST_IDENTITY_NEW, VMID, arena)) == 0);
     if (compute_restore_plan(&input, arena, &plan, NULL) == ATL_OK)
         atl_assert(plan.config->n_unused == 0);
 }

@@ -5,7 +5,9 @@
 #include <string.h>
 
 #include "core/tree/author.h"
+#include "core/tree/guest_identities.h"
 #include "io/log.h"
+#include "io/random.h"
 
 static void flush_queue(struct config_store *store);
 
@@ -261,14 +263,10 @@ static void enqueue_txn(struct config_store *store, const struct config_txn *txn
         store->flush_timer = atl_loop_timer(store->loop, 0, 0, on_flush, store);
 }
 
-void config_store_txn(struct config_store *store, const struct config_txn *txn, const uint8_t *request_id,
-                      config_store_done_fn *fn, void *user)
+static void submit_locally(struct config_store *store, const struct config_txn *txn,
+                           const uint8_t *request_id, config_store_done_fn *fn, void *user)
 {
     struct config_store_result result = {0};
-    if (store->shared != NULL) {
-        config_shared_txn(store, txn, request_id, fn, user);
-        return;
-    }
     if (done_before(store, request_id, &result)) {
         fn(&result, user);
         return;
@@ -287,6 +285,19 @@ void config_store_txn(struct config_store *store, const struct config_txn *txn, 
         return;
     }
     enqueue_txn(store, txn, request_id, fn, user);
+}
+
+void config_store_txn(struct config_store *store, const struct config_txn *txn, const uint8_t *request_id,
+                      config_store_done_fn *fn, void *user)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const struct config_identity_source source = {&store->tree, store->node, atl_random_bytes_or_abort,
+                                                  &arena};
+    const struct config_txn whole = config_txn_with_identities(txn, &source);
+    if (store->shared != NULL)
+        config_shared_txn(store, &whole, request_id, fn, user);
+    else
+        submit_locally(store, &whole, request_id, fn, user);
 }
 
 const struct config_tree *config_store_tree(struct config_store *store)

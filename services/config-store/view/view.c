@@ -9,12 +9,14 @@
 #include "atoll/store/v1/status.msg.h"
 #include "bus/handlers.h"
 #include "core/tree/faults.h"
+#include "core/tree/guest_identities.h"
 #include "core/tree/pool_names.h"
 #include "ha/paths.h"
 #include "ha/shown.h"
 #include "pure/codec.h"
 #include "pure/files.h"
 #include "pure/text.h"
+#include "view/first_identities.h"
 #include "view/status_relay.h"
 
 #define TICK (2 * ATL_SECOND)
@@ -27,6 +29,8 @@ struct config_view {
     char *options; /* NULL: there is no datacenter.cfg */
     struct atl_timer *tick;
     bool pools_changed;
+    bool lacks_identities; /* a guest may have none */
+    bool is_writing_identities;
 };
 
 /* Sets the HA state of a resource (vm:100, ct:101) from the manager's record. */
@@ -103,6 +107,7 @@ static void on_change(const char *path, const struct config_file *file, void *us
     struct config_guest_path guest = config_guest_path(path);
     if (guest.type != CONFIG_NO_GUEST) {
         view->pools_changed |= config_status_find_guest(view->status, guest.vmid) == NULL;
+        view->lacks_identities |= file != NULL && config_guest_lacks_identity(file);
         update_guest(view, &guest, file);
         load_ha_state(view, &guest);
     } else if (atl_text_begins(path, ATL_HA_RESOURCE_RECORD)) {
@@ -139,6 +144,8 @@ static void on_tick(void *user)
 {
     struct config_view *view = user;
     config_status_tick(view->status, atl_loop_now(view->config->loop));
+    if (view->lacks_identities)
+        view->lacks_identities = config_give_first_identities(view->config, &view->is_writing_identities);
 }
 
 /*

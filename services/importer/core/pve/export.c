@@ -3,6 +3,7 @@
 #include "core/identity/factors.h"
 #include "core/import/document.h"
 #include "core/pve/planner.h"
+#include "pure/guest_identity.h"
 #include "pure/json_write.h"
 #include "pure/mount_paths.h"
 #include "pure/pve_limits.h"
@@ -64,6 +65,9 @@ static enum atl_code export_file(const struct config_tree *tree, const struct co
     else
         add_server_secrets(tree, doc, "ipam", "token");
     const char *text = config_doc_write(doc);
+    if (is_guest)
+        text = atl_guest_identity_carry(text, file->bytes, file->size, config_guest_path(file->path).vmid,
+                                        &arena);
     return importer_source_add(files, file->path, text, strlen(text), err);
 }
 

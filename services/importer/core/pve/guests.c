@@ -4,6 +4,7 @@
 #include "core/pve/planner.h"
 #include "core/tree/claims.h"
 #include "pure/firewall_path.h"
+#include "pure/guest_identity.h"
 #include "pure/import_lock.h"
 #include "pure/lines.h"
 #include "pure/retired.h"
@@ -203,6 +204,16 @@ bool importer_has_guest(const struct importer_import *import, const char *vmid)
            (guest->fate == IMPORTER_GUEST_HERE || (guest->fate == IMPORTER_GUEST_NEW && !import->is_remote));
 }
 
+char *importer_guest_text(const struct importer_import *import, const struct importer_guest *guest)
+{
+    const uint32_t vmid = guest->old.vmid;
+    const struct config_file *here = config_tree_guest(import->in.tree, vmid);
+    const char *text = config_doc_write(guest->doc);
+    if (here != NULL)
+        return atl_guest_identity_carry(text, here->bytes, here->size, vmid, import->arena);
+    return atl_guest_identity_carry(text, guest->file->bytes, guest->file->size, vmid, import->arena);
+}
+
 static void write_guest(struct importer_import *import, const struct importer_guest *guest)
 {
     const struct config_file *old = config_tree_guest(import->in.tree, guest->old.vmid);
@@ -215,7 +226,7 @@ static void write_guest(struct importer_import *import, const struct importer_gu
     config_entry_set(settings, "lock", ATL_IMPORT_LOCK);
     importer_check_uuid(import, guest, false);
 
-    const char *text = config_doc_write(guest->doc);
+    const char *text = importer_guest_text(import, guest);
     if (importer_has(import, guest->path, text, strlen(text))) {
         importer_note(import, IMPORTER_KEEP, 0, "%s", guest->label);
         return;

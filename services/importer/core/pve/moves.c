@@ -305,7 +305,7 @@ static void plan_move(struct importer_import *import, const struct importer_gues
         "the source keeps %s locked, protected and without onboot; to go back, stop it here and run "
         "there as root: %s",
         guest->label, move->undo);
-    move->text = config_doc_write(guest->doc);
+    move->text = importer_guest_text(import, guest);
 }
 
 void importer_plan_moves(struct importer_import *import)

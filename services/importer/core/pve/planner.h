@@ -158,6 +158,8 @@ const char *importer_storage_id(const struct importer_import *import, const char
 /* Returns the volume id with the storage's new name. */
 const char *importer_volid(const struct importer_import *import, const char *old);
 void importer_find_guests(struct importer_import *import);
+/* Returns the guest's new file. A guest that returns from an export keeps its identity. */
+char *importer_guest_text(const struct importer_import *import, const struct importer_guest *guest);
 /*
  * Removes the pool, permissions and rules that a new guest would inherit from a guest's file with the same id
  * that was removed from /etc/pve.

@@ -7,6 +7,7 @@
 #include "core/identity/encoding.h"
 #include "core/import/document.h"
 #include "pure/acl.h"
+#include "pure/guest_identity.h"
 #include "pure/url.h"
 
 json_object *importer_remote_get(struct importer_remote *remote, const char *format, ...)
@@ -66,8 +67,12 @@ void importer_remote_add_lines(const struct importer_remote *remote, json_object
 static void add_settings(const struct importer_remote *remote, json_object *settings, struct atl_buf *out)
 {
     char *rest = atl_arena_strdup(remote->source->arena, atl_json_text(settings, "description"));
-    while (rest != NULL && *rest != '\0')
-        atl_buf_printf(out, "#%s\n", atl_url_escape(strsep(&rest, "\n"), remote->source->arena));
+    while (rest != NULL && *rest != '\0') {
+        const char *note = strsep(&rest, "\n");
+        const bool is_identity =
+            atl_guest_identity_is_line(atl_arena_format(remote->source->arena, "#%s", note));
+        atl_buf_printf(out, "#%s\n", is_identity ? note : atl_url_escape(note, remote->source->arena));
+    }
     importer_remote_add_lines(remote, settings, "description digest lxc", false, out);
     json_object *pair = NULL;
     for (size_t i = 0; (pair = atl_json_item(settings, "lxc", i)) != NULL; i++)

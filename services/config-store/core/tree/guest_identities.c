@@ -1,0 +1,142 @@
+/* The identities in a transaction; see guest_identities.h. */
+#include "core/tree/guest_identities.h"
+
+#include <string.h>
+
+#include "atoll/store/v1/directory.atl.h"
+#include "core/tree/author.h"
+#include "pure/codec.h"
+#include "pure/guest_identity.h"
+#include "pure/lines.h"
+#include "pure/text.h"
+
+#define DIRECTORY_FOLDER ".state/directory/"
+
+struct identity_search {
+    const struct config_tree *tree;
+    const struct config_op *earlier; /* the operations before the write */
+    size_t earlier_count;
+    uint32_t vmid;
+};
+
+bool config_has_node_without_identities(const struct config_tree *tree, const char *node)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    for (size_t at = config_tree_seek(tree, DIRECTORY_FOLDER); at < tree->count; at++) {
+        const struct config_file *file = tree->files[at];
+        const char *name = atl_text_after(file->path, DIRECTORY_FOLDER);
+        if (name == NULL)
+            break;
+        const Atoll__Store__V1__DirectoryNode *record =
+            (const void *)atl_unpack(&atl_msg_store_v1_DirectoryNode, file->bytes, file->size, &arena);
+        if (!atl_text_is(name, node) &&
+            (record == NULL ||
+             (!record->associate && record->protocol_minor < ATL_GUEST_IDENTITY_PROTOCOL_MINOR)))
+            return true;
+    }
+    return false;
+}
+
+/* Keeps the bytes if an added line suits their encoding. Returns NULL if they are not text. */
+static const char *text_for_identity(const uint8_t *bytes, size_t size, struct atl_arena *arena)
+{
+    if (size > 0 && memchr(bytes, '\0', size) == NULL && memchr(bytes, '\n', size) != NULL)
+        return atl_arena_strndup(arena, (const char *)bytes, size);
+    return atl_text_decode(bytes, size, arena, NULL);
+}
+
+/* A program creates an empty file before it copies the text of a guest that returns. */
+static bool has_room_for_identity(size_t size)
+{
+    return size > 0 && size + ATL_GUEST_IDENTITY_LINE_MAX <= CONFIG_FILE_BYTES_MAX;
+}
+
+bool config_guest_lacks_identity(const struct config_file *file)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const uint32_t vmid = config_guest_path(file->path).vmid;
+    return vmid != 0 && has_room_for_identity(file->size) &&
+           atl_guest_identity_read(file->bytes, file->size, vmid, &arena) == NULL &&
+           atl_text_decode(file->bytes, file->size, &arena, NULL) != NULL;
+}
+
+static bool is_deleted_earlier(const struct identity_search *search, const char *path)
+{
+    for (size_t i = 0; i < search->earlier_count; i++)
+        if (search->earlier[i].kind == CONFIG_DELETE && strcmp(search->earlier[i].path, path) == 0)
+            return true;
+    return false;
+}
+
+static bool has_identity(const void *bytes, size_t size, uint32_t vmid, const char *identity)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    return size > 0 && memmem(bytes, size, identity, strlen(identity)) != NULL &&
+           atl_text_is(atl_guest_identity_read(bytes, size, vmid, &arena), identity);
+}
+
+static bool is_identity_taken(const char *identity, void *user)
+{
+    const struct identity_search *search = user;
+    for (size_t i = 0; i < search->tree->guest_count; i++) {
+        const struct config_guest *guest = &search->tree->guests[i];
+        if (guest->vmid != search->vmid &&
+            has_identity(guest->file->bytes, guest->file->size, guest->vmid, identity) &&
+            !is_deleted_earlier(search, guest->file->path))
+            return true;
+    }
+    for (const struct config_op *op = search->earlier; op < search->earlier + search->earlier_count; op++) {
+        const uint32_t vmid = op->kind == CONFIG_PUT ? config_guest_path(op->path).vmid : 0;
+        if (vmid != 0 && vmid != search->vmid && has_identity(op->bytes, op->size, vmid, identity))
+            return true;
+    }
+    return false;
+}
+
+static void set_identity(struct config_op *put, struct identity_search *search, bool is_by_editor,
+                         const struct config_identity_source *source)
+{
+    struct atl_arena *arena = source->arena;
+    const struct config_file *old = config_tree_guest(source->tree, search->vmid);
+    const char *present =
+        old != NULL ? atl_guest_identity_read(old->bytes, old->size, search->vmid, arena) : NULL;
+    const struct atl_guest_identity_change change = {
+        .text = text_for_identity(put->bytes, put->size, arena),
+        .vmid = search->vmid,
+        .present = present,
+        .is_by_editor = is_by_editor,
+        .has_older_node = present == NULL && config_has_node_without_identities(source->tree, source->node),
+        .is_taken = is_identity_taken,
+        .user = search};
+    if (change.text == NULL || (present == NULL && !has_room_for_identity(put->size)))
+        return;
+
+    const char *identity = atl_guest_identity_choose(&change, arena);
+    if (atl_text_is(identity, ATL_GUEST_IDENTITY_NEW)) {
+        uint8_t random[ATL_GUEST_IDENTITY_BYTES];
+        source->fill_random(random, sizeof random);
+        identity = atl_guest_identity_from_bytes(random, arena);
+    }
+    const char *text = atl_guest_identity_write(change.text, identity, search->vmid, arena);
+    put->bytes = (const uint8_t *)text;
+    put->size = strlen(text);
+}
+
+struct config_txn config_txn_with_identities(const struct config_txn *txn,
+                                             const struct config_identity_source *source)
+{
+    const char *service = txn->author != NULL ? txn->author->service : NULL;
+    const bool is_by_editor = atl_text_is(service, "cli") || atl_text_is(service, "config-fs");
+    struct config_txn result = *txn;
+    struct config_op *ops = NULL;
+    for (size_t i = 0; i < txn->op_count; i++) {
+        const struct config_guest_path guest = config_guest_path(txn->ops[i].path);
+        if (txn->ops[i].kind != CONFIG_PUT || guest.type == CONFIG_NO_GUEST)
+            continue;
+        if (ops == NULL)
+            result.ops = ops = atl_arena_copy(source->arena, txn->ops, txn->op_count * sizeof *ops);
+        struct identity_search search = {source->tree, ops, i, guest.vmid};
+        set_identity(&ops[i], &search, is_by_editor, source);
+    }
+    return result;
+}
