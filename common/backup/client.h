@@ -72,6 +72,7 @@ struct atl_pbs_snapshot_info {
     struct atl_pbs_file *files; /* without csum */
     size_t file_count;
     const char *owner, *comment, *fingerprint; /* may be NULL; comment is the first line of the notes */
+    const char *identity;                      /* may be NULL; as the server has sent it */
     const char *verify_state, *verify_upid;    /* may be NULL; the state is "ok" or "failed" */
 };
 /* Newest first. `type` and `id` are filters and may be NULL. */

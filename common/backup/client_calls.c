@@ -163,6 +163,7 @@ enum atl_code atl_pbs_list_snapshots(struct atl_pbs_client *client, const char *
         info->is_protected = atl_pbs_json_get_flag(entry, "protected");
         info->owner = copy_text(arena, entry, "owner");
         info->comment = copy_text(arena, entry, "comment");
+        info->identity = copy_text(arena, entry, ATL_PBS_IDENTITY);
         info->fingerprint = copy_text(arena, entry, "fingerprint");
         info->verify_state = copy_text(arena, verification, "state");
         info->verify_upid = copy_text(arena, verification, "upid");

@@ -6,6 +6,7 @@
 #include "backup/master.h"
 #include "backup/writer_state.h"
 #include "io/random.h"
+#include "pure/guest_identity.h"
 
 enum { CHUNK_UPLOADING = 1, CHUNK_STORED };
 
@@ -148,6 +149,14 @@ void atl_pbs_backup_free(struct atl_pbs_backup *backup)
     atl_pbs_transfer_done(&backup->state);
     atl_pbs_key_done(&backup->key_value);
     free(backup);
+}
+
+void atl_pbs_backup_note_identity(struct atl_pbs_backup *backup, const char *config)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const char *identity = config != NULL ? atl_guest_identity_read(config, strlen(config), 0, &arena) : NULL;
+    if (identity != NULL)
+        atl_pbs_json_set_text(backup->manifest.unprotected, ATL_PBS_IDENTITY, identity);
 }
 
 const struct atl_pbs_manifest *atl_pbs_backup_previous(const struct atl_pbs_backup *backup)

@@ -29,6 +29,9 @@ ATL_MUST_CHECK enum atl_code atl_pbs_backup_finish(struct atl_pbs_backup *backup
 void atl_pbs_backup_cancel(struct atl_pbs_backup *backup); /* from any thread */
 void atl_pbs_backup_free(struct atl_pbs_backup *backup);   /* accepts NULL */
 
+/* Repeats the identity from the guest's configuration in the manifest, where a store can read it. */
+void atl_pbs_backup_note_identity(struct atl_pbs_backup *backup, const char *config);
+
 /* The verified manifest of the group's last snapshot. NULL if there is none, or if it has another key or
  * none. */
 const struct atl_pbs_manifest *atl_pbs_backup_previous(const struct atl_pbs_backup *backup);

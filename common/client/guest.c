@@ -145,6 +145,7 @@ static Atoll__Qemu__V1__Config *write_vm(const struct atl_guest_settings *settin
         pb_qemu_memory_set_current(vm->memory, settings->memory_mib);
     }
     pb_qemu_config_set_tags(vm, settings->tags);
+    pb_qemu_config_set_description(vm, settings->new_description);
     pb_qemu_config_set_sshkeys(vm, settings->vm_sshkeys);
     if (settings->vm_net0 != NULL) {
         Atoll__Qemu__V1__NetSlot *slot = pb_qemu_net_slot_new(arena);
@@ -172,6 +173,7 @@ static Atoll__Lxc__V1__Config *write_container(const struct atl_guest_settings *
     if (settings->memory_mib != 0)
         pb_lxc_config_set_memory(ct, settings->memory_mib);
     pb_lxc_config_set_tags(ct, settings->tags);
+    pb_lxc_config_set_description(ct, settings->new_description);
     if (settings->ct_net0 != NULL) {
         Atoll__Lxc__V1__NetSlot *slot = pb_lxc_net_slot_new(arena);
         pb_lxc_net_slot_set_value(slot, settings->ct_net0);

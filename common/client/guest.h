@@ -32,6 +32,7 @@ struct atl_guest_settings {
     int64_t cores;
     int64_t memory_mib;
     const char *tags;
+    const char *new_description; /* only for a change */
     const Atoll__Lxc__V1__Net *ct_net0;
     const Atoll__Qemu__V1__Net *vm_net0;
     const Atoll__Qemu__V1__Ipconfig *vm_ipconfig0;

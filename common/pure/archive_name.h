@@ -6,6 +6,9 @@
 
 #include "pure/arena.h"
 
+/* A file beside an archive repeats the identity in it, so that lists need not open the archive. */
+#define ATL_ARCHIVE_IDENTITY "identity"
+
 struct atl_archive_name {
     const char *kind;   /* "qemu" or "lxc" */
     const char *format; /* "vma.zst", "tar", "tgz" */

@@ -14,6 +14,7 @@
 
 enum {
     ATL_GUEST_IDENTITY_BYTES = 16,
+    ATL_GUEST_IDENTITY_SIZE = 2 * ATL_GUEST_IDENTITY_BYTES + 1, /* as text, with the NUL */
     ATL_GUEST_IDENTITY_LINE_MAX = 80,
     ATL_GUEST_IDENTITY_PROTOCOL_MINOR = 2 /* a node with a lower one shows the line as a note */
 };

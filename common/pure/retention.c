@@ -3,7 +3,9 @@
 
 #include <string.h>
 
+#include "pure/arena.h"
 #include "pure/number.h"
+#include "pure/text.h"
 
 enum { DAY = 86400 };
 
@@ -122,7 +124,7 @@ static void apply_rule(size_t rule, uint64_t wanted, struct atl_retained *backup
     }
 }
 
-void atl_retention_apply(const struct atl_retention *retention, struct atl_retained *backups, size_t count)
+static void apply_to_guest(const struct atl_retention *retention, struct atl_retained *backups, size_t count)
 {
     bool all = atl_retention_keeps_all(retention);
     for (size_t i = 0; i < count; i++) {
@@ -131,4 +133,36 @@ void atl_retention_apply(const struct atl_retention *retention, struct atl_retai
     }
     for (size_t rule = 0; rule < ATL_KEEP_RULES; rule++)
         apply_rule(rule, retention->keep[rule], backups, count);
+}
+
+static void fill_identities(struct atl_retained *backups, size_t count)
+{
+    const char *identity = NULL;
+    for (size_t i = 0; i < count && identity == NULL; i++)
+        identity = backups[i].identity;
+    for (size_t i = 0; i < count; i++)
+        identity = backups[i].identity = backups[i].identity ?: identity;
+}
+
+void atl_retention_apply(const struct atl_retention *retention, struct atl_retained *backups, size_t count)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_retained *own = atl_arena_array(&arena, struct atl_retained, count + 1);
+    size_t *places = atl_arena_array(&arena, size_t, count + 1);
+    bool *is_done = atl_arena_array(&arena, bool, count + 1);
+    fill_identities(backups, count);
+    for (size_t first = 0; first < count; first++) {
+        size_t own_count = 0;
+        for (size_t i = first; i < count && !is_done[first]; i++) {
+            if (!atl_text_is(backups[i].identity, backups[first].identity))
+                continue;
+            places[own_count] = i;
+            own[own_count++] = backups[i];
+        }
+        apply_to_guest(retention, own, own_count);
+        for (size_t i = 0; i < own_count; i++) {
+            backups[places[i]] = own[i];
+            is_done[places[i]] = true;
+        }
+    }
 }

@@ -21,10 +21,11 @@ struct atl_retention {
 };
 
 struct atl_retained {
-    int64_t local_time; /* seconds since 1970 plus the zone's offset (tm_gmtoff) at that time */
-    bool protected;     /* stays and does not count */
-    bool keep;          /* the result */
-    bool is_superseded; /* also a result: a rule has kept a newer backup in its place */
+    int64_t local_time;   /* seconds since 1970 plus the zone's offset (tm_gmtoff) at that time */
+    bool protected;       /* stays and does not count */
+    const char *identity; /* of its guest; NULL: unknown */
+    bool keep;            /* the result */
+    bool is_superseded;   /* also a result: a rule has kept a newer backup in its place */
 };
 
 /*
@@ -36,7 +37,11 @@ ATL_MUST_CHECK enum atl_code atl_retention_parse(const char *text, struct atl_re
 
 bool atl_retention_keeps_all(const struct atl_retention *retention);
 
-/* Sets `keep` in each backup. The backups are complete, belong to one guest and are sorted newest first. */
+/*
+ * Sets `keep` in each backup. The backups are complete, have one guest id and are sorted newest first. The
+ * rules apply to each identity by itself. A backup without one gets that of the next newer backup, or else
+ * older.
+ */
 void atl_retention_apply(const struct atl_retention *retention, struct atl_retained *backups, size_t count);
 
 #endif

@@ -35,6 +35,7 @@
 #include "node/waits.h"
 #include "pure/array.h"
 #include "pure/codec.h"
+#include "pure/guest_owner.h"
 #include "pure/replica_record.h"
 #include "pure/retired.h"
 #include "pure/text.h"
@@ -173,6 +174,7 @@ static enum atl_code open_tree(struct compute_agent *compute, struct atl_error *
                                     ATL_REPLICA_RECORDS,
                                     ATL_RETIRED_FOLDER,
                                     ATL_BIN_FOLDER,
+                                    ATL_GUEST_OWNER_PREFIXES,
                                     own,
                                     NULL};
     compute->tree_cache = atl_tree_cache_open(compute->bus, prefixes);

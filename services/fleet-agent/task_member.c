@@ -7,6 +7,31 @@
 
 enum { REPEATS_MAX = 2 };
 
+static bool note_identity(Atoll__Fleet__V1__Record *record, const void *identity)
+{
+    pb_fleet_record_set_identity(record, identity);
+    pb_fleet_record_set_is_marked(record, true);
+    return true;
+}
+
+/* The record has the identity before the notes lose the mark. A mark that stays does no harm. */
+static enum atl_code adopt_guest(struct fleet_job *job, struct atl_error *err)
+{
+    struct atl_error cause = {0};
+    ATL_TRY(fleet_job_change(job, note_identity, job->member.guest.marked_identity, err));
+    const char *notes =
+        fleet_unmark_notes(job->config.description ?: "", job->member.record->mark, job->call->arena);
+    const enum atl_code code = atl_guest_configure(
+        fleet_client(job->owner), fleet_guest_ref(&job->member.guest),
+        (struct atl_guest_settings){.new_description = notes}, notes == NULL ? "description" : NULL, &cause);
+    if (fleet_is_silence(code) || code == ATL_E_CONFLICT || cause.reason == ATL_REASON_VM_IS_LOCKED ||
+        cause.reason == ATL_REASON_CT_IS_LOCKED)
+        return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "%s", cause.text);
+    if (code != ATL_OK)
+        atl_task_warn(job->call->task, "cannot remove the fleet's line from the notes: %s", cause.text);
+    return ATL_OK;
+}
+
 static enum atl_code move_guest(struct fleet_job *job, struct atl_error *err)
 {
     const char *target = job->member.record->node;
@@ -87,7 +112,7 @@ static enum atl_code drain_member(struct fleet_job *job, struct atl_error *err)
 static enum atl_code forget_member(struct fleet_job *job, struct atl_error *err)
 {
     if (job->member.guest.presence == FLEET_FOREIGN)
-        atl_task_log(job->call->task, "guest %" PRIu32 " lacks the mark, so it stays",
+        atl_task_log(job->call->task, "guest %" PRIu32 " is another guest, so it stays",
                      job->member.record->vmid);
     return run_hook(job, job->kind->forget, err);
 }
@@ -118,6 +143,7 @@ static const struct {
 } steps[] = {
     [FLEET_CREATE] = {"requesting", fleet_create_guest},
     [FLEET_AWAIT_CREATION] = {"creating", fleet_await_creation},
+    [FLEET_ADOPT] = {"adopting", adopt_guest},
     [FLEET_MOVE] = {"moving", move_guest},
     [FLEET_CONFIGURE] = {"configuring", fleet_configure_guest},
     [FLEET_CONVERT] = {"converting", convert_guest},

@@ -68,6 +68,14 @@ class Fleets(unittest.TestCase):
     def guest_ids(self) -> set[int]:
         return {row["vmid"] for row in self.rest.get("/cluster/resources", type="vm")} - {LOCAL_CT, SHARED_CT, GOLD_VM}
 
+    def owners(self) -> dict[int, tuple[str, str | None]]:
+        """The lists of the nodes must agree with the resources."""
+        rows = [row for node in (1, 2, 3) for kind in ("qemu", "lxc") for row in self.rest.get(f"/nodes/n{node}/{kind}")]
+        of_nodes, of_cluster = ({row["vmid"]: (row["owner"], row.get("desktop-user")) for row in listed if "owner" in row}
+                                for listed in (rows, self.rest.get("/cluster/resources")))
+        self.assertEqual(of_nodes, of_cluster)
+        return of_cluster
+
     def atoll(self, words: str) -> str:
         return self.testbed.atoll(3, *words.split(), timeout=LIMIT_S).stdout
 
@@ -145,7 +153,7 @@ class Fleets(unittest.TestCase):
         self.perform("/nodes/n3/vzdump", vmid=member["vmid"], storage="shared", mode="stop")
         self.perform(f"{path}/status/stop")
         archive = self.rest.get("/nodes/n3/storage/shared/content", content="backup")[-1]["volid"]
-        for vmid in (member["vmid"], 800):  # the copy has the mark, but no record
+        for vmid in (member["vmid"], 800):  # the copy gets another identity
             self.perform("/nodes/n3/lxc", vmid=vmid, ostemplate=archive, restore=1, force=1, storage="shared")
         self.perform(f"{path}/migrate", target="n2")
         self.perform(f"{path_of(member | {'node': 'n2'})}/status/start")
@@ -154,7 +162,14 @@ class Fleets(unittest.TestCase):
         self.atoll(f"backup create {member['vmid']} --storage shared --mode stop")
         self.assertEqual(len(self.rest.get("/nodes/n3/storage/shared/content", content="backup", vmid=member["vmid"])), 2)
 
-        self.rest.put(f"{path_of(member | {'node': 'n2'})}/config", description="mine now")
+        path = path_of(member | {"node": "n2"})
+        self.assertNotIn("description", self.rest.get(f"{path}/config"))
+        self.rest.put(f"{path}/config", description="mine now")
+        time.sleep(15)  # the leader would have forgotten it
+        self.assertEqual((self.guest_ids(), self.owners()), ({member["vmid"], 800}, {member["vmid"]: ("fleet/app", None)}))
+        self.assertIn("fleet/app", self.atoll("ct list --output table"))
+        self.perform(f"{path}/status/stop")
+        self.perform("/nodes/n2/lxc", vmid=member["vmid"], ostemplate=CT_IMAGE, force=1, rootfs="shared:0", ostype="unmanaged")
         wait_for("a successor", LIMIT_S, lambda: [row for row in self.members("app", "ready") if row["node"] == "n3"], 1)
         self.atoll("fleet delete app")
         self.assertEqual(self.guest_ids(), {member["vmid"], 800})
@@ -163,7 +178,7 @@ class Fleets(unittest.TestCase):
 
     def test_04_each_step_survives_a_kill(self) -> None:
         points = Path(self.testbed.node(1).run_dir, "fleet-agent", "crash-at")
-        points.write_text("requested\nmoving\nconfiguring\nstarting\npreparing\nchecking\n"
+        points.write_text("requested\nadopting\nmoving\nconfiguring\nstarting\npreparing\nchecking\n"
                           "draining\nstopping\ndeleting\nforgetting\n", "utf-8")
         points.chmod(0o666)
         creation = self.rest.post(FLEETS, fleet="hard", nodes="n2", **{"from": LOCAL_CT})
@@ -313,10 +328,10 @@ class Fleets(unittest.TestCase):
         self.shell(card, "echo kept > /var/mine")
         self.perform("/nodes/n3/vzdump", vmid=card["vmid"], storage="shared", mode="stop")
         self.rest.put(f"{path_of(card)}/config", description="room 12")
-        time.sleep(15)  # a plain fleet would have forgotten it
-        self.assertEqual(self.connect(ann, "own"), card)
+        self.assertEqual((self.connect(ann, "own"), self.owners()), (card, {card["vmid"]: ("desktop/own", "ann@pve")}))
 
-        self.atoll(f"ct delete {card['vmid']} --force 1")
+        self.assertRaisesRegex(ApiError, "personal desktop of ann@pve in pool 'own'", self.rest.delete, path_of(card), force=1)
+        self.atoll(f"ct delete {card['vmid']} --force 1 --ignore-owner 1")
         self.await_members("own", "abandoned")
         archive = self.rest.get("/nodes/n3/storage/shared/content", content="backup", vmid=card["vmid"])[0]["volid"]
         self.perform("/nodes/n3/lxc", vmid=card["vmid"], ostemplate=archive, restore=1, storage="shared")

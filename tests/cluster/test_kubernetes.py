@@ -164,6 +164,10 @@ class Kubernetes(unittest.TestCase):
         self.assertEqual(self.etcd_members(), CONTROLS[:1])
         with self.assertRaisesRegex(ApiError, "last control node"):
             self.rest.delete(f"/cluster/fleets/lab/members/{CONTROLS[0]}")
+        control = self.nodes()[CONTROLS[0]]
+        with self.assertRaisesRegex(ApiError, "control node of Kubernetes cluster 'lab'"):
+            self.rest.delete(f"/nodes/{control['node']}/qemu/{control['vmid']}")
+        self.assertEqual({row["owner"] for row in self.rest.get("/cluster/resources") if "owner" in row}, {"kubernetes/lab"})
         hosts = {name: node["node"] for name, node in self.nodes().items()}
         wait_for_api("the zones", LIMIT_S, lambda: hosts == {
             node["metadata"]["name"]: node["metadata"].get("labels", {}).get("topology.kubernetes.io/zone")

@@ -8,6 +8,7 @@ import support_path  # noqa: F401
 from support.cases import NodeCase, finish_task
 from support.deploy import guests
 from support.guest_identity import identity_in
+from support.rest import Rest, TaskError, warnings_of
 from support.wait import wait_for
 
 FOLDERS = {"qemu": "qemu-server", "lxc": "lxc"}
@@ -81,6 +82,18 @@ class Life(IdentityCase):
                   rootfs="local:0.1", ostype="unmanaged")
         self.assertNotEqual(self.identity("lxc", 200), before)
 
+    def test_a_live_restore_that_is_killed_gives_the_identity_back(self) -> None:
+        for vmid in (400, 401):
+            self.task("qemu", vmid=vmid, memory=64, scsi0="local:0.01,format=qcow2")
+        self.back_up(400, "local")
+        self.delete("qemu", 400)
+        own = self.identity("qemu", 401)
+        self.shell(f"echo vm-restore-pulling >{self.env.node.state_dir}/compute-agent/crash-at")
+        self.assertRaises(TaskError, self.restore, "qemu", 401, self.volumes("local", vmid=400)[0], force=1,
+                          **{"live-restore": 1})
+        wait_for("the repair", 60, lambda: "lock" not in self.config("qemu", 401))
+        self.assertEqual(self.identity("qemu", 401), own)
+
     def test_an_editor_neither_removes_nor_sets_nor_copies_it(self) -> None:
         self.task("qemu", vmid=300, memory=64)
         own, saved = self.identity("qemu", 300), os.path.join(self.env.folder, "saved")
@@ -92,12 +105,93 @@ class Life(IdentityCase):
         self.atoll("store", "put", f"{stored}/300.conf", "-", text_in=f"memory: 64\n#atoll-identity: 300 {'1' * 32}\n")
         self.assertEqual((self.identity("qemu", 300), self.config("qemu", 300).get("description")), (own, None))
 
+        self.atoll("export", "pve", f"{saved}.export")
+        self.shell(f"grep -rq {own} {saved}.export")
+
         self.shell("cd /etc/pve/qemu-server; cp 300.conf 301.conf; sed 's/: 300 /: 302 /' 300.conf >302.conf")
         self.atoll("store", "put", f"{stored}/303.conf", saved)
         self.shell("cd /etc/pve/qemu-server; mv 300.conf 304.conf")
         self.assertEqual(len({own, *(self.identity("qemu", vmid) for vmid in range(301, 305))}), 5)
         self.atoll("store", "txn", "--operation", f"kind=rename,path={stored}/304.conf,to={stored}/305.conf")
         wait_for("a line for the new id", 30, lambda: ": 305 " in self.shell("cat /etc/pve/qemu-server/305.conf"))
+
+
+class Backups(IdentityCase):
+    def former(self, storage: str, vmid: int, **filters: Any) -> list[bool]:
+        """Returns for each backup whether it is a former one, oldest first."""
+        rows = self.rest.get(self.env.path("storage", storage, "content"), content="backup", vmid=vmid, **filters)
+        return [bool(row.get("former")) for row in sorted(rows, key=lambda row: row["ctime"])]
+
+    def prune(self, rest: Rest, storage: str, **params: Any) -> None:
+        finish_task(rest, rest.delete(self.env.path("storage", storage, "prunebackups"), **params))
+
+    def overwrite(self, vmid: int, backup: str) -> str:
+        """Returns the warnings of the restore."""
+        warnings = warnings_of(self.rest, "POST", self.env.path("qemu"), vmid=vmid, archive=backup, force=1)
+        wait_for("the restore", 60, lambda: not self.rest.get(self.env.path("tasks"), source="active", vmid=vmid))
+        return warnings
+
+    def check_reused_id(self, storage: str, vmid: int) -> None:
+        """/etc/pve leaves no record of the retired id, so only the identity tells the two guests apart."""
+        self.task("qemu", vmid=vmid, memory=64)
+        first = self.identity("qemu", vmid)
+        for _ in range(3):
+            self.back_up(vmid, storage)
+        file = f"/etc/pve/qemu-server/{vmid}.conf"
+        self.shell(f"until rm {file}; do sleep 1; done; echo 'memory: 96' >{file}")  # the status may still have a task
+        wait_for("former backups", 30, lambda: self.former(storage, vmid) == [True] * 3)
+        self.assertEqual(self.former(storage, vmid, latest=1), [])
+        for _ in range(2):
+            self.back_up(vmid, storage, **{"prune-backups": "keep-last=1"})
+        self.assertEqual(self.former(storage, vmid), [True, True, True, False])
+
+        tenant = self.client(f"t{vmid}@pve", (f"/vms/{vmid}", "PVEVMAdmin"), (f"/storage/{storage}", "PVEDatastoreUser"))
+        self.prune(tenant, storage, vmid=vmid, **{"prune-backups": "keep-last=1"})
+        self.refused(403, "Datastore.Allocate", self.prune, tenant, storage, vmid=vmid, former=1)
+        self.prune(self.rest, storage, former=1, **{"prune-backups": "keep-last=2"})
+        self.assertEqual(self.former(storage, vmid), [True, True, False])
+
+        old, _, own = self.volumes(storage, content="backup", vmid=vmid)
+        self.assertEqual(self.restore("qemu", vmid + 1, old), first)
+        self.prune(self.rest, storage, former=1)
+        self.assertEqual(self.former(storage, vmid), [True, True, False], "a guest has that identity again")
+        self.delete("qemu", vmid + 1)
+        self.assertEqual(self.overwrite(vmid, own), "")
+        self.assertIn("the backup is of another guest", self.overwrite(vmid, old))
+        self.assertEqual((self.identity("qemu", vmid), self.former(storage, vmid)), (first, [False, False, True]))
+        self.back_up(vmid, storage)
+
+    def test_archives(self) -> None:
+        self.check_reused_id("local", 100)
+        self.atoll("storage", "backup", "prune", "local", "--former", "1")
+        self.assertEqual(self.former("local", 100), [False] * 3)
+        self.assertEqual(self.shell(f"ls {self.env.node.state_dir}/local/dump | grep -c 'qemu-100-.*identity'"), "3\n")
+
+    def test_a_store_also_keeps_them_apart_by_itself(self) -> None:
+        self.atoll("datastore", "create", "vault", os.path.join(self.env.node.state_dir, "vault"), "--storage", "vault")
+        self.check_reused_id("vault", 200)
+        self.task("backup-stores/vault/prune", **{"prune-backups": "keep-last=1"})
+        self.assertEqual(self.former("vault", 200), [True, False])
+
+    def test_a_folder_without_a_storage(self) -> None:
+        folder = os.path.join(self.env.node.state_dir, "dumps")
+        self.shell(f"mkdir {folder}")
+        for _ in range(2):
+            self.task("qemu", vmid=300, memory=64)
+            for _ in range(2):
+                self.task("vzdump", vmid=300, dumpdir=folder, **{"prune-backups": "keep-last=1"})
+            self.delete("qemu", 300)
+        self.assertEqual(self.shell(f"cd {folder}; ls *.vma | wc -l; ls *.identity | wc -l").split(), ["2", "2"])
+
+    def test_a_backup_without_an_identity_cannot_be_sure(self) -> None:
+        self.task("qemu", vmid=400, memory=64)
+        self.back_up(400, "local")
+        self.shell(f"cd {self.env.node.state_dir}/local/dump; old=$(ls *-400-*.vma); mv $old $(echo $old | sed s/-400-/-401-/)")
+        self.task("qemu", vmid=401, memory=64)
+        own = self.identity("qemu", 401)
+        self.assertEqual(self.former("local", 401), [False])
+        self.assertIn("cannot be sure", self.overwrite(401, self.volumes("local", content="backup", vmid=401)[0]))
+        self.assertEqual(self.identity("qemu", 401), own)
 
 
 if __name__ == "__main__":

@@ -96,7 +96,11 @@ class Fleets(FormCase):
         page.driver.back()
         page.press("web-1", "#content")
         page.find("h1", "web-1")
-        page.driver.back()
+        page.press("Fleet web", ".facts")
+        page.find(".facts", "2 of 2")
+        page.press("Guests", ".tabs")
+        page.inspect("fleet-members-in-the-list")
+        page.click(".title a.mark", "web")
 
         page.press("Update", ".head")
         page.fill("form [name=memory]", "96")

@@ -25,6 +25,9 @@ struct json_object;
 
 /* An embedded value. Read the fields; change them only through the functions. All zero may be passed to
  * _done. */
+/* In `unprotected`, and in a store's list of snapshots: the identity in the guest's configuration. */
+#define ATL_PBS_IDENTITY "atoll-identity"
+
 struct atl_pbs_manifest {
     struct atl_pbs_snapshot snapshot;
     struct atl_pbs_file *files;

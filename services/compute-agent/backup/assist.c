@@ -18,6 +18,7 @@
 #include "pure/archive_name.h"
 #include "pure/array.h"
 #include "pure/codec.h"
+#include "pure/guest_identity.h"
 #include "pure/retention.h"
 #include "tool/mail.h"
 
@@ -117,6 +118,16 @@ static struct archive *list_archives(DIR *folder, const Atoll__Backup__V1__Finis
     return archives;
 }
 
+static const char *read_archive_identity(int folder_fd, const char *file, struct atl_arena *arena)
+{
+    char text[2 * ATL_GUEST_IDENTITY_SIZE];
+    const struct atl_fs_read_options options = {.folder_fd = &folder_fd};
+    (void)atl_fs_read_text(atl_arena_format(arena, "%s." ATL_ARCHIVE_IDENTITY, file), text, sizeof text,
+                           &options, NULL);
+    return atl_guest_identity_is_valid(text) ? atl_arena_strdup(arena, text) : NULL;
+}
+
+/* The newest archive is that of the present guest. */
 static enum atl_code prune_folder(struct atl_task *task, DIR *folder,
                                   const Atoll__Backup__V1__FinishFolderRequest *request,
                                   struct atl_error *err)
@@ -128,9 +139,12 @@ static enum atl_code prune_folder(struct atl_task *task, DIR *folder,
     ATL_TRY(atl_retention_parse(request->retention, &retention, err));
     const struct archive *archives = list_archives(folder, request, &arena, &count);
     struct atl_retained *marks = atl_arena_array(&arena, struct atl_retained, count + 1);
+    const char *present = count > 0 ? read_archive_identity(fd, archives[0].file, &arena) : NULL;
     for (size_t i = 0; i < count; i++) {
+        const char *identity = read_archive_identity(fd, archives[i].file, &arena);
         marks[i].local_time = archives[i].local_time;
         marks[i].protected =
+            atl_guest_identity_compare(identity, present) == ATL_GUEST_OTHER ||
             faccessat(fd, atl_arena_format(&arena, "%s.protected", archives[i].file), F_OK, 0) == 0;
     }
     atl_retention_apply(&retention, marks, count);
@@ -142,6 +156,7 @@ static enum atl_code prune_folder(struct atl_task *task, DIR *folder,
             return atl_fail(err, ATL_E_IO, NULL, "cannot remove '%s': %s", file, strerror(errno));
         (void)unlinkat(fd, atl_arena_format(&arena, "%.*s.log", (int)archives[i].stem_length, file), 0);
         (void)unlinkat(fd, atl_arena_format(&arena, "%s.notes", file), 0);
+        (void)unlinkat(fd, atl_arena_format(&arena, "%s." ATL_ARCHIVE_IDENTITY, file), 0);
         atl_backup_remove_failed_logs(fd, file);
         atl_task_log(task, "pruned %s", file);
     }

@@ -66,6 +66,8 @@ ATL_MUST_CHECK enum atl_code compute_archive_open(struct atl_task *task, const c
 /* Syncs the file and gives it its name. Errors: ATL_E_EXISTS; ATL_E_IO. */
 ATL_MUST_CHECK enum atl_code compute_archive_commit(struct compute_archive *archive, const char *path,
                                                     struct atl_error *err);
+/* Writes the file beside a committed archive. identity may be NULL. A failure is a warning. */
+void compute_archive_note_identity(struct atl_task *task, const char *path, const char *identity);
 void compute_archive_close(struct compute_archive *archive);
 
 /*

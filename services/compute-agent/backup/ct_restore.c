@@ -195,9 +195,13 @@ static void on_contents(const Atoll__Backup__V1__FilesContents *contents, void *
         fail_request(op);
         return;
     }
-    op->spec->identity = compute_backup_choose_identity(
-        op->request, &(const struct compute_backup_return){op->origin, contents->config, op->create.vmid,
-                                                           op->create.unique});
+    const struct compute_backup_return restore = {
+        .origin = op->origin,
+        .config = contents->config,
+        .vmid = op->create.vmid,
+        .is_unique = op->create.unique,
+        .replaced = compute_guest_file(op->module->compute, &compute_ct_kind, op->create.vmid)};
+    op->spec->identity = compute_backup_choose_identity(op->request, &restore);
     /* VM.Backup alone does not allow changing the firewall. */
     if (!op->replaces ||
         require_privilege(op, guest_path(op, op->create.vmid), "VM.Config.Network", NULL) == ATL_OK)

@@ -371,8 +371,10 @@ static enum atl_code write_backup(struct backup_op *op, struct atl_error *err)
     if (code != ATL_OK)
         return atl_fail_as(err, code, error.field, error.text, error.coding);
     compute_crash_at_step(worker->task, "ct-backup-written");
-    if (place->repository == NULL)
+    if (place->repository == NULL) {
         ATL_TRY(compute_archive_commit(&op->archive, place->path, err));
+        compute_archive_note_identity(worker->task, place->path, compute_guest_identity(&worker->guest));
+    }
     compute_backup_log_figures(worker->task, place, place->repository == NULL ? op->archive.fd : -1,
                                op->transfer.read_bytes, started_at);
     return ATL_OK;

@@ -173,6 +173,19 @@ enum atl_code compute_archive_commit(struct compute_archive *archive, const char
     return code;
 }
 
+void compute_archive_note_identity(struct atl_task *task, const char *path, const char *identity)
+{
+    const struct atl_fs_write_options options = {
+        .open_flags = O_CREAT | O_TRUNC | O_NOFOLLOW | O_NONBLOCK, .mode = 0644, .sync = true};
+    ATL_FREE_AT_EXIT char *beside = atl_format("%s." ATL_ARCHIVE_IDENTITY, path);
+    struct atl_error error = {0};
+    struct stat st;
+    if (identity == NULL || (lstat(path, &st) == 0 && S_ISFIFO(st.st_mode)))
+        return;
+    if (atl_fs_write(beside, identity, strlen(identity), &options, &error) != ATL_OK)
+        atl_task_warn(task, "lists and pruning will know this backup only by its id: %s", error.text);
+}
+
 void compute_archive_close(struct compute_archive *archive)
 {
     if (archive->temporary != NULL && archive->fd >= 0)

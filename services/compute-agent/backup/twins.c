@@ -51,11 +51,33 @@ bool compute_backup_revives(const Atoll__Backup__V1__BackupPlace *place, uint32_
            atl_text_after(place->volid, ATL_IMPORT_STORAGE ":") == NULL;
 }
 
+static void warn_about_replaced(struct atl_request *request, const struct compute_backup_return *restore,
+                                const char *saved)
+{
+    const struct atl_file *file = restore->replaced;
+    const enum atl_guest_match match = atl_guest_identity_compare(
+        saved, atl_guest_identity_read(file->bytes, file->size, restore->vmid, atl_request_arena(request)));
+    if (match == ATL_GUEST_OTHER)
+        atl_request_warn(request,
+                         ATL_CODED("restores-other-guest",
+                                   "the backup is of another guest than the guest %" PRIu32
+                                   " that it overwrites"),
+                         restore->vmid);
+    else if (match == ATL_GUEST_UNSURE)
+        atl_request_warn(request,
+                         ATL_CODED("restores-unsure-guest",
+                                   "cannot be sure that the backup is of the guest %" PRIu32
+                                   " that it overwrites: one of them has no identity"),
+                         restore->vmid);
+}
+
 char *compute_backup_choose_identity(struct atl_request *request, const struct compute_backup_return *restore)
 {
     struct atl_arena *arena = atl_request_arena(request);
     const uint32_t origin = restore->origin;
     const char *saved = atl_guest_identity_read(restore->config, strlen(restore->config), origin, arena);
+    if (restore->replaced != NULL)
+        warn_about_replaced(request, restore, saved);
     return atl_arena_copy_text(
         arena, atl_guest_identity_of_return(saved, origin != restore->vmid, restore->is_unique));
 }

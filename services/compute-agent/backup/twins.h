@@ -21,8 +21,9 @@ struct compute_backup_return {
     const char *config; /* in the backup */
     uint32_t vmid;
     bool is_unique;
+    const struct atl_file *replaced; /* NULL: the id is free */
 };
-/* Returns the identity that the restored guest claims, or NULL. */
+/* Returns the identity that the restored guest claims, or NULL. Warns unless it replaces the same guest. */
 char *compute_backup_choose_identity(struct atl_request *request,
                                      const struct compute_backup_return *restore);
 

@@ -274,9 +274,14 @@ static void on_contents(const Atoll__Backup__V1__BackupPlace *place,
             op->plan.omitted);
     if (op->present != NULL && !op->resumes && op->in->pool != NULL)
         atl_request_warn(op->request, "pool: has no effect: an existing VM stays in its pool");
-    op->plan.restore->identity = compute_backup_choose_identity(
-        op->request,
-        &(const struct compute_backup_return){place->vmid, contents->config, op->in->vmid, op->in->unique});
+    const struct compute_backup_return restore = {
+        .origin = place->vmid,
+        .config = contents->config,
+        .vmid = op->in->vmid,
+        .is_unique = op->in->unique,
+        .replaced =
+            op->resumes ? NULL : compute_guest_file(op->qemu->compute, &compute_vm_kind, op->in->vmid)};
+    op->plan.restore->identity = compute_backup_choose_identity(op->request, &restore);
     check_firewall(op);
     avoid_uuid_conflict(op);
     warn_about_macs(op);

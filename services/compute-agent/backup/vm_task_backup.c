@@ -266,6 +266,9 @@ static enum atl_code transfer(struct backup *backup, struct atl_error *err)
         code = compute_vm_mover_close_images(mover, err);
     if (code == ATL_OK && backup->place->repository == NULL)
         code = compute_archive_commit(&backup->archive, backup->place->path, err);
+    if (code == ATL_OK && backup->place->repository == NULL)
+        compute_archive_note_identity(backup->worker->task, backup->place->path,
+                                      compute_guest_identity(&backup->worker->guest));
     if (code == ATL_OK)
         compute_backup_log_figures(backup->worker->task, backup->place, backup->archive.fd, mover->read_bytes,
                                    started_at);

@@ -12,6 +12,7 @@
 #include "ct/ct.h"
 #include "guest/file_warnings.h"
 #include "guest/ha.h"
+#include "guest/owner.h"
 
 void compute_ct_start_task(struct compute_ct_module *module, struct atl_request *request, const char *type,
                            const Atoll__Lxc__V1__TaskSpec *spec)
@@ -237,6 +238,8 @@ enum atl_code compute_ct_rpc_delete(struct compute_ct_module *module, struct atl
     const char *lock = compute_ct_doc_lock(&doc);
     bool force = in->has_force && in->force;
     bool forget = false;
+    if (!in->ignore_owner)
+        ATL_TRY(compute_guest_check_owner(module->compute, &compute_ct_kind, in->vmid, err));
     ATL_TRY(compute_ha_check_removal(module->compute, &compute_ct_kind, in->vmid, in->has_purge && in->purge,
                                      &forget, err));
     if (doc.now->config->has_protection && doc.now->config->protection)

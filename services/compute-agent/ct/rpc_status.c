@@ -7,6 +7,7 @@
 #include "ct/ct.h"
 #include "guest/file_warnings.h"
 #include "guest/ha.h"
+#include "guest/owner.h"
 #include "pure/number.h"
 
 /* A list takes the counters that the last status push has read. */
@@ -166,14 +167,19 @@ enum atl_code compute_ct_rpc_list(struct compute_ct_module *module, struct atl_r
     size_t count = compute_guest_info_count(module->infos);
     const atl_privs audit = atl_priv_from_text("VM.Audit");
     Atoll__Lxc__V1__ListReply reply = pb_lxc_list_reply();
+    const struct atl_guest_owners owners = compute_guest_read_owners(module->compute, arena);
     reply.entry = atl_arena_array(arena, Atoll__Lxc__V1__Summary *, count + 1);
     for (size_t i = 0; i < count; i++) {
         const struct compute_guest_info *info = compute_guest_info_at(module->infos, i);
         Atoll__Lxc__V1__GetStatusReply status;
-        if (may_see(principal->user != NULL ? &subject : NULL, info->vmid,
-                    audit)) /* a service sees all guests */
-            reply.entry[reply.n_entry++] =
-                build_summary(build_status(module, info, true, arena, &status), arena);
+        if (!may_see(principal->user != NULL ? &subject : NULL, info->vmid, audit))
+            continue; /* a service sees all guests */
+        const struct atl_guest_owner owner =
+            compute_guest_find_owner(module->compute, &owners, &compute_ct_kind, info->vmid);
+        Atoll__Lxc__V1__Summary *row = reply.entry[reply.n_entry++] =
+            build_summary(build_status(module, info, true, arena, &status), arena);
+        row->owner = owner.name;
+        row->desktop_user = owner.user;
     }
     return atl_request_reply(request, &reply.base);
 }

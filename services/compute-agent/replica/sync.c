@@ -11,6 +11,7 @@
 #include "guest/crash.h"
 #include "guest/task_volumes.h"
 #include "io/random.h"
+#include "pure/guest_identity.h"
 #include "pure/text.h"
 #include "pure/volid.h"
 #include "replica/replica.h"
@@ -276,6 +277,9 @@ static enum atl_code check_same_disks(struct compute_replica_sync *sync, struct 
 {
     struct compute_guest_task reader = *sync->guest;
     ATL_TRY(compute_guest_read_file(&reader, err));
+    if (atl_guest_identity_compare(compute_guest_identity(&reader), compute_guest_identity(sync->guest)) ==
+        ATL_GUEST_OTHER)
+        return atl_fail(err, ATL_E_CONFLICT, NULL, "the guest was replaced during the run");
     for (size_t i = 0; i < sync->disk_count; i++) {
         const struct compute_replica_disk *disk = &sync->disks[i];
         if (!atl_volid_named(reader.file.bytes, reader.file.size, disk->volid) || !is_same_volume(sync, disk))

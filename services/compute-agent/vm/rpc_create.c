@@ -16,6 +16,7 @@
 #include "core/vm/request.h"
 #include "guest/create.h"
 #include "guest/ha.h"
+#include "guest/owner.h"
 #include "pure/array.h"
 #include "pure/codec.h"
 #include "pure/reason.h"
@@ -315,6 +316,8 @@ static enum atl_code check_delete(struct compute_vm_module *qemu, struct atl_req
     struct compute_file file;
     ATL_TRY(compute_vm_check_host_permission(qemu, request, skiplock, "skiplock", err));
     ATL_TRY(compute_vm_load_config(qemu, in->vmid, arena, &file, NULL, err));
+    if (!in->ignore_owner)
+        ATL_TRY(compute_guest_check_owner(qemu->compute, &compute_vm_kind, in->vmid, err));
     bool forget = false;
     ATL_TRY(compute_ha_check_removal(qemu->compute, &compute_vm_kind, in->vmid, in->has_purge && in->purge,
                                      &forget, err));

@@ -10,6 +10,7 @@
 #include "core/vm/update.h"
 #include "guest/file_warnings.h"
 #include "guest/ha.h"
+#include "guest/owner.h"
 #include "pure/buf.h"
 #include "pure/codec.h"
 #include "pure/number.h"
@@ -141,13 +142,18 @@ static void answer_list(struct atl_request *request, const ProtobufCMessage *inp
     size_t count = compute_guest_info_count(qemu->infos);
     const atl_privs audit = atl_priv_from_text("VM.Audit");
     Atoll__Qemu__V1__ListReply reply = pb_qemu_list_reply();
+    const struct atl_guest_owners owners = compute_guest_read_owners(qemu->compute, arena);
     reply.entry = atl_arena_array(arena, Atoll__Qemu__V1__Summary *, count + 1);
     for (size_t i = 0; i < count; i++) {
         const struct compute_guest_info *info = compute_guest_info_at(qemu->infos, i);
         if (!may_see(principal->user != NULL ? &subject : NULL, info->vmid, audit))
             continue; /* a service sees all guests */
         const struct view view = view_of(qemu, info);
-        reply.entry[reply.n_entry++] = build_summary(&view, full, arena);
+        const struct atl_guest_owner owner =
+            compute_guest_find_owner(qemu->compute, &owners, &compute_vm_kind, info->vmid);
+        Atoll__Qemu__V1__Summary *row = reply.entry[reply.n_entry++] = build_summary(&view, full, arena);
+        row->owner = owner.name;
+        row->desktop_user = owner.user;
     }
     atl_request_reply(request, &reply.base);
 }

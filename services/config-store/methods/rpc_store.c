@@ -8,6 +8,7 @@
 #include "config.h"
 #include "core/tree/claims.h"
 #include "core/tree/dangling.h"
+#include "core/tree/guest_identities.h"
 #include "core/tree/ha_guard.h"
 #include "core/tree/options.h"
 #include "core/tree/removed.h"
@@ -312,6 +313,10 @@ static const Atoll__Replication__V1__Record *follow_guest(const struct config_se
     Atoll__Replication__V1__Record *record = size > 0 ? atl_replica_read(bytes, size, arena) : NULL;
     if (record == NULL)
         return NULL;
+    const struct config_file *file = config_tree_guest(config_store_ahead(config->store), vmid);
+    if (file != NULL && config_guest_claims_other_identity(file, put)) /* its volumes may keep their ids */
+        return atl_replica_follow_file(record, "", 0, true) ? record : NULL;
+
     const char *old = config_text_ahead(config, put->path, &size);
     const char *text = put->size > 0 ? (const char *)put->bytes : "";
     bool has_other_disks = size > 0 && strcmp(atl_replica_disk_list(old, size, vmid, arena),

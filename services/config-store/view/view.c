@@ -29,6 +29,8 @@ struct config_view {
     char *options; /* NULL: there is no datacenter.cfg */
     struct atl_timer *tick;
     bool pools_changed;
+    bool owners_changed;
+    bool has_owners;
     bool lacks_identities; /* a guest may have none */
     bool is_writing_identities;
 };
@@ -93,6 +95,8 @@ static void update_guest(struct config_view *view, const struct config_guest_pat
         file != NULL ? atl_file_read(file->path, file->bytes, file->size, &warnings) : NULL;
     const struct config_tree *tree = config_store_tree(view->config->store);
     config_status_guest(view->status, guest, plain);
+    if (file != NULL && config_status_identity(view->status, &(const struct config_guest){guest->vmid, file}))
+        view->owners_changed |= view->has_owners;
     if (file != NULL || config_tree_guest(tree, guest->vmid) == NULL) /* otherwise the file has moved */
         config_faults_guest(view->faults, guest->vmid, &warnings);
     if (file == NULL && config_tree_guest(tree, guest->vmid) == NULL)
@@ -114,6 +118,8 @@ static void on_change(const char *path, const struct config_file *file, void *us
         update_ha_state(view, path + strlen(ATL_HA_RESOURCE_RECORD), file);
     } else if (atl_text_begins(path, ATL_HA_NODE)) {
         load_maintenance(view, path + strlen(ATL_HA_NODE));
+    } else if (atl_guest_owners_need(path)) {
+        view->owners_changed = true;
     } else if (strcmp(path, "datacenter.cfg") == 0) {
         free(view->options);
         view->options = file != NULL ? atl_file_plain(path, file->bytes, file->size) : NULL;
@@ -131,9 +137,30 @@ static void on_change(const char *path, const struct config_file *file, void *us
     view->observer->file_changed(view->config, path, file);
 }
 
+static void update_owners(struct config_view *view)
+{
+    static const char *const prefixes[] = {ATL_GUEST_OWNER_PREFIXES};
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct atl_guest_owners owners = {.arena = &arena};
+    const struct config_tree *tree = config_store_ahead(view->config->store);
+    for (size_t i = 0; i < ATL_COUNT(prefixes); i++)
+        for (size_t at = config_tree_seek(tree, prefixes[i]);
+             at < tree->count && atl_text_begins(tree->files[at]->path, prefixes[i]); at++)
+            atl_guest_owners_add(&owners, tree->files[at]->path, tree->files[at]->bytes,
+                                 tree->files[at]->size);
+
+    view->has_owners = owners.members.count + owners.plans.count > 0;
+    for (size_t i = 0; i < tree->guest_count; i++)
+        if (config_status_owner(view->status, &tree->guests[i], &owners))
+            view->observer->file_changed(view->config, tree->guests[i].file->path, tree->guests[i].file);
+}
+
 static void on_commit(void *user)
 {
     struct config_view *view = user;
+    if (view->owners_changed)
+        update_owners(view);
+    view->owners_changed = false;
     if (view->pools_changed)
         config_status_pools(view->status, atl_authorizer_acl(view->config->authorizer));
     view->pools_changed = false;

@@ -131,6 +131,25 @@ static enum atl_code locate_guest(const struct atl_client *root, struct fleet_gu
     return ATL_E_UNAVAILABLE;
 }
 
+const char *fleet_guest_path(const struct fleet_guest *guest, struct atl_arena *arena)
+{
+    return atl_arena_format(arena, "nodes/%s/%s/%" PRIu32 ".conf", guest->node,
+                            guest->is_container ? "lxc" : "qemu-server", guest->vmid);
+}
+
+/* The notes come from the guest's node, so they may be newer than this node's copy of the file. */
+static enum fleet_presence recognize_guest(struct atl_oneshot *call, const Atoll__Fleet__V1__Record *record,
+                                           const char *notes, struct fleet_guest *guest)
+{
+    struct atl_file file = {0};
+    const bool has_file =
+        atl_oneshot_read(call, fleet_guest_path(guest, call->arena), &file, NULL) == ATL_OK && file.size > 0;
+    if ((has_file && fleet_recognize_guest(record, file.bytes, guest, call->arena)) ||
+        strstr(notes, record->mark) != NULL)
+        return FLEET_PRESENT;
+    return has_file ? FLEET_FOREIGN : FLEET_UNKNOWN;
+}
+
 void fleet_guest_observe(struct atl_oneshot *call, const Atoll__Fleet__V1__Record *record,
                          struct fleet_guest *guest, struct atl_guest_config *ret_config)
 {
@@ -149,7 +168,7 @@ void fleet_guest_observe(struct atl_oneshot *call, const Atoll__Fleet__V1__Recor
     if (atl_guest_read_status(root, fleet_guest_ref(guest), &status, NULL) != ATL_OK)
         return;
 
-    guest->presence = strstr(config.description ?: "", record->mark) != NULL ? FLEET_PRESENT : FLEET_FOREIGN;
+    guest->presence = recognize_guest(call, record, config.description ?: "", guest);
     guest->is_template = config.is_template;
     fleet_guest_set_status(guest, status.status, status.qmp_status, config.lock, NULL);
     if (ret_config != NULL)

@@ -39,6 +39,8 @@ const char *fleet_format_integer(const struct atl_oneshot *call, int64_t number)
 bool fleet_is_silence(enum atl_code code);
 
 struct atl_guest_ref fleet_guest_ref(const struct fleet_guest *guest);
+/* Returns the path of its file in the tree. */
+const char *fleet_guest_path(const struct fleet_guest *guest, struct atl_arena *arena);
 /* Starts the action, and waits for its task. */
 ATL_MUST_CHECK enum atl_code fleet_guest_run(struct fleet_api api, const struct fleet_guest *guest,
                                              enum atl_guest_action action, struct atl_error *err);

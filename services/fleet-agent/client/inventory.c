@@ -82,12 +82,6 @@ static bool is_silent(const struct fleet_inventory *inventory, const char *node)
     return row != NULL && !atl_text_is(row->status, "online");
 }
 
-static const char *guest_path(const struct fleet_guest *guest, struct atl_arena *arena)
-{
-    return atl_arena_format(arena, "nodes/%s/%s/%" PRIu32 ".conf", guest->node,
-                            guest->is_container ? "lxc" : "qemu-server", guest->vmid);
-}
-
 static struct fleet_guest find_guest(const struct fleet_inventory *inventory, uint32_t vmid)
 {
     const Atoll__Cluster__V1__ResourcesRow *row =
@@ -130,8 +124,8 @@ static void observe_member(const struct fleet_inventory *inventory, struct fleet
     if (guest->presence != FLEET_PRESENT || inventory->cache == NULL)
         return;
     const struct atl_file *file =
-        atl_tree_cache_get(inventory->cache, guest_path(guest, inventory->call->arena));
-    if (file != NULL && strstr(file->bytes, record->mark) == NULL)
+        atl_tree_cache_get(inventory->cache, fleet_guest_path(guest, inventory->call->arena));
+    if (file != NULL && !fleet_recognize_guest(record, file->bytes, guest, inventory->call->arena))
         guest->presence = FLEET_FOREIGN;
 }
 
@@ -154,7 +148,7 @@ static enum atl_code observe_source(const struct fleet_inventory *inventory, str
     fleet->source = find_guest(inventory, (uint32_t)vmid);
     if (fleet->source.presence == FLEET_ABSENT)
         return ATL_OK;
-    ATL_TRY(read_file(inventory, guest_path(&fleet->source, fleet->arena), &file, err));
+    ATL_TRY(read_file(inventory, fleet_guest_path(&fleet->source, fleet->arena), &file, err));
 
     const struct atl_linked_file *links =
         atl_linked_file_read(file.path, file.bytes, file.size, fleet->arena);

@@ -10,7 +10,7 @@ enum { FLEET_SEAT_FILES = 64 };
 
 struct fleet_inventory {
     struct atl_oneshot *call;
-    const struct atl_tree_cache *cache; /* only the leader has one, and only it sees the marks */
+    const struct atl_tree_cache *cache; /* only the leader has one, and only it reads the guests' files */
     struct atl_file file;               /* fleets.cfg */
     struct atl_objects fleets;
     struct atl_acl *acl;

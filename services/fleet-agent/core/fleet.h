@@ -30,7 +30,7 @@ enum fleet_outcome { FLEET_UNDECIDED, FLEET_SUCCESS, FLEET_FAILURE };
 enum fleet_presence {
     FLEET_UNKNOWN, /* its node does not answer */
     FLEET_ABSENT,
-    FLEET_FOREIGN, /* a guest has the id, but not the mark */
+    FLEET_FOREIGN, /* a guest has the id, but neither the identity nor the mark */
     FLEET_PRESENT,
 };
 
@@ -43,6 +43,7 @@ struct fleet_guest {
     bool is_locked;  /* by an operation; a hibernated VM is not */
     bool is_resting; /* paused, hibernated, or about to be started by HA */
     bool is_template;
+    const char *marked_identity; /* its identity, if its notes have the mark; otherwise NULL */
 };
 
 struct fleet_member {
@@ -116,6 +117,11 @@ uint32_t fleet_limit(const Atoll__Fleet__V1__Fleet *settings);
 struct fleet_member *fleet_add_member(struct fleet *fleet, bool is_base);
 /* name: that of the member, or the id of its guest. Returns NULL if there is none. */
 struct fleet_member *fleet_find_member(const struct fleet *fleet, const char *name);
+/* Tests the file of a guest with the record's id. Sets `marked_identity`. */
+bool fleet_recognize_guest(const Atoll__Fleet__V1__Record *record, const char *text,
+                           struct fleet_guest *guest, struct atl_arena *arena);
+/* Returns the notes without the line that has the mark, or NULL if nothing is left. */
+char *fleet_unmark_notes(const char *notes, const char *mark, struct atl_arena *arena);
 /* Sets the phase. A job that runs notices it after its current step. */
 void fleet_enter_phase(Atoll__Fleet__V1__Record *record, enum fleet_phase phase, int64_t now);
 bool fleet_is_alive(const struct fleet_member *member);   /* preparing or ready */
@@ -145,6 +151,7 @@ void fleet_plan(struct fleet *fleet, size_t jobs);
 enum fleet_step {
     FLEET_CREATE,
     FLEET_AWAIT_CREATION,
+    FLEET_ADOPT, /* records the identity, and removes the mark from the notes */
     FLEET_MOVE,
     FLEET_CONFIGURE,
     FLEET_CONVERT,

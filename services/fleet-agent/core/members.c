@@ -2,7 +2,9 @@
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "core/fleet.h"
 #include "pure/array.h"
+#include "pure/guest_identity.h"
 #include "pure/number.h"
+#include "pure/text.h"
 
 enum { NUMBER_END = 10000 };
 
@@ -69,6 +71,28 @@ struct fleet_member *fleet_find_member(const struct fleet *fleet, const char *na
             return fleet->members.items[i];
     }
     return NULL;
+}
+
+/* The mark also counts later, because a backup from before the identities may return. */
+bool fleet_recognize_guest(const Atoll__Fleet__V1__Record *record, const char *text,
+                           struct fleet_guest *guest, struct atl_arena *arena)
+{
+    const char *identity = atl_guest_identity_read(text, strlen(text), record->vmid, arena);
+    const bool has_mark = strstr(text, record->mark) != NULL;
+    guest->marked_identity = has_mark ? identity : NULL;
+    return has_mark || atl_guest_identity_compare(identity, record->identity) == ATL_GUEST_SAME;
+}
+
+char *fleet_unmark_notes(const char *notes, const char *mark, struct atl_arena *arena)
+{
+    ATL_BUF_AT_EXIT struct atl_buf kept = {0};
+    for (const char *line = notes; *line != '\0'; line = atl_text_next_line(line)) {
+        const size_t length = (size_t)(atl_text_next_line(line) - line);
+        if (memmem(line, length, mark, strlen(mark)) == NULL)
+            atl_buf_add(&kept, line, length);
+    }
+    return kept.length > 0 && kept.data[strspn(kept.data, "\n")] != '\0' ? atl_arena_strdup(arena, kept.data)
+                                                                         : NULL;
 }
 
 void fleet_enter_phase(Atoll__Fleet__V1__Record *record, enum fleet_phase phase, int64_t now)

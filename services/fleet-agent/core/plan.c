@@ -229,7 +229,8 @@ static bool needs_job(const struct fleet *fleet, const struct fleet_member *memb
     const int64_t rested_s = fleet->now - record->worked;
     if (record->is_busy || record->outcome != FLEET_UNDECIDED || member->guest.presence == FLEET_UNKNOWN)
         return false;
-    if (record->phase == FLEET_READY && fleet_is_personal(fleet, record))
+    const enum fleet_step step = fleet_next_step(record, &member->guest, fleet->now);
+    if (record->phase == FLEET_READY && fleet_is_personal(fleet, record) && step != FLEET_ADOPT)
         return false; /* a personal desktop keeps its record, so that its backup can return to the pool */
     if ((record->error != NULL || record->phase == FLEET_READY) && rested_s >= 0 && rested_s < FLEET_RETRY_S)
         return false;
@@ -237,7 +238,7 @@ static bool needs_job(const struct fleet *fleet, const struct fleet_member *memb
         return false;
     if (record->phase == FLEET_PREPARING && (fleet->is_held || is_obsolete(fleet, member)))
         return false;
-    return fleet_next_step(record, &member->guest, fleet->now) != FLEET_YIELD;
+    return step != FLEET_YIELD;
 }
 
 static void start_jobs(struct fleet *fleet, size_t jobs)

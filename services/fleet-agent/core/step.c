@@ -1,6 +1,7 @@
 /* The next step in the job of a member. It follows from the record and the guest, so any job can go on. */
 #include "atoll/fleet/v1/fleet.msg.h"
 #include "core/fleet.h"
+#include "pure/text.h"
 
 static enum fleet_step choose_without_guest(const Atoll__Fleet__V1__Record *record,
                                             enum fleet_presence presence, int64_t now)
@@ -24,6 +25,13 @@ static enum fleet_step choose_building(const Atoll__Fleet__V1__Record *record,
     return record->stage < FLEET_PREPARED ? FLEET_PREPARE : FLEET_AWAIT_READY;
 }
 
+/* The notes of a hibernated VM cannot change. */
+static bool needs_adoption(const Atoll__Fleet__V1__Record *record, const struct fleet_guest *guest)
+{
+    return record->phase != FLEET_REMOVING && guest->marked_identity != NULL && !guest->is_resting &&
+           (record->is_marked || !atl_text_is(record->identity, guest->marked_identity));
+}
+
 enum fleet_step fleet_next_step(const Atoll__Fleet__V1__Record *record, const struct fleet_guest *guest,
                                 int64_t now)
 {
@@ -31,12 +39,14 @@ enum fleet_step fleet_next_step(const Atoll__Fleet__V1__Record *record, const st
         return FLEET_YIELD;
     if (record->creation != NULL)
         return FLEET_AWAIT_CREATION;
-    /* A guest that is being created or restored may lack its mark for a while. */
+    /* A guest that is being created or restored may lack its mark or its identity for a while. */
     if (guest->presence == FLEET_UNKNOWN || guest->is_locked)
         return FLEET_YIELD;
     if (guest->presence != FLEET_PRESENT)
         return choose_without_guest(record, guest->presence, now);
 
+    if (needs_adoption(record, guest))
+        return FLEET_ADOPT;
     if (record->phase == FLEET_PREPARING)
         return choose_building(record, guest);
     if (record->phase != FLEET_REMOVING)
@@ -60,6 +70,9 @@ bool fleet_note_step(Atoll__Fleet__V1__Record *record, enum fleet_step step, int
         record->stage = step == FLEET_CONFIGURE ? FLEET_CONFIGURED : FLEET_CREATED;
         record->requested = 0;
         record->creation = NULL;
+        return true;
+    case FLEET_ADOPT:
+        record->has_is_marked = record->is_marked = false;
         return true;
     case FLEET_MOVE:
         record->needs_move = false;

@@ -128,7 +128,7 @@ static enum atl_code store_claim(const struct seat *seat, struct atl_error *err)
     return atl_oneshot_commit(seat->inventory.call, &txn, err);
 }
 
-/* The user gets the right only on a guest with the mark, and loses it again if the member has gone meanwhile.
+/* The user gets the right only on the recorded guest, and loses it again if the member has gone meanwhile.
  */
 static enum atl_code hand_over(const struct seat *seat, struct atl_error *err)
 {
@@ -140,7 +140,7 @@ static enum atl_code hand_over(const struct seat *seat, struct atl_error *err)
     if (!claimed->has_data)
         return ATL_OK;
     fleet_guest_observe(call, claimed, &member->guest, NULL);
-    /* The right goes with a deleted guest, so only the notes of this one have changed. */
+    /* The right goes with a deleted guest, so this one has only lost its mark, or was restored over. */
     if (claimed->is_granted && member->has_right && member->guest.presence == FLEET_FOREIGN)
         member->guest.presence = FLEET_PRESENT;
     if (claimed->is_granted || member->guest.presence != FLEET_PRESENT)
@@ -241,8 +241,8 @@ static enum atl_code assign_desktop(struct atl_oneshot *call, const Atoll__Deskt
     if (member != NULL)
         fleet_guest_observe(call, member->record, &member->guest, NULL);
     if (member != NULL && member->guest.presence == FLEET_FOREIGN)
-        return atl_fail(err, ATL_E_INVALID, "member", "the notes of guest %" PRIu32 " lack the mark %s",
-                        member->record->vmid, member->record->mark);
+        return atl_fail(err, ATL_E_INVALID, "member", "another guest has the id %" PRIu32 " now",
+                        member->record->vmid);
     if (member == NULL || member->record->is_base || member->record->phase != FLEET_READY ||
         member->guest.presence != FLEET_PRESENT)
         return atl_fail(err, ATL_E_INVALID, "member", "pool '%s' has no desktop '%s' that is ready",

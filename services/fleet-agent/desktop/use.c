@@ -131,7 +131,7 @@ static enum atl_code inspect_pool(struct fleet_inventory *inventory, struct flee
     return code;
 }
 
-/* The user must not start a guest that is going, or keep one that has lost its mark. */
+/* The user must not start a guest that is going, or keep one that is no longer the member. */
 static enum atl_code revoke_right(struct fleet_job *job, ATL_UNUSED struct atl_error *err)
 {
     if (job->member.record->has_data && job->member.guest.presence != FLEET_ABSENT)

@@ -37,7 +37,7 @@ static void write_script(const struct fleet_kube *kube, const struct fleet_kube_
     atl_buf_text(script, fleet_kube_script);
 }
 
-/* It follows a migration, and checks the mark: no other guest may get the cluster's secrets. */
+/* It follows a migration, and checks the identity: no other guest may get the cluster's secrets. */
 static enum atl_code find_agent(const struct fleet_kube *kube, const struct fleet_member *member,
                                 struct fleet_guest *guest, struct atl_error *err)
 {

@@ -32,7 +32,9 @@ static uint64_t last_seed = 2000;
 #define CHECK(sim, condition, text) ((condition) ? (void)0 : report_fault(sim, text))
 
 struct guest {
-    const char *mark; /* NULL: the id is free */
+    const char *mark;  /* of the record that has created it; NULL: the id is free */
+    uint64_t identity; /* 0: it has none yet, because of an older node */
+    bool is_unmarked;
     int node;
     int64_t appears; /* its creation waits in a queue until then */
     int64_t unlocks;
@@ -98,7 +100,7 @@ static struct slot *slot_of(struct sim *sim, uint32_t number)
     return &sim->slots[index];
 }
 
-static struct fleet_guest observe(const struct sim *sim, const Atoll__Fleet__V1__Record *record)
+static struct fleet_guest observe(struct sim *sim, const Atoll__Fleet__V1__Record *record)
 {
     const struct guest *guest = &sim->guests[record->vmid];
     if (guest->mark == NULL || guest->appears > sim->now)
@@ -107,7 +109,13 @@ static struct fleet_guest observe(const struct sim *sim, const Atoll__Fleet__V1_
     if (sim->is_down[guest->node])
         return view;
     view.is_locked = guest->unlocks > sim->now;
-    view.presence = !view.is_locked && strcmp(guest->mark, record->mark) == 0 ? FLEET_PRESENT : FLEET_FOREIGN;
+    const char *file = guest->is_unmarked ? "" : guest->mark;
+    if (guest->identity != 0)
+        file = atl_arena_format(&sim->arena, "#%s\n#atoll-identity: %" PRIu32 " %032" PRIx64 "\n", file,
+                                record->vmid, guest->identity);
+    view.presence = !view.is_locked && fleet_recognize_guest(record, file, &view, &sim->arena)
+                        ? FLEET_PRESENT
+                        : FLEET_FOREIGN;
     view.is_running = guest->runs;
     return view;
 }
@@ -236,15 +244,21 @@ static bool perform(struct sim *sim, Atoll__Fleet__V1__Record *record, enum flee
         CHECK(sim, guest->mark == NULL, "5: a guest was created twice");
         record->requested = sim->now;
         *guest = (struct guest){.mark = record->mark,
+                                .identity = draw(sim, 4) > 0 ? ++sim->revision : 0,
                                 .source = record->source,
                                 .appears = sim->now + draw(sim, 20),
                                 .unlocks = sim->now + 20,
                                 .node = (record->needs_move ? record->source_node : record->node)[0] - '0'};
     }
-    if (step >= FLEET_MOVE && step <= FLEET_AWAIT_READY)
+    if (step >= FLEET_ADOPT && step <= FLEET_AWAIT_READY)
         CHECK(sim, atl_text_is(guest->mark, record->mark), "1: a job has touched a guest without the mark");
     if (step == FLEET_FORGET || step == FLEET_RENUMBER)
         CHECK(sim, !atl_text_is(guest->mark, record->mark), "1: a guest has lost its record");
+    if (step == FLEET_ADOPT) {
+        pb_fleet_record_set_identity(record, observe(sim, record).marked_identity);
+        pb_fleet_record_set_is_marked(record, true);
+        guest->is_unmarked = true;
+    }
     if (step == FLEET_MOVE)
         guest->node = record->node[0] - '0';
     if (step == FLEET_START || step == FLEET_STOP)
@@ -354,7 +368,9 @@ static void disturb(struct sim *sim)
     if (strikes(sim, 15))
         sim->guests[find_free_id(sim, false)] = (struct guest){.mark = "a stranger's"};
     if (guest->runs && strikes(sim, 20)) /* somebody deletes it, and creates another with its id */
-        *guest = (struct guest){.mark = "a stranger's"};
+        *guest = (struct guest){.mark = "a stranger's", .identity = ++sim->revision};
+    if (guest->mark != NULL && guest->identity == 0 && strikes(sim, 3))
+        guest->identity = ++sim->revision;
     if (guest->runs && strikes(sim, 10)) /* a restore */
         guest->unlocks = sim->now + 40;
     if (guest->user != NULL && strikes(sim, 4)) {

@@ -10,42 +10,35 @@
 
 enum { PROTECTED_DEFAULT = 5 };
 
-struct former_search {
+struct guest_search {
     struct storage_job *job;
-    struct storage_former_guests found;
-    size_t capacity;
+    uint32_t vmid;
+    struct storage_present_guests found;
 };
 
-static void add_former(const char *path, const struct atl_file *file, void *user)
+static void add_present_guest(const char *path, const struct atl_file *file, void *user)
 {
-    struct former_search *search = user;
+    struct guest_search *search = user;
     struct atl_arena *arena = &search->job->arena;
     bool is_container = false;
     const uint32_t vmid = storage_guest_of_path(path, &is_container);
-    const struct atl_file *record =
-        vmid != 0 ? atl_tree_cache_get(search->job->agent->tree_cache, atl_retired_path(vmid, arena)) : NULL;
-    (void)file;
-    if (record == NULL)
+    if (vmid == 0 || (search->vmid != 0 && vmid != search->vmid))
         return;
-    Atoll__Storage__V1__FormerGuest *former = pb_storage_former_guest_new(arena);
-    former->vmid = vmid;
-    former->time = atl_retired_read(record->bytes, arena).time;
-    ATL_APPEND(arena, search->found.items, search->found.count, &search->capacity, former);
+
+    const struct atl_file *record =
+        atl_tree_cache_get(search->job->agent->tree_cache, atl_retired_path(vmid, arena));
+    Atoll__Storage__V1__PresentGuest *guest = pb_storage_present_guest_new(arena);
+    guest->vmid = vmid;
+    guest->time = record != NULL ? atl_retired_read(record->bytes, arena).time : 0;
+    guest->identity = atl_guest_identity_read(file->bytes, file->size, vmid, arena);
+    storage_present_guests_add(&search->found, guest, arena);
 }
 
-struct storage_former_guests storage_find_former_guests(struct storage_job *job)
+struct storage_present_guests storage_find_present_guests(struct storage_job *job, uint32_t vmid)
 {
-    struct former_search search = {.job = job};
-    atl_tree_cache_each(job->agent->tree_cache, "nodes/", add_former, &search);
+    struct guest_search search = {.job = job, .vmid = vmid};
+    atl_tree_cache_each(job->agent->tree_cache, "nodes/", add_present_guest, &search);
     return search.found;
-}
-
-static bool is_former(const struct storage_former_guests *former, const struct storage_backup *backup)
-{
-    for (size_t i = 0; i < former->count; i++)
-        if (former->items[i]->vmid == backup->vmid)
-            return backup->time <= former->items[i]->time;
-    return false;
 }
 
 static bool add_backup(const struct storage_volume *volume, const struct storage_info *info, void *user)
@@ -58,12 +51,17 @@ static bool add_backup(const struct storage_volume *volume, const struct storage
     if ((backups->vmid != 0 && backups->vmid != backup.vmid) ||
         (backups->kind != NULL && strcmp(backups->kind, backup.kind) != 0))
         return true;
+    backup.identity = info->identity[0] != '\0' ? atl_arena_strdup(backups->arena, info->identity) : NULL;
+    const struct storage_backup_origin origin = storage_backup_origin_of(&backups->guests, &backup);
+    if (backups->only_former && !origin.is_former)
+        return true;
+
     struct tm local;
     struct atl_archive_name name;
     time_t when = (time_t)info->ctime;
     backup.volid = storage_volume_to_text(volume, backups->arena);
     backup.local_time = info->ctime + (localtime_r(&when, &local) != NULL ? local.tm_gmtoff : 0);
-    if (info->protected || is_former(&backups->former, &backup))
+    if (info->protected || (backups->only_former ? origin.has_guest : origin.is_of_other))
         backup.mark = STORAGE_PROTECTED;
     else if (!storage_volume_is_store_backup(volume) &&
              !(atl_archive_name_parse(volume->file, &name) && name.standard))
@@ -80,6 +78,9 @@ enum atl_code storage_backups_list(struct storage_backups *backups, const char *
     ATL_TRY(backups->driver->activate(backups->storage, err));
     ATL_TRY(backups->driver->list(backups->storage, STORAGE_BACKUP, backups->vmid, add_backup, backups, err));
     storage_prune_mark(&rules, backups->items, backups->count);
+    for (size_t i = 0; i < backups->count && backups->keeps_none; i++)
+        if (backups->items[i].mark == STORAGE_KEEP)
+            backups->items[i].mark = STORAGE_REMOVE;
     return ATL_OK;
 }
 

@@ -7,12 +7,8 @@
 #include "core/prune.h"
 #include "storage.h"
 
-struct storage_former_guests {
-    Atoll__Storage__V1__FormerGuest **items;
-    size_t count;
-};
-/* Lists the deleted guests whose ids are in use again, in the job's arena. Call it in the loop. */
-struct storage_former_guests storage_find_former_guests(struct storage_job *job);
+/* Lists the guests in the job's arena. vmid 0: all. Call it in the loop. */
+struct storage_present_guests storage_find_present_guests(struct storage_job *job, uint32_t vmid);
 
 struct storage_backups {
     /* The caller sets these. */
@@ -21,7 +17,9 @@ struct storage_backups {
     const char *kind; /* NULL: both */
     uint32_t vmid;    /* 0: all guests */
     struct atl_arena *arena;
-    struct storage_former_guests former; /* their backups count as protected; may be empty */
+    struct storage_present_guests guests; /* the backups of others under their ids count as protected */
+    bool only_former;                     /* lists only the backups of former guests; needs all guests */
+    bool keeps_none;                      /* of those, whatever the retention is */
 
     struct storage_backup *items;
     size_t count;

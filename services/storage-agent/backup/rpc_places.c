@@ -163,7 +163,7 @@ static void prune_guest(struct storage_job *job)
                                       .kind = prune->kind,
                                       .vmid = prune->vmid,
                                       .arena = &job->arena,
-                                      .former = *(const struct storage_former_guests *)job->extra};
+                                      .guests = *(const struct storage_present_guests *)job->extra};
     const char *retention =
         prune->retention ?: storage_retention_text(storage_settings(job->storage), NULL, &job->arena);
     job->code = storage_backups_list(&backups, retention, &job->err);
@@ -191,8 +191,8 @@ static void handle_prune(struct storage_agent *agent, struct atl_request *reques
     struct storage_job *job = storage_job_new(agent, request, &in->base, NULL);
     if (job == NULL)
         return;
-    const struct storage_former_guests former = storage_find_former_guests(job);
-    job->extra = atl_arena_copy(&job->arena, &former, sizeof former);
+    const struct storage_present_guests guests = storage_find_present_guests(job, in->vmid);
+    job->extra = atl_arena_copy(&job->arena, &guests, sizeof guests);
     job->is_slow = true;
     submit_on_storage(job, in->storage, prune_guest);
 }

@@ -11,6 +11,20 @@ static const char *retention_of(struct storage_job *job)
     return storage_retention_text(storage_settings(job->storage), prune->prune_backups, &job->arena);
 }
 
+static struct storage_backups select_backups(struct storage_job *job)
+{
+    const Atoll__Storage__V1__PruneRequest *prune = (const void *)job->input;
+    return (struct storage_backups){.storage = job->storage,
+                                    .driver = job->driver,
+                                    .kind = prune->type,
+                                    .vmid = prune->vmid,
+                                    .arena = &job->arena,
+                                    .guests =
+                                        storage_find_present_guests(job, prune->former ? 0 : prune->vmid),
+                                    .only_former = prune->former,
+                                    .keeps_none = prune->former && prune->prune_backups == NULL};
+}
+
 /* Returns NULL if it has failed the request. */
 static struct storage_job *begin_job(struct storage_agent *agent, struct atl_request *request,
                                      const ProtobufCMessage *input)
@@ -73,12 +87,7 @@ static void handle_preview(struct storage_agent *agent, struct atl_request *requ
     if (job == NULL)
         return;
     struct storage_backups *backups = atl_arena_new(&job->arena, struct storage_backups);
-    *backups = (struct storage_backups){.storage = job->storage,
-                                        .driver = job->driver,
-                                        .kind = prune->type,
-                                        .vmid = prune->vmid,
-                                        .arena = &job->arena,
-                                        .former = storage_find_former_guests(job)};
+    *backups = select_backups(job);
     job->extra = backups;
     job->finish = answer_preview;
     storage_job_submit(job, list_marked);
@@ -90,7 +99,7 @@ static void handle_prune(struct storage_agent *agent, struct atl_request *reques
     struct storage_job *job = begin_job(agent, request, &prune->base);
     if (job == NULL)
         return;
-    job->code = check_guest(job, prune->vmid, &job->err);
+    job->code = check_guest(job, prune->former ? 0 : prune->vmid, &job->err);
     if (job->code == ATL_OK)
         job->code = storage_check_may_delete(job->storage, &job->err);
     if (job->code != ATL_OK) {
@@ -102,9 +111,11 @@ static void handle_prune(struct storage_agent *agent, struct atl_request *reques
     spec.storage = prune->storage;
     spec.retention = atl_arena_strdup(&job->arena, retention_of(job));
     spec.kind = prune->type;
-    const struct storage_former_guests former = storage_find_former_guests(job);
-    spec.former = former.items;
-    spec.n_former = former.count;
+    const struct storage_backups selected = select_backups(job);
+    spec.guest = selected.guests.items;
+    spec.n_guest = selected.guests.count;
+    pb_storage_prune_job_set_only_former(&spec, selected.only_former);
+    pb_storage_prune_job_set_keeps_none(&spec, selected.keeps_none);
     pb_storage_prune_job_set_vmid(&spec, prune->vmid);
     const char *id = prune->vmid != 0
                          ? atl_arena_format(&job->arena, "%" PRIu32 "@%s", prune->vmid, prune->storage)
@@ -157,8 +168,14 @@ enum atl_code storage_prune_task(struct atl_task *task, struct atl_error *err)
                                       .kind = job->kind,
                                       .vmid = job->vmid,
                                       .arena = &arena,
-                                      .former = {job->former, job->n_former}};
-    atl_task_log(task, "retention: %s", job->retention[0] != '\0' ? job->retention : "keep-all=1");
+                                      .only_former = job->only_former,
+                                      .keeps_none = job->keeps_none};
+    for (size_t i = 0; i < job->n_guest; i++)
+        storage_present_guests_add(&backups.guests, job->guest[i], &arena);
+    if (job->keeps_none)
+        atl_task_log(task, "removing the backups of former guests");
+    else
+        atl_task_log(task, "retention: %s", job->retention[0] != '\0' ? job->retention : "keep-all=1");
     ATL_TRY(storage_backups_list(&backups, job->retention, err));
     return remove_marked(task, &backups, err);
 }

@@ -240,6 +240,8 @@ static void add_backup_fields(Atoll__Storage__V1__ContentRow *row, const struct 
                               const struct storage_info *info, struct atl_arena *arena)
 {
     row->subtype = atl_arena_strdup(arena, storage_backup_kind(volume));
+    if (info->identity[0] != '\0')
+        row->identity = atl_arena_strdup(arena, info->identity);
     if (info->encrypted[0] != '\0')
         row->encrypted = atl_arena_strdup(arena, info->encrypted);
     if (info->verified[0] == '\0')
@@ -324,6 +326,24 @@ static void keep_latest(Atoll__Storage__V1__ListContentReply *reply)
     reply->n_entry = kept;
 }
 
+/* Marks the backups of former guests. With `latest`, it drops those whose id another guest has now. */
+static void mark_former(struct storage_job *job, Atoll__Storage__V1__ListContentReply *reply)
+{
+    const struct content *content = job->extra;
+    const struct storage_present_guests guests = storage_find_present_guests(job, content->vmid);
+    size_t kept = 0;
+    for (size_t i = 0; i < reply->n_entry; i++) {
+        Atoll__Storage__V1__ContentRow *row = reply->entry[i];
+        const struct storage_backup backup = {
+            .vmid = row->vmid, .identity = row->identity, .time = row->ctime};
+        const struct storage_backup_origin origin = storage_backup_origin_of(&guests, &backup);
+        row->has_former = row->former = origin.is_former;
+        if (!content->latest || !origin.is_former || !origin.is_of_other)
+            reply->entry[kept++] = row;
+    }
+    reply->n_entry = kept;
+}
+
 static void on_content_listed(struct storage_job *job)
 {
     const struct content *content = job->extra;
@@ -333,10 +353,14 @@ static void on_content_listed(struct storage_job *job)
     }
     Atoll__Storage__V1__ListContentReply *reply = pb_storage_list_content_reply_new(&job->arena);
     reply->entry = atl_arena_array(&job->arena, Atoll__Storage__V1__ContentRow *, content->count + 1);
+    bool has_identity = false;
     for (size_t i = 0; i < content->count; i++) {
+        has_identity = has_identity || content->rows[i]->identity != NULL;
         if (storage_job_may_see(job, &content->volumes[i], NULL) == ATL_OK)
             reply->entry[reply->n_entry++] = content->rows[i];
     }
+    if (has_identity)
+        mark_former(job, reply);
     if (content->latest)
         keep_latest(reply);
     qsort(reply->entry, reply->n_entry, sizeof(void *), by_volid);

@@ -5,7 +5,37 @@
 #include <string.h>
 
 #include "atoll/storage/v1/storage.atl.h"
+#include "pure/array.h"
 #include "pure/codec.h"
+#include "pure/guest_identity.h"
+#include "pure/number.h"
+
+void storage_present_guests_add(struct storage_present_guests *guests,
+                                Atoll__Storage__V1__PresentGuest *guest, struct atl_arena *arena)
+{
+    ATL_PUSH(arena, guests, guest);
+    atl_map_put(&guests->by_key, atl_arena_format(arena, "%" PRIu32, guest->vmid), guest, arena);
+    if (guest->identity != NULL)
+        atl_map_put(&guests->by_key, guest->identity, guest, arena);
+}
+
+struct storage_backup_origin storage_backup_origin_of(const struct storage_present_guests *guests,
+                                                      const struct storage_backup *backup)
+{
+    char id[ATL_NUMBER_MAX];
+    (void)atl_uint_to_text(backup->vmid, id);
+    const Atoll__Storage__V1__PresentGuest *holder = atl_map_get(&guests->by_key, id);
+    const bool has_guest = atl_map_get(&guests->by_key, backup->identity) != NULL;
+    if (holder == NULL)
+        return (struct storage_backup_origin){.is_former = backup->identity != NULL, .has_guest = has_guest};
+
+    const enum atl_guest_match match = atl_guest_identity_compare(backup->identity, holder->identity);
+    return (struct storage_backup_origin){.is_former = match == ATL_GUEST_OTHER,
+                                          .is_of_other =
+                                              match == ATL_GUEST_OTHER ||
+                                              (match == ATL_GUEST_UNSURE && backup->time <= holder->time),
+                                          .has_guest = has_guest};
+}
 
 const char *storage_mark_to_text(enum storage_mark mark)
 {
@@ -49,8 +79,10 @@ void storage_prune_mark(const struct atl_retention *retention, struct storage_ba
     struct atl_retained *retained = atl_arena_array(&arena, struct atl_retained, count);
     qsort(backups, count, sizeof *backups, by_guest_and_age);
     for (size_t i = 0; i < count; i++)
-        retained[i] = (struct atl_retained){.local_time = backups[i].local_time,
-                                            .protected = backups[i].mark != STORAGE_KEEP};
+        retained[i] =
+            (struct atl_retained){.local_time = backups[i].local_time,
+                                  .protected = backups[i].mark != STORAGE_KEEP,
+                                  .identity = backups[i].mark == STORAGE_KEEP ? backups[i].identity : NULL};
     for (size_t first = 0, end = 1; end <= count; end++) {
         if (end < count && by_guest(&backups[first], &backups[end]) == 0)
             continue;

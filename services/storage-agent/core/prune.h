@@ -2,21 +2,42 @@
 #ifndef STORAGE_CORE_PRUNE_H
 #define STORAGE_CORE_PRUNE_H
 
+#include "atoll/storage/v1/job.pb-c.h"
 #include "atoll/storage/v1/storage.pb-c.h"
 #include "pure/arena.h"
+#include "pure/map.h"
 #include "pure/retention.h"
 
 enum storage_mark { STORAGE_KEEP, STORAGE_REMOVE, STORAGE_PROTECTED, STORAGE_RENAMED };
 
 struct storage_backup {
     const char *volid;
-    const char *kind; /* "qemu" or "lxc" */
-    uint32_t vmid;    /* 0: unknown */
+    const char *kind;     /* "qemu" or "lxc" */
+    uint32_t vmid;        /* 0: unknown */
+    const char *identity; /* NULL: unknown */
     int64_t time;
     int64_t local_time; /* see struct atl_retained */
     uint64_t size_bytes;
     enum storage_mark mark; /* before storage_prune_mark(): not STORAGE_REMOVE */
 };
+
+/* The guests of the cluster, by their ids and by their identities. Starts zeroed. */
+struct storage_present_guests {
+    Atoll__Storage__V1__PresentGuest **items;
+    size_t count;
+    size_t capacity;
+    struct atl_map by_key;
+};
+void storage_present_guests_add(struct storage_present_guests *guests,
+                                Atoll__Storage__V1__PresentGuest *guest, struct atl_arena *arena);
+
+struct storage_backup_origin {
+    bool is_former;   /* by its identity: its guest no longer has this id */
+    bool is_of_other; /* than the guest that has the id now; for a backup without an identity, by its time */
+    bool has_guest;   /* under any id */
+};
+struct storage_backup_origin storage_backup_origin_of(const struct storage_present_guests *guests,
+                                                      const struct storage_backup *backup);
 
 const char *storage_mark_to_text(enum storage_mark mark);
 

@@ -9,8 +9,9 @@
 #include <unistd.h>
 
 #include "io/lock.h"
+#include "pure/archive_name.h"
 
-/* Sidecar of a backup: "FILE.notes", "FILE.protected". */
+/* Sidecar of a backup: "FILE.notes", "FILE.protected", "FILE.identity". */
 static void sidecar_name(char *name, size_t size, const struct storage_volume *volume, const char *kind)
 {
     (void)snprintf(name, size, "%s.%s", volume->file, kind);
@@ -24,6 +25,10 @@ void dir_read_marks(int folder, const struct storage_volume *volume, struct stor
     info->protected = files_stat(folder, name, &st) == 0;
     sidecar_name(name, sizeof name, volume, "notes");
     (void)files_read_text(folder, name, info->notes, sizeof info->notes); /* notes are optional */
+    sidecar_name(name, sizeof name, volume, ATL_ARCHIVE_IDENTITY);
+    (void)files_read_text(folder, name, info->identity, sizeof info->identity);
+    if (!atl_guest_identity_is_valid(info->identity))
+        info->identity[0] = '\0';
 }
 
 static enum atl_code write_notes(int folder, const char *name, const char *notes, struct atl_error *err)
@@ -83,6 +88,8 @@ static enum atl_code remove_file(int folder, const struct storage_volume *volume
             return atl_fail(err, ATL_E_STATE, NULL, "cannot remove protected archive '%s'", volume->name);
         sidecar_name(name, sizeof name, volume, "notes");
         (void)files_unlinkat(folder, name, 0); /* most backups have no notes */
+        sidecar_name(name, sizeof name, volume, ATL_ARCHIVE_IDENTITY);
+        (void)files_unlinkat(folder, name, 0);
         dir_remove_log(folder, volume);
     }
     if (files_unlinkat(folder, volume->file, 0) < 0 && errno != ENOENT)

@@ -15,6 +15,7 @@
 #include "core/usage.h"
 #include "files/files.h"
 #include "process/process.h"
+#include "pure/guest_identity.h"
 #include "tools/folder_copy.h"
 #include "tools/image.h"
 
@@ -24,7 +25,8 @@ struct storage_info {
     uint64_t file_bytes; /* the length of its file; 0 if it is no file in a folder */
     int64_t ctime;       /* wall clock, seconds */
     bool protected;
-    char notes[1024]; /* empty except for backups */
+    char notes[1024];                       /* empty except for backups */
+    char identity[ATL_GUEST_IDENTITY_SIZE]; /* of a backup's guest; empty: unknown */
     /* Backups in a store; each is empty if it does not apply. */
     char encrypted[96]; /* fingerprint of the key, or "1" */
     char verified[16];  /* "ok" or "failed" */

@@ -186,6 +186,8 @@ static struct storage_info info_of(const struct atl_pbs_snapshot_info *found)
                                 .protected = found->is_protected};
     if (found->comment == NULL || !atl_copy(info.notes, sizeof info.notes, found->comment))
         info.notes[0] = '\0';
+    if (atl_guest_identity_is_valid(found->identity))
+        (void)atl_copy(info.identity, sizeof info.identity, found->identity);
     if (found->encrypted || found->fingerprint != NULL)
         (void)atl_copy(info.encrypted, sizeof info.encrypted, found->fingerprint ?: "1");
     if (found->verify_state != NULL)

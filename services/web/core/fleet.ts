@@ -35,3 +35,9 @@ export function isUnderWay(status = ''): boolean {
 export function isTaken({ status = '' }: Pick<Desktop, 'status'>): boolean {
     return !['available', 'full', 'unavailable'].includes(status);
 }
+
+/** `kind` and `name` are the parts of a guest's `owner`. */
+export function placeOfOwner(kind: string, name: string): string {
+    if (kind === 'recovery-plan') return `/recovery/${name}`;
+    return kind === 'kubernetes' ? `/kubernetes/${name}` : `/fleets/${name}`;
+}

@@ -38,6 +38,9 @@ export interface Resource {
     'pause-reason'?: string;
     lock?: string;
     hastate?: string;
+    /** What manages the guest, such as fleet/web. */
+    owner?: string;
+    'desktop-user'?: string;
     /** Addresses, separated by commas. */
     ip?: string;
     mac?: string;

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "pure/guest_identity.h"
+
 static const char *text_of(struct json_object *object, const char *name)
 {
     struct json_object *value = NULL;
@@ -30,10 +32,13 @@ struct backup_marks backup_marks_read(const struct atl_pbs_manifest *manifest)
 {
     struct json_object *verified = json_object_object_get(manifest->unprotected, "verify_state");
     struct backup_marks marks = {.notes = text_of(manifest->unprotected, "notes"),
+                                 .identity = text_of(manifest->unprotected, ATL_PBS_IDENTITY),
                                  .verify_state = text_of(verified, "state"),
                                  .verify_upid = text_of(verified, "upid")};
     if (strcmp(marks.verify_state, "ok") != 0 && strcmp(marks.verify_state, "failed") != 0)
         marks.verify_state = "";
+    if (!atl_guest_identity_is_valid(marks.identity))
+        marks.identity = "";
     marks.verify_time = start_of(marks.verify_upid);
     for (size_t i = 0; i < manifest->file_count; i++) {
         marks.size += manifest->files[i].size;

@@ -7,6 +7,7 @@
 /* The texts are borrowed from the manifest and never NULL. */
 struct backup_marks {
     const char *notes;
+    const char *identity;     /* of the guest, or "" */
     const char *verify_state; /* "ok", "failed" or "" */
     const char *verify_upid;
     int64_t verify_time; /* 0: unknown */

@@ -162,6 +162,7 @@ static enum atl_code finish_snapshot(struct write_op *op, const Atoll__Backup__V
         code = op->streams[i] != NULL ? atl_pbs_stream_finish(op->streams[i], &written, err) : ATL_OK;
         sent_bytes += written.progress.transferred_bytes;
     }
+    atl_pbs_backup_note_identity(op->backup, contents->config);
     if (code == ATL_OK)
         code = atl_pbs_backup_add_blob(op->backup, BACKUP_FILES_CONFIG, contents->config,
                                        strlen(contents->config), err);

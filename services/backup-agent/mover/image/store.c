@@ -167,6 +167,8 @@ enum atl_code backup_image_store_write(struct backup_image_job *job, struct atl_
     if (code == ATL_OK)
         code = atl_pbs_backup_begin(place.client, &place.snapshot, &options, &backup, err);
     if (code == ATL_OK)
+        atl_pbs_backup_note_identity(backup, job->spec->contents->config);
+    if (code == ATL_OK)
         code = add_text(backup, CONFIG_BLOB, job->spec->contents->config, err);
     if (code == ATL_OK)
         code = add_text(backup, FIREWALL_BLOB, job->spec->contents->firewall, err);

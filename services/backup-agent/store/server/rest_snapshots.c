@@ -40,6 +40,8 @@ static void add_marks(struct json_object *row, const struct atl_pbs_manifest *ma
     ATL_FREE_AT_EXIT char *comment = atl_strndup(marks.notes, strcspn(marks.notes, "\n"));
     backup_json_number(row, "size", (int64_t)(marks.size & INT64_MAX));
     backup_json_text(row, "comment", comment);
+    if (marks.identity[0] != '\0')
+        backup_json_text(row, ATL_PBS_IDENTITY, marks.identity);
     if (manifest->has_fingerprint) {
         char fingerprint[ATL_PBS_FINGERPRINT_TEXT_SIZE];
         atl_pbs_fingerprint_to_text(&manifest->fingerprint, fingerprint);

@@ -60,6 +60,24 @@ bool config_guest_lacks_identity(const struct config_file *file)
            atl_text_decode(file->bytes, file->size, &arena, NULL) != NULL;
 }
 
+static bool is_never_taken(ATL_UNUSED const char *identity, ATL_UNUSED void *user)
+{
+    return false;
+}
+
+bool config_guest_claims_other_identity(const struct config_file *file, const struct config_op *put)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    const uint32_t vmid = config_guest_path(file->path).vmid;
+    const struct atl_guest_identity_change change = {
+        .text = text_for_identity(put->bytes, put->size, &arena) ?: "",
+        .vmid = vmid,
+        .present = atl_guest_identity_read(file->bytes, file->size, vmid, &arena),
+        .is_taken = is_never_taken};
+    return atl_guest_identity_compare(change.present, atl_guest_identity_choose(&change, &arena)) ==
+           ATL_GUEST_OTHER;
+}
+
 static bool is_deleted_earlier(const struct identity_search *search, const char *path)
 {
     for (size_t i = 0; i < search->earlier_count; i++)

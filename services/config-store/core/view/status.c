@@ -11,7 +11,9 @@
 #include "core/view/status_internal.h"
 #include "pure/array.h"
 #include "pure/guest_comments.h"
+#include "pure/guest_identity.h"
 #include "pure/letters.h"
+#include "pure/text.h"
 
 struct config_status *config_status_new(void)
 {
@@ -20,10 +22,11 @@ struct config_status *config_status_new(void)
 
 static void free_row(Atoll__Cluster__V1__ResourcesRow *row)
 {
-    char *const texts[] = {row->id,     row->name,        row->node,      row->pool,         row->tags,
-                           row->lock,   row->type,        row->storage,   row->plugintype,   row->content,
-                           row->status, row->hastate,     row->qmpstatus, row->pause_reason, row->ip,
-                           row->mac,    row->display_name};
+    char *const texts[] = {row->id,           row->name,         row->node,   row->pool,
+                           row->tags,         row->lock,         row->type,   row->storage,
+                           row->plugintype,   row->content,      row->status, row->hastate,
+                           row->qmpstatus,    row->pause_reason, row->ip,     row->mac,
+                           row->display_name, row->identity,     row->owner,  row->desktop_user};
     for (size_t i = 0; i < ATL_COUNT(texts); i++)
         free(texts[i]);
 }
@@ -203,6 +206,32 @@ void config_status_guest(struct config_status *status, const struct config_guest
     read_addresses(found, text);
     read_comments(found, text);
     config_status_node(status, guest->node);
+}
+
+bool config_status_identity(struct config_status *status, const struct config_guest *guest)
+{
+    ATL_ARENA_AT_EXIT struct atl_arena arena = {0};
+    struct config_guest_row *found = find_guest(status, guest->vmid);
+    const char *identity =
+        atl_guest_identity_read(guest->file->bytes, guest->file->size, guest->vmid, &arena);
+    if (found == NULL || atl_guest_identity_compare(found->row.identity, identity) == ATL_GUEST_SAME)
+        return false;
+    set_text(&found->row.identity, identity);
+    return true;
+}
+
+bool config_status_owner(struct config_status *status, const struct config_guest *guest,
+                         const struct atl_guest_owners *owners)
+{
+    struct config_guest_row *found = find_guest(status, guest->vmid);
+    const struct atl_guest_owner owner =
+        atl_guest_owners_find(owners, guest->vmid, guest->file->bytes, guest->file->size);
+    if (found == NULL ||
+        (atl_text_is(found->row.owner, owner.name) && atl_text_is(found->row.desktop_user, owner.user)))
+        return false;
+    set_text(&found->row.owner, owner.name);
+    set_text(&found->row.desktop_user, owner.user);
+    return true;
 }
 
 void config_status_hastate(struct config_status *status, uint32_t vmid, const char *type, const char *state)

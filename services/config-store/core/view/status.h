@@ -12,6 +12,7 @@
 #include "core/tree/path.h"
 #include "core/tree/tree.h"
 #include "pure/acl.h"
+#include "pure/guest_owner.h"
 
 enum { CONFIG_STATUS_NODES_MAX = 64, CONFIG_TASKS_MAX = 1000, CONFIG_NAME_SIZE = 64 };
 #define CONFIG_STATUS_STALE (30 * ATL_SECOND)
@@ -64,6 +65,11 @@ void config_status_free(struct config_status **status);
 /* Updates a guest from its file. text is NUL-terminated, or NULL if the file was deleted. */
 void config_status_guest(struct config_status *status, const struct config_guest_path *guest,
                          const char *text);
+/* Takes the identity from the stored file. Returns false if the row has it already. */
+bool config_status_identity(struct config_status *status, const struct config_guest *guest);
+/* Returns true if the owner or the desktop's user has changed. */
+bool config_status_owner(struct config_status *status, const struct config_guest *guest,
+                         const struct atl_guest_owners *owners);
 /* Sets the HA state of a guest. type: "vm" or "ct"; state NULL: not an HA resource. */
 void config_status_hastate(struct config_status *status, uint32_t vmid, const char *type, const char *state);
 /* Updates the pool of each guest and storage after a change of user.cfg. The acl is borrowed for the call. */

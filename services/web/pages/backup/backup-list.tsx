@@ -25,6 +25,7 @@ export function nameOfBackup(row: Row): string {
 export function BackupState({ row }: { row: Row }) {
     const verified = (row.verification as Row | undefined)?.state;
     const marks = [
+        isOn(row.former) && t('former'),
         isOn(row.protected) && t('protected'),
         row.encrypted && t('encrypted'),
         verified === 'ok' && t('verified'),
@@ -65,7 +66,7 @@ export function backupChanges(node: string) {
 function guestOf(row: Row): string {
     const vmid = toText(row.vmid);
     const guest = findGuest(vmid);
-    return guest && guest.type === row.subtype
+    return guest && guest.type === row.subtype && !isOn(row.former)
         ? `${guest.name} (${vmid})`
         : `${row.subtype === 'qemu' ? 'VM' : 'CT'} ${vmid}`;
 }

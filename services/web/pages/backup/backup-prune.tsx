@@ -46,7 +46,7 @@ export function PrunePanel({ node, storage }: { node: string; storage: string })
             verb={t('preview')}
             method={`GET ${PRUNE}`}
             fixed={{ node, storage }}
-            first={['prune-backups', 'vmid']}
+            first={['prune-backups', 'vmid', 'former']}
             effective={{ 'prune-backups': jobs('retentionOfStorage'), vmid: jobs('allGuests') }}
             labels={{ vmid: t('guest') }}
             send={send}

@@ -15,12 +15,14 @@ import { Form } from '../../forms/form';
 import { closePanel, openPanel } from '../../forms/panel';
 import { labelOf, wordFor } from '../../forms/schema';
 import { Button } from '../../ui/button';
+import { GuestOwner } from '../../ui/guest-owner';
 import { Markdown } from '../../ui/markdown';
 import { Note } from '../../ui/note';
 import { Card, Facts, Loaded, Meter, Tags } from '../../ui/parts';
 import { t as common } from '../../texts/common';
 import { formatBytes, formatPercent } from '../../words/format';
 import { t } from '../../texts/guest';
+import { t as owners } from '../../texts/guest-owner';
 import { t as ha } from '../../texts/ha';
 import { t as hardware } from '../../texts/hardware';
 import { configForm, useGuestConfig, type GuestConfig } from './guest-config';
@@ -75,6 +77,7 @@ function Status({ guest, values }: GuestProps & { values: Values }) {
         ],
         [labelOf('ha'), ha.known(guest.hastate ?? '')],
         [labelOf('pool'), poolTitle(guest.pool)],
+        [owners('title'), guest.owner && <GuestOwner guest={guest} />],
         [labelOf('onboot'), common(isOn(values.onboot) ? 'yes' : 'no')],
     ];
     return (

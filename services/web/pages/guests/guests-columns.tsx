@@ -9,6 +9,7 @@ import { narrow, phone, stored } from '../../app/settings';
 import { currentSite, isLocal } from '../../app/site';
 import { hasSites, others, siteReader } from '../../app/sites';
 import { addressesOf, stateOf, type Guest } from '../../core/resource';
+import { GuestOwner } from '../../ui/guest-owner';
 import { Icon } from '../../ui/icon';
 import type { MenuItem } from '../../ui/menu';
 import { Tags } from '../../ui/tags';
@@ -16,6 +17,7 @@ import { CpuMeter, GuestMemory } from '../../ui/usage';
 import { t as common } from '../../texts/common';
 import { formatAge, formatBytes, formatDuration, formatTime } from '../../words/format';
 import { t as marks } from '../../texts/guest-marks';
+import { t as owners } from '../../texts/guest-owner';
 import { t } from '../../texts/guests';
 
 export interface GuestColumn {
@@ -81,6 +83,7 @@ const COLUMNS: GuestColumn[] = [
     { name: 'site', title: () => t('site'), width: 72, grow: 0.5, cell: (guest) => guest.site ?? (isLocal ? t('here') : currentSite) },
     { name: 'node', title: () => common('node'), width: 60, grow: 0.4, cell: (guest) => guest.node },
     { name: 'pool', title: () => t('pool'), width: 70, grow: 0.4, cell: (guest) => (guest.site ? guest.pool : poolTitle(guest.pool)) },
+    { name: 'owner', title: () => owners('title'), width: 120, grow: 0.6, cell: (guest) => <GuestOwner guest={guest} /> },
     { name: 'cpu', title: () => common('cpu'), width: 104, cell: showLoad, hint: (guest) => siteReader.value?.describeAbsence(guest.site) },
     { name: 'mem', title: () => common('memory'), width: 190, cell: showMemory },
     { name: 'maxdisk', title: () => t('disk'), width: 66, cell: (guest) => guest.maxdisk > 0 && formatBytes(guest.maxdisk), hint: describeDisk },
@@ -109,6 +112,8 @@ export const shownColumns = computed(() => {
 });
 
 export const showsSites = computed(() => shownColumns.value.some(({ name }) => name === 'site'));
+
+export const showsOwners = computed(() => shownColumns.value.some(({ name }) => name === 'owner'));
 
 /** The default columns fit only a wide window. */
 export function mayOverflow(): boolean {

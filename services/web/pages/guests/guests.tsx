@@ -12,6 +12,7 @@ import { idsBetween, makeFilter, orderMoves, sortResources } from '../../core/fi
 import { placeOf, stateOf, type Guest, type Resource } from '../../core/resource';
 import { Button } from '../../ui/button';
 import { GuestIcons, GuestMarks } from '../../ui/guest-marks';
+import { GuestOwner } from '../../ui/guest-owner';
 import { useKeys } from '../../ui/keys';
 import { Menu, openMenu } from '../../ui/menu';
 import { NewGuestLink } from '../../ui/new-guest-link';
@@ -21,7 +22,7 @@ import { rowHeight, Rows } from '../../ui/rows';
 import { t as common } from '../../texts/common';
 import { formatNumber } from '../../words/format';
 import { t } from '../../texts/guests';
-import { columnMenu, columnStyle, mayOverflow, shownColumns, showsSites } from './guests-columns';
+import { columnMenu, columnStyle, mayOverflow, shownColumns, showsOwners, showsSites } from './guests-columns';
 
 const REORDER_MS = 3000;
 const BULK_BUTTONS = ['start', 'shutdown', 'migrate'];
@@ -129,6 +130,7 @@ function GuestRow({ id, index, style }: { id: string; index: number; style: stri
                     <span class="ellipsis">{guest.name}</span>
                 </a>
                 {(guest.lock || guest.hastate) && <GuestMarks guest={guest} />}
+                {guest.owner && !showsOwners.value && <GuestOwner guest={guest} isMark />}
                 {guest.site && !showsSites.value && <span class="mark badge">{guest.site}</span>}
             </span>
             {shownColumns.value.map(({ name, cell, hint, grow }) => (
