@@ -65,8 +65,8 @@ static void add_plan(struct atl_guest_owners *owners, const char *folder, const 
         (const void *)atl_unpack(&atl_msg_recovery_v1_State, bytes, size, owners->arena);
     char *name = atl_arena_format(owners->arena, "recovery-plan/%.*s", (int)strcspn(folder, "/"), folder);
     for (size_t i = 0; state != NULL && i < state->n_members; i++)
-        if (state->members[i]->identity != NULL)
-            atl_map_put(&owners->plans, state->members[i]->identity, name, owners->arena);
+        if (state->members[i]->local_identity != NULL)
+            atl_map_put(&owners->plans, state->members[i]->local_identity, name, owners->arena);
 }
 
 void atl_guest_owners_add(struct atl_guest_owners *owners, const char *path, const void *bytes, size_t size)

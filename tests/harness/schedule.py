@@ -100,6 +100,7 @@ FOLDERS: dict[str, tuple[str, ...]] = {
     "component.changes": CHANGES,
     "testbed.guest_identity": (CONFIG + "core/tree/guest_identities.", CONFIG + "methods/rpc_store.c",
                                COMPUTE + "replica/sync.c"),
+    "testbed.recovery_identity": ("services/site-agent/recovery/", "services/site-agent/core/recovery/"),
     "testbed.changes": (*CHANGES, CONFIG + "tree/", CONFIG + "cluster/start.c"),
     "component.pool_limits": IDENTITY,
     "component.identity": (*IDENTITY, *GATEWAY_LOGINS),

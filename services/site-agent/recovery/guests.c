@@ -39,8 +39,9 @@ enum atl_code site_guest_wait_idle(const struct site_guest *guest, struct atl_er
         const char *upid = NULL;
         api.scratch = &scratch;
         /* The next step reports a node that does not answer. */
-        if (site_guest_find_task(&(const struct site_guest){&api, guest->type, guest->node, guest->vmid},
-                                 &upid, NULL) != ATL_OK ||
+        if (site_guest_find_task(
+                &(const struct site_guest){&api, guest->type, guest->node, guest->vmid, NULL}, &upid, NULL) !=
+                ATL_OK ||
             upid == NULL)
             break;
         if (atl_task_stopped(task))
@@ -128,4 +129,12 @@ enum atl_code site_guest_set_ha(const struct site_guest *guest, const char *stat
     pb_ha_set_resource_request_set_sid(&request, resource_id(guest));
     pb_ha_set_resource_request_set_state(&request, state);
     return ATL_CALL(site_client(guest->api), ha_v1_Ha_SetResource, &request, NULL, err);
+}
+
+enum atl_code site_guest_read_file(const struct site_guest *guest, struct atl_file *ret_file,
+                                   struct atl_error *err)
+{
+    const char *path = atl_arena_format(guest->api->scratch, "nodes/%s/%s/%" PRIu32 ".conf", guest->node,
+                                        site_guest_is_vm(guest) ? "qemu-server" : "lxc", guest->vmid);
+    return atl_oneshot_read(guest->api->call, path, ret_file, err);
 }

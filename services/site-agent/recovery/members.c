@@ -3,6 +3,7 @@
 
 #include "atoll/recovery/v1/recovery.msg.h"
 #include "atoll/site/v1/view.msg.h"
+#include "pure/guest_identity.h"
 #include "pure/lines.h"
 #include "pure/map.h"
 #include "pure/text.h"
@@ -24,6 +25,8 @@ static Atoll__Recovery__V1__Member *read_entry(const Atoll__Cluster__V1__Resourc
     member->name = copy_trimmed(row->name, arena);
     member->pool = copy_trimmed(row->pool, arena);
     member->tags = copy_trimmed(row->tags, arena);
+    member->identity =
+        atl_guest_identity_is_valid(row->identity) ? atl_arena_strdup(arena, row->identity) : NULL;
     pb_recovery_member_set_type(member, atl_text_is(row->type, "lxc") ? "lxc" : "qemu");
     pb_recovery_member_set_memory(member, (uint64_t)row->maxmem);
     pb_recovery_member_set_has_ha(member, ha_state[0] != '\0' && strcmp(ha_state, "ignored") != 0);
@@ -34,6 +37,14 @@ static bool is_candidate(const Atoll__Cluster__V1__ResourcesRow *row)
 {
     return row->has_vmid && !row->template_ && row->vmid < SITE_FIRST_TEMPORARY_ID &&
            (strstr(row->tags ?: "", SITE_STANDBY_TAG) == NULL || row->lock == NULL || row->lock[0] == '\0');
+}
+
+const Atoll__Recovery__V1__Member *site_run_find_member(const struct site_run *run, uint32_t vmid)
+{
+    for (size_t i = 0; i < run->state->n_members; i++)
+        if (run->state->members[i]->vmid == vmid)
+            return run->state->members[i];
+    return NULL;
 }
 
 static void put_member(struct site_run *run, struct atl_map *members, Atoll__Recovery__V1__Member *member)
@@ -50,6 +61,9 @@ static bool add_from_site(struct site_run *run, struct atl_map *members,
     Atoll__Recovery__V1__Member *member = read_entry(row, run->call->arena);
     if (!is_candidate(row) || !site_plan_selects(run->plan, member))
         return false;
+    const Atoll__Recovery__V1__Member *known = site_run_find_member(run, member->vmid);
+    if (known != NULL)
+        site_member_inherit(member, known);
     put_member(run, members, member);
     return true;
 }

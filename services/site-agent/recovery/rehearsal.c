@@ -3,6 +3,7 @@
 #include "atoll/recovery/v1/recovery.msg.h"
 #include "pure/array.h"
 #include "pure/fnv.h"
+#include "pure/guest_identity.h"
 #include "pure/isolate.h"
 #include "pure/text.h"
 #include "recovery/run.h"
@@ -91,10 +92,7 @@ enum atl_code site_step_isolate(struct site_run *run, struct site_guest_run *gue
     struct atl_file rules;
     struct atl_section *sections = NULL;
     size_t count = 0;
-    ATL_TRY(atl_oneshot_read(run->call,
-                             atl_arena_format(arena, "nodes/%s/%s/%" PRIu32 ".conf", copy->node,
-                                              site_guest_is_vm(copy) ? "qemu-server" : "lxc", copy->vmid),
-                             &file, err));
+    ATL_TRY(site_guest_read_file(copy, &file, err));
     ATL_TRY(atl_oneshot_read(run->call, atl_arena_format(arena, "firewall/%" PRIu32 ".fw", copy->vmid),
                              &rules, err));
     if (file.size == 0 ||
@@ -108,7 +106,8 @@ enum atl_code site_step_isolate(struct site_run *run, struct site_guest_run *gue
     ATL_TXN_AT_EXIT struct atl_txn txn;
     atl_txn_init(&txn);
     atl_guest_encode(site_guest_table(copy->type), sections, 1, &text);
-    atl_oneshot_put(&txn, &file, text.data);
+    atl_oneshot_put(&txn, &file,
+                    atl_guest_identity_write(text.data, ATL_GUEST_IDENTITY_NEW, copy->vmid, arena));
     atl_oneshot_put(&txn, &rules, NULL); /* they name objects of the other site */
     return atl_oneshot_commit(run->call, &txn, err);
 }

@@ -92,6 +92,8 @@ void site_guest_run_fail(struct site_run *run, struct site_guest_run *guest_run,
 
 /* --- members.c and needs.c --- */
 
+/* vmid: its id at the site. Returns NULL if the plan has no such guest. */
+const Atoll__Recovery__V1__Member *site_run_find_member(const struct site_run *run, uint32_t vmid);
 /* Reads the guests and what they need from the site. Without an answer, the plan keeps what it knows. */
 ATL_MUST_CHECK enum atl_code site_members_refresh(struct site_run *run, struct atl_error *err);
 /* guests: the index of the site. */
@@ -155,6 +157,9 @@ ATL_MUST_CHECK enum atl_code site_guest_list_tasks(const struct site_guest *gues
                                                    const char *type,
                                                    const Atoll__Task__V1__ListReply **ret_tasks,
                                                    struct atl_error *err);
+/* Reads the file of a guest of this cluster from the tree. */
+ATL_MUST_CHECK enum atl_code site_guest_read_file(const struct site_guest *guest, struct atl_file *ret_file,
+                                                  struct atl_error *err);
 /* Finds a task that works on the guest. *ret_upid is NULL if there is none. */
 ATL_MUST_CHECK enum atl_code site_guest_find_task(const struct site_guest *guest, const char **ret_upid,
                                                   struct atl_error *err);

@@ -50,8 +50,8 @@ enum atl_code site_step_backup(struct site_run *run, struct site_guest_run *gues
     ATL_TRY(atl_upid_from_text(guest_run->backup_task, &task, err));
     ATL_TRY(site_storage_list_backups(source->api, source->node, run->write_storage, source->vmid, &backups,
                                       err));
-    const Atoll__Storage__V1__ContentRow *newest =
-        site_plan_choose_backup(backups, source->vmid, source->type, 0);
+    const Atoll__Storage__V1__ContentRow *newest = site_plan_choose_backup(
+        backups, (struct site_backup_choice){.vmid = source->vmid, .type = source->type});
     const char *name = newest != NULL ? strchr(newest->volid, ':') : NULL;
     char *backup = atl_arena_format(run->call->arena, "%s%s", run->read_storage, name ?: "");
     if (name == NULL || newest->ctime < task.start || atl_text_is(backup, guest_run->backup))
@@ -191,13 +191,14 @@ static enum atl_code stop_and_hold(struct site_run *run, const struct site_guest
     return runs ? atl_fail(err, ATL_E_CONFLICT, NULL, "it has started again") : ATL_OK;
 }
 
-/* A site that was installed anew may have given the id to another guest. A network card tells them apart
- * best. */
+/* A site that was installed anew may have given the id to another guest. Without identities, a network card
+ * tells them apart best. */
 static bool is_old_guest(struct site_run *run, const Atoll__Recovery__V1__Member *member,
                          const struct site_guest *old, const struct atl_guest_config *config)
 {
-    if (strcmp(old->type, member->type) != 0)
-        return false;
+    const enum atl_guest_match match = site_member_match(member, old->identity, false);
+    if (match != ATL_GUEST_UNSURE || strcmp(old->type, member->type) != 0)
+        return match == ATL_GUEST_SAME;
     if (config->name == NULL || config->name[0] == '\0' || member->name == NULL ||
         strcmp(config->name, member->name) == 0)
         return true;

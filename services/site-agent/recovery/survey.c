@@ -79,29 +79,28 @@ enum atl_code site_guest_run_read_backup(const struct site_guest_run *guest_run,
     return ATL_OK;
 }
 
-static const Atoll__Recovery__V1__Member *find_member(const struct site_run *run, uint32_t vmid)
-{
-    for (size_t i = 0; i < run->state->n_members; i++)
-        if (run->state->members[i]->vmid == vmid)
-            return run->state->members[i];
-    return NULL;
-}
-
 static enum atl_code choose_backup(struct survey *survey, struct site_guest_run *guest_run,
                                    struct site_guest_settings *ret_settings, struct atl_error *err)
 {
     struct site_run *run = survey->run;
     Atoll__Recovery__V1__Member *member = guest_run->member;
-    const Atoll__Storage__V1__ContentRow *backup = site_plan_choose_backup(
-        survey->backups, member->vmid, member->type[0] != '\0' ? member->type : NULL, run->options->before);
+    const struct site_backup_choice own = {member->vmid, member->type[0] != '\0' ? member->type : NULL,
+                                           run->options->before, member};
+    const Atoll__Storage__V1__ContentRow *backup = site_plan_choose_backup(survey->backups, own);
     /* A return leaves its last backup under the id that the guest had here. */
-    const Atoll__Storage__V1__ContentRow *returned = site_plan_choose_backup(
-        survey->backups, member->vmid + run->plan->settings->id_offset, member->type, run->options->before);
+    const struct site_backup_choice local = {member->vmid + run->plan->settings->id_offset, member->type,
+                                             own.before, member};
+    const Atoll__Storage__V1__ContentRow *returned = site_plan_choose_backup(survey->backups, local);
     const char *note = atl_arena_format(&run->scratch, SITE_RETURN_NOTE, member->vmid);
     if (returned != NULL && atl_text_begins(returned->notes ?: "", note) &&
         (backup == NULL || returned->ctime > backup->ctime) &&
-        find_member(run, member->vmid + run->plan->settings->id_offset) == NULL)
+        site_run_find_member(run, member->vmid + run->plan->settings->id_offset) == NULL)
         backup = returned;
+    if (backup == NULL &&
+        site_plan_choose_backup(survey->backups,
+                                (struct site_backup_choice){own.vmid, own.type, own.before, NULL}) != NULL)
+        return atl_fail(err, ATL_E_ABSENT, NULL,
+                        "the backups with its id on storage '%s' are of another guest", run->read_storage);
     if (backup == NULL)
         return atl_fail(err, ATL_E_ABSENT, NULL, "storage '%s' has no usable backup of it%s",
                         run->read_storage, run->options->has_before ? " before that time" : "");
@@ -110,6 +109,10 @@ static enum atl_code choose_backup(struct survey *survey, struct site_guest_run 
     guest_run->steps = site_plan_steps(run->verb, member, run->options->live);
     guest_run->backup = guest_run->report->backup = atl_arena_strdup(run->call->arena, backup->volid);
 
+    if (guest_run->target.node != NULL &&
+        site_member_match(member, backup->identity, false) == ATL_GUEST_UNSURE)
+        site_report_note(run, "without an identity, the plan cannot be sure that %s is of guest %" PRIu32,
+                         backup->volid, member->vmid);
     const int64_t age = run->report->head->started - backup->ctime;
     pb_recovery_guest_report_set_data_age(guest_run->report, age > 0 ? age : 0);
     if (age > run->report->goal)
@@ -136,12 +139,28 @@ static bool reaches_backups(struct survey *survey, const struct site_api *api, c
     return !survey->has_failed_list;
 }
 
+static enum atl_guest_match match_guest(const struct site_guest_run *guest_run,
+                                        const struct site_guest *guest)
+{
+    return site_member_match(guest_run->member, guest->identity, guest->api->site == NULL);
+}
+
+static enum atl_code check_same_guest(const struct site_guest_run *guest_run, const struct site_guest *guest,
+                                      struct atl_error *err)
+{
+    if (match_guest(guest_run, guest) != ATL_GUEST_OTHER)
+        return ATL_OK;
+    return atl_fail(err, ATL_E_STATE, NULL, "the id %" PRIu32 " %s belongs to another guest now", guest->vmid,
+                    guest->api->site == NULL ? "here" : "at the site");
+}
+
 static enum atl_code read_source(struct survey *survey, struct site_guest_run *guest_run,
                                  struct site_guest_settings *ret_settings, struct atl_error *err)
 {
     guest_run->source =
         site_guest_find(survey->from, &survey->source_guests,
                         survey->from->site != NULL ? guest_run->member->vmid : guest_run->report->local_vmid);
+    ATL_TRY(check_same_guest(guest_run, &guest_run->source, err));
     ATL_TRY(site_guest_wait_idle(&guest_run->source, err));
     ATL_TRY(site_guest_read_settings(&guest_run->source, true, ret_settings, err));
     if (strcmp(guest_run->source.type, guest_run->member->type) != 0)
@@ -208,6 +227,17 @@ static enum atl_code check_target_id(const struct survey *survey, struct site_gu
                         guest_run->target.vmid,
                         survey->run->verb == SITE_RETURN ? "move or delete it"
                                                          : "give the plan an id-offset");
+
+    if (match_guest(guest_run, &guest_run->target) == ATL_GUEST_OTHER)
+        return atl_fail(err, ATL_E_EXISTS, NULL,
+                        "the copy %" PRIu32
+                        " at the target is of another guest; keep it elsewhere, or delete it",
+                        guest_run->target.vmid);
+    if (match_guest(guest_run, &guest_run->target) == ATL_GUEST_UNSURE)
+        site_report_note(survey->run,
+                         "the plan cannot be sure that the guest %" PRIu32
+                         ", which it overwrites, is a copy of guest %" PRIu32,
+                         guest_run->target.vmid, guest_run->member->vmid);
 
     /* A container keeps such a volume as an unused one. */
     const struct site_devices old =
@@ -327,7 +357,8 @@ static enum atl_code survey_guest(struct survey *survey, struct site_guest_run *
                         run->verb == SITE_RETURN ? guest_run->member->vmid : guest_run->report->local_vmid);
     if (has_arrived && (guest_run->target.node != NULL || guest_run->member->restoring == NULL)) {
         guest_run->has_copy = true;
-        return ATL_OK;
+        return guest_run->member->restoring == NULL ? check_same_guest(guest_run, &guest_run->target, err)
+                                                    : ATL_OK;
     }
 
     struct site_guest_settings settings = {0};
@@ -396,7 +427,7 @@ static void refuse_guests_of(struct site_run *run, const struct site_run *other)
         atl_arena_format(run->call->arena, "plan '%s' has already brought it here", other->plan->plan);
     for (struct site_guest_run *guest_run = run->guest_runs; guest_run < run->guest_runs + run->count;
          guest_run++) {
-        const Atoll__Recovery__V1__Member *twin = find_member(other, guest_run->member->vmid);
+        const Atoll__Recovery__V1__Member *twin = site_run_find_member(other, guest_run->member->vmid);
         if (twin != NULL && twin->is_here && !guest_run->member->is_here && guest_run->steps != 0)
             site_guest_run_fail(run, guest_run, cause);
     }

@@ -3,6 +3,7 @@
 #include "atoll/qemu/v1/qemu.msg.h"
 #include "atoll/recovery/v1/recovery.msg.h"
 #include "pure/array.h"
+#include "pure/guest_identity.h"
 #include "pure/temporary.h"
 #include "pure/text.h"
 #include "recovery/run.h"
@@ -99,6 +100,19 @@ static enum atl_code start_restore(struct site_run *run, struct site_guest_run *
     return ATL_OK;
 }
 
+static enum atl_code record_copy(struct site_run *run, const struct site_guest_run *guest_run,
+                                 struct atl_error *err)
+{
+    const struct site_guest *copy = &guest_run->target;
+    struct atl_file file;
+    if (run->verb == SITE_RETURN)
+        return ATL_OK;
+    ATL_TRY(site_guest_read_file(copy, &file, err));
+    guest_run->member->local_identity =
+        atl_guest_identity_read(file.bytes, file.size, copy->vmid, run->call->arena);
+    return site_run_save(run, err);
+}
+
 enum atl_code site_step_restore(struct site_run *run, struct site_guest_run *guest_run, struct atl_error *err)
 {
     if (run->verb == SITE_REHEARSE) {
@@ -111,7 +125,8 @@ enum atl_code site_step_restore(struct site_run *run, struct site_guest_run *gue
         return start_restore(run, guest_run, (struct restore){.is_over_copy = guest_run->has_copy}, err);
     guest_run->has_copy = true;
     guest_run->copied = guest_run->backup;
-    return site_guest_hold(run, &guest_run->target, err);
+    ATL_TRY(site_guest_hold(run, &guest_run->target, err));
+    return record_copy(run, guest_run, err);
 }
 
 /* An earlier run may have left a restore that still runs, that has failed, or that is complete. */
@@ -201,6 +216,9 @@ enum atl_code site_step_finish(struct site_run *run, struct site_guest_run *gues
     }
     if (guest_run->live_task != NULL)
         ATL_TRY(restore_settings(run, guest_run, err));
+
+    if (member->restoring != NULL)
+        ATL_TRY(record_copy(run, guest_run, err));
 
     struct atl_error error = {0};
     if (member->has_ha &&

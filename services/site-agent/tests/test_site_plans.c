@@ -46,9 +46,30 @@ static void the_newest_sound_backup_counts(ATL_UNUSED void **state)
                                            &arena, &reply, NULL),
                      ATL_OK);
     const Atoll__Storage__V1__ListContentReply *backups = (const void *)reply;
-    assert_string_equal(site_plan_choose_backup(backups, 100, "qemu", 0)->volid, "a");
-    assert_string_equal(site_plan_choose_backup(backups, 100, "qemu", 20)->volid, "b");
-    assert_null(site_plan_choose_backup(backups, 100, "qemu", 10));
+    assert_string_equal(
+        site_plan_choose_backup(backups, (struct site_backup_choice){100, "qemu", 0, NULL})->volid, "a");
+    assert_string_equal(
+        site_plan_choose_backup(backups, (struct site_backup_choice){100, "qemu", 20, NULL})->volid, "b");
+    assert_null(site_plan_choose_backup(backups, (struct site_backup_choice){100, "qemu", 10, NULL}));
+}
+
+static void nothing_of_a_former_guest_counts(ATL_UNUSED void **state)
+{
+    char first[] = "1", second[] = "2", volid[] = "a";
+    Atoll__Recovery__V1__Member known = {.identity = first};
+    Atoll__Recovery__V1__Member member = {.identity = second};
+    Atoll__Storage__V1__ContentRow row = {.volid = volid, .vmid = 100, .ctime = 1, .identity = first};
+    const Atoll__Storage__V1__ListContentReply backups = {
+        .n_entry = 1, .entry = (Atoll__Storage__V1__ContentRow *[]){&row}};
+    assert_non_null(
+        site_plan_choose_backup(&backups, (struct site_backup_choice){.vmid = 100, .member = &known}));
+    assert_null(
+        site_plan_choose_backup(&backups, (struct site_backup_choice){.vmid = 100, .member = &member}));
+
+    /* A copy from before the identities has got one of its own. */
+    assert_int_equal(site_member_match(&known, "3", true), ATL_GUEST_UNSURE);
+    site_member_inherit(&member, &known);
+    assert_int_equal(site_member_match(&member, "3", true), ATL_GUEST_OTHER);
 }
 
 static struct site_devices read_container(const char *file, struct atl_arena *arena)
@@ -100,6 +121,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_verb_overwrites_a_guest_at_its_own_site),
         cmocka_unit_test(the_newest_sound_backup_counts),
+        cmocka_unit_test(nothing_of_a_former_guest_counts),
         cmocka_unit_test(devices_find_their_places_on_the_way_back),
         cmocka_unit_test(a_volume_outside_the_backup_is_noticed),
         cmocka_unit_test(a_port_counts_if_others_can_reach_it),

@@ -181,9 +181,10 @@ struct site_guest site_guest_find(const struct site_api *api, const struct atl_m
 {
     const Atoll__Cluster__V1__ResourcesRow *row = atl_map_get(index, site_format_id(api->scratch, vmid));
     if (row == NULL || row->node == NULL || row->node[0] == '\0')
-        return (struct site_guest){api, "qemu", NULL, vmid};
+        return (struct site_guest){api, "qemu", NULL, vmid, NULL};
     return (struct site_guest){api, atl_text_is(row->type, "lxc") ? "lxc" : "qemu",
-                               atl_arena_strdup(api->call->arena, row->node), vmid};
+                               atl_arena_strdup(api->call->arena, row->node), vmid,
+                               atl_arena_copy_text(api->call->arena, row->identity)};
 }
 
 static bool read_host(const struct site_api *api, struct site_host *host)

@@ -51,6 +51,7 @@ struct site_guest {
     const char *type;
     const char *node; /* NULL: not known */
     uint32_t vmid;
+    const char *identity; /* NULL: not known */
 };
 bool site_guest_is_vm(const struct site_guest *guest);
 /* Returns a client for the methods of the guest. Its calls fail with ATL_E_ABSENT if the node is not known.

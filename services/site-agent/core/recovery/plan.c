@@ -159,20 +159,39 @@ int64_t site_plan_goal_s(const Atoll__Recovery__V1__Plan *plan)
     return (int64_t)(plan->settings->has_max_age ? plan->settings->max_age : DEFAULT_AGE_MINUTES) * 60;
 }
 
+/* A return brings the identity of the copy to the site, so both count at both places. */
+enum atl_guest_match site_member_match(const Atoll__Recovery__V1__Member *member, const char *identity,
+                                       bool is_here)
+{
+    if (atl_guest_identity_compare(identity, is_here ? member->identity : member->local_identity) ==
+        ATL_GUEST_SAME)
+        return ATL_GUEST_SAME;
+    return atl_guest_identity_compare(identity, is_here ? member->local_identity : member->identity);
+}
+
+void site_member_inherit(Atoll__Recovery__V1__Member *member, const Atoll__Recovery__V1__Member *known)
+{
+    /* The copy of the former guest must not count as one of the new guest. */
+    const bool is_replaced = site_member_match(known, member->identity, false) == ATL_GUEST_OTHER;
+    member->local_identity = is_replaced ? member->identity : known->local_identity;
+}
+
 const Atoll__Storage__V1__ContentRow *site_plan_choose_backup(
-    const Atoll__Storage__V1__ListContentReply *backups, uint32_t vmid, const char *type, int64_t before)
+    const Atoll__Storage__V1__ListContentReply *backups, struct site_backup_choice choice)
 {
     const Atoll__Storage__V1__ContentRow *newest = NULL;
     for (size_t i = 0; i < backups->n_entry; i++) {
         const Atoll__Storage__V1__ContentRow *backup = backups->entry[i];
-        if (backup->vmid != vmid || backup->volid == NULL ||
-            (type != NULL && strcmp(backup->subtype ?: "", type) != 0))
+        if (backup->vmid != choice.vmid || backup->volid == NULL ||
+            (choice.type != NULL && strcmp(backup->subtype ?: "", choice.type) != 0) ||
+            (choice.member != NULL &&
+             site_member_match(choice.member, backup->identity, false) == ATL_GUEST_OTHER))
             continue;
         /* A rescued guest is older than its backup's time says. */
         const bool is_sound =
             (backup->verification == NULL || !atl_text_is(backup->verification->state, "failed")) &&
             !atl_text_begins(backup->notes ?: "", SITE_RESCUE_NOTE);
-        if (is_sound && (before == 0 || backup->ctime < before) &&
+        if (is_sound && (choice.before == 0 || backup->ctime < choice.before) &&
             backup->ctime > (newest != NULL ? newest->ctime : 0))
             newest = backup;
     }

@@ -5,6 +5,7 @@
 #include "atoll/recovery/v1/recovery.pb-c.h"
 #include "atoll/storage/v1/storage.pb-c.h"
 #include "pure/collection.h"
+#include "pure/guest_identity.h"
 
 #define SITE_STANDBY_TAG "standby-" /* with the plan's name: a locked copy, which the plan may overwrite */
 #define SITE_RETURN_NOTE "Return of guest %" PRIu32 " to its site"
@@ -56,9 +57,21 @@ const Atoll__Recovery__V1__GroupSlot *site_plan_group(const Atoll__Recovery__V1_
                                                       const Atoll__Recovery__V1__Member *member);
 int64_t site_plan_goal_s(const Atoll__Recovery__V1__Plan *plan);
 
-/* backups: the content of a storage. type NULL: any. before 0: no limit. Returns NULL if none fits. */
+/* Tells whether a guest or a backup is the member's. is_here: the guest is in this cluster. */
+enum atl_guest_match site_member_match(const Atoll__Recovery__V1__Member *member, const char *identity,
+                                       bool is_here);
+/* Gives a member that the site has just described what the plan knew about its id. */
+void site_member_inherit(Atoll__Recovery__V1__Member *member, const Atoll__Recovery__V1__Member *known);
+
+struct site_backup_choice {
+    uint32_t vmid;
+    const char *type;                          /* NULL: any */
+    int64_t before;                            /* 0: no limit */
+    const Atoll__Recovery__V1__Member *member; /* the backups of other guests do not count; may be NULL */
+};
+/* backups: the content of a storage. Returns NULL if none fits. */
 const Atoll__Storage__V1__ContentRow *site_plan_choose_backup(
-    const Atoll__Storage__V1__ListContentReply *backups, uint32_t vmid, const char *type, int64_t before);
+    const Atoll__Storage__V1__ListContentReply *backups, struct site_backup_choice choice);
 
 /* True if a list of tags or ids has the item. Both may be NULL. */
 bool site_list_has(const char *list, const char *item);

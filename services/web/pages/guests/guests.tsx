@@ -22,7 +22,14 @@ import { rowHeight, Rows } from '../../ui/rows';
 import { t as common } from '../../texts/common';
 import { formatNumber } from '../../words/format';
 import { t } from '../../texts/guests';
-import { columnMenu, columnStyle, mayOverflow, shownColumns, showsOwners, showsSites } from './guests-columns';
+import {
+    columnMenu,
+    columnStyle,
+    mayOverflow,
+    shownColumns,
+    showsOwners,
+    showsSites,
+} from './guests-columns';
 
 const REORDER_MS = 3000;
 const BULK_BUTTONS = ['start', 'shutdown', 'migrate'];
