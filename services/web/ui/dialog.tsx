@@ -2,6 +2,7 @@
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { path } from '../app/router';
 import { t } from '../texts/common';
 
 export interface Question {
@@ -22,9 +23,18 @@ export interface Question {
 
 const pending = signal<{ question: Question; answer: (values: FormData | null) => void } | null>(null);
 
+function cancel(): void {
+    pending.peek()?.answer(null);
+    pending.value = null;
+}
+
+// A question belongs to its place. Back may also change only the query, and so close the form that asks.
+path.subscribe(cancel);
+addEventListener('popstate', cancel);
+
 /** Resolves to the values of the fields, or to null if the user cancels. */
 export function ask(question: Question): Promise<FormData | null> {
-    pending.peek()?.answer(null);
+    cancel();
     return new Promise((answer) => (pending.value = { question, answer }));
 }
 
