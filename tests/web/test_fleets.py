@@ -178,6 +178,11 @@ class Fleets(FormCase):
         self.run_in_desktop(ann, f"echo secret > /diary; {count_files}", "found=1")
         self.assertEqual(ann.all(".tree, .tabs, .foot, .search"), [])
         ann.inspect("desktop-console")
+        ann.driver.switch_to.frame(ann.find("iframe"))
+        ann.press("Power")
+        self.assertEqual([item.text for item in ann.all("[role=menuitem]")], ["Restart"])
+        ann.keys(Keys.ESCAPE)
+        ann.driver.switch_to.default_content()
         [first] = self.members("class", "in-use")
         self.assertEqual(ann.run(STATUS_OF, "GET", f"/nodes/n1/lxc/{first['vmid']}/config"), 200)
 

@@ -9,7 +9,7 @@ import { t as common } from '../texts/common';
 import { t } from '../texts/guest-actions';
 import type { Power } from './guest-power';
 import { store } from './resources';
-import { lacks, seesNodes } from './rights';
+import { isDesktopUser, lacks, seesNodes } from './rights';
 import { go, path as shownPath } from './router';
 import { currentSite } from './site';
 import { findSite, hasSites, isAtollAt, isLimitedAt, siteReader } from './sites';
@@ -20,6 +20,8 @@ export interface GuestAction {
     label: () => string;
     /** The privilege that the user needs on the guest. */
     privilege: string;
+    /** A second privilege on the guest. */
+    alsoNeeds?: string;
     /** The user needs the privilege on this path instead. */
     path?: string;
     /** Tells whether the action fits the guest's state. Without it, the action always fits. */
@@ -51,7 +53,7 @@ const runsVm = (guest: Guest) => guest.type === 'qemu' && runs(guest);
 const isUp = (guest: Guest) => guest.status !== 'stopped' && guest.status !== 'unknown';
 const isReal = (guest: Guest) => !guest.template;
 
-export const powerActions: GuestAction[] = [
+const powerActions: GuestAction[] = [
     power(
         'start',
         'play',
@@ -64,10 +66,18 @@ export const powerActions: GuestAction[] = [
     power('shutdown', 'power', runs),
     power('reboot', 'restart', runs),
     power('suspend', 'pause', runs),
-    power('hibernate', 'moon', (guest) => runsVm(guest) && !isLimitedAt(guest.site)),
+    {
+        ...power('hibernate', 'moon', (guest) => runsVm(guest) && !isLimitedAt(guest.site)),
+        alsoNeeds: 'VM.Config.Disk',
+    },
     power('reset', 'restart', runsVm),
     power('stop', 'stop', isUp),
 ];
+
+/** The console offers these. A user gives a desktop back instead of stopping it. */
+export function powerNames(): string[] {
+    return isDesktopUser.value ? ['start', 'resume', 'reboot'] : powerActions.map(({ name }) => name);
+}
 
 /** A line in the menu divides the groups. */
 // prettier-ignore
@@ -126,12 +136,13 @@ function handOver(name: string, guests: Guest[]): void {
  */
 export function guestMenu(guests: Guest[], names?: string[]): (MenuItem & { name: string })[] {
     return guestActions.flatMap(
-        ({ name, icon, label, privilege, path, applies, many, inSite, destroys, group, run }) => {
+        ({ name, icon, label, privilege, alsoNeeds, path, applies, many, inSite, destroys, group, run }) => {
             if ((names && !names.includes(name)) || (guests.length > 1 && !many)) return [];
             const fitting = applies ? guests.filter(applies) : guests;
             if (!fitting.length) return [];
             const [first] = fitting;
-            const refuse = (guest: Guest) => refusalFor(guest, privilege, path);
+            const refuse = (guest: Guest) =>
+                refusalFor(guest, privilege, path) ?? (alsoNeeds && refusalFor(guest, alsoNeeds));
             const isMixed = inSite && fitting.some(({ site }) => site !== first.site);
             const refusal = isMixed ? t('oneSite') : fitting.every(refuse) ? refuse(first) : undefined;
             const begin = () => void (inSite && first.site ? handOver(name, fitting) : run(fitting));

@@ -6,7 +6,7 @@ import { computed } from '@preact/signals';
 import { render } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { session } from '../app/api';
-import { guestMenu, powerActions } from '../app/guest-actions';
+import { guestMenu, powerNames } from '../app/guest-actions';
 import { nameGuests } from '../app/guest-calls';
 import { lacks } from '../app/rights';
 import { keepSession, watchInput } from '../app/session';
@@ -36,8 +36,6 @@ import { config, followGuest, guest, isFramed, isVm, readConfig, reportToPage, t
 import { Hint } from './hints';
 import { watchLeaving } from './leave';
 import { keyMenu, openSpice, openWindow, typeText } from './tools';
-
-const POWER = powerActions.map(({ name }) => name);
 
 const views = computed(() => {
     const settings = config.value;
@@ -79,7 +77,13 @@ function ViewChooser() {
 function GuestTools({ shown }: { shown: Guest }) {
     return (
         <>
-            <Menu label={t('power')} icon="power" kind="plain" text items={() => guestMenu([shown], POWER)} />
+            <Menu
+                label={t('power')}
+                icon="power"
+                kind="plain"
+                text
+                items={() => guestMenu([shown], powerNames())}
+            />
             {cdDrives(config.value ?? {}).length > 0 && (
                 <Button
                     icon="cd"
