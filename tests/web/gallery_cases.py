@@ -38,6 +38,15 @@ class Gallery(BrowserCase):
         page.find(".side-panel [name=file]")
         page.inspect("gallery-offline")
 
+    def test_a_kubernetes_cluster_waits_for_an_image_that_can_be_downloaded(self) -> None:
+        page = self.page
+        self.server.publish_image(self.env, "debian-13", guests.DISK)
+        self.server.stop()
+        page.open("/kubernetes?add=1")
+        page.find("form .note-bad", "the node cannot reach")
+        page.find("form [type=submit][aria-disabled]")
+        page.inspect("kubernetes-offline")
+
     def test_a_failed_download_shows_its_log(self) -> None:
         self.server.publish_image(self.env, "alma-9", guests.DISK)
         self.server.files["/alma-9/disk.qcow2"] = b"damaged"

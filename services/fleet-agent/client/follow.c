@@ -72,9 +72,12 @@ static enum atl_code report_fleet(struct follower *follower, const char *name, s
         atl_task_progress(call->task, row->progress, "%" PRIu32 " of %" PRIu32 " ready%s", row->ready,
                           row->wanted, describe_work(call, &fleet));
 
+    const char *cluster = fleet.settings->part_of;
     follower->is_done = fleet_is_settled(&fleet);
     if (fleet.head->is_paused && !follower->is_done)
-        return atl_fail(err, ATL_E_STATE, NULL, "the fleet is paused until 'atoll fleet resume %s'%s%s", name,
+        return atl_fail(err, ATL_E_STATE, NULL, "the %s is paused until 'atoll %s %s'%s%s",
+                        cluster != NULL ? "cluster" : "fleet",
+                        cluster != NULL ? "kubernetes scale" : "fleet resume", cluster ?: name,
                         row->problem != NULL ? "; " : "", row->problem ?: "");
     if (row->problem != NULL && !follower->is_done)
         return atl_fail(err, ATL_E_UNAVAILABLE, NULL, "fleet '%s' waits: %s", name, row->problem);

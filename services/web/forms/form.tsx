@@ -18,7 +18,7 @@ import type { InputProps } from './input';
 import { Panel } from './panel';
 import { Parameter } from './parameter';
 import { helpOf, labelOf, schemaOf } from './schema';
-import { hasChanges, useForm, type FormSpec, type FormState } from './use-form';
+import { hasChanges, useForm, type FormNote, type FormSpec, type FormState } from './use-form';
 
 const NEVER_SHOWN = ['digest', 'delete', 'revert', 'skiplock', 'background_delay', 'tmpfilename', 'append'];
 const FEW_INPUTS = 6;
@@ -112,10 +112,10 @@ function Restored({ form }: { form: FormState }) {
     return <Note text={t('restoredInputs', { names })} cure={{ label: t('discard'), run: form.reset }} />;
 }
 
-function Notes({ form }: { form: FormState }) {
+function Notes({ notes }: { notes: FormNote[] }) {
     return (
         <div class="stack" aria-live="polite">
-            {form.notes.map((note) => (
+            {notes.map((note) => (
                 <Note {...note} />
             ))}
         </div>
@@ -234,11 +234,12 @@ export function Form({ onClose, children, ...spec }: FormProps) {
                 <Problems form={form} />
                 <Restored form={form} />
                 {children}
+                {form.notes.map((note) => note.leads && <Note {...note} />)}
                 <div class="form-inputs">
                     <Inputs form={form} names={main} />
                 </div>
                 {spec.preview?.(form.values)}
-                <Notes form={form} />
+                <Notes notes={form.notes.filter(({ leads }) => !leads)} />
                 <OtherInputs form={form} names={others} />
                 <Result form={form} />
                 <details class="form-more">
@@ -281,7 +282,7 @@ export function FormPage({
             <div class="page">
                 <Problems form={form} />
                 <Restored form={form} />
-                <Notes form={form} />
+                <Notes notes={form.notes} />
                 <div class="form-columns">
                     <div class="card form-groups">
                         {groups.map(({ title, names }) => (

@@ -22,6 +22,8 @@ import { labelOf, schemaOf } from './schema';
 export interface FormNote extends NoteProps {
     /** The form cannot be sent while it has this note. */
     blocks?: boolean;
+    /** It stands above the inputs, because the user should read it before filling them. */
+    leads?: boolean;
 }
 
 export interface FormSpec {

@@ -19,6 +19,7 @@ import { t as common } from '../../texts/common';
 import { fleetTexts, t } from '../../texts/fleets';
 import { t as things } from '../../texts/things';
 import { SchedulePreview } from '../backup/schedule-preview';
+import { useDownloadNote } from './download-note';
 
 const SCHEDULE = ['schedule', 'peak-spares', 'peak-minutes'];
 const SEATS = [...SCHEDULE, 'idle-minutes', 'idle-action'];
@@ -29,10 +30,11 @@ interface Stock {
     bridges: Option[];
     /** Undefined until they are read. */
     groups?: string[];
+    downloadNote: (kind: string, image?: string) => FormNote | undefined;
 }
 
 /** The lists only help, so a failed request leaves its list empty. */
-async function readStock(node: string): Promise<Stock> {
+async function readStock(node: string): Promise<Omit<Stock, 'downloadNote'>> {
     const [catalogue, disks, archives, bridges, groups] = await Promise.all([
         call('GET /nodes/{node}/images', { node }).catch(() => []),
         volumeIds(node, 'import'),
@@ -52,7 +54,15 @@ async function readStock(node: string): Promise<Stock> {
 export function useStock(): () => Stock {
     const lookUp = useLookups(readStock);
     const node = resourcesOf('node').find(({ status }) => status === 'online')?.node;
-    return () => (node && lookUp(node)?.data) || { images: [], bridges: [] };
+    const noteFor = useDownloadNote();
+    return () => {
+        const found = (node && lookUp(node)?.data) || { images: [], bridges: [] };
+        const isListed = (image: string) => found.images.some(({ value }) => value === image);
+        return {
+            ...found,
+            downloadNote: (kind, image = '') => (isListed(image) ? noteFor(kind, image) : undefined),
+        };
+    };
 }
 
 function sourceChoices({ images }: Stock): Option[] {
@@ -193,7 +203,7 @@ export function newFleetForm(stock: () => Stock): Partial<FormSpec> {
         first: ['fleet', 'from', 'guest', 'count', 'cores', 'memory', 'storage', 'bridge'],
         initial: ({ from }) => ({ count: '3', guest: kindOf(from, stock()) }),
         needed: () => ['fleet', 'from'],
-        notes: (values) => [sourceNote(values)],
+        notes: (values) => [sourceNote(values), stock().downloadNote(values.guest, values.from)],
         onDone: (_, { fleet }) => go(`/fleets/${fleet}`),
     };
 }
@@ -209,6 +219,7 @@ export function newPoolForm(stock: () => Stock): Partial<FormSpec> {
         notes: (values, set) => [
             stock().groups?.length === 0 && !values.group && { text: t('noGroup'), cure },
             sourceNote(values),
+            stock().downloadNote(values.guest, values.from),
             ...seatNotes(values, set),
         ],
     };

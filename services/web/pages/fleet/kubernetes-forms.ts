@@ -5,6 +5,7 @@ import { useCall, useLoad } from '../../app/use-api';
 import { readAppliedVnets } from '../../app/vnets';
 import { toValues } from '../../core/schema';
 import { nodeNames, storageNames } from '../../forms/choices';
+import { schemaOf } from '../../forms/schema';
 import type { FormSpec } from '../../forms/use-form';
 import type { Api } from '../../gen/api';
 import { t as common } from '../../texts/common';
@@ -34,7 +35,9 @@ export async function addGroups(rows: ClusterRow[]): Promise<Cluster[]> {
 
 const controlChoices = () => ['1', '3', '5'].map((value) => ({ value, label: t.known(`control-${value}`) }));
 
-const hostNotes: FormSpec['notes'] = (values) => {
+const defaultImage = () => String(schemaOf('POST /cluster/kubernetes').fields.image?.default ?? '');
+
+const hostNotes: NonNullable<FormSpec['notes']> = (values) => {
     const count = nodeNames().length;
     return [count > 0 && Number(values[CONTROL]) > count && { text: t('fewHosts', { count }) }];
 };
@@ -63,7 +66,10 @@ export function useNewClusterForm(): Partial<FormSpec> {
             storage: fleets('automatic'),
             address: fleets('automatic'),
         },
-        notes: hostNotes,
+        notes: (values, set) => [
+            stock().downloadNote('vm', values.image || defaultImage()),
+            ...hostNotes(values, set),
+        ],
         onDone: (_, { name }) => go(`/kubernetes/${name}`),
     };
 }
